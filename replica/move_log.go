@@ -40,7 +40,7 @@ func (r *Replicas) MoveToDir(tp protocol.TopicPartition, dir string) error {
 	if err != nil {
 		return err
 	}
-	if moving && earlier.Target() != dir {
+	if moving && earlier != move {
 		r.mover.logger.Info("a request for another log directory has cancelled a move", "partition", tp.String(), "to", earlier.Target(), "requested", dir)
 	}
 	if move != nil {
