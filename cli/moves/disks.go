@@ -44,24 +44,12 @@ func diskMoves(dirs []kmsg.DescribeLogDirsResponseDir, broker int32, chosen func
 		}
 		return nil, 0, fmt.Errorf("broker %d has no working log directory %s; it has %s", broker, dir, strings.Join(working, ", "))
 	}
-	type log struct {
-		dir   string
-		bytes int64
-	}
-	current, future := map[plan.ID]log{}, map[plan.ID]log{}
-	for _, d := range dirs {
-		for _, t := range d.Topics {
-			for _, p := range t.Partitions {
-				if id := (plan.ID{Topic: t.Topic, Partition: p.Partition}); p.IsFuture {
-					future[id] = log{d.Dir, p.Size}
-				} else if chosen(id) {
-					current[id] = log{d.Dir, p.Size}
-				}
-			}
-		}
-	}
+	current, future := replicaLogs(dirs)
 	all = []DiskMove{}
 	for id, now := range current {
+		if !chosen(id) {
+			continue
+		}
 		m := DiskMove{ID: id, From: now.dir, To: dir}
 		next, moving := future[id]
 		if now.dir != dir {
@@ -76,6 +64,29 @@ func diskMoves(dirs []kmsg.DescribeLogDirsResponseDir, broker int32, chosen func
 	}
 	slices.SortFunc(all, func(a, b DiskMove) int { return a.Compare(b.ID) })
 	return all, dirs[at].UsableBytes, nil
+}
+
+// replicaLog is the directory and size of a replica's log.
+type replicaLog struct {
+	dir   string
+	bytes int64
+}
+
+// replicaLogs returns the logs that a broker uses, and the copies that its moves write.
+func replicaLogs(dirs []kmsg.DescribeLogDirsResponseDir) (current, future map[plan.ID]replicaLog) {
+	current, future = map[plan.ID]replicaLog{}, map[plan.ID]replicaLog{}
+	for _, d := range dirs {
+		for _, t := range d.Topics {
+			for _, p := range t.Partitions {
+				if id := (plan.ID{Topic: t.Topic, Partition: p.Partition}); p.IsFuture {
+					future[id] = replicaLog{d.Dir, p.Size}
+				} else {
+					current[id] = replicaLog{d.Dir, p.Size}
+				}
+			}
+		}
+	}
+	return current, future
 }
 
 // StartDiskMoves gives moves with the same target to their broker.
@@ -140,22 +151,19 @@ func (c Cluster) FollowDiskMoves(ctx context.Context, broker int32, started []Di
 }
 
 func diskProgress(dirs []kmsg.DescribeLogDirsResponseDir, broker int32, started []DiskMove) (p Progress, err error) {
-	found := make(map[plan.ID]bool, len(started))
+	chosen := make(map[plan.ID]bool, len(started))
 	for _, m := range started {
-		found[m.ID] = false
+		chosen[m.ID] = true
 	}
-	moves, _, err := diskMoves(dirs, broker, func(id plan.ID) bool {
-		_, chosen := found[id]
-		if chosen {
-			found[id] = true
-		}
-		return chosen
-	}, started[0].To)
+	moves, _, err := diskMoves(dirs, broker, func(id plan.ID) bool { return chosen[id] }, started[0].To)
 	if err != nil {
 		return p, err
 	}
-	if i := slices.IndexFunc(started, func(m DiskMove) bool { return !found[m.ID] }); i >= 0 {
-		return p, fmt.Errorf("broker %d has no replica of %s any more: it was deleted or reassigned, or its log directory has failed; see the broker's log", broker, started[i].ID)
+	current, _ := replicaLogs(dirs)
+	for _, m := range started {
+		if _, found := current[m.ID]; !found {
+			return p, fmt.Errorf("broker %d has no replica of %s any more: it was deleted or reassigned, or its log directory has failed; see the broker's log", broker, m.ID)
+		}
 	}
 	for _, m := range moves {
 		if m.From != m.To && !m.Begun {
