@@ -147,7 +147,8 @@ func (f *fetcher) pauseCatchUp(begun time.Time) {
 	now := time.Now()
 	r.chunk.took += now.Sub(begun)
 	size := r.chunkSize(now)
-	if !r.chunk.whole(size) || r.quiet && !r.hurried && r.chunk.gains() && r.chunk.took < minQuietPause {
+	pauseTooShort := r.quiet && !r.hurried && r.chunk.gains() && r.chunk.took < minQuietPause
+	if !r.chunk.whole(size) || pauseTooShort {
 		return
 	}
 	length := r.chunk.pause(size)

@@ -120,7 +120,7 @@ func (f releaseFunc) Release() { f() }
 // The filter of the systemd unit refuses cachestat, and old kernels lack it.
 func TestBacklogWithoutCachestat(t *testing.T) {
 	cachestat = func(uint, *unix.CachestatRange, *unix.Cachestat_t, uint) error { return unix.EPERM }
-	t.Cleanup(func() { cachestat = unix.Cachestat; probesRead.Store(false) })
+	t.Cleanup(func() { cachestat = unix.Cachestat; cachestatFailed.Store(false) })
 	f := newColdFile(t)
 	if !inPageCache(f.File, 1, len(f.content)-1) {
 		t.Error("a file that was just written counts as a backlog")

@@ -10,13 +10,13 @@ import (
 // cachestat is a variable, so that tests can refuse the call.
 var cachestat = unix.Cachestat
 
-// probesRead is set when cachestat has failed, so that inPageCache has to read single bytes.
-var probesRead atomic.Bool
+// cachestatFailed means that inPageCache has to read single bytes.
+var cachestatFailed atomic.Bool
 
 // backlogRate returns how many bytes a second one consumer's connection reads from the disk at most. Probes that read
 // make the disk slower. At the higher rate it would never rest, and producers would wait.
 func backlogRate() int64 {
-	if probesRead.Load() {
+	if cachestatFailed.Load() {
 		return minBacklogRate
 	}
 	return maxBacklogRate
@@ -39,7 +39,7 @@ func inPageCache(file *os.File, offset int64, n int) bool {
 		if cachestat(uint(fd), &unix.CachestatRange{Off: uint64(offset), Len: uint64(n)}, &stat, 0) != nil {
 			// Linux has the call since 6.5, and filters such as systemd's may refuse it. The later bytes
 			// come first, because a read of the first one makes the kernel read ahead.
-			probesRead.Store(true)
+			cachestatFailed.Store(true)
 			cached = !readWouldWait(fd, last+pastReadahead) && !readWouldWait(fd, last) && !readWouldWait(fd, offset)
 			return
 		}

@@ -85,14 +85,16 @@ type lasting struct {
 
 // follow notes the size that is needed now, and returns the lasting size.
 func (l *lasting) follow(needed int64, now time.Time) int64 {
+	delayOver := now.Sub(l.since) >= growDelay
+	stillGrows := l.first > 0 && l.first < needed
 	switch {
 	case needed <= l.size:
 		*l = lasting{size: needed}
 	case l.since.IsZero() && l.size > 0:
 		l.since, l.first = now, needed
-	case now.Sub(l.since) >= growDelay && l.first > 0 && l.first < needed && needed <= largeHeap:
-		*l = lasting{size: l.first, since: now, first: needed} // it still grows, and only the earlier size has lasted
-	case now.Sub(l.since) >= growDelay:
+	case delayOver && stillGrows && needed <= largeHeap:
+		*l = lasting{size: l.first, since: now, first: needed} // only the earlier size has lasted
+	case delayOver:
 		*l = lasting{size: needed}
 	}
 	return l.size
