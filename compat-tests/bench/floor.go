@@ -29,10 +29,7 @@ import (
 //   - "serve TOPIC FOLDER": The floor answers with a line. Consumers then find the partition in
 //     this folder at the second address.
 //   - "relay TOPIC": The same for an empty partition, to which clients can produce.
-//   - "routes TOPIC TARGET,...": The same for a topic whose records are copied to targets; see floorRoutes.
-//   - "queue TOPIC": The same for a topic with a queue; see floorQueue.
 //   - "crowd PARTITIONS SYNCED": The floor answers with the address of a new listener for many clients; see floorCrowd.
-//   - "upload OBJECT FILE" and "download OBJECT": The floor copies to or from an S3 server; see askStore.
 //   - "greet FILE" and "decrypt FILE": The floor answers with the address of a new listener for TLS; see
 //     tlsFloor.
 
@@ -112,10 +109,6 @@ func converse(conn net.Conn, file int, buffer []byte, s *floorServer) error {
 	switch words := strings.SplitN(string(line), " ", 3); {
 	case words[0] == "write":
 		return floorWrites(rawConn{socket: socket}, file, buffer)
-	case words[0] == "upload" && len(words) == 3:
-		return floorUploads(socket, words[1], words[2])
-	case words[0] == "download" && len(words) == 2:
-		return floorDownloads(socket, words[1], buffer[:defaultFetch])
 	case words[0] == "serve" && len(words) == 3:
 		l, err := openFloorLog(words[2])
 		if err != nil {
@@ -125,20 +118,6 @@ func converse(conn net.Conn, file int, buffer []byte, s *floorServer) error {
 		return send(socket, []byte("serving\n"), 0)
 	case words[0] == "relay" && len(words) == 2:
 		p, err := newFloorRelay()
-		if err != nil {
-			return err
-		}
-		s.put(words[1], p)
-		return send(socket, []byte("serving\n"), 0)
-	case words[0] == "queue" && len(words) == 2:
-		q, err := newFloorQueue(s.folder)
-		if err != nil {
-			return err
-		}
-		s.put(words[1], q)
-		return send(socket, []byte("serving\n"), 0)
-	case words[0] == "routes" && len(words) == 3:
-		p, err := newFloorRoutes(s.folder, append(words[1:2], strings.Split(words[2], ",")...))
 		if err != nil {
 			return err
 		}

@@ -77,15 +77,6 @@ func sendFile(socket, file int, offset int64, left int) error {
 	return nil
 }
 
-// cork holds back partial packets of a socket while on is 1.
-func cork(socket int, on int32) error {
-	_, _, errno := syscall.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(socket), unix.IPPROTO_TCP, unix.TCP_CORK, uintptr(unsafe.Pointer(&on)), unsafe.Sizeof(on), 0)
-	if errno != 0 {
-		return errno
-	}
-	return nil
-}
-
 // allocateAhead allocates blocks after the end of a file, if the file system can do that.
 func allocateAhead(file int, offset, n int64) {
 	_, _ = call(unix.SYS_FALLOCATE, uintptr(file), unix.FALLOC_FL_KEEP_SIZE, uintptr(offset), uintptr(n))

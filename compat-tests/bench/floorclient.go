@@ -135,12 +135,6 @@ func (f *floor) relay(topic string) error {
 	return err
 }
 
-// routes makes the floor copy what clients produce to a topic. It closes the files of the call before.
-func (f *floor) routes(topics relayTopics) error {
-	_, err := f.put(fmt.Sprintf("routes %s %s", topics.in, strings.Join(topics.targets, ",")))
-	return err
-}
-
 // greet makes the floor accept TLS connections with the key and certificate in a file. It returns their
 // address.
 func (f *floor) greet(file string) (addr string, err error) { return f.put("greet " + file) }

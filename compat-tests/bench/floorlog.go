@@ -116,6 +116,6 @@ func (l *floorLog) fetch(r floorRequest, req *kmsg.FetchRequest) error {
 	return sendFile(r.socket, int(file.Fd()), at, n)
 }
 
-func (l *floorLog) produce(int32, []byte) (int64, error) {
+func (l *floorLog) produce([]byte) (int64, error) {
 	return 0, errors.New("segments of a broker are only read")
 }

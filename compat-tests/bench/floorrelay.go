@@ -70,7 +70,7 @@ func checkFloorBatch(batch []byte) error {
 	return nil
 }
 
-func (p *floorRelay) produce(_ int32, batch []byte) (base int64, err error) {
+func (p *floorRelay) produce(batch []byte) (base int64, err error) {
 	if err := checkFloorBatch(batch); err != nil {
 		return 0, err
 	}

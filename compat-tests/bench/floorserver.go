@@ -24,7 +24,7 @@ type floorPartition interface {
 	// fetch sends the records for a request of this one partition, now or later.
 	fetch(r floorRequest, req *kmsg.FetchRequest) error
 	// produce stores a batch and returns the batch's first offset. It may change the batch.
-	produce(partition int32, batch []byte) (int64, error)
+	produce(batch []byte) (int64, error)
 	close()
 }
 
@@ -121,8 +121,6 @@ func (s *floorServer) serve(socket int) error {
 				return errors.New("a fetch of other than one partition")
 			}
 			err = s.partition.Load().fetch(r, fetch)
-		} else if key := kmsg.Key(req.Key()); key == kmsg.ShareFetch || key == kmsg.ShareAcknowledge {
-			err = s.partition.Load().floorPartition.(*floorQueue).share(r, req)
 		} else {
 			err = s.answer(r, req)
 		}
@@ -185,13 +183,7 @@ func (s *floorServer) answer(to floorRequest, req kmsg.Request) error {
 		if len(asked) == 0 {
 			asked = []kmsg.MetadataRequestTopic{{Topic: &partition.topic}}
 		}
-		partitions := make([]kmsg.MetadataResponseTopicPartition, 1)
-		if _, isQueue := partition.floorPartition.(*floorQueue); isQueue {
-			partitions = make([]kmsg.MetadataResponseTopicPartition, queuePartitions)
-		}
-		for i := range partitions {
-			partitions[i] = kmsg.MetadataResponseTopicPartition{Partition: int32(i), Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}
-		}
+		partitions := []kmsg.MetadataResponseTopicPartition{{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}}
 		for _, t := range asked {
 			r.Topics = append(r.Topics, kmsg.MetadataResponseTopic{Topic: t.Topic, Partitions: partitions})
 		}
@@ -216,9 +208,8 @@ func (s *floorServer) answer(to floorRequest, req kmsg.Request) error {
 			return errors.New("a produce to other than one partition")
 		}
 		one := kmsg.NewProduceResponseTopicPartition()
-		one.Partition = of[0].Partitions[0].Partition
 		var err error
-		if one.BaseOffset, err = partition.produce(one.Partition, of[0].Partitions[0].Records); err != nil {
+		if one.BaseOffset, err = partition.produce(of[0].Partitions[0].Records); err != nil {
 			return err
 		}
 		r.Topics = []kmsg.ProduceResponseTopic{{Topic: of[0].Topic, Partitions: []kmsg.ProduceResponseTopicPartition{one}}}

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"math/rand/v2"
-	"path/filepath"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,7 +20,6 @@ const (
 	oursAuto       = "gracchus, prefetch auto"
 	oursKeysInTurn = "gracchus, in order, keys in turn"
 	oursRandomKeys = "gracchus, in order, random keys"
-	orderFloor     = "floor of the order"
 )
 
 const (
@@ -135,19 +133,8 @@ func quickJobTurns(b *bench, subjects []string, producer ...kgo.Opt) []turn {
 		return func(c cluster, q jobQueue) (Values, error) { return quickJobsOnce(b, c, q, key, producer) }
 	}
 	inTurn, random := measure(func(i int) int { return i % keys }), measure(func(int) int { return rand.IntN(keys) })
-	floor := func(c cluster, q jobQueue) (Values, error) {
-		values, err := random(c, q)
-		if err != nil {
-			return nil, err
-		}
-		opening, err := timeToOpen(filepath.Join(c[0].Options.Dirs[0], q.topic+"-0"), quickJobs(b))
-		for _, value := range []string{cpuPer100k, cpuToDeliver} {
-			values[value] += opening.Seconds() * 1e5 / float64(quickJobs(b))
-		}
-		return values, err
-	}
 	turns := []turn{
-		jobTurn(b, orderFloor, floor), jobTurn(b, oursAuto, random, autoSetting),
+		jobTurn(b, oursAuto, random, autoSetting),
 		jobTurn(b, oursKeysInTurn, inTurn, autoSetting, keySetting), jobTurn(b, oursRandomKeys, random, autoSetting, keySetting),
 	}
 	for _, name := range subjects {

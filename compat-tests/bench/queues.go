@@ -61,12 +61,6 @@ func queuesScenario(b *bench) error {
 		subjects = append(subjects, shareSubject(b, oursSynced, cluster{b.start(oursSynced, queueProperties...)}))
 		subjects = append(subjects, rabbitSubjects(b)...)
 	}
-	f, err := startFloor(b.TempDir())
-	if err != nil {
-		return err
-	}
-	b.Cleanup(f.stop)
-	onFloor := queueSubject{theFloor, func(l queueLoad) (*queue, error) { return openFloorQueue(b, f, l) }, 1}
 	long := queueSubject{oursLong, func(l queueLoad) (*queue, error) {
 		l.backlog = b.scale.longBacklog
 		return openShareQueue(b, b.running[ours], l)
@@ -77,7 +71,7 @@ func queuesScenario(b *bench) error {
 		subjects []queueSubject
 	}{
 		{queueSingleCell, single, subjects}, // first, because it warms a JVM fastest
-		{queueBatchCell, batches, slices.Insert(slices.Clone(subjects), 1, onFloor)},
+		{queueBatchCell, batches, subjects},
 		{queueLatencyCell, paced, subjects},
 		{queueBacklogCell, backlog, slices.Insert(slices.Clone(subjects), 1, long)},
 	} {

@@ -40,12 +40,7 @@ func relayTurns(b *bench, l relayLoad) []turn {
 func routesScenario(b *bench) error {
 	b.progress.at(0, 1, routesCell)
 	l := relayLoad{messages: b.scale.batchedMessages, senders: 1, batch: relayBatch, targets: len(patterns)}
-	f, err := startFloor(b.TempDir())
-	if err != nil {
-		return err
-	}
-	b.Cleanup(f.stop)
-	turns := append(relayTurns(b, l), turn{theFloor, func() (Values, error) { return routesOnFloor(b, f, l) }})
+	turns := relayTurns(b, l)
 	if b.withPeers() {
 		synced, rabbit, fewer := cluster{b.start(oursSynced)}, startRabbitMQ(b), l
 		fewer.messages = b.scale.singleMessages

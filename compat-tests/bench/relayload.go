@@ -136,7 +136,7 @@ func relayOnce(b *bench, c cluster, l relayLoad) (Values, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create the topics: %w", err)
 	}
-	measured, err := relayTurn(b, c.addr(), c.spent, topics, l)
+	measured, err := relayTurn(b, c, topics, l)
 	if err != nil {
 		return nil, err
 	}
@@ -151,21 +151,8 @@ func relayOnce(b *bench, c cluster, l relayLoad) (Values, error) {
 	return measured, nil
 }
 
-// routesOnFloor measures one turn of the floor.
-func routesOnFloor(b *bench, f *floor, l relayLoad) (Values, error) {
-	topics := relayTopics{in: b.topic()}
-	for range l.targets {
-		topics.targets = append(topics.targets, b.topic())
-	}
-	if err := f.routes(topics); err != nil {
-		return nil, err
-	}
-	measured, err := relayTurn(b, f.kafka, f.spent, topics, l)
-	return measured, errors.Join(err, f.routes(topics)) // the second call frees the files
-}
-
 // relayTurn sends the load, and receives it from each target.
-func relayTurn(b *bench, addr string, spent func(func() error) (time.Duration, error), topics relayTopics, l relayLoad) (Values, error) {
+func relayTurn(b *bench, c cluster, topics relayTopics, l relayLoad) (Values, error) {
 	release, err := backFreeMemory(int64(2+l.targets)*int64(l.messages)*messageBytes + spare)
 	if err != nil {
 		return nil, err
@@ -178,12 +165,12 @@ func relayTurn(b *bench, addr string, spent func(func() error) (time.Duration, e
 	ctx, cancel := context.WithTimeout(context.Background(), loadLimit)
 	defer cancel()
 	arrived := make([]*arrivals, len(topics.targets))
-	cpu, err := spent(func() error {
+	cpu, err := c.spent(func() error {
 		return together(len(arrived)+l.senders, func(i int) (err error) {
 			if i < len(arrived) {
-				arrived[i], err = receiveAll(ctx, addr, topics.targets[i], l.messages)
+				arrived[i], err = receiveAll(ctx, c.addr(), topics.targets[i], l.messages)
 			} else {
-				err = l.send(ctx, addr, topics.in, i-len(arrived), values)
+				err = l.send(ctx, c.addr(), topics.in, i-len(arrived), values)
 			}
 			if err != nil {
 				cancel()

@@ -125,25 +125,6 @@ func largeCluster(b *bench, subject string, times int, rounds []Round) error {
 			return err
 		}
 	}
-	return largeClusterFloors(b, c, topics, rounds)
-}
-
-// largeClusterFloors kills the cluster, and fills in the floor's values of each round.
-func largeClusterFloors(b *bench, c cluster, topics []string, rounds []Round) (err error) {
-	b.progress.say(theFloor)
-	for _, broker := range c {
-		broker.Kill()
-	}
-	for _, round := range rounds {
-		values := Values{}
-		if values[untilReady], err = restartFloor(c[0].Options.Dirs[0]); err != nil {
-			return err
-		}
-		if values[leadersMoved], err = failoverFloor(c[0].Options.ZooKeeper, topics, b.scale.clients/2); err != nil {
-			return err
-		}
-		round[theFloor] = values
-	}
 	return nil
 }
 

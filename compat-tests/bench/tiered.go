@@ -154,19 +154,8 @@ func copyOnce(b *bench, c cluster) (Values, error) {
 	return v, b.drop(c, t.name)
 }
 
-func measureCopies(b *bench, s *store) error {
-	f, err := startFloor(b.TempDir())
-	if err != nil {
-		return err
-	}
-	defer f.stop()
-	local, err := fillTiered(b, b.running[ours], 1, copiedSegments, b.scale.backlog)
-	if err != nil {
-		return err
-	}
-	turns := b.turns(func(c cluster) (Values, error) { return copyOnce(b, c) })
-	err = b.measureLoad(copyCell, remoteReading.cpu(), b.scale.tieredRounds, append(turns, turn{theFloor, func() (Values, error) { return f.copyOnce(s, local) }}))
-	return errors.Join(err, b.drop(b.running[ours], local.name))
+func measureCopies(b *bench, _ *store) error {
+	return b.measureLoad(copyCell, remoteReading.cpu(), b.scale.tieredRounds, b.turns(func(c cluster) (Values, error) { return copyOnce(b, c) }))
 }
 
 func measureSlowStore(b *bench, s *store) error {
