@@ -105,7 +105,7 @@ func waitingCells(b *bench, many manyPartitions, part, parts int) error {
 			if err != nil {
 				return nil, err
 			}
-			values, err := measureIdle(b, c)
+			values, err := idleFor(b.scale.periodic, c.pids()...)
 			return values, errors.Join(err, stop())
 		}))
 		if err != nil {

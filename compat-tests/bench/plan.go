@@ -19,6 +19,7 @@ type scale struct {
 	short        int           // rounds with short turns, for small differences
 	latency      time.Duration // duration of a turn at a fixed rate
 	idle         time.Duration // duration of a turn with little or no load
+	periodic     time.Duration // the same with many partitions; shorter turns get unequal shares of Kafka's periodic work
 	starts       int           // rounds of starting with an empty directory
 	restarts     int           // rounds of starting after kill -9
 	long         int           // rounds of slow measurements
@@ -73,7 +74,7 @@ func scales() map[string]scale {
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 3 * time.Second,
 			backlog: 400e6, grownTopics: 10, longIdle: 30 * time.Second, remoteSegments: 1e5, tieredRounds: 7,
-			restartEvery: 15 * time.Second,
+			restartEvery: 15 * time.Second, periodic: 15 * time.Second,
 		},
 		"full": {
 			name: "full", rounds: 5, warmUp: 6 * time.Minute, every: 1, heat: 200e6, smallBatches: 150e6, largeBatches: 600e6, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
@@ -85,7 +86,7 @@ func scales() map[string]scale {
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 4 * time.Second,
 			backlog: 1e9, grownTopics: 10, longIdle: time.Minute, remoteSegments: 1e5, tieredRounds: 7,
-			restartEvery: 15 * time.Second,
+			restartEvery: 15 * time.Second, periodic: 15 * time.Second,
 		},
 		"tiny": {
 			name: "tiny", rounds: 1, every: 5, heat: 1e6, smallBatches: 1e6, largeBatches: 3e6, short: 1, latency: 200 * time.Millisecond, idle: 100 * time.Millisecond,
@@ -97,6 +98,7 @@ func scales() map[string]scale {
 			queuedMessages: 50, longBacklog: 2000,
 			clients: 20, crowd: time.Millisecond, diskless: true,
 			backlog: 3e6, grownTopics: 1, longIdle: 10 * time.Millisecond, remoteSegments: 100, tieredRounds: 1,
+			periodic: 100 * time.Millisecond,
 		},
 	}
 }
