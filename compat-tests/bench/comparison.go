@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -14,7 +15,7 @@ type figure struct{ scenario, cell, value string }
 // can show a JVM without the evidence that it was warm.
 type comparison struct {
 	figure
-	note         string    // how the work differs
+	notes        []string  // how the work differs
 	other        string    // "" if only Gracchus has the figure
 	ours, theirs float64   // medians; theirs is NaN for a JVM that was not warm
 	ratios       []float64 // ours by theirs, for each round that counts
@@ -55,7 +56,7 @@ func (c Cell) comparisons(scenario string) []comparison {
 		equal := c.compare(figure{scenario: scenario, cell: withSetting(c.Name, e.setting)}, e.subject, e.peers)
 		for i := range all {
 			if len(equal) > 0 && slices.Contains(e.peers, all[i].other) {
-				all[i].note = e.skipped
+				all[i].notes = append(all[i].notes, e.skipped)
 			}
 		}
 		all = append(all, equal...)
@@ -71,6 +72,7 @@ func (c Cell) compare(f figure, subject string, others []string) (all []comparis
 		for _, other := range others {
 			if len(c.column(other, f.value)) > 0 {
 				row.other, row.theirs, row.ratios = other, proven.median(other, f.value), proven.ratios(subject, other, f.value)
+				row.notes = proven.unequalRates(subject, other, f.value)
 				all = append(all, row)
 			}
 		}
@@ -79,6 +81,23 @@ func (c Cell) compare(f figure, subject string, others []string) (all []comparis
 		}
 	}
 	return all
+}
+
+// equalRates is the largest ratio of two rates at which latencies need no note.
+const equalRates = 1.25
+
+// unequalRates returns a note if a value is a latency, and two subjects had it at different rates.
+func (c Cell) unequalRates(subject, other, value string) (notes []string) {
+	if value != p50 && value != p99 {
+		return nil
+	}
+	for _, name := range c.valuesOf(subject) {
+		times := median(c.ratios(subject, other, name))
+		if (figure{value: name}).isRate() && max(times, 1/times) > equalRates {
+			notes = append(notes, fmt.Sprintf("Gracchus has %s times the %s", ratio(times), name))
+		}
+	}
+	return notes
 }
 
 // find returns a comparison. Its values are NaN if it was not measured.
@@ -91,7 +110,7 @@ func find(all []comparison, f figure, other string) comparison {
 
 // descriptive are the values that describe a load or explain a cost. More or less of them is not better.
 var descriptive = []string{
-	batchIs, request, perRequest, clientP99, leaderships, switchesPerRequest, coresBusy, requestsEach, statesEach, markersEach,
+	batchIs, request, perRequest, clientP99, leaderships, switchesPerRequest, coresBusy, requestsEach, statesEach, markersEach, pacedRate,
 }
 
 func (f figure) isRate() bool {

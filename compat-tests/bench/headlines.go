@@ -44,8 +44,8 @@ func headlineTable(all []comparison) string {
 		if c.other != kafka {
 			what += " (" + c.other + ")"
 		}
-		if c.note != "" {
-			what += "; " + c.note
+		for _, note := range c.notes {
+			what += "; " + note
 		}
 		rows = append(rows, append([]string{what}, c.columns()...))
 	}

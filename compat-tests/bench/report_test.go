@@ -122,6 +122,22 @@ func TestSummaryComparesBuilds(t *testing.T) {
 	wantLines(t, summary(r, scenarios()), "| small | cpu | "+earlier+" | 2.50 | 4.00 | 0.63 (0.50–0.75) | 2 |", "| small | own | | 1.00 | | |")
 }
 
+func TestLatenciesNameUnequalRates(t *testing.T) {
+	cell := func(name string, ourRate float64) Cell {
+		c := warmCell(name, p99, 3, 2, 1)
+		c.Rounds[0][ours][transactionsASecond], c.Rounds[0][kafka][transactionsASecond] = ourRate, 100
+		return c
+	}
+	r := &Results{}
+	r.put(Measured{Scenario: "transactions", Cells: []Cell{cell("faster", 600), cell("slower", 50), cell("equal", 110)}})
+	wantLines(t, summary(r, scenarios()),
+		"| faster | p99 ms | kafka | 3.00 | 2.00 | 1.50 | 1 | Gracchus has 6.00 times the transactions/s |",
+		"| slower | p99 ms | kafka | 3.00 | 2.00 | 1.50 | 1 | Gracchus has 0.50 times the transactions/s |",
+		"| equal | p99 ms | kafka | 3.00 | 2.00 | 1.50 | 1 | |",
+		"| faster | p99 ms | floor | 3.00 | 1.00 | 3.00 | 1 | |",
+		"| faster | transactions/s | kafka | 600 | 100 | 6.00 | 1 | |")
+}
+
 func readPage(t *testing.T, root, page string) string {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join(root, page))

@@ -32,7 +32,7 @@ func comparisonTable(all []comparison) string {
 		if len(c.ratios) > 0 {
 			rounds = strconv.Itoa(len(c.ratios))
 		}
-		rows = append(rows, slices.Concat([]string{c.cell, c.value, c.other}, c.columns(), []string{rounds, c.note}))
+		rows = append(rows, slices.Concat([]string{c.cell, c.value, c.other}, c.columns(), []string{rounds, strings.Join(c.notes, "; ")}))
 	}
 	return table("lllrrrrl", []string{"", "", "Beside", "Gracchus", "The other", "Ratio", "Rounds", ""}, rows)
 }

@@ -16,6 +16,7 @@ import (
 
 const (
 	transactionsASecond = "transactions/s"
+	pacedRate           = "paced transactions/s" // the client sets it
 	cpuPerTransaction   = "cpu µs/transaction"
 	requestsEach        = "requests/transaction" // requests that the client sends
 	statesEach          = "states/transaction"   // records of __transaction_state
@@ -29,19 +30,23 @@ const (
 	transactionPartitions = 8
 )
 
-// transactingProducers are the numbers of producers that run transactions at the same time in
-// the cells of the transaction scenarios.
-var transactingProducers = []int{8, 1}
-
-func transactionsCell(producers, version int) string {
-	if producers == 1 {
-		return fmt.Sprintf("1 producer, version %d", version)
-	}
-	return fmt.Sprintf("%d producers, version %d", producers, version)
+// transactionLoad is a number of producers that run transactions at the same time.
+type transactionLoad struct {
+	name      string
+	producers int
+	interval  time.Duration // between the starts of a producer's transactions; 0 means no pause
 }
 
-// transactionsScenario measures producers on one broker. Each begins a transaction as soon as
-// its last one is committed.
+// pacedTransactions is slow enough for each broker, so that all have the same rate.
+var pacedTransactions = transactionLoad{"200 a second", 8, 40 * time.Millisecond}
+
+var transactionLoads = []transactionLoad{{"8 producers", 8, 0}, {"1 producer", 1, 0}, pacedTransactions}
+
+func (l transactionLoad) cell(version int) string {
+	return fmt.Sprintf("%s, version %d", l.name, version)
+}
+
+// transactionsScenario measures transactional producers on one broker.
 func transactionsScenario(b *bench) error {
 	b.startAll()
 	if b.withPeers() {
@@ -69,8 +74,7 @@ func measureTransactions(b *bench, modern []string) error {
 func measureVersion(b *bench, version int, subjects []string, opts ...kgo.Opt) error {
 	for _, subject := range subjects {
 		err := heatJVM(b, subject, func(c cluster) error {
-			const producers = 100 // each one sleeps after most transactions
-			all, err := openTransactors(b, c, producers, opts)
+			all, err := openTransactors(b, c, transactionLoad{producers: 100}, opts) // each one sleeps after most transactions
 			if err != nil {
 				return err
 			}
@@ -82,12 +86,12 @@ func measureVersion(b *bench, version int, subjects []string, opts ...kgo.Opt) e
 			return err
 		}
 	}
-	for i, producers := range transactingProducers {
-		name := transactionsCell(producers, version)
-		b.progress.at((version-1)*len(transactingProducers)+i, 2*len(transactingProducers), name)
+	for i, l := range transactionLoads {
+		name := l.cell(version)
+		b.progress.at((version-1)*len(transactionLoads)+i, 2*len(transactionLoads), name)
 		var turns []turn
 		for _, subject := range subjects {
-			all, err := openTransactors(b, b.running[subject], producers, opts)
+			all, err := openTransactors(b, b.running[subject], l, opts)
 			if err != nil {
 				return err
 			}
@@ -102,10 +106,10 @@ func measureVersion(b *bench, version int, subjects []string, opts ...kgo.Opt) e
 }
 
 // openTransactors connects producers to a new topic. Each runs a first transaction, which finds its coordinator and leader.
-func openTransactors(b *bench, c cluster, producers int, opts []kgo.Opt) (*transactors, error) {
-	a := &transactors{topic: b.topic(), value: b.payload.values(transactionValue)[0]}
+func openTransactors(b *bench, c cluster, l transactionLoad, opts []kgo.Opt) (*transactors, error) {
+	a := &transactors{topic: b.topic(), value: b.payload.values(transactionValue)[0], interval: l.interval}
 	err := createTopics(c.addr(), transactionPartitions, a.topic)
-	for i := 0; i < producers && err == nil; i++ {
+	for i := 0; i < l.producers && err == nil; i++ {
 		err = a.open(c.addr(), b.group(), opts)
 	}
 	if err == nil {
@@ -142,10 +146,14 @@ func (a *transactors) measure(c cluster, limit time.Duration) (Values, error) {
 	}
 	count := float64(len(took))
 	slices.Sort(took)
+	rateName := transactionsASecond
+	if a.interval > 0 {
+		rateName = pacedRate
+	}
 	return Values{
-		transactionsASecond: count / lasted.Seconds(),
-		cpuPerTransaction:   float64(cpu.Microseconds()) / count,
-		p50:                 percentile(took, 0.5), p99: percentile(took, 0.99),
+		rateName:          count / lasted.Seconds(),
+		cpuPerTransaction: float64(cpu.Microseconds()) / count,
+		p50:               percentile(took, 0.5), p99: percentile(took, 0.99),
 		requestsEach: float64(requests) / count,
 		statesEach:   float64(after[1]-before[1]) / count,
 		markersEach:  float64(after[0]-before[0])/count - transactionRecords,
@@ -170,6 +178,7 @@ func recordsIn(addr string, topics ...string) ([]int64, error) {
 type transactors struct {
 	topic    string
 	value    []byte
+	interval time.Duration
 	clients  []*kgo.Client
 	requests atomic.Int64
 }
@@ -201,7 +210,10 @@ func (a *transactors) close() {
 func (a *transactors) run(limit time.Duration) ([]float64, error) {
 	took := make([][]float64, len(a.clients))
 	err := together(len(a.clients), func(i int) error {
-		for begin := time.Now(); len(took[i]) == 0 || time.Since(begin) < limit; {
+		begin := time.Now()
+		due := begin.Add(a.interval * time.Duration(i) / time.Duration(len(a.clients)))
+		for ; len(took[i]) == 0 || time.Since(begin) < limit; due = due.Add(a.interval) {
+			time.Sleep(time.Until(due))
 			ms, err := a.transact(a.clients[i])
 			if err != nil {
 				return err
