@@ -17,51 +17,64 @@ func producing(batch int, codec string) string {
 	return load{record: 1 << 10, batch: batch, codec: codec, acks: "all"}.String()
 }
 
-func headlines() []headline {
-	consuming := reading{load{record: 1 << 10, batch: 1 << 20, codec: "none"}, defaultFetch}.String()
+// leads are the first headlines. The README shows them too.
+func leads() []headline {
 	return []headline{
 		{"peak memory under load; Kafka has a heap of 1 GiB: MB", figure{"memory", underLoad, peak}, kafka},
 		{"start to the first acknowledged record: ms", figure{"startup", startupCell, firstRecord}, kafka},
 		{"fail-over of the controller with 10,000 partitions, after its session ends: s", figure{"cluster-failover", failoverCell, leadersMoved}, kafka},
-		{"producer to consumer, 2,000 records a second: p99.9, ms", figure{"latency", latencyCell, p999}, kafka},
-		{"an idle fetch over 10,000 partitions: CPU µs", figure{"partitions", fetchOfAll, cpuPerFetch}, kafka},
+		{"producer to consumer, 2,000 records a second: p99, ms", figure{"latency", latencyCell, p99}, kafka},
+		{"10,000 idle partitions with one consumer: CPU ms a minute", figure{"partitions", idleWith, cpuPerMinute}, kafka},
+	}
+}
+
+func headlines() []headline {
+	consuming := reading{load{record: 1 << 10, batch: 1 << 20, codec: "none"}, defaultFetch}.String()
+	return append(leads(), []headline{
+		{"1,000 producers, a broker with one core: requests a second, more is better", figure{"one-core", oneCoreCell, batchesASecond}, kafka},
 		{"1,000 producers, 5,000 requests a second: CPU µs per batch", figure{"many-clients", manyProducers, cpuPerBatch}, kafka},
 		{"produce, batches of 16 KiB: CPU s/GB", figure{"produce", producing(smallBatch, "none"), cpuPerGB}, kafka},
 		{"the same with lz4", figure{"produce", producing(smallBatch, "lz4"), cpuPerGB}, kafka},
 		{"the same with lz4 and `record.validation=full`", figure{"produce", withSetting(producing(smallBatch, "lz4"), fullValidation), cpuPerGB}, kafka},
 		{"consume, 1 MiB a fetch: CPU s/GB", figure{"consume", consuming, cpuPerGB}, kafka},
+		{"200 transactions a second, version 2: CPU µs each", figure{"transactions", pacedTransactions.cell(2), cpuPerTransaction}, kafka4},
 		{"1,000 new TLS connections, RSA-2048: CPU s", figure{"tls", "connections, " + keyRSA, cpuPer1000}, kafka},
+		{"the same with ECDSA P-256", figure{"tls", "connections, " + keyECDSA, cpuPer1000}, kafka},
 		{"tiered storage, remote read: CPU s/GB", figure{"tiered", copyCell, remoteReading.cpu()}, kafka},
 		{"queue, 100,000 single messages: CPU s", figure{"queues", queueSingleCell, cpuPer100k}, kafka4},
 		{"100,000 half messages with their commits: CPU s", figure{"relay-half", halfAloneCell, cpuPer100k}, rocketMQ},
-	}
+	}...)
 }
 
-// headlineTable returns the headlines, the worst processor time, and the worst of all other figures.
-func headlineTable(all []comparison) string {
+// worst returns the worst processor time, and the worst of all other figures.
+func worst(all []comparison) (found []headline) {
+	all = ranked(all)
+	for _, kind := range []struct {
+		what string
+		cpu  bool
+	}{{"worst CPU time", true}, {"worst other figure", false}} {
+		if i := slices.IndexFunc(all, func(c comparison) bool { return c.isCPU() == kind.cpu }); i >= 0 {
+			c := all[i]
+			found = append(found, headline{fmt.Sprintf("**%s:** %s, %s: %s", kind.what, c.scenario, c.cell, c.value), c.figure, c.other})
+		}
+	}
+	return found
+}
+
+// headlineTable returns a table with a row for each headline. peer is the heading of the peers' column.
+func headlineTable(all []comparison, peer string, shown []headline) string {
 	var rows [][]string
-	add := func(what string, c comparison) {
-		if c.other != kafka {
-			what += " (" + c.other + ")"
+	for _, h := range shown {
+		what, c := h.what, find(all, h.figure, h.peer)
+		if h.peer != kafka {
+			what += " (" + h.peer + ")"
 		}
 		for _, note := range c.notes {
 			what += "; " + note
 		}
 		rows = append(rows, append([]string{what}, c.columns()...))
 	}
-	for _, h := range headlines() {
-		add(h.what, find(all, h.figure, h.peer))
-	}
-	all = ranked(all)
-	for _, worst := range []struct {
-		what string
-		cpu  bool
-	}{{"worst CPU time", true}, {"worst other figure", false}} {
-		if i := slices.IndexFunc(all, func(c comparison) bool { return c.isCPU() == worst.cpu }); i >= 0 {
-			add(fmt.Sprintf("**%s:** %s, %s: %s", worst.what, all[i].scenario, all[i].cell, all[i].value), all[i])
-		}
-	}
-	return table("lrrr", []string{"", "Gracchus", "Peer", "Of the peer"}, rows)
+	return table("lrrr", []string{"", "Gracchus", peer, "Ratio (range)"}, rows)
 }
 
 // rangeOf returns the README's sentences about all comparisons with Kafka.

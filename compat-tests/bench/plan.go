@@ -138,15 +138,15 @@ func scenarios() []scenario {
 	return []scenario{
 		{
 			name: "produce", about: "processor time of producing, over size of records and batches, codec, acks",
-			quick: 180 * time.Second, full: 17 * time.Minute, run: produceScenario,
+			quick: 180 * time.Second, full: 14 * time.Minute, run: produceScenario,
 		},
 		{
 			name: "consume", about: "processor time of consuming, over size of records and batches, codec",
-			quick: 140 * time.Second, full: 7 * time.Minute, run: consumeScenario,
+			quick: 140 * time.Second, full: 9 * time.Minute, run: consumeScenario,
 		},
 		{
 			name: "latency", about: "from the producer's schedule to the consumer, at 2,000 records a second",
-			quick: 80 * time.Second, full: 230 * time.Second, run: latencyScenario,
+			quick: 80 * time.Second, full: 5 * time.Minute, run: latencyScenario,
 		},
 		{
 			name: "tls", about: "TLS 1.3: processor time of producing, consuming and of new connections",
@@ -158,7 +158,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "many-clients", about: "small requests of 1,000 producers, with 200 waiting consumers, and with 50 partitions in each",
-			quick: 2 * time.Minute, full: 6 * time.Minute, run: manyClientsScenario,
+			quick: 2 * time.Minute, full: 12 * time.Minute, run: manyClientsScenario,
 		},
 		{
 			name: "one-core", about: "the highest rate of small requests of a broker that has one core",
@@ -182,7 +182,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "partitions", about: "10,000 partitions: creating them, idle, ten of them active, the cost of an idle fetch",
-			quick: 180 * time.Second, full: 300 * time.Second, run: partitionsScenario,
+			quick: 180 * time.Second, full: 15 * time.Minute, run: partitionsScenario,
 		},
 		{
 			name: "connections", about: "5,000 idle connections: memory and processor time",
@@ -190,7 +190,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "startup", about: "from exec to the first acknowledged record, in an empty directory",
-			quick: 25 * time.Second, full: 45 * time.Second, run: startupScenario,
+			quick: 25 * time.Second, full: time.Minute, run: startupScenario,
 		},
 		{
 			name: "restart", about: "the same after kill -9, with records in 1,000 partitions",
@@ -198,7 +198,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "memory", about: "resident when idle and under load",
-			quick: 35 * time.Second, full: 80 * time.Second, run: memoryScenario,
+			quick: 35 * time.Second, full: 3 * time.Minute, run: memoryScenario,
 		},
 		{
 			name: "group-commits", about: "processor time of committing offsets, with 8 and 500 groups",
@@ -226,7 +226,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "transactions", about: "transactions of ten records, of one producer and of eight",
-			quick: 60 * time.Second, full: 130 * time.Second, run: transactionsScenario,
+			quick: 60 * time.Second, full: 10 * time.Minute, run: transactionsScenario,
 		},
 		{
 			name: "relay-routes", about: "processor time of routes to three targets, beside RabbitMQ",
@@ -234,7 +234,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "relay-half", about: "processor time of half messages with their commits, beside RocketMQ",
-			quick: 90 * time.Second, full: 4 * time.Minute, run: halfScenario,
+			quick: 90 * time.Second, full: 5 * time.Minute, run: halfScenario,
 		},
 		{
 			name: "relay-timers", about: "processor time and lateness of timers, beside RocketMQ",
@@ -262,7 +262,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "cluster-failover", about: "three brokers: 10,000 partitions, the controller killed",
-			quick: 300 * time.Second, full: 400 * time.Second, run: failoverScenario,
+			quick: 300 * time.Second, full: 10 * time.Minute, run: failoverScenario,
 		},
 		{
 			name: "cluster-shutdown", about: "three brokers: from SIGTERM to the end of one that leads 1,000 partitions",

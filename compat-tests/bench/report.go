@@ -19,8 +19,9 @@ func resultsFile(root string) string {
 func writeReport(root string, r *Results) error {
 	all := comparisons(r, scenarios())
 	for _, part := range []struct{ page, name, content string }{
-		{performancePage, "results", headlineTable(all)},
+		{performancePage, "results", headlineTable(all, "Peer", append(headlines(), worst(all)...))},
 		{performancePage, "machines", machinesOf(r)},
+		{readme, "leads", headlineTable(all, "Kafka "+kafkaVersion, leads())},
 		{readme, "range", rangeOf(all)},
 	} {
 		file := filepath.Join(root, part.page)

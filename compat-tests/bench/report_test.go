@@ -172,7 +172,8 @@ func TestReport(t *testing.T) {
 	if rows := strings.Count(page, "\n|") - 2; rows > 25 {
 		t.Errorf("the page has %d rows, want at most 25", rows)
 	}
-	wantLines(t, readPage(t, root, readme), "In 5 comparisons, Gracchus needs from 0.20 to 1.20 of", "The median is 0.60.", "ahead in 2 of all 7 figures")
+	wantLines(t, readPage(t, root, readme), "In 5 comparisons, Gracchus needs from 0.20 to 1.20 of", "The median is 0.60.", "ahead in 2 of all 7 figures",
+		"| start to the first acknowledged record: ms | – | – | – |")
 }
 
 func TestRangeCountsClearLosses(t *testing.T) {
