@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -24,7 +23,8 @@ const kafkaVersion = "3.9.2"
 func thisRun(s scale, now time.Time) Run {
 	r := Run{
 		Date: now.Format(time.DateOnly), Scale: s.name, CPU: cpuModel(), Cores: runtime.NumCPU(),
-		Go: strings.TrimPrefix(runtime.Version(), "go"), Java: javaVersion(), Kafka: kafkaVersion, Gracchus: commit(), Load: loadAverage(), TCP: congestionControlled(),
+		Go: strings.TrimPrefix(runtime.Version(), "go"), Java: javaVersion(), Kafka: kafkaVersion, Gracchus: commit(),
+		Load: otherLoad(readLoadAverage), TCP: congestionControlled(),
 	}
 	var info unix.Sysinfo_t
 	if unix.Sysinfo(&info) == nil {
@@ -51,15 +51,27 @@ func cpuModel() string {
 	return runtime.GOARCH
 }
 
-// loadAverage returns the load average of the last minute, or 0 if it is unknown.
-func loadAverage() float64 {
-	content, err := os.ReadFile("/proc/loadavg")
-	if err != nil {
+// otherLoad returns the load average of the last minute, or 0 if the machine is idle now. A run that has just ended
+// leaves a high average, but does not disturb the next one. read returns the text of /proc/loadavg.
+func otherLoad(read func() string) float64 {
+	var average float64
+	running := make([]float64, 21)
+	for i := range running {
+		time.Sleep(10 * time.Millisecond)
+		if _, err := fmt.Sscanf(read(), "%f %f %f %f/", &average, new(float64), new(float64), &running[i]); err != nil {
+			return 0
+		}
+	}
+	if median(running) <= 1 { // this thread counts too
 		return 0
 	}
-	first, _, _ := strings.Cut(string(content), " ")
-	load, _ := strconv.ParseFloat(first, 64)
-	return load
+	return average
+}
+
+// readLoadAverage returns "" on a system without the file.
+func readLoadAverage() string {
+	content, _ := os.ReadFile("/proc/loadavg")
+	return string(content)
 }
 
 func javaVersion() string {

@@ -20,7 +20,7 @@ func writeReport(root string, r *Results) error {
 	all := comparisons(r, scenarios())
 	for _, part := range []struct{ page, name, content string }{
 		{performancePage, "results", headlineTable(all, "Peer", append(headlines(), worst(all)...))},
-		{performancePage, "machines", machinesOf(r)},
+		{performancePage, "machines", machinesOf(r) + stolenFrom(r)},
 		{readme, "leads", headlineTable(all, "Kafka "+kafkaVersion, leads())},
 		{readme, "range", rangeOf(all)},
 	} {
@@ -66,6 +66,21 @@ func machinesOf(r *Results) string {
 		fmt.Fprintf(&out, "- %s\n", machine)
 	}
 	return out.String()
+}
+
+// stolenFrom names the scenarios of the headlines that the host has disturbed. It returns "" if there are none.
+func stolenFrom(r *Results) string {
+	var disturbed []string
+	for _, s := range scenarios() {
+		shown := slices.ContainsFunc(headlines(), func(h headline) bool { return h.scenario == s.name })
+		if stolen := r.of(s.name).Run.Stolen; shown && stolen > 0 {
+			disturbed = append(disturbed, fmt.Sprintf("`%s` %d %%", s.name, stolen))
+		}
+	}
+	if len(disturbed) == 0 {
+		return ""
+	}
+	return "- The host took a part of the processors' time. The worst turns lost: " + strings.Join(disturbed, ", ") + ".\n"
 }
 
 // between replaces the text between two markers of a page.

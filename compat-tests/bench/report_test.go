@@ -164,6 +164,7 @@ func TestReport(t *testing.T) {
 	root := reportOf(t, someResults())
 	page := readPage(t, root, performancePage)
 	wantLines(t, page,
+		"The worst turns lost: `produce` 7 %.",
 		"| produce, batches of 16 KiB: CPU s/GB | 2.00 | | not warm |",
 		"| the same with lz4; Gracchus does not decompress | 2.00 | 10.0 | 0.20 |",
 		"| start to the first acknowledged record: ms | – | – | – |",

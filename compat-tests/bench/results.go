@@ -40,7 +40,7 @@ type Run struct {
 	Kafka    string
 	Gracchus string  // commit
 	TCP      string  `json:",omitempty"` // what controls congestion; unknown before that mattered
-	Load     float64 // load average of the minute before; above 1, other programs were running
+	Load     float64 // load average of the minute before; see otherLoad
 	// Stolen is the percentage of the processors' time that the host of the virtual machine took in the
 	// roughest turn, 0 if that was hardly any.
 	Stolen int `json:",omitempty"`
