@@ -237,36 +237,3 @@ func (c Cluster) Confirm(ctx context.Context, moves []plan.Move) error {
 	}
 	return differs // a broker that has just died need not confirm anything
 }
-
-// Elect lets the preferred replicas of partitions lead, where they run and are in sync.
-func (c Cluster) Elect(ctx context.Context, ids []plan.ID) error {
-	ids = slices.Compact(slices.SortedFunc(slices.Values(ids), plan.ID.Compare))
-	return c.awaitBrokers(ctx, func(broker int32) error {
-		s, err := c.metadata(ctx, c.broker(broker))
-		if err != nil {
-			return err
-		}
-		req := kmsg.NewPtrElectLeadersRequest()
-		req.TimeoutMillis = c.timeoutMillis()
-		for _, id := range ids {
-			p := s.partition(id)
-			if p == nil || len(p.Replicas) == 0 || p.Leader == p.Replicas[0] || !slices.Contains(p.ISR, p.Replicas[0]) || s.Broker(p.Replicas[0]) == nil {
-				continue
-			}
-			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != id.Topic {
-				req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: id.Topic})
-			}
-			t := &req.Topics[len(req.Topics)-1]
-			t.Partitions = append(t.Partitions, id.Partition)
-		}
-		if len(req.Topics) == 0 {
-			return nil
-		}
-		resp, err := req.RequestWith(ctx, controller{c})
-		if err != nil {
-			return err
-		}
-		// The next attempt sees which elections have succeeded.
-		return cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("some partitions do not have their preferred leader yet: run gracchus topic elect"))
-	})
-}

@@ -1,0 +1,57 @@
+package moves
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+)
+
+// Elect lets the preferred replicas of partitions lead, where they run and are in sync.
+func (c Cluster) Elect(ctx context.Context, ids []plan.ID) error {
+	ids = slices.Compact(slices.SortedFunc(slices.Values(ids), plan.ID.Compare))
+	err := c.awaitBrokers(ctx, func(broker int32) error {
+		s, err := c.metadata(ctx, c.broker(broker))
+		if err != nil {
+			return err
+		}
+		req := kmsg.NewPtrElectLeadersRequest()
+		if req.Topics = neededElections(s, ids); len(req.Topics) == 0 {
+			return nil
+		}
+		// Kafka sometimes misses the end of an election, and responds only after the request's timeout.
+		// A short timeout leaves time for the next attempt, which sees the new leaders in the metadata.
+		req.TimeoutMillis = c.timeoutMillis() / 10
+		resp, err := req.RequestWith(ctx, controller{c})
+		if err != nil {
+			return err
+		}
+		return cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("some partitions do not have their preferred leader yet"))
+	})
+	if err != nil {
+		return fmt.Errorf("cannot elect the preferred leaders: %w; run gracchus topic elect", err)
+	}
+	return nil
+}
+
+// neededElections returns the partitions whose preferred replica could lead but does not. The ids must be in order.
+func neededElections(s *State, ids []plan.ID) (topics []kmsg.ElectLeadersRequestTopic) {
+	for _, id := range ids {
+		p := s.partition(id)
+		if p == nil || len(p.Replicas) == 0 || p.Leader == p.Replicas[0] || !slices.Contains(p.ISR, p.Replicas[0]) || s.Broker(p.Replicas[0]) == nil {
+			continue
+		}
+		if n := len(topics); n == 0 || topics[n-1].Topic != id.Topic {
+			topics = append(topics, kmsg.ElectLeadersRequestTopic{Topic: id.Topic})
+		}
+		t := &topics[len(topics)-1]
+		t.Partitions = append(t.Partitions, id.Partition)
+	}
+	return topics
+}
