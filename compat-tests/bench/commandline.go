@@ -193,7 +193,7 @@ func measure(c command, r *Results, p *progress, keep func() error) error {
 		all += s.expected(c.scale)
 	}
 	p.plan(expected)
-	p.print(fmt.Sprintf("%s: %s; about %s on two quiet cores, plus the warm-ups of JVMs", c.scale.name, strings.Join(names(c.scenarios), ", "), minutes(all)))
+	p.print(fmt.Sprintf("%s: %s; about %s on two quiet cores, or longer if a JVM warms up slowly", c.scale.name, strings.Join(names(c.scenarios), ", "), minutes(all)))
 	this := thisRun(c.scale, time.Now())
 	var failed []error
 	for i, s := range c.scenarios {

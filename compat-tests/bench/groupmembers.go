@@ -89,7 +89,7 @@ func heartbeatsOnce(b *bench, c cluster, topic string) (Values, error) {
 		return nil, err
 	}
 	stop := all.beat()
-	values, err := measureIdle(b, c)
+	values, err := idleFor(b.scale.idle, c.pids()...)
 	if err := errors.Join(err, stop()); err != nil {
 		return nil, err
 	}

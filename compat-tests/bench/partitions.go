@@ -116,9 +116,7 @@ func waitingCells(b *bench, many manyPartitions, part, parts int) error {
 	return nil
 }
 
-// measureIdle measures the brokers' processor time while the benchmark does nothing.
-func measureIdle(b *bench, c cluster) (Values, error) { return idleFor(b.scale.idle, c.pids()...) }
-
+// idleFor measures the processor time of processes while the benchmark does nothing.
 func idleFor(d time.Duration, pids ...int) (Values, error) {
 	cpu, err := spent(pids, func() error {
 		time.Sleep(d)

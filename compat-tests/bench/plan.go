@@ -19,7 +19,7 @@ type scale struct {
 	short        int           // rounds with short turns, for small differences
 	latency      time.Duration // duration of a turn at a fixed rate
 	idle         time.Duration // duration of a turn with little or no load
-	periodic     time.Duration // the same with many partitions; shorter turns get unequal shares of Kafka's periodic work
+	periodic     time.Duration // the same for an idle broker; shorter turns get unequal shares of Kafka's periodic work
 	starts       int           // rounds of starting with an empty directory
 	restarts     int           // rounds of starting after kill -9
 	long         int           // rounds of slow measurements
@@ -77,7 +77,7 @@ func scales() map[string]scale {
 			restartEvery: 15 * time.Second, periodic: 15 * time.Second,
 		},
 		"full": {
-			name: "full", rounds: 5, warmUp: 6 * time.Minute, every: 1, heat: 200e6, smallBatches: 150e6, largeBatches: 600e6, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
+			name: "full", rounds: 5, warmUp: 20 * time.Minute, every: 1, heat: 200e6, smallBatches: 150e6, largeBatches: 600e6, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
 			starts: 10, restarts: 5, long: 3, partitions: 10000, connections: 5000, handshakes: 1000, killed: 1000,
 			session: 6 * time.Second, handedOver: 1000,
 			commits: 2 * time.Second, joining: 100, heartbeating: 1000, offsets: 1e6,
@@ -154,7 +154,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "acls", about: "processor time of small requests, without ACLs and with 10,000",
-			quick: 100 * time.Second, full: 4 * time.Minute, run: aclsScenario,
+			quick: 100 * time.Second, full: 2 * time.Minute, run: aclsScenario,
 		},
 		{
 			name: "many-clients", about: "small requests of 1,000 producers, with 200 waiting consumers, and with 50 partitions in each",
@@ -166,7 +166,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "synced", about: "flush.messages=1: batches a second of 100 producers, on one partition and on 100",
-			quick: 80 * time.Second, full: 4 * time.Minute, run: syncedScenario,
+			quick: 80 * time.Second, full: 6 * time.Minute, run: syncedScenario,
 		},
 		{
 			name: "background", about: "p99 of a produce while a backlog is read from the disk, a topic is compacted, or a broker catches up",
@@ -186,7 +186,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "connections", about: "5,000 idle connections: memory and processor time",
-			quick: 35 * time.Second, full: 80 * time.Second, run: connectionsScenario,
+			quick: 35 * time.Second, full: 2 * time.Minute, run: connectionsScenario,
 		},
 		{
 			name: "startup", about: "from exec to the first acknowledged record, in an empty directory",
@@ -194,7 +194,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "restart", about: "the same after kill -9, with records in 1,000 partitions",
-			quick: 45 * time.Second, full: 85 * time.Second, run: restartScenario,
+			quick: 45 * time.Second, full: 2 * time.Minute, run: restartScenario,
 		},
 		{
 			name: "memory", about: "resident when idle and under load",
@@ -202,11 +202,11 @@ func scenarios() []scenario {
 		},
 		{
 			name: "group-commits", about: "processor time of committing offsets, with 8 and 500 groups",
-			quick: 40 * time.Second, full: 80 * time.Second, run: groupCommitsScenario,
+			quick: 40 * time.Second, full: 4 * time.Minute, run: groupCommitsScenario,
 		},
 		{
 			name: "group-members", about: "100 members join a group; heartbeats of 1,000",
-			quick: 35 * time.Second, full: 60 * time.Second, run: groupMembersScenario,
+			quick: 35 * time.Second, full: 6 * time.Minute, run: groupMembersScenario,
 		},
 		{
 			name: "group-load", about: "a start with a million committed offsets",
@@ -218,7 +218,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "queues", about: "share groups: processor time and latency, beside Kafka 4.3.1 and RabbitMQ",
-			quick: 5 * time.Minute, full: 9 * time.Minute, run: queuesScenario,
+			quick: 5 * time.Minute, full: 25 * time.Minute, run: queuesScenario,
 		},
 		{
 			name: "jobs", about: "queues for jobs: 32 slow workers, order by key, a million waiting jobs; beside Kafka 4.3.1",
@@ -238,7 +238,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "relay-timers", about: "processor time and lateness of timers, beside RocketMQ",
-			quick: 130 * time.Second, full: 6 * time.Minute, run: timersScenario,
+			quick: 130 * time.Second, full: 9 * time.Minute, run: timersScenario,
 		},
 		{
 			name: "relay-waiting", about: "1 and 10 million waiting timers on three brokers: memory, and a new leader",
@@ -250,15 +250,15 @@ func scenarios() []scenario {
 		},
 		{
 			name: "cluster-mix", about: "three brokers: TLS, lz4, two groups and a compacted topic, also during a rolling restart",
-			quick: 8 * time.Minute, full: 20 * time.Minute, run: mixScenario,
+			quick: 8 * time.Minute, full: 30 * time.Minute, run: mixScenario,
 		},
 		{
 			name: "cluster-produce", about: "three brokers: processor time of producing to three replicas",
-			quick: 70 * time.Second, full: 150 * time.Second, run: clusterProduceScenario,
+			quick: 70 * time.Second, full: 7 * time.Minute, run: clusterProduceScenario,
 		},
 		{
 			name: "cluster-latency", about: "three brokers: from the producer's schedule to the consumer, at 1,000 records a second",
-			quick: 70 * time.Second, full: 180 * time.Second, run: clusterLatencyScenario,
+			quick: 70 * time.Second, full: 7 * time.Minute, run: clusterLatencyScenario,
 		},
 		{
 			name: "cluster-failover", about: "three brokers: 10,000 partitions, the controller killed",

@@ -135,7 +135,7 @@ func idleQueueCell(b *bench) (err error) {
 	time.Sleep(2 * b.scale.idle) // for some seconds after the creation of topics and groups, a broker still works
 	var turns []turn
 	for i, name := range subjects {
-		turns = append(turns, turn{name, func() (Values, error) { return measureIdle(b, brokers[i]) }})
+		turns = append(turns, turn{name, func() (Values, error) { return idleFor(b.scale.periodic, brokers[i].pids()...) }})
 	}
 	return b.measureLoad(queueIdleCell, cpuPerMinute, b.scale.long, turns)
 }
