@@ -83,12 +83,12 @@ func (c Cell) compare(f figure, subject string, others []string) (all []comparis
 	return all
 }
 
-// equalRates is the largest ratio of two rates at which latencies need no note.
+// equalRates is the largest ratio of two rates that needs no note.
 const equalRates = 1.25
 
-// unequalRates returns a note if a value is a latency, and two subjects had it at different rates.
+// unequalRates returns a note if a value depends on the rate, and two subjects had it at different rates.
 func (c Cell) unequalRates(subject, other, value string) (notes []string) {
-	if value != p50 && value != p99 {
+	if value != p50 && value != p99 && value != cpuPerTransaction {
 		return nil
 	}
 	for _, name := range c.valuesOf(subject) {

@@ -30,7 +30,16 @@ func leads() []headline {
 
 func headlines() []headline {
 	consuming := reading{load{record: 1 << 10, batch: 1 << 20, codec: "none"}, defaultFetch}.String()
+	mix := func(cell, value string) figure {
+		return figure{"cluster-mix", withSetting(cell, fullValidation), value}
+	}
 	return append(leads(), []headline{
+		{"production mix on three brokers, `record.validation=full`: CPU µs per record", mix(mixCell, cpuUsRecord), kafka},
+		{"the same: peak memory of all three, MB", mix(mixCell, peakOfAll), kafka},
+		{"the same: producer to consumer, p99, ms", mix(mixCell, p99), kafka},
+		{"the same: p99.9, ms", mix(mixCell, p999), kafka},
+		{"the same during a rolling restart: p99, ms", mix(rollingCell, p99), kafka},
+		{"the same during a rolling restart: p99.9, ms", mix(rollingCell, p999), kafka},
 		{"1,000 producers, a broker with one core: requests a second, more is better", figure{"one-core", oneCoreCell, batchesASecond}, kafka},
 		{"1,000 producers, 5,000 requests a second: CPU µs per batch", figure{"many-clients", manyProducers, cpuPerBatch}, kafka},
 		{"produce, batches of 16 KiB: CPU s/GB", figure{"produce", producing(smallBatch, "none"), cpuPerGB}, kafka},

@@ -113,7 +113,7 @@ func mixTurn(c cluster, l *mixLoad, expected time.Duration, meanwhile func() err
 }
 
 // rollingTurn restarts one broker after the other, as an operator does. Each is in sync and leads its partitions again
-// before the next one stops. A fast broker then waits, so that the percentiles of all subjects cover the same time.
+// before the next one stops. A fast broker then waits, so that the clients recover between two restarts.
 func rollingTurn(b *bench, subject string, l *mixLoad) (Values, error) {
 	c := b.running[subject]
 	var took []float64

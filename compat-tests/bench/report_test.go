@@ -122,10 +122,11 @@ func TestSummaryComparesBuilds(t *testing.T) {
 	wantLines(t, summary(r, scenarios()), "| small | cpu | "+earlier+" | 2.50 | 4.00 | 0.63 (0.50–0.75) | 2 |", "| small | own | | 1.00 | | |")
 }
 
-func TestLatenciesNameUnequalRates(t *testing.T) {
+func TestRowsNameUnequalRates(t *testing.T) {
 	cell := func(name string, ourRate float64) Cell {
 		c := warmCell(name, p99, 3, 2, 1)
 		c.Rounds[0][ours][transactionsASecond], c.Rounds[0][kafka][transactionsASecond] = ourRate, 100
+		c.Rounds[0][ours][cpuPerTransaction], c.Rounds[0][kafka][cpuPerTransaction] = 1, 4
 		return c
 	}
 	r := &Results{}
@@ -133,6 +134,7 @@ func TestLatenciesNameUnequalRates(t *testing.T) {
 	wantLines(t, summary(r, scenarios()),
 		"| faster | p99 ms | kafka | 3.00 | 2.00 | 1.50 | 1 | Gracchus has 6.00 times the transactions/s |",
 		"| slower | p99 ms | kafka | 3.00 | 2.00 | 1.50 | 1 | Gracchus has 0.50 times the transactions/s |",
+		"| faster | cpu µs/transaction | kafka | 1.00 | 4.00 | 0.25 | 1 | Gracchus has 6.00 times the transactions/s |",
 		"| equal | p99 ms | kafka | 3.00 | 2.00 | 1.50 | 1 | |",
 		"| faster | p99 ms | floor | 3.00 | 1.00 | 3.00 | 1 | |",
 		"| faster | transactions/s | kafka | 600 | 100 | 6.00 | 1 | |")
@@ -175,6 +177,12 @@ func TestReport(t *testing.T) {
 	}
 	wantLines(t, readPage(t, root, readme), "In 5 comparisons, Gracchus needs from 0.20 to 1.20 of", "The median is 0.60.", "ahead in 2 of all 7 figures",
 		"| start to the first acknowledged record: ms | – | – | – |")
+}
+
+func TestReadmeShowsTheLeads(t *testing.T) {
+	r := &Results{}
+	r.put(Measured{Scenario: "latency", Cells: []Cell{warmCell(latencyCell, p99, 1, 4, 1)}})
+	wantLines(t, readPage(t, reportOf(t, r), readme), "| producer to consumer, 2,000 records a second: p99, ms | 1.00 | 4.00 | 0.25 |")
 }
 
 func TestRangeCountsClearLosses(t *testing.T) {
