@@ -162,7 +162,8 @@ func java(t *testing.T, jars, class string) *exec.Cmd {
 			t.Fatal(err)
 		}
 		harness.Run(t, 5*time.Minute, exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", harness.Fetch(t, "clients-4")+"/*",
-			"-d", folder, "../clients/kafka4/Members.java", "../clients/kafka4/Transfers.java", "../clients/KafkaTools.java"))
+			"-d", folder, "../clients/kafka4/Members.java", "../clients/kafka4/Arrivals.java",
+			"../clients/kafka4/Transfers.java", "../clients/KafkaTools.java"))
 		javaClasses.folder = folder
 	}
 	return exec.Command("java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dgracchus.log.level=WARN",

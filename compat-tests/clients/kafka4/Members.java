@@ -96,6 +96,7 @@ public class Members {
                 "share.acquire.mode", mode.equals("share-limit") ? "record_limit" : "batch_optimized"));
             Set<String> renewed = new HashSet<>(); // poll returns a renewed record once more
             try (ShareConsumer<String, String> consumer = new KafkaShareConsumer<>(config)) {
+                Arrivals.watch(consumer, delivery -> say("fetched " + delivery + " " + System.currentTimeMillis()));
                 consumer.subscribe(List.of(topic));
                 for (boolean holdsRenewed = false; !stopped.contains(name); ) {
                     ConsumerRecords<String, String> records = consumer.poll(POLL);
