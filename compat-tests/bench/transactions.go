@@ -88,6 +88,9 @@ func measureVersion(b *bench, version int, subjects []string, opts ...kgo.Opt) e
 	}
 	for i, l := range transactionLoads {
 		name := l.cell(version)
+		if !b.wants(name) {
+			continue
+		}
 		b.progress.at((version-1)*len(transactionLoads)+i, 2*len(transactionLoads), name)
 		var turns []turn
 		for _, subject := range subjects {
