@@ -24,23 +24,36 @@ func aims() []aim {
 	}
 }
 
+const missed = "**missed**"
+
+// verdict returns "" if the aim was not measured.
+func (a aim) verdict(all []comparison) string {
+	switch ofKafka, ofFloor := a.ratioTo(all, kafka), a.ratioTo(all, theFloor); {
+	case math.IsNaN(ofKafka) && math.IsNaN(ofFloor):
+		return ""
+	case ofKafka <= a.limit:
+		return "met"
+	case ofFloor <= nearFloor:
+		return "met: near the floor"
+	case math.IsNaN(ofKafka):
+		return "needs a warm Kafka"
+	}
+	return missed
+}
+
+func (a aim) ratioTo(all []comparison, other string) float64 {
+	return find(all, a.figure, other).cost()
+}
+
 // aimsTable returns the aims that were measured, or "" if there are none.
 func aimsTable(all []comparison) string {
 	var rows [][]string
 	for _, a := range aims() {
-		ofKafka, ofFloor := find(all, a.figure, kafka).cost(), find(all, a.figure, theFloor).cost()
-		verdict := "**missed**"
-		switch {
-		case math.IsNaN(ofKafka) && math.IsNaN(ofFloor):
-			continue
-		case ofKafka <= a.limit:
-			verdict = "met"
-		case ofFloor <= nearFloor:
-			verdict = "met: near the floor"
-		case math.IsNaN(ofKafka):
-			verdict = "needs a warm Kafka"
+		if verdict := a.verdict(all); verdict != "" {
+			rows = append(rows, []string{
+				a.scenario + ": " + a.cell, fmt.Sprint(a.limit), number(a.ratioTo(all, kafka)), number(a.ratioTo(all, theFloor)), verdict,
+			})
 		}
-		rows = append(rows, []string{a.scenario + ": " + a.cell, fmt.Sprint(a.limit), number(ofKafka), number(ofFloor), verdict})
 	}
 	if len(rows) == 0 {
 		return ""

@@ -131,7 +131,7 @@ func run(args []string, out *os.File) error {
 			return err
 		}
 		if c.name == "tables" {
-			_, err := fmt.Fprint(out, summary(r, c.scenarios), "\n", runsOf(r))
+			_, err := fmt.Fprint(out, summary(r, c.scenarios), "\n", runsOf(r, c.scenarios))
 			return err
 		}
 		return writeReport(root, r)

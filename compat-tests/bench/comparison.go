@@ -72,6 +72,9 @@ func (c Cell) compare(f figure, subject string, others []string) (all []comparis
 		for _, other := range others {
 			if len(c.column(other, f.value)) > 0 {
 				row.other, row.theirs, row.ratios = other, proven.median(other, f.value), proven.ratios(subject, other, f.value)
+				if len(row.ratios) == 1 { // the subject may have more rounds than a slow peer
+					row.ratios[0] = row.ours / row.theirs
+				}
 				row.notes = proven.unequalRates(subject, other, f.value)
 				all = append(all, row)
 			}
@@ -133,6 +136,9 @@ func (c comparison) lostEachRound() bool {
 	}
 	return slices.Min(c.ratios) > 1
 }
+
+// undecided reports whether the medians and the median ratio have different winners.
+func (c comparison) undecided() bool { return (c.ours-c.theirs)*(median(c.ratios)-1) < 0 }
 
 // ranked returns the comparisons with peers, from the worst for Gracchus to the best.
 func ranked(all []comparison) []comparison {

@@ -43,8 +43,8 @@ func headlines() []headline {
 		{"1,000 producers, a broker with one core: requests a second, more is better", figure{"one-core", oneCoreCell, batchesASecond}, kafka},
 		{"1,000 producers, 5,000 requests a second: CPU µs per batch", figure{"many-clients", manyProducers, cpuPerBatch}, kafka},
 		{"produce, batches of 16 KiB: CPU s/GB", figure{"produce", producing(smallBatch, "none"), cpuPerGB}, kafka},
-		{"the same with lz4", figure{"produce", producing(smallBatch, "lz4"), cpuPerGB}, kafka},
-		{"the same with lz4 and `record.validation=full`", figure{"produce", withSetting(producing(smallBatch, "lz4"), fullValidation), cpuPerGB}, kafka},
+		{"produce, batches of 1 MiB with lz4: CPU s/GB", figure{"produce", producing(1<<20, "lz4"), cpuPerGB}, kafka},
+		{"the same with `record.validation=full`", figure{"produce", withSetting(producing(1<<20, "lz4"), fullValidation), cpuPerGB}, kafka},
 		{"consume, 1 MiB a fetch: CPU s/GB", figure{"consume", consuming, cpuPerGB}, kafka},
 		{"200 transactions a second, version 2: CPU µs each", figure{"transactions", pacedTransactions.cell(2), cpuPerTransaction}, kafka4},
 		{"1,000 new TLS connections, RSA-2048: CPU s", figure{"tls", "connections, " + keyRSA, cpuPer1000}, kafka},
@@ -88,7 +88,7 @@ func headlineTable(all []comparison, peer string, shown []headline) string {
 
 // rangeOf returns the README's sentences about all comparisons with Kafka.
 func rangeOf(all []comparison) string {
-	var cpu []float64
+	var cpu []comparison // the worst first
 	var figures, lost, always int
 	for _, c := range ranked(all) {
 		if c.other != kafka && c.other != kafka4 {
@@ -101,13 +101,28 @@ func rangeOf(all []comparison) string {
 			always++
 		}
 		if c.isCPU() {
-			cpu = append(cpu, c.cost())
+			cpu = append(cpu, c)
 		}
 	}
 	if len(cpu) == 0 {
 		return "No stored run compares processor time with Kafka.\n"
 	}
-	return fmt.Sprintf("In %d comparisons, Gracchus needs from %s to %s of Kafka's processor time. The median is %s.\n"+
-		"Kafka is ahead in %d of all %d figures for processor time, latency, throughput and memory. In %d of them, it is ahead in every round.\n",
-		len(cpu), ratio(slices.Min(cpu)), ratio(slices.Max(cpu)), ratio(median(cpu)), lost, figures, always)
+	highest, lowest := cpu[0], cpu[len(cpu)-1]
+	equal := slices.DeleteFunc(slices.Clone(cpu), func(c comparison) bool { return len(c.notes) > 0 })
+	return fmt.Sprintf(`In %d comparisons, Gracchus needs from %s to %s of Kafka's processor time. The median is %s.
+
+- The lowest ratio is in %#q: %s.
+- The highest is in %#q: %s.
+- In %d comparisons, both brokers do the same work. Their median is %s.
+- Kafka is ahead in %d of all %d figures for processor time, latency, throughput and memory. In %d of these %d, it is ahead in every round.
+`, len(cpu), ratio(lowest.cost()), ratio(highest.cost()), ratio(medianCost(cpu)), lowest.scenario, lowest.cell, highest.scenario, highest.cell,
+		len(equal), ratio(medianCost(equal)), lost, figures, always, lost)
+}
+
+func medianCost(all []comparison) float64 {
+	costs := make([]float64, len(all))
+	for i, c := range all {
+		costs[i] = c.cost()
+	}
+	return median(costs)
 }

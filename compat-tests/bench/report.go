@@ -19,9 +19,9 @@ func resultsFile(root string) string {
 func writeReport(root string, r *Results) error {
 	all := comparisons(r, scenarios())
 	for _, part := range []struct{ page, name, content string }{
-		{performancePage, "results", headlineTable(all, "Peer", append(headlines(), worst(all)...))},
-		{performancePage, "machines", machinesOf(r) + stolenFrom(r)},
-		{readme, "leads", headlineTable(all, "Kafka "+kafkaVersion, leads())},
+		{performancePage, "results", headlineTable(all, "Peer", append(headlines(), worst(all)...)) + "\n" + shortfalls(all)},
+		{performancePage, "machines", machinesOf(r) + disturbances(r)},
+		{readme, "leads", headlineTable(all, "Kafka "+kafkaVersion+" with ZooKeeper", leads())},
 		{readme, "range", rangeOf(all)},
 	} {
 		file := filepath.Join(root, part.page)
@@ -68,19 +68,33 @@ func machinesOf(r *Results) string {
 	return out.String()
 }
 
-// stolenFrom names the scenarios of the headlines that the host has disturbed. It returns "" if there are none.
-func stolenFrom(r *Results) string {
-	var disturbed []string
+// shortfalls counts the figures that a peer wins, and the aims that are missed.
+func shortfalls(all []comparison) string {
+	lost := slices.DeleteFunc(ranked(all), func(c comparison) bool { return c.cost() <= 1 })
+	open := slices.DeleteFunc(aims(), func(a aim) bool { return a.verdict(all) != missed })
+	return fmt.Sprintf("A peer is ahead in %d of all %d figures. Gracchus misses %d of its %d [aims](#method). `scripts/bench tables` lists both.\n",
+		len(lost), len(ranked(all)), len(open), len(aims()))
+}
+
+// disturbances names the scenarios that the host or other processes may have disturbed. It returns "" if there are none.
+func disturbances(r *Results) (text string) {
+	var stolen, loaded []string
 	for _, s := range scenarios() {
-		shown := slices.ContainsFunc(headlines(), func(h headline) bool { return h.scenario == s.name })
-		if stolen := r.of(s.name).Run.Stolen; shown && stolen > 0 {
-			disturbed = append(disturbed, fmt.Sprintf("`%s` %d %%", s.name, stolen))
+		run := r.of(s.name).Run
+		if run.Stolen > 0 {
+			stolen = append(stolen, fmt.Sprintf("`%s` %d %%", s.name, run.Stolen))
+		}
+		if run.Load > busy {
+			loaded = append(loaded, "`"+s.name+"`")
 		}
 	}
-	if len(disturbed) == 0 {
-		return ""
+	if len(stolen) > 0 {
+		text += "- The host took a part of the processors' time. The worst turns lost: " + strings.Join(stolen, ", ") + ".\n"
 	}
-	return "- The host took a part of the processors' time. The worst turns lost: " + strings.Join(disturbed, ", ") + ".\n"
+	if len(loaded) > 0 {
+		text += fmt.Sprintf("- The load average was above %d when these scenarios began: %s.\n", busy, strings.Join(loaded, ", "))
+	}
+	return text
 }
 
 // between replaces the text between two markers of a page.
@@ -95,11 +109,11 @@ func between(text, name, content string) (string, error) {
 	return before + begin + "\n" + content + "\n" + end + after, nil
 }
 
-// runsOf lists the runs and the scenarios that each one measured.
-func runsOf(r *Results) string {
+// runsOf lists the runs that measured some scenarios.
+func runsOf(r *Results, chosen []scenario) string {
 	var runs []Run
 	by := map[Run][]string{}
-	for _, s := range scenarios() {
+	for _, s := range chosen {
 		m := r.of(s.name)
 		if len(m.Cells) == 0 {
 			continue

@@ -33,7 +33,7 @@ func TestNumbers(t *testing.T) {
 			t.Errorf("%v is shown as %s, not %s", v, got, want)
 		}
 	}
-	for want, ratios := range map[string][]float64{"–": nil, "0.25": {0.25}, "0.30 (0.20–4.00)": {4, 0.2, 0.3}, "12.0": {12}, "0.00 (0.00–0.0010)": {-0.001, -0.002, 0.00104}} {
+	for want, ratios := range map[string][]float64{"–": nil, "0.013": {0.0132}, "0.25": {0.25}, "0.30 (0.20–4.00)": {4, 0.2, 0.3}, "12.0": {12}, "0.00 (0.00–0.0010)": {-0.001, -0.002, 0.00104}} {
 		if got := spread(ratios); got != want {
 			t.Errorf("%v is shown as %s, not %s", ratios, got, want)
 		}
@@ -63,7 +63,7 @@ func warmCell(name, value string, us, peer, floor float64) Cell {
 
 // someResults has wins, losses, and a cold Kafka whose figure is 7777.
 func someResults() *Results {
-	compressed := warmCell(producing(smallBatch, "lz4"), cpuPerGB, 2, 10, 1)
+	compressed := warmCell(producing(1<<20, "lz4"), cpuPerGB, 2, 10, 1)
 	compressed.Rounds[0][oursFull] = Values{cpuPerGB: 12}
 	cold := warmCell(producing(smallBatch, "none"), cpuPerGB, 2, 7777, 1)
 	cold.WarmUps = nil
@@ -109,7 +109,7 @@ func TestSummary(t *testing.T) {
 	if n := strings.Count(lost, "| kafka"); n != 2 {
 		t.Errorf("Kafka wins %d rows, want 2:\n%s", n, lost)
 	}
-	wantLines(t, runsOf(someResults()),
+	wantLines(t, runsOf(someResults(), scenarios()),
 		"- produce: 2026-01-02, `scripts/bench full`", "busy with other things (load 3.0)", "the host took up to 7 % of the processors' time")
 }
 
@@ -140,6 +140,18 @@ func TestRowsNameUnequalRates(t *testing.T) {
 		"| faster | transactions/s | kafka | 600 | 100 | 6.00 | 1 | |")
 }
 
+func TestRatiosOfUnevenRounds(t *testing.T) {
+	round := func(us, peer float64) Round { return Round{ours: {p99: us}, rabbitMQ: {p99: peer}} }
+	r := &Results{}
+	r.put(Measured{Scenario: "queues", Cells: []Cell{
+		{Name: "slow peer", Rounds: []Round{round(1, 10), {ours: {p99: 4}}, {ours: {p99: 5}}}},
+		{Name: "noisy", Rounds: []Round{round(1, 2), round(4, 8), round(6, 3)}},
+	}})
+	wantLines(t, summary(r, scenarios()),
+		"| slow peer | p99 ms | "+rabbitMQ+" | 4.00 | 10.0 | 0.40 | 1 | |",
+		"| queues: noisy | p99 ms | "+rabbitMQ+" | 4.00 | 3.00 | 0.50 (0.50–2.00) | 3 | no clear winner |")
+}
+
 func readPage(t *testing.T, root, page string) string {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join(root, page))
@@ -166,16 +178,19 @@ func TestReport(t *testing.T) {
 	root := reportOf(t, someResults())
 	page := readPage(t, root, performancePage)
 	wantLines(t, page,
-		"The worst turns lost: `produce` 7 %.",
+		"The worst turns lost: `produce` 7 %.", "when these scenarios began: `produce`.",
+		"A peer is ahead in 2 of all 7 figures. Gracchus misses 1 of its 5",
 		"| produce, batches of 16 KiB: CPU s/GB | 2.00 | | not warm |",
-		"| the same with lz4; Gracchus does not decompress | 2.00 | 10.0 | 0.20 |",
+		"| produce, batches of 1 MiB with lz4: CPU s/GB; Gracchus does not decompress | 2.00 | 10.0 | 0.20 |",
 		"| start to the first acknowledged record: ms | – | – | – |",
-		"| **worst CPU time:** produce, 1 KiB records, 16 KiB batches, lz4, acks=all, record.validation=full: cpu s/GB | 12.0 | 10.0 | 1.20 |",
+		"| **worst CPU time:** produce, 1 KiB records, 1 MiB batches, lz4, acks=all, record.validation=full: cpu s/GB | 12.0 | 10.0 | 1.20 |",
 		"| **worst other figure:** synced, 100 partitions: batches/s | 25.0 | 50.0 | 0.50 |")
 	if rows := strings.Count(page, "\n|") - 2; rows > 25 {
 		t.Errorf("the page has %d rows, want at most 25", rows)
 	}
 	wantLines(t, readPage(t, root, readme), "In 5 comparisons, Gracchus needs from 0.20 to 1.20 of", "The median is 0.60.", "ahead in 2 of all 7 figures",
+		"The highest is in `produce`: 1 KiB records, 1 MiB batches, lz4, acks=all, record.validation=full.",
+		"In 4 comparisons, both brokers do the same work. Their median is 0.63.",
 		"| start to the first acknowledged record: ms | – | – | – |")
 }
 
@@ -191,7 +206,7 @@ func TestRangeCountsClearLosses(t *testing.T) {
 	}
 	wantLines(t, rangeOf([]comparison{
 		row(cpuPerGB, 0.9, 1.1, 1.2), row(cpuPerGB, 1.1, 1.2), row(rate, 0.8, 0.9, 1.1), row(rate, 0.8, 0.9), row(rate, 2, 3), row(rate, 2, 3),
-	}), "ahead in 4 of all 6 figures", "In 2 of them")
+	}), "ahead in 4 of all 6 figures", "In 2 of these 4")
 }
 
 // TestPagesAreWhatReportWrites fails if somebody edited a generated part by hand, or did not generate it again.

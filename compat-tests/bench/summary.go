@@ -16,11 +16,11 @@ func summary(r *Results, chosen []scenario) string {
 		}
 	}
 	all := comparisons(r, chosen)
-	if lost := slices.DeleteFunc(ranked(all), func(c comparison) bool { return c.cost() <= 1 }); len(lost) > 0 {
+	if lost := slices.DeleteFunc(ranked(all), func(c comparison) bool { return c.cost() <= 1 && !c.undecided() }); len(lost) > 0 {
 		for i, c := range lost {
 			lost[i].cell = c.scenario + ": " + c.cell
 		}
-		fmt.Fprintf(&out, "A peer wins these rows:\n\n%s\n", comparisonTable(lost))
+		fmt.Fprintf(&out, "A peer wins these rows, or may win them:\n\n%s\n", comparisonTable(lost))
 	}
 	return out.String() + aimsTable(all)
 }
@@ -31,6 +31,9 @@ func comparisonTable(all []comparison) string {
 		rounds := ""
 		if len(c.ratios) > 0 {
 			rounds = strconv.Itoa(len(c.ratios))
+		}
+		if c.undecided() && !slices.Contains(descriptive, c.value) {
+			c.notes = append(slices.Clip(c.notes), "no clear winner")
 		}
 		rows = append(rows, slices.Concat([]string{c.cell, c.value, c.other}, c.columns(), []string{rounds, strings.Join(c.notes, "; ")}))
 	}

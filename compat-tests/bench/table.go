@@ -88,6 +88,9 @@ func ratio(v float64) string {
 	if v > 0 && v < 0.01 {
 		return fmt.Sprintf("%.4f", v)
 	}
+	if v > 0 && v < 0.1 {
+		return fmt.Sprintf("%.3f", v)
+	}
 	return fmt.Sprintf("%.2f", math.Round(v*100)/100+0) // adding 0 turns -0 into 0
 }
 
