@@ -139,24 +139,32 @@ func run(args []string, out *os.File) error {
 	if err := withoutPacing(); err != nil {
 		fmt.Fprintf(os.Stderr, "bench: TCP is paced here (%s) and cannot be had without: %v. Processor times of consuming will vary by half; run this as root\n", congestionControlled(), err)
 	}
-	r := &Results{}
+	return measureAndPrint(c, root, out)
+}
+
+// measureAndPrint prints only new results. A scenario that fails keeps its stored ones.
+func measureAndPrint(c command, root string, out io.Writer) error {
+	fresh, keep := &Results{}, func() error { return nil }
 	if c.save {
-		if r, err = readResults(resultsFile(root)); err != nil {
+		stored, err := readResults(resultsFile(root))
+		if err != nil {
 			return err
 		}
-	}
-	keep := func() error { return nil }
-	if c.save {
 		keep = func() error {
-			if err := r.write(resultsFile(root)); err != nil {
+			for _, s := range c.scenarios {
+				if m := fresh.of(s.name); len(m.Cells) > 0 {
+					stored.put(m)
+				}
+			}
+			if err := stored.write(resultsFile(root)); err != nil {
 				return err
 			}
-			return writeReport(root, r)
+			return writeReport(root, stored)
 		}
 	}
-	err = measure(c, r, newProgress(out, time.Now), keep)
-	fmt.Fprintf(out, "\n%s", summary(r, c.scenarios))
-	return err
+	err := measure(c, fresh, newProgress(out, time.Now), keep)
+	_, printErr := fmt.Fprintf(out, "\n%s", summary(fresh, c.scenarios))
+	return errors.Join(err, printErr)
 }
 
 func list(out io.Writer) {

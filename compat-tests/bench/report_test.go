@@ -194,6 +194,22 @@ func TestReport(t *testing.T) {
 		"| start to the first acknowledged record: ms | – | – | – |")
 }
 
+func TestFailedScenarioPrintsNoStoredRows(t *testing.T) {
+	root := reportOf(t, someResults())
+	if err := someResults().write(resultsFile(root)); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	err := measureAndPrint(command{save: true, scenarios: []scenario{
+		{name: "produce", run: func(*bench) error { return errors.New("broken") }},
+		{name: "latency", run: func(b *bench) error { b.add(warmCell(latencyCell, p99, 1, 4, 1)); return nil }},
+	}}, root, &out)
+	if text := out.String(); err == nil || strings.Contains(text, "lz4") || !strings.Contains(text, latencyCell) {
+		t.Errorf("error %v; want one, and only the rows of latency in\n%s", err, text)
+	}
+	wantLines(t, readPage(t, root, performancePage), "does not decompress | 2.00 | 10.0 |", "a second: p99, ms | 1.00 |")
+}
+
 func TestReadmeShowsTheLeads(t *testing.T) {
 	r := &Results{}
 	r.put(Measured{Scenario: "latency", Cells: []Cell{warmCell(latencyCell, p99, 1, 4, 1)}})
