@@ -12,6 +12,9 @@ import (
 const (
 	quietP99   = "p99 ms when quiet"
 	choreSpeed = "MB/s of the work"
+	// episodeCPU includes the preparation of an episode, and the foreground. Only a warm-up uses it. The speed
+	// cannot show whether its rounds agree, because it varies with the disk.
+	episodeCPU = "cpu s/episode"
 )
 
 // foreground is the load whose latency is measured.
@@ -67,14 +70,14 @@ func backgroundCell(b *bench, work chore) error {
 					return nil, err
 				}
 			}
-			return backgroundOnce(b, [2]*crowd{c, atFloor}, next)
+			return backgroundOnce(b, b.running[subject][0].Pid(), crowdPair{c, atFloor}, next)
 		}})
 	}
 	var rounds []Round
 	if n := max(work.rounds, b.scale.long); work.kind == rareEvent {
 		rounds, err = b.rounds(work.name, n, turns)
 	} else {
-		rounds, err = b.warmRounds(work.name, choreSpeed, n, turns)
+		rounds, err = b.warmRounds(work.name, episodeCPU, n, turns)
 	}
 	if err != nil {
 		return err
@@ -87,6 +90,7 @@ func backgroundCell(b *bench, work chore) error {
 		for _, subject := range b.brokers {
 			delete(round[subject], floorP99)
 			delete(round[subject], floorQuietP99)
+			delete(round[subject], episodeCPU)
 		}
 	}
 	for _, subject := range b.brokers {
@@ -107,66 +111,87 @@ func heatForeground(b *bench, subject string, c *crowd) error {
 // The values of the floor within the turn of a broker.
 const floorP99, floorQuietP99 = "floor p99 ms", "floor p99 ms when quiet"
 
+// crowdPair is the foreground at a broker and at the floor.
+type crowdPair [2]*crowd
+
+// measure adds the latencies of both crowds to into, and sorts them.
+func (p crowdPair) measure(into *[2][]float64, more func() func() bool) error {
+	return together(len(p), func(i int) error {
+		latencies, err := p[i].atRate(more())
+		into[i] = append(into[i], latencies...)
+		slices.Sort(into[i])
+		return err
+	})
+}
+
+func (p crowdPair) measureDuring(into *[2][]float64, work func() error) (err error) {
+	var ended atomic.Bool
+	measured := make(chan error, 1)
+	go func() {
+		measured <- p.measure(into, func() func() bool { return func() bool { return !ended.Load() } })
+	}()
+	defer func() { // also if work ends this goroutine
+		ended.Store(true)
+		err = errors.Join(err, <-measured)
+	}()
+	return work()
+}
+
+// measureEpisode does the next episode, and returns how long it took without its preparation.
+func (p crowdPair) measureEpisode(b *bench, into *[2][]float64, next nextEpisode) (time.Duration, error) {
+	e, err := next()
+	if err != nil {
+		return 0, err
+	}
+	unback, err := backFreeMemory(b.scale.backlog)
+	if err != nil {
+		return 0, err
+	}
+	release := holdGarbage()
+	begun := time.Now()
+	if e.begin != nil {
+		err = p.measureDuring(new([2][]float64), func() error { e.begin(); return nil })
+	}
+	err = errors.Join(err, p.measureDuring(into, e.work))
+	took := time.Since(begun)
+	release()
+	unback()
+	if err != nil {
+		return 0, err
+	}
+	return took, e.cleanUp()
+}
+
 // backgroundOnce measures the crowds of a broker and of the floor. It repeats the chore until it has as many
 // latencies as without.
-func backgroundOnce(b *bench, crowds [2]*crowd, next nextEpisode) (Values, error) {
+func backgroundOnce(b *bench, pid int, crowds crowdPair, next nextEpisode) (Values, error) {
 	var quiet, busy [2][]float64
-	measure := func(into *[2][]float64, more func() func() bool) error {
-		return together(len(crowds), func(i int) error {
-			latencies, err := crowds[i].atRate(more())
-			into[i] = append(into[i], latencies...)
-			slices.Sort(into[i])
-			return err
-		})
-	}
-	measureDuring := func(into *[2][]float64, work func() error) (err error) {
-		var ended atomic.Bool
-		measured := make(chan error, 1)
-		go func() { measured <- measure(into, func() func() bool { return func() bool { return !ended.Load() } }) }()
-		defer func() { // also if work ends this goroutine
-			ended.Store(true)
-			err = errors.Join(err, <-measured)
-		}()
-		return work()
-	}
 	if err := writeBack(b); err != nil {
 		return nil, err
 	}
 	release := holdGarbage()
-	err := measure(&quiet, func() func() bool { return during(b.scale.crowd) })
+	err := crowds.measure(&quiet, func() func() bool { return during(b.scale.crowd) })
 	if release(); err != nil {
 		return nil, err
 	}
 	var worked time.Duration
-	var bytes int64
-	for len(busy[0]) < len(quiet[0]) {
-		e, err := next()
-		if err != nil {
-			return nil, err
+	var episodes float64
+	cpu, err := spent([]int{pid}, func() error {
+		for ; len(busy[0]) < len(quiet[0]); episodes++ {
+			took, err := crowds.measureEpisode(b, &busy, next)
+			if err != nil {
+				return err
+			}
+			worked += took
 		}
-		unback, err := backFreeMemory(b.scale.backlog)
-		if err != nil {
-			return nil, err
-		}
-		release := holdGarbage()
-		begun := time.Now()
-		if e.begin != nil {
-			err = measureDuring(new([2][]float64), func() error { e.begin(); return nil })
-		}
-		err = errors.Join(err, measureDuring(&busy, e.work))
-		worked, bytes = worked+time.Since(begun), bytes+b.scale.backlog
-		release()
-		unback()
-		if err != nil {
-			return nil, err
-		}
-		if err := e.cleanUp(); err != nil {
-			return nil, err
-		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	return Values{
 		quietP99: percentile(quiet[0], 0.99), p99: percentile(busy[0], 0.99), p50: percentile(busy[0], 0.5),
-		choreSpeed:    float64(bytes) / 1e6 / worked.Seconds(),
+		choreSpeed: episodes * float64(b.scale.backlog) / 1e6 / worked.Seconds(), episodeCPU: cpu.Seconds() / episodes,
 		floorQuietP99: percentile(quiet[1], 0.99), floorP99: percentile(busy[1], 0.99),
 	}, nil
 }
