@@ -40,6 +40,9 @@ func jobsScenario(b *bench) error {
 		b.progress.say("starting " + name)
 		b.start(name, queueProperties...)
 	}
+	if err := heatJVM(b, kafka4, func(c cluster) error { return workSmallBatches(b, c) }); err != nil {
+		return err
+	}
 	compressed := b.modern()
 	if b.withPeers() {
 		b.start(oursFull, queueProperties...)
@@ -73,6 +76,16 @@ func jobsScenario(b *bench) error {
 		}
 	}
 	return nil
+}
+
+// workSmallBatches works off a new queue with a few messages in each request.
+func workSmallBatches(b *bench, c cluster) error {
+	q, err := openShareQueue(b, c, queueLoad{messages: b.scale.singleMessages, batch: 5})
+	if err != nil {
+		return err
+	}
+	_, err = q.turn()
+	return errors.Join(err, q.close())
 }
 
 // jobTurn returns a turn with a new queue. It runs on our broker, unless the subject has one of its own.

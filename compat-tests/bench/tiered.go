@@ -100,14 +100,24 @@ func startTiered(b *bench, s *store) error {
 func startTieredKafka(b *bench, s *store) error {
 	own := []string{fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", harness.FreePort(b)), "rsm.config.fetch.chunk.cache.path=" + b.TempDir()}
 	b.start(kafka, slices.Concat(s.PluginProperties(b), tieredProperties, pluginCache, own)...)
-	return heatJVM(b, kafka, func(c cluster) error {
-		t, err := fillRemote(b, c, 1, int(b.scale.heat/(256<<10)), b.scale.heat)
-		if err != nil {
+	for range tieredHeats {
+		if err := heatJVM(b, kafka, func(c cluster) error { return copySmallSegments(b, c) }); err != nil {
 			return err
 		}
-		_, err = consume(t.addr, t.name, load{record: tieredRecord, bytes: t.bytes()}, kgo.FetchMaxPartitionBytes(batchAtATime))
-		return errors.Join(err, b.drop(c, t.name))
-	})
+	}
+	return nil
+}
+
+// tieredHeats is how often Kafka gets the usual heat. The plugin and AWS's SDK have much code to compile.
+const tieredHeats = 6
+
+func copySmallSegments(b *bench, c cluster) error {
+	t, err := fillRemote(b, c, 1, int(b.scale.heat/(256<<10)), b.scale.heat)
+	if err != nil {
+		return err
+	}
+	_, err = consume(t.addr, t.name, load{record: tieredRecord, bytes: t.bytes()}, kgo.FetchMaxPartitionBytes(batchAtATime))
+	return errors.Join(err, t.skim(), b.drop(c, t.name))
 }
 
 // transfer is a direction in which bytes are copied. It names its values.
