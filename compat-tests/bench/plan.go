@@ -170,7 +170,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "background", about: "p99 of a produce while a backlog is read from the disk, a topic is compacted, or a broker catches up",
-			quick: 3 * time.Minute, full: 8 * time.Minute, run: backgroundScenario,
+			quick: 3 * time.Minute, full: 22 * time.Minute, run: backgroundScenario,
 		},
 		{
 			name: "tenfold", about: "10,000 producers, 50,000 partitions and 10,000 idle topics, each beside a tenth of that",
@@ -222,7 +222,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "jobs", about: "queues for jobs: 32 slow workers, order by key, a million waiting jobs; beside Kafka 4.3.1",
-			quick: 5 * time.Minute, full: 19 * time.Minute, run: jobsScenario,
+			quick: 5 * time.Minute, full: 39 * time.Minute, run: jobsScenario,
 		},
 		{
 			name: "transactions", about: "transactions of ten records, of one producer and of eight",
@@ -266,11 +266,11 @@ func scenarios() []scenario {
 		},
 		{
 			name: "cluster-shutdown", about: "three brokers: from SIGTERM to the end of one that leads 1,000 partitions",
-			quick: 60 * time.Second, full: 90 * time.Second, run: shutdownScenario,
+			quick: 60 * time.Second, full: 20 * time.Minute, run: shutdownScenario,
 		},
 		{
 			name: "cluster-reassign", about: "three brokers: one request moves 10,000 partitions, small topics are created meanwhile",
-			quick: 90 * time.Second, full: 90 * time.Second, run: reassignScenario,
+			quick: 90 * time.Second, full: 4 * time.Minute, run: reassignScenario,
 		},
 		{
 			name: "cluster-move", about: "three brokers: processor time of moving data between brokers and disks",
@@ -286,7 +286,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "cluster-memory", about: "three brokers: resident when idle and under load",
-			quick: 60 * time.Second, full: 120 * time.Second, run: clusterMemoryScenario,
+			quick: 60 * time.Second, full: 5 * time.Minute, run: clusterMemoryScenario,
 		},
 	}
 }
