@@ -242,11 +242,11 @@ func scenarios() []scenario {
 		},
 		{
 			name: "relay-waiting", about: "1 and 10 million waiting timers on three brokers: memory, and a new leader",
-			quick: 150 * time.Second, full: 4 * time.Minute, run: waitingScenario,
+			quick: 150 * time.Second, full: 5 * time.Minute, run: waitingScenario,
 		},
 		{
 			name: "relay-dedup", about: "1 and 10 million ids against duplicates, a tenth in a quick run: memory, and a new leader",
-			quick: 90 * time.Second, full: 8 * time.Minute, run: dedupScenario,
+			quick: 90 * time.Second, full: 5 * time.Minute, run: dedupScenario,
 		},
 		{
 			name: "cluster-mix", about: "three brokers: TLS, lz4, two groups and a compacted topic, also during a rolling restart",
@@ -274,15 +274,15 @@ func scenarios() []scenario {
 		},
 		{
 			name: "cluster-move", about: "three brokers: processor time of moving data between brokers and disks",
-			quick: 100 * time.Second, full: 4 * time.Minute, run: moveScenario,
+			quick: 100 * time.Second, full: 5 * time.Minute, run: moveScenario,
 		},
 		{
 			name: moveLatency, about: "three brokers: latency of a producer while data moves between brokers",
-			quick: 150 * time.Second, full: 5 * time.Minute, run: moveLatencyScenario,
+			quick: 150 * time.Second, full: 6 * time.Minute, run: moveLatencyScenario,
 		},
 		{
 			name: "cluster-transactions", about: "three brokers: transactions of ten records, of one producer and of eight",
-			quick: 120 * time.Second, full: 200 * time.Second, run: clusterTransactionsScenario,
+			quick: 120 * time.Second, full: 9 * time.Minute, run: clusterTransactionsScenario,
 		},
 		{
 			name: "cluster-memory", about: "three brokers: resident when idle and under load",

@@ -37,7 +37,7 @@ type transactionLoad struct {
 	interval  time.Duration // between the starts of a producer's transactions; 0 means no pause
 }
 
-// pacedTransactions is slow enough for each broker, so that all have the same rate.
+// pacedTransactions is slow, so that all brokers have about the same rate.
 var pacedTransactions = transactionLoad{"200 a second", 8, 40 * time.Millisecond}
 
 var transactionLoads = []transactionLoad{{"8 producers", 8, 0}, {"1 producer", 1, 0}, pacedTransactions}
