@@ -12,8 +12,8 @@ import (
 const (
 	quietP99   = "p99 ms when quiet"
 	choreSpeed = "MB/s of the work"
-	// episodeCPU includes the preparation of an episode, and the foreground. Only a warm-up uses it. The speed
-	// cannot show whether its rounds agree, because it varies with the disk.
+	// The rounds of a warm-up must agree in episodeCPU, because choreSpeed varies with the disk.
+	// It includes the preparation of an episode and the foreground, so no table shows it.
 	episodeCPU = "cpu s/episode"
 )
 

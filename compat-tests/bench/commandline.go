@@ -151,10 +151,8 @@ func measureAndPrint(c command, root string, out io.Writer) error {
 			return err
 		}
 		keep = func() error {
-			for _, s := range c.scenarios {
-				if m := fresh.of(s.name); len(m.Cells) > 0 {
-					stored.put(m)
-				}
+			for _, m := range fresh.Scenarios {
+				stored.put(m)
 			}
 			if err := stored.write(resultsFile(root)); err != nil {
 				return err

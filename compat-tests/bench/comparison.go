@@ -129,6 +129,9 @@ func (c comparison) cost() float64 {
 	return median(c.ratios)
 }
 
+// lost reports whether the other subject wins.
+func (c comparison) lost() bool { return c.cost() > 1 }
+
 // lostEachRound tells a clear loss from one that may be noise. The comparison must have ratios.
 func (c comparison) lostEachRound() bool {
 	if c.isRate() {

@@ -94,7 +94,7 @@ func rangeOf(all []comparison) string {
 		if c.other != kafka && c.other != kafka4 {
 			continue
 		}
-		if figures++; c.cost() > 1 {
+		if figures++; c.lost() {
 			lost++
 		}
 		if c.lostEachRound() {

@@ -70,7 +70,7 @@ func machinesOf(r *Results) string {
 
 // shortfalls counts the figures that a peer wins, and the aims that are missed.
 func shortfalls(all []comparison) string {
-	lost := slices.DeleteFunc(ranked(all), func(c comparison) bool { return c.cost() <= 1 })
+	lost := slices.DeleteFunc(ranked(all), func(c comparison) bool { return !c.lost() })
 	open := slices.DeleteFunc(aims(), func(a aim) bool { return a.verdict(all) != missed })
 	return fmt.Sprintf("A peer is ahead in %d of all %d figures. Gracchus misses %d of its %d [aims](#method). `scripts/bench tables` lists both.\n",
 		len(lost), len(ranked(all)), len(open), len(aims()))

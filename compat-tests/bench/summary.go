@@ -16,7 +16,7 @@ func summary(r *Results, chosen []scenario) string {
 		}
 	}
 	all := comparisons(r, chosen)
-	if lost := slices.DeleteFunc(ranked(all), func(c comparison) bool { return c.cost() <= 1 && !c.undecided() }); len(lost) > 0 {
+	if lost := slices.DeleteFunc(ranked(all), func(c comparison) bool { return !c.lost() && !c.undecided() }); len(lost) > 0 {
 		for i, c := range lost {
 			lost[i].cell = c.scenario + ": " + c.cell
 		}
