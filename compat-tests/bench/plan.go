@@ -178,7 +178,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "tiered", about: "tiered storage: uploads, remote reads, a slow store, a start with a million remote segments",
-			quick: 17 * time.Minute, full: 45 * time.Minute, run: tieredScenario,
+			quick: 17 * time.Minute, full: 53 * time.Minute, run: tieredScenario,
 		},
 		{
 			name: "partitions", about: "10,000 partitions: creating them, idle, ten of them active, the cost of an idle fetch",
