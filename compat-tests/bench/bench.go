@@ -33,6 +33,7 @@ type bench struct {
 	running  map[string]cluster // by subject
 	failed   bool               // Errorf was called
 	inMemory bool               // all files of the scenario are in memory and not on a disk
+	heapGiB  int                // of each Kafka broker; 0 means the default of Kafka's start script
 	rough    float64            // the largest share of the processors that the host took during a turn
 
 	made int // directories and topics, for their names
@@ -121,6 +122,7 @@ func (b *bench) do(s scenario) (cells []Cell, err error) {
 	b.failed = false
 	b.rough = 0
 	b.inMemory = false
+	b.heapGiB = 0
 	defer func() {
 		b.cleanups.mu.Lock()
 		defer b.cleanups.mu.Unlock()

@@ -115,7 +115,7 @@ func (b *bench) restart(subject string, o harness.Options) *harness.Broker {
 
 func (b *bench) launch(subject string, o harness.Options) *harness.Broker {
 	if isJVM(subject) {
-		o.JavaOpts = keepCompilerThreads
+		o.JavaOpts = javaOptions(b.heapGiB)
 	}
 	switch subject {
 	case kafka:

@@ -14,6 +14,28 @@ func isJVM(subject string) bool { return subject == kafka || subject == kafka4 |
 // keepCompilerThreads is the option without which a JVM ends idle compiler threads, so that compilerTime misses them.
 const keepCompilerThreads = "-XX:-UseDynamicNumberOfCompilerThreads"
 
+// With 10,000 partitions, Kafka can run out of its default heap. The benchmark would then measure its garbage collector.
+const (
+	defaultHeapPartitions = 1000 // the most partitions for which Kafka keeps that heap
+	singleHeapGiB         = 6
+	clusterHeapGiB        = 4 // for each of three brokers
+)
+
+// enlargeHeap sets the heap of the scenario's Kafka brokers, if the scale has many partitions.
+func (b *bench) enlargeHeap(gib int) {
+	if b.scale.partitions > defaultHeapPartitions {
+		b.heapGiB = gib
+	}
+}
+
+// javaOptions returns the options of a measured Kafka. It touches a large heap at its start, so that no turn pays for the page faults.
+func javaOptions(heapGiB int) string {
+	if heapGiB == 0 {
+		return keepCompilerThreads
+	}
+	return fmt.Sprintf("%s -Xms%[2]dg -Xmx%[2]dg -XX:+AlwaysPreTouch", keepCompilerThreads, heapGiB)
+}
+
 // jvmTime is the processor time that a JVM has used since its start.
 type jvmTime struct{ all, compilers time.Duration }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -37,6 +38,7 @@ func partitionsScenario(b *bench) error {
 	for range manyTopics {
 		many.topics = append(many.topics, b.topic())
 	}
+	b.enlargeHeap(singleHeapGiB)
 	b.startAll()
 	const parts = 6
 	b.progress.at(0, parts, creating)
@@ -67,7 +69,9 @@ func partitionsScenario(b *bench) error {
 	if err := waitingCells(b, many, 3, parts); err != nil {
 		return err
 	}
-	return b.measure("memory at the end", newProcess, 1, b.turns(memoryNow))
+	// Kafka's memory would only show the heap that we gave it.
+	builds := slices.DeleteFunc(b.turns(memoryNow), func(t turn) bool { return t.subject == kafka })
+	return b.measure("memory at the end", newProcess, 1, builds)
 }
 
 // idleFetchCells measures idle fetches of a few partitions and of all partitions.

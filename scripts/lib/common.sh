@@ -89,7 +89,7 @@ java_run() {
   fi
   # Kafka 4 also starts Log4j 2, which logs nothing here but would complain about the file of Log4j 1.
   # shellcheck disable=SC2086 # these are several words
-  exec java "${jvm[@]}" "${classes[@]}" ${KAFKA_OPTS:-} "-Xmx$heap" -Djava.awt.headless=true "-Dgracchus.log.level=$level" \
+  exec java "${jvm[@]}" "${classes[@]}" "-Xmx$heap" ${KAFKA_OPTS:-} -Djava.awt.headless=true "-Dgracchus.log.level=$level" \
     -Dlog4j2.statusLoggerLevel=OFF -Daws.disableEc2Metadata=true \
     "-Dlog4j.configuration=file:$scripts/lib/log4j.properties" -cp "$jars/*${MORE_CLASSES:+:$MORE_CLASSES}" "$@"
 }
