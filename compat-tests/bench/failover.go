@@ -19,7 +19,7 @@ const failoverLimit = 5 * time.Minute
 // session until each partition that it led has another leader and all remaining brokers report
 // this leader.
 func failoverScenario(b *bench) error {
-	b.enlargeHeap(clusterHeapGiB)
+	b.heapGiB = clusterHeapGiB
 	session := fmt.Sprintf("zookeeper.session.timeout.ms=%d", b.scale.session.Milliseconds())
 	if err := b.startClusters(session); err != nil {
 		return err

@@ -16,19 +16,12 @@ const keepCompilerThreads = "-XX:-UseDynamicNumberOfCompilerThreads"
 
 // With 10,000 partitions, Kafka can run out of its default heap. The benchmark would then measure its garbage collector.
 const (
-	defaultHeapPartitions = 1000 // the most partitions for which Kafka keeps that heap
-	singleHeapGiB         = 6
-	clusterHeapGiB        = 4 // for each of three brokers
+	singleHeapGiB  = 6
+	clusterHeapGiB = 4 // for each of three brokers
 )
 
-// enlargeHeap sets the heap of the scenario's Kafka brokers, if the scale has many partitions.
-func (b *bench) enlargeHeap(gib int) {
-	if b.scale.partitions > defaultHeapPartitions {
-		b.heapGiB = gib
-	}
-}
-
-// javaOptions returns the options of a measured Kafka. It touches a large heap at its start, so that no turn pays for the page faults.
+// javaOptions returns the options of a measured Kafka. The JVM touches a large heap at its start, so that
+// no turn pays for the page faults.
 func javaOptions(heapGiB int) string {
 	if heapGiB == 0 {
 		return keepCompilerThreads

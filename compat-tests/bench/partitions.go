@@ -38,7 +38,7 @@ func partitionsScenario(b *bench) error {
 	for range manyTopics {
 		many.topics = append(many.topics, b.topic())
 	}
-	b.enlargeHeap(singleHeapGiB)
+	b.heapGiB = singleHeapGiB
 	b.startAll()
 	const parts = 6
 	b.progress.at(0, parts, creating)

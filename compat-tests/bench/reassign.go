@@ -34,7 +34,7 @@ const movesLimit = 30 * time.Second
 // a second for it.
 func reassignScenario(b *bench) error {
 	b.inMemory = true
-	b.enlargeHeap(clusterHeapGiB)
+	b.heapGiB = clusterHeapGiB
 	rounds := make([]Round, b.scale.rounds)
 	for i, subject := range b.brokers {
 		b.progress.at(i, len(b.brokers), subject)
