@@ -111,7 +111,7 @@ var layers = []string{
 	"protocol/apierror protocol/configreport protocol/inflate protocol/namepattern protocol/relaystatus protocol/sharestatus protocol/tierstatus protocol/wire",
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
-	"internal/testkit/seeds internal/testkit/simnet internal/testkit/traffic",
+	"internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/traffic",
 	"internal/java/jvm internal/java/properties internal/sys/nowait internal/sys/service internal/telemetry/loglevel",
 	"internal/release internal/telemetry/loglimit internal/telemetry/metrics internal/testkit/race",
 	"internal/sys/async internal/sys/budget internal/sys/growstack internal/sys/inproc internal/sys/mounts internal/sys/sysmon internal/sys/yield",
