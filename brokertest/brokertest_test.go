@@ -247,7 +247,7 @@ func TestLogOfFailure(t *testing.T) {
 	}
 }
 
-// The times in docs/testing.md come from this benchmark.
+// The times in docs/start/tests.md come from this benchmark.
 func BenchmarkStart(b *testing.B) {
 	for _, brokers := range []int{1, 3} {
 		b.Run(fmt.Sprint(brokers), func(b *testing.B) {
@@ -265,7 +265,7 @@ func BenchmarkStart(b *testing.B) {
 // The example in the manual is the one that runs here.
 func TestManual(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../docs/testing.md")
+	manual, err := os.ReadFile("../docs/start/tests.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -274,6 +274,6 @@ func TestManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, code, _ := strings.Cut(string(example), "\n"); !strings.Contains(string(manual), code) {
-		t.Error("docs/testing.md does not have the code of example_test.go: copy it")
+		t.Error("docs/start/tests.md does not have the code of example_test.go: copy it")
 	}
 }

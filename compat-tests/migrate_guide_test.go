@@ -12,7 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// machines lets the commands of docs/migrate.md run for three brokers on this machine. Each has its own
+// machines lets the commands of docs/guides/migrate.md run for three brokers on this machine. Each has its own
 // folders in place of /etc and /var, and functions take the place of systemctl and chown.
 const machines = `set -eu
 trap 'kill $(jobs -p) 2>/dev/null; wait' EXIT
@@ -37,11 +37,11 @@ systemctl() {
 sleep() { command sleep 0.2; }
 `
 
-// TestMigrationGuide runs the commands of docs/migrate.md as they are written there: a cluster of three
+// TestMigrationGuide runs the commands of docs/guides/migrate.md as they are written there: a cluster of three
 // Kafka brokers becomes one of Gracchus, and one broker returns to Kafka.
 func TestMigrationGuide(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join(harness.Repository(), "docs", "migrate.md"))
+	page, err := os.ReadFile(filepath.Join(harness.Repository(), "docs/guides/migrate.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func TestMigrationGuide(t *testing.T) {
 			}
 		}
 		if len(all) == 0 {
-			t.Fatalf("docs/migrate.md has no commands in %q", heading)
+			t.Fatalf("docs/guides/migrate.md has no commands in %q", heading)
 		}
 		return strings.Join(all, "\n")
 	}

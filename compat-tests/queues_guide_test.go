@@ -44,12 +44,12 @@ func runCommands(t *testing.T, b *harness.Broker, commands string) string {
 	return harness.Run(t, 2*time.Minute, cmd)
 }
 
-// TestQueuesGuide runs the commands of docs/queues.md as they are written there.
+// TestQueuesGuide runs the commands of docs/guides/queues.md as they are written there.
 func TestQueuesGuide(t *testing.T) {
 	t.Parallel()
 	harness.Fetch(t, "kcat")
 	b := harness.StartGracchus(t, harness.Options{})
-	runDocumented(t, b, strings.Join(codeBlocks(t, "docs/queues.md"), "\n"))
+	runDocumented(t, b, strings.Join(codeBlocks(t, "docs/guides/queues.md"), "\n"))
 	awaitPending(t, b, "reminders.in", 0) // the cancel has removed its timer
 	awaitPending(t, b, "orders.in", 0)
 	for topic, want := range map[string]int64{"reminders": 2, "reminders.in.failed": 0, "eu": 2, "orders": 1, "orders.in.failed": 1} {

@@ -168,7 +168,7 @@ func produceInTransaction(t *testing.T, b *harness.Broker, key string, end kgo.T
 // partition ends like that only for a moment, because a step follows. The function also checks that this
 // log has each kind of control batch. It returns an offset in the middle of the moves.
 func cutAfterMoves(t *testing.T, dir string) int64 {
-	const control, step, checkpoint, move = 0x20, 1, 2, 4             // see docs/relay.md
+	const control, step, checkpoint, move = 0x20, 1, 2, 4             // see docs/design/relay.md
 	segments, _ := filepath.Glob(filepath.Join(dir, "in-0", "*.log")) // the pattern is valid
 	last := slices.Max(segments)
 	log, err := os.ReadFile(last)

@@ -17,7 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// TestRepairCommands runs the commands of the section "Repair" of docs/commands.md with Gracchus and with Kafka.
+// TestRepairCommands runs the commands of the section "Repair" of docs/reference/command-line.md with Gracchus and with Kafka.
 func TestRepairCommands(t *testing.T) {
 	t.Parallel()
 	o := harness.Options{Properties: []string{"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "transaction.partition.verification.enable=false"}}
@@ -72,7 +72,7 @@ func prepareRepair(t *testing.T, b *harness.Broker) {
 }
 
 func repair(t *testing.T, b *harness.Broker) {
-	page, err := os.ReadFile(filepath.Join(harness.Repository(), "docs/commands.md"))
+	page, err := os.ReadFile(filepath.Join(harness.Repository(), "docs/reference/command-line.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ gracchus group list --lag | cut -f 1,4 | tr '\t' =  # prints: billing=12`)
 		}
 	}
 	if ran < 12 {
-		t.Errorf("docs/commands.md has only %d commands about repairs", ran)
+		t.Errorf("docs/reference/command-line.md has only %d commands about repairs", ran)
 	}
 	runDocumented(t, b, `gracchus txn list --open  # prints nothing
 gracchus consume orders --exit  # prints nothing

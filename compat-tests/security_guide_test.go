@@ -13,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// TestSecurityGuide runs the ten commands of docs/security.md as they are written there. Only the ports
+// TestSecurityGuide runs the ten commands of docs/guides/security.md as they are written there. Only the ports
 // differ, because other tests run at the same time.
 func TestSecurityGuide(t *testing.T) {
 	t.Parallel()
@@ -51,7 +51,7 @@ until grep -q "ZooKeeper is open" broker-1.log && grep -q "ZooKeeper is open" br
 // gracchus doctor. It returns the output and the logs of the brokers.
 func runSecurityGuide(t *testing.T, replacements []string, more string) string {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(harness.Repository(), "docs", "security.md"))
+	page, err := os.ReadFile(filepath.Join(harness.Repository(), "docs/guides/security.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func runSecurityGuide(t *testing.T, replacements []string, more string) string {
 	_, section, _ = strings.Cut(section, "\n```\n")
 	commands, _, found := strings.Cut(section, "\n```\n")
 	if !found {
-		t.Fatal("docs/security.md has no such commands")
+		t.Fatal("docs/guides/security.md has no such commands")
 	}
 	if n := len(strings.Split(commands, "\n\n")); n != 10 {
 		t.Errorf("there are %d commands, and the heading says ten", n)

@@ -11,7 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// firstRelease is the commit with which the promises of docs/compatibility.md begin.
+// firstRelease is the commit with which the promises of docs/reference/compatibility.md begin.
 const firstRelease = "47e228f"
 
 // TestUpgrade replaces the first release by the present one, one broker after the other, and then goes back.

@@ -12,22 +12,22 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// TestWorkerExample runs the worker of docs/queues.md on the queue that the page creates. A job fails
+// TestWorkerExample runs the worker of docs/guides/queues.md on the queue that the page creates. A job fails
 // three times, becomes a dead letter, and is sent back.
 func TestWorkerExample(t *testing.T) {
 	t.Parallel()
-	page, pageErr := os.ReadFile(filepath.Join(harness.Repository(), "docs/queues.md"))
+	page, pageErr := os.ReadFile(filepath.Join(harness.Repository(), "docs/guides/queues.md"))
 	source, sourceErr := os.ReadFile(filepath.Join(harness.Repository(), "examples/worker/main.go"))
 	_, shown, _ := strings.Cut(string(page), "```go\n")
 	shown, _, found := strings.Cut(shown, "```")
 	if !found || !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), shown) {
-		t.Fatalf("the code in docs/queues.md is not that of examples/worker: %v, %v", pageErr, sourceErr)
+		t.Fatalf("the code in docs/guides/queues.md is not that of examples/worker: %v, %v", pageErr, sourceErr)
 	}
 	binary := filepath.Join(t.TempDir(), "worker")
 	harness.Run(t, 10*time.Minute, exec.Command("go", "-C", harness.Repository(), "build", "-o", binary, "./examples/worker"))
 
 	b := harness.StartGracchus(t, harness.Options{Properties: []string{"offsets.topic.num.partitions=1"}})
-	runDocumented(t, b, codeBlocks(t, "docs/queues.md")[0]+"\necho 'broken c.png' | gracchus produce jobs")
+	runDocumented(t, b, codeBlocks(t, "docs/guides/queues.md")[0]+"\necho 'broken c.png' | gracchus produce jobs")
 	cmd := exec.Command(binary)
 	cmd.Env = append(os.Environ(), "BROKERS="+b.Addr)
 	worker := harness.StartProcess(t, "the worker", cmd)

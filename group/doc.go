@@ -1,5 +1,5 @@
 // Package group is the group coordinator: it manages the members of groups, their assignments and
-// their committed offsets. docs/groups.md describes its behaviour.
+// their committed offsets. docs/design/groups.md describes its behaviour.
 //
 // A group (group.go) is a pure state machine with two parts that do not know each other:
 //

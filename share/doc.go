@@ -5,7 +5,7 @@
 // share-partition is loaded from the share coordinator (package state) at its first fetch, and dropped
 // with the leadership. Its state is a pure machine (package internal/machine). This package passes events
 // to the machine, and carries out its effects: it reads the log, sets the timer, writes to the coordinator
-// and writes the dead letters. docs/share-groups.md has the design.
+// and writes the dead letters. docs/design/share-groups.md has the design.
 //
 // A share-partition has no goroutine, except while it loads, writes dead letters or lets records expire.
 // Requests, timers and the callbacks of writes do its work. The Manager has two periodic checks:

@@ -80,5 +80,5 @@ func OpenZooKeeper(address string) []Problem {
 	}
 	return []Problem{{Level: Warning, Check: "open-zookeeper",
 		What: fmt.Sprintf("ZooKeeper at %s is open: everybody who can connect to it, such as any user of its machine, can change passwords and ACLs.", address),
-		Do:   "Make ZooKeeper require authentication, or protect the znodes with zookeeper.set.acl=true and gracchus protect-znodes. docs/security.md shows how."}}
+		Do:   "Make ZooKeeper require authentication, or protect the znodes with zookeeper.set.acl=true and gracchus protect-znodes. docs/guides/security.md shows how."}}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// headline is a row of docs/performance.md.
+// headline is a row of docs/reference/performance.md.
 type headline struct {
 	what string
 	figure

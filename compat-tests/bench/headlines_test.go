@@ -16,7 +16,7 @@ func storedResults(t *testing.T) *Results {
 	return r
 }
 
-// TestHeadlinesAreMeasured fails if a row of docs/performance.md names a value that no run stores.
+// TestHeadlinesAreMeasured fails if a row of docs/reference/performance.md names a value that no run stores.
 func TestHeadlinesAreMeasured(t *testing.T) {
 	all := comparisons(storedResults(t), scenarios())
 	for _, h := range headlines() {

@@ -9,7 +9,7 @@ import (
 )
 
 // The pages with generated parts, relative to the root of the repository.
-const performancePage, readme = "docs/performance.md", "README.md"
+const performancePage, readme = "docs/reference/performance.md", "README.md"
 
 func resultsFile(root string) string {
 	return filepath.Join(root, "docs", "performance", "results.json")

@@ -159,19 +159,19 @@ func useQueue(t *testing.T, ctx context.Context, cluster *harness.Cluster) {
 	}()
 }
 
-// queueAlerts returns the expressions of the alerts in docs/monitoring.md. Two of them fire in this test.
+// queueAlerts returns the expressions of the alerts in docs/guides/monitoring.md. Two of them fire in this test.
 // The others must at least find their series.
 func queueAlerts(t *testing.T) (alerts []panel) {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/monitoring.md")
+	text, err := os.ReadFile("../../docs/guides/monitoring.md")
 	for _, rule := range regexp.MustCompile(`alert: (\w+)\s+expr: (.+)`).FindAllStringSubmatch(string(text), -1) {
 		if rule[1] != "QueueWithoutWorkers" && rule[1] != "RecordsGivenUp" {
 			rule[2] = strings.Replace(rule[2], "> 0", "== 0", 1)
 		}
-		alerts = append(alerts, panel{"docs/monitoring.md", rule[1], rule[2]})
+		alerts = append(alerts, panel{"docs/guides/monitoring.md", rule[1], rule[2]})
 	}
 	if len(alerts) == 0 {
-		t.Fatal("docs/monitoring.md has no alerts:", err)
+		t.Fatal("docs/guides/monitoring.md has no alerts:", err)
 	}
 	return alerts
 }
@@ -214,10 +214,10 @@ scrape_configs:
 	}
 }
 
-// otherNames returns the rules in docs/monitoring.md for boards with other names.
+// otherNames returns the rules in docs/guides/monitoring.md for boards with other names.
 func otherNames(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/monitoring.md")
+	text, err := os.ReadFile("../../docs/guides/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -225,7 +225,7 @@ func otherNames(t *testing.T) string {
 	_, rules, _ := strings.Cut(section, "```yaml\n")
 	rules, _, ok := strings.Cut(rules, "```")
 	if !ok {
-		t.Fatal("docs/monitoring.md has no rules for dashboards with other names")
+		t.Fatal("docs/guides/monitoring.md has no rules for dashboards with other names")
 	}
 	return rules
 }

@@ -293,7 +293,7 @@ func (o *operator) balanceAndCheck() {
 
 // runManual runs the commands of the manual's section about moves. The brokers 1, 2, 3 and 5 run.
 func (o *operator) runManual() {
-	page, err := os.ReadFile(filepath.Join(harness.Repository(), "docs/commands.md"))
+	page, err := os.ReadFile(filepath.Join(harness.Repository(), "docs/reference/command-line.md"))
 	if err != nil {
 		o.t.Fatal(err)
 	}
@@ -324,7 +324,7 @@ func (o *operator) runManual() {
 		}
 	}
 	if ran < 5 {
-		o.t.Errorf("docs/commands.md has only %d commands about moves", ran)
+		o.t.Errorf("docs/reference/command-line.md has only %d commands about moves", ran)
 	}
 	o.checkThrottles()
 }

@@ -135,7 +135,7 @@ func (w *replacements) restart(m *harness.Member, kill bool, change func()) {
 		m.ID, m.Kind(), from, kill, ended.Round(time.Millisecond), ready.Round(time.Millisecond), synced.Round(time.Millisecond), time.Since(began).Round(time.Millisecond))
 }
 
-// leaveVersion2 restarts the workers that may use version 2 of transactions, as docs/migrate.md asks, before
+// leaveVersion2 restarts the workers that may use version 2 of transactions, as docs/guides/migrate.md asks, before
 // Kafka leads anything. As both their coordinator and their leader, it could mix two transactions.
 func (w *replacements) leaveVersion2() {
 	for _, worker := range w.workers {

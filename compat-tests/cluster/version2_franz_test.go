@@ -25,7 +25,7 @@ func (l *abortLogger) Log(_ kgo.LogLevel, message string, _ ...any) {
 	}
 }
 
-// TestFranzAbortsWhatOnlyKafkaHasAcknowledged shows a bug of franz-go that docs/transactions.md warns of. In version 2,
+// TestFranzAbortsWhatOnlyKafkaHasAcknowledged shows a bug of franz-go that docs/design/transactions.md warns of. In version 2,
 // the client counts only Produce responses from version 12 on. If a later client commits here, remove abortLogger.
 func TestFranzAbortsWhatOnlyKafkaHasAcknowledged(t *testing.T) {
 	t.Parallel()

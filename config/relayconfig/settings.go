@@ -1,5 +1,5 @@
 // Package relayconfig parses the settings of relay topics, and the conditions of their routes.
-// docs/queues.md describes both for users.
+// docs/guides/queues.md describes both for users.
 package relayconfig
 
 import (

@@ -1,4 +1,4 @@
-// Package stableapi tests the Go API that docs/compatibility.md promises.
+// Package stableapi tests the Go API that docs/reference/compatibility.md promises.
 //
 // The files in testdata list that API. A file with the name of a commit has the whole API of that
 // commit. later.txt has what was added since. Nobody removes a line from these files.

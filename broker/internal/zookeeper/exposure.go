@@ -126,7 +126,7 @@ func StartExposureCheck(env machine.Env, cfg *config.Broker) *ExposureCheck {
 	c.running.Go(func(ctx context.Context) {
 		if open := OpenToAll(ctx, env, cfg); open != "" {
 			env.Logger.Warn("ZooKeeper is open: everybody who can connect to it, such as any user of its machine, can change passwords and ACLs; "+
-				"make ZooKeeper require authentication, or protect the znodes with zookeeper.set.acl=true (docs/security.md)", "zookeeper", open)
+				"make ZooKeeper require authentication, or protect the znodes with zookeeper.set.acl=true (docs/guides/security.md)", "zookeeper", open)
 		}
 	})
 	return c
