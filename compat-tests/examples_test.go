@@ -98,7 +98,7 @@ func (p halfProcess) wantExit(want int) {
 func testHalfExample(t *testing.T, program ...string) {
 	b := harness.StartGracchus(t, harness.Options{Properties: []string{"offsets.topic.num.partitions=1"}})
 	// With many partitions, a decision without the right partition goes wrong. Each message gets one check.
-	runCommands(t, b, codeBlocks(t, "examples/half/README.md")[0]+`
+	runCommands(t, b, shellBlocks(t, "examples/half/README.md")[0]+`
 gracchus topic alter orders.in --partitions 16
 gracchus config alter topic orders.in --add-config 'gracchus.relay.check.backoff.ms=[100,3600000]'`)
 	database := filepath.Join(t.TempDir(), "orders.db")

@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,17 +11,12 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// codeBlocks returns the fenced blocks of a page, without those in Go.
-func codeBlocks(t *testing.T, page string) (blocks []string) {
+// shellBlocks returns the sh blocks of a page, without a block that starts a broker.
+func shellBlocks(t *testing.T, page string) (blocks []string) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(harness.Repository(), page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, part := range strings.Split(string(text), "\n```") {
-		if i%2 == 1 && !strings.HasPrefix(part, "go\n") {
-			_, block, _ := strings.Cut(part, "\n")
-			blocks = append(blocks, block)
+	for _, block := range harness.Page(t, page).Fenced() {
+		if block.Language == "sh" && !strings.HasPrefix(block.Text, "gracchus start") {
+			blocks = append(blocks, block.Text)
 		}
 	}
 	if len(blocks) == 0 {
@@ -44,33 +38,25 @@ func runCommands(t *testing.T, b *harness.Broker, commands string) string {
 	return harness.Run(t, 2*time.Minute, cmd)
 }
 
-// TestQueuesGuide runs the commands of docs/guides/queues.md as they are written there.
-func TestQueuesGuide(t *testing.T) {
+// TestRelayGuide checks what the commands of docs/guides/relay.md leave in the topics. TestCommands in
+// compat-tests/manual checks what they print.
+func TestRelayGuide(t *testing.T) {
 	t.Parallel()
 	harness.Fetch(t, "kcat")
 	b := harness.StartGracchus(t, harness.Options{})
-	runDocumented(t, b, strings.Join(codeBlocks(t, "docs/guides/queues.md"), "\n"))
+	blocks := shellBlocks(t, "docs/guides/relay.md")
+	began := time.Now()
+	runDocumented(t, b, blocks[0])
+	if took := time.Since(began); took < 2*time.Second {
+		t.Errorf("the message with a delay of 2 s came after %v", took)
+	}
+	runCommands(t, b, strings.Join(blocks[1:], "\n"))
 	awaitPending(t, b, "reminders.in", 0) // the cancel has removed its timer
 	awaitPending(t, b, "orders.in", 0)
 	for topic, want := range map[string]int64{"reminders": 2, "reminders.in.failed": 0, "eu": 2, "orders": 1, "orders.in.failed": 1} {
 		if got := endOffset(t, b, topic); got != want {
 			t.Errorf("%s has %d records, want %d", topic, got, want)
 		}
-	}
-}
-
-func TestReadmeDelaysAMessage(t *testing.T) {
-	t.Parallel()
-	blocks := codeBlocks(t, "README.md")
-	i := slices.IndexFunc(blocks, func(block string) bool { return strings.Contains(block, "--delay 3s") })
-	if i < 0 || strings.Count(blocks[i], "\n") != 2 {
-		t.Fatal("the README has no delayed message in three lines")
-	}
-	b := harness.StartGracchus(t, harness.Options{})
-	began := time.Now()
-	runDocumented(t, b, blocks[i])
-	if took := time.Since(began); took < 3*time.Second {
-		t.Errorf("the message came after %v", took)
 	}
 }
 

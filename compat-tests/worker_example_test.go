@@ -27,7 +27,11 @@ func TestWorkerExample(t *testing.T) {
 	harness.Run(t, 10*time.Minute, exec.Command("go", "-C", harness.Repository(), "build", "-o", binary, "./examples/worker"))
 
 	b := harness.StartGracchus(t, harness.Options{Properties: []string{"offsets.topic.num.partitions=1"}})
-	runDocumented(t, b, codeBlocks(t, "docs/guides/queues.md")[0]+"\necho 'broken c.png' | gracchus produce jobs")
+	blocks := shellBlocks(t, "docs/guides/queues.md")
+	create, addRetries := blocks[0], blocks[1]
+	runDocumented(t, b, create+"\n"+addRetries+`
+gracchus group describe workers --json  # shows "ready": 1
+echo 'broken c.png' | gracchus produce jobs`)
 	cmd := exec.Command(binary)
 	cmd.Env = append(os.Environ(), "BROKERS="+b.Addr)
 	worker := harness.StartProcess(t, "the worker", cmd)
@@ -43,15 +47,4 @@ func TestWorkerExample(t *testing.T) {
 			runDocumented(t, b, "gracchus group resend-dead-letters workers --execute  # shows Sent 1 letter back.")
 		}
 	}
-}
-
-func TestReadmeHasAQueue(t *testing.T) {
-	t.Parallel()
-	for _, block := range codeBlocks(t, "README.md") {
-		if strings.Contains(block, "--queue") {
-			runDocumented(t, harness.StartGracchus(t, harness.Options{}), block)
-			return
-		}
-	}
-	t.Fatal("the README shows no queue")
 }

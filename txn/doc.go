@@ -1,6 +1,6 @@
 // Package txn is the transaction coordinator. It gives each transactional id a producer id and
 // epoch, keeps the partitions of each transaction, and commits or aborts the transaction, as
-// Kafka does, in versions 1 and 2 at once. docs/design/transactions.md lists the improvements over Kafka.
+// Kafka does, in versions 1 and 2 at once. docs/design/transactions.md has the design.
 //
 // Each transactional id is a pure state machine (transaction.go). Its state changes only when the
 // record of the change is in __transaction_state (record.go). [Coordinator] runs the state machines

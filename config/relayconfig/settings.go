@@ -1,5 +1,5 @@
 // Package relayconfig parses the settings of relay topics, and the conditions of their routes.
-// docs/guides/queues.md describes both for users.
+// docs/reference/settings.md and docs/reference/relay.md describe them for users.
 package relayconfig
 
 import (

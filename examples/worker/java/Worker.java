@@ -25,7 +25,7 @@ public class Worker {
             "group.id", "workers",
             "share.acknowledgement.mode", "explicit",
             "share.acquire.mode", "record_limit",
-            "max.poll.records", 1); // with more, renewals need their own commitSync: see "Long jobs" in docs/guides/queues.md
+            "max.poll.records", 1); // with more, renewals need their own commitSync: see "Run long jobs" in docs/guides/queues.md
         var closed = new CountDownLatch(1);
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
             stopping = true;
