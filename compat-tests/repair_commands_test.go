@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// TestRepairCommands runs the commands of the section "Repair" of docs/reference/command-line.md with Gracchus and with Kafka.
+// TestRepairCommands runs the commands of docs/reference/repair.md with Gracchus and with Kafka.
 func TestRepairCommands(t *testing.T) {
 	t.Parallel()
 	o := harness.Options{Properties: []string{"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "transaction.partition.verification.enable=false"}}
@@ -72,20 +71,11 @@ func prepareRepair(t *testing.T, b *harness.Broker) {
 }
 
 func repair(t *testing.T, b *harness.Broker) {
-	page, err := os.ReadFile(filepath.Join(harness.Repository(), "docs/reference/command-line.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), "\n## Repair\n")
-	section, _, _ = strings.Cut(section, "\n## ")
 	runDocumented(t, b, `(gracchus doctor || true)  # shows gracchus txn abort --producer-id 4017
 gracchus group list --lag | cut -f 1,4 | tr '\t' =  # prints: billing=12`)
 	ran := 0
-	for i, block := range strings.Split(section, "\n```") {
-		if i%2 == 0 {
-			continue
-		}
-		for line := range strings.Lines(strings.TrimSpace(block)) {
+	for _, block := range harness.Page(t, "docs/reference/repair.md").Fenced() {
+		for line := range strings.Lines(block.Text) {
 			line = strings.NewReplacer("/var/lib/gracchus", b.Options.Dirs[0], "gracchus user add", "echo secret | gracchus user add").Replace(strings.TrimSpace(line))
 			runDocumented(t, b, line)
 			if ran++; strings.Contains(line, "abort --hanging") {
@@ -94,7 +84,7 @@ gracchus group list --lag | cut -f 1,4 | tr '\t' =  # prints: billing=12`)
 		}
 	}
 	if ran < 12 {
-		t.Errorf("docs/reference/command-line.md has only %d commands about repairs", ran)
+		t.Errorf("docs/reference/repair.md has only %d commands", ran)
 	}
 	runDocumented(t, b, `gracchus txn list --open  # prints nothing
 gracchus consume orders --exit  # prints nothing

@@ -214,7 +214,7 @@ func checkNoZooKeeper(ctx context.Context, cmd *cobra.Command, cl moves.Cluster,
 		case err != nil:
 			return err
 		case runs:
-			return fmt.Errorf("broker %d runs the cluster's only ZooKeeper (zookeeper.connect=embedded), so it must keep running: move ZooKeeper out of it first (docs/running.md), or only empty it with gracchus topic move TOPIC... --from %[1]d", id)
+			return fmt.Errorf("broker %d runs the cluster's only ZooKeeper (zookeeper.connect=embedded), so it must keep running: move ZooKeeper out of it first (docs/reference/clusters.md), or only empty it with gracchus topic move TOPIC... --from %[1]d", id)
 		}
 	}
 	return nil

@@ -293,11 +293,11 @@ func (o *operator) balanceAndCheck() {
 
 // runManual runs the commands of the manual's section about moves. The brokers 1, 2, 3 and 5 run.
 func (o *operator) runManual() {
-	page, err := os.ReadFile(filepath.Join(harness.Repository(), "docs/reference/command-line.md"))
+	page, err := os.ReadFile(filepath.Join(harness.Repository(), "docs/reference/clusters.md"))
 	if err != nil {
 		o.t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n## Brokers and moves\n")
+	_, section, _ := strings.Cut(string(page), "\n## Moves between brokers\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	o.run("topic create orders --partitions 4 --replication-factor 2")
 	for _, id := range []int{1, 2, 3, 5} {
@@ -324,7 +324,7 @@ func (o *operator) runManual() {
 		}
 	}
 	if ran < 5 {
-		o.t.Errorf("docs/reference/command-line.md has only %d commands about moves", ran)
+		o.t.Errorf("docs/reference/clusters.md has only %d commands about moves", ran)
 	}
 	o.checkThrottles()
 }
