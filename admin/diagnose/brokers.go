@@ -16,7 +16,11 @@ type Broker struct {
 	Err     error  // why the broker did not respond there; nil if it did
 }
 
-const unreachableBroker = "unreachable-broker"
+// NoConnection reports that a client gets no response from any bootstrap server.
+func NoConnection(err error) Problem {
+	return Problem{Level: Failure, Check: CheckNoConnection,
+		What: "No client can start here: " + err.Error() + ".", Do: "Correct this first, and then run gracchus doctor again."}
+}
 
 // Brokers finds brokers that cannot be reached at their advertised addresses. A client that gets
 // such an address connects, and then hangs. bootstrap is the host:port through which the client
@@ -31,7 +35,7 @@ func Brokers(bootstrap string, brokers []Broker) []Problem {
 		if err != nil {
 			host = b.Address
 		}
-		p := Problem{Level: Failure, Check: unreachableBroker,
+		p := Problem{Level: Failure, Check: CheckUnreachableBroker,
 			What: fmt.Sprintf("Broker %d does not respond at %s, the address that clients get for it: %v.", b.ID, b.Address, b.Err)}
 		from, _, _ := net.SplitHostPort(bootstrap)
 		var unknown *net.DNSError
@@ -61,7 +65,7 @@ func Brokers(bootstrap string, brokers []Broker) []Problem {
 
 // WrongBroker reports a broker at whose address a stranger responds, such as "another cluster".
 func WrongBroker(b Broker, stranger string) Problem {
-	return Problem{Level: Failure, Check: "wrong-broker",
+	return Problem{Level: Failure, Check: CheckWrongBroker,
 		What: fmt.Sprintf("Clients get the address %s for broker %d, but %s responds there.", b.Address, b.ID, stranger),
 		Do:   fmt.Sprintf("Set advertised.listeners of broker %d to an address that leads to this broker from here.", b.ID)}
 }

@@ -27,7 +27,7 @@ func Certificates(now time.Time, certificates []Certificate) []Problem {
 	const date = "2006-01-02 15:04 MST"
 	var problems []Problem
 	for _, c := range certificates {
-		p := Problem{Check: "certificate", Do: "Renew the certificate and put it into the key store."}
+		p := Problem{Check: CheckCertificate, Do: "Renew the certificate and put it into the key store."}
 		what := fmt.Sprintf("The certificate of %s (%s)", c.Where, c.Subject)
 		switch left := c.NotAfter.Sub(now); {
 		case now.Before(c.NotBefore):
@@ -43,4 +43,10 @@ func Certificates(now time.Time, certificates []Certificate) []Problem {
 		problems = append(problems, p)
 	}
 	return problems
+}
+
+// UnusableKeyStore reports a listener that cannot load its certificates.
+func UnusableKeyStore(listener string, err error) Problem {
+	return Problem{Level: Failure, Check: CheckKeyStore,
+		What: fmt.Sprintf("Listener %s cannot use its certificates: %v.", listener, err), Do: "Correct the ssl properties, or the file."}
 }

@@ -30,27 +30,27 @@ func Disks(disks []Disk) []Problem {
 	var problems []Problem
 	for _, d := range disks {
 		where := fmt.Sprintf("Log directory %s of broker %d", d.Path, d.Broker)
-		add := func(level Level, check, what, do string) {
+		add := func(level Level, check Check, what, do string) {
 			problems = append(problems, Problem{Level: level, Check: check, What: where + " " + what, Do: do})
 		}
 		if d.Err != nil {
-			add(Failure, "failed-disk", fmt.Sprintf("has failed: %v.", d.Err), fmt.Sprintf("Repair the disk, then restart broker %d.", d.Broker))
+			add(Failure, CheckFailedDisk, fmt.Sprintf("has failed: %v.", d.Err), fmt.Sprintf("Repair the disk, then restart broker %d.", d.Broker))
 			continue
 		}
 		switch {
 		case d.Hangs:
-			add(Failure, "slow-disk", "hangs: writes are pending, and none completes.", "Check the disk, its controller and, if it is remote, the network to it.")
+			add(Failure, CheckSlowDisk, "hangs: writes are pending, and none completes.", "Check the disk, its controller and, if it is remote, the network to it.")
 		case d.Longest >= slowestWrite:
-			add(Warning, "slow-disk", fmt.Sprintf("is slow: a write took %v.", d.Longest.Round(100*time.Millisecond)), "Find out what else uses the disk, or move some partitions to another one.")
+			add(Warning, CheckSlowDisk, fmt.Sprintf("is slow: a write took %v.", d.Longest.Round(100*time.Millisecond)), "Find out what else uses the disk, or move some partitions to another one.")
 		}
 		if d.Total <= 0 || d.Free < 0 {
 			continue
 		}
 		switch percent := 100 * float64(d.Free) / float64(d.Total); {
 		case d.Free < fullBytes:
-			add(Failure, "full-disk", fmt.Sprintf("is full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)), "Delete topics that nobody needs, shorten retention.ms of the largest ones, or enlarge the disk.")
+			add(Failure, CheckFullDisk, fmt.Sprintf("is full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)), "Delete topics that nobody needs, shorten retention.ms of the largest ones, or enlarge the disk.")
 		case percent < lowPercent:
-			add(Warning, "full-disk", fmt.Sprintf("is almost full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)), "Shorten retention.ms of the largest topics, or enlarge the disk.")
+			add(Warning, CheckFullDisk, fmt.Sprintf("is almost full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)), "Shorten retention.ms of the largest topics, or enlarge the disk.")
 		}
 	}
 	return problems

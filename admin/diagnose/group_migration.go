@@ -16,26 +16,26 @@ type GroupsBeforeKafka struct {
 
 // Problems returns what would not work if Kafka 3.9 replaced the brokers.
 func (g *GroupsBeforeKafka) Problems() (all []Problem) {
-	add := func(level Level, check string, names []string, one, many, what, do string) {
+	add := func(level Level, check Check, names []string, one, many, what, do string) {
 		if n := len(names); n > 0 {
 			all = append(all, Problem{Level: level, Check: check, What: number(n, one, many) + " " + what, Do: do}.affecting(names))
 		}
 	}
-	add(Failure, "consumer-protocol", g.Consumer, "group uses", "groups use", "the consumer protocol. Kafka 3.9 keeps the offsets, but refuses these members, and Java's consumers then stop for good.",
+	add(Failure, CheckConsumerProtocol, g.Consumer, "group uses", "groups use", "the consumer protocol. Kafka 3.9 keeps the offsets, but refuses these members, and Java's consumers then stop for good.",
 		"Restart the consumers with group.protocol=classic, one after the other.")
-	add(Failure, "share-group-members", g.Share, "share group has", "share groups have", "members. Kafka 3.9 has no share groups, so they would get no more records.",
+	add(Failure, CheckShareGroupMembers, g.Share, "share group has", "share groups have", "members. Kafka 3.9 has no share groups, so they would get no more records.",
 		"Let the members finish their records, and stop them. gracchus group describe shows what is left.")
-	add(Warning, "share-group-state", g.IdleShare, "share group has", "share groups have", "a state that Kafka 3.9 keeps, but does not use. Retention can delete records that are not acknowledged yet.",
+	add(Warning, CheckShareGroupState, g.IdleShare, "share group has", "share groups have", "a state that Kafka 3.9 keeps, but does not use. Retention can delete records that are not acknowledged yet.",
 		"If you come back to Gracchus, leave the topic __share_group_state as it is. Otherwise delete these groups now.")
-	add(Warning, "group-settings", g.Configured, "group has", "groups have", "settings that Kafka 3.9 ignores.",
+	add(Warning, CheckGroupSettings, g.Configured, "group has", "groups have", "settings that Kafka 3.9 ignores.",
 		"You need not change them: they apply again when Gracchus returns.")
-	add(Warning, "dead-letter-settings", g.DeadLetterTopics, "topic has", "topics have", "the setting errors.deadletterqueue.group.enable. Kafka 3.9 serves such a topic, "+
+	add(Warning, CheckDeadLetterSettings, g.DeadLetterTopics, "topic has", "topics have", "the setting errors.deadletterqueue.group.enable. Kafka 3.9 serves such a topic, "+
 		"but refuses every change of its configuration that keeps this setting.", "Delete the setting, unless you come back to Gracchus.")
-	add(Warning, "transactions-version-2", g.TransactionalIDs, "transactional id", "transactional ids", "may use version 2 of transactions. "+
+	add(Warning, CheckTransactionsVersion2, g.TransactionalIDs, "transactional id", "transactional ids", "may use version 2 of transactions. "+
 		"If such a producer goes on with Kafka 3.9, its records can be committed or aborted with the wrong transaction.",
 		"Stop transactional producers with Java 4 or franz-go, and start them again when the first Kafka broker runs.")
 	if g.Unknown {
-		all = append(all, Problem{Level: Warning, Check: "groups-unknown", What: "Not all brokers have listed their groups, so some may use the consumer protocol or be share groups.",
+		all = append(all, Problem{Level: Warning, Check: CheckGroupsUnknown, What: "Not all brokers have listed their groups, so some may use the consumer protocol or be share groups.",
 			Do: "Read above why, and repeat the check."})
 	}
 	return all

@@ -35,18 +35,18 @@ const upgradeFirst = "Upgrade all brokers to Kafka 3.9 first, with the present r
 func (m *Migration) Problems() []Problem {
 	var all []Problem
 	if m.KRaft {
-		all = append(all, Problem{Level: Failure, Check: "kraft", What: "The cluster has begun to move to KRaft, and Gracchus keeps the state of the cluster in ZooKeeper.",
+		all = append(all, Problem{Level: Failure, Check: CheckKRaft, What: "The cluster has begun to move to KRaft, and Gracchus keeps the state of the cluster in ZooKeeper.",
 			Do: "Return to ZooKeeper first, as Kafka's documentation for the migration to KRaft describes."})
 	}
 	if len(m.Running) == 0 {
-		all = append(all, Problem{Level: Warning, Check: "no-broker", What: "No broker runs, so their releases, their settings and their replicas are unknown.",
+		all = append(all, Problem{Level: Warning, Check: CheckNoBroker, What: "No broker runs, so their releases, their settings and their replicas are unknown.",
 			Do: "Start the cluster, and repeat the check."})
 	}
 	if n := len(m.Silent); n > 0 {
-		all = append(all, Problem{Level: Warning, Check: "silent-broker", What: fmt.Sprintf("The releases and settings of %s are unknown, because it gave no response.", listOf(m.Silent)),
+		all = append(all, Problem{Level: Warning, Check: CheckSilentBroker, What: fmt.Sprintf("The releases and settings of %s are unknown, because it gave no response.", listOf(m.Silent)),
 			Do: "Read above why. If they want TLS or authentication, repeat the check with --command-config."})
 	}
-	older := func(check string, values map[int32]string, what string) {
+	older := func(check Check, values map[int32]string, what string) {
 		var found causes[string]
 		for _, id := range slices.Sorted(maps.Keys(values)) {
 			if before(values[id], 3, 9) {
@@ -57,18 +57,19 @@ func (m *Migration) Problems() []Problem {
 			return Problem{Level: Failure, Check: check, What: fmt.Sprintf(what, number(total, "broker has", "brokers have"), value), Do: upgradeFirst}
 		})...)
 	}
-	older("old-kafka", m.Releases, "%s Kafka %s, and Gracchus works beside Kafka 3.9 only.")
-	older("old-protocol", m.Protocols, "%s inter.broker.protocol.version=%s, and Gracchus speaks that of Kafka 3.9.")
+	older(CheckOldKafka, m.Releases, "%s Kafka %s, and Gracchus works beside Kafka 3.9 only.")
+	older(CheckOldProtocol, m.Protocols, "%s inter.broker.protocol.version=%s, and Gracchus speaks that of Kafka 3.9.")
 	if m.OldFeatures && len(m.Protocols) == 0 {
-		all = append(all, Problem{Level: Failure, Check: "old-protocol", What: "The controller has an inter.broker.protocol.version before 3.3, and Gracchus speaks that of Kafka 3.9.", Do: upgradeFirst})
+		all = append(all, Problem{Level: Failure, Check: CheckOldProtocol, What: "The controller has an inter.broker.protocol.version before 3.3, and Gracchus speaks that of Kafka 3.9.", Do: upgradeFirst})
 	}
 	for _, kind := range []struct {
-		check, what, do string
-		findings        []Finding
+		check    Check
+		what, do string
+		findings []Finding
 	}{
-		{"refused-setting", "Gracchus does not start with this setting: %s.", "Change the setting, or keep Kafka if you need it.", m.Refused},
-		{"log-directory", "The service of Gracchus would not find the records in a log directory: %s.", "Stop the broker, and correct log.dirs before you replace it.", m.Directories},
-		{"refused-topic-setting", "Gracchus does not support this configuration of topics: %s.", "Change it with gracchus config alter topic, or keep Kafka if you need it.", m.TopicsRefused},
+		{CheckRefusedSetting, "Gracchus does not start with this setting: %s.", "Change the setting, or keep Kafka if you need it.", m.Refused},
+		{CheckLogDirectory, "The service of Gracchus would not find the records in a log directory: %s.", "Stop the broker, and correct log.dirs before you replace it.", m.Directories},
+		{CheckRefusedTopicSetting, "Gracchus does not support this configuration of topics: %s.", "Change it with gracchus config alter topic, or keep Kafka if you need it.", m.TopicsRefused},
 	} {
 		var found causes[string]
 		for _, f := range kind.findings {
@@ -80,10 +81,15 @@ func (m *Migration) Problems() []Problem {
 	}
 	all = append(all, m.Tiered.problems()...)
 	if n := len(m.Reassigning); n > 0 {
-		all = append(all, Problem{Level: Warning, Check: "reassignment", What: fmt.Sprintf("Replicas of %s being moved.", number(n, "partition are", "partitions are")),
+		all = append(all, Problem{Level: Warning, Check: CheckReassignment, What: fmt.Sprintf("Replicas of %s being moved.", number(n, "partition are", "partitions are")),
 			Do: "Wait until the moves are complete: gracchus cluster moves shows them."}.affecting(m.Reassigning))
 	}
 	return all
+}
+
+// UnreadableRegistration reports a broker whose registration in ZooKeeper cannot be decoded.
+func UnreadableRegistration(err error) Problem {
+	return Problem{Level: Failure, Check: CheckRegistration, What: err.Error(), Do: "Restart this broker."}
 }
 
 func brokerName(id int32) string { return fmt.Sprintf("broker %d", id) }

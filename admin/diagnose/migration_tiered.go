@@ -22,16 +22,16 @@ func (t *TieredMigration) problems() (all []Problem) {
 	}
 	have := number(len(t.Topics), "topic has", "topics have") + " remote.storage.enable=true"
 	if t.NoFiles {
-		all = append(all, Problem{Level: Warning, Check: "tiered-store-unknown", What: have + ", and brokers hide the settings of their remote store.",
+		all = append(all, Problem{Level: Warning, Check: CheckTieredStoreUnknown, What: have + ", and brokers hide the settings of their remote store.",
 			Do: "Repeat the check with --config and the server.properties of a broker."}.affecting(t.Topics))
 	}
 	if len(t.Off) > 0 { // the check's name is from before this problem had its own advice
-		all = append(all, Problem{Level: Failure, Check: "refused-topic-setting",
+		all = append(all, Problem{Level: Failure, Check: CheckRefusedTopicSetting,
 			What: have + ", but tiered storage is off in " + strings.Join(t.Off, ", ") + ". Gracchus does not start without it.",
 			Do:   "Add remote.log.storage.system.enable=true and the rsm.config.* properties of the other brokers, or their gracchus.remote.url."}.affecting(t.Topics))
 	}
 	if n := len(t.Compacted); n > 0 {
-		all = append(all, Problem{Level: Warning, Check: "tiered-compacted",
+		all = append(all, Problem{Level: Warning, Check: CheckTieredCompacted,
 			What: number(n, "tiered topic has", "tiered topics have") + " the cleanup policy compact. Kafka does not tier such a topic, and Gracchus does not compact it.",
 			Do:   "Set cleanup.policy=delete for these topics, after you have checked their retention."}.affecting(t.Compacted))
 	}
@@ -40,11 +40,11 @@ func (t *TieredMigration) problems() (all []Problem) {
 		for _, f := range t.Stores {
 			places = append(places, f.Where+": "+f.Text)
 		}
-		all = append(all, Problem{Level: Warning, Check: "tiered-stores-differ", What: "The files name different remote stores, so a new leader may not find the remote segments.",
+		all = append(all, Problem{Level: Warning, Check: CheckTieredStoresDiffer, What: "The files name different remote stores, so a new leader may not find the remote segments.",
 			Do: "Give all brokers the same bucket or folder, and the same key prefix."}.affecting(places))
 	}
 	for _, f := range t.KafkaLacks {
-		all = append(all, Problem{Level: Warning, Check: "tiered-settings", What: have + ", and Kafka could not read their remote segments with " + f.Where + ".",
+		all = append(all, Problem{Level: Warning, Check: CheckTieredSettings, What: have + ", and Kafka could not read their remote segments with " + f.Where + ".",
 			Do: "Install Aiven's tiered storage plugin, and add these properties to Kafka's file: " + f.Text})
 	}
 	return all

@@ -116,11 +116,11 @@ func (c partitionCause) describe(n int) Problem {
 	b, id := c.brokers, string(c.brokers)
 	switch c.kind {
 	case notElected:
-		return Problem{Level: Failure, Check: "offline-partitions",
+		return Problem{Level: Failure, Check: CheckOfflinePartitions,
 			What: number(n, "partition has", "partitions have") + " no leader, although a replica could lead.",
 			Do:   "Read the log of the controller, which chooses leaders, and make sure that it reaches ZooKeeper."}
 	case restored:
-		p := Problem{Level: Failure, Check: "offline-partitions",
+		p := Problem{Level: Failure, Check: CheckOfflinePartitions,
 			What: number(n, "partition has", "partitions have") + " had no leader since a restore.",
 			Do:   "Run gracchus restore --pending to see what they wait for."}
 		if b != "" {
@@ -128,31 +128,31 @@ func (c partitionCause) describe(n int) Problem {
 		}
 		return p
 	case leaderDown:
-		return Problem{Level: Failure, Check: "offline-partitions",
+		return Problem{Level: Failure, Check: CheckOfflinePartitions,
 			What: fmt.Sprintf("%s no leader, because only %v %s all records and %s not run.", number(n, "partition has", "partitions have"), b, b.either("has", "have"), b.either("does", "do")),
 			Do:   b.either(fmt.Sprintf("Start %v.", b), fmt.Sprintf("Start one of the %v.", b))}
 	case leaderDisk:
-		return Problem{Level: Failure, Check: "offline-partitions",
+		return Problem{Level: Failure, Check: CheckOfflinePartitions,
 			What: fmt.Sprintf("%s no leader, because a log directory of %v has failed and no other broker has all records.", number(n, "partition has", "partitions have"), b),
 			Do:   fmt.Sprintf("Repair the disk, then restart %v.", b)}
 	case tooFewReplicas:
-		return Problem{Level: Warning, Check: "under-min-isr",
+		return Problem{Level: Warning, Check: CheckUnderMinISR,
 			What: fmt.Sprintf("%s fewer replicas than min.insync.replicas. Producers with acks=all get no error, but their records have fewer copies than the setting asks for.", number(n, "partition has", "partitions have")),
 			Do:   "Lower min.insync.replicas of the topic, or add replicas with gracchus topic alter TOPIC --replication-factor N."}
 	case belowMinimum:
-		return Problem{Level: Failure, Check: "under-min-isr",
+		return Problem{Level: Failure, Check: CheckUnderMinISR,
 			What: fmt.Sprintf("%s fewer in-sync replicas than min.insync.replicas, so producers with acks=all get errors. The replicas of %v are missing.", number(n, "partition has", "partitions have"), b),
 			Do:   fmt.Sprintf("Bring %v back into sync: the other problems here say why %s not.", b, b.either("it is", "they are"))}
 	case replicaDown:
-		return Problem{Level: Warning, Check: "under-replicated",
+		return Problem{Level: Warning, Check: CheckUnderReplicated,
 			What: fmt.Sprintf("Broker %s does not run, so %s one replica less.", id, number(n, "partition has", "partitions have")),
 			Do:   fmt.Sprintf("Start broker %s, or move its partitions with gracchus cluster decommission %s if it is lost.", id, id)}
 	case replicaDisk:
-		return Problem{Level: Warning, Check: "under-replicated",
+		return Problem{Level: Warning, Check: CheckUnderReplicated,
 			What: fmt.Sprintf("A log directory of broker %s has failed, so %s one replica less.", id, number(n, "partition has", "partitions have")),
 			Do:   fmt.Sprintf("Repair the disk, then restart broker %s.", id)}
 	}
-	return Problem{Level: Warning, Check: "under-replicated",
+	return Problem{Level: Warning, Check: CheckUnderReplicated,
 		What: fmt.Sprintf("Broker %s runs, but its replicas of %s are behind their leaders.", id, number(n, "partition", "partitions")),
 		Do:   fmt.Sprintf("Wait if broker %s has started lately; otherwise check its log, its disks and its network.", id)}
 }

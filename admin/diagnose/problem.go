@@ -1,7 +1,8 @@
 // Package diagnose finds what is wrong with a cluster, why, and what to do about it.
 //
 // Its functions take facts and return problems. They read and ask nothing themselves, so that
-// `gracchus doctor` and the console can share them: each gets the facts in its own way.
+// `gracchus doctor` and the console can share them: each gets the facts in its own way. The catalog lists
+// all kinds of problems.
 package diagnose
 
 import (
@@ -24,8 +25,7 @@ const (
 // Problem is something that is wrong.
 type Problem struct {
 	Level Level `json:"level"`
-	// Check names the kind of problem. The names do not change, so that scripts can use them.
-	Check string `json:"check"`
+	Check Check `json:"check"`
 	// What says in one sentence what is wrong and why. Do says in one sentence what to do.
 	What string `json:"what"`
 	Do   string `json:"do"`

@@ -27,6 +27,7 @@ func texts(problems []Problem) []string {
 
 func expect(t *testing.T, got []Problem, want ...string) {
 	t.Helper()
+	checkLevels(t, got)
 	if got := texts(got); !reflect.DeepEqual(got, want) {
 		t.Errorf("got\n  %s\nwant\n  %s", strings.Join(got, "\n  "), strings.Join(want, "\n  "))
 	}

@@ -22,11 +22,11 @@ func openFiles(broker, process, where string, used, limit int64) []Problem {
 	switch {
 	case limit <= 0:
 	case used >= 0 && float64(used) >= many*float64(limit):
-		return []Problem{{Level: Warning, Check: "open-files",
+		return []Problem{{Level: Warning, Check: CheckOpenFiles,
 			What: fmt.Sprintf("%s has %s of at most %s files open.", broker, text.Thousands(used), text.Thousands(limit)),
 			Do:   "Raise the limit of open files (ulimit -n, or LimitNOFILE of the service), then restart the broker."}}
 	case limit < low:
-		return []Problem{{Level: Warning, Check: "open-files",
+		return []Problem{{Level: Warning, Check: CheckOpenFiles,
 			What: fmt.Sprintf("%s may open only %s files%s; a broker with many partitions and clients needs more.", process, text.Thousands(limit), where),
 			Do:   "Raise the limit of open files (ulimit -n, or LimitNOFILE of the service) to 100,000."}}
 	}
@@ -43,7 +43,7 @@ func Clock(name, other string, ahead time.Duration) []Problem {
 	if ahead < 0 {
 		direction = "behind"
 	}
-	return []Problem{{Level: Warning, Check: "clock",
+	return []Problem{{Level: Warning, Check: CheckClock,
 		What: fmt.Sprintf("The clock of %s is %v %s the clock of %s.", name, ahead.Abs().Round(time.Second), direction, other),
 		Do:   "Let both machines keep their time with NTP: retention, tokens and certificates depend on it."}}
 }

@@ -31,7 +31,7 @@ func (q *Queue) Paused() bool {
 // Holdups finds what stops or slows the deliveries of a queue.
 func Holdups(q *Queue, now time.Time) []Problem {
 	if q.Paused() {
-		return []Problem{{Level: Warning, Check: "queue-paused",
+		return []Problem{{Level: Warning, Check: CheckQueuePaused,
 			What: fmt.Sprintf("Queue %s is paused, so its workers get no jobs.", q.Name),
 			Do:   "Restart the deliveries with gracchus group resume."}}
 	}
@@ -50,7 +50,7 @@ func subscriptionProblems(q *Queue) (problems []Problem) {
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(jobs)) {
-		problems = append(problems, Problem{Level: Warning, Check: "queue-topic-without-workers",
+		problems = append(problems, Problem{Level: Warning, Check: CheckQueueTopicWithoutWorkers,
 			What: fmt.Sprintf("No worker of queue %s subscribes to topic %s, where %s.", q.Name, topic, number(int(jobs[topic]), "job waits", "jobs wait")),
 			Do:   "Add the topic to the workers' subscription. If the queue no longer needs it, stop the workers and remove it with gracchus group delete-offsets.",
 		})
@@ -70,7 +70,7 @@ func sharingProblems(q *Queue) []Problem {
 	if q.Holders == 0 || 2*q.Holders > q.Workers || q.Workers <= len(q.Partitions) || held < int64(manyHeld*q.Holders) || prefetch != "" && prefetch != "none" {
 		return nil
 	}
-	return []Problem{Problem{Level: Warning, Check: "queue-idle-workers",
+	return []Problem{Problem{Level: Warning, Check: CheckQueueIdleWorkers,
 		What: fmt.Sprintf("In queue %s, %s all %d jobs in flight, and %s none.", q.Name, number(q.Holders, "worker holds", "workers hold"), held, number(q.Workers-q.Holders, "worker has", "workers have")),
 		Do:   "Let the brokers share the jobs: set gracchus.prefetch=auto with gracchus group config.",
 	}.affecting(partitions)}
@@ -142,7 +142,7 @@ func limitProblems(q *Queue, now time.Time) (problems []Problem) {
 		if !known {
 			advice.cause, advice.do = fmt.Sprintf("the leader has reached the limit %q", limit), "Run doctor of the brokers' release, which knows this limit."
 		}
-		problems = append(problems, Problem{Level: Warning, Check: "queue-limit", Do: advice.do,
+		problems = append(problems, Problem{Level: Warning, Check: CheckQueueLimit, Do: advice.do,
 			What: fmt.Sprintf("Queue %s holds back new jobs in %s, because %s.", q.Name, number(len(limited[limit]), "partition", "partitions"), advice.cause),
 		}.affecting(limited[limit]))
 	}
@@ -164,7 +164,7 @@ func longLockProblems(q *Queue, now time.Time) []Problem {
 	if len(partitions) == 0 {
 		return nil
 	}
-	return []Problem{Problem{Level: Warning, Check: "queue-long-job",
+	return []Problem{Problem{Level: Warning, Check: CheckQueueLongJob,
 		What: fmt.Sprintf("In queue %s, %s has held the job at offset %d of %s-%d for %s.", q.Name, cmp.Or(oldest.OldestHolder, "a worker"), oldest.Report.OldestLock.Offset,
 			oldest.Topic, oldest.Partition, number(int(heldFor(oldest.Report, now).Minutes()), "minute", "minutes")),
 		Do: "If the job should not take so long, restart its worker. The job then comes again.",
@@ -175,7 +175,7 @@ func longLockProblems(q *Queue, now time.Time) []Problem {
 // has jobs behind their keys, so these count only while the jobs before them do not advance.
 func waitProblems(q *Queue, now time.Time) (problems []Problem) {
 	if n, partitions := sumReports(q, inBackoff); n >= manyWaiting {
-		problems = append(problems, Problem{Level: Warning, Check: "queue-retries",
+		problems = append(problems, Problem{Level: Warning, Check: CheckQueueRetries,
 			What: fmt.Sprintf("Queue %s has %s for another delivery.", q.Name, number(int(n), "failed job that waits", "failed jobs that wait")),
 			Do:   "Look in the workers' logs for the cause, such as a service that is down. gracchus group pause saves the jobs' deliveries until it is back.",
 		}.affecting(partitions))
@@ -187,7 +187,7 @@ func waitProblems(q *Queue, now time.Time) (problems []Problem) {
 		return 0
 	})
 	if n >= manyWaiting {
-		problems = append(problems, Problem{Level: Warning, Check: "queue-blocked-keys",
+		problems = append(problems, Problem{Level: Warning, Check: CheckQueueBlockedKeys,
 			What: fmt.Sprintf("Queue %s has %s for earlier jobs with the same keys.", q.Name, number(int(n), "job that waits", "jobs that wait")),
 			Do:   "gracchus group peek --blocking-keys lists the first jobs of these keys. Find out why they fail or take so long.",
 		}.affecting(partitions))
@@ -202,7 +202,7 @@ func lockTimeoutProblems(q *Queue) []Problem {
 	if n < manyTimeouts || n < accepted/notablePart {
 		return nil
 	}
-	return []Problem{Problem{Level: Warning, Check: "queue-lock-timeouts",
+	return []Problem{Problem{Level: Warning, Check: CheckQueueLockTimeouts,
 		What: fmt.Sprintf("In queue %s, %s expired, so jobs can run twice or become dead letters.", q.Name, number(int(n), "lock has", "locks have")),
 		Do:   "Set gracchus.prefetch=auto, so that no job waits in a client. For slow jobs, raise share.record.lock.duration.ms or set gracchus.lock=session.",
 	}.affecting(partitions)}
@@ -215,7 +215,7 @@ func expiryProblems(q *Queue) []Problem {
 	if n == 0 || n < accepted/notablePart {
 		return nil
 	}
-	return []Problem{Problem{Level: Warning, Check: "queue-expired-jobs",
+	return []Problem{Problem{Level: Warning, Check: CheckQueueExpiredJobs,
 		What: fmt.Sprintf("In queue %s, %s older than gracchus.message.ttl.ms, and expired.", q.Name, number(int(n), "job was", "jobs were")),
 		Do:   "Start more workers, or raise that setting.",
 	}.affecting(partitions)}

@@ -24,7 +24,7 @@ func LetterLoops(queues []Queue) (problems []Problem) {
 		if loop == nil {
 			continue
 		}
-		p := Problem{Level: Warning, Check: "queue-dead-letter-loop", Total: len(loop),
+		p := Problem{Level: Warning, Check: CheckQueueDeadLetterLoop, Total: len(loop),
 			Do: "Name another dead letter topic with gracchus group config GROUP --dead-letter-topic, or stop reading that topic and remove it with gracchus group delete-offsets."}
 		var steps []string
 		for j, q := range loop {

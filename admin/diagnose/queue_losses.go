@@ -105,11 +105,11 @@ func lossProblems(q *Queue, now time.Time) []Problem {
 	}
 	return found.problems(func(c cause, _ int) Problem {
 		n := number(int(records[c]), "unfinished record", "unfinished records")
-		p := Problem{Level: Warning, Check: "queue-near-retention"}
+		p := Problem{Level: Warning, Check: CheckQueueNearRetention}
 		raise := "Start more workers, or keep the records for longer with gracchus config alter topic " + c.topic + " --add-config "
 		switch c.kind {
 		case lost:
-			p.Check = "queue-lost-records"
+			p.Check = CheckQueueLostRecords
 			p.What = fmt.Sprintf("Queue %s has lost up to %s of topic %s to retention or DeleteRecords. The count includes transaction markers and aborted records.", q.Name, n, c.topic)
 			p.Do = "If jobs are missing, send them again, and start more workers or raise retention.ms and retention.bytes of the topic."
 		case old:
@@ -119,7 +119,7 @@ func lossProblems(q *Queue, now time.Time) []Problem {
 			p.What = fmt.Sprintf("Queue %s has %s in topic %s with more than half the size at which retention.bytes=%d deletes records.", q.Name, n, c.topic, limits[c.topic].Bytes)
 			p.Do = raise + "retention.bytes=N."
 		default:
-			p.Check = "queue-compacted-topic"
+			p.Check = CheckQueueCompactedTopic
 			p.What = fmt.Sprintf("Queue %s has %s in the compacted topic %s, where a later record with the same key removes an earlier one.", q.Name, n, c.topic)
 			p.Do = fmt.Sprintf("If workers must get every record, turn compaction off with gracchus config alter topic %s --add-config cleanup.policy=delete.", c.topic)
 		}

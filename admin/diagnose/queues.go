@@ -116,7 +116,7 @@ func Queues(queues []Queue) []Problem {
 		}
 	}
 	return append(problems, idle.problems(func(_ bool, n int) Problem {
-		return Problem{Level: Warning, Check: "queue-without-workers",
+		return Problem{Level: Warning, Check: CheckQueueWithoutWorkers,
 			What: fmt.Sprintf("%s no workers, and %s for one.", number(n, "queue has", "queues have"), number(int(lag), "record waits", "records wait")),
 			Do:   "Start the workers, or delete the group with gracchus group delete if nobody needs it any more."}
 	})...)
@@ -134,7 +134,7 @@ func deadLetterProblems(q *Queue) []Problem {
 			cause = strings.TrimSuffix(p.Report.Blocked.Error, ".")
 		}
 	}
-	p := Problem{Level: Warning}.affecting(blocked)
+	p := Problem{Level: Warning, Check: CheckQueueDeadLetterTopic}.affecting(blocked)
 	effect := "records that fail will wait for it"
 	if len(blocked) > 0 {
 		p.Level, effect = Failure, number(int(letters), "dead letter waits", "dead letters wait")
@@ -142,15 +142,13 @@ func deadLetterProblems(q *Queue) []Problem {
 	const enable = "errors.deadletterqueue.group.enable=true"
 	switch topic := q.DeadLetterTopic; {
 	case q.DeadLetterTopicMissing:
-		p.Check = "queue-dead-letter-topic"
 		p.What = fmt.Sprintf("The dead letter topic %s of queue %s does not exist, so %s.", topic, q.Name, effect)
 		p.Do = fmt.Sprintf("Create it with gracchus topic create %s --config %s.", topic, enable)
 	case q.DeadLetterTopicDisabled:
-		p.Check = "queue-dead-letter-topic"
 		p.What = fmt.Sprintf("The dead letter topic %s of queue %s does not allow dead letters, so %s.", topic, q.Name, effect)
 		p.Do = fmt.Sprintf("Allow them with gracchus config alter topic %s --add-config %s.", topic, enable)
 	case len(blocked) > 0:
-		p.Check = "queue-blocked"
+		p.Check = CheckQueueBlocked
 		p.What = fmt.Sprintf("The brokers cannot write %s of queue %s: %s.", number(int(letters), "dead letter", "dead letters"), q.Name, cause)
 		p.Do = "Remove the cause that the error names; the letters wait and then follow."
 	default:
@@ -164,7 +162,7 @@ func WeakLetterTopic(q *Queue) []Problem {
 	if len(q.DeadLetterTopicLacks) == 0 {
 		return nil
 	}
-	return []Problem{{Level: Warning, Check: "queue-weak-dead-letter-topic",
+	return []Problem{{Level: Warning, Check: CheckQueueWeakDeadLetterTopic,
 		What: fmt.Sprintf("The dead letter topic %s of queue %s is less safe than the queue's topics, so it may lose letters: it has %s.",
 			q.DeadLetterTopic, q.Name, strings.Join(q.DeadLetterTopicLacks, ", ")),
 		Do: fmt.Sprintf("Change settings with gracchus config alter topic %s, and replicas with gracchus topic alter %[1]s --replication-factor.", q.DeadLetterTopic)}}
@@ -195,7 +193,7 @@ func QueueState(brokers int, partitions []Partition) []Problem {
 		}
 	}
 	return found.problems(func(k kind, n int) Problem {
-		p := Problem{Level: Warning, Check: "queue-state", Do: "Bring the missing replicas back: the other problems here say why they are missing."}
+		p := Problem{Level: Warning, Check: CheckQueueState, Do: "Bring the missing replicas back: the other problems here say why they are missing."}
 		subject := number(n, "partition of "+shareStateTopic+" has", "partitions of "+shareStateTopic+" have")
 		switch k {
 		case stopped:

@@ -10,6 +10,7 @@ import (
 
 func wantProblems(t *testing.T, name string, problems []Problem, want ...string) {
 	t.Helper()
+	checkLevels(t, problems)
 	if len(problems) != len(want) {
 		t.Errorf("%s: got %+v, want %q", name, problems, want)
 		return

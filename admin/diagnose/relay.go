@@ -53,15 +53,15 @@ func relayLeaders(topics []RelayTopic) []Problem {
 		partitions := number(n, "relay partition", "relay partitions")
 		switch c.state {
 		case relaystatus.Paused:
-			return Problem{Level: Failure, Check: "relay-paused",
+			return Problem{Level: Failure, Check: CheckRelayPaused,
 				What: fmt.Sprintf("Broker %d has paused %s, and passes none of their records on: %s.", c.leader, partitions, c.text),
 				Do:   fmt.Sprintf("Remove that cause; the log of broker %d has the details, and the broker goes on by itself.", c.leader)}
 		case RelayUnsupported:
-			return Problem{Level: Failure, Check: "relay-unsupported",
+			return Problem{Level: Failure, Check: CheckRelayUnsupported,
 				What: fmt.Sprintf("Broker %d leads %s but does not support relay topics, so it stores their records and passes none on.", c.leader, partitions),
 				Do:   fmt.Sprintf("Run a current release of Gracchus on broker %d, or move these partitions to brokers that run one.", c.leader)}
 		}
-		return Problem{Level: Warning, Check: "relay-no-report",
+		return Problem{Level: Warning, Check: CheckRelayNoReport,
 			What: fmt.Sprintf("The state of %s is not known, because %s.", partitions, c.text),
 			Do:   fmt.Sprintf("Look again in a moment; if this stays, look at the log of broker %d.", c.leader)}
 	})
@@ -85,7 +85,7 @@ func fullRelayLeaders(topics []RelayTopic) []Problem {
 		if ids[leader] > 0 {
 			do += " A lower gracchus.relay.dedup.window.ms frees ids."
 		}
-		return Problem{Level: Failure, Check: "relay-memory", Do: do,
+		return Problem{Level: Failure, Check: CheckRelayMemory, Do: do,
 			What: fmt.Sprintf("Broker %d has refused records for relay topics in the last minute, because their memory is full. It has %s and %s.",
 				leader, number(int(pending[leader]), "pending record", "pending records"), number(int(ids[leader]), "remembered id", "remembered ids"))}
 	})
@@ -97,11 +97,11 @@ func unusableTopics(t *RelayTopic, relays map[string]bool) (problems []Problem) 
 		role, effect, other := t.RoleOf(name)
 		switch {
 		case t.IsMissing(name):
-			problems = append(problems, Problem{Level: Failure, Check: "relay-missing-topic",
+			problems = append(problems, Problem{Level: Failure, Check: CheckRelayMissingTopic,
 				What: fmt.Sprintf("The %s %s of relay topic %s does not exist, so %s.", role, name, t.Name, effect),
 				Do:   fmt.Sprintf("Create it with gracchus topic create %s, or %s.", name, other)})
 		case relays[name]:
-			problems = append(problems, Problem{Level: Failure, Check: "relay-missing-topic",
+			problems = append(problems, Problem{Level: Failure, Check: CheckRelayMissingTopic,
 				What: fmt.Sprintf("The %s %s of relay topic %s has become a relay topic, so %s.", role, name, t.Name, effect),
 				Do:   fmt.Sprintf("Relay topics do not form chains: %s.", other)})
 		}
@@ -113,7 +113,7 @@ func unusableTopics(t *RelayTopic, relays map[string]bool) (problems []Problem) 
 // relay deletes a record when its copies are written.
 func WeakTopics(t *RelayTopic) (problems []Problem) {
 	for _, weak := range t.Weak {
-		problems = append(problems, Problem{Level: Warning, Check: "relay-weak-topic",
+		problems = append(problems, Problem{Level: Warning, Check: CheckRelayWeakTopic,
 			What: fmt.Sprintf("Topic %s is weaker than relay topic %s, so it may refuse or lose copies: it has %s.", weak.Name, t.Name, strings.Join(weak.Lacks, ", ")),
 			Do:   fmt.Sprintf("Change settings with gracchus config alter topic %s, and replicas with gracchus topic alter %[1]s --replication-factor.", weak.Name)})
 	}
@@ -148,7 +148,7 @@ func blockedTargets(t *RelayTopic) (problems []Problem) {
 	}
 	for _, one := range targets {
 		names := slices.Compact(slices.Sorted(slices.Values(one.partitions)))
-		p := Problem{Level: Warning, Check: "relay-blocked",
+		p := Problem{Level: Warning, Check: CheckRelayBlocked,
 			What: fmt.Sprintf("Topic %s does not take %s from relay topic %s: %s.", one.first.Topic, number(int(one.copies), "copy", "copies"), t.Name, one.first.Error),
 			Do:   "Remove the cause that the error names, such as a missing leader or a setting that refuses the records; the copies wait and then follow."}.affecting(names)
 		if one.overdueMS >= blockedFailure.Milliseconds() {
@@ -174,11 +174,11 @@ func lateRecords(t *RelayTopic) []Problem {
 	}
 	total, _ := t.Total()
 	return slices.Concat(unanswered.problems(func(bool, int) Problem {
-		return Problem{Level: Warning, Check: "relay-unanswered",
+		return Problem{Level: Warning, Check: CheckRelayUnanswered,
 			What: fmt.Sprintf("Nobody answers the checks of %s in relay topic %s; a message without a decision expires.", number(int(total.Unanswered), "half message", "half messages"), t.Name),
 			Do:   fmt.Sprintf("Run an instance of the service that reads %s and sends each commit or rollback to the partition in the header relay.source.", t.CheckTopic)}
 	}), overdue.problems(func(bool, int) Problem {
-		return Problem{Level: Warning, Check: "relay-overdue",
+		return Problem{Level: Warning, Check: CheckRelayOverdue,
 			What: fmt.Sprintf("Timers or checks of relay topic %s are up to %v late.", t.Name, time.Duration(overdueMS/1000)*time.Second),
 			Do:   "Look for an open transaction or missing replicas in these partitions; if there is none, the leader is overloaded and the topic needs more partitions."}
 	}))

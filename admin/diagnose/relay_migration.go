@@ -27,16 +27,16 @@ func RelaysBeforeKafka(names []string, reports []RelayTopic) (all []Problem) {
 			unknown = append(unknown, name)
 		}
 	}
-	add := func(level Level, check string, topics []string, what, do string) {
+	add := func(level Level, check Check, topics []string, what, do string) {
 		if n := len(topics); n > 0 {
 			all = append(all, Problem{Level: level, Check: check, What: number(n, "relay topic has", "relay topics have") + " " + what, Do: do}.affecting(topics))
 		}
 	}
-	add(Failure, "relay-pending", pending, "pending records. Kafka keeps them, but passes none on.",
+	add(Failure, CheckRelayPending, pending, "pending records. Kafka keeps them, but passes none on.",
 		"Stop the producers of new records. Wait until timers are due and half messages are decided, or cancel them. gracchus relay describe shows what is left.")
-	add(Failure, "relay-unknown", unknown, "partitions whose leaders do not say what is pending.",
+	add(Failure, CheckRelayUnknown, unknown, "partitions whose leaders do not say what is pending.",
 		"Let brokers of Gracchus lead them, and repeat the check. gracchus relay describe says why there is no report.")
-	add(Warning, "relay-settings", names, "settings that Kafka does not know. It stores new records there without passing them on, "+
+	add(Warning, CheckRelaySettings, names, "settings that Kafka does not know. It stores new records there without passing them on, "+
 		"and refuses every change of the topic's configuration that keeps these settings.", RelaySteps)
 	return all
 }

@@ -48,6 +48,7 @@ func TestRelays(t *testing.T) {
 			topic.Partitions = append(topic.Partitions, RelayPartition{test.report, 3})
 		}
 		problems := Relays([]RelayTopic{topic, {Name: test.other}})
+		checkLevels(t, problems)
 		if len(problems) != len(test.want) {
 			t.Errorf("%s: got %+v, want %q", name, problems, test.want)
 			continue

@@ -15,7 +15,7 @@ type Throttles struct {
 // them, because operators set it on purpose.
 func LeftThrottles(t Throttles) []Problem {
 	const harm = "so a replica that falls behind catches up slowly, or never."
-	p := Problem{Level: Warning, Check: "left-throttle"}
+	p := Problem{Level: Warning, Check: CheckLeftThrottle}
 	switch {
 	case len(t.Noted) > 0:
 		p.What = fmt.Sprintf("No partition is moving, but the throttle of a move is left on %s, %s", BrokerNames(t.Noted), harm)

@@ -20,20 +20,23 @@ func TieredTopics(topics []TieredTopic, now time.Time) []Problem {
 }
 
 // tierCause describes a cause of package tierstatus.
-type tierCause struct{ check, why, do string }
+type tierCause struct {
+	check   Check
+	why, do string
+}
 
 var tierCauses = map[string]tierCause{
-	tierstatus.Unavailable: {"tiered-store-unavailable", "the remote store is not available",
+	tierstatus.Unavailable: {CheckTieredStoreUnavailable, "the remote store is not available",
 		"Check that the store runs, that the bucket or folder exists, and that the brokers reach it; they try again by themselves."},
-	tierstatus.Denied: {"tiered-store-denied", "the remote store refuses access",
+	tierstatus.Denied: {CheckTieredStoreDenied, "the remote store refuses access",
 		"Give the brokers valid credentials that may read, write, list and delete in the store; keys in the environment or in server.properties need a restart."},
-	tierstatus.Missing: {"tiered-object-missing", "an object is missing",
+	tierstatus.Missing: {CheckTieredObjectMissing, "an object is missing",
 		"Check that all brokers use the same store and that no lifecycle rule deletes objects; then put the object back, or give up its records and all older ones with gracchus topic trim --to-offset."},
-	tierstatus.Damaged: {"tiered-object-damaged", "an object is damaged or cannot be decrypted",
+	tierstatus.Damaged: {CheckTieredObjectDamaged, "an object is damaged or cannot be decrypted",
 		"Put back an intact version of the object, or the key pair that encrypted it; otherwise give up its records and all older ones with gracchus topic trim --to-offset."},
-	tierstatus.Metadata: {"tiered-metadata", "topic " + remoteconfig.MetadataTopicName + " is not available",
+	tierstatus.Metadata: {CheckTieredMetadata, "topic " + remoteconfig.MetadataTopicName + " is not available",
 		"Make sure that this topic exists and that its partitions have leaders and enough in-sync replicas; with ACLs, the brokers' user must be allowed to use it."},
-	tierstatus.Disk: {"tiered-disk", "the local log cannot be read",
+	tierstatus.Disk: {CheckTieredDisk, "the local log cannot be read",
 		"Check the leader's disk, and verify the segment with gracchus log dump."},
 }
 
@@ -73,7 +76,7 @@ func tierFailures(topics []TieredTopic, now time.Time) []Problem {
 	return found.problems(func(k kind, n int) Problem {
 		// A later release may report other operations and causes.
 		op := cmp.Or(tierOperations[k.operation], tierOperation{Warning, k.operation + " remote segments", "The brokers try again."})
-		cause := cmp.Or(tierCauses[k.cause], tierCause{"tiered-failure", "of an error", "Read the logs of these brokers."})
+		cause := cmp.Or(tierCauses[k.cause], tierCause{CheckTieredFailure, "of an error", "Read the logs of these brokers."})
 		if k.operation == tierstatus.Continue && (k.cause == tierstatus.Missing || k.cause == tierstatus.Damaged) {
 			cause.do = "Check the store's location and the key pairs, and put the objects back; otherwise restore the rest to a new cluster with gracchus restore --from-bucket --partial."
 		}
@@ -105,11 +108,11 @@ func lateCopies(topics []TieredTopic, now time.Time) []Problem {
 		what := fmt.Sprintf("The remote copies of %s are %s and up to %s behind", number(n, "partition", "partitions"),
 			text.Bytes(bytes[unstable], text.ThreeDigits), text.Duration(longest[unstable].Truncate(time.Minute), " "))
 		if unstable {
-			return Problem{Level: Warning, Check: "tiered-held",
+			return Problem{Level: Warning, Check: CheckTieredHeld,
 				What: what + ", because a transaction is open or the high watermark does not advance.",
 				Do:   "Find the transaction with gracchus txn list, and end it; if there is none, bring the replicas back into sync."}
 		}
-		return Problem{Level: Warning, Check: "tiered-behind",
+		return Problem{Level: Warning, Check: CheckTieredBehind,
 			What: what + ". These segments stay on the disks meanwhile.",
 			Do:   "Wait if tiering was switched on lately; otherwise check the network to the store, and raise remote.log.manager.copy.max.bytes.per.second or remote.log.manager.copier.thread.pool.size."}
 	})

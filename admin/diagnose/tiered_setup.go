@@ -31,12 +31,12 @@ func TierBrokers(brokers []TierBroker, topics []TieredTopic) []Problem {
 	urls := differences(brokers, func(s *RemoteStore) string { return s.URL })
 	endpoints := differences(brokers, func(s *RemoteStore) string { return s.Endpoint })
 	if list := cmp.Or(urls, endpoints); list != "" {
-		problems = append(problems, Problem{Level: Warning, Check: "tiered-different-stores",
+		problems = append(problems, Problem{Level: Warning, Check: CheckTieredDifferentStores,
 			What: "The brokers name different remote stores, so a new leader may not find what the old one has copied: " + list + ".",
 			Do:   "Copy all objects into one store, and give all brokers the same gracchus.remote.url or rsm.config settings."})
 	}
 	if list := differences(brokers, func(s *RemoteStore) string { return s.Host }); list != "" {
-		problems = append(problems, Problem{Level: Warning, Check: "tiered-local-folder",
+		problems = append(problems, Problem{Level: Warning, Check: CheckTieredLocalFolder,
 			What: "The remote store is a local folder on several hosts, so a new leader may not find what the old one has copied: " + list + ".",
 			Do:   "Unless these are containers with one shared volume, copy all files into a bucket and set gracchus.remote.url=s3://BUCKET/PREFIX, or use a network file system."})
 	}
@@ -80,7 +80,7 @@ func brokersWithoutTiering(brokers []TierBroker, topics []TieredTopic) []Problem
 		}
 	}
 	b := listOf(off)
-	p := Problem{Level: Warning, Check: "tiered-off",
+	p := Problem{Level: Warning, Check: CheckTieredOff,
 		What: fmt.Sprintf("%s %s tiered storage off, and cannot serve replicas of tiered topics.", b.subject(), b.either("has", "have")),
 		Do:   fmt.Sprintf("Set gracchus.remote.url, or Kafka's settings for tiered storage, to the cluster's store, and restart %v.", b)}
 	if len(refused) > 0 {
@@ -103,7 +103,7 @@ func TierMetadataReplicas(replicas map[string]int, topics []TieredTopic) []Probl
 	if !known || len(safer) == 0 {
 		return nil
 	}
-	return []Problem{Problem{Level: Warning, Check: "tiered-metadata-replicas",
+	return []Problem{Problem{Level: Warning, Check: CheckTieredMetadataReplicas,
 		What: fmt.Sprintf("Topic %s has %s, but tiered topics have up to %d. Brokers cannot find remote records without it.", remoteconfig.MetadataTopicName, text.Count(own, "replica"), most),
 		Do:   fmt.Sprintf("Add replicas with gracchus topic alter %s --replication-factor %d --execute.", remoteconfig.MetadataTopicName, most)}.affecting(safer)}
 }
@@ -120,7 +120,7 @@ func TierMetadataRetention(own Retention, topics []TieredTopic) []Problem {
 	if len(longer) == 0 {
 		return nil
 	}
-	return []Problem{Problem{Level: Warning, Check: "tiered-metadata-retention",
+	return []Problem{Problem{Level: Warning, Check: CheckTieredMetadataRetention,
 		What: fmt.Sprintf("Topic %s has a retention of %v, so brokers can forget remote segments that %s.", remoteconfig.MetadataTopicName, own, number(len(longer), "tiered topic still needs", "tiered topics still need")),
 		Do:   fmt.Sprintf("Remove the limit with gracchus config alter topic %s --add-config retention.ms=-1,retention.bytes=-1.", remoteconfig.MetadataTopicName)}.affecting(longer)}
 }

@@ -72,9 +72,10 @@ func TestTieredProblems(t *testing.T) {
 		"endless topic":   {TierMetadataRetention(Retention{9_000_000, -1}, endless), "warning tiered-metadata-retention", "of 2 h 30 min"},
 		"size limit":      {TierMetadataRetention(Retention{-1, 5000}, topics), "warning tiered-metadata-retention", "5 kB per partition"},
 	} {
+		checkLevels(t, test.got)
 		var kinds, texts string
 		for _, p := range test.got {
-			kinds, texts = kinds+string(p.Level)+" "+p.Check, texts+p.What+p.Do
+			kinds, texts = kinds+string(p.Level)+" "+p.Check.String(), texts+p.What+p.Do
 		}
 		if kinds != test.kind || !strings.Contains(texts, test.text) {
 			t.Errorf("%s: got %+v, want %q with %q", name, test.got, test.kind, test.text)

@@ -101,13 +101,13 @@ func (t *Transaction) problem(now time.Time) Problem {
 			held = append(held, fmt.Sprintf("%s-%d", part.Topic, part.Partition))
 		}
 	}
-	p := Problem{Level: Warning, Check: "long-transaction"}.affecting(held)
+	p := Problem{Level: Warning, Check: CheckLongTransaction}.affecting(held)
 	age := now.Sub(t.Since).Round(time.Second)
 	waits := fmt.Sprintf("consumers with read_committed wait for it in %s", number(p.Total, "partition", "partitions"))
 	abort := fmt.Sprintf("gracchus txn abort --producer-id %d", t.ProducerID) // a transactional id would need quotes for a shell
 	switch {
 	case t.State == Hanging:
-		p.Level, p.Check = Failure, "hanging-transaction"
+		p.Level, p.Check = Failure, CheckHangingTransaction
 		p.What = fmt.Sprintf("A transaction of producer %d hangs: no coordinator will end it, and %s.", t.ProducerID, waits)
 		p.Do = "Abort it with " + abort + "."
 	case t.State == UnknownOwner:

@@ -18,7 +18,8 @@ func TestTransactions(t *testing.T) {
 	} {
 		txn.ProducerID = 4
 		got := Transactions(now, []Transaction{txn})
-		if len(got) != 1 || !strings.HasPrefix(string(got[0].Level)+" "+got[0].Check+" "+got[0].What, want) || !slices.Equal(got[0].Affected, []string{"orders-2"}) {
+		checkLevels(t, got)
+		if len(got) != 1 || !strings.HasPrefix(string(got[0].Level)+" "+got[0].Check.String()+" "+got[0].What, want) || !slices.Equal(got[0].Affected, []string{"orders-2"}) {
 			t.Errorf("got %+v, want %s", got, want)
 		}
 	}

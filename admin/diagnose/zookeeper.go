@@ -32,10 +32,10 @@ func ZooKeepers(connections []ZooKeeper) []Problem {
 			if z.Err != nil {
 				what += fmt.Sprintf(": %v", z.Err)
 			}
-			problems = append(problems, Problem{Level: Failure, Check: "zookeeper", What: what + ".",
+			problems = append(problems, Problem{Level: Failure, Check: CheckZooKeeper, What: what + ".",
 				Do: "Start ZooKeeper or the broker that runs it (zookeeper.connect=embedded), or repair the network to it: without it, no other broker can take over partitions, topics cannot change, and new idempotent producers may be unable to start."})
 		case z.Latency >= slowZooKeeper:
-			problems = append(problems, Problem{Level: Warning, Check: "zookeeper",
+			problems = append(problems, Problem{Level: Warning, Check: CheckZooKeeper,
 				What: fmt.Sprintf("ZooKeeper at %s responds to broker %d only after %v.", z.Servers, z.Broker, z.Latency.Round(time.Millisecond)),
 				Do:   "Give ZooKeeper a disk of its own, and check its load and the network to it."})
 		}
@@ -44,7 +44,7 @@ func ZooKeepers(connections []ZooKeeper) []Problem {
 }
 
 // IsLostZooKeeper reports whether the problem is that of a broker without a connection to ZooKeeper.
-func (p Problem) IsLostZooKeeper() bool { return p.Check == "zookeeper" && p.Level == Failure }
+func (p Problem) IsLostZooKeeper() bool { return p.Check == CheckZooKeeper && p.Level == Failure }
 
 // Running returns the brokers that count as running for [Partitions]. Brokers without ZooKeeper keep naming one that
 // has stopped, and its offline replicas would look like those of a failed disk.
@@ -64,7 +64,7 @@ func BlameZooKeeper(problems []Problem) {
 		return
 	}
 	for i, p := range problems {
-		if p.Check == unreachableBroker {
+		if p.Check == CheckUnreachableBroker {
 			problems[i].Do = "Bring ZooKeeper back first, and start this broker if it runs the embedded one: without ZooKeeper, the others keep naming a broker that has stopped."
 		} else if strings.Contains(p.Do, decommission) {
 			problems[i].Do = "Bring ZooKeeper back first, and start this broker if it runs the embedded one: without ZooKeeper, no partition can move."
@@ -78,7 +78,7 @@ func OpenZooKeeper(address string) []Problem {
 	if address == "" {
 		return nil
 	}
-	return []Problem{{Level: Warning, Check: "open-zookeeper",
+	return []Problem{{Level: Warning, Check: CheckOpenZooKeeper,
 		What: fmt.Sprintf("ZooKeeper at %s is open: everybody who can connect to it, such as any user of its machine, can change passwords and ACLs.", address),
 		Do:   "Make ZooKeeper require authentication, or protect the znodes with zookeeper.set.acl=true and gracchus protect-znodes. docs/guides/security.md shows how."}}
 }

@@ -57,8 +57,7 @@ const limit = 20 * time.Second
 func Examine(ctx context.Context, cfg Config) (Report, error) {
 	r := Report{Good: []string{}, Skipped: []string{}, Problems: []diagnose.Problem{}} // no null in JSON
 	if err := r.examineCluster(ctx, cfg.Client); err != nil {
-		r.Problems = append(r.Problems, diagnose.Problem{Level: diagnose.Failure, Check: "no-connection",
-			What: "No client can start here: " + err.Error() + ".", Do: "Correct this first, and then run gracchus doctor again."})
+		r.Problems = append(r.Problems, diagnose.NoConnection(err))
 	}
 	if cfg.Settings == nil {
 		r.skip("key stores, clocks and the protection of ZooKeeper", errors.New("give the broker's server.properties on its machine"))

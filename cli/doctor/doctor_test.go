@@ -34,7 +34,7 @@ func examine(t *testing.T, server string, settings *config.Settings, properties 
 		t.Fatal(err)
 	}
 	r.Problems = slices.DeleteFunc(r.Problems, dependsOnMachine)
-	isAboutRoom := func(p diagnose.Problem) bool { return p.Check == "full-disk" }
+	isAboutRoom := func(p diagnose.Problem) bool { return p.Check.String() == "full-disk" }
 	if slices.ContainsFunc(r.Problems, isAboutRoom) {
 		t.Log("the disk of this machine is almost full, and the report says so")
 		r.Problems = slices.DeleteFunc(r.Problems, isAboutRoom)
@@ -45,7 +45,7 @@ func examine(t *testing.T, server string, settings *config.Settings, properties 
 
 // dependsOnMachine reports whether a busy or small machine can cause a problem.
 func dependsOnMachine(p diagnose.Problem) bool {
-	return p.Check == "slow-disk" || p.Check == "open-files" || p.Check == "zookeeper" && p.Level == diagnose.Warning
+	return p.Check.String() == "slow-disk" || p.Check.String() == "open-files" || p.Check.String() == "zookeeper" && p.Level == diagnose.Warning
 }
 
 // roomLeft is a part of the report if the disk is not almost full.
@@ -58,7 +58,7 @@ func check(t *testing.T, r Report, want ...string) {
 	for i := range min(len(want), len(r.Problems)) {
 		check, text, _ := strings.Cut(want[i], ": ")
 		p := r.Problems[i]
-		matches = matches && p.Check == check && strings.Contains(p.What+" -> "+p.Do, text) && p.Do != ""
+		matches = matches && p.Check.String() == check && strings.Contains(p.What+" -> "+p.Do, text) && p.Do != ""
 	}
 	if !matches {
 		t.Errorf("got %+v, want %q", r.Problems, want)
@@ -189,7 +189,9 @@ func TestMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	r = examine(t, address, lost)
-	if !slices.ContainsFunc(r.Problems, func(p diagnose.Problem) bool { return p.Check == "zookeeper" && strings.Contains(p.What, "refused") }) {
+	if !slices.ContainsFunc(r.Problems, func(p diagnose.Problem) bool {
+		return p.Check.String() == "zookeeper" && strings.Contains(p.What, "refused")
+	}) {
 		t.Errorf("ZooKeeper does not run, but the report says %+v", r)
 	}
 }

@@ -23,13 +23,13 @@ func (r *Report) examineBrokers(ctx context.Context, cl *client.Client, brokers 
 	}
 	problems := f.Problems()
 	r.add(problems, "")
-	has := func(checks ...string) bool {
+	has := func(checks ...diagnose.Check) bool {
 		return slices.ContainsFunc(problems, func(p diagnose.Problem) bool { return slices.Contains(checks, p.Check) })
 	}
-	if f.Dirs > 0 && !has("full-disk", "failed-disk") {
+	if f.Dirs > 0 && !has(diagnose.CheckFullDisk, diagnose.CheckFailedDisk) {
 		r.good("There is room in %s.", text.CountAs(f.Dirs, "log directory", "log directories"))
 	}
-	if len(f.Own) > 0 && !has("zookeeper", "slow-disk", "certificate", "open-files") {
+	if len(f.Own) > 0 && !has(diagnose.CheckZooKeeper, diagnose.CheckSlowDisk, diagnose.CheckCertificate, diagnose.CheckOpenFiles) {
 		r.good("%s nothing wrong with ZooKeeper, the speed of disks, certificates or open files.", text.CountAs(len(f.Own), "broker finds", "brokers find"))
 	}
 	if f.LagKnown && len(f.Lag) == 0 {

@@ -27,8 +27,7 @@ func (r *Report) examineKeyStores(b *config.Broker) {
 	for _, listener := range slices.Sorted(maps.Keys(b.TLS)) {
 		certificates, err := stored(b.TLS[listener], "listener "+listener)
 		if err != nil {
-			r.add([]diagnose.Problem{{Level: diagnose.Failure, Check: "key-store",
-				What: fmt.Sprintf("Listener %s cannot use its certificates: %v.", listener, err), Do: "Correct the ssl properties, or the file."}}, "")
+			r.Problems = append(r.Problems, diagnose.UnusableKeyStore(listener, err))
 		}
 		found = append(found, certificates...)
 	}

@@ -129,7 +129,7 @@ func (m *migration) liveBrokers() (live []zkmeta.BrokerRegistration) {
 		}
 		b, err := zkmeta.DecodeBrokerRegistration(int32(id), data)
 		if err != nil {
-			m.Problems = append(m.Problems, diagnose.Problem{Level: diagnose.Failure, Check: "registration", What: err.Error(), Do: "Restart this broker."})
+			m.Problems = append(m.Problems, diagnose.UnreadableRegistration(err))
 			return
 		}
 		live = append(live, b)

@@ -65,7 +65,7 @@ func TestGroupsBeforeKafka(t *testing.T) {
 		t.Helper()
 		r := examineMigrationTo(t, settings, true)
 		for _, p := range r.Problems {
-			if !slices.Equal(p.Affected, []string{want[p.Check]}) {
+			if !slices.Equal(p.Affected, []string{want[p.Check.String()]}) {
 				t.Errorf("got %+v, want %v", p, want)
 			}
 			if p.Level == diagnose.Failure {
@@ -98,7 +98,7 @@ func TestTransactionsBeforeKafka(t *testing.T) {
 		t.Fatal(err)
 	}
 	problems := examineMigrationTo(t, settings, true).Problems
-	if len(problems) != 1 || problems[0].Check != "transactions-version-2" || !slices.Equal(problems[0].Affected, []string{"payments"}) {
+	if len(problems) != 1 || problems[0].Check.String() != "transactions-version-2" || !slices.Equal(problems[0].Affected, []string{"payments"}) {
 		t.Errorf("the problems are %+v, want a warning about the id payments", problems)
 	}
 }
@@ -107,7 +107,7 @@ func TestTransactionsBeforeKafka(t *testing.T) {
 func TestGroupsBeforeKafkaWithoutRights(t *testing.T) {
 	t.Parallel()
 	_, settings := start(t, "authorizer.class.name=kafka.security.authorizer.AclAuthorizer")
-	if r := examineMigrationTo(t, settings, true); !slices.ContainsFunc(r.Problems, func(p diagnose.Problem) bool { return p.Check == "groups-unknown" }) {
+	if r := examineMigrationTo(t, settings, true); !slices.ContainsFunc(r.Problems, func(p diagnose.Problem) bool { return p.Check.String() == "groups-unknown" }) {
 		t.Errorf("the problems are %+v", r.Problems)
 	}
 }

@@ -57,7 +57,7 @@ func TestMigrationOfTieredTopics(t *testing.T) {
 		m.examineTiering()
 		checks := ""
 		for _, p := range m.facts.Problems() {
-			checks += p.Check
+			checks += p.Check.String()
 		}
 		if got := fmt.Sprint(m.facts.Problems(), m.Good); checks != c.check || !strings.Contains(got, c.text) || strings.Contains(got, "hunter2") {
 			t.Errorf("got %s\nwant %q with %q, and no secret", got, c.check, c.text)

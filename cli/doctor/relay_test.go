@@ -49,7 +49,7 @@ func TestRelayProblems(t *testing.T) {
 	half := &kgo.Record{Headers: []kgo.RecordHeader{{Key: "relay.action", Value: []byte("half")}, {Key: "relay.id", Value: []byte("a")}}}
 	must(nil, cl.ProduceSync(t.Context(), half, kgo.StringRecord("blocked")).FirstErr())
 	r := await(func(r Report) bool { return len(r.Problems) == 3 })
-	slices.SortFunc(r.Problems, func(a, b diagnose.Problem) int { return strings.Compare(a.Check, b.Check) })
+	slices.SortFunc(r.Problems, func(a, b diagnose.Problem) int { return strings.Compare(a.Check.String(), b.Check.String()) })
 	check(t, r, "relay-blocked: Topic failed does not take 1 copy", "relay-missing-topic: gracchus relay route remove in gone",
 		"relay-unanswered: the service that reads checks")
 }

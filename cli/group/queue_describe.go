@@ -72,7 +72,7 @@ func (g *Described) addQueue(ctx context.Context, cl connect.Cluster, found admi
 		})
 	}
 	for _, p := range diagnose.Queues([]diagnose.Queue{q}) {
-		if p.Level == diagnose.Failure || p.Check == "queue-lost-records" || p.Check == "queue-dead-letter-loop" {
+		if p.Level == diagnose.Failure || p.Check == diagnose.CheckQueueLostRecords || p.Check == diagnose.CheckQueueDeadLetterLoop {
 			g.warnings = append(g.warnings, p.What+" "+p.Do)
 		}
 	}

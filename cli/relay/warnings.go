@@ -72,7 +72,7 @@ func warnOfLostRelays(ctx context.Context, cl connect.Cluster, out io.Writer, q 
 	defer cancel()
 	problems, _, _ := admin.Restore(ctx, cl.Broker(int(id)), id) // the user may lack this right
 	for _, p := range problems {
-		if p.Check == string(diagnose.LostRelay) {
+		if p.Check == diagnose.CheckRestoreLostRelay {
 			output.Warn(out, fmt.Sprintf("%s %s Topics: %s", p.What, p.Do, strings.Join(p.Affected, ", ")))
 			return true
 		}

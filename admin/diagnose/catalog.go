@@ -1,0 +1,49 @@
+package diagnose
+
+// Check is a kind of problem. The catalog has one for each kind, and only the catalog and JSON can make one.
+// The ids do not change, so that scripts can use them.
+type Check struct{ id string }
+
+// String returns the id, such as "offline-partitions".
+func (c Check) String() string { return c.id }
+
+// MarshalText returns the id.
+func (c Check) MarshalText() ([]byte, error) { return []byte(c.id), nil }
+
+// UnmarshalText takes any id, because a broker of a later release may report a check that this catalog lacks.
+func (c *Check) UnmarshalText(id []byte) error {
+	c.id = string(id)
+	return nil
+}
+
+// catalog has all checks. scripts/reference generates docs/reference/doctor.md from it, so its texts are Markdown.
+// To add a check, add it to a section in one of the files catalog_*.go, and report it from this package.
+var catalog = []*section{
+	connectionChecks, partitionChecks, brokerChecks, groupChecks, queueChecks, relayChecks, tieredChecks,
+	restoreChecks, migrationChecks, returnChecks,
+}
+
+// section has the checks of one subject.
+type section struct {
+	title, intro string
+	entries      []entry
+}
+
+// entry describes a check in general. A Problem describes one case of it.
+type entry struct {
+	check     Check
+	levels    []Level
+	finds, do string
+}
+
+// The levels that the problems of a check can have.
+var (
+	onlyFailure = []Level{Failure}
+	onlyWarning = []Level{Warning}
+	eitherLevel = []Level{Warning, Failure}
+)
+
+func (s *section) add(id string, levels []Level, finds, do string) Check {
+	s.entries = append(s.entries, entry{Check{id}, levels, finds, do})
+	return Check{id}
+}

@@ -1,0 +1,149 @@
+package diagnose
+
+// Connections.
+var (
+	connectionChecks = &section{title: "Connections"}
+
+	CheckNoConnection = connectionChecks.add("no-connection", onlyFailure,
+		"`doctor` cannot connect or authenticate to any bootstrap server.",
+		"Correct the cause that the message names, and run `doctor` again.")
+	CheckUnreachableBroker = connectionChecks.add("unreachable-broker", onlyFailure,
+		"A broker does not respond at the address that clients get for it. "+
+			"Such a client connects to the bootstrap server, and then hangs.",
+		"Start the broker, or correct its `advertised.listeners`, the DNS name, the firewall or the certificate. "+
+			"The message says which.")
+	CheckWrongBroker = connectionChecks.add("wrong-broker", onlyFailure,
+		"Another broker or another cluster responds at a broker's address.",
+		"Set the broker's `advertised.listeners` to an address that leads to it.")
+)
+
+// Partitions and replicas.
+var (
+	partitionChecks = &section{title: "Partitions and replicas"}
+
+	CheckOfflinePartitions = partitionChecks.add("offline-partitions", onlyFailure,
+		"Partitions have no leader. "+
+			"Their in-sync replicas are down or on a failed disk, they wait after a restore, or the controller has not chosen one.",
+		"Start the broker or repair the disk that the message names. After a restore, run `gracchus restore --pending`. "+
+			"Otherwise read the controller's log.")
+	CheckUnderMinISR = partitionChecks.add("under-min-isr", eitherLevel,
+		"Partitions have fewer in-sync replicas than `min.insync.replicas`, so producers with `acks=all` get errors. "+
+			"It is only a warning if the topic has fewer replicas than that setting.",
+		"Bring the missing replicas back into sync. For the warning, add replicas or lower the setting.")
+	CheckUnderReplicated = partitionChecks.add("under-replicated", onlyWarning,
+		"Replicas are not in sync: their broker is down, their disk has failed, or they are behind. "+
+			"Replicas that a move adds do not count.",
+		"Start the broker or repair the disk. Run `gracchus cluster decommission` for a broker that is lost. "+
+			"A broker that has just started needs time.")
+	CheckLeftThrottle = partitionChecks.add("left-throttle", onlyWarning,
+		"No partition is moving, but the throttle of a move is left, also one of Kafka's tool. "+
+			"A throttle for all replicas of a topic does not count.",
+		"Run `gracchus cluster resume`. After another tool, delete the topic's two `throttled.replicas` settings.")
+)
+
+// Brokers and their machines.
+var (
+	brokerChecks = &section{title: "Brokers and their machines",
+		intro: "`doctor` checks `key-store`, `clock` and `open-zookeeper` only on a broker's machine, with its `server.properties`."}
+
+	CheckFailedDisk = brokerChecks.add("failed-disk", onlyFailure,
+		"A log directory has failed.",
+		"Repair the disk, then restart the broker.")
+	CheckFullDisk = brokerChecks.add("full-disk", eitherLevel,
+		"Less than 10 % of a log directory's file system is free. Below 64 MiB it is a failure.",
+		"Shorten `retention.ms` of the largest topics, delete topics, or enlarge the disk.")
+	CheckSlowDisk = brokerChecks.add("slow-disk", eitherLevel,
+		"A write has taken a second or more in the last minutes. It is a failure while writes are pending and none completes.",
+		"Check the disk, and what else uses it. Or move partitions to another disk.")
+	CheckOpenFiles = brokerChecks.add("open-files", onlyWarning,
+		"A broker has 80 % of the files open that it may open, or its limit is below 10,000.",
+		"Raise the limit with `ulimit -n` or the service's `LimitNOFILE`, then restart the broker.")
+	CheckCertificate = brokerChecks.add("certificate", eitherLevel,
+		"A certificate expires within 21 days. It is a failure if it has expired, or is not valid yet.",
+		"Renew it, and put it into the key store. If it is not valid yet, check the clock.")
+	CheckKeyStore = brokerChecks.add("key-store", onlyFailure,
+		"A listener cannot use its certificates.",
+		"Correct the `ssl` properties, or the file.")
+	CheckClock = brokerChecks.add("clock", onlyWarning,
+		"A broker's clock differs from that of ZooKeeper by 5 seconds or more.",
+		"Use NTP on both machines. Retention, tokens and certificates depend on the time.")
+	CheckZooKeeper = brokerChecks.add("zookeeper", eitherLevel,
+		"ZooKeeper takes 500 ms or more to respond. It is a failure if a broker has no connection to it.",
+		"Start ZooKeeper, or the broker that runs the embedded one, or repair the network. Give a slow ZooKeeper a disk of its own.")
+	CheckOpenZooKeeper = brokerChecks.add("open-zookeeper", onlyWarning,
+		"Everybody who can connect to ZooKeeper can change passwords and ACLs.",
+		"Make ZooKeeper require authentication, or set `zookeeper.set.acl=true` and run `gracchus protect-znodes`.")
+)
+
+// Consumer groups and transactions.
+var (
+	groupChecks = &section{title: "Consumer groups and transactions"}
+
+	CheckGrowingLag = groupChecks.add("growing-lag", onlyWarning,
+		"A group's lag has grown for at least three minutes, by a tenth or more, to 100 records or more. "+
+			"A consumer that falls behind and catches up does not count.",
+		"Read the consumers' logs, then start more consumers. Delete a group that nobody needs.")
+	CheckHangingTransaction = groupChecks.add("hanging-transaction", onlyFailure,
+		"A transaction holds back consumers with `read_committed`, and no coordinator will end it.",
+		"Run `gracchus txn abort --producer-id ID`.")
+	CheckLongTransaction = groupChecks.add("long-transaction", onlyWarning,
+		"Another transaction has held back such consumers for 30 seconds or more.",
+		"Look at its producer. If that is gone, wait for the transaction's timeout, or abort it. "+
+			"If the coordinator is ending it, its partitions need leaders and enough in-sync replicas.")
+)
+
+// Tiered storage.
+var (
+	tieredChecks = &section{title: "Tiered storage",
+		intro: "`doctor` shows the errors that leaders have met. It does not open the store itself. " +
+			"An error is a failure if it stops reads, and a warning if it stops copies or deletions."}
+
+	CheckTieredStoreUnavailable = tieredChecks.add("tiered-store-unavailable", eitherLevel,
+		"The store does not respond, or is too slow.",
+		"Check that the store runs, that the bucket or folder exists, and that the brokers reach it. They try again by themselves.")
+	CheckTieredStoreDenied = tieredChecks.add("tiered-store-denied", eitherLevel,
+		"The store refuses the credentials.",
+		"Give the brokers credentials that may read, write, list and delete. "+
+			"Keys in the environment or in `server.properties` need a restart.")
+	CheckTieredObjectMissing = tieredChecks.add("tiered-object-missing", eitherLevel,
+		"An object is missing.",
+		"Check that all brokers use the same store, and that no lifecycle rule deletes objects. "+
+			"Put the object back, or give up its records and all older ones with `gracchus topic trim --to-offset`.")
+	CheckTieredObjectDamaged = tieredChecks.add("tiered-object-damaged", eitherLevel,
+		"An object is damaged or cut, or cannot be decrypted.",
+		"Put back an intact version, or the key pair that encrypted it. "+
+			"Otherwise give up its records and all older ones with `gracchus topic trim --to-offset`.")
+	CheckTieredMetadata = tieredChecks.add("tiered-metadata", eitherLevel,
+		"A leader cannot read or write `__remote_log_metadata`.",
+		"Make sure that this topic exists, has leaders and enough in-sync replicas, and that ACLs let the brokers use it.")
+	CheckTieredDisk = tieredChecks.add("tiered-disk", eitherLevel,
+		"A leader cannot read the local segment.",
+		"Check its disk, and verify the segment with `gracchus log dump`.")
+	CheckTieredFailure = tieredChecks.add("tiered-failure", eitherLevel,
+		"A leader reports a cause that this release does not know.",
+		"Read the broker's log.")
+	CheckTieredBehind = tieredChecks.add("tiered-behind", onlyWarning,
+		"A rolled segment has waited 10 minutes for its copy, although no copy fails.",
+		"Wait if the topic has just become tiered. "+
+			"Otherwise check the network, and raise `remote.log.manager.copy.max.bytes.per.second` or "+
+			"`remote.log.manager.copier.thread.pool.size`.")
+	CheckTieredHeld = tieredChecks.add("tiered-held", onlyWarning,
+		"A rolled segment has waited 10 minutes for an open transaction, or for the high watermark.",
+		"End the transaction that `gracchus txn list` shows, or bring the replicas back into sync.")
+	CheckTieredMetadataReplicas = tieredChecks.add("tiered-metadata-replicas", onlyWarning,
+		"`__remote_log_metadata` has fewer replicas than a tiered topic.",
+		"Add replicas with `gracchus topic alter --replication-factor`.")
+	CheckTieredMetadataRetention = tieredChecks.add("tiered-metadata-retention", onlyWarning,
+		"`__remote_log_metadata` has a shorter `retention.ms` than a tiered topic, or any `retention.bytes`.",
+		"Set both to -1.")
+	CheckTieredOff = tieredChecks.add("tiered-off", eitherLevel,
+		"A broker has tiered storage off. It is a failure if the broker has a replica of a tiered topic.",
+		"Set `gracchus.remote.url`, or Kafka's settings for tiered storage, and restart the broker.")
+	CheckTieredDifferentStores = tieredChecks.add("tiered-different-stores", onlyWarning,
+		"Brokers name different buckets, prefixes, folders or endpoints. "+
+			"Brokers of Kafka, and endpoints from the environment, are not compared.",
+		"Copy all objects into one store, and give all brokers the same settings.")
+	CheckTieredLocalFolder = tieredChecks.add("tiered-local-folder", onlyWarning,
+		"The store is a folder that is not on a network file system, and the brokers have different host names.",
+		"Copy the files into a bucket, or use a network file system. Containers with one shared volume need no change.")
+)

@@ -1,0 +1,106 @@
+package diagnose
+
+// Queues.
+var (
+	queueChecks = &section{title: "Queues"}
+
+	CheckQueueWithoutWorkers = queueChecks.add("queue-without-workers", onlyWarning,
+		"A queue has a lag and no workers.",
+		"Start the workers, or delete the group.")
+	CheckQueueTopicWithoutWorkers = queueChecks.add("queue-topic-without-workers", onlyWarning,
+		"A queue has workers, but none of them subscribes to one of its topics, and that topic has jobs.",
+		"Add the topic to their subscription. Or stop them, and remove it with `gracchus group delete-offsets`.")
+	CheckQueueDeadLetterTopic = queueChecks.add("queue-dead-letter-topic", eitherLevel,
+		"The dead letter topic is missing, or does not allow dead letters. It is a failure as soon as a letter waits.",
+		"Create the topic if it is missing, and give it `errors.deadletterqueue.group.enable=true`.")
+	CheckQueueWeakDeadLetterTopic = queueChecks.add("queue-weak-dead-letter-topic", onlyWarning,
+		"The dead letter topic has fewer replicas than a topic of the queue, or less safe settings. The console does not check this.",
+		"Change it with `gracchus config alter topic` or `gracchus topic alter --replication-factor`.")
+	CheckQueueDeadLetterLoop = queueChecks.add("queue-dead-letter-loop", onlyWarning,
+		"A queue's dead letters come back to it, directly or through other queues. `group create-queue` and `group config` warn too.",
+		"Name another topic with `gracchus group config --dead-letter-topic`. "+
+			"Or stop reading that topic, and remove it with `gracchus group delete-offsets`.")
+	CheckQueueBlocked = queueChecks.add("queue-blocked", onlyFailure,
+		"Dead letters cannot be written, although their topic exists and allows them.",
+		"Remove the cause that the message names. The letters wait until then.")
+	CheckQueueNearRetention = queueChecks.add("queue-near-retention", onlyWarning,
+		"Unfinished records have half the age of `retention.ms`, or an estimated half of `retention.bytes`. "+
+			"The console does not check this.",
+		"Start more workers, or raise that setting.")
+	CheckQueueCompactedTopic = queueChecks.add("queue-compacted-topic", onlyWarning,
+		"A queue has a lag in a compacted topic, where a later record removes an earlier one. The console does not check this.",
+		"Set `cleanup.policy=delete` if workers must get every record.")
+	CheckQueueLostRecords = queueChecks.add("queue-lost-records", onlyWarning,
+		"Retention or DeleteRecords has removed unfinished records. The count includes transaction markers and aborted records. "+
+			"After workers have passed them, the problem lasts for a day, or until the leader drops the queue's counters.",
+		"Send the missing jobs again. Start more workers, or raise the topic's retention.")
+	CheckQueueIgnoredSettings = queueChecks.add("queue-ignored-settings", eitherLevel,
+		"A broker of an earlier release runs, and ignores settings of a queue. "+
+			"It is a failure if it leads one of the queue's partitions.",
+		"Upgrade the broker. If the queue must keep its order, its time to live or a pause, stop its workers until then.")
+	CheckQueuePaused = queueChecks.add("queue-paused", onlyWarning,
+		"A queue is paused.",
+		"Run `gracchus group resume`.")
+	CheckQueueLimit = queueChecks.add("queue-limit", onlyWarning,
+		"A partition holds back new jobs at a limit. A limit of locks counts only if a job is held for a minute, or 1,000 wait.",
+		"Restart the workers that hang: `gracchus group peek` names them. "+
+			"Otherwise let the workers finish the waiting jobs, or raise the limit that the message names.")
+	CheckQueueLongJob = queueChecks.add("queue-long-job", onlyWarning,
+		"A worker has held a job for an hour. The message names the worker.",
+		"Restart the worker if the job should not take so long. The job then comes again.")
+	CheckQueueIdleWorkers = queueChecks.add("queue-idle-workers", onlyWarning,
+		"In a queue without prefetch, at most half of the workers hold all jobs in flight: ten each on average, and one for 10 "+
+			"seconds.",
+		"Run `gracchus group config GROUP --prefetch auto`.")
+	CheckQueueRetries = queueChecks.add("queue-retries", onlyWarning,
+		"1,000 failed jobs wait for their next delivery.",
+		"Find the cause in the workers' logs. `gracchus group pause` saves the jobs' deliveries meanwhile.")
+	CheckQueueBlockedKeys = queueChecks.add("queue-blocked-keys", onlyWarning,
+		"1,000 jobs wait for their keys, in partitions where a job is held for a minute, or where only failed jobs are ahead.",
+		"Run `gracchus group peek --blocking-keys`, and find out why those jobs fail or take so long.")
+	CheckQueueLockTimeouts = queueChecks.add("queue-lock-timeouts", onlyWarning,
+		"At least 10 locks have expired under the present leaders, and one for every 20 accepted jobs.",
+		"Set `--prefetch auto` with `gracchus group config`. For slow jobs, set a longer `--lock`, or `--lock session`.")
+	CheckQueueExpiredJobs = queueChecks.add("queue-expired-jobs", onlyWarning,
+		"At least one job for every 20 accepted ones has expired under the present leaders.",
+		"Start more workers, or raise `gracchus.message.ttl.ms`.")
+	CheckQueueState = queueChecks.add("queue-state", eitherLevel,
+		"Partitions of `__share_group_state` lack replicas, or have only one replica in a cluster. "+
+			"It is a failure if they have no leader, or too few in-sync replicas.",
+		"Bring the missing replicas back, or add replicas with `gracchus topic alter --replication-factor`.")
+)
+
+// Relay topics.
+var (
+	relayChecks = &section{title: "Relay topics"}
+
+	CheckRelayUnanswered = relayChecks.add("relay-unanswered", onlyWarning,
+		"A half message has had no decision for a whole wait after a check.",
+		"Run the service that reads the check topic. It must send each decision to the partition in the header `relay.source`.")
+	CheckRelayBlocked = relayChecks.add("relay-blocked", eitherLevel,
+		"A topic does not take its copies. After 10 seconds it is a failure.",
+		"Remove the cause that the message names, such as a missing leader. The copies wait until then.")
+	CheckRelayOverdue = relayChecks.add("relay-overdue", onlyWarning,
+		"Timers or checks are 30 seconds late or more, and no target blocks.",
+		"Look for an open transaction or missing replicas. "+
+			"If there are none, the leader is overloaded, and the topic needs more partitions.")
+	CheckRelayMemory = relayChecks.add("relay-memory", onlyFailure,
+		"A leader has refused records at `gracchus.relay.memory.bytes` in the last minute. Its log says so once a minute.",
+		"Raise that setting, spread the partitions over more brokers, or lower `gracchus.relay.dedup.window.ms`.")
+	CheckRelayMissingTopic = relayChecks.add("relay-missing-topic", onlyFailure,
+		"A target or the failed, check or alternate topic was deleted, or has become a relay topic.",
+		"Create the topic, remove the route, or name another topic.")
+	CheckRelayWeakTopic = relayChecks.add("relay-weak-topic", onlyWarning,
+		"A target or the failed, check or alternate topic takes smaller records than the relay topic, has fewer replicas, or has less "+
+			"safe settings.",
+		"Change it with `gracchus config alter topic` or `gracchus topic alter --replication-factor`.")
+	CheckRelayPaused = relayChecks.add("relay-paused", onlyFailure,
+		"A leader has paused partitions after an error, and passes none of their records on.",
+		"Remove the cause that the message and the broker's log name. The broker goes on by itself.")
+	CheckRelayUnsupported = relayChecks.add("relay-unsupported", onlyFailure,
+		"A broker of Kafka or of an earlier release leads relay partitions. It stores records and passes none on.",
+		"Upgrade the broker, or move the partitions.")
+	CheckRelayNoReport = relayChecks.add("relay-no-report", onlyWarning,
+		"A leader does not say what state its relay partitions have.",
+		"Look again in a moment. If the problem stays, read the broker's log.")
+)
