@@ -20,6 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/group"
 	"github.com/gracchus-mq/gracchus/cli/kafkatools"
+	"github.com/gracchus-mq/gracchus/cli/kubernetes"
 	"github.com/gracchus-mq/gracchus/cli/local"
 	"github.com/gracchus-mq/gracchus/cli/logdump"
 	"github.com/gracchus-mq/gracchus/cli/manual"
@@ -50,7 +51,7 @@ func Command() *cobra.Command {
 	produce := records.ProduceCommand()
 	root.AddCommand(topic.Command(), relay.Command(), produce, records.ConsumeCommand(), group.Command(), config.Command(), acl.Command())
 	root.AddCommand(cluster.Command(), txn.Command(), token.Command(), versionCommand())
-	root.AddCommand(local.Command(), logdump.Command(), server.ProtectZnodesCommand())
+	root.AddCommand(local.Command(), logdump.Command(), server.ProtectZnodesCommand(), kubernetes.Command())
 	addVersionFlag(root)
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
 		if cmd.Name() == cobra.ShellCompRequestCmd {

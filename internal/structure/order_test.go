@@ -34,13 +34,13 @@ var layers = []string{
 	"examples/worker",
 
 	"cli",
-	"cli/local cli/records cli/topic",
+	"cli/kubernetes cli/local cli/records cli/topic",
 	"cli/group cli/relay cli/server",
 	"cli/acl cli/cluster cli/config cli/doctor cli/kafkatools cli/newtopic cli/token cli/txn cli/user",
 	"cli/backup cli/connect cli/logdump",
 	"cli/cmdline",
 	"cli/exit cli/manual cli/moves",
-	"cli/client cli/moves/plan cli/output",
+	"cli/client cli/kubernetes/kubeapi cli/kubernetes/podconfig cli/moves/plan cli/output",
 
 	"brokertest",
 

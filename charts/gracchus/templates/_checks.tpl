@@ -1,0 +1,85 @@
+{{/* Refusals that values.schema.json cannot express. */}}
+
+{{- define "gracchus.checkValues" -}}
+{{- $v := .Values -}}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,40}[a-z0-9])?$" (include "gracchus.name" .)) -}}
+  {{- fail (printf "the name %q needs at most 42 lower-case letters, digits and hyphens, with a letter first: set fullnameOverride" (include "gracchus.name" .)) -}}
+{{- end -}}
+{{- if and $v.zookeeper.servers $v.zookeeper.connect -}}
+  {{- fail "set zookeeper.servers for a new ensemble or zookeeper.connect for an existing one, not both" -}}
+{{- end -}}
+{{- if eq (include "gracchus.zookeeperConnect" .) "embedded" -}}
+  {{- if gt (int $v.brokers) 1 -}}
+    {{- fail "the embedded ZooKeeper serves one broker: for more brokers, set zookeeper.servers=3 or zookeeper.connect" -}}
+  {{- end -}}
+  {{- if $v.zookeeper.jaasSecret -}}
+    {{- fail "zookeeper.jaasSecret needs zookeeper.servers or zookeeper.connect" -}}
+  {{- end -}}
+{{- end -}}
+{{- if and $v.external.type (not $v.auth.secret) (not $v.external.allowAnonymous) -}}
+  {{- fail "external.type lets everybody who reaches the addresses read and delete all topics: set auth.secret, or external.allowAnonymous=true" -}}
+{{- end -}}
+{{- if and (eq $v.external.type "LoadBalancer") (not (contains "{id}" $v.external.host)) (or (gt (int $v.brokers) 1) (not $v.external.host)) -}}
+  {{- fail "external.type=LoadBalancer needs a name for each broker: set external.host to a pattern such as broker-{id}.example.com" -}}
+{{- end -}}
+{{- if and $v.external.sourceRanges (ne $v.external.type "LoadBalancer") -}}
+  {{- fail "external.sourceRanges works only with external.type=LoadBalancer" -}}
+{{- end -}}
+{{- range $v.env -}}
+  {{- if and (hasPrefix "KAFKA_" .name) (not (hasSuffix "_OPTS" .name)) -}}
+    {{- fail (printf "the brokers of the chart take no settings from variables such as %s: use the value properties, or give the variable another name" .name) -}}
+  {{- end -}}
+{{- end -}}
+{{- $instead := dict
+  "broker.id" "set firstBrokerId" "node.id" "set firstBrokerId" "broker.rack" "set racks.enabled"
+  "log.dir" "the records are on the pod's volume" "log.dirs" "the records are on the pod's volume"
+  "zookeeper.connect" "set the value zookeeper.connect"
+  "listeners" "set external.type" "advertised.listeners" "set external.host"
+  "listener.security.protocol.map" "set tls.secret and auth.secret" "security.inter.broker.protocol" "set tls.secret and auth.secret"
+  "inter.broker.listener.name" "the brokers use the listener BROKER"
+  "ssl.keystore.location" "set tls.secret" "ssl.truststore.location" "set tls.secret"
+  "sasl.enabled.mechanisms" "set auth.secret" "gracchus.scram.users" "set auth.secret"
+  "authorizer.class.name" "set auth.secret and auth.acls" "super.users" "set auth.superUsers"
+  "metrics.listener" "the probes and the upgrade need port 9644" "metrics.listener.login" "the probes and the upgrade have no password"
+-}}
+{{- range $name, $value := $v.properties -}}
+  {{- if hasKey $instead $name -}}
+    {{- fail (printf "properties cannot have %s: %s" $name (get $instead $name)) -}}
+  {{- end -}}
+  {{- if or (kindIs "map" $value) (kindIs "slice" $value) (kindIs "invalid" $value) -}}
+    {{- fail (printf "properties.%s must be a text, a number or a boolean. With --set, write each dot of a name as \\., as in 'properties.log\\.retention\\.hours=48'" $name) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* What a rolling restart cannot change. The StatefulSet keeps it for the next upgrade. */}}
+{{- define "gracchus.topology" -}}
+{{- dict
+  "firstBrokerId" (int .Values.firstBrokerId | toString)
+  "servers" (int .Values.zookeeper.servers | toString)
+  "embedded" (eq (include "gracchus.zookeeperConnect" .) "embedded")
+  "security" (printf "tls=%t scram=%t" (ne .Values.tls.secret "") (ne .Values.auth.secret ""))
+  "maintenance" .Values.maintenance
+  | toJson -}}
+{{- end -}}
+
+{{- define "gracchus.checkUpgrade" -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "gracchus.name" .) -}}
+{{- with dig "metadata" "annotations" "gracchus/topology" "" $set -}}
+  {{- $old := fromJson . -}}
+  {{- $new := include "gracchus.topology" $ | fromJson -}}
+  {{- $stopped := or $old.maintenance $new.maintenance -}}
+  {{- if ne $old.firstBrokerId $new.firstBrokerId -}}
+    {{- fail (printf "firstBrokerId must stay %s, because the volumes belong to these ids" $old.firstBrokerId) -}}
+  {{- end -}}
+  {{- if and (ne $old.servers "0") (ne $old.servers $new.servers) (not (and $stopped $.Values.zookeeper.connect)) -}}
+    {{- fail (printf "zookeeper.servers must stay %s, because another ensemble can lose the cluster's state. An upgrade needs all earlier values: add -f with your file, or --reset-then-reuse-values" $old.servers) -}}
+  {{- end -}}
+  {{- if and (or (ne $old.embedded $new.embedded) (ne $old.servers $new.servers)) (not $stopped) -}}
+    {{- fail "the upgrade would give the brokers another ZooKeeper, which lacks their topics: take a backup, upgrade with maintenance=true, and restore it (docs/guides/kubernetes.md)" -}}
+  {{- end -}}
+  {{- if and (ne $old.security $new.security) (not $stopped) -}}
+    {{- fail (printf "the upgrade changes %s to %s, so old and new brokers could not talk to each other: upgrade with maintenance=true first" $old.security $new.security) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}

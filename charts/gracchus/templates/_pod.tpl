@@ -1,0 +1,90 @@
+{{/* Parts that several pods have in common. */}}
+
+{{- define "gracchus.podBasics" -}}
+enableServiceLinks: false
+securityContext:
+  {{- $fixed := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+  {{- merge $fixed .Values.podSecurityContext | toYaml | nindent 2 }}
+{{- with .Values.imagePullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- end -}}
+
+{{- define "gracchus.containerBasics" -}}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end -}}
+
+{{- define "gracchus.container" -}}
+image: {{ include "gracchus.image" . | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{ include "gracchus.containerBasics" . }}
+{{- end -}}
+
+{{/* This takes values with nodeSelector, tolerations and affinity. */}}
+{{- define "gracchus.placement" -}}
+nodeSelector: {{ toJson .nodeSelector }}
+tolerations: {{ toJson .tolerations }}
+affinity: {{ toJson .affinity }}
+{{- end -}}
+
+{{/* This takes a list: the root context and a component. */}}
+{{- define "gracchus.spread" -}}
+{{- range $key := list "kubernetes.io/hostname" (first .).Values.racks.label | uniq }}
+- topologyKey: {{ $key }}
+  maxSkew: 1
+  whenUnsatisfiable: ScheduleAnyway
+  labelSelector:
+    matchLabels: {{- include "gracchus.selector" $ | nindent 6 }}
+{{- end }}
+{{- end -}}
+
+{{/* This takes values with size and className. */}}
+{{- define "gracchus.volumeClaim" -}}
+- apiVersion: v1
+  kind: PersistentVolumeClaim
+  metadata: {name: data}
+  spec:
+    accessModes: [ReadWriteOnce]
+    resources:
+      requests: {storage: {{ quote .size }}}
+    {{- with .className }}
+    storageClassName: {{ quote . }}
+    {{- end }}
+{{- end -}}
+
+{{/* The volumes that cli/kubernetes/podconfig reads and writes. */}}
+{{- define "gracchus.volumes" -}}
+- name: chart
+  downwardAPI:
+    items:
+      - path: spec.json
+        fieldRef: {fieldPath: "metadata.annotations['gracchus/spec']"}
+- name: run
+  emptyDir: {medium: Memory, sizeLimit: 16Mi}
+{{- with .Values.tls.secret }}
+- name: tls
+  secret: {secretName: {{ quote . }}, defaultMode: 0440}
+{{- end }}
+{{- with .Values.auth.secret }}
+- name: users
+  secret: {secretName: {{ quote . }}, defaultMode: 0440}
+{{- end }}
+{{- end -}}
+
+{{- define "gracchus.volumeMounts" -}}
+- {name: chart, mountPath: /etc/gracchus/chart, readOnly: true}
+- {name: run, mountPath: /run/gracchus}
+{{- if .Values.tls.secret }}
+- {name: tls, mountPath: /etc/gracchus/tls, readOnly: true}
+{{- end }}
+{{- if .Values.auth.secret }}
+- {name: users, mountPath: /etc/gracchus/users, readOnly: true}
+{{- end }}
+{{- end -}}

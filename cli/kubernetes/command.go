@@ -1,0 +1,30 @@
+// Package kubernetes has the commands that the pods of the Helm chart run. They are hidden, and no promised
+// interface: only the chart of the same release calls them.
+package kubernetes
+
+import (
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/kubernetes/kubeapi"
+	"github.com/gracchus-mq/gracchus/cli/kubernetes/podconfig"
+)
+
+// Command returns the command "kubernetes".
+func Command() *cobra.Command {
+	cmd := &cobra.Command{Use: "kubernetes", Short: "Commands that the pods of the Helm chart run", Hidden: true, RunE: cmdline.NeedsCommand}
+	cmd.AddCommand(zoneCommand(), startCommand(), inSyncCommand(), scaleDownCommand(), rollCommand())
+	return cmd
+}
+
+// thisPod describes the broker's pod in which the process runs.
+func thisPod() (pod podconfig.Pod, err error) {
+	pod = podconfig.Pod{Dirs: podconfig.InPod, Name: os.Getenv("POD_NAME"), NodeIP: os.Getenv("NODE_IP")}
+	if pod.Spec, err = podconfig.ReadSpec(pod.Dirs.Spec()); err != nil {
+		return pod, err
+	}
+	pod.Ordinal, err = kubeapi.Ordinal(pod.Name)
+	return pod, err
+}

@@ -1,0 +1,52 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// inSyncCommand is the startup probe. A pod is not ready before it passes. So the disruption budget protects the
+// other brokers while this one catches up.
+func inSyncCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "in-sync", Short: "Fail until the pod's broker has caught up with the leaders", Args: cobra.NoArgs}
+	flags := connect.AddFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		pod, err := thisPod()
+		if err != nil {
+			return err
+		}
+		return flags.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+			metadata, err := cl.Admin.Metadata(ctx)
+			if err != nil {
+				return err
+			}
+			return checkInSync(metadata, int32(pod.BrokerID()))
+		})
+	}
+	return cmd
+}
+
+// checkInSync returns an error if the broker is behind a leader. It cannot copy a partition without a leader,
+// so such a partition does not count.
+func checkInSync(metadata kadm.Metadata, id int32) error {
+	if !slices.Contains(metadata.Brokers.NodeIDs(), id) {
+		return fmt.Errorf("broker %d has not joined the cluster", id)
+	}
+	var behind []string
+	metadata.Topics.EachPartition(func(p kadm.PartitionDetail) {
+		if p.Leader >= 0 && slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id) {
+			behind = append(behind, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+		}
+	})
+	if len(behind) > 0 {
+		return fmt.Errorf("broker %d is not in sync in %s, such as %s", id, text.Count(len(behind), "partition"), slices.Min(behind))
+	}
+	return nil
+}

@@ -1,0 +1,111 @@
+package kubeapi
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The types have only the fields that we read. encoding/json matches their names in any letter case.
+
+// Metadata is common to all objects.
+type Metadata struct {
+	Name              string
+	UID               string
+	Generation        int64
+	DeletionTimestamp string
+	Labels            map[string]string
+	Annotations       map[string]string
+}
+
+// Node is a machine of the cluster.
+type Node struct{ Metadata Metadata }
+
+// StatefulSet runs numbered pods, each with its own volume.
+type StatefulSet struct {
+	Metadata Metadata
+	Spec     struct {
+		Replicas int
+		Selector struct{ MatchLabels map[string]string }
+	}
+	Status struct {
+		ObservedGeneration int64
+		UpdateRevision     string
+	}
+}
+
+// Observed reports whether the status describes the current specification.
+func (s StatefulSet) Observed() bool { return s.Status.ObservedGeneration >= s.Metadata.Generation }
+
+func (s StatefulSet) selector() string {
+	var terms []string
+	for name, value := range s.Spec.Selector.MatchLabels {
+		terms = append(terms, name+"="+value)
+	}
+	slices.Sort(terms)
+	return strings.Join(terms, ",")
+}
+
+// Pod is a pod of a StatefulSet.
+type Pod struct {
+	Metadata Metadata
+	Status   struct {
+		PodIP             string
+		Conditions        []struct{ Type, Status, Message string }
+		ContainerStatuses []struct {
+			Name  string
+			State struct{ Running, Waiting *struct{ Reason string } }
+		}
+	}
+}
+
+// Revision names the version of the StatefulSet's template that the pod was made from.
+func (p Pod) Revision() string { return p.Metadata.Labels["controller-revision-hash"] }
+
+// Terminating reports whether somebody has deleted the pod.
+func (p Pod) Terminating() bool { return p.Metadata.DeletionTimestamp != "" }
+
+// Ready reports whether the pod has passed its probes.
+func (p Pod) Ready() bool {
+	for _, c := range p.Status.Conditions {
+		if c.Type == "Ready" {
+			return c.Status == "True"
+		}
+	}
+	return false
+}
+
+// Runs reports whether a container of the pod runs.
+func (p Pod) Runs(container string) bool {
+	for _, c := range p.Status.ContainerStatuses {
+		if c.Name == container {
+			return c.State.Running != nil
+		}
+	}
+	return false
+}
+
+// Obstacle says why the pod does not run, such as ImagePullBackOff. It returns "" if Kubernetes names no reason.
+func (p Pod) Obstacle() string {
+	for _, c := range p.Status.Conditions {
+		if c.Type == "PodScheduled" && c.Status == "False" {
+			return c.Message
+		}
+	}
+	for _, c := range p.Status.ContainerStatuses {
+		if c.State.Waiting != nil {
+			return c.State.Waiting.Reason
+		}
+	}
+	return ""
+}
+
+// Ordinal returns the number at the end of the name of a StatefulSet's pod.
+func Ordinal(pod string) (int, error) {
+	ordinal, err := strconv.Atoi(pod[strings.LastIndexByte(pod, '-')+1:])
+	if err != nil {
+		return 0, fmt.Errorf("%q is not the name of a StatefulSet's pod", pod)
+	}
+	return ordinal, nil
+}

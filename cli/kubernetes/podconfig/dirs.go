@@ -1,0 +1,41 @@
+package podconfig
+
+import (
+	"os"
+	"path/filepath"
+)
+
+// Dirs are the volumes of a pod.
+type Dirs struct {
+	Mounts string // has the Spec and the Secrets, read-only
+	Run    string // is in memory, and gets the files that this package writes
+}
+
+// InPod is where the chart mounts the volumes.
+var InPod = Dirs{Mounts: "/etc/gracchus", Run: "/run/gracchus"}
+
+// Spec returns the path of the Spec.
+func (d Dirs) Spec() string { return filepath.Join(d.Mounts, "chart", "spec.json") }
+
+// ServerProperties returns the path of the broker's settings.
+func (d Dirs) ServerProperties() string { return filepath.Join(d.Run, "server.properties") }
+
+// ClientProperties returns the path of the settings with which commands reach the brokers.
+func (d Dirs) ClientProperties() string { return filepath.Join(d.Run, "client.properties") }
+
+func (d Dirs) tls() string        { return filepath.Join(d.Mounts, "tls") }
+func (d Dirs) users() string      { return filepath.Join(d.Mounts, "users") }
+func (d Dirs) keyStore() string   { return filepath.Join(d.Run, "keystore.pem") }
+func (d Dirs) trustStore() string { return filepath.Join(d.tls(), "ca.crt") }
+func (d Dirs) rack() string       { return filepath.Join(d.Run, "rack") }
+
+// WriteRack stores the rack for the broker's container.
+func (d Dirs) WriteRack(rack string) error { return writeFile(d.rack(), []byte(rack)) }
+
+// writeFile replaces a file in one step. Only the owner can read it.
+func writeFile(path string, content []byte) error {
+	if err := os.WriteFile(path+".new", content, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}

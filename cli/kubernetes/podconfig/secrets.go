@@ -1,0 +1,85 @@
+package podconfig
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// BrokerUser is the SCRAM user of the brokers, and of the commands in their pods.
+const BrokerUser = "broker"
+
+// ReadUsers returns the passwords in the Secret auth.secret, by user. A line end after a password does not count.
+func (d Dirs) ReadUsers() (map[string]string, error) {
+	files, err := readSecret(d.users())
+	if err != nil {
+		return nil, err
+	}
+	users := map[string]string{}
+	for name, content := range files {
+		password := strings.TrimRight(strings.TrimPrefix(content, "\ufeff"), "\r\n")
+		if password == "" || !utf8.ValidString(password) || strings.ContainsFunc(password, unicode.IsControl) {
+			return nil, fmt.Errorf("the password of %q in the Secret of auth.secret must be one line of UTF-8 text", name)
+		}
+		users[name] = password
+	}
+	if users[BrokerUser] == "" {
+		return nil, fmt.Errorf("the Secret of auth.secret has no key %q: add it, with the password that the brokers use among themselves", BrokerUser)
+	}
+	return users, nil
+}
+
+// Certificate is the content of the Secret tls.secret, in PEM format.
+type Certificate struct{ Key, Chain, CA string }
+
+// ReadCertificate returns the broker's certificate. It must be valid for host.
+func (d Dirs) ReadCertificate(host string) (Certificate, error) {
+	files, err := readSecret(d.tls())
+	if err != nil {
+		return Certificate{}, err
+	}
+	c := Certificate{Key: files["tls.key"], Chain: files["tls.crt"], CA: files["ca.crt"]}
+	if c.Key == "" || c.Chain == "" || c.CA == "" {
+		return c, errors.New("the Secret of tls.secret needs the keys tls.crt, tls.key and ca.crt")
+	}
+	pair, err := tls.X509KeyPair([]byte(c.Chain), []byte(c.Key))
+	if err != nil {
+		return c, fmt.Errorf("the Secret of tls.secret needs a certificate and its unencrypted key in PEM format: %w", err)
+	}
+	if err := pair.Leaf.VerifyHostname(host); err != nil {
+		_, domain, _ := strings.Cut(host, ".")
+		return c, fmt.Errorf("the certificate in the Secret of tls.secret needs the name *.%s: %w", domain, err)
+	}
+	return c, nil
+}
+
+// WriteKeyStore gives the broker a certificate.
+func (d Dirs) WriteKeyStore(c Certificate) error {
+	return writeFile(d.keyStore(), []byte(c.Key+"\n"+c.Chain))
+}
+
+// readSecret returns the content of a mounted Secret, by key.
+func readSecret(dir string) (map[string]string, error) {
+	// The kubelet updates a Secret by pointing the link ..data to a new folder. All keys come from one folder.
+	if current, err := filepath.EvalSymlinks(filepath.Join(dir, "..data")); err == nil {
+		dir = current
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	files := map[string]string{}
+	for _, entry := range entries {
+		content, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+		if err != nil {
+			return nil, err
+		}
+		files[entry.Name()] = string(content)
+	}
+	return files, nil
+}

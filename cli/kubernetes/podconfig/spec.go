@@ -1,0 +1,69 @@
+// Package podconfig turns the Helm chart's description of a cluster, and its Secrets, into the files of one pod.
+package podconfig
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+)
+
+// Spec is what all brokers of a release have in common. charts/gracchus/templates/_spec.tpl writes it.
+type Spec struct {
+	// Properties are the broker settings that are equal in all pods, and have no secrets.
+	Properties    map[string]string `json:"properties"`
+	FirstBrokerID int               `json:"firstBrokerId"`
+	// Domain is the DNS name of the headless Service. Each pod has a name below it.
+	Domain      string    `json:"domain"`
+	External    *External `json:"external"`
+	TLS         bool      `json:"tls"`
+	SCRAM       bool      `json:"scram"`
+	Racks       bool      `json:"racks"`
+	Maintenance bool      `json:"maintenance"`
+	LogFormat   string    `json:"logFormat"`
+}
+
+// External is the address of the brokers for clients outside of Kubernetes.
+type External struct {
+	// Host may contain {id}. If it is empty, a broker advertises the address of its node.
+	Host string `json:"host"`
+	// Port is that of the first pod. Each further pod adds PortStep.
+	Port     int `json:"port"`
+	PortStep int `json:"portStep"`
+}
+
+// The ports of a pod. The chart has the same numbers.
+const (
+	brokerPort   = 9091
+	internalPort = 9092
+	externalPort = 9094
+	// HTTPPort serves metrics and health.
+	HTTPPort = 9644
+)
+
+// ReadSpec reads a Spec. It refuses unknown fields, because they may be about security.
+func ReadSpec(path string) (spec Spec, err error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return spec, fmt.Errorf("%w: this command runs only in the pods of the Helm chart", err)
+	}
+	defer file.Close()
+	decoder := json.NewDecoder(file)
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&spec); err != nil {
+		return spec, fmt.Errorf("the chart does not fit this image (%w): use the chart and the image of one release", err)
+	}
+	return spec, nil
+}
+
+// protocol is the security protocol of all listeners.
+func (s Spec) protocol() string {
+	switch {
+	case s.TLS && s.SCRAM:
+		return "SASL_SSL"
+	case s.SCRAM:
+		return "SASL_PLAINTEXT"
+	case s.TLS:
+		return "SSL"
+	}
+	return "PLAINTEXT"
+}

@@ -1,0 +1,40 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/cli/exit"
+)
+
+// runner runs another command of this program, and returns its standard output. An [exit.Error] has the command's
+// message and exit code.
+type runner func(ctx context.Context, input string, args ...string) (string, error)
+
+// subprocess returns a runner that starts a process. progress gets its standard error.
+func subprocess(progress io.Writer) runner {
+	return func(ctx context.Context, input string, args ...string) (string, error) {
+		program, err := os.Executable()
+		if err != nil {
+			return "", err
+		}
+		var messages strings.Builder
+		cmd := exec.CommandContext(ctx, program, args...)
+		cmd.Stdin, cmd.Stderr = strings.NewReader(input), io.MultiWriter(progress, &messages)
+		out, err := cmd.Output()
+		if failed, ok := errors.AsType[*exec.ExitError](err); ok && failed.ExitCode() > 0 {
+			all := strings.TrimSpace(messages.String())
+			last := all[strings.LastIndexByte(all, '\n')+1:]
+			return "", exit.With(failed.ExitCode(), errors.New(strings.TrimPrefix(last, "gracchus: ")))
+		}
+		if err != nil {
+			return "", fmt.Errorf("gracchus %s: %w", args[0], err)
+		}
+		return string(out), nil
+	}
+}

@@ -1,0 +1,62 @@
+package kubernetes
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/server"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+)
+
+const secretsInterval = 5 * time.Second
+
+func startCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "start",
+		Short: "Write the pod's settings, run its broker, and follow changes of the Secrets",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			pod, err := thisPod()
+			if err != nil {
+				return err
+			}
+			secrets, err := pod.Write()
+			if err != nil {
+				return err
+			}
+			logger := newLogger(cmd.ErrOrStderr(), pod.Spec.LogFormat)
+			if pod.Spec.Maintenance {
+				logger.Info("the broker does not run, because the chart has maintenance=true")
+				<-cmdline.StopOnSignal(cmd.Context()).Done()
+				return nil
+			}
+
+			watcher := &secretWatcher{pod: pod, applied: secrets, run: subprocess(io.Discard), logger: logger}
+			ctx, stop := context.WithCancel(cmd.Context())
+			var watching sync.WaitGroup
+			defer watching.Wait()
+			defer stop()
+			if pod.Spec.TLS || pod.Spec.SCRAM {
+				watching.Go(func() { async.Every(ctx, secretsInterval, func(time.Time) { watcher.check(ctx) }) })
+			}
+
+			start := server.StartCommand()
+			start.SilenceErrors, start.SilenceUsage = true, true
+			start.SetArgs([]string{pod.Dirs.ServerProperties(), "--log-format", pod.Spec.LogFormat})
+			return start.ExecuteContext(cmd.Context())
+		},
+	}
+}
+
+func newLogger(out io.Writer, format string) *slog.Logger {
+	if format == "json" {
+		return slog.New(slog.NewJSONHandler(out, nil))
+	}
+	return slog.New(slog.NewTextHandler(out, nil))
+}
