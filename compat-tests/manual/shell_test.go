@@ -1,0 +1,134 @@
+package manual
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+// shell is a bash with its own network, processes and /tmp. So pages can use the default ports at the same time, and
+// all that they start ends with the shell.
+type shell struct {
+	process *harness.Process
+	input   io.Writer
+	steps   string // the folder with the text, the output and the exit code of each step; the shell sees it as /tmp/.steps
+}
+
+// enter prepares the namespaces. $1 becomes /tmp, and $2 is the program. Both may be in the machine's /tmp.
+const enter = `mkdir "$1/.bin" "$1/.steps" "$1/reader"
+touch "$1/.bin/gracchus"
+mount --bind "$2" "$1/.bin/gracchus"
+mount --rbind "$1" /tmp
+ip link set lo up
+hostname localhost
+cd /tmp/reader
+echo entered
+exec bash`
+
+func startShell(t *testing.T) *shell {
+	t.Helper()
+	for _, tool := range []string{"kcat", "curl", "openssl", "ip"} {
+		harness.Fetch(t, tool)
+	}
+	namespaces := []string{"--net", "--uts", "--pid", "--mount-proc", "--fork", "--kill-child"}
+	if os.Geteuid() != 0 {
+		namespaces = append(namespaces, "--user", "--map-root-user")
+	}
+	if said, err := exec.Command("unshare", append(namespaces, "true")...).CombinedOutput(); err != nil {
+		t.Skipf("this needs root or user namespaces: %v: %s", err, said)
+	}
+	folder := t.TempDir()
+	cmd := exec.Command("unshare", append(namespaces, "bash", "-ec", enter, "bash", folder, harness.Binary(t))...)
+	cmd.Env = []string{"PATH=/tmp/.bin:" + os.Getenv("PATH") + ":/usr/sbin:/sbin", "HOME=/tmp/reader", "LANG=C.UTF-8"}
+	input, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	sh := &shell{harness.StartProcess(t, "the shell", cmd), input, filepath.Join(folder, ".steps")}
+	sh.process.WaitFor("^entered$", time.Minute)
+	// With -m, jobs get signals as in a terminal. The trap notices a failure that is not the last command of its step.
+	if _, err := fmt.Fprintln(input, "set -m -o pipefail; trap 'step_code=$?' ERR"); err != nil {
+		t.Fatal(err)
+	}
+	return sh
+}
+
+// run runs step number i to its end.
+func (sh *shell) run(i int, text string) error {
+	if err := sh.send(i, text, "%s"); err != nil {
+		return err
+	}
+	return sh.await("the command did not end", func() bool { return sh.result(i).ended })
+}
+
+var (
+	startsBroker  = regexp.MustCompile(`\bgracchus (start|local)\b`)
+	servesClients = regexp.MustCompile(`msg=ready |"msg":"ready"|The cluster is ready`)
+)
+
+// leaveRunning starts step number i as if in another terminal, so it is not a job of this shell. It waits until
+// a broker serves clients.
+func (sh *shell) leaveRunning(i int, text string) error {
+	if err := sh.send(i, text, "(%s) & disown"); err != nil || !startsBroker.MatchString(text) {
+		return err
+	}
+	var r result
+	err := sh.await("the broker was not ready", func() bool {
+		r = sh.result(i)
+		return r.ended || servesClients.MatchString(r.stdout+r.stderr)
+	})
+	if r.ended {
+		return fmt.Errorf("it should keep running, but exited with %d", r.code)
+	}
+	return err
+}
+
+// send gives a step to the shell. The format has a %s for the commands that run the step and record its result.
+func (sh *shell) send(i int, text, format string) error {
+	if err := os.WriteFile(filepath.Join(sh.steps, fmt.Sprint(i, ".sh")), []byte(text+"\n"), 0o644); err != nil {
+		return err
+	}
+	record := fmt.Sprintf(`step_code=0; . %[1]s.sh </dev/null >%[1]s.out 2>%[1]s.err; echo $(($? ? $? : step_code)) >%[1]s.code`,
+		fmt.Sprint("/tmp/.steps/", i))
+	_, err := fmt.Fprintf(sh.input, format+"\n", record)
+	return err
+}
+
+func (sh *shell) await(failure string, done func() bool) error {
+	const limit = 2 * time.Minute
+	for deadline := time.Now().Add(limit); !done(); time.Sleep(10 * time.Millisecond) {
+		if sh.process.Ended() {
+			return errors.New("the shell has ended")
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%s within %v", failure, limit)
+		}
+	}
+	return nil
+}
+
+// result is what a step has done so far.
+type result struct {
+	ended          bool
+	code           int
+	stdout, stderr string
+}
+
+func (sh *shell) result(i int) result {
+	content := func(extension string) string {
+		content, _ := os.ReadFile(filepath.Join(sh.steps, fmt.Sprint(i, extension))) // the shell may not have created it yet
+		return string(content)
+	}
+	code, err := strconv.Atoi(strings.TrimSpace(content(".code"))) // first, so that the output is complete if the step has ended
+	return result{ended: err == nil, code: code, stdout: content(".out"), stderr: content(".err")}
+}
