@@ -69,7 +69,7 @@ func TestConsumeDecodes(t *testing.T) {
 	expect(t, "", lines, "produce", "copy", "--format", "json")
 	expect(t, unchanged, "", "consume", "copy", "--exit", "--raw")
 
-	page, err := os.ReadFile("../docs/reference/command-line.md")
+	page, err := os.ReadFile("../docs/reference/schemas.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestConsumeDecodes(t *testing.T) {
 		}
 	}
 	if len(examples) == 0 {
-		t.Error("docs/reference/command-line.md has no example with --schema-registry")
+		t.Error("docs/reference/schemas.md has no example with --schema-registry")
 	}
 
 	cut := value[:len(value)-1]

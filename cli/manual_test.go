@@ -29,11 +29,14 @@ func TestManualPage(t *testing.T) {
 	plain := strings.NewReplacer(`\-`, "-", `\(aq`, "'", `\fB`, "", `\fR`, "").Replace(page)
 	var visit func(*cobra.Command)
 	visit = func(c *cobra.Command) {
-		if c.IsAvailableCommand() && !strings.Contains(plain, c.UseLine()) {
+		if !c.IsAvailableCommand() { // the help does not list it or its commands
+			return
+		}
+		if !strings.Contains(plain, c.UseLine()) {
 			t.Errorf("the page lacks %s", c.UseLine())
 		}
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if c.IsAvailableCommand() && f.Name != "help" && !strings.Contains(plain, "--"+f.Name) {
+			if f.Name != "help" && !strings.Contains(plain, "--"+f.Name) {
 				t.Errorf("the page lacks --%s of %s", f.Name, c.CommandPath())
 			}
 		})

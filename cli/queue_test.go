@@ -345,7 +345,7 @@ func TestConsumerProtocol(t *testing.T) {
 	expect(t, "deleted group billing\n", "", "group", "delete", "billing")
 }
 
-// A worker and the one who sends letters back need only the rights that docs/reference/command-line.md names.
+// A worker and the one who sends letters back need only the rights that docs/reference/rights.md names.
 func TestRightsForQueues(t *testing.T) {
 	t.Setenv(connect.FileVariable, "")
 	kafka := brokertest.Start(t, brokertest.User("admin", "secret"), brokertest.User("alice", "secret"),

@@ -26,8 +26,8 @@ func CheckNumberFlags(cmd *cobra.Command) {
 		} else if f.Value.Type() == "duration" {
 			f.Value = durationFlag{f.Value}
 		}
-		if f.DefValue == "0s" {
-			f.DefValue = "0" // the help shows no such default
+		if f.DefValue == "0s" || f.DefValue == "-1" || isList && f.DefValue == "[]" && integerBits[kind] > 0 {
+			f.DefValue = "0" // these mean that the flag is not given, and the help shows no default of 0
 		}
 	}
 	cmd.Flags().VisitAll(replace)

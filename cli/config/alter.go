@@ -34,7 +34,8 @@ ERROR or FATAL. With --delete-config it has the level of the logger "root" again
 last until the broker stops.
 
 One --add-config may have several settings with commas between them. Put a value in
-[brackets] if it has a comma that is followed by a name and =.
+[brackets] if it has a comma that is followed by a name and =. The condition of a route
+needs them only if that name has a dot, or is a setting of topics.
 
 Quotas: producer_byte_rate, consumer_byte_rate (bytes a second, for each broker),
 request_percentage, controller_mutation_rate; for ip: connection_creation_rate.

@@ -39,6 +39,8 @@ shows.
 With the server.properties of a broker, and on its machine, it also looks at
 clocks and key stores, and connects to ZooKeeper itself.
 
+docs/reference/doctor.md lists all checks.
+
 Exit codes:
 
   0   everything is fine

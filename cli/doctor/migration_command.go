@@ -40,6 +40,8 @@ Kafka 3.9 does not have: relay topics and their pending records, groups with the
 consumer protocol, share groups, and the settings of groups. For tiered topics, it
 lists the properties that Kafka needs instead of gracchus.remote.url.
 
+docs/reference/doctor.md lists all checks.
+
 Exit codes:
 
   0   the brokers can be replaced

@@ -12,20 +12,21 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
-// The exit codes of the commands for clusters. Other commands have only Failed and Usage.
+// The exit codes. Their comments are the table in docs/reference/commands.md.
 const (
-	Failed      = 1
-	Usage       = 2 // wrong arguments; nothing was sent
-	NotFound    = 3 // the topic, group, record or broker does not exist
-	Exists      = 4
-	Denied      = 5 // by an ACL, or because the authentication failed
-	Unreachable = 6 // no broker responds
-	// The other codes are no errors, but results of gracchus status and gracchus doctor.
-	NotReady       = 10 // the broker does not serve clients
-	Unsafe         = 11 // the broker should not stop now
-	RestorePending = 12 // topics wait for a decision after a restore
-	Warnings       = 10 // there are only warnings
-	Failures       = 11 // somebody cannot produce or consume
+	Failed = 1 // The command failed.
+	Usage  = 2 // The command is unknown, or its arguments or settings are wrong. Nothing was sent.
+	// The topic, group, partition, offset, broker, ACL, transaction, user, token, file, relay topic or route does not exist.
+	NotFound    = 3
+	Exists      = 4 // The topic exists already, or the route exists with another condition.
+	Denied      = 5 // An ACL does not allow it, or the broker refuses the authentication.
+	Unreachable = 6 // No broker responds.
+
+	NotReady       = 10 // status: the broker does not serve clients.
+	Unsafe         = 11 // status: the broker should not stop now.
+	RestorePending = 12 // status: topics wait for a decision after a restore.
+	Warnings       = 10 // doctor and check-migration: there are only warnings.
+	Failures       = 11 // doctor and check-migration: there is a failure.
 )
 
 // Help is a part of the help texts.

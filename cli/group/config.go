@@ -88,8 +88,13 @@ func warnOfUnknownGroup(ctx context.Context, cl connect.Cluster, notes io.Writer
 const queueSettingsHelp = `A queue delivers a record again if a worker releases it, or holds it for longer than --lock.
 --retry makes it wait first. After --max-deliveries, or if a worker rejects it, or if it is
 older than --ttl, the record is dropped. With --dead-letters a copy goes to the topic
-dlq.GROUP, which this creates. Each wait needs a further delivery, so --retry raises a limit
-that is too low, unless you give --max-deliveries. A span for --lock ends --lock session.`
+dlq.GROUP. The command creates that topic, or lets an existing one take letters.
+--dead-letters=false turns them off.
+
+Each wait of --retry needs a further delivery, so the command raises a limit that is too low.
+If the brokers allow less, or you give --max-deliveries, it warns that the last waits are unused.
+A span for --lock ends --lock session. --priority warns of a topic that the queue does not read.
+If the brokers refuse a flag, the command changes nothing.`
 
 // groupSettingsFlags are the flags that change the settings of a group.
 type groupSettingsFlags struct {

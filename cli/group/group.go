@@ -33,6 +33,8 @@ and deletes them. A group has one of three types:
   consumer  a consumer group whose broker assigns them (group.protocol=consumer)
   share     a queue: any number of workers, which acknowledge single records
 
+Kafka 3.9 with ZooKeeper and earlier releases of Gracchus have only classic groups.
+
 ` + exit.Help,
 		Example: `  gracchus group list
   gracchus group describe billing
@@ -59,8 +61,8 @@ func groupListCommand(c *connect.Flags) *cobra.Command {
 	list := cmdline.WithJSON(&cobra.Command{
 		Use:   "list",
 		Short: "List the groups with their states and their lag",
-		Long: `Lists the groups with their states, their types and their lag. A dash means that the lag is
-unknown, because a broker does not respond.
+		Long: `Lists the groups with their states, their types and their lag. A dash, or null in JSON, means
+that a broker gave no offsets within 10 seconds. Topics that you may not describe do not count.
 
 In a pipe there are three columns: group, state and protocol. --lag adds the lag there.`,
 		Example: `  gracchus group list
@@ -137,11 +139,23 @@ func groupDescribeCommand(c *connect.Flags) *cobra.Command {
 		Use:   "describe GROUP...",
 		Short: "Show offsets and lag of each partition, and who reads it",
 		Long: `Shows for each partition of a group the committed offset, the end of the log, how many
-records are between them (the lag), and which member reads it. For a group of the type
-consumer, --members also shows each member's epoch and the size of its target assignment.
+records are between them (the lag), and which member reads it.
 
-For a queue it shows the offset below which all is done, and the lag: records that are
-ready for a worker, in flight (unacknowledged), or waiting for their next delivery.`,
+For a group of the type consumer, --members also shows the size of each member's target
+assignment, its epoch and its protocol. A member whose epoch is behind the assignment epoch
+has not reached its target.
+
+For a queue it warns of what holds the queue up, and shows these columns:
+
+  START      the queue is done with all records below this offset
+  LAG        the records that it is not done with: the sum of the next three
+  READY      records that a worker can get; transaction markers count until one passes them
+  IN FLIGHT  records that workers hold
+  WAITING    records that wait for a delivery, or for their dead letter to be written
+
+Above them is the number of dead letters that were not sent back. If queues share a dead
+letter topic, it includes those of the others. If a client has created the queue, all
+numbers are unknown until its first fetch.`,
 		Example: `  gracchus group describe billing
   gracchus group describe billing --members
   gracchus group describe billing --json | jq '.[0].lag'`,

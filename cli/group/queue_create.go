@@ -32,7 +32,10 @@ func queueCreateCommand(c *connect.Flags) *cobra.Command {
 		Long: `Creates a queue: a share group that reads a topic. It also creates a missing topic. The
 queue begins with the oldest record, so records wait until a worker comes. It gets no records
 of open or aborted transactions, unless you add --config share.isolation.level=read_uncommitted.
-A new queue has --prefetch auto and --lock 5m, as far as the brokers allow them.
+
+A new queue also has --prefetch auto and --lock 5m. If the brokers refuse these, the command
+warns. The queue then gets no prefetch, or the longest lock that they allow. No default replaces
+a value that "gracchus group config" has set before.
 
 ` + queueSettingsHelp + `
 

@@ -26,18 +26,24 @@ func queuePauseCommand(c *connect.Flags) *cobra.Command {
 	return pauseCommand(c, true, &cobra.Command{
 		Use:   "pause GROUP",
 		Short: "Stop the deliveries of a queue",
-		Long: `Stops the deliveries of a queue until gracchus group resume. When the command succeeds, every
-broker has stopped. Workers stay connected, and can still acknowledge the records that they
-hold. Producers go on, and so does the retention of the topic.`,
+		Long: `Stops the deliveries of a queue until gracchus group resume. Workers stay connected, and can
+still acknowledge the records that they hold. Producers go on, and so does the retention of
+the topic.
+
+The command sets gracchus.paused, and waits up to 5 seconds for the brokers. When it succeeds,
+every broker has stopped. If one does not confirm the pause, the command fails, but the pause
+is stored. It also fails for a group that is missing or is no queue. You can repeat it.`,
 		Example: `  gracchus group pause workers`,
 	})
 }
 
 func queueResumeCommand(c *connect.Flags) *cobra.Command {
 	return pauseCommand(c, false, &cobra.Command{
-		Use:     "resume GROUP",
-		Short:   "Restart the deliveries of a paused queue",
-		Long:    `Restarts the deliveries of a queue after gracchus group pause, or after --paused.`,
+		Use:   "resume GROUP",
+		Short: "Restart the deliveries of a paused queue",
+		Long: `Restarts the deliveries of a queue after gracchus group pause, or after --paused. The command
+waits up to 5 seconds for the brokers. It fails for a group that is missing or is no queue.
+You can repeat it.`,
 		Example: `  gracchus group resume workers`,
 	})
 }

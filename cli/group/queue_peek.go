@@ -51,7 +51,13 @@ no delivery. A job has one of these states:
 TRIES counts the deliveries. HOLDER has the client id, the host and the start of the member id.
 
 --blocking-keys lists the keys that hold up the most jobs in a queue with --order key. HOLDS
-counts these jobs.`,
+counts these jobs. It lists at most ten keys.
+
+KEY is - if the job has no key, and ? if the key cannot be read. --key reads the records of all
+jobs until it has found enough, or until --timeout.
+
+If a leader does not respond, or runs an earlier release, the command lists the other
+partitions, and the exit code is 1.`,
 		Example: `  gracchus group peek workers
   gracchus group peek workers --state waiting,unacknowledged
   gracchus group peek workers --key account-17 --json

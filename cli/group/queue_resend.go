@@ -47,19 +47,21 @@ func queueResendCommand(c *connect.Flags) *cobra.Command {
 		Short:   "Send the dead letters of a queue back to their topic",
 		Long: `Sends the dead letters of a queue back to the partitions where their records were. They
 are new records there, which every group of the topic gets. Without --execute this only
-shows what it would do.
+shows what it would do. The header gracchus.resent.from of each new record names its letter.
 
 Each letter is sent once, also if you interrupt the command and run it again. The letters
 stay in the dead letter topic. The group gracchus.resend.GROUP remembers how far it came.
+To send letters again, reset that group. A second run at the same time ends the first.
+Letters of other queues are left alone.
 
---key, --partition, --from-offset, --to-offset, --since and --until choose letters. The
-others stay for a later run. Partition, offset and time are those of the letter in the
-dead letter topic.
+--key, --partition, --from-offset, --to-offset, --since and --until choose letters. A letter
+must meet all of them. The others stay for a later run, which does not send the chosen ones
+again. Partition, offset and time are those of the letter in the dead letter topic.
 
 Times are ` + timetext.TimeHelp + `.
 
-A letter without a copy of its record cannot be sent. A letter without a key cannot be sent
-to a compacted topic. The command names such letters and goes on, and the exit code is 1.`,
+Some letters cannot be sent, or need your decision. The command names them, and
+docs/reference/command-line.md explains each result.`,
 		Example: `  gracchus group resend-dead-letters workers
   gracchus group resend-dead-letters workers --max-messages 1 --execute
   gracchus group resend-dead-letters workers --execute`,
@@ -94,8 +96,8 @@ to a compacted topic. The command names such letters and goes on, and the exit c
 	flags.Int64VarP(&f.max, "max-messages", "c", 0, "end after `N` letters")
 	flags.StringVar(&f.from, "from", "", "take the letters from this `topic` (default: the queue's dead letter topic)")
 	flags.BoolVar(&f.decisions.SkipOtherTopics, "skip-other-topics", false, "pass letters of topics that the queue does not read, instead of stopping there")
-	flags.StringVar(&f.decisions.Old, "old-letters", "", "`send` or skip letters that are so old that an earlier run may be forgotten")
-	flags.StringVar(&f.decisions.Superseded, "superseded-letters", "", "send or `skip` letters that would replace a newer value in a compacted topic")
+	flags.StringVar(&f.decisions.Old, "old-letters", "", "the `choice` for letters so old that an earlier run may be forgotten: send or skip")
+	flags.StringVar(&f.decisions.Superseded, "superseded-letters", "", "the `choice` for letters that would replace a newer value in a compacted topic: send or skip")
 	cmdline.CompleteFlag(resend, "from", c.CompleteTopics(0))
 	cmdline.CompleteFlag(resend, "old-letters", cmdline.Values("send", "skip"))
 	cmdline.CompleteFlag(resend, "superseded-letters", cmdline.Values("send", "skip"))

@@ -34,7 +34,8 @@ func groupResetCommand(c *connect.Flags) *cobra.Command {
 		Long: `Sets the offsets from which a group goes on. The group must have no running members.
 
 Without --execute this only shows what would change. Offsets outside the log become
-its start or its end. With --topic, a group that does not exist is created, with a warning.
+its start or its end. With --topic, a group that does not exist is created. The command
+warns in both cases.
 
 A queue forgets what was acknowledged in the partitions that are reset: its workers get
 every record from the new offset on.

@@ -34,8 +34,8 @@ type Size struct {
 
 // Add adds the flags to a command.
 func (s *Size) Add(cmd *cobra.Command) {
-	cmd.Flags().Int32VarP(&s.Partitions, "partitions", "p", -1, "number of partitions of each new topic")
-	cmd.Flags().Int16VarP(&s.Replicas, "replication-factor", "r", -1, "number of replicas of each partition")
+	cmd.Flags().Int32VarP(&s.Partitions, "partitions", "p", -1, "`number` of partitions of each new topic")
+	cmd.Flags().Int16VarP(&s.Replicas, "replication-factor", "r", -1, "`number` of replicas of each partition")
 }
 
 // Check returns an error if a flag is below 1.

@@ -47,10 +47,12 @@ func ConsumeCommand() *cobra.Command {
 With --exit it ends when it has all records that are there now; a member of a group
 ends after 5 seconds without a record. A group goes on from its committed offsets. Where
 it has none, it begins with new records, or with the oldest for --from-beginning and --exit.
+If the brokers lack the protocol of --group-protocol, the exit code is 1.
 
-With --queue it is a worker of a queue (a share group), which begins in the same way. It
-acknowledges each record after it has printed it, and gives the others back. A record in
-a pipe counts as printed, so use --max-messages and not head.
+With --queue it is a worker of a queue (a share group), which begins and ends in the same way.
+It acknowledges each record after it has printed it, and gives the others back. A record in
+a pipe counts as printed, so use --max-messages and not head. A job that must survive the
+failure of its program needs a worker that acknowledges it afterwards.
 
 Formats:
   value  only the value of each record, unchanged, with a line end behind it
@@ -62,8 +64,6 @@ With --schema-registry, Avro, Protobuf and JSON Schema records in Confluent's fr
 as JSON. schema.registry.url in the file of --command-config does the same on a terminal, and with
 --decode also in a pipe. A record that cannot be decoded is printed as it is, with a warning, and
 the exit code is 1.
-
-On a terminal, characters that could control it are escaped in every format.
 
 Times are ` + timetext.TimeHelp + `.
 

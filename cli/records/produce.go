@@ -39,23 +39,26 @@ func ProduceCommand() *cobra.Command {
 		Use:   "produce TOPIC [FILE...]",
 		Short: "Write lines or files as records to a topic",
 		Long: `Writes each line of standard input as a record to a topic. With FILE each whole file
-is one record, byte for byte; - stands for the whole standard input.
+is one record, byte for byte; - stands for the whole standard input. Keys choose the
+partition as in Java's producers.
 
 A line ends with LF or CR LF, which are not a part of the record. A byte order mark at
 the beginning names the encoding, UTF-8 or UTF-16; the records are in UTF-8. Everything
 else stays as it is. With --delimiter nothing is changed or removed but the delimiter.
 
 --format json reads what "gracchus consume --format json" prints: also keys, headers,
-timestamps, and values that are not text. It also reads what "kcat -J" prints. It refuses
-a line with unknown fields or without a value. Only "value":null is a tombstone.
+timestamps, and values that are not text. It also reads what "kcat -J" prints. Only
+"value":null is a tombstone. docs/reference/command-line.md lists the fields.
 
-Blank lines are skipped with --format json and with --key-separator.
+An empty line is an empty record. With --format json and with --key-separator, blank lines
+are skipped.
 
 -Z without a text makes empty keys and values null, as in kcat. It has no text if it is
-the last argument or another flag follows it.
+the last argument or another flag follows it. Write a text that looks like a flag as --null=-k.
 
 --delay and --at need a relay topic; see "gracchus relay --help". The command refuses
-other topics, because their consumers would get the records at once.
+other topics, because their consumers would get the records at once. It does not check the
+topic for -H relay.delay.ms=N.
 
 ` + exit.Help,
 		Example: `  echo hello | gracchus produce greetings

@@ -42,8 +42,9 @@ func createCommand(c *connect.Flags) *cobra.Command {
 		Short: "Create a relay topic and every topic that it needs",
 		Long: `Creates a relay topic, and those of its targets that do not exist. It also creates the
 failed topic TOPIC.failed, which gets what cannot be passed on. With --checks it creates
-the check topic TOPIC.checks, which half messages need. The new topics get the relay
-topic's number of replicas, its limit of size and its settings for safety.
+the check topic TOPIC.checks, which half messages need.
+
+` + newTopicsHelp + `
 
 ` + conditionHelp + `
 

@@ -25,8 +25,8 @@ func describeCommand(c *connect.Flags) *cobra.Command {
 	return cmdline.WithJSON(&cobra.Command{
 		Use:   "describe [TOPIC...]",
 		Short: "Show routes, and what is undecided, waiting, overdue and failed",
-		Long: `Shows the routes of relay topics, and what the leader of each partition reports. Without
-a name it shows all relay topics.
+		Long: `Shows the routes of relay topics, the targets that block, and what the leader of each
+partition reports. Without a name it shows all relay topics.
 
   UNDECIDED  half messages without a decision
   WAITING    timers that are not due
@@ -34,9 +34,19 @@ a name it shows all relay topics.
   OVERDUE    how long the most overdue timer, check or blocked target has waited
   FAILED     copies in the failed topic since this broker began to lead
 
-A partition has counts only in the state "running". The other states are loading, paused,
-no-leader, no-report, and unsupported if a broker without relay topics leads it. Such a
-partition may have pending records. The layout is for people; scripts should use --json.`,
+A partition has counts only in the state "running". In these states it may have pending
+records, although JSON has 0:
+
+  loading      the leader reads the partition's state
+  paused       the leader has met an error
+  no-leader    the partition has no leader
+  no-report    the leader does not respond
+  unsupported  the leader is a broker of Kafka or of an earlier release
+
+For a topic with --dedup-window, a line below the table has the duplicates that the present
+leaders have dropped, and the number of ids that they remember.
+
+The output has headers also in a pipe, so scripts should use --json.`,
 		Example: `  gracchus relay describe orders.in
   gracchus relay describe --json | jq '.[].partitions[] | select(.state != "running")'`,
 		ValidArgsFunction: completeRelays(c, 0),

@@ -31,14 +31,18 @@ record's key. Dots separate words, * matches one word, and # matches any number 
 NAME:PATTERN looks at a header. & means "and", and | means "or". Put a route in quotes,
 because the shell knows these characters too.`
 
+const newTopicsHelp = `New topics get the relay topic's number of replicas, and its max.message.bytes,
+min.insync.replicas, flush.messages, flush.ms and unclean.leader.election.enable. The command
+warns about an existing topic that is weaker.`
+
 func routeCommand(c *connect.Flags) *cobra.Command {
 	route := &cobra.Command{
 		Use:     "route",
 		Aliases: []string{"routes"},
 		Short:   "Add and remove routes",
 		Long: `Adds and removes the routes of a relay topic. Each target has one route. A change also
-applies to the records that are undecided or waiting. "gracchus relay describe" lists
-the routes.`,
+applies to the records that are undecided or waiting. The leaders learn of it a moment
+after the command ends. "gracchus relay describe" lists the routes.`,
 		Example: `  gracchus relay route add orders.in 'eu-orders=order.*.eu'
   gracchus relay route remove orders.in eu-orders`,
 		RunE: cmdline.NeedsCommand,
@@ -74,9 +78,10 @@ func routeAddCommand(c *connect.Flags) *cobra.Command {
 	add := &cobra.Command{
 		Use:   "add TOPIC TARGET=CONDITION...",
 		Short: "Add routes, and create their targets",
-		Long: `Adds routes to a relay topic, and creates those of their targets that do not exist. These
-get the relay topic's number of replicas, its limit of size and its settings for safety. If a
+		Long: `Adds routes to a relay topic, and creates those of their targets that do not exist. If a
 target has a route with another condition, the exit code is 4, unless you give --replace.
+
+` + newTopicsHelp + `
 
 ` + conditionHelp,
 		Example: `  gracchus relay route add orders.in 'audit=#' 'eu-orders=order.*.eu | order.# & region:eu'

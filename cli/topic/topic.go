@@ -145,7 +145,7 @@ also from the store. Its default is 7 days.`,
 	}
 	wanted.Add(create)
 	tiers.add(create)
-	create.Flags().Lookup("partitions").Usage = "number of partitions"
+	create.Flags().Lookup("partitions").Usage = "`number` of partitions"
 	create.Flags().StringArrayVar(&configs, "config", nil, "a configuration of the topic, as `name=value`; may be repeated")
 	create.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "topics that exist are no error, and stay as they are")
 	return create
@@ -212,8 +212,8 @@ switched off again, so on a terminal it asks first. Repeat it to change --local-
 			})
 		},
 	}
-	alter.Flags().IntVarP(&partitions, "partitions", "p", 0, "number of partitions after the change")
-	alter.Flags().IntVarP(&factor, "replication-factor", "r", 0, "number of replicas of each partition after the change")
+	alter.Flags().IntVarP(&partitions, "partitions", "p", 0, "`number` of partitions after the change")
+	alter.Flags().IntVarP(&factor, "replication-factor", "r", 0, "`number` of replicas of each partition after the change")
 	flags = cluster.AddPlanFlags(alter)
 	tiers.add(alter)
 	return cmdline.WithYes(alter)

@@ -38,9 +38,8 @@ func abortCommand(c *connect.Flags) *cobra.Command {
 On a terminal the command asks first.
 
 The coordinator aborts an Ongoing transaction in all of its partitions, and fences the
-producer: if that still runs, it must start again. This needs WRITE on the
-transactional id. A Hanging transaction gets an abort marker in each partition in
-which it hangs. This needs ALTER on the cluster.`,
+producer: if that still runs, it must start again. A Hanging transaction gets an
+abort marker in each partition in which it hangs.`,
 		Example: `  gracchus txn abort billing-1
   gracchus txn abort --producer-id 4017
   gracchus txn abort --hanging --yes`,

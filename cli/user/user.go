@@ -29,7 +29,7 @@ func Command() *cobra.Command {
 		Long: `Adds, lists and deletes users that authenticate with SCRAM.
 
 With --bootstrap-server or --command-config, the commands ask the brokers, from
-any machine. That needs ALTER on the cluster, or DESCRIBE for the list.
+any machine.
 
 Otherwise they use ZooKeeper, and no broker has to run. Give the same
 server.properties and the same --override as to "gracchus start".`,
