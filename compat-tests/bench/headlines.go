@@ -17,23 +17,27 @@ func producing(batch int, codec string) string {
 	return load{record: 1 << 10, batch: batch, codec: codec, acks: "all"}.String()
 }
 
-// leads are the first headlines. The README shows them too.
-func leads() []headline {
-	return []headline{
-		{"peak memory under load; Kafka has a heap of 1 GiB: MB", figure{"memory", underLoad, peak}, kafka},
-		{"start to the first acknowledged record: ms", figure{"startup", startupCell, firstRecord}, kafka},
-		{"fail-over of the controller with 10,000 partitions, after its session ends: s", figure{"cluster-failover", failoverCell, leadersMoved}, kafka},
-		{"producer to consumer, 2,000 records a second: p99, ms", figure{"latency", latencyCell, p99}, kafka},
-		{"10,000 idle partitions with one consumer: CPU ms a minute", figure{"partitions", idleWith, cpuPerMinute}, kafka},
-	}
-}
+// The README shows these headlines too.
+var (
+	memoryHeadline   = headline{"peak memory under load; Kafka has a heap of 1 GiB: MB", figure{"memory", underLoad, peak}, kafka}
+	startHeadline    = headline{"start to the first acknowledged record: ms", figure{"startup", startupCell, firstRecord}, kafka}
+	failoverHeadline = headline{"fail-over of the controller with 10,000 partitions, after its session ends: s",
+		figure{"cluster-failover", failoverCell, leadersMoved}, kafka}
+	latencyHeadline = headline{"producer to consumer, 2,000 records a second: p99, ms", figure{"latency", latencyCell, p99}, kafka}
+	queueHeadline   = headline{"queue, 100,000 single messages: CPU s", figure{"queues", queueSingleCell, cpuPer100k}, kafka4}
+)
 
 func headlines() []headline {
 	consuming := reading{load{record: 1 << 10, batch: 1 << 20, codec: "none"}, defaultFetch}.String()
 	mix := func(cell, value string) figure {
 		return figure{"cluster-mix", withSetting(cell, fullValidation), value}
 	}
-	return append(leads(), []headline{
+	return []headline{
+		memoryHeadline,
+		startHeadline,
+		failoverHeadline,
+		latencyHeadline,
+		{"10,000 idle partitions with one consumer: CPU ms a minute", figure{"partitions", idleWith, cpuPerMinute}, kafka},
 		{"production mix on three brokers, `record.validation=full`: CPU µs per record", mix(mixCell, cpuUsRecord), kafka},
 		{"the same: peak memory of all three, MB", mix(mixCell, peakOfAll), kafka},
 		{"the same: producer to consumer, p99, ms", mix(mixCell, p99), kafka},
@@ -50,9 +54,9 @@ func headlines() []headline {
 		{"1,000 new TLS connections, RSA-2048: CPU s", figure{"tls", "connections, " + keyRSA, cpuPer1000}, kafka},
 		{"the same with ECDSA P-256", figure{"tls", "connections, " + keyECDSA, cpuPer1000}, kafka},
 		{"tiered storage, remote read: CPU s/GB", figure{"tiered", copyCell, remoteReading.cpu()}, kafka},
-		{"queue, 100,000 single messages: CPU s", figure{"queues", queueSingleCell, cpuPer100k}, kafka4},
+		queueHeadline,
 		{"100,000 half messages with their commits: CPU s", figure{"relay-half", halfAloneCell, cpuPer100k}, rocketMQ},
-	}...)
+	}
 }
 
 // worst returns the worst processor time, and the worst of all other figures.
@@ -70,8 +74,8 @@ func worst(all []comparison) (found []headline) {
 	return found
 }
 
-// headlineTable returns a table with a row for each headline. peer is the heading of the peers' column.
-func headlineTable(all []comparison, peer string, shown []headline) string {
+// headlineTable returns a table with a row for each headline.
+func headlineTable(all []comparison, shown []headline) string {
 	var rows [][]string
 	for _, h := range shown {
 		what, c := h.what, find(all, h.figure, h.peer)
@@ -83,40 +87,78 @@ func headlineTable(all []comparison, peer string, shown []headline) string {
 		}
 		rows = append(rows, append([]string{what}, c.columns()...))
 	}
-	return table("lrrr", []string{"", "Gracchus", peer, "Ratio (range)"}, rows)
+	return table("lrrr", []string{"", "Gracchus", "Peer", "Ratio (range)"}, rows)
 }
 
-// rangeOf returns the README's sentences about all comparisons with Kafka.
-func rangeOf(all []comparison) string {
-	var cpu []comparison // the worst first
-	var figures, lost, always int
+// reasons returns the README's list of reasons to choose Gracchus.
+func reasons(all []comparison) string {
+	// beside returns our figure, and the peer's in parentheses.
+	beside := func(h headline, unit, peer string) string {
+		c := find(all, h.figure, h.peer)
+		return fmt.Sprintf("%s %s (%s: %s %s)", number(c.ours), unit, peer, number(c.theirs), unit)
+	}
+	t := tallyAgainstKafka(all)
+	return fmt.Sprintf(`- **It is one small binary.** From its start to the first acknowledged record, it takes %s.
+  Its peak memory under load is %s.
+- **It needs less processor time:** a median of %s of Kafka's in %d comparisons, or %s in the %d with equal work.
+- **It responds sooner.** At 2,000 records a second, the p99 from producer to consumer is %s.
+  A controller with 10,000 partitions fails over in %s, after ZooKeeper's session timeout (18 s by default).
+- **It is also a work queue,** with retries, dead letters, order by key, timers and routes.
+  The processor time for 100,000 single jobs is %s.
+`, beside(startHeadline, "ms", "Kafka"), beside(memoryHeadline, "MB", "Kafka with a heap of 1 GiB"),
+		ratio(medianCost(t.cpu)), len(t.cpu), ratio(medianCost(t.equalCPU)), len(t.equalCPU),
+		beside(latencyHeadline, "ms", "Kafka"), beside(failoverHeadline, "s", "Kafka"), beside(queueHeadline, "s", kafka4))
+}
+
+// tally sums up the comparisons with both releases of Kafka.
+type tally struct {
+	cpu      []comparison // those of processor time, the worst first
+	equalCPU []comparison // the part of cpu in which both brokers do the same work
+
+	figures, lost, lostEachRound int
+}
+
+func tallyAgainstKafka(all []comparison) (t tally) {
 	for _, c := range ranked(all) {
 		if c.other != kafka && c.other != kafka4 {
 			continue
 		}
-		if figures++; c.lost() {
-			lost++
+		if t.figures++; c.lost() {
+			t.lost++
 		}
 		if c.lostEachRound() {
-			always++
+			t.lostEachRound++
 		}
 		if c.isCPU() {
-			cpu = append(cpu, c)
+			t.cpu = append(t.cpu, c)
+		}
+		if c.isCPU() && len(c.notes) == 0 {
+			t.equalCPU = append(t.equalCPU, c)
 		}
 	}
-	if len(cpu) == 0 {
+	return t
+}
+
+// losses returns a sentence that says how often Kafka wins.
+func (t tally) losses() string {
+	return fmt.Sprintf("Kafka is ahead in %d of all %d figures for processor time, latency, throughput and memory.", t.lost, t.figures)
+}
+
+// rangeOf returns the sentences of the results about all comparisons with Kafka.
+func rangeOf(all []comparison) string {
+	t := tallyAgainstKafka(all)
+	if len(t.cpu) == 0 {
 		return "No stored run compares processor time with Kafka.\n"
 	}
-	highest, lowest := cpu[0], cpu[len(cpu)-1]
-	equal := slices.DeleteFunc(slices.Clone(cpu), func(c comparison) bool { return len(c.notes) > 0 })
+	highest, lowest := t.cpu[0], t.cpu[len(t.cpu)-1]
 	return fmt.Sprintf(`In %d comparisons, Gracchus needs from %s to %s of Kafka's processor time. The median is %s.
 
 - The lowest ratio is in %#q: %s.
 - The highest is in %#q: %s.
 - In %d comparisons, both brokers do the same work. Their median is %s.
-- Kafka is ahead in %d of all %d figures for processor time, latency, throughput and memory. In %d of these %d, it is ahead in every round.
-`, len(cpu), ratio(lowest.cost()), ratio(highest.cost()), ratio(medianCost(cpu)), lowest.scenario, lowest.cell, highest.scenario, highest.cell,
-		len(equal), ratio(medianCost(equal)), lost, figures, always, lost)
+- %s In %d of these %d, it is ahead in every round.
+`, len(t.cpu), ratio(lowest.cost()), ratio(highest.cost()), ratio(medianCost(t.cpu)), lowest.scenario, lowest.cell, highest.scenario, highest.cell,
+		len(t.equalCPU), ratio(medianCost(t.equalCPU)), t.losses(), t.lostEachRound, t.lost)
 }
 
 func medianCost(all []comparison) float64 {

@@ -19,10 +19,11 @@ func resultsFile(root string) string {
 func writeReport(root string, r *Results) error {
 	all := comparisons(r, scenarios())
 	for _, part := range []struct{ page, name, content string }{
-		{performancePage, "results", headlineTable(all, "Peer", append(headlines(), worst(all)...)) + "\n" + shortfalls(all)},
+		{performancePage, "results", headlineTable(all, append(headlines(), worst(all)...)) + "\n" + shortfalls(all)},
 		{performancePage, "machines", machinesOf(r) + disturbances(r)},
-		{readme, "leads", headlineTable(all, "Kafka "+kafkaVersion+" with ZooKeeper", leads())},
-		{readme, "range", rangeOf(all)},
+		{performancePage, "range", rangeOf(all)},
+		{readme, "reasons", reasons(all)},
+		{readme, "losses", tallyAgainstKafka(all).losses() + "\n"},
 	} {
 		file := filepath.Join(root, part.page)
 		old, err := os.ReadFile(file)
@@ -72,7 +73,7 @@ func machinesOf(r *Results) string {
 func shortfalls(all []comparison) string {
 	lost := slices.DeleteFunc(ranked(all), func(c comparison) bool { return !c.lost() })
 	open := slices.DeleteFunc(aims(), func(a aim) bool { return a.verdict(all) != missed })
-	return fmt.Sprintf("A peer is ahead in %d of all %d figures. Gracchus misses %d of its %d [aims](#method). `scripts/bench tables` lists both.\n",
+	return fmt.Sprintf("A peer is ahead in %d of all %d figures. Gracchus misses %d of its %d [aims](../design/benchmark.md#method). `scripts/bench tables` lists both.\n",
 		len(lost), len(ranked(all)), len(open), len(aims()))
 }
 

@@ -188,10 +188,11 @@ func TestReport(t *testing.T) {
 	if rows := strings.Count(page, "\n|") - 2; rows > 25 {
 		t.Errorf("the page has %d rows, want at most 25", rows)
 	}
-	wantLines(t, readPage(t, root, readme), "In 5 comparisons, Gracchus needs from 0.20 to 1.20 of", "The median is 0.60.", "ahead in 2 of all 7 figures",
+	wantLines(t, page, "In 5 comparisons, Gracchus needs from 0.20 to 1.20 of", "The median is 0.60.", "ahead in 2 of all 7 figures",
 		"The highest is in `produce`: 1 KiB records, 1 MiB batches, lz4, acks=all, record.validation=full.",
-		"In 4 comparisons, both brokers do the same work. Their median is 0.63.",
-		"| start to the first acknowledged record: ms | – | – | – |")
+		"In 4 comparisons, both brokers do the same work. Their median is 0.63.")
+	wantLines(t, readPage(t, root, readme), "a median of 0.60 of Kafka's in 5 comparisons, or 0.63 in the 4 with equal work",
+		"ahead in 2 of all 7 figures", "it takes – ms (Kafka: – ms)")
 }
 
 func TestFailedScenarioPrintsNoStoredRows(t *testing.T) {
@@ -210,10 +211,10 @@ func TestFailedScenarioPrintsNoStoredRows(t *testing.T) {
 	wantLines(t, readPage(t, root, performancePage), "does not decompress | 2.00 | 10.0 |", "a second: p99, ms | 1.00 |")
 }
 
-func TestReadmeShowsTheLeads(t *testing.T) {
+func TestReadmeShowsMeasuredFigures(t *testing.T) {
 	r := &Results{}
 	r.put(Measured{Scenario: "latency", Cells: []Cell{warmCell(latencyCell, p99, 1, 4, 1)}})
-	wantLines(t, readPage(t, reportOf(t, r), readme), "| producer to consumer, 2,000 records a second: p99, ms | 1.00 | 4.00 | 0.25 |")
+	wantLines(t, readPage(t, reportOf(t, r), readme), "from producer to consumer is 1.00 ms (Kafka: 4.00 ms)")
 }
 
 func TestRangeCountsClearLosses(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,13 +26,14 @@ func TestPicture(t *testing.T) {
 	defer client.Close()
 	for i, item := range []string{"grain", "olives", "wine", "salt", "figs", "honey"} {
 		order := kgo.KeyStringRecord(fmt.Sprint("order-", 1001+i), fmt.Sprintf(`{"item":%q,"amount":%d,"status":"paid"}`, item, 7*i+3))
+		order.Timestamp = time.Now().Add(time.Duration(i-6) * 1300 * time.Millisecond) // the page sorts by time
 		if err := client.ProduceSync(t.Context(), order).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	b := openBrowser(t, "http://"+address)
-	b.resize(t, look{width: 1100, height: 520, scheme: "light"})
+	b.resize(t, look{width: 1280, height: 520, scheme: "light"})
 	b.open(t, "/messages?topic=orders")
 	if text := evaluate[string](t, b, "document.body.innerText"); !strings.Contains(text, "olives") {
 		t.Fatalf("the page does not show the orders:\n%s", text)
