@@ -19,7 +19,7 @@ type BackupInfo struct {
 	Topics  int
 }
 
-// Backup writes the state of the cluster in ZooKeeper to out. Brokers may run. docs/reference/compatibility.md
+// Backup writes the state of the cluster in ZooKeeper to out. Brokers may run. docs/design/stored-formats.md
 // describes the format.
 func Backup(ctx context.Context, settings *config.Settings, out io.Writer, logger *slog.Logger) (info BackupInfo, err error) {
 	saved, err := offline.Backup(ctx, settings, out, logger)

@@ -18,7 +18,7 @@ import (
 )
 
 // Each archive in testdata/formats is a log directory that includes the embedded ZooKeeper. The
-// first release of a data format wrote it (see docs/reference/compatibility.md). There is one archive
+// first release of a data format wrote it (see docs/design/stored-formats.md). There is one archive
 // after a clean stop, and one after kill -9 with an open transaction.
 //
 // To record archives, run TestDataOfEarlierFormats. Set GRACCHUS_BINARY to the binary of that

@@ -19,7 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// Format is the number of the file format. docs/reference/compatibility.md describes it.
+// Format is the number of the file format. docs/design/stored-formats.md describes it.
 const Format = 1
 
 // kind is in the first line of each backup.

@@ -1,6 +1,6 @@
 // Package heartbeat shows in a bucket which brokers use it. Each broker with tiered storage refreshes one small object
 // there. A restore from the bucket learns from these objects whether the old cluster still runs, and how many
-// partitions its topics had. docs/reference/compatibility.md describes the format.
+// partitions its topics had. docs/design/stored-formats.md describes the format.
 package heartbeat
 
 import (
