@@ -59,11 +59,17 @@ func TestPodmanService(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	runWithSystemd(t, root, string(script))
+}
+
+// runWithSystemd boots the Debian in a folder, and runs a shell script there.
+func runWithSystemd(t *testing.T, root, script string) {
+	t.Helper()
 	const boot = `podman run --detach --name debian --network none --systemd always --tmpfs /var/lib/gracchus --tmpfs /srv/disk \
 	--rootfs "$1" /lib/systemd/systemd
 podman exec debian sh -c "until systemctl is-system-running --wait; do sleep 0.1; done"
 podman exec debian sh -ec "$2"`
-	runWithPodman(t, "", boot, root, string(script))
+	runWithPodman(t, "", boot, root, script)
 }
 
 // TestPodmanCompose runs a compose file for Kafka with our image.
