@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/release"
 )
 
 // logReport logs what is wrong or surprising in the configuration.
@@ -27,7 +28,7 @@ func logReport(logger *slog.Logger, r config.Report) {
 	}
 }
 
-// logReady logs where the broker listens, and that it is ready.
+// logReady logs where the broker listens, that it is ready, and which build it is.
 func (p *parts) logReady(took time.Duration) {
 	p.listeners.LogAddresses()
 	var listeners []string
@@ -39,5 +40,9 @@ func (p *parts) logReady(took time.Duration) {
 	if console := p.web.URL(); console != "" {
 		attributes = append(attributes, "console", console)
 	}
-	p.logger.Info("ready", append(attributes, "took", took.Round(time.Millisecond))...)
+	attributes = append(attributes, "took", took.Round(time.Millisecond), "version", release.Version())
+	if commit := release.Commit(); commit != "" {
+		attributes = append(attributes, "commit", commit)
+	}
+	p.logger.Info("ready", attributes...)
 }

@@ -90,7 +90,11 @@ func addVersionFlag(root *cobra.Command) {
 }
 
 func printVersion(cmd *cobra.Command) {
-	fmt.Fprintf(cmd.OutOrStdout(), "gracchus %s (%s), compatible with Kafka 3.9\n", release.Version(), runtime.Version())
+	built := runtime.Version()
+	if commit := release.Commit(); commit != "" {
+		built += ", commit " + commit
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "gracchus %s (%s), compatible with Kafka 3.9\n", release.Version(), built)
 }
 
 // Fail prints the error of a command on one line, and returns the program's exit code.

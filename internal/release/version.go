@@ -1,24 +1,81 @@
-// Package release knows the version of this program.
+// Package release knows the version of this program, and the commit that it was built from.
 package release
 
 import (
 	"cmp"
 	"runtime/debug"
+	"strings"
 )
 
 // ConfigName is the read-only configuration in which a broker reports its version. DescribeConfigs returns it only if
 // the request names it.
 const ConfigName = "gracchus.version"
 
-// version is set by scripts/release. Other builds have none.
-var version string
+// module is this module's path. Another program can have it as a dependency.
+const module = "github.com/gracchus-mq/gracchus"
+
+// scripts/release sets these. Other builds have none.
+var version, commit string
 
 // Version returns the version, such as 1.2.0. For a build from a working tree, it is the version that Go
 // derives from the commit, or "(devel)".
 func Version() string {
-	built := "unknown"
-	if info, ok := debug.ReadBuildInfo(); ok {
-		built = info.Main.Version
+	info, _ := debug.ReadBuildInfo()
+	return cmp.Or(version, versionOf(info))
+}
+
+// Commit returns the first 12 digits of the commit. "+dirty" follows if the working tree had changes.
+// The result is empty if Go has not recorded the commit, as after "go install" of a tag. Then the version is that tag.
+func Commit() string {
+	info, _ := debug.ReadBuildInfo()
+	return cmp.Or(commit, commitOf(info))
+}
+
+// Describe returns the version for people, with the commit unless the version has it.
+func Describe() string {
+	return describe(Version(), Commit())
+}
+
+func describe(version, commit string) string {
+	if strings.HasSuffix(version, commit) {
+		return version
 	}
-	return cmp.Or(version, built)
+	return version + " (commit " + commit + ")"
+}
+
+func versionOf(info *debug.BuildInfo) string {
+	if info == nil {
+		return "unknown"
+	}
+	for _, dependency := range info.Deps {
+		if dependency.Path == module {
+			return cmp.Or(cmp.Or(dependency.Replace, dependency).Version, "(devel)")
+		}
+	}
+	return info.Main.Version
+}
+
+const commitDigits = 12
+
+func commitOf(info *debug.BuildInfo) string {
+	if info == nil {
+		return ""
+	}
+	var revision, dirty string
+	for _, setting := range info.Settings {
+		switch {
+		case setting.Key == "vcs.revision":
+			revision = setting.Value
+		case setting.Key == "vcs.modified" && setting.Value == "true":
+			dirty = "+dirty"
+		}
+	}
+	if info.Main.Path == module && len(revision) >= commitDigits {
+		return revision[:commitDigits] + dirty
+	}
+	// The version of a commit without a tag ends with its time and its digits, as in v0.0.0-20261230135149-607a8f837f7b.
+	if parts := strings.Split(versionOf(info), "-"); len(parts) >= 3 && len(parts[len(parts)-1]) == commitDigits {
+		return parts[len(parts)-1]
+	}
+	return ""
 }
