@@ -45,22 +45,36 @@ func NewCA(t TB, name string) *CA {
 // name replaces the first one. A negative time means that the certificate has expired.
 func (a *CA) Issue(name string, valid time.Duration) string {
 	a.t.Helper()
-	return a.issue(name, valid, a.newKey(false))
+	return a.issue(name, valid, a.newKey(false), "localhost", "127.0.0.1")
+}
+
+// IssueFor is Issue for other host names and IP addresses. The certificate is valid for a day.
+func (a *CA) IssueFor(name string, hosts ...string) string {
+	a.t.Helper()
+	return a.issue(name, 24*time.Hour, a.newKey(false), hosts...)
 }
 
 // IssueRSA is Issue with an RSA key of 2048 bits. Issue uses ECDSA with P-256.
 func (a *CA) IssueRSA(name string, valid time.Duration) string {
 	a.t.Helper()
-	return a.issue(name, valid, a.newKey(true))
+	return a.issue(name, valid, a.newKey(true), "localhost", "127.0.0.1")
 }
 
-func (a *CA) issue(name string, valid time.Duration, key crypto.Signer) string {
+func (a *CA) issue(name string, valid time.Duration, key crypto.Signer, hosts ...string) string {
 	a.t.Helper()
 	file := filepath.Join(a.dir, name+".pem")
-	a.create(file, key, &x509.Certificate{
+	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name, Organization: []string{"Example"}}, NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(valid),
-		DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, KeyUsage: x509.KeyUsageDigitalSignature,
-	}, a.certificate)
+		KeyUsage: x509.KeyUsageDigitalSignature,
+	}
+	for _, host := range hosts {
+		if ip := net.ParseIP(host); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		} else {
+			template.DNSNames = append(template.DNSNames, host)
+		}
+	}
+	a.create(file, key, template, a.certificate)
 	return file
 }
 

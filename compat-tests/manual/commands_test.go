@@ -17,7 +17,7 @@ import (
 // TestCommands follows each guide as a new user does. It runs the page's sh blocks in one shell, in an empty folder.
 func TestCommands(t *testing.T) {
 	for _, page := range guides(t) {
-		steps, err := stepsOf(page)
+		steps, err := stepsOf(page, "")
 		if err == nil && len(steps) == 0 {
 			continue
 		}
@@ -26,7 +26,7 @@ func TestCommands(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := follow(t, steps); err != nil {
+			if err := follow(startShell(t), steps); err != nil {
 				t.Fatal(err)
 			}
 		})
@@ -40,10 +40,10 @@ type step struct {
 	comment string // at the end of the command, without "# "
 }
 
-// stepsOf returns the commands of a page, without those that another test runs.
-func stepsOf(page *harness.Markdown) (steps []step, err error) {
+// stepsOf returns the commands of a page that are marked for a test. With "", it returns those without a mark.
+func stepsOf(page *harness.Markdown, test string) (steps []step, err error) {
 	for _, block := range page.Fenced() {
-		if block.Language != "sh" || block.Test != "" {
+		if block.Language != "sh" || block.Test != test {
 			continue
 		}
 		script, err := parseShell(block.Text)
@@ -98,9 +98,8 @@ func endComments(script *syntax.File, lines []string) []string {
 	return comments
 }
 
-// follow runs the steps in a new shell, and returns the first failure.
-func follow(t *testing.T, steps []step) error {
-	sh := startShell(t)
+// follow runs the steps in a shell, and returns the first failure.
+func follow(sh *shell, steps []step) error {
 	running := map[int]step{}
 	for i, s := range steps {
 		var err error
@@ -198,11 +197,11 @@ ls nothing  # exits with 2, and shows No such file`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			steps, err := stepsOf(harness.ParsePage(t, "page.md", []byte("```sh\n"+c.block+"\n```\n<!-- test: TestOther -->\n```sh\nfalse\n```\n")))
+			steps, err := stepsOf(harness.ParsePage(t, "page.md", []byte("```sh\n"+c.block+"\n```\n<!-- test: TestOther -->\n```sh\nfalse\n```\n")), "")
 			if err != nil {
 				t.Fatal(err)
 			}
-			err = follow(t, steps)
+			err = follow(startShell(t), steps)
 			if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 				t.Errorf("the result is %v, want %q", err, c.want)
 			}

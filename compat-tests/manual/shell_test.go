@@ -21,7 +21,9 @@ import (
 type shell struct {
 	process *harness.Process
 	input   io.Writer
-	steps   string // the folder with the text, the output and the exit code of each step; the shell sees it as /tmp/.steps
+	steps   string        // the folder with the text, the output and the exit code of each step
+	inside  string        // that folder as the shell sees it
+	limit   time.Duration // for one step
 }
 
 // enter prepares the namespaces. $1 becomes /tmp, and $2 is the program. Both may be in the machine's /tmp.
@@ -50,17 +52,23 @@ func startShell(t *testing.T) *shell {
 	folder := t.TempDir()
 	cmd := exec.Command("unshare", append(namespaces, "bash", "-ec", enter, "bash", folder, harness.Binary(t))...)
 	cmd.Env = []string{"PATH=/tmp/.bin:" + os.Getenv("PATH") + ":/usr/sbin:/sbin", "HOME=/tmp/reader", "LANG=C.UTF-8"}
+	return attach(t, cmd, shell{steps: filepath.Join(folder, ".steps"), inside: "/tmp/.steps", limit: 2 * time.Minute})
+}
+
+// attach starts a command that prints "entered" and becomes a bash. It completes sh with that process.
+func attach(t *testing.T, cmd *exec.Cmd, sh shell) *shell {
+	t.Helper()
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	sh := &shell{harness.StartProcess(t, "the shell", cmd), input, filepath.Join(folder, ".steps")}
+	sh.process, sh.input = harness.StartProcess(t, "the shell", cmd), input
 	sh.process.WaitFor("^entered$", time.Minute)
 	// With -m, jobs get signals as in a terminal. The trap notices a failure that is not the last command of its step.
 	if _, err := fmt.Fprintln(input, "set -m -o pipefail; trap 'step_code=$?' ERR"); err != nil {
 		t.Fatal(err)
 	}
-	return sh
+	return &sh
 }
 
 // run runs step number i to its end.
@@ -99,19 +107,18 @@ func (sh *shell) send(i int, text, format string) error {
 		return err
 	}
 	record := fmt.Sprintf(`step_code=0; . %[1]s.sh </dev/null >%[1]s.out 2>%[1]s.err; echo $(($? ? $? : step_code)) >%[1]s.code`,
-		fmt.Sprint("/tmp/.steps/", i))
+		filepath.Join(sh.inside, fmt.Sprint(i)))
 	_, err := fmt.Fprintf(sh.input, format+"\n", record)
 	return err
 }
 
 func (sh *shell) await(failure string, done func() bool) error {
-	const limit = 2 * time.Minute
-	for deadline := time.Now().Add(limit); !done(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(sh.limit); !done(); time.Sleep(10 * time.Millisecond) {
 		if sh.process.Ended() {
 			return errors.New("the shell has ended")
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%s within %v", failure, limit)
+			return fmt.Errorf("%s within %v", failure, sh.limit)
 		}
 	}
 	return nil

@@ -2,6 +2,8 @@ package podconfig
 
 import (
 	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
@@ -22,7 +24,7 @@ func (d Dirs) ReadUsers() (map[string]string, error) {
 	}
 	users := map[string]string{}
 	for name, content := range files {
-		password := strings.TrimRight(strings.TrimPrefix(content, "\ufeff"), "\r\n")
+		password := strings.TrimRight(content, "\r\n")
 		if password == "" || !utf8.ValidString(password) || strings.ContainsFunc(password, unicode.IsControl) {
 			return nil, fmt.Errorf("the password of %q in the Secret of auth.secret must be one line of UTF-8 text", name)
 		}
@@ -35,7 +37,10 @@ func (d Dirs) ReadUsers() (map[string]string, error) {
 }
 
 // Certificate is the content of the Secret tls.secret, in PEM format.
-type Certificate struct{ Key, Chain, CA string }
+type Certificate struct {
+	KeyStore string // the key and its certificate chain
+	CA       string
+}
 
 // ReadCertificate returns the broker's certificate. It must be valid for host.
 func (d Dirs) ReadCertificate(host string) (Certificate, error) {
@@ -43,27 +48,32 @@ func (d Dirs) ReadCertificate(host string) (Certificate, error) {
 	if err != nil {
 		return Certificate{}, err
 	}
-	c := Certificate{Key: files["tls.key"], Chain: files["tls.crt"], CA: files["ca.crt"]}
-	if c.Key == "" || c.Chain == "" || c.CA == "" {
-		return c, errors.New("the Secret of tls.secret needs the keys tls.crt, tls.key and ca.crt")
+	if files["tls.crt"] == "" || files["tls.key"] == "" || files["ca.crt"] == "" {
+		return Certificate{}, errors.New("the Secret of tls.secret needs the keys tls.crt, tls.key and ca.crt")
 	}
-	pair, err := tls.X509KeyPair([]byte(c.Chain), []byte(c.Key))
+	pair, err := tls.X509KeyPair([]byte(files["tls.crt"]), []byte(files["tls.key"]))
 	if err != nil {
-		return c, fmt.Errorf("the Secret of tls.secret needs a certificate and its unencrypted key in PEM format: %w", err)
+		return Certificate{}, fmt.Errorf("the Secret of tls.secret needs a certificate and its unencrypted key in PEM format: %w", err)
 	}
 	if err := pair.Leaf.VerifyHostname(host); err != nil {
 		_, domain, _ := strings.Cut(host, ".")
-		return c, fmt.Errorf("the certificate in the Secret of tls.secret needs the name *.%s: %w", domain, err)
+		return Certificate{}, fmt.Errorf("the certificate in the Secret of tls.secret needs the name *.%s: %w", domain, err)
 	}
-	return c, nil
+	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	if err != nil {
+		return Certificate{}, err
+	}
+	store := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
+	for _, der := range pair.Certificate {
+		store = append(store, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	return Certificate{KeyStore: string(store), CA: files["ca.crt"]}, nil
 }
 
 // WriteKeyStore gives the broker a certificate.
-func (d Dirs) WriteKeyStore(c Certificate) error {
-	return writeFile(d.keyStore(), []byte(c.Key+"\n"+c.Chain))
-}
+func (d Dirs) WriteKeyStore(c Certificate) error { return writeFile(d.keyStore(), []byte(c.KeyStore)) }
 
-// readSecret returns the content of a mounted Secret, by key.
+// readSecret returns the content of a mounted Secret by key, without byte order marks.
 func readSecret(dir string) (map[string]string, error) {
 	// The kubelet updates a Secret by pointing the link ..data to a new folder. All keys come from one folder.
 	if current, err := filepath.EvalSymlinks(filepath.Join(dir, "..data")); err == nil {
@@ -79,7 +89,7 @@ func readSecret(dir string) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		files[entry.Name()] = string(content)
+		files[entry.Name()] = strings.TrimPrefix(string(content), "\ufeff")
 	}
 	return files, nil
 }

@@ -1,0 +1,119 @@
+package kubernetes
+
+import (
+	"context"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/gracchus-mq/gracchus/cli/kubernetes/kubeapi"
+	"github.com/gracchus-mq/gracchus/cli/kubernetes/podconfig"
+)
+
+// recordingJob returns a job for a StatefulSet, and the list of its commands and changes. The cluster has the brokers 10 to 13,
+// and broker 20 of another release.
+func recordingJob(t *testing.T, statefulSet string, decommissionErr error) (job, func() string) {
+	var mu sync.Mutex
+	var events []string
+	record := func(event string) {
+		mu.Lock()
+		defer mu.Unlock()
+		events = append(events, strings.TrimSpace(event))
+	}
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Bearer secret" || r.URL.Path != "/apis/apps/v1/namespaces/test/statefulsets/k" {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		if body, _ := io.ReadAll(r.Body); r.Method == http.MethodPatch {
+			record(string(body))
+		}
+		fmt.Fprint(w, statefulSet)
+	}))
+	t.Cleanup(server.Close)
+	host, port, _ := net.SplitHostPort(server.Listener.Addr().String())
+	t.Setenv("KUBERNETES_SERVICE_HOST", host)
+	t.Setenv("KUBERNETES_SERVICE_PORT", port)
+	account := t.TempDir()
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	writeFiles(t, account, map[string]string{"namespace": "test", "token": "secret", "ca.crt": string(ca)})
+	api, err := kubeapi.InPod(account)
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := func(_ context.Context, _ string, args ...string) (string, error) {
+		if args[1] == "--json" {
+			return `{"brokers": [{"id": 10}, {"id": 11}, {"id": 12}, {"id": 13}, {"id": 20}]}`, nil
+		}
+		record(strings.Join(args, " "))
+		if args[1] == "decommission" {
+			return "", decommissionErr
+		}
+		return "", nil
+	}
+	j := job{api: api, name: "k", spec: podconfig.Spec{FirstBrokerID: 10}, throttle: "1MB", run: run, out: io.Discard}
+	return j, func() string {
+		mu.Lock()
+		defer mu.Unlock()
+		return strings.Join(events, "; ")
+	}
+}
+
+func writeFiles(t *testing.T, dir string, files map[string]string) {
+	t.Helper()
+	err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700))
+	for name, content := range files {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+const emptied = "cluster resume; cluster decommission --execute --throttle 1MB 12 13"
+
+func TestPrepareScaleDown(t *testing.T) {
+	for name, c := range map[string]struct {
+		brokers     int
+		maintenance bool
+		failure     error
+		want        string
+		refused     bool
+	}{
+		"same size":   {brokers: 5},
+		"smaller":     {brokers: 2, want: emptied + `; {"metadata":{"annotations":{"gracchus/scale-down-from":"5","gracchus/scale-down-to":"2"}}}`},
+		"impossible":  {brokers: 2, failure: errors.New("too few brokers"), want: emptied, refused: true},
+		"maintenance": {brokers: 2, maintenance: true, refused: true},
+	} {
+		j, events := recordingJob(t, `{"spec": {"replicas": 5}}`, c.failure)
+		j.spec.Maintenance = c.maintenance
+		if err := j.prepareScaleDown(t.Context(), c.brokers); (err != nil) != c.refused || events() != c.want {
+			t.Errorf("%s: %v after %q, want %q", name, err, events(), c.want)
+		}
+	}
+}
+
+func TestFinishScaleDown(t *testing.T) {
+	var set kubeapi.StatefulSet
+	set.Spec.Replicas, set.Metadata.Annotations = 2, map[string]string{scaleDownFrom: "5"}
+
+	j, events := recordingJob(t, "{}", nil)
+	want := emptied + `; {"metadata":{"annotations":{"gracchus/scale-down-from":null,"gracchus/scale-down-to":null}}}`
+	if err := j.finishScaleDown(t.Context(), set); err != nil || events() != want {
+		t.Errorf("%v after %q, want %q", err, events(), want)
+	}
+
+	j, events = recordingJob(t, "{}", errors.New("new-0 has no leader"))
+	if err := j.finishScaleDown(t.Context(), set); !strings.Contains(fmt.Sprint(err), "upgrade with brokers=5") || events() != emptied {
+		t.Errorf("%v after %q, want the advice to bring the brokers back", err, events())
+	}
+}
