@@ -7,7 +7,7 @@ import (
 )
 
 func TestACLCommandsOfTheConsolesManual(t *testing.T) {
-	page, err := os.ReadFile("../docs/reference/console.md")
+	page, err := os.ReadFile("../docs/reference/rights.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,6 +22,6 @@ func TestACLCommandsOfTheConsolesManual(t *testing.T) {
 		}
 	}
 	if ran < 6 {
-		t.Errorf("docs/reference/console.md has only %d commands for ACLs", ran)
+		t.Errorf("docs/reference/rights.md has only %d commands for ACLs", ran)
 	}
 }

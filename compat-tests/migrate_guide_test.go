@@ -41,26 +41,11 @@ sleep() { command sleep 0.2; }
 // Kafka brokers becomes one of Gracchus, and one broker returns to Kafka.
 func TestMigrationGuide(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join(harness.Repository(), "docs/guides/migrate.md"))
-	if err != nil {
-		t.Fatal(err)
+	blocks := harness.Page(t, "docs/guides/migrate.md").Blocks("TestMigrationGuide")
+	if len(blocks) != 5 {
+		t.Fatalf("docs/guides/migrate.md has %d blocks for this test, want 2 that check, 1 that replaces a broker, and 2 that go back", len(blocks))
 	}
-	commands := func(heading string) string {
-		t.Helper()
-		_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
-		section, _, _ = strings.Cut(section, "\n## ")
-		var all []string
-		for i, part := range strings.Split(section, "\n```") {
-			// A block that names a language, such as properties, has no commands.
-			if language, block, _ := strings.Cut(part, "\n"); i%2 == 1 && language == "" {
-				all = append(all, block)
-			}
-		}
-		if len(all) == 0 {
-			t.Fatalf("docs/guides/migrate.md has no commands in %q", heading)
-		}
-		return strings.Join(all, "\n")
-	}
+	check, replace, goBack := strings.Join(blocks[:2], "\n"), blocks[2], strings.Join(blocks[3:], "\n")
 	dir, zookeeper := t.TempDir(), harness.ZooKeeper(t)
 	harness.Kafka(t) // fetches it
 	if err := os.Symlink(harness.Binary(t), filepath.Join(dir, "gracchus")); err != nil {
@@ -94,11 +79,11 @@ func TestMigrationGuide(t *testing.T) {
 	on(1, "topics", `until gracchus topic create orders --partitions 3 --replication-factor 3 --config min.insync.replicas=2 2>/dev/null; do sleep 1; done
 until gracchus check-migration --config /etc/kafka/server.properties >/dev/null; do sleep 1; done
 echo "before" | gracchus produce orders`)
-	on(1, "Check", commands("Check"))
+	on(1, "Check", check)
 	for _, id := range []int{2, 3, 1} {
-		on(id, "Replace a broker", commands("Replace a broker")+fmt.Sprintf("\necho 'gracchus %d' | gracchus produce orders", id))
+		on(id, "Replace a broker", replace+fmt.Sprintf("\necho 'gracchus %d' | gracchus produce orders", id))
 	}
-	on(2, "Back to Kafka", commands("Back to Kafka")+"\necho 'kafka 2' | gracchus produce orders\ngracchus consume orders --group readers --from-beginning --max-messages 5\necho done")
+	on(2, "Back to Kafka", goBack+"\necho 'kafka 2' | gracchus produce orders\ngracchus consume orders --group readers --from-beginning --max-messages 5\necho done")
 	cmd := exec.Command("bash", "-c", script)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))

@@ -33,17 +33,19 @@ func TestMain(m *testing.M) {
 const (
 	topic = "orders"
 	group = "shop"
+	guide = "docs/guides/monitoring.md"
 )
 
 // TestBoards evaluates all panels in testdata/panels.txt while clients use a cluster. To check other
 // boards, too, export them from Grafana as JSON into a folder, and set GRAFANA_BOARDS to it.
 func TestBoards(t *testing.T) {
-	panels := append(ownPanels(t), queueAlerts(t)...)
+	panels := append(ownPanels(t), guideAlerts(t)...)
 	if folder := os.Getenv("GRAFANA_BOARDS"); folder != "" {
 		panels = append(panels, grafanaPanels(t, folder)...)
 	}
 	cluster := harness.StartCluster(t, harness.ClusterOptions{Embedded: true, Metrics: true, Session: 20 * time.Second, Properties: []string{
 		"offsets.topic.num.partitions=3", "offsets.topic.replication.factor=3", "share.coordinator.state.topic.num.partitions=3",
+		"gracchus.remote.url=file://" + t.TempDir(),
 	}})
 	var targets []string
 	for _, m := range cluster.Members {
@@ -112,6 +114,8 @@ func use(t *testing.T, ctx context.Context, cluster *harness.Cluster) (stop func
 		t.Fatal(err)
 	}
 	useQueue(t, ctx, cluster)
+	// The alerts for relay topics need their series.
+	harness.Run(t, time.Minute, exec.Command(harness.Binary(t), "relay", "create", "timers", "--route", "fired=#", "-b", cluster.Addrs()[0]))
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -159,19 +163,32 @@ func useQueue(t *testing.T, ctx context.Context, cluster *harness.Cluster) {
 	}()
 }
 
-// queueAlerts returns the expressions of the alerts in docs/guides/monitoring.md. Two of them fire in this test.
-// The others must at least find their series.
-func queueAlerts(t *testing.T) (alerts []panel) {
+// yamlBlock returns the block of a page that contains a text.
+func yamlBlock(t *testing.T, page, contains string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/guides/monitoring.md")
-	for _, rule := range regexp.MustCompile(`alert: (\w+)\s+expr: (.+)`).FindAllStringSubmatch(string(text), -1) {
-		if rule[1] != "QueueWithoutWorkers" && rule[1] != "RecordsGivenUp" {
-			rule[2] = strings.Replace(rule[2], "> 0", "== 0", 1)
+	for _, block := range harness.Page(t, page).Fenced() {
+		if block.Language == "yaml" && strings.Contains(block.Text, contains) {
+			return block.Text + "\n"
 		}
-		alerts = append(alerts, panel{"docs/guides/monitoring.md", rule[1], rule[2]})
+	}
+	t.Fatalf("%s has no YAML with %q", page, contains)
+	return ""
+}
+
+// guideAlerts returns a query for each alert of the guide. Two alerts must fire in this test. The others must find
+// their series, and stay silent.
+func guideAlerts(t *testing.T) (alerts []panel) {
+	t.Helper()
+	threshold := regexp.MustCompile(` (>|==) \d+$`)
+	for _, rule := range regexp.MustCompile(`alert: (\w+)\s+expr: (.+)`).FindAllStringSubmatch(yamlBlock(t, guide, "alert:"), -1) {
+		name, query := rule[1], rule[2]
+		if name != "QueueWithoutWorkers" && name != "RecordsGivenUp" {
+			query = fmt.Sprintf("(%s) unless (%s)", threshold.ReplaceAllString(query, ""), query)
+		}
+		alerts = append(alerts, panel{guide, name, query})
 	}
 	if len(alerts) == 0 {
-		t.Fatal("docs/guides/monitoring.md has no alerts:", err)
+		t.Fatal(guide, "has no alerts")
 	}
 	return alerts
 }
@@ -183,9 +200,11 @@ func startPrometheus(t *testing.T, targets []string) prometheus {
 	t.Helper()
 	dir, address := t.TempDir(), fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t))
 	file := filepath.Join(dir, "prometheus.yml")
+	otherNames := yamlBlock(t, "docs/reference/http.md", "target_label: __name__")
 	// Some boards select the container of the brokers, a label that Prometheus adds in Kubernetes.
 	config := fmt.Sprintf(`
 global: {scrape_interval: 1s}
+rule_files: [alerts.yml]
 scrape_configs:
   - job_name: kafka
     static_configs: &brokers
@@ -193,8 +212,12 @@ scrape_configs:
         labels: {container: kafka}
   - job_name: integrations/kafka
     static_configs: *brokers
-%s`, strings.Join(targets, "', '"), otherNames(t))
+%s`, strings.Join(targets, "', '"), otherNames)
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	// Prometheus does not start with invalid rules.
+	if err := os.WriteFile(filepath.Join(dir, "alerts.yml"), []byte(yamlBlock(t, guide, "alert:")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	harness.StartProcess(t, "Prometheus", exec.Command(harness.Fetch(t, "prometheus"),
@@ -212,22 +235,6 @@ scrape_configs:
 			t.Fatalf("Prometheus is not ready: %v", err)
 		}
 	}
-}
-
-// otherNames returns the rules in docs/guides/monitoring.md for boards with other names.
-func otherNames(t *testing.T) string {
-	t.Helper()
-	text, err := os.ReadFile("../../docs/guides/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(text), "### Dashboards with other names")
-	_, rules, _ := strings.Cut(section, "```yaml\n")
-	rules, _, ok := strings.Cut(rules, "```")
-	if !ok {
-		t.Fatal("docs/guides/monitoring.md has no rules for dashboards with other names")
-	}
-	return rules
 }
 
 // hasData evaluates a query, and reports whether the result has a number.
