@@ -14,7 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// These are the figures of docs/running.md.
+// These are the figures of docs/reference/limits.md.
 func TestBudget(t *testing.T) {
 	for _, c := range []struct{ limit, configured, files, connections int }{
 		{1024, 0, 512, 704},
