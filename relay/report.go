@@ -87,13 +87,13 @@ func (r *Relay) WriteMetrics(w *metrics.Writer) {
 			write(&all[i].Partition, "topic", all[i].tp.Topic, "partition", strconv.Itoa(int(all[i].tp.Partition)))
 		}
 	}
-	w.Family("gracchus_relay_pending_records", metrics.GaugeKind, "Records of a relay partition that are not passed on completely.")
+	w.Family("gracchus_relay_pending_records", metrics.GaugeKind, "Records that are not passed on completely, by state: undecided half messages, waiting timers, and ready records with unwritten copies.")
 	each(func(p *relaystatus.Partition, labels ...string) {
 		w.Int(p.Undecided, append(labels, "state", relaystatus.Undecided)...)
 		w.Int(p.Waiting, append(labels, "state", relaystatus.Waiting)...)
 		w.Int(p.Ready+p.Unread, append(labels, "state", relaystatus.Ready)...)
 	})
-	w.Family("gracchus_relay_overdue_seconds", metrics.GaugeKind, "How long the most overdue timer, check or blocked queue has waited.")
+	w.Family("gracchus_relay_overdue_seconds", metrics.GaugeKind, "How long the most overdue timer, check or blocked target has waited.")
 	each(func(p *relaystatus.Partition, labels ...string) { w.Float(float64(p.OverdueMS)/1000, labels...) })
 	w.Family("gracchus_relay_paused", metrics.GaugeKind, "1 if an error keeps the partition from passing records on.")
 	each(func(p *relaystatus.Partition, labels ...string) {

@@ -108,7 +108,7 @@ func (v *viewSnapshot) count() (n int64) {
 }
 
 func writeCounts(w *metrics.Writer, all []viewSnapshot) {
-	w.Family("kafka_network_requestmetrics_requests_total", metrics.CounterKind, "completed requests, by version")
+	w.Family("kafka_network_requestmetrics_requests_total", metrics.CounterKind, "Completed requests.")
 	for _, v := range all {
 		for version := range v.stats[0].versions {
 			n := int64(0)
@@ -120,7 +120,7 @@ func writeCounts(w *metrics.Writer, all []viewSnapshot) {
 			}
 		}
 	}
-	w.Family("kafka_network_requestmetrics_errors_total", metrics.CounterKind, "responses by their first error; NONE are those without one")
+	w.Family("kafka_network_requestmetrics_errors_total", metrics.CounterKind, "Responses. One with several errors counts once, with its first error. NONE counts those without an error.")
 	for _, v := range all {
 		good := v.count()
 		var codes [highestErrorCode + 2]int64
@@ -158,14 +158,14 @@ var measureFamilies = []struct {
 	name, help string
 	unit       float64
 }{
-	{totalTime, "totaltimems", "time from the arrival of a request until its response was sent, in milliseconds", 1e6},
-	{queueTime, "requestqueuetimems", "time that a request waits for its turn, in milliseconds", 1e6},
-	{localTime, "localtimems", "time that this broker works on a request, in milliseconds", 1e6},
-	{remoteTime, "remotetimems", "time that a request waits for other brokers, for ZooKeeper or for data, in milliseconds", 1e6},
-	{responseQueueTime, "responsequeuetimems", "time that a response waits for earlier ones, in milliseconds", 1e6},
-	{sendTime, "responsesendtimems", "time that it takes to send a response, in milliseconds", 1e6},
-	{pauseTime, "throttletimems", "pause of a client by quotas, in milliseconds", 1e6},
-	{requestSize, "requestbytes", "size of a request in bytes", 1},
+	{totalTime, "totaltimems", "Time from the arrival of a request until its response was sent, in milliseconds.", 1e6},
+	{queueTime, "requestqueuetimems", "Time that a request waits for its turn, in milliseconds.", 1e6},
+	{localTime, "localtimems", "Time that this broker works on a request, in milliseconds.", 1e6},
+	{remoteTime, "remotetimems", "Time that a request waits for other brokers, for ZooKeeper or for data, in milliseconds.", 1e6},
+	{responseQueueTime, "responsequeuetimems", "Time that a response waits for earlier ones, in milliseconds.", 1e6},
+	{sendTime, "responsesendtimems", "Time that it takes to send a response, in milliseconds.", 1e6},
+	{pauseTime, "throttletimems", "Time for which quotas pause a client, in milliseconds.", 1e6},
+	{requestSize, "requestbytes", "Size of a request in bytes.", 1},
 }
 
 func writeMeasures(w *metrics.Writer, all []viewSnapshot) {
@@ -175,7 +175,7 @@ func writeMeasures(w *metrics.Writer, all []viewSnapshot) {
 		for _, v := range all {
 			w.Quantiles(v.measures[f.measure], f.unit, "request", v.name)
 		}
-		w.Family(name+"_count_total", metrics.CounterKind, "number of requests behind the quantiles")
+		w.Family(name+"_count_total", metrics.CounterKind, "Requests since the start of the broker.")
 		for _, v := range all {
 			w.Int(v.count(), "request", v.name)
 		}
@@ -197,9 +197,9 @@ func (s *Server) writeQueues(w *metrics.Writer) {
 	for _, c := range s.conns.all(nil) {
 		ready += c.responses.count(delayed)
 	}
-	w.Gauge("kafka_network_requestchannel_requestqueuesize", "requests that wait for their turn", waiting)
-	w.Gauge("kafka_network_requestchannel_responsequeuesize", "responses that wait to be sent", ready, "processor", "0")
-	w.Family("kafka_server_delayedoperationpurgatory_purgatorysize", metrics.GaugeKind, "requests that wait for replicas or for data")
+	w.Gauge("kafka_network_requestchannel_requestqueuesize", "Requests that wait for their turn.", waiting)
+	w.Gauge("kafka_network_requestchannel_responsequeuesize", "Responses that wait to be sent.", ready, "processor", "0")
+	w.Family("kafka_server_delayedoperationpurgatory_purgatorysize", metrics.GaugeKind, "Requests that wait for replicas (Produce) or for data (Fetch).")
 	for _, key := range []protocol.APIKey{protocol.Produce, protocol.Fetch} {
 		w.Int(delayed[key], "delayedOperation", key.String())
 	}
@@ -227,12 +227,12 @@ func (s *Server) writeIdle(w *metrics.Writer, busy float64) {
 	processors := float64(sysmon.Processors())
 	idle := func(used float64) float64 { return min(max(1-used/processors, 0), 1) }
 	now := time.Now()
-	w.Family("kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent", metrics.GaugeKind, "idle part of the time for work on requests, 0 to 1")
+	w.Family("kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent", metrics.GaugeKind, "Part of the time that requests could still use, from 0 to 1.")
 	w.Float(idle(s.rates.busy.PerSecond(now, busy)))
 	computed, _ := sysmon.ProcessorTime() // cannot fail for the own process
 	free := idle(s.rates.processor.PerSecond(now, computed.Seconds()))
 	for _, name := range []string{"kafka_network_socketserver_networkprocessoravgidle_percent", "kafka_network_socketserver_networkprocessoravgidlepercent"} {
-		w.Family(name, metrics.GaugeKind, "part of the processors that this process does not use, 0 to 1")
+		w.Family(name, metrics.GaugeKind, "Part of the processors that this process does not use, from 0 to 1.")
 		w.Float(free)
 	}
 }
@@ -258,12 +258,12 @@ func (s *Server) writeConnections(w *metrics.Writer) {
 		}
 	}
 	now := time.Now()
-	each("connection_count", metrics.GaugeKind, "open connections", func(l string) float64 { return float64(open[l]) })
-	each("connection_creation_total", metrics.CounterKind, "connections so far", func(l string) float64 { return float64(accepted[l]) })
-	each("connection_creation_rate", metrics.GaugeKind, "new connections per second", func(l string) float64 {
+	each("connection_count", metrics.GaugeKind, "Open connections.", func(l string) float64 { return float64(open[l]) })
+	each("connection_creation_total", metrics.CounterKind, "Connections since the start of the broker.", func(l string) float64 { return float64(accepted[l]) })
+	each("connection_creation_rate", metrics.GaugeKind, "New connections per second.", func(l string) float64 {
 		return rateOf(&s.rates.accepted, l).PerSecond(now, float64(accepted[l]))
 	})
-	each("connection_close_rate", metrics.GaugeKind, "closed connections per second", func(l string) float64 {
+	each("connection_close_rate", metrics.GaugeKind, "Closed connections per second.", func(l string) float64 {
 		return rateOf(&s.rates.closed, l).PerSecond(now, float64(accepted[l]-int64(open[l])))
 	})
 
@@ -279,7 +279,7 @@ func (s *Server) writeConnections(w *metrics.Writer) {
 		}
 		software[key]++
 	}
-	w.Family(prefix+"connections_software", metrics.GaugeKind, "open connections by client library")
+	w.Family(prefix+"connections_software", metrics.GaugeKind, "Open connections by client library.")
 	for _, key := range slices.SortedFunc(maps.Keys(software), func(a, b client) int {
 		return slices.Compare([]string{a.listener, a.name, a.version}, []string{b.listener, b.name, b.version})
 	}) {

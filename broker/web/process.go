@@ -52,9 +52,9 @@ var goFamilies = []struct {
 	{"go_memstats_stack_inuse_bytes", metrics.GaugeKind, "Memory of the stacks of goroutines.", []string{"/memory/classes/heap/stacks:bytes"}},
 	{"go_memstats_stack_sys_bytes", metrics.GaugeKind, "Memory of all stacks, with those of threads.", []string{"/memory/classes/heap/stacks:bytes", "/memory/classes/os-stacks:bytes"}},
 	{"go_memstats_mspan_inuse_bytes", metrics.GaugeKind, "Memory that Go uses to manage parts of the heap.", []string{"/memory/classes/metadata/mspan/inuse:bytes"}},
-	{"go_memstats_mspan_sys_bytes", metrics.GaugeKind, "Memory that Go has reserved for this.", []string{"/memory/classes/metadata/mspan/inuse:bytes", "/memory/classes/metadata/mspan/free:bytes"}},
+	{"go_memstats_mspan_sys_bytes", metrics.GaugeKind, "Memory that Go has reserved to manage parts of the heap.", []string{"/memory/classes/metadata/mspan/inuse:bytes", "/memory/classes/metadata/mspan/free:bytes"}},
 	{"go_memstats_mcache_inuse_bytes", metrics.GaugeKind, "Memory for the caches of the allocator.", []string{"/memory/classes/metadata/mcache/inuse:bytes"}},
-	{"go_memstats_mcache_sys_bytes", metrics.GaugeKind, "Memory that Go has reserved for these caches.", []string{"/memory/classes/metadata/mcache/inuse:bytes", "/memory/classes/metadata/mcache/free:bytes"}},
+	{"go_memstats_mcache_sys_bytes", metrics.GaugeKind, "Memory that Go has reserved for the caches of the allocator.", []string{"/memory/classes/metadata/mcache/inuse:bytes", "/memory/classes/metadata/mcache/free:bytes"}},
 	{"go_memstats_buck_hash_sys_bytes", metrics.GaugeKind, "Memory for profiles.", []string{"/memory/classes/profiling/buckets:bytes"}},
 	{"go_memstats_gc_sys_bytes", metrics.GaugeKind, "Memory for the work of the garbage collector.", []string{"/memory/classes/metadata/other:bytes"}},
 	{"go_memstats_other_sys_bytes", metrics.GaugeKind, "Other memory of Go's runtime.", []string{"/memory/classes/other:bytes"}},
@@ -118,13 +118,13 @@ func writeProcess(w *metrics.Writer) {
 	if pages := numbers("/proc/self/statm", ""); len(pages) > 1 {
 		size := float64(os.Getpagesize())
 		write("process_virtual_memory_bytes", metrics.GaugeKind, "Virtual memory.", pages[0]*size)
-		write("process_resident_memory_bytes", metrics.GaugeKind, "Memory that this process really has.", pages[1]*size)
+		write("process_resident_memory_bytes", metrics.GaugeKind, "Resident memory of this process.", pages[1]*size)
 	}
 	// The columns are those of the kernel's snmp4_ipextstats_list.
 	const inOctets, outOctets = 6, 7
 	if network := numbers("/proc/self/net/netstat", "IpExt: "); len(network) > outOctets {
 		write("process_network_receive_bytes_total", metrics.CounterKind, "Bytes that this machine, or this container, has received.", network[inOctets])
-		write("process_network_transmit_bytes_total", metrics.CounterKind, "Bytes that it has sent.", network[outOctets])
+		write("process_network_transmit_bytes_total", metrics.CounterKind, "Bytes that this machine, or this container, has sent.", network[outOctets])
 	}
 }
 
