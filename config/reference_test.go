@@ -206,7 +206,10 @@ func acceptedValues(kind kmsg.ConfigType, description string, accepts func(strin
 		if number(n) {
 			numbers := fmt.Sprintf("%d to %d", lastAccepted(n, -1, number), lastAccepted(n, math.MaxInt64, number))
 			if kind == kmsg.ConfigTypeList || accepts(fmt.Sprintf("%d,%d", n, n)) {
-				return "list, each " + numbers
+				length := lastAccepted(1, 10000, func(items int64) bool {
+					return accepts(strings.Join(slices.Repeat([]string{strconv.FormatInt(n, 10)}, int(items)), ","))
+				})
+				return fmt.Sprintf("list of up to %d, each %s", length, numbers)
 			}
 			values = append(values, numbers)
 			break
