@@ -73,7 +73,8 @@ jobs:
         run: |
           buildah login --username "$GITHUB_ACTOR" --password-stdin "$REGISTRY" <<<"$TOKEN"
           buildah manifest create all
-          for archive in gracchus-*-image-*.tar.gz; do
+          gunzip gracchus-*-image-*.tar.gz
+          for archive in gracchus-*-image-*.tar; do
             image=$(buildah pull --quiet "docker-archive:$archive")
             buildah manifest add all "containers-storage:$image"
           done
