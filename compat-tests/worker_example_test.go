@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,12 +17,11 @@ import (
 // three times, becomes a dead letter, and is sent back.
 func TestWorkerExample(t *testing.T) {
 	t.Parallel()
-	page, pageErr := os.ReadFile(filepath.Join(harness.Repository(), "docs/guides/queues.md"))
-	source, sourceErr := os.ReadFile(filepath.Join(harness.Repository(), "examples/worker/main.go"))
-	_, shown, _ := strings.Cut(string(page), "```go\n")
-	shown, _, found := strings.Cut(shown, "```")
-	if !found || !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), shown) {
-		t.Fatalf("the code in docs/guides/queues.md is not that of examples/worker: %v, %v", pageErr, sourceErr)
+	page := harness.Page(t, "docs/guides/queues.md").Fenced()
+	shown := slices.IndexFunc(page, func(block harness.Block) bool { return block.Language == "go" })
+	source, err := os.ReadFile(filepath.Join(harness.Repository(), "examples/worker/main.go"))
+	if shown < 0 || !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), page[shown].Text+"\n") {
+		t.Fatalf("the code in docs/guides/queues.md is not that of examples/worker: %v", err)
 	}
 	binary := filepath.Join(t.TempDir(), "worker")
 	harness.Run(t, 10*time.Minute, exec.Command("go", "-C", harness.Repository(), "build", "-o", binary, "./examples/worker"))
