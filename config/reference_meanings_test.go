@@ -14,13 +14,7 @@ var meanings = map[string]string{
 	"follower.replication.throttled.rate":            "The broker fetches at most this many bytes a second for the replicas in follower.replication.throttled.replicas. Replicas that are in sync do not wait.",
 	"replica.alter.log.dirs.io.max.bytes.per.second": "The broker copies at most this many bytes a second between its log directories.",
 
-	"sasl.enabled.mechanisms":            "Clients can authenticate with these mechanisms: `GSSAPI`, `OAUTHBEARER`, `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512`.",
-	"sasl.server.callback.handler.class": "With Kafka's `OAuthBearerValidatorCallbackHandler`, the broker checks the signatures of OAUTHBEARER tokens. **Without it, tokens have no signature.** It counts only with the prefix `listener.name.<listener>.<mechanism>.`. The broker refuses other classes.",
-	"sasl.login.callback.handler.class":  "With Kafka's `OAuthBearerLoginCallbackHandler`, the broker gets its own OAUTHBEARER token from the identity provider. It counts only with the prefix `listener.name.<listener>.<mechanism>.`. The broker refuses other classes.",
-
 	"share.auto.offset.reset": "The share group starts here in a topic that is new to it: at latest, at earliest, or at a time before now. Such a time is an ISO 8601 duration, as in by_duration:PT2H.",
-
-	"add.partitions.to.txn.retry.backoff.max.ms": "A broker tries for this many milliseconds to add a partition to a transaction, but at least for a second. Then the producer must try again.",
 
 	"gracchus.remote.memory.bytes": "Reads from tiered storage can take this many bytes of memory, with their read-ahead and indexes. 0 means 64 MiB.",
 

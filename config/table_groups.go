@@ -114,5 +114,5 @@ var groupProperties = []property{
 	{name: "add.partitions.to.txn.retry.backoff.ms", kind: kindInt, value: "20", valid: atLeast(1),
 		doc: "A broker that cannot add a partition to a transaction, because the previous one is still ending, tries again after this many milliseconds."},
 	{name: "add.partitions.to.txn.retry.backoff.max.ms", kind: kindInt, value: "100", valid: atLeast(0),
-		doc: "A broker tries for at most this many milliseconds to add a partition to a transaction. Then the producer must try again."},
+		doc: "A broker tries for this many milliseconds to add a partition to a transaction, but at least for a second. Then the producer must try again."},
 }
