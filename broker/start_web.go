@@ -20,7 +20,8 @@ func (p *parts) startWeb(ctx context.Context) error {
 	}
 	p.metrics.Add(web.WriteProcess)
 	port := web.New(web.Config{
-		Settings: p.cfg.Web, Listen: p.env.Listen, Metrics: p.metrics, Health: p.health, Login: p.authentication.CheckPassword, Logger: p.logger,
+		Settings: p.cfg.Web, Identity: web.IdentityOf(p.cfg), Listen: p.env.Listen, Metrics: p.metrics, Health: p.health,
+		Login: p.authentication.CheckPassword, Logger: p.logger,
 	})
 	if err := port.Start(ctx); err != nil {
 		if !p.cfg.Web.AnyPort {

@@ -28,6 +28,7 @@ func (s *Server) handler() http.Handler {
 			http.Error(w, why, http.StatusForbidden)
 			return
 		}
+		h.Set(IdentityHeader, string(s.cfg.Identity))
 		if !readBody(w, r) {
 			return
 		}

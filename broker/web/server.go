@@ -37,6 +37,7 @@ const (
 // Config has what the port needs.
 type Config struct {
 	Settings config.Web
+	Identity Identity
 	// Listen opens a socket at host:port.
 	Listen  func(ctx context.Context, address string) (net.Listener, error)
 	Metrics *metrics.Registry

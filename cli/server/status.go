@@ -18,6 +18,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/web"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -46,6 +47,9 @@ the broker through a socket in log.dirs. Others ask its HTTP port: that of --url
 of metrics.listener in server.properties, or http://127.0.0.1:9644. If that needs
 authentication, --command-config names a file with the properties of a Kafka client
 that uses PLAIN or SCRAM.
+
+If several brokers share a machine, give the server.properties of the one that you mean.
+The command then ignores a broker with other listeners and log.dirs on the default port.
 
 Exit codes:
 
@@ -102,6 +106,7 @@ func brokersToAsk(flags *cmdline.Settings, file, address, clientFile string) (he
 		return nil, err
 	}
 	var ways healthClients
+	var wanted web.Identity
 	if address == "" {
 		settings, _, err := flags.Load(file)
 		if err != nil {
@@ -116,6 +121,9 @@ func brokersToAsk(flags *cmdline.Settings, file, address, clientFile string) (he
 			port.Host = "localhost"
 		}
 		address = port.Address()
+		if port.AnyPort && (file != "" || len(flags.Overrides) > 0) { // another broker may have taken the default port
+			wanted = web.IdentityOf(settings.Broker())
+		}
 	}
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
@@ -124,7 +132,7 @@ func brokersToAsk(flags *cmdline.Settings, file, address, clientFile string) (he
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, fmt.Errorf("--url %q is not accepted; it takes a URL such as http://127.0.0.1:9644", address)
 	}
-	return append(ways, &healthClient{url: u.Scheme + "://" + u.Host, encodingHint: access.EncodingHint("sasl.jaas.config"), http: http.Client{
+	return append(ways, &healthClient{url: u.Scheme + "://" + u.Host, wanted: wanted, encodingHint: access.EncodingHint("sasl.jaas.config"), http: http.Client{
 		Timeout:       healthTimeout,
 		Transport:     access.HTTPTransport(u.Hostname()),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -137,7 +145,8 @@ const healthTimeout = 10 * time.Second
 type healthClient struct {
 	encodingHint string // for a refused password
 	url          string
-	local        bool // through the broker's socket on this machine
+	local        bool         // through the broker's socket on this machine
+	wanted       web.Identity // "" if any broker may respond
 	http         http.Client
 }
 
@@ -217,6 +226,9 @@ func (c *healthClient) ask(ctx context.Context, path string) (a healthResponse, 
 		}
 		text := strings.TrimSpace(string(body))
 		switch {
+		case c.wanted.Differs(web.Identity(resp.Header.Get(web.IdentityHeader))):
+			return a, fmt.Errorf("%w with these settings: %s belongs to another broker, with other listeners and log.dirs. "+
+				"If yours runs, give the same --override as to gracchus start, or give the address of its console to --url", errNoResponse, c.url)
 		case resp.StatusCode == http.StatusUnauthorized:
 			return a, fmt.Errorf("%s%s needs authentication, because metrics.listener.login is true: run this command as the broker's user or as root, or give it a name and a password with --command-config%s", c.url, path, c.encodingHint)
 		case resp.StatusCode == http.StatusForbidden, resp.StatusCode == http.StatusTooManyRequests:

@@ -1,0 +1,42 @@
+package web
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/config"
+)
+
+// IdentityHeader is the header of a response that has the broker's [Identity].
+const IdentityHeader = "Gracchus-Identity"
+
+// Identity tells the brokers of one machine apart. It is a hash of the listeners and a hash of the log directories,
+// with a space between them. Brokers that run at the same time differ in both.
+type Identity string
+
+// IdentityOf returns the identity of a broker that starts in the current folder.
+func IdentityOf(cfg *config.Broker) Identity {
+	var dirs []string
+	for _, dir := range cfg.Storage.Dirs {
+		if absolute, err := filepath.Abs(dir); err == nil {
+			dir = absolute
+		}
+		dirs = append(dirs, dir)
+	}
+	var addresses []string
+	for _, l := range cfg.Listeners {
+		addresses = append(addresses, fmt.Sprint(l.Host, ":", l.Port))
+	}
+	hash := func(list []string) [sha256.Size]byte { return sha256.Sum256([]byte(strings.Join(list, ","))) }
+	return Identity(fmt.Sprintf("%.8x %.8x", hash(addresses), hash(dirs)))
+}
+
+// Differs reports whether two identities are known and belong to different brokers. One difference is not enough:
+// a relative log directory depends on the current folder, and the file may have changed since the broker started.
+func (i Identity) Differs(other Identity) bool {
+	listeners, dirs, known := strings.Cut(string(i), " ")
+	otherListeners, otherDirs, otherKnown := strings.Cut(string(other), " ")
+	return known && otherKnown && listeners != otherListeners && dirs != otherDirs
+}

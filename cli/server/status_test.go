@@ -1,0 +1,73 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/config"
+)
+
+// Only one broker of a machine gets the default HTTP port. It must not answer for the others.
+func TestStatusTellsBrokersOfOneMachineApart(t *testing.T) {
+	t.Setenv("KAFKA_OPTS", "")
+	home := t.TempDir()
+	t.Chdir(home)
+	file := home + "/server.properties"
+	const properties = "listeners=PLAINTEXT://127.0.0.1:0\nlog.dirs=data\nzookeeper.connect=embedded\ngracchus.log.reserve.bytes=0\n"
+	if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	settings, _, err := config.Load(file, []string{"metrics.listener=127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	env := broker.HostEnv(slog.New(slog.DiscardHandler))
+	env.ListenLocal = nil // another user cannot use the socket either
+	b, err := broker.New(settings, env)
+	if err == nil {
+		err = b.Start(t.Context())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := b.Stop(context.Background()); err != nil {
+			t.Error(err)
+		}
+	}()
+	port := b.Info().Console
+
+	const other = "log.dirs=data-3 listeners=PLAINTEXT://127.0.0.1:19093"
+	for name, test := range map[string]struct {
+		folder, file, overrides, url string
+		code                         int
+	}{
+		"another broker":              {home, file, other, "", exit.Unreachable},
+		"another broker without file": {home, "", other, "", exit.Unreachable},
+		"another user":                {home, file, "", "", 0},
+		"another folder":              {t.TempDir(), file, "", "", 0},
+		"changed listeners":           {home, file, "listeners=PLAINTEXT://127.0.0.1:19093", "", 0},
+		"no file":                     {home, "", "", "", 0},
+		"--url":                       {home, file, other, port, 0},
+		"metrics.listener":            {home, file, other + " metrics.listener=" + strings.TrimPrefix(port, "http://"), "", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(test.folder)
+			ways, err := brokersToAsk(&cmdline.Settings{Overrides: strings.Fields(test.overrides)}, test.file, test.url, "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			ways[len(ways)-1].url = port // instead of the default port
+			h, err := ways.all(t.Context())
+			if err != nil || h.exitCode(true) != test.code || strings.Contains(h.text(), "another broker") != (test.code != 0) {
+				t.Errorf("exit code %d, want %d; error %v, output %s", h.exitCode(true), test.code, err, h.text())
+			}
+		})
+	}
+}
