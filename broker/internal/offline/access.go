@@ -20,6 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
@@ -58,15 +59,27 @@ func openAccess(ctx context.Context, settings *config.Settings, mode accessMode,
 	if edit != nil {
 		edit(&zk)
 	}
+	a.session, err = startSession(ctx, zk)
+	return a, err
+}
+
+// startSession opens a session. It fails if ZooKeeper requires credentials and there are none.
+func startSession(ctx context.Context, zk session.Config) (*session.Client, error) {
 	client, err := session.New(zk)
 	if err != nil {
-		return a, err
+		return nil, err
 	}
-	if err := client.Start(ctx); err != nil {
-		return a, err
+	if err := client.Start(ctx); zookeeper.NeedsSASL(err) {
+		return nil, zookeeper.ErrNeedsSASL
+	} else if err != nil {
+		return nil, err
 	}
-	a.session = client
-	return a, nil
+	// ZooKeeper opens a session for everybody, and then refuses its requests. The command reports other errors itself.
+	if _, err := client.Do1(ctx, 0, session.Exists(zkmeta.BrokerIDsPath, nil)); zookeeper.NeedsSASL(err) {
+		_ = client.Stop(ctx) // ZooKeeper refuses this request, too
+		return nil, zookeeper.ErrNeedsSASL
+	}
+	return client, nil
 }
 
 // find returns how to connect to ZooKeeper. It starts the embedded one if no broker runs it.

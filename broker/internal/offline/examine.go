@@ -51,11 +51,8 @@ func ExamineZooKeeper(ctx context.Context, settings *config.Settings, logger *sl
 	}
 	root := zk.Chroot
 	zk.Chroot = "" // a session would create it
-	client, err := session.New(zk)
+	client, err := startSession(ctx, zk)
 	if err != nil {
-		return s, err
-	}
-	if err := client.Start(ctx); err != nil {
 		return s, err
 	}
 	defer func() { err = errors.Join(err, client.Stop(context.WithoutCancel(ctx))) }()

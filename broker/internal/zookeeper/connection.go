@@ -85,13 +85,15 @@ func (c *Connection) StartSession(ctx context.Context) error {
 	c.client = zkmeta.New(c.session)
 	c.session.OnSession(c.events.Publish)
 	c.predecessor = &predecessor{store: c.cfg.Dirs, session: cfg, embedded: c.embedded != nil, fileID: env.FileID, logger: env.Logger}
-	if err := c.session.Start(ctx); err != nil {
-		if errors.Is(err, session.ErrAuthFailed) {
-			err = fmt.Errorf("%w; the credentials are in the section Client of %s", err, c.cfg.JAASFile)
-		}
-		return err
+	if err = c.session.Start(ctx); err == nil {
+		err = c.client.Cluster.CheckAccess(ctx)
 	}
-	if err := c.client.Cluster.CheckAccess(ctx); err != nil {
+	switch {
+	case NeedsSASL(err):
+		return ErrNeedsSASL
+	case errors.Is(err, session.ErrAuthFailed):
+		return fmt.Errorf("%w; the credentials are in the section Client of %s", err, c.cfg.JAASFile)
+	case err != nil:
 		return err
 	}
 	if err := c.client.Election.CheckNoKRaft(ctx); err != nil {

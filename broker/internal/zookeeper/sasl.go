@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/kerberos"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
 // ZooKeeper's clients and servers have agreed on these names for DIGEST-MD5.
@@ -19,6 +21,15 @@ const (
 	digestService = "zookeeper"
 	digestHost    = "zk-sasl-md5"
 )
+
+// ErrNeedsSASL means that ZooKeeper serves only clients that authenticate, and this process has no credentials.
+var ErrNeedsSASL = errors.New("ZooKeeper requires authentication with SASL: set KAFKA_OPTS=-Djava.security.auth.login.config=FILE, " +
+	"where FILE is a JAAS file with the brokers' section Client")
+
+// NeedsSASL reports whether ZooKeeper has refused a request because the session has not tried to authenticate.
+func NeedsSASL(err error) bool {
+	return errors.Is(err, zkproto.ErrSessionClosedRequiresSASL) && !errors.Is(err, session.ErrAuthFailed)
+}
 
 // newSASLClient begins this broker's authentication on a new connection to ZooKeeper. See session.Config.
 type newSASLClient func(ctx context.Context, server, address string) (sasl.Client, error)
