@@ -44,7 +44,11 @@ func CountLetters(ctx context.Context, client *kadm.Client, topics map[string]st
 	counts := map[string]Counted{}
 	for group, topic := range topics {
 		positions := fetched[PositionGroup(group)]
-		spans, err := logs.Unsent(topic, positions.Fetched)
+		own := logs
+		if len(topics) > 1 && errors.Is(logs.Err, kerr.TopicAuthorizationFailed) { // one forbidden topic fails the whole list
+			own = ListLogs(ctx, client, topic)
+		}
+		spans, err := own.Unsent(topic, positions.Fetched)
 		if !errors.Is(positions.Err, kerr.GroupAuthorizationFailed) && !errors.Is(positions.Err, kerr.GroupIDNotFound) {
 			err = cmp.Or(err, positions.Err)
 		}

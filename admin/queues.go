@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
@@ -293,7 +294,11 @@ func (r *queueReader) readDeadLetterTopics(ctx context.Context) {
 // countDead counts the letters that were not sent back.
 func (r *queueReader) countDead(ctx context.Context) {
 	for name, count := range CountLetters(ctx, r.admin, r.deadLetterTopics()) {
-		if q := r.queues[name]; count.Err != nil {
+		q := r.queues[name]
+		if errors.Is(count.Err, kerr.TopicAuthorizationFailed) { // otherwise a caller would name the group
+			count.Err = explain.For(count.Err, "", "topic %s", q.DeadLetterTopic)
+		}
+		if count.Err != nil {
 			r.gap(q, "the number of dead letters", count.Err)
 		} else {
 			q.Dead = count.Letters

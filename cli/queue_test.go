@@ -378,8 +378,16 @@ func TestRightsForQueues(t *testing.T) {
 	awaitOutput(t, "a\n", consume...)
 
 	resend := as("alice", "group resend-dead-letters workers --execute")
-	allow("DescribeConfigs --group workers", "Read --topic dlq.workers", "Write --topic jobs", "Read --group gracchus.resend.workers")
+	allow("DescribeConfigs --group workers")
+	awaitOutput(t, "no ACL allows this user to do that to topic dlq.workers, so this lacks the number of dead letters", as("alice", "group describe workers")...)
+	allow("Read --topic dlq.workers", "Write --topic jobs", "Read --group gracchus.resend.workers")
 	awaitOutput(t, "the transactional id of group gracchus.resend.workers", resend...)
+	succeed(t, "", as("admin", "group create-queue others --topic jobs --dead-letters")...)
+	allow("Describe --group others", "DescribeConfigs --group others")
+	awaitOutput(t, "dead letters of queue others: no ACL allows this user to do that to topic dlq.others", as("alice", "doctor")...)
+	if got := run(t, "", as("alice", "doctor")...); strings.Contains(got.out, "dead letters of queue workers") {
+		t.Errorf("a forbidden topic hides the dead letters of another queue: %s", got.out)
+	}
 	allow("Write --transactional-id gracchus.resend.workers")
 	awaitOutput(t, "Sent 1 letter back.", resend...)
 	expect(t, "b\n", "", consume...)
