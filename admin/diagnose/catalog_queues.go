@@ -5,7 +5,8 @@ var (
 	queueChecks = &section{title: "Queues"}
 
 	CheckQueueWithoutWorkers = queueChecks.add("queue-without-workers", onlyWarning,
-		"A queue has a lag and no workers.",
+		"A queue has a lag and no workers. The lag includes transaction markers that no worker has passed yet, "+
+			"such as the one after resent dead letters. gracchus group peek lists only the real jobs.",
 		"Start the workers, or delete the group.")
 	CheckQueueTopicWithoutWorkers = queueChecks.add("queue-topic-without-workers", onlyWarning,
 		"A queue has workers, but none of them subscribes to one of its topics, and that topic has jobs.",
