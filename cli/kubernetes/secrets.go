@@ -7,9 +7,16 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/kubernetes/podconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+)
+
+const (
+	checkInterval = 5 * time.Second
+	retryInterval = time.Minute
 )
 
 // secretWatcher applies changes of the mounted Secrets to the running broker. One goroutine uses it.
@@ -20,6 +27,17 @@ type secretWatcher struct {
 	logger  *slog.Logger
 
 	lastError string // is logged only once
+}
+
+// watch checks the Secrets until ctx ends. It waits longer after a failure, because the broker logs each refusal.
+func (w *secretWatcher) watch(ctx context.Context) {
+	for pause := checkInterval; async.Sleep(ctx, pause) == nil; {
+		w.check(ctx)
+		pause = checkInterval
+		if w.lastError != "" {
+			pause = retryInterval
+		}
+	}
 }
 
 // check applies what has changed. The next call repeats what has failed.

@@ -5,16 +5,12 @@ import (
 	"io"
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/server"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
-
-const secretsInterval = 5 * time.Second
 
 func startCommand() *cobra.Command {
 	return &cobra.Command{
@@ -43,7 +39,7 @@ func startCommand() *cobra.Command {
 			defer watching.Wait()
 			defer stop()
 			if pod.Spec.TLS || pod.Spec.SCRAM {
-				watching.Go(func() { async.Every(ctx, secretsInterval, func(time.Time) { watcher.check(ctx) }) })
+				watching.Go(func() { watcher.watch(ctx) })
 			}
 
 			start := server.StartCommand()

@@ -19,6 +19,10 @@ It is an annotation of each pod and no ConfigMap, so a pod keeps its settings un
 {{- if gt (add .Values.firstBrokerId .Values.brokers) 1001 -}}
   {{- $_ := set $properties "broker.id.generation.enable" "false" -}}
 {{- end -}}
+{{- if .Values.tls.secret -}}
+  {{- /* A renewed certificate may have other names. The pod checks that it has the broker's. */ -}}
+  {{- $_ := merge $properties (dict "ssl.allow.dn.changes" "true" "ssl.allow.san.changes" "true") -}}
+{{- end -}}
 {{- if .Values.racks.enabled -}}
   {{- $_ := set $properties "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector" -}}
 {{- end -}}
