@@ -13,13 +13,14 @@ import (
 )
 
 // TestSameBytes builds a release from one commit in two checkouts. They differ in their folder, umask, time zone and
-// the times of their files. With RELEASE_IMAGES=1, it also builds the image, and compiles without C as a real release does.
+// the times of their files. With RELEASE_ALL=1, it also builds the packages and the image, and compiles without C
+// as a real release does.
 func TestSameBytes(t *testing.T) {
 	const version = "1.2.0-rc1"
 	t.Setenv("PATH", filepath.Dir(harness.Fetch(t, "helm"))+":"+os.Getenv("PATH"))
-	parts, cgo, wantFiles := "archives packages chart", "1", 4
-	if harness.FromEnvironment(t, "RELEASE_IMAGES", 0) > 0 {
-		parts, cgo, wantFiles = parts+" images", "0", 5
+	parts, cgo, wantFiles := "archives chart", "1", 2
+	if harness.FromEnvironment(t, "RELEASE_ALL", 0) > 0 {
+		parts, cgo, wantFiles = parts+" packages images", "0", 5
 	}
 	folder := t.TempDir()
 	shell := func(script string) string {
@@ -52,7 +53,7 @@ func TestSameBytes(t *testing.T) {
 	}
 	// The builds run at the same time, so their files may agree although they have the time of the build.
 	if recent := shell(`for file in first/dist/*linux*.tar.gz first/dist/*.tgz; do tar --utc -tvf $file; done | grep -v ' 2020-02-02 ' || true
-		TZ=UTC dpkg-deb -c first/dist/*.deb | grep -v ' 2020-02-02 ' || true`); recent != "" {
+		find first/dist -name '*.deb' -exec env TZ=UTC dpkg-deb -c {} ';' | grep -v ' 2020-02-02 ' || true`); recent != "" {
 		t.Errorf("these files do not have the time of the commit:\n%s", recent)
 	}
 	said := shell(`tar -xf first/dist/*linux*.tar.gz && gracchus-*/gracchus version`)
