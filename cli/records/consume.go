@@ -209,8 +209,8 @@ func (f *consumeFlags) reader(cmd *cobra.Command, cl *client.Client) *records.Re
 var errEnough = errors.New("all records that were asked for are printed")
 
 // waits tells somebody at a terminal why nothing happens.
-func (f *consumeFlags) waits(cmd *cobra.Command, p *printer) {
+func (f *consumeFlags) waits(cmd *cobra.Command, p *printer, hint string) {
 	if p.isTerminal && !f.exit && !f.fromBeginning && f.offset+f.since+f.until == "" && f.last == 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), "Waiting for new records. Ctrl-C ends this; --from-beginning shows the older ones too.")
+		fmt.Fprintln(cmd.ErrOrStderr(), hint)
 	}
 }

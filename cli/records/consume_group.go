@@ -68,7 +68,7 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 	}()
 	m.reader = f.reader(cmd, cl)
 	m.reader.Persistent = !f.exit
-	f.waits(cmd, p)
+	f.waits(cmd, p, "The group continues at its offsets. A new group begins at the end, unless you add --from-beginning. Ctrl-C ends this.")
 
 	running, fail := context.WithCancelCause(ctx)
 	var polling sync.WaitGroup

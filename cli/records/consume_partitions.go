@@ -58,7 +58,7 @@ func consumePartitions(ctx context.Context, cmd *cobra.Command, c *connect.Flags
 			spans[i].Next, spans[i].End = spans[i].End, records.Follow
 		}
 	}
-	f.waits(cmd, p)
+	f.waits(cmd, p, "Waiting for new records. Ctrl-C ends this; --from-beginning shows the older ones too.")
 	reader.Grow = len(f.partitions) == 0 && !f.exit && f.until == ""
 	return cl.Explain(reader.Read(ctx, spans, func(records []*kgo.Record) error {
 		for _, r := range records {
