@@ -27,7 +27,7 @@ func podsOf(t *testing.T, descriptions []string) (pods []kubeapi.Pod, ask func(k
 			"metadata": {"name": "k-%d", "labels": {"controller-revision-hash": %q}, "deletionTimestamp": %s},
 			"status": {"conditions": [{"type": "Ready", "status": %q}], "containerStatuses": [{"name": "broker", "state": %s}]}}`,
 			i, choose("old", "1", "2"), choose("terminating", `"2026-01-01T00:00:00Z"`, "null"), choose("unready", "False", "True"),
-			choose("crashed", `{"waiting": {"reason": "CrashLoopBackOff"}}`, `{"running": {}}`)), &pod)
+			choose("crashed", `{"waiting": {"reason": "CrashLoopBackOff"}}, "lastState": {"terminated": {"message": "log\ncause\n"}}`, `{"running": {}}`)), &pod)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +58,7 @@ func TestNextStep(t *testing.T) {
 		{"old, old, old terminating", 3, false, wait, "k-2 is stopping"},
 		{"old, old, missing", 3, false, wait, "2 of 3 pods"},
 		{"old, old, new unready", 3, false, wait, "k-2 is not ready"},
-		{"old, old, new unready crashed", 3, false, wait, "CrashLoopBackOff"},
+		{"old, old, new unready crashed", 3, false, wait, "CrashLoopBackOff: cause"},
 		{"old unready unsafe, old, old", 3, false, wait, "k-0 is not ready"},
 		{"old unready crashed unsafe, old, old", 3, false, remove, "k-0, which serves no clients"},
 		{"old idle, old, new unready", 3, false, remove, "k-0, which serves no clients"},

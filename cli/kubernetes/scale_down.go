@@ -15,16 +15,15 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/kubernetes/kubeapi"
 )
 
-// These annotations of the StatefulSet record that the last brokers are empty. The chart's admission policy
-// refuses fewer pods without them.
+// These annotations of the StatefulSet record how far a scale-down is. Each has a number of brokers.
 const (
-	scaleDownFrom = "gracchus/scale-down-from"
-	scaleDownTo   = "gracchus/scale-down-to"
+	scaleDownFrom = "gracchus/scale-down-from" // moves may have begun
+	scaleDownTo   = "gracchus/scale-down-to"   // the other brokers are empty, so the admission policy allows this size
 )
 
-func scaleDownCommand() *cobra.Command {
+func prepareCommand() *cobra.Command {
 	return jobCommand(&cobra.Command{
-		Use:   "scale-down STATEFULSET BROKERS",
+		Use:   "prepare STATEFULSET BROKERS",
 		Short: "Before an upgrade, empty the brokers that it removes",
 		Args:  cmdline.Exactly(2, "a StatefulSet and the number of brokers"),
 	}, func(ctx context.Context, j job, args []string) error {
@@ -49,44 +48,56 @@ func (j job) prepareScaleDown(ctx context.Context, brokers int) error {
 	if j.spec.Maintenance {
 		return errors.New("the upgrade is refused: brokers cannot be removed with maintenance=true, because they must run to give away their replicas")
 	}
+	if err := j.api.Annotate(ctx, j.name, map[string]any{scaleDownFrom: strconv.Itoa(set.Spec.Replicas), scaleDownTo: nil}); err != nil {
+		return err
+	}
 	if err := j.decommission(ctx, brokers, set.Spec.Replicas); err != nil {
 		return fmt.Errorf("the upgrade is refused, and all %d brokers stay: %w", set.Spec.Replicas, err)
 	}
-	return j.api.Annotate(ctx, j.name, map[string]any{scaleDownFrom: strconv.Itoa(set.Spec.Replicas), scaleDownTo: strconv.Itoa(brokers)})
+	return j.api.Annotate(ctx, j.name, map[string]any{scaleDownTo: strconv.Itoa(brokers)})
 }
 
 // finishScaleDown runs when the removed pods are gone. A topic may have got replicas on their brokers after these
-// were emptied, so it empties them again.
+// were emptied, so it empties them again. It also ends the moves of a scale-down that was given up.
 func (j job) finishScaleDown(ctx context.Context, set kubeapi.StatefulSet) error {
 	from, err := strconv.Atoi(set.Metadata.Annotations[scaleDownFrom])
 	if err != nil || j.spec.Maintenance {
 		return nil
 	}
-	if err := j.decommission(ctx, set.Spec.Replicas, from); err != nil {
-		return fmt.Errorf("a removed broker may have replicas of a new topic. Its volume still exists, so upgrade with brokers=%d, and scale down again: %w", from, err)
+	if from <= set.Spec.Replicas {
+		fmt.Fprintln(j.out, "An earlier scale-down was given up. If it has emptied a broker, fill that with gracchus cluster balance.")
+		err = j.finishMoves(ctx)
+	} else if err = j.decommission(ctx, set.Spec.Replicas, from); err != nil {
+		err = fmt.Errorf("a removed broker may have replicas of a new topic. Its volume still exists, so upgrade with brokers=%d, and scale down again: %w", from, err)
+	}
+	if err != nil {
+		return err
 	}
 	return j.api.Annotate(ctx, j.name, map[string]any{scaleDownFrom: nil, scaleDownTo: nil})
 }
 
+// finishMoves waits for the moves that an earlier Job has left, and removes their throttle.
+func (j job) finishMoves(ctx context.Context) error {
+	_, err := j.run(ctx, "", "cluster", "resume", "--throttle", j.throttle)
+	return err
+}
+
 // decommission empties the brokers of the pods with the ordinals first to end-1.
 func (j job) decommission(ctx context.Context, first, end int) error {
-	if first >= end {
-		return nil
-	}
-	// An earlier Job may have left moves running.
-	if _, err := j.run(ctx, "", "cluster", "resume"); err != nil {
+	ids, err := j.leavingBrokers(ctx, first, end)
+	if err != nil {
 		return err
 	}
-	ids, err := j.knownBrokers(ctx, first, end)
-	if err != nil || len(ids) == 0 {
+	if err := j.finishMoves(ctx); err != nil || len(ids) == 0 {
 		return err
 	}
 	_, err = j.run(ctx, "", append([]string{"cluster", "decommission", "--execute", "--throttle", j.throttle}, ids...)...)
 	return err
 }
 
-// knownBrokers returns the ids of these pods' brokers, without those that neither run nor have replicas.
-func (j job) knownBrokers(ctx context.Context, first, end int) (ids []string, err error) {
+// leavingBrokers returns the ids of these pods' brokers, without those that neither run nor have replicas.
+// It fails if a broker that stays is down.
+func (j job) leavingBrokers(ctx context.Context, first, end int) (ids []string, err error) {
 	out, err := j.run(ctx, "", "cluster", "--json")
 	if err != nil {
 		return nil, err
@@ -96,8 +107,12 @@ func (j job) knownBrokers(ctx context.Context, first, end int) (ids []string, er
 		return nil, err
 	}
 	for _, b := range described.Brokers {
-		if ordinal := int(b.ID) - j.spec.FirstBrokerID; ordinal >= first && ordinal < end {
+		switch ordinal := int(b.ID) - j.spec.FirstBrokerID; {
+		case ordinal < 0 || ordinal >= end: // not a broker of this release
+		case ordinal >= first:
 			ids = append(ids, strconv.Itoa(int(b.ID)))
+		case !b.Running:
+			return nil, fmt.Errorf("broker %d is down, and it must take over replicas: repair the pod %s-%d first", b.ID, j.name, ordinal)
 		}
 	}
 	return ids, nil

@@ -20,7 +20,7 @@ import (
 )
 
 // recordingJob returns a job for a StatefulSet, and the list of its commands and changes. The cluster has the brokers 10 to 13,
-// and broker 20 of another release.
+// and broker 20 of another release. Brokers 13 and 20 are down.
 func recordingJob(t *testing.T, statefulSet string, decommissionErr error) (job, func() string) {
 	var mu sync.Mutex
 	var events []string
@@ -52,7 +52,7 @@ func recordingJob(t *testing.T, statefulSet string, decommissionErr error) (job,
 	}
 	run := func(_ context.Context, _ string, args ...string) (string, error) {
 		if args[1] == "--json" {
-			return `{"brokers": [{"id": 10}, {"id": 11}, {"id": 12}, {"id": 13}, {"id": 20}]}`, nil
+			return `{"brokers": [{"id": 10, "running": true}, {"id": 11, "running": true}, {"id": 12, "running": true}, {"id": 13}, {"id": 20}]}`, nil
 		}
 		record(strings.Join(args, " "))
 		if args[1] == "decommission" {
@@ -79,7 +79,12 @@ func writeFiles(t *testing.T, dir string, files map[string]string) {
 	}
 }
 
-const emptied = "cluster resume; cluster decommission --execute --throttle 1MB 12 13"
+const (
+	begun    = `{"metadata":{"annotations":{"gracchus/scale-down-from":"5","gracchus/scale-down-to":null}}}`
+	resumed  = "cluster resume --throttle 1MB"
+	emptied  = resumed + "; cluster decommission --execute --throttle 1MB 12 13"
+	finished = `{"metadata":{"annotations":{"gracchus/scale-down-from":null,"gracchus/scale-down-to":null}}}`
+)
 
 func TestPrepareScaleDown(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -90,8 +95,9 @@ func TestPrepareScaleDown(t *testing.T) {
 		refused     bool
 	}{
 		"same size":   {brokers: 5},
-		"smaller":     {brokers: 2, want: emptied + `; {"metadata":{"annotations":{"gracchus/scale-down-from":"5","gracchus/scale-down-to":"2"}}}`},
-		"impossible":  {brokers: 2, failure: errors.New("too few brokers"), want: emptied, refused: true},
+		"smaller":     {brokers: 2, want: begun + "; " + emptied + `; {"metadata":{"annotations":{"gracchus/scale-down-to":"2"}}}`},
+		"one is down": {brokers: 4, want: begun, refused: true},
+		"impossible":  {brokers: 2, failure: errors.New("too few brokers"), want: begun + "; " + emptied, refused: true},
 		"maintenance": {brokers: 2, maintenance: true, refused: true},
 	} {
 		j, events := recordingJob(t, `{"spec": {"replicas": 5}}`, c.failure)
@@ -107,7 +113,7 @@ func TestFinishScaleDown(t *testing.T) {
 	set.Spec.Replicas, set.Metadata.Annotations = 2, map[string]string{scaleDownFrom: "5"}
 
 	j, events := recordingJob(t, "{}", nil)
-	want := emptied + `; {"metadata":{"annotations":{"gracchus/scale-down-from":null,"gracchus/scale-down-to":null}}}`
+	want := emptied + "; " + finished
 	if err := j.finishScaleDown(t.Context(), set); err != nil || events() != want {
 		t.Errorf("%v after %q, want %q", err, events(), want)
 	}
@@ -115,5 +121,11 @@ func TestFinishScaleDown(t *testing.T) {
 	j, events = recordingJob(t, "{}", errors.New("new-0 has no leader"))
 	if err := j.finishScaleDown(t.Context(), set); !strings.Contains(fmt.Sprint(err), "upgrade with brokers=5") || events() != emptied {
 		t.Errorf("%v after %q, want the advice to bring the brokers back", err, events())
+	}
+
+	set.Spec.Replicas = 5 // the scale-down was given up
+	j, events = recordingJob(t, "{}", nil)
+	if err := j.finishScaleDown(t.Context(), set); err != nil || events() != resumed+"; "+finished {
+		t.Errorf("%v after %q, want the end of the moves", err, events())
 	}
 }

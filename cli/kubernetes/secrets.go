@@ -95,10 +95,7 @@ func (w *secretWatcher) updateUsers(ctx context.Context) error {
 
 func (w *secretWatcher) deleteUser(ctx context.Context, name string) error {
 	_, err := w.run(ctx, "", "user", "delete", "--", name, w.pod.Dirs.ServerProperties())
-	if failed, ok := errors.AsType[*exit.Error](err); ok && failed.Code == exit.NotFound {
-		err = nil // another broker was first
-	}
-	if err != nil {
+	if err != nil && !hasExitCode(err, exit.NotFound) { // another broker may have been first
 		return fmt.Errorf("delete user %q: %w", name, err)
 	}
 	delete(w.applied.Users, name)
@@ -108,8 +105,7 @@ func (w *secretWatcher) deleteUser(ctx context.Context, name string) error {
 
 func (w *secretWatcher) setPassword(ctx context.Context, name, password string) error {
 	if name == podconfig.BrokerUser {
-		return errors.New("the brokers' own password has changed, and a broker that restarts alone would lock out the others: " +
-			"put the old one back, or upgrade with maintenance=true and then with maintenance=false")
+		return errOwnPasswordChanged
 	}
 	if _, err := w.run(ctx, password, "user", "add", "--password-file", "-", "--", name, w.pod.Dirs.ServerProperties()); err != nil {
 		return fmt.Errorf("set the password of user %q: %w", name, err)

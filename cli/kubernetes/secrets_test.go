@@ -48,3 +48,21 @@ func TestWatcherFollowsUsers(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckOwnPassword(t *testing.T) {
+	pod := podconfig.Pod{Spec: podconfig.Spec{Domain: "d"}, Name: "k-1", Ordinal: 1}
+	down, denied := exit.Errorf(exit.Unreachable, "down"), exit.Errorf(exit.Denied, "denied")
+	for _, c := range []struct{ first, third, want error }{
+		{nil, nil, nil},
+		{down, down, nil},
+		{denied, down, errOwnPasswordChanged},
+		{down, denied, errOwnPasswordChanged},
+	} {
+		err := checkOwnPassword(t.Context(), pod, func(_ context.Context, _ string, args ...string) (string, error) {
+			return "", map[string]error{"k-0.d:9092": c.first, "k-2.d:9092": c.third}[args[3]]
+		})
+		if err != c.want {
+			t.Errorf("with the responses %v and %v, the error is %v", c.first, c.third, err)
+		}
+	}
+}

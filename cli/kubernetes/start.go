@@ -33,7 +33,14 @@ func startCommand() *cobra.Command {
 				return nil
 			}
 
-			watcher := &secretWatcher{pod: pod, applied: secrets, run: subprocess(io.Discard), logger: logger}
+			run := subprocess(io.Discard)
+			if pod.Spec.SCRAM && pod.Spec.Properties["zookeeper.connect"] != "embedded" {
+				if err := checkOwnPassword(cmd.Context(), pod, run); err != nil {
+					return err
+				}
+			}
+
+			watcher := &secretWatcher{pod: pod, applied: secrets, run: run, logger: logger}
 			ctx, stop := context.WithCancel(cmd.Context())
 			var watching sync.WaitGroup
 			defer watching.Wait()

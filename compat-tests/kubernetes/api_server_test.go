@@ -62,6 +62,13 @@ func TestChartOnAPIServer(t *testing.T) {
 		}
 	})
 
+	t.Run("old volumes", func(t *testing.T) {
+		r := c.newRelease(t, "volumes")
+		r.must(r.try(c.kubectl, `{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-kafka-1"},
+			"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}`, "create", "-f", "-"))
+		refusal(t, "data-kafka-1 belongs to a further broker")(r.tryUpgrade("--no-hooks"))
+	})
+
 	t.Run("upgrades", func(t *testing.T) {
 		r := c.newRelease(t, "upgrades", "brokers=3", "zookeeper.servers=3")
 		upgrade := func(values string) (string, error) { return r.tryUpgrade("--no-hooks", "--set", values) }
@@ -81,6 +88,7 @@ func TestChartOnAPIServer(t *testing.T) {
 		refusal(t, "the removed brokers may have replicas")(upgrade("brokers=2"))
 		r.must(upgrade("brokers=3"))
 
+		refusal(t, "would delete the brokers kafka")(upgrade("fullnameOverride=other"))
 		refusal(t, "firstBrokerId must stay 0")(upgrade("firstBrokerId=1"))
 		refusal(t, "zookeeper.servers must stay 3")(upgrade("zookeeper.servers=5"))
 		refusal(t, "upgrade with maintenance=true first")(upgrade("tls.secret=tls"))

@@ -70,6 +70,7 @@ func TestKubernetesCluster(t *testing.T) {
 	})
 	load.step("scale up and down", c.scale)
 	load.step("changed Secrets", c.changeSecrets)
+	load.step("new password of the brokers", c.changeOwnPassword)
 	load.verify()
 }
 
@@ -171,7 +172,7 @@ func (c securedCluster) upgradeHaltsAtWrongSetting() {
 	before := c.identities("kafka-0", "kafka-1")
 	refusal(c.t, "kafka-roll")(c.tryUpgrade("--timeout", "20s", "--set", `properties.log\.retention\.hours=long`))
 	c.awaitLog("job/kafka-roll", "kafka-2 is not ready: CrashLoopBackOff")
-	c.awaitLog("kafka-2", "log.retention.hours")
+	c.awaitLog("job/kafka-roll", "log.retention.hours")
 	c.must(c.try("helm", "", "rollback", c.name, "--timeout", patience.String()))
 	c.awaitReady("broker", 3)
 	if c.identities("kafka-0", "kafka-1") != before {
@@ -215,8 +216,10 @@ func (c securedCluster) scale() {
 		t.Errorf("the topic of the removed broker has %q", out)
 	}
 
-	refusal(t, "kafka-scale-down")(c.tryUpgrade("--set", "brokers=2"))
-	c.awaitLog("job/kafka-scale-down", "the upgrade is refused, and all 3 brokers stay")
+	refusal(t, "kafka-prepare")(c.tryUpgrade("--set", "brokers=2"))
+	c.awaitLog("job/kafka-prepare", "the upgrade is refused, and all 3 brokers stay")
+	c.upgrade()
+	c.awaitLog("job/kafka-roll", "An earlier scale-down was given up")
 	if c.identities("kafka-0", "kafka-1", "kafka-2") != before {
 		t.Error("scaling has restarted a broker that stays")
 	}
@@ -250,4 +253,14 @@ func (c securedCluster) changeSecrets() {
 	if c.identities("kafka-0", "kafka-1", "kafka-2") != before {
 		c.t.Error("the new Secrets have restarted a broker")
 	}
+}
+
+func (c securedCluster) changeOwnPassword() {
+	c.users["broker"] = "new"
+	c.setSecret("users", c.users)
+	c.kubectl("delete", "pod", "kafka-2")
+	c.awaitLog("kafka-2", "differs from that of the running brokers")
+	c.gracchus("topic", "list") // with the old password
+	c.upgrade("maintenance=true")
+	c.upgrade("maintenance=false")
 }

@@ -64,7 +64,19 @@
 {{- end -}}
 
 {{- define "gracchus.checkUpgrade" -}}
-{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "gracchus.name" .) -}}
+{{- $name := include "gracchus.name" . -}}
+{{- $set := dict -}}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items -}}
+  {{- if eq .metadata.name $name -}}
+    {{- $set = . -}}
+  {{- else if and (dig "metadata" "annotations" "gracchus/topology" "" .) (eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $.Release.Name) -}}
+    {{- fail (printf "the upgrade would delete the brokers %s, and start empty ones named %s. An upgrade needs all earlier values: add -f with your file, or --reset-then-reuse-values" .metadata.name $name) -}}
+  {{- end -}}
+{{- end -}}
+{{- $claim := printf "data-%s-%d" $name (int .Values.brokers) -}}
+{{- if and (not $set) (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim) -}}
+  {{- fail (printf "the volume claim %s belongs to a further broker of an earlier release, and may have replicas: install with more brokers and then scale down, or delete the claim" $claim) -}}
+{{- end -}}
 {{- with dig "metadata" "annotations" "gracchus/topology" "" $set -}}
   {{- $old := fromJson . -}}
   {{- $new := include "gracchus.topology" $ | fromJson -}}

@@ -12,10 +12,6 @@ It is an annotation of each pod and no ConfigMap, so a pod keeps its settings un
   "min.insync.replicas" $inSync
   "transaction.state.log.min.isr" $inSync
 -}}
-{{- if or .Values.zookeeper.servers .Values.zookeeper.connect -}}
-  {{- /* At the first start, the brokers wait until the ensemble runs. */ -}}
-  {{- $_ := set $properties "zookeeper.connection.timeout.ms" "300000" -}}
-{{- end -}}
 {{- if gt (add .Values.firstBrokerId .Values.brokers) 1001 -}}
   {{- $_ := set $properties "broker.id.generation.enable" "false" -}}
 {{- end -}}

@@ -1,6 +1,6 @@
 {{- if and .Values.scaleDown.admissionPolicy (ne (include "gracchus.zookeeperConnect" .) "embedded") }}
 {{- $name := include "gracchus.name" . -}}
-# Only the Job scale-down can allow fewer pods. It does so with an annotation, after it has emptied their brokers.
+# Only the Job prepare can allow fewer pods. It does so with an annotation, after it has emptied their brokers.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -48,8 +48,9 @@ spec:
 {{- end -}}
 
 {{- if ne (include "gracchus.zookeeperConnect" .) "embedded" }}
-# This empties the brokers that an upgrade or a rollback removes. If it fails, Helm changes nothing.
-{{ include "gracchus.job" (dict "root" . "command" "scale-down" "arguments" (list (int .Values.brokers | toString))
+# This empties the brokers that an upgrade or a rollback removes. It also needs the new image and Secrets, so it
+# catches a wrong name. If it fails, Helm changes nothing.
+{{ include "gracchus.job" (dict "root" . "command" "prepare" "arguments" (list (int .Values.brokers | toString))
   "hooks" (ternary "pre-upgrade,pre-rollback" "pre-rollback" .Release.IsUpgrade)) }}
 ---
 {{- end }}

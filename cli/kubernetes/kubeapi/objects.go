@@ -51,12 +51,17 @@ func (s StatefulSet) selector() string {
 type Pod struct {
 	Metadata Metadata
 	Status   struct {
-		PodIP             string
-		Conditions        []struct{ Type, Status, Message string }
-		ContainerStatuses []struct {
-			Name  string
-			State struct{ Running, Waiting *struct{ Reason string } }
-		}
+		PodIP                                    string
+		Conditions                               []struct{ Type, Status, Message string }
+		InitContainerStatuses, ContainerStatuses []ContainerStatus
+	}
+}
+
+// ContainerStatus describes a container of a pod, and its previous run.
+type ContainerStatus struct {
+	Name             string
+	State, LastState struct {
+		Running, Waiting, Terminated *struct{ Reason, Message string }
 	}
 }
 
@@ -93,12 +98,21 @@ func (p Pod) Obstacle() string {
 			return c.Message
 		}
 	}
-	for _, c := range p.Status.ContainerStatuses {
-		if c.State.Waiting != nil {
-			return c.State.Waiting.Reason
+	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+		if c.State.Waiting == nil {
+			continue
 		}
+		if last := c.LastState.Terminated; last != nil && last.Message != "" { // the end of the container's log
+			return c.State.Waiting.Reason + ": " + lastLine(last.Message)
+		}
+		return c.State.Waiting.Reason
 	}
 	return ""
+}
+
+func lastLine(text string) string {
+	text = strings.TrimSpace(text)
+	return text[strings.LastIndexByte(text, '\n')+1:]
 }
 
 // Ordinal returns the number at the end of the name of a StatefulSet's pod.

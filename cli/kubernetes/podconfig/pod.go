@@ -34,6 +34,12 @@ func (p Pod) BrokerID() int { return p.Spec.FirstBrokerID + p.Ordinal }
 // Host returns the pod's DNS name.
 func (p Pod) Host() string { return p.Name + "." + p.Spec.Domain }
 
+// AddressOf returns the address for clients of another pod of the release.
+func (p Pod) AddressOf(ordinal int) string {
+	name := strings.TrimSuffix(p.Name, strconv.Itoa(p.Ordinal)) + strconv.Itoa(ordinal)
+	return address(name+"."+p.Spec.Domain, internalPort)
+}
+
 // Write writes server.properties, client.properties and the key store.
 func (p Pod) Write() (secrets Secrets, err error) {
 	server := map[string]string{"broker.id": strconv.Itoa(p.BrokerID())}
