@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/fanout"
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
@@ -86,7 +87,7 @@ func (c *Connection) StartSession(ctx context.Context) error {
 	c.session.OnSession(c.events.Publish)
 	c.predecessor = &predecessor{store: c.cfg.Dirs, session: cfg, embedded: c.embedded != nil, fileID: env.FileID, logger: env.Logger}
 	if err = c.session.Start(ctx); err == nil {
-		err = c.client.Cluster.CheckAccess(ctx)
+		err = c.checkSession(ctx)
 	}
 	switch {
 	case NeedsSASL(err):
@@ -96,12 +97,24 @@ func (c *Connection) StartSession(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	if err := c.client.Election.CheckNoKRaft(ctx); err != nil {
-		return err
-	}
 	// This needs a working connection to ZooKeeper.
 	c.predecessor.closeSession(ctx)
 	return nil
+}
+
+// checkSession checks that this broker may use ZooKeeper. Otherwise it stops the session, because nobody stops a
+// phase that has failed.
+func (c *Connection) checkSession(ctx context.Context) error {
+	err := c.client.Cluster.CheckAccess(ctx)
+	if err == nil {
+		err = c.client.Election.CheckNoKRaft(ctx)
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		_ = c.session.Stop(ctx) // the session owns no znode, so it may also expire
+	}
+	return err
 }
 
 // StopSession closes the session, which removes this broker's registration. If ZooKeeper does not
