@@ -3,6 +3,7 @@ package records
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -21,6 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
@@ -125,8 +127,21 @@ func (r ranges) spans(ctx context.Context) ([]records.Span, error) {
 	return spans, nil
 }
 
-// list returns an offset of each partition of the topics.
-func (r ranges) list(ctx context.Context, ask func(context.Context, ...string) (kadm.ListedOffsets, error)) (kadm.ListedOffsets, error) {
+// offsetsRequest asks for one kind of offset.
+type offsetsRequest func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error)
+
+// list returns an offset of each partition of the topics. It asks again while a partition changes its leader.
+func (r ranges) list(ctx context.Context, ask offsetsRequest) (kadm.ListedOffsets, error) {
+	for {
+		listed, err := r.listOnce(ctx, ask)
+		changing := errors.Is(err, kerr.OffsetNotAvailable) || errors.Is(err, kerr.NotLeaderForPartition)
+		if !changing || async.Sleep(ctx, 100*time.Millisecond) != nil {
+			return listed, err
+		}
+	}
+}
+
+func (r ranges) listOnce(ctx context.Context, ask offsetsRequest) (kadm.ListedOffsets, error) {
 	listed, err := ask(ctx, r.topics...)
 	if err != nil {
 		return nil, explain.For(err, "", "topic %s", strings.Join(r.topics, ", "))
