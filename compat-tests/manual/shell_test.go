@@ -50,6 +50,11 @@ func startShell(t *testing.T) *shell {
 		t.Skipf("this needs root or user namespaces: %v: %s", err, said)
 	}
 	folder := t.TempDir()
+	t.Cleanup(func() { // the kernel ends the namespace's processes after the shell, so a broker may still write for a moment
+		for deadline := time.Now().Add(time.Minute); os.RemoveAll(folder) != nil && time.Now().Before(deadline); {
+			time.Sleep(10 * time.Millisecond)
+		}
+	})
 	cmd := exec.Command("unshare", append(namespaces, "bash", "-ec", enter, "bash", folder, harness.Binary(t))...)
 	cmd.Env = []string{"PATH=/tmp/.bin:" + os.Getenv("PATH") + ":/usr/sbin:/sbin", "HOME=/tmp/reader", "LANG=C.UTF-8"}
 	return attach(t, cmd, shell{steps: filepath.Join(folder, ".steps"), inside: "/tmp/.steps", limit: 2 * time.Minute})
