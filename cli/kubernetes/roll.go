@@ -22,14 +22,14 @@ func rollCommand() *cobra.Command {
 		Use:   "roll STATEFULSET",
 		Short: "After an upgrade, restart each outdated broker when it is safe to stop",
 		Args:  cmdline.Exactly(1, "a StatefulSet"),
-	}, func(ctx context.Context, j job, _ []string) error { return j.roll(ctx, askBroker) })
+	}, func(ctx context.Context, j job, _ []string) error { return j.roll(ctx) })
 }
 
 // roll returns when all pods are current and ready. It keeps no state, so another Job can continue at any time.
-func (j job) roll(ctx context.Context, ask func(context.Context, kubeapi.Pod) health) error {
+func (j job) roll(ctx context.Context) error {
 	var said string
 	for {
-		set, next, err := j.takeStep(ctx, ask)
+		set, next, err := j.takeStep(ctx)
 		switch {
 		case kubeapi.HasCode(err, http.StatusUnauthorized), kubeapi.HasCode(err, http.StatusForbidden):
 			return err
@@ -50,7 +50,7 @@ func (j job) roll(ctx context.Context, ask func(context.Context, kubeapi.Pod) he
 }
 
 // takeStep reads the state of the pods, and carries out the next step.
-func (j job) takeStep(ctx context.Context, ask func(context.Context, kubeapi.Pod) health) (set kubeapi.StatefulSet, next step, err error) {
+func (j job) takeStep(ctx context.Context) (set kubeapi.StatefulSet, next step, err error) {
 	if set, err = j.api.StatefulSet(ctx, j.name); err != nil {
 		return set, next, err
 	}
@@ -58,7 +58,7 @@ func (j job) takeStep(ctx context.Context, ask func(context.Context, kubeapi.Pod
 	if err != nil {
 		return set, next, err
 	}
-	next = nextStep(set, pods, j.spec.Maintenance, func(pod kubeapi.Pod) health { return ask(ctx, pod) })
+	next = nextStep(set, pods, j.spec.Maintenance, func(pod kubeapi.Pod) health { return askBroker(ctx, pod) })
 	switch next.action {
 	case evict:
 		err = j.api.Evict(ctx, next.pod)
