@@ -22,11 +22,12 @@ const decodeWarningInterval = time.Minute
 
 // batchDecoder decodes the batches of one share-partition. It is not safe for concurrent use.
 type batchDecoder struct {
-	source *source
-	cache  *batchCache
-	small  *batchcache.Batch // points into the walker's buffer
-	start  int64             // of the queue
-	warned time.Time
+	source    *source
+	cache     *batchCache
+	small     *batchcache.Batch // points into the walker's buffer
+	smallLast int64             // the last offset of small
+	start     int64             // of the queue
+	warned    time.Time
 }
 
 // decode returns the records of the walker's current batch, or nil if they cannot be decoded. They are valid
@@ -50,13 +51,17 @@ func (d *batchDecoder) decode(w *batchWalker) (*record.Decoded, error) {
 func (d *batchDecoder) load(w *batchWalker) (*batchcache.Batch, error) {
 	b := &w.current
 	if b.size < smallBatch && !b.compressed { // decoding costs less than caching
-		data, err := w.read(b.pos, b.size, 0)
+		if d.small != nil && d.smallLast == b.last {
+			return d.small, nil
+		}
+		data, err := w.readSmall()
 		if err != nil {
 			return nil, err
 		}
 		if d.small == nil {
 			d.small = new(batchcache.Batch)
 		}
+		d.smallLast = b.last
 		d.small.Err = d.small.Decode(data, 0)
 		return d.small, nil
 	}

@@ -46,10 +46,10 @@ type keyRuns struct {
 
 var keyRunsPool = sync.Pool{New: func() any { return new(keyRuns) }}
 
-// skipTo adds the offsets below end as offsets without a key.
+// skipTo adds the offsets below end as offsets without a record.
 func (k *keyRuns) skipTo(end int64) {
 	if end > k.next {
-		k.runs = append(k.runs, queue.KeyRun{Range: Range{First: k.next, Last: end - 1}})
+		k.runs = append(k.runs, queue.KeyRun{Range: Range{First: k.next, Last: end - 1}, Skip: true})
 		k.next = end
 	}
 }
@@ -80,14 +80,12 @@ func (k *keyRuns) addBatch(records *record.Decoded, last, limit int64) {
 
 // readKeys reads the keys that a asks for. After an error, k has those before the error.
 func (rd *logReader) readKeys(log *commitlog.Log, a *machine.Acquirable, rules *queue.Rules, k *keyRuns) error {
-	rd.decoder.start = a.Start
+	rd.begin(log, a, rules)
 	w := &rd.walker
-	w.begin(log, a.LogEnd, rules.ReadCommitted)
 	w.cursor, rd.keyCursor = rd.keyCursor, w.cursor
 	defer func() {
 		w.cursor, rd.keyCursor = rd.keyCursor, w.cursor
-		rd.decoder.finish()
-		w.finish()
+		rd.finish()
 	}()
 	end := a.KeysFrom + min(queue.KeysPerRead, k.room)
 	for bytes := 0; k.next < min(end, a.LogEnd) && bytes < maxKeyBytes; {

@@ -57,7 +57,8 @@ type partition struct {
 	reader    logReader
 	storeWait storeWait
 
-	expiring    atomic.Bool  // expireAll runs
+	expiring    atomic.Bool // expireAll runs
+	compaction  compactionCheck
 	letterTopic checkedTopic // belongs to the dead letter writer
 
 	mu      sync.Mutex // only transition takes it

@@ -1,15 +1,13 @@
 package share
 
 import (
-	"time"
-
 	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
 // logReader looks up acquirable offsets in the log. It reads only the headers of the batches, unless the
-// group needs keys, timestamps or trimmed batches. It is not safe for concurrent use.
+// group needs keys, timestamps or trimmed batches, or a batch has gaps. It is not safe for concurrent use.
 type logReader struct {
 	walker    batchWalker // its cursor stays at the first record that was never delivered
 	decoder   batchDecoder
@@ -37,6 +35,7 @@ type selection struct {
 // caller releases the batches. The selection is valid until the next read.
 func (rd *logReader) read(log *commitlog.Log, a *machine.Acquirable, limits *acquireLimits, rules *queue.Rules) (*selection, []Part, error) {
 	rd.Ranges = rd.Ranges[:0]
+	rd.Followers = nil
 	rd.GapFrom = machine.NoGap
 	rd.records = 0
 	rd.batchSize, rd.excess = 0, 0
@@ -44,76 +43,82 @@ func (rd *logReader) read(log *commitlog.Log, a *machine.Acquirable, limits *acq
 		rd.batchSize = limits.batchSize
 		rd.excess = int64(rules.MaxRecordLocks)
 	}
-	rd.expiredBefore, rd.expired = 0, 0
-	if rules.MessageTTL > 0 {
-		rd.expiredBefore = time.Now().UnixMilli() - rules.MessageTTL.Milliseconds()
-	}
 	rd.jobQueue = rules.IsJobQueue()
 	rd.trim.room, rd.trim.files = maxTrimmedLater, limits.files
 	if limits.firstBatch {
 		rd.trim.room = maxTrimmed
 	}
-	rd.decoder.start = a.Start
-	rd.walker.begin(log, a.LogEnd, rules.ReadCommitted)
+	rd.begin(log, a, rules)
 	err := rd.selectBatches(a, limits)
 	rd.keepTaken()
-	rd.decoder.finish()
-	return &rd.selection, rd.walker.finish(), err
+	return &rd.selection, rd.finish(), err
 }
 
-// maxSelectionSteps limits the batches that one selection looks at, so that the queue learns of skipped
+// begin starts a walk through the log.
+func (rd *logReader) begin(log *commitlog.Log, a *machine.Acquirable, rules *queue.Rules) {
+	rd.expiredBefore = expiryTime(rules)
+	rd.expired = 0
+	rd.decoder.start = a.Start
+	rd.walker.begin(log, a.LogEnd, rules.ReadCommitted)
+}
+
+// finish ends a walk, and returns the batches that it has kept.
+func (rd *logReader) finish() []Part {
+	rd.decoder.finish()
+	return rd.walker.finish()
+}
+
+// maxSelectionSteps limits the runs that one selection looks at, so that the queue learns of skipped
 // ones in steps.
 const maxSelectionSteps = 10_000
 
 func (rd *logReader) selectBatches(a *machine.Acquirable, limits *acquireLimits) error {
 	steps := 0
 	for _, r := range a.Ranges {
-		for offset := r.First; offset <= r.Last; steps++ {
+		for inBatch := false; r.First <= r.Last; steps++ {
 			wanted := a.MaxRecords - rd.records
-			if wanted <= 0 || steps == maxSelectionSteps || rd.expired >= maxExpired {
+			deliverable := wanted + rd.excess
+			if wanted <= 0 && !inBatch || deliverable <= 0 || steps == maxSelectionSteps || rd.expired >= maxExpired {
 				return nil
 			}
-			b, ok, err := rd.seek(offset, wanted)
+			b, ok, err := rd.seek(r.First, wanted)
 			if err != nil {
 				return err
 			}
 			if !ok {
-				rd.GapFrom = offset
+				rd.GapFrom = r.First
 				return nil
 			}
-			if offset < b.first { // compaction has removed these
-				rd.add(queue.LogRange{Range: Range{First: offset, Last: min(b.first-1, r.Last)}, Skip: true})
-				offset = b.first
-				continue
+			if limits.onlyExpired && rd.hasYoungRecord(&b, r.First) { // this saves decoding the batch
+				return nil
 			}
-			found := queue.LogRange{Range: Range{First: offset, Last: min(b.last, r.Last)}}
-			if found.Skip, err = rd.skips(&b); err != nil {
+			run, err := rd.firstRun(r, deliverable)
+			if err != nil {
 				return err
 			}
-			if limits.onlyExpired && !found.Skip && !rd.isExpired(b.maxTimestamp) { // this saves decoding the batch
+			if run.Expired {
+				rd.expired += run.Len()
+			} else if !run.Skip && (limits.onlyExpired || !rd.take(run.Range, limits)) {
 				return nil
 			}
-			if !found.Skip && rd.expiredBefore > 0 {
-				if err := rd.applyTTL(&found, wanted+rd.excess); err != nil {
-					return err
-				}
-			}
-			if found.Expired {
-				rd.expired += found.Len()
-			} else if !found.Skip {
-				found.Last = min(found.Last, offset+wanted+rd.excess-1)
-				if limits.onlyExpired || !rd.take(found.Range, limits) {
-					return nil
-				}
-			}
-			rd.add(found)
-			offset = found.Last + 1
-			if offset > a.NewFrom {
-				rd.walker.setCursor(offset)
+			rd.add(run)
+			r.First = run.Last + 1
+			inBatch = r.First <= b.last
+			if r.First > a.NewFrom && r.First >= b.first {
+				rd.walker.setCursor(r.First)
 			}
 		}
 	}
 	return nil
+}
+
+// hasYoungRecord reports whether an offset is in a batch that has a record to deliver.
+func (rd *logReader) hasYoungRecord(b *batch, offset int64) bool {
+	if offset < b.first || rd.isExpired(b.maxTimestamp) {
+		return false
+	}
+	skip, err := rd.skips(b)
+	return !skip && err == nil
 }
 
 func (rd *logReader) seek(offset, wanted int64) (b batch, ok bool, err error) {
@@ -123,21 +128,13 @@ func (rd *logReader) seek(offset, wanted int64) (b batch, ok bool, err error) {
 	return rd.walker.seek(offset, wanted)
 }
 
-// skips reports whether a batch has nothing to deliver.
-func (rd *logReader) skips(b *batch) (bool, error) {
-	if !b.empty && b.transactional && rd.walker.readCommitted {
-		return rd.walker.aborted.has(rd.walker.log, *b)
-	}
-	return b.empty, nil
-}
-
 // take puts records of the current batch into the response, if that has room.
 func (rd *logReader) take(r Range, limits *acquireLimits) bool {
 	w := &rd.walker
-	if rd.jobQueue && w.current.pos-w.to >= minSaving {
+	if rd.jobQueue && w.current.pos-w.kept.to >= minSaving {
 		w.split() // leaves out the skipped batches
 	}
-	if !rd.currentFits(limits) && len(rd.trim.taken) == 0 {
+	if !rd.currentFits(limits) && len(rd.trim.taken) == 0 && !w.keepsCurrent() {
 		return false
 	}
 	if rd.jobQueue {

@@ -39,7 +39,7 @@ func (rd *logReader) keepTaken() {
 	data := takeBuffer()
 	if rd.trimInto(data) && w.split() {
 		rd.trim.room -= len(*data)
-		w.keepData(data)
+		w.kept.addData(data)
 	} else {
 		trimBuffers.Put(data)
 		w.keepCurrent()
@@ -54,17 +54,16 @@ func (rd *logReader) trimInto(data *[]byte) (ok bool) {
 	for _, r := range rd.trim.taken {
 		taken += r.Len()
 	}
-	all := b.last - b.first + 1
-	few := fewDivisor*taken <= all
-	if 2*taken > all || !few && b.compressed && rd.excess > 0 {
+	few := fewDivisor*taken <= b.records
+	if 2*taken > b.records || !few && b.compressed && rd.excess > 0 {
 		return false
 	}
-	parts := len(w.kept) + 1
-	if w.to > 0 {
+	parts := len(w.kept.parts) + 1
+	if w.kept.isGrowing() {
 		parts++
 	}
 	// The rest of the last batch matters little after a larger file range.
-	if b.old || b.size < minSaving || w.to-w.from > b.size || parts > rd.trim.files {
+	if b.old || b.size < minSaving || w.kept.to-w.kept.from > b.size || parts > rd.trim.files {
 		return false
 	}
 	decoded, _ := rd.decoder.decode(w) // sending the file reports an error of the disk
@@ -100,10 +99,10 @@ func (rd *logReader) seekNear(offset, wanted int64) (b batch, ok bool, err error
 	if offset > w.current.last {
 		rd.keepTaken()
 	}
-	for from := w.current.pos + w.current.size; w.current.size > 0 && offset > w.current.last+1; {
+	for from := w.current.end(); w.current.size > 0 && offset > w.current.last+1; {
 		c := &w.current
-		end := c.pos + c.size
-		batches := (offset - c.last - 1) / (c.last - c.first + 1)
+		end := c.end()
+		batches := (offset - c.last - 1) / c.offsets()
 		if end >= w.open.Len || batches > minSaving || int64(end-from)+batches*int64(c.size) >= minSaving {
 			break
 		}

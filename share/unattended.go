@@ -23,9 +23,11 @@ const (
 // dependsOnTime reports whether the records of a queue change their states without a worker.
 func dependsOnTime(rules *queue.Rules) bool { return rules.MessageTTL > 0 || len(rules.Backoff) > 0 }
 
-// checkUnattended lets old records expire, and keeps the queues loaded that depend on time. It leaves errors to the next call.
+// checkUnattended follows compaction, lets old records expire, and keeps the queues loaded that depend on time.
+// It leaves errors to the next call.
 func (m *Manager) checkUnattended() {
 	for _, p := range m.all() {
+		p.followCompaction()
 		if p.rules().MessageTTL > 0 && !p.expiring.Load() && p.expireOldest() {
 			p.expiring.Store(true)
 			m.spawn(p.expireAll)
@@ -94,6 +96,7 @@ func (p *partition) expireOldest() (again bool) {
 	if len(found.Ranges) == 0 {
 		return false
 	}
+	p.findFollowers(log, &a, &found.Found, in.Rules)
 	p.apply(func(m *stateMachine) { m.ExpireRecords(&a, found.Found, p.input()) })
 	return true
 }

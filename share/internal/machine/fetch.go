@@ -120,8 +120,9 @@ const NoGap = -1
 
 // Found is what the log has at acquirable offsets.
 type Found struct {
-	Ranges  []queue.LogRange
-	GapFrom int64 // the log has no whole batch from this offset on
+	Ranges    []queue.LogRange
+	Followers []queue.LogRange // see Machine.Followers
+	GapFrom   int64            // the log has no whole batch from this offset on
 }
 
 // Acquire locks the records that were found for a, as far as they are still available. Call Step afterwards.
@@ -132,7 +133,9 @@ func (m *Machine[F, A]) Acquire(h queue.Holder, a *Acquirable, found Found, in I
 	if !m.isCurrent(a.generation) || in.Rules.Paused {
 		return nil
 	}
-	return m.queue.Acquire(h, found.Ranges, in.Rules, in.Now)
+	deliveries := m.queue.Acquire(h, found.Ranges, in.Rules, in.Now)
+	m.queue.EndFollowers(found.Ranges, found.Followers, in.Rules)
+	return deliveries
 }
 
 // Acknowledge applies all acknowledgements of a request or, after an error, none. If they must be stored,

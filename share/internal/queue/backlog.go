@@ -189,6 +189,19 @@ func (b *backlog) takeDue(now time.Duration, n int64, taken func(entry)) {
 	}
 }
 
+// endWait makes the record at an offset due, if it has an entry of its own. Only short waits share one.
+func (b *backlog) endWait(offset int64) {
+	if len(b.chunks) == 0 {
+		return
+	}
+	c := b.chunks[b.search(offset)]
+	if i := slices.IndexFunc(c.entries, func(e entry) bool { return e.first == offset && e.length == 1 }); i >= 0 {
+		c.entries[i].due = 0
+		c.due = 0
+		heap.Fix(&b.byDue, c.index)
+	}
+}
+
 // dropBelow removes the records below an offset, and passes them to dropped.
 func (b *backlog) dropBelow(offset int64, dropped func(entry)) {
 	for b.first() < offset {

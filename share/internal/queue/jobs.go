@@ -145,8 +145,11 @@ func (q *Queue) BlockingKeys(limit int) (keys []BlockingKey) {
 			continue
 		}
 		key := BlockingKey{Offset: records[i].offset}
-		for next := records[i].next; next != 0; next = records[next].next {
+		for range q.order.index.followers(&records[i]) {
 			key.Waiting++
+		}
+		if key.Waiting == 0 {
+			continue
 		}
 		at := len(keys)
 		for at > 0 && keys[at-1].Waiting < key.Waiting {

@@ -1,11 +1,10 @@
 package queue
 
 import (
+	"iter"
 	"math/bits"
 	"sort"
 	"unsafe"
-
-	"github.com/gracchus-mq/gracchus/share/state"
 )
 
 // keyState is the place of a record among those with its key.
@@ -14,6 +13,8 @@ type keyState int8
 const (
 	firstOfKey keyState = iota // all earlier records with its key are done
 	behindKey
+	dying  // it has ended early: it has a span and gets no delivery, although an earlier record is not done
+	passed // it was dying and is done; it stays linked until the earlier records are done
 	removed
 )
 
@@ -24,10 +25,12 @@ type keyed struct {
 	next   uint32 // the position of the next record with its key, or 0
 	state  keyState
 
+	compacted bool // the log no longer has it
 	// A record behind its key has been delivered before only if the order was turned on later.
-	cause state.Cause // not UnknownCause if it needs a dead letter
-	count int16       // of deliveries
+	count int16 // of deliveries
 }
+
+func (r *keyed) isDone() bool { return r.state == passed || r.state == removed }
 
 const (
 	minSlots = 16
@@ -40,9 +43,9 @@ const (
 // keyIndex links the unfinished records that have the same key. It knows only the hashes of the keys. Two keys with the
 // same hash count as one, which never breaks their order. The zero value is empty.
 type keyIndex struct {
-	records []keyed // sorted by offset; removed ones stay until the next rebuild
+	records []keyed // sorted by offset; those that are done stay until the next rebuild
 	front   int     // all records before this position are removed
-	live    int     // records that are not removed
+	live    int     // records that are not done
 	behind  int64   // records in the state behindKey
 
 	// slots is a hash table with linear probing. A slot has 1 + the position of a key's last record, or 0.
@@ -68,6 +71,7 @@ func (x *keyIndex) link(r keyed) (behind bool) {
 	for x.slots[slot] != 0 && x.records[x.slots[slot]-1].hash != r.hash {
 		slot = (slot + 1) & mask
 	}
+	wasDying := r.state == dying
 	r.next = 0
 	r.state = firstOfKey
 	if x.slots[slot] == 0 {
@@ -80,10 +84,33 @@ func (x *keyIndex) link(r keyed) (behind bool) {
 	x.slots[slot] = position + 1
 	x.records = append(x.records, r)
 	x.live++
+	if wasDying && r.state == behindKey {
+		x.endEarly(x.last())
+	}
 	return r.state == behindKey
 }
 
-// rebuild drops the removed records, and links the others again. It leaves room for more keys than it has.
+// last returns the record that was added last.
+func (x *keyIndex) last() *keyed { return &x.records[len(x.records)-1] }
+
+// endEarly notes that a record no longer waits behind its key, because it gets no delivery. The caller gives it a span.
+func (x *keyIndex) endEarly(r *keyed) {
+	r.state = dying
+	x.behind--
+}
+
+// followers iterates over the records that wait behind one.
+func (x *keyIndex) followers(r *keyed) iter.Seq[*keyed] {
+	return func(yield func(*keyed) bool) {
+		for next := r.next; next != 0; next = x.records[next].next {
+			if follower := &x.records[next]; follower.state == behindKey && !yield(follower) {
+				return
+			}
+		}
+	}
+}
+
+// rebuild drops the records that are done, and links the others again. It leaves room for more keys than it has.
 func (x *keyIndex) rebuild(more int) {
 	old, live := x.records[x.front:], x.live
 	slots := max(minSlots, 1<<bits.Len(uint(2*(live-int(x.behind)+more))))
@@ -97,34 +124,36 @@ func (x *keyIndex) rebuild(more int) {
 		clear(x.slots)
 	}
 	for _, r := range old {
-		if r.state != removed {
+		if !r.isDone() {
 			x.link(r)
 		}
 	}
 }
 
-// from returns the records from an offset on, with the removed ones.
+// from returns the records from an offset on, with those that are done.
 func (x *keyIndex) from(offset int64) []keyed {
 	records := x.records[x.front:]
 	return records[sort.Search(len(records), func(i int) bool { return records[i].offset >= offset }):]
 }
 
-// finish removes the records of a range, which are the first of their keys. It passes the next record of each key to
-// released.
+// in returns the records of a range, with those that are done.
+func (x *keyIndex) in(r Range) []keyed {
+	records := x.from(r.First)
+	return records[:sort.Search(len(records), func(i int) bool { return records[i].offset > r.Last })]
+}
+
+// finish notes that the records of a range are done. None of them is behind its key. It passes each record that no longer has to
+// wait to released.
 func (x *keyIndex) finish(first, last int64, released func(*keyed)) {
 	records := x.from(first)
 	for i := 0; i < len(records) && records[i].offset <= last; i++ {
-		r := &records[i]
-		if r.state == removed {
-			continue
-		}
-		r.state = removed
-		x.live--
-		if r.next != 0 {
-			next := &x.records[r.next]
-			next.state = firstOfKey
-			x.behind--
-			released(next)
+		switch r := &records[i]; r.state {
+		case dying:
+			r.state = passed
+			x.live--
+		case firstOfKey:
+			x.removeFirst(r, released)
+			x.live--
 		}
 	}
 	for x.front < len(x.records) && x.records[x.front].state == removed {
@@ -132,7 +161,24 @@ func (x *keyIndex) finish(first, last int64, released func(*keyed)) {
 	}
 }
 
-// compact frees the memory of the removed records, if they are many.
+// removeFirst removes the first record of a key. The next one that is not done takes its place.
+func (x *keyIndex) removeFirst(r *keyed, released func(*keyed)) {
+	for r.state = removed; r.next != 0; r.state = removed {
+		r = &x.records[r.next]
+		switch r.state {
+		case behindKey:
+			r.state = firstOfKey
+			x.behind--
+			released(r)
+			return
+		case dying: // it has its span already
+			r.state = firstOfKey
+			return
+		}
+	}
+}
+
+// compact frees the memory of the records that are done, if they are many.
 func (x *keyIndex) compact() {
 	if len(x.records)-x.live > max(minRemoved, x.live/2) {
 		x.rebuild(0)
@@ -149,11 +195,10 @@ func (x *keyIndex) firstBehind(limit int64) int64 {
 	return limit
 }
 
-// dropBehind removes the records below an offset that wait for their keys, unless they need a dead letter. It returns
-// their number.
+// dropBehind removes the records below an offset that wait for their keys, and returns their number.
 func (x *keyIndex) dropBehind(offset int64) (dropped int64) {
 	for i := x.front; i < len(x.records) && x.records[i].offset < offset; i++ {
-		if r := &x.records[i]; r.state == behindKey && r.cause == state.UnknownCause {
+		if r := &x.records[i]; r.state == behindKey {
 			r.state = removed
 			dropped++
 		}

@@ -11,7 +11,7 @@ import (
 //
 // The queue reads the keys of records before it delivers them. A record becomes available only if it is the first
 // unfinished one of its key. The others stay in the key index. A record leaves the index when its final state is stored,
-// so no later leader delivers it after its successor.
+// so no later leader delivers it after its successor. Records that are never delivered can end in bulk (followers.go).
 //
 // Keys are not stored. A new leader reads those of the unfinished records from the log again.
 
@@ -27,8 +27,10 @@ const (
 // KeyRun has the keys of consecutive offsets.
 type KeyRun struct {
 	Range
-	// Hashes has the hash of each offset's key. It is 0 for an offset without a key or a record. It may be nil if all are 0.
+	// Hashes has the hash of each offset's key. It is 0 for a record without a key. It may be nil if all are 0.
 	Hashes []uint64
+	// Skip means that the offsets have nothing to deliver, as in a LogRange.
+	Skip bool
 	// Unreadable means that the keys are unknown. Then these records wait for all earlier ones, are delivered one at a
 	// time, and hold up all later ones.
 	Unreadable bool
@@ -142,13 +144,23 @@ func (q *Queue) AddKeys(runs []KeyRun, rules *Rules) {
 
 // addKeys adds some records of a run, which have the state of u. Those that wait for no other one become spans.
 func (q *Queue) addKeys(run *KeyRun, u *unreadRange, first, last int64) {
+	if run.Skip && u.cause == state.UnknownCause {
+		s := u.span(first, last)
+		s.finish(archived)
+		q.spans = append(q.spans, s)
+		return
+	}
 	free := first // the records from here to the current one wait for no other one
 	for offset := first; offset <= last && (run.Hashes != nil || run.Unreadable); offset++ {
 		hash := uint64(unknownKey)
 		if !run.Unreadable {
 			hash = run.Hashes[offset-run.First]
 		}
-		if hash == 0 || !q.order.index.add(keyed{offset: offset, hash: hash, count: u.count, cause: u.cause}) {
+		if hash == 0 || !q.order.index.add(keyed{offset: offset, hash: hash, count: u.count}) {
+			continue
+		}
+		if u.cause != state.UnknownCause { // its dead letter need not wait
+			q.order.index.endEarly(q.order.index.last())
 			continue
 		}
 		if free < offset {
@@ -165,7 +177,7 @@ func (q *Queue) addKeys(run *KeyRun, u *unreadRange, first, last int64) {
 // afterwards.
 func (q *Queue) finishKeys(first, last int64, rules *Rules) {
 	q.order.index.finish(first, last, func(r *keyed) {
-		u := unreadRange{Range: Range{r.offset, r.offset}, count: r.count, cause: r.cause}
+		u := unreadRange{Range: Range{r.offset, r.offset}, count: r.count}
 		if wait := rules.Wait(r.count); wait > 0 {
 			u.due = q.now + wait
 		}
@@ -177,7 +189,7 @@ func (q *Queue) finishKeys(first, last int64, rules *Rules) {
 func (q *Queue) addReleased(rules *Rules) {
 	for i := range q.released {
 		u := &q.released[i]
-		if s := u.span(u.First, u.Last); s.phase != archiving && len(q.spans)+len(q.added) >= maxSpans {
+		if s := u.span(u.First, u.Last); len(q.spans)+len(q.added) >= maxSpans {
 			q.park(&s, rules)
 		} else {
 			q.added = append(q.added, s)

@@ -25,6 +25,8 @@ type walk struct {
 	// The log.
 	logStart, logEnd int64
 	skipped          [walkRecords]bool // has no record
+	compacted        [walkRecords]bool // has had one, which the queue may know
+	marks            [walkRecords]bool // this leader has been told of that
 	keys             [walkRecords]uint64
 	unreadable       Range             // a batch whose keys are unknown
 	expired          [walkRecords]bool // is older than the TTL
@@ -129,6 +131,13 @@ func (w *walk) step() {
 		randomwalk.Step(3, "change the leader", w.newLeader).If(!w.calm),
 		randomwalk.Step(1, "let a record expire", func() { w.expired[w.Rand.IntN(walkRecords)] = true }).If(!w.calm),
 		randomwalk.Step(2, "let the oldest records expire", w.expireOldest).If(!w.calm && w.Seed%3 == 0),
+		randomwalk.Step(1, "let many records expire", func() {
+			for offset := range w.Rand.Int64N(w.logEnd + 1) {
+				w.expired[offset] = true
+			}
+		}).If(!w.calm && w.Seed%5 == 0),
+		randomwalk.Step(2, "compact a key", w.compact).If(!w.calm && w.Seed%4 == 0),
+		randomwalk.Step(2, "follow the compaction", w.markRemoved).If(w.Seed%4 == 0),
 		randomwalk.Step(1, "delete records", func() {
 			if w.Rand.IntN(4) == 0 {
 				w.logStart = min(w.logEnd, w.logStart+w.Rand.Int64N(8))
@@ -167,9 +176,13 @@ func (w *walk) fetch(worker int) {
 			}
 		}
 	}
+	followers := w.findFollowers(ranges)
 	deliveries := w.q.Acquire(w.holder(worker), ranges, &w.rules, w.now)
+	w.endFollowers(ranges, followers)
 	for _, d := range deliveries {
 		switch offset := d.First; {
+		case w.skipped[offset]:
+			w.Fatalf("offset %d is delivered, although it has no record", offset)
 		case w.answered[offset]:
 			w.Fatalf("record %d comes again, although its acknowledgement was answered", offset)
 		case w.owner[offset] != 0 && w.now < w.lockEnd[offset]:
@@ -204,8 +217,10 @@ func (w *walk) expireOldest() {
 			ranges = append(ranges, LogRange{Range: Range{offset, offset}, Skip: w.skipped[offset], Expired: true})
 		}
 	}
+	followers := w.findFollowers(ranges)
 	w.write()
 	w.q.ExpireRecords(ranges, &w.rules, w.now)
+	w.endFollowers(ranges, followers)
 }
 
 func (w *walk) newLockEnd() time.Duration {
@@ -227,7 +242,7 @@ func (w *walk) addKeys(from int64) {
 			run.Last, run.Unreadable = min(run.Last, w.unreadable.Last), true
 		}
 		if !run.Unreadable {
-			run.Hashes = w.keys[run.First : run.Last+1]
+			run = w.readKeys(run.Range)
 		}
 		runs = append(runs, run)
 	}
@@ -237,7 +252,7 @@ func (w *walk) addKeys(from int64) {
 // unfinishedBefore returns an earlier record with the same key that a new leader could deliver, or -1.
 func (w *walk) unfinishedBefore(offset int64) int64 {
 	for earlier := max(w.logStart, w.storedStart); earlier < offset && w.keys[offset] != 0; earlier++ {
-		if w.keys[earlier] == w.keys[offset] && !w.stored[earlier].State.Final() {
+		if w.keys[earlier] == w.keys[offset] && !w.compacted[earlier] && !w.stored[earlier].State.Final() {
 			return earlier
 		}
 	}
@@ -377,6 +392,7 @@ func (w *walk) newLeader() {
 	w.q = New(loaded, &w.rules, w.now, origin)
 	w.q.SmallState = w.Rand.IntN(4) == 0
 	w.underWay, w.marked = nil, nil
+	w.marks = [walkRecords]bool{}
 	w.sessions += Holder(len(w.held))
 	w.owner, w.lastStart = [walkRecords]Holder{}, w.storedStart
 }
@@ -399,6 +415,7 @@ func (w *walk) check() {
 		next = s.last + 1
 	}
 	w.checkJobs()
+	w.checkKeyIndex()
 }
 
 // checkJobs compares the list of jobs with the counts, and looks for records that wait for another key.
@@ -419,6 +436,7 @@ func (w *walk) checkJobs() {
 		if job.State == JobBehindKey && (key == 0 || !earlier[key] && !w.q.NeedsWrite() && !w.q.Writing()) {
 			w.Fatalf("record %d waits for no earlier one", job.Offset)
 		}
+		w.checkCountsForOrder(job)
 		earlier[key] = true
 	}
 	if n := w.q.Counts(); n != (Counts{listed[JobReady], listed[JobAcquired], listed[JobWaiting], listed[JobDead], listed[JobBehindKey]}) {

@@ -1,0 +1,77 @@
+package share
+
+import "github.com/gracchus-mq/gracchus/protocol/record"
+
+// batch is what the header of a batch says. A message of format 0 or 1 counts as a batch.
+type batch struct {
+	first, last  int64
+	records      int64 // fewer than its offsets after compaction; 0 if the header does not say
+	pos, size    int   // in the walker's open range
+	producerID   int64
+	maxTimestamp int64
+	crc          uint32
+
+	old           bool // a message of format 0 or 1
+	compressed    bool
+	transactional bool
+	empty         bool // a control batch, or one that compaction has emptied
+	oneTimestamp  bool // all its records have maxTimestamp
+}
+
+// end returns the position after the batch.
+func (b *batch) end() int { return b.pos + b.size }
+
+// offsets returns the number of offsets, with or without a record.
+func (b *batch) offsets() int64 { return b.last - b.first + 1 }
+
+// mayHaveGaps reports whether only the records can tell which offsets have one.
+func (b *batch) mayHaveGaps() bool { return b.records != b.offsets() }
+
+// minMessage is the size of the smallest message of format 0.
+const minMessage = 26
+
+// parseBatch reads the header of the first batch that ends at offset or later. ok is false if the header is damaged.
+func parseBatch(head record.Batch, offset int64) (b batch, ok bool) {
+	switch {
+	case len(head) < minMessage:
+		return batch{}, false
+	case head.Magic() < 2:
+		return parseMessage(head, offset)
+	case len(head) < record.HeaderSize:
+		return batch{}, false
+	}
+	b = batch{
+		first:         head.BaseOffset(),
+		last:          head.LastOffset(),
+		records:       int64(head.Count()),
+		size:          head.Size(),
+		producerID:    head.ProducerID(),
+		maxTimestamp:  head.MaxTimestamp(),
+		crc:           head.CRC(),
+		compressed:    head.Codec() != record.None,
+		transactional: head.IsTransactional(),
+		empty:         head.IsControl() || head.Count() == 0,
+		oneTimestamp:  head.Count() == 1 || head.TimestampType() == record.LogAppendTime,
+	}
+	return b, b.size >= record.HeaderSize && b.last >= b.first
+}
+
+// parseMessage is parseBatch for a message of format 0 or 1.
+func parseMessage(head record.Batch, offset int64) (b batch, ok bool) {
+	m := record.Message(head)
+	b = batch{
+		last:         m.Offset(),
+		size:         head.Size(),
+		maxTimestamp: m.Timestamp(),
+		old:          true,
+		compressed:   m.Codec() != record.None,
+	}
+	if b.compressed { // its header has only the last offset
+		b.first = offset
+	} else {
+		b.first = b.last
+		b.records = 1
+		b.oneTimestamp = true
+	}
+	return b, b.size >= minMessage
+}

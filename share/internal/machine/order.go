@@ -1,0 +1,32 @@
+package machine
+
+import "github.com/gracchus-mq/gracchus/share/internal/queue"
+
+// Followers returns offsets that wait behind the undeliverable records that were found for a. Look them up in the log, and put
+// the undeliverable ones into Found.Followers.
+func (m *Machine[F, A]) Followers(a *Acquirable, found []queue.LogRange, in Input) []queue.Range {
+	if !m.isCurrent(a.generation) {
+		return nil
+	}
+	return m.queue.Followers(found, in.Rules)
+}
+
+// FirstOfKeys returns some offsets at the beginning of r whose records hold up their keys, and the offset at which to go on.
+// Look them up in the log, and pass those without a record to MarkRemoved.
+func (m *Machine[F, A]) FirstOfKeys(r queue.Range, in Input) (a Acquirable, next int64) {
+	if m.queue == nil {
+		return a, r.Last + 1 // the next queue reads its keys from the compacted log
+	}
+	r.First = max(r.First, in.LogStart)
+	a = Acquirable{Start: m.queue.Start(), LogEnd: in.LogEnd, generation: m.generation}
+	a.Ranges, next = m.queue.FirstOfKeys(r)
+	return a, next
+}
+
+// MarkRemoved ends the waits of records that compaction has removed.
+func (m *Machine[F, A]) MarkRemoved(a *Acquirable, removed []queue.Range, in Input) {
+	if m.isCurrent(a.generation) {
+		m.queue.MarkRemoved(removed)
+	}
+	m.Step(in)
+}

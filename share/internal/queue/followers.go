@@ -1,0 +1,124 @@
+package queue
+
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+// This file ends many records of one key at once. Otherwise each expired or removed record would wait until the end of its
+// predecessor is stored.
+//
+// The followers of a record are the later ones with its key. A follower ends early only if all records before it are dead
+// too. The next record to deliver still waits until the ends of all of them are stored.
+
+const (
+	// maxFollowers limits the followers that end at once.
+	maxFollowers = 1000
+	// maxFollowerDistance limits the offsets between a record and those followers. So the searches for many keys read the
+	// same few batches.
+	maxFollowerDistance = 16 << 10
+)
+
+// Undeliverable reports whether the offsets have no records, or expired ones.
+func (r LogRange) Undeliverable() bool { return r.Skip || r.Expired }
+
+// Followers returns in order the offsets that could end along with the undeliverable records of found.
+func (q *Queue) Followers(found []LogRange, rules *Rules) []Range {
+	room := q.roomForFollowers(rules)
+	var offsets []int64
+	q.eachUndeliverableKey(found, func(first *keyed) {
+		for r := range q.order.index.followers(first) {
+			if len(offsets) >= room || r.offset > first.offset+maxFollowerDistance {
+				return
+			}
+			offsets = append(offsets, r.offset)
+		}
+	})
+	slices.Sort(offsets)
+	var ranges []Range
+	for _, offset := range offsets {
+		ranges = appendOffset(ranges, offset)
+	}
+	return ranges
+}
+
+// roomForFollowers returns how many followers may end now. Unwritten letters count as locks, so followers leave half of
+// the locks to the other keys.
+func (q *Queue) roomForFollowers(rules *Rules) int {
+	room := min(maxFollowers, maxSpans-len(q.spans))
+	if rules.MessageTTL > 0 && deadPhase(rules) == archiving {
+		locks := int64(rules.MaxRecordLocks)
+		room = min(room, int(locks/2-q.records[archiving]), int(locks-q.locks()-1))
+	}
+	return room
+}
+
+// EndFollowers ends the followers of the records of found that are dead now. followers has in order the undeliverable
+// offsets among those of Followers. Call it directly after Acquire or ExpireRecords.
+func (q *Queue) EndFollowers(found, followers []LogRange, rules *Rules) {
+	if len(followers) == 0 {
+		return
+	}
+	q.eachUndeliverableKey(found, func(first *keyed) {
+		if !q.isDead(first.offset) {
+			return
+		}
+		for r := range q.order.index.followers(first) {
+			i, ok := slices.BinarySearchFunc(followers, r.offset, compareToOffset)
+			if !ok {
+				return
+			}
+			s := span{r.offset, r.offset, spanState{count: r.count}}
+			if followers[i].Skip {
+				s.finish(archived)
+			} else {
+				q.kill(&s, state.TTLExpired, rules)
+				q.Counters.Expired++
+			}
+			q.order.index.endEarly(r)
+			q.added = append(q.added, s)
+		}
+	})
+	q.normalize(rules)
+}
+
+// eachUndeliverableKey visits the undeliverable records of found that are the first of their keys.
+func (q *Queue) eachUndeliverableKey(found []LogRange, visit func(first *keyed)) {
+	for _, r := range found {
+		if q.order == nil || !r.Undeliverable() {
+			continue
+		}
+		records := q.order.index.in(r.Range)
+		for i := range records {
+			if records[i].state == firstOfKey {
+				visit(&records[i])
+			}
+		}
+	}
+}
+
+// isDead reports whether the record at an offset has a span, and gets no further delivery.
+func (q *Queue) isDead(offset int64) bool {
+	rest := q.spans[q.search(offset):]
+	return len(rest) > 0 && rest[0].first <= offset && (rest[0].phase == archiving || rest[0].phase == archived)
+}
+
+func compareToOffset(r LogRange, offset int64) int {
+	switch {
+	case r.Last < offset:
+		return -1
+	case r.First > offset:
+		return 1
+	}
+	return 0
+}
+
+// appendOffset adds an offset to ranges of lower ones.
+func appendOffset(ranges []Range, offset int64) []Range {
+	if n := len(ranges); n > 0 && ranges[n-1].Last+1 == offset {
+		ranges[n-1].Last = offset
+		return ranges
+	}
+	return append(ranges, Range{offset, offset})
+}
