@@ -72,7 +72,11 @@ func TestMistakenNumbersAndTimes(t *testing.T) {
 			"1026-12-27":          "before 1970",
 			"-2":                  "2026-12-20T15:04:05Z",
 		} {
-			refused(t, exit.Usage, message, strings.Fields(command+text)...)
+			if strings.HasPrefix(command, "consume") && text != "-2" { // it changes nothing
+				wantWarning(t, message, command+text)
+			} else {
+				refused(t, exit.Usage, message, strings.Fields(command+text)...)
+			}
 		}
 	}
 	nextYear := fmt.Sprint(time.Now().Year()+2, "-01-01")
@@ -82,7 +86,7 @@ func TestMistakenNumbersAndTimes(t *testing.T) {
 		reset + "--by-duration=":                                 "is no time span",
 		reset + "--to-offset -1":                                 "--to-latest",
 		reset + "--to-earliest=false":                            "says nothing",
-		"consume orders --since 1h --until 2h":                   "is before --since",
+		trim + "--to-datetime 9223372036854775807":               "is in the year",
 		"topic alter orders --partitions 4294967302":             "beyond the limit of 2147483647",
 		"topic list --timeout 0":                                 "--timeout",
 		"token create --lifetime=":                               "--lifetime",
@@ -101,6 +105,28 @@ func TestMistakenNumbersAndTimes(t *testing.T) {
 	} {
 		if got := run(t, "", strings.Fields(command)...); got.code != 0 || !strings.Contains(got.err, warning) {
 			t.Errorf("%s: %+v", command, got)
+		}
+	}
+}
+
+// Scripts use the smallest and the largest times for the beginning and for no end.
+func TestBoundsOfTimeOnlyWarn(t *testing.T) {
+	useBroker(t)
+	mustRun(t, "topic", "create", "orders")
+	expect(t, "", "a\nb\n", "produce", "orders")
+	const largest, reset = "9223372036854775807", "group reset-offsets billing --topic orders --to-datetime "
+	for _, test := range []struct{ command, out, warning string }{
+		{"consume orders --exit --since 1", "a\nb\n", "warning: --since: 1 is in the year 1970"},
+		{"consume orders --exit --since 1900-01-01", "a\nb\n", "warning: --since: 1900-01-01 is before 1970"},
+		{"consume orders --until " + largest, "a\nb\n", "warning: --until: " + largest + " is in the year"},
+		{"consume orders --exit --since " + largest, "", "is in the future"},
+		{"consume orders --since 1h --until 2h", "", "is before --since"},
+		{"consume orders --since " + largest + " --until 1", "", "is before --since"},
+		{reset + "1", "orders\t0\t-\t0\t2\n", "is in the year 1970"},
+		{reset + largest, "orders\t0\t-\t2\t0\n", "is in the future"},
+	} {
+		if got := run(t, "", strings.Fields(test.command)...); got.code != 0 || got.out != test.out || strings.Count(got.err, test.warning) != 1 {
+			t.Errorf("%s: got %+v, want %q and the warning %q", test.command, got, test.out, test.warning)
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package cmdline
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -38,4 +40,26 @@ func FormatMS(ms int64) string {
 		return fmt.Sprintf("%d years", ms/year.Milliseconds())
 	}
 	return (time.Duration(max(ms, 0)/1000) * time.Second).String()
+}
+
+// TimeToRead reads the time of a flag that only selects records. It warns of a time that is probably a mistake, and takes it.
+func TimeToRead(flag, text string, now time.Time, warnings io.Writer) (time.Time, error) {
+	return timeFlag(flag, text, now, warnings, func(*timetext.UnlikelyError) bool { return true })
+}
+
+// TimeToChange reads the time of a flag that moves offsets. It refuses a time that is probably a mistake, but only warns of the bounds.
+func TimeToChange(flag, text string, now time.Time, warnings io.Writer) (time.Time, error) {
+	return timeFlag(flag, text, now, warnings, func(e *timetext.UnlikelyError) bool { return e.Bound })
+}
+
+func timeFlag(flag, text string, now time.Time, warnings io.Writer, accepts func(*timetext.UnlikelyError) bool) (time.Time, error) {
+	t, err := timetext.ParseTimeOrAgo(text, now)
+	if unlikely, ok := errors.AsType[*timetext.UnlikelyError](err); ok && accepts(unlikely) {
+		fmt.Fprintf(warnings, "warning: --%s: %v\n", flag, err)
+		return unlikely.Time, nil
+	}
+	if err != nil {
+		return t, exit.Usagef("--%s: %w", flag, err)
+	}
+	return t, nil
 }

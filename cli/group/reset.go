@@ -127,9 +127,9 @@ func (f *resetFlags) target(cmd *cobra.Command, now time.Time) (t offsetreset.Ta
 	case changed("shift-by"):
 		t.Shift = &f.shift
 	case changed("to-datetime"):
-		at, err := timetext.ParseTimeOrAgo(f.datetime, now)
+		at, err := cmdline.TimeToChange("to-datetime", f.datetime, now, cmd.ErrOrStderr())
 		if err != nil {
-			return t, exit.Usagef("--to-datetime: %w", err)
+			return t, err
 		}
 		t.At = &at
 		if timetext.IsFuture(at, now) {

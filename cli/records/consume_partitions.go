@@ -157,9 +157,9 @@ func (r ranges) listOnce(ctx context.Context, ask offsetsRequest) (kadm.ListedOf
 }
 
 func (r ranges) at(ctx context.Context, flag, text string) (kadm.ListedOffsets, error) {
-	t, err := timetext.ParseTimeOrAgo(text, time.Now())
+	t, err := cmdline.TimeToRead(flag, text, time.Now(), io.Discard) // checkPeriod has warned
 	if err != nil {
-		return nil, exit.Usagef("--%s: %w", flag, err)
+		return nil, err
 	}
 	listed, err := r.list(ctx, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 		return r.Admin.ListOffsetsAfterMilli(ctx, t.UnixMilli(), topics...)
@@ -199,17 +199,18 @@ func (r ranges) begin(ctx context.Context, starts kadm.ListedOffsets) (func(end 
 
 // checkPeriod checks --since and --until, which may be empty.
 func checkPeriod(since, until string, now time.Time, warnings io.Writer) error {
-	from, err := timetext.ParseTimeOrAgo(cmp.Or(since, "0"), now)
+	from, err := cmdline.TimeToRead("since", cmp.Or(since, "0"), now, warnings)
 	if err != nil {
-		return exit.Usagef("--since: %w", err)
+		return err
 	}
 	if until != "" {
-		to, err := timetext.ParseTimeOrAgo(until, now)
+		to, err := cmdline.TimeToRead("until", until, now, warnings)
 		if err != nil {
-			return exit.Usagef("--until: %w", err)
+			return err
 		}
 		if to.Before(from) {
-			return exit.Usagef("--until %s is before --since %s, so no record is between them", to.UTC().Format(time.RFC3339), from.UTC().Format(time.RFC3339))
+			fmt.Fprintf(warnings, "warning: --until %s is before --since %s, so no record is between them.\n",
+				to.UTC().Format(time.RFC3339), from.UTC().Format(time.RFC3339))
 		}
 	}
 	if timetext.IsFuture(from, now) {

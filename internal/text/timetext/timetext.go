@@ -4,6 +4,7 @@ package timetext
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -32,8 +33,15 @@ const (
 	mostMS  = 9_999_999_999_999
 )
 
-// Parse reads a date with an optional time and zone, or milliseconds since 1970. It refuses a number that probably
-// means something else, and a year long before 1970. These errors begin with the text, and say what to write.
+// UnlikelyError is the error for a valid time that is probably a mistake. It begins with the text, and says what to write.
+type UnlikelyError struct {
+	Time  time.Time // what the text means if it is no mistake
+	Bound bool      // the text is 1 or the largest number, which scripts use for the beginning and for no end
+	error
+}
+
+// Parse reads a date with an optional time and zone, or milliseconds since 1970. It returns an [*UnlikelyError] for a number
+// that probably means something else, and for a year long before 1970.
 func Parse(text string) (time.Time, error) {
 	withT := text
 	if n := len(time.DateOnly); strings.IndexByte(text, ' ') == n {
@@ -45,7 +53,8 @@ func Parse(text string) (time.Time, error) {
 			continue
 		}
 		if t.Year() < 1969 { // west of Greenwich, timestamp 0 is in 1969
-			return time.Time{}, fmt.Errorf("%s is before 1970, when the timestamps of records begin; check the year", text)
+			err := fmt.Errorf("%s is before 1970, when the timestamps of records begin; check the year", text)
+			return time.Time{}, &UnlikelyError{Time: Since1970(t), error: err}
 		}
 		return Since1970(t), nil
 	}
@@ -54,7 +63,7 @@ func Parse(text string) (time.Time, error) {
 		return time.Time{}, ErrNoTime
 	}
 	if err := checkMilliseconds(text, int64(n)); err != nil {
-		return time.Time{}, err
+		return time.Time{}, &UnlikelyError{Time: time.UnixMilli(int64(n)), Bound: n == 1 || n == math.MaxInt64, error: err}
 	}
 	return time.UnixMilli(int64(n)), nil
 }
@@ -82,7 +91,7 @@ func checkMilliseconds(text string, n int64) error {
 		unit, ms = "seconds", n*1000
 	case isMS(n / 1e3):
 		unit, ms = "microseconds", n/1e3
-	case isMS(n / 1e6):
+	case isMS(n/1e6) && n != math.MaxInt64:
 		unit, ms = "nanoseconds", n/1e6
 	default:
 		return fmt.Errorf("%s is in the year %d, because %s; write a date such as 2026-12-20T15:04:05Z", text, time.UnixMilli(n).UTC().Year(), rule)
