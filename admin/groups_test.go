@@ -61,11 +61,14 @@ func TestGroupsAndTheirLag(t *testing.T) {
 			must(t, err)
 			for _, lags := range [][]admin.GroupLag{usual, direct} {
 				expect(t, "[orders-0 2/5 orders-1 7/3] 3 [orders-0 1/5] 4", lagText(lags[0]), lags[0].Total(), lagText(lags[1]), lags[1].Total())
+				// Neither group has an offset for the empty partition 2.
+				expect(t, "map[] false map[orders:{1 3}] true", lags[0].Uncommitted, lags[0].IsPartial(), lags[1].Uncommitted, lags[1].IsPartial())
 			}
 		})
 	}
 	t.Run("totals", func(t *testing.T) {
-		expect(t, "map[billing:3 new:0 readers:4 workers:3]", admin.TotalLags(ctx, c.kadm, append(listed, consumerGroup("new"))))
+		totals, uncommitted := admin.TotalLags(ctx, c.kadm, append(listed, consumerGroup("new")))
+		expect(t, "map[billing:3 new:0 readers:4 workers:3] 1", totals, uncommitted)
 	})
 	t.Run("without rights", func(t *testing.T) {
 		guest := c.connect("guest")
@@ -77,7 +80,8 @@ func TestGroupsAndTheirLag(t *testing.T) {
 				t.Errorf("error %d is %v", i, err)
 			}
 		}
-		expect(t, "map[] -1", admin.TotalLags(ctx, kadm.NewClient(guest), listed), usual[0].Total())
+		totals, _ := admin.TotalLags(ctx, kadm.NewClient(guest), listed)
+		expect(t, "map[] -1", totals, usual[0].Total())
 	})
 	t.Run("offsets", func(t *testing.T) {
 		for _, test := range []struct {

@@ -17,8 +17,11 @@ import (
 // GroupLag says how far a consumer group is behind.
 type GroupLag struct {
 	Partitions []PartitionLag
-	Err        error // why the committed offsets are missing
-	complete   bool  // the lag is known wherever the group has an offset and the topic exists
+	// Uncommitted has the topics in which the group reads or commits, but lacks an offset for partitions with records.
+	// The lag leaves these out, because only the consumers know where they would begin.
+	Uncommitted map[string]Uncommitted
+	Err         error // why the committed offsets are missing
+	complete    bool  // the lag is known wherever the group has an offset and the topic exists
 }
 
 // PartitionLag is a partition for which a group has committed an offset, or which a member reads.
@@ -52,6 +55,9 @@ func (g GroupLag) Total() int64 {
 	return sum
 }
 
+// IsPartial reports whether the group may have more to read than Total says.
+func (g GroupLag) IsPartial() bool { return !g.complete || len(g.Uncommitted) > 0 }
+
 // Lags returns the lag of consumer groups in their order, each with sorted partitions. The number of requests does
 // not grow with the number of groups. The error says why some ends are unknown.
 func Lags(ctx context.Context, client *kadm.Client, groups ...Group) (lags []GroupLag, err error) {
@@ -68,16 +74,14 @@ func Lags(ctx context.Context, client *kadm.Client, groups ...Group) (lags []Gro
 		}
 		lags = append(lags, lag)
 	}
-	var ends kadm.ListedOffsets
-	if len(topics) > 0 { // else the client would list all
-		ends, err = client.ListEndOffsets(ctx, topics.Topics()...)
-	}
+	logs := ListLogs(ctx, client, topics.Topics()...)
 	for i := range lags {
 		lag := &lags[i]
 		lag.complete = lag.Err == nil && committed[groups[i].Name].Fetched.Ok()
-		lag.setEnds(ends)
+		lag.setEnds(logs.Ends)
 	}
-	return lags, err
+	addUncommitted(lags, logs)
+	return lags, logs.Err
 }
 
 // partitionsOf returns the partitions that have committed offsets or are assigned to members, sorted.
@@ -122,18 +126,22 @@ func isDeleted(err error) bool {
 }
 
 // TotalLags returns the lag of groups of all types, by name. It leaves out a group if a part of its lag is unknown.
+// uncommitted counts the groups whose lag leaves out partitions without a committed offset.
 // The number of requests does not grow with the number of groups.
-func TotalLags(ctx context.Context, client *kadm.Client, groups []Group) map[string]int64 {
+func TotalLags(ctx context.Context, client *kadm.Client, groups []Group) (totals map[string]int64, uncommitted int) {
 	consumers, queues := SplitGroups(groups)
-	totals := map[string]int64{}
+	totals = map[string]int64{}
 	lags, _ := Lags(ctx, client, consumers...) // a group with a missing end is not complete
 	for i, lag := range lags {
 		if lag.complete {
 			totals[consumers[i].Name] = max(lag.Total(), 0)
 		}
+		if len(lag.Uncommitted) > 0 {
+			uncommitted++
+		}
 	}
 	if len(queues) == 0 {
-		return totals
+		return totals, uncommitted
 	}
 	described, _ := client.DescribeShareGroupOffsets(ctx, Names(queues)...) // a missing group is left out
 	for name, g := range described {
@@ -150,5 +158,5 @@ func TotalLags(ctx context.Context, client *kadm.Client, groups []Group) map[str
 			totals[name] = total
 		}
 	}
-	return totals
+	return totals, uncommitted
 }

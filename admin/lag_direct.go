@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,26 +39,26 @@ func LagsAt(ctx context.Context, client *kgo.Client, groups []Group, metadata fu
 	}
 	asking.Wait()
 
-	ends := Offsets{}
+	topics := map[string]bool{}
 	for _, lag := range lags {
 		for _, p := range lag.Partitions {
-			ends.set(p.Topic, p.Partition, diagnose.Unknown)
+			topics[p.Topic] = true
 		}
 	}
-	if len(ends) == 0 {
-		return lags, nil
-	}
-	cluster, err := metadata(ctx)
-	if err != nil {
-		return lags, err
-	}
-	err = readEnds(ctx, client, cluster, ends)
-	for _, lag := range lags {
-		for i, p := range lag.Partitions {
-			lag.Partitions[i].End = ends[p.Topic][p.Partition]
+	var logs Logs
+	if len(topics) > 0 {
+		cluster, err := metadata(ctx)
+		if err != nil {
+			return lags, err
 		}
+		logs = listLogsAt(ctx, client, cluster, topics)
 	}
-	return lags, err
+	for i := range lags {
+		lags[i].complete = lags[i].Err == nil
+		lags[i].setEnds(logs.Ends)
+	}
+	addUncommitted(lags, logs)
+	return lags, logs.Err
 }
 
 // namedLag is the result for one group.
@@ -137,25 +138,46 @@ func failAll(groups []namedLag, err error) {
 	}
 }
 
-// readEnds asks the leaders for the partitions in ends, and stores their end offsets there.
-func readEnds(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, ends Offsets) error {
+// listLogsAt is like [ListLogs], but asks the leaders in the metadata of all topics.
+func listLogsAt(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, topics map[string]bool) (l Logs) {
 	led := byLeader[int32]{}
+	deleted := maps.Clone(topics)
 	for _, t := range metadata.Topics {
+		topic := text.OrEmpty(t.Topic)
+		delete(deleted, topic)
 		for _, p := range t.Partitions {
-			if _, wanted := ends[text.OrEmpty(t.Topic)][p.Partition]; wanted && p.Leader >= 0 {
-				led.add(p.Leader, text.OrEmpty(t.Topic), p.Partition)
+			if topics[topic] && p.Leader >= 0 {
+				led.add(p.Leader, topic, p.Partition)
 			}
 		}
 	}
+	var startErr, endErr error
+	var asking sync.WaitGroup
+	asking.Go(func() { l.Starts, startErr = listAtLeaders(ctx, client, led, Earliest) })
+	asking.Go(func() { l.Ends, endErr = listAtLeaders(ctx, client, led, Latest) })
+	asking.Wait()
+	l.Err = cmp.Or(endErr, startErr)
+	for topic := range deleted {
+		l.Ends[topic] = map[int32]kadm.ListedOffset{-1: {Err: kerr.UnknownTopicOrPartition}}
+	}
+	return l
+}
+
+// listAtLeaders asks each leader for the offsets of its partitions.
+func listAtLeaders(ctx context.Context, client *kgo.Client, led byLeader[int32], timestamp int64) (kadm.ListedOffsets, error) {
 	results, errs := AskAll(slices.Sorted(maps.Keys(led)), func(leader int32) (Offsets, error) {
-		return ListOffsets(ctx, client.Broker(int(leader)), led[leader], Latest, ReadUncommitted)
+		return ListOffsets(ctx, client.Broker(int(leader)), led[leader], timestamp, ReadUncommitted)
 	})
+	listed := kadm.ListedOffsets{}
 	for _, offsets := range results {
 		for topic, partitions := range offsets {
-			for partition, end := range partitions {
-				ends.set(topic, partition, end)
+			if listed[topic] == nil {
+				listed[topic] = map[int32]kadm.ListedOffset{}
+			}
+			for partition, offset := range partitions {
+				listed[topic][partition] = kadm.ListedOffset{Topic: topic, Partition: partition, Offset: offset}
 			}
 		}
 	}
-	return cmp.Or(errs...)
+	return listed, cmp.Or(errs...)
 }

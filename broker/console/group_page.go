@@ -14,7 +14,7 @@ import (
 type groupPage struct {
 	admin.Group
 	Epochs     bool // the group has epochs and target assignments
-	Lag        int64
+	Lag        lagSum
 	List       *list // of partitions
 	Partitions []admin.PartitionLag
 	Plots      *plots
@@ -40,7 +40,10 @@ func showGroup(r *request) error {
 	if group.Missing() && len(lag.Partitions) == 0 {
 		return problem{status: http.StatusNotFound, title: "There is no such group", text: "The group " + quote(name) + " does not exist, or this user may not see it."}
 	}
-	p := groupPage{Group: group, Epochs: group.Type == admin.ConsumerGroup, Lag: lag.Total()}
+	p := groupPage{Group: group, Epochs: group.Type == admin.ConsumerGroup, Lag: totalLag(lag)}
+	if omitted := lag.UncommittedText(); omitted != "" {
+		p.Notes = append(p.Notes, omitted)
+	}
 	if lag.Err != nil {
 		p.Notes = append(p.Notes, "The committed offsets are missing: "+explain(lag.Err)+".")
 	}

@@ -10,14 +10,29 @@ import (
 
 // groupList is what the user can see of all consumer groups.
 type groupList struct {
-	Groups []groupSummary           // by name
-	Lags   map[string]map[int]int64 // by topic and index of the group, if that has committed offsets there
+	Groups []groupSummary            // by name
+	Lags   map[string]map[int]lagSum // by topic and index of the group, if that has committed offsets there
 	Notes  []string
 }
 
 type groupSummary struct {
 	admin.Group
-	Lag int64 // of all partitions together; unknown if there is no committed offset
+	Lag lagSum
+}
+
+// lagSum is the lag of several partitions together.
+type lagSum struct {
+	Records int64 // unknown if there is no committed offset
+	Partial bool  // it leaves out partitions without a committed offset, or without a known end
+}
+
+func totalLag(lag admin.GroupLag) lagSum { return lagSum{lag.Total(), lag.IsPartial()} }
+
+func (s lagSum) String() string {
+	if s.Partial && s.Records != unknown {
+		return "≥\u00a0" + formatCount(s.Records)
+	}
+	return formatCount(s.Records)
 }
 
 // groups returns all consumer groups with their lag. It is at most some seconds old.
@@ -41,7 +56,7 @@ func (r *request) readGroups(ctx context.Context) (*groupList, error) {
 	if err != nil && len(listed) == 0 {
 		return nil, err
 	}
-	g := &groupList{Lags: map[string]map[int]int64{}}
+	g := &groupList{Lags: map[string]map[int]lagSum{}}
 	if err != nil {
 		g.Notes = append(g.Notes, "Some groups are missing: "+explain(err)+".")
 	}
@@ -49,16 +64,17 @@ func (r *request) readGroups(ctx context.Context) (*groupList, error) {
 	lags, err := admin.LagsAt(ctx, r.client, consumers, r.metadata)
 	var failures []error
 	for i, lag := range lags {
-		g.Groups = append(g.Groups, groupSummary{consumers[i], lag.Total()})
+		g.Groups = append(g.Groups, groupSummary{consumers[i], totalLag(lag)})
 		if lag.Err != nil {
 			failures = append(failures, lag.Err)
 		}
 		for _, p := range lag.Partitions {
 			if g.Lags[p.Topic] == nil {
-				g.Lags[p.Topic] = map[int]int64{}
+				g.Lags[p.Topic] = map[int]lagSum{}
 			}
 			sum, _ := g.lagIn(p.Topic, i)
-			g.Lags[p.Topic][i] = diagnose.AddKnown(sum, p.Lag())
+			partial := sum.Partial || p.Lag() == unknown || lag.Uncommitted[p.Topic].Partitions > 0
+			g.Lags[p.Topic][i] = lagSum{diagnose.AddKnown(sum.Records, p.Lag()), partial}
 		}
 	}
 	if n := len(failures); n > 0 {
@@ -70,9 +86,9 @@ func (r *request) readGroups(ctx context.Context) (*groupList, error) {
 }
 
 // lagIn returns the lag of a group in one topic, and whether the group has committed offsets there.
-func (g *groupList) lagIn(topic string, group int) (lag int64, committed bool) {
+func (g *groupList) lagIn(topic string, group int) (lag lagSum, committed bool) {
 	if lag, committed = g.Lags[topic][group]; !committed {
-		return unknown, false
+		return lagSum{Records: unknown}, false
 	}
 	return lag, true
 }

@@ -22,7 +22,7 @@ type groupRow struct {
 var groupOrders = map[string]order[groupSummary]{
 	"name":  {compare: func(a, b groupSummary) int { return strings.Compare(a.Name, b.Name) }},
 	"state": {compare: func(a, b groupSummary) int { return strings.Compare(a.State, b.State) }},
-	"lag":   bySize(func(g groupSummary) int64 { return g.Lag }),
+	"lag":   bySize(func(g groupSummary) int64 { return g.Lag.Records }),
 }
 
 func showGroups(r *request) error {

@@ -119,7 +119,8 @@ func (r *request) groupPlots(group string, coordinator int32) *plots {
 		fmt.Sprintf("The lag over time appears here %v after the group has committed its first offset, or has got another coordinator.", reading))
 	if s != nil {
 		samples := history.Merge(span, history.OfGroup, s)
-		p.Plots = append(p.Plots, newPlot("lag-over-time", "Lag over time", "The number of records that the group has still to read, in all partitions.", amount, span, samples, []string{"Lag"}, 0))
+		p.Plots = append(p.Plots, newPlot("lag-over-time", "Lag over time",
+			"The number of records that the group has still to read, in the partitions for which it has committed an offset.", amount, span, samples, []string{"Lag"}, 0))
 	}
 	return p
 }

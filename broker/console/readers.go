@@ -22,7 +22,7 @@ type readerRow struct {
 	State   string    // of a consumer group
 	Queue   *queueRow // nil for a consumer group
 	Members int       // of a consumer group, those with partitions of the topic; of a queue, all workers
-	Lag     int64     // in this topic
+	Lag     lagSum    // in this topic
 }
 
 // readers returns the groups that have committed offsets in a topic or have its partitions assigned, and the
@@ -34,7 +34,9 @@ func (r *request) readers(topic string) readers {
 	reads.Go(func() { queues = r.queuesReading(topic) })
 	reads.Wait()
 	rows := append(groups.Rows, queues.Rows...)
-	slices.SortFunc(rows, func(a, b readerRow) int { return cmp.Or(cmp.Compare(b.Lag, a.Lag), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(rows, func(a, b readerRow) int {
+		return cmp.Or(cmp.Compare(b.Lag.Records, a.Lag.Records), cmp.Compare(a.Name, b.Name))
+	})
 	shown := min(len(rows), rowsPerPage)
 	return readers{Rows: rows[:shown], More: len(rows) - shown, Notes: slices.Concat(groups.Notes, queues.Notes)}
 }
@@ -81,7 +83,7 @@ func (r *request) queuesReading(topic string) (found readers) {
 		}
 		part := diagnose.Queue{Partitions: slices.DeleteFunc(slices.Clone(q.Partitions), func(p diagnose.QueuePartition) bool { return p.Topic != topic })}
 		if len(part.Partitions) > 0 {
-			found.Rows = append(found.Rows, readerRow{Name: q.Name, Queue: q, Members: q.Workers, Lag: part.Total().Lag})
+			found.Rows = append(found.Rows, readerRow{Name: q.Name, Queue: q, Members: q.Workers, Lag: lagSum{Records: part.Total().Lag}})
 		}
 	}
 	return found

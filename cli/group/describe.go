@@ -23,7 +23,7 @@ type Described struct {
 	State       string           `json:"state"`
 	Assignor    string           `json:"assignor"` // how partitions are given to members
 	Coordinator int32            `json:"coordinator"`
-	Lag         int64            `json:"lag"` // of all partitions together
+	Lag         int64            `json:"lag"` // of all partitions with a committed offset
 	Members     []groupMember    `json:"members"`
 	Partitions  []groupPartition `json:"partitions"`
 
@@ -31,8 +31,9 @@ type Described struct {
 	Epoch           *int32 `json:"epoch,omitempty"`
 	AssignmentEpoch *int32 `json:"assignmentEpoch,omitempty"`
 
-	Queue    *describedQueue `json:"queue,omitempty"` // of a share group
-	warnings []string
+	Queue      *describedQueue `json:"queue,omitempty"` // of a share group
+	warnings   []string
+	partialLag bool // the group may have more to read than Lag
 }
 
 type groupMember struct {
@@ -85,7 +86,10 @@ func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Descri
 			})
 		}
 	}
-	g.Lag = max(lags[0].Total(), 0)
+	g.Lag, g.partialLag = max(lags[0].Total(), 0), lags[0].IsPartial()
+	if omitted := lags[0].UncommittedText(); omitted != "" {
+		g.warnings = append(g.warnings, fmt.Sprintf("group %s: %s", name, omitted))
+	}
 	return g, explain.For(lags[0].Err, "", "group %s", name)
 }
 
@@ -167,7 +171,11 @@ func (g *Described) summary() string {
 	if g.Queue != nil {
 		return g.queueSummary()
 	}
-	line := fmt.Sprintf("%s is in the state %s, with %s and a lag of %d", g.Name, g.State, text.Count(len(g.Members), "member"), g.Lag)
+	lag := fmt.Sprint(g.Lag)
+	if g.partialLag {
+		lag = "at least " + lag
+	}
+	line := fmt.Sprintf("%s is in the state %s, with %s and a lag of %s", g.Name, g.State, text.Count(len(g.Members), "member"), lag)
 	if g.Type == admin.ConsumerGroup {
 		line += fmt.Sprintf("; type consumer, assignor %s, group epoch %d, assignment epoch %d", g.Assignor, *g.Epoch, *g.AssignmentEpoch)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -87,9 +88,7 @@ In a pipe there are three columns: group, state and protocol. --lag adds the lag
 				}
 				table := output.NewTable(cmd.OutOrStdout(), "GROUP", "STATE", "PROTOCOL", "TYPE", "LAG")
 				if cmdline.WantsJSON(cmd) || !quiet && (withLag || table.Width > 0) {
-					if unknown := addLags(ctx, cl, found, listed); unknown > 0 {
-						fmt.Fprintf(cmd.ErrOrStderr(), "warning: the lag of %s is unknown; gracchus group describe shows more\n", text.Count(unknown, "group"))
-					}
+					addLags(ctx, cl, found, listed, cmd.ErrOrStderr())
 				}
 				if quiet {
 					table = output.NewTable(cmd.OutOrStdout(), "GROUP")
@@ -118,17 +117,23 @@ In a pipe there are three columns: group, state and protocol. --lag adds the lag
 	return list
 }
 
-// addLags sets the lag of each group for which all offsets are known. It returns how many groups have none.
-func addLags(ctx context.Context, cl connect.Cluster, groups []admin.Group, listed []Listed) (unknown int) {
+// addLags sets the lag of each group for which all offsets are known. It warns of lags that are unknown or partial.
+func addLags(ctx context.Context, cl connect.Cluster, groups []admin.Group, listed []Listed, notes io.Writer) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // the list is useful without them
 	defer cancel()
-	lags := admin.TotalLags(ctx, cl.Admin, groups)
+	lags, uncommitted := admin.TotalLags(ctx, cl.Admin, groups)
 	for i := range listed {
 		if lag, known := lags[listed[i].Name]; known {
 			listed[i].Lag = &lag
 		}
 	}
-	return len(listed) - len(lags)
+	if unknown := len(listed) - len(lags); unknown > 0 {
+		fmt.Fprintf(notes, "warning: the lag of %s is unknown; gracchus group describe shows more\n", text.Count(unknown, "group"))
+	}
+	if uncommitted > 0 {
+		fmt.Fprintf(notes, "warning: the lag of %s leaves out partitions without a committed offset; gracchus group describe shows more\n",
+			text.Count(uncommitted, "group"))
+	}
 }
 
 var groupTypes = []string{admin.ClassicGroup, admin.ConsumerGroup, admin.ShareGroup}

@@ -1,0 +1,74 @@
+package admin
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Uncommitted counts the partitions of a topic that have records, and for which a group has committed no offset.
+type Uncommitted struct {
+	Partitions int
+	Records    int64
+}
+
+// add adds a partition, or subtracts it if sign is −1. An empty one does not count.
+func (u *Uncommitted) add(logs Logs, topic string, partition int32, sign int) {
+	// Without its start offset, a partition may still have all records.
+	if records := logs.End(topic, partition) - max(logs.Start(topic, partition), 0); records > 0 {
+		u.Partitions += sign
+		u.Records += int64(sign) * records
+	}
+}
+
+// addUncommitted fills in GroupLag.Uncommitted. It subtracts each group's partitions from the whole topic, so many groups with
+// one offset each in a large topic take little time.
+func addUncommitted(lags []GroupLag, logs Logs) {
+	whole := map[string]Uncommitted{}
+	for topic, partitions := range logs.Ends {
+		var u Uncommitted
+		for partition := range partitions {
+			u.add(logs, topic, partition, 1)
+		}
+		whole[topic] = u
+	}
+	for i := range lags {
+		if lags[i].Err != nil { // the offsets are unknown, not absent
+			continue
+		}
+		rest := map[string]Uncommitted{}
+		for _, p := range lags[i].Partitions {
+			u, seen := rest[p.Topic]
+			if !seen {
+				u = whole[p.Topic]
+			}
+			if p.Committed >= 0 {
+				u.add(logs, p.Topic, p.Partition, -1)
+			}
+			rest[p.Topic] = u
+		}
+		maps.DeleteFunc(rest, func(_ string, u Uncommitted) bool { return u.Partitions == 0 })
+		lags[i].Uncommitted = rest
+	}
+}
+
+// UncommittedText says what the lag leaves out. It is "" if the group has an offset for each partition with records.
+func (g GroupLag) UncommittedText() string {
+	if len(g.Uncommitted) == 0 {
+		return ""
+	}
+	var sum Uncommitted
+	for _, u := range g.Uncommitted {
+		sum.Partitions += u.Partitions
+		sum.Records += u.Records
+	}
+	topics := slices.Sorted(maps.Keys(g.Uncommitted))
+	where := "topic " + topics[0]
+	if len(topics) > 1 {
+		where += " and " + text.Count(len(topics)-1, "other topic")
+	}
+	return fmt.Sprintf("The lag leaves out %s in %s of %s, where the group has committed no offset.",
+		text.Count(int(sum.Records), "record"), text.Count(sum.Partitions, "partition"), where)
+}
