@@ -68,6 +68,11 @@ func TestRetryRaisesTheDeliveryLimit(t *testing.T) {
 	wantSettings(t, "q", "share.delivery.count.limit=6")
 	wantWarning(t, "uses only 2 of its 3 waits", "group config q --max-deliveries 3"+waits(3))
 	wantSettings(t, "q", "share.delivery.count.limit=3")
+	for _, command := range []string{"group config q", "group create-queue q --topic jobs"} {
+		wantWarning(t, "uses only 2 of its 4 waits. Raise --max-deliveries", command+waits(4))
+		wantSettings(t, "q", "share.delivery.count.limit=3")
+	}
+	succeedLine(t, "", "group config q --delete-config share.delivery.count.limit")
 	wantWarning(t, "uses only 24 of its 30 waits", "group config q"+waits(30))
 	wantSettings(t, "q", "share.delivery.count.limit=25")
 	refused(t, exit.Failed, "at most 32 waits", strings.Fields("group config q"+waits(33))...)

@@ -11,6 +11,9 @@ var (
 	CheckQueueTopicWithoutWorkers = queueChecks.add("queue-topic-without-workers", onlyWarning,
 		"A queue has workers, but none of them subscribes to one of its topics, and that topic has jobs.",
 		"Add the topic to their subscription. Or stop them, and remove it with `gracchus group delete-offsets`.")
+	CheckQueuePriority = queueChecks.add("queue-priority", onlyWarning,
+		"A broker leads a partition of a queue, but none of a topic with a higher priority. So it delivers jobs while more urgent ones wait.",
+		"Give the topics the same leaders with `gracchus topic move`. After the restart of a broker, `gracchus topic elect` may be enough.")
 	CheckQueueDeadLetterTopic = queueChecks.add("queue-dead-letter-topic", eitherLevel,
 		"The dead letter topic is missing, or does not allow dead letters. It is a failure as soon as a letter waits.",
 		"Create the topic if it is missing, and give it `errors.deadletterqueue.group.enable=true`.")

@@ -35,7 +35,8 @@ func Holdups(q *Queue, now time.Time) []Problem {
 			What: fmt.Sprintf("Queue %s is paused, so its workers get no jobs.", q.Name),
 			Do:   "Restart the deliveries with gracchus group resume."}}
 	}
-	return slices.Concat(subscriptionProblems(q), limitProblems(q, now), longLockProblems(q, now), sharingProblems(q), waitProblems(q, now), lockTimeoutProblems(q), expiryProblems(q))
+	return slices.Concat(subscriptionProblems(q), PriorityProblems(q), limitProblems(q, now), longLockProblems(q, now), sharingProblems(q),
+		waitProblems(q, now), lockTimeoutProblems(q), expiryProblems(q))
 }
 
 // subscriptionProblems finds the topics with jobs that all workers of a queue leave out.

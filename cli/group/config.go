@@ -91,10 +91,10 @@ older than --ttl, the record is dropped. With --dead-letters a copy goes to the 
 dlq.GROUP. The command creates that topic, or lets an existing one take letters.
 --dead-letters=false turns them off.
 
-Each wait of --retry needs a further delivery, so the command raises a limit that is too low.
-If the brokers allow less, or you give --max-deliveries, it warns that the last waits are unused.
-A span for --lock ends --lock session. --priority warns of a topic that the queue does not read.
-If the brokers refuse a flag, the command changes nothing.`
+Each wait of --retry needs a further delivery, so the command raises a default limit that is too
+low. It keeps a limit that is set already, and warns if the last waits are unused.
+A span for --lock ends --lock session. --priority warns of a topic that the queue does not read,
+and of topics with different leaders. If the brokers refuse a flag, the command changes nothing.`
 
 // groupSettingsFlags are the flags that change the settings of a group.
 type groupSettingsFlags struct {
@@ -168,12 +168,16 @@ func (f *groupSettingsFlags) settings(cmd *cobra.Command, group string) (set []a
 // apply changes the settings of a group, and prepares its dead letter topic. The group reads these topics too, or
 // is about to.
 func (f *groupSettingsFlags) apply(ctx context.Context, c newtopic.Creator, notes io.Writer, topics []string, change *settingsChange) error {
-	group, hasPriority := change.group.Group, admin.HasProperty(change.set, groupconfig.TopicPriority)
+	group, newPriority := change.group.Group, admin.HasProperty(change.set, groupconfig.TopicPriority)
+	hasPriority := newPriority || len(topics) > 0 && len(change.list(groupconfig.TopicPriority)) > 0
 	if f.deadLetterTopic != "" || hasPriority {
 		topics = slices.Compact(slices.Sorted(slices.Values(append(queueTopics(ctx, c.Cluster, group), topics...))))
 	}
-	if hasPriority && len(topics) > 0 {
+	if newPriority && len(topics) > 0 {
 		change.checkPriority(topics)
+	}
+	if hasPriority && len(topics) > 0 {
+		change.checkLeaders(ctx, c.Cluster, topics)
 	}
 	if f.deadLetterTopic != "" {
 		if err := prepareDeadLetterTopic(ctx, c, f.deadLetterTopic, topics); err != nil {

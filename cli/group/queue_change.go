@@ -125,7 +125,7 @@ func (c *settingsChange) raise(ctx context.Context, name string, wanted int) (re
 }
 
 // fitDeliveries warns if a record would be given up before its last wait. With mayRaise it first raises the
-// delivery limit, unless the user has chosen one in this change.
+// delivery limit, unless the group has a limit of its own.
 func (c *settingsChange) fitDeliveries(ctx context.Context, mayRaise bool) (err error) {
 	const limit = groupconfig.DeliveryLimit
 	waits, before := len(c.list(groupconfig.RetryBackoff)), c.number(limit)
@@ -133,7 +133,7 @@ func (c *settingsChange) fitDeliveries(ctx context.Context, mayRaise bool) (err 
 		return nil
 	}
 	var refusal error
-	if mayRaise && !c.names(limit) {
+	if mayRaise && c.isOpen(limit) {
 		if refusal, err = c.raise(ctx, limit, waits+1); err != nil {
 			return err
 		}
@@ -179,16 +179,6 @@ func (c *settingsChange) addJobDefaults(ctx context.Context) error {
 			name, time.Duration(c.number(groupconfig.LockDuration))*time.Millisecond, defaultLock)
 	}
 	return err
-}
-
-// checkPriority warns if a new priority names a topic that the queue does not read.
-func (c *settingsChange) checkPriority(topics []string) {
-	for _, topic := range c.list(groupconfig.TopicPriority) {
-		if !slices.Contains(topics, topic) {
-			c.note("warning: the priority names the topic %s, which queue %s does not read. If the name is right, add it with: gracchus group create-queue %s --topic %[1]s",
-				topic, c.group.Group, text.ShellWord(c.group.Group))
-		}
-	}
 }
 
 // commit makes the change, and prints the notes.

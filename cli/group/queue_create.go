@@ -37,6 +37,9 @@ A new queue also has --prefetch auto and --lock 5m. If the brokers refuse these,
 warns. The queue then gets no prefetch, or the longest lock that they allow. No default replaces
 a value that "gracchus group config" has set before.
 
+With a priority, new topics get the brokers and the size of the queue's other topics, because
+each broker orders only its own jobs. --partitions and --replication-factor override the size.
+
 ` + queueSettingsHelp + `
 
 You can repeat the command. It then changes only the settings that you name, and the queue
@@ -115,7 +118,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c newtopic.Creator
 	if err != nil {
 		return err
 	}
-	if err := c.CreateAll(ctx, missing, nil); err != nil {
+	if err := createQueueTopics(ctx, c, change, topics, missing); err != nil {
 		return err
 	}
 	plan, err := planStart(ctx, c.Cluster, name, exists, topics, offsetreset.Target{Earliest: !latest, Latest: latest})

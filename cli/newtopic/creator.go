@@ -217,10 +217,8 @@ func (c Creator) ForTargets(ctx context.Context, relay string, planned map[strin
 			return c, nil, err
 		}
 		for _, t := range metadata.Topics {
-			for _, p := range t.Partitions {
-				if n := int16(len(p.Replicas)); c.Size.Replicas < 0 || n < c.Size.Replicas { // a partition that moves has more
-					c.Size.Replicas = n
-				}
+			if len(t.Partitions) > 0 {
+				c.Size.Replicas = int16(fewestReplicas(t.Partitions))
 			}
 		}
 	}

@@ -1,0 +1,50 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// PriorityProblems finds the topics whose priority some brokers cannot follow. A broker compares only the partitions that it leads.
+// So each broker that leads a partition of a later topic must also lead one of every earlier topic.
+func PriorityProblems(q *Queue) (problems []Problem) {
+	leaders := map[string]map[int32]bool{}
+	for _, p := range q.Partitions {
+		if p.Leader < 0 {
+			return nil // another check reports this, and the next leader is unknown
+		}
+		if leaders[p.Topic] == nil {
+			leaders[p.Topic] = map[int32]bool{}
+		}
+		leaders[p.Topic][p.Leader] = true
+	}
+	for _, topic := range strings.Fields(strings.ReplaceAll(q.Settings[groupconfig.TopicPriority], ",", " ")) {
+		own, isRead := leaders[topic]
+		if !isRead {
+			continue
+		}
+		delete(leaders, topic) // only later topics are left
+		var partitions []string
+		for _, p := range q.Partitions {
+			if _, isLater := leaders[p.Topic]; isLater && !own[p.Leader] {
+				partitions = append(partitions, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+			}
+		}
+		if len(partitions) == 0 {
+			continue
+		}
+		problems = append(problems, Problem{Level: Warning, Check: CheckQueuePriority,
+			What: fmt.Sprintf("In queue %s, the jobs of topic %s do not come before those of %s, because the topics have different leaders.",
+				q.Name, topic, number(len(partitions), "partition", "partitions")),
+			Do: fmt.Sprintf("Let a leader of %s (broker %s) lead each partition of the later topics: gracchus topic move TOPIC --partition N --to BROKERS "+
+				"makes the first broker the leader. If a broker has restarted, run gracchus topic elect first.",
+				topic, text.Join(slices.Sorted(maps.Keys(own)), " or ")),
+		}.affecting(partitions))
+	}
+	return problems
+}
