@@ -1,29 +1,39 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cli/kubernetes/kubeapi"
 	"github.com/gracchus-mq/gracchus/cli/kubernetes/podconfig"
 )
 
-// health is what a broker says about itself. A broker that does not respond is neither idle nor safe to stop.
+// health is what a broker says about itself. Only its own, well-formed response makes it idle or safe to stop:
+// a network policy can refuse a connection, and a proxy can respond with any status.
 type health struct {
 	idle   bool // it certainly serves no clients
 	safe   bool
 	reason string // why it is not safe to stop
 }
 
+// idleStates are the states of /readyz in which a broker's listeners serve no clients.
+var idleStates = []string{"not running", "starting", "recovering logs", "stopping"}
+
 // healthClient uses no proxy. The broker needs up to 10 seconds for /safe-to-stop.
-var healthClient = http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+var healthClient = http.Client{
+	Timeout:       15 * time.Second,
+	Transport:     &http.Transport{DisableKeepAlives: true},
+	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+}
 
 func askBroker(ctx context.Context, pod kubeapi.Pod) health {
 	if pod.Status.PodIP == "" {
@@ -33,31 +43,66 @@ func askBroker(ctx context.Context, pod kubeapi.Pod) health {
 }
 
 func askHealth(ctx context.Context, url string) health {
-	status, _, err := get(ctx, url+"/readyz")
-	if errors.Is(err, syscall.ECONNREFUSED) || status == http.StatusServiceUnavailable {
-		return health{idle: true, reason: "the broker serves no clients"}
-	}
-	var lines []string
-	if err == nil {
-		status, lines, err = get(ctx, url+"/safe-to-stop")
-	}
+	ready, err := check(ctx, url+"/readyz")
 	if err != nil {
-		return health{reason: "the broker does not respond: " + err.Error()}
+		return unknownHealth(err)
 	}
-	const shownLines = 6 // the reason, and five partitions
-	return health{safe: status == http.StatusOK, reason: strings.Join(lines[:min(len(lines), shownLines)], "; ")}
+	if ready.OK != nil && !*ready.OK && slices.Contains(idleStates, ready.State) {
+		return health{idle: true, reason: "the broker is " + ready.State}
+	}
+	safety, err := check(ctx, url+"/safe-to-stop")
+	if err != nil {
+		return unknownHealth(err)
+	}
+	if safety.Safe != nil && *safety.Safe {
+		return health{safe: true}
+	}
+	const shownPartitions = 5
+	reason := "not safe to stop: " + safety.Reason
+	for _, p := range safety.Partitions[:min(len(safety.Partitions), shownPartitions)] {
+		reason += fmt.Sprintf("; %s-%d: the minimum is %d, and without this broker in sync are %v",
+			p.Topic, p.Partition, p.MinInSync, p.InSyncWithoutThisBroker)
+	}
+	return health{reason: reason}
 }
 
-func get(ctx context.Context, url string) (status int, lines []string, err error) {
+func unknownHealth(err error) health {
+	return health{reason: fmt.Sprintf("the broker cannot be asked whether it is safe to stop: %v. A network policy must allow the pods "+
+		"with app.kubernetes.io/component=upgrade to reach port %d. If the broker hangs, delete its pod", err, podconfig.HTTPPort)}
+}
+
+// checkResult is the JSON of /readyz, which has OK, or of /safe-to-stop, which has Safe.
+type checkResult struct {
+	OK, Safe      *bool
+	State, Reason string
+	Partitions    []struct {
+		Topic                   string
+		Partition, MinInSync    int
+		InSyncWithoutThisBroker []int
+	}
+}
+
+// check returns an error unless the response is a broker's, and its status agrees with its body.
+func check(ctx context.Context, url string) (result checkResult, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return 0, nil, err
+		return result, err
 	}
+	req.Header.Set("Accept", "application/json")
 	resp, err := healthClient.Do(req)
 	if err != nil {
-		return 0, nil, err
+		return result, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
-	return resp.StatusCode, strings.Split(strings.TrimSpace(string(body)), "\n"), err
+	if err != nil {
+		return result, err
+	}
+	if json.Unmarshal(body, &result) == nil {
+		yes := cmp.Or(result.Safe, result.OK)
+		if yes != nil && (*yes && resp.StatusCode == http.StatusOK || !*yes && resp.StatusCode == http.StatusServiceUnavailable) {
+			return result, nil
+		}
+	}
+	return checkResult{}, fmt.Errorf("%s responds with %s and %.80q", url, resp.Status, strings.TrimSpace(string(body)))
 }

@@ -39,6 +39,11 @@ func checkInSync(metadata kadm.Metadata, id int32) error {
 	if !slices.Contains(metadata.Brokers.NodeIDs(), id) {
 		return fmt.Errorf("broker %d has not joined the cluster", id)
 	}
+	for _, topic := range metadata.Topics.Sorted() {
+		if topic.Err != nil && len(topic.Partitions) == 0 {
+			return fmt.Errorf("the replicas of topic %s are unknown: %w", topic.Topic, topic.Err)
+		}
+	}
 	var behind []string
 	metadata.Topics.EachPartition(func(p kadm.PartitionDetail) {
 		if p.Leader >= 0 && slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id) {

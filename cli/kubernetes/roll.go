@@ -58,7 +58,7 @@ func (j job) takeStep(ctx context.Context) (set kubeapi.StatefulSet, next step, 
 	if err != nil {
 		return set, next, err
 	}
-	next = nextStep(set, pods, j.spec.Maintenance, func(pod kubeapi.Pod) health { return askBroker(ctx, pod) })
+	next = nextStep(set, pods, func(pod kubeapi.Pod) health { return askBroker(ctx, pod) })
 	switch next.action {
 	case evict:
 		err = j.api.Evict(ctx, next.pod)

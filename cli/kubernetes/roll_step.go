@@ -2,8 +2,10 @@ package kubernetes
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gracchus-mq/gracchus/cli/kubernetes/kubeapi"
 )
@@ -32,7 +34,7 @@ func waitFor(format string, args ...any) step {
 
 // nextStep decides how a rolling restart continues. Outside of maintenance, it stops one of several serving brokers
 // only if the broker says that it is safe to stop. It stops a ready one only if all pods are ready.
-func nextStep(set kubeapi.StatefulSet, pods []kubeapi.Pod, maintenance bool, ask func(kubeapi.Pod) health) step {
+func nextStep(set kubeapi.StatefulSet, pods []kubeapi.Pod, ask func(kubeapi.Pod) health) step {
 	if !set.Observed() {
 		return waitFor("Kubernetes has not seen the new StatefulSet yet.")
 	}
@@ -42,24 +44,29 @@ func nextStep(set kubeapi.StatefulSet, pods []kubeapi.Pod, maintenance bool, ask
 	})
 
 	// Broken pods go first. So a corrected upgrade or a rollback repairs what a wrong one has done.
+	var stuck string // why a pod that is not ready must stay
 	for _, pod := range outdated {
-		if maintenance {
-			return step{remove, pod, fmt.Sprintf("Stopping %s for maintenance.", pod.Metadata.Name)}
+		name := pod.Metadata.Name
+		switch {
+		case inMaintenance(set.Spec.Template.Metadata): // not the Job's own values, which a later upgrade may have replaced
+			return step{remove, pod, fmt.Sprintf("Stopping %s for maintenance.", name)}
+		case inMaintenance(pod.Metadata), !pod.Ready() && pod.IsDown(brokerContainer):
+			return step{remove, pod, fmt.Sprintf("Replacing %s, which runs no broker.", name)}
+		case pod.Ready():
+			continue
 		}
-		h := health{idle: true}
-		if pod.Runs(brokerContainer) {
-			h = ask(pod)
-		}
-		if h.idle {
-			return step{remove, pod, fmt.Sprintf("Replacing %s, which serves no clients.", pod.Metadata.Name)}
-		}
-		if h.safe && !pod.Ready() && !slices.ContainsFunc(pods, kubeapi.Pod.Terminating) {
-			return step{remove, pod, fmt.Sprintf("Replacing %s, which is not ready and is safe to stop.", pod.Metadata.Name)}
+		switch h := ask(pod); {
+		case h.idle:
+			return step{remove, pod, fmt.Sprintf("Replacing %s, which serves no clients.", name)}
+		case !h.safe:
+			stuck = fmt.Sprintf("The Job cannot replace %s: %s", name, h.reason)
+		case !slices.ContainsFunc(pods, kubeapi.Pod.Terminating):
+			return step{remove, pod, fmt.Sprintf("Replacing %s, which is not ready and is safe to stop.", name)}
 		}
 	}
 
 	if reason := unsettled(set, pods); reason != "" {
-		return waitFor("%s", reason)
+		return waitFor("%s", strings.TrimSpace(reason+" "+stuck))
 	}
 	if len(outdated) == 0 {
 		return step{action: done, reason: "All pods are up to date and ready."}
@@ -72,6 +79,12 @@ func nextStep(set kubeapi.StatefulSet, pods []kubeapi.Pod, maintenance bool, ask
 		return waitFor("%s: %s", pod.Metadata.Name, h.reason)
 	}
 	return step{evict, pod, fmt.Sprintf("Restarting %s, which is safe to stop.", pod.Metadata.Name)}
+}
+
+// inMaintenance reports whether a pod, or a template of pods, has maintenance=true. Any release may have written it.
+func inMaintenance(pod kubeapi.Metadata) bool {
+	var spec struct{ Maintenance bool }
+	return json.Unmarshal([]byte(pod.Annotations["gracchus/spec"]), &spec) == nil && spec.Maintenance
 }
 
 // unsettled says why the StatefulSet does not have exactly its pods, all of them ready. It returns "" if it has.

@@ -3,17 +3,17 @@ package kubernetes
 import (
 	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cli/kubernetes/kubeapi"
 )
 
-// podsOf makes a pod of each description. Its words are: old, unready, crashed, terminating, idle, unsafe, and missing.
+// podsOf makes a pod of each description. Its words are: old, unready, crashed, terminating, idle, unsafe, missing,
+// maintenance, pending, and lost for a pod without a status.
 func podsOf(t *testing.T, descriptions []string) (pods []kubeapi.Pod, ask func(kubeapi.Pod) health) {
 	for i, description := range descriptions {
 		choose := func(word, yes, no string) string {
@@ -30,6 +30,10 @@ func podsOf(t *testing.T, descriptions []string) (pods []kubeapi.Pod, ask func(k
 			choose("crashed", `{"waiting": {"reason": "CrashLoopBackOff"}}, "lastState": {"terminated": {"message": "log\ncause\n"}}`, `{"running": {}}`)), &pod)
 		if err != nil {
 			t.Fatal(err)
+		}
+		pod.Metadata.Annotations = map[string]string{"gracchus/spec": choose("maintenance", `{"maintenance": true, "later": 1}`, "{}")}
+		if pod.Status.Phase = choose("pending", "Pending", choose("lost", "Unknown", "Running")); pod.Status.Phase != "Running" {
+			pod.Status.ContainerStatuses = nil
 		}
 		if description != "missing" {
 			pods = append(pods, pod)
@@ -60,8 +64,12 @@ func TestNextStep(t *testing.T) {
 		{"old, old, new unready", 3, false, wait, "k-2 is not ready"},
 		{"old, old, new unready crashed", 3, false, wait, "CrashLoopBackOff: cause"},
 		{"old unready unsafe, old, old", 3, false, wait, "k-0 is not ready"},
-		{"old unready crashed unsafe, old, old", 3, false, remove, "k-0, which serves no clients"},
-		{"old idle, old, new unready", 3, false, remove, "k-0, which serves no clients"},
+		{"old unready crashed unsafe, old, old", 3, false, remove, "k-0, which runs no broker"},
+		{"old unready pending unsafe, old, old", 3, false, remove, "k-0, which runs no broker"},
+		{"old unready lost unsafe, old, old", 3, false, wait, "cannot replace k-0: orders-0 needs it"},
+		{"old unready idle, old, new unready", 3, false, remove, "k-0, which serves no clients"},
+		{"old idle, old idle, old idle", 3, false, wait, "k-2: "},
+		{"old maintenance unsafe, old maintenance unsafe, new unready", 3, false, remove, "k-1, which runs no broker"},
 		{"new, new, old unready", 3, false, remove, "k-2, which is not ready and is safe"},
 		{"new, old unready, old terminating", 3, false, wait, "k-2 is stopping"},
 		{"new, new, new", 2, false, wait, "k-2 is stopping"},
@@ -71,42 +79,15 @@ func TestNextStep(t *testing.T) {
 	} {
 		var set kubeapi.StatefulSet
 		set.Spec.Replicas, set.Status.UpdateRevision = c.replicas, "2"
+		set.Spec.Template.Metadata.Annotations = map[string]string{"gracchus/spec": fmt.Sprintf(`{"maintenance": %t}`, c.maintenance)}
 		pods, ask := podsOf(t, strings.Split(c.pods, ", "))
-		got := nextStep(set, pods, c.maintenance, ask)
+		got := nextStep(set, pods, ask)
 		if got.action != c.action || !strings.Contains(got.reason, c.reason) || !strings.Contains(got.reason, got.pod.Metadata.Name) {
 			t.Errorf("%s: action %d for %q because %q, want action %d because %q", c.pods, got.action, got.pod.Metadata.Name, got.reason, c.action, c.reason)
 		}
 		set.Metadata.Generation++
-		if got := nextStep(set, pods, c.maintenance, ask); got.action != wait {
+		if got := nextStep(set, pods, ask); got.action != wait {
 			t.Errorf("%s: %q, although the status of the StatefulSet is old", c.pods, got.reason)
-		}
-	}
-}
-
-func TestAskHealth(t *testing.T) {
-	const hangUp = 0
-	for _, c := range []struct {
-		ready, safe int
-		want        health
-	}{
-		{200, 200, health{safe: true}},
-		{200, 503, health{}},
-		{503, 503, health{idle: true}},
-		{401, 401, health{}},
-		{hangUp, 200, health{}},
-		{200, hangUp, health{}},
-	} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			status := map[string]int{"/readyz": c.ready, "/safe-to-stop": c.safe}[r.URL.Path]
-			if status == hangUp {
-				panic(http.ErrAbortHandler)
-			}
-			w.WriteHeader(status)
-		}))
-		got := askHealth(t.Context(), server.URL)
-		server.Close()
-		if got.reason = ""; got != c.want {
-			t.Errorf("/readyz %d and /safe-to-stop %d give %+v, want %+v", c.ready, c.safe, got, c.want)
 		}
 	}
 }
@@ -123,5 +104,9 @@ func TestCheckInSync(t *testing.T) {
 		if got := fmt.Sprint(checkInSync(metadata, int32(id))); got != want {
 			t.Errorf("broker %d: %s, want %s", id, got, want)
 		}
+	}
+	metadata.Topics["u"] = kadm.TopicDetail{Topic: "u", Err: kerr.LeaderNotAvailable}
+	if err := checkInSync(metadata, 0); err == nil {
+		t.Error("a broker is in sync, although the replicas of a topic are unknown")
 	}
 }

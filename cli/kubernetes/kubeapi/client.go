@@ -86,22 +86,20 @@ func (c *Client) Pods(ctx context.Context, set StatefulSet) ([]Pod, error) {
 	return list.Items, err
 }
 
-// Delete deletes a pod. It leaves a newer pod with the same name alone.
+// Delete deletes a pod. It fails if the pod has changed since it was read, because the reason for the deletion may be gone.
 func (c *Client) Delete(ctx context.Context, pod Pod) error {
-	return c.do(ctx, http.MethodDelete, c.podsPath()+"/"+pod.Metadata.Name, deleteOptions(pod), nil)
+	options := map[string]any{"preconditions": map[string]any{"uid": pod.Metadata.UID, "resourceVersion": pod.Metadata.ResourceVersion}}
+	return c.do(ctx, http.MethodDelete, c.podsPath()+"/"+pod.Metadata.Name, options, nil)
 }
 
-// Evict is like Delete, but it fails if the pod's disruption budget is used up.
+// Evict deletes a pod, unless its disruption budget is used up. It leaves a newer pod with the same name alone.
 func (c *Client) Evict(ctx context.Context, pod Pod) error {
 	eviction := map[string]any{
 		"apiVersion": "policy/v1", "kind": "Eviction",
-		"metadata": map[string]any{"name": pod.Metadata.Name}, "deleteOptions": deleteOptions(pod),
+		"metadata":      map[string]any{"name": pod.Metadata.Name},
+		"deleteOptions": map[string]any{"preconditions": map[string]any{"uid": pod.Metadata.UID}},
 	}
 	return c.do(ctx, http.MethodPost, c.podsPath()+"/"+pod.Metadata.Name+"/eviction", eviction, nil)
-}
-
-func deleteOptions(pod Pod) map[string]any {
-	return map[string]any{"preconditions": map[string]any{"uid": pod.Metadata.UID}}
 }
 
 func (c *Client) podsPath() string { return "/api/v1/namespaces/" + c.namespace + "/pods" }

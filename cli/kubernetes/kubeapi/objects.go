@@ -13,6 +13,7 @@ import (
 type Metadata struct {
 	Name              string
 	UID               string
+	ResourceVersion   string
 	Generation        int64
 	DeletionTimestamp string
 	Labels            map[string]string
@@ -28,6 +29,7 @@ type StatefulSet struct {
 	Spec     struct {
 		Replicas int
 		Selector struct{ MatchLabels map[string]string }
+		Template struct{ Metadata Metadata }
 	}
 	Status struct {
 		ObservedGeneration int64
@@ -51,7 +53,7 @@ func (s StatefulSet) selector() string {
 type Pod struct {
 	Metadata Metadata
 	Status   struct {
-		PodIP                                    string
+		Phase, PodIP                             string
 		Conditions                               []struct{ Type, Status, Message string }
 		InitContainerStatuses, ContainerStatuses []ContainerStatus
 	}
@@ -81,14 +83,14 @@ func (p Pod) Ready() bool {
 	return false
 }
 
-// Runs reports whether a container of the pod runs.
-func (p Pod) Runs(container string) bool {
+// IsDown reports whether the status says that a container waits or has ended. A missing status does not say that.
+func (p Pod) IsDown(container string) bool {
 	for _, c := range p.Status.ContainerStatuses {
 		if c.Name == container {
-			return c.State.Running != nil
+			return c.State.Waiting != nil || c.State.Terminated != nil
 		}
 	}
-	return false
+	return p.Status.Phase == "Pending" || p.Status.Phase == "Failed" // no node has taken the pod, or the node has rejected it
 }
 
 // Obstacle says why the pod does not run, such as ImagePullBackOff. It returns "" if Kubernetes names no reason.
