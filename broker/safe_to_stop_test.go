@@ -13,6 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/health"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
 func TestSafeToStopInBubble(t *testing.T) {
@@ -73,6 +75,21 @@ func TestSafeToStopInBubble(t *testing.T) {
 		createReplicated(t, c, "only-here", "1", 3)
 		inSync("only-here", 1)
 		expect(3, "only-here")
+
+		// A state that cannot be read does not show that the partition can do without the broker.
+		zk, path := brokers[1].parts.zk.Session(), zkmeta.PartitionStatePath(protocol.TopicPartition{Topic: "only-here"})
+		state, err := zk.Do1(t.Context(), 0, session.Get(path, nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, data := range [][]byte{[]byte("damaged"), state.Data} {
+			if _, err := zk.Do1(t.Context(), 0, session.Set(path, data, session.AnyVersion)); err != nil {
+				t.Fatal(err)
+			}
+			if report := brokers[3].parts.health.SafeToStop(t.Context()); report.Yes || !strings.Contains(report.Text, "only-here") {
+				t.Errorf("with the state %s: %s", data, report.Text)
+			}
+		}
 
 		stop(t, brokers[3])
 		inSync("two-of-three", 2)

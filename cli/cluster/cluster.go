@@ -222,6 +222,9 @@ func checkNoZooKeeper(ctx context.Context, cmd *cobra.Command, cl moves.Cluster,
 
 // checkEmptied says whether brokers can stop for good. Topics may have been created on them during the moves.
 func checkEmptied(cmd *cobra.Command, s *moves.State, ids []int32) error {
+	if s.Incomplete != nil {
+		return fmt.Errorf("the brokers may still have replicas, because %w; run the command again", s.Incomplete)
+	}
 	topics := s.Topics()
 	for _, id := range ids {
 		for _, p := range s.Partitions {
@@ -233,6 +236,9 @@ func checkEmptied(cmd *cobra.Command, s *moves.State, ids []int32) error {
 		if b == nil {
 			fmt.Fprintf(cmd.ErrOrStderr(), "Broker %d has no replicas.\n", id)
 			continue
+		}
+		if b.Err != nil {
+			return fmt.Errorf("broker %d may still have logs, because it has not reported them: %w; run the command again", id, b.Err)
 		}
 		var hidden []string
 		for log := range b.Replicas {

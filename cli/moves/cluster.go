@@ -40,6 +40,8 @@ type State struct {
 	Controller int32
 	Brokers    []*Broker // those that run, by id
 	Partitions []plan.Partition
+	// Incomplete says why Partitions lacks those of a topic. It is nil if all are there.
+	Incomplete error
 }
 
 // Broker is a broker that runs.
@@ -130,6 +132,9 @@ func (c Cluster) metadata(ctx context.Context, from kmsg.Requestor) (*State, err
 		return nil, kerr.BrokerNotAvailable
 	}
 	for _, t := range resp.Topics {
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil && err != kerr.UnknownTopicOrPartition && len(t.Partitions) == 0 {
+			s.Incomplete = fmt.Errorf("the replicas of topic %s are unknown: %w", text.OrEmpty(t.Topic), err)
+		}
 		for _, p := range t.Partitions {
 			s.Partitions = append(s.Partitions, plan.Partition{ID: plan.ID{Topic: text.OrEmpty(t.Topic), Partition: p.Partition}, Replicas: p.Replicas, ISR: p.ISR, Leader: p.Leader})
 		}

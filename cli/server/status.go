@@ -239,11 +239,22 @@ func (c *healthClient) ask(ctx context.Context, path string) (a healthResponse, 
 			a.yes, a.text = resp.StatusCode == http.StatusOK, text
 		case !json.Valid(body):
 			return a, fmt.Errorf("%s is not the HTTP port of a Gracchus broker: %s responds without JSON; name the port with --url", c.url, path)
+		case resp.StatusCode == http.StatusOK && !saysYes(body):
+			return a, fmt.Errorf("%s is not the HTTP port of a Gracchus broker: %s responds with other JSON; name the port with --url", c.url, path)
 		default:
 			a.json = json.RawMessage(text)
+			if a.yes && resp.StatusCode != http.StatusOK {
+				a.yes, a.text = false, "the response has just changed; ask again"
+			}
 		}
 	}
 	return a, nil
+}
+
+// saysYes reports whether body is the JSON of a health check that has passed. Any program can respond with the status 200.
+func saysYes(body []byte) bool {
+	var result struct{ OK, Safe bool }
+	return json.Unmarshal(body, &result) == nil && (result.OK || result.Safe)
 }
 
 // get reads a response. The error wraps errNoResponse if there was none.

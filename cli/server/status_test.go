@@ -2,7 +2,10 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -69,5 +72,30 @@ func TestStatusTellsBrokersOfOneMachineApart(t *testing.T) {
 				t.Errorf("exit code %d, want %d; error %v, output %s", h.exitCode(true), test.code, err, h.text())
 			}
 		})
+	}
+}
+
+func TestOnlyTheBrokersOwnWordMakesItSafeToStop(t *testing.T) {
+	for name, test := range map[string]struct {
+		status int // of the JSON of /safe-to-stop; all other responses have 200
+		json   string
+		safe   bool
+	}{
+		"a broker":                     {200, `{"ok": true, "safe": true}`, true},
+		"another program":              {200, `{"status": "up"}`, false},
+		"no object":                    {200, `true`, false},
+		"unsafe at the second request": {503, `{"ok": true, "safe": false}`, false},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/safe-to-stop" && r.Header.Get("Accept") == "application/json" {
+				w.WriteHeader(test.status)
+			}
+			fmt.Fprint(w, test.json)
+		}))
+		h, err := (&healthClient{url: server.URL}).all(t.Context())
+		server.Close()
+		if safe := err == nil && h.exitCode(true) == 0; safe != test.safe {
+			t.Errorf("%s: exit code %d, error %v", name, h.exitCode(true), err)
+		}
 	}
 }

@@ -3,12 +3,14 @@ package health
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -96,6 +98,11 @@ func (s *Safety) check(ctx context.Context) SafetyReport {
 	states, err := s.Topics.PartitionStates(ctx, here)
 	if err != nil {
 		return SafetyReport{Reason: fmt.Sprintf("the in-sync replicas cannot be read from ZooKeeper: %v", err)}
+	}
+	for _, e := range states {
+		if e.Err != nil && !errors.Is(e.Err, kerr.UnknownTopicOrPartition) { // a deleted partition needs no broker
+			return SafetyReport{Reason: fmt.Sprintf("the in-sync replicas of %v cannot be read from ZooKeeper: %v", e.TopicPartition, e.Err)}
+		}
 	}
 	states = slices.DeleteFunc(states, func(e zkmeta.PartitionEntry) bool { return !slices.Contains(e.State.ISR, s.BrokerID) })
 	a := SafetyReport{SilentBrokers: s.unresponsive(ctx, states)}
