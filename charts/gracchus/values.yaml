@@ -12,6 +12,7 @@ image:
 imagePullSecrets: []
 
 # Broker settings, such as "log.retention.hours: 48". They replace the chart's defaults for the numbers of replicas.
+# Put texts in quotes, and write no number with a leading zero: YAML reads 0123 as 83, 1.10 as 1.1, and off as false.
 # Everybody who can read pods can read them. For a password, use env and config.providers.
 properties: {}
 # text or json

@@ -61,6 +61,11 @@ func objects(t *testing.T, values string) map[string]object {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return parseObjects(t, text)
+}
+
+func parseObjects(t *testing.T, text string) map[string]object {
+	t.Helper()
 	all := map[string]object{}
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var o object

@@ -49,6 +49,33 @@
   {{- if or (kindIs "map" $value) (kindIs "slice" $value) (kindIs "invalid" $value) -}}
     {{- fail (printf "properties.%s must be a text, a number or a boolean. With --set, write each dot of a name as \\., as in 'properties.log\\.retention\\.hours=48'" $name) -}}
   {{- end -}}
+  {{- include "gracchus.checkConversion" (list $name $value) -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+This takes a list: the name and the value of a property. YAML turns 0123 into 83, 1.10 into 1.1 and off into false, and a template
+cannot see what was written. So a setting that takes a text needs quotes. Only --set gives an int64, and keeps its digits.
+The last word of a name tells whether the setting takes a text. TestChartKnowsWhichSettingsAreTexts compares that with the broker.
+*/}}
+{{- define "gracchus.checkConversion" -}}
+{{- $name := first . -}}
+{{- $value := last . -}}
+{{- $endings := list
+  "algorithm" "assignors" "audience" "auth" "certificates" "chain" "class" "config" "connect" "dir" "dirs" "file" "format" "hosts"
+  "include" "info" "issuer" "key" "key.id" "listen" "listener" "listeners" "location" "map" "mechanisms" "name" "overrides" "pair.id"
+  "pairs" "password" "paths" "pattern" "policy" "prefix" "protocol" "protocols" "providers" "rack" "region" "reporters" "root" "rules"
+  "secret" "suites" "token" "topic" "topics" "type" "url" "users" "validation" "version"
+-}}
+{{- $text := regexMatch (printf "^config\\.providers|(^|\\.)(%s)$" (join "|" $endings)) $name -}}
+{{- $number := kindIs "float64" $value -}}
+{{- $version := and $number (hasSuffix ".version" $name) (contains "." (toJson $value)) -}}
+{{- $advice := "Put the value in quotes, or use --set-string" -}}
+{{- if and $text (or $number (kindIs "bool" $value)) (not $version) -}}
+  {{- fail (printf "properties.%s takes a text, but Helm has read a %s, which may differ from what you wrote. %s" $name (ternary "number" "boolean" $number) $advice) -}}
+{{- end -}}
+{{- if and $number (or (ge $value 9007199254740992.0) (le $value -9007199254740992.0)) -}}
+  {{- fail (printf "properties.%s is so large that Helm has rounded it to %s. %s" $name (toJson $value) $advice) -}}
 {{- end -}}
 {{- end -}}
 

@@ -4,7 +4,7 @@
 enableServiceLinks: false
 securityContext:
   {{- $fixed := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
-  {{- merge $fixed .Values.podSecurityContext | toYaml | nindent 2 }}
+  {{- merge $fixed (.Values.podSecurityContext | default dict) | toYaml | nindent 2 }}
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -37,7 +37,7 @@ affinity: {{ toJson .affinity }}
 {{/* This takes a list: the root context and a component. */}}
 {{- define "gracchus.spread" -}}
 {{- range $key := list "kubernetes.io/hostname" (first .).Values.racks.label | uniq }}
-- topologyKey: {{ $key }}
+- topologyKey: {{ quote $key }}
   maxSkew: 1
   whenUnsatisfiable: ScheduleAnyway
   labelSelector:

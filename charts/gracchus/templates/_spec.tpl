@@ -30,7 +30,7 @@ It is an annotation of each pod and no ConfigMap, so a pod keeps its settings un
 {{- $_ := set $properties "zookeeper.connect" (include "gracchus.zookeeperConnect" .) -}}
 {{- if and .Values.auth.secret .Values.auth.acls -}}
   {{- $_ := set $properties "authorizer.class.name" "kafka.security.authorizer.AclAuthorizer" -}}
-  {{- $_ := set $properties "super.users" (printf "User:%s" (prepend .Values.auth.superUsers "broker" | join ";User:")) -}}
+  {{- $_ := set $properties "super.users" (printf "User:%s" (prepend (.Values.auth.superUsers | default list) "broker" | join ";User:")) -}}
 {{- end -}}
 
 {{- $spec := dict

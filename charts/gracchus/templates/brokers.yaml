@@ -6,7 +6,7 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $name }}
+  name: {{ quote $name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "gracchus.labels" $broker | nindent 4 }}
   annotations:
@@ -21,15 +21,15 @@ spec:
   volumeClaimTemplates: {{- include "gracchus.volumeClaim" .Values.storage | nindent 4 }}
   template:
     metadata:
-      labels: {{- merge (include "gracchus.selector" $broker | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge (include "gracchus.selector" $broker | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations:
         {{- $annotations := dict "gracchus/spec" (include "gracchus.spec" .) "kubectl.kubernetes.io/default-container" "broker" }}
         {{- if .Values.metrics.annotations }}
         {{- $annotations = merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644") }}
         {{- end }}
-        {{- merge $annotations .Values.podAnnotations | toYaml | nindent 8 }}
+        {{- merge $annotations (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
-      serviceAccountName: {{ $name }}
+      serviceAccountName: {{ quote $name }}
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
       {{- include "gracchus.podBasics" . | nindent 6 }}
@@ -130,7 +130,7 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ $name }}
+  name: {{ quote $name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "gracchus.labels" $broker | nindent 4 }}
 spec:

@@ -2,9 +2,9 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ include "gracchus.name" . }}
+  name: {{ include "gracchus.name" . | quote }}
   namespace: {{ .Release.Namespace | quote }}
-  labels: {{- merge (include "gracchus.labels" (list . "broker") | fromYaml) .Values.metrics.podMonitor.labels | toYaml | nindent 4 }}
+  labels: {{- merge (include "gracchus.labels" (list . "broker") | fromYaml) (.Values.metrics.podMonitor.labels | default dict) | toYaml | nindent 4 }}
 spec:
   selector:
     matchLabels: {{- include "gracchus.selector" (list . "broker") | nindent 6 }}

@@ -3,7 +3,7 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ $name }}
+  name: {{ quote $name }}
   namespace: {{ $namespace }}
   labels: {{- include "gracchus.labels" (list . "broker") | nindent 4 }}
   annotations: {{ toJson .Values.serviceAccountAnnotations }}
@@ -55,5 +55,5 @@ metadata:
   labels: {{- include "gracchus.labels" (list . "broker") | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ include "gracchus.clusterWideName" . }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $namespace }}}
+  - {kind: ServiceAccount, name: {{ quote $name }}, namespace: {{ $namespace }}}
 {{- end }}

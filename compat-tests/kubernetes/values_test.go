@@ -1,0 +1,161 @@
+package kubernetes
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/gracchus-mq/gracchus/cli/kubernetes/podconfig"
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+// renderFile runs helm template with a file of values, and with further flags.
+func renderFile(t *testing.T, values string, flags ...string) (string, error) {
+	r := &release{t: t, cluster: cluster{kubeconfig: os.DevNull}, namespace: "test"}
+	return r.try(harness.Fetch(t, "helm"), values, append([]string{"template", "kafka", chart(), "-f", "-"}, flags...)...)
+}
+
+// TestChartKeepsItsValues checks the promise. The file has each value of the chart, and gets those of later releases.
+// TestChartHasNoUnusedValue checks that they still have an effect.
+func TestChartKeepsItsValues(t *testing.T) {
+	t.Parallel()
+	text := readFile(t, "testdata/promised-values.yaml")
+	if _, err := renderFile(t, text); err != nil {
+		t.Error(err)
+	}
+	promised, current := namesOfValues(t, text), namesOfValues(t, readFile(t, filepath.Join(chart(), "values.yaml")))
+	for name := range promised {
+		if !current[name] {
+			t.Errorf("values.yaml has lost the promised value %s", name)
+		}
+	}
+	for name := range current {
+		if !promised[name] {
+			t.Errorf("add the new value %s to testdata/promised-values.yaml: it must stay from then on", name)
+		}
+	}
+}
+
+func namesOfValues(t *testing.T, text string) map[string]bool {
+	var values map[string]any
+	if err := yaml.Unmarshal([]byte(text), &values); err != nil {
+		t.Fatal(err)
+	}
+	names := map[string]bool{}
+	var add func(prefix string, values map[string]any)
+	add = func(prefix string, values map[string]any) {
+		for name, value := range values {
+			names[prefix+name] = true
+			below, _ := value.(map[string]any)
+			add(prefix+name+".", below)
+		}
+	}
+	add("", values)
+	return names
+}
+
+func TestChartPropertiesArriveAsWritten(t *testing.T) {
+	t.Parallel()
+	text, err := renderFile(t, `
+fullnameOverride: kafka
+properties:
+  log.segment.bytes: 1000000
+  log.retention.bytes: 9007199254740991
+  log.retention.ms: "9223372036854775807"
+  log.cleaner.min.cleanable.ratio: 0.25
+  auto.create.topics.enable: no
+  inter.broker.protocol.version: 3.9
+  rsm.config.key.prefix: "0123"
+  ssl.key.password: "off"`,
+		"--set", `properties.log\.roll\.ms=9223372036854775807,properties.ssl\.keystore\.password=0123,properties.ssl\.truststore\.password=1.10`,
+		"--set", `properties.rsm\.config\.storage\.s3\.bucket\.name=1000000`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var spec podconfig.Spec
+	if err := json.Unmarshal([]byte(parseObjects(t, text)["StatefulSet/kafka"].Spec.Template.Metadata.Annotations["gracchus/spec"]), &spec); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{
+		"log.segment.bytes": "1000000", "log.retention.bytes": "9007199254740991", "log.retention.ms": "9223372036854775807",
+		"log.cleaner.min.cleanable.ratio": "0.25", "auto.create.topics.enable": "false", "inter.broker.protocol.version": "3.9",
+		"rsm.config.key.prefix": "0123", "ssl.key.password": "off", "log.roll.ms": "9223372036854775807",
+		"ssl.keystore.password": "0123", "ssl.truststore.password": "1.10", "rsm.config.storage.s3.bucket.name": "1000000",
+	} {
+		if got := spec.Properties[name]; got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestChartRefusesConvertedValues(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"properties: {log.retention.ms: 9223372036854775807}":  "Helm has rounded it",
+		"properties: {log.retention.ms: -9007199254740993}":    "Helm has rounded it",
+		"properties: {rsm.config.key.prefix: 0123}":            "Put the value in quotes",
+		"properties: {listener.name.x.ssl.key.password: 1.10}": "Put the value in quotes",
+		"properties: {config.providers.file.param.any: on}":    "Helm has read a boolean",
+		"properties: {inter.broker.protocol.version: 3.0}":     "Put the value in quotes",
+		"properties: {log.cleanup.policy: [compact, delete]}":  "must be a text",
+		"properties: {log.retention.ms: }":                     "must be a text",
+		"env: [{name: A, value: 0123}]":                        "/env/0/value",
+		"tolerations: [{key: a, value: yes}]":                  "/tolerations/0/value",
+		"image: {tag: 1.10}":                                   "/image/tag",
+		"brokers:":                                             "missing property 'brokers'",
+		"terminationGracePeriodSeconds:":                       "missing property 'terminationGracePeriodSeconds'",
+		"clusterDomain:":                                       "missing property 'clusterDomain'",
+		"auth: {secret: users, acls: }":                        "missing property 'acls'",
+		"auth: {secret: }":                                     "missing property 'secret'",
+		"tls: {secret: }":                                      "missing property 'secret'",
+		"scaleDown: {admissionPolicy: }":                       "missing property 'admissionPolicy'",
+		"external: {nodePort: }":                               "missing property 'nodePort'",
+		"zookeeper: {servers: 3, image: {tag: }}":              "missing property 'tag'",
+	} {
+		if _, err := renderFile(t, values); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s gives %v, want %q", values, err, want)
+		}
+	}
+}
+
+// YAML reads these words as booleans or numbers, unless the templates put them in quotes.
+func TestChartQuotesNames(t *testing.T) {
+	t.Parallel()
+	text, err := renderFile(t, `{fullnameOverride: "on", racks: {enabled: true, label: "1.10"}, metrics: {podMonitor: {enabled: true, labels: }},
+		auth: {secret: "no", superUsers: }, zookeeper: {servers: 1}, podLabels: , podAnnotations: , podSecurityContext: }`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if bare := regexp.MustCompile(`(?m)^.*[:,\[] ?(on|no|1\.10)([,}\]].*)?$`).FindAllString(text, -1); bare != nil {
+		t.Errorf("these lines lack quotes: %q", bare)
+	}
+}
+
+// TestChartKnowsWhichSettingsAreTexts compares the chart with the reference, which is generated from the broker's table.
+func TestChartKnowsWhichSettingsAreTexts(t *testing.T) {
+	t.Parallel()
+	checks := readFile(t, filepath.Join(chart(), "templates", "_checks.tpl"))
+	list := regexp.MustCompile(`(?s)\$endings := list(.*?)-}}`).FindStringSubmatch(checks)
+	if list == nil {
+		t.Fatal("the chart has no list of endings")
+	}
+	endings := strings.Join(strings.Fields(strings.ReplaceAll(list[1], `"`, "")), "|")
+	takesText := regexp.MustCompile(`^config\.providers|(^|\.)(` + endings + `)$`)
+
+	_, settings, _ := strings.Cut(readFile(t, filepath.Join(harness.Repository(), "docs/reference/settings.md")), "\n## Identity, start and stop\n")
+	rows := regexp.MustCompile("(?m)^\\| `([^`]+)`[^|]*\\| (string|password|list|class|int|long|short|double|boolean)\\b").FindAllStringSubmatch(settings, -1)
+	if len(rows) < 200 {
+		t.Fatalf("the reference has only %d settings", len(rows))
+	}
+	for _, row := range rows {
+		if want := strings.Contains("string password list class", row[2]); takesText.MatchString(row[1]) != want {
+			t.Errorf("%s has the type %s: correct $endings in _checks.tpl", row[1], row[2])
+		}
+	}
+}
