@@ -7,6 +7,11 @@ on:
 permissions:
   contents: read
 
+# No variable of GitHub has the host of its container registry. Set the repository's variable CONTAINER_REGISTRY to it.
+# The chart names the image that push-image pushes. Without the variable, the images are only attached to the release.
+env:
+  IMAGE_REPOSITORY: ${{ vars.CONTAINER_REGISTRY && format('{0}/{1}', vars.CONTAINER_REGISTRY, github.repository) || '' }}
+
 defaults:
   run:
     shell: bash
@@ -53,8 +58,6 @@ jobs:
           sha256sum --check SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes --prerelease="$PRERELEASE" ./*
 
-  # No variable of GitHub has the host of its container registry. Set the repository's variable CONTAINER_REGISTRY to it.
-  # Without the variable, the images are only attached to the release.
   push-image:
     if: vars.CONTAINER_REGISTRY != ''
     needs: publish
@@ -78,4 +81,4 @@ jobs:
             image=$(buildah pull --quiet "docker-archive:$archive")
             buildah manifest add all "containers-storage:$image"
           done
-          buildah manifest push --all all "docker://$REGISTRY/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
+          buildah manifest push --all all "docker://${IMAGE_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
