@@ -30,6 +30,22 @@ type InspectedPartition struct {
 	Tiered bool             // its older records may be in remote storage
 }
 
+// ReadMeta reads to which cluster and broker a log directory belongs. The directory may be in use, or missing.
+func ReadMeta(fsys vfs.FS, path string) (Meta, error) {
+	file := filepath.Join(path, metaFile)
+	data, err := vfs.ReadFile(fsys, file, maxMetaBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return noMeta, nil
+	} else if err != nil {
+		return noMeta, err
+	}
+	meta, err := parseMeta(data)
+	if err != nil {
+		return noMeta, fmt.Errorf("%s: %w", file, err)
+	}
+	return meta, nil
+}
+
 // Inspect reads which partitions are in a log directory while its broker is stopped. It opens no log and
 // changes nothing.
 func Inspect(fsys vfs.FS, path string) (InspectedDir, error) {
@@ -37,12 +53,8 @@ func Inspect(fsys vfs.FS, path string) (InspectedDir, error) {
 	if err := checkUnused(fsys, path); err != nil {
 		return found, err
 	}
-	data, err := vfs.ReadFile(fsys, filepath.Join(path, metaFile), maxMetaBytes)
-	if err == nil {
-		if found.Meta, err = parseMeta(data); err != nil {
-			return found, fmt.Errorf("%s: %w", filepath.Join(path, metaFile), err)
-		}
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	var err error
+	if found.Meta, err = ReadMeta(fsys, path); err != nil {
 		return found, err
 	}
 	names, err := subdirectories(fsys, path)

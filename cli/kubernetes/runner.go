@@ -38,8 +38,3 @@ func subprocess(progress io.Writer) runner {
 		return string(out), nil
 	}
 }
-
-func hasExitCode(err error, code int) bool {
-	failed, ok := errors.AsType[*exit.Error](err)
-	return ok && failed.Code == code
-}

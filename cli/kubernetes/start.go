@@ -33,14 +33,14 @@ func startCommand() *cobra.Command {
 				return nil
 			}
 
-			run := subprocess(io.Discard)
-			if pod.Spec.SCRAM && pod.Spec.Properties["zookeeper.connect"] != "embedded" {
-				if err := checkOwnPassword(cmd.Context(), pod, run); err != nil {
+			users := &secretUsers{pod: pod, logger: logger}
+			if pod.Spec.SCRAM {
+				if err := users.start(cmd.Context(), secrets.Users); err != nil {
 					return err
 				}
 			}
 
-			watcher := &secretWatcher{pod: pod, applied: secrets, run: run, logger: logger}
+			watcher := &secretWatcher{pod: pod, certificate: secrets.Certificate, users: users, run: subprocess(io.Discard), logger: logger}
 			ctx, stop := context.WithCancel(cmd.Context())
 			var watching sync.WaitGroup
 			defer watching.Wait()

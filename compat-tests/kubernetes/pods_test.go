@@ -95,12 +95,18 @@ func (r *release) identities(pods ...string) (text string) {
 	return text
 }
 
+// container returns containerd's id of a pod's container.
+func (r *release) container(pod string) string {
+	r.t.Helper()
+	_, id, _ := strings.Cut(r.kubectl("get", "pod", pod, "-o", "jsonpath={.status.containerStatuses[0].containerID}"), "://")
+	return id
+}
+
 // kill ends a pod's container with SIGKILL, and waits until the kubelet has started it again.
 func (r *release) kill(pod string) {
 	r.t.Helper()
 	before := r.identities(pod)
-	_, id, _ := strings.Cut(r.kubectl("get", "pod", pod, "-o", "jsonpath={.status.containerStatuses[0].containerID}"), "://")
-	harness.Run(r.t, time.Minute, exec.Command("ctr", "tasks", "kill", "--signal", "SIGKILL", id))
+	harness.Run(r.t, time.Minute, exec.Command("ctr", "tasks", "kill", "--signal", "SIGKILL", r.container(pod)))
 	await(r.t, func() error {
 		if r.identities(pod) == before {
 			return fmt.Errorf("%s has not restarted", pod)

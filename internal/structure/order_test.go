@@ -45,7 +45,7 @@ var layers = []string{
 	"brokertest",
 
 	"broker",
-	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/reporter broker/internal/startup",
+	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/reporter broker/internal/startup broker/zkaccess",
 	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown broker/internal/tiered",
 	"broker/api broker/backup broker/console broker/internal/configs broker/internal/zookeeper broker/web",
 	"broker/backup/review broker/console/history broker/console/search broker/cruisecontrol broker/fetch broker/internal/coordinators broker/server",

@@ -25,7 +25,11 @@ func (Credential) GoString() string { return "[hidden]" }
 
 // NewCredential makes the credential of a password, with a new salt.
 func NewCredential(m Mechanism, password string, iterations int) (Credential, error) {
-	salt := []byte(randomText())
+	return WithSalt(m, password, []byte(randomText()), iterations)
+}
+
+// WithSalt makes the credential of a password with a given salt.
+func WithSalt(m Mechanism, password string, salt []byte, iterations int) (Credential, error) {
 	salted, err := m.saltedPassword(password, salt, iterations)
 	if err != nil {
 		return Credential{}, err

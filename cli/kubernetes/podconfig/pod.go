@@ -34,12 +34,6 @@ func (p Pod) BrokerID() int { return p.Spec.FirstBrokerID + p.Ordinal }
 // Host returns the pod's DNS name.
 func (p Pod) Host() string { return p.Name + "." + p.Spec.Domain }
 
-// AddressOf returns the address for clients of another pod of the release.
-func (p Pod) AddressOf(ordinal int) string {
-	name := strings.TrimSuffix(p.Name, strconv.Itoa(p.Ordinal)) + strconv.Itoa(ordinal)
-	return address(name+"."+p.Spec.Domain, internalPort)
-}
-
 // Write writes server.properties, client.properties and the key store.
 func (p Pod) Write() (secrets Secrets, err error) {
 	server := map[string]string{"broker.id": strconv.Itoa(p.BrokerID())}
@@ -136,14 +130,9 @@ func (p Pod) listeners() map[string]string {
 }
 
 func (p Pod) authentication(users map[string]string) map[string]string {
-	var passwords []string
-	for _, name := range slices.Sorted(maps.Keys(users)) {
-		passwords = append(passwords, escape(name, "%%%02X")+"="+escape(users[name], "%%%02X"))
-	}
 	settings := map[string]string{
 		"sasl.enabled.mechanisms":              mechanism,
 		"sasl.mechanism.inter.broker.protocol": mechanism,
-		"gracchus.scram.users":                 strings.Join(passwords, ","),
 	}
 	for _, l := range p.listenerList() {
 		settings[strings.ToLower("listener.name."+l.name+"."+mechanism+".sasl.jaas.config")] = loginModule(users)

@@ -57,15 +57,15 @@ func TestPasswordsArriveUnchanged(t *testing.T) {
 	for range 100 {
 		password := randomText(random)
 		pod := podWith(t, spec, map[string]string{"users/broker": "\ufeff" + password + "\r\n"})
-		if _, err := pod.Write(); err != nil {
+		secrets, err := pod.Write()
+		if err != nil {
 			t.Fatal(err)
 		}
-		settings, _, err := config.Load(pod.Dirs.ServerProperties(), nil)
-		if err != nil {
+		if _, _, err := config.Load(pod.Dirs.ServerProperties(), nil); err != nil {
 			t.Fatalf("%q: %v", password, err)
 		}
 		module, err := jaas.ParseProperty(readProperties(t, pod.Dirs.ClientProperties())["sasl.jaas.config"])
-		if stored := string(settings.Broker().SCRAMUsers["broker"]); err != nil || stored != password || module.Options["password"] != password {
+		if stored := secrets.Users["broker"]; err != nil || stored != password || module.Options["password"] != password {
 			t.Fatalf("%q becomes %q for the broker and %q for the client: %v", password, stored, module.Options["password"], err)
 		}
 	}

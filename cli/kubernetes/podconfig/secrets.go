@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -75,10 +76,24 @@ func (d Dirs) WriteKeyStore(c Certificate) error { return writeFile(d.keyStore()
 
 // readSecret returns the content of a mounted Secret by key, without byte order marks.
 func readSecret(dir string) (map[string]string, error) {
-	// The kubelet updates a Secret by pointing the link ..data to a new folder. All keys come from one folder.
-	if current, err := filepath.EvalSymlinks(filepath.Join(dir, "..data")); err == nil {
-		dir = current
+	// The kubelet updates a Secret by pointing the link ..data to a new folder. Then it deletes the old folder, file by file.
+	// So the keys are complete only if the link has not changed while they were read.
+	link := filepath.Join(dir, "..data")
+	for {
+		before, err := os.Readlink(link)
+		if errors.Is(err, fs.ErrNotExist) {
+			return readFiles(dir)
+		} else if err != nil {
+			return nil, err
+		}
+		files, err := readFiles(filepath.Join(dir, before))
+		if after, _ := os.Readlink(link); after == before {
+			return files, err
+		}
 	}
+}
+
+func readFiles(dir string) (map[string]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,101 @@
+package users
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/security/scram"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Owned changes the users that an owner, such as a Secret in Kubernetes, has made. It can tell them from all others.
+//
+// The salt of their password for SCRAM-SHA-256 begins with the owner's name. So the mark is written, deleted and backed up
+// together with the password, and Kafka reads it as any other salt. Clients see the salt before they authenticate, so the
+// password for SCRAM-SHA-512 has no mark: a listener with only that mechanism does not reveal which users exist.
+type Owned struct {
+	manager *Manager
+	mark    []byte
+}
+
+// OwnedBy returns the users of an owner, whose name has no colon.
+func (m *Manager) OwnedBy(owner string) Owned { return Owned{m, []byte(owner + ":")} }
+
+// Set gives a user a password for all mechanisms, and makes it one of the owner's.
+func (o Owned) Set(ctx context.Context, user, password string) error {
+	marked, err := scram.WithSalt(scram.SHA256, password, slices.Concat(o.mark, []byte(rand.Text())), scram.MinIterations)
+	if err != nil {
+		return err
+	}
+	plain, err := scram.NewCredential(scram.SHA512, password, scram.MinIterations)
+	if err != nil {
+		return err
+	}
+	return o.manager.update(ctx, user, func(config map[string]string) error {
+		config[scram.SHA256.String()], config[scram.SHA512.String()] = marked.Encode(), plain.Encode()
+		return nil
+	})
+}
+
+// Names lists the owner's users. It leaves out those whose configuration cannot be read, because they cannot authenticate.
+func (o Owned) Names(ctx context.Context) (names []string, err error) {
+	entities, err := o.manager.zk.Entities(ctx, zkmeta.UserEntities)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := o.manager.zk.GetAll(ctx, entities)
+	for _, e := range entries {
+		if name, err := zkmeta.DecodeEntityName(e.Entity.Name()); err == nil && o.marked(e.Values) {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
+var errNotOwned = errors.New("the user is not the owner's")
+
+// Delete deletes all passwords of a user, if it is the owner's, or still has the password that the owner gave it.
+// password is "" if the caller does not know that.
+func (o Owned) Delete(ctx context.Context, user, password string) (deleted bool, err error) {
+	entity := zkmeta.UserConfig(user)
+	err = o.manager.zk.Update(ctx, entity, func(config map[string]string) error {
+		if !o.marked(config) && (password == "" || !hasPassword(config, password)) {
+			return errNotOwned
+		}
+		for _, mechanism := range scram.Mechanisms {
+			delete(config, mechanism.String())
+		}
+		deleted = true
+		return nil
+	})
+	if err != nil && !errors.Is(err, errNotOwned) {
+		return false, fmt.Errorf("delete user %q: %w", user, err)
+	}
+	// An earlier attempt may have deleted the passwords, and failed before it told the brokers.
+	return deleted, o.manager.zk.Notify(ctx, entity)
+}
+
+func (o Owned) marked(config map[string]string) bool {
+	c, err := scram.ParseCredential(scram.SHA256, config[scram.SHA256.String()])
+	return err == nil && bytes.HasPrefix(c.Salt, o.mark)
+}
+
+// HasOtherPassword reports whether a user has a password for SCRAM-SHA-512, and it is not this one.
+func (m *Manager) HasOtherPassword(ctx context.Context, user, password string) (bool, error) {
+	config, err := m.zk.Get(ctx, zkmeta.UserConfig(user))
+	_, has := config[scram.SHA512.String()]
+	return has && !hasPassword(config, password), err
+}
+
+func hasPassword(config map[string]string, password string) bool {
+	stored, err := scram.ParseCredential(scram.SHA512, config[scram.SHA512.String()])
+	if err != nil {
+		return false
+	}
+	c, err := scram.WithSalt(scram.SHA512, password, stored.Salt, stored.Iterations)
+	return err == nil && bytes.Equal(c.StoredKey, stored.StoredKey)
+}
