@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -64,6 +65,43 @@ func (f *folder) checkRoot() error {
 	info, err := f.fs.Stat(f.root)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
 		return fmt.Errorf("%w: there is no directory %s", ErrNoBucket, f.root)
+	}
+	return err
+}
+
+// confirmMissing is called when the system says that a path does not exist. It says so also if the whole folder is gone,
+// or the target of a symbolic link on the path. Then the objects may be on a volume that is not mounted.
+func (f *folder) confirmMissing(key string) error {
+	for key = path.Clean(key); key != "."; key = path.Dir(key) {
+		entries, err := f.fs.ReadDir(f.path(path.Dir(key)))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == path.Base(key) }); i >= 0 {
+			return f.checkLink(key, entries[i])
+		}
+		return err
+	}
+	return f.checkRoot()
+}
+
+// checkLink returns an error if an entry is a symbolic link without a target.
+func (f *folder) checkLink(key string, entry fs.DirEntry) error {
+	if entry.Type()&fs.ModeSymlink == 0 {
+		return nil
+	}
+	_, err := f.fs.Stat(f.path(key))
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: the symbolic link %s leads nowhere", ErrNoBucket, f.path(key))
+	}
+	return err
+}
+
+// confirmNoFile is confirmMissing for a file. It reads no directory that has segments, which can be many.
+func (f *folder) confirmNoFile(key string) error {
+	_, err := f.fs.Stat(f.path(path.Dir(key)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return f.confirmMissing(path.Dir(key))
 	}
 	return err
 }
@@ -157,7 +195,7 @@ func (f *folder) getRange(ctx context.Context, key string, position, length int6
 	}
 	file, err := f.fs.OpenFile(f.path(key), os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = f.checkRoot(); err == nil {
+		if err = f.confirmNoFile(key); err == nil {
 			err = ErrNotFound
 		}
 	}
@@ -190,7 +228,11 @@ func (f *folder) Delete(ctx context.Context, keys ...string) error {
 
 // remove durably removes a file, and the directories that become empty.
 func (f *folder) remove(key string) error {
-	if err := f.fs.Remove(f.path(key)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err := f.fs.Remove(f.path(key))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = f.confirmNoFile(key)
+	}
+	if err != nil {
 		return err
 	}
 	for dir := path.Dir(key); dir != "."; dir = path.Dir(dir) {
@@ -239,7 +281,7 @@ func (f *folder) walk(ctx context.Context, prefix string, visit func(key string,
 	}
 	entries, err := f.fs.ReadDir(f.path(dir))
 	if errors.Is(err, fs.ErrNotExist) {
-		return f.checkRoot()
+		return f.confirmMissing(dir)
 	}
 	if err != nil {
 		return err
@@ -252,7 +294,7 @@ func (f *folder) walk(ctx context.Context, prefix string, visit func(key string,
 		info, err := f.fs.Stat(f.path(key))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			continue
+			err = errors.Join(f.checkLink(key, entry), f.confirmNoFile(key))
 		case err == nil && info.IsDir():
 			err = f.walk(ctx, key+"/", visit)
 		case err == nil:

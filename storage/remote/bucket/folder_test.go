@@ -78,3 +78,19 @@ func TestFolderKeepsLinkedDirectories(t *testing.T) {
 	check(t, errors.Join(put(t.Context(), b, "moved/a", nil), put(t.Context(), b, "moved/b", nil), b.Delete(t.Context(), "moved/a")))
 	wantKeys(t, b, "", "moved/b")
 }
+
+// The link may lead to a volume that is not mounted.
+func TestBrokenLinkIsNoMissingObject(t *testing.T) {
+	for _, link := range []string{"t", "t/0"} {
+		root := t.TempDir()
+		check(t, os.MkdirAll(filepath.Dir(filepath.Join(root, link)), 0o700))
+		check(t, os.Symlink(filepath.Join(root, "unmounted"), filepath.Join(root, link)))
+		b := open(t, remoteconfig.Store{Folder: root}, Env{})
+		_, getErr := get(t.Context(), b, "t/0/key", 0, -1)
+		_, listErr := list(t.Context(), b, "t/0/")
+		_, allErr := list(t.Context(), b, "")
+		for _, err := range []error{getErr, listErr, allErr, b.Delete(t.Context(), "t/0/key"), b.AbortUploads(t.Context(), "t/0/key")} {
+			wantError(t, err, ErrNoBucket, "leads nowhere")
+		}
+	}
+}

@@ -75,7 +75,7 @@ func (b *s3) GetRange(ctx context.Context, key string, position, length int64) (
 	ctx, cancel := context.WithCancelCause(ctx)
 	d := &download{ctx: ctx, url: objectURL(b, key)}
 	err := b.callAndKeep(ctx, cancel, func(ctx context.Context) error {
-		body, info, header, err := b.core.GetObject(withLongResponse(ctx), b.settings.Bucket, key, options)
+		body, info, header, err := b.core.GetObject(withDownload(ctx), b.settings.Bucket, key, options)
 		if err != nil {
 			return err
 		}
@@ -88,6 +88,9 @@ func (b *s3) GetRange(ctx context.Context, key string, position, length int64) (
 		}
 		return nil
 	})
+	if isMissing(err, minio.NoSuchKey) {
+		err = ErrNotFound
+	}
 	if err != nil {
 		cancel(nil)
 		return nil, failed(b, "read", key, err)
@@ -120,7 +123,7 @@ func (b *s3) Delete(ctx context.Context, keys ...string) error {
 		err := b.call(ctx, func(ctx context.Context) error {
 			return b.core.RemoveObject(ctx, b.settings.Bucket, key, minio.RemoveObjectOptions{})
 		})
-		if err != nil && !errors.Is(err, ErrNotFound) {
+		if err != nil && !isMissing(err, minio.NoSuchKey) {
 			return failed(b, "delete", key, err)
 		}
 	}

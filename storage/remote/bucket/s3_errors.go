@@ -1,12 +1,9 @@
 package bucket
 
 import (
-	"bufio"
-	"bytes"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 
@@ -26,6 +23,12 @@ func hasCode(err error, code string) bool {
 	return ok && r.code == code
 }
 
+// isMissing reports whether the store says that an object or an upload does not exist. Status and code must agree.
+func isMissing(err error, code string) bool {
+	r, ok := errors.AsType[*refusal](err)
+	return ok && r.status == http.StatusNotFound && r.code == code
+}
+
 // explain turns an error of minio-go into one of this package.
 func (b *s3) explain(err error) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
@@ -43,8 +46,6 @@ func (b *s3) explain(err error) error {
 		r.text = fmt.Sprintf("%.300q (HTTP status %d)", b.keys.hide(r.code+": "+response.Error()), r.status)
 	}
 	switch r.code {
-	case minio.NoSuchKey:
-		return ErrNotFound
 	case minio.NoSuchBucket:
 		return fmt.Errorf("%w at %v; create it, or correct its name", ErrNoBucket, b.core.EndpointURL())
 	case "RequestTimeTooSkewed":
@@ -58,51 +59,10 @@ func (b *s3) explain(err error) error {
 		return fmt.Errorf("%w; check the region and the endpoint", r)
 	}
 	switch {
-	case r.status == http.StatusRequestedRangeNotSatisfiable:
+	case r.status == http.StatusRequestedRangeNotSatisfiable && r.code == minio.InvalidRange:
 		return ErrTooShort
 	case r.status == http.StatusForbidden, r.status == http.StatusUnauthorized, r.code == "ExpiredToken", r.code == "InvalidToken":
 		return fmt.Errorf("%w: %w; check the credentials from %s, and their permissions", ErrDenied, r, b.keys.source.name)
 	}
 	return r
-}
-
-// checkOrigin finds responses of other web servers that minio-go would take for a success, an empty listing or a missing
-// object. It leaves the body as it is.
-func checkOrigin(request *http.Request, response *http.Response) error {
-	foreign := false
-	switch status := response.StatusCode; {
-	case status == http.StatusOK && request.Method == http.MethodPut:
-		foreign = response.Header.Get("ETag") == ""
-	case status == http.StatusOK:
-		foreign = strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
-	case status == http.StatusNotFound:
-		body := bufio.NewReader(response.Body)
-		response.Body = struct {
-			io.Reader
-			io.Closer
-		}{body, response.Body}
-		start, err := body.Peek(512)
-		if err != nil && err != io.EOF {
-			return err
-		}
-		foreign = !bytes.Contains(start, []byte("<Error"))
-	}
-	if foreign {
-		return fmt.Errorf("the response with HTTP status %d is not from an S3 store; check the endpoint", response.StatusCode)
-	}
-	return nil
-}
-
-// s3Only is a transport that refuses the responses of other web servers.
-type s3Only struct{ next http.RoundTripper }
-
-func (t s3Only) RoundTrip(request *http.Request) (*http.Response, error) {
-	response, err := t.next.RoundTrip(request)
-	if err != nil {
-		return nil, err
-	}
-	if err := checkOrigin(request, response); err != nil {
-		return nil, errors.Join(err, response.Body.Close())
-	}
-	return response, nil
 }

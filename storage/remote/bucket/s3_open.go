@@ -51,7 +51,7 @@ func (b *s3) configure(env Env) error {
 	transport := &watchedTransport{next: b.transport, attemptTimeout: b.settings.AttemptTimeout}
 	b.core, err = minio.NewCore(endpoint.Host, &minio.Options{
 		Creds: b.keys.signer, Secure: secure, Region: region, BucketLookup: bucketLookup(b.settings.PathStyle),
-		Transport: s3Only{transport}, MaxRetries: attempts,
+		Transport: checkedTransport{transport}, MaxRetries: attempts,
 	})
 	if err != nil {
 		return err

@@ -132,7 +132,7 @@ func (m *multipart) complete(ctx context.Context) error {
 
 func (b *s3) abort(ctx context.Context, key, id string) error {
 	err := b.call(ctx, func(ctx context.Context) error { return b.core.AbortMultipartUpload(ctx, b.settings.Bucket, key, id) })
-	if hasCode(err, minio.NoSuchUpload) {
+	if isMissing(err, minio.NoSuchUpload) {
 		return nil
 	}
 	return err
@@ -152,7 +152,7 @@ func (b *s3) abortListed(ctx context.Context, prefix string, chosen func(key str
 			page, err = b.core.ListMultipartUploads(ctx, b.settings.Bucket, prefix, afterKey, afterID, "", 1000)
 			return err
 		})
-		if hasCode(err, minio.NoSuchUpload) { // some stores say so instead of an empty list
+		if isMissing(err, minio.NoSuchUpload) { // some stores say so instead of an empty list
 			return nil
 		}
 		for _, upload := range page.Uploads {

@@ -20,11 +20,16 @@ const (
 	maxResponseBytes = 8 << 20
 )
 
-type longResponseKey struct{}
+type downloadKey struct{}
 
-// withLongResponse marks a request whose response is an object.
-func withLongResponse(ctx context.Context) context.Context {
-	return context.WithValue(ctx, longResponseKey{}, true)
+// withDownload marks a request whose response is an object.
+func withDownload(ctx context.Context) context.Context {
+	return context.WithValue(ctx, downloadKey{}, true)
+}
+
+func isDownload(request *http.Request) bool {
+	// minio-go uses the same context to ask for a region or a session first.
+	return request.Context().Value(downloadKey{}) != nil && request.URL.RawQuery == ""
 }
 
 // watchedTransport ends requests that make no progress, and limits the size of responses.
@@ -54,7 +59,7 @@ func (t *watchedTransport) RoundTrip(request *http.Request) (*http.Response, err
 		return nil, withCause(w.ctx, err)
 	}
 	body := &responseBody{body: response.Body, watchdog: w, left: maxResponseBytes}
-	if response.StatusCode < http.StatusMultipleChoices && w.ctx.Value(longResponseKey{}) != nil {
+	if response.StatusCode < http.StatusMultipleChoices && isDownload(request) {
 		body.left = math.MaxInt64
 	}
 	response.Body = body

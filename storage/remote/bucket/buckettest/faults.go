@@ -28,6 +28,8 @@ const (
 	Denied        Fault = "denied"         // refuses the keys
 	LostResponse  Fault = "lost response"  // does the work, and then closes the connection
 	DamagedUpload Fault = "damaged upload" // changes a byte of an upload before it checks the checksum
+	ErrorWithOK   Fault = "error with 200" // answers with status 200 and an <Error>, and does nothing
+	LabelledHTML  Fault = "labelled HTML"  // does the work, but labels the response text/html
 	Damaged       Fault = "damaged"        // changes the byte in the middle of the response
 	Cut           Fault = "cut"            // closes the connection in the middle of the response
 	Stall         Fault = "stall"          // hangs in the middle of the response
@@ -88,10 +90,17 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		Refuse(w, http.StatusServiceUnavailable, "SlowDown", "Please reduce your request rate.")
 	case fault == Denied:
 		Refuse(w, http.StatusForbidden, "InvalidAccessKeyId", "The access key does not exist.")
+	case fault == ErrorWithOK:
+		Refuse(w, http.StatusOK, "InternalError", "We encountered an internal error.")
 	case !confirmChecksum(w, r, body.Bytes()):
 		Refuse(w, http.StatusBadRequest, "BadDigest", "The CRC32C does not match the calculated checksum.")
 	case fault == LostResponse:
 		s.s3.ServeHTTP(httptest.NewRecorder(), r)
+	case fault == LabelledHTML:
+		response := httptest.NewRecorder()
+		s.s3.ServeHTTP(response, r)
+		response.Header().Set("Content-Type", "text/html")
+		relay(w, response)
 	case fault != None && r.Method == http.MethodGet && Key(r) != "":
 		s.failDownload(w, r, fault, changed)
 	default:
@@ -120,6 +129,12 @@ func (s *Server) failDownload(w http.ResponseWriter, r *http.Request, fault Faul
 	_ = http.NewResponseController(w).Flush()
 	hangUpIf(fault == Cut || fault == Stall && async.Wait(r.Context(), changed) != nil)
 	_, _ = w.Write(data[len(data)/2:])
+}
+
+func relay(w http.ResponseWriter, response *httptest.ResponseRecorder) {
+	maps.Copy(w.Header(), response.Header())
+	w.WriteHeader(response.Code)
+	_, _ = w.Write(response.Body.Bytes())
 }
 
 // confirmChecksum checks the CRC32C of an upload, and repeats it in the response. gofakes3 checks only MD5.

@@ -1,0 +1,200 @@
+package bucket
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// checkedTransport passes only well-formed answers of S3. minio-go takes any XML for the result that it expects, and any
+// 404 for a missing object. Only the body tells: proxies and stores set Content-Type at will.
+type checkedTransport struct{ next http.RoundTripper }
+
+func (t checkedTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkResponse(request, response); err != nil {
+		return nil, errors.Join(err, response.Body.Close())
+	}
+	return response, nil
+}
+
+// checkResponse checks the responses that claim a success or an absence. It leaves the body as it is.
+func checkResponse(request *http.Request, response *http.Response) error {
+	status := response.StatusCode
+	switch {
+	case status >= http.StatusMultipleChoices && status != http.StatusNotFound:
+		return nil
+	case status == http.StatusNoContent && request.Method == http.MethodDelete:
+		return nil
+	case status != http.StatusNotFound && isDownload(request):
+		return checkDownload(response)
+	}
+	body, err := io.ReadAll(response.Body) // watchedTransport limits it
+	if err != nil {
+		return err
+	}
+	replaceBody(response, bytes.NewReader(body))
+	if status == http.StatusOK && request.Method == http.MethodPut && response.Header.Get("ETag") != "" && !isPage(body) {
+		return nil
+	}
+	d, err := parseDocument(body)
+	switch {
+	case err != nil:
+	case d.XMLName.Local == "Error" && status == http.StatusNotFound:
+		return nil
+	case d.XMLName.Local == "Error":
+		return d.refusal(status)
+	case status != http.StatusOK:
+		err = errors.New("its body does not match its status")
+	default:
+		err = d.checkResult(request)
+	}
+	return malformed(status, err)
+}
+
+// malformed returns nil for nil. The reason must not quote the body, in which a proxy may repeat the request's token.
+func malformed(status int, reason error) error {
+	if reason == nil {
+		return nil
+	}
+	return fmt.Errorf("the response with HTTP status %d is no valid answer of S3: %w; check the endpoint and any proxy", status, reason)
+}
+
+func replaceBody(response *http.Response, body io.Reader) {
+	response.Body = struct {
+		io.Reader
+		io.Closer
+	}{body, response.Body}
+}
+
+// checkDownload refuses an error or a web page in place of an object. No object of tiered storage begins like these.
+func checkDownload(response *http.Response) error {
+	const pageStart = 4096
+	if response.Header.Get("Content-Range") != "" { // a range can begin with any bytes; GetRange checks the header
+		return nil
+	}
+	body := bufio.NewReaderSize(response.Body, pageStart)
+	replaceBody(response, body)
+	start, err := body.Peek(1)
+	if err == nil && bytes.Contains([]byte("<\ufeff \t\r\n"), start) {
+		start, err = body.Peek(pageStart)
+	}
+	switch {
+	case err != nil && err != io.EOF:
+		return err
+	case !isPage(start):
+		return nil
+	}
+	if d, err := parseDocument(start); err == nil && d.XMLName.Local == "Error" {
+		return d.refusal(response.StatusCode)
+	}
+	return malformed(response.StatusCode, errors.New("it has a web page in place of the object"))
+}
+
+// isPage reports whether data begins like an XML document, an error of S3 or a web page.
+func isPage(data []byte) bool {
+	data = bytes.TrimLeft(data, "\ufeff \t\r\n")
+	for _, start := range []string{"<?xml ", "<Error", "<html>", "<html ", "<html/", "<!DOCTYPE"} {
+		if len(data) >= len(start) && bytes.EqualFold(data[:len(start)], []byte(start)) {
+			return true
+		}
+	}
+	return false
+}
+
+// document has those elements of S3's results and errors that show whether they are complete.
+type document struct {
+	XMLName       xml.Name
+	Code, Message string
+	Error         *struct{}
+
+	UploadID string `xml:"UploadId"`
+	ETag     string
+
+	IsTruncated           *bool
+	Prefix                string
+	NextContinuationToken string
+	KeyCount              int
+	CommonPrefixes        []struct{}
+	Contents              []struct {
+		Key  string
+		Size *int64
+	}
+}
+
+// parseDocument accepts exactly one complete element.
+func parseDocument(body []byte) (*document, error) {
+	var d document
+	decoder := xml.NewDecoder(bytes.NewReader(body))
+	if decoder.Decode(&d) != nil || decoder.Decode(new(struct{})) != io.EOF {
+		return nil, errors.New("its body is not one complete XML document")
+	}
+	return &d, nil
+}
+
+func (d *document) refusal(status int) error {
+	return minio.ErrorResponse{StatusCode: status, Code: d.Code, Message: d.Message}
+}
+
+// checkResult returns an error unless the document is the result of the request.
+func (d *document) checkResult(request *http.Request) error {
+	query := request.URL.Query()
+	switch root := resultName(request.Method, query); {
+	case d.XMLName.Local != root || d.Error != nil:
+		return errors.New("its body is not the result of this request")
+	case root == "InitiateMultipartUploadResult" && d.UploadID == "", root == "CompleteMultipartUploadResult" && d.ETag == "":
+		return errors.New("its result is incomplete")
+	case root == "ListBucketResult":
+		return d.checkListing(query)
+	}
+	return nil
+}
+
+// resultName returns the root element of a request's result, or "" if the result has no body.
+func resultName(method string, query url.Values) string {
+	switch {
+	case method == http.MethodPost && query.Has("uploads"):
+		return "InitiateMultipartUploadResult"
+	case method == http.MethodPost:
+		return "CompleteMultipartUploadResult"
+	case method != http.MethodGet:
+		return ""
+	case query.Has("uploads"):
+		return "ListMultipartUploadsResult"
+	case query.Has("location"):
+		return "LocationConstraint"
+	case query.Has("session"):
+		return "CreateSessionResult"
+	}
+	return "ListBucketResult"
+}
+
+func (d *document) checkListing(query url.Values) error {
+	decoded, _ := url.QueryUnescape(d.Prefix) // some stores encode it
+	switch asked := query.Get("prefix"); {
+	case d.IsTruncated == nil:
+		return errors.New("the listing does not say whether it is complete")
+	case d.Prefix != "" && d.Prefix != asked && decoded != asked:
+		return errors.New("the listing is for another prefix")
+	case len(d.CommonPrefixes) > 0 || d.KeyCount > len(d.Contents):
+		return errors.New("the listing leaves out keys")
+	case *d.IsTruncated && (d.NextContinuationToken == "" || d.NextContinuationToken == query.Get("continuation-token")):
+		return errors.New("the listing does not lead to its next page")
+	}
+	for _, object := range d.Contents {
+		if object.Key == "" || object.Size == nil {
+			return errors.New("the listing has an object without a key or a size")
+		}
+	}
+	return nil
+}
