@@ -358,3 +358,39 @@ func TestRestoreFromBucketToThreeBrokers(t *testing.T) {
 	bucket.compare("trimmed", 0, 200, 319)
 	bucket.produce("cold", "new", 642)
 }
+
+// The bucket is a copy, in which the remains of a deleted topic are the newest files.
+func TestRestoreOfARecreatedTopic(t *testing.T) {
+	bucket, remains := folderBucket{t, t.TempDir()}, t.TempDir()
+	b := bucket.newBroker(nil)
+	b.start()
+	const create = "topic create t --config remote.storage.enable=true,retention.ms=-1"
+	succeedLine(t, "", create)
+	bucket.produce("t", "deleted", 0)
+	deleted := bucket.files("t-*")[0]
+	b.must(os.CopyFS(remains, os.DirFS(deleted)))
+	b.stop()
+	b.must(os.RemoveAll(b.logs))
+	b.must(os.RemoveAll(deleted))
+	b.start()
+	succeedLine(t, "", create)
+	bucket.produce("t", "successor", 0)
+	id := strings.TrimPrefix(filepath.Base(bucket.files("t-*")[0]), "t-")
+	b.stop()
+	b.must(os.CopyFS(deleted, os.DirFS(remains)))
+	restores := func(flags string) {
+		t.Helper()
+		b.fromBucket(0, flags, "the topic with id "+id+" gets this name")
+		b.start()
+		wantParts(t, readRange(t, "t", 0, 0, 0, kgo.ReadCommitted())[0], "successor")
+		b.stop()
+	}
+	b.must(os.RemoveAll(b.logs))
+	restores("--yes")
+
+	b.must(os.RemoveAll(b.logs))
+	bucket.remove(filepath.Base(deleted) + "/0/*.rsm-manifest")
+	b.fromBucket(exit.Failed, "--yes", "do not show which topic", id, "--topics ID")
+	restores("--yes --topics=" + id)
+	b.fromBucket(0, "--yes", "nothing to restore")
+}

@@ -35,7 +35,7 @@ type candidate struct {
 
 func makePlan(ctx context.Context, from *source, to *target) (*Plan, error) {
 	p := planner{&Plan{Bucket: from.store.Bucket().String(), KeyPrefix: from.store.KeyPrefix(), ZooKeeper: to.Place, Topics: []*Topic{}, Skipped: []Skipped{}}, from, to}
-	chosen, err := p.choose()
+	chosen, err := p.choose(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -64,14 +64,15 @@ func makePlan(ctx context.Context, from *source, to *target) (*Plan, error) {
 }
 
 // choose returns the topics that the operator wants and those of an interrupted restore, one for each name.
-func (p planner) choose() (chosen []*inventory.Topic, _ error) {
+func (p planner) choose(ctx context.Context) (chosen []*inventory.Topic, _ error) {
 	if err := p.checkNames(); err != nil {
 		return nil, err
 	}
 	wanted := p.from.options.Topics
 	unfinished, _ := p.to.znodes.Unfinished()
-	byName := map[string]*inventory.Topic{}
+	byName, namesakes := map[string]*inventory.Topic{}, map[string][]*inventory.Topic{}
 	for _, t := range p.from.topics {
+		namesakes[t.Name] = append(namesakes[t.Name], t)
 		if id := t.ID.String(); slices.Contains(wanted, id) || slices.Contains(unfinished, id) {
 			if other := byName[t.Name]; other != nil {
 				return nil, fmt.Errorf("the topics %v and %v have the same name, %s: a cluster can take only one of them", other.ID, t.ID, t.Name)
@@ -79,9 +80,13 @@ func (p planner) choose() (chosen []*inventory.Topic, _ error) {
 			byName[t.Name] = t
 		}
 	}
-	for _, t := range p.from.topics { // the newest one of a name comes first
+	for _, t := range p.from.topics {
 		if byName[t.Name] == nil && (len(wanted) == 0 || slices.Contains(wanted, t.Name)) {
-			byName[t.Name] = t
+			last, err := p.successor(ctx, namesakes[t.Name])
+			if err != nil {
+				return nil, err
+			}
+			byName[t.Name] = last
 		}
 		if winner := byName[t.Name]; winner == t {
 			chosen = append(chosen, t)

@@ -14,7 +14,8 @@ import (
 )
 
 // recent is the age up to which an object is a sign of a running broker. It is long, because the age compares the
-// store's clock with this machine's. An object from the future is recent.
+// store's clock with this machine's. An object from the future is recent. So is each object of a fresh copy: the
+// question is who writes to this bucket.
 const recent = time.Hour
 
 const twoClusters = "Two clusters with the same topic delete each other's segments"
@@ -70,11 +71,16 @@ func (s *source) checkUnused(ctx context.Context, plan *Plan) error {
 	return nil
 }
 
-// hasHeartbeat reports whether the broker that made an upload wrote heartbeats until then. Both times are the store's.
+// hasHeartbeat reports whether the broker that made an upload wrote heartbeats until then. It compares the times that
+// the broker wrote into both objects. The store's times are the last resort, because a copy changes their order.
 func (s *source) hasHeartbeat(u *inventory.Upload) bool {
 	id := u.Partition.TopicID.String()
 	return slices.ContainsFunc(s.beats, func(b heartbeat.Stored) bool {
-		return b.Has(id) && (u.Segment == nil || u.Segment.Broker == b.Broker) && u.Modified.Sub(b.Modified) <= b.Silence()
+		afterBeat := u.Modified.Sub(b.Modified)
+		if u.Segment != nil && u.Segment.EventTimestamp > 0 && b.TimestampMS > 0 {
+			afterBeat = time.UnixMilli(u.Segment.EventTimestamp).Sub(time.UnixMilli(b.TimestampMS))
+		}
+		return b.Has(id) && (u.Segment == nil || u.Segment.Broker == b.Broker) && afterBeat <= b.Silence()
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/broker/backup"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/remote"
@@ -129,22 +128,4 @@ func TestUploadDuringTheRestore(t *testing.T) {
 	if s.from.checkUnchanged(t.Context(), plan) == nil {
 		t.Error("the upload was not noticed")
 	}
-}
-
-func TestTwoTopicsWithOneName(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t)
-		time.Sleep(time.Minute)
-		s.upload(otherID, 0)
-		s.must(s.from.list(t.Context()))
-		znodes, err := backup.NewTieredRestore(&backup.Existing{}, nil)
-		s.must(err)
-		for topics, want := range map[string]protocol.TopicID{"": otherID, "t": otherID, topicID.String(): topicID} {
-			s.from.options.Topics = strings.Fields(topics)
-			p := planner{&Plan{}, s.from, &target{znodes: znodes}}
-			if chosen, err := p.choose(); err != nil || len(chosen) != 1 || chosen[0].ID != want || !p.has(reasonSameName) {
-				t.Errorf("--topics %q: %v, %v", topics, chosen, err)
-			}
-		}
-	})
 }

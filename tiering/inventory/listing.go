@@ -19,16 +19,15 @@ import (
 
 // Topic is what a bucket has under one topic id.
 type Topic struct {
-	Name     string
-	ID       protocol.TopicID
-	Uploads  []*Upload // sorted by partition and first offset
-	Modified time.Time // of the newest object, by the store's clock
+	Name    string
+	ID      protocol.TopicID
+	Uploads []*Upload // sorted by partition and first offset
 }
 
 // Upload has the objects of one attempt to copy a segment.
 type Upload struct {
 	identity
-	Modified time.Time // of the newest object, by the store's clock
+	Modified time.Time // of the newest object, by the store's clock; a copy of the bucket changes it
 	sizes    sizes
 
 	// ReadManifests sets one of these, unless the upload has no manifest.
@@ -63,7 +62,7 @@ func (u *Upload) add(object objects.Listed) {
 	}
 }
 
-// List returns the topics in a store, sorted by name. Of topics with one name, that with the newest object comes first.
+// List returns the topics in a store, sorted by name and id.
 func List(ctx context.Context, store *objects.Store) ([]*Topic, error) {
 	uploads, err := listUploads(ctx, store, nil)
 	if err != nil {
@@ -76,11 +75,8 @@ func List(ctx context.Context, store *objects.Store) ([]*Topic, error) {
 			t = &Topic{Name: u.Partition.Topic, ID: u.Partition.TopicID}
 			topics = append(topics, t)
 		}
-		if t.Uploads = append(t.Uploads, u); u.Modified.After(t.Modified) {
-			t.Modified = u.Modified
-		}
+		t.Uploads = append(t.Uploads, u)
 	}
-	slices.SortStableFunc(topics, func(a, b *Topic) int { return cmp.Or(cmp.Compare(a.Name, b.Name), b.Modified.Compare(a.Modified)) })
 	return topics, nil
 }
 

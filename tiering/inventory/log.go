@@ -72,7 +72,8 @@ func (l *Log) findEnd(ctx context.Context, store *objects.Store) error {
 	lastEpoch := func(u *Upload) int32 { return u.Segment.Epochs[len(u.Segment.Epochs)-1].Epoch }
 	candidates := l.complete()
 	slices.SortStableFunc(candidates, func(a, b *Upload) int {
-		return cmp.Or(cmp.Compare(lastEpoch(a), lastEpoch(b)), cmp.Compare(a.Segment.End, b.Segment.End), a.Modified.Compare(b.Modified))
+		return cmp.Or(cmp.Compare(lastEpoch(a), lastEpoch(b)), cmp.Compare(a.Segment.End, b.Segment.End),
+			cmp.Compare(a.Segment.EventTimestamp, b.Segment.EventTimestamp))
 	})
 	for _, u := range slices.Backward(candidates) {
 		l.HighestEpoch = max(l.HighestEpoch, lastEpoch(u))

@@ -73,6 +73,7 @@ func newStore(t *testing.T, beforeRead func() error, segments []copied) *objects
 			files.Epochs = fmt.Appendf(files.Epochs, "%d %d\n", epoch, c.history[epoch])
 		}
 		s := &remote.Segment{Partition: &partition, ID: remote.SegmentID{1, byte(i)}, Start: c.start, End: c.end, Size: 100, Epochs: lineage.Between(c.start, c.end)}
+		s.EventTimestamp = int64(i + 1)
 		_, err := store.Upload(t.Context(), s, files)
 		must(t, err)
 	}
@@ -145,4 +146,19 @@ func TestFailingStoreIsNoDamage(t *testing.T) {
 			t.Errorf("a short failure: %d segments, %v", len(segments), err)
 		}
 	})
+}
+
+// The later upload knows of DeleteRecords. A copy of the bucket has given the earlier one the newer objects.
+func TestLastUploadIsFoundByItsManifest(t *testing.T) {
+	store := newStore(t, func() error { return nil }, []copied{{0, 9, history{0: 0}, false}, {0, 9, history{0: 5}, false}})
+	topics, err := List(t.Context(), store)
+	must(t, err)
+	uploads := topics[0].Uploads
+	uploads[0].Modified = uploads[1].Modified.Add(time.Hour)
+	must(t, ReadManifests(t.Context(), store, uploads))
+	logs, err := Logs(t.Context(), store, uploads)
+	must(t, err)
+	if start := logs[partition].Start; start != 5 {
+		t.Errorf("the log begins at %d", start)
+	}
 }

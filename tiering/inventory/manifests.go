@@ -34,10 +34,11 @@ func Segments(ctx context.Context, store *objects.Store, p *remote.Partition) (s
 	return segments, nil
 }
 
-// ReadManifests sets Segment or Damage of each upload that has a manifest. A store that fails is an error, and no damage.
+// ReadManifests sets Segment or Damage of each upload that has a manifest, and reads none twice. A store that fails is
+// an error, and no damage.
 func ReadManifests(ctx context.Context, store *objects.Store, uploads []*Upload) error {
 	return inParallel(ctx, uploads, func(ctx context.Context, u *Upload) error {
-		if u.sizes.manifest == missing {
+		if u.sizes.manifest == missing || u.Segment != nil || u.Damage != nil {
 			return nil
 		}
 		return u.read(ctx, func() error { return u.readManifest(ctx, store) })

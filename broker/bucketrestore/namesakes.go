@@ -1,0 +1,82 @@
+package bucketrestore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/backup"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/tiering/heartbeat"
+	"github.com/gracchus-mq/gracchus/tiering/inventory"
+)
+
+// namesake is one of several topics with one name. Only the content of its objects counts: a copy of a bucket has new
+// modification times, in the order of the copying.
+type namesake struct {
+	*inventory.Topic
+	first, last int64 // the times of its uploads in ms, by the brokers' clocks; 0 if no manifest tells
+	inHeartbeat bool  // a broker had the topic when it wrote its last heartbeat
+}
+
+func (s *source) readNamesake(ctx context.Context, t *inventory.Topic) (namesake, error) {
+	n := namesake{Topic: t, inHeartbeat: slices.ContainsFunc(s.beats, func(b heartbeat.Stored) bool { return b.Has(t.ID.String()) })}
+	err := inventory.ReadManifests(ctx, s.store, t.Uploads)
+	for _, u := range t.Uploads {
+		if u.Segment == nil || u.Segment.EventTimestamp <= 0 {
+			continue
+		}
+		if n.last = max(n.last, u.Segment.EventTimestamp); n.first == 0 || u.Segment.EventTimestamp < n.first {
+			n.first = u.Segment.EventTimestamp
+		}
+	}
+	return n, err
+}
+
+// follows reports whether all signs say that n was created after the other topic was deleted.
+func (n namesake) follows(other namesake) bool {
+	return other.last > 0 && n.first > other.last && (n.inHeartbeat || !other.inHeartbeat)
+}
+
+func (n namesake) String() string {
+	format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+	uploaded := "no manifest with a time"
+	if n.last > 0 {
+		uploaded = fmt.Sprintf("uploaded from %s to %s", format(n.first), format(n.last))
+	}
+	if n.inHeartbeat {
+		uploaded += ", and in a broker's last heartbeat"
+	}
+	return fmt.Sprintf("%v (%s, %s)", n.ID, text.Count(len(n.Uploads), "segment"), uploaded)
+}
+
+// successor returns the last of the topics with one name. If the objects leave a doubt, its error asks the operator.
+func (p planner) successor(ctx context.Context, topics []*inventory.Topic) (_ *inventory.Topic, err error) {
+	if len(topics) == 1 {
+		return topics[0], nil
+	}
+	p.from.options.Progress(fmt.Sprintf("Reading the manifests of %d topics with the name %s.", len(topics), topics[0].Name))
+	all := make([]namesake, len(topics))
+	for i, t := range topics {
+		if all[i], err = p.from.readNamesake(ctx, t); err != nil {
+			return nil, err
+		}
+	}
+	for _, n := range all {
+		if !slices.ContainsFunc(all, func(other namesake) bool { return other.Topic != n.Topic && !n.follows(other) }) {
+			return n.Topic, nil
+		}
+	}
+	var choices []string
+	for _, n := range all {
+		// The operator may have answered in an earlier run.
+		if state, _, err := p.to.znodes.Topic(n.Name, n.ID); err != nil || state == backup.TopicPresent {
+			return n.Topic, err
+		}
+		choices = append(choices, n.String())
+	}
+	return nil, fmt.Errorf("nothing has changed, because the objects do not show which topic with the name %s was the last: %s. "+
+		"Choose one with --topics ID; then repeat the command without --topics for the other topics", topics[0].Name, strings.Join(choices, " or "))
+}
