@@ -40,7 +40,7 @@ var meanings = map[string]string{
 	"rsm.config.storage.s3.region":                      "The region of the bucket. If this is not set, AWS_REGION, AWS_DEFAULT_REGION or the AWS profile names it.",
 	"rsm.config.storage.s3.endpoint.url":                "The S3 server, as https://host:port or http://host:port. If this is not set, AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL or the AWS profile names it. Without these it is Amazon S3.",
 	"rsm.config.storage.s3.path.style.access.enabled":   "With true, the bucket's name is in the path of a request. With false, it is in the host name. If this is not set, the broker chooses by the endpoint.",
-	"rsm.config.storage.s3.storage.class":               "New objects get this storage class. Consumers cannot read objects in `GLACIER` and DEEP_ARCHIVE.",
+	"rsm.config.storage.s3.storage.class":               "New objects get this storage class. `GLACIER` and `DEEP_ARCHIVE` are refused, and [some need a special bucket](tiered-storage.md#storage-classes).",
 	"rsm.config.storage.s3.multipart.upload.part.size":  "The broker uploads a large object in parts of this many bytes.",
 	"rsm.config.storage.s3.api.call.timeout":            "A call to the store fails after this many milliseconds, including its retries. With 0 it fails only when it makes no progress.",
 	"rsm.config.storage.s3.api.call.attempt.timeout":    "One attempt of a call fails if its response has not begun after this many milliseconds. With 0 it fails only when it makes no progress.",

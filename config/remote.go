@@ -163,9 +163,6 @@ func (b *Broker) remoteWarnings(v values) (warnings []string) {
 	if b.Remote.Metadata.RetentionMS != -1 {
 		warnings = append(warnings, v.string(remoteCatalogPrefix)+rlmmRetention+" is not -1: brokers forget the remote segments that are older than this time")
 	}
-	if s3.StorageClass == "GLACIER" || s3.StorageClass == "DEEP_ARCHIVE" {
-		warnings = append(warnings, rsm+rsmStorageClass+" is "+s3.StorageClass+": consumers cannot read archived objects")
-	}
 	if s3.SkipCertificateCheck {
 		warnings = append(warnings, rsm+rsmCheckCerts+" is false: the broker sends segments to any server that answers at the store's address")
 	}

@@ -34,7 +34,7 @@ func remoteStoreOf(v pluginValues) (remoteconfig.Store, error) {
 	case folderBackend:
 		return remoteconfig.Store{Folder: v.string(rsmRoot)}, v.require(rsmBackend, rsmRoot)
 	case s3Backend:
-		return remoteconfig.Store{S3: s3Of(v)}, cmp.Or(checkS3Address(v), checkS3Credentials(v))
+		return remoteconfig.Store{S3: s3Of(v)}, cmp.Or(checkS3Address(v), checkS3Class(v), checkS3Credentials(v))
 	}
 	return remoteconfig.Store{}, fmt.Errorf(`%s: "true" needs a store; set %s=s3://bucket/prefix, or %s`, remoteEnable, remoteURL, v.prefix+rsmBackend)
 }
@@ -72,6 +72,14 @@ func checkS3Address(v pluginValues) error {
 		return wrongValue(v.prefix+rsmEndpoint, hidden, endpoints)
 	}
 	return v.require(rsmBackend, rsmBucket)
+}
+
+// checkS3Class refuses the storage classes whose objects must be restored before each read.
+func checkS3Class(v pluginValues) error {
+	if class := v.string(rsmStorageClass); class == "GLACIER" || class == "DEEP_ARCHIVE" {
+		return fmt.Errorf("%s: %q is refused, because brokers cannot read archived objects; remove it, or write GLACIER_IR", v.prefix+rsmStorageClass, class)
+	}
+	return nil
 }
 
 func isPlainName(name string) bool {

@@ -171,6 +171,8 @@ func TestRemoteErrors(t *testing.T) {
 		{byPlugin + rsm + "storage.backend.class=io.aiven.kafka.tieredstorage.storage.azure.AzureBlobStorage " + rsm + "storage.proxy.port=1", "Azure Blob Storage"},
 		{byPlugin + rsm + "storage.backend.class=" + folderBackend, "storage.root: it is missing"},
 		{byPlugin + rsm + "segment.format=iceberg", `"iceberg" is not supported`},
+		{byURL + rsm + "storage.s3.storage.class=GLACIER", "GLACIER_IR"},
+		{byPlugin + rsm + "storage.s3.storage.class=DEEP_ARCHIVE", "cannot read archived objects"},
 		{byPlugin + rsm + "key.prefix.mask=true", "show the prefix"},
 		{byPlugin + rsm + "chunk.size=4M", rsm + `chunk.size: "4M" is not accepted`},
 		{byPlugin + rsm + "compression.heuristic.enabled=true", "compression.enabled=true"},
@@ -209,7 +211,6 @@ func TestRemoteWarnings(t *testing.T) {
 		"rsm.config.colour=blue":                                 "correct its name",
 		"remote.log.metadata.topic.replication.factor=1":         "write rlmm.config.remote.log.metadata.topic.replication.factor",
 		"rlmm.config.remote.log.metadata.topic.retention.ms=5":   "forget the remote segments",
-		"rsm.config.storage.s3.storage.class=GLACIER":            "cannot read archived objects",
 		"rsm.config.storage.aws.certificate.check.enabled=false": "any server",
 	} {
 		if _, r := loadRemote(t, byURL+given); len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], want) {

@@ -18,6 +18,8 @@ var (
 	ErrSource = errors.New("cannot read the data to upload")
 	// ErrDenied means that the store refuses the credentials, or that they lack a permission.
 	ErrDenied = errors.New("the store denies access")
+	// ErrArchived means that an object exists, but that its storage class allows no reads.
+	ErrArchived = errors.New("the object is archived")
 	// ErrTooShort means that an object ends before the requested range does.
 	ErrTooShort = errors.New("the object is too short")
 )
@@ -33,7 +35,8 @@ type Bucket interface {
 	GetRange(ctx context.Context, key string, position, length int64) (io.ReadCloser, error)
 	// Delete removes objects in the given order. A missing object is no error.
 	Delete(ctx context.Context, keys ...string) error
-	// AbortUploads removes what interrupted calls of Put have left for the keys with this prefix.
+	// AbortUploads removes what interrupted calls of Put have left for the keys with this prefix. MinIO finds
+	// it only for a whole key. The error wraps errors.ErrUnsupported if the store does not list such uploads.
 	AbortUploads(ctx context.Context, prefix string) error
 	// List yields the objects whose keys have the prefix. It ends after an error.
 	List(ctx context.Context, prefix string) iter.Seq2[Object, error]

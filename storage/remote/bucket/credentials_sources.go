@@ -134,6 +134,9 @@ func fileSource(fsys vfs.FS, file string) keySource {
 func roleSource(provider remoteconfig.Provider, region string, transport *http.Transport) (keySource, error) {
 	if provider == remoteconfig.WebIdentity {
 		endpoint := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_STS"), os.Getenv("AWS_ENDPOINT_URL"))
+		if endpoint == "" && region != "" {
+			endpoint = "https://sts." + regionDomain(region)
+		}
 		return providerSource("the web identity", &credentials.IAM{Endpoint: endpoint, Region: region}, transport), nil
 	}
 	direct := transport.Clone()

@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -130,12 +131,22 @@ func (b *s3) Delete(ctx context.Context, keys ...string) error {
 	return nil
 }
 
+// listable returns the longest beginning of a prefix that the bucket can list.
+func (b *s3) listable(prefix string) string {
+	if isDirectoryBucket(b.settings.Bucket) {
+		return folderOf(prefix)
+	}
+	return prefix
+}
+
+func folderOf(prefix string) string { return prefix[:strings.LastIndexByte(prefix, '/')+1] }
+
 func (b *s3) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		// Core's own listing takes no context.
-		options := minio.ListObjectsOptions{Prefix: prefix, Recursive: true, FetchOwner: new(false)}
+		options := minio.ListObjectsOptions{Prefix: b.listable(prefix), Recursive: true, FetchOwner: new(false)}
 		next, stop := iter.Pull(b.core.ListObjectsIter(ctx, b.settings.Bucket, options))
 		defer stop()
 		for {
@@ -151,7 +162,7 @@ func (b *s3) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
 				yield(Object{}, failed(b, "list", prefix, err))
 				return
 			}
-			if !more || !yield(Object{info.Key, info.Size, info.LastModified}, nil) {
+			if !more || strings.HasPrefix(info.Key, prefix) && !yield(Object{info.Key, info.Size, info.LastModified}, nil) {
 				return
 			}
 		}

@@ -29,6 +29,13 @@ func isMissing(err error, code string) bool {
 	return ok && r.status == http.StatusNotFound && r.code == code
 }
 
+// isUnsupported reports whether the store refuses a request for its form, so that it is useless to repeat it.
+func isUnsupported(err error) bool {
+	r, ok := errors.AsType[*refusal](err)
+	return ok && (r.status == http.StatusNotImplemented || r.status == http.StatusMethodNotAllowed ||
+		r.status == http.StatusBadRequest && (r.code == "InvalidRequest" || r.code == "InvalidArgument"))
+}
+
 // explain turns an error of minio-go into one of this package.
 func (b *s3) explain(err error) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
@@ -51,7 +58,9 @@ func (b *s3) explain(err error) error {
 	case "RequestTimeTooSkewed":
 		return fmt.Errorf("%w: %w; correct the clock of this machine", ErrDenied, r)
 	case "InvalidObjectState":
-		return fmt.Errorf("%w; the object is archived, so check the storage class and the lifecycle rules", r)
+		return fmt.Errorf("%w: %w; restore it in the store, and check the storage class and the lifecycle rules", ErrArchived, r)
+	case "InvalidStorageClass":
+		return fmt.Errorf("%w; remove s3.storage.class, or choose a class that this store has", r)
 	case "PermanentRedirect", minio.AuthorizationHeaderMalformed, minio.InvalidRegion:
 		if response.Region != "" {
 			return fmt.Errorf("%w; set the region to %.40q", r, response.Region)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"strings"
@@ -18,7 +19,6 @@ import (
 const (
 	defaultPartBytes = 25 << 20
 	attempts         = 3 // of each request; callers try again later
-	awsHost          = "s3.amazonaws.com"
 )
 
 func openS3(settings remoteconfig.S3, env Env) (Bucket, error) {
@@ -38,6 +38,9 @@ func (b *s3) configure(env Env) error {
 	if err != nil {
 		return err
 	}
+	if err := checkStorageClass(b.settings.StorageClass, b.settings.Bucket, endpoint); err != nil {
+		return err
+	}
 	if b.transport, err = newTransport(env); err != nil {
 		return err
 	}
@@ -46,17 +49,32 @@ func (b *s3) configure(env Env) error {
 		return err
 	}
 	b.transport.TLSClientConfig.InsecureSkipVerify = b.settings.SkipCertificateCheck
-	secure := endpoint.Scheme == "https"
+	return b.connect(endpoint, region)
+}
+
+// connect builds the client. It makes no request.
+func (b *s3) connect(endpoint *url.URL, region string) (err error) {
+	host, secure := endpoint.Host, endpoint.Scheme == "https"
+	dualstack := strings.Contains(host, ".dualstack.") || envIsTrue("AWS_USE_DUALSTACK_ENDPOINT")
 	b.checksums.safePath = secure || endpoint.Hostname() == "localhost" || net.ParseIP(endpoint.Hostname()).IsLoopback()
-	transport := &watchedTransport{next: b.transport, attemptTimeout: b.settings.AttemptTimeout}
-	b.core, err = minio.NewCore(endpoint.Host, &minio.Options{
+	var transport http.RoundTripper = checkedTransport{&watchedTransport{next: b.transport, attemptTimeout: b.settings.AttemptTimeout}}
+	if choosesHost(endpoint) {
+		transport = amazonTransport{next: transport, bucket: b, dualstack: dualstack}
+		if err = checkRegion(region); err == nil && isDirectoryBucket(b.settings.Bucket) {
+			host, err = b.directoryEndpoint(region)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	b.core, err = minio.NewCore(host, &minio.Options{
 		Creds: b.keys.signer, Secure: secure, Region: region, BucketLookup: bucketLookup(b.settings.PathStyle),
-		Transport: checkedTransport{transport}, MaxRetries: attempts,
+		Transport: transport, MaxRetries: attempts,
 	})
 	if err != nil {
 		return err
 	}
-	b.core.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack.") || envIsTrue("AWS_USE_DUALSTACK_ENDPOINT"))
+	b.core.SetS3EnableDualstack(dualstack)
 	return nil
 }
 
@@ -78,7 +96,7 @@ func locate(settings remoteconfig.S3) (*url.URL, string, error) {
 			"check the setting, AWS_ENDPOINT_URL_S3 and AWS_ENDPOINT_URL")
 	}
 	if u.Host != awsHost {
-		region = cmp.Or(region, s3utils.GetRegionFromURL(*u), "us-east-1")
+		region = cmp.Or(region, s3utils.GetRegionFromURL(*u), defaultRegion)
 	}
 	return u, region, nil
 }

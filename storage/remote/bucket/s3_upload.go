@@ -3,6 +3,7 @@ package bucket
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptrace"
@@ -143,8 +144,20 @@ func (b *s3) AbortUploads(ctx context.Context, prefix string) error {
 	return failed(b, "abort the uploads of", prefix, err)
 }
 
-// abortListed aborts the chosen ones of the uploads that the store lists for a prefix.
+// abortListed aborts the chosen ones of the uploads with a prefix.
 func (b *s3) abortListed(ctx context.Context, prefix string, chosen func(key string) bool) error {
+	prefix = b.listable(prefix)
+	err := b.abortPages(ctx, prefix, chosen)
+	if isUnsupported(err) && folderOf(prefix) != prefix { // an alias or a gateway can hide the name of a directory bucket
+		err = b.abortPages(ctx, folderOf(prefix), chosen)
+	}
+	if isUnsupported(err) {
+		return fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
+	}
+	return err
+}
+
+func (b *s3) abortPages(ctx context.Context, prefix string, chosen func(key string) bool) error {
 	var page minio.ListMultipartUploadsResult
 	for {
 		afterKey, afterID := page.NextKeyMarker, page.NextUploadIDMarker

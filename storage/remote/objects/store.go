@@ -88,17 +88,21 @@ func (s *Store) Delete(ctx context.Context, segment *remote.Segment) error {
 	if err != nil {
 		return err
 	}
-	err = s.bucket.Delete(ctx, stem+ManifestSuffix, stem+IndexesSuffix, stem+LogSuffix)
+	keys := []string{stem + ManifestSuffix, stem + IndexesSuffix, stem + LogSuffix}
+	err = s.bucket.Delete(ctx, keys...)
 	if err != nil || segment.State == remote.CopyFinished {
 		return err
 	}
-	return s.abortUploads(ctx, stem)
+	return s.abortUploads(ctx, keys...) // MinIO would find nothing for the stem
 }
 
-// abortUploads accepts a refusal. Listing uploads needs a permission of its own, and retention must work without it.
-func (s *Store) abortUploads(ctx context.Context, prefix string) error {
-	if err := s.bucket.AbortUploads(ctx, prefix); !errors.Is(err, bucket.ErrDenied) {
-		return err
+// abortUploads accepts a refusal. Listing uploads needs a permission of its own, and not every store can do it.
+// Retention must work without it.
+func (s *Store) abortUploads(ctx context.Context, prefixes ...string) error {
+	for _, prefix := range prefixes {
+		if err := s.bucket.AbortUploads(ctx, prefix); err != nil && !errors.Is(err, bucket.ErrDenied) && !errors.Is(err, errors.ErrUnsupported) {
+			return err
+		}
 	}
 	return nil
 }

@@ -369,3 +369,29 @@ func BenchmarkStore(b *testing.B) {
 		})
 	}
 }
+
+func TestFailedUploadIsDeletedInEachKindOfStore(t *testing.T) {
+	for kind, left := range map[buckettest.Kind]int{buckettest.GeneralPurpose: 1, buckettest.Directory: 1, buckettest.MinIO: 1, buckettest.NoUploadList: 2} {
+		s, server := inS3(t, settingsOf("plain"))
+		server.SetKind(kind)
+		server.Inject(func(r *http.Request) buckettest.Fault {
+			if r.URL.Query().Has("uploadId") {
+				return buckettest.Denied
+			}
+			return buckettest.None
+		})
+		failed, files := sample()
+		running, _ := sample()
+		failed.State, running.ID = remote.CopyStarted, remote.SegmentID{3}
+		for _, segment := range []*remote.Segment{failed, running} {
+			_, err := s.Upload(t.Context(), segment, files)
+			wantFailure(t, err, tierstatus.Denied, "upload")
+		}
+		server.Inject(nil)
+		err := s.Delete(t.Context(), failed)
+		if uploads := server.Uploads(); err != nil || len(uploads) != left || !slices.Contains(uploads, s.LogKey(running)) {
+			t.Errorf("%q: the uploads %q are left (%v)", kind, uploads, err)
+		}
+		check(s.DeleteTopic(t.Context(), "my-topic", failed.Partition.TopicID))
+	}
+}

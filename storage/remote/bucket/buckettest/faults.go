@@ -95,16 +95,16 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !confirmChecksum(w, r, body.Bytes()):
 		Refuse(w, http.StatusBadRequest, "BadDigest", "The CRC32C does not match the calculated checksum.")
 	case fault == LostResponse:
-		s.s3.ServeHTTP(httptest.NewRecorder(), r)
+		s.serveKind(httptest.NewRecorder(), r)
 	case fault == LabelledHTML:
 		response := httptest.NewRecorder()
-		s.s3.ServeHTTP(response, r)
+		s.serveKind(response, r)
 		response.Header().Set("Content-Type", "text/html")
 		relay(w, response)
 	case fault != None && r.Method == http.MethodGet && Key(r) != "":
 		s.failDownload(w, r, fault, changed)
 	default:
-		s.s3.ServeHTTP(w, r)
+		s.serveKind(w, r)
 	}
 	hangUpIf(fault == Away || fault == LostResponse)
 }
@@ -118,7 +118,7 @@ func (s *Server) failDownload(w http.ResponseWriter, r *http.Request, fault Faul
 		r.Header.Del("Range")
 	}
 	response := httptest.NewRecorder()
-	s.s3.ServeHTTP(response, r)
+	s.serveKind(response, r)
 	data := response.Body.Bytes()
 	if fault == Damaged && response.Code < http.StatusMultipleChoices {
 		damage(data)

@@ -31,12 +31,14 @@ const (
 // Server is an http.Handler with the API of S3. Any goroutine may call its methods.
 type Server struct {
 	backend  *s3mem.Backend
-	s3       http.Handler
+	fake     http.Handler // gofakes3
+	archived sync.Map     // has keys
 	delay    atomic.Int64
 	requests atomic.Int64
 
 	mu       sync.Mutex
 	endpoint string
+	kind     Kind
 	choose   func(*http.Request) Fault
 	changed  chan struct{} // closed when choose is replaced
 }
@@ -46,7 +48,7 @@ func New() *Server {
 	backend := s3mem.New()
 	must(backend.CreateBucket(Bucket))
 	fake := gofakes3.New(backend, gofakes3.WithoutVersioning(), gofakes3.WithTimeSkewLimit(0))
-	return &Server{backend: backend, s3: fake.Server(), changed: make(chan struct{})}
+	return &Server{backend: backend, fake: fake.Server(), changed: make(chan struct{})}
 }
 
 // Start returns a server that listens on a loopback port until the test ends.
@@ -114,7 +116,7 @@ func (s *Server) Keys() (keys []string) {
 // Uploads returns the keys of the first 1,000 unfinished multipart uploads.
 func (s *Server) Uploads() []string {
 	response := httptest.NewRecorder()
-	s.s3.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/"+Bucket+"?uploads", nil))
+	s.fake.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/"+Bucket+"?uploads", nil))
 	var list struct {
 		Keys []string `xml:"Upload>Key"`
 	}

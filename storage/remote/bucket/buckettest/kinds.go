@@ -1,0 +1,63 @@
+package buckettest
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/johannesboyne/gofakes3"
+)
+
+// Kind is a kind of store that differs from a general purpose bucket of Amazon.
+type Kind string
+
+// The kinds. They follow Amazon's reference of the API, and MinIO's source.
+const (
+	GeneralPurpose Kind = ""
+	// Directory lists objects and uploads only for a prefix that ends in a slash, and has two storage classes.
+	Directory Kind = "directory bucket"
+	// MinIO lists the unfinished uploads of one exact key, and takes the prefix for that key.
+	MinIO Kind = "MinIO"
+	// NoUploadList does not list unfinished uploads.
+	NoUploadList Kind = "no list of uploads"
+	// Versioned keeps deleted objects as noncurrent versions.
+	Versioned Kind = "versioned bucket"
+)
+
+// SetKind makes the server behave like a kind of store. Call it before the first request.
+func (s *Server) SetKind(kind Kind) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.kind = kind; kind == Versioned {
+		must(s.backend.SetVersioningConfiguration(Bucket, gofakes3.VersioningConfiguration{Status: gofakes3.VersioningEnabled}))
+	}
+}
+
+// Archive makes an object unreadable, as the storage classes GLACIER and DEEP_ARCHIVE do. It stays in listings.
+func (s *Server) Archive(key string) { s.archived.Store(key, true) }
+
+// serveKind applies the rules of the server's kind and of storage classes, and leaves the rest to gofakes3.
+func (s *Server) serveKind(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	kind := s.kind
+	s.mu.Unlock()
+	query, class := r.URL.Query(), r.Header.Get("X-Amz-Storage-Class")
+	prefix, listsUploads := query.Get("prefix"), r.Method == http.MethodGet && query.Has("uploads")
+	if class == "GLACIER" || class == "DEEP_ARCHIVE" {
+		s.Archive(Key(r))
+	}
+	switch _, archived := s.archived.Load(Key(r)); {
+	case archived && r.Method == http.MethodGet && s.Object(Key(r)) != nil:
+		Refuse(w, http.StatusForbidden, "InvalidObjectState", "The operation is not valid for the object's storage class.")
+	case kind == Directory && class != "" && class != "EXPRESS_ONEZONE" && class != "ONEZONE_IA":
+		Refuse(w, http.StatusBadRequest, "InvalidStorageClass", "The storage class is not valid.")
+	case kind == Directory && prefix != "" && !strings.HasSuffix(prefix, "/"):
+		Refuse(w, http.StatusBadRequest, "InvalidRequest", "The prefix must end in a delimiter.")
+	case kind == NoUploadList && listsUploads:
+		Refuse(w, http.StatusNotImplemented, "NotImplemented", "The store does not list uploads.")
+	case kind == MinIO && listsUploads && !slices.Contains(s.Uploads(), prefix):
+		_, _ = w.Write([]byte("<ListMultipartUploadsResult><IsTruncated>false</IsTruncated></ListMultipartUploadsResult>"))
+	default:
+		s.fake.ServeHTTP(w, r)
+	}
+}

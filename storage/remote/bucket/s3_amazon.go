@@ -1,0 +1,151 @@
+package bucket
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+	"github.com/minio/minio-go/v7/pkg/signer"
+)
+
+const (
+	awsHost       = "s3.amazonaws.com"
+	awsDomain     = "amazonaws.com"
+	defaultRegion = "us-east-1"
+)
+
+// otherDomains has the domains of the regions outside of awsDomain, by the beginning of their names.
+var otherDomains = map[string]string{
+	"cn-": "amazonaws.com.cn", "eusc-": "amazonaws.eu", "us-iso-": "c2s.ic.gov", "us-isob-": "sc2s.sgov.gov",
+	"us-isof-": "csp.hci.ic.gov", "eu-isoe-": "cloud.adc-e.uk",
+}
+
+// regionDomain returns what the names of a region's hosts end with.
+func regionDomain(region string) string {
+	for start, domain := range otherDomains {
+		if strings.HasPrefix(region, start) {
+			return region + "." + domain
+		}
+	}
+	return region + "." + awsDomain
+}
+
+func checkRegion(region string) error {
+	if strings.Trim(region, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
+		return fmt.Errorf("%.40q is no region of Amazon; write one such as eu-west-1, or set the endpoint of your store", region)
+	}
+	return nil
+}
+
+// choosesHost reports whether minio-go replaces an endpoint by the host of the region.
+func choosesHost(endpoint *url.URL) bool {
+	return s3utils.IsAmazonEndpoint(*endpoint) && !s3utils.IsAmazonFIPSEndpoint(*endpoint) && !s3utils.IsAmazonPrivateLinkEndpoint(*endpoint)
+}
+
+// amazonTransport corrects the hosts that minio-go chooses. It has tables of regions, and for a region that they lack, it
+// takes the host of us-east-1, or none for a directory bucket.
+type amazonTransport struct {
+	next      http.RoundTripper
+	bucket    *s3
+	dualstack bool
+}
+
+func (t amazonTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	region := signedRegion(request)
+	host := t.host(request.URL.Host, region)
+	if host == request.URL.Host {
+		return t.next.RoundTrip(request)
+	}
+	moved, err := t.move(request, host, region)
+	if err != nil {
+		if request.Body != nil {
+			_ = request.Body.Close()
+		}
+		return nil, err
+	}
+	return t.next.RoundTrip(moved)
+}
+
+// signedRegion returns the region in "Credential=ID/DATE/REGION/SERVICE/aws4_request". minio-go may have asked for it.
+func signedRegion(request *http.Request) string {
+	scope, _, _ := strings.Cut(request.Header.Get("Authorization"), "/aws4_request")
+	if parts := strings.Split(scope, "/"); len(parts) >= 4 {
+		return parts[len(parts)-2]
+	}
+	return defaultRegion
+}
+
+func (t amazonTransport) host(chosen, region string) string {
+	if name := t.bucket.settings.Bucket; isDirectoryBucket(name) {
+		service := "s3express-" + strings.Split(name, "--")[1]
+		if t.dualstack {
+			service += ".dualstack"
+		}
+		return name + "." + service + "." + regionDomain(region)
+	}
+	if start, found := strings.CutSuffix(chosen, regionDomain(defaultRegion)); found {
+		return start + regionDomain(region)
+	}
+	return chosen
+}
+
+// move returns the request for another host. The signature covers the host, so it signs again.
+func (t amazonTransport) move(request *http.Request, host, region string) (*http.Request, error) {
+	if err := checkRegion(region); err != nil {
+		return nil, err
+	}
+	moved, service := request.Clone(request.Context()), signer.ServiceTypeS3
+	moved.URL.Host, moved.Host = host, host
+	moved.Header.Del("X-Amz-Security-Token")
+	keys, err := t.bucket.keys.Retrieve()
+	if name := t.bucket.settings.Bucket; isDirectoryBucket(name) {
+		if service = signer.ServiceTypeS3Express; !request.URL.Query().Has("session") {
+			keys, err = t.bucket.core.CreateSession(request.Context(), name, minio.SessionReadWrite) // minio-go has cached it
+			moved.Header.Set("X-Amz-S3session-Token", keys.SessionToken)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return signer.SignV4WithServiceType(*moved, keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, region, service), nil
+}
+
+func isDirectoryBucket(name string) bool { return strings.HasSuffix(name, "--x-s3") }
+
+// directoryEndpoint returns the endpoint with which minio-go uses the sessions and signatures of a directory bucket.
+func (b *s3) directoryEndpoint(region string) (string, error) {
+	switch {
+	case !s3utils.IsS3ExpressBucket(b.settings.Bucket):
+		return "", errors.New("the name of a directory bucket has the form NAME--ZONE--x-s3, such as logs--euw1-az1--x-s3")
+	case region == "":
+		return "", errors.New("a directory bucket needs a region; add ?region= to the URL, or set AWS_REGION")
+	case b.settings.PathStyle != nil && *b.settings.PathStyle:
+		return "", errors.New("a directory bucket takes no requests in path style; remove s3.path.style.access.enabled")
+	}
+	return "s3express-control." + region + "." + awsDomain, nil
+}
+
+// checkStorageClass refuses a class that the bucket cannot have. Package config refuses the classes of archives.
+func checkStorageClass(class, bucket string, endpoint *url.URL) error {
+	var needs string
+	switch atAmazon := s3utils.IsAmazonEndpoint(*endpoint); {
+	case isDirectoryBucket(bucket):
+		if class != "" && class != "EXPRESS_ONEZONE" && class != "ONEZONE_IA" {
+			return fmt.Errorf("a directory bucket has only the storage classes EXPRESS_ONEZONE and ONEZONE_IA, and not %s; remove s3.storage.class", class)
+		}
+	case class == "EXPRESS_ONEZONE":
+		needs = "a directory bucket, whose name ends in --x-s3"
+	case atAmazon && (class == "OUTPOSTS" || class == "SNOW"):
+		needs = "the endpoint of the Outpost or the device"
+	case atAmazon && strings.HasPrefix(class, "FSX_") && !strings.HasSuffix(bucket, "-s3alias"):
+		needs = "the alias of the volume's access point in place of a bucket"
+	}
+	if needs == "" {
+		return nil
+	}
+	return fmt.Errorf("the storage class %s needs %s; or remove s3.storage.class", class, needs)
+}
