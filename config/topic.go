@@ -37,6 +37,9 @@ type Topic struct {
 	LocalRetentionMS    int64
 	LocalRetentionBytes int64
 
+	// DeadLetters is errors.deadletterqueue.group.enable: queues may write their dead letters to the topic.
+	DeadLetters bool
+
 	FlushMessages int64 // fsync after this number of records; 1 means before each acknowledgement
 	FlushMS       int64 // fsync at the latest this long after an append
 

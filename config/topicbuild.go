@@ -3,6 +3,7 @@ package config
 import (
 	"math"
 
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 )
@@ -58,6 +59,7 @@ func topicFrom(broker values, overrides map[string]string) *Topic {
 		RetentionMS: v.int64("retention.ms"), RetentionBytes: v.int64("retention.bytes"),
 		RemoteStorage:    v.bool(remoteconfig.TopicEnable) && !relayconfig.Enabled(overrides),
 		LocalRetentionMS: localLimit(v, "retention.ms"), LocalRetentionBytes: localLimit(v, "retention.bytes"),
+		DeadLetters:   v.bool(groupconfig.TopicEnable),
 		FlushMessages: v.int64("flush.messages"), FlushMS: v.int64("flush.ms"),
 		MaxMessageBytes: v.int32("max.message.bytes"), CompressionType: v.string("compression.type"),
 		CompressionGzipLevel: v.int32("compression.gzip.level"), CompressionLZ4Level: v.int32("compression.lz4.level"),

@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
 // Values of acks in a Produce request.
@@ -51,6 +52,11 @@ type AppendRequest struct {
 	// RetryExpected means that the producer will send an earlier batch again. So this one must not
 	// become the producer's first batch in the log.
 	RetryExpected bool
+	// FromTiering means that a broker's tiered storage may have sent the batch. Only then does __remote_log_metadata
+	// take it on a full disk.
+	FromTiering bool
+
+	endsTransaction func(record.Batch) bool // see TopicLog.EndsTransaction
 
 	relayState     bool // the records are control batches of the relay, and are not validated
 	version2Marker bool // the batch is the marker of a version 2 transaction
@@ -184,13 +190,11 @@ func (p *Partition) appendLocked(b record.Batch, req AppendRequest) (info commit
 		return info, r, false, fmt.Errorf("append to %v: producer %d sent sequence number %d before the retry of an earlier batch: %w",
 			p.tp, b.ProducerID(), b.BaseSequence(), kerr.OutOfOrderSequenceNumber)
 	}
-	switch {
-	case req.version2Marker:
-		info, err = r.log.AppendVersion2Marker(b, r.leaderEpoch)
-	case req.relayState:
-		info, err = r.log.AppendOwn(b, r.leaderEpoch)
-	default:
-		info, err = r.log.AppendAsLeader(b, r.leaderEpoch, req.Origin)
+	info, err = req.write(r.log.WithPriority(commitlog.Ordinary), b, r.leaderEpoch)
+	if err != nil && vfs.IsNoSpace(err) {
+		if priority := leaderPriority(r.log, b, req); priority != commitlog.Ordinary {
+			info, err = req.write(r.log.WithPriority(priority), b, r.leaderEpoch)
+		}
 	}
 	if err != nil {
 		return info, r, false, p.role.logError(err)
@@ -203,6 +207,17 @@ func (p *Partition) appendLocked(b record.Batch, req AppendRequest) (info commit
 	}
 	r, moved = p.Committer.advance()
 	return info, r, moved, nil
+}
+
+// write calls the log's method for this kind of request.
+func (req *AppendRequest) write(log commitlog.Writer, b record.Batch, leaderEpoch int32) (commitlog.AppendInfo, error) {
+	switch {
+	case req.version2Marker:
+		return log.AppendVersion2Marker(b, leaderEpoch)
+	case req.relayState:
+		return log.AppendOwn(b, leaderEpoch)
+	}
+	return log.AppendAsLeader(b, leaderEpoch, req.Origin)
 }
 
 // flush applies flush.messages: when that many records are not synced, they must be. For

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
 // This file applies the leader's responses.
@@ -66,8 +68,13 @@ func (f *fetcher) applyData(c *fetchedPartition, q *kmsg.FetchResponseTopicParti
 		return
 	}
 	behind := c.p.copier.behind.Load()
-	err := c.p.copier.applyFetched(c.role, c.position.offset, fetchedData{records: q.RecordBatches, highWatermark: q.HighWatermark, logStart: q.LogStartOffset})
+	now := time.Now()
+	err := c.p.copier.applyFetched(c.role, c.position.offset, fetchedData{
+		records: q.RecordBatches, highWatermark: q.HighWatermark, logStart: q.LogStartOffset,
+		stalled: c.stall.holdsUp(c.position.offset, q.HighWatermark, c.p.shared.lagMax, now),
+	})
 	if len(q.RecordBatches) > 0 {
+		c.stall.note(err, now)
 		err = c.checkProgress(err)
 		if follower := f.throttles.Follower; follower.Limited() && c.p.copier.throttled(c.role) {
 			follower.Record(len(q.RecordBatches), time.Now())
@@ -184,6 +191,9 @@ func (f *fetcher) leaderOffset(ctx context.Context, c *fetchedPartition, timesta
 
 // applied decides how to go on with a partition.
 func (f *fetcher) applied(c *fetchedPartition, err error) {
+	if (err == nil || vfs.IsNoSpace(err)) && c.role.log.StartOffset() > c.position.start {
+		f.startMoved = append(f.startMoved, c.p.tp)
+	}
 	switch {
 	case err == nil:
 		c.failures = 0
@@ -193,11 +203,7 @@ func (f *fetcher) applied(c *fetchedPartition, err error) {
 		if c.role.unsynced() {
 			f.unsynced = append(f.unsynced, c)
 		}
-		at := c.role.position()
-		if at.start > c.position.start {
-			f.startMoved = append(f.startMoved, c.p.tp)
-		}
-		if at != c.position {
+		if c.role.position() != c.position {
 			f.session.add(c)
 		}
 	case errors.Is(err, errNotFollowing):

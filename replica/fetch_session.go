@@ -65,6 +65,7 @@ type fetchedPartition struct {
 	inSession, queued bool
 	catchingUp        bool // it belongs to the fetcher's backlogs
 	failures          int  // consecutive failures
+	stall             stall
 
 	starting      *remoteStartAttempt // nil unless one is under way
 	startFailures int                 // consecutive failures of such attempts

@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
 // copier makes the changes of a follower's log. Each is made in one role. A role change waits for them,
@@ -64,6 +66,7 @@ type fetchedData struct {
 	records       []byte // whole batches, except the last one
 	highWatermark int64
 	logStart      int64
+	stalled       bool // see stall.holdsUp
 }
 
 // applyFetched appends the records that were fetched at offset, unchanged, and takes over the
@@ -80,9 +83,10 @@ func (c *copier) applyFetched(r *role, offset int64, d fetchedData) error {
 				return err
 			}
 		}
+		var full error // a full disk still takes over the offsets, because retention needs them
 		if len(d.records) > 0 {
-			info, err := log.AppendAsFollower(d.records, r.leaderEpoch)
-			if err != nil {
+			info, err := appendFetched(log, d, r.leaderEpoch)
+			if full = err; err != nil && !vfs.IsNoSpace(err) {
 				return err
 			}
 			moved = info.Bytes > 0
@@ -96,9 +100,9 @@ func (c *copier) applyFetched(r *role, offset int64, d fetchedData) error {
 		// replica.
 		if start := min(d.logStart, log.HighWatermark()); start > log.StartOffset() {
 			moved = true
-			return log.Retention.AdvanceStartOffset(start)
+			return cmp.Or(log.Retention.AdvanceStartOffset(start), full)
 		}
-		return nil
+		return full
 	})
 	if moved {
 		c.watchers.notify(allChanges, nil)

@@ -13,12 +13,15 @@ import (
 
 // TopicLog is an internal topic, as its coordinator uses it to store its state.
 type TopicLog struct {
+	// EndsTransaction, if set, tells the batches that must be written even to a full disk.
+	EndsTransaction func(record.Batch) bool
+
 	replicas *Replicas
 	topic    string
 }
 
 // TopicLog returns the log of a topic, which need not exist yet.
-func (r *Replicas) TopicLog(topic string) TopicLog { return TopicLog{r, topic} }
+func (r *Replicas) TopicLog(topic string) TopicLog { return TopicLog{replicas: r, topic: topic} }
 
 // Append appends a coordinator's batch. epoch is the leader epoch in which the coordinator took
 // over the partition; see [AppendRequest.LedSince]. Append changes the batch in place and does
@@ -33,7 +36,7 @@ func (l TopicLog) Append(partition, epoch int32, batch record.Batch, acks int16,
 		done(-1, err)
 		return
 	}
-	p.appendForCoordinator(batch, AppendRequest{Acks: acks, LedSince: epoch}, done)
+	p.appendForCoordinator(batch, AppendRequest{Acks: acks, LedSince: epoch, endsTransaction: l.EndsTransaction}, done)
 }
 
 // appendForCoordinator appends a coordinator's batch, see TopicLog.Append.

@@ -97,8 +97,8 @@ func writeKeys(t *testing.T, log *commitlog.Log, n int) {
 	log.AdvanceHighWatermark(log.EndOffset())
 }
 
-// Compaction does not use the reserve.
-func TestCompactionDoesNotTakeTheReserve(t *testing.T) {
+// The files of a compaction count as records, so they do not get the whole reserve.
+func TestFilesWithRecords(t *testing.T) {
 	for name, want := range map[string]bool{
 		"/a/t-0/00000000000000000000.log": true, "/a/t-0/00000000000000000000.log.cleaned": true, "/a/t-0/00000000000000000000.index.cleaned": false,
 		"/a/t-0/00000000000000000000.index": false, "/a/recovery-point-offset-checkpoint": false,

@@ -27,11 +27,10 @@ const lockFile = ".lock"
 // offline in the middle of an operation, with a single atomic step. The Monitor
 // then handles the consequences.
 type directory struct {
-	path       string     // absolute
-	fs         *watchedFS // all access to the directory goes through it
-	logger     *slog.Logger
-	space      diskSpace
-	checkSpace func() error // space.check. All logs share one value, which then stays in the cache.
+	path   string     // absolute
+	fs     *watchedFS // all access to the directory goes through it
+	logger *slog.Logger
+	space  diskSpace
 	// writes detects a disk that hangs.
 	writes writeMonitor
 
@@ -68,7 +67,6 @@ func newDirectory(path string, fsys vfs.FS, reserve int64, failed chan<- *direct
 	d.writes.pending = make(chan struct{}, maxPendingWrites)
 	d.fs = &watchedFS{fs: fsys, dir: d}
 	d.space = diskSpace{dir: d, fs: fsys, reserveSize: reserve, becameFull: make(chan struct{}, 1)}
-	d.checkSpace = d.space.check
 	d.checkpoints.dir = d
 	return d
 }

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -31,8 +31,9 @@ const (
 // A full disk has not failed. Appends of records are refused, and everything else must go on.
 // What is written for reading, deleting, starting and stopping is small, and uses the reserve:
 // a write that finds no space releases a part of the reserve and is tried again. Writes of
-// records never do, except those of groups (see hasGroupState). The default reserve of 16 MiB is what a clean stop writes for a thousand
-// partitions: about three blocks for each partition that was written to, and the checkpoints.
+// records do so only with a priority, and only for a part of the reserve (see allowances). The default
+// reserve of 16 MiB is what a clean stop writes for a thousand partitions: about three blocks for each
+// partition that was written to, and the checkpoints.
 //
 // The directory counts as full from the first operation that finds no space. Appends are then
 // refused before they touch the disk, because they would take the released space. This ends
@@ -47,7 +48,8 @@ type diskSpace struct {
 	reserveSize int64  // wanted size in bytes; 0: no reserve
 
 	full       atomic.Bool
-	becameFull chan struct{} // wakes maintenance
+	becameFull chan struct{}                // wakes maintenance
+	refused    [len(allowances)]atomic.Bool // see noteRefusal
 
 	mu   sync.Mutex
 	left int64 // current size of the reserve in bytes
@@ -55,38 +57,75 @@ type diskSpace struct {
 
 func (r *diskSpace) reservePath() string { return r.dir.join(reserveFile) }
 
-// check returns nil unless the directory is full. Then the error satisfies vfs.IsNoSpace.
-func (r *diskSpace) check() error {
-	if !r.full.Load() {
+// allowance says how much space the appends of one priority leave to the higher ones, and to the small files.
+type allowance struct {
+	eighths int64  // of the reserve
+	free    int64  // bytes beside the reserve, once that is all it has left. They were released for others.
+	waiting string // what waits when there is no more
+}
+
+var allowances = [...]allowance{
+	commitlog.Draining:       {6, 4 * reserveStep, "dead letters and relay topics"},
+	commitlog.GroupState:     {4, 2 * reserveStep, "groups and queues"},
+	commitlog.Unblocking: {2, reserveStep, "the ends of transactions"},
+	commitlog.RemoteMetadata: {1, 0, "uploads to tiered storage"},
+}
+
+// floor returns the bytes of the reserve that a priority above Ordinary leaves.
+func (r *diskSpace) floor(p commitlog.Priority) int64 {
+	return r.reserveSize / 8 * allowances[p].eighths
+}
+
+// Check implements commitlog.Space.
+func (r *diskSpace) Check(p commitlog.Priority, bytes int) error {
+	if !r.full.Load() || r.hasRoom(p, int64(bytes)) {
 		return nil
 	}
+	r.noteRefusal(p)
 	return fmt.Errorf("log directory %s is full: %w", r.dir.path, vfs.ErrNoSpace)
 }
 
-// hasGroupState reports whether a topic has the state of groups. Nobody can read in a group or drain a queue
-// without writes to these topics. So they go on in a full directory, and may use half of the reserve.
-func hasGroupState(topic string) bool {
-	return topic == protocol.ConsumerOffsetsTopic || topic == protocol.ShareGroupStateTopic
-}
-
-// checkForGroups is check for the topics with the state of groups. After their half of the reserve, they
-// leave the steps that are released for other files alone.
-func (r *diskSpace) checkForGroups() error {
-	if err := r.check(); err != nil && r.reserveLeft() <= r.groupFloor() && r.free() <= 2*reserveStep {
-		return err
+// hasRoom reports whether an append may be tried in a full directory.
+func (r *diskSpace) hasRoom(p commitlog.Priority, bytes int64) bool {
+	switch p {
+	case commitlog.Ordinary:
+		return false
+	case commitlog.RemoteMetadata: // it may fit into a block that its file has already
+		return true
 	}
-	return nil
+	if usable := r.reserveLeft() - r.floor(p); usable > 0 {
+		return bytes <= usable || bytes <= usable+r.free()
+	}
+	return bytes <= r.free()-allowances[p].free
 }
 
-// groupFloor is the part of the reserve that groups leave for the other files.
-func (r *diskSpace) groupFloor() int64 { return r.reserveSize / 2 }
+// Release implements commitlog.Space.
+func (r *diskSpace) Release(p commitlog.Priority, err error) bool {
+	if p != commitlog.Ordinary && r.shrinkReserve(err, r.floor(p)) {
+		return true
+	}
+	r.noteRefusal(p)
+	return false
+}
+
+// noteRefusal logs that a priority has no more room, once while the directory is full.
+func (r *diskSpace) noteRefusal(p commitlog.Priority) {
+	if p == commitlog.Ordinary || r.refused[p].Swap(true) {
+		return
+	}
+	r.dir.logger.Error("a full log directory has too little of its reserve left: "+allowances[p].waiting+" wait for room. "+
+		"Delete topics or records, or enlarge the disk. For the next time, raise gracchus.log.reserve.bytes",
+		"dir", r.dir.path, "free", r.free(), "reserve", r.reserveLeft())
+}
 
 // markFull marks the directory as full.
 func (r *diskSpace) markFull(err error) {
 	if r.full.Swap(true) {
 		return
 	}
-	r.dir.logger.Error("log directory is full: appends are refused until there is space; reads, groups, deletes and retention go on. Delete topics or records, shorten retention, or enlarge the disk",
+	r.dir.logger.Error("log directory is full: producers wait for room; reads, groups, deletions, retention and uploads go on. "+
+		"Delete topics or records, shorten retention, or enlarge the disk. "+
+		"A tiered topic frees only what the remote store has: bring the store back if it is away, and shorten local.retention.ms",
 		"dir", r.dir.path, "free", r.free(), "to go on", r.reserveSize-r.reserveLeft()+r.headroom(), "err", err)
 	async.Signal(r.becameFull)
 }
@@ -181,6 +220,9 @@ func (r *diskSpace) removeReserve() error {
 // markAvailable ends the full state: appends are accepted again.
 func (r *diskSpace) markAvailable() {
 	if r.full.Swap(false) {
+		for p := range r.refused {
+			r.refused[p].Store(false)
+		}
 		r.dir.logger.Info("log directory has room again: appends are accepted", "dir", r.dir.path, "free", r.free())
 	}
 }

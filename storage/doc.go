@@ -28,7 +28,7 @@
 // # Full, failed and hanging disks
 //
 // A full disk has not failed. Appends fail with kerr.KafkaStorageError until there is space
-// again, except those of groups, and everything else goes on (see diskSpace). Clients retry, while a
+// again, except those with a priority, and everything else goes on (see diskSpace). Clients retry, while a
 // directory that went offline would need a restart of the broker. A network file system that
 // accepts writes and reports a full disk only in the fsync has failed.
 //

@@ -19,6 +19,9 @@ const (
 	purgeInterval = 10 * time.Second
 	// fullCheckInterval is how often a full directory is checked for free space.
 	fullCheckInterval = time.Second
+	// fullRetentionInterval is how often retention runs while a directory is full. Uploads, DeleteRecords and new
+	// settings free nothing without it.
+	fullRetentionInterval = 5 * time.Second
 	// defaultDeleteDelay is the default of Kafka's log.segment.delete.delay.ms.
 	defaultDeleteDelay = time.Minute
 )
@@ -45,8 +48,8 @@ type maintenance struct {
 	dir            *directory
 	table          *logTable
 	cfg            *Config
-	retainSoon     func() // is called when the directory has become full
-	spaceAvailable func() // is called when it is no longer full
+	retainSoon     func() // is called while the directory is full
+	spaceAvailable func() // is called when partitions may be created again
 }
 
 func (s *Store) newMaintenance(d *directory) maintenance {
@@ -64,6 +67,7 @@ func (m maintenance) run(ctx context.Context) {
 	soon := &task{run: func(time.Time) error { return d.checkpoints.updateAll() }}
 	remove := &task{run: func(now time.Time) error { return d.removeDeleted(now, m.cfg.FileDeleteDelay()) }}
 	makeRoom := &task{run: m.freeSpace}
+	whileFull := &task{run: m.retryWhileFull}
 	tasks := []*task{
 		{every: m.cfg.HWCheckpointInterval, next: after(now, m.cfg.HWCheckpointInterval), run: checkpoint(highWatermarks)},
 		{every: m.cfg.RecoveryCheckpointInterval, next: after(now, initial+m.cfg.RecoveryCheckpointInterval), run: checkpoint(recoveryPoints)},
@@ -73,6 +77,7 @@ func (m maintenance) run(ctx context.Context) {
 		soon,
 		remove,
 		makeRoom,
+		whileFull,
 	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -80,6 +85,9 @@ func (m maintenance) run(ctx context.Context) {
 		_, remove.next = d.removals.peek(m.cfg.FileDeleteDelay())
 		if makeRoom.next.IsZero() && d.space.full.Load() {
 			makeRoom.next = time.Now().Add(fullCheckInterval)
+		}
+		if whileFull.next.IsZero() && d.space.full.Load() {
+			whileFull.next = time.Now().Add(fullRetentionInterval)
 		}
 		if due := earliest(tasks); due.IsZero() {
 			timer.Stop()
@@ -158,6 +166,16 @@ func (m maintenance) freeSpace(now time.Time) error {
 	}
 	m.dir.space.markAvailable()
 	m.spaceAvailable()
+	return nil
+}
+
+// retryWhileFull repeats the work that may end the full state. That includes the creation of partitions as soon as there
+// is some room, because uploads and groups need their topics.
+func (m maintenance) retryWhileFull(time.Time) error {
+	m.retainSoon()
+	if m.dir.space.free() >= minHeadroom {
+		m.spaceAvailable()
+	}
 	return nil
 }
 

@@ -31,10 +31,7 @@ func (l logOpener) open(d *directory, name string, tp protocol.TopicPartition, c
 	o.OnTruncate = d.lowerOffsets
 	o.Disk = d
 	o.Observer = &d.changes
-	o.CheckSpace = d.checkSpace
-	if hasGroupState(tp.Topic) {
-		o.CheckSpace = d.space.checkForGroups
-	}
+	o.Space = &d.space
 	return commitlog.Open(o)
 }
 

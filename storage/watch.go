@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -288,13 +289,13 @@ func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// reserveFloor returns how much of the reserve a write to the file must leave, and whether it may use any.
+// reserveFloor returns how much of the reserve a write to the file must leave, and whether it may use any. An append
+// asks for the reserve itself, with its priority. A compaction needs space before it frees more.
 func (f *watchedFile) reserveFloor() (floor int64, mayUse bool) {
 	if !f.records {
 		return 0, true
 	}
-	tp, _, err := parseDirName(filepath.Base(filepath.Dir(f.Name())))
-	return f.fs.dir.space.groupFloor(), err == nil && hasGroupState(tp.Topic) && filepath.Ext(f.Name()) == ".log"
+	return f.fs.dir.space.floor(commitlog.Draining), strings.HasSuffix(f.Name(), ".cleaned")
 }
 
 // CopyRange implements vfs.RangeCopier. It reports no errors: vfs.Copy repeats what has failed with

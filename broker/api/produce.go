@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +21,9 @@ import (
 
 // adminClientID is the client id that may produce to internal topics.
 const adminClientID = "__admin_client"
+
+// kafkaTieringClientID begins the client id with which Kafka's brokers write to __remote_log_metadata.
+const kafkaTieringClientID = "__remote_log_metadata_client"
 
 // produce appends records to partitions. It reads the request in place and encodes the response at
 // the same time, partition by partition, without a copy or an allocation per record. With acks=all
@@ -81,6 +85,7 @@ func (h *produce) handle(ctx context.Context, r *server.Request) error {
 		RelayCopy:       r.IsRelayCopy(),
 	}
 	p.append.Oversize = p.append.RelayCopy && string(p.req.transactionalID) == protocol.OversizeID
+	p.append.FromTiering = p.append.RelayCopy || strings.HasPrefix(r.Header.ClientID, kafkaTieringClientID)
 	defer p.wakeups.Run() // after all appends, so that a fetch gets all records of the request
 	transactional, err := p.req.transactional()
 	switch {

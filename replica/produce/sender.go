@@ -103,6 +103,7 @@ func (s *Sender) AppendHere(to protocol.TopicPartition, batch []byte, o Options)
 	}
 	result, err := p.Append(batch, replica.AppendRequest{
 		Origin: record.Client, ProduceVersion: produceVersion, Acks: replica.AcksAll, RelayCopy: true, Oversize: o.Oversize, BuiltHere: true,
+		FromTiering: o.RemoteMetadata,
 	})
 	if err != nil {
 		return Appended{err: err}

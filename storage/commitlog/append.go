@@ -36,25 +36,36 @@ var ErrUnexpectedOffset = errors.New("batches do not continue the log")
 // failed. Nothing was appended then. If the disk is full (see vfs.IsNoSpace), the same append may
 // succeed later.
 func (l *Log) AppendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.Origin) (AppendInfo, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.appendAsLeader(b, leaderEpoch, o)
+	return l.WithPriority(Ordinary).AppendAsLeader(b, leaderEpoch, o)
+}
+
+// AppendAsLeader is [Log.AppendAsLeader].
+func (w Writer) AppendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.Origin) (AppendInfo, error) {
+	w.log.mu.Lock()
+	defer w.log.mu.Unlock()
+	return w.log.appendAsLeader(b, leaderEpoch, o, w.priority)
 }
 
 // AppendVersion2Marker is AppendAsLeader for the marker of a version 2 transaction. See
 // producerstate.State.AppendVersion2Marker.
-func (l *Log) AppendVersion2Marker(b record.Batch, leaderEpoch int32) (info AppendInfo, err error) {
+func (l *Log) AppendVersion2Marker(b record.Batch, leaderEpoch int32) (AppendInfo, error) {
+	return l.WithPriority(Ordinary).AppendVersion2Marker(b, leaderEpoch)
+}
+
+// AppendVersion2Marker is [Log.AppendVersion2Marker].
+func (w Writer) AppendVersion2Marker(b record.Batch, leaderEpoch int32) (info AppendInfo, err error) {
+	l := w.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	err = l.Producers.state.AppendVersion2Marker(b, func() (err error) {
-		info, err = l.appendAsLeader(b, leaderEpoch, record.Coordinator)
+		info, err = l.appendAsLeader(b, leaderEpoch, record.Coordinator, w.priority)
 		return err
 	})
 	return info, err
 }
 
 // appendAsLeader is AppendAsLeader for a caller that holds mu.
-func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.Origin) (AppendInfo, error) {
+func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.Origin, p Priority) (AppendInfo, error) {
 	if err := l.status.checkOpen(); err != nil {
 		return AppendInfo{}, err
 	}
@@ -74,7 +85,7 @@ func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.
 			Duplicate:      true,
 		}, nil
 	}
-	if err := l.appender.checkDiskFull(); err != nil {
+	if err := l.appender.checkSpace(p, len(b)); err != nil {
 		return AppendInfo{}, err
 	}
 	b.SetBaseOffset(l.offsets.end.Load())
@@ -82,12 +93,18 @@ func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.
 	if err := l.Metadata.assignEpoch(leaderEpoch, b.BaseOffset(), l.offsets.start.Load() == l.offsets.end.Load()); err != nil {
 		return AppendInfo{}, err
 	}
-	return l.appender.write(b, batchRange{first: b.BaseOffset(), last: b.LastOffset(), maxTimestamp: b.MaxTimestamp()})
+	return l.appender.write(b, batchRange{first: b.BaseOffset(), last: b.LastOffset(), maxTimestamp: b.MaxTimestamp()}, p)
 }
 
 // AppendOwn is AppendAsLeader for one or more batches that this broker has built, and that have no
 // producer id. It writes them together, so they must fit into one segment.
 func (l *Log) AppendOwn(batches []byte, leaderEpoch int32) (AppendInfo, error) {
+	return l.WithPriority(Ordinary).AppendOwn(batches, leaderEpoch)
+}
+
+// AppendOwn is [Log.AppendOwn].
+func (w Writer) AppendOwn(batches []byte, leaderEpoch int32) (AppendInfo, error) {
+	l := w.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.status.checkOpen(); err != nil {
@@ -96,7 +113,7 @@ func (l *Log) AppendOwn(batches []byte, leaderEpoch int32) (AppendInfo, error) {
 	if limit := l.Config().SegmentBytes; len(batches) > int(limit) {
 		return AppendInfo{}, fmt.Errorf("batches of %d bytes do not fit a segment of %d: %w", len(batches), limit, kerr.RecordListTooLarge)
 	}
-	if err := l.appender.checkDiskFull(); err != nil {
+	if err := l.appender.checkSpace(w.priority, len(batches)); err != nil {
 		return AppendInfo{}, err
 	}
 	end := l.offsets.end.Load()
@@ -113,7 +130,7 @@ func (l *Log) AppendOwn(batches []byte, leaderEpoch int32) (AppendInfo, error) {
 	if err := l.Metadata.assignEpoch(leaderEpoch, end, l.offsets.start.Load() == end); err != nil {
 		return AppendInfo{}, err
 	}
-	return l.appender.write(batches, x)
+	return l.appender.write(batches, x, w.priority)
 }
 
 // AppendAsFollower writes the leader's batches unchanged, including their offsets. It leaves
@@ -128,6 +145,12 @@ func (l *Log) AppendOwn(batches []byte, leaderEpoch int32) (AppendInfo, error) {
 // Errors wrap kerr.CorruptMessage, ErrUnexpectedOffset if the offsets do not ascend from the
 // end offset, or kerr.KafkaStorageError. Nothing was appended then.
 func (l *Log) AppendAsFollower(batches []byte, leaderEpoch int32) (AppendInfo, error) {
+	return l.WithPriority(Ordinary).AppendAsFollower(batches, leaderEpoch)
+}
+
+// AppendAsFollower is [Log.AppendAsFollower].
+func (w Writer) AppendAsFollower(batches []byte, leaderEpoch int32) (AppendInfo, error) {
+	l := w.log
 	x, err := checkBatches(batches, leaderEpoch)
 	if err != nil {
 		return AppendInfo{}, fmt.Errorf("append to %s: %w", l.status.partition, err)
@@ -149,10 +172,10 @@ func (l *Log) AppendAsFollower(batches []byte, leaderEpoch int32) (AppendInfo, e
 	if x.first < end {
 		return AppendInfo{}, fmt.Errorf("append to %s: the first batch begins at %d, the log ends at %d: %w", l.status.partition, x.first, end, ErrUnexpectedOffset)
 	}
-	if err := l.appender.checkDiskFull(); err != nil {
+	if err := l.appender.checkSpace(w.priority, x.bytes); err != nil {
 		return AppendInfo{}, err
 	}
-	return l.appender.write(batches[:x.bytes], x)
+	return l.appender.write(batches[:x.bytes], x, w.priority)
 }
 
 // batchRange describes the batches of one append.

@@ -18,7 +18,7 @@ func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
 	if err := a.status.checkOpen(); err != nil {
 		return 0, err
 	}
-	if err := a.checkDiskFull(); err != nil {
+	if err := a.checkSpace(Ordinary, r.Len); err != nil {
 		return 0, err
 	}
 	a.unchangedEmpty = false

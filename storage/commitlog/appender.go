@@ -8,32 +8,30 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
 // appender writes batches to the active segment, begins new segments, and tells the other parts
 // of the log about both. It trusts that the batches continue the log. Except for appendCopy, its
 // methods need a caller that holds mu.
 type appender struct {
-	mu         *appenderMutex
-	cfg        *atomic.Pointer[config.Topic]
-	status     *status
-	dir        *logDir
-	offsets    *logOffsets
-	segments   *segmentList
-	tail       *tail
-	metadata   *Metadata
-	producers  *Producers
-	flusher    *Flusher
-	checkSpace func() error // see Options
+	mu        *appenderMutex
+	cfg       *atomic.Pointer[config.Topic]
+	status    *status
+	dir       *logDir
+	offsets   *logOffsets
+	segments  *segmentList
+	tail      *tail
+	metadata  *Metadata
+	producers *Producers
+	flusher   *Flusher
+	space     Space
 
 	unchangedEmpty bool // the log was empty when it was loaded, and has not changed since
 }
 
-func (a *appender) checkDiskFull() error {
-	if a.checkSpace == nil {
-		return nil
-	}
-	if err := a.checkSpace(); err != nil {
+func (a *appender) checkSpace(p Priority, bytes int) error {
+	if err := a.space.Check(p, bytes); err != nil {
 		return a.status.storageError("append", err)
 	}
 	return nil
@@ -43,7 +41,7 @@ func (a *appender) checkDiskFull() error {
 // readers. Everything that needs disk space is written before the batches or together with
 // them, and undone if the disk is full. What follows the batches can wait in memory. The caller
 // holds mu.
-func (a *appender) write(batches []byte, x batchRange) (AppendInfo, error) {
+func (a *appender) write(batches []byte, x batchRange, p Priority) (AppendInfo, error) {
 	if err := a.dir.cache.awaitDescriptors(); err != nil {
 		return AppendInfo{}, a.status.storageError("append", err)
 	}
@@ -62,6 +60,9 @@ func (a *appender) write(batches []byte, x batchRange) (AppendInfo, error) {
 	}
 	s.allocateAhead(file, int64(len(batches)), int64(a.cfg.Load().SegmentBytes))
 	_, err = file.WriteAt(batches, position)
+	for vfs.IsNoSpace(err) && a.space.Release(p, err) {
+		_, err = file.WriteAt(batches, position)
+	}
 	if err != nil {
 		// Remove what was written of the batches. Otherwise a later, shorter write would leave
 		// a rest of it behind the end of the log, or a power loss could bring whole batches

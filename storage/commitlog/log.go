@@ -80,7 +80,7 @@ func newLog(o Options) *Log {
 	}
 	l.appender = appender{
 		mu: mu, cfg: cfg, status: st, dir: dir, offsets: offsets, segments: segments,
-		tail: &l.Reader.tail, metadata: metadata, producers: producers, flusher: flusher, checkSpace: o.CheckSpace,
+		tail: &l.Reader.tail, metadata: metadata, producers: producers, flusher: flusher, space: cmp.Or[Space](o.Space, unknownSpace{}),
 	}
 	l.Tier = Tier{
 		syncMu: syncMu, mu: mu, status: st, dir: dir, offsets: offsets, segments: segments, state: &l.tierState,

@@ -47,9 +47,8 @@ type Options struct {
 	// with the log's locks held, and may only read the log's offsets. A tiered log also calls it
 	// when its first segment no longer shows the start offset.
 	OnTruncate func() error
-	// CheckSpace, if set, is called before every append. It returns an error if the disk is full.
-	// Then the append fails without changing anything.
-	CheckSpace func() error
+	// Space decides which appends go on when the disk is full. Optional.
+	Space Space
 	// Disk describes the state of the log directory. Optional.
 	Disk     Disk
 	Observer Observer     // optional

@@ -175,7 +175,7 @@ func (r *Retention) expired(limits retentionLimits, now time.Time) (int, error) 
 		if next > r.offsets.highWatermark.Load() {
 			return i, nil
 		}
-		drop := i+1 < len(list) && next <= r.offsets.start.Load()
+		drop := next <= r.offsets.start.Load() && (i+1 < len(list) || r.diskIsFull())
 		if !drop {
 			var err error
 			if drop, err = r.exceedsRetention(s, limits, now, excess-size); err != nil {
@@ -189,6 +189,9 @@ func (r *Retention) expired(limits retentionLimits, now time.Time) (int, error) 
 	}
 	return len(list), nil
 }
+
+// diskIsFull reports whether producers wait for room. Then no append rolls an active segment whose records are all deleted.
+func (r *Retention) diskIsFull() bool { return r.appender.space.Check(Ordinary, 0) != nil }
 
 // exceedsRetention reports whether a segment is too old or the log too large. rest is the
 // excess size of the log without this segment.

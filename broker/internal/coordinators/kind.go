@@ -7,6 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -22,6 +23,8 @@ type Kind struct {
 	topic  func(cfg *config.Broker) topics.Internal // how Topic is created
 	// build builds the coordinator, and stores it in its field of the set.
 	build func(s *Set, d Deps, log coordinator.Log, logger *slog.Logger) (coordinator.Service, error)
+	// endsTransaction is replica.TopicLog.EndsTransaction.
+	endsTransaction func(record.Batch) bool
 }
 
 // InternalTopics returns the topics of all coordinators.

@@ -54,7 +54,7 @@ var kinds = []Kind{{
 	},
 }, {
 	Topic: protocol.TransactionStateTopic, KeyType: 1, KeyResource: acl.TransactionalID,
-	logger: "kafka.coordinator.transaction.TransactionCoordinator",
+	logger: "kafka.coordinator.transaction.TransactionCoordinator", endsTransaction: txn.EndsTransaction,
 	topic: func(cfg *config.Broker) topics.Internal {
 		return topics.Internal{Partitions: cfg.Transactions.Partitions, ReplicationFactor: cfg.Transactions.ReplicationFactor, Configs: map[string]string{
 			"cleanup.policy":                 "compact",

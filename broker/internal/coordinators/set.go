@@ -64,7 +64,9 @@ func New(d Deps) (*Set, error) {
 	s := &Set{}
 	for i := range kinds {
 		k := &kinds[i]
-		service, err := k.build(s, d, d.Replicas.TopicLog(k.Topic), d.Logger(k.logger))
+		log := d.Replicas.TopicLog(k.Topic)
+		log.EndsTransaction = k.endsTransaction
+		service, err := k.build(s, d, log, d.Logger(k.logger))
 		if err != nil {
 			return nil, err
 		}

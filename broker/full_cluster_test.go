@@ -1,0 +1,285 @@
+package broker
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
+)
+
+const smallReserve = 2 << 20
+
+// fullCase is a tieredCase whose disks fill. The regular check of retention is too rare to help.
+type fullCase struct {
+	*tieredCase
+	ids  []int32     // of all brokers
+	once *kgo.Client // it waits only for the leader, and does not retry
+}
+
+func runFull(t *testing.T, brokers int, run func(fullCase), properties ...string) {
+	runTiered(t, brokers, func(tc *tieredCase) {
+		c := fullCase{tieredCase: tc, ids: []int32{1, 2, 3}[:brokers]}
+		c.once = c.clientWith(kgo.RecordRetries(0), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
+		defer c.once.Close()
+		run(c)
+	}, append(properties, fmt.Sprint("gracchus.log.reserve.bytes=", smallReserve), "log.retention.check.interval.ms=3600000",
+		"offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
+		fmt.Sprint("offsets.topic.replication.factor=", brokers), fmt.Sprint("share.coordinator.state.topic.replication.factor=", brokers),
+		fmt.Sprint("transaction.state.log.replication.factor=", brokers), fmt.Sprint("transaction.state.log.min.isr=", min(brokers, 2)),
+		fmt.Sprint("share.coordinator.state.topic.min.isr=", min(brokers, 2)))...)
+}
+
+func forOneAndThree(t *testing.T, run func(fullCase), properties ...string) {
+	for _, brokers := range []int{1, 3} {
+		t.Run(fmt.Sprint(brokers), func(t *testing.T) { runFull(t, brokers, run, properties...) })
+	}
+}
+
+func (c fullCase) clientWith(opts ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(memberAddress(1)), kgo.DisableClientMetrics(), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return c.clients.Dial(ctx, address) }),
+	}, opts...)...)
+	c.check(err)
+	return client
+}
+
+// topic creates a topic on all brokers, which broker 1 leads. It needs two in-sync replicas if there are that many.
+func (c fullCase) topic(name string, settings ...string) {
+	createReplicated(c.t, c.kafka, name, fmt.Sprint(min(len(c.ids), 2)), c.ids...)
+	time.Sleep(time.Second) // until all brokers know it
+	c.alter(name, append(settings, "retention.ms=-1")...)
+}
+
+func (c fullCase) send(topic string, size int) error {
+	return c.once.ProduceSync(c.t.Context(), &kgo.Record{Topic: topic, Value: make([]byte, size)}).FirstErr()
+}
+
+// sendMany writes records of 100 kB, and lets the followers copy them.
+func (c fullCase) sendMany(topic string, n int) {
+	for range n {
+		c.check(c.send(topic, 100_000))
+	}
+	time.Sleep(time.Second)
+}
+
+// fillDisks takes all free space of these brokers, and lets them notice it.
+func (c fullCase) fillDisks(ids ...int32) {
+	for _, id := range ids {
+		name := fmt.Sprint("filler", id)
+		createReplicated(c.t, c.kafka, name, "1", id)
+		time.Sleep(time.Second)
+		c.check(c.send(name, 1))
+		disk := c.brokers[id-1].disk
+		disk.SetCapacity(disk.Used())
+		c.refuses(name)
+	}
+}
+
+func (c fullCase) refuses(topic string) {
+	c.t.Helper()
+	if err := c.send(topic, 10_000); !errors.Is(err, kerr.KafkaStorageError) {
+		c.t.Fatalf("produce to %s on a full disk: %v", topic, err)
+	}
+}
+
+func (c fullCase) logOn(id int32, topic string) *commitlog.Log {
+	log, _ := c.brokers[id-1].broker().parts.store.Log(protocol.TopicPartition{Topic: topic})
+	return log
+}
+
+// awaitRoom waits until all brokers have a new record.
+func (c fullCase) awaitRoom(topic string) {
+	c.await("the leader has room", func() bool { return c.send(topic, 1) == nil })
+	for _, id := range c.ids {
+		c.await(fmt.Sprint("broker ", id, " has room"), func() bool { return c.logOn(id, topic).HighWatermark() == c.logOn(1, topic).EndOffset() })
+	}
+}
+
+func (c fullCase) reserveOf(id int32) int64 {
+	info, err := c.brokers[id-1].disk.Stat("/a/gracchus-reserve")
+	c.check(err)
+	return info.Size()
+}
+
+func TestFullDisksEmptyWhenTheStoreIsBack(t *testing.T) {
+	forOneAndThree(t, func(c fullCase) {
+		c.store.SetFault(buckettest.Away)
+		c.topic("archive", "remote.storage.enable=true", "segment.bytes=400000", "local.retention.bytes=1")
+		c.sendMany("archive", 32)
+		c.fillDisks(c.ids...)
+		time.Sleep(time.Minute)
+		c.refuses("archive")
+		c.refuses(metadataTopic)
+		c.store.Inject(nil)
+		c.awaitRoom("archive")
+
+		consumer := c.clientWith(kgo.ConsumeTopics("archive"))
+		defer consumer.Close()
+		ctx, cancel := context.WithTimeout(c.t.Context(), tierLimit)
+		defer cancel()
+		for read := 0; read < 33; {
+			fetches := consumer.PollFetches(ctx)
+			c.check(fetches.Err())
+			read += fetches.NumRecords()
+		}
+	})
+}
+
+// The leader has taken a record that no follower has room for. Until they have it, nothing of its segment can be uploaded.
+func TestFullFollowersCompleteTheOnlySegment(t *testing.T) {
+	runFull(t, 3, func(c fullCase) {
+		c.topic("archive", "remote.storage.enable=true")
+		c.sendMany("archive", 32)
+		c.fillDisks(2, 3)
+		c.sendMany("archive", 3)
+		c.fillDisks(1)
+		c.alter("archive", "local.retention.ms=1000")
+		c.awaitRoom("archive")
+	})
+}
+
+func TestRemoteSegmentsAreDeletedOnFullDisks(t *testing.T) {
+	forOneAndThree(t, func(c fullCase) {
+		c.write("old", 35)
+		c.await("three copies", func() bool { return len(c.objects()) == 9 })
+		c.fillDisks(c.ids...)
+		c.deleteRecords(simTopic, 10)
+		c.await("two copies", func() bool { return len(c.objects()) == 6 })
+		deleteTopic(c.t, c.kafka, simTopic)
+		c.emptied()
+	})
+}
+
+// The leader goes on without the full follower. That one must still learn of the new log start.
+func TestFullFollowerDeletesRecords(t *testing.T) {
+	runFull(t, 3, func(c fullCase) {
+		c.topic("events", "segment.bytes=400000")
+		c.sendMany("events", 32)
+		c.fillDisks(3)
+		c.sendMany("events", 3)
+		time.Sleep(time.Minute)
+		if left := c.reserveOf(3); left < smallReserve-256<<10 || c.logOn(3, "events").EndOffset() != 32 {
+			c.t.Errorf("the follower has copied the records of a producer, and its reserve has %d bytes", left)
+		}
+		c.deleteRecords("events", 30)
+		c.awaitRoom("events")
+	})
+}
+
+func (c fullCase) beginTransaction(id, topic string) *kgo.Client {
+	producer := c.clientWith(kgo.TransactionalID(id), kgo.TransactionTimeout(time.Minute))
+	c.check(producer.BeginTransaction(), producer.ProduceSync(c.t.Context(), &kgo.Record{Topic: topic}).FirstErr())
+	return producer
+}
+
+func TestTransactionsEndOnFullDisks(t *testing.T) {
+	forOneAndThree(t, func(c fullCase) {
+		c.topic("events")
+		committing, abandoned := c.beginTransaction("committing", "events"), c.beginTransaction("abandoned", "events")
+		defer committing.Close()
+		defer abandoned.Close()
+		c.fillDisks(c.ids...)
+		ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second) // less than a follower waits before it counts as stalled
+		defer cancel()
+		c.check(committing.EndTransaction(ctx, kgo.TryCommit))
+		time.Sleep(time.Second)
+		if committed := c.logOn(1, "events").HighWatermark(); committed != 3 {
+			c.t.Errorf("%d offsets are committed, want two records and a marker", committed)
+		}
+
+		// New transactions get nothing of the reserve, and do not hold up the end of the other one.
+		state := c.logOn(1, protocol.TransactionStateTopic)
+		end, late := state.EndOffset(), c.clientWith(kgo.TransactionalID("late"))
+		defer late.Close()
+		go late.ProducerID(c.t.Context())
+		time.Sleep(10 * time.Second)
+		if state.EndOffset() != end {
+			c.t.Errorf("a new transactional producer has written %d records to a full disk", state.EndOffset()-end)
+		}
+		c.await("the abandoned transaction has ended", func() bool { return c.logOn(1, "events").LastStableOffset() == 4 })
+	})
+}
+
+// The marker comes after a record that no follower has room for.
+func TestFullFollowersReachTheMarker(t *testing.T) {
+	runFull(t, 3, func(c fullCase) {
+		c.topic("events")
+		defer c.beginTransaction("abandoned", "events").Close()
+		c.fillDisks(2, 3)
+		c.sendMany("events", 1)
+		c.await("the transaction has ended", func() bool { return c.logOn(1, "events").LastStableOffset() == 3 })
+	})
+}
+
+// The queue and its dead letter topic have different leaders if there are several brokers.
+func TestDeadLettersOnFullDisks(t *testing.T) {
+	forOneAndThree(t, func(c fullCase) {
+		createReplicated(c.t, c.kafka, "jobs", "1", c.ids[len(c.ids)-1])
+		c.topic("dlq.jobs", "errors.deadletterqueue.group.enable=true")
+		settings := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers"}
+		for name, value := range map[string]string{
+			"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.jobs", "errors.deadletterqueue.copy.record.enable": "true",
+		} {
+			settings.Configs = append(settings.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
+		}
+		resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{settings}}).RequestWith(c.t.Context(), c.kafka)
+		c.check(err)
+		c.check(kerr.ErrorForCode(resp.Resources[0].ErrorCode), c.send("jobs", 20_000))
+		c.fillDisks(c.ids...)
+
+		worker := c.clientWith(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+		defer worker.Close()
+		ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+		defer cancel()
+		fetches := worker.PollFetches(ctx)
+		c.check(fetches.Err())
+		fetches.EachRecord(func(r *kgo.Record) { r.Ack(kgo.AckReject) })
+		c.check(worker.FlushAcks(ctx))
+		c.await("the job is finished", func() bool {
+			described, err := c.admin.DescribeShareGroupOffsets(c.t.Context(), "workers")
+			return err == nil && described["workers"].Offsets["jobs"][0].StartOffset == 1
+		})
+		for _, b := range c.brokers {
+			if letters := logOf(b.disk, protocol.TopicPartition{Topic: "dlq.jobs"}); !bytes.Contains(letters, make([]byte, 20_000)) {
+				c.t.Errorf("%s has %d bytes of letters", b.name(), len(letters))
+			}
+		}
+		c.refuses("dlq.jobs")
+	})
+}
+
+// A relay topic on full disks passes its records on to a broker with room. A full target waits.
+func TestRelayLeavesFullDisks(t *testing.T) {
+	runFull(t, 3, func(c fullCase) {
+		createReplicated(c.t, c.kafka, "near", "1", 1)
+		createReplicated(c.t, c.kafka, "far", "1", 3)
+		createReplicated(c.t, c.kafka, "timers", "2", 1, 2)
+		createReplicated(c.t, c.kafka, "failed", "1", 3)
+		time.Sleep(time.Second)
+		c.alter("timers", "gracchus.relay.enable=true", "gracchus.relay.failed.topic=failed", "gracchus.relay.route.near=#", "gracchus.relay.route.far=#")
+		timer := &kgo.Record{Topic: "timers", Headers: []kgo.RecordHeader{{Key: "relay.delay.ms", Value: []byte("30000")}}}
+		c.check(c.kafka.ProduceSync(c.t.Context(), timer).FirstErr())
+		c.fillDisks(1, 2)
+		if n := c.logOn(3, "far").EndOffset(); n != 0 {
+			c.t.Fatalf("the target has %d records too early", n)
+		}
+		c.await("the copy arrives", func() bool { return c.logOn(3, "far").EndOffset() == 1 })
+		time.Sleep(someRounds)
+		if n := c.logOn(1, "near").EndOffset(); n != 0 {
+			c.t.Errorf("a full target has taken %d copies", n)
+		}
+	})
+}
