@@ -75,7 +75,7 @@ var meanings = map[string]string{
 var notes = map[string]string{
 	"gracchus.create.topics":            "`compact+delete` names both policies. The settings of a relay topic work too: `out,failed,in:1:1:gracchus.relay.enable=true:gracchus.relay.failed.topic=failed:gracchus.relay.route.out=#`. If the cluster refuses a configuration, the start fails. `gracchus start --topic` sets this.",
 	"gracchus.log.dir.stall.timeout.ms": "A partition whose only in-sync replica is there keeps its leader, and clients wait.",
-	"gracchus.log.reserve.bytes":        "The file is `gracchus-reserve`. Commits and acknowledgements may use half of it.",
+	"gracchus.log.reserve.bytes":        "The file is `gracchus-reserve`. Uploads, groups and dead letters [share it](../design/storage.md#a-full-disk).",
 	"gracchus.relay.memory.bytes":       "The limit includes the ids that find duplicates.",
 	"log.cleaner.threads":               "It must be at least 1. A change at run time can at most halve or double it.",
 	"log.retention.ms":                  "If this is not set, log.retention.minutes or log.retention.hours applies. The broker refuses 0.",

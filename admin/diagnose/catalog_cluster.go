@@ -51,7 +51,8 @@ var (
 		"Repair the disk, then restart the broker.")
 	CheckFullDisk = brokerChecks.add("full-disk", eitherLevel,
 		"Less than 10 % of a log directory's file system is free. Below 64 MiB it is a failure.",
-		"Shorten `retention.ms` of the largest topics, delete topics, or enlarge the disk.")
+		"Shorten `retention.ms` of the largest topics, delete topics, or enlarge the disk. "+
+			"For tiered topics, bring the store back if it is away, and shorten `local.retention.ms`.")
 	CheckSlowDisk = brokerChecks.add("slow-disk", eitherLevel,
 		"A write has taken a second or more in the last minutes. It is a failure while writes are pending and none completes.",
 		"Check the disk, and what else uses it. Or move partitions to another disk.")
@@ -115,10 +116,11 @@ var (
 			"Otherwise give up its records and all older ones with `gracchus topic trim --to-offset`.")
 	CheckTieredMetadata = tieredChecks.add("tiered-metadata", eitherLevel,
 		"A leader cannot read or write `__remote_log_metadata`.",
-		"Make sure that this topic exists, has leaders and enough in-sync replicas, and that ACLs let the brokers use it.")
+		"Make sure that this topic exists, has leaders and enough in-sync replicas, and that ACLs let the brokers use it. "+
+			"If a full disk has used up its reserve, free a megabyte on it.")
 	CheckTieredDisk = tieredChecks.add("tiered-disk", eitherLevel,
 		"A leader cannot read the local segment.",
-		"Check its disk, and verify the segment with `gracchus log dump`.")
+		"Check that its disk works and has room, and verify the segment with `gracchus log dump`.")
 	CheckTieredFailure = tieredChecks.add("tiered-failure", eitherLevel,
 		"A leader reports a cause that this release does not know.",
 		"Read the broker's log.")

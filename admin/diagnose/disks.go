@@ -25,6 +25,9 @@ const (
 	slowestWrite = time.Second
 )
 
+// roomOfTieredTopics is needed because no retention deletes a segment that has no copy.
+const roomOfTieredTopics = " For tiered topics, bring the store back if it is away, and shorten local.retention.ms."
+
 // Disks finds log directories that have failed, hang, are full or slow.
 func Disks(disks []Disk) []Problem {
 	var problems []Problem
@@ -48,9 +51,11 @@ func Disks(disks []Disk) []Problem {
 		}
 		switch percent := 100 * float64(d.Free) / float64(d.Total); {
 		case d.Free < fullBytes:
-			add(Failure, CheckFullDisk, fmt.Sprintf("is full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)), "Delete topics that nobody needs, shorten retention.ms of the largest ones, or enlarge the disk.")
+			add(Failure, CheckFullDisk, fmt.Sprintf("is full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)), 
+				"Delete topics that nobody needs, shorten retention.ms of the largest ones, or enlarge the disk."+roomOfTieredTopics)
 		case percent < lowPercent:
-			add(Warning, CheckFullDisk, fmt.Sprintf("is almost full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)), "Shorten retention.ms of the largest topics, or enlarge the disk.")
+			add(Warning, CheckFullDisk, fmt.Sprintf("is almost full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)), 
+				"Shorten retention.ms of the largest topics, or enlarge the disk."+roomOfTieredTopics)
 		}
 	}
 	return problems

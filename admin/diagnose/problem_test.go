@@ -129,8 +129,8 @@ func TestDisks(t *testing.T) {
 		"failure failed-disk: Log directory /failed of broker 1 has failed: input/output error. -> Repair the disk, then restart broker 1.",
 		"failure slow-disk: Log directory /hangs of broker 1 hangs: writes are pending, and none completes. -> Check the disk, its controller and, if it is remote, the network to it.",
 		"warning slow-disk: Log directory /slow of broker 2 is slow: a write took 2.3s. -> Find out what else uses the disk, or move some partitions to another one.",
-		"warning full-disk: Log directory /low of broker 2 is almost full: 5.25 GB of 100 GB are free. -> Shorten retention.ms of the largest topics, or enlarge the disk.",
-		"failure full-disk: Log directory /full of broker 2 is full: 12.3 kB of 100 GB are free. -> Delete topics that nobody needs, shorten retention.ms of the largest ones, or enlarge the disk.",
+		"warning full-disk: Log directory /low of broker 2 is almost full: 5.25 GB of 100 GB are free. -> Shorten retention.ms of the largest topics, or enlarge the disk. For tiered topics, bring the store back if it is away, and shorten local.retention.ms.",
+		"failure full-disk: Log directory /full of broker 2 is full: 12.3 kB of 100 GB are free. -> Delete topics that nobody needs, shorten retention.ms of the largest ones, or enlarge the disk. For tiered topics, bring the store back if it is away, and shorten local.retention.ms.",
 	)
 }
 

@@ -35,9 +35,10 @@ var tierCauses = map[string]tierCause{
 	tierstatus.Damaged: {CheckTieredObjectDamaged, "an object is damaged or cannot be decrypted",
 		"Put back an intact version of the object, or the key pair that encrypted it; otherwise give up its records and all older ones with gracchus topic trim --to-offset."},
 	tierstatus.Metadata: {CheckTieredMetadata, "topic " + remoteconfig.MetadataTopicName + " is not available",
-		"Make sure that this topic exists and that its partitions have leaders and enough in-sync replicas; with ACLs, the brokers' user must be allowed to use it."},
+		"Make sure that this topic exists and that its partitions have leaders and enough in-sync replicas; with ACLs, the brokers' user must be allowed to use it. " +
+			"If a full disk has used up its reserve, free a megabyte on it."},
 	tierstatus.Disk: {CheckTieredDisk, "the local log cannot be read",
-		"Check the leader's disk, and verify the segment with gracchus log dump."},
+		"Check that the leader's disk works and has room, and verify the segment with gracchus log dump."},
 }
 
 // tierOperation describes an operation of package tierstatus, and the effect of its failure.
