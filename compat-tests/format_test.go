@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,9 +18,10 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// Each archive in testdata/formats is a log directory that includes the embedded ZooKeeper. The
-// first release of a data format wrote it (see docs/design/stored-formats.md). There is one archive
-// after a clean stop, and one after kill -9 with an open transaction.
+// Each archive in testdata/formats is a log directory that includes the embedded ZooKeeper. A release
+// with that data format wrote it (see docs/design/stored-formats.md). There is one archive after a clean
+// stop, and one after kill -9 with an open transaction. Commit 473e5075 wrote those of format 6. They also have
+// what formats 4 and 5 add, and keep the log directory in "logs" and the remote store in "store".
 //
 // To record archives, run TestDataOfEarlierFormats. Set GRACCHUS_BINARY to the binary of that
 // release and RECORD_FORMAT to the number of the format.
@@ -31,11 +33,16 @@ const (
 )
 
 // formatOptions keep the archives small.
-func formatOptions(dir string) harness.Options {
-	return harness.Options{Dirs: []string{dir}, Properties: []string{
+func formatOptions(dir, format string) harness.Options {
+	o := harness.Options{Dirs: []string{dir}, Properties: []string{
 		"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2", "log.index.size.max.bytes=4096",
 		"gracchus.log.reserve.bytes=0", "share.coordinator.state.topic.num.partitions=2",
 	}}
+	if format >= "6" {
+		o.Dirs = []string{filepath.Join(dir, "logs")}
+		o.Properties = append(o.Properties, tieredFormatProperties(filepath.Join(dir, "store"))...)
+	}
+	return o
 }
 
 func TestDataOfEarlierFormats(t *testing.T) {
@@ -45,8 +52,8 @@ func TestDataOfEarlierFormats(t *testing.T) {
 		}
 	}
 	archives, err := filepath.Glob(filepath.Join(formats, "*.tar.gz"))
-	if err != nil || len(archives) < 2 {
-		t.Fatalf("%d archives, error %v; want at least 2", len(archives), err)
+	if err != nil || len(archives) < 6 {
+		t.Fatalf("%d archives, error %v; want at least 6", len(archives), err)
 	}
 	for _, archive := range archives {
 		t.Run(filepath.Base(archive), func(t *testing.T) {
@@ -54,16 +61,25 @@ func TestDataOfEarlierFormats(t *testing.T) {
 			if out, err := exec.Command("tar", "-xzf", archive, "-C", dir).CombinedOutput(); err != nil {
 				t.Fatalf("tar: %v\n%s", err, out)
 			}
-			b := harness.StartGracchus(t, formatOptions(dir))
+			format, _, _ := strings.Cut(filepath.Base(archive), "-")
+			if format >= "6" {
+				checkStoredJobStates(t, filepath.Join(dir, "logs"))
+			}
+			b := harness.StartGracchus(t, formatOptions(dir, format))
 			check := func() {
 				checkData(t, b)
-				if filepath.Base(archive) >= "3" {
+				if format >= "3" {
 					checkGroupData(t, b)
+				}
+				if format >= "6" {
+					checkRelayData(t, b)
+					checkJobData(t, b)
+					checkTieredData(t, b)
 				}
 			}
 			check()
 			b.StopCleanly(t)
-			b = harness.StartGracchus(t, formatOptions(dir)) // the data as the current version has left it
+			b = harness.StartGracchus(t, formatOptions(dir, format)) // the data as the current version has left it
 			check()
 			b.StopCleanly(t)
 		})
@@ -73,7 +89,7 @@ func TestDataOfEarlierFormats(t *testing.T) {
 // recordDataFormat writes an archive.
 func recordDataFormat(t *testing.T, format string, killed bool) {
 	dir := t.TempDir()
-	b := harness.StartGracchus(t, formatOptions(dir))
+	b := harness.StartGracchus(t, formatOptions(dir, format))
 	createTopic(t, b, "plain", 2, map[string]string{"max.message.bytes": "123456"})
 	createTopic(t, b, "compacted", 1, map[string]string{"cleanup.policy": "compact"})
 	client := franz(t, b)
@@ -89,6 +105,12 @@ func recordDataFormat(t *testing.T, format string, killed bool) {
 	if err := kadm.NewClient(client).CommitAllOffsets(ctx, "readers", offsets); err != nil {
 		t.Fatal(err)
 	}
+	if format >= "6" {
+		recordRelayData(t, b)
+		recordJobData(t, b)
+		recordTieredData(t, b)
+	}
+	ctx = within(t, time.Minute)
 	recordGroupData(ctx, t, b)
 	createTopic(t, b, "transactional", 1, nil)
 	tx := franz(t, b, kgo.TransactionalID("writer"))
