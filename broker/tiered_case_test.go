@@ -40,6 +40,14 @@ type tieredCase struct {
 
 // runTiered runs a case. The topic is on the first two brokers. Properties have the form name=value.
 func runTiered(t *testing.T, brokers int, run func(*tieredCase), properties ...string) {
+	runBeforeTiered(t, brokers, func(c *tieredCase) {
+		c.create()
+		run(c)
+	}, properties...)
+}
+
+// runBeforeTiered runs a case that creates the topic itself.
+func runBeforeTiered(t *testing.T, brokers int, run func(*tieredCase), properties ...string) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	all := map[string]string{"rlmm.config.remote.log.metadata.topic.num.partitions": "1", "auto.create.topics.enable": "false"}
 	for _, p := range properties {
@@ -58,7 +66,6 @@ func runTiered(t *testing.T, brokers int, run func(*tieredCase), properties ...s
 				t.Log(c.logged.text.String())
 			}
 		}()
-		c.create()
 		run(c)
 	})
 }

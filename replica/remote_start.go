@@ -122,15 +122,16 @@ func (s *remoteStarter) run(ctx context.Context, p *Partition, r *role) error {
 var errForeignEnd = errors.New("the leader does not have its last records; the replica waits until the leader has copied a segment of its own")
 
 // find returns the state after the remote segment that reaches the leader's first local record. If that
-// segment has a foreign end, it takes the leader's last remote segment.
+// fails, it takes the leader's last remote segment. The first one may have a foreign end. Or compaction has removed its
+// last records, and the leader assumes another epoch for their offsets than the broker that copied it.
 func (s *remoteStarter) find(ctx context.Context, leader leaderQueries) (remoteState, error) {
 	offset, epoch, err := leader.beforeLocalStart(ctx)
 	if err != nil {
 		return remoteState{}, err
 	}
 	state, err := s.stateAfter(ctx, leader, epoch, offset)
-	if !errors.Is(err, errForeignEnd) {
-		return state, err
+	if err == nil {
+		return state, nil
 	}
 	copied, epoch, askErr := leader.offset(ctx, LatestTiered)
 	if askErr != nil || copied <= offset {

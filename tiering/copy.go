@@ -27,8 +27,12 @@ const (
 //
 // Each upload adds records to a topic that only grows. So after a failure, the next upload waits until the store has
 // deleted the remains of the last one. That shows without a record that the store is back.
+//
+// An upload that has succeeded must not repeat at once either, whatever has undone it. Only new records end the pauses.
 type copier struct {
 	uploaded *remote.Segment // its objects are complete, and the table may not know that
+	last     *remote.Segment // the last recorded upload, unless it has caused a pause
+	reached  int64           // the highest offset after an upload
 
 	failed   *remote.Segment // its upload has failed, and its objects may exist
 	err      error           // of the last upload
@@ -50,6 +54,9 @@ func (c *copier) run(ctx context.Context, r *round) (more bool, err error) {
 		if b := r.log.Tier.Backlog(); b.Segments == 0 || b.Unstable {
 			return false, rollErr
 		}
+		if err := c.checkProgress(r); err != nil {
+			return false, errors.Join(err, rollErr)
+		}
 		if copied, err := c.copyNext(ctx, r); !copied {
 			return false, errors.Join(err, rollErr)
 		}
@@ -60,7 +67,9 @@ func (c *copier) run(ctx context.Context, r *round) (more bool, err error) {
 // resume ends the last copy. It returns an error while the next one must wait.
 func (c *copier) resume(ctx context.Context, r *round) error {
 	if c.uploaded != nil {
-		return c.finish(ctx, r)
+		if err := c.finish(ctx, r); err != nil {
+			return err
+		}
 	}
 	if c.failed != nil {
 		err := deleteUnfinished(ctx, r, c.failed)
@@ -86,7 +95,18 @@ func deleteUnfinished(ctx context.Context, r *round, s *remote.Segment) error {
 	return r.segments.delete(ctx, r.table, []*remote.Segment{s}, r.late)
 }
 
-// noteFailure sets the pause before the next upload.
+// checkProgress begins a pause if the next upload would repeat the last one.
+func (c *copier) checkProgress(r *round) error {
+	s := c.last
+	if s == nil || s.End <= r.log.Tier.Copied() || s.End < r.log.StartOffset() {
+		return nil
+	}
+	c.last, c.err = nil, fmt.Errorf("%w: it has lost %v or an earlier one, or another leader has deleted it", catalog.ErrUnavailable, s)
+	c.noteFailure(nil)
+	return c.err
+}
+
+// noteFailure sets the pause before the next upload. s is the segment to clean up, or nil.
 func (c *copier) noteFailure(s *remote.Segment) {
 	if c.failed, c.failedAt = s, time.Now(); c.backoff == 0 {
 		c.since = c.failedAt
@@ -127,7 +147,9 @@ func (c *copier) copyNext(ctx context.Context, r *round) (copied bool, err error
 		c.noteFailure(s)
 		return false, c.err
 	}
-	c.uploaded, c.backoff = s, 0
+	if c.uploaded = s; s.End >= c.reached {
+		c.reached, c.backoff = s.End+1, 0
+	}
 	err = c.finish(ctx, r)
 	return err == nil, err
 }
@@ -163,10 +185,10 @@ func (c *copier) finish(ctx context.Context, r *round) error {
 	if err := r.segments.setState(ctx, remote.CopyFinished, s); err != nil {
 		return err
 	}
-	c.uploaded = nil
+	c.uploaded, c.last = nil, s
 	r.updateCopied()
-	if s.End > r.log.Tier.Copied() && s.End >= r.log.StartOffset() {
-		return fmt.Errorf("%w: it has lost %v, or another leader has deleted it", catalog.ErrUnavailable, s)
+	if err := c.checkProgress(r); err != nil {
+		return err
 	}
 	r.segments.logger.Info("copied a segment to tiered storage", "partition", s.Partition.TopicPartition.String(), "id", s.ID.String(), "first", s.Start, "last", s.End, "bytes", s.Size)
 	return nil
@@ -184,7 +206,7 @@ func describe(r *round, files *commitlog.SealedFiles) (*remote.Segment, error) {
 	case first > s.End:
 		return nil, nil
 	case len(s.Epochs) == 0 || s.Epochs[0].Start > first:
-		return nil, localError(errors.New("it has no leader epoch for its first records, as in formats before Kafka 0.11; " +
+		return nil, localError(errors.New("its first records have leader epochs that do not ascend; " +
 			"delete the records before the first offset in its leader-epoch-checkpoint"))
 	}
 	return s, nil

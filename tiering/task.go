@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -112,12 +113,13 @@ func (t *task) runRound(ctx context.Context) (more bool) {
 		t.report(tierstatus.Load, err)
 		return false
 	}
+	err = localError(r.log.Tier.CompleteEpochs())
 	r.updateCopied()
 	if !t.leads {
-		t.report(tierstatus.Load, restoreEpochs(ctx, r))
+		t.report(tierstatus.Load, errors.Join(err, restoreEpochs(ctx, r)))
 		return false
 	}
-	t.report(tierstatus.Load, t.reconciler.run(ctx, r))
+	t.report(tierstatus.Load, errors.Join(err, t.reconciler.run(ctx, r)))
 	t.loaded.Store(true)
 	if r.log.Tier.LacksEpochs() { // each upload needs all of them
 		return false

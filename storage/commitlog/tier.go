@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/storage/remote"
@@ -26,7 +27,8 @@ type Tier struct {
 	flusher   *Flusher
 	appender  *appender
 
-	snapshotsChecked sync.Once // see completeSnapshots
+	snapshotsChecked sync.Once    // see completeSnapshots
+	disorderBelow    atomic.Int64 // the batches from a start offset below it do not fit the leader epochs; see CompleteEpochs
 }
 
 // Enabled reports whether the log is tiered. That is so with remote.storage.enable, and without it for as
@@ -57,7 +59,7 @@ func (t *Tier) SetCopied(offset int64, epoch int32) {
 
 // Backlog describes the local records that are not in remote storage yet.
 type Backlog struct {
-	Segments int   // the sealed segments
+	Segments int   // the sealed segments that are not empty
 	Bytes    int64 // their size
 	// Since is when the oldest of them was sealed or loaded. It is zero if there is none.
 	Since time.Time
@@ -72,7 +74,11 @@ type Backlog struct {
 func (t *Tier) Backlog() Backlog {
 	var b Backlog
 	list, from := t.segments.list(), max(t.offsets.copiedEnd.Load(), t.offsets.start.Load())
-	for i := max(0, floor(list, from)); i < len(list)-1; i++ {
+	first := max(0, floor(list, from))
+	for i := first; i < len(list)-1; i++ {
+		if list[i].size.Load() == 0 { // it is copied with the next one
+			continue
+		}
 		if b.Segments == 0 {
 			b.Since, b.Unstable = time.UnixMilli(list[i].rolledMS.Load()), list[i+1].base > t.producers.lastStableOffset()
 		}
@@ -82,7 +88,7 @@ func (t *Tier) Backlog() Backlog {
 	b.UncopiedBytes, b.Base = b.Bytes, from
 	if from < t.offsets.end.Load() {
 		b.UncopiedBytes += list[len(list)-1].size.Load()
-		b.Base = list[len(list)-1-b.Segments].base
+		b.Base = list[first].base
 	}
 	return b
 }

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/storage/remote"
@@ -33,6 +34,68 @@ func (t *Tier) RestoreEpochs(checkpoint []byte) error {
 		return fmt.Errorf("restore the leader epochs of %s: %w", t.status.partition, err)
 	}
 	return m.setEpochs(epochsFrom(joined, t.offsets.start.Load()))
+}
+
+// CompleteEpochs lets the leader epochs of a log without remote records begin at its start offset. Remote storage finds
+// records only by their epochs. They begin later if the first records have a format before Kafka 0.11, or if this
+// replica was copied after compaction had removed the first records.
+//
+// Offsets without an epoch get epoch 0. Then every epoch below the first known one still ends where it did, so no
+// follower or consumer sees a divergence. Nothing changes if the epochs of the batches do not ascend.
+func (t *Tier) CompleteEpochs() error {
+	start, known := t.offsets.start.Load(), t.metadata.history(0)
+	next := epochStart{math.MaxInt32, known.end}
+	if len(known.epochs) > 0 {
+		next = known.epochs[0]
+	}
+	if next.offset <= start || t.offsets.hasRemote() || start < t.disorderBelow.Load() {
+		return nil
+	}
+	older, err := t.epochsOfBatches(start, next)
+	if older == nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.metadata
+	changed := t.offsets.start.Load() != start || t.offsets.end.Load() < next.offset || !slices.Equal(m.epochs.entries, known.epochs)
+	if err := t.status.checkOpen(); err != nil || changed {
+		return err
+	}
+	joined, err := joinEpochs(older, known.epochs)
+	if err != nil {
+		return err
+	}
+	return m.setEpochs(joined)
+}
+
+// epochsOfBatches returns the epochs from start to the beginning of next. It returns nil if they do not ascend, or if
+// a segment is removed meanwhile. The caller holds no lock.
+func (t *Tier) epochsOfBatches(start int64, next epochStart) ([]epochStart, error) {
+	found, ascend := []epochStart{{0, start}}, true
+	list := t.segments.list()
+	for _, s := range list[max(0, floor(list, start)) : floor(list, next.offset-1)+1] {
+		_, _, err := s.file.findBatch(0, s.size.Load(), func(h header, _ []byte) bool {
+			switch last := found[len(found)-1]; {
+			case h.last < start || h.base >= next.offset || h.epoch < 0:
+			case h.epoch < last.epoch || h.epoch > next.epoch:
+				ascend = false
+			case h.epoch > last.epoch:
+				found = append(epochsBelow(found, h.base), epochStart{h.epoch, max(h.base, start)})
+			}
+			return h.base >= next.offset || !ascend
+		})
+		switch {
+		case t.segments.dropped(s):
+			return nil, nil
+		case err != nil:
+			return nil, fmt.Errorf("collect the leader epochs of %s: %w", t.status.partition, err)
+		case !ascend:
+			t.disorderBelow.Store(start + 1)
+			return nil, nil
+		}
+	}
+	return found, nil
 }
 
 // joinEpochs puts older epochs before a log's own ones.

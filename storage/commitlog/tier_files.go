@@ -3,11 +3,15 @@ package commitlog
 import (
 	"errors"
 	"io"
+	"math"
+
+	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
 // SealedFiles has all that remote storage keeps of a segment, in Kafka's formats.
 type SealedFiles struct {
-	Base, Next   int64 // the base offsets of the segment and of its successor
+	// Base is the segment's base offset, or that of the empty segments before it. Next is the base offset of its successor.
+	Base, Next   int64
 	MaxTimestamp int64 // see Sealed.NewestTimestamp
 	// Log has the batches. It stays readable until Release, even if retention deletes the segment. But a
 	// truncation changes it, so a copy is valid only if this broker has led from Open to the end of the copy.
@@ -31,17 +35,20 @@ func (f *SealedFiles) Release() {
 // Open returns the first local segment with records at offset from or above. It returns nil if that is the
 // active one, or reaches above the last stable offset.
 //
+// Compaction leaves empty segments. The result also covers their offsets, so that the copies have no gap. They get no
+// copy of their own, because Aiven's plugin cannot read an empty one.
+//
 // It makes the segment durable first. Otherwise a power loss could take records that remote storage has, and
 // the log would use their offsets again. Errors wrap kerr.KafkaStorageError.
 func (t *Tier) Open(from int64) (*SealedFiles, error) {
-	s, ok := t.candidate(from)
+	s, base, ok := t.candidate(from)
 	if !ok {
 		return nil, nil
 	}
 	if err := t.flusher.Sync(s.NextOffset); err != nil {
 		return nil, err
 	}
-	f, err := t.open(s)
+	f, err := t.open(s, base)
 	switch {
 	case err == nil:
 		return f, nil
@@ -51,19 +58,20 @@ func (t *Tier) Open(from int64) (*SealedFiles, error) {
 	return nil, t.status.storageError("opening a segment for its copy", err)
 }
 
-// candidate finds the segment for Open.
-func (t *Tier) candidate(from int64) (s Sealed, ok bool) {
+// candidate finds the segment for Open, and the offset at which its copy begins.
+func (t *Tier) candidate(from int64) (s Sealed, base int64, ok bool) {
 	list, stable := t.segments.list(), t.producers.lastStableOffset()
-	for i := max(0, floor(list, max(from, t.offsets.start.Load()))); i+1 < len(list) && list[i+1].base <= stable; i++ {
+	first := max(0, floor(list, max(from, t.offsets.start.Load())))
+	for i := first; i+1 < len(list) && list[i+1].base <= stable; i++ {
 		if s := sealedAt(t.dir, list, i); s.Size > 0 {
-			return s, true
+			return s, list[first].base, true
 		}
 	}
-	return Sealed{}, false
+	return Sealed{}, 0, false
 }
 
-func (t *Tier) open(s Sealed) (f *SealedFiles, err error) {
-	f = &SealedFiles{Base: s.BaseOffset, Next: s.NextOffset, file: &s.segment.file}
+func (t *Tier) open(s Sealed, base int64) (f *SealedFiles, err error) {
+	f = &SealedFiles{Base: base, Next: s.NextOffset, file: &s.segment.file}
 	f.Epochs = formatEpochs(epochsBelow(t.metadata.history(0).epochs, f.Next))
 	if f.Snapshot, err = t.snapshot(f.Next); err != nil {
 		return nil, err
@@ -76,6 +84,10 @@ func (t *Tier) open(s Sealed) (f *SealedFiles, err error) {
 	}
 	if f.TimeIndex, err = s.segment.times.bytes(); err != nil {
 		return nil, err
+	}
+	if shift := s.BaseOffset - base; shift > 0 {
+		f.OffsetIndex = shiftIndex(f.OffsetIndex, offsetEntrySize, 0, shift)
+		f.TimeIndex = shiftIndex(f.TimeIndex, timeEntrySize, 8, shift)
 	}
 	if f.TxnIndex, err = s.segment.txns.bytes(); err != nil {
 		return nil, err
@@ -90,4 +102,18 @@ func (t *Tier) open(s Sealed) (f *SealedFiles, err error) {
 	}
 	f.Log = io.NewSectionReader(file, 0, s.Size)
 	return f, nil
+}
+
+// shiftIndex returns an index for a base offset that is lower by shift. at is where an entry has its relative offset.
+// The result ends before the first entry whose offset does not fit. Readers then search the batches.
+func shiftIndex(index []byte, entrySize, at int, shift int64) []byte {
+	shifted := make([]byte, 0, len(index))
+	for ; len(index) >= entrySize; index = index[entrySize:] {
+		offset := int64(wire.Int32(index[at:])) + shift
+		if offset > math.MaxInt32 {
+			break
+		}
+		shifted = append(wire.AppendInt32(append(shifted, index[:at]...), int32(offset)), index[at+4:entrySize]...)
+	}
+	return shifted
 }

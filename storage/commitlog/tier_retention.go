@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -11,7 +12,7 @@ import (
 // This file has the local retention of a tiered log. Its functions need a caller that holds syncMu and mu.
 
 // deletable returns how many of the first expired segments may leave the disk: those that are copied, or
-// below the start offset. If only the active segment must stay, it is rolled, so that it can be copied.
+// below the start offset. If only the active segment and empty ones must stay, it is rolled, so that it can be copied.
 func (t *Tier) deletable(expired int) (int, error) {
 	list, end := t.segments.list(), t.offsets.end.Load()
 	copied := t.offsets.copiedEnd.Load()
@@ -25,7 +26,7 @@ func (t *Tier) deletable(expired int) (int, error) {
 		return expired, nil
 	}
 	n := min(expired, max(0, floor(list, limit)))
-	if expired == len(list) && n == expired-1 {
+	if expired == len(list) && !slices.ContainsFunc(list[n:expired-1], func(s *segment) bool { return s.size.Load() > 0 }) {
 		if err := t.appender.roll(end); err != nil && !vfs.IsNoSpace(err) {
 			return 0, err
 		}

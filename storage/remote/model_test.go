@@ -100,6 +100,7 @@ func (m *model) copySegment() {
 	}
 	c := &modelCopy{*segmentOf(start, end, m.lineage(h[:end+1], start).Epochs...), h}
 	c.ID, c.State = SegmentID{byte(m.rng.Int()), byte(len(m.copies))}, DeleteFinished
+	c.Broker = h[len(h)-1] // each leader is another broker
 	m.copies = append(m.copies, c)
 	m.apply(c, CopyStarted)
 	if m.rng.IntN(4) > 0 {

@@ -57,7 +57,7 @@ func (t *Table) parts(log Log) iter.Seq[part] {
 	return func(yield func(part) bool) {
 		next := log.Start
 		for _, s := range t.ordered {
-			first, last := max(next, s.Start), min(log.LastShared(s), log.Copied)
+			first, last := max(next, s.Start), t.lastOwn(log.Lineage, s, next, log.Copied)
 			if s.State != CopyFinished || last < first {
 				continue
 			}

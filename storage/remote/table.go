@@ -3,6 +3,7 @@ package remote
 import (
 	"bytes"
 	"cmp"
+	"iter"
 	"slices"
 	"sort"
 	"sync"
@@ -162,16 +163,27 @@ func (t *Table) lookup(epoch int32, offset int64) *Segment {
 	if epoch < 0 || offset > t.highest {
 		return nil
 	}
-	above := sort.Search(len(t.ordered), func(i int) bool { return t.ordered[i].Start > offset })
-	for _, s := range slices.Backward(t.ordered[:above]) {
-		if offset-s.Start > t.widest {
-			break
-		}
-		if has, _ := s.lineage().EpochAt(offset); has == epoch && s.State == CopyFinished {
+	for s := range t.copiesOf(offset) {
+		if has, _ := s.lineage().EpochAt(offset); has == epoch {
 			return s
 		}
 	}
 	return nil
+}
+
+// copiesOf yields the finished copies that have an offset in any epoch. The caller holds mu.
+func (t *Table) copiesOf(offset int64) iter.Seq[*Segment] {
+	return func(yield func(*Segment) bool) {
+		above := sort.Search(len(t.ordered), func(i int) bool { return t.ordered[i].Start > offset })
+		for _, s := range slices.Backward(t.ordered[:above]) {
+			if offset-s.Start > t.widest {
+				return
+			}
+			if has, _ := s.lineage().EpochAt(offset); has >= 0 && s.State == CopyFinished && !yield(s) {
+				return
+			}
+		}
+	}
 }
 
 // Find returns a finished copy that has the log's own records from offset to last, or nil. After an unclean election,
@@ -184,8 +196,11 @@ func (t *Table) Find(l Lineage, offset int64) (s *Segment, last int64) {
 
 func (t *Table) find(l Lineage, offset int64) (s *Segment, last int64) {
 	epoch, _ := l.EpochAt(offset)
-	if s = t.lookup(epoch, offset); s == nil {
+	if s = t.lookup(epoch, offset); s != nil {
+		return s, l.LastShared(s)
+	}
+	if epoch < 0 || offset > t.highest {
 		return nil, -1
 	}
-	return s, l.LastShared(s)
+	return t.findAcrossGap(l, offset)
 }
