@@ -6,12 +6,14 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 )
 
 // Partitions returns the partitions of a Metadata response. It asks for min.insync.replicas of the
@@ -37,34 +39,57 @@ func Partitions(ctx context.Context, client kmsg.Requestor, metadata *kmsg.Metad
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))
 	})
 	var asking sync.WaitGroup
-	var minimum map[string]int
+	var settings map[string]partitionSettings
 	var unknown error
 	var adding map[topicPartition][]int32
-	asking.Go(func() { minimum, unknown = minimumISR(ctx, client, names) })
+	asking.Go(func() { settings, unknown = settingsOfPartitions(ctx, client, names) })
 	if slices.ContainsFunc(partitions, func(p diagnose.Partition) bool { return len(p.ISR) < len(p.Replicas) }) {
 		asking.Go(func() { adding, _ = reassignments(ctx, client) })
 	}
 	asking.Wait()
 	for i := range partitions {
 		p := &partitions[i]
-		p.MinISR = minimum[p.Topic]
+		p.MinISR, p.Tiered = settings[p.Topic].minISR, settings[p.Topic].tiered
 		p.Adding = adding[topicPartition{p.Topic, p.ID}]
 	}
+	findRefused(ctx, client, BrokerIDs(metadata), partitions)
 	return partitions, unknown
 }
 
-// minimumISR returns min.insync.replicas of the topics.
-func minimumISR(ctx context.Context, client kmsg.Requestor, topics []string) (map[string]int, error) {
+// partitionSettings are the settings of a topic that explain the state of its partitions.
+type partitionSettings struct {
+	minISR int // 0 means unknown
+	tiered bool
+}
+
+func settingsOfPartitions(ctx context.Context, client kmsg.Requestor, topics []string) (map[string]partitionSettings, error) {
 	const property = "min.insync.replicas"
-	found := map[string]int{}
-	described, err := describeTopics(ctx, client, topics, property)
+	found := map[string]partitionSettings{}
+	described, err := describeTopics(ctx, client, topics, property, remoteconfig.TopicEnable)
 	for _, name := range topics {
 		if err := kerr.ErrorForCode(described[name].ErrorCode); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return found, err
 		}
-		found[name], _ = strconv.Atoi(valuesOf(described[name])[property]) // 0 means unknown
+		values := valuesOf(described[name])
+		minISR, _ := strconv.Atoi(values[property])
+		found[name] = partitionSettings{minISR, strings.EqualFold(values[remoteconfig.TopicEnable], "true")}
 	}
 	return found, err
+}
+
+// findRefused finds the replicas that are offline because their broker has no tiered storage. To the controller they look
+// like those on a failed disk.
+func findRefused(ctx context.Context, client kmsg.Requestor, running []int32, partitions []diagnose.Partition) {
+	suspects := slices.DeleteFunc(slices.Clone(running), func(id int32) bool {
+		return !slices.ContainsFunc(partitions, func(p diagnose.Partition) bool { return p.Tiered && slices.Contains(p.Offline, id) })
+	})
+	for _, id := range BrokersWithoutTiering(ctx, client, suspects) {
+		for i := range partitions {
+			if p := &partitions[i]; p.Tiered && slices.Contains(p.Replicas, id) {
+				p.Refused = append(p.Refused, id)
+			}
+		}
+	}
 }
 
 // reassignments returns the replicas that reassignments add. It has an entry for each partition that is moving.

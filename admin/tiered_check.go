@@ -126,6 +126,29 @@ func (f *TierFindings) checkBrokers(ctx context.Context, client *kgo.Client, rep
 }
 
 func hasTiering(ctx context.Context, broker kmsg.Requestor, id int32) (bool, error) {
-	found, err := BrokerSettings(ctx, broker, id, "remote.log.storage.system.enable")
+	found, err := BrokerSettings(ctx, broker, id, remoteconfig.BrokerEnable)
 	return len(found) > 0 && strings.EqualFold(text.OrEmpty(found[0].Value), "true"), err
+}
+
+// BrokersWithoutTiering returns those of the brokers that say within a few seconds that they have no tiered storage. The
+// client must send each request to the broker that it names.
+func BrokersWithoutTiering(ctx context.Context, client kmsg.Requestor, brokers []int32) (ids []int32) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	lacks := make([]bool, len(brokers))
+	var asking sync.WaitGroup
+	for i, id := range brokers {
+		asking.Go(func() {
+			on, err := hasTiering(ctx, client, id)
+			lacks[i] = err == nil && !on
+		})
+	}
+	asking.Wait()
+	for i, id := range brokers {
+		if lacks[i] {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }

@@ -12,9 +12,12 @@ type Partition struct {
 	Leader   int32 // negative if there is none
 	Replicas []int32
 	ISR      []int32
-	// Offline has the replicas that cannot be used, because their broker does not run or their log
-	// directory has failed.
+	// Offline has the replicas that cannot be used, because their broker does not run, their log
+	// directory has failed, or they are in Refused.
 	Offline []int32
+	Tiered  bool
+	// Refused has the replicas of a tiered partition whose broker runs without tiered storage.
+	Refused []int32
 	// Adding has the replicas that a reassignment adds. They are not in sync yet, which is no
 	// problem.
 	Adding []int32
@@ -37,10 +40,12 @@ const (
 	restored                            // no leader since a restore; it waits for brokers, or for the operator
 	leaderDown                          // no leader, because brokers do not run
 	leaderDisk                          // no leader, because log directories have failed
+	leaderRefuses                       // no leader, because brokers have no tiered storage
 	tooFewReplicas                      // the topic has fewer replicas than its minimum ISR
 	belowMinimum                        // fewer replicas are in sync than the minimum ISR
 	replicaDown                         // not in sync, because a broker does not run
 	replicaDisk                         // not in sync, because a log directory has failed
+	replicaRefused                      // not in sync, because the broker has no tiered storage
 	replicaBehind                       // not in sync, although the broker runs
 )
 
@@ -75,6 +80,8 @@ func Partitions(running []int32, partitions []Partition) []Problem {
 			case slices.Contains(p.Adding, r):
 			case !runs[r]:
 				add(replicaDown, []int32{r})
+			case slices.Contains(p.Refused, r):
+				add(replicaRefused, []int32{r})
 			case slices.Contains(p.Offline, r):
 				add(replicaDisk, []int32{r})
 			default:
@@ -82,7 +89,14 @@ func Partitions(running []int32, partitions []Partition) []Problem {
 			}
 		}
 	}
-	problems := found.problems(partitionCause.describe)
+	tiered := slices.ContainsFunc(partitions, func(p Partition) bool { return p.Tiered })
+	problems := found.problems(func(c partitionCause, n int) Problem {
+		p := c.describe(n)
+		if tiered && (c.kind == leaderDown || c.kind == replicaDown) {
+			p.Do += " The cluster has tiered topics, so a broker starts only with the settings for tiered storage, and in a release that has it."
+		}
+		return p
+	})
 	Sort(problems)
 	return problems
 }
@@ -92,11 +106,13 @@ func whyOffline(p *Partition, runs map[int32]bool) (partitionKind, []int32) {
 	if len(p.ISR) == 0 { // only a restore writes an empty ISR
 		return restored, slices.DeleteFunc(slices.Clone(p.Replicas), func(r int32) bool { return runs[r] })
 	}
-	var down, failed []int32
+	var down, refused, failed []int32
 	for _, r := range p.ISR {
 		switch {
 		case !runs[r]:
 			down = append(down, r)
+		case slices.Contains(p.Refused, r):
+			refused = append(refused, r)
 		case slices.Contains(p.Offline, r):
 			failed = append(failed, r)
 		default:
@@ -106,6 +122,8 @@ func whyOffline(p *Partition, runs map[int32]bool) (partitionKind, []int32) {
 	switch {
 	case len(down) > 0:
 		return leaderDown, down
+	case len(refused) > 0:
+		return leaderRefuses, refused
 	case len(failed) > 0:
 		return leaderDisk, failed
 	}
@@ -135,6 +153,15 @@ func (c partitionCause) describe(n int) Problem {
 		return Problem{Level: Failure, Check: CheckOfflinePartitions,
 			What: fmt.Sprintf("%s no leader, because a log directory of %v has failed and no other broker has all records.", number(n, "partition has", "partitions have"), b),
 			Do:   fmt.Sprintf("Repair the disk, then restart %v.", b)}
+	case leaderRefuses:
+		return Problem{Level: Failure, Check: CheckOfflinePartitions,
+			What: fmt.Sprintf("%s no leader, because only %v %s all records, and %s no tiered storage.",
+				number(n, "tiered partition has", "tiered partitions have"), b, b.either("has", "have"), b.either("it has", "they have")),
+			Do: addTiering(b)}
+	case replicaRefused:
+		return Problem{Level: Warning, Check: CheckUnderReplicated,
+			What: fmt.Sprintf("Broker %s has no tiered storage, so %s one replica less.", id, number(n, "tiered partition has", "tiered partitions have")),
+			Do:   addTiering(b)}
 	case tooFewReplicas:
 		return Problem{Level: Warning, Check: CheckUnderMinISR,
 			What: fmt.Sprintf("%s fewer replicas than min.insync.replicas. Producers with acks=all get no error, but their records have fewer copies than the setting asks for.", number(n, "partition has", "partitions have")),

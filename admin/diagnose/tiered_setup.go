@@ -82,11 +82,20 @@ func brokersWithoutTiering(brokers []TierBroker, topics []TieredTopic) []Problem
 	b := listOf(off)
 	p := Problem{Level: Warning, Check: CheckTieredOff,
 		What: fmt.Sprintf("%s %s tiered storage off, and cannot serve replicas of tiered topics.", b.subject(), b.either("has", "have")),
-		Do:   fmt.Sprintf("Set gracchus.remote.url, or Kafka's settings for tiered storage, to the cluster's store, and restart %v.", b)}
+		Do:   addTiering(b)}
+	if len(topics) > 0 {
+		p.What += fmt.Sprintf(" As %s, %s not start again.", b.either("it is", "they are"), b.either("it does", "they do"))
+	}
 	if len(refused) > 0 {
 		p.Level = Failure
 	}
 	return []Problem{p.affecting(refused)}
+}
+
+// addTiering is the advice for brokers without tiered storage. A release that lacks it describes it as off.
+func addTiering(b brokerList) string {
+	return fmt.Sprintf("Upgrade %v if %s release has no tiered storage. "+
+		"Set gracchus.remote.url, or Kafka's settings for tiered storage, to the cluster's store, and restart %v.", b, b.either("its", "their"), b)
 }
 
 // TierMetadataReplicas finds tiered topics with more replicas than __remote_log_metadata. replicas has the

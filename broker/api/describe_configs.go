@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
@@ -151,8 +152,10 @@ func (d *describeRequest) readOverrides() (map[string]zkmeta.ConfigEntry, error)
 
 // entries returns the settings of a resource, if the sender may see them.
 func (q *describedResource) entries() ([]config.Entry, error) {
-	if refusal := configError(q.r, acl.DescribeConfigs, q.ResourceType, q.ResourceName); refusal != nil {
-		return nil, withKafkaText(refusal)
+	if !q.isTieringQuestion() {
+		if refusal := configError(q.r, acl.DescribeConfigs, q.ResourceType, q.ResourceName); refusal != nil {
+			return nil, withKafkaText(refusal)
+		}
 	}
 	if q.repeated && q.described > maxRepeatedConfigs {
 		return nil, invalidRequest("Resource %s is named too often", strings.TrimSpace(q.ResourceName))
@@ -190,6 +193,13 @@ func (q *describedResource) entries() ([]config.Entry, error) {
 		return nil, invalidRequest("Config type client-metrics is only supported on KRaft clusters")
 	}
 	return nil, apierror.New(kerr.InvalidRequest, "%s", malformed)
+}
+
+// isTieringQuestion reports whether a broker asks only if this one has tiered storage. It does so before a topic becomes
+// tiered, and its user needs no further right for that.
+func (q *describedResource) isTieringQuestion() bool {
+	return q.ResourceType == kmsg.ConfigResourceTypeBroker && slices.Equal(q.ConfigNames, []string{remoteconfig.BrokerEnable}) &&
+		!q.r.Allows(acl.DescribeConfigs, acl.Cluster, acl.ClusterName) && q.r.FilterCluster(acl.ClusterAction)
 }
 
 // checkBrokerID returns an error unless a resource is this broker.

@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // tierFlags switch tiered storage on for a topic.
@@ -72,7 +73,7 @@ func (f *tierFlags) withConfigs(cmd *cobra.Command, configs []string) (map[strin
 
 // explain adds the remedy to a broker's refusal of the flags. Brokers have one error code for all causes, so it goes
 // by Kafka's texts. configure is how the user gives the topic a setting.
-func (f *tierFlags) explain(err error, configure string) error {
+func (f *tierFlags) explain(ctx context.Context, cl connect.Cluster, err error, configure string) error {
 	if !f.tiered || !errors.Is(err, kerr.InvalidConfig) {
 		return err
 	}
@@ -80,7 +81,7 @@ func (f *tierFlags) explain(err error, configure string) error {
 	message := strings.TrimSuffix(err.Error(), ".")
 	switch {
 	case strings.Contains(message, "functionality is disabled"):
-		remedy = "Start all brokers with gracchus.remote.url=s3://BUCKET/PREFIX, or with file:///PATH on one machine"
+		remedy = "Start all brokers with gracchus.remote.url=s3://BUCKET/PREFIX, or with file:///PATH on one machine" + nameLacking(ctx, cl)
 	case strings.Contains(message, admin.LocalRetentionMS):
 		remedy = "The local retention must not be above the total one: lower --local-retention, or raise the total with " + configure + " retention.ms=N (-1 is unlimited)"
 	case strings.Contains(message, "compacted topics"):
@@ -89,6 +90,20 @@ func (f *tierFlags) explain(err error, configure string) error {
 		return err
 	}
 	return &explain.Error{Text: message + ". " + remedy, Err: err}
+}
+
+// nameLacking returns a sentence about the brokers without tiered storage, or "" if they are all or none. The broker that
+// has refused the topic names none, because it may be of an earlier release.
+func nameLacking(ctx context.Context, cl connect.Cluster) string {
+	brokers, err := admin.Brokers(ctx, cl)
+	if err != nil {
+		return ""
+	}
+	ids := admin.BrokersWithoutTiering(ctx, cl, admin.BrokerIDs(brokers))
+	if len(ids) == 0 || len(ids) == len(brokers.Brokers) {
+		return ""
+	}
+	return ". Brokers that have it off, or need an upgrade first: " + text.Join(ids, ", ")
 }
 
 // alter switches tiered storage on for topics that exist.
@@ -116,7 +131,7 @@ func (f *tierFlags) alter(cmd *cobra.Command, c *connect.Flags, topics []string)
 			// A broker may still give the old settings just after the change. The user may have no right to them.
 			settings, _ := admin.TopicResource(name).Describe(ctx, cl)
 			if err := admin.TopicResource(name).Alter(ctx, cl, set, nil); err != nil {
-				return f.explain(err, configureCommand(name))
+				return f.explain(ctx, cl, err, configureCommand(name))
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "topic %s is tiered\n", name)
 			if settings != nil {

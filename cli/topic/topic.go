@@ -134,7 +134,7 @@ also from the store. Its default is 7 days.`,
 					case errors.Is(err, kerr.InvalidPartitions) && wanted.Partitions < 0, errors.Is(err, kerr.InvalidReplicationFactor) && wanted.Replicas < 0:
 						return explain.For(err, r.ErrMessage+" (brokers before Kafka 2.4 need --partitions and --replication-factor)", "topic %s", name)
 					case err != nil:
-						return tiers.explain(explain.For(err, r.ErrMessage, "topic %s", name), "--config")
+						return tiers.explain(ctx, cl, explain.For(err, r.ErrMessage, "topic %s", name), "--config")
 					}
 					fmt.Fprintf(cmd.OutOrStdout(), "created topic %s%s\n", name, newtopic.SizeText(r))
 					printRetention(cmd.OutOrStdout(), name, func(setting string) string { return text.OrEmpty(r.Configs[setting].Value) })

@@ -67,6 +67,9 @@ func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(ove
 		if err == nil && change.enables() && !m.cfg.LostRelay(topic) {
 			err = m.checkEmpty(ctx, found[0])
 		}
+		if err == nil && dynconfig.IsTiered(overrides) && !dynconfig.IsTiered(change.before) {
+			err = m.newTieringCheck(ctx).run(replicasOf(found[0]))
+		}
 		addStoredRelayValues(overrides)
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,10 +30,10 @@ const maxParallel = 32
 // all topics have that error. New partitions count for the quota in ctx, see [quota.Take].
 func (m *Manager) Create(ctx context.Context, requests []CreateRequest, timeout time.Duration, validateOnly bool) []CreateResult {
 	began := time.Now()
-	results := make([]CreateResult, 0, len(requests))
+	results, tiering := make([]CreateResult, 0, len(requests)), m.newTieringCheck(ctx)
 	for left := requests; len(left) > 0; {
 		n := nextBatch(left)
-		results, left = append(results, m.createBatch(ctx, left[:n], validateOnly)...), left[n:]
+		results, left = append(results, m.createBatch(ctx, left[:n], tiering, validateOnly)...), left[n:]
 	}
 	m.createRelayTopics(ctx, requests, results, validateOnly)
 	if validateOnly {
@@ -68,7 +69,7 @@ func (m *Manager) createRelayTopics(ctx context.Context, requests []CreateReques
 		}
 	}
 	for _, i := range relays {
-		results[i] = m.createTopic(ctx, requests[i], func() error { return m.collisions.refresh(ctx) }, planned, validateOnly)
+		results[i] = m.createTopic(ctx, requests[i], func() error { return m.collisions.refresh(ctx) }, m.newTieringCheck(ctx), planned, validateOnly)
 		if validateOnly && results[i].Err == nil {
 			planned[results[i].Name] = true
 		}
@@ -76,7 +77,7 @@ func (m *Manager) createRelayTopics(ctx context.Context, requests []CreateReques
 }
 
 // createBatch validates and writes topics at the same time. It leaves the results of relay topics empty.
-func (m *Manager) createBatch(ctx context.Context, requests []CreateRequest, validateOnly bool) []CreateResult {
+func (m *Manager) createBatch(ctx context.Context, requests []CreateRequest, tiering *tieringCheck, validateOnly bool) []CreateResult {
 	results := make([]CreateResult, len(requests))
 	refresh := sync.OnceValue(func() error { return m.collisions.refresh(ctx) })
 	defaults := m.settings.Broker().Topics.NumPartitions
@@ -91,7 +92,7 @@ func (m *Manager) createBatch(ctx context.Context, requests []CreateRequest, val
 		}
 	}, func(i int) {
 		if !requests[i].isRelay() {
-			results[i] = m.createTopic(ctx, requests[i], refresh, nil, validateOnly)
+			results[i] = m.createTopic(ctx, requests[i], refresh, tiering, nil, validateOnly)
 		}
 	})
 	return results
@@ -128,11 +129,16 @@ func forEach(n int, do func(int)) {
 }
 
 // createTopic validates and writes one topic. See checkName for refresh, and relayChange for planned.
-func (m *Manager) createTopic(ctx context.Context, req CreateRequest, refresh func() error, planned map[string]bool, validateOnly bool) CreateResult {
+func (m *Manager) createTopic(ctx context.Context, req CreateRequest, refresh func() error, tiering *tieringCheck,
+	planned map[string]bool, validateOnly bool,
+) CreateResult {
 	result := CreateResult{Name: req.Name}
 	assignment, configs, err := m.plan(ctx, req, refresh)
 	if err == nil {
 		err = m.checkRelay(ctx, relayChange{topic: req.Name, after: configs, rights: req.Rights, planned: planned})
+	}
+	if err == nil && dynconfig.IsTiered(configs) {
+		err = tiering.run(slices.Concat(assignment...))
 	}
 	if err != nil {
 		result.Err = err
@@ -235,7 +241,7 @@ func (m *Manager) AutoCreate(ctx context.Context, name string) error {
 		return ErrBeingCreated
 	}
 	defer m.doneCreating(name)
-	return m.createBatch(ctx, []CreateRequest{m.autoCreateRequest(name)}, false)[0].Err
+	return m.createBatch(ctx, []CreateRequest{m.autoCreateRequest(name)}, m.newTieringCheck(ctx), false)[0].Err
 }
 
 func (m *Manager) startCreating(name string) bool {

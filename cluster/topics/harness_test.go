@@ -31,6 +31,7 @@ type testCluster struct {
 	settings *config.Settings
 	topics   *topics.Manager
 	brokers  *listeningBrokers
+	tiering  tieringAnswers
 	others   []*session.Client
 	dial     func(context.Context, string) (net.Conn, error)
 	meter    zkmetatest.Meter // of all sessions
@@ -72,7 +73,7 @@ func newTestCluster(t testing.TB, store zkserver.Store, settings map[string]stri
 	}, l.zk, l.brokers)
 	must(err)
 	must(c.Start(l.ctx))
-	l.topics, err = topics.New(topics.Config{Random: func(int) int { return 0 }, Internal: internalTopic}, l.zk, l.view, l.settings)
+	l.topics, err = topics.New(topics.Config{Random: func(int) int { return 0 }, Internal: internalTopic, Peers: &l.tiering}, l.zk, l.view, l.settings)
 	must(err)
 	l.awaitBrokers(1)
 	return l, func() {

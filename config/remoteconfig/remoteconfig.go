@@ -12,6 +12,9 @@ const MetadataTopicName = "__remote_log_metadata"
 // TopicEnable is the property that switches on tiered storage for a topic.
 const TopicEnable = "remote.storage.enable"
 
+// BrokerEnable is the property that says whether a broker has tiered storage. Kafka and all releases describe it.
+const BrokerEnable = "remote.log.storage.system.enable"
+
 // ErrOnlyInFile is wrapped by the reason for which a dynamic property of the store or its objects is refused.
 var ErrOnlyInFile = errors.New("this property of tiered storage belongs in server.properties")
 

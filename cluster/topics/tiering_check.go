@@ -1,0 +1,183 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// A broker that has just registered is not in the view yet. It is asked again after tieringBackoff, for tieringTimeout.
+const (
+	tieringBackoff = 100 * time.Millisecond
+	tieringTimeout = 5 * time.Second
+)
+
+// tieringCheck refuses a new tiered topic unless every broker shows that it has tiered storage. A broker without it stops
+// serving the topic, and does not start again while the topic exists. And a tiered topic cannot be made local again.
+//
+// No feature tells: Kafka and the first release with tiered storage announce none, and a broker may have it off. So the
+// check asks each broker for its setting, once for all topics of a request. It is safe for concurrent use.
+type tieringCheck struct {
+	survey func() (tieringSurvey, error)
+}
+
+// tieringSurvey is what is known of the brokers.
+type tieringSurvey struct {
+	answers map[int32]error // for each registered broker; nil if it has tiered storage
+	// stopped has the other brokers with replicas. It is empty if a tiered topic exists: one more cannot keep them from starting.
+	stopped []int32
+}
+
+var errNoTiering = errors.New("the broker has no tiered storage")
+
+func (m *Manager) newTieringCheck(ctx context.Context) *tieringCheck {
+	return &tieringCheck{sync.OnceValues(func() (tieringSurvey, error) { return m.surveyTiering(ctx) })}
+}
+
+// run checks a topic with replicas on these brokers. The error names all brokers that stand in the way.
+func (c *tieringCheck) run(replicas []int32) error {
+	survey, err := c.survey()
+	if err != nil {
+		return err
+	}
+	var lacking, denying, silent, stopped []int32
+	for id, err := range survey.answers {
+		switch {
+		case errors.Is(err, errNoTiering):
+			lacking = append(lacking, id)
+		case errors.Is(err, kerr.ClusterAuthorizationFailed):
+			denying = append(denying, id)
+		case err != nil:
+			silent = append(silent, id)
+		}
+	}
+	for _, id := range slices.Concat(survey.stopped, replicas) {
+		if _, registered := survey.answers[id]; !registered {
+			stopped = append(stopped, id)
+		}
+	}
+	var reasons []string
+	add := func(ids []int32, format string) {
+		if ids = slices.Compact(slices.Sorted(slices.Values(ids))); len(ids) == 1 {
+			reasons = append(reasons, fmt.Sprintf(format, "broker "+text.Join(ids, ", ")))
+		} else if len(ids) > 1 {
+			reasons = append(reasons, fmt.Sprintf(format, "brokers "+text.Join(ids, ", ")))
+		}
+	}
+	add(lacking, "It is off or not supported on %s: finish the upgrade, and set gracchus.remote.url or Kafka's settings for it there.")
+	add(denying, "The brokers' user may not ask %s: allow it DescribeConfigs on the cluster.")
+	add(silent, "There is no answer from %s: try again later.")
+	add(stopped, "It is unknown for the stopped %s: start or decommission each stopped broker that has replicas.")
+	if len(reasons) == 0 {
+		return nil
+	}
+	return apierror.New(kerr.InvalidConfig, "A tiered topic needs tiered storage on every broker. %s", strings.Join(reasons, " "))
+}
+
+// surveyTiering takes the brokers from ZooKeeper, because the view follows it a moment later.
+func (m *Manager) surveyTiering(ctx context.Context) (s tieringSurvey, err error) {
+	live, unreadable, err := m.zk.Brokers.List(ctx, nil, nil)
+	if err != nil {
+		return s, err
+	}
+	if len(unreadable) > 0 {
+		return s, apierror.New(kerr.InvalidConfig, "A tiered topic needs tiered storage on every broker, and the registration of one cannot be read.")
+	}
+	answers := make([]error, len(live))
+	var asking sync.WaitGroup
+	for i, b := range live {
+		asking.Go(func() { answers[i] = m.awaitTiering(ctx, b.ID) })
+	}
+	asking.Wait()
+	s.answers = map[int32]error{}
+	for i, b := range live {
+		s.answers[b.ID] = answers[i]
+	}
+	s.stopped, err = m.stoppedBrokers(ctx, s.answers)
+	return s, err
+}
+
+// stoppedBrokers returns tieringSurvey.stopped.
+func (m *Manager) stoppedBrokers(ctx context.Context, registered map[int32]error) ([]int32, error) {
+	view, stopped := m.view.Snapshot(), map[int32]bool{}
+	for t := range view.Topics() {
+		for i := range t.Partitions {
+			for _, id := range t.Partitions[i].Replicas {
+				if _, runs := registered[id]; !runs {
+					stopped[id] = true
+				}
+			}
+		}
+	}
+	if len(stopped) == 0 {
+		return nil, nil
+	}
+	tiered, err := dynconfig.TieredTopics(ctx, m.zk.Configs)
+	for name := range tiered {
+		if _, exists := view.Topic(name); exists {
+			return nil, nil
+		}
+	}
+	return slices.Collect(maps.Keys(stopped)), err
+}
+
+// awaitTiering is askTiering until the broker answers.
+func (m *Manager) awaitTiering(ctx context.Context, id int32) error {
+	ctx, cancel := context.WithTimeout(ctx, tieringTimeout)
+	defer cancel()
+	for {
+		err := m.askTiering(ctx, id)
+		if err == nil || errors.Is(err, errNoTiering) || errors.Is(err, kerr.ClusterAuthorizationFailed) || async.Sleep(ctx, tieringBackoff) != nil {
+			return err
+		}
+	}
+}
+
+// askTiering returns nil if a broker says that it has tiered storage, and errNoTiering if it says that it has not.
+func (m *Manager) askTiering(ctx context.Context, id int32) error {
+	if m.cfg.Peers == nil {
+		return errors.New("no connections to brokers")
+	}
+	send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		return m.cfg.Peers.Send(ctx, peer.Target{Broker: id, Purpose: peer.ForReports}, req)
+	}
+	name := strconv.Itoa(int(id))
+	all, err := configreport.Describe(ctx, send, kmsg.ConfigResourceTypeBroker, []string{name}, []string{remoteconfig.BrokerEnable})
+	described, found := all[name]
+	if !found {
+		return cmp.Or(err, configreport.ErrNotDescribed)
+	}
+	for _, c := range described.Configs {
+		if c.Name == remoteconfig.BrokerEnable && strings.EqualFold(text.OrEmpty(c.Value), "true") {
+			return nil
+		}
+	}
+	return cmp.Or(kerr.ErrorForCode(described.ErrorCode), errNoTiering)
+}
+
+// replicasOf returns the brokers of all replicas of a topic.
+func replicasOf(topic zkmeta.TopicEntry) (ids []int32) {
+	for _, p := range topic.Partitions {
+		ids = append(ids, p.Replicas...)
+	}
+	return ids
+}
