@@ -28,8 +28,12 @@ func Open(store remoteconfig.Store, env Env) (Bucket, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
 		}
 	}
-	if store.Folder != "" {
-		return openFolder(store.Folder, env)
+	if store.Folder == "" {
+		return openS3(store.S3, env)
 	}
-	return openS3(store.S3, env)
+	b, err := openFolder(store.Folder, env)
+	if err != nil {
+		return nil, err
+	}
+	return longNames{b}, nil
 }

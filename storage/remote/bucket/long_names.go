@@ -1,0 +1,76 @@
+package bucket
+
+import (
+	"context"
+	"io"
+	"iter"
+	"path"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	maxNameBytes = 255 // of a directory, in the usual file systems
+	partBytes    = 200
+	// continued ends a directory whose name goes on in the next one. No topic has such a name.
+	continued = "+gracchus-continued/"
+)
+
+// longNames lets a folder take keys whose directories have too long names. A topic's name has up to 249 bytes, and its
+// id adds 23. Such a directory becomes two nested ones. All other keys stay as they are.
+type longNames struct{ Bucket }
+
+// splitNames returns the key or the prefix in the folder.
+func splitNames(key string) string {
+	var split strings.Builder
+	for name := range strings.SplitAfterSeq(key, "/") {
+		for strings.HasSuffix(name, "/") && len(name)-1 > maxNameBytes {
+			part := firstPart(name)
+			split.WriteString(part + continued)
+			name = name[len(part):]
+		}
+		split.WriteString(name)
+	}
+	return split.String()
+}
+
+// firstPart returns the characters of a name that fit into partBytes.
+func firstPart(name string) string {
+	n := min(len(name), partBytes)
+	for n < len(name) && n > partBytes-utf8.UTFMax && !utf8.RuneStart(name[n]) {
+		n--
+	}
+	return name[:n]
+}
+
+func (b longNames) Put(ctx context.Context, key string, body io.Reader, size int64) error {
+	return b.Bucket.Put(ctx, splitNames(key), body, size)
+}
+
+func (b longNames) GetRange(ctx context.Context, key string, position, length int64) (io.ReadCloser, error) {
+	return b.Bucket.GetRange(ctx, splitNames(key), position, length)
+}
+
+func (b longNames) Delete(ctx context.Context, keys ...string) error {
+	split := make([]string, len(keys))
+	for i, key := range keys {
+		split[i] = splitNames(key)
+	}
+	return b.Bucket.Delete(ctx, split...)
+}
+
+func (b longNames) AbortUploads(ctx context.Context, prefix string) error {
+	return b.Bucket.AbortUploads(ctx, splitNames(prefix))
+}
+
+func (b longNames) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
+	dir, rest := path.Split(prefix) // rest may begin a name that is split
+	return func(yield func(Object, error) bool) {
+		for object, err := range b.Bucket.List(ctx, splitNames(dir)+firstPart(rest)) {
+			object.Key = strings.ReplaceAll(object.Key, continued, "")
+			if (err != nil || strings.HasPrefix(object.Key, prefix)) && !yield(object, err) {
+				return
+			}
+		}
+	}
+}
