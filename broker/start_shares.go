@@ -25,6 +25,7 @@ func (p *parts) buildShares(context.Context) (err error) {
 		Store:          p.coordinators.ShareClient,
 		GroupsWith:     groups.Watcher.GroupsWith,
 		DescribeGroups: share.GroupClient{View: p.view, Sender: p.peers}.Describe,
+		SendClaim:      share.GroupClient{View: p.view, Sender: p.peers}.Claim,
 		LargeStates:    func() bool { return p.features.Finalized().Levels[feature.Queue] >= 1 },
 		CheckHold:      p.review.CheckQueues,
 		PrepareLetters: func(ctx context.Context, topic, source string) error {

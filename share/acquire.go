@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/internal/machine"
+	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
 // acquireLimits say what a fetch may still take.
@@ -18,6 +19,7 @@ type acquireLimits struct {
 	exact          bool
 	batchSize      int64 // 0: no limit
 	noLastAttempt  bool
+	extra          bool // it takes only one record that needs an extra delivery
 	onlyExpired    bool // it takes nothing, and ends before the first record that could be delivered
 }
 
@@ -62,7 +64,7 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 	var a machine.Acquirable
 	p.apply(func(m *stateMachine) {
 		in = p.input()
-		a, err = m.Acquirable(limits.records, limits.noLastAttempt, p.ranges[:0], in)
+		a, err = m.Acquirable(queue.Limits{MaxRecords: limits.records, NoLastAttempt: limits.noLastAttempt, Extra: limits.extra}, p.ranges[:0], in)
 	})
 	got.withheld = got.withheld || a.Withheld
 	got.checking = got.checking || a.Checking

@@ -63,10 +63,15 @@ func (m *Manager) Handle(req *Request) *Call {
 	c.response.LockDuration = rules.LockDuration
 	rights := rights{mayRead: req.MayRead}
 	jobs := s.newPrefetch(rules)
-	written := c.acknowledge(s, req, &rights, jobs)
+	stop := s.newCleanStop(req, rules)
+	written := c.acknowledge(s, req, &rights, jobs, stop)
+	if len(written) > 0 {
+		s.alone.noteAcks()
+	}
 	var previous, waiting *Call
 	switch {
 	case req.Epoch == CloseEpoch:
+		s.stop = stop
 		s.closeAndUnlock(true)
 	case req.Fetch:
 		s.prune()
@@ -108,7 +113,7 @@ func (m *Manager) Handle(req *Request) *Call {
 
 // acknowledge marks the acknowledgements of a request. It returns the share-partitions that need a step
 // when the caller has released the session's lock.
-func (c *Call) acknowledge(s *session, req *Request, rights *rights, jobs *prefetch) (marked []*partition) {
+func (c *Call) acknowledge(s *session, req *Request, rights *rights, jobs *prefetch, stop *cleanStop) (marked []*partition) {
 	for i := range req.Partitions {
 		q := &req.Partitions[i]
 		if req.Fetch && len(q.Acks) == 0 {
@@ -120,11 +125,15 @@ func (c *Call) acknowledge(s *session, req *Request, rights *rights, jobs *prefe
 		c.acks = append(c.acks, Result{PartitionID: q.PartitionID})
 		result := &c.acks[len(c.acks)-1]
 		p, err := s.ackTarget(q, req.Renew, rights)
-		if err == nil && p != nil {
+		acks := q.Acks
+		if p != nil && stop != nil {
+			acks = stop.withoutUnrun(p, acks)
+		}
+		if p != nil && len(acks) > 0 {
 			if jobs != nil {
-				err = jobs.acknowledge(p, q.Acks, pendingAck{c, result})
+				err = jobs.acknowledge(p, acks, pendingAck{c, result})
 			} else {
-				err = p.acknowledge(s.holder, q.Acks, pendingAck{c, result})
+				err = p.acknowledge(s.holder, acks, pendingAck{c, result})
 			}
 			marked = append(marked, p)
 		}
@@ -274,6 +283,7 @@ func (c *Call) collect() Response {
 	c.acks = nil
 	c.fetch.results = nil
 	c.fetch.parts = nil
+	c.fetch.firsts = nil
 	if f := &c.fetch; f.prefetch != nil {
 		f.prefetch.visits.end(f.session.m.now())
 		f.prefetch = nil

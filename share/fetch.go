@@ -23,14 +23,16 @@ type fetch struct {
 	began    time.Duration
 	parts    []*partition // in the order in which they are tried
 	results  []Result
-	prefetch *prefetch // nil unless the group is a job queue
+	firsts   []firstJob // of the results that have records
+	prefetch *prefetch  // nil unless the group is a job queue
 
 	records, bytes int64 // acquired so far
 	files          int
 	full           bool // the response takes no more records
 	urgent         bool // it has records, or an error that the client must hear of
-	withheld       bool // the last attempt has left out a record in its last delivery, or a level of priority
+	withheld       bool // the last attempt has left out a record in its last delivery or a level of priority, or the member is claimed
 	checking       bool // it has made a leader renew its lease at the share coordinator
+	extra          bool // it asks only for an extra delivery
 	registered     bool
 }
 
@@ -86,12 +88,17 @@ func (f *fetch) attempt(last bool) (over bool) {
 		return false
 	}
 	f.withheld = false
+	f.acquireUnlessClaimed(last)
+	return last || f.urgent || len(f.parts) == 0 && len(f.results) == 0
+}
+
+// acquireAny acquires the records of a member that no broker has claimed.
+func (f *fetch) acquireAny(last bool) {
 	if f.prefetch == nil {
 		f.acquireFrom(f.parts, &f.limits)
 	} else {
 		f.acquireJobs(last)
 	}
-	return last || f.urgent || len(f.parts) == 0 && len(f.results) == 0
 }
 
 // prepareJobs applies the settings of a job queue to a prepared fetch. The caller holds the session's lock.
@@ -145,7 +152,7 @@ func (f *fetch) acquire(p *partition, most *Limits, noLastAttempt bool) {
 	maxRecords, maxBytes := int64(most.MaxRecords), int64(most.MaxBytes)
 	limits := acquireLimits{
 		records: maxRecords - f.records, bytes: maxBytes - f.bytes, files: maxOpenFiles - f.files, firstBatch: f.bytes == 0,
-		exact: most.Exact, batchSize: int64(most.BatchSize), noLastAttempt: noLastAttempt,
+		exact: most.Exact, batchSize: int64(most.BatchSize), noLastAttempt: noLastAttempt, extra: f.extra,
 	}
 	var got acquisition
 	p.acquire(f.session, &limits, &got)
@@ -155,6 +162,9 @@ func (f *fetch) acquire(p *partition, most *Limits, noLastAttempt bool) {
 		return
 	}
 	f.results = append(f.results, got.Result)
+	if len(got.Deliveries) > 0 {
+		f.firsts = append(f.firsts, firstJob{part: p, Delivery: got.Deliveries[0]})
+	}
 	f.urgent = true
 	f.records += got.records
 	f.bytes += int64(got.Bytes())

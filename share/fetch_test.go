@@ -174,6 +174,7 @@ func TestMinBytes(t *testing.T) {
 // A client that fetches ahead must not hold a good record in its last delivery when a poisoned one kills it.
 func TestMemberHoldsOneLastAttempt(t *testing.T) {
 	bubble(t, func(f *fixture) {
+		f.removePeer()
 		f.set(func(r *queue.Rules) { r.DeliveryLimit = 3 })
 		f.produce(3)
 		for _, want := range []string{"0-2×1", "0-2×2"} {

@@ -52,6 +52,7 @@ type fixture struct {
 	tier     *readertest.Tier
 	settings atomic.Pointer[groupconfig.Settings]
 	group    atomic.Pointer[sharestatus.Group]
+	peer     fakePeer
 	epoch    int32
 	workers  uint64
 	draining chan struct{}
@@ -101,7 +102,7 @@ func newFixtureOn(t testing.TB, tier *readertest.Tier) *fixture {
 	f.must(errors.Join(logs.Start(ctx), f.replicas.Start(ctx)))
 	f.m, err = New(Config{
 		MaxSessions: 2000, MemoryBytes: 16 << 20, View: f.view, Replicas: f.replicas, Store: f.store,
-		BrokerID: 1, GroupsWith: f.groupsWith, DescribeGroups: f.describeGroups,
+		BrokerID: 1, GroupsWith: f.groupsWith, DescribeGroups: f.describeGroups, SendClaim: f.peer.send,
 		Settings:       func(string) *groupconfig.Settings { return f.settings.Load() },
 		PrepareLetters: func(context.Context, string, string) error { return nil }, Produce: f.takeLetters,
 		Logger: slog.New(slog.NewTextHandler(f, nil)),

@@ -15,10 +15,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
-// describeTimeout limits the wait for the coordinators.
+// describeTimeout limits the wait for other brokers.
 const describeTimeout = 2 * time.Second
 
-// GroupClient asks group coordinators about share groups. It is safe for concurrent use.
+// GroupClient asks other brokers about share groups. It is safe for concurrent use.
 type GroupClient struct {
 	View   *cluster.View
 	Sender peer.Sender
@@ -38,7 +38,7 @@ func (c GroupClient) Describe(ctx context.Context, groups []string) (described m
 		}
 	}
 	described = map[string]sharestatus.Group{}
-	for broker, results := range configreport.AskBrokers[sharestatus.Group](ctx, c.sendTo, kmsg.ConfigResourceTypeGroupConfig, sharestatus.GroupName, byBroker) {
+	for broker, results := range configreport.AskBrokers[sharestatus.Group](ctx, c.sender(peer.ForReports), kmsg.ConfigResourceTypeGroupConfig, sharestatus.GroupName, byBroker) {
 		for group, got := range results {
 			if got.Err != nil {
 				failure = fmt.Errorf("group %q on broker %d: %w", group, broker, got.Err)
@@ -50,8 +50,25 @@ func (c GroupClient) Describe(ctx context.Context, groups []string) (described m
 	return described, failure
 }
 
-func (c GroupClient) sendTo(broker int32) configreport.Send {
-	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-		return c.Sender.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
+// Claim sends a claim for a member of a group to brokers, and returns the result of each.
+func (c GroupClient) Claim(ctx context.Context, brokers []int32, group string, claim sharestatus.Claim) map[int32]configreport.Result[sharestatus.Claimed] {
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	defer cancel()
+	groups := map[int32][]string{}
+	for _, broker := range brokers {
+		groups[broker] = []string{group}
+	}
+	results := map[int32]configreport.Result[sharestatus.Claimed]{}
+	for broker, got := range configreport.AskBrokers[sharestatus.Claimed](ctx, c.sender(peer.ForShareClaims), kmsg.ConfigResourceTypeGroupConfig, claim.Name(), groups) {
+		results[broker] = got[group]
+	}
+	return results
+}
+
+func (c GroupClient) sender(purpose peer.Purpose) func(broker int32) configreport.Send {
+	return func(broker int32) configreport.Send {
+		return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+			return c.Sender.Send(ctx, peer.Target{Broker: broker, Purpose: purpose}, req)
+		}
 	}
 }

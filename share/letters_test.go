@@ -34,6 +34,7 @@ func (f *fixture) failLetters(err error) {
 
 func TestContentOfLetters(t *testing.T) {
 	withLetters(t, func(f *fixture, w *worker) {
+		f.removePeer()
 		f.appendTo(jobs0, f.build(record.NewBuilder().SetCodec(record.Zstd, record.DefaultLevel), 3, 0, header("own", "x"), header(sharestatus.HeaderGroup, "forged")))
 		w.fetch("0-2×1")
 		w.fetch("2-2×2", ack(0, 2, queue.Accept, queue.Reject, queue.Release))
@@ -95,6 +96,7 @@ func TestLetterDoesNotWaitForTheWriteOfTheState(t *testing.T) {
 		store := slowStore{f.store, make(chan struct{})}
 		defer close(store.free)
 		f.m.cfg.Store = store
+		f.removePeer()
 		f.set(func(r *queue.Rules) { r.DeliveryLimit = 1 })
 		f.produce(1)
 		w.fetch("0-0×1")

@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/state"
@@ -36,6 +37,8 @@ type Config struct {
 	GroupsWith func(func(*groupconfig.Queue) bool) []string
 	// DescribeGroups asks the coordinators of groups: [GroupClient.Describe].
 	DescribeGroups func(ctx context.Context, groups []string) (map[string]sharestatus.Group, error)
+	// SendClaim sends a claim to brokers, and returns the result of each: [GroupClient.Claim].
+	SendClaim func(ctx context.Context, brokers []int32, group string, c sharestatus.Claim) map[int32]configreport.Result[sharestatus.Claimed]
 	// LargeStates reports whether all brokers can store large states (queue.version). Optional; nil means true.
 	LargeStates func() bool
 	// CheckHold returns an error if no group may get the records of a topic yet, after a restore. Optional.
@@ -63,11 +66,13 @@ type Manager struct {
 	began    time.Time
 	memory   memory
 	sessions sessions
+	claims   foreignClaims
+	silences silences
 	batches  *batchCache
 	// letterSlots has an element for each share-partition that holds dead letters in memory.
 	letterSlots chan struct{}
-	// These limit the log lines about refused sessions, and about errors of DescribeGroups.
-	refusals, groupFailures loglimit.Limit
+	// These limit the log lines about refused sessions, and about errors of DescribeGroups and SendClaim.
+	refusals, groupFailures, claimFailures loglimit.Limit
 
 	ctx          context.Context // ends with Stop
 	cancel       context.CancelFunc
@@ -81,13 +86,16 @@ type Manager struct {
 // New returns a Manager that is ready for requests. The caller must stop it.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Settings == nil || cfg.View == nil || cfg.Replicas == nil || cfg.Store == nil || cfg.PrepareLetters == nil ||
-		cfg.GroupsWith == nil || cfg.DescribeGroups == nil || cfg.Produce == nil || cfg.Logger == nil || cfg.MemoryBytes <= 0 {
+		cfg.GroupsWith == nil || cfg.DescribeGroups == nil || cfg.SendClaim == nil || cfg.Produce == nil || cfg.Logger == nil || cfg.MemoryBytes <= 0 {
 		return nil, errors.New("share: the configuration is not complete")
 	}
 	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[state.Key]*partition{}, letterSlots: make(chan struct{}, maxLetterWriters)}
 	m.memory.Limit = cfg.MemoryBytes
 	m.refusals.Max = 1
 	m.groupFailures.Max = 1
+	m.claimFailures.Max = 1
+	m.claims.leases = map[sessionKey]map[uint64]time.Duration{}
+	m.silences.byBroker = map[int32]silence{}
 	m.batches = newBatchCache(cfg.MemoryBytes)
 	m.sessions.byKey = map[sessionKey]*session{}
 	m.ctx, m.cancel = context.WithCancel(context.Background())

@@ -34,6 +34,7 @@ type session struct {
 	closed atomic.Bool
 	// lastAttempt is the share-partition that has last given it a record in its last delivery.
 	lastAttempt atomic.Pointer[partition]
+	alone       aloneState
 
 	mu      sync.Mutex
 	epoch   int32 // of the next request
@@ -42,6 +43,7 @@ type session struct {
 	turn    int         // counts fetches, so that each partition is the first in turn
 	fetch   *Call       // the last fetch
 	pace    *memberPace // nil until the first request to a job queue
+	stop    *cleanStop  // set if its close gives the records back
 
 	connection   uint64
 	disconnected bool // the session has outlived its connection; see long_jobs.go
@@ -207,7 +209,7 @@ func (s *session) closeAndUnlock(release bool) {
 	t.mu.Lock()
 	delete(t.byKey, s.key)
 	t.mu.Unlock()
-	entries, fetch := s.entries, s.fetch
+	entries, fetch, stop := s.entries, s.fetch, s.stop
 	s.entries = nil
 	s.byID = nil
 	s.fetch = nil
@@ -220,6 +222,9 @@ func (s *session) closeAndUnlock(release bool) {
 		fetch.End()
 	}
 	for _, e := range entries {
+		if e.part != nil && stop != nil {
+			stop.giveBack(e.part)
+		}
 		if e.part != nil && release {
 			e.part.endSession(s.holder)
 		}

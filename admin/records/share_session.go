@@ -15,7 +15,7 @@ import (
 const (
 	ackGap int8 = iota // the offset has no record
 	ackAccept
-	_ // release
+	ackRelease
 	_ // reject
 	ackRenew
 )
@@ -26,8 +26,9 @@ type held struct {
 	batches []byte
 	ranges  []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord // sorted; without what is acknowledged
 	// The worker is done with all offsets below next. Those with a record are in done, in order.
-	next int64
-	done []int64
+	next   int64
+	done   []int64
+	failed bool // the record at next has failed
 }
 
 func (h *held) has(offset int64) bool {
@@ -39,8 +40,8 @@ func (h *held) has(offset int64) bool {
 
 type ackBatch = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
 
-// acknowledgements returns the acknowledgements of the offsets below next, and forgets them. It can also renew
-// the others.
+// acknowledgements returns the acknowledgements of the offsets below next, and forgets them. It releases a
+// record that has failed, and can renew the others.
 func (h *held) acknowledgements(renew bool) (batches []ackBatch, accepted int) {
 	add := func(first, last int64, kind int8) {
 		if n := len(batches); first > last {
@@ -61,6 +62,10 @@ func (h *held) acknowledgements(renew bool) (batches []ackBatch, accepted int) {
 		}
 		add(r.FirstOffset, min(r.LastOffset, h.next-1), ackGap)
 		r.FirstOffset = max(r.FirstOffset, h.next)
+		if h.failed && r.FirstOffset == h.next && h.next <= r.LastOffset {
+			add(h.next, h.next, ackRelease)
+			r.FirstOffset++
+		}
 		if r.FirstOffset <= r.LastOffset {
 			if renew {
 				add(r.FirstOffset, r.LastOffset, ackRenew)

@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -21,14 +22,15 @@ import (
 
 // Worker reads topics as a member of a share group, and accepts exactly the records that it has handled.
 //
-// Each delivery counts against a record's limit, also if the worker gives the record back. So it never fetches
+// A delivery can count against a record's limit, also if the worker gives the record back. So it never fetches
 // ahead, as package kgo would: it asks one broker at a time, and for no more records than it will soon handle.
 type Worker struct {
 	Reader *Reader // has the client, and decodes the batches
 	Group  string
 	Topics []string
-	// Handle handles one record. An error ends the worker, and the record goes back to the queue. While Handle
-	// blocks, the worker renews its locks. If the context ends meanwhile, Run returns without waiting for it.
+	// Handle handles one record. An error ends the worker, and the record has failed. But with EPIPE, the reader of
+	// the output has had enough, and the record is only given back. While Handle blocks, the worker renews its locks.
+	// If the context ends meanwhile, Run returns without waiting for it.
 	Handle func(*kgo.Record) error
 	// Unacknowledged gets the number of handled records whose acknowledgement has failed.
 	Unacknowledged func(records int, err error)
@@ -289,6 +291,11 @@ func (w *Worker) handleEach(ctx context.Context, f *fetched, names map[[16]byte]
 					continue
 				}
 				if err := w.Handle(r); err != nil {
+					if !errors.Is(err, syscall.EPIPE) {
+						f.mu.Lock()
+						h.next, h.failed = r.Offset, true
+						f.mu.Unlock()
+					}
 					return err
 				}
 				left--

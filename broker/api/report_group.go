@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -24,4 +25,16 @@ func groupReport(q *describedResource) any {
 		return nil
 	}
 	return g
+}
+
+// claimReport takes the claim of another broker for a member of a share group, and reports on that member.
+func claimReport(q *describedResource) any {
+	if q.shares == nil || len(q.req.Resources) != 1 || len(q.ConfigNames) != 1 {
+		return nil
+	}
+	claim, ok := sharestatus.ParseClaim(q.ConfigNames[0])
+	if !ok {
+		return nil
+	}
+	return q.shares.Claim(q.ResourceName, claim)
 }

@@ -48,6 +48,7 @@ var configReports = []configReport{
 		doc: "The unfinished records of the partitions that this broker leads, as JSON."},
 	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.JobsPrefix, rights: jobsReportRights, value: jobsReport},
 	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.GroupName, rights: groupReportRights, value: groupReport},
+	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.ClaimPrefix, rights: groupReportRights, value: claimReport},
 }
 
 // withReports returns the settings of a resource, and the reports that the request names.

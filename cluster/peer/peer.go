@@ -65,6 +65,8 @@ const (
 	ForRemoteOffsets
 	// ForRemoteMetadataWrites is for the writes to that topic, which wait long for followers.
 	ForRemoteMetadataWrites
+	// ForShareClaims is for the claims for members of share groups. Workers wait for the result.
+	ForShareClaims
 )
 
 // ForAddPartitions is the first of AddPartitionsConnections purposes with which a leader adds its

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -128,7 +127,7 @@ func (b *jobBook) checkOrder(records, letters []*kgo.Record) {
 	for _, l := range slices.Backward(letters) {
 		at, _ := placeOfLetter(l) // checkLetters reports the error
 		diedMS[at] = l.Timestamp.UnixMilli()
-		atLimit[at] = atLimit[at] || headerOf(l, "__dlq.errors.delivery.count") == strconv.Itoa(deliveryLimit)
+		atLimit[at] = atLimit[at] || reachedLimit(l)
 	}
 	committed := map[place]bool{}
 	first := map[[2]string]place{} // by partition and key: which of the later jobs has begun first

@@ -12,6 +12,12 @@ import (
 // deliveryLimit is the default of share.delivery.count.limit.
 const deliveryLimit = 5
 
+// reachedLimit reports whether a letter has the count of a last delivery, or of the extra one that follows a lost one.
+func reachedLimit(letter *kgo.Record) bool {
+	count := headerOf(letter, "__dlq.errors.delivery.count")
+	return count == fmt.Sprint(deliveryLimit) || count == fmt.Sprint(deliveryLimit+1)
+}
+
 // place is the partition and offset of a record.
 type place struct {
 	partition string
@@ -76,7 +82,7 @@ func (q *queueBook) fetched(member string, at place, count int64) {
 }
 
 func (q *queueBook) got(member string, at place, count int64, verb string) {
-	if count < 1 || count > deliveryLimit {
+	if count < 1 || count > deliveryLimit+1 {
 		q.bad("%s got %v with the delivery count %d", member, at, count)
 	}
 	q.fetched(member, at, count)
@@ -150,7 +156,7 @@ func (q *queueBook) checkLetters(sent map[place]string, letters []*kgo.Record) {
 		switch value := sent[at]; {
 		case err != nil || value != string(l.Value):
 			q.bad("the letter of %v has the value %q, want %q", at, l.Value, value)
-		case !strings.HasPrefix(value, "reject") && count != fmt.Sprint(deliveryLimit):
+		case !strings.HasPrefix(value, "reject") && !reachedLimit(l):
 			q.bad("%v (%s) has a letter after %s deliveries", at, value, count)
 		}
 		dead[at] = true
@@ -233,7 +239,7 @@ func TestQueueBookFinds(t *testing.T) {
 		{"a got t-0 0 1 release, a confirmed t-0", []*kgo.Record{rejected}, "offset 0 of t-0 (accept 0) is lost"},
 		{good, []*kgo.Record{letter("1", "1", "other")}, `has the value "other"`},
 		{good, []*kgo.Record{rejected, letter("0", "4", "accept 0")}, "has a letter after 4 deliveries"},
-		{"a got t-0 0 6 accept", []*kgo.Record{rejected}, "with the delivery count 6"},
+		{"a got t-0 0 7 accept", []*kgo.Record{rejected}, "with the delivery count 7"},
 	} {
 		g := bookOf(tt.events)
 		g.queue.checkLetters(sent, tt.letters)

@@ -61,14 +61,14 @@ type Acquirable struct {
 	generation Generation
 }
 
-// Acquirable begins an acquisition of about maxRecords. It appends the ranges to scratch. If there are any,
+// Acquirable begins an acquisition. It sets limits.UpTo, and appends the ranges to scratch. If there are any,
 // look them up in the log, and call Acquire. Other events may come in between, but no other acquisition.
-func (m *Machine[F, A]) Acquirable(maxRecords int64, noLastAttempt bool, scratch []queue.Range, in Input) (Acquirable, error) {
+func (m *Machine[F, A]) Acquirable(limits queue.Limits, scratch []queue.Range, in Input) (Acquirable, error) {
 	end, err := m.acquirableEnd(in)
 	if end == 0 {
 		return Acquirable{NeedsStep: m.queue != nil && m.orderChanged(in)}, err
 	}
-	limits := queue.Limits{MaxRecords: maxRecords, UpTo: end, NoLastAttempt: noLastAttempt}
+	limits.UpTo = end
 	a := Acquirable{
 		Acquirable: m.queue.Acquirable(limits, in.Rules, scratch),
 		Start:      m.queue.Start(),

@@ -33,7 +33,7 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// KeepUnused is how long a share-partition stays open without a session. It stays longer while records wait.
+// KeepUnused is how long a share-partition stays open without a session. It stays longer while records wait or are in doubt.
 const KeepUnused = 5 * time.Minute
 
 var errUnused = apierror.New(kerr.NotLeaderForPartition, "The share-partition was dropped, because it had no session.")
@@ -152,7 +152,7 @@ func (m *Machine[F, A]) Tick(in Input) {
 	}
 	m.queue.Expire(in.Rules, in.Now)
 	if m.sessions == 0 && in.Now >= m.unusedSince+KeepUnused {
-		if n := m.queue.Counts(); n.Waiting+n.Letters == 0 && !m.queue.NeedsWrite() && !m.queue.Writing() {
+		if n := m.queue.Counts(); n.Waiting+n.Letters == 0 && !m.queue.DoubtsFirst() && !m.queue.NeedsWrite() && !m.queue.Writing() {
 			m.Close(errUnused)
 			return
 		}

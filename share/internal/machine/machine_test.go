@@ -125,7 +125,7 @@ func (s *script) pass(d time.Duration, want string) {
 
 func (s *script) acquirable(n int64, want string) Acquirable {
 	s.Helper()
-	a, err := s.Acquirable(n, false, nil, s.in)
+	a, err := s.Acquirable(queue.Limits{MaxRecords: n}, nil, s.in)
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -414,7 +414,7 @@ func TestLostLeadershipEndsAFetch(t *testing.T) {
 	s.await("a", false)
 	s.in.LogErr = kerr.NotLeaderForPartition
 	s.appended(0, "a", "")
-	if _, err := s.Acquirable(1, false, nil, s.in); !errors.Is(err, s.in.LogErr) {
+	if _, err := s.Acquirable(queue.Limits{MaxRecords: 1}, nil, s.in); !errors.Is(err, s.in.LogErr) {
 		t.Errorf("the fetch gets %v", err)
 	}
 }

@@ -179,6 +179,7 @@ func (s *span) retry(wait, now time.Duration) {
 	s.phase = available
 	s.holder = 0
 	s.timed = false
+	s.alone = false
 	s.since = 0
 	s.due = 0
 	if wait > 0 {
@@ -230,7 +231,7 @@ func (q *Queue) releaseLock(s *span, rules *Rules, now time.Duration) {
 		q.Counters.TimedOut += s.len()
 		wait, cause = rules.Wait(s.count), state.LockExpired
 	}
-	if s.count < rules.DeliveryLimit {
+	if s.survivesLoss(rules) {
 		s.retry(wait, now)
 		s.dirty = true
 		return

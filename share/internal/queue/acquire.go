@@ -18,6 +18,8 @@ type Limits struct {
 	UpTo       int64 // the end of what the group may read
 	// NoLastAttempt leaves out the records that have one delivery left.
 	NoLastAttempt bool
+	// Extra asks only for one record that needs an extra delivery. Other fetches leave those out.
+	Extra bool
 }
 
 // Acquirable has the offsets that a fetch may acquire. The log decides which of them have records.
@@ -29,7 +31,7 @@ type Acquirable struct {
 	Exact      bool
 	// LastAttempt means that the fetch gets only one record, for its last delivery.
 	LastAttempt bool
-	// Withheld means that Limits.NoLastAttempt has left out a record.
+	// Withheld means that a record is left out: it needs an extra delivery, or Limits.NoLastAttempt is set.
 	Withheld bool
 	// NeedsKeys asks for a call of AddKeys with the offsets from KeysFrom on. There are no ranges then.
 	NeedsKeys bool
@@ -69,16 +71,24 @@ func (q *Queue) NextFetchOffset(upTo int64, rules *Rules) (offset int64, ok bool
 func (q *Queue) Acquirable(limits Limits, rules *Rules, scratch []Range) Acquirable {
 	q.refill(limits.MaxRecords, rules)
 	a := Acquirable{Ranges: scratch, MaxRecords: limits.MaxRecords}
+	extra, hasExtra := q.NextExtra(limits.UpTo, rules)
+	if limits.Extra {
+		if hasExtra {
+			a = Acquirable{Ranges: append(scratch, Range{extra, extra}), MaxRecords: 1, Exact: true, LastAttempt: true}
+		}
+		return a
+	}
+	a.Withheld = hasExtra
 	free := q.freeLocks(rules)
 	if q.order != nil {
 		a.MaxRecords = min(a.MaxRecords, free)
 	}
 	found := int64(0)
-	var throttled *span // the first span that is found, if it has failed often
+	var throttled *span // the first span that is found, if it has failed often or was given back
 	for i := 0; i < len(q.spans) && q.records[available] > 0; i++ {
 		s := &q.spans[i]
 		switch {
-		case s.phase != available:
+		case s.phase != available || isExtra(s.count, rules):
 			continue
 		case s.first >= limits.UpTo || found >= a.MaxRecords:
 			return a
@@ -87,7 +97,7 @@ func (q *Queue) Acquirable(limits Limits, rules *Rules, scratch []Range) Acquira
 			continue
 		case throttled != nil && s.count != throttled.count:
 			return a
-		case throttled == nil && s.count >= throttleFrom(rules):
+		case throttled == nil && (s.count >= throttleFrom(rules) || s.givenBack):
 			if found > 0 {
 				return a
 			}
@@ -106,7 +116,7 @@ func (q *Queue) Acquirable(limits Limits, rules *Rules, scratch []Range) Acquira
 	case q.order != nil:
 		from, ok := q.NextKeys(limits.UpTo, rules)
 		if ok && (found == 0 || q.order.index.behind < readAhead) {
-			return Acquirable{Ranges: scratch, NeedsKeys: true, KeysFrom: from}
+			return Acquirable{Ranges: scratch, NeedsKeys: true, KeysFrom: from, Withheld: a.Withheld}
 		}
 	case free > 0 && q.end < limits.UpTo:
 		a.Ranges = append(a.Ranges, Range{q.end, limits.UpTo - 1})
@@ -157,6 +167,7 @@ func (q *Queue) Acquire(h Holder, ranges []LogRange, rules *Rules, now time.Dura
 			default:
 				s.phase = acquired
 				s.holder = h
+				s.givenBack = false
 				s.since = now
 				s.due = now + rules.LockDuration
 				s.count++

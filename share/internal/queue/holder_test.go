@@ -43,6 +43,7 @@ func TestCausesOfDeadLettersSurviveTheLeader(t *testing.T) {
 	if err := s.mark(1, 0, 1, Reject, Release); err != nil {
 		t.Fatal(err)
 	}
+	s.LocksOf(1).SetAlone(true, &s.rules)
 	s.pass(s.rules.LockDuration)
 	_, batches := s.write(true)
 	want := []Letter{{0, 2, state.Rejected}, {1, 2, state.DeliveryLimit}, {2, 2, state.LockExpired}, {3, 1, state.TTLExpired}}

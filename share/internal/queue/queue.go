@@ -73,6 +73,8 @@ type spanState struct {
 	count        int16         // of deliveries
 	phase        phase
 	timed        bool // its lock expires also in a group with session locks; see timeLock
+	alone        bool // its member holds no other record; see extra.go
+	givenBack    bool // a member that stopped has given it back, and nobody has got it since
 
 	// An acknowledgement takes effect when it is stored. Until then the span stays acquired.
 	ack     ackState
@@ -120,8 +122,9 @@ type Queue struct {
 	added    []span
 	released []unreadRange
 
-	now    time.Duration // of the last call of Expire
-	origin Origin
+	now         time.Duration // of the last call of Expire
+	origin      Origin
+	doubtsFirst bool
 
 	storedStart int64
 	write       struct {
@@ -132,9 +135,10 @@ type Queue struct {
 	}
 
 	// normalize derives these from the spans.
-	records  [phases]int64
-	deadline time.Duration
-	dirty    bool
+	records      [phases]int64
+	deadline     time.Duration
+	dirty        bool
+	highestCount int16 // of the available records
 }
 
 // Start returns the offset below which all records are done.
@@ -238,6 +242,7 @@ func (q *Queue) normalize(rules *Rules) {
 	q.records = [phases]int64{}
 	q.deadline = Never
 	q.dirty = false
+	q.highestCount = 0
 	q.start = q.firstOutside()
 	kept := q.spans[:0]
 	for i := range q.spans {
@@ -253,6 +258,9 @@ func (q *Queue) normalize(rules *Rules) {
 		}
 		q.records[s.phase] += s.len()
 		q.dirty = q.dirty || s.dirty
+		if s.phase == available {
+			q.highestCount = max(q.highestCount, s.count)
+		}
 		if s.phase == waiting || s.phase == acquired && s.ack == noAck {
 			q.deadline = min(q.deadline, s.due)
 		}

@@ -193,6 +193,7 @@ func TestFailedWriteUndoesOnlyAcknowledgements(t *testing.T) {
 func TestSkippedAcknowledgementWaitsForTheStart(t *testing.T) {
 	s := newScript(t, 1, state.Batch{Count: 4})
 	s.fetch(1, 1, "0-0×5")
+	s.LocksOf(1).SetAlone(true, &s.rules)
 	s.pass(s.rules.LockDuration)
 	for _, want := range []bool{true, false} {
 		if mustWrite, err := s.Acknowledge(1, []Ack{{Range{0, 0}, []byte{Accept}}}, &s.rules, s.now); err != nil || mustWrite != want {
@@ -207,6 +208,7 @@ func TestPoisonedRecordTakesNoOtherAlong(t *testing.T) {
 	s.rules.DeliveryLimit = 6
 	for _, want := range []string{"0-7×1", "0-7×2", "0-7×3", "0-3×4", "0-1×5", "0-0×6"} {
 		s.fetch(1, 100, want)
+		s.LocksOf(1).SetAlone(s.LocksOf(1).Count() == 1, &s.rules)
 		s.EndSession(1, &s.rules, s.now)
 	}
 	s.want(1, Counts{Available: 7})

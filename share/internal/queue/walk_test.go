@@ -47,6 +47,7 @@ type walk struct {
 	accepted  [walkRecords]bool // a worker has sent an accept while it held the record
 	answered  [walkRecords]bool // the accept or reject of a worker was answered
 	lettered  [walkRecords]bool
+	guilty    [walkRecords]bool          // a worker has released its last delivery, or held it alone
 	count     [walkRecords]int16         // of the last delivery
 	notBefore [walkRecords]time.Duration // the end of the wait after a release that has got its response
 	lastStart int64
@@ -120,14 +121,8 @@ func (w *walk) step() {
 			w.now += time.Duration(w.Rand.IntN(20)) * time.Second
 			w.q.Expire(&w.rules, w.now)
 		}),
-		randomwalk.Step(4, "end a session", func() {
-			w.q.EndSession(w.holder(worker), &w.rules, w.now)
-			for offset, h := range w.owner {
-				if h == w.holder(worker) {
-					w.owner[offset] = 0
-				}
-			}
-		}).If(!w.calm),
+		randomwalk.Step(4, "end a session", func() { w.endSession(worker) }).If(!w.calm),
+		randomwalk.Step(3, "stop a worker", func() { w.stop(worker) }).If(!w.calm),
 		randomwalk.Step(3, "change the leader", w.newLeader).If(!w.calm),
 		randomwalk.Step(1, "let a record expire", func() { w.expired[w.Rand.IntN(walkRecords)] = true }).If(!w.calm),
 		randomwalk.Step(2, "let the oldest records expire", w.expireOldest).If(!w.calm && w.Seed%3 == 0),
@@ -153,8 +148,10 @@ func (w *walk) fetch(worker int) {
 	w.q.FollowLogStart(w.logStart, &w.rules)
 	limits := Limits{MaxRecords: 1 + w.Rand.Int64N(12), UpTo: w.logEnd}
 	_, ok := w.q.NextFetchOffset(w.logEnd, &w.rules)
+	_, hasExtra := w.q.NextExtra(w.logEnd, &w.rules)
+	limits.Extra = hasExtra && w.Rand.IntN(2) == 0
 	o := w.q.Acquirable(limits, &w.rules, nil)
-	if ok != (len(o.Ranges) > 0 || o.NeedsKeys) {
+	if ok != (len(o.Ranges) > 0 || o.NeedsKeys || o.Withheld) {
 		w.Fatalf("NextFetchOffset says %t, but Acquirable returns %+v", ok, o)
 	}
 	if !ok && w.q.Limit(&w.rules) == "" {
@@ -179,7 +176,9 @@ func (w *walk) fetch(worker int) {
 	followers := w.findFollowers(ranges)
 	deliveries := w.q.Acquire(w.holder(worker), ranges, &w.rules, w.now)
 	w.endFollowers(ranges, followers)
+	w.markAlone(worker)
 	for _, d := range deliveries {
+		w.checkExtra(d, limits.Extra)
 		switch offset := d.First; {
 		case w.skipped[offset]:
 			w.Fatalf("offset %d is delivered, although it has no record", offset)
@@ -191,9 +190,9 @@ func (w *walk) fetch(worker int) {
 			w.Fatalf("record %d comes %v before its wait is over", offset, w.notBefore[offset]-w.now)
 		case w.rules.OrderByKey && w.unfinishedBefore(offset) >= 0:
 			w.Fatalf("record %d passes record %d, which has its key", offset, w.unfinishedBefore(offset))
-		case offset < w.logStart || d.Count > w.rules.DeliveryLimit:
-			w.Fatalf("delivery %+v, with the log start at %d and a limit of %d", d, w.logStart, w.rules.DeliveryLimit)
-		case d.Count == w.rules.DeliveryLimit && d.Count > 2 && len(deliveries) > 1:
+		case offset < w.logStart:
+			w.Fatalf("delivery %+v, with the log start at %d", d, w.logStart)
+		case d.Count >= w.rules.DeliveryLimit && d.Count > 2 && len(deliveries) > 1:
 			w.Fatalf("the last attempt of record %d has company: %v", offset, deliveries)
 		}
 		w.owner[d.First], w.lockEnd[d.First] = w.holder(worker), w.newLockEnd()
@@ -305,6 +304,8 @@ func (w *walk) acknowledge(worker int) {
 			w.held[worker] = append(w.held[worker], a.offset)
 		case a.kind == Accept:
 			w.accepted[a.offset] = true
+		case a.kind == Release && w.count[a.offset] >= w.rules.DeliveryLimit:
+			w.guilty[a.offset] = true
 		}
 	}
 	if mustWrite {
@@ -368,6 +369,7 @@ func (w *walk) letters() {
 		if l.Cause != state.Rejected && l.Cause != state.TTLExpired && l.Count < w.rules.DeliveryLimit {
 			w.Fatalf("letter %+v is below the limit", l)
 		}
+		w.checkGuilt(l)
 		w.lettered[l.Offset] = true
 		offsets = append(offsets, l.Offset)
 	}
