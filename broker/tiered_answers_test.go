@@ -23,3 +23,30 @@ func TestTieredLostLogWaitsForARealListing(t *testing.T) {
 		c.continues(0, values)
 	})
 }
+
+// An earlier release accepted the storage class GLACIER, and a lifecycle rule can archive objects, too.
+func TestTieredCopiesGoOnAfterArchivedSegments(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		c.fill()
+		for _, key := range c.objects() {
+			c.store.Archive(key)
+		}
+		c.write("more", 10)
+		c.has(0, 40, 4)
+	})
+}
+
+func TestTieredFailedUploadInADirectoryBucket(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		c.store.SetKind(buckettest.Directory)
+		c.fail(http.MethodPut, "manifest", buckettest.Denied)
+		values := c.write("kept", 35)
+		c.reports(tierstatus.Copy, tierstatus.Denied, "")
+		c.store.Inject(nil)
+		c.has(0, 30, 3)
+		c.recovers()
+		c.readsFrom(0, values)
+		c.deleteRecords(simTopic, 20)
+		c.has(20, 30, 1)
+	})
+}

@@ -164,7 +164,7 @@ func checkStore(ctx context.Context, r *round) (missing error) {
 			continue
 		}
 		switch _, err := r.segments.objects.Manifest(ctx, s); {
-		case errors.Is(err, objects.ErrDamaged), errors.Is(err, bucket.ErrTooShort): // it exists
+		case errors.Is(err, objects.ErrDamaged), errors.Is(err, bucket.ErrTooShort), errors.Is(err, bucket.ErrArchived): // it exists
 			return nil
 		case errors.Is(err, bucket.ErrNotFound):
 			missing = fmt.Errorf("the store lacks the partition's earlier segments; check its URL or mount, or delete the records before offset %d: %w",
