@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/cli/server"
 )
 
@@ -35,7 +37,10 @@ func startCommand() *cobra.Command {
 
 			users := &secretUsers{pod: pod, logger: logger}
 			if pod.Spec.SCRAM {
-				if err := users.start(cmd.Context(), secrets.Users); err != nil {
+				if err := users.start(cmd.Context(), secrets.Users); err != nil && pod.Spec.LogFormat == "json" {
+					logger.Error(output.OneLine(err)) // as the broker does, each line is JSON
+					return &exit.Error{Code: exit.Failed}
+				} else if err != nil {
 					return err
 				}
 			}
