@@ -23,7 +23,8 @@ var (
 
 	CheckOfflinePartitions = partitionChecks.add("offline-partitions", onlyFailure,
 		"Partitions have no leader. "+
-			"Their in-sync replicas are down or on a failed disk, they wait after a restore, or the controller has not chosen one.",
+			"Their in-sync replicas are down, on a failed disk or on a broker that cannot tier them, they wait after a restore, "+
+			"or the controller has not chosen one.",
 		"Start the broker or repair the disk that the message names. After a restore, run `gracchus restore --pending`. "+
 			"Otherwise read the controller's log.")
 	CheckUnderMinISR = partitionChecks.add("under-min-isr", eitherLevel,
@@ -31,7 +32,7 @@ var (
 			"It is only a warning if the topic has fewer replicas than that setting.",
 		"Bring the missing replicas back into sync. For the warning, add replicas or lower the setting.")
 	CheckUnderReplicated = partitionChecks.add("under-replicated", onlyWarning,
-		"Replicas are not in sync: their broker is down, their disk has failed, or they are behind. "+
+		"Replicas are not in sync: their broker is down or cannot tier them, their disk has failed, or they are behind. "+
 			"Replicas that a move adds do not count.",
 		"Start the broker or repair the disk. Run `gracchus cluster decommission` for a broker that is lost. "+
 			"A broker that has just started needs time.")
@@ -139,8 +140,8 @@ var (
 		"`__remote_log_metadata` has a shorter `retention.ms` than a tiered topic, or any `retention.bytes`.",
 		"Set both to -1.")
 	CheckTieredOff = tieredChecks.add("tiered-off", eitherLevel,
-		"A broker has tiered storage off. It is a failure if the broker has a replica of a tiered topic.",
-		"Set `gracchus.remote.url`, or Kafka's settings for tiered storage, and restart the broker.")
+		"A broker has tiered storage off, or its release has none. It is a failure if the broker has a replica of a tiered topic.",
+		"Upgrade such a release. Set `gracchus.remote.url`, or Kafka's settings for tiered storage, and restart the broker.")
 	CheckTieredDifferentStores = tieredChecks.add("tiered-different-stores", onlyWarning,
 		"Brokers name different buckets, prefixes, folders or endpoints. "+
 			"Brokers of Kafka, and endpoints from the environment, are not compared.",

@@ -47,6 +47,7 @@ func TestReports(t *testing.T) {
 		problems, ofTopic, ofQueue = "gracchus.report.problems.0.", "gracchus.report.topic.1.t", "gracchus.report.queue.0.g"
 		onCluster, asBroker        = "Cluster:kafka-cluster DescribeConfigs", "Cluster:kafka-cluster ClusterAction"
 		onTopics                   = "Topic:* DescribeConfigs"
+		tiering                    = "remote.log.storage.system.enable"
 	)
 	ours := version + "=" + release.Version()
 	for _, c := range []struct {
@@ -60,6 +61,11 @@ func TestReports(t *testing.T) {
 		{onCluster, 4, broker, "2", version, "INVALID_REQUEST"},
 		{onCluster, 4, broker, "1", relay, ""},
 		{onTopics, 4, broker, "1", version, "CLUSTER_AUTHORIZATION_FAILED"},
+
+		{asBroker, 4, broker, "1", tiering, tiering + "=false"},
+		{asBroker, 4, broker, "1", tiering + ",log.dirs", "CLUSTER_AUTHORIZATION_FAILED"},
+		{asBroker, 4, topic, "t", tiering, "TOPIC_AUTHORIZATION_FAILED"},
+		{onTopics, 4, broker, "1", tiering, "CLUSTER_AUTHORIZATION_FAILED"},
 
 		{onTopics, 4, broker, "1", problems, problems + `=["problems"]`},
 		{onTopics, 4, broker, "2", problems, "INVALID_REQUEST"},

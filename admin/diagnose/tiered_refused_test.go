@@ -1,0 +1,22 @@
+package diagnose
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestRefusedReplicasAreNoFailedDisk(t *testing.T) {
+	for want, p := range map[string]Partition{
+		"Upgrade broker 2 if":      {Leader: 1, ISR: []int32{1}, Refused: []int32{2}},
+		"Upgrade brokers 1, 2 if":  {Leader: -1, ISR: []int32{1, 2}, Refused: []int32{1, 2}},
+		"Repair the disk":          {Leader: 1, ISR: []int32{1}},
+		"in a release that has it": {Leader: 1, ISR: []int32{1}, Replicas: []int32{1, 3}},
+	} {
+		if p.Tiered, p.Offline = true, []int32{1, 2, 3}; p.Replicas == nil {
+			p.Replicas = []int32{1, 2}
+		}
+		if problems := Partitions([]int32{1, 2}, []Partition{p}); len(problems) != 1 || !strings.Contains(problems[0].Do, want) {
+			t.Errorf("%+v: got %+v, want one problem with the advice %q", p, problems, want)
+		}
+	}
+}
