@@ -33,11 +33,13 @@ func runFull(t *testing.T, brokers int, run func(fullCase), properties ...string
 		c.once = c.clientWith(kgo.RecordRetries(0), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
 		defer c.once.Close()
 		run(c)
-	}, append(properties, fmt.Sprint("gracchus.log.reserve.bytes=", smallReserve), "log.retention.check.interval.ms=3600000",
+	}, append([]string{
+		fmt.Sprint("gracchus.log.reserve.bytes=", smallReserve), "log.retention.check.interval.ms=3600000",
 		"offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
 		fmt.Sprint("offsets.topic.replication.factor=", brokers), fmt.Sprint("share.coordinator.state.topic.replication.factor=", brokers),
 		fmt.Sprint("transaction.state.log.replication.factor=", brokers), fmt.Sprint("transaction.state.log.min.isr=", min(brokers, 2)),
-		fmt.Sprint("share.coordinator.state.topic.min.isr=", min(brokers, 2)))...)
+		fmt.Sprint("share.coordinator.state.topic.min.isr=", min(brokers, 2)),
+	}, properties...)...)
 }
 
 func forOneAndThree(t *testing.T, run func(fullCase), properties ...string) {
@@ -136,6 +138,18 @@ func TestFullDisksEmptyWhenTheStoreIsBack(t *testing.T) {
 			read += fetches.NumRecords()
 		}
 	})
+}
+
+func TestUploadsNeedLittleRoomWithoutAReserve(t *testing.T) {
+	runFull(t, 1, func(c fullCase) {
+		c.topic("archive", "segment.bytes=400000")
+		c.sendMany("archive", 16)
+		c.fillDisks(1)
+		c.alter("archive", "remote.storage.enable=true", "local.retention.bytes=1")
+		c.await("the log says what waits", func() bool { return c.logged.says("groups and uploads wait for room") })
+		c.leader.disk.SetCapacity(c.leader.disk.Used() + 64<<10)
+		c.awaitRoom("archive")
+	}, "gracchus.log.reserve.bytes=0")
 }
 
 // The leader has taken a record that no follower has room for. Until they have it, nothing of its segment can be uploaded.

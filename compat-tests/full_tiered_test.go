@@ -34,7 +34,7 @@ func TestFullDiskOfATieredTopic(t *testing.T) {
 			store := harness.StartFakeStore(t)
 			var dirs []string
 			for i := range c.brokers { // the leader's disk fills last, so the followers lack its last records
-				dirs = append(dirs, filepath.Join(c.disk(t, 64-4*i), "data"))
+				dirs = append(dirs, filepath.Join(c.disk(t, 72-8*i), "data"))
 			}
 			cluster := harness.StartCluster(t, harness.ClusterOptions{
 				Brokers: c.brokers, Embedded: true, Session: 18 * time.Second, Dirs: func(id int) []string { return dirs[id-1 : id] },

@@ -50,6 +50,7 @@ type diskSpace struct {
 	full       atomic.Bool
 	becameFull chan struct{}                // wakes maintenance
 	refused    [len(allowances)]atomic.Bool // see noteRefusal
+	usedUp     atomic.Bool                  // the log has said that nothing is left of the reserve
 
 	mu   sync.Mutex
 	left int64 // current size of the reserve in bytes
@@ -67,7 +68,7 @@ type allowance struct {
 var allowances = [...]allowance{
 	commitlog.Draining:       {6, 4 * reserveStep, "dead letters and relay topics"},
 	commitlog.GroupState:     {4, 2 * reserveStep, "groups and queues"},
-	commitlog.Unblocking: {2, reserveStep, "the ends of transactions"},
+	commitlog.Unblocking:     {2, reserveStep, "the ends of transactions"},
 	commitlog.RemoteMetadata: {1, 0, "uploads to tiered storage"},
 }
 
@@ -110,10 +111,13 @@ func (r *diskSpace) Release(p commitlog.Priority, err error) bool {
 
 // noteRefusal logs that a priority has no more room, once while the directory is full.
 func (r *diskSpace) noteRefusal(p commitlog.Priority) {
-	if p == commitlog.Ordinary || r.refused[p].Swap(true) {
-		return
+	if p != commitlog.Ordinary && !r.refused[p].Swap(true) {
+		r.logWaiting(allowances[p].waiting)
 	}
-	r.dir.logger.Error("a full log directory has too little of its reserve left: "+allowances[p].waiting+" wait for room. "+
+}
+
+func (r *diskSpace) logWaiting(who string) {
+	r.dir.logger.Error("a full log directory has too little of its reserve left: "+who+" wait for room. "+
 		"Delete topics or records, or enlarge the disk. For the next time, raise gracchus.log.reserve.bytes",
 		"dir", r.dir.path, "free", r.free(), "reserve", r.reserveLeft())
 }
@@ -135,8 +139,12 @@ func (r *diskSpace) markFull(err error) {
 func (r *diskSpace) shrinkReserve(err error, floor int64) bool {
 	r.markFull(err)
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.left > floor && r.truncateReserve(max(floor, r.left-reserveStep)) == nil
+	released := r.left > floor && r.truncateReserve(max(floor, r.left-reserveStep)) == nil
+	r.mu.Unlock()
+	if !released && floor == 0 && !r.usedUp.Swap(true) {
+		r.logWaiting("checkpoints, groups and uploads")
+	}
+	return released
 }
 
 // truncateReserve reduces the size of the reserve. The caller holds mu.
@@ -220,6 +228,7 @@ func (r *diskSpace) removeReserve() error {
 // markAvailable ends the full state: appends are accepted again.
 func (r *diskSpace) markAvailable() {
 	if r.full.Swap(false) {
+		r.usedUp.Store(false)
 		for p := range r.refused {
 			r.refused[p].Store(false)
 		}

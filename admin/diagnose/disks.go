@@ -51,10 +51,10 @@ func Disks(disks []Disk) []Problem {
 		}
 		switch percent := 100 * float64(d.Free) / float64(d.Total); {
 		case d.Free < fullBytes:
-			add(Failure, CheckFullDisk, fmt.Sprintf("is full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)), 
+			add(Failure, CheckFullDisk, fmt.Sprintf("is full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)),
 				"Delete topics that nobody needs, shorten retention.ms of the largest ones, or enlarge the disk."+roomOfTieredTopics)
 		case percent < lowPercent:
-			add(Warning, CheckFullDisk, fmt.Sprintf("is almost full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)), 
+			add(Warning, CheckFullDisk, fmt.Sprintf("is almost full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)),
 				"Shorten retention.ms of the largest topics, or enlarge the disk."+roomOfTieredTopics)
 		}
 	}
