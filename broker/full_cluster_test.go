@@ -140,6 +140,30 @@ func TestFullDisksEmptyWhenTheStoreIsBack(t *testing.T) {
 	})
 }
 
+// The leader of the tiered topic stays down. So both topics need the two others, which have started on full disks.
+func TestFullDisksEmptyAfterKills(t *testing.T) {
+	runFull(t, 3, func(c fullCase) {
+		c.store.SetFault(buckettest.Away)
+		c.topic("archive", "remote.storage.enable=true", "segment.bytes=400000", "local.retention.bytes=1")
+		c.sendMany("archive", 32)
+		c.fillDisks(c.ids...)
+		for _, b := range c.brokers {
+			b.kill()
+			b.disk.SetCapacity(b.disk.Used())
+		}
+		c.brokers[1].start()
+		c.brokers[2].start()
+		time.Sleep(time.Minute)
+		c.store.Inject(nil)
+		for _, id := range c.ids[1:] {
+			c.await("the copied segments leave the disk", func() bool { return c.logOn(id, "archive").LocalStartOffset() == 30 })
+		}
+		c.brokers[0].start()
+		c.await("broker 1 runs", func() bool { return c.brokers[0].broker() != nil })
+		c.awaitRoom("archive")
+	})
+}
+
 func TestUploadsNeedLittleRoomWithoutAReserve(t *testing.T) {
 	runFull(t, 1, func(c fullCase) {
 		c.topic("archive", "segment.bytes=400000")
