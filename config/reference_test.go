@@ -127,14 +127,14 @@ func (p *settingsPage) names(scope string) string {
 	return strings.TrimSuffix(strings.ReplaceAll(strings.Join(lines, "\n"), " \n", "\n"), ", ") + "."
 }
 
-// codeWord matches a word that has a character of a name or a value inside, and text that is marked as code already.
-var codeWord = regexp.MustCompile("`[^`]*`|" + `[\w<*/?]*[a-zA-Z>][.:=_][\w</][^\s]*|__\w+|[a-z][\w-]*://\S*`)
+// codeWord matches a word that has a character of a name or a value inside, text that is marked as code already, and link targets.
+var codeWord = regexp.MustCompile("`[^`]*`|" + `\]\([^)\s]*\)|[\w<*/?]*[a-zA-Z>][.:=_][\w</][^\s]*|__\w+|[a-z][\w-]*://\S*`)
 
 // markNames marks names and values as code. The descriptions in the tables are plain text, because DescribeConfigs returns them.
 func markNames(text string) string {
 	return codeWord.ReplaceAllStringFunc(text, func(word string) string {
 		code := strings.TrimRight(word, ".,:;)")
-		if word[0] == '`' {
+		if word[0] == '`' || word[0] == ']' {
 			return word
 		}
 		return "`" + code + "`" + word[len(code):]
