@@ -42,7 +42,7 @@ type aloneState struct {
 	first       []firstJob // of its first response
 	lone        *partition // has given it the only record that it holds, in its last delivery
 	owesExtra   bool       // it has acknowledged nothing since an extra delivery, so it may hang
-	busyClaims  int        // have ended because the member did not finish its records
+	busyClaims  int        // in a row that have ended because the member did not finish its records
 	restedAfter time.Duration
 }
 
@@ -175,6 +175,7 @@ func (f *fetch) acquireAlone() (claimed bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	c.gave, c.since = why, s.m.now()
+	a.busyClaims = 0
 	a.owesExtra = a.owesExtra || why.Extra
 	return true
 }
