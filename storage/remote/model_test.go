@@ -100,7 +100,7 @@ func (m *model) copySegment() {
 	}
 	c := &modelCopy{*segmentOf(start, end, m.lineage(h[:end+1], start).Epochs...), h}
 	c.ID, c.State = SegmentID{byte(m.rng.Int()), byte(len(m.copies))}, DeleteFinished
-	c.Broker = h[len(h)-1] // each leader is another broker
+	c.Broker = h[len(h)-1] // the model copies in any order, and leadsInto relies on the order of one broker
 	m.copies = append(m.copies, c)
 	m.apply(c, CopyStarted)
 	if m.rng.IntN(4) > 0 {

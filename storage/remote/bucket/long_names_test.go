@@ -25,6 +25,9 @@ func TestFolderTakesTheLongestTopicNames(t *testing.T) {
 	wantKeys(t, b, "", keys...)
 	_, err := os.Stat(filepath.Join(root, keys[0])) // it fits, so it is where the plugin has it
 	check(t, err)
+	format7 := strings.Repeat("t", 200) + "+gracchus-continued/" + strings.Repeat("t", 49) + "-AQAAAAAAAAAAAAAAAAAAAA/0/key"
+	_, err = os.Stat(filepath.Join(root, format7)) // later releases must find it there
+	check(t, err)
 	check(t, b.Delete(t.Context(), keys...))
 	if entries, err := os.ReadDir(root); err != nil || len(entries) > 0 {
 		t.Errorf("the deletion left %v (%v)", entries, err)
