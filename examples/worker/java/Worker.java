@@ -47,7 +47,8 @@ public class Worker {
                     if (!stopping) {
                         running.computeIfAbsent(id, unused -> executor.submit(() -> work(job)));
                     }
-                    var type = running.containsKey(id) ? outcome(running.get(id)) : AcknowledgeType.RELEASE;
+                    // Keep a job that has not begun until closing gives it back. A release would count as a failure.
+                    var type = running.containsKey(id) ? outcome(running.get(id)) : AcknowledgeType.RENEW;
                     if (type != AcknowledgeType.RENEW) {
                         running.remove(id);
                     }

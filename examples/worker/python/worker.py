@@ -39,10 +39,12 @@ def main() -> None:
         consumer.subscribe(["jobs"])
         while not stopping.is_set():
             for job in consumer.poll(1):
+                if stopping.is_set():
+                    break  # closing gives the job back; a release would count as a failure
                 if job.error():
                     print(job.error(), file=sys.stderr)
                 # A released job comes again after a wait, or becomes a dead letter.
-                done = not job.error() and not stopping.is_set() and work(job)
+                done = not job.error() and work(job)
                 consumer.acknowledge(job, AcknowledgeType.ACCEPT if done else AcknowledgeType.RELEASE)
                 for error in consumer.commit_sync().values():
                     if error:
