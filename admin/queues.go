@@ -64,6 +64,15 @@ func Queues(ctx context.Context, client *kgo.Client, groups []Group, patience ti
 	return queues
 }
 
+// VisibleQueues returns the queues that the user may see, and that respond in time.
+func VisibleQueues(ctx context.Context, client *kgo.Client, patience time.Duration) []diagnose.Queue {
+	asking, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	listed, _ := ListGroups(asking, client)
+	groups, _ := DescribeQueues(asking, client, listed)
+	return Queues(ctx, client, groups, patience)
+}
+
 // subscribedTopics returns the topics to which any member of a share group subscribes.
 func (g Group) subscribedTopics() map[string]bool {
 	topics := map[string]bool{}

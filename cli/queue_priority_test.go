@@ -33,6 +33,12 @@ func TestPriorityOnThreeBrokers(t *testing.T) {
 			t.Errorf("the worker got %q", got)
 		}
 	})
+	t.Run("a move changes a leader", func(t *testing.T) {
+		r := replicasOf(t, "normal1")[0]
+		const move = "topic move normal1 --partition 0 --to %d,%d,%d"
+		wantWarning(t, "", fmt.Sprintf(move, r[0], r[2], r[1]))
+		wantWarning(t, "after these moves, the priority of queue q1 does not work", fmt.Sprintf(move, r[1], r[0], r[2]))
+	})
 	t.Run("beside an existing topic", func(t *testing.T) {
 		succeedLine(t, "", "topic create old --partitions 2 --replication-factor 2")
 		awaitTopic(t, c, "old", 2)

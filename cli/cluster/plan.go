@@ -118,6 +118,7 @@ func (f *PlanFlags) run(cmd *cobra.Command, c *connect.Flags, job moveJob) error
 		if len(p.FewerRacks) > 0 {
 			fmt.Fprintln(cmd.ErrOrStderr(), f.fewerRacksText(p.FewerRacks))
 		}
+		warnOfLostPriorities(ctx, cl, cmd.ErrOrStderr(), p.Moves)
 		if f.execute {
 			if err := f.carryOut(ctx, cmd, cl, job, &result); err != nil {
 				return err

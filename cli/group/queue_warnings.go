@@ -21,11 +21,7 @@ const warningPatience = 2 * time.Second
 
 // VisibleQueues returns the queues that the user may see, and that respond in time.
 func VisibleQueues(ctx context.Context, cl connect.Cluster) []diagnose.Queue {
-	asking, cancel := context.WithTimeout(ctx, warningPatience)
-	defer cancel()
-	listed, _ := admin.ListGroups(asking, cl.Client.Client)
-	groups, _ := admin.DescribeQueues(asking, cl.Client.Client, listed)
-	return admin.Queues(ctx, cl.Client.Client, groups, warningPatience)
+	return admin.VisibleQueues(ctx, cl.Client.Client, warningPatience)
 }
 
 // WarningContext gives a search for a warning a part of the time that is left, so that the command can still work.
