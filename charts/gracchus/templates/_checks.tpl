@@ -46,7 +46,10 @@
   {{- if hasKey $instead $name -}}
     {{- fail (printf "properties cannot have %s: %s" $name (get $instead $name)) -}}
   {{- end -}}
-  {{- if or (kindIs "map" $value) (kindIs "slice" $value) (kindIs "invalid" $value) -}}
+  {{- if or (kindIs "slice" $value) (kindIs "invalid" $value) -}}
+    {{- fail (printf "properties.%s must be a text, a number or a boolean. Write a list as a text with commas. To get the default, remove the property from your values" $name) -}}
+  {{- end -}}
+  {{- if kindIs "map" $value -}}
     {{- fail (printf "properties.%s must be a text, a number or a boolean. With --set, write each dot of a name as \\., as in 'properties.log\\.retention\\.hours=48'" $name) -}}
   {{- end -}}
   {{- include "gracchus.checkConversion" (list $name $value) -}}
