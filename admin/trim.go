@@ -35,6 +35,8 @@ type Trim struct {
 	Partitions []int32 // none means all
 	Offset     *int64  // with neither this nor At, all records go
 	At         *time.Time
+
+	leaders kadm.PartitionDetails // Plan sets them
 }
 
 // Plan returns the new start of each partition. It fails if one of them cannot be trimmed.
@@ -82,6 +84,7 @@ func (t *Trim) check(ctx context.Context, cl *kgo.Client) error {
 	if found.IsInternal || IsOwnTopic(t.Topic) {
 		return fmt.Errorf("topic %s belongs to the brokers, and only they delete its records", t.Topic)
 	}
+	t.leaders = found.Partitions
 	if len(t.Partitions) == 0 {
 		t.Partitions = found.Partitions.Numbers()
 	}
@@ -125,8 +128,11 @@ func (t *Trim) Execute(ctx context.Context, client *kadm.Client, plan []TrimmedP
 }
 
 // offsets returns an offset for each partition. It asks only their leaders, so that other partitions may be offline.
-func (t *Trim) offsets(ctx context.Context, cl kmsg.Requestor, timestamp int64) (map[int32]int64, error) {
+func (t *Trim) offsets(ctx context.Context, cl *kgo.Client, timestamp int64) (map[int32]int64, error) {
 	offsets, err := ListOffsets(ctx, cl, map[string][]int32{t.Topic: t.Partitions}, timestamp, ReadUncommitted)
+	if errors.Is(err, kerr.OffsetNotAvailable) {
+		err = t.addLagging(ctx, cl, timestamp, offsets)
+	}
 	if failed, ok := errors.AsType[*PartitionError](err); ok {
 		if timestamp >= 0 {
 			failed.Err = explain.TimeSearch(failed.Err, t.Topic)
@@ -137,4 +143,53 @@ func (t *Trim) offsets(ctx context.Context, cl kmsg.Requestor, timestamp int64) 
 		err = errors.New("the brokers did not report the offsets of all partitions")
 	}
 	return offsets[t.Topic], explain.For(err, "", "topic %s", t.Topic)
+}
+
+// addLagging adds the offsets of partitions whose high watermark is below the start of their leader's epoch. That lasts while
+// the followers' disks are full, and a trim must work then. So the trim ends at the high watermark that the leader has now.
+func (t *Trim) addLagging(ctx context.Context, cl *kgo.Client, timestamp int64, offsets Offsets) error {
+	for _, n := range t.Partitions {
+		if _, known := offsets[t.Topic][n]; known {
+			continue
+		}
+		one, err := ListOffsets(ctx, cl, map[string][]int32{t.Topic: {n}}, timestamp, ReadUncommitted)
+		offset, found := one[t.Topic][n]
+		switch {
+		case !errors.Is(err, kerr.OffsetNotAvailable):
+		case timestamp == Latest:
+			offset, found = highWatermark(ctx, cl.Broker(int(t.leaders[n].Leader)), t.Topic, n)
+		default: // the leader has searched all committed records, and none is so new
+			offset, found = -1, true
+		}
+		if !found {
+			return err
+		}
+		offsets.set(t.Topic, n, offset)
+	}
+	return nil
+}
+
+// listOffsetsV0 keeps a request to the version that gives the high watermark also while it lags. Kafka 4 lacks it.
+type listOffsetsV0 struct{ *kmsg.ListOffsetsRequest }
+
+func (listOffsetsV0) MaxVersion() int16 { return 0 }
+
+// highWatermark asks a leader for the high watermark of a partition.
+func highWatermark(ctx context.Context, leader kmsg.Requestor, topic string, partition int32) (offset int64, found bool) {
+	p := kmsg.NewListOffsetsRequestTopicPartition()
+	p.Partition, p.Timestamp, p.MaxNumOffsets = partition, Latest, 1
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+	resp, err := leader.Request(ctx, listOffsetsV0{req})
+	if err != nil {
+		return 0, false
+	}
+	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 && len(p.OldStyleOffsets) > 0 {
+				return p.OldStyleOffsets[0], true
+			}
+		}
+	}
+	return 0, false
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
@@ -189,6 +190,35 @@ func TestFullFollowersCompleteTheOnlySegment(t *testing.T) {
 	})
 }
 
+// The leader has room, and its only segment has more uncommitted records than the followers' reserves could take.
+func TestFullFollowersFreeTheCommittedPartOfASegment(t *testing.T) {
+	runFull(t, 3, func(c fullCase) {
+		c.topic("archive", "remote.storage.enable=true")
+		c.sendMany("archive", 80)
+		c.fillDisks(2, 3)
+		c.sendMany("archive", 30)
+		c.alter("archive", "local.retention.ms=1000")
+		c.awaitRoom("archive")
+
+		// A follower leads, and has the first records only in the store.
+		c.brokers[0].kill()
+		consumer := c.clientWith(kgo.SeedBrokers(memberAddress(2)), kgo.ConsumeTopics("archive"))
+		defer consumer.Close()
+		ctx, cancel := context.WithTimeout(c.t.Context(), tierLimit)
+		defer cancel()
+		for next := int64(0); next < 111; {
+			fetches := consumer.PollFetches(ctx)
+			c.check(fetches.Err())
+			for r := range fetches.RecordsAll() {
+				if r.Offset != next {
+					c.t.Fatalf("got offset %d, want %d", r.Offset, next)
+				}
+				next++
+			}
+		}
+	})
+}
+
 func TestRemoteSegmentsAreDeletedOnFullDisks(t *testing.T) {
 	forOneAndThree(t, func(c fullCase) {
 		c.write("old", 35)
@@ -213,6 +243,34 @@ func TestFullFollowerDeletesRecords(t *testing.T) {
 			c.t.Errorf("the follower has copied the records of a producer, and its reserve has %d bytes", left)
 		}
 		c.deleteRecords("events", 30)
+		c.awaitRoom("events")
+	})
+}
+
+// In a new leader epoch, ListOffsets gives no end until the followers have all older records. Full ones never get there.
+func TestTrimWhileFullFollowersAreBehind(t *testing.T) {
+	runFull(t, 3, func(c fullCase) {
+		c.topic("events", "segment.bytes=400000")
+		c.sendMany("events", 64)
+		c.fillDisks(2, 3)
+		c.sendMany("events", 3)
+		c.brokers[1].kill()
+		c.brokers[1].start()
+		c.await("the end is not available", func() bool {
+			_, err := admin.ListOffsets(c.t.Context(), c.kafka.Broker(1), map[string][]int32{"events": {0}}, admin.Latest, admin.ReadUncommitted)
+			return errors.Is(err, kerr.OffsetNotAvailable)
+		})
+		for _, test := range []struct {
+			trim admin.Trim
+			want int64
+		}{{admin.Trim{}, 64}, {admin.Trim{At: new(time.Now())}, 64}, {admin.Trim{Offset: new(int64(60))}, 60}} {
+			test.trim.Topic = "events"
+			plan, err := test.trim.Plan(c.t.Context(), c.kafka)
+			if err != nil || plan[0].NewStartOffset != test.want {
+				c.t.Fatalf("the plan of %+v is %+v, error %v; want the start offset %d", test.trim, plan, err, test.want)
+			}
+		}
+		c.deleteRecords("events", 60)
 		c.awaitRoom("events")
 	})
 }

@@ -33,6 +33,7 @@ type copier struct {
 	uploaded *remote.Segment // its objects are complete, and the table may not know that
 	last     *remote.Segment // the last recorded upload, unless it has caused a pause
 	reached  int64           // the highest offset after an upload
+	stall    stall
 
 	failed   *remote.Segment // its upload has failed, and its objects may exist
 	err      error           // of the last upload
@@ -50,14 +51,21 @@ func (c *copier) run(ctx context.Context, r *round) (more bool, err error) {
 	if age := r.segments.settings().UploadAfter; age > 0 {
 		rollErr = localError(r.log.Tier.RollIfOlder(age, time.Now()))
 	}
+	stalled := c.stall.lasts(r.log.HighWatermark(), r.log.EndOffset(), time.Now())
 	for began := time.Now(); time.Since(began) < stepTime; {
-		if b := r.log.Tier.Backlog(); b.Segments == 0 || b.Unstable {
+		b := r.log.Tier.Backlog()
+		whole := b.Segments > 0 && !b.Unstable
+		if !whole && !stalled {
 			return false, rollErr
 		}
 		if err := c.checkProgress(r); err != nil {
 			return false, errors.Join(err, rollErr)
 		}
-		if copied, err := c.copyNext(ctx, r); !copied {
+		copied, err := c.copyNext(ctx, r, whole)
+		if copied && !whole {
+			c.stall.noteCopy(time.Now())
+		}
+		if !copied || !whole {
 			return false, errors.Join(err, rollErr)
 		}
 	}
@@ -115,15 +123,20 @@ func (c *copier) noteFailure(s *remote.Segment) {
 	c.backoff = min(max(2*c.backoff, minBackoff), limit)
 }
 
-// copyNext copies the first segment that has no copy.
-func (c *copier) copyNext(ctx context.Context, r *round) (copied bool, err error) {
+// copyNext copies the first segment that has no copy, or else its stable part.
+func (c *copier) copyNext(ctx context.Context, r *round, whole bool) (copied bool, err error) {
 	var release func()
 	r.expireDuring(func() { release, err = r.segments.copiers.acquire(ctx) })
 	if err != nil {
 		return false, err
 	}
 	defer release()
-	files, err := r.log.Tier.Open(r.log.Tier.Copied() + 1)
+	var files *commitlog.SealedFiles
+	if from := r.log.Tier.Copied() + 1; whole {
+		files, err = r.log.Tier.Open(from)
+	} else {
+		files, err = r.log.Tier.OpenStablePart(from, time.Now())
+	}
 	if files == nil {
 		return false, localError(err)
 	}

@@ -27,7 +27,8 @@ type tierCause struct {
 
 var tierCauses = map[string]tierCause{
 	tierstatus.Unavailable: {CheckTieredStoreUnavailable, "the remote store is not available",
-		"Check that the store runs, that the bucket or folder exists, and that the brokers reach it; they try again by themselves."},
+		"Follow the advice in the error if it has any. Otherwise check that the store runs, that the bucket or folder exists, " +
+			"and that the brokers reach it; they try again by themselves."},
 	tierstatus.Denied: {CheckTieredStoreDenied, "the remote store refuses access",
 		"Give the brokers valid credentials that may read, write, list and delete in the store; keys in the environment or in server.properties need a restart."},
 	tierstatus.Missing: {CheckTieredObjectMissing, "an object is missing",

@@ -74,7 +74,7 @@ func (sl *segmentList) retryIfReplaced(in func(list []*segment) error) error {
 
 // eachBatch calls visit for the batches that have offsets in [from, upTo), until visit returns an error.
 // head has the header of a batch in format 2, and is valid only during the call. The caller holds mu, or
-// syncMu if the batches are in sealed segments.
+// syncMu if the batches are committed or in sealed segments.
 func (sl *segmentList) eachBatch(from, upTo int64, visit func(s *segment, h header, head record.Batch) error) error {
 	list := sl.list()
 	// If from is upTo, the segment may have no complete batch yet.

@@ -45,10 +45,15 @@ func (t *Tier) Open(from int64) (*SealedFiles, error) {
 	if !ok {
 		return nil, nil
 	}
+	return t.syncAndOpen(s, base, nil)
+}
+
+// syncAndOpen opens a segment, or only its first batches if part is set. Then s ends after them.
+func (t *Tier) syncAndOpen(s Sealed, base int64, part *firstBatches) (*SealedFiles, error) {
 	if err := t.flusher.Sync(s.NextOffset); err != nil {
 		return nil, err
 	}
-	f, err := t.open(s, base)
+	f, err := t.open(s, base, part)
 	switch {
 	case err == nil:
 		return f, nil
@@ -70,12 +75,9 @@ func (t *Tier) candidate(from int64) (s Sealed, base int64, ok bool) {
 	return Sealed{}, 0, false
 }
 
-func (t *Tier) open(s Sealed, base int64) (f *SealedFiles, err error) {
+func (t *Tier) open(s Sealed, base int64, part *firstBatches) (f *SealedFiles, err error) {
 	f = &SealedFiles{Base: base, Next: s.NextOffset, file: &s.segment.file}
 	f.Epochs = formatEpochs(epochsBelow(t.metadata.history(0).epochs, f.Next))
-	if f.Snapshot, err = t.snapshot(f.Next); err != nil {
-		return nil, err
-	}
 	if f.MaxTimestamp, err = s.NewestTimestamp(); err != nil {
 		return nil, err
 	}
@@ -85,12 +87,21 @@ func (t *Tier) open(s Sealed, base int64) (f *SealedFiles, err error) {
 	if f.TimeIndex, err = s.segment.times.bytes(); err != nil {
 		return nil, err
 	}
+	if f.TxnIndex, err = s.segment.txns.bytes(); err != nil {
+		return nil, err
+	}
+	if part == nil {
+		f.Snapshot, err = t.snapshot(f.Next)
+	} else {
+		part.cut(f, s.BaseOffset)
+		f.Snapshot, err = t.snapshotWithin(s)
+	}
+	if err != nil {
+		return nil, err
+	}
 	if shift := s.BaseOffset - base; shift > 0 {
 		f.OffsetIndex = shiftIndex(f.OffsetIndex, offsetEntrySize, 0, shift)
 		f.TimeIndex = shiftIndex(f.TimeIndex, timeEntrySize, 8, shift)
-	}
-	if f.TxnIndex, err = s.segment.txns.bytes(); err != nil {
-		return nil, err
 	}
 	file, err := f.file.acquire()
 	if err != nil {

@@ -86,6 +86,26 @@ func (p *Producers) snapshotAt(base int64) (data []byte, built bool, err error) 
 	if i < 0 || list[i].base != base {
 		return nil, false, errRemoved
 	}
+	return p.snapshotFrom(list[:i+1], base)
+}
+
+// snapshotWithin returns the producers' state at the end of s, which is a part of its segment. The caller holds no lock.
+func (t *Tier) snapshotWithin(s Sealed) ([]byte, error) {
+	t.syncMu.Lock()
+	defer t.syncMu.Unlock()
+	list := t.segments.list()
+	i := slices.Index(list, s.segment)
+	if i < 0 {
+		return nil, errRemoved
+	}
+	data, _, err := t.producers.snapshotFrom(list[:i+1], s.NextOffset)
+	return data, err
+}
+
+// snapshotFrom returns the producers' state at an offset in the last of these segments. It begins with the last intact
+// snapshot of a segment. The caller holds syncMu.
+func (p *Producers) snapshotFrom(list []*segment, offset int64) (data []byte, built bool, err error) {
+	i := len(list) - 1
 	var producers []producerstate.Producer
 	for ; i >= 0; i-- {
 		if data, err = p.snapshots.readFile(list[i].base); err == nil {
@@ -99,12 +119,12 @@ func (p *Producers) snapshotAt(base int64) (data []byte, built bool, err error) 
 		}
 	}
 	from := list[max(i, 0)].base
-	if err == nil && from == base {
+	if err == nil && from == offset {
 		return data, false, nil
 	}
 	state := producerstate.New(math.MaxInt64) // producers expire when the snapshot is loaded
 	state.Load(producers, from, 0)
-	if err := p.replay(state, from, base); err != nil {
+	if err := p.replay(state, from, offset); err != nil {
 		return nil, false, err
 	}
 	return state.Encode(), true, nil

@@ -1,0 +1,27 @@
+package tiering
+
+import "time"
+
+// stallTime is how long records stay uncommitted before a leader copies the committed part of their segment.
+const stallTime = time.Minute
+
+// stall notices that a leader's records are not committed, because it has too few in-sync replicas. If the followers' disks are
+// full, only a copy of the records that they have lets them make room.
+type stall struct {
+	end   int64 // the log's end offset at the time since
+	since time.Time
+	pause time.Duration // is added to stallTime. It grows, because each of these copies repeats the last one's records.
+}
+
+// lasts reports whether some records have been uncommitted for too long.
+func (s *stall) lasts(highWatermark, end int64, now time.Time) bool {
+	if highWatermark >= s.end {
+		*s = stall{end: end, since: now}
+	}
+	return now.Sub(s.since) >= stallTime+s.pause
+}
+
+// noteCopy follows the copy of a part of a segment.
+func (s *stall) noteCopy(now time.Time) {
+	s.since, s.pause = now, 2*s.pause+stallTime
+}
