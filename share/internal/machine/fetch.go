@@ -97,7 +97,7 @@ func (m *Machine[F, A]) KeysWanted(ahead int64, in Input) Acquirable {
 	}
 	m.followLogStart(in)
 	m.queue.SmallState = in.SmallState
-	from, ok := m.queue.NextKeys(in.LogEnd, in.Rules)
+	from, ok := m.queue.Keys().NextKeys(in.LogEnd, in.Rules)
 	a.KeysFrom = from
 	a.NeedsKeys = ok && m.gap != gap{from, in.LogEnd} && m.queue.ReadAhead() < ahead
 	return a
@@ -110,7 +110,7 @@ func (m *Machine[F, A]) AddKeys(a *Acquirable, runs []queue.KeyRun, in Input) {
 	case len(runs) == 0:
 		m.gap = gap{a.KeysFrom, a.LogEnd}
 	case m.isCurrent(a.generation):
-		m.queue.AddKeys(runs, in.Rules)
+		m.queue.Keys().AddKeys(runs, in.Rules)
 		m.setBytes(m.queue.Bytes()) // the next read must see the memory limit
 	}
 }
@@ -134,7 +134,7 @@ func (m *Machine[F, A]) Acquire(h queue.Holder, a *Acquirable, found Found, in I
 		return nil
 	}
 	deliveries := m.queue.Acquire(h, found.Ranges, in.Rules, in.Now)
-	m.queue.EndFollowers(found.Ranges, found.Followers, in.Rules)
+	m.queue.Keys().EndFollowers(found.Ranges, found.Followers, in.Rules)
 	return deliveries
 }
 

@@ -8,7 +8,7 @@ func (m *Machine[F, A]) Followers(a *Acquirable, found []queue.LogRange, in Inpu
 	if !m.isCurrent(a.generation) {
 		return nil
 	}
-	return m.queue.Followers(found, in.Rules)
+	return m.queue.Keys().Followers(found, in.Rules)
 }
 
 // FirstOfKeys returns some offsets at the beginning of r whose records hold up their keys, and the offset at which to go on.
@@ -19,14 +19,14 @@ func (m *Machine[F, A]) FirstOfKeys(r queue.Range, in Input) (a Acquirable, next
 	}
 	r.First = max(r.First, in.LogStart)
 	a = Acquirable{Start: m.queue.Start(), LogEnd: in.LogEnd, generation: m.generation}
-	a.Ranges, next = m.queue.FirstOfKeys(r)
+	a.Ranges, next = m.queue.Keys().FirstOfKeys(r)
 	return a, next
 }
 
 // MarkRemoved ends the waits of records that compaction has removed.
 func (m *Machine[F, A]) MarkRemoved(a *Acquirable, removed []queue.Range, in Input) {
 	if m.isCurrent(a.generation) {
-		m.queue.MarkRemoved(removed)
+		m.queue.Keys().MarkRemoved(removed)
 	}
 	m.Step(in)
 }

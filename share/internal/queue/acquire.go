@@ -61,7 +61,7 @@ func (q *Queue) NextFetchOffset(upTo int64, rules *Rules) (offset int64, ok bool
 		}
 	}
 	if q.order != nil {
-		return q.NextKeys(upTo, rules)
+		return q.Keys().NextKeys(upTo, rules)
 	}
 	return q.end, q.end < upTo && free > 0
 }
@@ -114,7 +114,7 @@ func (q *Queue) Acquirable(limits Limits, rules *Rules, scratch []Range) Acquira
 	switch {
 	case throttled != nil || found >= a.MaxRecords:
 	case q.order != nil:
-		from, ok := q.NextKeys(limits.UpTo, rules)
+		from, ok := q.Keys().NextKeys(limits.UpTo, rules)
 		if ok && (found == 0 || q.order.index.behind < readAhead) {
 			return Acquirable{Ranges: scratch, NeedsKeys: true, KeysFrom: from, Withheld: a.Withheld}
 		}
@@ -197,7 +197,7 @@ func (q *Queue) FollowLogStart(logStart int64, rules *Rules) (lost int64) {
 	q.backlog.dropBelow(logStart, func(e entry) {
 		lost += int64(e.length)
 		if q.order != nil {
-			q.finishKeys(e.first, e.last(), rules)
+			q.Keys().finishKeys(e.first, e.last(), rules)
 		}
 	})
 	spans := q.spansIn(q.start, logStart-1)

@@ -8,12 +8,12 @@ const maxChecked = 1000
 
 // FirstOfKeys returns some offsets at the beginning of r whose records are the first of their keys, and the offset at which
 // to go on.
-func (q *Queue) FirstOfKeys(r Range) (ranges []Range, next int64) {
+func (k Keys) FirstOfKeys(r Range) (ranges []Range, next int64) {
 	next = r.Last + 1
-	if q.order == nil {
+	if k.q.order == nil {
 		return nil, next
 	}
-	records := q.order.index.in(r)
+	records := k.q.order.index.in(r)
 	if len(records) > maxChecked {
 		records, next = records[:maxChecked], records[maxChecked].offset
 	}
@@ -26,21 +26,21 @@ func (q *Queue) FirstOfKeys(r Range) (ranges []Range, next int64) {
 }
 
 // MarkRemoved notes that offsets of FirstOfKeys no longer have a record. A worker keeps a record that it holds.
-func (q *Queue) MarkRemoved(removed []Range) {
+func (k Keys) MarkRemoved(removed []Range) {
 	for _, r := range removed {
-		records := q.order.index.in(r)
+		records := k.q.order.index.in(r)
 		for i := range records {
 			records[i].compacted = true
-			q.backlog.endWait(records[i].offset)
+			k.q.backlog.endWait(records[i].offset)
 		}
 	}
 }
 
 // isCompacted reports whether MarkRemoved has got an offset.
-func (q *Queue) isCompacted(offset int64) bool {
-	if q.order == nil {
+func (k Keys) isCompacted(offset int64) bool {
+	if k.q.order == nil {
 		return false
 	}
-	records := q.order.index.from(offset)
+	records := k.q.order.index.from(offset)
 	return len(records) > 0 && records[0].offset == offset && records[0].compacted
 }

@@ -30,7 +30,7 @@ func (q *Queue) Oldest(upTo int64, rules *Rules) Acquirable {
 	if q.order == nil && q.freeLocks(rules) > 0 {
 		all = append(all, Range{q.end, upTo - 1})
 	}
-	if from, ok := q.NextKeys(upTo, rules); ok && len(all) == 0 && q.order.index.behind < readAhead {
+	if from, ok := q.Keys().NextKeys(upTo, rules); ok && len(all) == 0 && q.order.index.behind < readAhead {
 		return Acquirable{NeedsKeys: true, KeysFrom: from}
 	}
 	slices.SortFunc(all, func(a, b Range) int { return cmp.Compare(a.First, b.First) })

@@ -24,11 +24,11 @@ const (
 func (r LogRange) Undeliverable() bool { return r.Skip || r.Expired }
 
 // Followers returns in order the offsets that could end along with the undeliverable records of found.
-func (q *Queue) Followers(found []LogRange, rules *Rules) []Range {
-	room := q.roomForFollowers(rules)
+func (k Keys) Followers(found []LogRange, rules *Rules) []Range {
+	room := k.roomForFollowers(rules)
 	var offsets []int64
-	q.eachUndeliverableKey(found, func(first *keyed) {
-		for r := range q.order.index.followers(first) {
+	k.eachUndeliverableKey(found, func(first *keyed) {
+		for r := range k.q.order.index.followers(first) {
 			if len(offsets) >= room || r.offset > first.offset+maxFollowerDistance {
 				return
 			}
@@ -45,23 +45,24 @@ func (q *Queue) Followers(found []LogRange, rules *Rules) []Range {
 
 // roomForFollowers returns how many followers may end now. Unwritten letters count as locks, so followers leave half of
 // the locks to the other keys.
-func (q *Queue) roomForFollowers(rules *Rules) int {
-	room := min(maxFollowers, maxSpans-len(q.spans))
+func (k Keys) roomForFollowers(rules *Rules) int {
+	room := min(maxFollowers, maxSpans-len(k.q.spans))
 	if rules.MessageTTL > 0 && deadPhase(rules) == archiving {
 		locks := int64(rules.MaxRecordLocks)
-		room = min(room, int(locks/2-q.records[archiving]), int(locks-q.locks()-1))
+		room = min(room, int(locks/2-k.q.records[archiving]), int(locks-k.q.locks()-1))
 	}
 	return room
 }
 
 // EndFollowers ends the followers of the records of found that are dead now. followers has in order the undeliverable
 // offsets among those of Followers. Call it directly after Acquire or ExpireRecords.
-func (q *Queue) EndFollowers(found, followers []LogRange, rules *Rules) {
+func (k Keys) EndFollowers(found, followers []LogRange, rules *Rules) {
+	q := k.q
 	if len(followers) == 0 {
 		return
 	}
-	q.eachUndeliverableKey(found, func(first *keyed) {
-		if !q.isDead(first.offset) {
+	k.eachUndeliverableKey(found, func(first *keyed) {
+		if !k.isDead(first.offset) {
 			return
 		}
 		for r := range q.order.index.followers(first) {
@@ -84,12 +85,12 @@ func (q *Queue) EndFollowers(found, followers []LogRange, rules *Rules) {
 }
 
 // eachUndeliverableKey visits the undeliverable records of found that are the first of their keys.
-func (q *Queue) eachUndeliverableKey(found []LogRange, visit func(first *keyed)) {
+func (k Keys) eachUndeliverableKey(found []LogRange, visit func(first *keyed)) {
 	for _, r := range found {
-		if q.order == nil || !r.Undeliverable() {
+		if k.q.order == nil || !r.Undeliverable() {
 			continue
 		}
-		records := q.order.index.in(r.Range)
+		records := k.q.order.index.in(r.Range)
 		for i := range records {
 			if records[i].state == firstOfKey {
 				visit(&records[i])
@@ -99,8 +100,8 @@ func (q *Queue) eachUndeliverableKey(found []LogRange, visit func(first *keyed))
 }
 
 // isDead reports whether the record at an offset has a span, and gets no further delivery.
-func (q *Queue) isDead(offset int64) bool {
-	rest := q.spans[q.search(offset):]
+func (k Keys) isDead(offset int64) bool {
+	rest := k.q.spans[k.q.search(offset):]
 	return len(rest) > 0 && rest[0].first <= offset && (rest[0].phase == archiving || rest[0].phase == archived)
 }
 

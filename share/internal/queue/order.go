@@ -91,6 +91,12 @@ func (o *order) cutUnread(below int64, each func(u *unreadRange, first, last int
 	}
 }
 
+// Keys is the part of a queue that keeps the order of each key. Use it only within the event in which you have got it.
+type Keys struct{ q *Queue }
+
+// Keys returns that part. Without an order, it has no keys and asks for none.
+func (q *Queue) Keys() Keys { return Keys{q} }
+
 // Ordered reports whether the queue keeps the order of each key. That depends on the rules at the time of New.
 func (q *Queue) Ordered() bool { return q.order != nil }
 
@@ -98,7 +104,8 @@ func (q *Queue) Ordered() bool { return q.order != nil }
 func (q *Queue) ReadAhead() int64 { return q.records[available] + q.order.index.behind }
 
 // NextKeys returns the first offset whose key the queue does not know. ok is false if the queue may not read it now.
-func (q *Queue) NextKeys(upTo int64, rules *Rules) (offset int64, ok bool) {
+func (k Keys) NextKeys(upTo int64, rules *Rules) (offset int64, ok bool) {
+	q := k.q
 	o := q.order
 	switch {
 	case o == nil || o.isStalled() || len(q.spans) >= maxSpans || len(o.index.records) >= maxKeyed:
@@ -111,7 +118,8 @@ func (q *Queue) NextKeys(upTo int64, rules *Rules) (offset int64, ok bool) {
 
 // AddKeys adds the keys from the offset of NextKeys on. The runs are in order, and leave out no offset. The queue
 // ignores what it knows already, and may ignore the end.
-func (q *Queue) AddKeys(runs []KeyRun, rules *Rules) {
+func (k Keys) AddKeys(runs []KeyRun, rules *Rules) {
+	q := k.q
 	o := q.order
 	known := len(o.unread) > 0 // then the memory limits have not been checked for new records
 	for i := 0; i < len(runs) && !o.isStalled(); i++ {
@@ -133,9 +141,9 @@ func (q *Queue) AddKeys(runs []KeyRun, rules *Rules) {
 			run.Last = min(run.Last, next+KeysPerRead-1)
 		}
 		if known {
-			o.cutUnread(run.Last+1, func(u *unreadRange, first, last int64) { q.addKeys(&run, u, first, last) })
+			o.cutUnread(run.Last+1, func(u *unreadRange, first, last int64) { k.addKeys(&run, u, first, last) })
 		} else {
-			q.addKeys(&run, &unreadRange{}, q.end, run.Last)
+			k.addKeys(&run, &unreadRange{}, q.end, run.Last)
 			q.end = run.Last + 1
 		}
 	}
@@ -143,7 +151,8 @@ func (q *Queue) AddKeys(runs []KeyRun, rules *Rules) {
 }
 
 // addKeys adds some records of a run, which have the state of u. Those that wait for no other one become spans.
-func (q *Queue) addKeys(run *KeyRun, u *unreadRange, first, last int64) {
+func (k Keys) addKeys(run *KeyRun, u *unreadRange, first, last int64) {
+	q := k.q
 	if run.Skip && u.cause == state.UnknownCause {
 		s := u.span(first, last)
 		s.finish(archived)
@@ -175,7 +184,8 @@ func (q *Queue) addKeys(run *KeyRun, u *unreadRange, first, last int64) {
 
 // finishKeys removes records from the key index, and releases the next record of each of their keys. Call normalize
 // afterwards.
-func (q *Queue) finishKeys(first, last int64, rules *Rules) {
+func (k Keys) finishKeys(first, last int64, rules *Rules) {
+	q := k.q
 	q.order.index.finish(first, last, func(r *keyed) {
 		u := unreadRange{Range: Range{r.offset, r.offset}, count: r.count}
 		if wait := rules.Wait(r.count); wait > 0 {

@@ -107,7 +107,7 @@ func TestUnreadableBatchIsDeliveredAlone(t *testing.T) {
 	s := newOrdered(t, 4, keys(5, 0, 0, 6))
 	runs := []KeyRun{{Range: Range{0, 0}, Hashes: []uint64{5}}, {Range: Range{1, 2}, Unreadable: true}, {Range: Range{3, 3}, Hashes: []uint64{6}}}
 	for offset, want := range []string{"0-0×1", "1-1×1", "2-2×1"} {
-		s.AddKeys(runs, &s.rules)
+		s.Keys().AddKeys(runs, &s.rules)
 		s.fetch(1, 10, want)
 		if limit := s.Limit(&s.rules); limit != sharestatus.LimitBatch {
 			t.Errorf("the limit is %q", limit)

@@ -230,7 +230,7 @@ func (q *Queue) normalize(rules *Rules) {
 	if q.order != nil {
 		for i := range q.spans {
 			if s := &q.spans[i]; s.phase.final() && s.isStored() {
-				q.finishKeys(s.first, s.last, rules)
+				q.Keys().finishKeys(s.first, s.last, rules)
 			}
 		}
 		q.addReleased(rules)

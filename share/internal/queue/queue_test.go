@@ -53,7 +53,7 @@ func (s *script) acquire(h Holder, n int64) []Delivery {
 		for offset := run.First; offset <= run.Last; offset++ {
 			run.Hashes = append(run.Hashes, s.key(offset)*0x9e3779b97f4a7c15)
 		}
-		s.AddKeys([]KeyRun{run}, &s.rules)
+		s.Keys().AddKeys([]KeyRun{run}, &s.rules)
 	}
 	var ranges []LogRange
 	for left, i := o.MaxRecords, 0; left > 0 && i < len(o.Ranges); i++ {

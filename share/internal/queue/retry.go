@@ -35,7 +35,7 @@ func (q *Queue) park(s *span, rules *Rules) {
 	for e.first = s.first; e.first <= s.last; e.first += int64(e.length) {
 		e.length = int32(min(step, s.last-e.first+1))
 		e.due = s.due + jitter(e.first, wait)
-		if e.length == 1 && q.isCompacted(e.first) {
+		if e.length == 1 && q.Keys().isCompacted(e.first) {
 			e.due = 0
 		}
 		q.backlog.add(e)

@@ -36,7 +36,7 @@ func (w *walk) compact() {
 
 // markRemoved tells the queue which of its records are gone. A write may end while the log is read.
 func (w *walk) markRemoved() {
-	ranges, _ := w.q.FirstOfKeys(Range{w.logStart, walkRecords - 1})
+	ranges, _ := w.q.Keys().FirstOfKeys(Range{w.logStart, walkRecords - 1})
 	var removed []Range
 	for _, r := range ranges {
 		for offset := r.First; offset <= r.Last; offset++ {
@@ -47,12 +47,12 @@ func (w *walk) markRemoved() {
 		}
 	}
 	w.write()
-	w.q.MarkRemoved(removed)
+	w.q.Keys().MarkRemoved(removed)
 }
 
 // findFollowers looks up followers in the log. It misses a few, which a reader may do.
 func (w *walk) findFollowers(found []LogRange) (followers []LogRange) {
-	for _, r := range w.q.Followers(found, &w.rules) {
+	for _, r := range w.q.Keys().Followers(found, &w.rules) {
 		for offset := r.First; offset <= r.Last; offset++ {
 			run := LogRange{Range: Range{offset, offset}, Skip: w.skipped[offset], Expired: w.expired[offset]}
 			if run.Undeliverable() && w.Rand.IntN(20) > 0 {
@@ -69,7 +69,7 @@ func (w *walk) endFollowers(found, followers []LogRange) {
 		return
 	}
 	behind := w.q.Jobs(0, w.q.End(), walkRecords, func(s JobState) bool { return s == JobBehindKey })
-	w.q.EndFollowers(found, followers, &w.rules)
+	w.q.Keys().EndFollowers(found, followers, &w.rules)
 	alive := w.q.Jobs(0, w.q.End(), walkRecords, func(s JobState) bool { return s != JobDead })
 	for _, job := range behind {
 		if slices.Contains(alive, job) {

@@ -245,7 +245,7 @@ func (w *walk) addKeys(from int64) {
 		}
 		runs = append(runs, run)
 	}
-	w.q.AddKeys(runs, &w.rules)
+	w.q.Keys().AddKeys(runs, &w.rules)
 }
 
 // unfinishedBefore returns an earlier record with the same key that a new leader could deliver, or -1.
