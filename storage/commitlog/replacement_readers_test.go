@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -74,7 +75,8 @@ func TestReadersWhileSegmentsAreReplaced(t *testing.T) {
 		})
 	}
 	background(func() error {
-		if offset, _, _, err := l.Reader.OffsetForTimestamp(1700000000000, l.EndOffset()); err != nil || offset < 0 {
+		// It has no bound, because compaction can remove all records below an end offset before the search begins.
+		if offset, _, _, err := l.Reader.OffsetForTimestamp(1700000000000, math.MaxInt64); err != nil || offset < 0 {
 			return fmt.Errorf("looked up %d, %w", offset, err)
 		}
 		_, err := l.Reader.AbortedTransactions(0, l.EndOffset())
