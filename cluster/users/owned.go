@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"slices"
@@ -97,5 +98,5 @@ func hasPassword(config map[string]string, password string) bool {
 		return false
 	}
 	c, err := scram.WithSalt(scram.SHA512, password, stored.Salt, stored.Iterations)
-	return err == nil && bytes.Equal(c.StoredKey, stored.StoredKey)
+	return err == nil && subtle.ConstantTimeCompare(c.StoredKey, stored.StoredKey) == 1
 }
