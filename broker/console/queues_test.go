@@ -51,11 +51,11 @@ func TestQueuePages(t *testing.T) {
 		c.get("/group?id=%3Cb%3E", http.StatusSeeOther)
 		c.get("/queue?id=other", http.StatusNotFound)
 
-		worker.Close() // it releases what it holds
+		worker.Close() // it gives back what it holds, without a wait
 		produce(1)
 		c.must(c.admin.DeleteTopic(ctx, "dlq.jobs"))
 		time.Sleep(3 * time.Second)
-		c.wants(page, "Ready 1 Unacknowledged 0 Waiting 5 Dead – Workers 0", "dlq.jobs Missing")
+		c.wants(page, "Ready 4 Unacknowledged 0 Waiting 2 Dead – Workers 0", "dlq.jobs Missing")
 		c.wants("/problems", "1 queue has no workers, and 6 records wait", "The dead letter topic dlq.jobs of queue &lt;b&gt; does not exist")
 	})
 }
