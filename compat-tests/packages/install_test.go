@@ -42,8 +42,10 @@ func TestGetBrokertest(t *testing.T) {
 			}
 		}
 	}
-	// Go finds the modules in its cache, and their checksums in the clone.
-	cache := strings.TrimSpace(shell(t, time.Minute, harness.Repository(), "go mod download >&2 && go env GOMODCACHE"))
+	// Go finds the modules in its cache, and their checksums in the clone. The page's "go mod tidy" also needs the modules
+	// that only the libraries' tests import, and "go mod download" leaves those out.
+	shell(t, 5*time.Minute, harness.Repository(), "go mod download && go mod tidy -diff")
+	cache := strings.TrimSpace(shell(t, time.Minute, harness.Repository(), "go env GOMODCACHE"))
 	commands := "go mod init orders\ncp \"$CLONE/go.sum\" .\n" + strings.Join(page.Blocks("TestGetBrokertest"), "\n") + "\ngo list -deps -test ."
 	said := shell(t, time.Minute, module, strings.ReplaceAll(commands, "/path/to/clone", `"$CLONE"`),
 		"CLONE="+harness.Repository(), "GOPROXY=file://"+cache+"/cache/download", "GOSUMDB=off")
