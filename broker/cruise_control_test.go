@@ -78,6 +78,7 @@ func TestCruiseControlInBubble(t *testing.T) {
 			defer stop(t, b)
 			hosts = append(hosts, h)
 		}
+		synctest.Wait() // the controller has heard of the second broker
 		c := hosts[0].client(t, kgo.SeedBrokers(memberAddress(1)), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer c.Close()
 		createTopicOn(t, c, 2, "a.b", 4, nil)
