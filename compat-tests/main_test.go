@@ -15,7 +15,6 @@ func TestMain(m *testing.M) {
 	endIdleTools()
 	harness.StopShared()
 	removeCompiled()
-	harness.RemoveEarlier()
 	os.Exit(code)
 }
 

@@ -35,8 +35,6 @@ func startFaultyCluster(t *testing.T, o harness.ClusterOptions) *faultyCluster {
 	}
 	if len(w.disks) == 3 {
 		o.Dirs = func(id int) []string { return []string{filepath.Join(w.disks[id-1].Dir, "data")} }
-	} else {
-		t.Log("NOT TESTED: power failures")
 	}
 	w.cluster = harness.StartCluster(t, o)
 	w.client, w.brokers = client(t, w.cluster.Addrs()), each(t, w.cluster)

@@ -30,7 +30,6 @@ func TestMain(m *testing.M) {
 	code := m.Run()
 	os.RemoveAll(javaClasses.folder)
 	harness.StopShared()
-	harness.RemoveEarlier()
 	os.Exit(code)
 }
 

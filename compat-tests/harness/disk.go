@@ -52,7 +52,8 @@ need_command fsfreeze util-linux
 truncate -s %dM "$1" && mkfs.ext4 -q -F "$1" && mount -o loop "$1" "$2"`, filepath.Join(Repository(), "scripts/lib/common.sh"), size)
 	said, err := exec.Command("bash", "-c", make, "disk", image, dir).CombinedOutput()
 	if err != nil && os.Getenv("CI") != "true" {
-		t.Logf("no file system can be mounted here: %s", strings.TrimSpace(string(said)))
+		t.Logf("mount a file system: %s", strings.TrimSpace(string(said)))
+		t.Logf("NOT TESTED: disks that hang or lose power, for want of the right to mount one") // scripts/test reports this line
 		return nil
 	}
 	if err != nil {

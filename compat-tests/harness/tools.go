@@ -2,6 +2,7 @@ package harness
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -73,7 +74,7 @@ func Binary(t TB) string {
 		if build.binary = os.Getenv("GRACCHUS_BINARY"); build.binary != "" {
 			return
 		}
-		build.binary = filepath.Join(os.TempDir(), "gracchus-compat-tests", "gracchus")
+		build.binary = filepath.Join(os.TempDir(), fmt.Sprint("gracchus-compat-tests-", os.Getuid()), "gracchus")
 		cmd := exec.Command("go", "build", "-o", build.binary, ".")
 		cmd.Dir = Repository()
 		build.said, build.err = cmd.CombinedOutput()
@@ -82,6 +83,12 @@ func Binary(t TB) string {
 		t.Fatalf("go build: %v\n%s", build.err, build.said)
 	}
 	return build.binary
+}
+
+// Earlier returns the broker of an earlier commit. It needs the history of the repository.
+func Earlier(t TB, commit string) string {
+	t.Helper()
+	return Fetch(t, "gracchus-"+commit)
 }
 
 // Kafka returns a command of scripts/kafka.

@@ -15,7 +15,7 @@ die() {
 # Exit code if this machine cannot get a tool. Other failures have other codes.
 unavailable=3
 cannot_be_had() {
-  echo "${0##*/}: cannot be had: $*" >&2
+  echo "${0##*/}: cannot get $*" >&2
   exit "$unavailable"
 }
 
@@ -29,24 +29,20 @@ need_command() {
   type -P "$1" >/dev/null || install_package "$2"
 }
 
+# install_package PACKAGE changes the system only as root on Debian. It never uses sudo.
 install_package() {
-  type -P apt-get >/dev/null || cannot_be_had "$1: there is no apt-get to install it with"
-  as_root true 2>/dev/null || cannot_be_had "$1: it takes root to install it"
+  local install=(apt-get install -y -q -o DPkg::Lock::Timeout=600 "$1")
+  is_debian || cannot_be_had "Debian's package $1: this is not Debian, so install its programs yourself"
+  [ "$(id -u)" -eq 0 ] || cannot_be_had "Debian's package $1: only root can install it, with apt-get install $1"
   echo "installing $1" >&2
-  if ! as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -q "$1" >&2; then
-    as_root apt-get update -q >&2 || cannot_be_had "$1: apt-get update failed"
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -q "$1" >&2 || cannot_be_had "$1: apt-get install failed"
+  if ! DEBIAN_FRONTEND=noninteractive "${install[@]}" >&2; then
+    apt-get update -q >&2 || cannot_be_had "$1: apt-get update failed"
+    DEBIAN_FRONTEND=noninteractive "${install[@]}" >&2 || cannot_be_had "$1: apt-get install failed"
   fi
 }
 
-# as_root COMMAND... runs a command as root, if that needs no password.
-as_root() {
-  if [ "$(id -u)" -eq 0 ]; then
-    "$@"
-  else
-    sudo -n "$@"
-  fi
-}
+# is_debian is false for Debian's relatives. Their packages have other names and versions.
+is_debian() { grep -qsxE 'ID="?debian"?' /etc/os-release; }
 
 # zookeeper_serves PORT checks whether the ZooKeeper at a local port serves clients.
 zookeeper_serves() {
