@@ -2,7 +2,9 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 )
 
 // headline is a row of docs/reference/performance.md.
@@ -19,10 +21,8 @@ func producing(batch int, codec string) string {
 
 // The README shows these headlines too.
 var (
-	memoryHeadline   = headline{"peak memory under load; Kafka has a heap of 1 GiB: MB", figure{"memory", underLoad, peak}, kafka}
-	startHeadline    = headline{"start to the first acknowledged record: ms", figure{"startup", startupCell, firstRecord}, kafka}
-	failoverHeadline = headline{"fail-over of the controller with 10,000 partitions, after its session ends: s",
-		figure{"cluster-failover", failoverCell, leadersMoved}, kafka}
+	memoryHeadline  = headline{"peak memory under load; Kafka has a heap of 1 GiB: MB", figure{"memory", underLoad, peak}, kafka}
+	startHeadline   = headline{"start to the first acknowledged record: ms", figure{"startup", startupCell, firstRecord}, kafka}
 	latencyHeadline = headline{"producer to consumer, 2,000 records a second: p99, ms", figure{"latency", latencyCell, p99}, kafka}
 	queueHeadline   = headline{"queue, 100,000 single messages: CPU s", figure{"queues", queueSingleCell, cpuPer100k}, kafka4}
 )
@@ -35,7 +35,8 @@ func headlines() []headline {
 	return []headline{
 		memoryHeadline,
 		startHeadline,
-		failoverHeadline,
+		{"fail-over of the controller with 10,000 partitions, after its session ends: s",
+			figure{"cluster-failover", failoverCell, leadersMoved}, kafka},
 		latencyHeadline,
 		{"10,000 idle partitions with one consumer: CPU ms a minute", figure{"partitions", idleWith, cpuPerMinute}, kafka},
 		{"production mix on three brokers, `record.validation=full`: CPU µs per record", mix(mixCell, cpuUsRecord), kafka},
@@ -90,24 +91,32 @@ func headlineTable(all []comparison, shown []headline) string {
 	return table("lrrr", []string{"", "Gracchus", "Peer", "Ratio (range)"}, rows)
 }
 
-// reasons returns the README's list of reasons to choose Gracchus.
+// reasons returns the README's list of reasons to choose Gracchus. Each has one sentence, and one or two figures.
 func reasons(all []comparison) string {
-	// beside returns our figure, and the peer's in parentheses.
-	beside := func(h headline, unit, peer string) string {
-		c := find(all, h.figure, h.peer)
-		return fmt.Sprintf("%s %s (%s: %s %s)", number(c.ours), unit, peer, number(c.theirs), unit)
+	of := func(h headline) comparison { return find(all, h.figure, h.peer) }
+	latency := of(latencyHeadline)
+	return fmt.Sprintf(`- **It is one small binary** that starts in about %s ms, and needs about %s MB of memory under load.
+- **It needs less processor time,** typically about %s %% of what Kafka needs for the same work.
+- **It responds sooner:** under a light load, the p99 from producer to consumer is about %s ms, and Kafka's is about %s ms.
+- **It is also a work queue** with retries, dead letters, order by key and timers, and a job takes about %s %% of Kafka 4's processor time.
+`, roughly(of(startHeadline).ours), roughly(of(memoryHeadline).ours), roughly(100*medianCost(tallyAgainstKafka(all).equalCPU)),
+		roughly(latency.ours), roughly(latency.theirs), roughly(100*of(queueHeadline).cost()))
+}
+
+// roughly rounds as a person does: to one digit, or to two if one would be off by more than a tenth.
+func roughly(v float64) string {
+	if math.IsNaN(v) || math.IsInf(v, 0) {
+		return missing
 	}
-	t := tallyAgainstKafka(all)
-	return fmt.Sprintf(`- **It is one small binary.** From its start to the first acknowledged record, it takes %s.
-  Its peak memory under load is %s.
-- **It needs less processor time:** a median of %s of Kafka's in %d comparisons, or %s in the %d with equal work.
-- **It responds sooner.** At 2,000 records a second, the p99 from producer to consumer is %s.
-  A controller with 10,000 partitions fails over in %s, after ZooKeeper's session timeout (18 s by default).
-- **It is also a work queue,** with retries, dead letters, order by key, timers and routes.
-  The processor time for 100,000 single jobs is %s.
-`, beside(startHeadline, "ms", "Kafka"), beside(memoryHeadline, "MB", "Kafka with a heap of 1 GiB"),
-		ratio(medianCost(t.cpu)), len(t.cpu), ratio(medianCost(t.equalCPU)), len(t.equalCPU),
-		beside(latencyHeadline, "ms", "Kafka"), beside(failoverHeadline, "s", "Kafka"), beside(queueHeadline, "s", kafka4))
+	rounded := func(digits int) float64 {
+		r, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', digits-1, 64), 64) // it parses what FormatFloat writes
+		return r
+	}
+	r := rounded(1)
+	if math.Abs(r-v) > math.Abs(v)/10 {
+		r = rounded(2)
+	}
+	return strconv.FormatFloat(r, 'f', -1, 64)
 }
 
 // tally sums up the comparisons with both releases of Kafka.

@@ -16,6 +16,27 @@ func storedResults(t *testing.T) *Results {
 	return r
 }
 
+func TestRoughly(t *testing.T) {
+	for v, want := range map[float64]string{0: "0", 0.406: "0.4", 2.16: "2", 14.2: "14", 0.254: "0.25", 48.1: "50", 96: "100", 3822: "4000"} {
+		if got := roughly(v); got != want {
+			t.Errorf("%v becomes %s, want %s", v, got, want)
+		}
+	}
+}
+
+// TestReasonsCompareEqualWork fails if work that Gracchus skips improves the README's figure for processor time.
+func TestReasonsCompareEqualWork(t *testing.T) {
+	row := func(ratio float64, notes ...string) comparison {
+		return comparison{figure: figure{value: cpuPerGB}, other: kafka, ratios: []float64{ratio}, notes: notes}
+	}
+	wantLines(t, reasons([]comparison{row(0.1, "skipped"), row(0.2, "skipped"), row(0.7)}), "about 70 % of what Kafka needs")
+}
+
+func TestReasonsShowTheCostOfAJob(t *testing.T) {
+	job := comparison{figure: queueHeadline.figure, other: kafka4, ours: 15, theirs: 50, ratios: []float64{0.3}}
+	wantLines(t, reasons([]comparison{job}), "a job takes about 30 % of Kafka 4's")
+}
+
 // TestHeadlinesAreMeasured fails if a row of docs/reference/performance.md names a value that no run stores.
 func TestHeadlinesAreMeasured(t *testing.T) {
 	all := comparisons(storedResults(t), scenarios())

@@ -191,8 +191,8 @@ func TestReport(t *testing.T) {
 	wantLines(t, page, "In 5 comparisons, Gracchus needs from 0.20 to 1.20 of", "The median is 0.60.", "ahead in 2 of all 7 figures",
 		"The highest is in `produce`: 1 KiB records, 1 MiB batches, lz4, acks=all, record.validation=full.",
 		"In 4 comparisons, both brokers do the same work. Their median is 0.63.")
-	wantLines(t, readPage(t, root, readme), "a median of 0.60 of Kafka's in 5 comparisons, or 0.63 in the 4 with equal work",
-		"ahead in 2 of all 7 figures", "it takes – ms (Kafka: – ms)")
+	wantLines(t, readPage(t, root, readme), "about 60 % of what Kafka needs for the same work",
+		"ahead in 2 of all 7 figures", "starts in about – ms", "a job takes about – % of")
 }
 
 func TestFailedScenarioPrintsNoStoredRows(t *testing.T) {
@@ -214,7 +214,7 @@ func TestFailedScenarioPrintsNoStoredRows(t *testing.T) {
 func TestReadmeShowsMeasuredFigures(t *testing.T) {
 	r := &Results{}
 	r.put(Measured{Scenario: "latency", Cells: []Cell{warmCell(latencyCell, p99, 1, 4, 1)}})
-	wantLines(t, readPage(t, reportOf(t, r), readme), "from producer to consumer is 1.00 ms (Kafka: 4.00 ms)")
+	wantLines(t, readPage(t, reportOf(t, r), readme), "from producer to consumer is about 1 ms, and Kafka's is about 4 ms")
 }
 
 func TestRangeCountsClearLosses(t *testing.T) {
