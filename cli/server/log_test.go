@@ -31,6 +31,23 @@ func TestJSONLog(t *testing.T) {
 	}
 }
 
+func TestProgram(t *testing.T) {
+	for name, want := range map[string]string{
+		"gracchus":                             "gracchus",
+		"./gracchus":                           "./gracchus",
+		"/home/ada/go-build/gracchus":          "/home/ada/go-build/gracchus",
+		"/home/ada/my programs/gracchus":       "gracchus",
+		"/usr/bin/kafka-server-start":          "gracchus",
+		"/tmp/go-build12345/b001/exe/gracchus": "go run .",
+
+		"/home/ada/.cache/go-build/0a/" + strings.Repeat("0a", 32) + "-d/gracchus": "go run .",
+	} {
+		if got := program(name); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
 func TestSummary(t *testing.T) {
 	for _, test := range []struct {
 		info broker.Info
@@ -66,7 +83,7 @@ Gracchus is ready.
 
 `},
 	} {
-		if got := summary(test.info); got != test.want {
+		if got := summary(test.info, "gracchus"); got != test.want {
 			t.Errorf("got\n%s\nwant\n%s", got, test.want)
 		}
 	}

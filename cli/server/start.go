@@ -6,6 +6,8 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 
@@ -105,14 +107,14 @@ func startOnScreen(ctx context.Context, s *output.Screen, settings *config.Setti
 		Ready: func(b *broker.Broker) {
 			started()
 			follower.Wait()
-			s.Print(summary(b.Info()))
+			s.Print(summary(b.Info(), program(os.Args[0])))
 			s.ShowLog(then)
 		},
 	})
 }
 
 // summary says what a person needs after the start of a broker.
-func summary(info broker.Info) string {
+func summary(info broker.Info, program string) string {
 	lines := [][2]string{}
 	for _, e := range info.Endpoints {
 		address := e.Address()
@@ -128,20 +130,34 @@ func summary(info broker.Info) string {
 	if info.Console != "" {
 		lines = append(lines, [2]string{"Console", info.Console})
 	}
-	lines = append(lines, [2]string{"Next", next(info)}, [2]string{"Stop", "Ctrl-C"})
+	lines = append(lines, [2]string{"Next", program + " " + next(info)}, [2]string{"Stop", "Ctrl-C"})
 	return "\nGracchus is ready.\n\n" + output.Columns(lines) + "\n"
 }
 
-// next returns the command to try next, in another terminal.
+// goRun matches the places where "go run" keeps a program: its work folder, and the build cache.
+var goRun = regexp.MustCompile(`/go-build\d+/b\d+/exe/[^/]+$|/[0-9a-f]{64}-d/[^/]+$`)
+
+// program returns what a person types to run the program that was started under this name. The PATH may not have it.
+func program(name string) string {
+	switch {
+	case goRun.MatchString(name):
+		return "go run ."
+	case filepath.Base(name) == "gracchus" && !strings.ContainsAny(name, " \t'\"\\$"):
+		return name
+	}
+	return "gracchus" // the name is that of one of Kafka's tools, or a shell would misread it
+}
+
+// next returns the arguments to try next, in another terminal.
 func next(info broker.Info) string {
 	for _, e := range info.Endpoints {
 		if e.SecurityProtocol != "PLAINTEXT" {
 			continue
 		}
 		if e.Address() == client.DefaultServer {
-			return "gracchus produce greetings"
+			return "produce greetings"
 		}
-		return "gracchus produce greetings --bootstrap-server " + e.Address()
+		return "produce greetings --bootstrap-server " + e.Address()
 	}
-	return "gracchus doctor --bootstrap-server " + info.Endpoints[0].Address() + " --command-config client.properties"
+	return "doctor --bootstrap-server " + info.Endpoints[0].Address() + " --command-config client.properties"
 }

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -42,6 +43,15 @@ func startShell(t *testing.T) *shell {
 	for _, tool := range []string{"kcat", "curl", "openssl", "ip"} {
 		harness.Fetch(t, tool)
 	}
+	folder := shellFolder(t)
+	cmd := unshared(t, enter, folder, harness.Binary(t))
+	cmd.Env = []string{"PATH=/tmp/.bin:" + os.Getenv("PATH") + ":/usr/sbin:/sbin", "HOME=/tmp/reader", "LANG=C.UTF-8"}
+	return attach(t, cmd, shell{steps: filepath.Join(folder, ".steps"), inside: "/tmp/.steps", limit: 2 * time.Minute})
+}
+
+// unshared returns a command that runs a script with its own network, processes and mounts.
+func unshared(t *testing.T, script string, args ...string) *exec.Cmd {
+	t.Helper()
 	namespaces := []string{"--net", "--uts", "--pid", "--mount-proc", "--fork", "--kill-child"}
 	if os.Geteuid() != 0 {
 		namespaces = append(namespaces, "--user", "--map-root-user")
@@ -49,15 +59,18 @@ func startShell(t *testing.T) *shell {
 	if said, err := exec.Command("unshare", append(namespaces, "true")...).CombinedOutput(); err != nil {
 		t.Skipf("this needs root or user namespaces: %v: %s", err, said)
 	}
+	return exec.Command("unshare", slices.Concat(namespaces, []string{"bash", "-ec", script, "bash"}, args)...)
+}
+
+// shellFolder returns a temporary folder for a shell that starts after this call.
+func shellFolder(t *testing.T) string {
 	folder := t.TempDir()
 	t.Cleanup(func() { // the kernel ends the namespace's processes after the shell, so a broker may still write for a moment
 		for deadline := time.Now().Add(time.Minute); os.RemoveAll(folder) != nil && time.Now().Before(deadline); {
 			time.Sleep(10 * time.Millisecond)
 		}
 	})
-	cmd := exec.Command("unshare", append(namespaces, "bash", "-ec", enter, "bash", folder, harness.Binary(t))...)
-	cmd.Env = []string{"PATH=/tmp/.bin:" + os.Getenv("PATH") + ":/usr/sbin:/sbin", "HOME=/tmp/reader", "LANG=C.UTF-8"}
-	return attach(t, cmd, shell{steps: filepath.Join(folder, ".steps"), inside: "/tmp/.steps", limit: 2 * time.Minute})
+	return folder
 }
 
 // attach starts a command that prints "entered" and becomes a bash. It completes sh with that process.
@@ -85,7 +98,7 @@ func (sh *shell) run(i int, text string) error {
 }
 
 var (
-	startsBroker  = regexp.MustCompile(`\bgracchus (start|local)\b`)
+	startsBroker  = regexp.MustCompile(`\b(gracchus|go run \.) (start|local)\b`)
 	servesClients = regexp.MustCompile(`msg=ready |"msg":"ready"|The cluster is ready`)
 )
 
