@@ -71,7 +71,7 @@ var identityProperties = []property{
 	{name: "broker.rack", kind: kindString, value: null, status: effective,
 		doc: "The broker is in this rack or availability zone. Replicas of a partition are placed in different racks."},
 	{name: "inter.broker.protocol.version", kind: kindString, value: "3.9-IV0", valid: release{}, status: effective,
-		doc: "The brokers of the cluster speak the protocol of this release to each other. Gracchus supports only 3.9."},
+		doc: "The brokers of the cluster speak the protocol of this release of Kafka to each other. Gracchus supports only 3.9."},
 	{name: "controlled.shutdown.enable", kind: kindBool, value: "true", status: effective,
 		doc: "If this is true, the broker moves its leaderships to other brokers before it stops."},
 	{name: "controlled.shutdown.max.retries", kind: kindInt, value: "3", status: effective,

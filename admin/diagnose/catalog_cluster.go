@@ -123,7 +123,7 @@ var (
 		"A leader cannot read the local segment.",
 		"Check that its disk works and has room, and verify the segment with `gracchus log dump`.")
 	CheckTieredFailure = tieredChecks.add("tiered-failure", eitherLevel,
-		"A leader reports a cause that this release does not know.",
+		"A leader reports a cause that `doctor` does not know.",
 		"Read the broker's log.")
 	CheckTieredBehind = tieredChecks.add("tiered-behind", onlyWarning,
 		"A rolled segment has waited 10 minutes for its copy, although no copy fails.",
@@ -140,8 +140,8 @@ var (
 		"`__remote_log_metadata` has a shorter `retention.ms` than a tiered topic, or any `retention.bytes`.",
 		"Set both to -1.")
 	CheckTieredOff = tieredChecks.add("tiered-off", eitherLevel,
-		"A broker has tiered storage off, or its release has none. It is a failure if the broker has a replica of a tiered topic.",
-		"Upgrade such a release. Set `gracchus.remote.url`, or Kafka's settings for tiered storage, and restart the broker.")
+		"A broker has tiered storage off, or lacks it. It is a failure if the broker has a replica of a tiered topic.",
+		"Upgrade a broker that lacks it. Set `gracchus.remote.url`, or Kafka's settings for tiered storage, and restart the broker.")
 	CheckTieredDifferentStores = tieredChecks.add("tiered-different-stores", onlyWarning,
 		"Brokers name different buckets, prefixes, folders or endpoints. "+
 			"Brokers of Kafka, and endpoints from the environment, are not compared.",

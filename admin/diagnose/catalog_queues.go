@@ -39,7 +39,7 @@ var (
 			"After workers have passed them, the problem lasts for a day, or until the leader drops the queue's counters.",
 		"Send the missing jobs again. Start more workers, or raise the topic's retention.")
 	CheckQueueIgnoredSettings = queueChecks.add("queue-ignored-settings", eitherLevel,
-		"A broker of an earlier release runs, and ignores settings of a queue. "+
+		"A broker lacks the feature `queue.version`, and ignores settings of a queue. "+
 			"It is a failure if it leads one of the queue's partitions.",
 		"Upgrade the broker. If the queue must keep its order, its time to live or a pause, stop its workers until then.")
 	CheckQueuePaused = queueChecks.add("queue-paused", onlyWarning,
@@ -102,7 +102,7 @@ var (
 		"A leader has paused partitions after an error, and passes none of their records on.",
 		"Remove the cause that the message and the broker's log name. The broker goes on by itself.")
 	CheckRelayUnsupported = relayChecks.add("relay-unsupported", onlyFailure,
-		"A broker of Kafka or of an earlier release leads relay partitions. It stores records and passes none on.",
+		"A broker without relay topics, such as Kafka, leads relay partitions. It stores records and passes none on.",
 		"Upgrade the broker, or move the partitions.")
 	CheckRelayNoReport = relayChecks.add("relay-no-report", onlyWarning,
 		"A leader does not say what state its relay partitions have.",

@@ -34,7 +34,7 @@ and deletes them. A group has one of three types:
   consumer  a consumer group whose broker assigns them (group.protocol=consumer)
   share     a queue: any number of workers, which acknowledge single records
 
-Kafka 3.9 with ZooKeeper and earlier releases of Gracchus have only classic groups.
+Kafka 3.9 with ZooKeeper has only classic groups.
 
 ` + exit.Help,
 		Example: `  gracchus group list

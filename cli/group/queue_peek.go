@@ -56,7 +56,7 @@ counts these jobs. It lists at most ten keys.
 KEY is - if the job has no key, and ? if the key cannot be read. --key reads the records of all
 jobs until it has found enough, or until --timeout.
 
-If a leader does not respond, or runs an earlier release, the command lists the other
+If a leader does not respond, or cannot list jobs, the command lists the other
 partitions, and the exit code is 1.`,
 		Example: `  gracchus group peek workers
   gracchus group peek workers --state waiting,unacknowledged

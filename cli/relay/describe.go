@@ -41,7 +41,7 @@ records, although JSON has 0:
   paused       the leader has met an error
   no-leader    the partition has no leader
   no-report    the leader does not respond
-  unsupported  the leader is a broker of Kafka or of an earlier release
+  unsupported  the leader has no relay topics, such as a broker of Kafka
 
 For a topic with --dedup-window, a line below the table has the duplicates that the present
 leaders have dropped, and the number of ids that they remember.
