@@ -30,12 +30,9 @@ func TestHalfExampleGo(t *testing.T) {
 
 func TestHalfExampleJava(t *testing.T) {
 	t.Parallel()
-	jars, classes := harness.Fetch(t, "half-java")+"/*", t.TempDir()
-	harness.Run(t, 2*time.Minute, exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-Xlint:all,-path", "-Werror",
-		"-cp", jars, "-d", classes, halfPath("java", "Half.java")))
+	java := harness.CompileJava(t, "half-java", "-Xlint:all,-path", "-Werror", halfPath("java", "Half.java"))
 	// The SQLite driver unpacks its library into the temporary folder, and a crash leaves it there.
-	testHalfExample(t, "java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Djava.io.tmpdir="+t.TempDir(),
-		"-cp", classes+":"+jars, "Half")
+	testHalfExample(t, java.Command("-Djava.io.tmpdir="+t.TempDir(), "Half").Args...)
 }
 
 func TestHalfExamplePython(t *testing.T) {

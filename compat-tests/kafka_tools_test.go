@@ -5,8 +5,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
 // tools is a JVM that runs Kafka's tools and the program Logins, one after the other.
@@ -57,7 +55,7 @@ func endIdleTools() {
 
 func toolsCommand(t *testing.T) *exec.Cmd {
 	t.Helper()
-	return javaProgram(t, harness.Fetch(t, "kafka"), "KafkaTools")()
+	return javaProgram(t, "kafka", "KafkaTools")()
 }
 
 // run runs a tool and returns its output. The exit code comes last.

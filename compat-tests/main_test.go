@@ -14,7 +14,6 @@ func TestMain(m *testing.M) {
 	code := m.Run()
 	endIdleTools()
 	harness.StopShared()
-	removeCompiled()
 	os.Exit(code)
 }
 

@@ -71,8 +71,8 @@ func startSlowWorkers(t *testing.T, b *harness.Broker, client string) (output fu
 	t.Helper()
 	count := strconv.Itoa(slowWorkers)
 	if mode, ok := strings.CutPrefix(client, "java-"); ok {
-		return harness.StartProcess(t, client, exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-			"-cp", harness.Fetch(t, "clients-4")+"/*", "clients/kafka4/SlowWorkers.java", b.Addr, count, mode)).Output
+		java := harness.CompileJava(t, "clients-4", "clients/kafka4/*.java", "clients/KafkaTools.java")
+		return harness.StartProcess(t, client, java.Command("SlowWorkers", b.Addr, count, mode)).Output
 	}
 	if client == "librdkafka" {
 		return harness.StartProcess(t, client, exec.Command(harness.Fetch(t, "python"), "clients/slow_workers.py", b.Addr, count)).Output

@@ -58,14 +58,12 @@ const killedSession = "3000"
 // the Kafka 4 client.
 func javaMember(t *testing.T) func(n int, args ...string) *exec.Cmd {
 	t.Helper()
-	program := javaProgram(t, harness.Fetch(t, "kafka"), "GroupMember")
-	jars := [2]string{harness.Fetch(t, "kafka"), harness.Fetch(t, "clients-4")}
+	java3, java4 := javaProgram(t, "kafka", "GroupMember"), javaProgram(t, "clients-4", "GroupMember")
 	return func(n int, args ...string) *exec.Cmd {
-		cmd := program(args...)
-		for i, arg := range cmd.Args {
-			cmd.Args[i] = strings.ReplaceAll(arg, jars[0], jars[n%2])
+		if n%2 == 1 {
+			return java4(args...)
 		}
-		return cmd
+		return java3(args...)
 	}
 }
 

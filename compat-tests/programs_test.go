@@ -1,12 +1,9 @@
 package compat
 
 import (
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -33,73 +30,21 @@ func TestKafkaPython(t *testing.T) {
 	})
 }
 
-func TestJava3(t *testing.T) {
-	jars := harness.Fetch(t, "kafka")
-	onTargets(t, func(t *testing.T, b *harness.Broker) { runProgram(t, b, javaClient(t, jars), harness.MakeRecord) })
+func TestJava3(t *testing.T) { testJava(t, "kafka") }
+func TestJava4(t *testing.T) { testJava(t, "clients-4") }
+
+func testJava(t *testing.T, jars string) {
+	harness.Fetch(t, jars)
+	onTargets(t, func(t *testing.T, b *harness.Broker) {
+		runProgram(t, b, javaProgram(t, jars, "JavaClient")(), harness.MakeRecord)
+	})
 }
 
-func TestJava4(t *testing.T) {
-	jars := harness.Fetch(t, "clients-4")
-	onTargets(t, func(t *testing.T, b *harness.Broker) { runProgram(t, b, javaClient(t, jars), harness.MakeRecord) })
-}
-
-func javaClient(t *testing.T, jars string) *exec.Cmd {
-	t.Helper()
-	return javaProgram(t, jars, "JavaClient")()
-}
-
-// javaProgram returns a function that creates commands for a program in clients/.
+// javaProgram returns a function that creates commands for a program in clients/, with jars of scripts/fetch.
 func javaProgram(t *testing.T, jars, class string) func(args ...string) *exec.Cmd {
 	t.Helper()
-	classes := javaClasses(t, jars)
-	if jars == harness.Fetch(t, "kafka") { // the script starts it with an archive of the classes
-		return func(args ...string) *exec.Cmd {
-			cmd := harness.Kafka(t, append([]string{"tool", class}, args...)...)
-			cmd.Env = append(os.Environ(), "MORE_CLASSES="+classes)
-			return cmd
-		}
-	}
-	log4j := filepath.Join(harness.Repository(), "scripts", "lib", "log4j.properties")
-	return func(args ...string) *exec.Cmd {
-		return exec.Command("java", append([]string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dgracchus.log.level=WARN",
-			"-Dlog4j.configuration=file:" + log4j, "-cp", classes + ":" + jars + "/*", class}, args...)...)
-	}
-}
-
-// compiled has the folders with compiled classes, by jars. TestMain removes them.
-var compiled struct {
-	mu      sync.Mutex
-	folders map[string]string
-}
-
-// javaClasses compiles the programs in clients/ once for all tests of the process.
-func javaClasses(t *testing.T, jars string) string {
-	t.Helper()
-	compiled.mu.Lock()
-	defer compiled.mu.Unlock()
-	if folder, ok := compiled.folders[jars]; ok {
-		return folder
-	}
-	folder, err := os.MkdirTemp("", "gracchus-clients-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	sources, err := filepath.Glob("clients/*.java")
-	if err != nil {
-		t.Fatal(err)
-	}
-	harness.Run(t, 2*time.Minute, exec.Command("javac", append([]string{"-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", jars + "/*", "-d", folder}, sources...)...))
-	if compiled.folders == nil {
-		compiled.folders = map[string]string{}
-	}
-	compiled.folders[jars] = folder
-	return folder
-}
-
-func removeCompiled() {
-	for _, folder := range compiled.folders {
-		os.RemoveAll(folder)
-	}
+	java := harness.CompileJava(t, jars, "clients/*.java")
+	return func(args ...string) *exec.Cmd { return java.Command(append([]string{class}, args...)...) }
 }
 
 func runProgram(t *testing.T, b *harness.Broker, cmd *exec.Cmd, written func(i int) harness.Record) {

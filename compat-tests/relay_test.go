@@ -24,8 +24,8 @@ func TestRelayClients(t *testing.T) {
 	t.Parallel()
 	programs := []relayClient{
 		relayKcat(t), relayPython(t, "librdkafka"), relayPython(t, "kafka-python"),
-		relayProgram("Java3", javaProgram(t, harness.Fetch(t, "kafka"), "RelayClient")),
-		relayProgram("Java4", javaProgram(t, harness.Fetch(t, "clients-4"), "RelayClient")),
+		relayProgram("Java3", javaProgram(t, "kafka", "RelayClient")),
+		relayProgram("Java4", javaProgram(t, "clients-4", "RelayClient")),
 	}
 	libraries := []relayClient{relayFranz, relaySarama}
 	b := harness.StartGracchus(t, harness.Options{Properties: []string{"transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1"}})

@@ -25,10 +25,8 @@ func TestSlowWorkerGo(t *testing.T) {
 // The Java and Python workers use the libraries of examples/half, which has the same versions.
 func TestSlowWorkerJava(t *testing.T) {
 	t.Parallel()
-	jars, classes := harness.Fetch(t, "half-java")+"/*", t.TempDir()
-	harness.Run(t, 2*time.Minute, exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-Xlint:all,-path", "-Werror",
-		"-cp", jars, "-d", classes, workerPath("java", "Worker.java")))
-	testSlowWorker(t, "timed", "java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", classes+":"+jars, "Worker")
+	java := harness.CompileJava(t, "half-java", "-Xlint:all,-path", "-Werror", workerPath("java", "Worker.java"))
+	testSlowWorker(t, "timed", java.Command("Worker").Args...)
 }
 
 func TestSlowWorkerPython(t *testing.T) {

@@ -28,7 +28,6 @@ func TestMain(m *testing.M) {
 		return
 	}
 	code := m.Run()
-	os.RemoveAll(javaClasses.folder)
 	harness.StopShared()
 	os.Exit(code)
 }

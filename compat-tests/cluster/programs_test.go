@@ -4,12 +4,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
@@ -145,28 +142,8 @@ func stopMembers(t *testing.T, members ...*member) {
 // state returns what the journal said about the member when it was last read.
 func (m *member) state() *memberState { return m.program.journal.group(m.group).member(m.name) }
 
-// javaClasses is the folder with the compiled programs. TestMain removes it.
-var javaClasses struct {
-	sync.Mutex
-	folder string
-}
-
 // java returns the command for a program in clients/, with jars from scripts/fetch.
 func java(t *testing.T, jars, class string) *exec.Cmd {
 	t.Helper()
-	javaClasses.Lock()
-	defer javaClasses.Unlock()
-	if javaClasses.folder == "" {
-		folder, err := os.MkdirTemp("", "gracchus-clients-")
-		if err != nil {
-			t.Fatal(err)
-		}
-		harness.Run(t, 5*time.Minute, exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", harness.Fetch(t, "clients-4")+"/*",
-			"-d", folder, "../clients/kafka4/Members.java", "../clients/kafka4/Arrivals.java",
-			"../clients/kafka4/Transfers.java", "../clients/KafkaTools.java"))
-		javaClasses.folder = folder
-	}
-	return exec.Command("java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dgracchus.log.level=WARN",
-		"-Dlog4j.configuration=file:"+filepath.Join(harness.Repository(), "scripts", "lib", "log4j.properties"),
-		"-cp", javaClasses.folder+":"+filepath.Join(harness.Fetch(t, jars), "*"), class)
+	return harness.CompileJava(t, jars, "../clients/kafka4/*.java", "../clients/KafkaTools.java").Command(class)
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -50,6 +49,7 @@ type jvm struct {
 type jvms struct {
 	t    *testing.T // the JVMs end with this test
 	dir  string
+	java harness.Java
 	args []string
 
 	mu   sync.Mutex
@@ -57,16 +57,10 @@ type jvms struct {
 }
 
 // newJVMs compiles the Java classes.
-func newJVMs(t *testing.T, jars string) *jvms {
+func newJVMs(t *testing.T) *jvms {
 	t.Helper()
+	java := harness.CompileJava(t, "kafka-tests", "-Xlint:all,-path,-classfile", "-Werror", "java/*.java")
 	dir := t.TempDir()
-	sources, err := filepath.Glob("java/*.java")
-	if err != nil {
-		t.Fatal(err)
-	}
-	classPath := dir + ":" + filepath.Join(jars, "*")
-	harness.Run(t, 10*time.Minute, exec.Command("javac", append([]string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-proc:none",
-		"-Xlint:all,-path,-classfile", "-Werror", "-cp", classPath, "-d", dir}, sources...)...))
 
 	// With this file, Java asks no name server, and localhost has one address.
 	host, _ := os.Hostname()
@@ -78,9 +72,10 @@ func newJVMs(t *testing.T, jars string) *jvms {
 	if level == "" {
 		level = "off"
 	}
-	return &jvms{t: t, dir: dir, args: []string{"-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Djava.io.tmpdir=" + dir,
+	return &jvms{t: t, dir: dir, java: java, args: []string{"-Xmx1g", "-Djava.io.tmpdir=" + dir,
 		"-Djdk.net.hosts.file=" + hosts, "-Dorg.slf4j.simpleLogger.defaultLogLevel=" + level, "-Dorg.slf4j.simpleLogger.showDateTime=true",
-		"-cp", classPath, "org.apache.kafka.common.test.junit.Runner"}}
+		"-cp", java.Classes + ":" + java.Jars + "/*", // our classes come first, because one replaces a class of Kafka
+		"org.apache.kafka.common.test.junit.Runner"}}
 }
 
 // run carries out an order, with a cluster of its own.
@@ -113,7 +108,7 @@ func (p *jvms) take(t harness.TB) *jvm {
 	}
 	p.mu.Unlock()
 
-	cmd := exec.Command("java", p.args...)
+	cmd := p.java.Command(p.args...)
 	cmd.Dir = p.dir
 	input, err := cmd.StdinPipe()
 	if err != nil {

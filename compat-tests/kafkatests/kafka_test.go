@@ -44,7 +44,7 @@ func TestKafka(t *testing.T) {
 	}
 	jars := harness.Fetch(t, "kafka-tests")
 	harness.Binary(t)
-	s := &suite{jvms: newJVMs(t, jars), known: known, attempts: harness.FromEnvironment(t, "KAFKA_TESTS_ATTEMPTS", 3), verdicts: map[verdict][]string{}}
+	s := &suite{jvms: newJVMs(t), known: known, attempts: harness.FromEnvironment(t, "KAFKA_TESTS_ATTEMPTS", 3), verdicts: map[verdict][]string{}}
 	t.Cleanup(func() { s.report(t) })
 	for _, class := range classes(t, jars) {
 		t.Run(strings.ReplaceAll(class[strings.LastIndex(class, ".")+1:], "$", "."), func(t *testing.T) {

@@ -54,7 +54,8 @@ zookeeper_serves() {
 # The JVM for tests starts fast and needs little memory. The JVM for measurements has the
 # settings of Kafka's own start scripts for a broker with 1 GiB.
 # shellcheck disable=SC2034 # used by those who source this
-jvm_for_tests=(-XX:+UseSerialGC -XX:TieredStopAtLevel=1)
+jvm_for_tests=(-XX:+UseSerialGC -Xmn32m -XX:TieredStopAtLevel=1 -XX:-UsePerfData
+  -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote)
 # shellcheck disable=SC2034
 jvm_for_measurements=(-server -Xms1g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35
   -XX:+ExplicitGCInvokesConcurrent -XX:MaxInlineLevel=15)
@@ -65,27 +66,30 @@ jvm_for_measurements=(-server -Xms1g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:In
 class_archive() {
   local java
   java=$(realpath "$(type -P java)") || return 0
-  echo "$1-java-$(cksum <"${java%/bin/java}/release" 2>/dev/null | cut -d' ' -f1).jsa"
+  echo "$1-java-$(cat "${java%/bin/java}/release" "$scripts/lib/LoadClasses.java" 2>/dev/null | cksum | cut -d' ' -f1).jsa"
 }
 
 # java_run JVM LEVEL HEAP CLASS ARG... runs a class of Kafka or ZooKeeper. JVM is the name of one of
-# the arrays above. KAFKA_RELEASE is another release of Kafka than 3.9.2, see fetch. KAFKA_OPTS has
-# more options of Java, as in Kafka's own scripts, and MORE_CLASSES a folder with further classes.
-# With ARCHIVE_CLASSES=FILE, the JVM writes an archive of its loaded classes to this file when it ends.
+# the arrays above. KAFKA_RELEASE is another release of Kafka than 3.9.2, see fetch.
 java_run() {
-  local -n jvm=$1
-  local kind=$1 level=$2 heap=$3 jars archive classes=()
-  shift 3
+  local jars
   jars=$("$scripts/fetch" "kafka${KAFKA_RELEASE:+-$KAFKA_RELEASE}") || exit
+  java_with_jars "$jars" "$@"
+}
+
+# java_with_jars JARS JVM LEVEL HEAP CLASS ARG... is java_run for any folder of jars. KAFKA_OPTS has
+# more options of Java, as in Kafka's own scripts.
+java_with_jars() {
+  local -n jvm=$2
+  local jars=$1 kind=$2 level=$3 heap=$4 archive classes=()
+  shift 4
   archive=$(class_archive "$jars")
-  if [ -n "${ARCHIVE_CLASSES:-}" ]; then
-    classes=("-XX:ArchiveClassesAtExit=$ARCHIVE_CLASSES")
-  elif [ "$kind" = jvm_for_tests ] && [ -e "$archive" ]; then
+  if [ "$kind" = jvm_for_tests ] && [ -e "$archive" ]; then
     classes=("-XX:SharedArchiveFile=$archive")
   fi
   # Kafka 4 also starts Log4j 2, which logs nothing here but would complain about the file of Log4j 1.
   # shellcheck disable=SC2086 # these are several words
   exec java "${jvm[@]}" "${classes[@]}" "-Xmx$heap" ${KAFKA_OPTS:-} -Djava.awt.headless=true "-Dgracchus.log.level=$level" \
     -Dlog4j2.statusLoggerLevel=OFF -Daws.disableEc2Metadata=true \
-    "-Dlog4j.configuration=file:$scripts/lib/log4j.properties" -cp "$jars/*${MORE_CLASSES:+:$MORE_CLASSES}" "$@"
+    "-Dlog4j.configuration=file:$scripts/lib/log4j.properties" -cp "$jars/*" "$@"
 }
