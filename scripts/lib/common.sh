@@ -44,6 +44,17 @@ install_package() {
 # is_debian is false for Debian's relatives. Their packages have other names and versions.
 is_debian() { grep -qsxE 'ID="?debian"?' /etc/os-release; }
 
+# Tests and releases compile with these flags, so they share the build cache. With -trimpath, other checkouts
+# share it too. The others leave the machine code as it is, and save a quarter of the compiler's time: there
+# is no information for debuggers, and the compiler collects its garbage less often.
+go_flags="-trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=400'"
+
+# go_tool MODULE PACKAGE FOLDER builds a tool that a module in scripts pins, and prints its path. "go tool" would
+# ignore go_flags, and compile the standard library again.
+go_tool() {
+  GOFLAGS=$go_flags go -C "$scripts/$1" build -buildvcs=false -o "$3/" "$2" && echo "$3/${2##*/}"
+}
+
 # zookeeper_serves PORT checks whether the ZooKeeper at a local port serves clients.
 zookeeper_serves() {
   local answer

@@ -1,0 +1,63 @@
+# shellcheck shell=bash disable=SC2154 # scripts/test sets the variables
+# The part "checks" of scripts/test: formatters and linters.
+
+check_go() { # MODULE FLAG...
+  local module=$1 status=0
+  shift
+  go -C "$module" vet "$@" ./... || status=1
+  (cd "$module" && "$staticcheck" "$@" ./...) || status=1
+  return "$status"
+}
+
+# check_python runs ruff on the files that ruff.toml does not exclude, and mypy on those that are not tests.
+check_python() {
+  local status=0 linters python programs
+  if ! { linters=$("$scripts/fetch" linters) && python=$("$scripts/fetch" half-python); }; then
+    not_tested "the linters of Python" "this machine cannot get ruff and mypy"
+    return
+  fi
+  "$linters/ruff" check --quiet --no-cache . || status=1
+  "$linters/ruff" format --quiet --no-cache --diff . || status=1
+  mapfile -t programs < <("$linters/ruff" check --show-files . | grep '\.py$' | grep -vE '/compat-tests/|_test\.py$')
+  "$linters/mypy" --strict --no-error-summary --cache-dir "$cache/mypy" --python-executable "$python" "${programs[@]}" || status=1
+  return "$status"
+}
+
+# shell_scripts lists the files that end in .sh, or whose first line says that they are for sh or bash.
+shell_scripts() {
+  local file first
+  find scripts charts .ci .github -type f -print0 | sort -z | while IFS= read -rd '' file; do
+    read -r first <"$file"
+    if [[ $file == *.sh || $first == "# shellcheck shell="* || $first =~ ^#!.*[/\ ](ba)?sh($|\ ) ]]; then printf '%s\0' "$file"; fi
+  done
+}
+
+checks() {
+  local status=0 unformatted staticcheck templ actionlint
+  unformatted=$(gofmt -l .)
+  if [ -n "$unformatted" ]; then
+    printf 'not as gofmt has it:\n%s\n' "$unformatted"
+    status=1
+  fi
+  staticcheck=$(go_tool tools honnef.co/go/tools/cmd/staticcheck "$work") || status=1
+  check_go . || status=1
+  check_go compat-tests || status=1
+  if "$scripts/fetch" sqlite >/dev/null; then # with the system's library, the checks need not compile SQLite
+    check_go examples/half/go -tags libsqlite3 || status=1
+  else
+    not_tested "the linters on examples/half/go" "this machine cannot get SQLite" || status=1
+  fi
+  check_python || status=1
+  if ! { templ=$(go_tool tools github.com/a-h/templ/cmd/templ "$work") && "$templ" generate -check -path broker/console -log-level warn; }; then
+    echo "the Go code of the console's templates is outdated: run go generate ./broker/console"
+    status=1
+  fi
+  if (need_command shellcheck shellcheck); then
+    shell_scripts | xargs -0 shellcheck -x || status=1
+  else
+    not_tested "the linter of the scripts" "this machine cannot get shellcheck" || status=1
+  fi
+  actionlint=$(go_tool tools/actionlint github.com/rhysd/actionlint/cmd/actionlint "$work") &&
+    "$actionlint" .github/workflows/*.yml || status=1
+  return "$status"
+}
