@@ -23,6 +23,9 @@ import (
 
 // The tests with real processes, load and Kafka are in compat-tests/cluster.
 func TestMovesAndTheirRefusals(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for moves")
+	}
 	c := brokertest.Start(t, brokertest.Brokers(3), brokertest.Topic("orders", 3))
 	t.Setenv(connect.FileVariable, "")
 	t.Setenv(connect.ServersVariable, c.Addr)
@@ -155,6 +158,9 @@ func ballastMove(from, to int32) []plan.Move {
 }
 
 func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
+	if testing.Short() {
+		t.Skip("its commands wait for their timeouts")
+	}
 	_, cl := slowMoves(t)
 	var starting sync.WaitGroup
 	var errs [2]error

@@ -105,6 +105,9 @@ func awaitTopicAtSeed(t *testing.T, topic string) {
 }
 
 func TestBrokerThatRunsZooKeeper(t *testing.T) {
+	if testing.Short() {
+		t.Skip("its commands wait for their timeouts")
+	}
 	brokers := startAroundEmbedded(t, "a", "a")
 	safeToStop := func(id, status int, want string) {
 		t.Helper()
@@ -173,6 +176,9 @@ func TestPlansThatLoseARack(t *testing.T) {
 }
 
 func TestDoctorFindsLeftThrottles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for moves")
+	}
 	_, cl := slowMoves(t)
 	isQuiet := func(when string) {
 		t.Helper()

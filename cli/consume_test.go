@@ -63,6 +63,10 @@ func produceZstd(t *testing.T, records ...*kgo.Record) {
 }
 
 func TestBatchLimitOfConsume(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it reads large batches")
+	}
+	race.Skip(t, "the race detector makes its large batches slow")
 	useBroker(t)
 	shortenQuiet(t)
 	expect(t, "", "before\n", "produce", "zeros")
@@ -115,6 +119,9 @@ func (w *heapWatcher) Write(p []byte) (int, error) {
 // One response has many small batches that decompress to much, or one with a record that JSON makes six times
 // as long.
 func TestMemoryOfConsume(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it reads large batches")
+	}
 	race.Skip(t, "the race detector makes it slow")
 	useBroker(t)
 	const size, batches = 4 << 20, 32
@@ -272,6 +279,9 @@ func TestCommittedOffsetAfterTheEnd(t *testing.T) {
 
 // A partition without a leader holds up no other one, and is read when it is back.
 func TestGroupWithOfflinePartition(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for heartbeats")
+	}
 	c := brokertest.Start(t, brokertest.Brokers(3))
 	t.Setenv(connect.FileVariable, "")
 	t.Setenv(connect.ServersVariable, strings.Join(c.Addrs, ","))

@@ -83,6 +83,9 @@ func proxyAsOldBroker(client net.Conn, broker string, release *kversion.Versions
 
 // Each command names the release that it needs, and that release has the request.
 func TestCommandsWithOldBrokers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for retries")
+	}
 	c := useBroker(t)
 	expect(t, "created topic t with 1 partition and 1 replica\n", "", "topic", "create", "t")
 	expect(t, "", "a\n", "produce", "t")

@@ -155,6 +155,9 @@ func TestWhereANewQueueBegins(t *testing.T) {
 
 // The output fails in the middle of a record, blocks until Ctrl-C, or blocks for longer than the lock lasts.
 func TestQueueAcceptsOnlyWhatIsPrinted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits until a lock has expired")
+	}
 	useBroker(t, append(quickGroups, "group.share.min.record.lock.duration.ms=1000")...)
 	succeed(t, "", "group", "create-queue", "workers", "--topic", "jobs", "--retry", "1h") // what it gives back must not wait
 	expect(t, "", "a\nb\nc\nd\ne\nf\ng\n", "produce", "jobs")
@@ -198,6 +201,9 @@ func TestQueueAcceptsOnlyWhatIsPrinted(t *testing.T) {
 }
 
 func TestQueueOnThreeBrokers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for retries")
+	}
 	t.Setenv(connect.FileVariable, "")
 	kafka := brokertest.Start(t, brokertest.Brokers(3), brokertest.Topic("jobs", 3))
 	t.Setenv(connect.ServersVariable, kafka.Addr)
@@ -249,6 +255,9 @@ func failRecords(t *testing.T, group string, n int, status kgo.AckStatus) {
 }
 
 func TestDeadLetters(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for retries")
+	}
 	useBroker(t, quickGroups...)
 	refused(t, exit.Failed, "share.delivery.count.limit", "group", "create-queue", "workers", "--topic", "jobs", "--dead-letters", "--max-deliveries", "99")
 	refused(t, exit.Failed, "dlq.", "group", "create-queue", "workers", "--topic", "jobs", "--dead-letter-topic", "failed")
@@ -314,6 +323,9 @@ func TestGroupSettings(t *testing.T) {
 }
 
 func TestConsumerProtocol(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for heartbeats")
+	}
 	// The second member gets its partitions with a later heartbeat, which comes after the quiet time.
 	useBroker(t, "group.consumer.assignment.interval.ms=1500", "group.consumer.heartbeat.interval.ms=500", "group.consumer.min.heartbeat.interval.ms=500")
 	shortenQuiet(t)

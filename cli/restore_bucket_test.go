@@ -168,6 +168,9 @@ func wantOffsets(t *testing.T, got result, want string) {
 }
 
 func TestRestoreFromKafkasBucket(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for uploads")
+	}
 	bucket := kafkaBucket(t)
 	before := bucket.files("*/*/0*")
 	b := bucket.newBroker(nil)
@@ -277,6 +280,9 @@ func (b folderBucket) encryption() map[string]string {
 }
 
 func TestRestoreOfOwnBucket(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for uploads")
+	}
 	bucket := folderBucket{t, t.TempDir()}
 	b := bucket.newBroker(bucket.encryption())
 	b.start()
@@ -323,6 +329,9 @@ func TestRestoreOfOwnBucket(t *testing.T) {
 }
 
 func TestRestoreFromBucketToThreeBrokers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for uploads")
+	}
 	bucket := kafkaBucket(t)
 	zk, err := zkserver.New(zkserver.Config{}, zkserver.NewMemStore())
 	bucket.must(err)
@@ -361,6 +370,9 @@ func TestRestoreFromBucketToThreeBrokers(t *testing.T) {
 
 // The bucket is a copy, in which the remains of a deleted topic are the newest files.
 func TestRestoreOfARecreatedTopic(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for uploads")
+	}
 	bucket, remains := folderBucket{t, t.TempDir()}, t.TempDir()
 	b := bucket.newBroker(nil)
 	b.start()

@@ -10,6 +10,9 @@ import (
 )
 
 func TestRestoreFromBucketAfterALostLog(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for uploads")
+	}
 	bucket := folderBucket{t, t.TempDir()}
 	b := bucket.newBroker(nil)
 	b.start()

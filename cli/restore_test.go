@@ -352,5 +352,5 @@ func TestCommandsNameTheRestore(t *testing.T) {
 	t.Run("describe queue", func(t *testing.T) { wantParts(t, succeedLine(t, "", "group describe workers").err, waits) })
 	t.Run("consume", func(t *testing.T) { refused(t, exit.Failed, waits, "consume", "jobs", "--queue", "workers", "--exit") })
 	b.confirm("jobs")
-	expect(t, "job\n", "", "consume", "jobs", "--queue", "workers", "--exit")
+	expectDrained(t, "job\n", "consume", "jobs", "--queue", "workers")
 }

@@ -78,6 +78,9 @@ func TestConsumeEndsAlthoughItsOutputBlocks(t *testing.T) {
 
 // The coordinator cannot write when the member wants to commit and to leave. Its errors ask for a retry.
 func TestMemberEndsAlthoughItCannotCommit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("its commands wait for their timeouts")
+	}
 	t.Setenv(connect.FileVariable, "")
 	kafka := brokertest.Start(t, brokertest.Brokers(2), brokertest.Topic("jobs", 1),
 		brokertest.Property("offsets.topic.replication.factor", "2"), brokertest.Property("min.insync.replicas", "2"))

@@ -87,6 +87,9 @@ func TestTieredTopicsInFolder(t *testing.T) {
 }
 
 func TestTieredTopicsInFaultyStore(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for a slow store")
+	}
 	store := buckettest.Start(t)
 	useTieredBroker(t, "gracchus.remote.url=s3://"+buckettest.Bucket, "rsm.config.storage.s3.endpoint.url="+store.Endpoint(), "rsm.config.storage.s3.region="+buckettest.Region,
 		"rsm.config.storage.aws.access.key.id="+buckettest.AccessKeyID, "rsm.config.storage.aws.secret.access.key="+buckettest.SecretAccessKey)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/schemas/schemastest"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // open returns a client with the properties of a file for --command-config, as name=value.
@@ -121,6 +122,10 @@ func TestFraming(t *testing.T) {
 }
 
 func TestBadSchemasAndRecords(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it decodes megabytes of schemas and records")
+	}
+	race.Skip(t, "the race detector makes its large schemas and records slow")
 	const (
 		pair      = `{"type":"record","name":"P","fields":[{"name":"a","type":"int"},{"name":"b","type":["null","string"]}]}`
 		tree      = `{"type":"record","name":"T","fields":[{"name":"c","type":{"type":"array","items":"T"}}]}`
@@ -248,7 +253,7 @@ func TestBadSchemasAndRecords(t *testing.T) {
 			d := r.Decode(t.Context(), Place{}, record)
 			runtime.ReadMemStats(&after)
 			wantText(t, d, test.want)
-			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 150<<20 { // with the mock and the race detector
+			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 150<<20 { // with the mock
 				t.Errorf("it allocated %d MiB", allocated>>20)
 			}
 		})

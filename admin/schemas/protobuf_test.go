@@ -19,6 +19,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 const (
@@ -185,6 +187,7 @@ func fill(m protoreflect.Message, random *rand.Rand, depth int) {
 
 // Random records give the same JSON as with Google's library.
 func TestProtobufAgreesWithItsLibrary(t *testing.T) {
+	race.Skip(t, "it only computes, which the race detector makes slow")
 	text, fields := proto3+"enum E { Z = 0; A = 1; }", ""
 	for _, name := range strings.Fields("timestamp duration struct wrappers field_mask") {
 		text += `import "google/protobuf/` + name + `.proto";`

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf16"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
@@ -123,6 +124,7 @@ func (e *endless) Read(p []byte) (int, error) {
 }
 
 func TestReadRefusesOtherFilesEarly(t *testing.T) {
+	race.Skip(t, "it only computes, which the race detector makes slow")
 	const header = `{"kind":"gracchus-backup","format":1}` + "\n"
 	for _, c := range []struct {
 		begin, rest, want string

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -235,8 +236,11 @@ func TestBackupWhileTopicsChange(t *testing.T) {
 			}
 		}
 	}()
-	seen := 0
-	for range 300 {
+	seen, backups := 0, 300/race.Every(t)
+	if testing.Short() {
+		backups = 30
+	}
+	for range backups {
 		s := take(t, zk)
 		for _, name := range []string{"t0", "t1", "t2"} {
 			topic, config := find(s.Nodes, "/brokers/topics/"+name), find(s.Nodes, "/config/topics/"+name)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // allocated returns how many MiB the process allocates during f.
@@ -29,6 +31,7 @@ func (p replacePayload) Compress(*bytes.Buffer, []byte, ...kgo.CompressFlag) ([]
 
 // A small batch that decompresses to 1 GiB is shown as too large, and does not hide its neighbours.
 func TestHighlyCompressedBatch(t *testing.T) {
+	race.Skip(t, "the race detector makes its large batch slow")
 	c := startCluster(t)
 	c.createTopic("zeros", 1, nil)
 	var payload bytes.Buffer
@@ -43,7 +46,7 @@ func TestHighlyCompressedBatch(t *testing.T) {
 	c.produce(nil, &kgo.Record{Topic: "zeros", Value: []byte("neighbour")})
 	for _, path := range []string{"/message?topic=zeros&partition=0&offset=0", "/messages?topic=zeros&offset=0"} {
 		var page string
-		if n := allocated(func() { page = text(c.get(path, http.StatusOK)) }); n > 200 { // 95 MiB, most of it garbage of the zstd decoder, and more with the race detector
+		if n := allocated(func() { page = text(c.get(path, http.StatusOK)) }); n > 200 { // 95 MiB, most of it garbage of the zstd decoder
 			t.Errorf("%s allocates %d MiB", path, n)
 		}
 		if !strings.Contains(page, "more than 32 MiB") || !strings.Contains(page, "gracchus consume") {
@@ -55,6 +58,7 @@ func TestHighlyCompressedBatch(t *testing.T) {
 
 // The download of one header does not copy those before it.
 func TestDownloadOfLastHeader(t *testing.T) {
+	race.Skip(t, "the race detector makes its large record slow")
 	c := startCluster(t)
 	c.createTopic("headers", 1, nil)
 	headers := append(make([]kgo.RecordHeader, 400_000), kgo.RecordHeader{Key: "last", Value: []byte("found")})

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // produce sends records in one batch for each partition.
@@ -107,6 +109,7 @@ func TestBrowseMessages(t *testing.T) {
 
 // What users wrote stays text, and long or binary content can be seen in parts and saved.
 func TestContents(t *testing.T) {
+	race.Skip(t, "the race detector makes its large record slow")
 	c := startCluster(t)
 	size := "67108864"
 	c.createTopic("files", 1, map[string]*string{"max.message.bytes": &size})

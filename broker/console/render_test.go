@@ -11,11 +11,14 @@ import (
 	"testing"
 
 	"github.com/a-h/templ"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // Text of users stays text on every page and in every place: whatever it is, the page has the same tags
 // with the same attributes, and no link runs a script.
 func TestTextStaysText(t *testing.T) {
+	race.Skip(t, "it only computes, which the race detector makes slow")
 	for _, yes := range []bool{true, false} {
 		usual := everyPage(t, "x", yes)
 		for _, text := range []string{`"'><script>alert(1)</script>`, `' onclick=alert(1) "`, "&#34;&gt;", "javascript:alert(1)", " JavaScript:alert(1)"} {

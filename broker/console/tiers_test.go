@@ -59,6 +59,9 @@ func TestTieredPages(t *testing.T) {
 
 // A store that fails must not look like the end of the log.
 func TestTieredReadsFail(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it simulates minutes of retries for each fault")
+	}
 	for fault, cause := range map[buckettest.Fault]string{
 		buckettest.Hang: "is not available", buckettest.Denied: "refuses access", buckettest.Missing: "is missing", buckettest.Damaged: "is damaged",
 	} {

@@ -74,6 +74,9 @@ func TestUnreadResponsesAreShed(t *testing.T) {
 
 // A slow client that reads its response stays connected.
 func TestSlowResponsesAreNotShed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for a slow client")
+	}
 	const size = 16 << 20 // more than sockets hold
 	large := Route{Key: protocol.Metadata, Max: 4, Handle: func(_ context.Context, r *Request) error {
 		p := r.NewResponse()

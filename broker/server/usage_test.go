@@ -178,6 +178,9 @@ type osRange struct{ *os.File }
 func (f osRange) OSFile() *os.File { return f.File }
 
 func TestConnectionRates(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for the quota")
+	}
 	rates := quota.NewConnections(quota.Window{})
 	if err := rates.SetAddress(quota.Named("127.0.0.1"), map[string]string{"connection_creation_rate": "1"}); err != nil {
 		t.Fatal(err)

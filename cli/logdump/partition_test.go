@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // logDir is a log directory with the partition orders-0. That has three segments of two records with keys.
@@ -77,6 +79,7 @@ func (l logDir) link(path string) string {
 }
 
 func TestWhatIsMissingFromALog(t *testing.T) {
+	race.Skip(t, "it only computes, which the race detector makes slow")
 	garbage := []byte(strings.Repeat("garbage ", 20))
 	for name, tt := range map[string]struct {
 		change func(l logDir)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // largeCluster is one broker with an authorizer, whose znodes the tests make large.
@@ -120,6 +121,10 @@ func onEachZooKeeper(t *testing.T, test func(*largeCluster)) {
 
 // The names of these ACL resources and quotas take more than 4 MiB each in a response of ZooKeeper.
 func TestLongListsAreReadAgain(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes megabytes to ZooKeeper")
+	}
+	race.Skip(t, "the race detector makes its large znodes slow")
 	onEachZooKeeper(t, func(c *largeCluster) {
 		names := numbered("%015000d", 290)
 		c.run(func(admin *kadm.Client) {
@@ -175,6 +180,10 @@ func TestLimitOfOneZnodeIsNamed(t *testing.T) {
 
 // -Djute.maxbuffer raises the limit. What it has let in stays usable without it.
 func TestJuteMaxBuffer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes megabytes to ZooKeeper")
+	}
+	race.Skip(t, "the race detector makes its large znodes slow")
 	c := newLargeCluster(t, "embedded")
 	users := numbered("User:%01000d", 4500)
 	t.Setenv("KAFKA_OPTS", "-Djute.maxbuffer=0x800000")

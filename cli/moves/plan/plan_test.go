@@ -325,6 +325,9 @@ func eachLargePlan(do func(name string, plan func() (Plan, error))) {
 }
 
 func TestTenThousandPartitionsTakeUnderASecond(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it plans for large clusters")
+	}
 	if race.Enabled {
 		t.Skip("the race detector makes it many times slower")
 	}
