@@ -55,7 +55,7 @@ func aclsPair(b *bench, subjects []string, producing, consuming *Cell) error {
 		return err
 	}
 	l := load{record: 1 << 10, batch: smallBatch, codec: "none", acks: "all", bytes: min(b.scale.smallBatches, aclTurn)}
-	release, err := backFreeMemory(int64(len(subjects)*b.scale.short)*l.bytes + spare)
+	release, err := backFreeMemory(int64(len(subjects)*b.scale.short)*l.bytes + b.scale.spare)
 	if err != nil {
 		return err
 	}

@@ -30,6 +30,7 @@ var mayBeZero = []string{
 
 // TestAllScenarios runs every scenario at the smallest scale, without Kafka.
 func TestAllScenarios(t *testing.T) {
+	harness.Fetch(t, "kafka") // the clusters use Apache ZooKeeper
 	c := command{scale: scales()["tiny"], scenarios: scenarios(), withoutKafka: true}
 	var out bytes.Buffer
 	r, kept := &Results{}, 0

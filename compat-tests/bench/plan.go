@@ -59,6 +59,9 @@ type scale struct {
 	tieredRounds   int // of uploads, remote reads, and starts with remote segments
 
 	restartEvery time.Duration // the time for each broker in a rolling restart, at least
+
+	spare       int64 // bytes of free memory that a turn needs besides its files, because the client and Kafka grow, too
+	busyMachine bool  // other programs may leave no processor idle
 }
 
 // scales returns the scales by name. tiny only checks that the benchmark works.
@@ -74,7 +77,7 @@ func scales() map[string]scale {
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 3 * time.Second,
 			backlog: 400e6, grownTopics: 10, longIdle: 30 * time.Second, remoteSegments: 1e5, tieredRounds: 7,
-			restartEvery: 15 * time.Second, periodic: 15 * time.Second,
+			restartEvery: 15 * time.Second, periodic: 15 * time.Second, spare: 256 << 20,
 		},
 		"full": {
 			name: "full", rounds: 5, warmUp: 20 * time.Minute, every: 1, heat: 200e6, smallBatches: 150e6, largeBatches: 600e6, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
@@ -86,7 +89,7 @@ func scales() map[string]scale {
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 4 * time.Second,
 			backlog: 1e9, grownTopics: 10, longIdle: time.Minute, remoteSegments: 1e5, tieredRounds: 7,
-			restartEvery: 15 * time.Second, periodic: 15 * time.Second,
+			restartEvery: 15 * time.Second, periodic: 15 * time.Second, spare: 256 << 20,
 		},
 		"tiny": {
 			name: "tiny", rounds: 1, every: 5, heat: 1e6, smallBatches: 1e6, largeBatches: 3e6, short: 1, latency: 200 * time.Millisecond, idle: 100 * time.Millisecond,
@@ -98,7 +101,7 @@ func scales() map[string]scale {
 			queuedMessages: 50, longBacklog: 2000,
 			clients: 20, crowd: time.Millisecond, diskless: true,
 			backlog: 3e6, grownTopics: 1, longIdle: 10 * time.Millisecond, remoteSegments: 100, tieredRounds: 1,
-			periodic: 100 * time.Millisecond,
+			periodic: 100 * time.Millisecond, busyMachine: true,
 		},
 	}
 }

@@ -80,13 +80,9 @@ func produceScenario(b *bench) error {
 // smallBatch is the size of the smaller batches in bytes.
 const smallBatch = 16 << 10
 
-// spare is the free memory needed in addition to the size of the written files, in bytes. The
-// client and Kafka grow, too.
-const spare = 256 << 20
-
 // measureBytes adds a cell whose turns write up to so many bytes, and delete them again.
 func measureBytes(b *bench, name string, written int64, turns []turn) error {
-	release, err := backFreeMemory(2*written + spare) // the floor keeps its file until its next turn
+	release, err := backFreeMemory(2*written + b.scale.spare) // the floor keeps its file until its next turn
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,8 @@ type queue struct {
 	pids    []int
 	payload [][]byte
 	opened  time.Time
-	slack   int // by how many messages the broker's count of waiting messages may be wrong
+	spare   int64 // as in the scale
+	slack   int   // by how many messages the broker's count of waiting messages may be wrong
 
 	slots chan slot
 	stock chan struct{} // with a backlog: one for each message that a worker may take
@@ -78,7 +79,7 @@ type queue struct {
 // newQueue fills a queue with the backlog of the load. It closes the clients if it fails.
 func newQueue(b *bench, clients queueClients, l queueLoad, pids ...int) (*queue, error) {
 	q := &queue{
-		queueClients: clients, load: l, pids: pids, payload: b.payload.values(messageBytes), opened: time.Now(),
+		queueClients: clients, load: l, pids: pids, payload: b.payload.values(messageBytes), opened: time.Now(), spare: b.scale.spare,
 		slots: make(chan slot, l.messages+4*queueWindow), stock: make(chan struct{}, l.messages+4*queueWindow),
 	}
 	for i := range queueWindow {
@@ -120,7 +121,7 @@ func (q *queue) sendNext(ctx context.Context, sender int, s slot, n int) error {
 // turn measures the messages of one turn.
 func (q *queue) turn() (Values, error) {
 	written := int64(q.load.messages) * messageBytes
-	release, err := backFreeMemory(2*written + min(spare, 50*written))
+	release, err := backFreeMemory(2*written + min(q.spare, 50*written))
 	if err != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ func dedupOnce(b *bench, ids int) (Values, error) {
 	if err != nil {
 		return nil, err
 	}
-	release, err := backFreeMemory(int64(ids)*bytesPerID + spare)
+	release, err := backFreeMemory(int64(ids)*bytesPerID + b.scale.spare)
 	if err != nil {
 		return nil, err
 	}

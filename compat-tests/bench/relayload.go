@@ -153,7 +153,7 @@ func relayOnce(b *bench, c cluster, l relayLoad) (Values, error) {
 
 // relayTurn sends the load, and receives it from each target.
 func relayTurn(b *bench, c cluster, topics relayTopics, l relayLoad) (Values, error) {
-	release, err := backFreeMemory(int64(2+l.targets)*int64(l.messages)*messageBytes + spare)
+	release, err := backFreeMemory(int64(2+l.targets)*int64(l.messages)*messageBytes + b.scale.spare)
 	if err != nil {
 		return nil, err
 	}

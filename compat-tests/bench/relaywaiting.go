@@ -70,7 +70,7 @@ func waitingOnce(b *bench, subject string, timers int) (Values, error) {
 	if err != nil {
 		return nil, err
 	}
-	release, err := backFreeMemory(int64(timers)*bytesPerTimer + spare)
+	release, err := backFreeMemory(int64(timers)*bytesPerTimer + b.scale.spare)
 	if err != nil {
 		return nil, err
 	}

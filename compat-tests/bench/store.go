@@ -54,6 +54,9 @@ func startStore(b *bench) (*store, error) {
 	}
 	s := &store{Store: harness.Store{Bucket: buckettest.Bucket}}
 	cmd := exec.Command("chrt", "--idle", "0", self, storeCommand)
+	if b.scale.busyMachine {
+		cmd = exec.Command(self, storeCommand)
+	}
 	cmd.Env = append(os.Environ(), "GODEBUG=madvdontneed=0") // it keeps its memory, for the reason at backFreeMemory
 	cmd.Stderr = os.Stderr
 	if s.in, err = cmd.StdinPipe(); err != nil {
