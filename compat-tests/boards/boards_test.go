@@ -39,6 +39,7 @@ const (
 // TestBoards evaluates all panels in testdata/panels.txt while clients use a cluster. To check other
 // boards, too, export them from Grafana as JSON into a folder, and set GRAFANA_BOARDS to it.
 func TestBoards(t *testing.T) {
+	harness.Fetch(t, "prometheus")
 	panels := append(ownPanels(t), guideAlerts(t)...)
 	if folder := os.Getenv("GRAFANA_BOARDS"); folder != "" {
 		panels = append(panels, grafanaPanels(t, folder)...)

@@ -17,6 +17,7 @@ import (
 )
 
 func TestActions(t *testing.T) {
+	harness.Fetch(t, "chromium")
 	address := fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t))
 	broker := harness.StartGracchus(t, harness.Options{Properties: []string{"metrics.listener=" + address, "metrics.listener.console.actions=true"}})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -36,6 +36,7 @@ func (b *tab) testLagInSight(t *testing.T) {
 
 // The console of one broker shows what the others know.
 func TestConsoleOfCluster(t *testing.T) {
+	harness.Fetch(t, "chromium")
 	c := harness.StartCluster(t, harness.ClusterOptions{Embedded: true, Metrics: true, Session: 20 * time.Second})
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...))
 	if err != nil {

@@ -6,9 +6,12 @@ import (
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
 func TestConsole(t *testing.T) {
+	harness.Fetch(t, "chromium")
 	console := startBroker(t)
 	b := openBrowser(t, console)
 	t.Run("queue", func(t *testing.T) { b.testQueue(t) }) // it waits for the plots, which the pictures should have

@@ -17,6 +17,7 @@ import (
 // TestPicture takes the README's picture of the console. It saves the picture if SCREENSHOTS names a
 // folder, as scripts/screenshot does.
 func TestPicture(t *testing.T) {
+	harness.Fetch(t, "chromium")
 	address := fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t))
 	broker := harness.StartGracchus(t, harness.Options{Properties: []string{"metrics.listener=" + address, "num.partitions=3"}})
 	client, err := kgo.NewClient(kgo.SeedBrokers(broker.Addr), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"))

@@ -45,6 +45,7 @@ func startRegistry(t *testing.T) (address string, records map[string][]byte) {
 }
 
 func TestMessagesWithSchemas(t *testing.T) {
+	harness.Fetch(t, "chromium")
 	registry, records := startRegistry(t)
 	address := fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t))
 	broker := harness.StartGracchus(t, harness.Options{Properties: []string{

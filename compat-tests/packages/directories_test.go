@@ -14,17 +14,15 @@ import (
 
 // TestArchive starts the program of the archive with its server.properties, as a normal user.
 func TestArchive(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this needs root, to become another user")
-	}
-	const nobody = 65534
 	dir := t.TempDir()
-	const unpack = `chmod 755 .. && tar -xzf "$1"/*.tar.gz --strip-components 1 && chown -R "$2" .`
-	cmd := exec.Command("sh", "-ec", unpack, "sh", release(t, "1.0.0", "archives"), fmt.Sprint(nobody))
-	cmd.Dir = dir
-	harness.Run(t, limit, cmd)
-	cmd = exec.Command("setpriv", fmt.Sprint("--reuid=", nobody), fmt.Sprint("--regid=", nobody), "--clear-groups",
-		"./gracchus", "start", "server.properties", "--override", "listeners=PLAINTEXT://127.0.0.1:0", "--override", "metrics.listener=off")
+	shell(t, limit, dir, `tar -xzf "$DIST"/*.tar.gz --strip-components 1`, "DIST="+release(t, "1.0.0", "archives"))
+	start := strings.Fields("./gracchus start server.properties --override listeners=PLAINTEXT://127.0.0.1:0 --override metrics.listener=off")
+	if os.Geteuid() == 0 {
+		const nobody = "65534"
+		shell(t, limit, dir, "chmod 755 .. && chown -R "+nobody+" .")
+		start = append([]string{"setpriv", "--reuid=" + nobody, "--regid=" + nobody, "--clear-groups"}, start...)
+	}
+	cmd := exec.Command(start[0], start[1:]...)
 	cmd.Dir = dir
 	p := harness.StartProcess(t, "gracchus", cmd)
 	p.WaitFor(" msg=ready ", limit)
@@ -35,9 +33,7 @@ func TestArchive(t *testing.T) {
 
 // TestPrivateTmp mounts /var/tmp as systemd does for a service with PrivateTmp=yes.
 func TestPrivateTmp(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this needs root, for mounts of its own")
-	}
+	needNamespaces(t)
 	private := filepath.Join(t.TempDir(), "systemd-private-1f-gracchus.service-AbC", "tmp")
 	const service = `mkdir -p "$1" && mount --bind "$1" /var/tmp &&
 		SYSTEMD_EXEC_PID=$$ exec "$2" start --override log.dirs=/var/tmp/kafka-logs --override listeners=PLAINTEXT://127.0.0.1:0 --override metrics.listener=off`

@@ -24,7 +24,8 @@ func shell(t *testing.T, limit time.Duration, dir, commands string, env ...strin
 func TestInstallWithGo(t *testing.T) {
 	bin := t.TempDir()
 	commands := harness.Page(t, "docs/start/install.md").Blocks("TestInstallWithGo")
-	said := shell(t, 5*time.Minute, harness.Repository(), strings.Join(commands, "\n")+"\ncommand -v gracchus",
+	const faster = `export GOFLAGS="$(go env GOFLAGS) -ldflags=-w"` + "\n" // no debug information
+	said := shell(t, buildLimit, harness.Repository(), faster+strings.Join(commands, "\n")+"\ncommand -v gracchus",
 		"GOBIN="+bin, "PATH="+bin+":"+os.Getenv("PATH"))
 	if !strings.HasSuffix(said, filepath.Join(bin, "gracchus")+"\n") {
 		t.Errorf("the commands ran another program than the one that they installed:\n%s", said)

@@ -1,11 +1,12 @@
 // Package packages tests what scripts/release builds: the Debian package in a fresh Debian, and the
-// container image without a container engine. It needs root.
+// container image without a container engine. Most tests need root.
 package packages
 
 import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,16 +16,42 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
+// buildLimit is the time limit of a build, also with empty caches on a busy machine.
+const buildLimit = 20 * time.Minute
+
+// needClone skips the test unless git can read the repository. A release has the name and the time of its commit.
+func needClone(t *testing.T) {
+	t.Helper()
+	if exec.Command("git", "-C", harness.Repository(), "rev-parse", "HEAD").Run() != nil {
+		t.Skip("this needs git, and a clone that it can read")
+	}
+}
+
+// needNamespaces skips the test unless it may have its own mounts, network and processes.
+func needNamespaces(t *testing.T) {
+	t.Helper()
+	if os.Geteuid() != 0 || exec.Command("unshare", "--mount", "--net", "--pid", "--fork", "true").Run() != nil {
+		t.Skip("this needs root with the right to create namespaces")
+	}
+}
+
+// cgo returns the CGO_ENABLED of the tests. A release with the same value compiles nothing again.
+func cgo(t *testing.T) string {
+	t.Helper()
+	return strings.TrimSpace(harness.Run(t, time.Minute, exec.Command("go", "env", "CGO_ENABLED")))
+}
+
 // release builds parts of a release and returns the folder that has them.
 func release(t *testing.T, version string, parts ...string) string {
 	t.Helper()
+	needClone(t)
 	cmd := exec.Command(filepath.Join(harness.Repository(), "scripts", "release"), append([]string{version}, parts...)...)
 	dist := t.TempDir()
 	cmd.Env = append(os.Environ(), "PLATFORMS=linux-"+runtime.GOARCH, "DIST="+dist)
 	if !slices.Contains(parts, "images") { // they have no C library
-		cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
+		cmd.Env = append(cmd.Env, "CGO_ENABLED="+cgo(t))
 	}
-	harness.Run(t, 5*time.Minute, cmd)
+	harness.Run(t, buildLimit, cmd)
 	return dist
 }
 
@@ -32,9 +59,6 @@ func release(t *testing.T, version string, parts ...string) string {
 // them end with the script. user is its number. The test fails unless the last line is "done".
 func run(t *testing.T, root, user, script string) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("this needs root, to change the root folder")
-	}
 	content, err := os.ReadFile(filepath.Join("testdata", script))
 	if err != nil {
 		t.Fatal(err)
@@ -52,6 +76,8 @@ func run(t *testing.T, root, user, script string) {
 // debian returns the folder of a fresh Debian. kind is debian or debian-systemd.
 func debian(t *testing.T, kind string) string {
 	t.Helper()
+	needNamespaces(t)
+	harness.Fetch(t, "ip")
 	root := t.TempDir()
 	harness.Run(t, time.Minute, exec.Command("tar", "-xf", harness.Fetch(t, kind), "-C", root))
 	return root
@@ -101,12 +127,20 @@ func TestService(t *testing.T) {
 
 // TestImage starts the files of the container image as tools for tests start Kafka's images.
 func TestImage(t *testing.T) {
+	needNamespaces(t)
+	if system, _ := os.ReadFile("/etc/os-release"); !regexp.MustCompile(`(?m)^ID="?debian"?$`).Match(system) {
+		t.Skip("this needs Debian, whose packages have the files of the image")
+	}
+	harness.Fetch(t, "ip")
 	context, root := filepath.Join(t.TempDir(), "context"), t.TempDir()
 	program := filepath.Join(t.TempDir(), "gracchus")
-	// The image has no C library.
-	build := exec.Command("go", "build", "-ldflags", "-linkmode=external -extldflags=-static", "-o", program, ".")
+	flags := "-s -w"
+	if cgo(t) == "1" { // the image has no C library
+		flags += " -linkmode=external -extldflags=-static"
+	}
+	build := exec.Command("go", "build", "-ldflags", flags, "-o", program, ".")
 	build.Dir = harness.Repository()
-	harness.Run(t, 5*time.Minute, build)
+	harness.Run(t, buildLimit, build)
 	harness.Run(t, 2*time.Minute, exec.Command(filepath.Join(harness.Repository(), "scripts", "lib", "image-files"), runtime.GOARCH, program, context))
 	harness.Run(t, time.Minute, exec.Command("cp", "-a", context+"/system/.", root))
 	harness.Run(t, time.Minute, exec.Command("sh", "-ec", `chown -R 1000:0 "$1/user" && cp -a "$1/user/." "$2" && chown 0 "$2" "$2/etc" "$2/home" "$2/var" "$2/var/lib" &&

@@ -17,17 +17,18 @@ import (
 // as a real release does.
 func TestSameBytes(t *testing.T) {
 	const version = "1.2.0-rc1"
+	needClone(t)
 	t.Setenv("PATH", filepath.Dir(harness.Fetch(t, "helm"))+":"+os.Getenv("PATH"))
-	parts, cgo, wantFiles := "archives chart", "1", 2
+	parts, withC, wantFiles := "archives chart", cgo(t), 2
 	if harness.FromEnvironment(t, "RELEASE_ALL", 0) > 0 {
-		parts, cgo, wantFiles = parts+" packages images", "0", 5
+		parts, withC, wantFiles = parts+" packages images", "0", 5
 	}
 	folder := t.TempDir()
 	shell := func(script string) string {
 		t.Helper()
 		cmd := exec.Command("bash", "-euo", "pipefail", "-c", script)
 		cmd.Dir = folder
-		cmd.Env = append(os.Environ(), "REPOSITORY="+harness.Repository(), "PLATFORMS=linux-"+runtime.GOARCH, "CGO_ENABLED="+cgo,
+		cmd.Env = append(os.Environ(), "REPOSITORY="+harness.Repository(), "PLATFORMS=linux-"+runtime.GOARCH, "CGO_ENABLED="+withC,
 			"version="+version, "parts="+parts)
 		return harness.Run(t, 30*time.Minute, cmd)
 	}
