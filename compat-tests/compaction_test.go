@@ -36,7 +36,7 @@ func TestTakeOverCompaction(t *testing.T) {
 			ZooKeeper: zookeeper,
 			Dirs:      []string{filepath.Join(dir, name)},
 			Properties: []string{
-				"zookeeper.session.timeout.ms=6000", "log.cleaner.backoff.ms=100", "log.segment.delete.delay.ms=1000",
+				"log.cleaner.backoff.ms=100", "log.segment.delete.delay.ms=1000",
 				// Test batches that are larger than the buffer, and more keys than fit into one
 				// pass.
 				"log.cleaner.io.buffer.size=20000", "log.cleaner.dedupe.buffer.size=1100000",

@@ -10,9 +10,11 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
+// franz returns a client that refreshes its metadata soon. By default, it would wait 5 s for a new topic or leader.
 func franz(t *testing.T, b *harness.Broker, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner())}, opts...)...)
+	common := []kgo.Opt{kgo.SeedBrokers(b.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(200 * time.Millisecond)}
+	client, err := kgo.NewClient(append(common, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 // Gracchus, and compares the output. Both brokers have the same groups. At the end Kafka's
 // DumpLogSegments must find the same records in both __consumer_offsets.
 func TestConsumerGroupCommand(t *testing.T) {
+	t.Parallel()
 	tools := startTools(t)
 	o := harness.Options{Properties: []string{"offsets.topic.num.partitions=1"}}
 	kafka := o

@@ -17,10 +17,11 @@ func TestKafka4ConfiguresGroups(t *testing.T) {
 	t.Parallel()
 	b := harness.StartGracchus(t, harness.Options{})
 	createTopic(t, b, "paged", 5, nil)
+	jvm := &tools{t, startAnswering(t, harness.CompileJava(t, "kafka-4.3", "clients/kafka4/*.java", "clients/KafkaTools.java").Command("KafkaTools"))}
 	tool := func(class, args string, want ...string) {
 		t.Helper()
-		out := harness.Run(t, 3*time.Minute, harness.Kafka4(t, append([]string{"tool", class, "--bootstrap-server", b.Addr}, strings.Fields(args)...)...))
-		for _, part := range want {
+		out := jvm.run(class, append([]string{"--bootstrap-server", b.Addr}, strings.Fields(args)...)...)
+		for _, part := range append(want, "\nEND 0\n") {
 			if !strings.Contains(out, part) {
 				t.Errorf("%s %s does not print %q:\n%s", class, args, part, out)
 			}

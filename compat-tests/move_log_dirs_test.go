@@ -108,7 +108,7 @@ func TestTakeOverMoves(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			o := harness.Options{ZooKeeper: harness.ZooKeeper(t), Dirs: []string{filepath.Join(dir, "a"), filepath.Join(dir, "b")}, Properties: []string{"zookeeper.session.timeout.ms=6000"}}
+			o := harness.Options{ZooKeeper: harness.ZooKeeper(t), Dirs: []string{filepath.Join(dir, "a"), filepath.Join(dir, "b")}, Properties: []string{sessionTimeout(c.clean)}}
 			var there string
 			if !t.Run("begin", func(t *testing.T) {
 				b := c.first(t, o)

@@ -26,6 +26,7 @@ import (
 // each round one member is killed and another one leaves. (One target is enough, because the
 // kind of ZooKeeper makes no difference to groups.)
 func TestProgramsInGroups(t *testing.T) {
+	t.Parallel()
 	java := javaMember(t)
 	b := startTarget(t, harness.Targets(t)[0], harness.Options{Properties: []string{"group.min.session.timeout.ms=1000"}})
 	for _, assignor := range []string{"range", "cooperative"} {

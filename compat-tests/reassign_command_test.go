@@ -17,6 +17,7 @@ import (
 // Gracchus, and compares the output. There is one broker of each. A second replica is on a broker that
 // does not run, so moves to it stay in progress.
 func TestReassignPartitionsCommand(t *testing.T) {
+	t.Parallel()
 	tools := startTools(t)
 	brokers := [2]*harness.Broker{
 		harness.StartKafka(t, harness.Options{ZooKeeper: harness.ZooKeeper(t), Properties: []string{"broker.id=1"}}),

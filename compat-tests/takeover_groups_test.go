@@ -27,18 +27,18 @@ import (
 // with kill -9, and Kafka begins with the record versions of its releases before 2.3.
 func TestTakeOverGroups(t *testing.T) {
 	t.Parallel() // the test waits most of the time
+	rounds := harness.FromEnvironment(t, "TAKEOVER_GROUPS_ROUNDS", 2)
 	zookeeper := harness.ZooKeeper(t)
 	g := &groupsLedger{
 		stable: &bareGroup{name: "stable", protocolType: "consumer", topic: groupsTopic, partitions: groupsPartitions},
 		other:  &bareGroup{name: "other", protocolType: "connect", topic: groupsTopic, partitions: groupsPartitions},
 		o: harness.Options{ZooKeeper: zookeeper, Dirs: []string{filepath.Join(t.TempDir(), "data")}, Properties: []string{
-			"zookeeper.session.timeout.ms=6000", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=1",
+			sessionTimeout(rounds <= 2), "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=1",
 			"offsets.topic.segment.bytes=8192", "offsets.retention.check.interval.ms=300",
 			"log.cleaner.backoff.ms=100", "log.cleaner.min.cleanable.ratio=0", "log.cleaner.delete.retention.ms=0",
 			"log.cleaner.dedupe.buffer.size=1100000", "log.segment.delete.delay.ms=1000",
 		}},
 	}
-	rounds := harness.FromEnvironment(t, "TAKEOVER_GROUPS_ROUNDS", 2)
 	if rounds > 2 {
 		g.old = true
 		for _, version := range []string{"0.10.0", "2.0", "2.1-IV0"} {

@@ -19,28 +19,26 @@ import (
 
 // TestTakeOver runs Kafka 3.9.2 and Gracchus in turn with the same data directories and znodes.
 // Each turn checks everything that earlier turns wrote, continues with the same producer, and
-// writes more.
+// writes more. TAKEOVER_ROUNDS is the number of rounds.
 func TestTakeOver(t *testing.T) {
 	t.Parallel()
+	rounds := harness.FromEnvironment(t, "TAKEOVER_ROUNDS", 3)
 	for _, mode := range []struct {
 		name  string
 		clean bool
 	}{{"clean stops", true}, {"kill -9", false}} {
 		t.Run(mode.name, func(t *testing.T) {
 			t.Parallel()
-			takeOver(t, harness.Options{ZooKeeper: harness.ZooKeeper(t)}, takeOverRounds, mode.clean, func(*testing.T, *harness.Broker) {})
+			takeOver(t, harness.Options{ZooKeeper: harness.ZooKeeper(t)}, rounds, mode.clean, func(*testing.T, *harness.Broker) {})
 		})
 	}
 }
-
-const takeOverRounds = 3
 
 // takeOver runs both in turn. Each turn also calls more.
 func takeOver(t *testing.T, o harness.Options, rounds int, clean bool, more func(*testing.T, *harness.Broker)) {
 	dir := t.TempDir()
 	o.Dirs = []string{filepath.Join(dir, "a"), filepath.Join(dir, "b")}
-	// After kill -9 the remaining session must not delay the next start for long.
-	o.Properties = append(o.Properties, "zookeeper.session.timeout.ms=6000", "log.segment.delete.delay.ms=1000")
+	o.Properties = append(o.Properties, sessionTimeout(clean), "log.segment.delete.delay.ms=1000")
 	zookeeper := o.ZooKeeper
 	tools := startTools(t)
 	l := &ledger{topics: map[string]*written{}}
@@ -74,6 +72,15 @@ func takeOver(t *testing.T, o harness.Options, rounds int, clean bool, more func
 		b.StopCleanly(t)
 		dumpLogSegments(t, tools, o.Dirs)
 	})
+}
+
+// sessionTimeout returns the property for a broker that stops cleanly or is killed. The session of a killed broker
+// delays the next start, so it is short. Otherwise it is long, because a JVM may stall on a busy machine.
+func sessionTimeout(clean bool) string {
+	if clean {
+		return "zookeeper.session.timeout.ms=18000"
+	}
+	return "zookeeper.session.timeout.ms=6000"
 }
 
 // ours starts Gracchus, or Kafka to check the test itself.

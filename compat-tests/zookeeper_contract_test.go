@@ -21,11 +21,13 @@ func TestZooKeeperContract(t *testing.T) {
 		t.Log(harness.Run(t, 2*time.Minute, cmd))
 	}
 	t.Run("embedded", func(t *testing.T) {
+		t.Parallel()
 		address := fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t))
 		harness.StartGracchus(t, harness.Options{Properties: []string{"gracchus.zookeeper.listen=" + address}})
 		contract(t, address)
 	})
 	t.Run("Apache", func(t *testing.T) {
+		t.Parallel()
 		address, _, _ := strings.Cut(harness.ZooKeeper(t), "/")
 		contract(t, address)
 	})
