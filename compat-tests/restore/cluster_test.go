@@ -115,10 +115,11 @@ func (c *cluster) client(options ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// await repeats try until it succeeds.
+// await repeats try until it succeeds. The pauses grow, because an attempt may start several processes.
 func (c *cluster) await(what string, try func(*kadm.Client) error) {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+	deadline := time.Now().Add(patience)
+	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
 		client := c.client()
 		err := try(kadm.NewClient(client))
 		client.Close()
@@ -131,6 +132,7 @@ func (c *cluster) await(what string, try func(*kadm.Client) error) {
 			}
 			c.t.Fatalf("waited in vain until %s: %v", what, err)
 		}
+		time.Sleep(pause)
 	}
 }
 
