@@ -12,6 +12,7 @@ import (
 // coordinatedWorld is a world whose clients need coordinators.
 type coordinatedWorld struct {
 	world
+	tempo   *tempo
 	watches []*watch // for the clients' topics and the coordinators' topics
 }
 
@@ -53,6 +54,29 @@ func (w *coordinatedWorld) kinds(n int) []string {
 	kinds := []string{"is killed", "is paused"}
 	w.random.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
 	return append(kinds, make([]string, max(n-len(kinds), 0))...)[:n]
+}
+
+// cause causes a fault. If other brokers must take over, it checks that they do so in time.
+func (w *coordinatedWorld) cause(f fault) (victim int) {
+	w.t.Helper()
+	w.tempo.hurry(func() {
+		time.Sleep(time.Duration(w.random.IntN(300)) * time.Millisecond) // rebalances may have ended or not
+		if victim = f.cause(&w.world); f.failOver {
+			took := eventually(w.t, takeover, "every partition has another leader", func() bool { return w.led(victim) })
+			w.t.Logf("  broker %d is replaced after %v", victim, took.Round(time.Millisecond))
+		}
+	})
+	return victim
+}
+
+// heal ends a fault. It returns the time until all partitions had a leader.
+func (w *coordinatedWorld) heal(f fault, victim int) (took time.Duration) {
+	w.t.Helper()
+	w.tempo.hurry(func() {
+		f.heal(&w.world, victim)
+		took = eventually(w.t, takeover, "every partition has a leader after the end of the fault", func() bool { return w.led(0) })
+	})
+	return took
 }
 
 // led reports whether all watched partitions have leaders other than the victim.

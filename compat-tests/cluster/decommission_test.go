@@ -27,13 +27,14 @@ var smallFetches = []string{"replica.fetch.max.bytes=20000", "replica.fetch.resp
 // TestDecommission empties one broker of four and fills a new one, while producers write. The controller is killed
 // during the move, and the command is interrupted.
 func TestDecommission(t *testing.T) {
+	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 5, First: []int{2}, Racks: true, Session: 2 * harness.SessionTimeout, Properties: smallFetches})
 	c.Member(5).Terminate(time.Minute)
 	o := newOperator(t, c, 4, 3)
 
 	moving := o.startDecommission(4)
 	o.burst(func() {
-		c.Member(2).Kill()
+		o.tempo.hurry(c.Member(2).Kill)
 		moving.WaitFor("Moves wait for broker 2", time.Minute)
 		o.interrupt(moving)
 		c.Member(2).Start()
@@ -49,6 +50,7 @@ func TestDecommission(t *testing.T) {
 
 // TestDecommissionWithKafka runs the same commands against a cluster of Kafka.
 func TestDecommissionWithKafka(t *testing.T) {
+	t.Parallel()
 	o := newOperator(t, harness.StartCluster(t, harness.ClusterOptions{Kafka: []int{1, 2, 3}, Properties: smallFetches}), 3, 2)
 	if got := o.brokers()[0].Version; got != "Kafka 3.9" {
 		t.Errorf("the version is %q", got)
@@ -99,6 +101,7 @@ type operator struct {
 	t             *testing.T
 	cluster       *harness.Cluster
 	throttles     []string
+	tempo         tempo
 	producers     []*load.Producer
 	stopProducers func()
 }
@@ -126,7 +129,7 @@ func newOperator(t *testing.T, c *harness.Cluster, brokers int, factor int16) *o
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	// On a slow machine, a faster producer would make the brokers uneven during the balance.
-	o.producers = []*load.Producer{newProducer(t, c, 0, "busy", 40*time.Millisecond)}
+	o.producers = []*load.Producer{newProducer(t, c, &o.tempo, 0, "busy", 40*time.Millisecond)}
 	running.Go(func() { o.producers[0].Run(ctx) })
 	o.stopProducers = func() { stop(); running.Wait() }
 	t.Cleanup(o.stopProducers)
@@ -143,7 +146,7 @@ func (o *operator) burst(step func()) {
 	defer stop()
 	var added []*load.Producer
 	for range 3 {
-		p := newProducer(o.t, o.cluster, len(o.producers), "busy", time.Millisecond)
+		p := newProducer(o.t, o.cluster, &o.tempo, len(o.producers), "busy", time.Millisecond)
 		o.producers, added = append(o.producers, p), append(added, p)
 		running.Go(func() { p.Run(ctx) })
 	}

@@ -36,6 +36,7 @@ const (
 // CLUSTER_FAULTS is the number of faults (default 8). CLUSTER_SEED repeats a run. CLUSTER_KINDS
 // is a regular expression that selects faults by name.
 func TestFaults(t *testing.T) {
+	t.Parallel()
 	faults := harness.FromEnvironment(t, "CLUSTER_FAULTS", 8)
 	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
 	t.Logf("CLUSTER_SEED=%d", seed)
@@ -75,19 +76,32 @@ func (w *world) round(from, to, of int) {
 	for n := from; n < to; n++ {
 		f := w.pick()
 		t.Logf("fault %d of %d, after %d records: %s", n+1, of, load.Acknowledged(busy.producers), f.name)
-		victim := f.cause(w)
-		if f.failOver {
-			took := eventually(t, takeover, "every partition has another leader", func() bool { return busy.watch.allLed(victim) })
-			t.Logf("  leaders everywhere after %v", took.Round(time.Millisecond))
-		}
-		time.Sleep(time.Duration(w.random.IntN(int(harness.SessionTimeout))))
-		f.heal(w, victim)
-		led := eventually(t, takeover, "every partition has a leader after the end of the fault", func() bool { return busy.watch.allLed(0) })
+		led := w.suffer(f, busy, takeover)
 		synced := eventually(t, time.Minute, "all replicas are in sync again", busy.watch.allInSync)
 		t.Logf("  after its end leaders everywhere in %v, replicas in sync %v later", led.Round(time.Millisecond), synced.Round(time.Millisecond))
 		busy.awaitProgress()
 	}
 	checkReplicas(t, w.cluster, w.topic, busy.end())
+}
+
+// suffer causes a fault, and ends it after a random time. limit is how long partitions may be without a leader after
+// the beginning and after the end. It returns the time that they needed after the end.
+func (w *world) suffer(f fault, busy *busyTopic, limit time.Duration) (led time.Duration) {
+	t := w.t
+	t.Helper()
+	var victim int
+	busy.tempo.hurry(func() {
+		if victim = f.cause(w); f.failOver {
+			took := eventually(t, limit, "every partition has another leader", func() bool { return busy.watch.allLed(victim) })
+			t.Logf("  leaders everywhere after %v", took.Round(time.Millisecond))
+		}
+	})
+	time.Sleep(time.Duration(w.random.IntN(int(harness.SessionTimeout))))
+	busy.tempo.hurry(func() {
+		f.heal(w, victim)
+		led = eventually(t, limit, "every partition has a leader after the end of the fault", func() bool { return busy.watch.allLed(0) })
+	})
+	return led
 }
 
 func text(s string) *string { return &s }

@@ -49,12 +49,14 @@ const (
 //
 // CLUSTER_FAULTS is the number of faults (default 2). CLUSTER_SEED repeats a run.
 func TestGroups(t *testing.T) {
+	t.Parallel()
 	faults := harness.FromEnvironment(t, "CLUSTER_FAULTS", 2)
 	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
 	t.Logf("CLUSTER_SEED=%d", seed)
 	w := &groupWorld{}
-	w.world = world{t: t, zookeeper: harness.StartZooKeeper(t), random: rand.New(rand.NewPCG(uint64(seed), 1)), topic: "read"}
-	w.cluster = harness.StartCluster(t, harness.ClusterOptions{Own: w.zookeeper, Properties: []string{
+	w.tempo = new(tempo)
+	w.world = world{t: t, random: rand.New(rand.NewPCG(uint64(seed), 1)), topic: "read"}
+	w.cluster = harness.StartCluster(t, harness.ClusterOptions{Properties: []string{
 		"replica.lag.time.max.ms=3000", "group.min.session.timeout.ms=1000",
 		"offsets.topic.replication.factor=3", fmt.Sprintf("offsets.topic.num.partitions=%d", faultPartitions),
 	}})
@@ -66,13 +68,13 @@ func TestGroups(t *testing.T) {
 	defer stop()
 	var watching sync.WaitGroup
 	for _, topic := range []string{w.topic, offsetsTopic} {
-		watch := newWatch(t, w.cluster, topic)
+		watch := newWatch(t, w.cluster, w.tempo, topic)
 		w.watches = append(w.watches, watch)
 		watching.Go(func() { watch.run(ctx) })
 	}
-	w.ledger = newLedger(t, w.cluster)
+	w.ledger = newLedger(t, w.cluster, w.tempo)
 	watching.Go(func() { w.ledger.run(ctx) })
-	producer := newProducer(t, w.cluster, 0, w.topic, 2*time.Millisecond)
+	producer := newProducer(t, w.cluster, w.tempo, 0, w.topic, 2*time.Millisecond)
 	w.producers = []*load.Producer{producer}
 	producing, enough := context.WithCancel(ctx)
 	defer enough()
@@ -157,23 +159,17 @@ func (w *groupWorld) inject(f fault) {
 			g.visit(t)
 		}
 	}
-	time.Sleep(time.Duration(w.random.IntN(300)) * time.Millisecond) // the rebalances may have ended or not
-	victim := f.cause(&w.world)
-	if f.failOver {
-		took := eventually(t, takeover, "every partition has another leader", func() bool { return w.led(victim) })
-		t.Logf("  broker %d is replaced after %v", victim, took.Round(time.Millisecond))
-		if w.random.IntN(2) == 0 {
-			limit := regroup
-			if strings.Contains(f.name, "is cut from ZooKeeper") || strings.HasSuffix(f.name, "is paused") {
-				limit = astray
-			}
-			t.Logf("  the groups get on after: %s", w.committed("everything that was there when others had taken over", limit))
+	victim := w.cause(f)
+	if f.failOver && w.random.IntN(2) == 0 {
+		limit := regroup
+		if strings.Contains(f.name, "is cut from ZooKeeper") || strings.HasSuffix(f.name, "is paused") {
+			limit = astray
 		}
+		t.Logf("  the groups get on after: %s", w.committed("everything that was there when others had taken over", limit))
 	}
 	time.Sleep(time.Duration(w.random.IntN(int(harness.SessionTimeout / 2))))
 	w.ledger.doubt(victim)
-	f.heal(&w.world, victim)
-	led := eventually(t, takeover, "every partition has a leader after the end of the fault", func() bool { return w.led(0) })
+	led := w.heal(f, victim)
 	on := w.committed("everything that was there when the fault was over", regroup)
 	knows := eventually(t, takeover, "the broker under fault knows what it coordinates", func() bool { return w.ledger.clear(victim) })
 	synced := eventually(t, time.Minute, "all replicas are in sync again", w.allInSync)

@@ -14,11 +14,11 @@ import (
 
 // newProducer returns a producer whose requests time out soon, so that it does not wait long for
 // a broker that is gone.
-func newProducer(t *testing.T, c *harness.Cluster, number int, topic string, pause time.Duration, opts ...kgo.Opt) *load.Producer {
+func newProducer(t *testing.T, c *harness.Cluster, speed *tempo, number int, topic string, pause time.Duration, opts ...kgo.Opt) *load.Producer {
 	t.Helper()
 	opts = append(opts, kgo.ProduceRequestTimeout(5*time.Second), kgo.RequestTimeoutOverhead(2*time.Second))
 	p := load.New(client(t, c.Addrs(), opts...), number, topic, faultPartitions)
-	p.Pause = pause
+	p.Pause, p.Resting = pause, speed.resting
 	return p
 }
 
@@ -29,6 +29,7 @@ type busyTopic struct {
 	name      string
 	producers []*load.Producer
 	watch     *watch
+	tempo     *tempo
 	stop      context.CancelFunc
 	running   sync.WaitGroup
 }
@@ -37,9 +38,10 @@ type busyTopic struct {
 // time between two records of a producer.
 func startProducers(t *testing.T, c *harness.Cluster, topic string, pause time.Duration, codecs ...kgo.CompressionCodec) *busyTopic {
 	t.Helper()
-	b := &busyTopic{t: t, cluster: c, name: topic, watch: newWatch(t, c, topic)}
+	speed := new(tempo)
+	b := &busyTopic{t: t, cluster: c, name: topic, watch: newWatch(t, c, speed, topic), tempo: speed}
 	for i, codec := range codecs {
-		b.producers = append(b.producers, newProducer(t, c, i, topic, pause, kgo.ProducerBatchCompression(codec)))
+		b.producers = append(b.producers, newProducer(t, c, speed, i, topic, pause, kgo.ProducerBatchCompression(codec)))
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop

@@ -15,6 +15,7 @@ import (
 
 // TestLocalCluster tries fail-over with `gracchus local`, by the commands that it prints.
 func TestLocalCluster(t *testing.T) {
+	t.Parallel()
 	first, dir := consecutivePorts(t, 4), t.TempDir()
 	command := func(line string) *exec.Cmd {
 		cmd := exec.Command(harness.Binary(t), strings.Fields(line)...)

@@ -15,8 +15,8 @@ import (
 
 // onBoth runs a test twice: with an Apache ZooKeeper, and with the one embedded in broker 1.
 func onBoth(t *testing.T, test func(t *testing.T, o harness.ClusterOptions)) {
-	t.Run("ZooKeeper", func(t *testing.T) { test(t, harness.ClusterOptions{}) })
-	t.Run("embedded", func(t *testing.T) { test(t, harness.ClusterOptions{Embedded: true}) })
+	t.Run("ZooKeeper", func(t *testing.T) { test(t, harness.ClusterOptions{Session: steadySession}) })
+	t.Run("embedded", func(t *testing.T) { test(t, harness.ClusterOptions{Embedded: true, Session: steadySession}) })
 }
 
 // each returns one client for each broker. The client contacts other brokers only if it must.
@@ -36,7 +36,7 @@ func TestMembers(t *testing.T) {
 		c := harness.StartCluster(t, o)
 		clients := each(t, c)
 		for i, broker := range clients {
-			eventually(t, 10*time.Second, fmt.Sprintf("broker %d knows all three and the controller", i+1), func() bool {
+			eventually(t, time.Minute, fmt.Sprintf("broker %d knows all three and the controller", i+1), func() bool {
 				m := describe(t.Context(), broker, "none")
 				return m != nil && len(m.Brokers) == 3 && m.ControllerID > 0
 			})
@@ -56,9 +56,12 @@ func TestMembers(t *testing.T) {
 		// The topic has one replica for each partition, so every broker leads some of them.
 		create(t, clients[1], "spread", 9, 1, nil)
 		leads := map[int32]int{}
-		eventually(t, 10*time.Second, "the topic has a leader", func() bool {
+		eventually(t, time.Minute, "the topic has a leader", func() bool {
 			clear(leads)
 			m := describe(t.Context(), clients[2], "spread")
+			if m == nil {
+				return false
+			}
 			for _, p := range m.Topics[0].Partitions {
 				if p.Leader >= 0 {
 					leads[p.Leader]++
@@ -106,7 +109,7 @@ func TestRacks(t *testing.T) {
 // TestBounce stops or kills a broker and starts it again. The broker must rejoin the cluster at
 // once, without waiting until its old registration expires.
 func TestBounce(t *testing.T) {
-	c := harness.StartCluster(t, harness.ClusterOptions{})
+	c := harness.StartCluster(t, harness.ClusterOptions{Session: steadySession})
 	clients := each(t, c)
 	create(t, clients[0], "t", 6, 1, nil)
 	produce(t, clients[0], "t", 6, 1)
@@ -133,10 +136,12 @@ func TestBounce(t *testing.T) {
 // TestControllerKilled checks that another broker becomes controller in time, and that clients
 // can then create topics.
 func TestControllerKilled(t *testing.T) {
+	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterOptions{})
 	clients := each(t, c)
 	create(t, clients[0], "before", 3, 1, nil)
-	old := controllerOf(t, clients[0])
+	var old int
+	eventually(t, time.Minute, "broker 1 knows the controller", func() bool { old = controllerOf(t, clients[0]); return old > 0 })
 	other := clients[old%3] // broker old+1
 	c.Member(old).Kill()
 	took := eventually(t, takeover, "another broker is the controller", func() bool {

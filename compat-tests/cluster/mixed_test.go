@@ -91,11 +91,12 @@ func startMixed(t *testing.T, first []int, session time.Duration, properties ...
 	c := harness.StartCluster(t, harness.ClusterOptions{Kafka: []int{1, 2}, First: first, Session: session, Racks: true, Properties: append([]string{
 		"min.insync.replicas=2", "auto.leader.rebalance.enable=false", "log.segment.bytes=1000000", "log.segment.delete.delay.ms=500",
 		"log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=1000", "offsets.topic.num.partitions=6", "offsets.topic.replication.factor=3",
+		"transaction.state.log.num.partitions=3",
 	}, properties...)})
 	m := &mixed{t: t, cluster: c, client: client(t, c.Addrs())}
 	m.admin = kadm.NewClient(m.client)
 	for _, b := range each(t, c) {
-		eventually(t, 30*time.Second, "every broker knows all three and the controller", func() bool {
+		eventually(t, time.Minute, "every broker knows all three and the controller", func() bool {
 			told := describe(t.Context(), b, "none")
 			return told != nil && len(told.Brokers) == 3 && slices.Contains(first, int(told.ControllerID))
 		})
@@ -118,7 +119,7 @@ func (m *mixed) codecs() {
 				batch = append(batch, &kgo.Record{Topic: topic, Partition: int32(n % partitions), Key: r.Key, Value: r.Value, Timestamp: time.UnixMilli(r.Timestamp)})
 				n++
 			}
-			if err := c.ProduceSync(within(m.t, 30*time.Second), batch...).FirstErr(); err != nil {
+			if err := c.ProduceSync(within(m.t, time.Minute), batch...).FirstErr(); err != nil {
 				m.t.Fatal(err)
 			}
 		}
@@ -138,7 +139,7 @@ func (m *mixed) codecs() {
 // topic.
 func (m *mixed) sameReplicas(topic string) {
 	m.t.Helper()
-	starts, err := m.admin.ListStartOffsets(within(m.t, 30*time.Second), topic)
+	starts, err := m.admin.ListStartOffsets(within(m.t, time.Minute), topic)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -197,7 +198,7 @@ func (m *mixed) trim() {
 // checkTrimmed checks that the records are still deleted, with other leaders.
 func (m *mixed) checkTrimmed() {
 	m.t.Helper()
-	starts, err := m.admin.ListStartOffsets(within(m.t, 30*time.Second), trimmed)
+	starts, err := m.admin.ListStartOffsets(within(m.t, time.Minute), trimmed)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -218,7 +219,7 @@ func (m *mixed) configure() {
 	create(m.t, m.client, topic, partitions, 3, map[string]*string{"segment.bytes": text("20000")})
 	c := client(m.t, m.cluster.Addrs(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	send := func(p int32, size int) error {
-		return c.ProduceSync(within(m.t, 10*time.Second), &kgo.Record{Topic: topic, Partition: p, Value: make([]byte, size)}).FirstErr()
+		return c.ProduceSync(within(m.t, time.Minute), &kgo.Record{Topic: topic, Partition: p, Value: make([]byte, size)}).FirstErr()
 	}
 	for p := range int32(partitions) {
 		for range 10 {
@@ -230,11 +231,11 @@ func (m *mixed) configure() {
 	m.set(topic, "max.message.bytes", "1000")
 	m.set(topic, "retention.bytes", "1")
 	for p := range int32(partitions) {
-		eventually(m.t, 10*time.Second, "the leader refuses large batches", func() bool { return errors.Is(send(p, 2000), kerr.MessageTooLarge) })
+		eventually(m.t, time.Minute, "the leader refuses large batches", func() bool { return errors.Is(send(p, 2000), kerr.MessageTooLarge) })
 	}
 	for p := range partitions {
 		for _, b := range m.cluster.Members {
-			eventually(m.t, 10*time.Second, fmt.Sprintf("broker %d keeps only the newest segment of partition %d", b.ID, p), func() bool {
+			eventually(m.t, 20*time.Second, fmt.Sprintf("broker %d keeps only the newest segment of partition %d", b.ID, p), func() bool {
 				segments, err := filepath.Glob(filepath.Join(replicaDir(b, topic, p), "*.log"))
 				return err == nil && len(segments) == 1 && filepath.Base(segments[0]) != "00000000000000000000.log"
 			})
@@ -246,7 +247,7 @@ func (m *mixed) configure() {
 // set changes the configuration of a topic.
 func (m *mixed) set(topic, key, value string) {
 	m.t.Helper()
-	altered, err := m.admin.AlterTopicConfigs(within(m.t, 30*time.Second), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, topic)
+	altered, err := m.admin.AlterTopicConfigs(within(m.t, time.Minute), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, topic)
 	if err != nil || altered[0].Err != nil {
 		m.t.Fatalf("setting %s=%s: error %v, response %+v", key, value, err, altered)
 	}
@@ -258,11 +259,11 @@ func (m *mixed) expand() {
 	const topic, before, after = "expanded", 2, 6
 	create(m.t, m.client, topic, before, 3, nil)
 	produce(m.t, m.client, topic, before, 10)
-	if _, err := m.admin.UpdatePartitions(within(m.t, 30*time.Second), after, topic); err != nil {
+	if _, err := m.admin.UpdatePartitions(within(m.t, time.Minute), after, topic); err != nil {
 		m.t.Fatal(err)
 	}
 	for _, b := range each(m.t, m.cluster) {
-		eventually(m.t, 10*time.Second, "every broker knows the new partitions", func() bool {
+		eventually(m.t, time.Minute, "every broker knows the new partitions", func() bool {
 			told := describe(m.t.Context(), b, topic)
 			return told != nil && len(told.Topics[0].Partitions) == after
 		})
@@ -286,7 +287,7 @@ func (m *mixed) remove() {
 				m.t.Errorf("%s-%d ends at %d, want %d", topic, p, end, n)
 			}
 		}
-		if gone, err := m.admin.DeleteTopic(within(m.t, 30*time.Second), topic); err != nil || gone.Err != nil {
+		if gone, err := m.admin.DeleteTopic(within(m.t, time.Minute), topic); err != nil || gone.Err != nil {
 			m.t.Fatalf("deletion of the topic: errors %v and %v", err, gone.Err)
 		}
 		eventually(m.t, 20*time.Second, "no broker has the topic any more", func() bool {
@@ -299,7 +300,7 @@ func (m *mixed) remove() {
 					return false
 				}
 			}
-			topics, err := m.admin.ListTopics(within(m.t, 10*time.Second))
+			topics, err := m.admin.ListTopics(within(m.t, time.Minute))
 			return err == nil && !topics.Has(topic)
 		})
 	}
@@ -312,7 +313,7 @@ func (m *mixed) commit() {
 	const topic, groups = "committed", 30
 	create(m.t, m.client, topic, 1, 3, nil)
 	for _, b := range each(m.t, m.cluster) {
-		eventually(m.t, 10*time.Second, "every broker knows the topic", func() bool {
+		eventually(m.t, time.Minute, "every broker knows the topic", func() bool {
 			told := describe(m.t.Context(), b, topic)
 			return told != nil && told.Topics[0].ErrorCode == 0 && len(told.Topics[0].Partitions) == 1
 		})
@@ -322,16 +323,16 @@ func (m *mixed) commit() {
 		names[i] = fmt.Sprint("group-", i)
 		var offsets kadm.Offsets
 		offsets.AddOffset(topic, 0, int64(i), -1)
-		if err := m.admin.CommitAllOffsets(within(m.t, 30*time.Second), names[i], offsets); err != nil {
+		if err := m.admin.CommitAllOffsets(within(m.t, time.Minute), names[i], offsets); err != nil {
 			m.t.Fatalf("commit of %s: %v", names[i], err)
 		}
 	}
 	by := map[int32]int{}
-	coordinators := m.admin.FindGroupCoordinators(within(m.t, 30*time.Second), names...)
+	coordinators := m.admin.FindGroupCoordinators(within(m.t, time.Minute), names...)
 	for i, name := range names {
 		at := coordinators[name]
 		by[at.NodeID]++
-		found, err := m.admin.FetchOffsets(within(m.t, 30*time.Second), name)
+		found, err := m.admin.FetchOffsets(within(m.t, time.Minute), name)
 		if err == nil {
 			err = found.Error()
 		}
@@ -342,7 +343,7 @@ func (m *mixed) commit() {
 	if len(by) != 3 {
 		m.t.Errorf("groups by coordinator %v, want some for each broker", by)
 	}
-	described, err := m.admin.ListTopics(within(m.t, 30*time.Second), offsetsTopic)
+	described, err := m.admin.ListTopics(within(m.t, time.Minute), offsetsTopic)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -371,7 +372,7 @@ const ( // how
 // controller returns the id of the controller that broker 1 reports.
 func (m *mixed) controller() (id int) {
 	m.t.Helper()
-	eventually(m.t, 10*time.Second, "broker 1 knows a controller", func() bool {
+	eventually(m.t, time.Minute, "broker 1 knows a controller", func() bool {
 		id = controllerOf(m.t, m.client)
 		return id > 0
 	})
@@ -406,26 +407,35 @@ func (m *mixed) underLoad(topic string, all []end, random *rand.Rand) {
 		if !watch.ledBy(b.ID) {
 			t.Errorf("broker %d leads no partition", b.ID)
 		}
-		began := time.Now()
-		if e.how == stopped {
-			b.Terminate(30 * time.Second)
-			t.Logf("  it stopped in %v", time.Since(began).Round(time.Millisecond))
-			if said := "handed over all leaderships to other brokers"; b.ID == ourBroker && !strings.Contains(b.Output(), said) {
-				t.Errorf("our broker did not log %q:\n%s", said, b.Tail(20))
+		backAtOnce := e.how == bounced && b.ID == ourBroker
+		busy.tempo.hurry(func() {
+			began := time.Now()
+			if e.how == stopped {
+				b.Terminate(30 * time.Second)
+				t.Logf("  it stopped in %v", time.Since(began).Round(time.Millisecond))
+				if said := "handed over all leaderships to other brokers"; b.ID == ourBroker && !strings.Contains(b.Output(), said) {
+					t.Errorf("our broker did not log %q:\n%s", said, b.Tail(20))
+				}
+			} else {
+				b.Kill()
 			}
-		} else {
-			b.Kill()
-		}
-		if e.how != bounced || b.ID != ourBroker {
+			if backAtOnce {
+				b.Start()
+				return
+			}
 			led := eventually(t, time.Minute, "every partition has another leader", func() bool { return watch.allLed(b.ID) })
 			t.Logf("  all partitions had another leader after %v", led.Round(time.Millisecond))
+		})
+		if !backAtOnce {
 			busy.awaitProgress()
 			eventually(t, time.Minute, "the broker is no longer registered", func() bool { return watch.unregistered(b.ID) })
+			b.Start()
 		}
-		b.Start()
 		synced := eventually(t, time.Minute, "all replicas are in sync again", watch.allInSync)
-		moved := eventually(t, time.Minute, "the preferred replicas lead", func() bool { return m.electPreferred() && watch.preferredLead() })
-		t.Logf("  after the restart it was in sync after %v, and led again %v later", synced.Round(time.Millisecond), moved.Round(time.Millisecond))
+		busy.tempo.hurry(func() {
+			moved := eventually(t, time.Minute, "the preferred replicas lead", func() bool { return m.electPreferred() && watch.preferredLead() })
+			t.Logf("  after the restart it was in sync after %v, and led again %v later", synced.Round(time.Millisecond), moved.Round(time.Millisecond))
+		})
 		busy.awaitProgress()
 	}
 	busy.end()
@@ -436,7 +446,7 @@ func (m *mixed) underLoad(topic string, all []end, random *rand.Rand) {
 // are not in sync yet.
 func (m *mixed) electPreferred() bool {
 	m.t.Helper()
-	elected, err := m.admin.ElectLeaders(within(m.t, 30*time.Second), kadm.ElectPreferredReplica, nil)
+	elected, err := m.admin.ElectLeaders(within(m.t, time.Minute), kadm.ElectPreferredReplica, nil)
 	if err != nil {
 		m.t.Fatalf("elect leaders: %v", err)
 	}

@@ -15,6 +15,7 @@ import (
 
 // The command that follows a move fails soon if something else ends the move.
 func TestMoveDiskEndsEarly(t *testing.T) {
+	t.Parallel()
 	dirs := []string{t.TempDir(), t.TempDir()}
 	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 1, Embedded: true, Session: time.Minute, Dirs: func(int) []string { return dirs }})
 	o, cl := &operator{t: t, cluster: c}, client(t, c.Addrs())

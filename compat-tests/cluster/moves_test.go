@@ -38,6 +38,7 @@ const (
 //
 // CLUSTER_FAULTS is the number of faults (default 2). CLUSTER_SEED repeats a run.
 func TestMoves(t *testing.T) {
+	t.Parallel()
 	faults := harness.FromEnvironment(t, "CLUSTER_FAULTS", 2)
 	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
 	t.Logf("CLUSTER_SEED=%d", seed)
@@ -74,15 +75,8 @@ func (w *world) roundOfMoves(from, to, of int, dirs func(broker int) []string) {
 		f := w.pick()
 		t.Logf("fault %d of %d, after %d records: %s", n+1, of, load.Acknowledged(busy.producers), f.name)
 		stop := w.keepMoving(dirs)
-		time.Sleep(time.Duration(w.random.IntN(int(2 * time.Second))))
-		victim := f.cause(w)
-		if f.failOver {
-			took := eventually(t, moveLimit, "every partition has another leader", func() bool { return busy.watch.allLed(victim) })
-			t.Logf("  leaders everywhere after %v", took.Round(time.Millisecond))
-		}
-		time.Sleep(time.Duration(w.random.IntN(int(harness.SessionTimeout))))
-		f.heal(w, victim)
-		led := eventually(t, moveLimit, "every partition has a leader after the end of the fault", func() bool { return busy.watch.allLed(0) })
+		busy.tempo.hurry(func() { time.Sleep(time.Duration(w.random.IntN(int(2 * time.Second)))) }) // the moves change leaders
+		led := w.suffer(f, busy, moveLimit)
 		moved := stop()
 		took := eventually(t, moveLimit, "all moves have ended and all replicas are in sync", func() bool {
 			return w.moves() == 0 && w.diskMoves() == 0 && busy.watch.settled()

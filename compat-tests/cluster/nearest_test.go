@@ -178,6 +178,7 @@ func sent(c *harness.Cluster) func() []int64 {
 // the leader when this replica dies, and come back to it later. Each must get every record once. With
 // Kafka 3.9.2 the test passes, too, but the records of the quiet topic need half a second each.
 func TestNearestReplica(t *testing.T) {
+	t.Parallel()
 	const topic, partitions, records = "near", 1, 3000
 	kcat := harness.Fetch(t, "kcat")
 	c := harness.StartCluster(t, harness.ClusterOptions{Racks: true, Properties: []string{"auto.leader.rebalance.enable=false"}})

@@ -40,20 +40,27 @@ func TestPowerLossUnderKafka(t *testing.T) {
 	}})
 	admin := client(t, c.Addrs())
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = 10_000
+	req.TimeoutMillis = 60_000
 	asked := kmsg.NewCreateTopicsRequestTopic()
 	asked.Topic, asked.NumPartitions, asked.ReplicationFactor = topic, -1, -1
 	for i, p := range partitions {
 		asked.ReplicaAssignment = append(asked.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: p.replicas})
 	}
 	req.Topics = append(req.Topics, asked)
-	if resp, err := req.RequestWith(within(t, 30*time.Second), admin); err != nil || resp.Topics[0].ErrorCode != 0 {
+	if resp, err := req.RequestWith(within(t, 2*time.Minute), admin); err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatalf("creation of the topic: error %v, response %+v", err, resp)
 	}
 	for range records { // one batch for each record
 		produce(t, admin, topic, int32(len(partitions)), 1)
 	}
-	time.Sleep(2 * time.Second) // so that the brokers store the high watermarks
+	for i, p := range partitions {
+		for _, id := range p.replicas {
+			eventually(t, time.Minute, fmt.Sprintf("broker %d has stored the high watermark of partition %d", id, i), func() bool {
+				stored, _ := os.ReadFile(filepath.Join(c.Member(int(id)).Options.Dirs[0], "replication-offset-checkpoint"))
+				return strings.Contains(string(stored), fmt.Sprintf("\n%s %d %d\n", topic, i, records))
+			})
+		}
+	}
 
 	for _, m := range c.Members {
 		m.Kill()
@@ -136,6 +143,7 @@ func restartUnderKafka(t *testing.T, c *harness.Cluster, zooKeeper *harness.ZooK
 		ids, _, err := conn.Children("/brokers/ids")
 		return err == nil && len(ids) == len(c.Members)
 	})
+	c.Member(1).Await()
 	time.Sleep(time.Second) // so that Kafka reads /controller
 	for _, m := range c.Members[1:] {
 		m.CutFromZooKeeper()

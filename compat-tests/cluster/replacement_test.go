@@ -64,9 +64,13 @@ type replacements struct {
 
 func newReplacements(t *testing.T, seed int, o harness.ClusterOptions, properties ...string) *replacements {
 	t.Helper()
+	segmentBytes := 100_000
+	if !neverRest {
+		segmentBytes = 20_000 // resting workers write less, and the cleaner needs rolled segments
+	}
 	w := &replacements{transactionWorld: newTransactionWorld(t, seed, o, append(properties,
 		"auto.leader.rebalance.enable=false", "log.cleaner.backoff.ms=2000", "log.cleaner.min.cleanable.ratio=0", "log.segment.delete.delay.ms=1000",
-		"offsets.topic.segment.bytes=100000", "transaction.state.log.segment.bytes=100000")...)}
+		fmt.Sprint("offsets.topic.segment.bytes=", segmentBytes), fmt.Sprint("transaction.state.log.segment.bytes=", segmentBytes))...)}
 	w.compacting, w.patience = true, 2*time.Minute // Kafka starts slowly on a busy machine
 	w.groups = []*consumers{
 		{name: "franz", topic: inputTopic, join: func(t *testing.T, g *consumers) func() {
@@ -110,11 +114,13 @@ func (w *replacements) restart(m *harness.Member, kill bool, change func()) {
 	t.Helper()
 	commit := w.open()
 	from, began := m.Kind(), time.Now()
-	if kill {
-		m.Kill()
-	} else {
-		m.Terminate(time.Minute)
-	}
+	w.tempo.hurry(func() {
+		if kill {
+			m.Kill()
+		} else {
+			m.Terminate(time.Minute)
+		}
+	})
 	ended := time.Since(began)
 	change()
 	if kill && m.Kind() != "Gracchus" { // it does not start while a killed broker is registered
@@ -128,8 +134,10 @@ func (w *replacements) restart(m *harness.Member, kill bool, change func()) {
 	eventually(t, w.patience, "all replicas are in sync again", w.allInSync)
 	synced := time.Since(began)
 	mixed := mixed{t: t, cluster: w.cluster, client: w.client, admin: kadm.NewClient(w.client)}
-	eventually(t, w.patience, "the preferred replicas lead", mixed.electPreferred)
-	commit()
+	w.tempo.hurry(func() {
+		eventually(t, w.patience, "the preferred replicas lead", mixed.electPreferred)
+		commit()
+	})
 	w.awaitProgress()
 	t.Logf("broker %d, %s instead of %s (killed: %v): it ended after %v, was ready after %v, in sync after %v, and transactions went on after %v",
 		m.ID, m.Kind(), from, kill, ended.Round(time.Millisecond), ready.Round(time.Millisecond), synced.Round(time.Millisecond), time.Since(began).Round(time.Millisecond))

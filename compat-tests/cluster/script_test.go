@@ -29,7 +29,7 @@ func TestScript(t *testing.T) {
 	}
 	ask := func(args ...string) string {
 		t.Helper()
-		return harness.Run(t, 20*time.Second, command(args...))
+		return harness.Run(t, time.Minute, command(args...))
 	}
 	p := harness.StartProcess(t, "scripts/cluster", command("--override", "num.partitions=6", "--override", "controlled.shutdown.retry.backoff.ms=500"))
 	t.Cleanup(func() {
@@ -38,24 +38,24 @@ func TestScript(t *testing.T) {
 		}
 		command("stop").Run() // ZooKeeper
 	})
-	p.WaitFor("^bootstrap servers +"+address(first), 30*time.Second)
+	p.WaitFor("^bootstrap servers +"+address(first), time.Minute)
 	c := client(t, []string{address(first + 2)})
 	create(t, c, "t", -1, 1, nil)
-	eventually(t, 10*time.Second, "the script shows all brokers and the six overridden partitions", func() bool {
+	eventually(t, time.Minute, "the script shows all brokers and the six overridden partitions", func() bool {
 		m := describe(t.Context(), c, "t")
 		return m != nil && len(m.Topics[0].Partitions) == 6 && len(m.Brokers) == 3
 	})
 
 	ask("kill", "1") // the controller fails over
-	p.WaitFor("broker 1 has ended without stopping", 10*time.Second)
-	p.WaitFor("broker [23] is the controller", 30*time.Second)
+	p.WaitFor("broker 1 has ended without stopping", time.Minute)
+	p.WaitFor("broker [23] is the controller", time.Minute)
 	if status := ask("status"); strings.Count(status, "running, process") != 2 || strings.Count(status, ", controller") != 1 || !strings.Contains(status, "not running") {
 		t.Errorf("status with broker 1 killed, want two running brokers and one controller:\n%s", status)
 	}
 	ask("start", "1")
 	produce(t, c, "t", 6, 1)
 	ask("stop", "3")
-	p.WaitFor("broker 3 has stopped", 10*time.Second)
+	p.WaitFor("broker 3 has stopped", time.Minute)
 	if said, err := command("start", "4").CombinedOutput(); err == nil || !strings.Contains(string(said), "1 2 3") {
 		t.Errorf("start 4: error %v, output %s; want an error that names 1, 2 and 3", err, said)
 	}

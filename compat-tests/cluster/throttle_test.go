@@ -22,7 +22,9 @@ func TestThrottledMove(t *testing.T) {
 		rate    = 1 << 20
 		records = 10 // of 1 MiB
 	)
-	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 2, Properties: []string{"message.max.bytes=2000000", "replication.quota.window.num=4"}})
+	c := harness.StartCluster(t, harness.ClusterOptions{
+		Brokers: 2, Session: steadySession, Properties: []string{"message.max.bytes=2000000", "replication.quota.window.num=4"},
+	})
 	cl := client(t, c.Addrs(), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(1_500_000))
 	admin := kadm.NewClient(cl)
 	everything := text("*")
@@ -63,8 +65,12 @@ func TestThrottledMove(t *testing.T) {
 			began := time.Now()
 
 			// Records for replicas in sync do not wait for the throttle.
+			const enough = 100
 			small := 0
 			for ; time.Since(began) < 3*time.Second; small++ {
+				if small >= enough {
+					time.Sleep(20 * time.Millisecond)
+				}
 				if err := cl.ProduceSync(within(t, 30*time.Second), &kgo.Record{Topic: "in-sync", Value: []byte("x")}).FirstErr(); err != nil {
 					t.Fatal(err)
 				}
@@ -76,7 +82,7 @@ func TestThrottledMove(t *testing.T) {
 			if most := int64(took.Seconds()*rate) + 2<<20; copied == 0 || copied > most {
 				t.Errorf("the new replica has %d bytes after %v, want some, and at most %d", copied, took, most)
 			}
-			if small < 100 {
+			if small < enough {
 				t.Errorf("only %d records in %v were acknowledged by replicas in sync", small, took)
 			}
 

@@ -26,7 +26,7 @@ var young = []int16{kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code,
 // Each request goes to a random broker. Every tenth topic has three replicas. Only errors that
 // Kafka would return are allowed. COMPAT_TARGETS=kafka runs the test with Kafka.
 func TestThousandTopics(t *testing.T) {
-	var o harness.ClusterOptions
+	o := harness.ClusterOptions{Session: steadySession}
 	if os.Getenv("COMPAT_TARGETS") == "kafka" {
 		o.Kafka = []int{1, 2, 3}
 	}
@@ -34,7 +34,7 @@ func TestThousandTopics(t *testing.T) {
 	const topics, workers, records = 1000, 8, 3
 	work := make(chan int)
 	var wg sync.WaitGroup
-	ctx := within(t, 2*time.Minute)
+	ctx := within(t, 10*time.Minute)
 	began := time.Now()
 	for w := range workers {
 		clients := each(t, c, kgo.RecordRetries(0), kgo.DisableIdempotentWrite()) // the test must see every error
@@ -65,7 +65,7 @@ func useTopic(ctx context.Context, name string, replicas int16, records int, bro
 	create := kmsg.NewPtrCreateTopicsRequest()
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 1, replicas
-	create.Topics, create.TimeoutMillis = append(create.Topics, topic), 10_000
+	create.Topics, create.TimeoutMillis = append(create.Topics, topic), 60_000
 	created, err := create.RequestWith(ctx, broker()) // finds the controller
 	if err != nil {
 		return fmt.Errorf("create: %w", err)
@@ -110,9 +110,9 @@ func produceTo(ctx context.Context, name string, records int, broker func() *kgo
 func endOf(ctx context.Context, name string, broker func() *kgo.Client) (int64, error) {
 	for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 		any := broker()
-		m := describe(ctx, any, name)
-		if m == nil {
-			return 0, fmt.Errorf("describe: no answer")
+		m, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(ctx, any.SeedBrokers()[0])
+		if err != nil {
+			return 0, fmt.Errorf("describe: %w", err)
 		}
 		told := m.Topics[0]
 		if slices.Contains(young, told.ErrorCode) {

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -42,16 +41,19 @@ const transactionsTopic = "__transaction_state"
 // broker faults (default 2). Five workers are killed before each of them. CLUSTER_TRANSACTIONS
 // is the minimum number of transactions (0 means no minimum). CLUSTER_SEED repeats a run.
 func TestTransactions(t *testing.T) {
+	t.Parallel()
 	faults := harness.FromEnvironment(t, "CLUSTER_FAULTS", 2)
 	atLeast := harness.FromEnvironment(t, "CLUSTER_TRANSACTIONS", 0)
 	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
 	t.Logf("CLUSTER_SEED=%d", seed)
-	w := newTransactionWorld(t, seed, harness.ClusterOptions{Own: harness.StartZooKeeper(t)}, "replica.lag.time.max.ms=3000")
+	w := newTransactionWorld(t, seed, harness.ClusterOptions{}, "replica.lag.time.max.ms=3000")
 	finish := w.start(2 * time.Millisecond)
 	for n, kind := range w.kinds(faults) {
-		for range 5 {
-			w.killWorker()
-		}
+		w.tempo.hurry(func() {
+			for range 5 {
+				w.killWorker()
+			}
+		})
 		f := w.draw(kind)
 		t.Logf("fault %d of %d, after %s: %s", n+1, faults, &w.book, f.name)
 		w.inject(f)
@@ -75,7 +77,7 @@ func (w *transactionWorld) start(pause time.Duration) (finish func()) {
 		watching.Go(func() { watch.run(ctx) })
 	}
 	watching.Go(func() { w.reader.run(ctx) })
-	w.producer = newProducer(t, w.cluster, 0, inputTopic, pause)
+	w.producer = newProducer(t, w.cluster, w.tempo, 0, inputTopic, pause)
 	producing, enough := context.WithCancel(ctx)
 	var produced sync.WaitGroup
 	produced.Go(func() { w.producer.Run(producing) })
@@ -152,8 +154,13 @@ type transactionWorld struct {
 func newTransactionWorld(t *testing.T, seed int, o harness.ClusterOptions, properties ...string) *transactionWorld {
 	t.Helper()
 	w := &transactionWorld{patience: regroup + transactionTimeout}
-	w.world = world{t: t, zookeeper: o.Own, random: rand.New(rand.NewPCG(uint64(seed), 2)), topic: outputTopic}
+	w.world = world{t: t, random: rand.New(rand.NewPCG(uint64(seed), 2)), topic: outputTopic}
 	w.book.outcomes = map[string]outcome{}
+	w.tempo = &tempo{changed: func() {
+		for _, worker := range w.workers {
+			worker.tellTempo()
+		}
+	}}
 	o.Properties = append(properties, "group.min.session.timeout.ms=1000", "transaction.abort.timed.out.transaction.cleanup.interval.ms=500",
 		"offsets.topic.replication.factor=3", fmt.Sprintf("offsets.topic.num.partitions=%d", faultPartitions),
 		"transaction.state.log.replication.factor=3", "transaction.state.log.min.isr=2", fmt.Sprintf("transaction.state.log.num.partitions=%d", faultPartitions))
@@ -166,11 +173,13 @@ func newTransactionWorld(t *testing.T, seed int, o harness.ClusterOptions, prope
 		return w.coordinatorOf(groupKey, eosGroup) > 0 && w.coordinatorOf(transactionKey, "any") > 0
 	})
 	for _, topic := range []string{outputTopic, accountsTopic, offsetsTopic, transactionsTopic} {
-		w.watches = append(w.watches, newWatch(t, w.cluster, topic))
+		w.watches = append(w.watches, newWatch(t, w.cluster, w.tempo, topic))
 	}
 	w.reader = newCommittedReader(t, w.cluster.Addrs(), accountsTopic)
 	for i, role := range []string{processing, transferring, processing, transferring} {
-		w.workers = append(w.workers, &workerProcess{role: role, id: fmt.Sprint(role, i), version1: i >= 2, brokers: w.cluster.Addrs(), book: &w.book})
+		w.workers = append(w.workers, &workerProcess{
+			role: role, id: fmt.Sprint(role, i), version1: i >= 2, brokers: w.cluster.Addrs(), book: &w.book, tempo: w.tempo,
+		})
 	}
 	return w
 }
@@ -197,18 +206,12 @@ func (w *transactionWorld) draw(kind string) fault {
 func (w *transactionWorld) inject(f fault) {
 	t := w.t
 	t.Helper()
-	time.Sleep(time.Duration(w.random.IntN(300)) * time.Millisecond)
-	victim := f.cause(&w.world)
-	if f.failOver {
-		took := eventually(t, takeover, "every partition has another leader", func() bool { return w.led(victim) })
-		t.Logf("  broker %d is replaced after %v", victim, took.Round(time.Millisecond))
-		if f.away {
-			w.awaitProgress()
-		}
+	victim := w.cause(f)
+	if f.failOver && f.away {
+		w.awaitProgress()
 	}
 	time.Sleep(time.Duration(w.random.IntN(int(harness.SessionTimeout / 2))))
-	f.heal(&w.world, victim)
-	eventually(t, takeover, "every partition has a leader after the end of the fault", func() bool { return w.led(0) })
+	w.heal(f, victim)
 	eventually(t, time.Minute, "all replicas are in sync again", w.allInSync)
 	t.Logf("  transactions are committed again %v after its end", w.awaitProgress().Round(time.Millisecond))
 }
@@ -276,9 +279,10 @@ type workerProcess struct {
 	mixed    bool // see workerMixed
 	brokers  []string
 	book     *book
+	tempo    *tempo
 	lives    int
 	process  *harness.Process
-	stop     io.Closer     // closing it makes the worker end
+	input    *os.File      // closing it makes the worker end
 	silent   chan struct{} // closed when the worker's output has ended
 }
 
@@ -309,7 +313,8 @@ func (p *workerProcess) start(t *testing.T) {
 	input.Close()
 	says.Close()
 	silent := make(chan struct{})
-	p.stop, p.silent = stop, silent
+	p.input, p.silent = stop, silent
+	p.tellTempo()
 	t.Cleanup(func() { stop.Close() })
 	go func() {
 		defer close(silent)
@@ -320,10 +325,19 @@ func (p *workerProcess) start(t *testing.T) {
 	}()
 }
 
+// tellTempo writes the present tempo to the worker's standard input.
+func (p *workerProcess) tellTempo() {
+	command := byte(workerHurries)
+	if p.tempo.resting() {
+		command = workerRests
+	}
+	_, _ = p.input.Write([]byte{command}) // a worker that has ended needs none
+}
+
 // retire lets the worker end its transaction and exit.
 func (p *workerProcess) retire(t *testing.T) {
 	t.Helper()
-	p.stop.Close()
+	p.input.Close()
 	if err := p.process.Wait("after it was told to", time.Minute); err != nil {
 		t.Fatalf("worker %s.%d: %v", p.id, p.lives, err)
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,14 @@ const (
 	workerMixed = "CLUSTER_WORKER_MIXED"
 )
 
+// The commands on a worker's standard input set its tempo. A resting worker leaves each transfer open for workerRest,
+// and processes more records in a transaction.
+const (
+	workerHurries = 'h'
+	workerRests   = 'r'
+	workerRest    = 25 * time.Millisecond
+)
+
 // Roles of workers.
 const (
 	processing   = "process"  // consume, transform, and produce; commit the offsets in the transaction
@@ -59,6 +68,7 @@ type worker struct {
 	perID    int
 	attempts int
 	done     atomic.Bool
+	resting  atomic.Bool
 	says     io.Writer
 	logger   abortLogger
 }
@@ -71,7 +81,10 @@ func runWorker(role string) {
 	}
 	w.perID, _ = strconv.Atoi(os.Getenv(workerPerID))
 	go func() {
-		io.Copy(io.Discard, os.Stdin)
+		commands := bufio.NewReader(os.Stdin)
+		for command, err := commands.ReadByte(); err == nil; command, err = commands.ReadByte() {
+			w.resting.Store(command == workerRests)
+		}
 		w.done.Store(true)
 	}()
 	once := w.transfer
@@ -150,7 +163,10 @@ func (w *worker) process() error {
 }
 
 func (w *worker) processSome(s *kgo.GroupTransactSession) error {
-	const most = 30
+	most := 30
+	if w.resting.Load() {
+		most = 1000 // so that it catches up with the input on a busy machine, too
+	}
 	poll, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	records := s.PollRecords(poll, most).Records()
@@ -220,6 +236,9 @@ func (w *worker) transferOnce(client *kgo.Client) error {
 		return &kgo.Record{Topic: accountsTopic, Partition: int32(account), Key: []byte(attempt), Value: fmt.Append(nil, amount)}
 	}
 	failed := client.ProduceSync(ctx, half(from, -amount), half(to, amount)).FirstErr()
+	if w.resting.Load() {
+		time.Sleep(workerRest)
+	}
 	w.logger.aborted.Store(false)
 	err := client.EndTransaction(ctx, kgo.TransactionEndTry(commit && failed == nil))
 	if err != nil {

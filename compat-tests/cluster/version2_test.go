@@ -38,10 +38,11 @@ const (
 //
 // CLUSTER_FAULTS is the number of faults (default 2). CLUSTER_SEED repeats a run.
 func TestVersion2Transactions(t *testing.T) {
+	t.Parallel()
 	faults := harness.FromEnvironment(t, "CLUSTER_FAULTS", 2)
 	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
 	t.Logf("CLUSTER_SEED=%d", seed)
-	w := newTransactionWorld(t, seed, harness.ClusterOptions{Own: harness.StartZooKeeper(t)}, "replica.lag.time.max.ms=3000")
+	w := newTransactionWorld(t, seed, harness.ClusterOptions{}, "replica.lag.time.max.ms=3000")
 	w.patience = 2 * time.Minute // Java starts slowly on a busy machine
 	aged := w.useJavaAndFranz(transactionsPerID)
 	w.ageIDs(aged, 400*(faults+1))
@@ -76,6 +77,7 @@ func TestVersion2Transactions(t *testing.T) {
 // again when it has left. It checks what TestReplacement checks. CLUSTER_ROUNDS is how often Kafka joins
 // (default 1). In later rounds, the brokers may be killed. CLUSTER_SEED repeats a run.
 func TestKafkaJoinsVersion2Transactions(t *testing.T) {
+	t.Parallel()
 	rounds := harness.FromEnvironment(t, "CLUSTER_ROUNDS", 1)
 	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
 	t.Logf("CLUSTER_SEED=%d", seed)
@@ -104,7 +106,9 @@ func TestKafkaJoinsVersion2Transactions(t *testing.T) {
 func (w *transactionWorld) useJavaAndFranz(perID int) []*workerProcess {
 	w.workers = w.workers[:1]
 	for _, id := range []string{"java", "franz"} {
-		w.workers = append(w.workers, &workerProcess{role: transferring, id: id, java: id == "java", perID: perID, brokers: w.cluster.Addrs(), book: &w.book})
+		w.workers = append(w.workers, &workerProcess{
+			role: transferring, id: id, java: id == "java", perID: perID, brokers: w.cluster.Addrs(), book: &w.book, tempo: w.tempo,
+		})
 	}
 	return w.workers[1:]
 }

@@ -20,6 +20,7 @@ import (
 type watch struct {
 	t       *testing.T
 	topic   string
+	tempo   *tempo
 	brokers []*kgo.Client // client i asks broker i+1
 
 	mu      sync.Mutex
@@ -33,13 +34,16 @@ type watch struct {
 
 type partitionEpoch struct{ partition, epoch int32 }
 
-func newWatch(t *testing.T, c *harness.Cluster, topic string) *watch {
-	w := &watch{t: t, topic: topic, leaders: map[partitionEpoch]int32{}, last: make([]*kmsg.MetadataResponse, len(c.Members))}
+func newWatch(t *testing.T, c *harness.Cluster, speed *tempo, topic string) *watch {
+	w := &watch{t: t, topic: topic, tempo: speed, leaders: map[partitionEpoch]int32{}, last: make([]*kmsg.MetadataResponse, len(c.Members))}
 	for _, addr := range c.Addrs() {
 		w.brokers = append(w.brokers, client(t, []string{addr}))
 	}
 	return w
 }
+
+// watchPause is the time between two rounds of requests to a broker, at full speed.
+const watchPause = 20 * time.Millisecond
 
 // run watches until ctx ends.
 func (w *watch) run(ctx context.Context) {
@@ -48,7 +52,7 @@ func (w *watch) run(ctx context.Context) {
 		running.Go(func() {
 			for ctx.Err() == nil {
 				w.look(ctx, i)
-				time.Sleep(20 * time.Millisecond)
+				w.tempo.sleep(watchPause)
 			}
 		})
 	}

@@ -20,6 +20,9 @@ const outstanding = 100
 // outstanding records.
 const flushLimit = 60 * time.Second
 
+// burstPause is the time between two bursts of a resting producer.
+const burstPause = 50 * time.Millisecond
+
 // Producer sends records that contain the producer's number and their own.
 type Producer struct {
 	number     uint32
@@ -30,6 +33,9 @@ type Producer struct {
 	// Pause is the time between two records. 0 means as fast as acknowledgements arrive. Set it
 	// before Run.
 	Pause time.Duration
+	// Resting may be nil. While it returns true, the producer sends as many records, but in bursts. They need
+	// fewer requests. Set it before Run.
+	Resting func() bool
 
 	mu    sync.Mutex
 	acked []position // position of record n; the zero position if it was not acknowledged
@@ -53,9 +59,13 @@ func New(client *kgo.Client, number int, topic string, partitions int) *Producer
 // Run produces until ctx ends, and then waits for the outstanding acknowledgements.
 func (p *Producer) Run(ctx context.Context) {
 	slots := make(chan struct{}, outstanding)
+	var owed time.Duration // the pauses of the records of this burst
 	for n := uint32(0); ctx.Err() == nil; n++ {
 		slots <- struct{}{}
-		time.Sleep(p.Pause)
+		if owed += p.Pause; owed >= burstPause || p.Resting == nil || !p.Resting() {
+			time.Sleep(owed)
+			owed = 0
+		}
 		value := make([]byte, 8+n%300)
 		binary.BigEndian.PutUint32(value, p.number)
 		binary.BigEndian.PutUint32(value[4:], n)
