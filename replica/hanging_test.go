@@ -41,6 +41,10 @@ func until(t *testing.T, what string, holds func() bool) {
 // in-sync replicas lead, if there are any. An append that was under way is not acknowledged.
 // The replica follows when the disk responds again.
 func TestDiskHangs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for five seconds")
+	}
+	t.Parallel()
 	w := newWorld(t, "/a", "/b")
 	w.start()
 	defer w.faults.Resume()
@@ -133,6 +137,7 @@ func TestDiskHangs(t *testing.T) {
 // TestDeletionHangs: a deletion that waits for a disk returns an error and goes on. The
 // controller is asked to repeat its request when the deletion has ended, and not before.
 func TestDeletionHangs(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "/a", "/b")
 	w.start()
 	defer w.faults.Resume()

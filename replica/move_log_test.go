@@ -137,57 +137,59 @@ func (b *syncBuilder) String() string {
 // A move that does not end can be cancelled, redirected, interrupted by a restart, and ends with the
 // partition.
 func TestMoveEndsEarly(t *testing.T) {
-	mem := vfstest.NewMem()
-	w := newWorldOn(t, mem, "/a", "/b", "/c")
-	w.replicas.mover.rate = quota.NewReplication(quota.Window{Samples: 11, Size: time.Second})
-	w.replicas.mover.rate.SetLimit(1)
-	var logged syncBuilder
-	w.replicas.mover.logger = slog.New(slog.NewTextHandler(&logged, nil))
-	w.start()
-	p := w.leads(t0, 1)
-	for range 10 {
-		mustAppend(t, p, produce, batch(t, 1, 1000))
-	}
-	future := func() (dirs []string) {
-		for _, d := range w.store.Dirs() {
-			for _, p := range d.Partitions {
-				if p.Future {
-					dirs = append(dirs, d.Path)
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		w := newWorldOn(t, mem, "/a", "/b", "/c")
+		w.replicas.mover.rate = quota.NewReplication(quota.Window{Samples: 11, Size: time.Second})
+		w.replicas.mover.rate.SetLimit(1)
+		var logged syncBuilder
+		w.replicas.mover.logger = slog.New(slog.NewTextHandler(&logged, nil))
+		w.start()
+		p := w.leads(t0, 1)
+		for range 10 {
+			mustAppend(t, p, produce, batch(t, 1, 1000))
+		}
+		future := func() (dirs []string) {
+			for _, d := range w.store.Dirs() {
+				for _, p := range d.Partitions {
+					if p.Future {
+						dirs = append(dirs, d.Path)
+					}
 				}
 			}
+			return dirs
 		}
-		return dirs
-	}
-	here := w.dirOf(t0)
-	others := map[string][]string{"/a": {"/b", "/c"}, "/b": {"/a", "/c"}, "/c": {"/a", "/b"}}[here]
-	for _, to := range []string{others[0], others[1], others[1], others[0]} {
-		if err := w.replicas.MoveToDir(t0, to); err != nil {
+		here := w.dirOf(t0)
+		others := map[string][]string{"/a": {"/b", "/c"}, "/b": {"/a", "/c"}, "/c": {"/a", "/b"}}[here]
+		for _, to := range []string{others[0], others[1], others[1], others[0]} {
+			if err := w.replicas.MoveToDir(t0, to); err != nil {
+				t.Fatal(err)
+			}
+			if got := future(); len(got) != 1 || got[0] != to {
+				t.Fatalf("the partition moves to %v, not to %s", got, to)
+			}
+		}
+		until(t, "something is copied", func() bool { m, ok := w.store.Mover.Moving(t0); return ok && m.EndOffset() > 0 })
+		if err := w.replicas.MoveToDir(t0, here); err != nil || len(future()) != 0 {
+			t.Fatalf("the move was cancelled with %v, and there are copies in %v", err, future())
+		}
+		if err := w.replicas.MoveToDir(t0, others[0]); err != nil {
 			t.Fatal(err)
 		}
-		if got := future(); len(got) != 1 || got[0] != to {
-			t.Fatalf("the partition moves to %v, not to %s", got, to)
+		if errs, err := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{Partition: t0, LeaderEpoch: epochDuringDelete, Delete: true}}); err != nil || errs[0] != nil {
+			t.Fatal(err, errs)
 		}
-	}
-	until(t, "something is copied", func() bool { m, ok := w.store.Mover.Moving(t0); return ok && m.EndOffset() > 0 })
-	if err := w.replicas.MoveToDir(t0, here); err != nil || len(future()) != 0 {
-		t.Fatalf("the move was cancelled with %v, and there are copies in %v", err, future())
-	}
-	if err := w.replicas.MoveToDir(t0, others[0]); err != nil {
-		t.Fatal(err)
-	}
-	if errs, err := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{Partition: t0, LeaderEpoch: epochDuringDelete, Delete: true}}); err != nil || errs[0] != nil {
-		t.Fatal(err, errs)
-	}
-	if got := future(); len(got) != 0 {
-		t.Errorf("after its deletion the partition moves to %v", got)
-	}
-	until(t, "the ends of all moves are logged", func() bool { return strings.Count(logged.String(), "has ended") == 4 })
-	if n := strings.Count(logged.String(), "has cancelled"); n != 3 {
-		t.Errorf("the log names %d cancellations, want 3:\n%s", n, logged.String())
-	}
-	if strings.Contains(logged.String(), "Disk error") {
-		t.Errorf("no disk has failed, but the log says\n%s", logged.String())
-	}
+		if got := future(); len(got) != 0 {
+			t.Errorf("after its deletion the partition moves to %v", got)
+		}
+		until(t, "the ends of all moves are logged", func() bool { return strings.Count(logged.String(), "has ended") == 4 })
+		if n := strings.Count(logged.String(), "has cancelled"); n != 3 {
+			t.Errorf("the log names %d cancellations, want 3:\n%s", n, logged.String())
+		}
+		if strings.Contains(logged.String(), "Disk error") {
+			t.Errorf("no disk has failed, but the log says\n%s", logged.String())
+		}
+	})
 }
 
 func TestMovePausesOnlyForProducers(t *testing.T) {

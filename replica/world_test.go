@@ -99,14 +99,16 @@ func (w *world) start() {
 	w.t.Cleanup(func() { w.replicas.Stop(ctx) })
 }
 
-// defaultTopic is Kafka's default configuration of a topic.
-func defaultTopic() *config.Topic {
+// defaultTopic is Kafka's default configuration of a topic. The caller may change it.
+func defaultTopic() *config.Topic { return new(*parsedDefaultTopic()) }
+
+var parsedDefaultTopic = sync.OnceValue(func() *config.Topic {
 	s, _, err := config.Parse(map[string]string{"zookeeper.connect": "embedded"})
 	if err != nil {
 		panic(err)
 	}
 	return s.Topic(nil)
-}
+})
 
 func (w *world) configure(topic string, change func(*config.Topic)) {
 	w.mu.Lock()

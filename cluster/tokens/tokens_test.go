@@ -193,7 +193,7 @@ func TestRenewedWhileItExpires(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		renewed := time.Now().Add(24 * time.Hour).UnixMilli()
+		renewed := time.Now().Add(cfg.ExpiryCheck * 3 / 2).UnixMilli() // between the first check and the second
 		times := 0
 		relay.LoseRequest(func(op zkproto.Op) bool {
 			if op == zkproto.OpDelete && times == 0 {
@@ -217,7 +217,7 @@ func TestRenewedWhileItExpires(t *testing.T) {
 				t.Errorf("broker %d: %v", i, err)
 			}
 		}
-		time.Sleep(24 * time.Hour)
+		time.Sleep(cfg.ExpiryCheck)
 		if got := count(t, managers); got != "[0 0]" {
 			t.Errorf("after its end the brokers have %s tokens", got)
 		}
