@@ -20,12 +20,9 @@ import (
 // fail, topics change, the log is compacted and the coordinator moves. After each step no partition has
 // two owners, and the log has the state. When the faults end, each partition gets an owner.
 func TestConsumerWalk(t *testing.T) {
-	walks := 120
-	if race.Enabled {
-		walks /= 5
-	}
+	race.SkipSequential(t)
 	reached := map[string]int{}
-	complete := randomwalk.Run(t, walks, func(t *testing.T, random *randomwalk.Walk) {
+	complete := randomwalk.Run(t, 120, func(t *testing.T, random *randomwalk.Walk) {
 		w := newConsumerWalk(t, random)
 		w.Repeat(600, func() {
 			w.randomStep()

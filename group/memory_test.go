@@ -14,6 +14,9 @@ import (
 // The memory that groups count is about what they take on the heap. Otherwise the limit would be
 // too high or too low.
 func TestMemorySize(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it fills the heap")
+	}
 	race.Skip(t, "it measures memory, in one goroutine")
 	limits := settingsForTests().Limits
 	now := time.Now()

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 func TestJobQueueAssignorIsBounded(t *testing.T) {
+	race.SkipSequential(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	targets := make([][]ShareTopic, 200)
 	for range 60 {

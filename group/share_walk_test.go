@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/share/state"
@@ -30,7 +31,7 @@ type walkingWorker struct {
 // fail. Every request gets a response, no partition is assigned without a state, the group settles,
 // and its deletion leaves no state.
 func TestShareWalk(t *testing.T) {
-	randomwalk.Run(t, 40, func(t *testing.T, random *randomwalk.Walk) {
+	randomwalk.Run(t, 40/race.Every(t), func(t *testing.T, random *randomwalk.Walk) {
 		shareBubble(t, func(l *shareLab) { l.walk(random) })
 	})
 }

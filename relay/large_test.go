@@ -23,6 +23,7 @@ import (
 
 // A copy is compressed at the default level, so it is larger than its original.
 func TestRecordThatFitsOnlyAtTheBestLevel(t *testing.T) {
+	race.Skip(t, "the race detector makes compression slow")
 	random, words := rand.New(rand.NewPCG(1, 2)), make([][]byte, 100)
 	for i := range words {
 		for range 200 {
@@ -70,6 +71,9 @@ func TestClientCannotSendAnOversizeBatch(t *testing.T) {
 
 // It measures the heap, so it does not run in parallel.
 func TestLargeRecordsInManyPartitions(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it copies 384 MiB")
+	}
 	race.Skip(t, "the race detector makes compression slow")
 	const partitions, size, most = 32, 12 << 20, 250 << 20
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

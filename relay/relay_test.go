@@ -298,6 +298,9 @@ func TestTransactionalProducer(t *testing.T) {
 }
 
 func TestOnlyTheRelayDeletesRecords(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for several seconds")
+	}
 	c := start(t, three(), "segment.bytes=1048576", "max.message.bytes=20000")
 	c.client = c.newClient(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(19_000))
 	c.produce(message("timer", "relay.delay.ms=3600000", "relay.id=timer"))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -221,6 +222,10 @@ func TestRemovedRecordsOfAKeyEndInBulk(t *testing.T) {
 }
 
 func TestExpiredRecordsOfAKeyDieInBulk(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it has many records")
+	}
+	race.Skip(t, "it is about many records, which the race detector makes slow")
 	for _, c := range []struct {
 		letters  string
 		attended bool
@@ -272,6 +277,7 @@ func (f *fixture) wantLettersInOrder(n int) {
 
 // The letters of one key must not take all locks. Its fresh job waits for them, also under a new leader.
 func TestBlockedLettersOfAKeyHoldUpNoOtherKey(t *testing.T) {
+	race.Skip(t, "it is about many records, which the race detector makes slow")
 	bubble(t, func(f *fixture) {
 		f.set(expireAfterAnHour)
 		f.set(func(q *queue.Rules) { q.OrderByKey = true })

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -43,6 +44,10 @@ func (c *cluster) produceOne(partition int32, codec record.Codec, value []byte) 
 
 // The two partitions have different leaders, so one of them sends its letters to another broker.
 func TestLetterCarriesWhatItsTopicHasAccepted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it has large records")
+	}
+	race.Skip(t, "it is about large records, which the race detector makes slow")
 	c := start(t, 2, nil, brokertest.Brokers(2))
 	settings := map[string]*string{groupconfig.TopicEnable: new("true"), "compression.type": new("uncompressed")}
 	_, err := c.admin.CreateTopic(c.ctx, 1, 2, settings, "dlq.jobs")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
@@ -181,6 +182,7 @@ func TestRefusedLettersHoldUpNoOthers(t *testing.T) {
 }
 
 func TestLetterAllocatesNothingForAHeader(t *testing.T) {
+	race.Skip(t, "it counts allocations")
 	withLetters(t, func(f *fixture, _ *worker) {
 		const headers = 1_000_000
 		f.appendTo(jobs0, f.build(record.NewBuilder().SetCodec(record.LZ4, record.DefaultLevel), 1, 0, slices.Repeat([]record.Header{{Key: []byte{}}}, headers)...))

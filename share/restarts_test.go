@@ -26,6 +26,9 @@ type restarts struct {
 }
 
 func startRestarts(t *testing.T, settings ...string) *restarts {
+	if testing.Short() {
+		t.Skip("it starts one worker after the other, for seconds")
+	}
 	c := start(t, 3, []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner())}, brokertest.Brokers(3),
 		brokertest.Property("errors.deadletterqueue.auto.create.topics.enable", "true"))
 	leaders := map[int32]bool{}

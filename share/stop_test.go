@@ -11,6 +11,9 @@ import (
 
 // The share coordinator has too few replicas, so the acknowledgement waits for longer than a broker may drain.
 func TestBrokerStopsWhileAnAcknowledgementWaits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for three seconds")
+	}
 	c := start(t, 1, nil, brokertest.Brokers(2),
 		brokertest.Property("share.coordinator.state.topic.replication.factor", "2"), brokertest.Property("share.coordinator.state.topic.min.isr", "2"))
 	leader := int(c.describe("jobs").Partitions[0].Leader)

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -124,6 +125,10 @@ func TestRolledSegmentsAreSynced(t *testing.T) {
 
 // Logs that have grown much are synced in the background, so that recovery has little to check.
 func TestGrowingLogsAreCheckpointed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes 70 MB")
+	}
+	race.Skip(t, "the race detector makes its 70 MB slow")
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		s := started(t, kafkaIntervals("/a"), mem)

@@ -57,6 +57,9 @@ func until(t *testing.T, what string, holds func() bool) {
 // A disk that hangs delays only its own writes. After a while other brokers should lead, until
 // it responds again.
 func TestHungDirectoryDelaysOnlyItself(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for five seconds")
+	}
 	faults := vfstest.NewFaults(vfstest.NewMem())
 	defer faults.Resume()
 	type stall struct {

@@ -248,8 +248,8 @@ func checkLeft(states map[string]zkmeta.PartitionEntry, id int32) error {
 // only the connection is lost and the controller continues in the same session.
 func TestCrashPoints(t *testing.T) {
 	every := race.Every(t)
-	for _, c := range crashCases {
-		for _, way := range []struct {
+	for i, c := range crashCases {
+		for j, way := range []struct {
 			name              string
 			delivered, expire bool
 		}{
@@ -258,6 +258,9 @@ func TestCrashPoints(t *testing.T) {
 			{"write lost", false, false},
 			{"response lost", true, false},
 		} {
+			if every > 1 && j != i%4 { // the tasks take turns with the four ways
+				continue
+			}
 			t.Run(c.name+"/"+way.name, func(t *testing.T) {
 				write := 1
 				for triggered := true; triggered; write += every {

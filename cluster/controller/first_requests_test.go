@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -59,6 +60,7 @@ func (r *recorder) take(broker int32) (roles []int, states []map[string]int) {
 // A broker never receives only a part of a new topic. A restarted broker receives all
 // topics at once.
 func TestFirstRequestsAreComplete(t *testing.T) {
+	race.Skip(t, "it is about many partitions, which the race detector makes slow")
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestCluster(t, nil)
 		defer tc.close()

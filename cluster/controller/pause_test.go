@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -15,6 +16,7 @@ import (
 // request may have to wait long. The clock of the bubble counts only the time in which the
 // controller waits for ZooKeeper.
 func TestReassignPause(t *testing.T) {
+	partitions := 1000 / race.Every(t)
 	for name, c := range map[string]struct {
 		separateWrites bool
 		latency, limit time.Duration
@@ -23,12 +25,12 @@ func TestReassignPause(t *testing.T) {
 		"slow answers": {false, 30 * time.Millisecond, 3 * 30 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { reassignMany(t, c.separateWrites, c.latency, c.limit) })
+			synctest.Test(t, func(t *testing.T) { reassignMany(t, partitions, c.separateWrites, c.latency, c.limit) })
 		})
 	}
 }
 
-func reassignMany(t *testing.T, separateWrites bool, latency, limit time.Duration) {
+func reassignMany(t *testing.T, partitions int, separateWrites bool, latency, limit time.Duration) {
 	tc := newTestCluster(t, nil)
 	defer tc.close()
 	tc.separateWrites = separateWrites
@@ -36,7 +38,7 @@ func reassignMany(t *testing.T, separateWrites bool, latency, limit time.Duratio
 	for id := int32(2); id <= 5; id++ {
 		tc.brokerUp(id)
 	}
-	assignment := make([][]int32, 1000)
+	assignment := make([][]int32, partitions)
 	tps := make([]protocol.TopicPartition, len(assignment))
 	for i := range assignment {
 		assignment[i] = []int32{2, 3}
@@ -62,6 +64,7 @@ func reassignMany(t *testing.T, separateWrites bool, latency, limit time.Duratio
 // TestOldRequestOfManyPartitions moves many partitions as an old tool requests it. The controller
 // may not write the znode of the request for each of them, and deletes it at the end.
 func TestOldRequestOfManyPartitions(t *testing.T) {
+	race.Skip(t, "it is about many partitions, which the race detector makes slow")
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestCluster(t, nil)
 		defer tc.close()

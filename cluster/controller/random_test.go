@@ -21,12 +21,7 @@ import (
 // and checks three things: all brokers know the state in ZooKeeper, every partition that
 // can have a leader has one, and every deletion is finished. A failed seed can be repeated.
 func TestRandomHistories(t *testing.T) {
-	seeds := 60
-	if testing.Short() {
-		seeds = 10
-	}
-	seeds /= race.Every(t)
-	for seed := range uint64(seeds) {
+	for seed := range uint64(60 / race.Every(t)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &history{testCluster: newTestCluster(t, nil), rnd: rand.New(rand.NewPCG(seed, 1)), topics: map[string]bool{}}

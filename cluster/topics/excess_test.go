@@ -14,6 +14,9 @@ import (
 // A request may create any number of partitions, as in Kafka with ZooKeeper. A topic that
 // does not fit into a znode is rejected before memory is allocated for it.
 func TestManyPartitionsInOneRequest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it makes 22,000 partitions")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		l, stop := newTestCluster(t, zkserver.NewMemStore(), nil)
 		defer stop()

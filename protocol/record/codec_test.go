@@ -15,9 +15,12 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 func TestCodecsRoundTrip(t *testing.T) {
+	race.SkipSequential(t)
 	inputs := map[string][]byte{
 		"empty":  {},
 		"short":  []byte("x"),
@@ -80,6 +83,7 @@ func TestDecompressGarbage(t *testing.T) {
 // TestDecompressionBombs gives each codec a few bytes that claim or yield a lot. The memory
 // allocated must stay near the limit.
 func TestDecompressionBombs(t *testing.T) {
+	race.SkipSequential(t)
 	const limit = 1 << 16
 	bomb := func(codec Codec) []byte {
 		b, err := Compress(nil, make([]byte, 1<<23), codec, DefaultLevel)
@@ -175,6 +179,7 @@ func TestLZ4FrameHeader(t *testing.T) {
 
 // Java and others compress as a stream, so the frame does not have the size of its content.
 func TestZstdOfUnknownSize(t *testing.T) {
+	race.SkipSequential(t)
 	for _, in := range [][]byte{make([]byte, 5<<20), bytes.Repeat([]byte("gracchus "), 100_000), bytes.Repeat(pseudoRandom(1000), 300)} {
 		var stream bytes.Buffer
 		w, err := zstd.NewWriter(&stream)

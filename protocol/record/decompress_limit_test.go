@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // bomb returns a compressed batch with one record of n zeros.
@@ -33,6 +35,7 @@ func fullRules() LeaderRules {
 // A batch may decompress to the size of ordinary batches, and no further. If a second batch must be
 // built from it, the limit is half of that.
 func TestDecompressedSizeIsBounded(t *testing.T) {
+	race.SkipSequential(t)
 	for _, codec := range []Codec{Gzip, LZ4, Zstd} { // snappy does not compress that well
 		const bound = 3 << 20
 		for _, c := range []struct {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // events returns n bytes of JSON that compress to about a third.
@@ -44,6 +46,7 @@ func flushedZstd(in []byte, flushBytes int) []byte {
 }
 
 func TestMediumPayloadSkipsTheSmallBuffer(t *testing.T) {
+	race.SkipSequential(t)
 	in := events(smallPayload + 100_000)
 	for _, codec := range []Codec{Gzip, Snappy, LZ4, Zstd} {
 		small := make([]byte, 2*smallPayload)
@@ -60,6 +63,7 @@ func TestMediumPayloadSkipsTheSmallBuffer(t *testing.T) {
 }
 
 func TestSizeHintIsClose(t *testing.T) {
+	race.SkipSequential(t)
 	const size = 300_000
 	for _, codec := range []Codec{Gzip, LZ4, Zstd} {
 		src := streamed(t, events(size), codec)

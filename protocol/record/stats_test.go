@@ -3,12 +3,13 @@ package record
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // checkSameStats checks that addPlain, if it accepts the first record of a payload, reads the same
-// as Record.Decode.
+// as Record.Decode. It does not call t.Helper, which would take longer than the check.
 func checkSameStats(t *testing.T, payload []byte) (plain, ok bool, rest []byte) {
-	t.Helper()
 	var want Record
 	rest, ok = want.Decode(payload)
 	seen, w := emptyStats(), walker{rest: payload, left: 1}
@@ -57,6 +58,7 @@ func TestAddPlainAgreesWithNextRecord(t *testing.T) {
 // TestAddPlainOfEveryByte tries every byte value in every place at the beginning and the end of
 // records of many shapes, both near the end of the payload and away from it.
 func TestAddPlainOfEveryByte(t *testing.T) {
+	race.SkipSequential(t)
 	short := 0
 	try := func(key, value []byte, timestampDelta int64, offset int32) {
 		for _, behind := range []int{0, word - 1, word, word + 1, 300} {
@@ -112,6 +114,7 @@ func damaged(t *testing.T, r *rand.Rand) []byte {
 // TestStatsOfManyRecords uses addPlain and Record.Decode in turns. The result must be that of
 // Record.Decode alone.
 func TestStatsOfManyRecords(t *testing.T) {
+	race.SkipSequential(t)
 	r := rand.New(rand.NewPCG(8, 8))
 	whole, disordered, keyed := 0, 0, 0
 	for range 3000 {

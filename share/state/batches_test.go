@@ -3,10 +3,13 @@ package state
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // The list agrees with an array that has the state of each offset.
 func TestBatchesAgainstAnArray(t *testing.T) {
+	race.SkipSequential(t)
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var list batchList

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // onBoth runs a test with the client beside the coordinator, and with the one on the other broker.
@@ -296,6 +297,7 @@ func TestInvalidRequests(t *testing.T) {
 
 // With thousands of waiting records, the bytes for each write are as few as with none.
 func TestWriteCostsWhatChanged(t *testing.T) {
+	race.SkipSequential(t)
 	bubble(t, func(l *lab) {
 		c, key := l.clients[0], keyOf(0)
 		l.open(c, key)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 const someTimeMS = 1_800_000_000_000
@@ -53,6 +54,7 @@ func everyTenth(from, n int64) (batches []Batch) {
 }
 
 func TestPackedListAgreesWithThePlainOne(t *testing.T) {
+	race.SkipSequential(t)
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		plain, packed := batchList{}, batchList{packed: &packedList{}}
@@ -125,6 +127,7 @@ func (j *journal) load(t testing.TB, from int64) *machine {
 
 // After each record, a load builds the state that is in memory, wherever the log may have been cut.
 func TestLoadAfterEachPart(t *testing.T) {
+	race.SkipSequential(t)
 	random := rand.New(rand.NewPCG(1, 0))
 	j := newJournal(limitsOf(Config{}).shrink())
 	cut, snapshots := int64(0), 0
@@ -172,6 +175,7 @@ func check(c *Client) (full bool) {
 }
 
 func TestLargeStateIsReadAndDrained(t *testing.T) {
+	race.Skip(t, "the race detector makes it slow, and checks the same code in TestWalkWithLargeStates")
 	onBoth(t, func(l *lab, c *Client) {
 		l.open(c, keyOf(1)) // an idle state must not keep the log
 		l.open(c, keyOf(0))
@@ -217,6 +221,7 @@ func TestSmallStateKeepsDueTimesAndCauses(t *testing.T) {
 }
 
 func TestMemoryOfALargeState(t *testing.T) {
+	race.SkipSequential(t)
 	heap := func() int {
 		var m runtime.MemStats
 		runtime.GC()
@@ -286,6 +291,7 @@ func TestLeaderLearnsThatMemoryIsShort(t *testing.T) {
 
 // While a broker lacks large states, the largest state fits into one record, and no record is a part.
 func TestNoPartsWithoutTheFeature(t *testing.T) {
+	race.SkipSequential(t)
 	bubble(t, func(l *lab) {
 		c := l.clients[0]
 		c.local.limits.largeStates = func() bool { return false }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
 )
 
@@ -23,7 +24,7 @@ type walkedKey struct {
 
 // Under random faults, an acknowledgement that was answered is never lost, and none is made up.
 func TestWalk(t *testing.T) {
-	randomwalk.Run(t, 30, func(t *testing.T, random *randomwalk.Walk) {
+	randomwalk.Run(t, 30/race.Every(t), func(t *testing.T, random *randomwalk.Walk) {
 		bubble(t, func(l *lab) { walk(l, random, 8) }, func(s *Settings) {
 			s.UpdatesPerSnapshot, s.PruneInterval, s.ColdSnapshotInterval = 5, 3*time.Second, 4*time.Second
 		})
@@ -32,7 +33,7 @@ func TestWalk(t *testing.T) {
 
 // The same holds for states that are packed, have snapshots in parts, and are read in pages.
 func TestWalkWithLargeStates(t *testing.T) {
-	randomwalk.Run(t, 30, func(t *testing.T, random *randomwalk.Walk) {
+	randomwalk.Run(t, 30/race.Every(t), func(t *testing.T, random *randomwalk.Walk) {
 		bubble(t, func(l *lab) { l.shrinkLimits(); walk(l, random, 30) }, func(s *Settings) {
 			s.UpdatesPerSnapshot = 2
 			s.PruneInterval, s.ColdSnapshotInterval = 3*time.Second, 4*time.Second

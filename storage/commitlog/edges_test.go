@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
@@ -28,6 +29,7 @@ func TestTimestampZero(t *testing.T) {
 
 // A large unusable snapshot does not take the disk offline.
 func TestLargeSnapshotIsTriedAndRemoved(t *testing.T) {
+	race.SkipSequential(t)
 	mem := vfstest.NewMem()
 	o := testOptions(mem)
 	l := mustOpen(t, o)

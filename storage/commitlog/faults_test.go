@@ -21,6 +21,7 @@ import (
 // a log can do. Afterwards everything acknowledged is there after a kill, and everything synced
 // after a power loss. The log has only what was appended, in order.
 func TestEveryOperationFails(t *testing.T) {
+	race.SkipSequential(t)
 	ways := map[string]func(n int64) func(vfstest.Call) error{
 		"once": func(n int64) func(vfstest.Call) error { return vfstest.FailNth(n, vfstest.ErrInjected) },
 		"from then on": func(n int64) func(vfstest.Call) error {
@@ -59,9 +60,6 @@ func TestEveryOperationFails(t *testing.T) {
 		t.Fatalf("the script has %d operations and leaves %d batches, want at least 200 and 10", total, len(whole.batches))
 	}
 	every := int64(race.Every(t))
-	if testing.Short() {
-		every = 5
-	}
 	for name, way := range ways {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

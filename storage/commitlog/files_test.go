@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
@@ -141,6 +142,7 @@ func TestFileCacheConcurrently(t *testing.T) {
 
 // However many partitions there are, the number of open files is limited by the cache.
 func TestManyPartitions(t *testing.T) {
+	race.SkipSequential(t)
 	n := 2000
 	if testing.Short() {
 		n = 500

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
@@ -135,6 +136,7 @@ func appendWith(t *testing.T, l *Log, b record.Batch, epoch int32, o record.Orig
 
 // After a crash the indexes are rebuilt with the same bytes.
 func TestGoldenIsRecovered(t *testing.T) {
+	race.SkipSequential(t)
 	mem := vfstest.NewMem()
 	files := goldenFiles(t)
 	damaged := map[string][]byte{}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
@@ -26,6 +27,7 @@ func evenIndex(t *testing.T, n int) (*offsetIndex, *vfstest.Faults) {
 
 // The result of a search does not depend on where the last one ended.
 func TestIndexSearchesFromAnywhere(t *testing.T) {
+	race.SkipSequential(t)
 	const perBlock = blockSize / offsetEntrySize
 	for _, n := range []int{0, 1, 2, perBlock / 8, perBlock - 1, perBlock, perBlock + 1, 3*perBlock + 7} {
 		x, _ := evenIndex(t, n)
@@ -63,6 +65,7 @@ func TestIndexSearchesFromAnywhere(t *testing.T) {
 
 // A sequential reader reads only the needed part of the index, without a binary search.
 func TestIndexSearchContinues(t *testing.T) {
+	race.SkipSequential(t)
 	const perBlock = blockSize / offsetEntrySize
 	for _, step := range []int{1, perBlock / 2} {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 // copy is complete, it replaces the log. Kills, power losses and stops also hit the copy, and the next
 // Copy continues it.
 func TestModelCopied(t *testing.T) {
-	eachSeed(t, 40, 20, func(t *testing.T, seed uint64) {
+	eachSeed(t, 40, func(t *testing.T, seed uint64) {
 		m := newModel(t, seed)
 		m.beginCopies()
 		m.run(120)

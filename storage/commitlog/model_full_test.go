@@ -14,7 +14,7 @@ import (
 // written later, or is not needed after a crash. Truncation needs no space. A log that could
 // not be opened or closed can be when there is space.
 func TestModelOnFullDisk(t *testing.T) {
-	eachSeed(t, 500, 100, func(t *testing.T, seed uint64) {
+	eachSeed(t, 500, func(t *testing.T, seed uint64) {
 		m := newModel(t, seed)
 		m.scarce = true
 		lowered := m.o.OnTruncate

@@ -25,14 +25,11 @@ import (
 // for a full disk are in model_full_test.go.
 
 func TestModel(t *testing.T) {
-	eachSeed(t, 60, 20, func(t *testing.T, seed uint64) { newModel(t, seed).run(120) })
+	eachSeed(t, 60, func(t *testing.T, seed uint64) { newModel(t, seed).run(120) })
 }
 
 // eachSeed runs a test with a number of seeds, which the environment can change.
-func eachSeed(t *testing.T, usual, short uint64, test func(t *testing.T, seed uint64)) {
-	if testing.Short() {
-		usual = short
-	}
+func eachSeed(t *testing.T, usual uint64, test func(t *testing.T, seed uint64)) {
 	from, n := seeds.PowerLoss(t, 0, usual)
 	for i := range n {
 		t.Run(fmt.Sprintf("seed=%d", from+i), func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 // full disk. Its segments are uploaded and leave the disk, and it starts again after a remote segment as a new
 // follower does. It must keep the epochs, producers and transactions of its remote records.
 func TestModelTiered(t *testing.T) {
-	eachSeed(t, 90, 30, func(t *testing.T, seed uint64) {
+	eachSeed(t, 90, func(t *testing.T, seed uint64) {
 		m := newModel(t, seed)
 		cfg := m.o.Config
 		cfg.RemoteStorage, cfg.LocalRetentionMS, cfg.LocalRetentionBytes, cfg.Compact = true, -1, -1, false

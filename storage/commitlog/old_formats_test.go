@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -156,6 +157,7 @@ func TestOldFormatsAreServed(t *testing.T) {
 
 // After a crash or without indexes, all records are found again.
 func TestOldFormatsAreRecovered(t *testing.T) {
+	race.SkipSequential(t)
 	for _, topic := range oldTopics {
 		for name, change := range map[string]func(o *Options, files map[string][]byte){
 			"crash": func(o *Options, _ map[string][]byte) { o.Clean, o.RecoveryPoint = false, 0 },

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -18,7 +19,8 @@ import (
 
 // A log that has loaded a snapshot must answer each retry like a log that was never closed.
 func TestRetriesAfterSnapshot(t *testing.T) {
-	for seed := range uint64(200) {
+	race.SkipSequential(t)
+	for seed := range uint64(200 / race.Every(t)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		o := testOptions(vfstest.NewMem())
 		kept, reopened := mustOpen(t, testOptions(vfstest.NewMem())), mustOpen(t, o)
@@ -54,6 +56,7 @@ func TestRetriesAfterSnapshot(t *testing.T) {
 }
 
 func TestSearchForRetryIsLimited(t *testing.T) {
+	race.SkipSequential(t)
 	for _, tt := range []struct {
 		between int
 		want    error

@@ -67,6 +67,7 @@ func contentOf(t testing.TB, l *Log) []byte {
 }
 
 func TestTailCutAtEveryByte(t *testing.T) {
+	race.SkipSequential(t)
 	o, file, batches := tailLog(t)
 	base := o.FS.(*vfstest.Mem)
 	whole := bytes.Join(toSlices(batches), nil)
@@ -113,6 +114,7 @@ func toSlices(batches []record.Batch) (out [][]byte) {
 
 // After a flipped bit in a checksummed part or in a size, the log is truncated there.
 func TestFlippedBits(t *testing.T) {
+	race.SkipSequential(t)
 	o, file, batches := tailLog(t)
 	base := o.FS.(*vfstest.Mem)
 	whole := bytes.Join(toSlices(batches), nil)
@@ -257,6 +259,7 @@ func TestTruncationByRecoveryIsDurable(t *testing.T) {
 // Retention of the whole log leaves an empty log at the same offset, wherever it is interrupted
 // and whatever a power loss leaves.
 func TestRetentionOfAllIsDurable(t *testing.T) {
+	race.SkipSequential(t)
 	every := race.Every(t)
 	for n := int64(1); ; n++ {
 		mem := vfstest.NewMem()
@@ -300,6 +303,7 @@ func TestRetentionOfAllIsDurable(t *testing.T) {
 // A missing index of a segment below the recovery point is rebuilt completely or not at all.
 // The remains of an interrupted recovery are never used.
 func TestInterruptedIndexRebuild(t *testing.T) {
+	race.SkipSequential(t)
 	every := int64(race.Every(t))
 	base := vfstest.NewMem()
 	must(t, base.MkdirAll("/logs/t-0", 0o755))

@@ -16,6 +16,7 @@ import (
 // kill -9 interrupts a replacement at each of its operations. The next start finds the old
 // segments or the new one.
 func TestInterruptedReplacementAfterKill(t *testing.T) {
+	race.SkipSequential(t)
 	var before, after []string
 	seen := map[int]int{}
 	for n := int64(1); ; n++ {
@@ -58,6 +59,7 @@ func TestInterruptedReplacementAfterKill(t *testing.T) {
 // The power fails at each operation of a replacement, and then at one of the following start.
 // The old segments or the new one must remain, whatever unsynced data is lost.
 func TestInterruptedReplacementAfterPowerLoss(t *testing.T) {
+	race.SkipSequential(t)
 	draws := 10 / race.Every(t) // of what is left, for each operation
 	mem := vfstest.NewMem()
 	faults := vfstest.NewFaults(mem)

@@ -67,6 +67,7 @@ func TestStartAtSurvivesCrashes(t *testing.T) {
 }
 
 func TestLocalRetentionSurvivesCrashes(t *testing.T) {
+	race.SkipSequential(t)
 	for _, synced := range []bool{true, false} {
 		mem := vfstest.NewMem()
 		faults := vfstest.NewFaults(mem)

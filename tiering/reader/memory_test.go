@@ -40,6 +40,9 @@ func TestConsumersStayWithinTheBudget(t *testing.T) {
 		{"large chunks", chunks, 32 * mib, 6, 1, 600, 16 * kib, 600, 3 * time.Second, 0.02},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			if testing.Short() && tt.partitions*tt.batches*tt.valueBytes > 35*mib {
+				t.Skip("it reads much")
+			}
 			if tt.partitions > 100 {
 				race.Skip(t, "the race detector makes it slow, and checks the same code with fifty partitions")
 			}

@@ -382,6 +382,9 @@ func contractReconnect(t *testing.T, addr string, c *zk.Conn, b string) {
 
 // A client that sends nothing loses its session and its ephemeral nodes.
 func contractExpiry(t *testing.T, addr string, c *zk.Conn, b string) {
+	if testing.Short() {
+		t.Skip("it waits for five seconds")
+	}
 	d := &cutter{}
 	other, events, err := zk.Connect([]string{addr}, 4*time.Second, zk.WithLogger(quiet{}), zk.WithLogInfo(false), zk.WithDialer(d.dial))
 	if err != nil {

@@ -131,6 +131,9 @@ func TestBoltFile(t *testing.T) {
 }
 
 func TestBoltFileIsCompacted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes a large file")
+	}
 	path := filepath.Join(t.TempDir(), "zk")
 	s := openBolt(t, path)
 	big := make([]byte, 256<<10)

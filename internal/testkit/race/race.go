@@ -6,8 +6,12 @@ import "testing"
 // Every returns n if a test should try every nth of its cases. n is 1 without the race detector and
 // 5 with it, because the detector makes computing five to ten times as slow. With the detector, the
 // test counts as partly skipped. scripts/test runs it again without the detector, with all cases.
+// With -short, n is 5 too.
 func Every(t *testing.T) int {
 	t.Helper()
+	if testing.Short() {
+		return 5
+	}
 	if !Enabled {
 		return 1
 	}
@@ -22,4 +26,10 @@ func Skip(t *testing.T, reason string) {
 	if Enabled {
 		t.Skip(reason)
 	}
+}
+
+// SkipSequential is Skip for a test that computes much and does one thing after the other.
+func SkipSequential(t *testing.T) {
+	t.Helper()
+	Skip(t, "it tests nothing concurrent, and the race detector makes it slow")
 }

@@ -11,11 +11,11 @@ import (
 
 // PowerLoss returns the first seed and the number of seeds for a test of power losses. They are
 // from and n, unless GRACCHUS_POWERLOSS_FROM and GRACCHUS_POWERLOSS_SEEDS set others. Under the
-// race detector, n is smaller (see race.Every).
+// race detector and with -short, n is a twentieth (see race.Every).
 func PowerLoss(t *testing.T, from, n uint64) (uint64, uint64) {
 	t.Helper()
-	if os.Getenv("GRACCHUS_POWERLOSS_SEEDS") == "" {
-		n /= uint64(race.Every(t))
+	if os.Getenv("GRACCHUS_POWERLOSS_SEEDS") == "" && race.Every(t) > 1 {
+		n = max(n/20, min(n, 5))
 	}
 	return number(t, "GRACCHUS_POWERLOSS_FROM", from), number(t, "GRACCHUS_POWERLOSS_SEEDS", n)
 }

@@ -30,6 +30,9 @@ const shortWindowMS = 3000
 
 func runWalk(t *testing.T, random *randomwalk.Walk, windowMS int64) {
 	w := &walk{Walk: random, restless: random.Seed%4 == 0, windowMS: windowMS}
+	if w.restless && testing.Short() {
+		t.Skip("a new leader after every step takes ten times as long")
+	}
 	w.world = newWorld(t, "route.out=#", "route.some=k1 | k2", "route.strict=k2 | k3", fmt.Sprint("dedup.window.ms=", windowMS))
 	w.topics["out"].partitions, w.topics["failed"].partitions = 3, 2
 	w.topics["some"], w.topics["strict"] = &topic{partitions: 2}, &topic{partitions: 1, maxBytes: strictBytes}
