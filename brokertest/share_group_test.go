@@ -120,6 +120,9 @@ func (q *queueOperator) deleteGroup() {
 
 // The leaders of the partitions have the group's position in memory, and must follow each change.
 func TestShareGroupOffsetsInACluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it restarts three brokers")
+	}
 	q := newQueueOperator(t, brokertest.Brokers(3))
 	q.seek(1)
 	q.expectOffsets("[1+2]")

@@ -155,6 +155,9 @@ func TestMemoryOfConsume(t *testing.T) {
 
 // Members take over partitions from each other, and the group gets each record once.
 func TestGroupMembersHandOver(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for heartbeats")
+	}
 	useBroker(t)
 	expect(t, "created topic orders with 2 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "2")
 	printed, output := io.Pipe()

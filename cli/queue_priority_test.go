@@ -15,6 +15,9 @@ import (
 )
 
 func TestPriorityOnThreeBrokers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it creates many topics on three brokers")
+	}
 	c := brokertest.Start(t, brokertest.Brokers(3))
 	t.Setenv(connect.FileVariable, "")
 	t.Setenv(connect.ServersVariable, c.Addr)

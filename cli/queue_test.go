@@ -133,6 +133,9 @@ func TestMistakesWithQueues(t *testing.T) {
 }
 
 func TestWhereANewQueueBegins(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for heartbeats")
+	}
 	useBroker(t, quickGroups...)
 	expect(t, "", "old\n", "produce", "jobs")
 	expect(t, "old\n", "", "consume", "jobs", "--queue", "all", "--from-beginning", "--max-messages", "1")

@@ -129,6 +129,9 @@ func (b *storedBroker) confirm(topics string) {
 }
 
 func TestRestoreOfRelayTopics(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it restarts a broker twice")
+	}
 	b := startStoredBroker(t)
 	succeedLine(t, "", "relay create changed --route first=#")
 	succeedLine(t, "", "topic create converted")
