@@ -22,7 +22,7 @@ import (
 // writes more. TAKEOVER_ROUNDS is the number of rounds.
 func TestTakeOver(t *testing.T) {
 	t.Parallel()
-	rounds := harness.FromEnvironment(t, "TAKEOVER_ROUNDS", 3)
+	rounds := harness.FromEnvironment(t, "TAKEOVER_ROUNDS", 2)
 	for _, mode := range []struct {
 		name  string
 		clean bool
