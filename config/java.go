@@ -19,7 +19,8 @@ var doublePattern = regexp.MustCompile(`^[+-]?(NaN|Infinity|((\d+\.?\d*|\.\d+)([
 
 // parseDouble works like Java's Double.parseDouble, without hexadecimal numbers.
 func parseDouble(s string) (float64, bool) {
-	if !doublePattern.MatchString(s) {
+	// Most numbers are whole, and the pattern is slow.
+	if _, err := strconv.ParseInt(s, 10, 64); err != nil && !doublePattern.MatchString(s) {
 		return 0, false
 	}
 	f, err := strconv.ParseFloat(strings.TrimRight(s, "fFdD"), 64)
