@@ -100,6 +100,16 @@ func (c *tieredCase) create() {
 
 func (c *tieredCase) alter(topic string, settings ...string) {
 	c.t.Helper()
+	c.await("all brokers know "+topic, func() bool { // the request may go to any of them
+		return !slices.ContainsFunc(c.brokers, func(b *simBroker) bool {
+			running := b.broker()
+			if running == nil {
+				return false
+			}
+			_, known := running.parts.view.Snapshot().Partition(protocol.TopicPartition{Topic: topic})
+			return !known
+		})
+	})
 	var changes []kadm.AlterConfig
 	for _, s := range settings {
 		name, value, _ := strings.Cut(s, "=")
