@@ -25,6 +25,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
@@ -339,8 +340,9 @@ func TestBrokerInBubble(t *testing.T) {
 // With flush.messages=1 all acknowledged records survive a power failure. Without it, a prefix of
 // them does.
 func TestPowerLossInBubble(t *testing.T) {
+	seeds := uint64(20 / race.Every(t))
 	for _, flush := range []string{"1", "9223372036854775807"} {
-		for seed := range uint64(20) {
+		for seed := range seeds {
 			t.Run(fmt.Sprintf("flush.messages=%s/%d", flush, seed), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { powerLoss(t, seed, flush == "1", map[string]string{"flush.messages": flush}) })
 			})
@@ -362,14 +364,15 @@ func powerLoss(t *testing.T, seed uint64, durable bool, configs map[string]strin
 		want  [2][]string // acknowledged
 		after *host
 		acked [2][]string // when the power failed
-		syncs = rng.IntN(40)
+		syncs atomic.Int64
 	)
+	syncs.Store(int64(rng.IntN(40)))
 	fail := func() {
 		after = h.powerLoss(t, rng)
 		acked = [2][]string{slices.Clone(want[0]), slices.Clone(want[1])}
 	}
 	onSync := func(name string) {
-		if !strings.HasSuffix(name, ".log") {
+		if !strings.HasSuffix(name, ".log") || syncs.Add(-1) != -1 {
 			return
 		}
 		for range 20_000 {
@@ -377,9 +380,7 @@ func powerLoss(t *testing.T, seed uint64, durable bool, configs map[string]strin
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if syncs--; syncs == -1 {
-			fail()
-		}
+		fail()
 	}
 	h.onSync.Store(&onSync)
 	for i := range 1 + rng.IntN(30) {

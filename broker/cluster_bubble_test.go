@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
 )
 
@@ -41,16 +43,23 @@ const (
 // brokers' logs. The same seed causes the same faults at the same times, and the network treats the
 // nth message of a connection the same. The Go scheduler orders what several goroutines do at the
 // same time, and random identifiers differ.
-func TestClusterInBubble(t *testing.T) { eachSeed(t, 24, simulate) }
+func TestClusterInBubble(t *testing.T) { eachSeed(t, 3, 24, simulate) }
 
-// eachSeed runs a simulation with n seeds, unless the environment chooses others.
-func eachSeed(t *testing.T, n uint64, run func(t *testing.T, seed uint64, logger *slog.Logger)) {
-	from, n := seeds.Cluster(t, 1, n)
+// eachSeed runs a simulation with the seeds 1 to all, unless the environment chooses others. Under the race detector
+// and with -short, it stops after some (see race.Every).
+func eachSeed(t *testing.T, some, all uint64, run func(t *testing.T, seed uint64, logger *slog.Logger)) {
+	from, n := seeds.Cluster(t, 1, 0)
+	logs := cmp.Or(n, all) == 1
+	if n == 0 {
+		if n = all; some < all && race.Every(t) > 1 {
+			n = some
+		}
+	}
 	for seed := from; seed < from+n; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			logger := slog.New(slog.DiscardHandler)
-			if n == 1 {
+			if logs {
 				logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 			}
 			synctest.Test(t, func(t *testing.T) { run(t, seed, logger) })
@@ -60,6 +69,15 @@ func eachSeed(t *testing.T, n uint64, run func(t *testing.T, seed uint64, logger
 			}
 		})
 	}
+}
+
+// skipLong skips a long simulation with -short, and under the race detector (see race.Skip).
+func skipLong(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("it is a long simulation")
+	}
+	race.Skip(t, "the race detector makes a long simulation slow")
 }
 
 func simulate(t *testing.T, seed uint64, logger *slog.Logger) {

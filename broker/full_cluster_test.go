@@ -118,6 +118,9 @@ func (c fullCase) reserveOf(id int32) int64 {
 }
 
 func TestFullDisksEmptyWhenTheStoreIsBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes many megabytes")
+	}
 	forOneAndThree(t, func(c fullCase) {
 		c.store.SetFault(buckettest.Away)
 		c.topic("archive", "remote.storage.enable=true", "segment.bytes=400000", "local.retention.bytes=1")
@@ -143,6 +146,7 @@ func TestFullDisksEmptyWhenTheStoreIsBack(t *testing.T) {
 
 // The leader of the tiered topic stays down. So both topics need the two others, which have started on full disks.
 func TestFullDisksEmptyAfterKills(t *testing.T) {
+	skipLong(t)
 	runFull(t, 3, func(c fullCase) {
 		c.store.SetFault(buckettest.Away)
 		c.topic("archive", "remote.storage.enable=true", "segment.bytes=400000", "local.retention.bytes=1")
@@ -192,6 +196,9 @@ func TestFullFollowersCompleteTheOnlySegment(t *testing.T) {
 
 // The leader has room, and its only segment has more uncommitted records than the followers' reserves could take.
 func TestFullFollowersFreeTheCommittedPartOfASegment(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes many megabytes")
+	}
 	runFull(t, 3, func(c fullCase) {
 		c.topic("archive", "remote.storage.enable=true")
 		c.sendMany("archive", 80)
@@ -233,6 +240,7 @@ func TestRemoteSegmentsAreDeletedOnFullDisks(t *testing.T) {
 
 // The leader goes on without the full follower. That one must still learn of the new log start.
 func TestFullFollowerDeletesRecords(t *testing.T) {
+	skipLong(t)
 	runFull(t, 3, func(c fullCase) {
 		c.topic("events", "segment.bytes=400000")
 		c.sendMany("events", 32)
@@ -249,6 +257,7 @@ func TestFullFollowerDeletesRecords(t *testing.T) {
 
 // In a new leader epoch, ListOffsets gives no end until the followers have all older records. Full ones never get there.
 func TestTrimWhileFullFollowersAreBehind(t *testing.T) {
+	skipLong(t)
 	runFull(t, 3, func(c fullCase) {
 		c.topic("events", "segment.bytes=400000")
 		c.sendMany("events", 64)

@@ -21,7 +21,7 @@ import (
 // time, followers and leaders, while producers write with acks=all. Meanwhile a broker stops or is killed
 // and starts again, or loses its session, so the leaders change. All replicas must arrive, be in sync and
 // identical, and have every acknowledged record.
-func TestReplicasMoveInBubble(t *testing.T) { eachSeed(t, 9, moveEverywhere) }
+func TestReplicasMoveInBubble(t *testing.T) { eachSeed(t, 3, 9, moveEverywhere) }
 
 func moveEverywhere(t *testing.T, seed uint64, logger *slog.Logger) {
 	s := newSimulation(t, 3, seed, logger, map[string]string{

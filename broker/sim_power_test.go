@@ -20,7 +20,7 @@ import (
 // each replica loses another part of the data that was not synced, and the cluster continues with
 // the most complete one. In the end each partition has a leader, the replicas are identical, and
 // they have the records of the producers in order.
-func TestAllLosePowerInBubble(t *testing.T) { eachSeed(t, 12, losePowerEverywhere) }
+func TestAllLosePowerInBubble(t *testing.T) { eachSeed(t, 3, 12, losePowerEverywhere) }
 
 func losePowerEverywhere(t *testing.T, seed uint64, logger *slog.Logger) {
 	durable := seed%3 == 0

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 )
 
@@ -18,9 +17,9 @@ const simSegmentBytes, simRetentionBytes = 1500, 4000
 // TestTieredRetentionInBubble deletes remote segments during random faults. Afterwards each partition has about
 // retention.bytes, all of which can be read, and the store has only the objects of finished copies.
 func TestTieredRetentionInBubble(t *testing.T) {
-	race.Skip(t, "the race detector makes a long simulation slow")
+	skipLong(t)
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	eachSeed(t, 1, func(t *testing.T, seed uint64, logger *slog.Logger) {
+	eachSeed(t, 1, 1, func(t *testing.T, seed uint64, logger *slog.Logger) {
 		s := newTieredSimulation(t, 3, seed, logger, map[string]string{"min.insync.replicas": "2", "log.flush.interval.messages": "1"})
 		creator := wire{process: s.clients}
 		ok := s.must("create the topic", createSimTopic(&creator, simTopic, 3, map[string]string{

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
@@ -32,7 +31,7 @@ import (
 //   - No object is left after the topic's deletion, during which there are faults, too.
 func TestTieredClusterInBubble(t *testing.T) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	eachSeed(t, 8/uint64(race.Every(t)), simulateTiered)
+	eachSeed(t, 1, 8, simulateTiered)
 }
 
 func simulateTiered(t *testing.T, seed uint64, logger *slog.Logger) {
@@ -211,7 +210,7 @@ func (s *tieredSimulation) readUpTo(c *simConsumer, end int64) {
 // old leader diverges below its first local segment, and must still come back and serve the whole log.
 func TestTieredUncleanElectionInBubble(t *testing.T) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	eachSeed(t, 1, func(t *testing.T, seed uint64, logger *slog.Logger) {
+	eachSeed(t, 1, 1, func(t *testing.T, seed uint64, logger *slog.Logger) {
 		s := newTieredSimulation(t, 3, seed, logger, nil)
 		if s.electUncleanly() && s.deleteTopic() {
 			s.emptied()

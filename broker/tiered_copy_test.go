@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
@@ -39,7 +38,7 @@ func TestTieredSegmentStaysUntilItsCopyIsRecorded(t *testing.T) {
 }
 
 func TestTieredOutageAddsFewRecords(t *testing.T) {
-	race.Skip(t, "the race detector makes a long simulation slow")
+	skipLong(t)
 	runTiered(t, 1, func(c *tieredCase) {
 		c.store.SetFault(buckettest.Away)
 		c.write("kept", 25)
@@ -60,7 +59,7 @@ func TestTieredOutageAddsFewRecords(t *testing.T) {
 
 // A full store deletes objects, and takes none.
 func TestTieredRefusedUploadsBecomeRare(t *testing.T) {
-	race.Skip(t, "the race detector makes a long simulation slow")
+	skipLong(t)
 	runTiered(t, 1, func(c *tieredCase) {
 		c.fail(http.MethodPut, "manifest", buckettest.Denied)
 		c.write("kept", 15)

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -91,6 +90,7 @@ func (c *tieredCase) tiersCompletely(uploader int32) {
 }
 
 func TestTieredAfterCompaction(t *testing.T) {
+	skipLong(t)
 	for name, start := range map[string]int64{"whole": 0, "trimmed": 17} {
 		for uploader := range int32(2) {
 			t.Run(fmt.Sprintf("%s, broker %d uploads", name, uploader+1), func(t *testing.T) {
@@ -118,6 +118,7 @@ func TestTieredAfterCompaction(t *testing.T) {
 
 // Records in the formats before Kafka 0.11 have no leader epochs.
 func TestTieredOldFormats(t *testing.T) {
+	skipLong(t)
 	for i, name := range []string{"format1-stamped-0", "format1-0"} {
 		t.Run(name, func(t *testing.T) {
 			runBeforeTiered(t, 3, func(c *tieredCase) {
@@ -141,7 +142,7 @@ func TestTieredOldFormats(t *testing.T) {
 
 // Another broker deletes each copy at once, so the same segment is due again and again.
 func TestTieredRepeatedCopiesBecomeRare(t *testing.T) {
-	race.Skip(t, "the race detector makes a long simulation slow")
+	skipLong(t)
 	runTiered(t, 1, func(c *tieredCase) {
 		c.alter(simTopic, "local.retention.bytes=-2")
 		c.write("kept", 15)

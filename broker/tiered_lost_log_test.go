@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -60,6 +59,7 @@ func (c *tieredCase) continues(start int, values []string) []string {
 }
 
 func TestTieredLostLogContinues(t *testing.T) {
+	skipLong(t)
 	for _, lost := range [][]string{{logFolder}, {logFolder, metadataFolder}, {"/a"}} {
 		runTiered(t, 1, func(c *tieredCase) {
 			values := c.fill()
@@ -124,6 +124,7 @@ func TestTieredLostLogOnAnAddedReplica(t *testing.T) {
 }
 
 func TestTieredLostLogKeepsDeletions(t *testing.T) {
+	skipLong(t)
 	for _, start := range []int{20, 30} {
 		runTiered(t, 1, func(c *tieredCase) {
 			values := c.fill()
@@ -138,6 +139,7 @@ func TestTieredLostLogKeepsDeletions(t *testing.T) {
 }
 
 func TestTieredLostLogWithMissingObjects(t *testing.T) {
+	skipLong(t)
 	for _, offset := range []int{10, 20} { // a gap, and the end
 		runTiered(t, 1, func(c *tieredCase) {
 			values, keys := c.fill(), c.objects()
@@ -183,7 +185,7 @@ func TestTieredEmptyLogNeedsNoStore(t *testing.T) {
 
 // The last uploaded segment has an open transaction. The broker crashes between the changes of the new log's files.
 func TestTieredLostLogSurvivesCrashes(t *testing.T) {
-	every := race.Every(t) // it starts a subtest, which a bubble forbids
+	skipLong(t)
 	runTiered(t, 1, func(c *tieredCase) {
 		_, err := c.admin.CreatePartitions(c.t.Context(), simPartitions-1, simTopic)
 		c.check(err)
@@ -216,7 +218,7 @@ func TestTieredLostLogSurvivesCrashes(t *testing.T) {
 		crashed := append(slices.Clone(disks), c.leader.disk.Crash(rnd))
 		c.leader.beforeCall = nil
 		mu.Unlock()
-		for i := 0; i < len(crashed); i += 3 * every { // all of them take too long
+		for i := 0; i < len(crashed); i += 3 { // all of them take too long
 			c.leader.kill()
 			c.leader.disk = crashed[i]
 			c.restart()

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
@@ -20,6 +19,7 @@ const (
 )
 
 func TestTieredLossesAreRepaired(t *testing.T) {
+	skipLong(t)
 	for name, lose := range map[string]func(*tieredCase){
 		"metadata log":        func(c *tieredCase) { c.restart(metadataFolder) },
 		"metadata topic":      func(c *tieredCase) { c.check(c.parts().zk.Topics.RequestDeletion(c.t.Context(), metadataTopic)) },
@@ -73,7 +73,7 @@ func (c *tieredCase) loseAll() map[string][]byte {
 }
 
 func TestTieredEmptyStoreKeepsTheStart(t *testing.T) {
-	race.Skip(t, "the race detector makes a long simulation slow")
+	skipLong(t)
 	runTiered(t, 1, func(c *tieredCase) {
 		values, objects := c.fill(), c.loseAll()
 		values = append(values, c.write("more", 10)...)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // TestTransactionOutlivesCrashInBubble stops the only broker between two durable steps of a
@@ -21,6 +23,7 @@ import (
 // With GRACCHUS_FAILPOINTS=all it stops after every number of steps, not only after some. With
 // GRACCHUS_FAILPOINTS=7 it stops after 7, and shows the logs of the brokers.
 func TestTransactionOutlivesCrashInBubble(t *testing.T) {
+	trials := newTxnTrials(t)
 	everyOne := []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13}
 	for _, c := range []struct {
 		how           string
@@ -32,8 +35,8 @@ func TestTransactionOutlivesCrashInBubble(t *testing.T) {
 		{txnTimesOut, []int{3, 7, 8, 11, 12}, []int{5, 7, 8, 12}},
 		{txnDropped, everyOne, []int{2, 6, 7, 8, 9}},
 	} {
-		failAt(t, txnTrial{brokers: 1, how: c.how, victim: coordinates, fault: killed}, c.killed)
-		failAt(t, txnTrial{brokers: 1, how: c.how, victim: coordinates, fault: unplugged}, c.power)
+		trials.failAt(txnTrial{brokers: 1, how: c.how, victim: coordinates, fault: killed}, c.killed)
+		trials.failAt(txnTrial{brokers: 1, how: c.how, victim: coordinates, fault: unplugged}, c.power)
 	}
 }
 
@@ -42,6 +45,7 @@ func TestTransactionOutlivesCrashInBubble(t *testing.T) {
 // transaction is open, the failed broker starts again, which must change nothing. The environment
 // variable is that of TestTransactionOutlivesCrashInBubble.
 func TestTransactionOutlivesFailOverInBubble(t *testing.T) {
+	trials := newTxnTrials(t)
 	for _, c := range []struct {
 		how, victim         string
 		killed, paused, cut []int
@@ -57,15 +61,16 @@ func TestTransactionOutlivesFailOverInBubble(t *testing.T) {
 		{txnTimesOut, leads, []int{19}, []int{29}, []int{36}},
 		{txnDropped, leads, []int{31}, []int{34}, []int{25}},
 	} {
-		failAt(t, txnTrial{brokers: 3, how: c.how, victim: c.victim, fault: killed}, c.killed)
-		failAt(t, txnTrial{brokers: 3, how: c.how, victim: c.victim, fault: paused}, c.paused)
-		failAt(t, txnTrial{brokers: 3, how: c.how, victim: c.victim, fault: cutOff}, c.cut)
+		trials.failAt(txnTrial{brokers: 3, how: c.how, victim: c.victim, fault: killed}, c.killed)
+		trials.failAt(txnTrial{brokers: 3, how: c.how, victim: c.victim, fault: paused}, c.paused)
+		trials.failAt(txnTrial{brokers: 3, how: c.how, victim: c.victim, fault: cutOff}, c.cut)
 	}
 }
 
 // TestTransactionOutlivesFaultsInVersion2InBubble is the two tests above with version 2 transactions.
 // Each batch and the offset then add their partition, on any broker, and no other request does.
 func TestTransactionOutlivesFaultsInVersion2InBubble(t *testing.T) {
+	trials := newTxnTrials(t)
 	for _, c := range []struct {
 		how                        string
 		alone, coordinator, leader []int // steps of one broker, and of three
@@ -76,18 +81,40 @@ func TestTransactionOutlivesFaultsInVersion2InBubble(t *testing.T) {
 		{txnTimesOut, []int{10}, nil, []int{30}},
 		{txnDropped, []int{2, 9, 10}, []int{28}, nil},
 	} {
-		failAt(t, txnTrial{version2: true, brokers: 1, how: c.how, victim: coordinates, fault: killed}, c.alone)
-		failAt(t, txnTrial{version2: true, brokers: 3, how: c.how, victim: coordinates, fault: cutOff}, c.coordinator)
-		failAt(t, txnTrial{version2: true, brokers: 3, how: c.how, victim: leads, fault: killed}, c.leader)
+		trials.failAt(txnTrial{version2: true, brokers: 1, how: c.how, victim: coordinates, fault: killed}, c.alone)
+		trials.failAt(txnTrial{version2: true, brokers: 3, how: c.how, victim: coordinates, fault: cutOff}, c.coordinator)
+		trials.failAt(txnTrial{version2: true, brokers: 3, how: c.how, victim: leads, fault: killed}, c.leader)
 	}
+}
+
+// txnTrials runs the trials of a test. Under the race detector and with -short, it leaves out most (see race.Every).
+type txnTrials struct {
+	t       *testing.T
+	chosen  string // by the environment
+	every   int
+	counted int
+}
+
+func newTxnTrials(t *testing.T) *txnTrials {
+	trials := &txnTrials{t: t, chosen: os.Getenv("GRACCHUS_FAILPOINTS"), every: 1}
+	if trials.chosen == "" {
+		trials.every = race.Every(t)
+	}
+	return trials
 }
 
 // failAt stops a broker after the given numbers of steps, or those in the environment. It ends with
 // the first number that is not reached.
-func failAt(t *testing.T, x txnTrial, some []int) {
+func (trials *txnTrials) failAt(x txnTrial, usual []int) {
+	t, chosen := trials.t, trials.chosen
 	t.Helper()
+	var some []int
+	for _, steps := range usual {
+		if trials.counted++; trials.counted%trials.every == 0 {
+			some = append(some, steps)
+		}
+	}
 	logger := slog.New(slog.DiscardHandler)
-	chosen := os.Getenv("GRACCHUS_FAILPOINTS")
 	switch n, err := strconv.Atoi(chosen); {
 	case err == nil:
 		some, logger = []int{n}, nil

@@ -183,6 +183,9 @@ func BenchmarkFetch(b *testing.B) {
 }
 
 func TestRoundTripAllocations(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it sends many megabytes")
+	}
 	race.Skip(t, "the race detector allocates")
 	for _, size := range produceSizes {
 		run := roundTrip(t, produceOne("t", 0, -1, batch(size.records, size.bytes)), 9)

@@ -7,11 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // A request with too many elements ends its connection, in whichever array they are. One with the
 // maximum is answered. TestLargeRequests has realistic requests.
 func TestTooManyElements(t *testing.T) {
+	race.Skip(t, "the race detector makes large requests slow")
 	w := newWorld(t)
 	metadata := func(n int) kmsg.Request {
 		req := kmsg.NewPtrMetadataRequest()
@@ -54,6 +57,7 @@ func TestTooManyElements(t *testing.T) {
 // Requests of brokers to their controller are limited, too, although their frames may be larger.
 // Leaders can name every replica in addition to maxElements.
 func TestTooManyElementsOfBrokers(t *testing.T) {
+	race.Skip(t, "the race detector makes large requests slow")
 	w := newWorld(t)
 	w.assign("a", 2, 2, 0, []int32{2, 3})
 	const known = 1 + 2 + 4 // topics, partitions, replicas
@@ -95,6 +99,7 @@ func TestTooManyElementsOfBrokers(t *testing.T) {
 // Requests of the controller grow with the cluster. They are accepted as long as their elements
 // have a realistic size.
 func TestTooManyElementsOfControllers(t *testing.T) {
+	race.Skip(t, "the race detector makes large requests slow")
 	w := newWorld(t)
 	const topics = maxElements // the number of partitions is the same
 	// The smallest realistic element: a topic with a name of one letter and one partition.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -129,6 +130,7 @@ func plainFetch(req *kmsg.FetchRequest) *kmsg.FetchRequest {
 }
 
 func TestFetchRequestAgainstKmsg(t *testing.T) {
+	race.Skip(t, "it only computes, in one goroutine")
 	r := rand.New(rand.NewPCG(7, 8))
 	for version := int16(0); version <= maxFetch; version++ {
 		for range 50 {
@@ -186,6 +188,7 @@ func FuzzFetchRequest(f *testing.F) {
 }
 
 func TestFetchResponseAgainstKmsg(t *testing.T) {
+	race.Skip(t, "it only computes, in one goroutine")
 	r := rand.New(rand.NewPCG(11, 12))
 	for version := int16(0); version <= maxFetch; version++ {
 		for range 50 {

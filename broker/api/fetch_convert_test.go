@@ -232,6 +232,9 @@ func TestFetchConvertsUpToADamagedBatch(t *testing.T) {
 
 // A large response is converted while it is sent, with the memory of one or two batches.
 func TestConversionTakesLittleMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it sends many megabytes")
+	}
 	race.Skip(t, "it measures memory, in one goroutine")
 	var stored []byte
 	var want []byte

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // ask sends a request of any size over a separate connection.
@@ -24,6 +25,10 @@ func (w *world) ask(l *inproc.Listener, version int16, req kmsg.Request) kmsg.Re
 // The broker answers requests of large groups, clusters, and followers, even if the memory
 // shared by small requests is limited.
 func TestLargeRequests(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it sends many megabytes")
+	}
+	race.Skip(t, "the race detector makes large requests slow")
 	w := newWorldWithin(t, server.Config{InFlightBytes: 8 << 20, WorkBytes: 1 << 20}, "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
 	w.coordinate(0)
 	const topics = 30_000
@@ -85,6 +90,10 @@ func TestLargeRequests(t *testing.T) {
 
 // One request may create more topics than the response can describe.
 func TestCreateMoreTopicsThanAreDescribed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it describes thousands of topics")
+	}
+	race.Skip(t, "the race detector makes large requests slow")
 	w := newWorld(t)
 	req := kmsg.NewPtrCreateTopicsRequest()
 	for i := range maxDescribedTopics + 5 {

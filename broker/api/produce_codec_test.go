@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -75,6 +76,7 @@ func readProduce(p *produceRequest) *kmsg.ProduceRequest {
 }
 
 func TestProduceRequestAgainstKmsg(t *testing.T) {
+	race.Skip(t, "it only computes, in one goroutine")
 	r := rand.New(rand.NewPCG(1, 2))
 	for version := int16(0); version <= maxProduce; version++ {
 		for range 200 {
@@ -171,6 +173,7 @@ func encoded(t testing.TB, response *server.Response) []byte {
 }
 
 func TestProduceResponseAgainstKmsg(t *testing.T) {
+	race.Skip(t, "it only computes, in one goroutine")
 	r := rand.New(rand.NewPCG(5, 6))
 	for version := int16(0); version <= maxProduce; version++ {
 		for range 200 {

@@ -22,8 +22,8 @@ import (
 )
 
 // randomSeeds is the default number of schedules. SEED repeats one schedule. SEEDS sets their
-// number.
-const randomSeeds = 60
+// number, as scripts/torture does.
+const randomSeeds = 10
 
 // This test runs three brokers with one partition, acks=all, and min.insync.replicas=2. The
 // network delays and breaks connections. The controller moves the leadership. Brokers crash one
@@ -36,13 +36,12 @@ const randomSeeds = 60
 // With flush.messages=1 the crashes are power losses.
 func TestReplicationUnderFaults(t *testing.T) {
 	first, n := uint64(0), uint64(randomSeeds)
-	if race.Enabled {
-		n /= 6 // each schedule takes many times as long
-	}
 	if s, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64); err == nil {
 		first, n = s, 1
 	} else if s, err := strconv.ParseUint(os.Getenv("SEEDS"), 10, 64); err == nil {
 		n = s
+	} else {
+		n /= uint64(race.Every(t))
 	}
 	for seed := first; seed < first+n; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

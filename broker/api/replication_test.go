@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -207,12 +208,13 @@ func TestFollowerAheadOfLeader(t *testing.T) {
 // A follower that is down leaves the ISR after replica.lag.time.max.ms, and not before. It
 // joins the ISR again when it has caught up.
 func TestShrinkAndExpand(t *testing.T) {
+	idle := time.Hour / time.Duration(race.Every(t))
 	synctest.Test(t, func(t *testing.T) {
 		ns := newNodes(t, 3)
 		ns.create(t0, 1, 2, 3)
 		ns.append(1, t0, "first")
 		waitIdle()
-		time.Sleep(time.Hour) // there are no new records, so no follower lags behind
+		time.Sleep(idle) // there are no new records, so no follower lags behind
 		ns.kill(3, nil)
 		ns.append(1, t0, "second")
 		time.Sleep(29 * time.Second)
@@ -246,10 +248,11 @@ func TestShrinkAndExpand(t *testing.T) {
 
 // The first record after a long idle time does not remove followers from the ISR.
 func TestIdlePartitionKeepsItsFollowers(t *testing.T) {
+	rounds := 10 / race.Every(t)
 	synctest.Test(t, func(t *testing.T) {
 		ns := newNodes(t, 2)
 		ns.create(t0, 1, 2)
-		for range 10 {
+		for range rounds {
 			time.Sleep(14 * time.Minute)
 			ns.append(1, t0, "record")
 			time.Sleep(time.Second)
