@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Attackers run in separate processes with low priority. They get only the processor time that
+// Attackers run in separate processes with low priority. They get mostly the processor time that
 // the broker and its other clients leave. An attacker on another machine would not take
 // processor time from the broker either. So if the neighbour has to wait, the cause is the
 // broker.
@@ -86,9 +86,10 @@ func (a attacker) Fatal(args ...any)                 { a.Fatalf("%s", fmt.Sprint
 // until the test ends or end is called.
 func (v *victim) while(name string) (end func()) {
 	v.t.Helper()
-	priority := []string{"chrt", "--idle", "0"} // SCHED_IDLE: runs only when a processor is idle
-	if machineIsBusy(v.t) {
-		priority = []string{"nice", "-n", "5"} // with SCHED_IDLE it would hardly ever run
+	// With SCHED_IDLE, an attacker hardly ever runs on a busy machine. scripts/test may start other tests at any moment.
+	priority := []string{"nice", "-n", "5"}
+	if thorough && !machineIsBusy(v.t) {
+		priority = []string{"chrt", "--idle", "0"}
 	}
 	cmd := exec.Command(priority[0], append(priority[1:], os.Args[0])...)
 	cmd.Env = append(os.Environ(), attackVariable+"="+name, fmt.Sprintf("%s=%s %d %d", targetVariable, v.addr, v.pid, v.quiet), fmt.Sprintf("%s=%t", securedVariable, secured))

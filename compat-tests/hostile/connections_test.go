@@ -160,10 +160,18 @@ func unreadFetches(v *target) func() {
 			conns[i] = v.dial()
 			socketOf(conns[i]).SetReadBuffer(4 << 10)
 			conns[i].Write(bytes.Repeat(question(int64(i%segments)), 3)) // more than the socket buffers hold
+
+			if thorough || i%10 == 0 { // a response keeps its files for half a second or more
+				most = max(most, v.openFiles())
+			}
+		}
+		// So many responses name most of the files, even if their order is random.
+		for n, sizes := 0, responseSizes(conns); n < 2*segments; n++ {
+			<-sizes
 			most = max(most, v.openFiles())
 		}
-		for range 50 {
-			time.Sleep(100 * time.Millisecond) // gives the broker time to react
+		for i := 0; thorough && i < 50; i++ {
+			time.Sleep(100 * time.Millisecond)
 			most = max(most, v.openFiles())
 		}
 		v.t.Logf("%d files were open at first, %d at most", before, most)

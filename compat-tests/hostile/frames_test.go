@@ -137,10 +137,9 @@ func (g *generator) set(v reflect.Value, path []int, n int) {
 	if d, ok := v.Addr().Interface().(interface{ Default() }); ok {
 		d.Default()
 	}
-	t := v.Type()
-	for i := range t.NumField() {
+	for i, name := range fieldNames(v.Type()) {
 		f := v.Field(i)
-		switch name := t.Field(i).Name; {
+		switch {
 		case name == "UnknownTags":
 			if g.naming == tagged {
 				f.Addr().Interface().(*kmsg.Tags).Set(100, nil)
@@ -152,6 +151,10 @@ func (g *generator) set(v reflect.Value, path []int, n int) {
 			}
 			f.Set(reflect.MakeSlice(f.Type(), count, count))
 			for e := range count {
+				if e > 0 && g.naming != distinct { // all elements are equal, and a copy is much faster
+					f.Index(e).Set(f.Index(0))
+					continue
+				}
 				g.value(name, f.Index(e), path[1:], n)
 			}
 		case len(path) > 0 && path[0] == i:
@@ -160,6 +163,20 @@ func (g *generator) set(v reflect.Value, path []int, n int) {
 			g.value(name, f, nil, 0)
 		}
 	}
+}
+
+// knownFields caches fieldNames, because reflect is slow at this.
+var knownFields = map[reflect.Type][]string{}
+
+func fieldNames(t reflect.Type) []string {
+	names, known := knownFields[t]
+	if !known {
+		for i := range t.NumField() {
+			names = append(names, t.Field(i).Name)
+		}
+		knownFields[t] = names
+	}
+	return names
 }
 
 func (g *generator) value(field string, v reflect.Value, path []int, n int) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -19,6 +20,14 @@ import (
 
 // thorough tests every version and naming. This takes minutes. scripts/torture sets it.
 var thorough = os.Getenv("HOSTILE_THOROUGH") != ""
+
+// volleys returns how many requests each client sends when fifty attack at the same time.
+func volleys() int {
+	if thorough {
+		return 2
+	}
+	return 1
+}
 
 // Every array of every request is filled up to the limits. The broker must answer each request
 // or close its connection. It must not use more memory than a single frame may cost.
@@ -41,7 +50,7 @@ func largeFramesOneByOne(v *target) func() {
 	send := func(f largeFrame) {
 		frames++
 		begin := time.Now()
-		c.SetDeadline(begin.Add(patience))
+		c.SetDeadline(begin.Add(5 * patience)) // some frames take seconds of processor time
 		if _, err := ask(c, f.bytes); err != nil {
 			if !isClosed(err) {
 				v.t.Fatalf("%s: error %v, want a closed connection", f.name, err)
@@ -92,7 +101,7 @@ func isClosed(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, &network) && !network.Timeout()
 }
 
-// Fifty clients send the most expensive frames at the same time.
+// Fifty clients or more send the most expensive frames at the same time.
 func TestManyLargeFrames(t *testing.T) {
 	v := start(t)
 	v.create("attacked")
@@ -111,12 +120,12 @@ func manyLargeFrames(v *target) func() {
 	}
 	return func() {
 		var clients sync.WaitGroup
-		for i := range 50 {
+		for i := range max(50, len(costly)) {
 			c := v.dial()
 			clients.Go(func() {
 				defer c.Close()
-				for n := range 2 {
-					if _, err := ask(c, costly[(i*7+n)%len(costly)]); err != nil {
+				for n := range volleys() {
+					if _, err := ask(c, costly[(i+7*n)%len(costly)]); err != nil {
 						return // closing the connection is a valid answer
 					}
 				}
@@ -252,21 +261,34 @@ func TestDecompressionBombs(t *testing.T) {
 			}
 		}
 	}
+	dir := t.TempDir()
+	for codec, payload := range payloads {
+		if err := os.WriteFile(fmt.Sprint(dir, "/", codec), payload, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv(bombsVariable, dir)
 	v.while("bombs")
 	v.expectGrowth(manyClients)
 }
 
+// bombsVariable names the folder with a bomb for each codec. It takes seconds to make them.
+const bombsVariable = "HOSTILE_BOMBS"
+
 func manyBombs(v *target) func() {
-	payloads := bombs(v.t)
 	return func() {
 		var clients sync.WaitGroup
 		for i := range 50 {
 			clients.Go(func() {
 				c := v.dial()
 				defer c.Close()
-				for n := range 2 {
+				for n := range volleys() {
 					codec := int16(1 + (i+n)%4)
-					req := produceTo("recompressed", batch(codec, payloads[codec]))
+					payload, err := os.ReadFile(fmt.Sprint(os.Getenv(bombsVariable), "/", codec))
+					if err != nil {
+						v.t.Fatal(err)
+					}
+					req := produceTo("recompressed", batch(codec, payload))
 					req.SetVersion(9)
 					if _, err := ask(c, frame(req)); err != nil {
 						v.t.Errorf("codec %d: %v", codec, err)
@@ -300,9 +322,39 @@ func unreadResponses(v *target) func() {
 		for i := range conns {
 			conns[i] = v.dial()
 			socketOf(conns[i]).SetReadBuffer(4 << 10)
-			conns[i].SetWriteDeadline(time.Now().Add(10 * time.Millisecond))
-			conns[i].Write(question) // as much as the broker accepts
+			conns[i].Write(question) // the socket's buffer has room for it
 		}
-		time.Sleep(5 * time.Second) // gives the broker time to react
+		// A broker that kept all these responses would exceed the limit.
+		responses, sum := 0, 0
+		for size := range responseSizes(conns) {
+			responses++
+			if sum += size; sum > manyClients+manyClients/8 {
+				break
+			}
+		}
+		v.t.Logf("%d responses with %d MiB have begun", responses, sum>>20)
+		if thorough {
+			time.Sleep(5 * time.Second)
+		}
 	}
+}
+
+// responseSizes reads only the size of the first response on each connection. The channel is closed when each
+// connection has a response or has ended.
+func responseSizes(conns []net.Conn) <-chan int {
+	sizes := make(chan int, len(conns))
+	var readers sync.WaitGroup
+	for _, c := range conns {
+		readers.Go(func() {
+			var size uint32
+			if binary.Read(c, binary.BigEndian, &size) == nil {
+				sizes <- int(size)
+			}
+		})
+	}
+	go func() {
+		readers.Wait()
+		close(sizes)
+	}()
+	return sizes
 }

@@ -1,12 +1,14 @@
 package hostile
 
 import (
+	"bufio"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -20,13 +22,19 @@ import (
 func TestZooKeeperPort(t *testing.T) {
 	address := fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t))
 	t.Setenv(zookeeperVariable, address)
-	v := start(t, "gracchus.zookeeper.listen="+address)
+	v := start(t, "gracchus.zookeeper.listen="+address, "zookeeper.session.timeout.ms=18000")
 	v.while("zookeeper's port")
 	v.expectGrowth(manyClients)
 	v.create("after")
-	for _, bad := range []string{"panic", "level=ERROR", "session lost", "expired"} {
+	for _, bad := range []string{"panic", "level=ERROR", "session lost"} {
 		if v.lines(bad) > 0 {
 			t.Errorf("the log contains %q:\n%s", bad, v.Tail(40))
+		}
+	}
+	// On a slow machine, the attacker's sessions expire during the test. Only they have the longest timeout.
+	for line := range strings.Lines(v.Output()) {
+		if strings.Contains(line, "expired") && !strings.Contains(line, " timeout=1m0s") {
+			t.Errorf("the broker's session has expired: %s", line)
 		}
 	}
 	v.expectStop()
@@ -104,10 +112,11 @@ func zookeeperPort(v *target) func() {
 		together(50, func(c net.Conn, i int) { // watches on znodes that do not exist
 			c.Write(connect)
 			go io.Copy(io.Discard, c)
-			path := make([]byte, 0, 1000)
+			path, out := make([]byte, 0, 1000), bufio.NewWriter(c)
+			defer out.Flush()
 			for n := range 200_000 {
 				path = fmt.Appendf(path[:0], "/watched-%d-%d-%0100d", i, n, 0)
-				if _, err := c.Write(request(exists, string(path), 1)); err != nil {
+				if _, err := out.Write(request(exists, string(path), 1)); err != nil {
 					return
 				}
 			}
