@@ -47,6 +47,14 @@ func TestKcat(t *testing.T) {
 			got := kcat("", "-C", "-t", "kcat-transactions", "-p", "0", "-o", fmt.Sprint(from), "-e", "-q", "-f", `%o %s\n`, "-X", "isolation.level=read_committed", "-X", "fetch.wait.max.ms=10")
 			compareLines(t, fmt.Sprintf("read_committed from offset %d", from), strings.Split(strings.TrimSpace(got), "\n"), offsetsOf(0, int64(from), true))
 		}
+		createTopic(t, b, "kcat-commit", 1, map[string]string{})
+		kcat("a\nb\n", "-P", "-t", "kcat-commit", "-X", "transactional.id=kcat-first")
+		kcat("c\n", "-P", "-t", "kcat-commit", "-X", "transactional.id=kcat-first")
+		// The marker of the first commit has offset 2.
+		got := kcat("", "-C", "-t", "kcat-commit", "-o", "beginning", "-c", "3", "-q", "-f", `%o %s\n`, "-X", "isolation.level=read_committed")
+		if want := "0 a\n1 b\n3 c\n"; got != want {
+			t.Errorf("two transactions of kcat gave %q, want %q", got, want)
+		}
 		if got := kcat("", "-L", "-t", "kcat"); !strings.Contains(got, `topic "kcat" with 1 partitions`) || !strings.Contains(got, "broker 1 at "+b.Addr) {
 			t.Errorf("kcat -L printed %q, want the topic and broker 1", got)
 		}
