@@ -12,10 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// runWithPodman runs a shell script that uses Podman. The script has images, containers, processes, mounts and a
-// network of its own. All of them end with it. The test fails unless the last line is "done". The tests
-// that use this are called TestPodman…. scripts/torture runs them.
-func runWithPodman(t *testing.T, dir, script string, args ...string) {
+// podmanEnvironment returns an environment in which Podman has its own images and containers.
+func podmanEnvironment(t *testing.T) []string {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("this needs root, for networks of containers")
@@ -41,11 +39,19 @@ network_backend = "netavark"
 network_config_dir = "`+folder+`/networks"
 `)
 	storage := write("storage.conf", fmt.Sprintf("[storage]\ndriver = \"overlay\"\ngraphroot = %q\nrunroot = %q\n", folder+"/images", folder+"/run"))
+	return append(os.Environ(), "CONTAINERS_CONF="+config, "CONTAINERS_STORAGE_CONF="+storage)
+}
+
+// runWithPodman runs a shell script that uses Podman. The script has images, containers, processes, mounts and a
+// network of its own. All of them end with it. The test fails unless the last line is "done". The tests
+// that use this are called TestPodman…. scripts/torture runs them.
+func runWithPodman(t *testing.T, dir, script string, args ...string) {
+	t.Helper()
 	const enter = `trap "podman rm --all --force --volumes --time 0 >/dev/null" EXIT
 ip link set lo up
 `
 	cmd := exec.Command("unshare", append([]string{"--mount", "--mount-proc", "--net", "--pid", "--fork", "--kill-child", "sh", "-ec", enter + script, "sh"}, args...)...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CONTAINERS_CONF="+config, "CONTAINERS_STORAGE_CONF="+storage)
+	cmd.Dir, cmd.Env = dir, podmanEnvironment(t)
 	if said := harness.Run(t, 4*time.Minute, cmd); !strings.HasSuffix(said, "done\n") {
 		t.Errorf("the script did not come to its end:\n%s", said)
 	}
