@@ -29,16 +29,14 @@ func TestPriorityOnThreeBrokers(t *testing.T) {
 				t.Errorf("the topics have the replicas %v and %v", urgent, normal)
 			}
 		}
-		// A fetch waits only 20 ms for the share coordinator of the urgent topic. On a busy machine, that may be too short.
-		for attempt := 1; ; attempt++ {
-			succeed(t, strings.Repeat("n\n", 20), "produce", "normal0")
-			succeed(t, strings.Repeat("u\n", 20), "produce", "urgent0")
-			got := succeedLine(t, "", "consume urgent0 normal0 --queue q0 --max-messages 40").out
-			if got == strings.Repeat("u\n", 20)+strings.Repeat("n\n", 20) {
-				break
-			} else if attempt == 10 || strings.Count(got, "u") != 20 {
-				t.Fatalf("in attempt %d the worker got %q", attempt, got)
-			}
+		succeed(t, strings.Repeat("n\n", 20), "produce", "normal0")
+		// A fetch waits only 20 ms for the state of the urgent topic. On a busy machine that may be too short, so this job loads it.
+		succeed(t, "first\n", "produce", "urgent0")
+		succeedLine(t, "", "consume urgent0 --queue q0 --max-messages 1")
+		succeed(t, strings.Repeat("u\n", 20), "produce", "urgent0")
+		got := succeedLine(t, "", "consume urgent0 normal0 --queue q0 --max-messages 40").out
+		if want := strings.Repeat("u\n", 20) + strings.Repeat("n\n", 20); got != want {
+			t.Errorf("the worker got %q", got)
 		}
 	})
 	t.Run("a move changes a leader", func(t *testing.T) {
