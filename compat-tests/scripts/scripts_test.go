@@ -16,7 +16,7 @@ func bash(t *testing.T, dir, commands string, env ...string) (string, int) {
 	t.Helper()
 	const prepare = `set -uo pipefail
 for file in common.sh test/parts.sh test/go.sh; do . "$1/scripts/lib/$file"; done
-work=$2 slots=2
+work=$2
 `
 	cmd := exec.Command("bash", "-c", prepare+commands, "test", harness.Repository(), t.TempDir())
 	cmd.Dir, cmd.Env = dir, append(append(os.Environ(), "CI="), env...)
@@ -56,24 +56,25 @@ func TestResultsOfParts(t *testing.T) {
 	if said, code := bash(t, module, `go_tool tools gotest.tools/gotestsum "$PWD"`); code != 0 {
 		t.Fatal(said)
 	}
+	const end = `wait_for "$!"; waited=$?; sum_up; exit $((waited + $?))` // each of the two must notice a failure
 	for _, c := range []struct {
 		name, part, ci string
 		code           int
 		shows          []string
 	}{
 		{"a test passes", "go_test . -run Passes", "true", 0, []string{"\n2 passed, 0 failed\n", " s, processor "}},
-		{"a test fails", "go_test . -run 'Passes|Fails'", "", 1, []string{"example TestFails\n    example_test.go:9: got 1, want 2", "\n2 passed, 1 failed\n"}},
-		{"a test exits", "go_test . -run 'Passes|Exits'", "", 1, []string{"FAILED"}},
-		{"no test runs", "go_test . -run Typo", "", 1, []string{"no test has run"}},
+		{"a test fails", "go_test . -run 'Passes|Fails'", "", 2, []string{"example TestFails\n    example_test.go:9: got 1, want 2", "\n2 passed, 1 failed\n"}},
+		{"a test exits", "go_test . -run 'Passes|Exits'", "", 2, []string{"FAILED"}},
+		{"no test runs", "go_test . -run Typo", "", 2, []string{"no test has run"}},
 		{"a test skips", "go_test . -run Skips", "", 0, []string{"== NOT TESTED\nthis needs root\n    example TestSkips/a_"}},
-		{"a test skips in CI", "go_test . -run Skips", "true", 1, []string{"CI=true forbids"}},
+		{"a test skips in CI", "go_test . -run Skips", "true", 2, []string{"CI=true forbids"}},
 		{"cases are left out", "go_test . -run Partly", "", 0, []string{"== NOT TESTED\npower failures\n    some cases of example TestPartly"}},
-		{"cases are left out in CI", "go_test . -run Partly", "true", 1, []string{"CI=true forbids"}},
-		{"a command fails", "false", "", 1, []string{"\n1 passed, 1 failed\n"}},
-		{"the part is killed", "kill -KILL 0", "", 1, []string{"second: its process was killed"}},
+		{"cases are left out in CI", "go_test . -run Partly", "true", 2, []string{"CI=true forbids"}},
+		{"a command fails", "false", "", 2, []string{"\n1 passed, 1 failed\n"}},
+		{"the part is killed", "kill -KILL 0", "", 2, []string{"second: its process was killed"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			said, code := bash(t, module, "gotestsum=$PWD/gotestsum\nstart first true\nstart second "+c.part+"\nwait\nsum_up", "CI="+c.ci)
+			said, code := bash(t, module, "gotestsum=$PWD/gotestsum\npart first true\nin_background part second "+c.part+"\n"+end, "CI="+c.ci)
 			if code != c.code {
 				t.Errorf("exit code %d, want %d:\n%s", code, c.code, said)
 			}

@@ -3,8 +3,6 @@
 #
 # Each part has a folder, $results. The files "passed", "failed" and "not-tested" there have a line for each test.
 
-started=() # the process ids of the parts that "start" has started
-
 # in_background COMMAND... starts a command in a process group of its own. Without job control, bash would
 # make it ignore SIGINT, and the tests that send this signal would fail.
 in_background() {
@@ -21,21 +19,13 @@ end_background() {
   wait
 }
 
-# start NAME COMMAND... starts a part as soon as fewer than $slots parts run.
-start() {
-  while [ "$(running_parts)" -ge "$slots" ]; do
-    sleep 0.2
+# wait_for PID... fails if one of the processes fails. Exit codes also work when a full disk loses the results.
+wait_for() {
+  local pid status=0
+  for pid; do
+    wait "$pid" || status=1
   done
-  in_background part "$@"
-  started+=("$!")
-}
-
-running_parts() {
-  local pid n=0
-  for pid in "${started[@]}"; do
-    ! kill -0 "$pid" 2>/dev/null || n=$((n + 1))
-  done
-  echo "$n"
+  return "$status"
 }
 
 # part NAME COMMAND... runs a command. At its end, it prints the output in one piece, the result and the times.
@@ -63,6 +53,7 @@ run_part() {
   rm "$results/unfinished"
   { printf '\n== %s\n' "$name" && cat "$results/output" "$results/row" && echo; } >"$results/report"
   flock "$work/parts" cat "$results/report"
+  [ "$outcome" != FAILED ]
 }
 
 # processor_seconds FILE adds up the output of "times", such as 1m2.5s.
