@@ -71,13 +71,12 @@ func eachSeed(t *testing.T, some, all uint64, run func(t *testing.T, seed uint64
 	}
 }
 
-// skipLong skips a long simulation with -short, and under the race detector (see race.Skip).
+// skipLong skips a long simulation with -short, and under the race detector (see race.Every).
 func skipLong(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
+	if race.Every(t) > 1 {
 		t.Skip("it is a long simulation")
 	}
-	race.Skip(t, "the race detector makes a long simulation slow")
 }
 
 func simulate(t *testing.T, seed uint64, logger *slog.Logger) {

@@ -146,7 +146,9 @@ func TestFullDisksEmptyWhenTheStoreIsBack(t *testing.T) {
 
 // The leader of the tiered topic stays down. So both topics need the two others, which have started on full disks.
 func TestFullDisksEmptyAfterKills(t *testing.T) {
-	skipLong(t)
+	if testing.Short() {
+		t.Skip("it is a long simulation")
+	}
 	runFull(t, 3, func(c fullCase) {
 		c.store.SetFault(buckettest.Away)
 		c.topic("archive", "remote.storage.enable=true", "segment.bytes=400000", "local.retention.bytes=1")

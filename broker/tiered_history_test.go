@@ -90,7 +90,9 @@ func (c *tieredCase) tiersCompletely(uploader int32) {
 }
 
 func TestTieredAfterCompaction(t *testing.T) {
-	skipLong(t)
+	if testing.Short() {
+		t.Skip("it is a long simulation")
+	}
 	for name, start := range map[string]int64{"whole": 0, "trimmed": 17} {
 		for uploader := range int32(2) {
 			t.Run(fmt.Sprintf("%s, broker %d uploads", name, uploader+1), func(t *testing.T) {

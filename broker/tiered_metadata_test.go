@@ -19,7 +19,9 @@ const (
 )
 
 func TestTieredLossesAreRepaired(t *testing.T) {
-	skipLong(t)
+	if testing.Short() {
+		t.Skip("it is a long simulation")
+	}
 	for name, lose := range map[string]func(*tieredCase){
 		"metadata log":        func(c *tieredCase) { c.restart(metadataFolder) },
 		"metadata topic":      func(c *tieredCase) { c.check(c.parts().zk.Topics.RequestDeletion(c.t.Context(), metadataTopic)) },

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -128,7 +127,6 @@ func TestGrowingLogsAreCheckpointed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it writes 70 MB")
 	}
-	race.Skip(t, "the race detector makes its 70 MB slow")
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		s := started(t, kafkaIntervals("/a"), mem)

@@ -35,6 +35,7 @@ jobs:
           - older
           - groups
           - bubble
+          - race
           - walks
           - powerloss
           - hostile
