@@ -165,10 +165,14 @@ func unreadFetches(v *target) func() {
 				most = max(most, v.openFiles())
 			}
 		}
-		// So many responses name most of the files, even if their order is random.
-		for n, sizes := 0, responseSizes(conns); n < 2*segments; n++ {
-			<-sizes
-			most = max(most, v.openFiles())
+		// So many responses name all files. A broker that kept a MiB of each would exceed the limit of memory.
+		for n, sizes := 0, responseSizes(conns); n < 300; n++ {
+			if _, open := <-sizes; !open {
+				v.t.Fatalf("only %d fetches got a response", n)
+			}
+			if n < 2*segments || n%10 == 0 {
+				most = max(most, v.openFiles())
+			}
 		}
 		for i := 0; thorough && i < 50; i++ {
 			time.Sleep(100 * time.Millisecond)

@@ -50,7 +50,7 @@ func largeFramesOneByOne(v *target) func() {
 	send := func(f largeFrame) {
 		frames++
 		begin := time.Now()
-		c.SetDeadline(begin.Add(5 * patience)) // some frames take seconds of processor time
+		c.SetDeadline(begin.Add(patience))
 		if _, err := ask(c, f.bytes); err != nil {
 			if !isClosed(err) {
 				v.t.Fatalf("%s: error %v, want a closed connection", f.name, err)
@@ -328,11 +328,14 @@ func unreadResponses(v *target) func() {
 		responses, sum := 0, 0
 		for size := range responseSizes(conns) {
 			responses++
-			if sum += size; sum > manyClients+manyClients/8 {
+			if sum += size; sum > 2*manyClients {
 				break
 			}
 		}
 		v.t.Logf("%d responses with %d MiB have begun", responses, sum>>20)
+		if sum <= 2*manyClients {
+			v.t.Errorf("these responses are too few to show that their memory has a limit")
+		}
 		if thorough {
 			time.Sleep(5 * time.Second)
 		}
