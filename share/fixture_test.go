@@ -382,6 +382,7 @@ type fakeStore struct {
 	writes int
 
 	checkTakes time.Duration
+	readTakes  map[protocol.TopicID]time.Duration
 }
 
 type fakeState struct {
@@ -425,6 +426,10 @@ func (s *fakeStore) Read(key state.Key, leaderEpoch int32, done func(state.State
 			}
 		}
 	})
+	if takes := s.readTakes[key.TopicID]; takes > 0 {
+		time.AfterFunc(takes, func() { done(result, err) })
+		return
+	}
 	done(result, err)
 }
 

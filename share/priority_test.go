@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -44,5 +45,19 @@ func TestResponseHasOneLevelOfPriority(t *testing.T) {
 		waiting := idle.begin()
 		f.produce(1)
 		f.want(<-waiting, "7-7×1")
+	})
+}
+
+func TestFetchWaitsForTheStateOfAHigherLevel(t *testing.T) {
+	bubble(t, func(f *fixture) {
+		f.set(func(q *queue.Rules) { q.TopicPriority = []string{"urgent"} })
+		urgent := f.addUrgentTopic()
+		f.store.readTakes = map[protocol.TopicID]time.Duration{urgent.Topic: withheldWait/2 - time.Millisecond} // a new state is read twice
+		f.produce(7)
+		f.appendTo(urgent, f.build(record.NewBuilder(), 2, 0))
+		w := f.worker()
+		w.partitions = []PartitionID{jobs0, urgent}
+		w.fetch("0-1×1")
+		w.fetch("0-6×1")
 	})
 }
