@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -41,6 +42,7 @@ func FuzzPlainPartitionState(f *testing.F) {
 
 // A controller decodes the states of all partitions when it takes over, so the usual one must be cheap.
 func TestUsualStateIsDecodedCheaply(t *testing.T) {
+	race.Skip(t, "it counts allocations")
 	data := []byte(kafkaState)
 	allocations := testing.AllocsPerRun(100, func() {
 		if _, err := DecodePartitionState(protocol.TopicPartition{Topic: "t"}, data); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
@@ -249,6 +250,7 @@ func FuzzRecords(f *testing.F) {
 }
 
 func TestAppendCopy(t *testing.T) {
+	race.Skip(t, "it counts allocations")
 	own, dropped, added := Header{[]byte("own"), nil}, Header{[]byte("x"), []byte("1")}, Header{[]byte("x"), []byte("2")}
 	empty := slices.Repeat([]Header{{Key: []byte{}}}, 1000)
 	source, want, got := NewBuilder(), NewBuilder(), NewBuilder()
