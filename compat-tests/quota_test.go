@@ -78,7 +78,7 @@ func TestQuotas(t *testing.T) {
 	}
 	var others []*kgo.Client
 	for _, m := range c.Members {
-		others = append(others, franz(t, m.Broker, kgo.ClientID("other")))
+		others = append(others, franz(t, m.Broker, kgo.ClientID("other"), kgo.UnknownTopicRetries(-1)))
 	}
 	produceToEach := func() {
 		t.Helper()

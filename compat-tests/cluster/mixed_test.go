@@ -278,7 +278,12 @@ func (m *mixed) remove() {
 	m.t.Helper()
 	const topic, partitions = "removed", 3
 	for _, n := range []int{10, 5} {
-		create(m.t, m.client, topic, partitions, 3, nil)
+		// The name stays taken until the controller has removed the znodes of the old topic, and create ignores that.
+		eventually(m.t, time.Minute, "the topic exists", func() bool {
+			create(m.t, m.client, topic, partitions, 3, nil)
+			topics, err := m.admin.ListTopics(within(m.t, time.Minute))
+			return err == nil && topics.Has(topic)
+		})
 		c := client(m.t, m.cluster.Addrs())
 		produce(m.t, c, topic, partitions, n)
 		m.sameReplicas(topic)
