@@ -84,7 +84,8 @@ func smallDisk(t *testing.T, size int) string {
 	dir := t.TempDir()
 	said, err := exec.Command("mount", "-t", "tmpfs", "-o", fmt.Sprintf("size=%dm", size), "tmpfs", dir).CombinedOutput()
 	if err != nil && os.Getenv("CI") != "true" {
-		t.Skipf("a disk that is full, for want of the right to mount one: %s", said)
+		t.Logf("%s", said)
+		t.Skip("a disk that is full, for want of the right to mount one")
 	}
 	if err != nil {
 		t.Fatalf("mount: error %v: %s", err, said)

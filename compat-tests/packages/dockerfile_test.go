@@ -45,7 +45,7 @@ docker() {
 	env, folder := podmanEnvironment(t), t.TempDir()
 	script := prepare + strings.Join(harness.Page(t, "docs/start/install.md").Blocks("TestPodmanDockerfile"), "\n") +
 		"\n" + `podman save --quiet --output "$2/image.tar" gracchus:0.1.0`
-	build := exec.Command("unshare", "--mount", "bash", "-ec", script, "bash", harness.Fetch(t, "debian"), folder)
+	build := exec.Command("unshare", "--mount", "bash", "-ec", script, "bash", harness.Fetch(t, "debian-apt"), folder)
 	build.Dir, build.Env = harness.Repository(), env
 	harness.Run(t, 15*time.Minute, build)
 
