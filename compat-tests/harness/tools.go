@@ -53,7 +53,8 @@ func Fetch(t TB, what string) string {
 	}
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == unavailable && os.Getenv("CI") != "true" {
-		t.Skipf("%s: %s", what, said.String())
+		reason := strings.TrimSpace(said.String())
+		t.Skipf("%s", reason[strings.LastIndex(reason, "\n")+1:]) // scripts/test groups the tests by this line
 	}
 	t.Fatalf("scripts/fetch %s: %v\n%s", what, err, said.String())
 	return ""
