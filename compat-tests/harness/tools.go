@@ -86,6 +86,14 @@ func Binary(t TB) string {
 	return build.binary
 }
 
+// NeedClone skips the test unless git can read the repository. A release has the name and the time of its commit.
+func NeedClone(t TB) {
+	t.Helper()
+	if exec.Command("git", "-C", Repository(), "rev-parse", "HEAD").Run() != nil {
+		t.Skipf("this needs git, and a clone that it can read")
+	}
+}
+
 // Earlier returns the broker of an earlier commit. It needs the history of the repository.
 func Earlier(t TB, commit string) string {
 	t.Helper()

@@ -14,9 +14,7 @@ import (
 
 func TestReleasedChartNamesThePushedImage(t *testing.T) {
 	t.Parallel()
-	if exec.Command("git", "rev-parse", "HEAD").Run() != nil {
-		t.Skip("this needs git, and a clone that it can read")
-	}
+	harness.NeedClone(t)
 	helm := harness.Fetch(t, "helm")
 	for repository, want := range map[string]string{"": "gracchus", "localhost:5000/Owner/Gracchus": "localhost:5000/owner/gracchus"} {
 		dist := t.TempDir()

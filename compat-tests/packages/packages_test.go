@@ -19,14 +19,6 @@ import (
 // buildLimit is the time limit of a build, also with empty caches on a busy machine.
 const buildLimit = 20 * time.Minute
 
-// needClone skips the test unless git can read the repository. A release has the name and the time of its commit.
-func needClone(t *testing.T) {
-	t.Helper()
-	if exec.Command("git", "-C", harness.Repository(), "rev-parse", "HEAD").Run() != nil {
-		t.Skip("this needs git, and a clone that it can read")
-	}
-}
-
 // needNamespaces skips the test unless it may have its own mounts, network and processes.
 func needNamespaces(t *testing.T) {
 	t.Helper()
@@ -44,7 +36,7 @@ func cgo(t *testing.T) string {
 // release builds parts of a release and returns the folder that has them.
 func release(t *testing.T, version string, parts ...string) string {
 	t.Helper()
-	needClone(t)
+	harness.NeedClone(t)
 	cmd := exec.Command(filepath.Join(harness.Repository(), "scripts", "release"), append([]string{version}, parts...)...)
 	dist := t.TempDir()
 	cmd.Env = append(os.Environ(), "PLATFORMS=linux-"+runtime.GOARCH, "DIST="+dist)

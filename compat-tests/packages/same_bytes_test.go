@@ -17,7 +17,7 @@ import (
 // as a real release does.
 func TestSameBytes(t *testing.T) {
 	const version = "1.2.0-rc1"
-	needClone(t)
+	harness.NeedClone(t)
 	t.Setenv("PATH", filepath.Dir(harness.Fetch(t, "helm"))+":"+os.Getenv("PATH"))
 	parts, withC, wantFiles := "archives chart", cgo(t), 2
 	if harness.FromEnvironment(t, "RELEASE_ALL", 0) > 0 {
