@@ -24,7 +24,7 @@ const commandsIntro = "# Commands\n\n" +
 	"[The command line](command-line.md) has what they share, and the details of their output. [Rights](rights.md) has the ACLs that they need.\n\n"
 
 func TestReferencePage(t *testing.T) {
-	race.Skip(t, "it only computes, which the race detector makes slow")
+	race.SkipSequential(t)
 	// A default that came from the environment would make the page differ between machines.
 	for _, name := range []string{connect.ServersVariable, connect.FileVariable, "HOME", "USER", "TMPDIR"} {
 		t.Setenv(name, "/of/this/machine")
@@ -193,7 +193,7 @@ func markUp(text string) string {
 
 // Each example in a help text names a command that exists, with flags and values that it accepts.
 func TestExamplesParse(t *testing.T) {
-	race.Skip(t, "it only computes, which the race detector makes slow")
+	race.SkipSequential(t)
 	call := regexp.MustCompile(`(?:^|[ (])gracchus((?: +(?:'[^']*'|"[^"]*"|\$\([^)]*\)|[^\s'"|&<>#)])+)+)`)
 	argument := regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\S)+`)
 	checked := 0

@@ -187,7 +187,7 @@ func fill(m protoreflect.Message, random *rand.Rand, depth int) {
 
 // Random records give the same JSON as with Google's library.
 func TestProtobufAgreesWithItsLibrary(t *testing.T) {
-	race.Skip(t, "it only computes, which the race detector makes slow")
+	race.SkipSequential(t)
 	text, fields := proto3+"enum E { Z = 0; A = 1; }", ""
 	for _, name := range strings.Fields("timestamp duration struct wrappers field_mask") {
 		text += `import "google/protobuf/` + name + `.proto";`

@@ -130,7 +130,7 @@ func plainFetch(req *kmsg.FetchRequest) *kmsg.FetchRequest {
 }
 
 func TestFetchRequestAgainstKmsg(t *testing.T) {
-	race.Skip(t, "it only computes, in one goroutine")
+	race.SkipSequential(t)
 	r := rand.New(rand.NewPCG(7, 8))
 	for version := int16(0); version <= maxFetch; version++ {
 		for range 50 {
@@ -188,7 +188,7 @@ func FuzzFetchRequest(f *testing.F) {
 }
 
 func TestFetchResponseAgainstKmsg(t *testing.T) {
-	race.Skip(t, "it only computes, in one goroutine")
+	race.SkipSequential(t)
 	r := rand.New(rand.NewPCG(11, 12))
 	for version := int16(0); version <= maxFetch; version++ {
 		for range 50 {

@@ -76,7 +76,7 @@ func readProduce(p *produceRequest) *kmsg.ProduceRequest {
 }
 
 func TestProduceRequestAgainstKmsg(t *testing.T) {
-	race.Skip(t, "it only computes, in one goroutine")
+	race.SkipSequential(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	for version := int16(0); version <= maxProduce; version++ {
 		for range 200 {
@@ -173,7 +173,7 @@ func encoded(t testing.TB, response *server.Response) []byte {
 }
 
 func TestProduceResponseAgainstKmsg(t *testing.T) {
-	race.Skip(t, "it only computes, in one goroutine")
+	race.SkipSequential(t)
 	r := rand.New(rand.NewPCG(5, 6))
 	for version := int16(0); version <= maxProduce; version++ {
 		for range 200 {

@@ -124,7 +124,7 @@ func (e *endless) Read(p []byte) (int, error) {
 }
 
 func TestReadRefusesOtherFilesEarly(t *testing.T) {
-	race.Skip(t, "it only computes, which the race detector makes slow")
+	race.SkipSequential(t)
 	const header = `{"kind":"gracchus-backup","format":1}` + "\n"
 	for _, c := range []struct {
 		begin, rest, want string

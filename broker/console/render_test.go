@@ -18,7 +18,7 @@ import (
 // Text of users stays text on every page and in every place: whatever it is, the page has the same tags
 // with the same attributes, and no link runs a script.
 func TestTextStaysText(t *testing.T) {
-	race.Skip(t, "it only computes, which the race detector makes slow")
+	race.SkipSequential(t)
 	for _, yes := range []bool{true, false} {
 		usual := everyPage(t, "x", yes)
 		for _, text := range []string{`"'><script>alert(1)</script>`, `' onclick=alert(1) "`, "&#34;&gt;", "javascript:alert(1)", " JavaScript:alert(1)"} {

@@ -81,7 +81,7 @@ func (l *tlsLink) deliver(n int) { l.arrived.Write(l.underWay.Next(n)) }
 
 // The receiver returns the client's bytes, whatever the sizes of records, packets and buffers are.
 func TestReceiverReturnsWhatWasSent(t *testing.T) {
-	race.Skip(t, "it only computes, which the race detector makes slow")
+	race.SkipSequential(t)
 	suites := []uint16{0, tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}
 	for seed := range 24 {
 		random := rand.New(rand.NewPCG(uint64(seed), 0))

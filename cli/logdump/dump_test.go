@@ -139,7 +139,7 @@ func TestZerosInAnOlderSegment(t *testing.T) {
 
 // The records of a batch with a wrong checksum are still decoded, so the decoders get any bytes.
 func TestRandomDamage(t *testing.T) {
-	race.Skip(t, "it only computes, which the race detector makes slow")
+	race.SkipSequential(t)
 	random, path := rand.New(rand.NewPCG(1, 2)), filepath.Join(t.TempDir(), firstSegment)
 	for file, topic := range map[string]string{
 		kafkaPartition + "/" + firstSegment:                               "__share_group_state",
@@ -194,7 +194,7 @@ func TestRecordThatDoesNotFitItsTopic(t *testing.T) {
 }
 
 func TestMemoryIsBounded(t *testing.T) {
-	race.Skip(t, "it only computes, which the race detector makes slow")
+	race.SkipSequential(t)
 	const size = 24 << 20
 	lying := batchAt(t, 0, nil, []byte("a"))
 	wire.PutInt32(lying[8:], size)

@@ -79,7 +79,7 @@ func (l logDir) link(path string) string {
 }
 
 func TestWhatIsMissingFromALog(t *testing.T) {
-	race.Skip(t, "it only computes, which the race detector makes slow")
+	race.SkipSequential(t)
 	garbage := []byte(strings.Repeat("garbage ", 20))
 	for name, tt := range map[string]struct {
 		change func(l logDir)

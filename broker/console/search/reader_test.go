@@ -78,7 +78,7 @@ func (l *fakeLog) reader(back bool, f *filter, most int, at int64) *reader {
 
 // Whatever the batches, the gaps and the place, a reader finds every message once and in order.
 func TestReadersFindAll(t *testing.T) {
-	race.Skip(t, "it only computes, which the race detector makes slow")
+	race.SkipSequential(t)
 	codecs := []record.Codec{record.None, record.Gzip, record.LZ4}
 	for seed := range uint64(15) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -128,7 +128,7 @@ func TestReadersFindAll(t *testing.T) {
 
 // The newest messages of a large log are found without reading much of it.
 func TestNewestIsNear(t *testing.T) {
-	race.Skip(t, "it only computes, which the race detector makes slow")
+	race.SkipSequential(t)
 	l := &fakeLog{}
 	for range 1000 {
 		l.add(t, record.None, 100, 100, func(int64) bool { return true })
@@ -189,7 +189,7 @@ func TestMerge(t *testing.T) {
 
 // A search that runs out of time says where it is, and the next one goes on there.
 func TestSearchInSteps(t *testing.T) {
-	race.Skip(t, "it only computes, which the race detector makes slow")
+	race.SkipSequential(t)
 	l := &fakeLog{}
 	for range 300 {
 		l.add(t, record.None, 100, 1000, func(int64) bool { return true })
