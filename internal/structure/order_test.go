@@ -44,14 +44,14 @@ var layers = []string{
 
 	"brokertest",
 
-	"broker",
+	"broker broker/internal/integration",
 	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/reporter broker/internal/startup broker/zkaccess",
 	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown broker/internal/tiered",
 	"broker/api broker/backup broker/console broker/internal/configs broker/internal/zookeeper broker/web",
 	"broker/backup/review broker/console/history broker/console/search broker/cruisecontrol broker/fetch broker/internal/coordinators broker/server",
 	"broker/internal/authlimit broker/internal/fanout broker/internal/heap broker/internal/machine broker/internal/openfiles",
 
-	"admin/peek",
+	"admin/integration admin/peek",
 	"admin/deadletters admin/offsetreset admin/records",
 	"admin",
 	"admin/recordjson admin/report",
@@ -68,7 +68,7 @@ var layers = []string{
 
 	"txn",
 
-	"share",
+	"share share/integration",
 	"share/internal/batchcache share/internal/machine share/internal/pace",
 	"share/internal/queue",
 	"share/state",

@@ -1,4 +1,4 @@
-package configs_test
+package integration
 
 import (
 	"testing"

@@ -1,0 +1,2 @@
+// Package integration tests admin and its subpackages against running brokers.
+package integration

@@ -1,0 +1,2 @@
+// Package integration tests the packages in broker/internal within running brokers.
+package integration

@@ -1,0 +1,2 @@
+// Package integration tests share groups with clients and running brokers.
+package integration
