@@ -20,12 +20,19 @@ type machine struct {
 	id      int
 	dir     string
 	cluster *Cluster
-	broker  *broker.Broker // nil while it is stopped
+	broker  runningBroker // nil while it is stopped
 
 	ports   map[string]int // by listener, once they are known
 	clients string         // host:port for clients
 	brokers string         // host:port without TLS and authentication
 	held    []*os.File     // sockets that keep the ports while the broker is stopped
+}
+
+// runningBroker is a *broker.Broker. With a field of that type, each package that imports brokertest would
+// compile the methods of all generic types inside the broker again.
+type runningBroker interface {
+	Stop(ctx context.Context) error
+	Failed() <-chan error
 }
 
 func newMachine(id int, dir string, c *Cluster) *machine {
