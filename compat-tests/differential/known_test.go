@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"sync"
 )
 
 // A known difference between Gracchus and Kafka, with its reason.
@@ -103,6 +104,14 @@ func unused(apis []string) (out []known) {
 	return out
 }
 
+// compiled has the regular expression of each pattern.
+var compiled sync.Map
+
 func matches(pattern, s string) bool {
-	return regexp.MustCompile(`^(?:` + pattern + `)$`).MatchString(s)
+	re, found := compiled.Load(pattern)
+	if !found {
+		re = regexp.MustCompile(`^(?:` + pattern + `)$`)
+		compiled.Store(pattern, re)
+	}
+	return re.(*regexp.Regexp).MatchString(s)
 }

@@ -539,7 +539,9 @@ func listOffsetsCases() []spec {
 		}},
 		{"log append time", 1, 0, func(c *conversation) {
 			a := c.create("a", 1, [2]string{"message.timestamp.type", "LogAppendTime"})
-			c.fill(a, 0, 2)
+			c.fill(a, 0, 1)
+			time.Sleep(2 * time.Millisecond) // the second batch must have a later timestamp
+			c.fill(a, 0, 1)
 			for _, ts := range []int64{-1, -2, -3, 0, 1 << 50} {
 				c.ask(offsetsAt(a, 0, ts))
 			}
