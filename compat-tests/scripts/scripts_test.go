@@ -87,6 +87,16 @@ func TestResultsOfParts(t *testing.T) {
 	}
 }
 
+func TestEachPartIsClaimedOnce(t *testing.T) {
+	const sequences = `for _ in 1 2 3; do (for name in a b c; do ! claim $name || echo $name; done) & done | sort`
+	if said, _ := bash(t, t.TempDir(), sequences); said != "a\nb\nc\n" {
+		t.Errorf("three sequences claimed %q, want each part once", said)
+	}
+	if said, code := bash(t, t.TempDir(), `work=$work/missing; claim a`); code != 0 {
+		t.Errorf("an error of the file system left out a part: %s", said)
+	}
+}
+
 func TestOnlyRootOnDebianInstalls(t *testing.T) {
 	for _, c := range []struct {
 		name, user, isDebian, shows string

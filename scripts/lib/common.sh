@@ -46,13 +46,15 @@ is_debian() { grep -qsxE 'ID="?debian"?' /etc/os-release; }
 
 # Tests and releases compile with these flags, so they share the build cache. With -trimpath, other checkouts
 # share it too. The others leave the machine code as it is, and save a quarter of the compiler's time: there
-# is no information for debuggers, and the compiler collects its garbage less often.
-go_flags="-trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=400'"
+# is no information for debuggers, and the compiler collects its garbage only when it has 1 GiB.
+go_flags="-trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB'"
 
 # go_tool MODULE PACKAGE FOLDER builds a tool that a module in scripts pins, and prints its path. "go tool" would
-# ignore go_flags, and compile the standard library again.
+# ignore go_flags, and compile the standard library again. Most tools run for a moment, and compile faster without inlining.
 go_tool() {
-  GOFLAGS=$go_flags go -C "$scripts/$1" build -buildvcs=false -o "$3/" "$2" && echo "$3/${2##*/}"
+  local flags=(-gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false)
+  [ "${2##*/}" != staticcheck ] || flags=()
+  GOFLAGS=$go_flags go -C "$scripts/$1" build -buildvcs=false "${flags[@]}" -o "$3/" "$2" && echo "$3/${2##*/}"
 }
 
 # zookeeper_serves PORT checks whether the ZooKeeper at a local port serves clients.
@@ -66,7 +68,9 @@ zookeeper_serves() {
 # settings of Kafka's own start scripts for a broker with 1 GiB.
 # shellcheck disable=SC2034 # used by those who source this
 jvm_for_tests=(-XX:+UseSerialGC -Xmn32m -XX:TieredStopAtLevel=1 -XX:-UsePerfData
-  -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote)
+  -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote -XX:ArchiveRelocationMode=0)
+# Huge pages save page faults. Java prints a warning if the kernel offers none.
+! grep -qsF '[madvise]' /sys/kernel/mm/transparent_hugepage/enabled || jvm_for_tests+=(-XX:+UseTransparentHugePages)
 # shellcheck disable=SC2034
 jvm_for_measurements=(-server -Xms1g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35
   -XX:+ExplicitGCInvokesConcurrent -XX:MaxInlineLevel=15)

@@ -28,6 +28,10 @@ wait_for() {
   return "$status"
 }
 
+# claim NAME succeeds for only one of the processes that call it with this name. After another error, such as
+# a full disk, it succeeds too, so that no part is left out.
+claim() { mkdir "$work/claimed-$1" 2>/dev/null || [ ! -d "$work/claimed-$1" ]; }
+
 # part NAME COMMAND... runs a command. At its end, it prints the output in one piece, the result and the times.
 # A part without Go tests counts as one test. A part whose process is killed counts as failed.
 part() { (run_part "$@"); } # "times" counts anew in a subshell
