@@ -12,7 +12,7 @@ import (
 // coordinatedWorld is a world whose clients need coordinators.
 type coordinatedWorld struct {
 	world
-	tempo   *tempo
+	rate    *requestRate
 	watches []*watch // for the clients' topics and the coordinators' topics
 }
 
@@ -59,7 +59,7 @@ func (w *coordinatedWorld) kinds(n int) []string {
 // cause causes a fault. If other brokers must take over, it checks that they do so in time.
 func (w *coordinatedWorld) cause(f fault) (victim int) {
 	w.t.Helper()
-	w.tempo.hurry(func() {
+	w.rate.atFullSpeed(func() {
 		time.Sleep(time.Duration(w.random.IntN(300)) * time.Millisecond) // rebalances may have ended or not
 		if victim = f.cause(&w.world); f.failOver {
 			took := eventually(w.t, takeover, "every partition has another leader", func() bool { return w.led(victim) })
@@ -72,7 +72,7 @@ func (w *coordinatedWorld) cause(f fault) (victim int) {
 // heal ends a fault. It returns the time until all partitions had a leader.
 func (w *coordinatedWorld) heal(f fault, victim int) (took time.Duration) {
 	w.t.Helper()
-	w.tempo.hurry(func() {
+	w.rate.atFullSpeed(func() {
 		f.heal(&w.world, victim)
 		took = eventually(w.t, takeover, "every partition has a leader after the end of the fault", func() bool { return w.led(0) })
 	})

@@ -34,7 +34,7 @@ func TestDecommission(t *testing.T) {
 
 	moving := o.startDecommission(4)
 	o.burst(func() {
-		o.tempo.hurry(c.Member(2).Kill)
+		o.rate.atFullSpeed(c.Member(2).Kill)
 		moving.WaitFor("Moves wait for broker 2", time.Minute)
 		o.interrupt(moving)
 		c.Member(2).Start()
@@ -101,7 +101,7 @@ type operator struct {
 	t             *testing.T
 	cluster       *harness.Cluster
 	throttles     []string
-	tempo         tempo
+	rate          requestRate
 	producers     []*load.Producer
 	stopProducers func()
 }
@@ -129,7 +129,7 @@ func newOperator(t *testing.T, c *harness.Cluster, brokers int, factor int16) *o
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	// On a slow machine, a faster producer would make the brokers uneven during the balance.
-	o.producers = []*load.Producer{newProducer(t, c, &o.tempo, 0, "busy", 40*time.Millisecond)}
+	o.producers = []*load.Producer{newProducer(t, c, &o.rate, 0, "busy", 40*time.Millisecond)}
 	running.Go(func() { o.producers[0].Run(ctx) })
 	o.stopProducers = func() { stop(); running.Wait() }
 	t.Cleanup(o.stopProducers)
@@ -146,7 +146,7 @@ func (o *operator) burst(step func()) {
 	defer stop()
 	var added []*load.Producer
 	for range 3 {
-		p := newProducer(o.t, o.cluster, &o.tempo, len(o.producers), "busy", time.Millisecond)
+		p := newProducer(o.t, o.cluster, &o.rate, len(o.producers), "busy", time.Millisecond)
 		o.producers, added = append(o.producers, p), append(added, p)
 		running.Go(func() { p.Run(ctx) })
 	}

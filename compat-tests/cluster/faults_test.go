@@ -90,14 +90,14 @@ func (w *world) suffer(f fault, busy *busyTopic, limit time.Duration) (led time.
 	t := w.t
 	t.Helper()
 	var victim int
-	busy.tempo.hurry(func() {
+	busy.rate.atFullSpeed(func() {
 		if victim = f.cause(w); f.failOver {
 			took := eventually(t, limit, "every partition has another leader", func() bool { return busy.watch.allLed(victim) })
 			t.Logf("  leaders everywhere after %v", took.Round(time.Millisecond))
 		}
 	})
 	time.Sleep(time.Duration(w.random.IntN(int(harness.SessionTimeout))))
-	busy.tempo.hurry(func() {
+	busy.rate.atFullSpeed(func() {
 		f.heal(w, victim)
 		led = eventually(t, limit, "every partition has a leader after the end of the fault", func() bool { return busy.watch.allLed(0) })
 	})

@@ -54,7 +54,7 @@ func TestGroups(t *testing.T) {
 	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
 	t.Logf("CLUSTER_SEED=%d", seed)
 	w := &groupWorld{}
-	w.tempo = new(tempo)
+	w.rate = new(requestRate)
 	w.world = world{t: t, random: rand.New(rand.NewPCG(uint64(seed), 1)), topic: "read"}
 	w.cluster = harness.StartCluster(t, harness.ClusterOptions{Properties: []string{
 		"replica.lag.time.max.ms=3000", "group.min.session.timeout.ms=1000",
@@ -68,13 +68,13 @@ func TestGroups(t *testing.T) {
 	defer stop()
 	var watching sync.WaitGroup
 	for _, topic := range []string{w.topic, offsetsTopic} {
-		watch := newWatch(t, w.cluster, w.tempo, topic)
+		watch := newWatch(t, w.cluster, w.rate, topic)
 		w.watches = append(w.watches, watch)
 		watching.Go(func() { watch.run(ctx) })
 	}
-	w.ledger = newLedger(t, w.cluster, w.tempo)
+	w.ledger = newLedger(t, w.cluster, w.rate)
 	watching.Go(func() { w.ledger.run(ctx) })
-	producer := newProducer(t, w.cluster, w.tempo, 0, w.topic, 2*time.Millisecond)
+	producer := newProducer(t, w.cluster, w.rate, 0, w.topic, 2*time.Millisecond)
 	w.producers = []*load.Producer{producer}
 	producing, enough := context.WithCancel(ctx)
 	defer enough()

@@ -30,7 +30,7 @@ const ledgerGroup = "ledger"
 // Commits that such a coordinator accepts must not be in the log.
 type ledger struct {
 	t       *testing.T
-	tempo   *tempo
+	rate    *requestRate
 	brokers []*kgo.Client // client i asks broker i+1
 
 	mu     sync.Mutex
@@ -60,8 +60,8 @@ type post struct {
 
 const notLeading = -1
 
-func newLedger(t *testing.T, c *harness.Cluster, speed *tempo) *ledger {
-	l := &ledger{t: t, tempo: speed, doomed: map[int64]entry{}, newest: notLeading}
+func newLedger(t *testing.T, c *harness.Cluster, speed *requestRate) *ledger {
+	l := &ledger{t: t, rate: speed, doomed: map[int64]entry{}, newest: notLeading}
 	for _, addr := range c.Addrs() {
 		l.brokers = append(l.brokers, client(t, []string{addr}, kgo.RequestTimeoutOverhead(time.Second), kgo.MaxVersions(kversion.V3_9_0()))) // with the names of topics
 		l.posts = append(l.posts, post{epoch: notLeading, since: time.Now()})
@@ -75,7 +75,7 @@ func (l *ledger) run(ctx context.Context) {
 		running.Go(func() {
 			for ctx.Err() == nil {
 				l.turn(ctx, i)
-				l.tempo.sleep(5 * time.Millisecond)
+				l.rate.sleep(5 * time.Millisecond)
 			}
 		})
 	}

@@ -14,11 +14,11 @@ import (
 
 // newProducer returns a producer whose requests time out soon, so that it does not wait long for
 // a broker that is gone.
-func newProducer(t *testing.T, c *harness.Cluster, speed *tempo, number int, topic string, pause time.Duration, opts ...kgo.Opt) *load.Producer {
+func newProducer(t *testing.T, c *harness.Cluster, speed *requestRate, number int, topic string, pause time.Duration, opts ...kgo.Opt) *load.Producer {
 	t.Helper()
 	opts = append(opts, kgo.ProduceRequestTimeout(5*time.Second), kgo.RequestTimeoutOverhead(2*time.Second))
 	p := load.New(client(t, c.Addrs(), opts...), number, topic, faultPartitions)
-	p.Pause, p.Resting = pause, speed.resting
+	p.Pause, p.Slow = pause, speed.slow
 	return p
 }
 
@@ -29,7 +29,7 @@ type busyTopic struct {
 	name      string
 	producers []*load.Producer
 	watch     *watch
-	tempo     *tempo
+	rate      *requestRate
 	stop      context.CancelFunc
 	running   sync.WaitGroup
 }
@@ -38,8 +38,8 @@ type busyTopic struct {
 // time between two records of a producer.
 func startProducers(t *testing.T, c *harness.Cluster, topic string, pause time.Duration, codecs ...kgo.CompressionCodec) *busyTopic {
 	t.Helper()
-	speed := new(tempo)
-	b := &busyTopic{t: t, cluster: c, name: topic, watch: newWatch(t, c, speed, topic), tempo: speed}
+	speed := new(requestRate)
+	b := &busyTopic{t: t, cluster: c, name: topic, watch: newWatch(t, c, speed, topic), rate: speed}
 	for i, codec := range codecs {
 		b.producers = append(b.producers, newProducer(t, c, speed, i, topic, pause, kgo.ProducerBatchCompression(codec)))
 	}

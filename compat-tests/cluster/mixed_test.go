@@ -413,7 +413,7 @@ func (m *mixed) underLoad(topic string, all []end, random *rand.Rand) {
 			t.Errorf("broker %d leads no partition", b.ID)
 		}
 		backAtOnce := e.how == bounced && b.ID == ourBroker
-		busy.tempo.hurry(func() {
+		busy.rate.atFullSpeed(func() {
 			began := time.Now()
 			if e.how == stopped {
 				b.Terminate(30 * time.Second)
@@ -437,7 +437,7 @@ func (m *mixed) underLoad(topic string, all []end, random *rand.Rand) {
 			b.Start()
 		}
 		synced := eventually(t, time.Minute, "all replicas are in sync again", watch.allInSync)
-		busy.tempo.hurry(func() {
+		busy.rate.atFullSpeed(func() {
 			moved := eventually(t, time.Minute, "the preferred replicas lead", func() bool { return m.electPreferred() && watch.preferredLead() })
 			t.Logf("  after the restart it was in sync after %v, and led again %v later", synced.Round(time.Millisecond), moved.Round(time.Millisecond))
 		})

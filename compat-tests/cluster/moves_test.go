@@ -75,7 +75,7 @@ func (w *world) roundOfMoves(from, to, of int, dirs func(broker int) []string) {
 		f := w.pick()
 		t.Logf("fault %d of %d, after %d records: %s", n+1, of, load.Acknowledged(busy.producers), f.name)
 		stop := w.keepMoving(dirs)
-		busy.tempo.hurry(func() { time.Sleep(time.Duration(w.random.IntN(int(2 * time.Second)))) }) // the moves change leaders
+		busy.rate.atFullSpeed(func() { time.Sleep(time.Duration(w.random.IntN(int(2 * time.Second)))) }) // the moves change leaders
 		led := w.suffer(f, busy, moveLimit)
 		moved := stop()
 		took := eventually(t, moveLimit, "all moves have ended and all replicas are in sync", func() bool {

@@ -65,8 +65,8 @@ type replacements struct {
 func newReplacements(t *testing.T, seed int, o harness.ClusterOptions, properties ...string) *replacements {
 	t.Helper()
 	segmentBytes := 100_000
-	if !neverRest {
-		segmentBytes = 20_000 // resting workers write less, and the cleaner needs rolled segments
+	if !alwaysFullSpeed {
+		segmentBytes = 20_000 // slow workers write less, and the cleaner needs rolled segments
 	}
 	w := &replacements{transactionWorld: newTransactionWorld(t, seed, o, append(properties,
 		"auto.leader.rebalance.enable=false", "log.cleaner.backoff.ms=2000", "log.cleaner.min.cleanable.ratio=0", "log.segment.delete.delay.ms=1000",
@@ -114,7 +114,7 @@ func (w *replacements) restart(m *harness.Member, kill bool, change func()) {
 	t.Helper()
 	commit := w.open()
 	from, began := m.Kind(), time.Now()
-	w.tempo.hurry(func() {
+	w.rate.atFullSpeed(func() {
 		if kill {
 			m.Kill()
 		} else {
@@ -134,7 +134,7 @@ func (w *replacements) restart(m *harness.Member, kill bool, change func()) {
 	eventually(t, w.patience, "all replicas are in sync again", w.allInSync)
 	synced := time.Since(began)
 	mixed := mixed{t: t, cluster: w.cluster, client: w.client, admin: kadm.NewClient(w.client)}
-	w.tempo.hurry(func() {
+	w.rate.atFullSpeed(func() {
 		eventually(t, w.patience, "the preferred replicas lead", mixed.electPreferred)
 		commit()
 	})

@@ -70,7 +70,7 @@ func (w *tieredWorld) round(from, to, of int) {
 	reader := startColdReader(w.t, w.cluster, w.topic, w.random.Uint64())
 	for n := from; n < to && !w.t.Failed(); n++ {
 		if title := fmt.Sprintf("fault %d of %d", n+1, of); n%2 == 0 {
-			busy.tempo.hurry(func() { w.failBroker(title) })
+			busy.rate.atFullSpeed(func() { w.failBroker(title) })
 		} else {
 			w.failStore(title)
 		}

@@ -112,7 +112,7 @@ func (w *tieredReplacements) awaitCopies() {
 
 // fillSegments makes each leader roll. The steady producer is slow, or Kafka would have too much to read on a slow machine.
 func (w *tieredReplacements) fillSegments() {
-	p := newProducer(w.t, w.cluster, w.busy.tempo, len(w.busy.producers), w.topic, 500*time.Microsecond,
+	p := newProducer(w.t, w.cluster, w.busy.rate, len(w.busy.producers), w.topic, 500*time.Microsecond,
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(8000))
 	w.busy.producers = append(w.busy.producers, p)
 	ctx, stop := context.WithCancel(w.t.Context())

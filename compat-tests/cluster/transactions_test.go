@@ -49,7 +49,7 @@ func TestTransactions(t *testing.T) {
 	w := newTransactionWorld(t, seed, harness.ClusterOptions{}, "replica.lag.time.max.ms=3000")
 	finish := w.start(2 * time.Millisecond)
 	for n, kind := range w.kinds(faults) {
-		w.tempo.hurry(func() {
+		w.rate.atFullSpeed(func() {
 			for range 5 {
 				w.killWorker()
 			}
@@ -77,7 +77,7 @@ func (w *transactionWorld) start(pause time.Duration) (finish func()) {
 		watching.Go(func() { watch.run(ctx) })
 	}
 	watching.Go(func() { w.reader.run(ctx) })
-	w.producer = newProducer(t, w.cluster, w.tempo, 0, inputTopic, pause)
+	w.producer = newProducer(t, w.cluster, w.rate, 0, inputTopic, pause)
 	producing, enough := context.WithCancel(ctx)
 	var produced sync.WaitGroup
 	produced.Go(func() { w.producer.Run(producing) })
@@ -156,9 +156,9 @@ func newTransactionWorld(t *testing.T, seed int, o harness.ClusterOptions, prope
 	w := &transactionWorld{patience: regroup + transactionTimeout}
 	w.world = world{t: t, random: rand.New(rand.NewPCG(uint64(seed), 2)), topic: outputTopic}
 	w.book.outcomes = map[string]outcome{}
-	w.tempo = &tempo{changed: func() {
+	w.rate = &requestRate{changed: func() {
 		for _, worker := range w.workers {
-			worker.tellTempo()
+			worker.sendRate()
 		}
 	}}
 	o.Properties = append(properties, "group.min.session.timeout.ms=1000", "transaction.abort.timed.out.transaction.cleanup.interval.ms=500",
@@ -173,12 +173,12 @@ func newTransactionWorld(t *testing.T, seed int, o harness.ClusterOptions, prope
 		return w.coordinatorOf(groupKey, eosGroup) > 0 && w.coordinatorOf(transactionKey, "any") > 0
 	})
 	for _, topic := range []string{outputTopic, accountsTopic, offsetsTopic, transactionsTopic} {
-		w.watches = append(w.watches, newWatch(t, w.cluster, w.tempo, topic))
+		w.watches = append(w.watches, newWatch(t, w.cluster, w.rate, topic))
 	}
 	w.reader = newCommittedReader(t, w.cluster.Addrs(), accountsTopic)
 	for i, role := range []string{processing, transferring, processing, transferring} {
 		w.workers = append(w.workers, &workerProcess{
-			role: role, id: fmt.Sprint(role, i), version1: i >= 2, brokers: w.cluster.Addrs(), book: &w.book, tempo: w.tempo,
+			role: role, id: fmt.Sprint(role, i), version1: i >= 2, brokers: w.cluster.Addrs(), book: &w.book, rate: w.rate,
 		})
 	}
 	return w
@@ -279,7 +279,7 @@ type workerProcess struct {
 	mixed    bool // see workerMixed
 	brokers  []string
 	book     *book
-	tempo    *tempo
+	rate     *requestRate
 	lives    int
 	process  *harness.Process
 	input    *os.File      // closing it makes the worker end
@@ -314,7 +314,7 @@ func (p *workerProcess) start(t *testing.T) {
 	says.Close()
 	silent := make(chan struct{})
 	p.input, p.silent = stop, silent
-	p.tellTempo()
+	p.sendRate()
 	t.Cleanup(func() { stop.Close() })
 	go func() {
 		defer close(silent)
@@ -325,11 +325,11 @@ func (p *workerProcess) start(t *testing.T) {
 	}()
 }
 
-// tellTempo writes the present tempo to the worker's standard input.
-func (p *workerProcess) tellTempo() {
-	command := byte(workerHurries)
-	if p.tempo.resting() {
-		command = workerRests
+// sendRate writes the present rate to the worker's standard input.
+func (p *workerProcess) sendRate() {
+	command := byte(fullSpeedCommand)
+	if p.rate.slow() {
+		command = slowCommand
 	}
 	_, _ = p.input.Write([]byte{command}) // a worker that has ended needs none
 }

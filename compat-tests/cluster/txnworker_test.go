@@ -34,12 +34,12 @@ const (
 	workerMixed = "CLUSTER_WORKER_MIXED"
 )
 
-// The commands on a worker's standard input set its tempo. A resting worker leaves each transfer open for workerRest,
+// The commands on a worker's standard input set its rate. A slow worker leaves each transfer open for slowPause,
 // and processes more records in a transaction.
 const (
-	workerHurries = 'h'
-	workerRests   = 'r'
-	workerRest    = 25 * time.Millisecond
+	fullSpeedCommand = 'h'
+	slowCommand      = 'r'
+	slowPause        = 25 * time.Millisecond
 )
 
 // Roles of workers.
@@ -68,7 +68,7 @@ type worker struct {
 	perID    int
 	attempts int
 	done     atomic.Bool
-	resting  atomic.Bool
+	slow     atomic.Bool
 	says     io.Writer
 	logger   abortLogger
 }
@@ -83,7 +83,7 @@ func runWorker(role string) {
 	go func() {
 		commands := bufio.NewReader(os.Stdin)
 		for command, err := commands.ReadByte(); err == nil; command, err = commands.ReadByte() {
-			w.resting.Store(command == workerRests)
+			w.slow.Store(command == slowCommand)
 		}
 		w.done.Store(true)
 	}()
@@ -164,7 +164,7 @@ func (w *worker) process() error {
 
 func (w *worker) processSome(s *kgo.GroupTransactSession) error {
 	most := 30
-	if w.resting.Load() {
+	if w.slow.Load() {
 		most = 1000 // so that it catches up with the input on a busy machine, too
 	}
 	poll, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -236,8 +236,8 @@ func (w *worker) transferOnce(client *kgo.Client) error {
 		return &kgo.Record{Topic: accountsTopic, Partition: int32(account), Key: []byte(attempt), Value: fmt.Append(nil, amount)}
 	}
 	failed := client.ProduceSync(ctx, half(from, -amount), half(to, amount)).FirstErr()
-	if w.resting.Load() {
-		time.Sleep(workerRest)
+	if w.slow.Load() {
+		time.Sleep(slowPause)
 	}
 	w.logger.aborted.Store(false)
 	err := client.EndTransaction(ctx, kgo.TransactionEndTry(commit && failed == nil))

@@ -107,7 +107,7 @@ func (w *transactionWorld) useJavaAndFranz(perID int) []*workerProcess {
 	w.workers = w.workers[:1]
 	for _, id := range []string{"java", "franz"} {
 		w.workers = append(w.workers, &workerProcess{
-			role: transferring, id: id, java: id == "java", perID: perID, brokers: w.cluster.Addrs(), book: &w.book, tempo: w.tempo,
+			role: transferring, id: id, java: id == "java", perID: perID, brokers: w.cluster.Addrs(), book: &w.book, rate: w.rate,
 		})
 	}
 	return w.workers[1:]

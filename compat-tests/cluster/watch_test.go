@@ -20,7 +20,7 @@ import (
 type watch struct {
 	t       *testing.T
 	topic   string
-	tempo   *tempo
+	rate    *requestRate
 	brokers []*kgo.Client // client i asks broker i+1
 
 	mu      sync.Mutex
@@ -34,8 +34,8 @@ type watch struct {
 
 type partitionEpoch struct{ partition, epoch int32 }
 
-func newWatch(t *testing.T, c *harness.Cluster, speed *tempo, topic string) *watch {
-	w := &watch{t: t, topic: topic, tempo: speed, leaders: map[partitionEpoch]int32{}, last: make([]*kmsg.MetadataResponse, len(c.Members))}
+func newWatch(t *testing.T, c *harness.Cluster, speed *requestRate, topic string) *watch {
+	w := &watch{t: t, topic: topic, rate: speed, leaders: map[partitionEpoch]int32{}, last: make([]*kmsg.MetadataResponse, len(c.Members))}
 	for _, addr := range c.Addrs() {
 		w.brokers = append(w.brokers, client(t, []string{addr}))
 	}
@@ -52,7 +52,7 @@ func (w *watch) run(ctx context.Context) {
 		running.Go(func() {
 			for ctx.Err() == nil {
 				w.look(ctx, i)
-				w.tempo.sleep(watchPause)
+				w.rate.sleep(watchPause)
 			}
 		})
 	}

@@ -20,7 +20,7 @@ const outstanding = 100
 // outstanding records.
 const flushLimit = 60 * time.Second
 
-// burstPause is the time between two bursts of a resting producer.
+// burstPause is the time between two bursts of a slow producer.
 const burstPause = 50 * time.Millisecond
 
 // Producer sends records that contain the producer's number and their own.
@@ -33,9 +33,9 @@ type Producer struct {
 	// Pause is the time between two records. 0 means as fast as acknowledgements arrive. Set it
 	// before Run.
 	Pause time.Duration
-	// Resting may be nil. While it returns true, the producer sends as many records, but in bursts. They need
+	// Slow may be nil. While it returns true, the producer sends as many records, but in bursts. They need
 	// fewer requests. Set it before Run.
-	Resting func() bool
+	Slow func() bool
 
 	mu    sync.Mutex
 	acked []position // position of record n; the zero position if it was not acknowledged
@@ -62,7 +62,7 @@ func (p *Producer) Run(ctx context.Context) {
 	var owed time.Duration // the pauses of the records of this burst
 	for n := uint32(0); ctx.Err() == nil; n++ {
 		slots <- struct{}{}
-		if owed += p.Pause; owed >= burstPause || p.Resting == nil || !p.Resting() {
+		if owed += p.Pause; owed >= burstPause || p.Slow == nil || !p.Slow() {
 			time.Sleep(owed)
 			owed = 0
 		}

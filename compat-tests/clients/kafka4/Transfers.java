@@ -19,7 +19,7 @@ public class Transfers {
     static final String ID = System.getenv("CLUSTER_WORKER_ID");
     static final int PER_ID = Integer.parseInt(System.getenv("CLUSTER_WORKER_PER_ID"));
     static final Random RANDOM = new Random();
-    static volatile boolean done, resting;
+    static volatile boolean done, slow;
     static PrintStream outcomes;
     static int accounts, attempts;
 
@@ -28,7 +28,7 @@ public class Transfers {
         outcomes = new PrintStream(new FileOutputStream("/dev/fd/3"), true);
         new Thread(() -> {
             try {
-                for (int command; (command = System.in.read()) >= 0; ) resting = command == 'r';
+                for (int command; (command = System.in.read()) >= 0; ) slow = command == 'r';
             } catch (IOException e) {
                 e.printStackTrace();
             }
@@ -55,7 +55,7 @@ public class Transfers {
     static String transactionalId() { return PER_ID == 0 ? ID : ID + "-" + attempts / PER_ID; }
 
     static void transfer(Producer<String, String> producer) throws InterruptedException {
-        if (resting) Thread.sleep(25); // not within the transaction, whose end must race with its records
+        if (slow) Thread.sleep(25); // not within the transaction, whose end must race with its records
         producer.beginTransaction();
         String name = ID + "." + System.getenv("CLUSTER_WORKER_LIFE") + "." + ++attempts;
         int from = RANDOM.nextInt(accounts), to = (from + 1 + RANDOM.nextInt(accounts - 1)) % accounts, amount = 1 + RANDOM.nextInt(100);
