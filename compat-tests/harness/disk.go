@@ -105,8 +105,9 @@ func (d *Disk) LosePower() {
 	if err := d.shutDown(); err != nil {
 		d.t.Fatalf("shut down the file system at %s: %v", d.Dir, err)
 	}
+	// A copy of the mount in another namespace would keep the stopped file system alive. rmdir detaches all copies.
 	const remount = `for try in $(seq 100); do umount "$2" && break; sleep 0.1; done
-! mountpoint -q "$2" && mount -o loop "$1" "$2"`
+rmdir "$2" && mkdir "$2" && mount -o loop "$1" "$2"`
 	if said, err := exec.Command("bash", "-c", remount, "disk", d.image, d.Dir).CombinedOutput(); err != nil {
 		d.t.Fatalf("mount %s again: %v: %s", d.Dir, err, said)
 	}

@@ -3,8 +3,10 @@ package harness
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 func TestDiskLosesPower(t *testing.T) {
@@ -18,6 +20,9 @@ func TestDiskLosesPower(t *testing.T) {
 	if err := errors.Join(write("synced"), f.Sync(), write(" and more"), f.Close()); err != nil {
 		t.Fatal(err)
 	}
+	// Other tests create mount namespaces, and each gets a copy of this mount.
+	other := exec.Command("unshare", "--mount", "sh", "-c", "echo copied && exec sleep infinity")
+	StartProcess(t, "another mount namespace", other).WaitFor("copied", time.Minute)
 	d.LosePower()
 	if left, err := os.ReadFile(path); string(left) != "synced" {
 		t.Errorf("the file has %q, and the error is %v; want only what was synced", left, err)
