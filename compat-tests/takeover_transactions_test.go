@@ -348,7 +348,7 @@ func (l *transactionsLedger) markedAgain(t *testing.T, client *kgo.Client) {
 
 var droppedMarkers = regexp.MustCompile(`Couldn't find leader endpoint for partitions Set\(([^)]*)\) while trying to send transaction markers for ([^,]+),`)
 
-// markDropped writes markers that Kafka has dropped, as an administrator would. Kafka drops a
+// markDropped writes markers that Kafka has dropped, with the result that its coordinator reports. Kafka drops a
 // marker if it loads __transaction_state before its controller has told it about the topic. It
 // then assumes that the topic was deleted, logs this, and leaves the transaction open for ever.
 func markDropped(t *testing.T, b *harness.Broker, client *kgo.Client, p *takenTransaction) {
@@ -368,9 +368,6 @@ func markDropped(t *testing.T, b *harness.Broker, client *kgo.Client, p *takenTr
 		return
 	}
 	t.Logf("Kafka has dropped the markers of %s", p.name)
-	if p.committed {
-		t.Fatalf("%s was committed; the abort of an operator would lose it", p.name)
-	}
 	admin, epoch := kadm.NewClient(client), describeTransaction(t, client, p.name).ProducerEpoch
 	described, err := admin.DescribeProducers(within(t, 20*time.Second), dropped)
 	if err != nil {
@@ -380,7 +377,9 @@ func markDropped(t *testing.T, b *harness.Broker, client *kgo.Client, p *takenTr
 		if open.ProducerID != p.id || open.CurrentTxnStartOffset < 0 {
 			return
 		}
-		markers := kadm.TxnMarkers{ProducerID: p.id, ProducerEpoch: epoch, CoordinatorEpoch: max(open.CoordinatorEpoch, 0), Topics: kadm.TopicsSet{}}
+		markers := kadm.TxnMarkers{
+			ProducerID: p.id, ProducerEpoch: epoch, Commit: p.committed, CoordinatorEpoch: max(open.CoordinatorEpoch, 0), Topics: kadm.TopicsSet{},
+		}
 		markers.Topics.Add(open.Topic, open.Partition)
 		written, err := admin.WriteTxnMarkers(within(t, 20*time.Second), markers)
 		if err != nil {
@@ -388,7 +387,7 @@ func markDropped(t *testing.T, b *harness.Broker, client *kgo.Client, p *takenTr
 		}
 		written.EachPartition(func(r kadm.TxnMarkersPartitionResponse) {
 			if r.Err != nil {
-				t.Errorf("abort of %s in partition %d: error %v", p.name, r.Partition, r.Err)
+				t.Errorf("marker of %s in partition %d: error %v", p.name, r.Partition, r.Err)
 			}
 		})
 	})
