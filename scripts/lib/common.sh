@@ -69,8 +69,6 @@ zookeeper_serves() {
 # shellcheck disable=SC2034 # used by those who source this
 jvm_for_tests=(-XX:+UseSerialGC -Xmn32m -XX:TieredStopAtLevel=1 -XX:-UsePerfData
   -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote -XX:ArchiveRelocationMode=0)
-# Huge pages save page faults. Java prints a warning if the kernel offers none.
-! grep -qsF '[madvise]' /sys/kernel/mm/transparent_hugepage/enabled || jvm_for_tests+=(-XX:+UseTransparentHugePages)
 # shellcheck disable=SC2034
 jvm_for_measurements=(-server -Xms1g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35
   -XX:+ExplicitGCInvokesConcurrent -XX:MaxInlineLevel=15)
