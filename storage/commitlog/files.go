@@ -15,13 +15,12 @@ import (
 // Concurrency: refs is −1 while the file is closed, otherwise the number of users. It changes
 // from −1 upward and from 0 to −1 only with mu held.
 type cachedFile struct {
-	cache *FileCache
-	dir   *logDir
+	dir *logDir
 
 	refs      atomic.Int32
 	used      atomic.Bool // since the clock hand's last visit
 	discarded atomic.Bool // close for good after the last use
-	slot      int32       // in the ring; guarded by cache.mu
+	slot      int32       // in the ring; guarded by dir.cache.mu
 
 	mu     sync.Mutex
 	base   int64 // base, suffix and state make up the file's name
@@ -30,14 +29,14 @@ type cachedFile struct {
 	file   vfs.File
 }
 
-func newCachedFile(c *FileCache, dir *logDir, base int64, suffix string) *cachedFile {
+func newCachedFile(dir *logDir, base int64, suffix string) *cachedFile {
 	f := new(cachedFile)
-	f.init(c, dir, base, suffix)
+	f.init(dir, base, suffix)
 	return f
 }
 
-func (f *cachedFile) init(c *FileCache, dir *logDir, base int64, suffix string) {
-	f.cache, f.dir, f.base, f.suffix = c, dir, base, suffix
+func (f *cachedFile) init(dir *logDir, base int64, suffix string) {
+	f.dir, f.base, f.suffix = dir, base, suffix
 	f.refs.Store(-1)
 }
 
@@ -60,15 +59,15 @@ func (f *cachedFile) acquireOr(flag int) (vfs.File, error) {
 	if f.discarded.Load() {
 		return nil, &fs.PathError{Op: "open", Path: f.dir.join(f.name()), Err: fs.ErrClosed}
 	}
-	f.cache.reserve()
+	f.dir.cache.reserve()
 	file, err := f.dir.open(f.name(), flag)
 	if err != nil {
-		f.cache.unreserve()
+		f.dir.cache.unreserve()
 		return nil, err
 	}
 	f.file = file
 	f.used.Store(true)
-	f.cache.add(f)
+	f.dir.cache.add(f)
 	f.refs.Store(1)
 	return file, nil
 }
@@ -112,7 +111,7 @@ func (f *cachedFile) close() {
 	file := f.detach()
 	f.mu.Unlock()
 	if file != nil {
-		f.cache.remove(f)
+		f.dir.cache.remove(f)
 		file.Close()
 	}
 }

@@ -18,12 +18,12 @@ func cacheFiles(t *testing.T, limit, n int) (*vfstest.Mem, *FileCache, []*cached
 	t.Helper()
 	mem := vfstest.NewMem()
 	c := NewFileCache(limit)
-	dir := &logDir{fs: mem, path: "/d"}
+	dir := &logDir{fs: mem, cache: c, path: "/d"}
 	must(t, mem.MkdirAll("/d", 0o755))
 	var files []*cachedFile
 	for i := range n {
 		must(t, vfs.WriteFile(mem, filepath.Join("/d", fileName(int64(i), logSuffix)), fmt.Append(nil, "f", i), false))
-		files = append(files, newCachedFile(c, dir, int64(i), logSuffix))
+		files = append(files, newCachedFile(dir, int64(i), logSuffix))
 	}
 	return mem, c, files
 }
@@ -79,7 +79,7 @@ func TestFileCacheKeepsWhatIsInUse(t *testing.T) {
 	for _, f := range files {
 		f.release()
 	}
-	_, err := readName(newCachedFile(files[0].cache, files[0].dir, 3, logSuffix))
+	_, err := readName(newCachedFile(files[0].dir, 3, logSuffix))
 	must(t, err)
 	if mem.OpenFiles() > 3 {
 		t.Errorf("%d files are still open, want at most 3", mem.OpenFiles())

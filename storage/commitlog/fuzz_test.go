@@ -160,7 +160,7 @@ func FuzzTxnIndex(f *testing.F) {
 func fuzzFile(t testing.TB, data []byte) *cachedFile {
 	mem := vfstest.NewMem()
 	must(t, vfs.WriteFile(mem, "/"+fileName(0, txnSuffix), data, false))
-	return newCachedFile(NewFileCache(3), &logDir{fs: mem, path: "/"}, 0, txnSuffix)
+	return newCachedFile(&logDir{cache: NewFileCache(3), fs: mem, path: "/"}, 0, txnSuffix)
 }
 
 // Recovery of a segment with any content leaves a valid log, which does not change when it is

@@ -95,7 +95,7 @@ func (r *Range) AppendTo(dst []byte) ([]byte, error) {
 // FilesScarce reports whether the files in use take more descriptors than logs may have now. A caller
 // that would hold the range for long should then copy its bytes and release it.
 func (r *Range) FilesScarce() bool {
-	return r.File != nil && r.segment != nil && r.segment.file.cache.exceeds(0)
+	return r.File != nil && r.segment != nil && r.segment.file.dir.cache.exceeds(0)
 }
 
 // Release releases the file. It may be called more than once, but copies of a Range count as

@@ -105,7 +105,7 @@ func (d *logDir) removeFile(f diskFile, why string) error {
 // nextOffsetIn reads all batch headers of a file and returns the offset after the last one.
 func (d *logDir) nextOffsetIn(f diskFile) (next int64, err error) {
 	next = f.base
-	c := newCachedFile(d.cache, d, f.base, f.suffix+f.state)
+	c := newCachedFile(d, f.base, f.suffix+f.state)
 	defer c.discard()
 	size, err := c.size()
 	if err != nil {

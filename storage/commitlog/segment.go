@@ -30,20 +30,22 @@ type segment struct {
 	rolledMS  atomic.Int64 // when it got a successor, or was loaded
 	rangeEnds rangeEnds
 
-	sealed     bool  // the indexes are complete and have their final size
-	synced     bool  // all files are durable; never set for the active segment
 	sinceIndex int64 // bytes appended since the last index entry
 	allocated  int64 // the position up to which blocks were asked for; see allocateAhead
 	created    time.Time
 	jitterMS   int64 // it rolls this much earlier than segment.ms
 	first      int64 // greatest timestamp of the first batch, from which segment.ms counts
-	firstKnown bool
 
 	firstAppendMS int64 // by this broker's clock; see Tier.RollIfOlder
 
 	newestMu    sync.Mutex // readers use newest, too
 	newest      timestampOffset
 	newestKnown bool
+
+	// The flags stand together, so that a segment fits a smaller size class of the allocator.
+	firstKnown bool
+	sealed     bool // the indexes are complete and have their final size
+	synced     bool // all files are durable; never set for the active segment
 }
 
 func jitter(cfg *config.Topic) int64 {

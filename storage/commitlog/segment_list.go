@@ -124,10 +124,10 @@ func (sl *segmentList) newSegment(base int64, hasTxns bool) *segment {
 	s := &segment{base: base, created: time.Now(), jitterMS: jitter(cfg)}
 	s.firstAppendMS = s.created.UnixMilli()
 	s.rolledMS.Store(s.firstAppendMS)
-	s.file.init(sl.dir.cache, sl.dir, base, logSuffix)
-	s.offsets.init(newCachedFile(sl.dir.cache, sl.dir, base, indexSuffix), base, cfg.SegmentIndexBytes)
-	s.times.init(newCachedFile(sl.dir.cache, sl.dir, base, timeSuffix), base, cfg.SegmentIndexBytes)
-	s.txns.init(newCachedFile(sl.dir.cache, sl.dir, base, txnSuffix), hasTxns)
+	s.file.init(sl.dir, base, logSuffix)
+	s.offsets.init(newCachedFile(sl.dir, base, indexSuffix), base, cfg.SegmentIndexBytes)
+	s.times.init(newCachedFile(sl.dir, base, timeSuffix), base, cfg.SegmentIndexBytes)
+	s.txns.init(newCachedFile(sl.dir, base, txnSuffix), hasTxns)
 	return s
 }
 

@@ -67,7 +67,7 @@ func (sn *snapshots) takeUnsynced() (offsets []int64) {
 }
 
 func (sn *snapshots) file(offset int64) *cachedFile {
-	return newCachedFile(sn.dir.cache, sn.dir, offset, snapshotSuffix)
+	return newCachedFile(sn.dir, offset, snapshotSuffix)
 }
 
 func (sn *snapshots) sync(offset int64) error {
