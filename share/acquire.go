@@ -30,6 +30,7 @@ type acquisition struct {
 	lastAttempt bool // it has one record in its last delivery
 	withheld    bool // noLastAttempt has left out a record
 	checking    bool // the leader has asked the share coordinator to renew its lease
+	unready     bool // deliveries were waiting for a load or a check
 	needsStep   bool
 }
 
@@ -65,6 +66,7 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 	p.apply(func(m *stateMachine) {
 		in = p.input()
 		a, err = m.Acquirable(queue.Limits{MaxRecords: limits.records, NoLastAttempt: limits.noLastAttempt, Extra: limits.extra}, p.ranges[:0], in)
+		got.unready = m.AwaitsCoordinator()
 	})
 	got.withheld = got.withheld || a.Withheld
 	got.checking = got.checking || a.Checking

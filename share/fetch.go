@@ -125,30 +125,35 @@ func (f *fetch) acquireJobs(last bool) {
 	for rest := f.parts; len(rest) > 0 && !p.atLimit; {
 		level := rest[:levelLength(rest, p.rules.TopicPriority)]
 		rest = rest[len(level):]
-		if f.acquireFrom(level, &limits); f.records > 0 {
+		unready := f.acquireFrom(level, &limits) // the coordinator may have responded since
+		if f.records > 0 {
 			p.pace.Delivered(f.records, f.session.m.now())
 			return
 		}
-		if len(rest) > 0 && slices.ContainsFunc(level, func(p *partition) bool { return p.storeWait.isShort() || !last && p.awaitsCoordinator() }) {
+		waits := func(p *partition) bool { return p.storeWait.isShort() || !last && (unready || p.awaitsCoordinator()) }
+		if len(rest) > 0 && slices.ContainsFunc(level, waits) {
 			f.withheld = true // this level may have records in a moment
 			return
 		}
 	}
 }
 
-// acquireFrom acquires from share-partitions in their order, until the response is full.
-func (f *fetch) acquireFrom(parts []*partition, limits *Limits) {
+// acquireFrom acquires from share-partitions in their order, until the response is full. It reports whether one
+// of them was waiting for its coordinator.
+func (f *fetch) acquireFrom(parts []*partition, limits *Limits) (unready bool) {
 	holdsLastAttempt := f.session.holdsLastAttempt()
 	for _, p := range parts {
-		f.acquire(p, limits, holdsLastAttempt || f.records > 0)
+		unready = f.acquire(p, limits, holdsLastAttempt || f.records > 0) || unready
 		if f.full {
 			break
 		}
 	}
+	return unready
 }
 
-// acquire adds the records or the error of a share-partition to the results.
-func (f *fetch) acquire(p *partition, most *Limits, noLastAttempt bool) {
+// acquire adds the records or the error of a share-partition to the results. It reports whether it got
+// nothing because the share-partition was waiting for its coordinator.
+func (f *fetch) acquire(p *partition, most *Limits, noLastAttempt bool) (unready bool) {
 	maxRecords, maxBytes := int64(most.MaxRecords), int64(most.MaxBytes)
 	limits := acquireLimits{
 		records: maxRecords - f.records, bytes: maxBytes - f.bytes, files: maxOpenFiles - f.files, firstBatch: f.bytes == 0,
@@ -159,7 +164,7 @@ func (f *fetch) acquire(p *partition, most *Limits, noLastAttempt bool) {
 	f.withheld = f.withheld || got.withheld
 	f.checking = f.checking || got.checking
 	if got.Err == nil && len(got.Deliveries) == 0 {
-		return
+		return got.unready
 	}
 	f.results = append(f.results, got.Result)
 	if len(got.Deliveries) > 0 {
@@ -173,6 +178,7 @@ func (f *fetch) acquire(p *partition, most *Limits, noLastAttempt bool) {
 	if got.lastAttempt {
 		f.session.lastAttempt.Store(p)
 	}
+	return false
 }
 
 // enoughBytes estimates whether the partitions have MinBytes. It acquires nothing.

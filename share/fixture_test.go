@@ -57,6 +57,8 @@ type fixture struct {
 	workers  uint64
 	draining chan struct{}
 
+	onSettings atomic.Pointer[func()] // runs whenever the Manager reads the settings
+
 	mu         sync.Mutex
 	logs       bytes.Buffer
 	letters    []string // each is its value and its headers
@@ -103,7 +105,7 @@ func newFixtureOn(t testing.TB, tier *readertest.Tier) *fixture {
 	f.m, err = New(Config{
 		MaxSessions: 2000, MemoryBytes: 16 << 20, View: f.view, Replicas: f.replicas, Store: f.store,
 		BrokerID: 1, GroupsWith: f.groupsWith, DescribeGroups: f.describeGroups, SendClaim: f.peer.send,
-		Settings:       func(string) *groupconfig.Settings { return f.settings.Load() },
+		Settings:       f.groupSettings,
 		PrepareLetters: func(context.Context, string, string) error { return nil }, Produce: f.takeLetters,
 		Logger: slog.New(slog.NewTextHandler(f, nil)),
 	})
@@ -138,6 +140,13 @@ func (f *fixture) wantLog(part string, times int) {
 	if n := strings.Count(f.logs.String(), part); n != times {
 		f.Errorf("the log has %q %d times, want %d:\n%s", part, n, times, &f.logs)
 	}
+}
+
+func (f *fixture) groupSettings(string) *groupconfig.Settings {
+	if hook := f.onSettings.Load(); hook != nil {
+		(*hook)()
+	}
+	return f.settings.Load()
 }
 
 func (f *fixture) set(change func(*queue.Rules)) {

@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -57,6 +58,36 @@ func TestFetchWaitsForTheStateOfAHigherLevel(t *testing.T) {
 		f.appendTo(urgent, f.build(record.NewBuilder(), 2, 0))
 		w := f.worker()
 		w.partitions = []PartitionID{jobs0, urgent}
+		w.fetch("0-1×1")
+		w.fetch("0-6×1")
+	})
+}
+
+// A partition's state arrives when the fetch has already gone on to the next partition of the same level.
+func TestStateOfAHigherLevelArrivesDuringAFetch(t *testing.T) {
+	bubble(t, func(f *fixture) {
+		var slow atomic.Pointer[partition] // its next acquisition takes a while
+		f.onSettings.Store(new(func() {
+			switch p := slow.Load(); {
+			case p == nil:
+			case p.acquiring.TryLock():
+				p.acquiring.Unlock()
+			case slow.CompareAndSwap(p, nil):
+				time.Sleep(withheldWait / 2)
+			}
+		}))
+		f.set(func(q *queue.Rules) { q.TopicPriority = []string{"jobs"} })
+		lower := f.addUrgentTopic()
+		other := f.worker()
+		other.partitions = []PartitionID{jobs0, lower}
+		other.fetch("")
+		f.appendTo(lower, f.build(record.NewBuilder(), 7, 0))
+		f.appendTo(jobs1, f.build(record.NewBuilder(), 2, 0))
+
+		f.store.readTakes = map[protocol.TopicID]time.Duration{jobsID: time.Millisecond}
+		slow.Store(f.m.loaded(state.Key{Group: "g", TopicID: jobsID}))
+		w := f.worker()
+		w.partitions = []PartitionID{jobs0, jobs1, lower} // the first turn begins with jobs1
 		w.fetch("0-1×1")
 		w.fetch("0-6×1")
 	})
