@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -99,7 +100,13 @@ func (v *victim) expectGrowth(most int) {
 
 func (v *target) dial() net.Conn {
 	v.t.Helper()
-	c, err := net.DialTimeout("tcp", v.addr, patience)
+	return v.dialWith(nil)
+}
+
+// dialWith is like dial. control sets options of the socket before it connects, and may be nil.
+func (v *target) dialWith(control func(network, address string, c syscall.RawConn) error) net.Conn {
+	v.t.Helper()
+	c, err := (&net.Dialer{Timeout: patience, Control: control}).Dial("tcp", v.addr)
 	if err != nil {
 		v.t.Fatal(err)
 	}

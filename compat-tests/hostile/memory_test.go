@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -320,7 +321,7 @@ func unreadResponses(v *target) func() {
 	conns := make([]net.Conn, 1000)
 	return func() {
 		for i := range conns {
-			conns[i] = v.dial()
+			conns[i] = v.dialWith(ethernetSegments)
 			socketOf(conns[i]).SetReadBuffer(4 << 10)
 			conns[i].Write(question) // the socket's buffer has room for it
 		}
@@ -340,6 +341,13 @@ func unreadResponses(v *target) func() {
 			time.Sleep(5 * time.Second)
 		}
 	}
+}
+
+// ethernetSegments limits the size of TCP segments. With the large segments of loopback, the broker's socket gets
+// a send buffer that takes whole responses, so they would not stay in the broker's memory.
+func ethernetSegments(_, _ string, c syscall.RawConn) (err error) {
+	controlErr := c.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, 1460) })
+	return errors.Join(controlErr, err)
 }
 
 // responseSizes reads only the size of the first response on each connection. The channel is closed when each
