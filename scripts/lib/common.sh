@@ -49,10 +49,13 @@ is_debian() { grep -qsxE 'ID="?debian"?' /etc/os-release; }
 # is no information for debuggers, and the compiler collects its garbage only when it has 1 GiB.
 go_flags="-trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB'"
 
+# These flags turn inlining off, except in the standard library.
+without_inlining=(-gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false)
+
 # go_tool MODULE PACKAGE FOLDER builds a tool that a module in scripts pins, and prints its path. "go tool" would
 # ignore go_flags, and compile the standard library again. Most tools run for a moment, and compile faster without inlining.
 go_tool() {
-  local flags=(-gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false)
+  local flags=("${without_inlining[@]}")
   [ "${2##*/}" != staticcheck ] || flags=()
   GOFLAGS=$go_flags go -C "$scripts/$1" build -buildvcs=false "${flags[@]}" -o "$3/" "$2" && echo "$3/${2##*/}"
 }

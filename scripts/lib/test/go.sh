@@ -59,7 +59,7 @@ race_test() {
     return "$status"
   fi
   # Without inlining, the code compiles in half of the time. Beside the detector's own work, the calls hardly count.
-  run_tests . -race -gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false "$@" || status=1
+  run_tests . -race "${without_inlining[@]}" "$@" || status=1
   mapfile -t packages < <(tests_that skip | cut -d' ' -f1 | sort -u)
   tests=$(tests_that skip | cut -d' ' -f2 | cut -d/ -f1 | sort -u | paste -sd'|')
   [ -z "$tests" ] || go_test . -run "^($tests)\$" "${packages[@]}" || status=1
