@@ -45,12 +45,15 @@ install_package() {
 is_debian() { grep -qsxE 'ID="?debian"?' /etc/os-release; }
 
 # Tests and releases compile with these flags, so they share the build cache. With -trimpath, other checkouts
-# share it too. The others leave the machine code as it is, and save a quarter of the compiler's time: there
-# is no information for debuggers, and the compiler collects its garbage only when it has 1 GiB.
-go_flags="-trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB'"
+# share it too. The others save processor time, and leave the machine code as it is:
+#   - There is no information for debuggers.
+#   - The compiler, the linker and vet collect their garbage only when they have 1 GiB.
+#   - Each of them uses one core. The go command keeps the other cores busy with other packages.
+compiler_flags="-dwarf=false -c=1"
+go_flags="-trimpath '-gcflags=all=$compiler_flags' -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1GiB GOMAXPROCS=1'"
 
 # These flags turn inlining off, except in the standard library.
-without_inlining=(-gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false)
+without_inlining=(-gcflags="all=$compiler_flags -l" -gcflags="std=$compiler_flags")
 
 # go_tool MODULE PACKAGE FOLDER builds a tool that a module in scripts pins, and prints its path. "go tool" would
 # ignore go_flags, and compile the standard library again. Most tools run for a moment, and compile faster without inlining.
