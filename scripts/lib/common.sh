@@ -24,16 +24,17 @@ usage() {
   awk 'NR > 1 { if (!/^#/) exit; sub(/^# ?/, ""); print }' "$0"
 }
 
-# need_command COMMAND PACKAGE installs a Debian package if the command is missing.
+# need_command COMMAND PACKAGE [ARG]... installs a Debian package if the command is missing.
 need_command() {
-  type -P "$1" >/dev/null || install_package "$2"
+  type -P "$1" >/dev/null || install_package "${@:2}"
 }
 
-# install_package PACKAGE changes the system only as root on Debian. It never uses sudo.
+# install_package PACKAGE [ARG]... changes the system only as root on Debian. It never uses sudo.
+# The other arguments are more packages, or options of apt-get.
 install_package() {
-  local install=(apt-get install -y -q -o DPkg::Lock::Timeout=600 "$1")
+  local install=(apt-get install -y -q -o DPkg::Lock::Timeout=600 "$@")
   is_debian || cannot_be_had "Debian's package $1: this is not Debian, so install its programs yourself"
-  [ "$(id -u)" -eq 0 ] || cannot_be_had "Debian's package $1: only root can install it, with apt-get install $1"
+  [ "$(id -u)" -eq 0 ] || cannot_be_had "Debian's package $1: only root can install it, with apt-get install $*"
   echo "installing $1" >&2
   if ! DEBIAN_FRONTEND=noninteractive "${install[@]}" >&2; then
     apt-get update -q >&2 || cannot_be_had "$1: apt-get update failed"
