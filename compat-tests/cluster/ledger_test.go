@@ -60,8 +60,8 @@ type post struct {
 
 const notLeading = -1
 
-func newLedger(t *testing.T, c *harness.Cluster, speed *requestRate) *ledger {
-	l := &ledger{t: t, rate: speed, doomed: map[int64]entry{}, newest: notLeading}
+func newLedger(t *testing.T, c *harness.Cluster, rate *requestRate) *ledger {
+	l := &ledger{t: t, rate: rate, doomed: map[int64]entry{}, newest: notLeading}
 	for _, addr := range c.Addrs() {
 		l.brokers = append(l.brokers, client(t, []string{addr}, kgo.RequestTimeoutOverhead(time.Second), kgo.MaxVersions(kversion.V3_9_0()))) // with the names of topics
 		l.posts = append(l.posts, post{epoch: notLeading, since: time.Now()})

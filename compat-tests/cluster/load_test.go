@@ -14,11 +14,11 @@ import (
 
 // newProducer returns a producer whose requests time out soon, so that it does not wait long for
 // a broker that is gone.
-func newProducer(t *testing.T, c *harness.Cluster, speed *requestRate, number int, topic string, pause time.Duration, opts ...kgo.Opt) *load.Producer {
+func newProducer(t *testing.T, c *harness.Cluster, rate *requestRate, number int, topic string, pause time.Duration, opts ...kgo.Opt) *load.Producer {
 	t.Helper()
 	opts = append(opts, kgo.ProduceRequestTimeout(5*time.Second), kgo.RequestTimeoutOverhead(2*time.Second))
 	p := load.New(client(t, c.Addrs(), opts...), number, topic, faultPartitions)
-	p.Pause, p.Slow = pause, speed.slow
+	p.Pause, p.Slow = pause, rate.slow
 	return p
 }
 
@@ -38,10 +38,10 @@ type busyTopic struct {
 // time between two records of a producer.
 func startProducers(t *testing.T, c *harness.Cluster, topic string, pause time.Duration, codecs ...kgo.CompressionCodec) *busyTopic {
 	t.Helper()
-	speed := new(requestRate)
-	b := &busyTopic{t: t, cluster: c, name: topic, watch: newWatch(t, c, speed, topic), rate: speed}
+	rate := new(requestRate)
+	b := &busyTopic{t: t, cluster: c, name: topic, watch: newWatch(t, c, rate, topic), rate: rate}
 	for i, codec := range codecs {
-		b.producers = append(b.producers, newProducer(t, c, speed, i, topic, pause, kgo.ProducerBatchCompression(codec)))
+		b.producers = append(b.producers, newProducer(t, c, rate, i, topic, pause, kgo.ProducerBatchCompression(codec)))
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop

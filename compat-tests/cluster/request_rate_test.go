@@ -20,29 +20,29 @@ type requestRate struct {
 	changed func() // tells other processes; may be nil
 }
 
-func (p *requestRate) slow() bool { return !alwaysFullSpeed && !p.full.Load() }
+func (r *requestRate) slow() bool { return !alwaysFullSpeed && !r.full.Load() }
 
 // sleep waits between two requests. pause is the time at full speed.
-func (p *requestRate) sleep(pause time.Duration) {
-	if p.slow() {
+func (r *requestRate) sleep(pause time.Duration) {
+	if r.slow() {
 		pause *= slowFactor
 	}
 	time.Sleep(pause)
 }
 
 // atFullSpeed runs a step with full speed, from shortly before it until shortly after it.
-func (p *requestRate) atFullSpeed(step func()) {
+func (r *requestRate) atFullSpeed(step func()) {
 	const margin = slowFactor * watchPause // the longest pause
-	p.set(true)
-	defer p.set(false)
+	r.set(true)
+	defer r.set(false)
 	time.Sleep(margin)
 	step()
 	time.Sleep(margin)
 }
 
-func (p *requestRate) set(full bool) {
-	p.full.Store(full)
-	if p.changed != nil {
-		p.changed()
+func (r *requestRate) set(full bool) {
+	r.full.Store(full)
+	if r.changed != nil {
+		r.changed()
 	}
 }

@@ -37,8 +37,8 @@ const (
 // The commands on a worker's standard input set its rate. A slow worker leaves each transfer open for slowPause,
 // and processes more records in a transaction.
 const (
-	fullSpeedCommand = 'h'
-	slowCommand      = 'r'
+	fullSpeedCommand = 'f'
+	slowCommand      = 's'
 	slowPause        = 25 * time.Millisecond
 )
 

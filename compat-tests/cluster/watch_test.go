@@ -34,8 +34,8 @@ type watch struct {
 
 type partitionEpoch struct{ partition, epoch int32 }
 
-func newWatch(t *testing.T, c *harness.Cluster, speed *requestRate, topic string) *watch {
-	w := &watch{t: t, topic: topic, rate: speed, leaders: map[partitionEpoch]int32{}, last: make([]*kmsg.MetadataResponse, len(c.Members))}
+func newWatch(t *testing.T, c *harness.Cluster, rate *requestRate, topic string) *watch {
+	w := &watch{t: t, topic: topic, rate: rate, leaders: map[partitionEpoch]int32{}, last: make([]*kmsg.MetadataResponse, len(c.Members))}
 	for _, addr := range c.Addrs() {
 		w.brokers = append(w.brokers, client(t, []string{addr}))
 	}

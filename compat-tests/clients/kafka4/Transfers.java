@@ -28,7 +28,7 @@ public class Transfers {
         outcomes = new PrintStream(new FileOutputStream("/dev/fd/3"), true);
         new Thread(() -> {
             try {
-                for (int command; (command = System.in.read()) >= 0; ) slow = command == 'r';
+                for (int command; (command = System.in.read()) >= 0; ) slow = command == 's';
             } catch (IOException e) {
                 e.printStackTrace();
             }
