@@ -387,6 +387,15 @@ func TestLongPaths(t *testing.T) {
 	c.mustDo(t, zkproto.OpPing, nil)
 }
 
+func TestReconfigIsRefused(t *testing.T) {
+	_, dial := startPipe(t, zkserver.Config{}, zkserver.NewMemStore())
+	c := connected(t, dial(), 40*time.Second)
+	if _, err := c.do(zkproto.OpReconfig, nil, nil); !errors.Is(err, zkproto.ErrReconfigDisabled) {
+		t.Errorf("error %v, want ErrReconfigDisabled", err)
+	}
+	c.mustDo(t, zkproto.OpPing, nil)
+}
+
 // Any input is answered or ends the connection, and does not affect other clients.
 func TestNoise(t *testing.T) {
 	_, dial := startPipe(t, zkserver.Config{}, zkserver.NewMemStore())
