@@ -15,7 +15,7 @@ import (
 func bash(t *testing.T, dir, commands string, env ...string) (string, int) {
 	t.Helper()
 	const prepare = `set -uo pipefail
-for file in common.sh test/parts.sh test/go.sh; do . "$1/scripts/lib/$file"; done
+for file in common.sh test/parts.sh test/go.sh test/environment.sh; do . "$1/scripts/lib/$file"; done
 work=$2
 `
 	cmd := exec.Command("bash", "-c", prepare+commands, "test", harness.Repository(), t.TempDir())
@@ -116,5 +116,21 @@ func TestOnlyRootOnDebianInstalls(t *testing.T) {
 				t.Errorf("exit code %d, want %d and %q:\n%s", code, c.code, c.shows, said)
 			}
 		})
+	}
+}
+
+func TestOwnSettingsDoNotReachTheTests(t *testing.T) {
+	said, _ := bash(t, t.TempDir(), "unset_own_settings; env | grep -F own-value | cut -d= -f1 | sort",
+		"GRACCHUS_BOOTSTRAP_SERVER=own-value", "GRACCHUS_COMMAND_CONFIG=own-value", "AWS_PROFILE=own-value", "KAFKA_OPTS=own-value",
+		"JAVA_TOOL_OPTIONS=-Dhttps.proxyHost=own-value", "GRACCHUS_CACHE=own-value", "KAFKA_LOG_LEVEL=own-value")
+	if want := "GRACCHUS_CACHE\nKAFKA_LOG_LEVEL\nMAVEN_OPTS\n"; said != want {
+		t.Errorf("the tests get the variables\n%swant\n%s", said, want)
+	}
+}
+
+func TestCDPATH(t *testing.T) {
+	said, code := bash(t, harness.Repository(), "CDPATH=. scripts/test typo")
+	if code != 2 || !strings.HasPrefix(said, `test: there is no part "typo"`) {
+		t.Errorf("exit code %d, want 2 and an error about the part:\n%s", code, said)
 	}
 }

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # Functions and variables that the scripts share. Source this file.
 
+unset CDPATH # with it, cd prints its folder, and may choose another one
 scripts=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # shellcheck disable=SC2034 # used by those who source this
 repository=$(dirname "$scripts")
