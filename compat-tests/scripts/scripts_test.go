@@ -128,9 +128,19 @@ func TestOwnSettingsDoNotReachTheTests(t *testing.T) {
 	}
 }
 
-func TestCDPATH(t *testing.T) {
-	said, code := bash(t, harness.Repository(), "CDPATH=. scripts/test typo")
-	if code != 2 || !strings.HasPrefix(said, `test: there is no part "typo"`) {
-		t.Errorf("exit code %d, want 2 and an error about the part:\n%s", code, said)
+func TestWrongCalls(t *testing.T) {
+	for _, c := range []struct {
+		name, command, shows string
+		code                 int
+	}{
+		{"with CDPATH", "CDPATH=. scripts/test typo", `there is no part "typo"`, 2},
+		{"from another folder", "cd scripts && ./test typo", "runs only these parts", 2},
+		{"a space in TMPDIR", "TMPDIR='/my tmp' scripts/test typo", "choose another TMPDIR", 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if said, code := bash(t, harness.Repository(), c.command); code != c.code || !strings.Contains(said, c.shows) {
+				t.Errorf("exit code %d, want %d and %q:\n%s", code, c.code, c.shows, said)
+			}
+		})
 	}
 }

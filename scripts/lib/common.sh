@@ -20,9 +20,11 @@ cannot_be_had() {
   exit "$unavailable"
 }
 
-# usage prints the comment at the top of the script.
+# usage prints the comment at the top of the script, also after a change of the working directory.
+this_script=$0
+[[ $this_script == /* ]] || this_script=$PWD/$this_script
 usage() {
-  awk 'NR > 1 { if (!/^#/) exit; sub(/^# ?/, ""); print }' "$0"
+  awk 'NR > 1 { if (!/^#/) exit; sub(/^# ?/, ""); print }' "$this_script"
 }
 
 # need_command COMMAND PACKAGE [ARG]... installs a Debian package if the command is missing.
