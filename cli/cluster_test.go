@@ -27,7 +27,6 @@ func TestMovesAndTheirRefusals(t *testing.T) {
 		t.Skip("it waits for moves")
 	}
 	c := brokertest.Start(t, brokertest.Brokers(3), brokertest.Topic("orders", 3))
-	t.Setenv(connect.FileVariable, "")
 	t.Setenv(connect.ServersVariable, c.Addr)
 	succeed := func(args ...string) {
 		t.Helper()
@@ -130,7 +129,6 @@ func awaitTopic(t *testing.T, c *brokertest.Cluster, topic string, partitions in
 // slowMoves starts three brokers with the topic ballast on broker 1. A throttle of 1kB holds its moves back for minutes.
 func slowMoves(t *testing.T) (*brokertest.Cluster, moves.Cluster) {
 	c := brokertest.Start(t, brokertest.Brokers(3), brokertest.Property("replica.fetch.max.bytes", "20000"))
-	t.Setenv(connect.FileVariable, "")
 	t.Setenv(connect.ServersVariable, c.Addr)
 	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(c.Addr, ",")...), kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(20_000))

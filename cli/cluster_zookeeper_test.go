@@ -33,7 +33,6 @@ type testBroker struct {
 // startAroundEmbedded starts a broker in each rack. Broker 1 runs the ZooKeeper, and the commands ask broker 2.
 func startAroundEmbedded(t *testing.T, racks ...string) map[int]testBroker {
 	t.Setenv("KAFKA_OPTS", "")
-	t.Setenv(connect.FileVariable, "")
 	sockets := map[string]net.Listener{}
 	reserve := func() string {
 		socket, err := net.Listen("tcp", "127.0.0.1:0")

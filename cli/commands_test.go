@@ -70,7 +70,6 @@ func decode[T any](t *testing.T, args ...string) (value T) {
 func useBroker(t *testing.T, properties ...string) *brokertest.Cluster {
 	t.Helper()
 	t.Setenv("KAFKA_OPTS", "")
-	t.Setenv(connect.FileVariable, "")
 	var opts []brokertest.Option
 	for _, p := range properties {
 		name, value, _ := strings.Cut(p, "=")

@@ -123,7 +123,6 @@ func TestInterruptedWhileDecoding(t *testing.T) {
 }
 
 func TestRegistryMistakes(t *testing.T) {
-	t.Setenv(connect.FileVariable, "")
 	t.Setenv(connect.ServersVariable, strings.TrimPrefix(schemastest.Start(t, false).URL, "http://")) // no command gets so far
 	refused(t, exit.Usage, "http or https URLs", "consume", "t", "--schema-registry", "localhost:8081")
 	refused(t, exit.Usage, "cannot be combined", "consume", "t", "--schema-registry", "http://localhost:8081", "--raw")

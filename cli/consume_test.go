@@ -286,7 +286,6 @@ func TestGroupWithOfflinePartition(t *testing.T) {
 		t.Skip("it waits for heartbeats")
 	}
 	c := brokertest.Start(t, brokertest.Brokers(3))
-	t.Setenv(connect.FileVariable, "")
 	t.Setenv(connect.ServersVariable, strings.Join(c.Addrs, ","))
 	expect(t, "created topic orders with 3 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "3", "--replication-factor", "1")
 	awaitTopic(t, c, "orders", 3)

@@ -14,7 +14,6 @@ import (
 func TestDeadLetterTopicIsAsSafeAsTheQueue(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Brokers(2), brokertest.Property("default.replication.factor", "1"))
 	t.Setenv("KAFKA_OPTS", "")
-	t.Setenv(connect.FileVariable, "")
 	t.Setenv(connect.ServersVariable, c.Addr)
 	succeedLine(t, "", "topic create jobs -r 2 --config min.insync.replicas=2 --config flush.messages=100")
 	succeedLine(t, "", "topic create mails --config flush.messages=1 --config max.message.bytes=5000000")

@@ -19,7 +19,6 @@ func TestPriorityOnThreeBrokers(t *testing.T) {
 		t.Skip("it creates many topics on three brokers")
 	}
 	c := brokertest.Start(t, brokertest.Brokers(3))
-	t.Setenv(connect.FileVariable, "")
 	t.Setenv(connect.ServersVariable, c.Addr)
 
 	t.Run("new topics get the same replicas", func(t *testing.T) {

@@ -207,7 +207,6 @@ func TestQueueOnThreeBrokers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it waits for retries")
 	}
-	t.Setenv(connect.FileVariable, "")
 	kafka := brokertest.Start(t, brokertest.Brokers(3), brokertest.Topic("jobs", 3))
 	t.Setenv(connect.ServersVariable, kafka.Addr)
 	succeed(t, "", "group", "create-queue", "workers", "--topic", "jobs", "--max-deliveries", "2")
@@ -362,7 +361,6 @@ func TestConsumerProtocol(t *testing.T) {
 
 // A worker and the one who sends letters back need only the rights that docs/reference/rights.md names.
 func TestRightsForQueues(t *testing.T) {
-	t.Setenv(connect.FileVariable, "")
 	kafka := brokertest.Start(t, brokertest.User("admin", "secret"), brokertest.User("alice", "secret"),
 		brokertest.Property("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer"), brokertest.Property("super.users", "User:ANONYMOUS;User:admin"))
 	t.Setenv(connect.ServersVariable, kafka.Addr)

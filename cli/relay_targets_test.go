@@ -22,7 +22,6 @@ func succeedLine(t *testing.T, input, line string) result {
 func TestNewTargetsAreAsStrongAsTheRelayTopic(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Brokers(2), brokertest.Property("default.replication.factor", "1"))
 	t.Setenv("KAFKA_OPTS", "")
-	t.Setenv(connect.FileVariable, "")
 	t.Setenv(connect.ServersVariable, c.Addr)
 	succeedLine(t, "", "topic create old")
 	const create = "relay create in --route out=# --route old=x --checks --config max.message.bytes=5000000 --config min.insync.replicas=2 --config flush.messages=1"

@@ -246,7 +246,6 @@ func TestRelayTimersAndHalfMessages(t *testing.T) {
 }
 
 func TestRelayWithABrokerDown(t *testing.T) {
-	t.Setenv(connect.FileVariable, "")
 	c := brokertest.Start(t, brokertest.Brokers(2))
 	t.Setenv(connect.ServersVariable, c.Addrs[0])
 	succeed(t, "", "relay", "create", "in", "--route", "out=#", "-p", "2", "-r", "1")

@@ -49,7 +49,6 @@ func startStoredBroker(t *testing.T) *storedBroker {
 func newStoredBroker(t *testing.T, settings map[string]string) *storedBroker {
 	t.Helper()
 	t.Setenv("KAFKA_OPTS", "")
-	t.Setenv(connect.FileVariable, "")
 	dir := t.TempDir()
 	b := &storedBroker{t: t, logs: filepath.Join(dir, "logs"), file: filepath.Join(dir, "server.properties")}
 	b.settings = map[string]string{

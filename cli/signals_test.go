@@ -31,7 +31,6 @@ func awaitEnd(t *testing.T, ended <-chan result) result {
 }
 
 func TestSignalEndsTheWaitForABroker(t *testing.T) {
-	t.Setenv(connect.FileVariable, "")
 	for _, command := range []string{"consume jobs --group g", "produce jobs"} {
 		silent, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -81,7 +80,6 @@ func TestMemberEndsAlthoughItCannotCommit(t *testing.T) {
 	if testing.Short() {
 		t.Skip("its commands wait for their timeouts")
 	}
-	t.Setenv(connect.FileVariable, "")
 	kafka := brokertest.Start(t, brokertest.Brokers(2), brokertest.Topic("jobs", 1),
 		brokertest.Property("offsets.topic.replication.factor", "2"), brokertest.Property("min.insync.replicas", "2"))
 	t.Setenv(connect.ServersVariable, kafka.Addr)

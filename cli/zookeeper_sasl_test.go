@@ -56,7 +56,6 @@ Client { org.apache.zookeeper.server.auth.DigestLoginModule required username="b
 			t.Error(err)
 		}
 	}()
-	t.Setenv(connect.FileVariable, "")
 	t.Setenv(connect.ServersVariable, b.Info().Endpoints[0].Address())
 	settings := " --override listeners=PLAINTEXT://127.0.0.1:0 --override metrics.listener=off --override log.dirs=data" +
 		" --override gracchus.log.reserve.bytes=0 --override zookeeper.connect=" + address
