@@ -15,7 +15,7 @@ import (
 func bash(t *testing.T, dir, commands string, env ...string) (string, int) {
 	t.Helper()
 	const prepare = `set -uo pipefail
-for file in common.sh test/parts.sh test/go.sh test/environment.sh; do . "$1/scripts/lib/$file"; done
+for file in common.sh test/parts.sh test/go.sh; do . "$1/scripts/lib/$file"; done
 work=$2
 `
 	cmd := exec.Command("bash", "-c", prepare+commands, "test", harness.Repository(), t.TempDir())
@@ -120,19 +120,24 @@ func TestOnlyRootOnDebianInstalls(t *testing.T) {
 }
 
 func TestOwnSettingsDoNotReachTheTests(t *testing.T) {
-	said, _ := bash(t, t.TempDir(), "unset_own_settings; env | grep -F own-value | cut -d= -f1 | sort",
-		"GRACCHUS_BOOTSTRAP_SERVER=own-value", "GRACCHUS_COMMAND_CONFIG=own-value", "AWS_PROFILE=own-value", "KAFKA_OPTS=own-value",
-		"JAVA_TOOL_OPTIONS=-Dhttps.proxyHost=own-value", "GRACCHUS_CACHE=own-value", "KAFKA_LOG_LEVEL=own-value")
-	if want := "GRACCHUS_CACHE\nKAFKA_LOG_LEVEL\nMAVEN_OPTS\n"; said != want {
-		t.Errorf("the tests get the variables\n%swant\n%s", said, want)
+	bin := t.TempDir()
+	write(t, bin, map[string]string{"go": "#!/bin/sh\nenv", "uname": "#!/bin/sh\necho Darwin"}) // there, scripts/test only calls go test
+	for _, script := range []string{"scripts/test", "scripts/torture cluster"} {
+		said, _ := bash(t, harness.Repository(), script+" | grep -F own-value | cut -d= -f1 | sort", "PATH="+bin+":"+os.Getenv("PATH"),
+			"GRACCHUS_BOOTSTRAP_SERVER=own-value", "GRACCHUS_COMMAND_CONFIG=own-value", "AWS_PROFILE=own-value", "KAFKA_OPTS=own-value",
+			"JAVA_TOOL_OPTIONS=-Dhttps.proxyHost=own-value", "GRACCHUS_CACHE=own-value", "KAFKA_LOG_LEVEL=own-value")
+		if want := "GRACCHUS_CACHE\nKAFKA_LOG_LEVEL\nMAVEN_OPTS\n"; said != want {
+			t.Errorf("the tests of %s get the variables\n%swant\n%s", script, said, want)
+		}
 	}
 }
 
-func TestWrongCalls(t *testing.T) {
+func TestUsage(t *testing.T) {
 	for _, c := range []struct {
 		name, command, shows string
 		code                 int
 	}{
+		{"help", "scripts/test --help", "runs only these parts", 0},
 		{"with CDPATH", "CDPATH=. scripts/test typo", `there is no part "typo"`, 2},
 		{"from another folder", "cd scripts && ./test typo", "runs only these parts", 2},
 		{"a space in TMPDIR", "TMPDIR='/my tmp' scripts/test typo", "choose another TMPDIR", 1},

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Keeps the developer's own settings away from the tests of scripts/test.
+# Keeps the developer's own settings away from the tests of scripts/test and scripts/torture.
 
 # unset_own_settings unsets the variables that name a real cluster or account, or that configure brokers and JVMs.
 # Maven still gets the options of Java, because they may name a proxy or a CA.
