@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -172,6 +173,7 @@ func checkSnapshot(t *testing.T, s *cluster.Snapshot) {
 
 // TestApplyRandomUpdates compares random updates with a plain map of maps.
 func TestApplyRandomUpdates(t *testing.T) {
+	race.SkipSequential(t)
 	rnd := rand.New(rand.NewPCG(3, 9))
 	v := cluster.NewView()
 	want := map[string]map[int32]int32{}
