@@ -78,6 +78,7 @@ overrides:
       postremove: scripts/packaging/rpm/postun
 
 deb:
+  compression: gzip:6 # as for the archives and the RPM
   predepends: [passwd]
 rpm:
   group: System Environment/Daemons
