@@ -11,5 +11,6 @@ import (
 func TestMain(m *testing.M) {
 	os.Unsetenv(connect.ServersVariable)
 	os.Unsetenv(connect.FileVariable)
+	os.Unsetenv("GOGC") // scripts/test sets it, and then "start" would not tune the garbage collector
 	m.Run()
 }

@@ -5,7 +5,7 @@ check_go() { # MODULE FLAG...
   local module=$1 status=0
   shift
   go -C "$module" vet "$@" ./... || status=1
-  (cd "$module" && GOGC=400 GOMEMLIMIT=3GiB "$staticcheck" "$@" ./...) || status=1
+  (cd "$module" && GOMEMLIMIT=3GiB "$staticcheck" "$@" ./...) || status=1
   return "$status"
 }
 
