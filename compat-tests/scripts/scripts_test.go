@@ -121,7 +121,7 @@ func TestOnlyRootOnDebianInstalls(t *testing.T) {
 
 func TestOwnSettingsDoNotReachTheTests(t *testing.T) {
 	bin := t.TempDir()
-	write(t, bin, map[string]string{"go": "#!/bin/sh\nenv", "uname": "#!/bin/sh\necho Darwin"}) // there, scripts/test only calls go test
+	write(t, bin, map[string]string{"go": "#!/bin/sh\nenv", "uname": "#!/bin/sh\necho Darwin"}) // on macOS, scripts/test only calls go test
 	for _, script := range []string{"scripts/test", "scripts/torture cluster"} {
 		said, _ := bash(t, harness.Repository(), script+" | grep -F own-value | cut -d= -f1 | sort", "PATH="+bin+":"+os.Getenv("PATH"),
 			"GRACCHUS_BOOTSTRAP_SERVER=own-value", "GRACCHUS_COMMAND_CONFIG=own-value", "AWS_PROFILE=own-value", "KAFKA_OPTS=own-value",
@@ -138,7 +138,6 @@ func TestUsage(t *testing.T) {
 		code                 int
 	}{
 		{"help", "scripts/test --help", "runs only these parts", 0},
-		{"with CDPATH", "CDPATH=. scripts/test typo", `there is no part "typo"`, 2},
 		{"from another folder", "cd scripts && ./test typo", "runs only these parts", 2},
 		{"a space in TMPDIR", "TMPDIR='/my tmp' scripts/test typo", "choose another TMPDIR", 1},
 	} {
@@ -147,5 +146,12 @@ func TestUsage(t *testing.T) {
 				t.Errorf("exit code %d, want %d and %q:\n%s", code, c.code, c.shows, said)
 			}
 		})
+	}
+}
+
+func TestCDPATH(t *testing.T) {
+	said, code := bash(t, harness.Repository(), "CDPATH=. scripts/test typo")
+	if code != 2 || !strings.HasPrefix(said, `test: there is no part "typo"`) {
+		t.Errorf("exit code %d, want 2 and an error about the part:\n%s", code, said)
 	}
 }
