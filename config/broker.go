@@ -38,6 +38,7 @@ type Broker struct {
 	Shutdown        Shutdown
 	Authorizer      Authorizer
 	RequestTimeout  time.Duration // request.timeout.ms: broker to broker
+	FailoverTimeout time.Duration // gracchus.failover.timeout.ms; 0: this broker does not vote
 	ProtocolVersion string        // inter.broker.protocol.version as given, e.g. "3.9-IV0"
 
 	DelegationTokens     DelegationTokens
@@ -151,6 +152,7 @@ type NewTopic struct {
 type Leaders struct {
 	AutoRebalance       bool          // auto.leader.rebalance.enable
 	ImbalanceCheck      time.Duration // leader.imbalance.check.interval.seconds
+	ImbalanceCheckGiven bool          // the operator has set that interval, so the controller checks at no other time
 	ImbalancePercentage int32         // leader.imbalance.per.broker.percentage
 }
 
@@ -199,6 +201,7 @@ type Shutdown struct {
 	Controlled   bool          // controlled.shutdown.enable
 	Tries        int           // controlled.shutdown.max.retries; includes the first try
 	RetryBackoff time.Duration // controlled.shutdown.retry.backoff.ms
+	Linger       time.Duration // gracchus.shutdown.linger.ms
 }
 
 // Offsets has the settings of committed offsets and of their topic, __consumer_offsets.

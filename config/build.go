@@ -17,8 +17,8 @@ func build(given map[string]string, java JVM) (*Broker, error) {
 	b := &Broker{
 		ID: v.int32("broker.id"), IDGeneration: v.bool("broker.id.generation.enable"), ReservedMaxID: v.int32("reserved.broker.max.id"),
 		Rack: v.string("broker.rack"), ProtocolVersion: v.string("inter.broker.protocol.version"),
-		RequestTimeout: v.millis("request.timeout.ms"),
-		Storage:        storageOf(v), Cleaner: cleanerOf(v), Topics: topicsOf(v), Leaders: leadersOf(v),
+		RequestTimeout: v.millis("request.timeout.ms"), FailoverTimeout: v.millis("gracchus.failover.timeout.ms"),
+		Storage: storageOf(v), Cleaner: cleanerOf(v), Topics: topicsOf(v), Leaders: leadersOf(v, given),
 		Fetch:            Fetch{MaxBytes: v.int32("fetch.max.bytes"), MaxSessions: v.int32("max.incremental.fetch.session.cache.slots")},
 		Replication:      replicationOf(v),
 		Producers:        Producers{Expiration: v.millis("producer.id.expiration.ms"), ExpirationCheck: v.millis("producer.id.expiration.check.interval.ms")},
@@ -105,7 +105,7 @@ const (
 func shutdownOf(v values) Shutdown {
 	return Shutdown{
 		Controlled: v.bool("controlled.shutdown.enable"), Tries: int(v.int32("controlled.shutdown.max.retries")),
-		RetryBackoff: v.millis("controlled.shutdown.retry.backoff.ms"),
+		RetryBackoff: v.millis("controlled.shutdown.retry.backoff.ms"), Linger: v.millis("gracchus.shutdown.linger.ms"),
 	}
 }
 
@@ -252,10 +252,11 @@ func topicsOf(v values) Topics {
 	}
 }
 
-func leadersOf(v values) Leaders {
+func leadersOf(v values, given map[string]string) Leaders {
+	_, intervalGiven := given["leader.imbalance.check.interval.seconds"]
 	return Leaders{
 		AutoRebalance: v.bool("auto.leader.rebalance.enable"), ImbalanceCheck: v.seconds("leader.imbalance.check.interval.seconds"),
-		ImbalancePercentage: v.int32("leader.imbalance.per.broker.percentage"),
+		ImbalanceCheckGiven: intervalGiven, ImbalancePercentage: v.int32("leader.imbalance.per.broker.percentage"),
 	}
 }
 

@@ -30,7 +30,7 @@ var replicationProperties = []property{
 	{name: "auto.leader.rebalance.enable", kind: kindBool, value: "true", status: effective,
 		doc: "If this is true, the controller makes the preferred replica of a partition its leader again."},
 	{name: "leader.imbalance.check.interval.seconds", kind: kindLong, value: "300", valid: atLeast(1), status: effective,
-		doc: "The controller checks at this interval, in seconds, whether preferred replicas should become leaders again."},
+		doc: "The controller checks at this interval, in seconds, whether preferred replicas should become leaders again. Unless you set it, the controller also checks a few seconds after a preferred replica is back in sync."},
 	{name: "leader.imbalance.per.broker.percentage", kind: kindInt, value: "10", status: effective,
 		doc: "The controller makes a broker the leader of its preferred partitions again if other brokers lead more than this percentage of them."},
 	{name: "controller.socket.timeout.ms", kind: kindInt, value: "30000", status: noEffect,

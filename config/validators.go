@@ -58,7 +58,11 @@ func (o orAtLeast) check(name, canonical string) (string, string) {
 	if canonical == plain(o.special) {
 		return "", ""
 	}
-	return atLeast(o.least).check(name, canonical)
+	shown, message := atLeast(o.least).check(name, canonical)
+	if message != "" {
+		message += ", or " + plain(o.special)
+	}
+	return shown, message
 }
 
 func (o orAtLeast) accepts(k kind) string {
