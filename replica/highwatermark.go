@@ -19,6 +19,7 @@ type Committer struct {
 	watchers *watchers
 
 	waiters              waiters
+	acks                 leaderAcks
 	syncRequests         atomic.Int32 // requests that no finished sync covers; used by syncer
 	awaitingStableOffset atomic.Bool  // a goroutine of awaitStableOffset runs
 }
@@ -122,29 +123,34 @@ func (c *Committer) announce(r *role, what Changes, woken *Wakeups) {
 // cancel ends the wait. If it returns true, notify is never called. If it returns false, notify
 // has been called or another goroutine is about to call it.
 func (c *Committer) NotifyAt(offset int64, epoch int32, notify func(error)) (cancel func() bool, done bool) {
+	return c.await(&c.waiters, func(r *role) int64 { return r.log.HighWatermark() }, offset, epoch, notify)
+}
+
+// await adds a waiter to ws, unless reached returns its offset or a higher one.
+func (c *Committer) await(ws *waiters, reached func(*role) int64, offset int64, epoch int32, notify func(error)) (cancel func() bool, done bool) {
 	r := c.role.Load()
-	if r.ledSince(epoch) && r.log.HighWatermark() >= offset {
+	if r.ledSince(epoch) && reached(r) >= offset {
 		return nil, true // the common case needs no lock
 	}
 	entry := &waiter{offset: offset, notify: notify, index: -1}
-	c.waiters.mu.Lock()
+	ws.mu.Lock()
 	r = c.role.Load()
 	err := r.checkRequest(c.role.tp, true, NoEpoch)
 	switch {
 	case err != nil:
 	case !r.ledSince(epoch):
 		err = fmt.Errorf("%v: leader epoch %d has ended: %w", c.role.tp, epoch, kerr.NotLeaderForPartition)
-	case r.log.HighWatermark() >= offset:
-		c.waiters.mu.Unlock()
+	case reached(r) >= offset:
+		ws.mu.Unlock()
 		return nil, true
 	default:
-		heap.Push(&c.waiters.queue, entry)
+		heap.Push(&ws.queue, entry)
 	}
-	c.waiters.mu.Unlock()
+	ws.mu.Unlock()
 	if err != nil {
 		notify(err)
 	}
-	return func() bool { return c.waiters.cancel(entry) }, false
+	return func() bool { return ws.cancel(entry) }, false
 }
 
 // completeWaiters completes the produces that the high watermark has reached.
@@ -161,4 +167,10 @@ func (c *Committer) completeWaiters(r *role) {
 	for _, w := range reached {
 		w.notify(err)
 	}
+}
+
+// failWaiters completes all produces that wait with an error.
+func (c *Committer) failWaiters(err error) {
+	c.waiters.failAll(err)
+	c.acks.waiters.failAll(err)
 }

@@ -126,6 +126,7 @@ func (t *followerTracker) applyISRResult(proposed *role, result isrResult, isr [
 	if moved {
 		t.committer.announce(&next, Commits, nil)
 	}
+	t.committer.completeCopied()
 	if result == isrDecided {
 		t.maybeExpandISR() // other followers may have fetched meanwhile
 	}

@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -50,6 +51,7 @@ type shared struct {
 	leadershipChecks *leadershipChecks // nil without peers
 	relayCheck       RelayCheck        // nil without a relay
 	remoteReader     RemoteReader      // nil without tiering
+	stopping         atomic.Bool       // the broker is about to hand over all its leaderships
 
 	// What has happened since the start.
 	topics                      topics
@@ -131,9 +133,11 @@ func (p *Partition) setRole(change func(current *role) (*role, error)) (next *ro
 		return nil, err
 	}
 	if lost := next.checkRequest(p.tp, true, NoEpoch); lost != nil {
-		p.Committer.waiters.failAll(lost)
+		p.Committer.failWaiters(lost)
+		p.Committer.acks.end.Store(0)
 	} else {
 		p.Committer.completeWaiters(next)
+		p.Committer.completeCopied()
 		if next.localEnd() < next.log.EndOffset() {
 			p.shared.syncer.request(&p.Committer) // otherwise the high watermark would wait for the next append
 		}
@@ -163,6 +167,6 @@ func (p *Partition) resign(epoch int32) {
 	}
 	p.role.resignedEpoch.Store(epoch)
 	p.role.swapMu.Unlock()
-	p.Committer.waiters.failAll(fmt.Errorf("%v: its disk hangs, and other replicas lead: %w", p.tp, kerr.NotLeaderForPartition))
+	p.Committer.failWaiters(fmt.Errorf("%v: its disk hangs, and other replicas lead: %w", p.tp, kerr.NotLeaderForPartition))
 	p.watchers.notify(allChanges, nil)
 }

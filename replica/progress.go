@@ -78,6 +78,7 @@ func (t *followerTracker) followerMoved(fs *followers, id int32, woken *Wakeups)
 	if moved {
 		t.committer.announce(r, Commits, woken)
 	}
+	t.committer.completeCopied()
 	if inSync {
 		t.proposeISR(func(r *role) []int32 {
 			if !t.shouldJoinISR(r, id) {

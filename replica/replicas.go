@@ -189,7 +189,7 @@ func (r *Replicas) Stop(context.Context) error {
 	}
 	r.shared.syncer.stop()
 	for p := range r.table.all() {
-		p.Committer.waiters.failAll(fmt.Errorf("%v: the broker is stopping: %w", p.tp, kerr.NotLeaderForPartition))
+		p.Committer.failWaiters(fmt.Errorf("%v: the broker is stopping: %w", p.tp, kerr.NotLeaderForPartition))
 	}
 	return nil
 }

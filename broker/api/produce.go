@@ -34,6 +34,8 @@ type produce struct {
 	guard    *txnGuard
 	codes    codes
 	retries  expectedRetries
+
+	unconfirmed func() bool // Deps.Unconfirmed
 }
 
 // produceCall is the state of one Produce request.
@@ -217,9 +219,18 @@ func (p *produceCall) partition(topic *cluster.Topic, out *producePartition) {
 	}
 	out.baseOffset, out.appendTimeMS, out.logStart = result.BaseOffset, result.AppendTimeMS, result.LogStart
 	codeAt := p.response.partition(out)
-	if p.req.acks == replica.AcksAll {
+	if p.needsReplicas(part, &result) {
 		p.awaitReplication(part, &result, codeAt)
 	}
+}
+
+// needsReplicas reports whether the response waits for the in-sync replicas. With acks=1 it does so only if another
+// broker is about to lead the partition, or may lead it already. That broker could lack the batch.
+func (p *produceCall) needsReplicas(part *replica.Partition, result *replica.AppendResult) bool {
+	if p.req.acks != replica.AcksLeader {
+		return p.req.acks == replica.AcksAll
+	}
+	return p.unconfirmed != nil && p.unconfirmed() || !part.Committer.AcknowledgeNow(result)
 }
 
 func (p *produceCall) appendTo(tp protocol.TopicPartition, id protocol.TopicID) (*replica.Partition, replica.AppendResult, error) {
@@ -302,7 +313,7 @@ func (p *produceCall) awaitReplication(part *replica.Partition, result *replica.
 		return // the common case does not allocate
 	}
 	if p.wait == nil {
-		p.wait = &produceWait{codes: p.codes, view: p.view, version: p.req.version}
+		p.wait = &produceWait{codes: p.codes, view: p.view, version: p.req.version, acks: p.req.acks}
 	}
 	if !p.wait.add(part, result.LastOffset+1, result.LeaderEpoch, codeAt) && len(p.wait.partitions) == 0 {
 		p.wait = nil

@@ -19,6 +19,7 @@ type produceWait struct {
 	codes   codes
 	view    *cluster.View
 	version int16
+	acks    int16
 
 	mu         sync.Mutex
 	partitions []partitionWait
@@ -37,7 +38,7 @@ type partitionWait struct {
 	cancel    func() bool
 }
 
-// add waits until a partition's high watermark reaches offset. It returns false if this has already
+// add waits until a partition's in-sync replicas reach offset. It returns false if this has already
 // happened. The handler calls it before begin.
 func (w *produceWait) add(p *replica.Partition, offset int64, epoch int32, codeAt int) bool {
 	w.mu.Lock()
@@ -45,7 +46,11 @@ func (w *produceWait) add(p *replica.Partition, offset int64, epoch int32, codeA
 	w.partitions = append(w.partitions, partitionWait{partition: p, codeAt: codeAt})
 	w.left++
 	w.mu.Unlock()
-	cancel, done := p.Committer.NotifyAt(offset, epoch, func(err error) { w.complete(i, err) })
+	notify := p.Committer.NotifyAt
+	if w.acks == replica.AcksLeader {
+		notify = p.Committer.NotifyCopied
+	}
+	cancel, done := notify(offset, epoch, func(err error) { w.complete(i, err) })
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if done {

@@ -63,6 +63,9 @@ type Deps struct {
 	EndOffsets func(context.Context, map[protocol.TopicPartition]int64)
 	// ZooKeeperLost reports whether the broker has no connection to ZooKeeper. Optional.
 	ZooKeeperLost func() bool
+	// Unconfirmed reports whether other brokers may have replaced this one without its knowledge. A produce with
+	// acks=1 then waits for the in-sync replicas. Each such produce calls it, so it must be cheap. Optional.
+	Unconfirmed func() bool
 	// RestoredTopics says why topics wait after a restore. Optional.
 	RestoredTopics func(ctx context.Context, topics []string) map[string]diagnose.RestoredTopic
 	// RestoreProblems returns what waits for the operator after a restore. Optional.
@@ -118,7 +121,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	creator := &autoCreator{topics: d.Topics, view: d.View}
 
 	versions := &apiVersions{features: d.Features}
-	produceHandler := &produce{view: d.View, replicas: d.Replicas, guard: guard, codes: codes}
+	produceHandler := &produce{view: d.View, replicas: d.Replicas, guard: guard, codes: codes, unconfirmed: d.Unconfirmed}
 	fetchHandler := &fetchRecords{view: d.View, settings: d.Settings, replicas: d.Replicas, sessions: sessions, conversion: newConversionSlots(), codes: codes}
 	shareHandler := &shareRecords{shares: d.Shares, view: d.View, settings: d.Settings, codes: codes}
 	findHandler := &findCoordinator{view: d.View, coordinators: d.Coordinators, creator: creator, log: d.Logger}

@@ -1,0 +1,73 @@
+package replica
+
+import (
+	"slices"
+	"sync/atomic"
+)
+
+// leaderAcks is what a leader knows about produces with acks=1. It usually acknowledges them before any follower
+// has their records. Before its leadership moves, it waits for the followers instead (handover.go).
+//
+// A produce raises end and then reads waitBelow. A hand-over raises waitBelow and then reads end. So the produce
+// waits, or the hand-over sees its records.
+type leaderAcks struct {
+	end       atomic.Int64 // the end of the records that this leader has acknowledged at once
+	waitBelow atomic.Int32 // produces of lower leader epochs wait for the followers
+	waiters   waiters      // the produces that wait
+}
+
+// AcknowledgeNow reports whether a produce with acks=1 may get its response at once. If not, the leadership is
+// about to move, and the caller waits with NotifyCopied.
+func (c *Committer) AcknowledgeNow(result *AppendResult) bool {
+	for {
+		end := c.acks.end.Load()
+		switch {
+		case c.shared.stopping.Load(), result.LeaderEpoch < c.acks.waitBelow.Load():
+			return false
+		case end > result.LastOffset:
+			return true
+		}
+		c.acks.end.CompareAndSwap(end, result.LastOffset+1)
+	}
+}
+
+// NotifyCopied is NotifyAt for acks=1. It waits until all in-sync replicas have the records, however few these
+// replicas are. The high watermark cannot tell that, because it stands still below min.insync.replicas.
+func (c *Committer) NotifyCopied(offset int64, epoch int32, notify func(error)) (cancel func() bool, done bool) {
+	return c.await(&c.acks.waiters, (*role).copiedEnd, offset, epoch, notify)
+}
+
+// completeCopied completes the produces whose records all in-sync replicas have.
+func (c *Committer) completeCopied() {
+	copied := func(w *waiter) bool {
+		r := c.role.Load()
+		return r.leads() && w.offset <= r.copiedEnd()
+	}
+	for _, w := range c.acks.waiters.remove(copied) {
+		w.notify(nil)
+	}
+}
+
+// acknowledgedOn reports whether these in-sync replicas have all that the leader has acknowledged at once.
+func (c *Committer) acknowledgedOn(r *role, replicas ...int32) bool {
+	return min(c.acks.end.Load(), r.log.EndOffset()) <= r.endOn(replicas)
+}
+
+// copiedEnd returns the offset below which all in-sync replicas have a leader's records.
+func (r *role) copiedEnd() int64 { return r.endOn(r.maximalISR()) }
+
+// endOn returns the offset below which these in-sync replicas have a leader's records.
+func (r *role) endOn(replicas []int32) int64 {
+	committed, end := r.log.HighWatermark(), r.log.EndOffset()
+	if r.followers == nil {
+		return end
+	}
+	r.followers.mu.Lock()
+	defer r.followers.mu.Unlock()
+	for i := range r.followers.all {
+		if f := &r.followers.all[i]; slices.Contains(replicas, f.id) {
+			end = min(end, f.end)
+		}
+	}
+	return max(end, committed)
+}
