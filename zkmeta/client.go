@@ -28,6 +28,7 @@ var ErrNoController = errors.New("zkmeta: the cluster has no controller")
 type Client struct {
 	Cluster  *Cluster
 	Brokers  *Brokers
+	Members  *Members
 	Election *Election
 	Topics   *Topics
 	Requests *Requests
@@ -51,6 +52,7 @@ func newClient(z tree, registered *atomic.Int64, journal *topicJournal, maxFence
 	return &Client{
 		Cluster:         &Cluster{z},
 		Brokers:         &Brokers{z, registered},
+		Members:         &Members{z},
 		Election:        &Election{z},
 		Topics:          &Topics{z, journal},
 		Requests:        &Requests{z},

@@ -106,10 +106,18 @@ func (f *fixture) holds(path, want string, version int32) session.Result {
 	return r
 }
 
+// candidate registers a broker, so that it can be elected.
+func (f *fixture) candidate(id int32) {
+	f.Helper()
+	_, err := f.admin.Brokers.Register(f.ctx, f.admin.Session().SessionID(), broker(id))
+	f.ok(err)
+}
+
 // elected makes the client under test the controller.
 func (f *fixture) elected() Claim {
 	f.Helper()
 	f.ok(f.admin.Cluster.EnsurePaths(f.ctx))
+	f.candidate(1)
 	claim, won, err := f.c.Election.Claim(f.ctx, f.id(), 1)
 	f.ok(err)
 	if !won {
@@ -235,6 +243,7 @@ var protocols = []struct {
 		}
 	}},
 	{name: "ClaimController", run: func(f *fixture) {
+		f.candidate(7)
 		claim, won, err := f.c.Election.Claim(f.ctx, f.id(), 7)
 		f.ok(err)
 		r := f.node(ControllerEpochPath)

@@ -48,6 +48,7 @@ func (s *Election) Epoch(ctx context.Context) (epoch, zkVersion int32, ok bool, 
 
 // Claim tries to become the controller in session id. If there is a controller
 // already, it returns at once with won false. Callers set a watch with Controller first.
+// A broker without a registration gets an error: an evicted controller must not win again.
 //
 // One multi creates /controller and increments the epoch, so each won election has its own
 // epoch. If this session has /controller already, from an earlier call whose result was
@@ -99,6 +100,7 @@ func (s *Election) tryClaim(ctx context.Context, claim Claim, zkVersion int32) (
 	r, err := s.do1(ctx, session.Multi(
 		session.Create(ControllerPath, data, session.Ephemeral),
 		session.Set(ControllerEpochPath, EncodeControllerEpoch(claim.Epoch), zkVersion),
+		session.Check(BrokerIDPath(claim.BrokerID), session.AnyVersion),
 	))
 	if err != nil {
 		return 0, err

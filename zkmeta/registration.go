@@ -20,6 +20,8 @@ type LiveBroker struct {
 	// Epoch is the broker epoch: the transaction that created the node. A higher epoch for
 	// the same id means that the broker has registered again.
 	Epoch int64
+	// Session owns the node.
+	Session session.ID
 }
 
 // Brokers registers this broker, and reads the registrations of all brokers.
@@ -114,6 +116,15 @@ func (s *Brokers) Unregister(ctx context.Context, brokerID int32) (was bool, err
 	return was, nil
 }
 
+// IsRegistered reports whether a broker is registered in session id. w fires when that may have changed.
+func (s *Brokers) IsRegistered(ctx context.Context, id session.ID, brokerID int32, w *session.Watch) (bool, error) {
+	r, err := s.inSession(id).do1(ctx, session.Exists(BrokerIDPath(brokerID), w))
+	if err != nil && !errors.Is(err, session.ErrNoNode) {
+		return false, fmt.Errorf("read broker %d: %w", brokerID, err)
+	}
+	return err == nil && r.Stat.EphemeralOwner == int64(id), nil
+}
+
 // List reads all registrations, ordered by id. list fires when a broker registers or
 // leaves. each fires when the data of a registration changes, or it is deleted.
 // Registrations that cannot be read are left out, and their errors returned as malformed.
@@ -148,7 +159,7 @@ func (s *Brokers) List(ctx context.Context, list, each *session.Watch) (live []L
 			malformed = append(malformed, err)
 			continue
 		}
-		live = append(live, LiveBroker{reg, r.Stat.Czxid})
+		live = append(live, LiveBroker{reg, r.Stat.Czxid, session.ID(r.Stat.EphemeralOwner)})
 	}
 	return live, malformed, nil
 }

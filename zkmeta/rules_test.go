@@ -27,6 +27,7 @@ func TestFencing(t *testing.T) {
 	f.put(ReassignPartitionsPath, []byte(`{"version":1,"partitions":[]}`))
 	f.ok(f.admin.Brokers.NotifyLogDirFailure(f.ctx, 1))
 	f.ok(f.admin.Fenced(Claim{f.admin.Session().SessionID(), 1, claim.Epoch, claim.EpochZkVersion}).Resign(f.ctx))
+	f.candidate(2)
 	next, won, err := f.admin.Election.Claim(f.ctx, f.admin.Session().SessionID(), 2)
 	f.ok(err)
 	if !won || next.Epoch != 2 || next.EpochZkVersion != 2 {
@@ -124,6 +125,7 @@ func TestClaimAgain(t *testing.T) {
 func TestSameEpochInAnotherSession(t *testing.T) {
 	f := newFixture(t)
 	f.ok(f.admin.Cluster.EnsurePaths(f.ctx))
+	f.candidate(1)
 	claim, _, err := f.admin.Election.Claim(f.ctx, f.admin.Session().SessionID(), 1)
 	f.ok(err)
 	if _, won, taken, err := f.c.Election.verifyClaim(f.ctx, Claim{Session: f.id(), BrokerID: 1, Epoch: claim.Epoch}); won || !taken || err != nil {
