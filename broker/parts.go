@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/gracchus-mq/gracchus/broker/api"
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
 	"github.com/gracchus-mq/gracchus/broker/console"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
@@ -21,6 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/web"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
+	"github.com/gracchus-mq/gracchus/cluster/failover"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/cluster/producerid"
 	"github.com/gracchus-mq/gracchus/cluster/tokens"
@@ -89,6 +91,8 @@ type parts struct {
 	shares       *share.Manager
 	queueLosses  *lag.QueueLosses
 	controller   *controller.Controller
+	received     api.Received // from the controller
+	failover     *failover.Agent
 	topics       *topics.Manager
 }
 
@@ -138,6 +142,7 @@ func (p *parts) phases() []phase {
 		{name: "coordinators", start: p.buildCoordinators},
 		{name: "relay", start: p.startRelay, stop: stopOf(&p.relay)},
 		{name: "share-partitions", start: p.buildShares, stop: stopOf(&p.shares)},
+		{name: "fail-over", start: p.buildFailover},
 		{name: "server", start: p.startServer, drain: func(ctx context.Context) error { return p.server.Drain(ctx) }, stop: stopOf(&p.server)},
 		{name: "copies to tiered storage", start: func(context.Context) error { p.tiering.Start(p.replicas, p.topics); return nil },
 			drain: func(ctx context.Context) error { return p.tiering.Drain(ctx) }},
@@ -145,7 +150,7 @@ func (p *parts) phases() []phase {
 		// The coordinators stop after the server has drained, so no commit is under way. The next transaction
 		// coordinator writes the markers that are missing.
 		{name: "coordination", start: startOf(&p.coordinators), stop: stopOf(&p.coordinators)},
-		{name: "registration", start: p.register},
+		{name: "registration", start: p.register, stop: stopOf(&p.registration)},
 		{name: "controller elections", start: startOf(&p.controller), stop: stopOf(&p.controller)},
 		{name: "changes of listeners", start: p.followListeners, drain: p.listeners.StopFollowing},
 		{name: "allocation of producer ids", start: startOf(&p.producerIDs), stop: stopOf(&p.producerIDs)},
@@ -153,6 +158,8 @@ func (p *parts) phases() []phase {
 		{name: "metrics for Cruise Control", start: p.startCruiseControl, stop: closeOf(&p.cruiseControl, (*cruisecontrol.Reporter).Stop)},
 		{name: "history", start: p.startHistory, stop: closeOf(&p.history, (*history.History).Stop)},
 		{name: "console", start: p.startConsole, stop: closeOf(&p.console, (*console.Console).Close)},
+		// The broker stays a member while it hands over, and leaves before the server closes the listeners.
+		{name: "probes", start: p.startFailover, drain: stopOf(&p.failover)},
 		{name: "service", start: p.openForClients, drain: p.handOverLeaderships, drainLimit: controlledShutdownTimeout, stopState: health.HandingOver},
 	}
 }

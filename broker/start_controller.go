@@ -18,12 +18,11 @@ func (p *parts) buildController(context.Context) (err error) {
 		Settings:    p.settings,
 		Logger:      p.levels.Logger(controllerLogger),
 		Restore:     p.review,
-		Register:    p.registration.Register,
 	}, p.zk, p.peers)
 	if err != nil {
 		return err
 	}
-	p.health.CheckController = p.controller.CheckNoKRaft
+	p.health.Checks = append(p.health.Checks, p.controller.CheckNoKRaft)
 	p.zookeeper.OnSession(p.controller.OnSession)
 	p.configs.OnUncleanElectionEnabled(p.controller.AllowUncleanElection)
 	return nil
@@ -31,6 +30,9 @@ func (p *parts) buildController(context.Context) (err error) {
 
 // handOverLeaderships runs before any component stops.
 func (p *parts) handOverLeaderships(ctx context.Context) error {
+	if p.failover.Status().Fenced() != nil {
+		return nil // other brokers have them, and no client is connected
+	}
 	s := shutdown.Controlled{
 		BrokerID: p.id, Epoch: p.registration.Epoch, Settings: p.cfg.Shutdown,
 		View: p.view, Send: p.peers.SendToController, Leads: p.replicas.LeadsForOthers, Logger: p.logger,

@@ -41,6 +41,7 @@ func (p *parts) startServer(ctx context.Context) error {
 		Descriptors:     p.store.Files(),
 		BrokersOnly:     true,
 		FromBroker:      listener.FromBroker(p.id, p.zk.Brokers, p.logger),
+		Probe:           p.failover.Respond,
 		Quotas:          p.configs.Quotas().Clients,
 		ConnectionRates: p.configs.Quotas().Connections,
 		Log:             p.levels.Logger(networkLogger),
@@ -85,6 +86,9 @@ func (p *parts) routes() ([]server.Route, error) {
 		Replicas:         p.replicas,
 		Topics:           p.topics,
 		Controller:       p.controller,
+		Received:         &p.received,
+		Failover:         p.failover,
+		Unconfirmed:      p.failover.Unconfirmed,
 		RestoredTopics:   p.review.Describe,
 		RestoreProblems:  p.review.Problems,
 		Reporter:         p.reporter,
@@ -129,5 +133,6 @@ func (p *parts) openForClients(ctx context.Context) error {
 	}
 	p.features.Update(ctx) // a controller has sent the metadata, so /feature exists
 	p.server.Open()
+	p.failover.Ready()
 	return nil
 }

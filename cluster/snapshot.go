@@ -81,6 +81,18 @@ func (s *Snapshot) Topics() iter.Seq[*Topic] {
 	}
 }
 
+// HasReplica reports whether a broker is a replica of any partition.
+func (s *Snapshot) HasReplica(id int32) bool {
+	for t := range s.Topics() {
+		for i := range t.Partitions {
+			if slices.Contains(t.Partitions[i].Replicas, id) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // TopicCount returns the number of topics.
 func (s *Snapshot) TopicCount() int { return s.topicCount }
 

@@ -65,6 +65,23 @@ func (v *View) Apply(u Update) (removed []protocol.TopicPartition) {
 	return m.removed
 }
 
+// Remove removes topics whose deletion this broker has missed. A newer topic of the same name stays.
+func (v *View) Remove(topics []*Topic) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	old := v.current.Load()
+	next := *old
+	next.replaced = make(chan struct{})
+	m := merger{next: &next}
+	for _, t := range topics {
+		if now, known := next.Topic(t.Name); known && now.ID == t.ID {
+			m.drop(now)
+		}
+	}
+	v.current.Store(&next)
+	close(old.replaced)
+}
+
 // sortedBrokers sorts brokers by id. Of two entries with the same id it keeps the later
 // one.
 func sortedBrokers(in []Broker) []Broker {

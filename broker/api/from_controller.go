@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -26,6 +27,7 @@ type fromController struct {
 	replicas     *replica.Replicas
 	coordinators *coordinators.Set
 	codes        codes
+	received     *Received
 
 	roleRefusals, stopRefusals refusalLog
 
@@ -35,6 +37,14 @@ type fromController struct {
 	epoch  int32  // of the latest controller
 	client string // client id of the latest controller
 	newest uint64 // number of the latest connection of this client
+}
+
+// Received has the broker epochs of the controller's latest requests. They show whether a broker that has registered
+// again is up to date.
+type Received struct {
+	Brokers    atomic.Int64 // of any UpdateMetadata request
+	Partitions atomic.Int64 // of one with partitions
+	Roles      atomic.Int64 // of a LeaderAndIsr request
 }
 
 func (h *fromController) lock()   { h.busy <- struct{}{} }

@@ -17,6 +17,9 @@ const recoveringLeader = 1
 func (h *fromController) leaderAndISR(ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest, resp *kmsg.LeaderAndISRResponse) error {
 	changes := roleChanges(r.Header.Version, req)
 	errs, err := h.applyRoles(ctx, r, req, changes)
+	if err == nil {
+		h.received.Roles.Store(req.BrokerEpoch)
+	}
 	resp.ErrorCode = h.codes.of(err)
 	h.roleRefusals.logErrors("LeaderAndIsr", func(i int) protocol.TopicPartition { return changes[i].Partition }, errs)
 	for i := range changes {

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/failover"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/cluster/tokens"
 	"github.com/gracchus-mq/gracchus/config"
@@ -35,6 +36,8 @@ type Deps struct {
 	BrokerEpoch func() int64
 	// Features returns the features that are on in the cluster.
 	Features func() feature.Finalized
+	Failover *failover.Agent // nil: metadata never waits for new leaders
+	Received *Received       // optional
 
 	Settings         *config.Settings
 	View             *cluster.View
@@ -129,7 +132,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	replicas := &replicaHandlers{replicas: d.Replicas, store: d.Store, codes: codes}
 	controller := &controllerHandlers{controller: d.Controller, view: d.View, codes: codes}
 	from := &fromController{brokerEpoch: d.BrokerEpoch, view: d.View, replicas: d.Replicas, coordinators: d.Coordinators, codes: codes,
-		busy: make(chan struct{}, 1), roleRefusals: refusalLog{log: d.Logger}, stopRefusals: refusalLog{log: d.Logger}}
+		received: cmp.Or(d.Received, new(Received)), busy: make(chan struct{}, 1), roleRefusals: refusalLog{log: d.Logger}, stopRefusals: refusalLog{log: d.Logger}}
 	topics := &topicHandlers{controller: d.Controller, topics: d.Topics, settings: d.Settings, view: d.View, from: from, codes: codes}
 	groups := &groupHandlers{groups: d.Coordinators.Groups, shares: d.Coordinators.ShareGroups, view: d.View, zookeeper: d.ZooKeeperOffsets,
 		fetchSlots: make(chan struct{}, computing), codes: codes}
@@ -167,7 +170,7 @@ func Routes(d Deps) ([]server.Route, error) {
 
 		// The cluster.
 		{Key: protocol.ApiVersions, Min: 0, Max: maxApiVersions, AnyVersion: true, Handle: versions.handle},
-		{Key: protocol.Metadata, Min: 0, Max: 13, MaxConcurrent: waiting, Handle: metadata.handle,
+		{Key: protocol.Metadata, Min: 0, Max: 13, MaxConcurrent: waiting, Handle: withFreshView(d.Failover, metadata.handle),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Describe, acl.Create), acl.Cluster: acl.SetOf(acl.Create, acl.Describe)}},
 		{Key: protocol.DescribeCluster, Min: 0, Max: 2, Handle: decoded(metadata.describeCluster),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Describe)}},
@@ -179,7 +182,7 @@ func Routes(d Deps) ([]server.Route, error) {
 		{Key: protocol.SaslAuthenticate, Min: 0, Max: 2, Handle: decoded(saslAuthenticate)},
 
 		// Groups.
-		{Key: protocol.FindCoordinator, Min: 0, Max: 6, MaxConcurrent: waiting, Handle: decoded(findHandler.handle),
+		{Key: protocol.FindCoordinator, Min: 0, Max: 6, MaxConcurrent: waiting, Handle: withFreshView(d.Failover, decoded(findHandler.handle)),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Describe), acl.TransactionalID: acl.SetOf(acl.Describe), acl.Cluster: acl.SetOf(acl.ClusterAction)}},
 		{Key: protocol.OffsetCommit, Min: 0, Max: 10, Handle: decoded(groups.offsetCommit),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Read)}},

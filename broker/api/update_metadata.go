@@ -37,6 +37,10 @@ func (h *fromController) updateMetadata(_ context.Context, r *server.Request, re
 	if len(change.Created)+len(change.Deleted) > 0 {
 		h.coordinators.MetadataChanged(change)
 	}
+	h.received.Brokers.Store(req.BrokerEpoch)
+	if len(topics) > 0 {
+		h.received.Partitions.Store(req.BrokerEpoch)
+	}
 	return nil
 }
 

@@ -90,9 +90,6 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 		c.frames.budgets = c.budgetsFor
 		c.frames.wideChunks = s.clients.frames
 	}
-	if !l.Internal && !s.isOpen() {
-		c.frames.mayRead = c.mayRead
-	}
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
 			c.frames.raw, c.sender.raw = raw, raw
@@ -144,6 +141,9 @@ func (c *conn) serve() {
 		c.close()
 		c.srv.forget(c)
 		return
+	}
+	if !c.listener.Internal && !c.srv.isOpen() { // a later Fence finds the connection
+		c.frames.mayRead = c.mayRead
 	}
 	if c.tls != nil {
 		if err := c.tls.handshake(); err != nil {
@@ -302,6 +302,9 @@ func (c *conn) handleFrame(frame []byte) error {
 			c.srv.log.Debug("the client has not re-authenticated in time", "client", c.net.RemoteAddr().String(), "listener", c.listener.Name)
 			return errClosed
 		}
+	}
+	if c.isProbe(h, body) {
+		return c.respondToProbe(h, body)
 	}
 	route := c.srv.routes.find(int16(h.Key))
 	switch {

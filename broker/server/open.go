@@ -15,10 +15,30 @@ import (
 // connections wait in the kernel's queue.
 
 // Open starts to serve clients. It may be called more than once.
-func (s *Server) Open() { s.openOnce.Do(func() { close(s.opened) }) }
+func (s *Server) Open() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.isOpen() {
+		close(*s.opened.Load())
+	}
+}
+
+// Fence resets the connections of all other processes, as a crash would. The server then serves only brokers
+// until the next call of Open.
+func (s *Server) Fence() {
+	s.mu.Lock()
+	if s.isOpen() {
+		s.opened.Store(new(make(chan struct{})))
+	}
+	s.mu.Unlock()
+	for _, c := range s.conns.all(func(c *conn) bool { return !c.listener.Internal }) {
+		c.reset()
+		c.close()
+	}
+}
 
 func (s *Server) isOpen() bool {
-	return async.IsClosed(s.opened)
+	return async.IsClosed(*s.opened.Load())
 }
 
 // mayAccept waits until the listener may accept connections. It returns false if the server stops
@@ -28,7 +48,7 @@ func (s *Server) mayAccept(l *Listener) bool {
 		return true
 	}
 	select {
-	case <-s.opened:
+	case <-*s.opened.Load():
 		return true
 	case <-l.removed:
 	case <-s.draining:
@@ -50,7 +70,7 @@ func (c *conn) mayRead(ctx context.Context, key int16) error {
 		return nil
 	}
 	select {
-	case <-c.srv.opened:
+	case <-*c.srv.opened.Load():
 		return nil
 	case <-c.srv.draining:
 	case <-ctx.Done():

@@ -38,6 +38,8 @@ type Config struct {
 	// FromBroker reports whether another broker runs at an address. Such brokers may send their requests
 	// to listeners for clients, too. nil means that there are none.
 	FromBroker func(ctx context.Context, host string) bool
+	// Probe returns the response to another broker's probe. It must not wait. nil treats probes as other requests.
+	Probe func(content []byte) []byte
 
 	ACLs            func() *acl.Snapshot // the current ACLs; nil allows everything
 	Audit           *audit.Log           // nil: no audit log
@@ -84,8 +86,7 @@ type Server struct {
 	ended     chan struct{} // closed when all goroutines have ended after Stop
 	stopping  bool
 
-	openOnce         sync.Once
-	opened           chan struct{} // closed by Open
+	opened           atomic.Pointer[chan struct{}] // Open closes the channel, and Fence replaces it; both hold mu
 	drainOnce        sync.Once
 	draining         chan struct{} // closed by Drain
 	drainExpiredOnce sync.Once
@@ -121,8 +122,9 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 		descriptorLog: loglimit.Limit{Max: 1},
 		cfg:           cfg, log: log, routes: table, listeners: opened,
 		pool: new(bufferPool), clients: newBudgets(&cfg), brokers: newBudgets(&cfg), unauthenticated: newBudgets(&Config{InFlightBytes: unauthenticatedBytes, WorkBytes: unauthenticatedBytes}), conns: newConnSet(cfg.Limits, opened), failures: newFailureLog(log),
-		ended: make(chan struct{}), opened: make(chan struct{}), draining: make(chan struct{}), drainExpired: make(chan struct{}), stopped: make(chan struct{}),
+		ended: make(chan struct{}), draining: make(chan struct{}), drainExpired: make(chan struct{}), stopped: make(chan struct{}),
 	}
+	s.opened.Store(new(make(chan struct{})))
 	s.pendingHandshakes.init()
 	s.idle.spawn = s.spawn
 	s.idle.above.Store(manyConns)

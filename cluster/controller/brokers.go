@@ -102,10 +102,17 @@ func (t *term) readBrokers() error {
 			failed[id] = true
 		}
 	}
+	ended, err := t.updateEvicted(failed, started)
+	if err != nil {
+		return err
+	}
 	if len(failed) > 0 {
 		if err := t.onBrokerFailure(failed); err != nil {
 			return err
 		}
+	}
+	if err := t.onEvictedGone(ended); err != nil {
+		return err
 	}
 	if len(started) > 0 {
 		return t.onBrokerStartup(started)
@@ -137,6 +144,7 @@ func (t *term) onBrokerStartup(started []zkmeta.LiveBroker) error {
 	var ids []int32
 	for _, b := range started {
 		ids = append(ids, b.ID)
+		delete(t.st.evicted, b.ID)
 		t.logger.Info("a broker has registered", "broker", b.ID, "broker epoch", b.Epoch)
 		t.st.brokers[b.ID] = &broker{LiveBroker: b, offline: map[protocol.TopicPartition]bool{}}
 		t.startOutbox(t.st.brokers[b.ID], true)

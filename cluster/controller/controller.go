@@ -43,13 +43,6 @@ type Config struct {
 	Settings      *config.Settings
 	Logger        *slog.Logger
 	Restore       RestoreGuard // optional
-
-	// Register registers this broker in the session, unless it is registered there already,
-	// and stores the broker epoch. The controller calls it for each session before it takes
-	// part in an election in that session. This includes the session that Start finds,
-	// because the broker may have registered in an earlier one. After an error the
-	// controller calls it again, until the session ends.
-	Register func(ctx context.Context, id session.ID) error
 }
 
 // Controller takes part in controller elections. While it is elected, it controls the
@@ -78,8 +71,8 @@ type activeTerm struct {
 // New validates the configuration. From then on the caller must pass every session event to
 // OnSession.
 func New(cfg Config, zk *zkmeta.Client, sender peer.Sender) (*Controller, error) {
-	if cfg.Listener == "" || cfg.InterBroker == "" || cfg.Settings == nil || cfg.Register == nil {
-		return nil, errors.New("controller: Listener, InterBroker, Settings and Register are required")
+	if cfg.Listener == "" || cfg.InterBroker == "" || cfg.Settings == nil {
+		return nil, errors.New("controller: Listener, InterBroker and Settings are required")
 	}
 	if zk == nil || sender == nil {
 		return nil, errors.New("controller: a ZooKeeper client and a sender are required")

@@ -117,6 +117,8 @@ func (tc *testCluster) sessionConfig(dial func(context.Context) (net.Conn, error
 func (tc *testCluster) startController() {
 	tc.t.Helper()
 	var running *Controller
+	var register func(context.Context, session.ID) error
+	var registered session.ID
 	var mu sync.Mutex
 	tc.self = tc.connect(tc.dialZooKeeper, func(e session.Event) {
 		mu.Lock()
@@ -124,12 +126,17 @@ func (tc *testCluster) startController() {
 		if running != nil {
 			running.OnSession(e)
 		}
+		if e.Kind == session.Connected && e.Session != registered {
+			if registered = e.Session; running != nil {
+				go register(tc.ctx, e.Session) // as a broker does; it fails only with the session
+			}
+		}
 	})
 	zk := zkmeta.New(tc.self)
 	if tc.separateWrites {
 		zk.WriteSeparately()
 	}
-	register := func(ctx context.Context, id session.ID) error {
+	register = func(ctx context.Context, id session.ID) error {
 		epoch, err := zk.Brokers.Register(ctx, id, registrationOf(1))
 		if err == nil {
 			tc.fakes.registered(1, epoch)
@@ -143,7 +150,7 @@ func (tc *testCluster) startController() {
 	}
 	c, err := New(Config{
 		BrokerID: 1, Listener: "INTERNAL", InterBroker: "INTERNAL",
-		Settings: tc.settings, Logger: cmp.Or(tc.logger, testLogger(tc.t)), Register: register,
+		Settings: tc.settings, Logger: cmp.Or(tc.logger, testLogger(tc.t)),
 	}, zk, sender)
 	tc.must(err)
 	mu.Lock()

@@ -23,9 +23,13 @@ const (
 )
 
 // keepInISR returns a function that reports whether an offline member must stay in the ISR, because
-// leader may lack records that only this member has. leader is −1 if the partition has none.
+// leader may lack records that only this member has, or because the member is only evicted.
+// leader is −1 if the partition has none.
 func (s *state) keepInISR(p *partition) func(leader, member int32) bool {
 	return func(leader, member int32) bool {
+		if s.needsEvicted(p, member) {
+			return true
+		}
 		if p.leaderStatus == leaderConfirmed || s.brokers[member] != nil {
 			return false
 		}

@@ -24,7 +24,6 @@ type loop struct {
 	logger     *slog.Logger
 	watch      watches
 	decided    chan struct{} // closed when the first election is over
-	registered session.ID    // session in which this broker registered last
 	scope      sessionScope
 	term       *term         // nil while this broker is not the controller
 	unresigned *zkmeta.Claim // claim of an ended term whose /controller znode may still exist
@@ -111,19 +110,12 @@ func (l *loop) changeSession(now sessionScope) {
 	l.scope = now
 }
 
-// tryElection registers this broker in the session if needed, reads who is the controller,
-// and claims the role if it is free.
+// tryElection reads who is the controller, and claims the role if it is free and this broker is
+// registered.
 func (l *loop) tryElection() {
 	ctx, id := l.scope.ctx, l.scope.id
 	if l.retry != nil && l.term == nil {
 		return // the retry timer is still running
-	}
-	if l.registered != id {
-		if err := l.cfg.Register(ctx, id); err != nil {
-			l.retryLater(err, "cannot register this broker in the new ZooKeeper session")
-			return
-		}
-		l.registered = id
 	}
 	if claim := l.unresigned; claim != nil {
 		// If the session is the same as before, this broker still owns the /controller
@@ -159,6 +151,14 @@ func (l *loop) tryElection() {
 		l.logger.Debug("another broker is the controller", "broker", reg.BrokerID)
 		l.markDecided()
 		return
+	}
+	registered, err := l.zk.Brokers.IsRegistered(ctx, id, l.cfg.BrokerID, l.watch.controller)
+	if err != nil {
+		l.retryLater(err, "cannot read this broker's registration")
+		return
+	}
+	if !registered {
+		return // the watch reports the registration
 	}
 	// If this broker owns the znode but has no term, the term was lost without an election,
 	// for example because somebody wrote the controller epoch by hand. ClaimController then

@@ -77,7 +77,7 @@ func (o *outbox) run(ctx context.Context) {
 			}
 			continue
 		}
-		to := peer.Target{Broker: o.broker, Purpose: peer.FromController, Endpoint: endpoint}
+		to := peer.Target{Broker: o.broker, Purpose: peer.FromController, Endpoint: endpoint, Epoch: o.epoch}
 		req := b.request(o.from, o.epoch, brokers)
 		begin := time.Now()
 		resp, err := o.sender.Send(ctx, to, req)

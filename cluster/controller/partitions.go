@@ -71,7 +71,7 @@ func (e *elector) electAll(why election, partitions []*partition, mostComplete m
 			assignment:    p.assignment.Replicas,
 			live:          e.st.onlineReplica(p),
 			shuttingDown:  e.st.shuttingDown,
-			unclean:       unclean[p.Topic] || p.isRestored(),
+			unclean:       unclean[p.Topic] && !e.st.hasEvictedInISR(p) || p.isRestored(),
 			keepInISR:     e.st.keepInISR(p),
 			leaderWaiting: p.leaderStatus == leaderWaiting,
 			mostComplete:  mostComplete[p.TopicPartition],
@@ -165,6 +165,9 @@ func (t *term) replaceOfflineLeaders(offline func(id int32, tp protocol.TopicPar
 		if p.state.Leader != zkmeta.NoLeader && t.st.offline(p.state.Leader, p.TopicPartition) {
 			t.st.setOffline(p)
 		}
+	}
+	if err := t.readMinInSync(affected); err != nil {
+		return nil, err
 	}
 	return affected, t.electLeaderless()
 }

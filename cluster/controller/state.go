@@ -7,6 +7,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
 // status is the state of a partition in the controller, like Kafka's PartitionState.
@@ -60,6 +61,8 @@ type topic struct {
 	// ownWrite: this controller has written the znode, and has not read it since. Its watch reports that
 	// write, too.
 	ownWrite bool
+	// minInSync is min.insync.replicas. It is read only after an eviction.
+	minInSync int
 }
 
 // part returns how many partitions move with one write of the topic's znode at most. It bounds the
@@ -136,6 +139,8 @@ type state struct {
 	// undeleted holds replicas that have left their partitions, and whose brokers have not
 	// deleted them yet.
 	undeleted map[replicaID]bool
+	// evicted holds the brokers that have lost their registration, but not their session.
+	evicted map[int32]session.ID
 }
 
 func newState() *state {
@@ -146,6 +151,7 @@ func newState() *state {
 		leaderless: map[protocol.TopicPartition]*partition{},
 		deletions:  map[string]*deletion{},
 		moving:     map[protocol.TopicPartition]*partition{},
+		evicted:    map[int32]session.ID{},
 		undeleted:  map[replicaID]bool{},
 	}
 }

@@ -88,6 +88,7 @@ func (t *term) begin() error {
 		t.setUpFeatures,
 		t.dropNotifications,
 		t.load,
+		t.loadEvicted,
 		t.deleter.list,
 		t.startOutboxes,
 		t.elector.renewTieredEpochs,

@@ -8,6 +8,7 @@ import "slices"
 
 // The names of the features.
 const (
+	Failover    = "failover.version"    // level 1: brokers evict a broker that has failed
 	Group       = "group.version"       // level 1: consumer groups (KIP-848)
 	Queue       = "queue.version"       // level 1: large states of share-partitions
 	Relay       = "relay.version"       // level 1: relay topics; level 2: they drop duplicates
@@ -23,6 +24,7 @@ type Range struct {
 
 // table is sorted by name. Clients act on what it announces, so it has only what is built.
 var table = []Range{
+	{Name: Failover, Min: 0, Max: 1},
 	{Name: Group, Min: 0, Max: 1},
 	{Name: Queue, Min: 0, Max: 1},
 	{Name: Relay, Min: 0, Max: 2},

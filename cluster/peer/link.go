@@ -31,6 +31,7 @@ type link struct {
 	brokerGone chan struct{} // signals that the broker has left the cluster; capacity 1
 
 	conn     *conn
+	epoch    int64     // Target.Epoch of the last call
 	failures int       // failed dials since the last success
 	nextDial time.Time // no dial before this time
 }
@@ -72,6 +73,12 @@ func (l *link) handle(ctx context.Context, c *call) {
 	if !ok {
 		c.complete(nil, fmt.Errorf("%s: %w: brokers do not send it", kmsg.NameForKey(c.req.Key()), ErrUnsupportedVersion))
 		return
+	}
+	if c.target.Epoch != l.epoch {
+		l.epoch, l.nextDial = c.target.Epoch, time.Time{}
+		if l.conn != nil {
+			l.conn.fail(ErrGone)
+		}
 	}
 	if err := l.connect(ctx, c.endpoint); err != nil {
 		// Fail the waiting calls first. A request that is sent after c has failed gets a

@@ -83,6 +83,9 @@ type Target struct {
 	// Endpoint is the broker's address. If it is zero, it is taken from the view. The
 	// controller sets it, because it knows brokers before they are in the view.
 	Endpoint cluster.Endpoint
+	// Epoch is the broker epoch, if the caller knows it. A new epoch gets a new connection, because the old
+	// one may be half open.
+	Epoch int64
 }
 
 // Sender sends requests to brokers. *Pool implements it.

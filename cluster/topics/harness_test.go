@@ -69,7 +69,6 @@ func newTestCluster(t testing.TB, store zkserver.Store, settings map[string]stri
 	l.brokers = &listeningBrokers{view: l.view}
 	c, err := controller.New(controller.Config{
 		BrokerID: 1, Listener: "PLAINTEXT", InterBroker: "PLAINTEXT", Settings: l.settings,
-		Register: func(context.Context, session.ID) error { return nil },
 	}, l.zk, l.brokers)
 	must(err)
 	must(c.Start(l.ctx))

@@ -45,7 +45,7 @@ var layers = []string{
 	"brokertest",
 
 	"broker broker/internal/integration",
-	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/reporter broker/internal/startup broker/zkaccess",
+	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/fence broker/internal/reporter broker/internal/startup broker/zkaccess",
 	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown broker/internal/tiered",
 	"broker/api broker/backup broker/console broker/internal/configs broker/internal/zookeeper broker/web",
 	"broker/backup/review broker/console/history broker/console/search broker/cruisecontrol broker/fetch broker/internal/coordinators broker/server",
@@ -82,7 +82,8 @@ var layers = []string{
 	"replica/produce",
 	"replica",
 
-	"cluster/controller cluster/topics",
+	"cluster/controller cluster/failover cluster/topics",
+	"cluster/failover/internal/machine",
 	"cluster/acls cluster/logend cluster/producerid cluster/tokens cluster/users",
 	"cluster/peer",
 	"cluster",

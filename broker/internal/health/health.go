@@ -43,9 +43,9 @@ type Monitor struct {
 	safetyChecks singleflight.Group
 
 	// The broker sets the following fields before it calls Started.
-	Safety          *Safety                   // the check behind SafeToStop
-	Restore         func() []diagnose.Problem // returns what waits for the operator after a restore; may be nil
-	CheckController func() error              // its error makes a running broker not ready; may be nil
+	Safety  *Safety                   // the check behind SafeToStop
+	Restore func() []diagnose.Problem // returns what waits for the operator after a restore; may be nil
+	Checks  []func() error            // an error makes a running broker not ready
 }
 
 // New returns the monitor of a broker that does not run.
@@ -129,8 +129,8 @@ func (m *Monitor) Works(context.Context) web.Response {
 // Serves implements [web.Health].
 func (m *Monitor) Serves(context.Context) web.Response {
 	a := m.status(m.State() == Running, "")
-	if a.OK && m.CheckController != nil {
-		if err := m.CheckController(); err != nil {
+	for i := 0; a.OK && i < len(m.Checks); i++ {
+		if err := m.Checks[i](); err != nil {
 			return web.Response{Text: "not ready: " + err.Error(), JSON: m.status(false, err.Error())}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/security/authn"
 	"github.com/gracchus-mq/gracchus/security/sasl"
@@ -29,7 +30,7 @@ type Dialer struct {
 func (d *Dialer) Dial(ctx context.Context, e cluster.Endpoint) (net.Conn, error) {
 	conn, err := d.Env.Dial(ctx, e.Address())
 	if err != nil {
-		return nil, err
+		return nil, &peer.ConnectError{Err: err}
 	}
 	if strings.HasSuffix(e.SecurityProtocol, "SSL") {
 		encrypted, err := d.encrypt(ctx, conn, e)

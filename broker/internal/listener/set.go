@@ -108,7 +108,7 @@ func closeSockets(all []Bound) {
 type Bound struct {
 	config.Listener                 // with the port that it got
 	configured      config.Listener // its port may be 0
-	socket          net.Listener
+	socket          *socket
 	security        security
 }
 
@@ -121,10 +121,11 @@ func (b *Bound) is(l config.Listener) bool { return l == b.configured || l == b.
 // listen opens the socket of a listener.
 func listen(ctx context.Context, env machine.Env, l config.Listener) (Bound, error) {
 	b := Bound{Listener: l, configured: l}
-	var err error
-	if b.socket, err = env.Listen(ctx, l.Address()); err != nil {
+	open, err := env.Listen(ctx, l.Address())
+	if err != nil {
 		return b, err
 	}
+	b.socket = newSocket(open)
 	if tcp, ok := b.socket.Addr().(*net.TCPAddr); ok {
 		b.Port = tcp.Port
 	}
@@ -184,7 +185,7 @@ func Registered(endpoints []config.Listener) []zkmeta.Endpoint {
 }
 
 // replaceSocket records that a listener has another socket at the same address.
-func (s *Set) replaceSocket(old, now net.Listener) {
+func (s *Set) replaceSocket(old, now *socket) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.bound = slices.Clone(s.bound)

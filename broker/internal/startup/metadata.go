@@ -38,7 +38,7 @@ func (w *MetadataWaiter) Wait(ctx context.Context) error {
 	if err == nil {
 		missing, err = w.awaitPartitions(bounded, expected)
 	}
-	if err == nil && hosts(w.View.Snapshot(), w.BrokerID) {
+	if err == nil && w.View.Snapshot().HasReplica(w.BrokerID) {
 		err = async.Wait(bounded, w.RolesReceived)
 	}
 	switch {
@@ -119,16 +119,4 @@ func (w *MetadataWaiter) awaitPartitions(ctx context.Context, expected []zkmeta.
 		return len(missing) == 0
 	})
 	return len(missing), err
-}
-
-// hosts reports whether a broker is a replica of any partition.
-func hosts(s *cluster.Snapshot, id int32) bool {
-	for t := range s.Topics() {
-		for i := range t.Partitions {
-			if slices.Contains(t.Partitions[i].Replicas, id) {
-				return true
-			}
-		}
-	}
-	return false
 }

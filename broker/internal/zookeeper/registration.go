@@ -14,8 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Registration maintains this broker's node in /brokers/ids. One goroutine at a time calls Register:
-// first the start, then the controller's event loop. Another one may call Update.
+// Registration maintains this broker's node in /brokers/ids. After Start, it registers the broker again in each
+// new session. It is safe for concurrent use.
 type Registration struct {
 	zk          *zkmeta.Brokers
 	session     *session.Client
@@ -24,15 +24,23 @@ type Registration struct {
 	maxWait     time.Duration // how long Start waits for an old registration to expire
 	logger      *slog.Logger
 
-	saved session.ID // the session that was saved to disk
-	epoch atomic.Int64
+	epoch       atomic.Int64
+	registering chan struct{} // has an element during Register
+	saved       session.ID    // the session that was saved to disk; guarded by registering
+
+	registered atomic.Int64  // the session of the latest registration
+	manual     atomic.Bool   // see SetAutomatic
+	due        chan struct{} // has an element if the session may be a new one
+	running    async.Group
 }
 
 // NewRegistration returns the registration of a broker that has not registered yet. The session of c must
 // have started.
 func NewRegistration(c *Connection) *Registration {
 	r := &Registration{zk: c.client.Brokers, session: c.session, predecessor: c.predecessor, maxWait: c.cfg.Settings.SessionTimeout + 5*time.Second, logger: c.cfg.Env.Logger}
+	r.registering, r.due = make(chan struct{}, 1), make(chan struct{}, 1)
 	r.epoch.Store(-1)
+	c.OnSession(func(session.Event) { async.Signal(r.due) })
 	return r
 }
 
@@ -43,6 +51,10 @@ func (r *Registration) Epoch() int64 { return r.epoch.Load() }
 // Register registers the broker in a session. It first saves the session to disk, so that the next
 // process can close it if this one dies.
 func (r *Registration) Register(ctx context.Context, id session.ID) error {
+	if err := async.Acquire(ctx, r.registering); err != nil {
+		return err
+	}
+	defer func() { <-r.registering }()
 	if current, password := r.session.SessionPassword(); current == id && r.saved != id {
 		if err := r.predecessor.saveWithTimeout(ctx, id, password); err != nil {
 			r.logger.Warn("cannot save the ZooKeeper session to disk; after a crash the next start waits until the session expires", "err", err)
@@ -56,6 +68,7 @@ func (r *Registration) Register(ctx context.Context, id session.ID) error {
 		return err
 	}
 	r.epoch.Store(epoch)
+	r.registered.Store(int64(id))
 	if now := r.node.Load(); now != node { // Update was too early to find the node
 		return r.zk.Update(ctx, id, withTimestamp(now))
 	}
@@ -127,6 +140,9 @@ func (r *Registration) Start(ctx context.Context, node zkmeta.BrokerRegistration
 	logged := false
 	for {
 		err := r.Register(ctx, r.session.SessionID())
+		if err == nil {
+			r.running.Go(r.renew)
+		}
 		if !errors.Is(err, zkmeta.ErrBrokerIDInUse) {
 			return err
 		}
@@ -154,3 +170,34 @@ func (r *Registration) Start(ctx context.Context, node zkmeta.BrokerRegistration
 		}
 	}
 }
+
+// renewBackoff is the pause after a failed registration.
+const renewBackoff = time.Second
+
+// renew registers the broker in each new session.
+func (r *Registration) renew(ctx context.Context) {
+	for async.Wait(ctx, r.due) == nil {
+		id := r.session.SessionID()
+		if id == 0 || int64(id) == r.registered.Load() || r.manual.Load() {
+			continue
+		}
+		err := r.Register(ctx, id)
+		if err == nil || ctx.Err() != nil || errors.Is(err, session.ErrExpired) {
+			continue
+		}
+		r.logger.Error("cannot register this broker in the new ZooKeeper session", "err", err, "retry in", renewBackoff)
+		if async.Sleep(ctx, renewBackoff) == nil {
+			async.Signal(r.due)
+		}
+	}
+}
+
+// SetAutomatic turns the registration in new sessions on or off. While it is off, the caller must call Register.
+func (r *Registration) SetAutomatic(on bool) {
+	if r.manual.Swap(!on) && on {
+		async.Signal(r.due)
+	}
+}
+
+// Stop ends the registration in new sessions. The current one stays.
+func (r *Registration) Stop(ctx context.Context) error { return r.running.StopWithin(ctx) }

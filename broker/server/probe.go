@@ -1,0 +1,38 @@
+package server
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// maxProbeBytes bounds the body of a probe.
+const maxProbeBytes = 256
+
+// isProbe reports whether a request is the probe of an authenticated broker.
+func (c *conn) isProbe(h protocol.RequestHeader, body []byte) bool {
+	return h.Key == protocol.ApiVersions && h.Version == protocol.ProbeVersion && h.ClientID == protocol.ProbeClientID &&
+		len(body) <= maxProbeBytes && c.srv.cfg.Probe != nil && c.auth == nil && c.responses.empty() && c.isBroker()
+}
+
+// respondToProbe responds at once. A probe waits for no quota and no budget: clients could use these up, and the
+// broker would be evicted. It also counts in no metric of requests.
+func (c *conn) respondToProbe(h protocol.RequestHeader, body []byte) error {
+	req, err := protocol.DecodeRequestWithin(h, body, maxProbeBytes)
+	if err != nil {
+		return &frameError{err.Error()}
+	}
+	resp := kmsg.NewPtrApiVersionsResponse()
+	resp.SetVersion(h.Version)
+	req.(*kmsg.ApiVersionsRequest).UnknownTags.Each(func(tag uint32, content []byte) {
+		if tag == protocol.ProbeTag {
+			resp.UnknownTags.Set(tag, c.srv.cfg.Probe(content))
+		}
+	})
+	p := newResponse(c.srv.pool)
+	defer p.recycle()
+	p.Buf = resp.AppendTo(protocol.AppendResponseHeader(p.Buf, h.Key, h.Version, h.CorrelationID))
+	c.handled++
+	c.single[0] = p
+	return c.writeResponses(c.single[:])
+}

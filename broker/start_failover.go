@@ -1,0 +1,30 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/fence"
+	"github.com/gracchus-mq/gracchus/cluster/failover"
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+// buildFailover builds the agent, which the server and the request handlers need.
+func (p *parts) buildFailover(context.Context) error {
+	p.failover = failover.New(failover.Config{
+		BrokerID: p.id, ClusterID: p.clusterID, Listener: p.cfg.InterBroker, Settings: p.settings,
+		ZooKeeper: p.zk, Peers: p.peers, View: p.view, Logger: p.logger,
+	})
+	p.zookeeper.OnSession(p.failover.OnSession)
+	p.configs.OnBrokerChange(p.failover.OnSettings)
+	p.replicas.Subscribe(func(e replica.RoleEvent) { p.failover.OnRole(e.Partition, e.Epoch) })
+	p.health.Checks = append(p.health.Checks, func() error { return p.failover.Status().Fenced() })
+	return nil
+}
+
+// startFailover begins to probe the other brokers. This one becomes a member in openForClients.
+func (p *parts) startFailover(context.Context) error {
+	p.failover.Start(&fence.Broker{
+		ID: p.id, Listeners: p.listeners, Server: p.server, Registration: p.registration, Topics: p.zk.Topics, View: p.view, Received: &p.received,
+	})
+	return nil
+}

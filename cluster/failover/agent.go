@@ -1,0 +1,231 @@
+// Package failover replaces a failed broker long before its ZooKeeper session expires.
+//
+// Brokers probe each other. One that gets no response stores a vote in ZooKeeper. With the votes of a majority, it
+// evicts the suspect: it deletes the registration, and the controller does what it does after any session. The evicted
+// broker behaves as a dead process until its links work again. docs/design/failover.md has the rules and their reasons.
+//
+// Package machine makes all decisions. This package connects it to the clock, the network and ZooKeeper.
+package failover
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/failover/internal/machine"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// Host is the broker in which an agent runs.
+type Host interface {
+	// Fence stops listening, and resets all connections.
+	Fence()
+	// Listen listens again after Fence, and serves only brokers.
+	Listen(context.Context) error
+	// Open serves clients again after Listen.
+	Open()
+	// SetMember says who registers the broker in a new session: the agent of a member, or else the broker itself.
+	SetMember(bool)
+	// Register registers the broker again, and returns its broker epoch.
+	Register(context.Context, session.ID) (int64, error)
+	// RolesEpoch returns the latest broker epoch for which the controller has sent the roles and the metadata.
+	RolesEpoch() int64
+}
+
+// Config is what an Agent needs.
+type Config struct {
+	BrokerID  int32
+	ClusterID string
+	Listener  string // the name of the inter-broker listener
+	Settings  *config.Settings
+	ZooKeeper *zkmeta.Client
+	Peers     *peer.Pool
+	View      *cluster.View
+	Logger    *slog.Logger
+}
+
+// Agent runs fail-over in one broker. It is safe for concurrent use.
+//
+// One goroutine makes the ticks and applies the machine's state to the host. One reads and writes ZooKeeper (see
+// writer), and one for each peer sends probes (see prober). So none of them waits for what blocks another.
+type Agent struct {
+	cfg     Config
+	host    Host
+	began   time.Time
+	running async.Group
+	wake    chan struct{} // makes a tick at once
+	writer  writer
+	leaders leaderCache
+	events  eventLog
+
+	access         atomic.Int32 // what the host does now; only the ticks change it
+	confirmedUntil atomic.Int64
+	newestRole     atomic.Pointer[role]
+
+	mu      sync.Mutex // never held while waiting
+	machine *machine.Machine
+	probers map[zkmeta.MemberID]*prober
+	changed chan struct{} // closed after the next input; nil if nobody waits
+}
+
+// Whom the host serves.
+const (
+	everybody int32 = iota
+	brokersOnly
+	nobody
+)
+
+// New returns an agent that has not started. It already responds to probes.
+func New(cfg Config) *Agent {
+	a := &Agent{
+		cfg: cfg, began: time.Now(), wake: make(chan struct{}, 1), machine: machine.New(cfg.BrokerID),
+		probers: map[zkmeta.MemberID]*prober{}, events: eventLog{logger: cfg.Logger},
+	}
+	a.writer.init(a)
+	a.confirmedUntil.Store(int64(machine.Forever))
+	return a
+}
+
+// Start begins to watch the cluster. The broker has registered.
+func (a *Agent) Start(host Host) {
+	a.host = host
+	a.running.Go(a.run)
+	a.running.Go(a.writer.run)
+}
+
+// Ready makes the broker a member. It serves clients now.
+func (a *Agent) Ready() { a.input(a.machine.Ready) }
+
+// leaveTimeout limits how long a stop waits for ZooKeeper.
+const leaveTimeout = 2 * time.Second
+
+// Stop ends the membership, so that the broker is not evicted when it closes its listeners.
+func (a *Agent) Stop(ctx context.Context) error {
+	if err := a.running.StopWithin(ctx); err != nil {
+		return err
+	}
+	var self zkmeta.MemberID
+	var member bool
+	a.input(func(machine.Time) { self, member = a.machine.Self(), a.machine.IsMember() })
+	if _, disconnected := a.cfg.ZooKeeper.Session().DisconnectedSince(); disconnected || !member {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	if err := a.cfg.ZooKeeper.Members.Leave(ctx, self); err != nil {
+		a.cfg.Logger.Info("the other brokers may evict this one while it stops", "err", err)
+	}
+	return nil
+}
+
+// OnSession handles an event of the ZooKeeper session. It returns at once.
+func (a *Agent) OnSession(e session.Event) {
+	if e.Kind == session.Connected {
+		a.writer.requestRead()
+	}
+	async.Signal(a.wake)
+}
+
+// OnSettings applies a change of the timeout. It returns at once.
+func (a *Agent) OnSettings() { async.Signal(a.wake) }
+
+// Unconfirmed reports whether this broker may have been replaced without knowing it. It takes no lock.
+func (a *Agent) Unconfirmed() bool {
+	until := machine.Time(a.confirmedUntil.Load())
+	return until != machine.Forever && a.now() > until
+}
+
+func (a *Agent) now() machine.Time { return time.Since(a.began) }
+
+// input calls give with the lock held. Then it wakes those whom the machine's new state concerns.
+func (a *Agent) input(give func(now machine.Time)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	m := a.machine
+	state, member := m.State(), m.IsMember()
+	give(a.now())
+	a.confirmedUntil.Store(int64(m.ConfirmedUntil()))
+	if m.State() != state {
+		async.Signal(a.wake)
+	}
+	if m.IsMember() != member || m.NeedsRead() || m.Next() != nil {
+		async.Signal(a.writer.wake)
+	}
+	if a.changed != nil {
+		close(a.changed)
+		a.changed = nil
+	}
+}
+
+// run makes the ticks. A broker that is alone makes none.
+func (a *Agent) run(ctx context.Context) {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-timer.C:
+		case <-a.wake:
+		case <-ctx.Done():
+			return
+		}
+		if interval := a.tick(ctx); interval > 0 {
+			timer.Reset(interval)
+		}
+	}
+}
+
+// tick returns the time until the next tick, or 0.
+func (a *Agent) tick(ctx context.Context) (interval time.Duration) {
+	t := machine.Tick{Timeout: a.cfg.Settings.Broker().FailoverTimeout}
+	_, t.ZooKeeper.Disconnected = a.cfg.ZooKeeper.Session().DisconnectedSince()
+	t.ZooKeeper.Silent = a.writer.isStuck(t.Timeout)
+	if a.access.Load() == brokersOnly {
+		t.RolesEpoch = a.host.RolesEpoch()
+	}
+	var status Status
+	a.input(func(now machine.Time) {
+		a.machine.Tick(now, t)
+		interval, status = a.machine.Interval(), a.status()
+		a.probeAll()
+	})
+	if t.ZooKeeper.Silent && len(status.Unreachable) > 0 {
+		a.writer.changeServer() // the server may have failed together with the peer
+	}
+	err := a.apply(ctx, status.state)
+	a.events.note(status, err)
+	return interval
+}
+
+// apply makes the host serve those whom the state allows. After an error, the next tick tries again.
+func (a *Agent) apply(ctx context.Context, state machine.State) error {
+	wanted := everybody
+	switch state {
+	case machine.Isolated, machine.Fenced:
+		wanted = nobody
+	case machine.Returning, machine.Registered:
+		wanted = brokersOnly
+	}
+	if a.access.Load() < wanted {
+		a.access.Store(nobody)
+		a.host.Fence()
+	}
+	if a.access.Load() == nobody && wanted != nobody {
+		if err := a.host.Listen(ctx); err != nil {
+			return err
+		}
+		a.access.Store(brokersOnly)
+		async.Signal(a.writer.wake)
+	}
+	if a.access.Load() == brokersOnly && wanted == everybody {
+		a.host.Open()
+		a.access.Store(everybody)
+	}
+	return nil
+}

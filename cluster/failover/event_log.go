@@ -1,0 +1,75 @@
+package failover
+
+import (
+	"log/slog"
+	"slices"
+	"sync/atomic"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// eventLog logs what has changed from one status to the next. It belongs to the ticks, which call it without the
+// lock: a log that blocks must not delay the responses to probes.
+type eventLog struct {
+	logger    *slog.Logger
+	last      Status
+	reason    string       // why the broker serves no clients, or ""
+	evictions atomic.Int64 // the number that this process has seen
+}
+
+// note logs the changes. listenErr is the reason why the broker cannot listen again, or nil.
+func (l *eventLog) note(now Status, listenErr error) {
+	before := l.last
+	l.last = now
+	switch {
+	case now.On && (!before.On || now.Timeout != before.Timeout):
+		l.logger.Info("fail-over is on; an eviction needs three brokers", "timeout", now.Timeout)
+	case before.On && !now.On:
+		l.logger.Info("fail-over is off; it needs other brokers, the feature on all of them, and gracchus.failover.timeout.ms above 0", "timeout", now.Timeout)
+	}
+	l.noteLinks(before, now)
+	if before.Membership != nil && before.Membership.Session != 0 && before.Membership != now.Membership {
+		l.noteEvictions(before.Membership.Evictions, now.Membership.Evictions)
+	}
+	reason := ""
+	if listenErr != nil {
+		reason = listenErr.Error()
+	} else if err := now.Fenced(); err != nil {
+		reason = err.Error()
+	}
+	switch {
+	case reason == l.reason:
+	case reason == "":
+		l.logger.Info("this broker serves clients again")
+	default:
+		l.logger.Warn("this broker serves no clients", "reason", reason)
+	}
+	l.reason = reason
+}
+
+func (l *eventLog) noteLinks(before, now Status) {
+	has := func(s Status, suspect zkmeta.MemberID) bool {
+		return slices.ContainsFunc(s.Unreachable, func(v zkmeta.Vote) bool { return v.Suspect == suspect })
+	}
+	for _, v := range now.Unreachable {
+		if !has(before, v.Suspect) {
+			l.logger.Warn("the probes to a broker fail", "broker", v.Suspect.Broker, "evidence", v.Evidence)
+		}
+	}
+	for _, v := range before.Unreachable {
+		isPeer := slices.ContainsFunc(now.Membership.Active(), func(m zkmeta.Member) bool { return m.MemberID == v.Suspect })
+		if now.On && isPeer && !has(now, v.Suspect) {
+			l.logger.Info("a broker is no longer suspected", "broker", v.Suspect.Broker)
+		}
+	}
+}
+
+func (l *eventLog) noteEvictions(before, now []zkmeta.Eviction) {
+	for _, e := range now {
+		if !slices.ContainsFunc(before, func(old zkmeta.Eviction) bool { return old.Member == e.Member }) {
+			l.evictions.Add(1)
+			l.logger.Warn("a broker was evicted", "broker", e.Member.Broker, "broker epoch", e.Member.Epoch, "by", e.By,
+				"broken link", e.BrokenLink, "evidence", describe(e.Votes))
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package machine
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// State says whom the broker serves.
+//
+//	Starting → Serving ⇄ Isolated
+//	           Serving → Fenced → Returning → Registered → Serving
+//
+// Isolated and Registered also lead to Fenced.
+type State int
+
+// The states.
+const (
+	Starting   State = iota // the broker is not ready, and no member
+	Serving                 // it serves clients
+	Isolated                // all peers and ZooKeeper are silent; it does not listen
+	Fenced                  // its registration has ended; it does not listen
+	Returning               // it listens for brokers, and registers again
+	Registered              // it listens for brokers, and waits for its roles
+)
+
+func (s State) String() string {
+	return [...]string{"starting", "serving", "isolated", "fenced", "returning", "registered"}[s]
+}
+
+const (
+	firstWait      = 2 * time.Second  // how long all links must work before an evicted broker returns
+	maxWait        = time.Minute      // each further eviction doubles the wait, up to this
+	evictionMemory = 10 * time.Minute // older evictions do not count
+	maxRolesWait   = 30 * time.Second // as at a start
+)
+
+// wayBack is the progress of a broker whose registration has ended.
+type wayBack struct {
+	waited    time.Duration   // Fenced: how long all links have worked. Registered: the time since the registration.
+	observed  bool            // ZooKeeper was read since the broker was fenced
+	evicted   zkmeta.MemberID // the latest registration of this broker that was evicted
+	evictions []Time          // when this broker learned of its recent evictions
+}
+
+func (w *wayBack) noteEviction(now Time, self zkmeta.MemberID, zk *zkmeta.Membership) {
+	if w.evicted != self && slices.ContainsFunc(zk.Evictions, func(e zkmeta.Eviction) bool { return e.Member == self }) {
+		w.evicted = self
+		w.evictions = append(slices.DeleteFunc(w.evictions, func(at Time) bool { return now-at > evictionMemory }), now)
+	}
+}
+
+// State returns the broker's state.
+func (m *Machine) State() State { return m.state }
+
+// Ready records that the broker has begun to serve clients.
+func (m *Machine) Ready(now Time) {
+	m.state = Serving
+	m.advance(now)
+}
+
+// Registered takes the result of a Register.
+func (m *Machine) Registered(epoch int64) {
+	m.self.Epoch, m.state, m.way.waited = epoch, Registered, 0
+}
+
+// NeedsRead reports whether the machine waits for a read of ZooKeeper, even if no watch fires.
+func (m *Machine) NeedsRead() bool { return m.state == Fenced && !m.way.observed }
+
+// fence handles the end of this broker's registration.
+func (m *Machine) fence() {
+	if m.member && m.state != Fenced && m.state != Returning {
+		m.state, m.way.waited, m.way.observed = Fenced, 0, false
+	}
+}
+
+// advance changes the state after any input.
+func (m *Machine) advance(now Time) {
+	switch m.state {
+	case Serving, Isolated:
+		m.member = m.isRegistered() && (m.On() || m.hasMemberNode()) || m.member && !m.isRegistered()
+		m.state = Serving
+		if m.isIsolated() {
+			m.state = Isolated
+		}
+	case Fenced:
+		if m.count(func(p *peer) bool { return m.evidence(p) != "" }) > 0 {
+			m.way.waited = 0
+		} else if m.mayReturn() {
+			m.state = Returning
+		}
+	}
+	for id, at := range m.departed {
+		if now-at >= maxDoubt {
+			delete(m.departed, id)
+		}
+	}
+}
+
+// isIsolated reports whether the others can evict this broker, and nobody can tell it so.
+func (m *Machine) isIsolated() bool {
+	silent := m.count(func(p *peer) bool { return m.wasReached(p) && m.evidence(p) == zkmeta.Silent })
+	return m.member && m.zkState.Silent && silent == len(m.peers) && silent >= m.majority()
+}
+
+func (m *Machine) mayReturn() bool {
+	uncertain := m.count(func(p *peer) bool { return p.failure == 0 && (p.probed == never || p.doubtSince != never) })
+	return m.way.observed && !m.zkState.Disconnected && uncertain == 0 && m.way.waited >= m.Wait()
+}
+
+// Wait returns how long all links must work before this fenced broker registers again.
+func (m *Machine) Wait() time.Duration {
+	switch {
+	case !m.On() || m.way.evicted != m.self:
+		return 0
+	case len(m.active) < m.majority(): // another broker is gone too, so the cluster needs this one
+		return firstWait
+	}
+	return min(firstWait<<min(len(m.way.evictions)-1, 16), maxWait)
+}
+
+// Forever is after all other times.
+const Forever Time = math.MaxInt64
+
+// ConfirmedUntil returns the time until which this broker does not expect to be replaced. Afterwards it must not
+// acknowledge a record that only it has.
+//
+// A peer votes only after a timeout of silence. So a peer that had no suspicion when it got a probe has none
+// half a timeout later either, unless only its own connection has failed.
+func (m *Machine) ConfirmedUntil() Time {
+	switch {
+	case !m.member:
+		return Forever
+	case m.state != Serving:
+		return never
+	case m.zkState.Disconnected && m.count(func(p *peer) bool { return p.response&HasZooKeeper != 0 && p.doubtSince == never }) > 0:
+		return never // ZooKeeper works, so the session may expire at any moment
+	case len(m.peers) < m.majority():
+		return Forever
+	case !m.zkState.Disconnected && len(m.selectVotes(func(v zkmeta.Vote) bool { return v.Suspect == m.self })) > 0:
+		return never
+	}
+	times := make([]Time, len(m.peers))
+	for i, p := range m.peers {
+		times[i] = p.confirmed
+	}
+	slices.Sort(times)
+	return times[m.majority()-1] + m.Timeout()/2
+}

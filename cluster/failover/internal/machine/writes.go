@@ -1,0 +1,102 @@
+package machine
+
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Write is a write to ZooKeeper. It is one of the types below.
+type Write any
+
+// The writes.
+type (
+	Join     struct{} // create the member node of Self, and delete older ones
+	Remove   struct{} // delete all member nodes of this broker
+	Register struct{} // leave as Self, register again, and call Machine.Registered
+	Vote     zkmeta.Vote
+	Withdraw zkmeta.Vote
+	Evict    zkmeta.Eviction
+)
+
+// brokenLinkTimeouts is how long a vote without a majority stands before the controller acts.
+const brokenLinkTimeouts = 3
+
+// Next returns the next write, or nil. Whatever its result, the caller then reads ZooKeeper and calls Observe.
+func (m *Machine) Next() Write {
+	voting := m.On() && m.isActive(m.self)
+	for _, v := range m.zk.Votes {
+		if v.Voter.Broker != m.self.Broker || v.Voter.Epoch > m.self.Epoch {
+			continue
+		}
+		if p := m.peer(v.Suspect); !voting || v.Voter != m.self || p == nil || !m.suspects(p) {
+			return Withdraw(v)
+		}
+	}
+	switch {
+	case m.state == Returning:
+		return Register{}
+	case m.state == Starting || m.state == Fenced || !m.isRegistered():
+		return nil
+	case !m.On() && m.hasMemberNode():
+		return Remove{}
+	case !m.On():
+		return nil
+	case !voting:
+		return Join{}
+	case len(m.peers) < m.majority():
+		return nil // the others would be no majority after an eviction
+	}
+	if w := m.voteOrEvict(); w != nil {
+		return w
+	}
+	return m.evictForBrokenLink()
+}
+
+// voteOrEvict acts on this broker's own suspicions.
+func (m *Machine) voteOrEvict() Write {
+	for _, p := range m.peers {
+		if !m.suspects(p) {
+			continue
+		}
+		against := m.selectVotes(func(v zkmeta.Vote) bool { return v.Suspect == p.MemberID })
+		if !slices.ContainsFunc(against, func(v zkmeta.Vote) bool { return v.Voter == m.self }) {
+			return Vote{Voter: m.self, Suspect: p.MemberID, Evidence: m.evidence(p)}
+		}
+		if len(against) >= m.majority() {
+			return Evict{Member: p.MemberID, By: m.self.Broker, Votes: against}
+		}
+	}
+	return nil
+}
+
+// evictForBrokenLink lets the controller evict one end of a link that stays broken. It chooses the member with the
+// most votes, and a suspect before a voter. A controller that reaches no majority is probably the cause itself.
+func (m *Machine) evictForBrokenLink() Write {
+	if m.zk.Controller != m.self.Broker || len(m.active) < len(m.zk.Members) || len(m.active)-m.count(m.suspects) < m.majority() {
+		return nil
+	}
+	if m.selectVotes(func(v zkmeta.Vote) bool { return m.votes[v] >= brokenLinkTimeouts*m.patience() }) == nil {
+		return nil
+	}
+	var chosen Write
+	most := 0
+	for _, p := range m.peers {
+		against := m.selectVotes(func(v zkmeta.Vote) bool { return v.Suspect == p.MemberID })
+		votes := append(against, m.selectVotes(func(v zkmeta.Vote) bool { return v.Voter == p.MemberID })...)
+		if weight := len(votes) + len(against); weight > most {
+			chosen, most = Evict{Member: p.MemberID, By: m.self.Broker, Votes: votes, BrokenLink: true}, weight
+		}
+	}
+	return chosen
+}
+
+// selectVotes returns those votes between active members that fit.
+func (m *Machine) selectVotes(fits func(zkmeta.Vote) bool) (votes []zkmeta.Vote) {
+	for _, v := range m.zk.Votes {
+		if _, valid := m.votes[v]; valid && fits(v) {
+			votes = append(votes, v)
+		}
+	}
+	return votes
+}

@@ -1,0 +1,157 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/failover/internal/machine"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+const (
+	// connectionTimeouts is the silence after which a prober dials again. TCP retransmits ever more rarely, so the old
+	// connection would show the repair of a link late.
+	connectionTimeouts = 3
+	// quickAttempts is the number of inconclusive attempts after which a prober waits for a timeout between two.
+	quickAttempts = 5
+)
+
+var errWrongBroker = errors.New("the address belongs to another broker, or this broker lacks the right ClusterAction there")
+
+// prober sends the probes to one peer, one at a time, on a connection of its own.
+type prober struct {
+	agent *Agent
+	to    zkmeta.MemberID
+	due   chan struct{} // asks for a probe; closed when the broker is no peer any more
+}
+
+// probeAll starts and ends probers as the peers change, and asks each for a probe. The caller holds the lock.
+func (a *Agent) probeAll() {
+	peers := a.machine.Peers()
+	for id, p := range a.probers {
+		if !slices.Contains(peers, id) {
+			close(p.due)
+			delete(a.probers, id)
+		}
+	}
+	for _, id := range peers {
+		if a.probers[id] == nil {
+			a.probers[id] = &prober{agent: a, to: id, due: make(chan struct{}, 1)}
+			a.running.Go(a.probers[id].run)
+		}
+		async.Signal(a.probers[id].due)
+	}
+}
+
+func (p *prober) run(ctx context.Context) {
+	inconclusive := 0
+	for {
+		endpoint, timeout := p.target()
+		worked, err := p.useConnection(ctx, endpoint, connectionTimeouts*timeout)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		failure := classify(err)
+		if failure != 0 {
+			p.agent.input(func(now machine.Time) { p.agent.machine.Failed(now, p.to, failure) })
+		}
+		inconclusive++
+		if worked || failure != machine.Inconclusive {
+			inconclusive = 0
+		}
+		if inconclusive == quickAttempts {
+			p.agent.cfg.Logger.Warn("cannot probe a broker; this is no evidence for its eviction", "broker", p.to.Broker, "err", err)
+		}
+		if inconclusive >= quickAttempts && async.Sleep(ctx, timeout) != nil {
+			return
+		}
+		if !worked && !p.wait(ctx, nil) { // else the next dial shows at once whether the process has died
+			return
+		}
+	}
+}
+
+// target returns the peer's current address and the timeout.
+func (p *prober) target() (cluster.Endpoint, time.Duration) {
+	a := p.agent
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	b, _ := a.machine.Membership().Registration(p.to)
+	for _, e := range b.Endpoints {
+		if e.Listener == a.cfg.Listener {
+			return cluster.Endpoint{Listener: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.SecurityProtocol}, a.machine.Timeout()
+		}
+	}
+	return cluster.Endpoint{}, a.machine.Timeout()
+}
+
+// useConnection connects, and sends probes until one fails. The error is nil if the prober must end.
+func (p *prober) useConnection(ctx context.Context, endpoint cluster.Endpoint, timeout time.Duration) (worked bool, err error) {
+	a := p.agent
+	if endpoint.Listener == "" {
+		return false, errors.New("the broker has no listener " + a.cfg.Listener)
+	}
+	conn, err := a.cfg.Peers.DialProbes(ctx, endpoint, timeout)
+	if err != nil {
+		return false, err
+	}
+	defer conn.Close()
+	for {
+		a.mu.Lock()
+		probe := machine.Probe{From: a.machine.Self(), To: p.to, Sent: a.now()}
+		a.mu.Unlock()
+		response, err := conn.Probe(ctx, encodeProbe(a.cfg.ClusterID, probe))
+		if err != nil {
+			return worked, err
+		}
+		if len(response) == 0 {
+			return worked, errWrongBroker
+		}
+		worked = true
+		a.input(func(now machine.Time) { a.machine.Responded(now, probe, machine.Response(response[0])) })
+		if !p.wait(ctx, conn.Closed()) {
+			return true, nil
+		}
+	}
+}
+
+// wait waits until a probe is due or the connection is closed. It returns false if the prober must end.
+func (p *prober) wait(ctx context.Context, closed <-chan struct{}) bool {
+	select {
+	case _, open := <-p.due:
+		return open
+	case <-closed:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// classify returns what an error says about the peer. It returns 0 for the timeout of an accepted connection: the
+// machine counts silence by itself.
+func classify(err error) machine.Failure {
+	_, connecting := errors.AsType[*peer.ConnectError](err)
+	_, resolving := errors.AsType[*net.DNSError](err)
+	silent := slices.ContainsFunc(
+		[]error{os.ErrDeadlineExceeded, context.DeadlineExceeded, syscall.ETIMEDOUT, syscall.EHOSTUNREACH, syscall.ENETUNREACH, syscall.EHOSTDOWN},
+		func(target error) bool { return errors.Is(err, target) })
+	switch {
+	case resolving:
+		return machine.Inconclusive
+	case connecting && errors.Is(err, syscall.ECONNREFUSED):
+		return machine.Refused
+	case connecting && silent:
+		return machine.Unreachable
+	case silent:
+		return 0
+	}
+	return machine.Inconclusive
+}

@@ -1,0 +1,62 @@
+package failover
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster/failover/internal/machine"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Status is what an agent knows at one moment.
+type Status struct {
+	On          bool
+	Timeout     time.Duration      // 0 if the settings turn fail-over off
+	Membership  *zkmeta.Membership // as it was read last
+	Unreachable []zkmeta.Vote      // the links from this broker that do not work
+
+	state machine.State
+	wait  time.Duration
+}
+
+// Status returns the current status.
+func (a *Agent) Status() Status {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.status()
+}
+
+func (a *Agent) status() Status {
+	m := a.machine
+	return Status{On: m.On(), Timeout: m.Timeout(), Membership: m.Membership(), Unreachable: m.Unreachable(), state: m.State(), wait: m.Wait()}
+}
+
+// Fenced returns why this broker serves no clients, or nil if it does.
+func (s Status) Fenced() error {
+	const ended = "the registration of this broker has ended"
+	switch {
+	case s.state == machine.Starting || s.state == machine.Serving:
+		return nil
+	case s.state == machine.Isolated:
+		return errors.New("neither ZooKeeper nor any other broker responds")
+	case s.state == machine.Registered:
+		return errors.New("this broker has registered again, and waits for its roles")
+	case s.state == machine.Returning:
+		return errors.New(ended + "; it registers again")
+	case len(s.Unreachable) > 0:
+		return fmt.Errorf("%s; %s", ended, describe(s.Unreachable))
+	case s.wait > 0:
+		return fmt.Errorf("%s; it registers again when it has reached all brokers for %v", ended, s.wait)
+	}
+	return errors.New(ended + "; it registers again when it reaches ZooKeeper and all brokers")
+}
+
+func describe(votes []zkmeta.Vote) string {
+	texts := make([]string, len(votes))
+	for i, v := range votes {
+		texts[i] = v.String()
+	}
+	return strings.Join(texts, "; ")
+}

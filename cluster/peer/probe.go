@@ -1,0 +1,74 @@
+package peer
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// ConnectError is an error of Config.Dial that means: the broker's address has accepted no connection. Errors of TLS
+// and of authentication are others, even if a token endpoint has refused a connection.
+type ConnectError struct{ Err error }
+
+func (e *ConnectError) Error() string { return e.Err.Error() }
+func (e *ConnectError) Unwrap() error { return e.Err }
+
+// ProbeConn is a connection for probes. One goroutine uses it, and closes it before the pool stops.
+//
+// It ends with its SASL session. Re-authentication could wait for a third party, and the broker would seem silent.
+type ProbeConn struct{ conn *conn }
+
+// DialProbes connects to another broker. The timeout limits the dial, and later each probe.
+func (p *Pool) DialProbes(ctx context.Context, e cluster.Endpoint, timeout time.Duration) (*ProbeConn, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	nc, err := p.cfg.Dial(ctx, e)
+	if err != nil {
+		return nil, err
+	}
+	c := newConn(nc, e, Config{RequestTimeout: timeout, MaxResponse: 1 << 20, MaxInFlight: 1})
+	p.wg.Go(c.read)
+	return &ProbeConn{c}, nil
+}
+
+// Probe sends a probe, and returns the content of the response. It is empty if the receiver does not know probes.
+func (c *ProbeConn) Probe(ctx context.Context, content []byte) (result []byte, err error) {
+	req := &kmsg.ApiVersionsRequest{Version: protocol.ProbeVersion, ClientSoftwareName: "gracchus", ClientSoftwareVersion: "3.9"}
+	req.UnknownTags.Set(protocol.ProbeTag, content)
+	resp, err := c.roundTrip(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	resp.(*kmsg.ApiVersionsResponse).UnknownTags.Each(func(tag uint32, content []byte) {
+		if tag == protocol.ProbeTag {
+			result = content
+		}
+	})
+	return result, nil
+}
+
+func (c *ProbeConn) roundTrip(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	select {
+	case c.conn.slots <- struct{}{}:
+	case <-c.conn.dead:
+		return nil, c.conn.err
+	}
+	k := &call{ctx: ctx, req: req, done: make(chan outcome, 1)}
+	c.conn.write(k, protocol.ProbeClientID)
+	o, err := async.Receive(ctx, k.done)
+	if err != nil {
+		return nil, err
+	}
+	return o.resp, o.err
+}
+
+// Closed returns a channel that is closed when the connection ends, also between two probes.
+func (c *ProbeConn) Closed() <-chan struct{} { return c.conn.dead }
+
+// Close ends the connection.
+func (c *ProbeConn) Close() { c.conn.fail(ErrStopped) }
