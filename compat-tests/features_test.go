@@ -85,7 +85,7 @@ type featureCluster struct {
 
 func (c *featureCluster) options(id int) harness.Options {
 	return harness.Options{ZooKeeper: c.zookeeper, Dirs: []string{c.t.TempDir()}, Properties: []string{
-		fmt.Sprint("broker.id=", id), "controlled.shutdown.retry.backoff.ms=100",
+		fmt.Sprint("broker.id=", id), "controlled.shutdown.retry.backoff.ms=100", "gracchus.shutdown.linger.ms=0",
 	}}
 }
 

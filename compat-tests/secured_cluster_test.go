@@ -134,7 +134,8 @@ func startSecuredCluster(t *testing.T, zookeeper string) (brokers []*securedBrok
 		login+`plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="broker" password="among us" user_broker="among us";`,
 		login+"scram-sha-256.sasl.jaas.config="+scramModule, login+"scram-sha-512.sasl.jaas.config="+scramModule,
 		login+"gssapi.sasl.jaas.config="+kerberosLogin(kdc.Keytab("kafka/localhost"), "kafka/localhost")+";",
-		"connections.max.reauth.ms=2000", "delegation.token.secret.key=shared secret", "controlled.shutdown.retry.backoff.ms=500", "zookeeper.session.timeout.ms=18000")
+		"connections.max.reauth.ms=2000", "delegation.token.secret.key=shared secret", "controlled.shutdown.retry.backoff.ms=500", "zookeeper.session.timeout.ms=18000",
+		"gracchus.shutdown.linger.ms=0")
 	for i, own := range [][]string{
 		{"inter.broker.listener.name=LOGIN", "sasl.mechanism.inter.broker.protocol=GSSAPI"},
 		{"inter.broker.listener.name=LOGIN", "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512"},

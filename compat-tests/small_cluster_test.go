@@ -36,6 +36,7 @@ func (c *smallCluster) options(id int) harness.Options {
 	return harness.Options{Binary: c.binary, JavaOpts: c.javaOpts, ZooKeeper: c.zookeeper, Dirs: []string{c.logs(id)}, Properties: append([]string{
 		"broker.id=" + fmt.Sprint(id), "offsets.topic.num.partitions=3", "offsets.topic.replication.factor=" + replicas,
 		"zookeeper.session.timeout.ms=6000", "zookeeper.connection.timeout.ms=60000", "controlled.shutdown.retry.backoff.ms=100", "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=100",
+		"gracchus.shutdown.linger.ms=0", "gracchus.failover.timeout.ms=6000",
 	}, c.more...)}
 }
 

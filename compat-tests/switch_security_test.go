@@ -102,7 +102,7 @@ func (s *switching) listeners(id int, plain, secure bool) []string {
 func (s *switching) start(id int, settings []string) {
 	s.t.Helper()
 	o := harness.Options{ZooKeeper: s.zookeeper, Dirs: []string{s.dirs[id]}, Properties: append([]string{
-		fmt.Sprintf("broker.id=%d", id+1), "controlled.shutdown.retry.backoff.ms=500"}, settings...)}
+		fmt.Sprintf("broker.id=%d", id+1), "controlled.shutdown.retry.backoff.ms=500", "gracchus.shutdown.linger.ms=0"}, settings...)}
 	if id%2 == 0 {
 		s.brokers[id] = harness.StartGracchus(s.t, o)
 	} else {

@@ -20,6 +20,7 @@ jobs:
         torture:
           - crash
           - cluster
+          - failover
           - moves
           - restores
           - coordinators

@@ -59,6 +59,7 @@ func (w *coordinatedWorld) kinds(n int) []string {
 // cause causes a fault. If other brokers must take over, it checks that they do so in time.
 func (w *coordinatedWorld) cause(f fault) (victim int) {
 	w.t.Helper()
+	w.faultBegan = time.Now()
 	w.rate.atFullSpeed(func() {
 		time.Sleep(time.Duration(w.random.IntN(300)) * time.Millisecond) // rebalances may have ended or not
 		if victim = f.cause(&w.world); f.failOver {
@@ -74,7 +75,7 @@ func (w *coordinatedWorld) heal(f fault, victim int) (took time.Duration) {
 	w.t.Helper()
 	w.rate.atFullSpeed(func() {
 		f.heal(&w.world, victim)
-		took = eventually(w.t, takeover, "every partition has a leader after the end of the fault", func() bool { return w.led(0) })
+		took = w.awaitLeaders(takeover, w.led)
 	})
 	return took
 }

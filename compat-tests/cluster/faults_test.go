@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,17 +32,19 @@ const (
 //   - A partition never has two leaders in one epoch.
 //   - The latest offset never goes back.
 //   - Every partition has a leader within session timeout + 3 s after each fault that takes a broker
-//     away, and after the end of each fault.
+//     away, and after the end of each fault. See awaitLeaders for evicted brokers.
 //
 // CLUSTER_FAULTS is the number of faults (default 8). CLUSTER_SEED repeats a run. CLUSTER_KINDS
-// is a regular expression that selects faults by name.
+// is a regular expression that selects faults by name. CLUSTER_ZOOKEEPERS=3 starts an ensemble, and adds
+// the long faults of longFaults.
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	faults := harness.FromEnvironment(t, "CLUSTER_FAULTS", 8)
 	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
 	t.Logf("CLUSTER_SEED=%d", seed)
-	w := &world{t: t, zookeeper: harness.StartZooKeeper(t), random: rand.New(rand.NewPCG(uint64(seed), 0))}
-	o := harness.ClusterOptions{Own: w.zookeeper, Properties: []string{
+	servers := harness.FromEnvironment(t, "CLUSTER_ZOOKEEPERS", 1)
+	w := &world{t: t, zookeeper: harness.StartEnsemble(t, servers), random: rand.New(rand.NewPCG(uint64(seed), 0))}
+	o := harness.ClusterOptions{Own: w.zookeeper, DefaultTimes: servers > 1, Properties: []string{
 		"replica.lag.time.max.ms=3000", "log.segment.bytes=1000000", "gracchus.log.dir.stall.timeout.ms=2000",
 	}}
 	for range 3 {
@@ -57,6 +60,7 @@ func TestFaults(t *testing.T) {
 	for done := 0; done < faults; done += roundFaults {
 		w.topic = fmt.Sprintf("faults-%d", done)
 		w.round(done, min(done+roundFaults, faults), faults)
+		t.Logf("%d evictions in %d faults", w.cluster.Failover().Count, min(done+roundFaults, faults))
 	}
 	for _, m := range w.cluster.Members {
 		m.Terminate(30 * time.Second)
@@ -76,10 +80,11 @@ func (w *world) round(from, to, of int) {
 	for n := from; n < to; n++ {
 		f := w.pick()
 		t.Logf("fault %d of %d, after %d records: %s", n+1, of, load.Acknowledged(busy.producers), f.name)
-		led := w.suffer(f, busy, takeover)
+		led := w.suffer(f, busy, takeover+f.extra)
 		synced := eventually(t, time.Minute, "all replicas are in sync again", busy.watch.allInSync)
 		t.Logf("  after its end leaders everywhere in %v, replicas in sync %v later", led.Round(time.Millisecond), synced.Round(time.Millisecond))
-		busy.awaitProgress()
+		busy.awaitHealthy()
+		w.restartOftenEvicted(busy)
 	}
 	checkReplicas(t, w.cluster, w.topic, busy.end())
 }
@@ -90,6 +95,7 @@ func (w *world) suffer(f fault, busy *busyTopic, limit time.Duration) (led time.
 	t := w.t
 	t.Helper()
 	var victim int
+	w.faultBegan = time.Now()
 	busy.rate.atFullSpeed(func() {
 		if victim = f.cause(w); f.failOver {
 			took := eventually(t, limit, "every partition has another leader", func() bool { return busy.watch.allLed(victim) })
@@ -99,34 +105,72 @@ func (w *world) suffer(f fault, busy *busyTopic, limit time.Duration) (led time.
 	time.Sleep(time.Duration(w.random.IntN(int(harness.SessionTimeout))))
 	busy.rate.atFullSpeed(func() {
 		f.heal(w, victim)
-		led = eventually(t, limit, "every partition has a leader after the end of the fault", func() bool { return busy.watch.allLed(0) })
+		led = w.awaitLeaders(limit, busy.watch.allLed)
 	})
 	return led
+}
+
+// longestReturn is the longest wait of an evicted broker before it registers again.
+const longestReturn = time.Minute
+
+// awaitLeaders waits until all brokers know a leader for each partition, after the end of a fault. If the fault has evicted
+// a broker, the limit holds only for the others, and that broker also gets the time for its way back.
+func (w *world) awaitLeaders(limit time.Duration, ledWithout func(broker int) bool) time.Duration {
+	w.t.Helper()
+	const what = "every partition has a leader after the end of the fault"
+	took := eventually(w.t, limit, what, func() bool {
+		return ledWithout(0) || slices.ContainsFunc(w.cluster.Members, func(m *harness.Member) bool { return ledWithout(m.ID) })
+	})
+	for deadline := time.Now().Add(limit - took); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		if ledWithout(0) {
+			return took
+		}
+	}
+	var more time.Duration
+	if all := w.cluster.Failover().Evictions; len(all) > 0 && all[len(all)-1].Timestamp >= w.faultBegan.UnixMilli() {
+		more = longestReturn
+	}
+	eventually(w.t, more, what+", and all brokers know it", func() bool { return ledWithout(0) })
+	return took
+}
+
+// restartOftenEvicted restarts a broker that has come back three times. Each eviction doubles its wait, so a
+// long run would spend most of its time there.
+func (w *world) restartOftenEvicted(busy *busyTopic) {
+	for _, m := range w.cluster.Members {
+		if strings.Count(m.Output(), "this broker serves clients again") >= 3 {
+			w.t.Logf("  broker %d restarts", m.ID)
+			m.Terminate(30 * time.Second)
+			m.Start()
+			busy.awaitHealthy()
+		}
+	}
 }
 
 func text(s string) *string { return &s }
 
 // world is the cluster and everything else that faults affect.
 type world struct {
-	t         *testing.T
-	cluster   *harness.Cluster
-	client    *kgo.Client
-	zookeeper *harness.ZooKeeperServer
-	random    *rand.Rand
-	topic     string          // topic of the current round
-	disks     []*harness.Disk // disks of the brokers; fewer if this machine cannot mount them
+	t          *testing.T
+	cluster    *harness.Cluster
+	client     *kgo.Client
+	zookeeper  harness.Ensemble
+	faultBegan time.Time
+	random     *rand.Rand
+	topic      string          // topic of the current round
+	disks      []*harness.Disk // disks of the brokers; fewer if this machine cannot mount them
 }
 
 // fault is one kind of fault.
 type fault struct {
 	name string
-	// failOver means that the broker's ZooKeeper session ends, so other brokers must take over.
-	// A broker that keeps its session keeps its leaderships, even if clients cannot reach it.
+	// failOver means that the broker's registration ends, so other brokers must take over.
+	// A registered broker keeps its leaderships, even if clients cannot reach it.
 	failOver bool
-	// away means that no client can reach the broker, so clients use the other brokers. A broker
-	// that is only cut off from the cluster keeps its clients, and they do not learn that it was
-	// replaced.
+	// away means that no client can reach the broker from the beginning, so clients use the other brokers.
 	away bool
+	// extra is added to the time for which partitions may be without a leader.
+	extra time.Duration
 	// cause causes the fault. It returns the affected broker, or 0 if it affects none.
 	cause func(w *world) (victim int)
 	heal  func(w *world, victim int)
@@ -140,6 +184,9 @@ func (w *world) pick() fault {
 		find func(*world) *harness.Member
 	}{{"the controller", (*world).controller}, {"the leader of a partition", (*world).leader}, {"any broker", (*world).any}} {
 		all = append(all, onBroker(whom.name, whom.find)...)
+		if len(w.zookeeper) > 1 {
+			all = append(all, longFaults(whom.name, whom.find)...)
+		}
 	}
 	all = append(all, fault{
 		name:  "ZooKeeper is killed",

@@ -50,6 +50,7 @@ func (w *faultyCluster) flushSetting() string {
 }
 
 func (w *faultyCluster) logCounts() {
+	w.counts["evictions"] = w.cluster.Failover().Count
 	for _, what := range slices.Sorted(maps.Keys(w.counts)) {
 		w.t.Logf("%7d %s", w.counts[what], what)
 	}

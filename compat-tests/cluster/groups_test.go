@@ -26,9 +26,9 @@ const (
 	// partition and the partitions that it reads have leaders.
 	regroup = groupSession + groupRebalance + 5*time.Second
 	// astray is the time limit while clients can still connect to a replaced coordinator. It is paused,
-	// or it is cut off from the cluster and does not know that it was replaced. Whenever a client's
+	// or it has fenced itself and its link still accepts connections. Whenever a client's
 	// request to it times out, the client asks a random broker for the coordinator. One of the three is
-	// the old one, which does not answer, or sends the client back to itself.
+	// the old one, which does not answer.
 	astray = 3 * regroup
 )
 

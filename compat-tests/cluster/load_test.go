@@ -71,3 +71,11 @@ func (b *busyTopic) end() [][]*kgo.Record {
 	load.Check(b.t, b.producers, all)
 	return all
 }
+
+// awaitHealthy waits until all brokers take part in fail-over, all replicas are in sync, and records are acknowledged.
+func (b *busyTopic) awaitHealthy() {
+	b.t.Helper()
+	awaitMembers(b.t, b.cluster, len(b.cluster.Members))
+	b.awaitProgress()
+	eventually(b.t, time.Minute, "all replicas are in sync", b.watch.allInSync)
+}

@@ -42,7 +42,7 @@ func TestMoves(t *testing.T) {
 	faults := harness.FromEnvironment(t, "CLUSTER_FAULTS", 2)
 	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
 	t.Logf("CLUSTER_SEED=%d", seed)
-	w := &world{t: t, zookeeper: harness.StartZooKeeper(t), random: rand.New(rand.NewPCG(uint64(seed), 0))}
+	w := &world{t: t, zookeeper: harness.StartEnsemble(t, 1), random: rand.New(rand.NewPCG(uint64(seed), 0))}
 	dir := t.TempDir()
 	dirs := func(id int) []string {
 		return []string{filepath.Join(dir, fmt.Sprint(id), "a"), filepath.Join(dir, fmt.Sprint(id), "b")}

@@ -35,7 +35,7 @@ func TestPowerLossUnderKafka(t *testing.T) {
 		{[]int32{2, 1, 3}, []int{10, 5, 3}, 2},
 	}
 	zooKeeper := harness.StartZooKeeper(t)
-	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 4, Kafka: []int{1}, First: []int{1}, Own: zooKeeper, Session: mixedSession, Properties: []string{
+	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 4, Kafka: []int{1}, First: []int{1}, Own: harness.Ensemble{zooKeeper}, Session: mixedSession, Properties: []string{
 		"auto.leader.rebalance.enable=false", "replica.high.watermark.checkpoint.interval.ms=200",
 	}})
 	admin := client(t, c.Addrs())

@@ -58,6 +58,7 @@ func TestQueueFaults(t *testing.T) {
 		}
 		began := time.Now()
 		victim := deck[0].cause()
+		awaitMembers(t, c, 3)
 		w.awaitInSync()
 		w.awaitFinishing(w.feed, queueGroups...)
 		w.awaitFinishing(w.keyed, orderedGroups...)
@@ -65,6 +66,7 @@ func TestQueueFaults(t *testing.T) {
 		w.counts["faults: "+deck[0].name]++
 		deck = deck[1:]
 	}
+	w.counts["evictions"] = c.Failover().Count
 	w.finish()
 	for _, what := range slices.Sorted(maps.Keys(w.counts)) {
 		t.Logf("%7d %s", w.counts[what], what)

@@ -72,6 +72,7 @@ const inAnHour = "relay.delay.ms=3600000"
 func startRelayVisit(t *testing.T) *relayVisit {
 	c := harness.StartCluster(t, harness.ClusterOptions{First: []int{1}, Session: steadySession, Properties: []string{
 		"auto.leader.rebalance.enable=false", "replica.lag.time.max.ms=300000", "replica.fetch.backoff.ms=100",
+		"gracchus.failover.timeout.ms=0", // openBatch needs a follower that is cut off and stays in the ISR
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found=true",
 	}})
 	v := &relayVisit{t: t, cluster: c, guest: c.Member(2), brokers: each(t, c)}

@@ -31,7 +31,8 @@ func TestScript(t *testing.T) {
 		t.Helper()
 		return harness.Run(t, time.Minute, command(args...))
 	}
-	p := harness.StartProcess(t, "scripts/cluster", command("--override", "num.partitions=6", "--override", "controlled.shutdown.retry.backoff.ms=500"))
+	p := harness.StartProcess(t, "scripts/cluster", command("--override", "num.partitions=6", "--override", "gracchus.shutdown.linger.ms=0",
+		"--override", "controlled.shutdown.retry.backoff.ms=500"))
 	t.Cleanup(func() {
 		for id := 1; id <= 3; id++ { // only needed if the test fails early
 			command("kill", fmt.Sprint(id)).Run()

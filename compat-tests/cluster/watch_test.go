@@ -129,7 +129,9 @@ func (w *watch) allLed(victim int) bool {
 
 // allInSync reports whether all brokers see all replicas in sync.
 func (w *watch) allInSync() bool {
-	return w.everywhere(0, func(p *kmsg.MetadataResponseTopicPartition) bool { return p.Leader > 0 && len(p.ISR) == 3 })
+	return w.everywhere(0, func(p *kmsg.MetadataResponseTopicPartition) bool {
+		return p.Leader > 0 && len(p.ISR) == len(p.Replicas)
+	})
 }
 
 // preferredLead reports whether all brokers see the preferred replicas as leaders.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,13 +17,17 @@ type ClusterOptions struct {
 	Release    string                // of these brokers, see Options
 	First      []int                 // ids of brokers to start first; the others start when these are ready and one of them is the controller
 	Embedded   bool                  // run the ZooKeeper inside broker 1
-	Own        *ZooKeeperServer      // use this ZooKeeper, which the test may stop and start
+	Own        Ensemble              // use this ZooKeeper, which the test may stop and start
 	Session    time.Duration         // timeout of the brokers' ZooKeeper sessions; 0 means SessionTimeout, or more if there are Kafka brokers
 	Properties []string              // additional name=value pairs for all brokers
 	JavaOpts   string                // see Options
 	Metrics    bool                  // choose the ports of the metrics, see Member.Metrics
 	Dirs       func(id int) []string // returns a broker's log directories; nil means a new one
 	Racks      bool                  // broker n is in the rack "rack-n", and consumers can read from the replica in their rack
+
+	// DefaultTimes keeps the defaults of the fail-over timeout and of the linger. Otherwise a stop lingers only briefly, and
+	// a long session gets a long timeout: a stall of a busy machine that ends no session must evict nobody.
+	DefaultTimes bool
 
 	// PropertiesOf returns more properties for one broker. It may be nil.
 	PropertiesOf func(id int) []string
@@ -39,7 +45,10 @@ const kafkaSessionTimeout = 18 * time.Second
 type Cluster struct {
 	Members []*Member // in order of their ids, from 1
 
-	t TB
+	t       TB
+	servers []string // of ZooKeeper
+	chroot  string
+	times   []string // properties that only this release has
 }
 
 // Member is a broker of a cluster. Clients connect to Broker.Addr.
@@ -50,9 +59,10 @@ type Member struct {
 
 	cluster   *Cluster
 	kafka     bool
-	clients   *Link // from clients to this broker
-	peers     *Link // from other brokers to this broker
-	zookeeper *Link // from this broker to ZooKeeper; nil if ZooKeeper is inside this broker
+	clients   *Link        // from clients to this broker
+	peers     *Link        // from other brokers to this broker
+	pid       atomic.Int64 // of the latest process
+	zookeeper []*Link      // from this broker to each server; none if ZooKeeper is inside this broker
 	options   Options
 }
 
@@ -70,21 +80,25 @@ func StartCluster(t TB, o ClusterOptions) *Cluster {
 		o.Session = SessionTimeout
 	}
 	c := &Cluster{t: t}
-	address, chroot, embedded := "", "", ""
+	if !o.DefaultTimes {
+		c.times = []string{"gracchus.shutdown.linger.ms=100", fmt.Sprint("gracchus.failover.timeout.ms=", max(o.Session/3, time.Second).Milliseconds())}
+	}
 	switch {
 	case o.Embedded:
-		embedded = fmt.Sprintf("127.0.0.1:%d", FreePort(t))
-		address = embedded
+		c.servers = []string{fmt.Sprintf("127.0.0.1:%d", FreePort(t))}
 	case o.Own != nil:
-		address = o.Own.Addr()
+		for _, z := range o.Own {
+			c.servers = append(c.servers, z.Addr())
+		}
 	default:
-		address, chroot = splitConnect(ZooKeeper(t))
+		server, chroot := splitConnect(ZooKeeper(t))
+		c.servers, c.chroot = []string{server}, chroot
 	}
 	dir := t.TempDir()
 	for id := 1; id <= o.Brokers; id++ {
 		m := &Member{ID: id, cluster: c, kafka: slices.Contains(o.Kafka, id)}
 		client, peer := fmt.Sprintf("127.0.0.1:%d", FreePort(t)), fmt.Sprintf("127.0.0.1:%d", FreePort(t))
-		m.clients, m.peers = StartLink(t, client), StartLink(t, peer)
+		m.clients, m.peers = StartLink(t, client), startLink(t, peer, linkOptions{caller: c.caller, refuses: true})
 		m.options = Options{
 			Dirs: []string{filepath.Join(dir, fmt.Sprint(id))}, JavaOpts: o.JavaOpts, Release: o.Release,
 			Properties: append([]string{
@@ -109,10 +123,9 @@ func StartCluster(t TB, o ClusterOptions) *Cluster {
 		}
 		if o.Embedded && id == 1 {
 			o.First = []int{id} // the other brokers need its ZooKeeper
-			m.options.Properties = append(m.options.Properties, "gracchus.zookeeper.listen="+embedded)
+			m.options.Properties = append(m.options.Properties, "gracchus.zookeeper.listen="+c.servers[0])
 		} else {
-			m.zookeeper = StartLink(t, address)
-			m.options.ZooKeeper = m.zookeeper.Addr + chroot
+			m.linkToZooKeeper()
 		}
 		if o.Dirs != nil {
 			m.options.Dirs = o.Dirs(id)
@@ -136,6 +149,21 @@ func StartCluster(t TB, o ClusterOptions) *Cluster {
 		}
 	}
 	return c
+}
+
+func (m *Member) linkToZooKeeper() {
+	var addrs []string
+	for _, server := range m.cluster.servers {
+		// A broker listens before it registers. So must its link, or the others would see a crash.
+		l := startLink(m.cluster.t, server, linkOptions{onRequest: func() { m.peers.listenIfDue() }})
+		m.zookeeper, addrs = append(m.zookeeper, l), append(addrs, l.Addr)
+	}
+	m.options.ZooKeeper = strings.Join(addrs, ",") + m.cluster.chroot
+}
+
+// ZooKeeperServer returns the address of the server to which the broker is connected, or else that of the first one.
+func (m *Member) ZooKeeperServer() string {
+	return m.cluster.servers[max(0, slices.IndexFunc(m.zookeeper, (*Link).inUse))]
 }
 
 // splitConnect splits a connect string into the first server and the path.
@@ -183,11 +211,14 @@ func (m *Member) Start() {
 // Launch starts a broker like Start, but does not wait until it is ready.
 func (m *Member) Launch() {
 	m.cluster.t.Helper()
-	launch := LaunchGracchus
+	launch, o := LaunchGracchus, m.options
 	if m.kafka {
 		launch = launchKafka
+	} else if o.Binary == "" {
+		o.Properties = slices.Concat(m.cluster.times, o.Properties)
 	}
-	m.Broker = launch(m.cluster.t, m.options)
+	m.Broker = launch(m.cluster.t, o)
+	m.pid.Store(int64(m.Pid()))
 	m.Broker.name = fmt.Sprintf("broker %d", m.ID)
 }
 
@@ -225,6 +256,7 @@ func (m *Member) Await() {
 	} else {
 		m.Broker.untilReady()
 	}
+	m.peers.listenIfDue()
 	m.Broker.Addr = m.clients.Addr
 }
 
@@ -242,7 +274,35 @@ func (m *Member) SentToClients() int64 { return m.clients.received.Load() }
 func (m *Member) CutFromClients() { m.clients.Cut() }
 
 // CutFromZooKeeper cuts only the connection between the broker and ZooKeeper.
-func (m *Member) CutFromZooKeeper() { m.zookeeper.Cut() }
+func (m *Member) CutFromZooKeeper() {
+	for _, l := range m.zookeeper {
+		l.Cut()
+	}
+}
+
+// DelayZooKeeper delays the data between the broker and ZooKeeper.
+func (m *Member) DelayZooKeeper(d time.Duration) {
+	for _, l := range m.zookeeper {
+		l.Delay(d)
+	}
+}
+
+// DelayPeers delays the data on the connections that other brokers open to this one.
+func (m *Member) DelayPeers(d time.Duration) { m.peers.Delay(d) }
+
+// CutConnectionsTo cuts the connections that this broker opens to another one, as a firewall does.
+func (m *Member) CutConnectionsTo(other *Member) { other.peers.cutFrom(m.ID, requests|responses) }
+
+// CutDataTo stops the requests and responses that this broker sends to another one. Those of the other one still arrive.
+func (m *Member) CutDataTo(other *Member) {
+	other.peers.cutFrom(m.ID, requests)
+	m.peers.cutFrom(other.ID, responses)
+}
+
+// RefusesConnections reports whether both listeners of the broker refuse connections. It does not use the links.
+func (m *Member) RefusesConnections() bool {
+	return refuses(m.clients.server) && refuses(m.peers.server)
+}
 
 // CutFromPeers cuts the connections between the broker and the other brokers, in both
 // directions.
@@ -251,7 +311,7 @@ func (m *Member) CutFromPeers() {
 		if other == m {
 			m.peers.Cut()
 		} else {
-			other.peers.CutFrom(m.ID)
+			m.CutConnectionsTo(other)
 		}
 	}
 }
@@ -259,11 +319,12 @@ func (m *Member) CutFromPeers() {
 // Heal reverts all cuts of this broker.
 func (m *Member) Heal() {
 	for _, other := range m.cluster.Members {
-		other.peers.HealFrom(m.ID)
+		other.peers.healFrom(m.ID)
+		m.peers.healFrom(other.ID)
 	}
 	m.peers.Heal()
 	m.clients.Heal()
-	if m.zookeeper != nil {
-		m.zookeeper.Heal()
+	for _, l := range m.zookeeper {
+		l.Heal()
 	}
 }

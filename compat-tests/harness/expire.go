@@ -48,7 +48,7 @@ func (m *Member) expireSession() error {
 	if err != nil {
 		return err
 	}
-	conn, err := net.DialTimeout("tcp", m.zookeeper.server, 5*time.Second)
+	conn, err := net.DialTimeout("tcp", m.ZooKeeperServer(), 5*time.Second)
 	if err != nil {
 		return err
 	}

@@ -1,68 +1,161 @@
 package harness
 
 import (
-	"encoding/binary"
-	"io"
+	"errors"
+	"fmt"
 	"net"
-	"regexp"
-	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
+	"time"
 )
 
 // Link forwards connections to one address of a server. A test can cut it like a network:
 // connections are not refused, but no data arrives until the link is healed.
 //
-// A link to the brokers' internal listener can also be cut for a single broker. Link recognises
-// this broker by the client id of its first request.
+// A link to the brokers' internal listener can also be cut for a single broker. And it refuses connections while its
+// server does, because brokers take only a refusal as the sign of a crash.
 type Link struct {
 	Addr string // host:port where the link listens
 
+	t      TB
 	server string
+	linkOptions
 
 	mu      sync.Mutex
 	changed sync.Cond // signals changes of the fields below
 	whole   bool
-	without map[int]bool // ids of brokers for which the link is cut
+	without map[int]direction // what is cut for single brokers
 	ended   bool
 	conns   map[net.Conn]struct{}
 
+	listening sync.Mutex   // is taken before mu
+	listener  net.Listener // nil while the link refuses connections
+
+	delay    atomic.Int64
 	received atomic.Int64 // bytes that clients have received
 
 	running sync.WaitGroup
 }
 
+type linkOptions struct {
+	caller    func(net.Conn) int // returns the broker that has opened a connection, or nobody
+	refuses   bool               // refuse connections while the server does
+	onRequest func()             // is called before data goes to the server; may be nil
+}
+
+// direction is a set of the two directions of a connection.
+type direction int
+
+const (
+	requests direction = 1 << iota
+	responses
+)
+
 // StartLink creates a link to the server at an address. The server may start later. The link
 // ends with the test.
 func StartLink(t TB, server string) *Link {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	return startLink(t, server, linkOptions{})
+}
+
+func startLink(t TB, server string, o linkOptions) *Link {
+	t.Helper()
+	l := &Link{
+		Addr: fmt.Sprintf("127.0.0.1:%d", FreePort(t)), t: t, server: server, linkOptions: o,
+		whole: true, without: map[int]direction{}, conns: map[net.Conn]struct{}{},
 	}
-	l := &Link{Addr: listener.Addr().String(), server: server, whole: true, without: map[int]bool{}, conns: map[net.Conn]struct{}{}}
 	l.changed.L = &l.mu
-	l.running.Go(func() { l.accept(listener) })
+	l.listenIfDue()
 	t.Cleanup(func() {
-		listener.Close()
 		l.change(func() { l.ended = true })
+		l.listening.Lock()
+		if l.listener != nil {
+			l.listener.Close()
+		}
+		l.listening.Unlock()
 		l.Reset()
 		l.running.Wait()
 	})
+	l.running.Go(l.awaitServer)
 	return l
+}
+
+// mustRefuse reports whether the link must pass on a refusal of its server. A cut link passes on nothing.
+func (l *Link) mustRefuse() bool {
+	l.mu.Lock()
+	whole := l.whole
+	l.mu.Unlock()
+	return l.refuses && whole && refuses(l.server)
+}
+
+func refuses(address string) bool {
+	conn, err := net.DialTimeout("tcp", address, time.Second)
+	if err == nil {
+		conn.Close()
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// refuseIfDue stops listening until the server listens again.
+func (l *Link) refuseIfDue() {
+	l.listening.Lock()
+	defer l.listening.Unlock()
+	if l.listener != nil && l.mustRefuse() {
+		l.listener.Close()
+		l.listener = nil
+		l.running.Go(l.awaitServer)
+	}
+}
+
+func (l *Link) awaitServer() {
+	for !l.listenIfDue() {
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+// listenIfDue ends the refusals if the server listens. It returns false if they go on.
+func (l *Link) listenIfDue() bool {
+	l.listening.Lock()
+	defer l.listening.Unlock()
+	l.mu.Lock()
+	ended := l.ended
+	l.mu.Unlock()
+	if l.listener != nil || ended {
+		return true
+	}
+	if l.mustRefuse() {
+		return false
+	}
+	listener, err := net.Listen("tcp", l.Addr)
+	// A new child process has copies of all sockets until it runs its program.
+	for deadline := time.Now().Add(10 * time.Second); errors.Is(err, syscall.EADDRINUSE) && time.Now().Before(deadline); {
+		time.Sleep(10 * time.Millisecond)
+		listener, err = net.Listen("tcp", l.Addr)
+	}
+	if err != nil {
+		l.t.Errorf("the link to %s: %v", l.server, err)
+		return true
+	}
+	l.listener = listener
+	l.running.Go(func() { l.accept(listener) })
+	return true
 }
 
 // Cut stops all data on the link.
 func (l *Link) Cut() { l.change(func() { l.whole = false }) }
 
-// CutFrom stops all data between the server and one broker.
-func (l *Link) CutFrom(broker int) { l.change(func() { l.without[broker] = true }) }
+// cutFrom stops data on the connections that one broker opens.
+func (l *Link) cutFrom(broker int, d direction) { l.change(func() { l.without[broker] |= d }) }
+
+// Delay makes all data wait for at least this time, in each direction.
+func (l *Link) Delay(d time.Duration) { l.delay.Store(int64(d)) }
 
 // Heal reverts Cut. Connections continue unless one side has closed them.
 func (l *Link) Heal() { l.change(func() { l.whole = true }) }
 
-// HealFrom reverts CutFrom.
-func (l *Link) HealFrom(broker int) { l.change(func() { delete(l.without, broker) }) }
+// healFrom reverts cutFrom.
+func (l *Link) healFrom(broker int) { l.change(func() { delete(l.without, broker) }) }
 
 // Reset closes all current connections.
 func (l *Link) Reset() {
@@ -71,6 +164,12 @@ func (l *Link) Reset() {
 	for c := range l.conns {
 		c.Close()
 	}
+}
+
+func (l *Link) inUse() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.conns) > 0
 }
 
 func (l *Link) change(what func()) {
@@ -85,10 +184,10 @@ const nobody = -1
 
 // wait returns when data from a broker, or from another client, may pass. It returns false if
 // the link has ended.
-func (l *Link) wait(who int) bool {
+func (l *Link) wait(who func() int, d direction) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for (!l.whole || l.without[who]) && !l.ended {
+	for (!l.whole || len(l.without) > 0 && l.without[who()]&d != 0) && !l.ended {
 		l.changed.Wait()
 	}
 	return !l.ended
@@ -110,12 +209,14 @@ func (l *Link) serve(client net.Conn) {
 		return
 	}
 	defer l.drop(client)
-	first, who := readFirst(client)
-	if len(first) == 0 || !l.wait(who) {
+	who := sync.OnceValue(func() int { return l.caller(client) }) // it is expensive, and only a cut needs it
+	first := make([]byte, 1)                                      // a reset before the client's first write could fail its dial instead
+	if _, err := client.Read(first); err != nil || !l.wait(who, requests) {
 		return
 	}
 	server, err := net.Dial("tcp", l.server)
 	if err != nil {
+		l.refuseIfDue()
 		client.(*net.TCPConn).SetLinger(0) // reset the connection, as if the server's machine were gone
 		return
 	}
@@ -127,8 +228,8 @@ func (l *Link) serve(client net.Conn) {
 		return
 	}
 	var answers sync.WaitGroup
-	answers.Go(func() { l.pass(client, server, who, &l.received) })
-	l.pass(server, client, who, new(atomic.Int64))
+	answers.Go(func() { l.pass(client, server, who, responses) })
+	l.pass(server, client, who, requests)
 	answers.Wait()
 }
 
@@ -151,55 +252,31 @@ func (l *Link) drop(c net.Conn) {
 	delete(l.conns, c)
 }
 
-// pass forwards data until one side closes its connection. Then it closes the other one. It adds the
-// number of bytes to passed.
-func (l *Link) pass(to, from net.Conn, who int, passed *atomic.Int64) {
+// pass forwards data until one side closes its connection. Then it closes the other one.
+func (l *Link) pass(to, from net.Conn, who func() int, d direction) {
 	defer to.Close()
 	defer from.Close()
 	buffer := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buffer)
 		if n > 0 {
-			if !l.wait(who) {
+			time.Sleep(time.Duration(l.delay.Load()))
+			if !l.wait(who, d) {
 				return
+			}
+			if d == requests && l.onRequest != nil {
+				l.onRequest()
 			}
 			if _, err := to.Write(buffer[:n]); err != nil {
 				return
 			}
-			passed.Add(int64(n))
+			if d == responses {
+				l.received.Add(int64(n))
+			}
 		}
 		if err != nil {
-			l.wait(who) // a cut link delays the end of a connection, too
+			l.wait(who, d) // a cut link delays the end of a connection, too
 			return
 		}
 	}
-}
-
-var firstNumber = regexp.MustCompile(`[0-9]+`)
-
-// readFirst reads the beginning of a connection, until it knows which broker has opened it. The
-// client id of a Kafka broker is or contains the broker id. For other protocols it returns
-// nobody.
-func readFirst(c net.Conn) (read []byte, who int) {
-	const clientID = 4 + 2 + 2 + 4 // offset of the client id, after size, key, version, and correlation id
-	head := make([]byte, clientID+2)
-	n, err := io.ReadFull(c, head)
-	if err != nil {
-		return head[:n], nobody
-	}
-	length := int(int16(binary.BigEndian.Uint16(head[clientID:])))
-	if length <= 0 || length > 100 || 4+int(binary.BigEndian.Uint32(head)) < len(head)+length {
-		return head, nobody
-	}
-	id := make([]byte, length)
-	n, err = io.ReadFull(c, id)
-	read = append(head, id[:n]...)
-	if err != nil {
-		return read, nobody
-	}
-	number, err := strconv.Atoi(string(firstNumber.Find(id)))
-	if err != nil {
-		return read, nobody
-	}
-	return read, number
 }

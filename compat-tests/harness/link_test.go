@@ -1,8 +1,8 @@
 package harness
 
 import (
-	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -11,9 +11,11 @@ import (
 )
 
 // echoServer returns all data that it receives.
-func echoServer(t *testing.T) string {
+func echoServer(t *testing.T) string { return echoAt(t, "127.0.0.1:0").Addr().String() }
+
+func echoAt(t *testing.T, address string) net.Listener {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,16 +32,7 @@ func echoServer(t *testing.T) string {
 			}()
 		}
 	}()
-	return l.Addr().String()
-}
-
-// request returns the beginning of a client's request.
-func request(clientID string) []byte {
-	b := make([]byte, 12, 100)
-	b = binary.BigEndian.AppendUint16(b, uint16(len(clientID)))
-	b = append(b, clientID...)
-	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
-	return b
+	return l
 }
 
 // caller sends requests to an echo server and checks the answers.
@@ -62,7 +55,7 @@ func call(t *testing.T, l *Link, id string) *caller {
 
 func (c *caller) ask() {
 	c.t.Helper()
-	b := request(c.id)
+	b := []byte(c.id)
 	if _, err := c.conn.Write(b); err != nil {
 		c.t.Fatal(err)
 	}
@@ -109,20 +102,38 @@ func TestLinkCut(t *testing.T) {
 	}
 }
 
-// A link may be cut for a single broker, which it recognises by the client id.
+// A link may be cut for a single broker, which it recognises by the process.
 func TestLinkCutFromOneBroker(t *testing.T) {
-	l := StartLink(t, echoServer(t))
-	l.CutFrom(2)
-	callers := map[string]*caller{}
-	for _, id := range []string{"1", "2", "broker-2-fetcher-0", "somebody"} {
-		callers[id] = call(t, l, id)
-		callers[id].ask()
+	c := &Cluster{Members: []*Member{{ID: 1}, {ID: 2}}}
+	c.Member(1).pid.Store(int64(os.Getppid()))
+	c.Member(2).pid.Store(int64(os.Getpid()))
+	l := startLink(t, echoServer(t), linkOptions{caller: c.caller})
+	l.cutFrom(1, requests|responses)
+	second := call(t, l, "2")
+	second.ask()
+	second.answered()
+	for _, d := range []direction{requests, responses} {
+		l.cutFrom(2, d)
+		second.ask()
+		second.notAnswered()
+		l.healFrom(2)
+		second.answered()
 	}
-	callers["1"].answered()
-	callers["somebody"].answered()
-	callers["2"].notAnswered()
-	callers["broker-2-fetcher-0"].notAnswered()
-	l.HealFrom(2)
-	callers["2"].answered()
-	callers["broker-2-fetcher-0"].answered()
+}
+
+func TestLinkPassesOnRefusals(t *testing.T) {
+	address := fmt.Sprintf("127.0.0.1:%d", FreePort(t))
+	server := echoAt(t, address)
+	l := startLink(t, address, linkOptions{refuses: true})
+	server.Close()
+	first := call(t, l, "first")
+	first.ask()
+	if _, err := first.conn.Read(make([]byte, 1)); err == nil || !refuses(l.Addr) {
+		t.Fatalf("the link accepts connections without its server; read error %v", err)
+	}
+	echoAt(t, address)
+	l.listenIfDue()
+	second := call(t, l, "second")
+	second.ask()
+	second.answered()
 }

@@ -193,6 +193,11 @@ func (p *Process) Ended() bool {
 	}
 }
 
+// WasKilled reports whether kill -9 has ended the process.
+func (p *Process) WasKilled() bool {
+	return p.Ended() && p.cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL
+}
+
 // Output returns the output so far.
 func (p *Process) Output() string {
 	p.mu.Lock()

@@ -93,16 +93,68 @@ func (z *ZooKeeperServer) Addr() string { return fmt.Sprintf("127.0.0.1:%d", z.p
 // Start starts the server, for the first time or again, and waits until it serves clients.
 func (z *ZooKeeperServer) Start() {
 	z.t.Helper()
+	z.launch()
+	z.await()
+}
+
+func (z *ZooKeeperServer) launch() {
+	z.t.Helper()
 	Fetch(z.t, "kafka")
 	cmd := exec.Command(filepath.Join(Repository(), "scripts", "zookeeper"), append([]string{z.dir, fmt.Sprint(z.port)}, z.settings...)...)
 	cmd.Env = append(os.Environ(), "KAFKA_OPTS="+z.javaOpts)
 	z.Process = start(z.t, "ZooKeeper", cmd)
-	deadline := time.Now().Add(60 * time.Second)
+}
+
+func (z *ZooKeeperServer) await() {
+	z.t.Helper()
+	deadline := time.Now().Add(3 * time.Minute)
 	for !answers(z.Addr()) {
 		if z.Ended() || time.Now().After(deadline) {
 			z.t.Fatalf("ZooKeeper does not answer:\n%s", z.Tail(40))
 		}
 		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+// Ensemble is one Apache ZooKeeper server, or several that replicate their data.
+type Ensemble []*ZooKeeperServer
+
+// StartEnsemble starts an ensemble for this test only.
+func StartEnsemble(t TB, servers int) (e Ensemble) {
+	t.Helper()
+	if servers == 1 {
+		return Ensemble{StartZooKeeper(t)}
+	}
+	settings := []string{"initLimit=40", "syncLimit=10"} // in ticks of half a second
+	for i := range servers {
+		settings = append(settings, fmt.Sprintf("server.%d=127.0.0.1:%d:%d", i+1, FreePort(t), FreePort(t)))
+	}
+	for i := range servers {
+		e = append(e, &ZooKeeperServer{t: t, dir: t.TempDir(), port: FreePort(t), settings: settings})
+		if err := os.WriteFile(filepath.Join(e[i].dir, "myid"), fmt.Append(nil, i+1), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	e.Start()
+	return e
+}
+
+// Start starts the servers that do not run, and waits until all serve clients.
+func (e Ensemble) Start() {
+	for _, z := range e {
+		if z.Process == nil || z.Ended() {
+			z.launch()
+		}
+	}
+	for _, z := range e {
+		z.await()
+	}
+}
+
+// Kill kills all servers.
+func (e Ensemble) Kill() {
+	for _, z := range e {
+		z.Kill()
 	}
 }
 

@@ -16,6 +16,8 @@ import (
 var defaults = []string{
 	"offsets.topic.replication.factor=3", "transaction.state.log.replication.factor=3", "transaction.state.log.min.isr=2",
 	"group.initial.rebalance.delay.ms=3000", "metrics.listener=off",
+	"gracchus.shutdown.linger.ms=0", "gracchus.failover.timeout.ms=6000",
+	"leader.imbalance.check.interval.seconds=300", // the tests expect that leaders stay after a restart, as in Kafka
 }
 
 // A cluster has the processes of one test. Its ZooKeeper is one of them, because tests stop any broker.

@@ -71,7 +71,8 @@ func (c *cluster) start(ids ...int32) {
 		c.running[id] = harness.StartGracchus(c.t, harness.Options{ZooKeeper: c.zookeeper, Dirs: []string{c.logs(id)}, Properties: []string{
 			fmt.Sprint("broker.id=", id), "metrics.listener=" + c.consoles[id], "zookeeper.session.timeout.ms=10000", "controlled.shutdown.enable=false",
 			"log.retention.check.interval.ms=50", "log.initial.task.delay.ms=0", "log.cleaner.backoff.ms=50", "replica.fetch.backoff.ms=50",
-			"replica.fetch.wait.max.ms=50", "gracchus.log.reserve.bytes=0",
+			"replica.fetch.wait.max.ms=50", "gracchus.log.reserve.bytes=0", "gracchus.shutdown.linger.ms=0", "gracchus.failover.timeout.ms=6000",
+			"auto.leader.rebalance.enable=false",
 		}})
 	}
 	c.await("the brokers know each other", func(admin *kadm.Client) error {

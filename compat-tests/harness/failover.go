@@ -1,0 +1,73 @@
+package harness
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+)
+
+// FailoverPath is the znode with the latest evictions. Its children are members and votes.
+const FailoverPath = "/brokers/gracchus_failover"
+
+// Failover is what ZooKeeper knows about fail-over.
+type Failover struct {
+	Evictions []Eviction // the latest ones, oldest first
+	Count     int        // of all evictions
+	Members   int        // the number of members that are not evicted
+}
+
+// Eviction is the record of one eviction.
+type Eviction struct {
+	Member     struct{ Broker int }
+	By         int
+	Votes      []struct{ Evidence string }
+	BrokenLink bool
+	Timestamp  int64
+}
+
+// Failover reads the state of fail-over. It does not use the links, and waits until ZooKeeper responds.
+func (c *Cluster) Failover() Failover {
+	c.t.Helper()
+	conn, _, err := zk.Connect(c.servers, 10*time.Second, zk.WithLogger(quietZooKeeper{}))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer conn.Close()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		f, err := readFailover(conn, c.chroot+FailoverPath)
+		if err == nil {
+			return f
+		}
+		if time.Now().After(deadline) {
+			c.t.Fatalf("read %s: %v", FailoverPath, err)
+		}
+	}
+}
+
+func readFailover(conn *zk.Conn, path string) (f Failover, err error) {
+	data, stat, err := conn.Get(path)
+	if errors.Is(err, zk.ErrNoNode) {
+		return f, nil
+	}
+	if err == nil && len(data) > 0 {
+		err = json.Unmarshal(data, &f)
+	}
+	if err != nil {
+		return f, err
+	}
+	f.Count = int(stat.Version)
+	names, _, err := conn.Children(path)
+	for _, name := range names {
+		exists, stat, err := conn.Exists(path + "/" + name)
+		if err != nil {
+			return f, err
+		}
+		if exists && stat.Version == 0 && strings.HasPrefix(name, "member-") {
+			f.Members++
+		}
+	}
+	return f, err
+}
