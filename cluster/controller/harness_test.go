@@ -228,7 +228,28 @@ func (tc *testCluster) disconnect(off bool) {
 // brokerUp registers another broker.
 func (tc *testCluster) brokerUp(id int32) {
 	tc.t.Helper()
-	s := tc.connect(tc.dial, nil)
+	if old := tc.others[id]; old != nil {
+		tc.others[-id] = old // the session of an evicted process, until close
+	}
+	tc.register(id, tc.connect(tc.dial, nil))
+}
+
+// evict makes a broker a member of fail-over, and evicts it.
+func (tc *testCluster) evict(id int32) {
+	tc.t.Helper()
+	members := zkmeta.New(tc.others[id]).Members
+	m, err := members.Read(tc.ctx, nil)
+	tc.must(err)
+	for _, b := range m.Brokers {
+		if member := (zkmeta.MemberID{Broker: b.ID, Epoch: b.Epoch}); b.ID == id {
+			tc.must(members.Join(tc.ctx, m, member))
+			tc.must(members.Evict(tc.ctx, m, zkmeta.Eviction{Member: member}))
+		}
+	}
+}
+
+func (tc *testCluster) register(id int32, s *session.Client) {
+	tc.t.Helper()
 	epoch, err := zkmeta.New(s).Brokers.Register(tc.ctx, s.SessionID(), registrationOf(id))
 	tc.must(err)
 	tc.others[id] = s

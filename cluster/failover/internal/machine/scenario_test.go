@@ -1,0 +1,100 @@
+package machine
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+)
+
+// TestScenarios replays testdata. "cluster N" starts a new cluster whose controller is broker 1. "run D" applies the
+// lines of its input, lets time pass, and prints what the brokers do. The lines are:
+//
+//	start B | kafka B          a broker starts, with or without the feature
+//	kill B | expire B          its process or its session ends
+//	pause B | resume B         its process stops, or continues
+//	cut A B...                 the links between A and each B are silent
+//	drop A B | close A B       only A's probes to B get no response, or their connections are closed
+//	zk-silent B... | zk-down B...
+//	mend                       all links work
+//	timeout MS
+func TestScenarios(t *testing.T) {
+	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		synctest.Test(t, func(t *testing.T) {
+			var w *world
+			var out strings.Builder
+			var began Time
+			note := func(format string, args ...any) {
+				fmt.Fprintf(&out, "%.1f %s\n", (w.now - began).Seconds(), fmt.Sprintf(format, args...))
+			}
+			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+				out.Reset()
+				if d.Cmd == "cluster" {
+					w = newWorld(t, note)
+					for id := range w.number(d.CmdArgs[0].Key) {
+						w.start(id+1, false)
+					}
+					w.run(time.Second)
+					return fmt.Sprint(len(w.truth().Members), " members")
+				}
+				for line := range strings.Lines(d.Input) {
+					w.apply(strings.Fields(line))
+				}
+				length, err := time.ParseDuration(d.CmdArgs[0].Key)
+				w.must(err)
+				began = w.now
+				w.run(length)
+				for _, n := range w.nodes {
+					if !n.dead && !n.paused && n.State() == Serving && n.ConfirmedUntil() < w.now {
+						note("%d is unconfirmed", n.id)
+					}
+				}
+				return out.String()
+			})
+		})
+	})
+}
+
+func (w *world) number(text string) int32 {
+	n, err := strconv.Atoi(text)
+	w.must(err)
+	return int32(n)
+}
+
+func (w *world) apply(words []string) {
+	if words[0] == "mend" {
+		clear(w.links)
+		for _, n := range w.nodes {
+			n.zooKeeper = ZooKeeperState{}
+		}
+	}
+	for _, word := range words[1:] {
+		first, id := w.number(words[1]), w.number(word)
+		switch words[0] {
+		case "start", "kafka":
+			w.start(id, words[0] == "kafka")
+		case "kill":
+			w.nodes[id-1].dead = true
+		case "expire":
+			w.nodes[id-1].expire()
+		case "pause", "resume":
+			w.nodes[id-1].paused = words[0] == "pause"
+		case "cut":
+			w.links[[2]int32{first, id}], w.links[[2]int32{id, first}] = 0, 0
+		case "drop":
+			w.links[[2]int32{first, id}] = 0
+		case "close":
+			w.links[[2]int32{first, id}] = Inconclusive
+		case "zk-silent", "zk-down":
+			w.nodes[id-1].zooKeeper = ZooKeeperState{Disconnected: true, Silent: words[0] == "zk-silent"}
+		case "timeout":
+			w.timeout = time.Duration(id) * time.Millisecond
+		default:
+			w.t.Fatalf("unknown line %q", words)
+		}
+	}
+}
