@@ -99,7 +99,7 @@ func TestTieredWritesWaitForSlowFollowers(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		heal()
 		c.becomes("01", c.states)
-	})
+	}, "gracchus.failover.timeout.ms=0") // else the broken link moves the leader
 }
 
 func TestTieredCopyQuota(t *testing.T) {

@@ -252,8 +252,8 @@ func TestUnreadableNodes(t *testing.T) {
 	f.put(ProducerIDBlockPath, []byte{})
 
 	live, malformed, err := f.c.Brokers.List(f.ctx, nil, nil)
-	if err != nil || len(live) != 2 || live[0].ID != 7 || live[1].ID != 10 || live[0].Epoch == 0 || len(malformed) != 2 {
-		t.Errorf("brokers %+v, malformed %v, error %v; want 7 and 10, and two malformed nodes", live, malformed, err)
+	if err != nil || len(live) != 3 || live[0].ID != 1 || live[1].ID != 7 || live[2].ID != 10 || live[1].Epoch == 0 || len(malformed) != 2 {
+		t.Errorf("brokers %+v, malformed %v, error %v; want 1, 7 and 10, and two malformed nodes", live, malformed, err)
 	}
 	topics, err := f.c.Topics.Assignments(f.ctx, []string{"void", "t", "gone"}, nil)
 	f.ok(err)

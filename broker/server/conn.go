@@ -303,8 +303,8 @@ func (c *conn) handleFrame(frame []byte) error {
 			return errClosed
 		}
 	}
-	if c.isProbe(h, body) {
-		return c.respondToProbe(h, body)
+	if probe := c.srv.cfg.Probe; probe.accepts(c, h, body) {
+		return probe.serve(c, h, body)
 	}
 	route := c.srv.routes.find(int16(h.Key))
 	switch {

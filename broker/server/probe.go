@@ -9,15 +9,18 @@ import (
 // maxProbeBytes bounds the body of a probe.
 const maxProbeBytes = 256
 
-// isProbe reports whether a request is the probe of an authenticated broker.
-func (c *conn) isProbe(h protocol.RequestHeader, body []byte) bool {
+// ProbeHandler returns the content of the response to another broker's probe. It must not wait.
+type ProbeHandler func(content []byte) []byte
+
+// accepts reports whether a request is the probe of an authenticated broker.
+func (handle ProbeHandler) accepts(c *conn, h protocol.RequestHeader, body []byte) bool {
 	return h.Key == protocol.ApiVersions && h.Version == protocol.ProbeVersion && h.ClientID == protocol.ProbeClientID &&
-		len(body) <= maxProbeBytes && c.srv.cfg.Probe != nil && c.auth == nil && c.responses.empty() && c.isBroker()
+		len(body) <= maxProbeBytes && handle != nil && c.auth == nil && c.responses.empty() && c.isBroker()
 }
 
-// respondToProbe responds at once. A probe waits for no quota and no budget: clients could use these up, and the
+// serve responds at once. A probe waits for no quota and no budget: clients could use these up, and the
 // broker would be evicted. It also counts in no metric of requests.
-func (c *conn) respondToProbe(h protocol.RequestHeader, body []byte) error {
+func (handle ProbeHandler) serve(c *conn, h protocol.RequestHeader, body []byte) error {
 	req, err := protocol.DecodeRequestWithin(h, body, maxProbeBytes)
 	if err != nil {
 		return &frameError{err.Error()}
@@ -26,7 +29,7 @@ func (c *conn) respondToProbe(h protocol.RequestHeader, body []byte) error {
 	resp.SetVersion(h.Version)
 	req.(*kmsg.ApiVersionsRequest).UnknownTags.Each(func(tag uint32, content []byte) {
 		if tag == protocol.ProbeTag {
-			resp.UnknownTags.Set(tag, c.srv.cfg.Probe(content))
+			resp.UnknownTags.Set(tag, handle(content))
 		}
 	})
 	p := newResponse(c.srv.pool)

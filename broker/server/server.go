@@ -38,8 +38,7 @@ type Config struct {
 	// FromBroker reports whether another broker runs at an address. Such brokers may send their requests
 	// to listeners for clients, too. nil means that there are none.
 	FromBroker func(ctx context.Context, host string) bool
-	// Probe returns the response to another broker's probe. It must not wait. nil treats probes as other requests.
-	Probe func(content []byte) []byte
+	Probe      ProbeHandler // nil treats probes as other requests
 
 	ACLs            func() *acl.Snapshot // the current ACLs; nil allows everything
 	Audit           *audit.Log           // nil: no audit log

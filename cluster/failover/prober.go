@@ -135,8 +135,8 @@ func (p *prober) wait(ctx context.Context, closed <-chan struct{}) bool {
 	}
 }
 
-// classify returns what an error says about the peer. It returns 0 for the timeout of an accepted connection: the
-// machine counts silence by itself.
+// classify returns what an error says about the peer. It returns 0 if that is nothing new. The machine counts silence
+// by itself, and a broker that is cut off also loses DNS.
 func classify(err error) machine.Failure {
 	_, connecting := errors.AsType[*peer.ConnectError](err)
 	_, resolving := errors.AsType[*net.DNSError](err)
@@ -145,7 +145,7 @@ func classify(err error) machine.Failure {
 		func(target error) bool { return errors.Is(err, target) })
 	switch {
 	case resolving:
-		return machine.Inconclusive
+		return 0
 	case connecting && errors.Is(err, syscall.ECONNREFUSED):
 		return machine.Refused
 	case connecting && silent:

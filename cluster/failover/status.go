@@ -40,7 +40,7 @@ func (s Status) Fenced() error {
 	case s.state == machine.Starting || s.state == machine.Serving:
 		return nil
 	case s.state == machine.Isolated:
-		return errors.New("neither ZooKeeper nor any other broker responds")
+		return errors.New("neither ZooKeeper nor a majority of the brokers responds")
 	case s.state == machine.Registered:
 		return errors.New("this broker has registered again, and waits for its roles")
 	case s.state == machine.Returning:

@@ -13,14 +13,14 @@ import (
 //	Starting → Serving ⇄ Isolated
 //	           Serving → Fenced → Returning → Registered → Serving
 //
-// Isolated and Registered also lead to Fenced.
+// Isolated, Returning and Registered also lead to Fenced.
 type State int
 
 // The states.
 const (
 	Starting   State = iota // the broker is not ready, and no member
 	Serving                 // it serves clients
-	Isolated                // all peers and ZooKeeper are silent; it does not listen
+	Isolated                // most members and ZooKeeper are silent; it does not listen
 	Fenced                  // its registration has ended; it does not listen
 	Returning               // it listens for brokers, and registers again
 	Registered              // it listens for brokers, and waits for its roles
@@ -36,6 +36,10 @@ const (
 	evictionMemory = 10 * time.Minute // older evictions do not count
 	maxRolesWait   = 30 * time.Second // as at a start
 )
+
+// abstainTimeouts is how long a broker does not vote after it was isolated. The whole network may have failed, and
+// the others need a moment to notice the repair.
+const abstainTimeouts = 3
 
 // wayBack is the progress of a broker whose registration has ended.
 type wayBack struct {
@@ -80,16 +84,22 @@ func (m *Machine) fence() {
 func (m *Machine) advance(now Time) {
 	switch m.state {
 	case Serving, Isolated:
-		m.member = m.isRegistered() && (m.On() || m.hasMemberNode()) || m.member && !m.isRegistered()
+		if m.isRegistered() {
+			m.member = m.On() || m.hasMemberNode()
+		}
 		m.state = Serving
 		if m.isIsolated() {
-			m.state = Isolated
+			m.state, m.abstainUntil = Isolated, now+abstainTimeouts*m.Timeout()
 		}
 	case Fenced:
-		if m.count(func(p *peer) bool { return m.evidence(p) != "" }) > 0 {
+		if m.count(m.suspects) > 0 {
 			m.way.waited = 0
 		} else if m.mayReturn() {
 			m.state = Returning
+		}
+	case Returning:
+		if m.zkState.Disconnected || m.count(m.suspects) > 0 {
+			m.state = Fenced
 		}
 	}
 	for id, at := range m.departed {
@@ -102,11 +112,13 @@ func (m *Machine) advance(now Time) {
 // isIsolated reports whether the others can evict this broker, and nobody can tell it so.
 func (m *Machine) isIsolated() bool {
 	silent := m.count(func(p *peer) bool { return m.wasReached(p) && m.evidence(p) == zkmeta.Silent })
-	return m.member && m.zkState.Silent && silent == len(m.peers) && silent >= m.majority()
+	return m.member && m.zkState.Silent && silent >= m.majority() && m.count((*peer).hasZooKeeper) == 0
 }
 
 func (m *Machine) mayReturn() bool {
-	uncertain := m.count(func(p *peer) bool { return p.failure == 0 && (p.probed == never || p.doubtSince != never) })
+	uncertain := m.count(func(p *peer) bool {
+		return p.failure == 0 && m.evidence(p) == "" && (p.probed == never || p.doubtSince != never)
+	})
 	return m.way.observed && !m.zkState.Disconnected && uncertain == 0 && m.way.waited >= m.Wait()
 }
 
@@ -135,11 +147,11 @@ func (m *Machine) ConfirmedUntil() Time {
 		return Forever
 	case m.state != Serving:
 		return never
-	case m.zkState.Disconnected && m.count(func(p *peer) bool { return p.response&HasZooKeeper != 0 && p.doubtSince == never }) > 0:
+	case m.zkState.Disconnected && m.count((*peer).hasZooKeeper) > 0:
 		return never // ZooKeeper works, so the session may expire at any moment
 	case len(m.peers) < m.majority():
 		return Forever
-	case !m.zkState.Disconnected && len(m.selectVotes(func(v zkmeta.Vote) bool { return v.Suspect == m.self })) > 0:
+	case !m.zkState.Disconnected && len(m.selectVotes(m.threatens)) > 0:
 		return never
 	}
 	times := make([]Time, len(m.peers))
@@ -148,4 +160,9 @@ func (m *Machine) ConfirmedUntil() Time {
 	}
 	slices.Sort(times)
 	return times[m.majority()-1] + m.Timeout()/2
+}
+
+// threatens reports whether a vote can lead to this broker's eviction. The controller never evicts itself.
+func (m *Machine) threatens(v zkmeta.Vote) bool {
+	return v.Suspect == m.self || v.Voter == m.self && v.Suspect.Broker == m.zk.Controller
 }

@@ -34,9 +34,10 @@ type Machine struct {
 	state  State
 	way    wayBack
 
-	configured time.Duration // the timeout of the settings; 0 turns fail-over off
-	lastTick   Time
-	delays     delays
+	configured   time.Duration // the timeout of the settings; 0 turns fail-over off
+	lastTick     Time
+	delays       delays
+	abstainUntil Time
 
 	zk        *zkmeta.Membership
 	zkState   ZooKeeperState

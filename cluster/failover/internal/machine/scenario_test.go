@@ -19,6 +19,7 @@ import (
 //	pause B | resume B         its process stops, or continues
 //	cut A B...                 the links between A and each B are silent
 //	drop A B | close A B       only A's probes to B get no response, or their connections are closed
+//	block A B                  A cannot connect to B
 //	zk-silent B... | zk-down B...
 //	mend                       all links work
 //	timeout MS
@@ -87,6 +88,8 @@ func (w *world) apply(words []string) {
 			w.links[[2]int32{first, id}], w.links[[2]int32{id, first}] = 0, 0
 		case "drop":
 			w.links[[2]int32{first, id}] = 0
+		case "block":
+			w.links[[2]int32{first, id}] = Unreachable
 		case "close":
 			w.links[[2]int32{first, id}] = Inconclusive
 		case "zk-silent", "zk-down":

@@ -23,7 +23,7 @@ type Failure int
 
 // The failures of probes.
 const (
-	// Inconclusive is no evidence: the connection was closed, authentication failed, or a name was not found. The
+	// Inconclusive is no evidence: the connection was closed, or authentication failed. The
 	// silence of the next connection is none either, because it may wait at a connection limit.
 	Inconclusive Failure = iota + 1
 	Refused              // nothing listens at the address
@@ -130,7 +130,7 @@ func (m *Machine) Failed(now Time, to zkmeta.MemberID, f Failure) {
 
 // Respond returns the response to another broker's probe, without StaleView.
 func (m *Machine) Respond(from zkmeta.MemberID) (r Response) {
-	if !m.zkState.Disconnected {
+	if m.zkState == (ZooKeeperState{}) {
 		r |= HasZooKeeper
 		if m.zk.HasEnded(from) {
 			r |= Replaced
@@ -153,11 +153,19 @@ func (m *Machine) evidence(p *peer) zkmeta.Evidence {
 	return ""
 }
 
-// wasReached reports whether the link to a peer has ever worked. If not, its failure says nothing about the peer:
-// DNS may still have the address of the previous process.
+// wasReached reports whether the link to a peer has ever worked.
 func (m *Machine) wasReached(p *peer) bool { return m.reached[p.Broker] == p.Session }
 
-func (m *Machine) suspects(p *peer) bool { return m.wasReached(p) && m.evidence(p) != "" }
+// firstContact is how long a link may fail before it has ever worked. DNS may still have the address of the
+// previous process.
+const firstContact = time.Minute
+
+func (m *Machine) suspects(p *peer) bool {
+	return m.evidence(p) != "" && (m.wasReached(p) || p.failure != 0 && p.silence >= firstContact)
+}
+
+// hasZooKeeper reports whether the peer responds, and would know it if this broker were replaced.
+func (p *peer) hasZooKeeper() bool { return p.response&HasZooKeeper != 0 && p.doubtSince == never }
 
 func (m *Machine) count(is func(*peer) bool) (n int) {
 	for _, p := range m.peers {

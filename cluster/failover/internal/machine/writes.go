@@ -24,7 +24,7 @@ const brokenLinkTimeouts = 3
 
 // Next returns the next write, or nil. Whatever its result, the caller then reads ZooKeeper and calls Observe.
 func (m *Machine) Next() Write {
-	voting := m.On() && m.isActive(m.self)
+	voting := m.On() && m.isActive(m.self) && m.lastTick >= m.abstainUntil
 	for _, v := range m.zk.Votes {
 		if v.Voter.Broker != m.self.Broker || v.Voter.Epoch > m.self.Epoch {
 			continue
@@ -42,8 +42,10 @@ func (m *Machine) Next() Write {
 		return Remove{}
 	case !m.On():
 		return nil
-	case !voting:
+	case !m.isActive(m.self):
 		return Join{}
+	case !voting:
+		return nil
 	case len(m.peers) < m.majority():
 		return nil // the others would be no majority after an eviction
 	}
