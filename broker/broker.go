@@ -126,7 +126,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 // GroupLags returns the lag of the groups that this broker coordinates, see [lag.Reporter.Report].
 // Any goroutine may call it while the broker runs.
 func (b *Broker) GroupLags(ctx context.Context) []lag.Lag {
-	return b.parts.lags().Report(ctx)
+	return b.parts.lags.Report(ctx)
 }
 
 // OldTransactions returns the oldest open transaction of every partition that this broker leads,

@@ -89,6 +89,8 @@ type parts struct {
 	coordinators *coordinators.Set
 	relay        *relay.Relay
 	shares       *share.Manager
+	lags         *lag.Reporter
+	queues       *lag.QueueReporter
 	queueLosses  *lag.QueueLosses
 	controller   *controller.Controller
 	received     api.Received // from the controller

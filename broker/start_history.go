@@ -13,11 +13,11 @@ func (p *parts) startHistory(context.Context) error {
 	if p.web == nil {
 		return nil
 	}
-	groups := func(ctx context.Context, yield func(string, int64)) { sumLags(ctx, p.lags(), yield) }
+	groups := func(ctx context.Context, yield func(string, int64)) { sumLags(ctx, p.lags, yield) }
 	queues := func(ctx context.Context) map[string]*sharestatus.Partition {
 		ctx, cancel := context.WithTimeout(ctx, history.Interval/4)
 		defer cancel()
-		return p.queues().Totals(ctx)
+		return p.queues.Totals(ctx)
 	}
 	p.history = history.New(history.Source{Topics: p.replicas.Activity, Groups: groups, Queues: queues, Latency: p.server.Latency().Read})
 	p.history.Start()

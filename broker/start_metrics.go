@@ -13,8 +13,8 @@ import (
 
 // addMetrics adds the metrics of the parts. The handlers of requests add their own.
 func (p *parts) addMetrics(context.Context) error {
-	lags, queues := &lag.Metrics{Reporter: p.lags()}, &lag.QueueMetrics{Reporter: p.queues()}
-	p.queueLosses = lag.WatchQueueLosses(p.queues(), p.levels.Logger(shareLogger))
+	lags, queues := &lag.Metrics{Reporter: p.lags}, &lag.QueueMetrics{Reporter: p.queues}
+	p.queueLosses = lag.WatchQueueLosses(p.queues, p.levels.Logger(shareLogger))
 	p.metrics.Add(func(w *metrics.Writer) {
 		writeLags := lags.Begin() // other brokers respond meanwhile
 		writeQueues := queues.Begin()
@@ -33,14 +33,6 @@ func (p *parts) addMetrics(context.Context) error {
 		p.queueLosses.WriteMetrics(w)
 	})
 	return nil
-}
-
-func (p *parts) lags() *lag.Reporter {
-	return &lag.Reporter{Groups: p.coordinators.Groups, View: p.view, Peers: p.peers, Replicas: p.replicas}
-}
-
-func (p *parts) queues() *lag.QueueReporter {
-	return &lag.QueueReporter{Reporter: p.lags(), States: p.coordinators.ShareClient, BrokerID: p.id, Status: p.shares.Status}
 }
 
 // writeState writes what is known from the beginning of the start.

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/cluster/users"
+	"github.com/gracchus-mq/gracchus/lag"
 )
 
 // startServer builds the request handlers and accepts requests of this broker itself. Other brokers
@@ -74,6 +75,8 @@ func (p *parts) routes() ([]server.Route, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.lags = &lag.Reporter{Groups: p.coordinators.Groups, View: p.view, Peers: p.peers, Replicas: p.replicas}
+	p.queues = &lag.QueueReporter{Reporter: p.lags, States: p.coordinators.ShareClient, BrokerID: p.id, Status: p.shares.Status}
 	p.reporter = &reporter.Reporter{Local: p.diagnosis, Groups: p.coordinators.Groups, View: p.view}
 	deps := api.Deps{
 		BrokerID:         p.id,
@@ -104,7 +107,7 @@ func (p *parts) routes() ([]server.Route, error) {
 		GroupConfigs:     p.configs.Groups(),
 		GroupLimits:      p.configs.Groups().Limits,
 		CatchUp:          p.configs.Watcher().CatchUp,
-		EndOffsets:       p.lags().FetchEnds,
+		EndOffsets:       p.lags.FetchEnds,
 		Tokens:           p.tokens,
 		Metrics:          p.metrics,
 		Logger:           p.levels.Logger(apiLogger),
