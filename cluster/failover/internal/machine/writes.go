@@ -78,7 +78,7 @@ func (m *Machine) evictForBrokenLink() Write {
 	if m.zk.Controller != m.self.Broker || len(m.active) < len(m.zk.Members) || len(m.active)-m.count(m.suspects) < m.majority() {
 		return nil
 	}
-	if m.selectVotes(func(v zkmeta.Vote) bool { return m.votes[v] >= brokenLinkTimeouts*m.patience() }) == nil {
+	if m.selectVotes(func(v zkmeta.Vote) bool { return m.votes[v] >= max(brokenLinkTimeouts*m.Timeout(), m.patience()) }) == nil {
 		return nil
 	}
 	var chosen Write
