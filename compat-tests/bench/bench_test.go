@@ -28,10 +28,11 @@ var mayBeZero = []string{
 	coresBusy, switchesPerRequest,
 }
 
-// TestAllScenarios runs every scenario at the smallest scale, without Kafka.
+// TestAllScenarios runs every scenario at the smallest scale, without Kafka. The scenario outages has its own test.
 func TestAllScenarios(t *testing.T) {
 	harness.Fetch(t, "kafka") // the clusters use Apache ZooKeeper
 	c := command{scale: scales()["tiny"], scenarios: scenarios(), withoutKafka: true}
+	c.scenarios = slices.DeleteFunc(c.scenarios, func(s scenario) bool { return s.name == outages })
 	var out bytes.Buffer
 	r, kept := &Results{}, 0
 	err := measure(c, r, newProgress(&out, time.Now), func() error { kept++; return nil })

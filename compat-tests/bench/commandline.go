@@ -37,6 +37,7 @@ func parse(args []string) (command, error) {
 	flags.BoolVar(&c.withoutKafka, "without-kafka", false, "")
 	flags.StringVar(&c.against, "against", "", "")
 	only := flags.String("only", "", "")
+	rounds := flags.Uint("rounds", 0, "")
 	var words []string
 	for len(args) > 0 { // flags may stand anywhere
 		if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
@@ -67,7 +68,14 @@ func parse(args []string) (command, error) {
 	if c.scenarios, err = choose(words); err != nil {
 		return command{}, err
 	}
-	if c.save && (c.withoutKafka || c.against != "" || *only != "") {
+	inParts := slices.Equal(names(c.scenarios), []string{outages})
+	if *rounds > 0 {
+		if !inParts {
+			return command{}, errors.New("--rounds is only for the scenario outages")
+		}
+		c.scale.rounds = int(*rounds)
+	}
+	if c.save && (c.against != "" || !inParts && (c.withoutKafka || *only != "")) {
 		return command{}, errors.New("only complete runs with Kafka can be saved into docs: leave out --without-kafka, --against and --only")
 	}
 	if c.scale.only, err = regexp.Compile(*only); err != nil {
@@ -105,7 +113,7 @@ func names(all []scenario) []string {
 	return names
 }
 
-const usage = `bench [quick|full] [--save] [--without-kafka] [--against BINARY] [--only PATTERN] [SCENARIO|group|relay|cluster...]
+const usage = `bench [quick|full] [--save] [--without-kafka] [--against BINARY] [--only PATTERN] [--rounds N] [SCENARIO|group|relay|cluster...]
 bench list
 bench tables [SCENARIO|group|relay|cluster...]
 bench report
@@ -136,6 +144,9 @@ func run(args []string, out *os.File) error {
 		}
 		return writeReport(root, r)
 	}
+	if slices.Contains(names(c.scenarios), outages) {
+		fetchOutageTools(root, !c.withoutKafka && c.against == "")
+	}
 	if err := withoutPacing(); err != nil {
 		fmt.Fprintf(os.Stderr, "bench: TCP is paced here (%s) and cannot be had without: %v. Processor times of consuming will vary by half; run this as root\n", congestionControlled(), err)
 	}
@@ -146,11 +157,14 @@ func run(args []string, out *os.File) error {
 func measureAndPrint(c command, root string, out io.Writer) error {
 	fresh, keep := &Results{}, func() error { return nil }
 	if c.save {
-		stored, err := readResults(resultsFile(root))
-		if err != nil {
+		if _, err := readResults(resultsFile(root)); err != nil {
 			return err
 		}
 		keep = func() error {
+			stored, err := readResults(resultsFile(root)) // again, because another run may have saved meanwhile
+			if err != nil {
+				return err
+			}
 			for _, m := range fresh.Scenarios {
 				stored.put(m)
 			}
@@ -209,7 +223,10 @@ func measure(c command, r *Results, p *progress, keep func() error) error {
 		if err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", s.name, err))
 			p.print(failed[len(failed)-1].Error())
-			continue
+			// Cells with their own Run are valid without the others.
+			if cells = slices.DeleteFunc(b.cells, func(c Cell) bool { return c.Run == nil }); len(cells) == 0 {
+				continue
+			}
 		}
 		took := time.Since(begin)
 		p.print(fmt.Sprintf("%s took %s", s.name, minutes(took)))

@@ -29,6 +29,7 @@ func TestParse(t *testing.T) {
 		{"quick --save startup", "run", "quick", []string{"startup"}, true, false},
 		{"--without-kafka produce", "run", "quick", []string{"produce"}, false, true},
 		{"produce --without-kafka", "run", "quick", []string{"produce"}, false, true},
+		{"full outages --only kill --rounds 1 --without-kafka", "run", "full", []string{"outages"}, true, true},
 		{"list", "list", "quick", nil, false, false},
 		{"report", "report", "quick", nil, false, false},
 		{"tables", "tables", "quick", all, false, false},
@@ -53,6 +54,9 @@ func TestParse(t *testing.T) {
 		"--save --without-kafka":   "only complete runs",
 		"full --without-kafka":     "only complete runs",
 		"--save --against b":       "only complete runs",
+		"full outages --against b": "only complete runs",
+		"full --only kill":         "only complete runs",
+		"produce --rounds 2":       "only for the scenario outages",
 		"--only [ produce":         "--only",
 		"produce quick --whatever": "not defined",
 	} {

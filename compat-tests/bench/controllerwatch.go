@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -63,6 +64,9 @@ func (w *controllerWatch) expire() error {
 		&zk.DeleteRequest{Path: w.root + "/controller", Version: -1},
 		&zk.DeleteRequest{Path: fmt.Sprint(w.root, "/brokers/ids/", w.id), Version: -1},
 	)
+	if errors.Is(err, zk.ErrNoNode) { // the other brokers have evicted it already
+		return nil
+	}
 	return err
 }
 

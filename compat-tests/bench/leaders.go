@@ -160,14 +160,15 @@ func settleCluster(b *bench, subject string, topics []string) (cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = withAdmin(c.addr(), func(ctx context.Context, admin *kadm.Client) error {
-		_, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
-		return err
-	})
-	if err != nil {
+	if err := withAdmin(c.addr(), electPreferred); err != nil {
 		return nil, err
 	}
 	return c, c.untilAll(settleLimit, topics, func(_ string, p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == p.Replicas[0] })
+}
+
+func electPreferred(ctx context.Context, admin *kadm.Client) error {
+	_, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
+	return err
 }
 
 // createReplicated creates topics in the running clusters. All brokers share the partitions of

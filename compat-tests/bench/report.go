@@ -21,6 +21,7 @@ func writeReport(root string, r *Results) error {
 	for _, part := range []struct{ page, name, content string }{
 		{performancePage, "results", headlineTable(all, append(headlines(), worst(all)...)) + "\n" + shortfalls(all)},
 		{performancePage, "machines", machinesOf(r) + disturbances(r)},
+		{performancePage, "outages", outageTable(r.of(outages))},
 		{performancePage, "range", rangeOf(all)},
 		{readme, "reasons", reasons(all)},
 		{readme, "losses", tallyAgainstKafka(all).losses() + "\n"},

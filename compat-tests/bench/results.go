@@ -52,6 +52,7 @@ type Cell struct {
 	Kind    Kind   `json:",omitempty"`
 	Rounds  []Round
 	WarmUps []WarmUp `json:",omitempty"` // of the JVMs, before the rounds
+	Run     *Run     `json:",omitempty"` // only in a scenario that can be measured in parts
 }
 
 // A Round has the values of each subject, measured one after the other.
@@ -104,7 +105,7 @@ func (v Values) MarshalJSON() ([]byte, error) {
 func sixDigits(value float64) string { return strconv.FormatFloat(value, 'g', 6, 64) }
 
 // put replaces the last run of a scenario. It rounds the values as write stores them, so a
-// report is the same before and after storing.
+// report is the same before and after storing. A cell with its own Run stays until it is measured again.
 func (r *Results) put(m Measured) {
 	for _, c := range m.Cells {
 		for _, round := range c.Rounds {
@@ -120,6 +121,8 @@ func (r *Results) put(m Measured) {
 		r.Scenarios = append(r.Scenarios, m)
 		return
 	}
+	kept := slices.DeleteFunc(slices.Clone(r.Scenarios[i].Cells), func(old Cell) bool { return old.Run == nil || len(m.cell(old.Name).Rounds) > 0 })
+	m.Cells = append(kept, m.Cells...)
 	r.Scenarios[i] = m
 }
 

@@ -11,7 +11,11 @@ import (
 func summary(r *Results, chosen []scenario) string {
 	var out strings.Builder
 	for _, s := range chosen {
-		if m := r.of(s.name); len(m.Cells) > 0 {
+		switch m := r.of(s.name); {
+		case len(m.Cells) == 0:
+		case s.name == outages:
+			fmt.Fprintf(&out, "%s: %s\n\n%s\n", s.name, s.about, outageTable(m))
+		default:
 			fmt.Fprintf(&out, "%s: %s\n\n%s\n%s", s.name, s.about, comparisonTable(comparisons(r, []scenario{s})), warmUpsOf(m))
 		}
 	}

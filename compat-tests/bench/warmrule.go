@@ -28,6 +28,8 @@ const (
 	rareEvent Kind = "event"
 	// newProcess is a start or the size of a process. It needs no warm-up.
 	newProcess Kind = "process"
+	// clientWaits are the waits in an outage. The JVM does not meet the rule, so they have their own table and no ratios.
+	clientWaits Kind = "waits"
 )
 
 // WarmUp is the evidence of how the JVMs of a subject warmed up.

@@ -1,0 +1,265 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+// The host of a broker has the broker's id as its number. These are the other hosts.
+const zooKeeperHost, clientHost = 10, 20
+
+// outageCluster has three brokers with default settings, each on its own host. Methods without an error fail the scenario.
+type outageCluster struct {
+	b               *bench
+	subject, binary string
+	dir             string
+	hosts           map[int]*host
+	zookeeper       *harness.ZooKeeperServer // nil with KRaft
+	brokers         cluster
+}
+
+func startOutageCluster(b *bench, subject, binary string) *outageCluster {
+	c := &outageCluster{b: b, subject: subject, binary: binary, dir: b.TempDir(), brokers: make(cluster, clusterSize)}
+	c.hosts = map[int]*host{clientHost: bridgeHost(b, clientHost)}
+	for _, number := range []int{1, 2, 3, zooKeeperHost} {
+		c.hosts[number] = c.hosts[clientHost].attach(number)
+	}
+	if subject != kafka4 {
+		c.hosts[zooKeeperHost].inside(func() { c.zookeeper = harness.StartZooKeeper(b, "clientPortAddress=0.0.0.0", "tickTime=2000") })
+	}
+	c.start(1, 2, 3)
+	b.running[subject] = c.brokers
+	c.settle()
+	return c
+}
+
+func (c *outageCluster) addr(id int) string { return c.hosts[id].addr() + ":9092" }
+func (c *outageCluster) addrs() []string    { return []string{c.addr(1), c.addr(2), c.addr(3)} }
+
+func (c *outageCluster) properties(id int) []string {
+	all := []string{"log.dirs=" + filepath.Join(c.dir, fmt.Sprint(id)), "default.replication.factor=3", "min.insync.replicas=2"}
+	listeners := "listeners=PLAINTEXT://" + c.addr(id)
+	if c.zookeeper != nil {
+		_, port, _ := strings.Cut(c.zookeeper.Addr(), ":")
+		return append(all, listeners, fmt.Sprint("broker.id=", id), "zookeeper.connect="+c.hosts[zooKeeperHost].addr()+":"+port)
+	}
+	voter := func(id int) string { return c.hosts[id].addr() + ":9093" }
+	return append(all, listeners+",CONTROLLER://"+voter(id), fmt.Sprint("node.id=", id), "process.roles=broker,controller",
+		"controller.listener.names=CONTROLLER", fmt.Sprintf("controller.quorum.voters=1@%s,2@%s,3@%s", voter(1), voter(2), voter(3)))
+}
+
+// start starts brokers together, because a KRaft node is not ready without a quorum.
+func (c *outageCluster) start(ids ...int) {
+	for _, id := range ids {
+		cmd := c.command(id)
+		c.hosts[id].inside(func() {
+			c.brokers[id-1] = &harness.Broker{Process: harness.StartProcess(c.b, fmt.Sprint("broker ", id), cmd), Addr: c.addr(id)}
+		})
+	}
+	for _, id := range ids {
+		c.brokers[id-1].WaitFor(`msg=ready|\[KafkaServer id=\d+\] started|Kafka Server started`, settleLimit)
+	}
+}
+
+func (c *outageCluster) command(id int) *exec.Cmd {
+	file := filepath.Join(c.dir, fmt.Sprint(id, ".properties"))
+	if err := os.WriteFile(file, []byte(strings.Join(c.properties(id), "\n")+"\n"), 0o600); err != nil {
+		c.b.Fatal(err)
+	}
+	if !isJVM(c.subject) {
+		return exec.Command(c.binary, "start", file)
+	}
+	release := harness.Kafka
+	if c.subject == kafka4 {
+		release = harness.Kafka4
+	}
+	cmd := release(c.b, "measured-broker", file)
+	cmd.Env = append(cmd.Environ(), "KAFKA_OPTS="+javaOptions(c.b.heapGiB))
+	return cmd
+}
+
+func (c *outageCluster) stop(id int) { c.brokers[id-1].StopCleanly(c.b) }
+
+func (c *outageCluster) restart(id int) {
+	c.stop(id)
+	c.start(id)
+}
+
+// ask sends one request to a broker.
+func (c *outageCluster) ask(id int, request kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	r := redialer{addr: c.addr(id)}
+	defer r.close()
+	return r.ask(ctx, request)
+}
+
+// metadataRequest asks for all topics if none is given.
+func metadataRequest(topics ...string) *kmsg.MetadataRequest {
+	request := &kmsg.MetadataRequest{}
+	for _, topic := range topics {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	return request
+}
+
+func (c *outageCluster) metadata(id int, topics ...string) (*kmsg.MetadataResponse, error) {
+	response, err := c.ask(id, metadataRequest(topics...))
+	if err != nil {
+		return nil, err
+	}
+	return response.(*kmsg.MetadataResponse), nil
+}
+
+// controller returns the id of the active controller.
+func (c *outageCluster) controller() (int, error) {
+	if c.zookeeper != nil {
+		m, err := c.metadata(1)
+		if err != nil {
+			return 0, err
+		}
+		return int(m.ControllerID), nil
+	}
+	response, err := c.ask(1, &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
+		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
+	}})
+	if err != nil {
+		return 0, err
+	}
+	quorum := response.(*kmsg.DescribeQuorumResponse)
+	if err := kerr.ErrorForCode(quorum.ErrorCode); err != nil {
+		return 0, err
+	}
+	log := quorum.Topics[0].Partitions[0]
+	return int(log.LeaderID), kerr.ErrorForCode(log.ErrorCode)
+}
+
+// replaced returns the broker that has lost its partition of a topic, as another broker sees it.
+func (c *outageCluster) replaced(asked int, topic string) (int, error) {
+	m, err := c.metadata(asked, topic)
+	if err != nil {
+		return 0, err
+	}
+	for _, p := range m.Topics[0].Partitions {
+		if p.Leader > 0 && p.Leader != p.Replicas[0] {
+			return int(p.Replicas[0]), nil
+		}
+	}
+	return 0, errors.New("no leader has moved")
+}
+
+var errNotPreferred = errors.New("a preferred replica does not lead")
+
+// settle waits until all replicas are in sync, and lets the preferred ones lead. Brokers may refuse connections meanwhile.
+func (c *outageCluster) settle() {
+	for id := 1; id <= clusterSize; id++ {
+		c.insist("the cluster is not healthy", func() error {
+			err := c.health(id)
+			if errors.Is(err, errNotPreferred) {
+				return errors.Join(err, withAdmin(c.addr(id), electPreferred))
+			}
+			return err
+		})
+	}
+}
+
+// health returns what is wrong with the cluster, as one broker sees it.
+func (c *outageCluster) health(id int) error {
+	m, err := c.metadata(id)
+	if err != nil {
+		return err
+	}
+	if len(m.Brokers) < clusterSize || m.ControllerID < 1 {
+		return fmt.Errorf("broker %d knows %d brokers, and the controller %d", id, len(m.Brokers), m.ControllerID)
+	}
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			if len(p.ISR) < clusterSize {
+				return fmt.Errorf("%s-%d has the ISR %v at broker %d", *t.Topic, p.Partition, p.ISR, id)
+			}
+			if p.Leader != p.Replicas[0] {
+				err = errNotPreferred
+			}
+		}
+	}
+	return err
+}
+
+// insist repeats a check until it succeeds.
+func (c *outageCluster) insist(complaint string, check func() error) {
+	const patience = 30 * time.Second
+	for waited := patience; ; waited += patience {
+		err := retryUntil(time.Now().Add(patience), check)
+		if err == nil {
+			return
+		}
+		if waited >= settleLimit {
+			c.b.Fatalf("%s after %v: %v", complaint, waited, err)
+		}
+		c.b.Logf("  %s after %v: %v", complaint, waited, err)
+	}
+}
+
+// The kinds of coordinators in FindCoordinator.
+const groupCoordinator, transactionCoordinator = 0, 1
+
+// keyOnEach returns a group or transactional id for each broker, which that broker coordinates.
+func (c *outageCluster) keyOnEach(kind int8, prefix string) []string {
+	keys := make([]string, clusterSize)
+	c.insist("coordinators are missing", func() error {
+		response, err := c.ask(1, &kmsg.FindCoordinatorRequest{CoordinatorType: kind, CoordinatorKeys: groupNames(prefix, offsetsPartitions)})
+		if err != nil {
+			return err
+		}
+		for _, found := range response.(*kmsg.FindCoordinatorResponse).Coordinators {
+			if err := kerr.ErrorForCode(found.ErrorCode); err != nil {
+				return err
+			}
+			keys[found.NodeID-1] = found.Key
+		}
+		if i := slices.Index(keys, ""); i >= 0 {
+			return fmt.Errorf("broker %d coordinates nothing", i+1)
+		}
+		return nil
+	})
+	return keys
+}
+
+func (c *outageCluster) create(partitions int, topics ...string) {
+	if err := createTopics(c.addr(1), partitions, topics...); err != nil {
+		c.b.Fatal(err)
+	}
+	if err := c.brokers.untilLed(topics...); err != nil {
+		c.b.Fatal(err)
+	}
+}
+
+func (c *outageCluster) addPartitions() {
+	for range manyTopics {
+		c.create(c.b.scale.partitions/manyTopics, c.b.topic())
+	}
+	c.settle()
+}
+
+// idleCPU measures the broker that takes the most processor time.
+func (c *outageCluster) idleCPU() (Values, error) {
+	shares := make([]float64, clusterSize)
+	err := together(clusterSize, func(i int) error {
+		values, err := idleFor(c.b.scale.idle, c.brokers[i].Pid())
+		shares[i] = 100 * values[cpuPerMinute] / 60e3
+		return err
+	})
+	return Values{idleShare: slices.Max(shares)}, err
+}

@@ -1,0 +1,191 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+// outages names the scenario that measures how long clients wait when a broker stops or the network breaks.
+const outages = "outages"
+
+// fetchOutageTools downloads the scenario's tools while this process still has the network of the machine.
+func fetchOutageTools(root string, withPeers bool) {
+	tools := []string{"ip", "kafka", "clients-4", "python"}
+	if withPeers {
+		tools = append(tools, "kafka-4.3")
+	}
+	for _, tool := range tools {
+		cmd := exec.Command(filepath.Join(root, "scripts", "fetch"), tool)
+		cmd.Stderr = os.Stderr
+		_ = cmd.Run() // the scenario fails if it misses the tool, and the others can run
+	}
+}
+
+// outagesCommand is the argument that makes this program carry out an outageOrder.
+const outagesCommand = "measure-outages"
+
+// outageOrder says what to measure on one cluster. A process with its own network namespace carries it out, so the
+// network of the machine stays as it is.
+type outageOrder struct {
+	Subject, Binary, Scale, Dir string
+	Events                      []string
+	Rounds                      int
+}
+
+// outageTurn is the result of one event.
+type outageTurn struct {
+	Event  string
+	Values Values
+}
+
+// outagesScenario adds a cell for each event and subject. So a later run can replace any of them.
+func outagesScenario(b *bench) (err error) {
+	b.inMemory = b.scale.diskless
+	subjects := slices.Clone(b.brokers)
+	if b.withPeers() {
+		subjects = append(subjects, kafka4)
+	}
+	for i, subject := range subjects {
+		order := outageOrder{Subject: subject, Binary: harness.Binary(b), Scale: b.scale.name, Dir: b.TempDir(), Rounds: b.scale.rounds}
+		if subject == earlier {
+			order.Binary = b.against
+		}
+		if !isJVM(subject) && b.wants(outageCell(idleCluster, subject)) {
+			order.Events = append(order.Events, idleCluster)
+		}
+		for _, e := range outageEvents() {
+			if b.wants(outageCell(e.name, subject)) && (subject != kafka4 || !e.needsZooKeeper) {
+				order.Events = append(order.Events, e.name)
+			}
+		}
+		if len(order.Events) > 0 {
+			b.progress.at(i, len(subjects), brokerNames[subject])
+			err = errors.Join(err, order.delegate(b))
+		}
+	}
+	if err == nil && len(b.cells) == 0 {
+		return fmt.Errorf("--only matches no case; one is %q", outageCell("kill -9", ours))
+	}
+	return err
+}
+
+// newNetwork returns the attributes of a process that is root in a new network namespace.
+func newNetwork() *syscall.SysProcAttr {
+	a := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
+	if os.Getuid() != 0 {
+		a.Cloneflags |= syscall.CLONE_NEWUSER
+		a.UidMappings = []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}}
+		a.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}}
+	}
+	return a
+}
+
+// thisProgram returns a command for serveIfAsked.
+func thisProgram(args ...string) *exec.Cmd { return exec.Command("/proc/self/exe", args...) }
+
+// delegate starts the order's process, and adds its turns to the cells.
+func (o outageOrder) delegate(b *bench) error {
+	encoded, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+	cmd := thisProgram(outagesCommand, string(encoded))
+	cmd.SysProcAttr, cmd.Stderr = newNetwork(), os.Stderr
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	run := thisRun(b.scale, time.Now())
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("create a network namespace, which needs root or user namespaces: %w", err)
+	}
+	wait := sync.OnceValue(cmd.Wait)
+	b.Cleanup(func() { // the process has ended, unless the run was interrupted
+		_ = cmd.Process.Signal(syscall.SIGTERM)
+		_ = wait()
+	})
+	for turns := json.NewDecoder(out); ; {
+		var t outageTurn
+		if err := turns.Decode(&t); errors.Is(err, io.EOF) {
+			return wait()
+		} else if err != nil {
+			return err
+		}
+		cell := Cell{Name: outageCell(t.Event, o.Subject), Kind: clientWaits, Rounds: []Round{{o.Subject: t.Values}}, Run: &run}
+		if t.Event != idleCluster {
+			b.progress.print(fmt.Sprint(time.Now().Format(time.TimeOnly), " ", outageLine(cell, o.Subject)))
+		}
+		if last := len(b.cells) - 1; last >= 0 && b.cells[last].Name == cell.Name {
+			b.cells[last].Rounds = append(b.cells[last].Rounds, cell.Rounds...)
+		} else {
+			b.add(cell)
+		}
+	}
+}
+
+// measureOutages is the main function of an order's process. It prints each turn as JSON.
+func measureOutages(args []string) error {
+	var o outageOrder
+	if len(args) != 1 || json.Unmarshal([]byte(args[0]), &o) != nil {
+		return fmt.Errorf("%q is not an order", args)
+	}
+	b := &bench{scale: scales()[o.Scale], brokers: []string{o.Subject}, dir: o.Dir, progress: newProgress(os.Stderr, time.Now)}
+	b.progress.width = 0 // the parent shows the progress
+	defer b.endOnSignal()()
+	_, err := b.do(scenario{run: o.carryOut})
+	return err
+}
+
+func (o outageOrder) carryOut(b *bench) error {
+	events := slices.DeleteFunc(outageEvents(), func(e outageEvent) bool { return !slices.Contains(o.Events, e.name) })
+	if slices.ContainsFunc(events, func(e outageEvent) bool { return e.manyPartitions }) {
+		b.heapGiB = clusterHeapGiB
+	}
+	c := startOutageCluster(b, o.Subject, o.Binary)
+	if slices.Contains(o.Events, idleCluster) {
+		if err := o.repeat(idleCluster, c.idleCPU); err != nil {
+			return err
+		}
+	}
+	var l *outageLoad
+	for _, e := range events {
+		if e.manyPartitions {
+			c.addPartitions()
+		}
+		if l != nil && l.lowered != e.lowered {
+			l.stop()
+			l = nil
+		}
+		if l == nil {
+			l = startOutageLoad(c, e.lowered)
+		}
+		if err := o.repeat(e.name, func() (Values, error) { return e.measure(c, l) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o outageOrder) repeat(event string, measure func() (Values, error)) error {
+	for range o.Rounds {
+		values, err := measure()
+		if err != nil {
+			return fmt.Errorf("%s: %w", outageCell(event, o.Subject), err)
+		}
+		if err := json.NewEncoder(os.Stdout).Encode(outageTurn{event, values}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

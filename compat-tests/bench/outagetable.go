@@ -1,0 +1,110 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// idleCluster is the case of the scenario outages without clients, and idleShare is its value.
+const idleCluster, idleShare = "idle", "cpu % of a core"
+
+var (
+	outageSubjects = []string{ours, earlier, kafka, kafka4}
+	brokerNames    = map[string]string{ours: "Gracchus", earlier: "the other build", kafka: "Kafka 3.9.2", kafka4: kafka4}
+	outageHeader   = []string{"Cluster", "Produce", "Consume", "Commit", "Transaction", "Job", "Lost"}
+)
+
+func outageCell(event, subject string) string { return event + ": " + brokerNames[subject] }
+
+// outageTable returns the results of the scenario outages.
+func outageTable(m Measured) string {
+	if len(m.Cells) == 0 {
+		return "No run of `scripts/bench outages` is stored.\n"
+	}
+	var rows [][]string
+	for _, e := range outageEvents() {
+		for _, subject := range outageSubjects {
+			if c := m.cell(outageCell(e.name, subject)); len(c.Rounds) > 0 {
+				rows = append(rows, append([]string{e.name, brokerNames[subject], strconv.Itoa(len(c.Rounds))}, outageColumns(c, subject)...))
+			}
+		}
+	}
+	text := "The longest waits in seconds, as medians of the rounds, for " + strings.Join(libraries, " / ") + ".\n" +
+		"A wait with \">\" lasted until the repair. Lost records are the sums of all rounds, for `acks=1` / `acks=all`.\n\n" +
+		table("llrrrrrrrr", append([]string{"Event", "Broker", "Rounds"}, outageHeader...), rows) + "\n"
+	for _, subject := range outageSubjects {
+		if c := m.cell(outageCell(idleCluster, subject)); len(c.Rounds) > 0 {
+			text += fmt.Sprintf("- The busiest of three idle brokers of %s takes %.2f %% of a core.\n", brokerNames[subject], c.median(subject, idleShare))
+		}
+	}
+	return text + outageMachines(m)
+}
+
+// outageMachines names the builds and machines behind the cells, and the cells that other work may have disturbed.
+func outageMachines(m Measured) string {
+	var lines, loaded []string
+	for _, c := range m.Cells {
+		run := cmp.Or(c.Run, &m.Run)
+		line := fmt.Sprintf("- Measured at commit %s, on %d cores of %s with %d GB.\n", run.Gracchus, run.Cores, run.CPU, run.MemoryGB)
+		if !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+		if run.Load > busy {
+			loaded = append(loaded, "`"+c.Name+"`")
+		}
+	}
+	if len(loaded) > 0 {
+		lines = append(lines, fmt.Sprintf("- The load average was above %d when the runs of these cases began: %s.\n", busy, strings.Join(loaded, ", ")))
+	}
+	return strings.Join(lines, "")
+}
+
+// outageLine shows a cell without a table.
+func outageLine(c Cell, subject string) string {
+	line := c.Name
+	for i, column := range outageColumns(c, subject) {
+		line += fmt.Sprintf("; %s %s", strings.ToLower(outageHeader[i]), column)
+	}
+	return line
+}
+
+// outageColumns returns the columns of outageHeader.
+func outageColumns(c Cell, subject string) []string {
+	columns := []string{medianWait(c, subject, waitValue(probeAll, opProduce))}
+	for _, operation := range operations {
+		var waits []string
+		for _, client := range libraries {
+			waits = append(waits, medianWait(c, subject, waitValue(client, operation)))
+		}
+		columns = append(columns, strings.Join(waits, " / "))
+	}
+	var one, all float64
+	for _, round := range c.Rounds {
+		one += round[subject][lostOne]
+		all += round[subject][lostAll]
+	}
+	return append(columns, fmt.Sprintf("%.0f / %.0f", one, all))
+}
+
+// medianWait shows the wait of the middle round, or the longer of two. A wait until the repair is longer than any other.
+func medianWait(c Cell, subject, wait string) string {
+	if len(c.column(subject, wait)) == 0 {
+		return missing
+	}
+	rounds := slices.SortedFunc(slices.Values(c.Rounds), func(a, b Round) int {
+		return cmp.Or(cmp.Compare(a[subject][unrepaired(wait)], b[subject][unrepaired(wait)]), cmp.Compare(a[subject][wait], b[subject][wait]))
+	})
+	switch middle := rounds[len(rounds)/2][subject]; {
+	case middle[unrepaired(wait)] > 0:
+		return fmt.Sprintf(">%d", int(middle[wait]))
+	case middle[wait] >= 10:
+		return fmt.Sprintf("%.0f", middle[wait])
+	case middle[wait] >= 1:
+		return fmt.Sprintf("%.1f", middle[wait])
+	default:
+		return fmt.Sprintf("%.2f", middle[wait])
+	}
+}
