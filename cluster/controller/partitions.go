@@ -47,6 +47,7 @@ type elector struct {
 	// rebalanceTimer triggers the next check for leaders that should move back to preferred
 	// replicas. It is nil if auto.leader.rebalance.enable is false.
 	rebalanceTimer *time.Timer
+	rebalanceAt    time.Time
 	imbalanced     []*partition // their preferred replicas are to become leaders
 }
 

@@ -3,16 +3,56 @@ package controller
 import (
 	"slices"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // firstRebalance is the time from the start of a term to its first rebalance, as with
 // Kafka's controller.
 const firstRebalance = 5 * time.Second
 
+// returnDelay is the time from a broker's return to an ISR to the rebalance for it. The broker opens for clients
+// meanwhile, and more of its replicas catch up.
+const returnDelay = 3 * time.Second
+
 // rebalanceAfter schedules the next rebalance, if auto.leader.rebalance.enable is set.
 func (e *elector) rebalanceAfter(wait time.Duration) {
 	if e.cfg.Settings.Broker().Leaders.AutoRebalance {
+		if e.rebalanceTimer != nil {
+			e.rebalanceTimer.Stop()
+		}
+		e.rebalanceAt = time.Now().Add(wait)
 		e.rebalanceTimer = time.AfterFunc(wait, func() { e.inbox.put(func(e *events) { e.rebalance = true }) })
+	}
+}
+
+// rebalanceSoon brings the next rebalance forward, because a preferred replica may be able to lead again. An
+// operator who has set the interval gets rebalances only at that interval.
+func (e *elector) rebalanceSoon() {
+	e.st.preferredInSync = false
+	if !e.cfg.Settings.Broker().Leaders.ImbalanceCheckGiven && time.Until(e.rebalanceAt) > firstRebalance {
+		e.rebalanceAfter(returnDelay)
+	}
+}
+
+// rejoinsPreferred reports whether the next state brings the preferred replica back into the ISR.
+func (p *partition) rejoinsPreferred(next zkmeta.PartitionState) bool {
+	id := p.preferred()
+	return p.stored && p.move == nil && next.Leader != id && slices.Contains(next.ISR, id) && !slices.Contains(p.state.ISR, id)
+}
+
+// noteReturning marks the brokers that get some of their leaderships back while other replicas still catch up.
+// They get those leaderships later, even if these are within the percentage.
+func (s *state) noteReturning(moving []*partition) {
+	for _, p := range moving {
+		s.brokers[p.preferred()].returning = true
+	}
+	behind := map[int32]bool{}
+	for _, p := range s.selectPartitions(func(p *partition) bool { return p.inUse() && !slices.Contains(p.state.ISR, p.preferred()) }) {
+		behind[p.preferred()] = true
+	}
+	for id, b := range s.brokers {
+		b.returning = b.returning && behind[id]
 	}
 }
 
@@ -22,6 +62,9 @@ func (e *elector) rebalance() error {
 	leaders := e.cfg.Settings.Broker().Leaders
 	e.rebalanceAfter(leaders.ImbalanceCheck)
 	e.imbalanced = e.st.imbalanced(leaders.ImbalancePercentage)
+	if !leaders.ImbalanceCheckGiven {
+		e.st.noteReturning(e.imbalanced)
+	}
 	if len(e.imbalanced) > 0 {
 		e.logger.Info("moving leaderships back to preferred replicas", "partitions", len(e.imbalanced))
 	}
@@ -41,7 +84,7 @@ func (e *elector) continueRebalance() error {
 
 // imbalanced returns the partitions, in order, whose preferred replica could lead but does
 // not. It includes only partitions of brokers over the limit: other brokers lead more than
-// percentage percent of the partitions that prefer this broker.
+// percentage percent of the partitions that prefer this broker. A returning broker counts as over the limit.
 func (s *state) imbalanced(percentage int32) []*partition {
 	type leaderCount struct{ all, elsewhere int }
 	counts := map[int32]*leaderCount{} // by preferred leader
@@ -65,7 +108,8 @@ func (s *state) imbalanced(percentage int32) []*partition {
 	for _, p := range elsewhere {
 		count := counts[p.preferred()]
 		tooMany := int64(count.elsewhere)*100 > int64(count.all)*int64(percentage)
-		if tooMany && s.online(p.preferred(), p.TopicPartition) && slices.Contains(p.state.ISR, p.preferred()) {
+		canLead := s.online(p.preferred(), p.TopicPartition) && slices.Contains(p.state.ISR, p.preferred())
+		if canLead && (tooMany || s.brokers[p.preferred()].returning) {
 			moving = append(moving, p)
 		}
 	}

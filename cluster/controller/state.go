@@ -117,6 +117,8 @@ type broker struct {
 	// hasResponded is set when the broker has responded in this term. Without a response it
 	// may be down, although its session is still alive.
 	hasResponded bool
+	// returning is set while the broker gets its preferred leaderships back, see noteReturning.
+	returning bool
 	// offline holds the replicas whose log directory has failed.
 	offline map[protocol.TopicPartition]bool
 	outbox  *outbox // nil if the broker does not have the controller's listener
@@ -141,6 +143,8 @@ type state struct {
 	undeleted map[replicaID]bool
 	// evicted holds the brokers that have lost their registration, but not their session.
 	evicted map[int32]session.ID
+	// preferredInSync is set from the return of a preferred replica to its ISR until a rebalance is scheduled.
+	preferredInSync bool
 }
 
 func newState() *state {
@@ -226,6 +230,7 @@ func (s *state) addPartitions(name string, a zkmeta.TopicAssignment) []*partitio
 // setState records a partition's state in ZooKeeper and updates the status.
 func (s *state) setState(p *partition, ps zkmeta.PartitionState, zkVersion int32) {
 	first := !p.stored
+	s.preferredInSync = s.preferredInSync || p.rejoinsPreferred(ps)
 	p.state = ps
 	p.zkVersion = zkVersion
 	p.stored = true

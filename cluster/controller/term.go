@@ -146,6 +146,9 @@ func (t *term) handle(e events) error {
 			}
 		}
 	}
+	if e.brokers || t.st.preferredInSync { // a broker can register again without having left its ISRs
+		t.elector.rebalanceSoon()
+	}
 	t.tasks.schedule()
 	return t.mover.writeOldRequests()
 }
