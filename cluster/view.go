@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -44,6 +45,17 @@ func (v *View) Wait(ctx context.Context, done func(*Snapshot) bool) (*Snapshot, 
 			return v.Snapshot(), err
 		}
 	}
+}
+
+// Sleep is the pause before a request to a leader is repeated. It ends early when the view has a newer snapshot,
+// which may name another leader. It returns ctx's error.
+func (s *Snapshot) Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-s.replaced:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
 }
 
 // Apply merges an update and returns the partitions that it removed. The caller has checked

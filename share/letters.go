@@ -88,7 +88,7 @@ func (w *letterWriter) run(ctx context.Context) {
 		if err == nil && (!again || len(w.refused) < refused) {
 			continue
 		}
-		async.Sleep(ctx, pause)
+		w.cfg.View.Snapshot().Sleep(ctx, pause)
 		pause = min(2*pause, maxLetterPause)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// markerRetry is how long a marker that could not be written waits for the next attempt.
+// markerRetry is how long a marker that could not be written waits for the next attempt, unless the view changes.
 const markerRetry = 100 * time.Millisecond
 
 // markerSender writes the markers that end transactions (phase two). It sends them to the leaders
@@ -135,7 +135,7 @@ func (m *markerSender) retry(t *pendingCompleteTxn, tp protocol.TopicPartition) 
 
 func (m *markerSender) retryLoop(ctx context.Context) {
 	for more := true; more; {
-		more = async.Sleep(ctx, markerRetry) == nil && m.retryAll(ctx)
+		more = m.view.Snapshot().Sleep(ctx, markerRetry) == nil && m.retryAll(ctx)
 	}
 }
 

@@ -47,13 +47,44 @@ const maxVerified = 1000
 // not known: kerr.TransactionAbortable, those of Coordinator.Verify, and kerr.NetworkException
 // if the coordinator does not respond.
 func (v *Verifier) Verify(ctx context.Context, id string, producerID int64, epoch int16, partitions []Verified) {
+	moveDeadline := time.Now().Add(maxMoveWait)
 	for chunk := range slices.Chunk(partitions, maxVerified) {
-		if err := v.verify(ctx, id, producerID, epoch, chunk); err != nil {
-			for i := range chunk {
-				chunk[i].Err = err
-			}
-		}
+		v.followCoordinator(ctx, moveDeadline, chunk, func() error { return v.verify(ctx, id, producerID, epoch, chunk) })
 	}
+}
+
+const (
+	// maxMoveWait is how long a request waits for a coordinator that moves. After an error, a producer may pause
+	// for much longer than the move takes.
+	maxMoveWait = 2 * time.Second
+	moveRetry   = 20 * time.Millisecond
+)
+
+// followCoordinator repeats an attempt until the deadline while the coordinator moves or loads. The error of the
+// last attempt becomes that of all partitions.
+func (v *Verifier) followCoordinator(ctx context.Context, deadline time.Time, partitions []Verified, attempt func() error) {
+	for {
+		view := v.client.View.Snapshot()
+		if err := attempt(); err != nil {
+			setErrors(partitions, err)
+		}
+		_, exists := view.Topic(protocol.TransactionStateTopic)
+		if !exists || !isMoving(partitions[0].Err) || !time.Now().Before(deadline) || view.Sleep(ctx, moveRetry) != nil {
+			return
+		}
+		setErrors(partitions, nil)
+	}
+}
+
+func setErrors(partitions []Verified, err error) {
+	for i := range partitions {
+		partitions[i].Err = err
+	}
+}
+
+func isMoving(err error) bool {
+	return errors.Is(err, kerr.NotCoordinator) || errors.Is(err, kerr.CoordinatorLoadInProgress) ||
+		errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.NetworkException)
 }
 
 func (v *Verifier) verify(ctx context.Context, id string, producerID int64, epoch int16, partitions []Verified) error {
@@ -76,14 +107,11 @@ func (v *Verifier) verify(ctx context.Context, id string, producerID int64, epoc
 // and kerr.NetworkException if it does not respond.
 func (v *Verifier) Add(ctx context.Context, id string, producerID int64, epoch int16, partitions []Verified) {
 	deadline := time.Now().Add(v.retry.Max)
+	moveDeadline := time.Now().Add(maxMoveWait)
 	for chunk := range slices.Chunk(partitions, maxVerified) {
 		for {
 			next := time.Now().Add(v.retry.Backoff)
-			if err := v.add(ctx, id, producerID, epoch, chunk); err != nil {
-				for i := range chunk {
-					chunk[i].Err = err
-				}
-			}
+			v.followCoordinator(ctx, moveDeadline, chunk, func() error { return v.add(ctx, id, producerID, epoch, chunk) })
 			if !errors.Is(chunk[0].Err, errConcurrent) || !time.Now().Before(deadline) || next.After(deadline) || async.Sleep(ctx, time.Until(next)) != nil {
 				break
 			}

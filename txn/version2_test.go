@@ -231,3 +231,23 @@ func TestAddWithoutResponse(t *testing.T) {
 		is(t, "no id", <-add(t.Context(), ""), kerr.InvalidRequest)
 	})
 }
+
+func TestAddWaitsForMovingCoordinator(t *testing.T) {
+	for _, moving := range []*kerr.Error{kerr.NotCoordinator, kerr.CoordinatorLoadInProgress} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			o, add := newRemoteVerifier(t, func(id string) int16 {
+				if id == "stuck" || time.Since(began) < time.Second {
+					return moving.Code
+				}
+				return 0
+			})
+			close(o.release)
+			is(t, "a coordinator that arrives", <-add(t.Context(), "a"), nil)
+			is(t, "one that does not", <-add(t.Context(), "stuck"), moving)
+			if took, want := time.Since(began), time.Second+maxMoveWait; took != want {
+				t.Errorf("both took %v, want %v", took, want)
+			}
+		})
+	}
+}
