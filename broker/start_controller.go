@@ -35,7 +35,7 @@ func (p *parts) handOverLeaderships(ctx context.Context) error {
 	}
 	s := shutdown.Controlled{
 		BrokerID: p.id, Epoch: p.registration.Epoch, Settings: p.cfg.Shutdown,
-		View: p.view, Send: p.peers.SendToController, Leads: p.replicas.LeadsForOthers, Logger: p.logger,
+		View: p.view, Send: p.peers.SendToController, Leads: p.replicas.LeadsForOthers, Prepare: p.replicas.PrepareStop, Logger: p.logger,
 	}
 	return s.Run(ctx)
 }

@@ -95,9 +95,9 @@ func BenchmarkJoin(b *testing.B) {
 	}
 }
 
-// BenchmarkLoad loads offsets of a thousand groups, all of which are live.
+// BenchmarkLoad loads a million offsets of ten thousand groups, all of which are live.
 func BenchmarkLoad(b *testing.B) {
-	const groups, perGroup = 1000, 100
+	const groups, perGroup = 10_000, 100
 	var batches []record.Batch
 	for g := range groups {
 		builder := record.NewBuilder().SetBaseOffset(int64(g * perGroup))

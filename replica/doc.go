@@ -35,6 +35,11 @@
 //
 // A follower of a tiered partition copies only what the leader has on its disk (remote_start.go).
 //
+// # How a leadership moves
+//
+// If the old leader works, its successor first copies all that was acknowledged with acks=1 (handover.go).
+// Consumers whose leader epoch is a little behind or ahead get no error (consumer_epochs.go).
+//
 // # Parts
 //
 // [Replicas] and [Partition] list their parts. A job that has state of its own is a part, and gets only

@@ -49,6 +49,8 @@ func (f *fetcher) applyOne(ctx context.Context, c *fetchedPartition, q *kmsg.Fet
 		f.outOfRange = append(f.outOfRange, c)
 	case kerr.OffsetMovedToTieredStorage:
 		f.beginRemoteStart(ctx, c)
+	case kerr.UnknownLeaderEpoch:
+		f.delayForRole(c)
 	default:
 		// The broker is not the leader yet or not any more, or one side does not know the topic
 		// yet. A request of the controller will change that.

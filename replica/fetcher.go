@@ -32,6 +32,9 @@ type fetcher struct {
 	changing sync.Mutex
 	changes  map[*Partition]*role // new roles; nil: stop fetching the partition
 	changed  chan struct{}        // holds at most one signal
+	cancel   context.CancelFunc   // interrupts run; nil before it has started
+
+	assigned int // number of partitions; guarded by fetchers.mu
 
 	// For metrics; any goroutine may read them.
 	copied   atomic.Int64 // number of partitions
@@ -71,8 +74,8 @@ func newFetcher(leader int32, number int, fs *fetchers) *fetcher {
 	}
 }
 
-// change gives a partition another role; nil stops fetching it from this leader. It does not
-// interrupt a request that is waiting at the leader.
+// change gives a partition another role; nil stops fetching it from this leader. It ends the pause after a
+// failure. The leader ends a request that waits there (see Replicas.ExpectsFollower).
 func (f *fetcher) change(p *Partition, r *role) {
 	f.changing.Lock()
 	f.changes[p] = r
@@ -80,7 +83,29 @@ func (f *fetcher) change(p *Partition, r *role) {
 	async.Signal(f.changed)
 }
 
+// interrupt gives up the connection. A leader that has lost its power would keep the fetcher waiting for
+// replica.socket.timeout.ms, even if it is back and leads before that.
+func (f *fetcher) interrupt() {
+	f.changing.Lock()
+	defer f.changing.Unlock()
+	if f.cancel != nil {
+		f.cancel()
+	}
+}
+
 func (f *fetcher) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		untilInterrupt, cancel := context.WithCancel(ctx)
+		f.changing.Lock()
+		f.cancel = cancel
+		f.changing.Unlock()
+		f.fetchUntilDone(untilInterrupt)
+		f.failures = 0
+		f.restartSession()
+	}
+}
+
+func (f *fetcher) fetchUntilDone(ctx context.Context) {
 	defer f.conn.close()
 	for ctx.Err() == nil {
 		f.applyRoleChanges()
@@ -101,7 +126,12 @@ func (f *fetcher) run(ctx context.Context) {
 			f.logger.Debug("a fetch has failed", "err", err, "times", f.failures)
 			f.conn.close()
 			f.restartSession()
-			async.Sleep(ctx, f.backoff(f.failures))
+			select {
+			case <-time.After(f.backoff(f.failures)):
+			case <-f.changed:
+				f.failures = 0
+			case <-ctx.Done():
+			}
 			continue
 		}
 		f.failures = 0
@@ -211,8 +241,26 @@ func (f *fetcher) delay(c *fetchedPartition) {
 	f.delayed[c] = time.Now().Add(f.backoff(c.failures))
 }
 
-// firstBackoff is the pause after the first of several failures. Most failures end when the
-// leader gets the controller's request, too.
+// roleBackoff is what each attempt adds to the pause of a partition whose leader lacks its role. The controller's
+// request is usually under way, and writes will wait for this follower.
+const roleBackoff = 10 * time.Millisecond
+
+// delayForRole is delay for such a partition.
+func (f *fetcher) delayForRole(c *fetchedPartition) {
+	f.delay(c)
+	f.delayed[c] = time.Now().Add(min(time.Duration(c.failures)*roleBackoff, f.settings.FetchBackoff))
+}
+
+// limitForRetries lets the leader respond when the next failed partition is due.
+func (f *fetcher) limitForRetries(req *kmsg.FetchRequest, now time.Time) {
+	for c, at := range f.delayed {
+		if c.failures > 0 {
+			req.MaxWaitMillis = int32(min(int64(req.MaxWaitMillis), max(at.Sub(now).Milliseconds(), 0)+1))
+		}
+	}
+}
+
+// firstBackoff is the pause after the first of several failures.
 const firstBackoff = 50 * time.Millisecond
 
 // backoff grows up to replica.fetch.backoff.ms. Kafka waits that long after the first failure.
@@ -282,6 +330,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	req := f.session.request(f.broker, f.epoch, &f.settings)
 	begun := time.Now()
 	f.limitForCatchUp(req, begun)
+	f.limitForRetries(req, begun)
 	f.response.Version = req.Version
 	if err := f.conn.roundTrip(ctx, req, &f.response, f.settings.FetchWait); err != nil {
 		return err

@@ -77,7 +77,7 @@ func (fs *fetchers) assign(p *Partition, r *role) {
 	if !r.following() {
 		if before != nil {
 			delete(fs.of, p)
-			before.change(p, nil)
+			before.unassign(p)
 		}
 		return
 	}
@@ -97,8 +97,33 @@ func (fs *fetchers) assign(p *Partition, r *role) {
 		}
 	}
 	if before != nil && before != f {
-		before.change(p, nil)
+		before.unassign(p)
+	}
+	if before != f {
+		f.assigned++
 	}
 	fs.of[p] = f
 	f.change(p, r)
+}
+
+// unassign takes a partition from a fetcher. The caller holds fetchers.mu.
+func (f *fetcher) unassign(p *Partition) {
+	f.change(p, nil)
+	if f.assigned--; f.assigned == 0 {
+		f.interrupt()
+	}
+}
+
+// leaderGone interrupts the fetches from a broker that has left the cluster.
+func (fs *fetchers) leaderGone(leader int32) {
+	if fs == nil {
+		return
+	}
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	for key, f := range fs.all {
+		if key.leader == leader {
+			f.interrupt()
+		}
+	}
 }

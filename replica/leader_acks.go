@@ -11,9 +11,10 @@ import (
 // A produce raises end and then reads waitBelow. A hand-over raises waitBelow and then reads end. So the produce
 // waits, or the hand-over sees its records.
 type leaderAcks struct {
-	end       atomic.Int64 // the end of the records that this leader has acknowledged at once
-	waitBelow atomic.Int32 // produces of lower leader epochs wait for the followers
-	waiters   waiters      // the produces that wait
+	end           atomic.Int64 // the end of the records that may have been acknowledged at once
+	waitBelow     atomic.Int32 // produces of lower leader epochs wait for the followers
+	releasedBelow atomic.Int32 // the successors of lower leader epochs have the records below end
+	waiters       waiters      // the produces that wait
 }
 
 // AcknowledgeNow reports whether a produce with acks=1 may get its response at once. If not, the leadership is

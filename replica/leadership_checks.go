@@ -108,6 +108,11 @@ func (q *leadershipChecks) send(ctx context.Context, to peer.Target, list []lead
 // UNKNOWN_LEADER_EPOCH. A broker that has forgotten, in a restart, that it led a later epoch
 // cannot give this response.
 func leadershipCheckRequest(self int32, epochs map[protocol.TopicPartition]int32) *kmsg.OffsetForLeaderEpochRequest {
+	return epochRequest(self, epochs, func(epoch int32) (current, wanted int32) { return epoch + 1, epoch })
+}
+
+// epochRequest returns an OffsetForLeaderEpoch request. fields derives its two epochs from that of a partition.
+func epochRequest(self int32, epochs map[protocol.TopicPartition]int32, fields func(epoch int32) (current, wanted int32)) *kmsg.OffsetForLeaderEpochRequest {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = self
 	topics := map[string]int{}
@@ -117,8 +122,7 @@ func leadershipCheckRequest(self int32, epochs map[protocol.TopicPartition]int32
 		})
 		p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 		p.Partition = tp.Partition
-		p.CurrentLeaderEpoch = epoch + 1
-		p.LeaderEpoch = epoch
+		p.CurrentLeaderEpoch, p.LeaderEpoch = fields(epoch)
 		t.Partitions = append(t.Partitions, p)
 	}
 	return req

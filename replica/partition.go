@@ -45,6 +45,7 @@ type shared struct {
 	internalTopics   []string
 	view             *cluster.View
 	syncer           *syncer
+	expected         expectedFollowers
 	isrProposals     *isrProposals
 	throttles        Throttles
 	guards           guards
@@ -123,6 +124,9 @@ func (p *Partition) setRole(change func(current *role) (*role, error)) (next *ro
 		if next.leading {
 			next.resignedEpoch = &p.role.resignedEpoch
 		}
+		if next.leading && !p.role.Load().leads() {
+			p.Committer.acks.end.Store(next.epochStart) // the last leader may have acknowledged all of these
+		}
 		p.role.swapMu.Lock()
 		p.role.Store(next)
 		p.Committer.advanceLocked(next) // the ISR may have shrunk to this broker
@@ -134,10 +138,10 @@ func (p *Partition) setRole(change func(current *role) (*role, error)) (next *ro
 	}
 	if lost := next.checkRequest(p.tp, true, NoEpoch); lost != nil {
 		p.Committer.failWaiters(lost)
-		p.Committer.acks.end.Store(0)
 	} else {
 		p.Committer.completeWaiters(next)
 		p.Committer.completeCopied()
+		p.shared.expected.add(&p.role, next)
 		if next.localEnd() < next.log.EndOffset() {
 			p.shared.syncer.request(&p.Committer) // otherwise the high watermark would wait for the next append
 		}

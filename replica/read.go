@@ -91,7 +91,11 @@ var noReadResult = ReadResult{
 func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	r := p.role.Load()
 	fromFollower := req.ReplicaID >= 0
-	if err := r.checkRequest(p.tp, fromFollower || !req.FollowerAllowed, req.CurrentLeaderEpoch); err != nil {
+	check := (*role).checkConsumer
+	if fromFollower {
+		check = (*role).checkRequest
+	}
+	if err := check(r, p.tp, fromFollower || !req.FollowerAllowed, req.CurrentLeaderEpoch); err != nil {
 		return noReadResult, err
 	}
 	if r.log.Tier.EndUnknown() {

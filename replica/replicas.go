@@ -110,8 +110,9 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 	r.mover = &mover{logger: cfg.Logger, rate: cfg.MoveRate, table: r.table, shared: s, fetchers: r.fetchers, queues: map[string][]*storage.Move{}}
 	r.Roles = Roles{
 		shared: s, store: store, table: r.table, events: &r.events, fetchers: r.fetchers, elections: r.elections, mover: r.mover,
-		logs:   logOpener{store: store, readConfig: cfg.TopicConfig, refreshConfig: cfg.RefreshTopicConfig},
-		resend: cfg.ResendRoles, beforeTopicDeletion: cfg.BeforeTopicDeletion, logger: cfg.Logger, received: make(chan struct{}),
+		handOvers: handOvers{shared: s, table: r.table, peers: cfg.Peers},
+		logs:      logOpener{store: store, readConfig: cfg.TopicConfig, refreshConfig: cfg.RefreshTopicConfig},
+		resend:    cfg.ResendRoles, beforeTopicDeletion: cfg.BeforeTopicDeletion, logger: cfg.Logger, received: make(chan struct{}),
 	}
 	store.Monitor.OnDirFailure(r.Roles.dirFailed)
 	store.Monitor.OnStall(r.Roles.stallChanged)
@@ -158,12 +159,19 @@ func (r *Replicas) checkISRs(ctx context.Context) {
 // join the ISR holds back the high watermark only as long as it is alive. Without this check
 // nothing might move the high watermark again: the remaining followers do not fetch again what
 // they already have. Kafka's followers fetch each partition again and again.
+//
+// It also interrupts the fetches from brokers that are gone.
 func (r *Replicas) watchBrokers(ctx context.Context) {
 	known := r.shared.view.Snapshot().Brokers()
 	for {
 		s, err := r.shared.view.Wait(ctx, func(s *cluster.Snapshot) bool { return !sameBrokers(s.Brokers(), known) })
 		if err != nil {
 			return
+		}
+		for _, b := range known {
+			if _, alive := s.Broker(b.ID); !alive {
+				r.fetchers.leaderGone(b.ID)
+			}
 		}
 		known = s.Brokers()
 		for p := range r.table.all() {

@@ -81,6 +81,7 @@ type role struct {
 	// leadingSince is the first epoch of this broker's uninterrupted leadership. Everything
 	// that it has appended since then is still in the log. leadingSince ≤ leaderEpoch.
 	leadingSince int32
+	tenure       tenure // for consumers; a follower keeps its last one
 	// epochStart is where the log ended when this broker became leader; 0 on a follower.
 	// epochStart ≤ log end offset. The high watermark is below it until the ISR has fetched.
 	epochStart int64
@@ -171,6 +172,10 @@ func (r *role) lead(current *role, c *RoleChange, logger *slog.Logger) (*role, e
 	r.leadingSince = r.leaderEpoch
 	if current.leads() {
 		r.leadingSince = current.leadingSince
+	}
+	r.tenure = tenure{first: r.leaderEpoch, end: r.leaderEpoch + 1}
+	if current.leads() && !c.Recovering { // before an unclean election, another broker may have led unnoticed
+		r.tenure.first = current.tenure.first
 	}
 	// Store the epoch before any data is written in it: a follower may ask where an older epoch
 	// ended.

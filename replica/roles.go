@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -42,6 +43,7 @@ type Roles struct {
 	fetchers  *fetchers  // may be nil
 	elections *elections // may be nil
 	mover     *mover
+	handOvers handOvers
 	logs      logOpener
 	resend    func() // Config.ResendRoles
 	logger    *slog.Logger
@@ -74,6 +76,10 @@ type Roles struct {
 //
 // When it returns, subscribers have been called, or another goroutine is about to call them.
 func (r *Roles) Apply(ctx context.Context, controllerEpoch int32, changes []RoleChange) (errs []error, err error) {
+	if err := r.ObserveController(controllerEpoch); err != nil {
+		return nil, err
+	}
+	r.handOvers.beforeRoles(ctx, changes)
 	configs := r.logs.configsOfNew(ctx, changes) // reads ZooKeeper, so take no lock yet
 	defer r.logs.refreshConfigs(configs)
 	defer r.events.deliver()
@@ -218,6 +224,9 @@ func (r *Roles) nextRole(c *RoleChange, current *role, configs map[string]topicC
 		replicas:       slices.Clone(c.Replicas),
 		reassigned:     c.Reassigned,
 		adding:         slices.Contains(c.Adding, r.shared.broker) && !slices.Contains(c.ISR, r.shared.broker),
+	}
+	if next.tenure = current.tenure; current.leading {
+		next.tenure.ended = time.Now() // unless it leads again
 	}
 	if c.Leader != r.shared.broker {
 		return next.follow(current, r.shared.alive(c.Leader)), nil

@@ -38,6 +38,7 @@ func (r *Roles) StopReplicas(ctx context.Context, controllerEpoch int32, changes
 	if err := r.ObserveController(controllerEpoch); err != nil {
 		return nil, err
 	}
+	r.handOvers.beforeDeletions(ctx, changes)
 	announced := r.announceDeletions(ctx, changes) // writes to ZooKeeper, so take no lock yet
 	defer r.events.deliver()
 	r.mu.Lock()

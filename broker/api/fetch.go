@@ -65,6 +65,9 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 		}
 	}
 	req.NoWait = noWait
+	if !noWait && !req.Reader.IsFollower() {
+		h.awaitRoles(ctx, r, req)
+	}
 	limitFetch(r.Quota(), req)
 	var wakeups *replica.Wakeups // fetches of consumers that wait for what this one commits
 	if req.Reader.IsFollower() {
@@ -95,6 +98,22 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 	later := r.Delay(func() { delayed.End(ctx.Err() != nil) })
 	delayed.Start(func(resp fetch.Response) { encoder.send(later, resp) }, later.Protect)
 	return nil
+}
+
+// awaitRoles waits for the leader epochs that a consumer names. That time is part of the request's MaxWait.
+func (h *fetchRecords) awaitRoles(ctx context.Context, r *server.Request, req *fetch.Request) {
+	limit := min(req.MaxWait, maxRoleWait)
+	wait := roleWait{r, acl.Read, limit}
+	for i := range req.Partitions {
+		q := &req.Partitions[i]
+		if q.CurrentLeaderEpoch <= 0 {
+			continue
+		}
+		if p, err := h.replicas.Partition(protocol.TopicPartition{Topic: q.Topic, Partition: q.Partition}); err == nil {
+			wait.await(ctx, p, q.CurrentLeaderEpoch)
+		}
+	}
+	req.MaxWait -= limit - wait.left
 }
 
 // confirmEnds replaces the errors of reads past the end of a log if the partition may have a newer leader.
@@ -294,6 +313,9 @@ func (h *fetchEncoder) result(p *fetch.Result, hints *hints) fetchResult {
 func (h *fetchRecords) code(version int16, err error) int16 {
 	if version < 6 && (errors.Is(err, kerr.KafkaStorageError) || errors.Is(err, replica.ErrNotLoaded)) {
 		return kerr.NotLeaderForPartition.Code
+	}
+	if version >= 16 && errors.Is(err, replica.ErrLeaderMoved) {
+		return kerr.NotLeaderForPartition.Code // franz-go follows the hint only with this error
 	}
 	return h.codes.of(err)
 }

@@ -15,13 +15,16 @@ import (
 
 // offsetForLeaderEpoch returns the end offsets of leader epochs (KIP-101). Consumers and followers
 // use them to find out whether their log was truncated. Brokers also use this API to ask any
-// replica for the end of its log, see package logend.
+// replica for the end of its log, see package logend, and to take over a leadership, see replica.HandOverEpoch.
 func (h *replicaHandlers) offsetForLeaderEpoch(ctx context.Context, r *server.Request, req *kmsg.OffsetForLeaderEpochRequest, resp *kmsg.OffsetForLeaderEpochResponse) error {
 	var described server.Verdict
-	if !r.FilterCluster(acl.ClusterAction) { // consumers need this right for each topic, brokers the other one
+	clusterAction := r.FilterCluster(acl.ClusterAction)
+	if !clusterAction { // consumers need this right for each topic, brokers the other one
 		described = authorizeAll(r, acl.Describe, acl.Topic, req.Topics, func(t *kmsg.OffsetForLeaderEpochRequestTopic) string { return t.Topic })
 	}
 	ends := logEnds{replicas: h.replicas}
+	fromConsumer := req.ReplicaID == consumerID || r.Header.Version < 3 // brokers use versions with a replica id
+	wait := roleWait{r, acl.Describe, maxRoleWait}
 	for i, t := range req.Topics {
 		out := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
 		for _, q := range t.Partitions {
@@ -38,7 +41,13 @@ func (h *replicaHandlers) offsetForLeaderEpoch(ctx context.Context, r *server.Re
 				err = kerr.TopicAuthorizationFailed
 			} else if r.Header.Version >= 3 && req.ReplicaID == logend.AnyReplica && q.LeaderEpoch == logend.LastEpoch {
 				found, err = h.replicas.LogEnd(tp)
+			} else if req.ReplicaID >= 0 && q.LeaderEpoch == replica.HandOverEpoch && clusterAction && r.ServesBrokers() {
+				err = h.handOver(tp, current, req.ReplicaID)
 			} else {
+				if part, err := h.replicas.ByName(tp); err == nil && fromConsumer {
+					wait.await(ctx, part, current)
+					current = part.ConsumerEpoch(current)
+				}
 				found.Epoch, found.Offset, err = h.endOfEpoch(tp, current, q.LeaderEpoch)
 				if err == nil && found.Offset < 0 && q.LeaderEpoch >= 0 && req.ReplicaID == consumerID {
 					err = ends.confirm(ctx, tp) // a newer leader may have this epoch
@@ -61,4 +70,12 @@ func (h *replicaHandlers) endOfEpoch(tp protocol.TopicPartition, current, wanted
 		return -1, -1, err
 	}
 	return p.EndOffsetForEpoch(current, wanted, false)
+}
+
+func (h *replicaHandlers) handOver(tp protocol.TopicPartition, epoch, successor int32) error {
+	p, err := h.replicas.Partition(tp)
+	if err != nil {
+		return err
+	}
+	return p.HandOver(epoch, successor)
 }

@@ -142,16 +142,21 @@ func appendNodeEndpoints(b []byte, nodes []nodeEndpoint) []byte {
 	if len(nodes) == 0 {
 		return append(b, 0)
 	}
-	var field []byte
-	field = wire.AppendUvarint(field, len(nodes)+1)
-	for _, n := range nodes {
-		field = wire.AppendInt32(field, n.id)
-		field = wire.AppendString(field, n.host, true)
-		field = wire.AppendInt32(field, n.port)
-		field = wire.AppendNullableString(field, n.rack, true)
-		field = append(field, 0)
-	}
+	field := appendNodes(nil, nodes)
 	b = append(b, 1, 0)
 	b = wire.AppendUvarint(b, len(field))
 	return append(b, field...)
+}
+
+// appendNodes appends the array of a field NodeEndpoints.
+func appendNodes(b []byte, nodes []nodeEndpoint) []byte {
+	b = wire.AppendUvarint(b, len(nodes)+1)
+	for _, n := range nodes {
+		b = wire.AppendInt32(b, n.id)
+		b = wire.AppendString(b, n.host, true)
+		b = wire.AppendInt32(b, n.port)
+		b = wire.AppendNullableString(b, n.rack, true)
+		b = append(b, 0)
+	}
+	return b
 }

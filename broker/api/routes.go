@@ -126,7 +126,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	versions := &apiVersions{features: d.Features}
 	produceHandler := &produce{view: d.View, replicas: d.Replicas, guard: guard, codes: codes, unconfirmed: d.Unconfirmed}
 	fetchHandler := &fetchRecords{view: d.View, settings: d.Settings, replicas: d.Replicas, sessions: sessions, conversion: newConversionSlots(), codes: codes}
-	shareHandler := &shareRecords{shares: d.Shares, view: d.View, settings: d.Settings, codes: codes}
+	shareHandler := &shareRecords{broker: d.BrokerID, shares: d.Shares, replicas: d.Replicas, view: d.View, settings: d.Settings, codes: codes}
 	findHandler := &findCoordinator{view: d.View, coordinators: d.Coordinators, creator: creator, log: d.Logger}
 	metadata := &metadata{clusterID: d.ClusterID, view: d.View, settings: d.Settings, creator: creator, maxPartitions: maxPagePartitions(d.Settings), codes: codes}
 	replicas := &replicaHandlers{replicas: d.Replicas, store: d.Store, codes: codes}

@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/share"
@@ -24,6 +25,8 @@ const maxShareMemberID = 36
 // of ShareFetch an exact limit of records. Package share has the sessions and the records' states.
 type shareRecords struct {
 	shares   *share.Manager // nil: the requests are refused
+	broker   int32
+	replicas *replica.Replicas
 	view     *cluster.View
 	settings *config.Settings
 	codes    codes
@@ -43,7 +46,7 @@ func (h *shareRecords) handle(ctx context.Context, r *server.Request) error {
 	if err := q.decode(r.Header.Key == protocol.ShareFetch, r.Header.Version, r.Body); err != nil {
 		return err
 	}
-	encoder := shareEncoder{h, q.Fetch, r.Header.Version}
+	encoder := shareEncoder{h, q.Fetch, r.Header.Version, r.Listener.Name}
 	respond := func(resp share.Response) {
 		r.Throttle(countShareBytes(r.Quota(), &resp))
 		response := r.NewResponse()
@@ -60,6 +63,7 @@ func (h *shareRecords) handle(ctx context.Context, r *server.Request) error {
 	}
 	if q.Fetch {
 		h.limit(r, &q)
+		h.awaitRoles(ctx, r, &q)
 	}
 	call := h.shares.Handle(&q.Request)
 	if resp, ok := call.Response(); ok {
@@ -72,6 +76,29 @@ func (h *shareRecords) handle(ctx context.Context, r *server.Request) error {
 	w.later.Store(later)
 	call.Start(w.send, later.Protect)
 	return nil
+}
+
+// justMoved is the time after the end of a leadership in which the members that fetch here are behind, and not ahead.
+const justMoved = 2 * time.Second
+
+// awaitRoles waits for the next role of the partitions that a member fetches from a follower. The request has no
+// leader epochs. But members fetch only from leaders, so this one may know of an election already.
+func (h *shareRecords) awaitRoles(ctx context.Context, r *server.Request, q *shareRequest) {
+	limit := min(q.Limits.MaxWait, maxRoleWait)
+	wait := roleWait{r, acl.Read, limit}
+	for _, named := range q.Partitions {
+		if len(named.Acks) > 0 {
+			continue // the member got these records here
+		}
+		p, _, err := h.replicas.ByTopicID(named.Topic, named.Partition)
+		if err != nil {
+			continue
+		}
+		if epoch, leads := p.Leads(); !leads && time.Since(p.LedUntil()) > justMoved {
+			wait.await(ctx, p, epoch+1)
+		}
+	}
+	q.Limits.MaxWait -= limit - wait.left
 }
 
 // check returns the error of a request that is refused as a whole, before its session is looked at.

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -13,8 +14,9 @@ import (
 // shareEncoder encodes the response to a ShareFetch or ShareAcknowledge request.
 type shareEncoder struct {
 	*shareRecords
-	fetch   bool
-	version int16
+	fetch    bool
+	version  int16
+	listener string
 }
 
 // encode writes the response, which owns the records from then on.
@@ -25,6 +27,7 @@ func (e *shareEncoder) encode(response *server.Response, resp *share.Response) {
 	if e.fetch || e.version >= 2 {
 		response.Buf = wire.AppendInt32(response.Buf, int32(resp.LockDuration.Milliseconds()))
 	}
+	hints := hints{snapshot: e.view.Snapshot(), listener: e.listener}
 	results, topics := resp.Results, 0
 	for i := range results {
 		if i == 0 || results[i].Topic != results[i-1].Topic {
@@ -40,18 +43,18 @@ func (e *shareEncoder) encode(response *server.Response, resp *share.Response) {
 		response.Buf = wire.AppendArrayLen(append(response.Buf, results[0].Topic[:]...), n, true)
 		for i := range results[:n] {
 			r, start := &results[i], len(response.Buf)
-			if err := e.appendPartition(response, r); err != nil {
+			if err := e.appendPartition(response, r, &hints); err != nil {
 				// The member does not learn of its records. They come again when their locks expire.
 				e.codes.log.Error("cannot read records for a share fetch", "err", err)
 				response.TruncateTo(start)
 				r.Release()
 				r.Err, r.Records, r.Deliveries = kerr.KafkaStorageError, nil, nil
-				e.appendPartition(response, r) // cannot fail without records
+				e.appendPartition(response, r, &hints) // cannot fail without records
 			}
 		}
 		response.Buf, results = append(response.Buf, 0), results[n:]
 	}
-	response.Buf = append(wire.AppendArrayLen(response.Buf, 0, true), 0) // no NodeEndpoints, see currentLeader
+	response.Buf = append(appendNodes(response.Buf, hints.nodes), 0)
 }
 
 func (e *shareEncoder) appendError(response *server.Response, err error) {
@@ -64,13 +67,13 @@ func (e *shareEncoder) appendError(response *server.Response, err error) {
 	response.Buf = wire.AppendNullableString(wire.AppendInt16(response.Buf, code), text, true)
 }
 
-func (e *shareEncoder) appendPartition(response *server.Response, r *share.Result) error {
+func (e *shareEncoder) appendPartition(response *server.Response, r *share.Result, hints *hints) error {
 	response.Buf = wire.AppendInt32(response.Buf, r.Partition)
 	if e.fetch {
 		e.appendError(response, r.Err)
 	}
 	e.appendError(response, r.AckErr)
-	leader := currentLeader(r)
+	leader := e.currentLeader(r, hints)
 	response.Buf = append(wire.AppendInt32(wire.AppendInt32(response.Buf, leader.id), leader.epoch), 0)
 	if e.fetch {
 		response.Buf = wire.AppendUvarint(response.Buf, r.Bytes()+1)
@@ -98,10 +101,22 @@ func (e *shareEncoder) appendPartition(response *server.Response, r *share.Resul
 
 // currentLeader returns the field CurrentLeader. Kafka leaves it at 0 and 0 unless the broker is not the
 // leader. Up to 1.22.2, franz-go follows this field after any error: to broker 0, or to an old leader that is
-// gone. Then the partition stalls. So after an error the field says "unknown", and clients ask for metadata.
-func currentLeader(r *share.Result) leaderHint {
-	if r.Err != nil || r.AckErr != nil {
+// gone. Then the partition stalls. So the field names only a live leader that is newer than this broker. After
+// other errors it says "unknown", and clients ask for metadata.
+func (e *shareEncoder) currentLeader(r *share.Result, hints *hints) leaderHint {
+	if r.Err == nil && r.AckErr == nil {
+		return leaderHint{}
+	}
+	if !errors.Is(r.Err, kerr.NotLeaderForPartition) && !errors.Is(r.AckErr, kerr.NotLeaderForPartition) {
 		return noHint
 	}
-	return leaderHint{}
+	hosted, tp, _ := e.replicas.ByTopicID(r.Topic, r.Partition) // nil if the replica has moved away
+	if hosted != nil && hosted.LedUntil().IsZero() {
+		return noHint
+	}
+	hint := hints.leader(tp, hosted)
+	if _, _, alive := reachable(hints.snapshot, hint.id, e.listener); !alive || hint.id == e.broker {
+		return noHint
+	}
+	return hint
 }

@@ -11,6 +11,7 @@ type Delayed struct {
 	deliver   func(Response)
 	resume    func() // continues the fetch
 	timer     *time.Timer
+	followers *delayedFollowers // nil unless it has this fetch
 
 	extended bool // the fetch waits beyond its MaxWait for tiered storage
 
@@ -146,6 +147,9 @@ func (d *Delayed) extend() bool {
 
 func (d *Delayed) finish(resp Response) {
 	d.timer.Stop()
+	if d.followers != nil {
+		d.followers.remove(d)
+	}
 	d.deliver(resp)
 }
 

@@ -33,6 +33,7 @@ type Manager struct {
 	lookup        lookup
 	evictions     metrics.Counter
 	spares        spareSets
+	followers     *delayedFollowers // nil without replicas
 
 	mu         sync.Mutex
 	sessions   map[int32]*session
@@ -72,7 +73,13 @@ func New(slots int, replicas *replica.Replicas) (*Manager, error) {
 	if replicas == nil {
 		return nil, errors.New("fetch: replicas are required")
 	}
-	return newManager(slots, lookupIn(replicas))
+	m, err := newManager(slots, lookupIn(replicas))
+	if err != nil {
+		return nil, err
+	}
+	m.followers = &delayedFollowers{expects: replicas.ExpectsFollower, brokers: map[*Delayed]int32{}}
+	replicas.Subscribe(m.followers.roleChanged)
+	return m, nil
 }
 
 func newManager(slots int, lookup lookup) (*Manager, error) {
@@ -115,7 +122,7 @@ func (m *Manager) Fetch(ctx context.Context, req *Request) (Response, *Delayed) 
 		m.release(s)
 		return Response{}, nil
 	}
-	return begin(collector{set: s.set, lookup: m.lookup, req: req}, func(results []Result, throttled time.Duration) Response {
+	return m.begin(collector{set: s.set, lookup: m.lookup, req: req}, func(results []Result, throttled time.Duration) Response {
 		m.release(s)
 		return Response{SessionID: req.SessionID, Results: results, Throttled: throttled}
 	})
@@ -125,7 +132,7 @@ func (m *Manager) Fetch(ctx context.Context, req *Request) (Response, *Delayed) 
 // room.
 func (m *Manager) full(ctx context.Context, req *Request, keep bool) (Response, *Delayed) {
 	set, reused := m.setFor(ctx, req)
-	return begin(collector{set: set, lookup: m.lookup, req: req, full: true, lazy: !keep && !reused}, func(results []Result, throttled time.Duration) Response {
+	return m.begin(collector{set: set, lookup: m.lookup, req: req, full: true, lazy: !keep && !reused}, func(results []Result, throttled time.Duration) Response {
 		// A throttled client asks for a session again.
 		if keep && throttled == 0 && ctx.Err() == nil {
 			if id := m.create(ctx, set, req.Reader.IsFollower() && req.Refuse == nil); id != 0 {
@@ -156,10 +163,13 @@ func (m *Manager) setFor(ctx context.Context, req *Request) (s *set, reused bool
 }
 
 // begin reads the partitions, and returns the response or the delayed fetch.
-func begin(c collector, respond func([]Result, time.Duration) Response) (Response, *Delayed) {
+func (m *Manager) begin(c collector, respond func([]Result, time.Duration) Response) (Response, *Delayed) {
 	d := &Delayed{collector: c, respond: respond}
 	if d.collector.run() {
 		return d.response(), nil
+	}
+	if m.followers != nil && c.req.Reader.IsFollower() {
+		m.followers.add(d)
 	}
 	return Response{}, d
 }

@@ -63,6 +63,7 @@ func (c *Config) Properties(id int) []string {
 		fmt.Sprint("broker.id=", id), "listeners=PLAINTEXT://" + c.address(id), "log.dirs=" + c.dataOf(id), "zookeeper.connect=" + c.zooKeeper(),
 		// These make failures and recoveries quick enough to watch.
 		"zookeeper.session.timeout.ms=6000", "controlled.shutdown.retry.backoff.ms=200", "leader.imbalance.check.interval.seconds=10",
+		"gracchus.shutdown.linger.ms=0",
 	}
 	for _, name := range []string{"default", "offsets.topic", "transaction.state.log", "share.coordinator.state.topic"} {
 		all = append(all, fmt.Sprintf("%s.replication.factor=%d", name, replicas))

@@ -28,22 +28,30 @@ type Controlled struct {
 	View     *cluster.View
 	Send     func(ctx context.Context, controller int32, req kmsg.Request) (kmsg.Response, error)
 	Leads    func() bool // whether this broker leads partitions that have other replicas
-	Logger   *slog.Logger
+	// Prepare waits until the in-sync replicas have all acknowledged records, and reports whether they do.
+	Prepare func(context.Context) bool
+	Logger  *slog.Logger
 }
 
-// Run returns when no leadership is left to move, or after the last try. It always returns nil. It
-// does nothing if this is the only broker.
+// Run returns when the leaderships have moved and the broker has lingered, or after the last try. It always
+// returns nil. It does nothing if this is the only broker.
 func (s *Controlled) Run(ctx context.Context) error {
 	if !s.Settings.Controlled || s.alone(s.View.Snapshot()) {
 		return nil
 	}
-	began := time.Now()
+	began, led := time.Now(), s.Leads()
+	if !s.Prepare(ctx) {
+		s.Logger.Warn("in-sync replicas are too far behind; records that were acknowledged with acks=1 may get lost")
+	}
 	var err error
 	for try := range s.Settings.Tries {
 		controller := s.View.Snapshot().ControllerID()
 		if err = s.request(ctx, controller); err == nil {
 			s.awaitRoles(ctx)
 			s.Logger.Info("handed over all leaderships to other brokers", "took", time.Since(began).Round(time.Millisecond))
+			if led {
+				s.linger(ctx)
+			}
 			return nil
 		}
 		if errors.Is(err, kerr.UnsupportedVersion) || try == s.Settings.Tries-1 {
@@ -74,6 +82,14 @@ func (s *Controlled) awaitRoles(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// linger keeps the broker serving. Busy clients then learn the new leaders from its responses (KIP-951). After a
+// closed connection they would pause and ask for metadata. It ends early when no other broker is left.
+func (s *Controlled) linger(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, s.Settings.Linger)
+	defer cancel()
+	_, _ = s.View.Wait(ctx, s.alone) // the time-out is the usual end
 }
 
 func (s *Controlled) alone(snapshot *cluster.Snapshot) bool {

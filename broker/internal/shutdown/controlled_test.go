@@ -85,6 +85,7 @@ func TestControlledShutdown(t *testing.T) {
 						return tt.responses[len(asked)-1]()
 					},
 				}
+				d.Prepare = func(context.Context) bool { return true }
 				began := time.Now()
 				d.Leads = func() bool { return time.Since(began) < tt.leads }
 				if err := d.Run(t.Context()); err != nil {

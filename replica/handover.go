@@ -1,0 +1,208 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// A planned move of a leadership loses no record that was acknowledged with acks=1. The leader first stops
+// acknowledging at once (leader_acks.go). The roles change when its successor has copied the earlier records.
+//
+// A broker that stops does this before it asks the controller. In a preferred election or a reassignment, the
+// controller tells both brokers at the same time, and each delays its new role. The successor asks the leader
+// until the leader has seen it fetch those records. The controller takes no part, so it may be Kafka's.
+//
+// Both wait only for a fetcher, which no role change blocks. So brokers that swap leaderships cannot block each
+// other. To the rest of the cluster, the wait looks like a late request of the controller.
+
+const (
+	// HandOverEpoch is the leader epoch in the OffsetForLeaderEpoch request with which a successor calls
+	// Partition.HandOver. Brokers that do not know it never respond with OFFSET_NOT_AVAILABLE, so nobody waits for them.
+	HandOverEpoch = logend.LastEpoch - 1
+
+	// maxHandOver is the time that a successor gets to catch up. Then the leadership moves all the same.
+	maxHandOver = 5 * time.Second
+	// handOverTimeout is how long the other broker may take to respond.
+	handOverTimeout = time.Second
+	handOverPoll    = 2 * time.Millisecond
+)
+
+// HandOver tells the leader of an epoch that the controller has elected one of its followers. The error wraps
+// kerr.OffsetNotAvailable while that follower lacks acknowledged records. Other errors are those of the role.
+func (p *Partition) HandOver(epoch, successor int32) error {
+	p.role.swapMu.Lock() // a late call must not lower waitBelow
+	defer p.role.swapMu.Unlock()
+	r := p.role.Load()
+	if err := r.checkRequest(p.tp, true, epoch); err != nil {
+		return err
+	}
+	p.Committer.acks.waitBelow.Store(r.leaderEpoch + 1)
+	if !p.Committer.acknowledgedOn(r, successor) {
+		return fmt.Errorf("%v: broker %d lacks acknowledged records: %w", p.tp, successor, kerr.OffsetNotAvailable)
+	}
+	p.Committer.acks.releasedBelow.Store(r.leaderEpoch + 1)
+	return nil
+}
+
+// PrepareStop makes all later produces with acks=1 wait for the in-sync replicas. It returns true when these have
+// the records of the earlier ones, and false if that takes too long.
+func (r *Replicas) PrepareStop(ctx context.Context) bool {
+	r.shared.stopping.Store(true)
+	return awaitReleased(ctx, slices.Collect(r.All()))
+}
+
+// awaitReleased waits until partitions can lose their leader on this broker, whichever in-sync replica succeeds it.
+func awaitReleased(ctx context.Context, partitions []*Partition) bool {
+	return pollHandOver(ctx, func(context.Context) bool {
+		partitions = slices.DeleteFunc(partitions, func(p *Partition) bool {
+			r, c := p.role.Load(), &p.Committer
+			return !r.leads() || r.leaderEpoch < c.acks.releasedBelow.Load() || c.acknowledgedOn(r, r.maximalISR()...)
+		})
+		return len(partitions) == 0
+	})
+}
+
+// pollHandOver calls done until it returns true, and reports whether that has happened within maxHandOver.
+func pollHandOver(ctx context.Context, done func(context.Context) bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, maxHandOver)
+	defer cancel()
+	for pause := handOverPoll; !done(ctx); pause += handOverPoll {
+		if async.Sleep(ctx, pause) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// handOvers delays the controller's requests that move leaderships between live brokers. It has no state.
+type handOvers struct {
+	shared *shared
+	table  *table
+	peers  Peers // nil without other brokers
+}
+
+// leaderEpochs has the epochs of leaderships that end.
+type leaderEpochs = map[protocol.TopicPartition]int32
+
+// beforeRoles waits until the changes can be made without a loss.
+func (h *handOvers) beforeRoles(ctx context.Context, changes []RoleChange) {
+	if h.peers == nil {
+		return
+	}
+	type move struct{ from, to int32 }
+	moves := map[move]leaderEpochs{}
+	for i := range changes {
+		c := &changes[i]
+		p := h.table.get(c.Partition)
+		if p == nil {
+			continue
+		}
+		if r := p.role.Load(); h.isPlanned(r, c) {
+			m := move{r.leader, c.Leader}
+			if moves[m] == nil {
+				moves[m] = leaderEpochs{}
+			}
+			moves[m][c.Partition] = r.leaderEpoch
+		}
+	}
+	var running sync.WaitGroup
+	for m, epochs := range moves {
+		running.Go(func() {
+			pollHandOver(ctx, func(ctx context.Context) bool {
+				if m.to == h.shared.broker {
+					return h.mayLead(ctx, m.from, epochs)
+				}
+				return h.mayFollow(ctx, m.to, epochs)
+			})
+		})
+	}
+	running.Wait()
+}
+
+// isPlanned reports whether a change moves the leadership to or from this broker, although the leader works. If an
+// epoch lies in between, the two brokers may be in different epochs, and the successor cannot fetch.
+func (h *handOvers) isPlanned(r *role, c *RoleChange) bool {
+	involved := r.leads() || r.following() && c.Leader == h.shared.broker
+	return involved && c.Leader != r.leader && c.LeaderEpoch == r.leaderEpoch+1 &&
+		slices.Contains(c.ISR, r.leader) && h.shared.alive(r.leader) && h.shared.alive(c.Leader)
+}
+
+// mayLead asks the leader once, and reports whether the wait is over. It removes the partitions that are ready.
+func (h *handOvers) mayLead(ctx context.Context, leader int32, epochs leaderEpochs) bool {
+	req := epochRequest(h.shared.broker, epochs, func(epoch int32) (current, wanted int32) { return epoch, HandOverEpoch })
+	resp, err := h.ask(ctx, leader, req)
+	if err != nil {
+		return true // this is a fail-over
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			// A leader that does not know the epoch is one request of the controller behind.
+			if p.ErrorCode != kerr.OffsetNotAvailable.Code && p.ErrorCode != kerr.UnknownLeaderEpoch.Code {
+				delete(epochs, protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition})
+			}
+		}
+	}
+	return len(epochs) == 0
+}
+
+// mayFollow is the leader's counterpart of mayLead. A successor of Kafka or of an earlier release does not wait,
+// and fetches no more. So the leader also asks whether its successor leads already.
+func (h *handOvers) mayFollow(ctx context.Context, successor int32, epochs leaderEpochs) bool {
+	maps.DeleteFunc(epochs, func(tp protocol.TopicPartition, epoch int32) bool {
+		p := h.table.get(tp)
+		return p == nil || !errors.Is(p.HandOver(epoch, successor), kerr.OffsetNotAvailable)
+	})
+	if len(epochs) == 0 {
+		return true
+	}
+	resp, err := h.ask(ctx, successor, leadershipCheckRequest(h.shared.broker, epochs))
+	if err != nil {
+		return true
+	}
+	for tp, err := range leadershipCheckResults(resp) {
+		if err != nil {
+			delete(epochs, tp)
+		}
+	}
+	return len(epochs) == 0
+}
+
+func (h *handOvers) ask(ctx context.Context, broker int32, req kmsg.Request) (*kmsg.OffsetForLeaderEpochResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	defer cancel()
+	resp, err := h.peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForLeaderCheck}, req)
+	if err != nil {
+		return nil, err
+	}
+	return resp.(*kmsg.OffsetForLeaderEpochResponse), nil
+}
+
+// beforeDeletions waits for the successors of leaders that a reassignment deletes. Such a leader may get no
+// role before, so it does not know its successor and cannot ask it. The wait is shorter for that reason.
+func (h *handOvers) beforeDeletions(ctx context.Context, changes []StopChange) {
+	var led []*Partition
+	for _, c := range changes {
+		if p := h.table.get(c.Partition); p != nil && c.Delete {
+			if epoch, leads := p.Leads(); leads && epoch < c.LeaderEpoch {
+				p.Committer.acks.waitBelow.Store(epoch + 1)
+				led = append(led, p)
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	defer cancel()
+	awaitReleased(ctx, led)
+}
