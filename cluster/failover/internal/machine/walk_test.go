@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -14,8 +15,10 @@ import (
 // TestWalk gives the machines wrong suspicions at any step, and lets them act on old knowledge. Each eviction must
 // pass checkEviction, and the controller must be registered. When the faults end, all brokers must serve again.
 func TestWalk(t *testing.T) {
+	race.SkipSequential(t)
+	const walks = 20
 	evictions := 0
-	complete := randomwalk.Run(t, 20, func(t *testing.T, walk *randomwalk.Walk) {
+	complete := randomwalk.Run(t, walks, func(t *testing.T, walk *randomwalk.Walk) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, func(format string, args ...any) {
 				walk.Note(format, args...)
@@ -42,7 +45,7 @@ func TestWalk(t *testing.T) {
 			}
 		})
 	})
-	if complete && evictions < 20 {
+	if complete && evictions < walks {
 		t.Errorf("the walks have had only %d evictions", evictions)
 	}
 }
