@@ -57,6 +57,7 @@ type Findings struct {
 	// ZooKeeper. A broker without problems has an empty entry.
 	Own       map[int32][]diagnose.Problem
 	Restore   []diagnose.Problem
+	Failover  diagnose.Failover
 	Lag       []diagnose.Problem
 	Throttles []diagnose.Problem
 	LagKnown  bool            // every broker has checked the lag of all groups that the user may describe
@@ -93,6 +94,7 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 		default:
 			f.Dirs += r.Report.Dirs
 			f.Own[r.Broker] = r.Report.Own
+			f.Failover.Add(r.Report.Failover)
 			if f.Restore == nil {
 				f.Restore = r.Report.Restore
 			}
@@ -119,7 +121,7 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 
 // Problems returns all problems of the findings.
 func (f *Findings) Problems() []diagnose.Problem {
-	problems := slices.Clone(f.Restore)
+	problems := slices.Concat(f.Restore, f.Failover.Problems())
 	for _, id := range slices.Sorted(maps.Keys(f.Own)) {
 		problems = append(problems, f.Own[id]...)
 	}

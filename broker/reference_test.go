@@ -16,8 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/cluster/failover"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/testkit/reference"
+	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // TestReferencePage generates docs/reference/metrics.md from the metrics of a broker that uses all features. The template
@@ -106,6 +108,8 @@ func exposeAllMetrics(t *testing.T) string {
 
 	time.Sleep(2 * time.Minute) // in the bubble: until the tiered record is only remote, and the queue was checked for losses
 	consume(t, h, "tiered", 0, 1)
+	// A single broker has no links and no evictions. parseFamilies keeps the later of two families with one name.
+	b.parts.metrics.Add(failover.Status{Unreachable: []zkmeta.Vote{{Evidence: zkmeta.Silent}}, Membership: &zkmeta.Membership{Evictions: []zkmeta.Eviction{{}}}}.WriteMetrics)
 	var out strings.Builder
 	if err := b.parts.metrics.Write(&out); err != nil {
 		t.Fatal(err)

@@ -31,6 +31,7 @@ func (p *parts) startConsole(context.Context) error {
 // consoleConfig returns the configuration of the console.
 func (p *parts) consoleConfig() console.Config {
 	cfg := console.Config{BrokerID: p.id, Version: release.Describe(), Logger: p.logger}
+	cfg.Fenced = func() error { return p.failover.Status().Fenced() }
 	connector := &consoleclient.Connector{Settings: p.settings, Env: machine.Env(p.env), Listeners: p.listeners, Certificates: p.certificates, Authentication: p.authentication}
 	connector.Configure(&cfg)
 	return cfg

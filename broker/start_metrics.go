@@ -16,13 +16,17 @@ func (p *parts) addMetrics(context.Context) error {
 	lags, queues := &lag.Metrics{Reporter: p.lags}, &lag.QueueMetrics{Reporter: p.queues}
 	p.queueLosses = lag.WatchQueueLosses(p.queues, p.levels.Logger(shareLogger))
 	p.metrics.Add(func(w *metrics.Writer) {
+		p.store.WriteMetrics(w)
+		p.zk.Session().WriteMetrics(w)
+		p.failover.WriteMetrics(w)
+		if p.failover.Status().Fenced() != nil {
+			return // other brokers have its roles now, and sums over all brokers would count them twice
+		}
 		writeLags := lags.Begin() // other brokers respond meanwhile
 		writeQueues := queues.Begin()
 		_, controller := p.controller.Active()
 		p.replicas.WriteMetrics(w, controller)
-		p.store.WriteMetrics(w)
 		p.controller.WriteMetrics(w, p.view)
-		p.zk.Session().WriteMetrics(w)
 		p.coordinators.Groups.WriteMetrics(w)
 		p.coordinators.ShareGroups.WriteMetrics(w)
 		p.coordinators.ShareState.WriteMetrics(w)

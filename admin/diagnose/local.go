@@ -10,6 +10,7 @@ type Local struct {
 	Broker       int32
 	Disks        []Disk
 	ZooKeeper    ZooKeeper
+	Failover     Failover
 	Certificates []Certificate
 	Restore      []Problem    // the result of Restore, for the whole cluster
 	OpenFiles    int64        // negative if unknown
@@ -17,7 +18,7 @@ type Local struct {
 	Store        *RemoteStore // nil if tiered storage is off
 }
 
-// Problems finds what is wrong with the broker itself, which does not include Restore.
+// Problems finds what is wrong with the broker itself, which does not include Restore and Failover.
 func (l *Local) Problems(now time.Time) []Problem {
 	problems := ZooKeepers([]ZooKeeper{l.ZooKeeper})
 	problems = append(problems, Disks(l.Disks)...)

@@ -65,13 +65,15 @@ func Parse(configName string) (q Query, ok bool) {
 
 // Findings has what only one broker knows to be wrong.
 type Findings struct {
-	// Hidden says that Own, Restore, Dirs and Store are left out, because the user has no DESCRIBE right on the cluster.
+	// Hidden says that Own, Restore, Dirs, Store and Failover are left out, because the user has no DESCRIBE right on the cluster.
 	Hidden  bool               `json:"hidden,omitempty"`
 	Own     []diagnose.Problem `json:"own,omitempty"`     // of its disks, certificates, open files and ZooKeeper
 	Restore []diagnose.Problem `json:"restore,omitempty"` // of the whole cluster
 	Dirs    int                `json:"dirs,omitempty"`    // the number of its log directories
 	// Store is its remote store, or nil if it has tiered storage off.
 	Store *diagnose.RemoteStore `json:"store,omitempty"`
+	// Failover has its broken links, and the evictions of the whole cluster. Earlier releases neither send nor read it.
+	Failover diagnose.Failover `json:"failover,omitzero"`
 
 	Growing []diagnose.Group `json:"growing,omitempty"` // the groups that it coordinates and whose lag grows
 	// Unwatched says that it coordinates groups but keeps no history of their lag.

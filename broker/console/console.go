@@ -29,6 +29,8 @@ type Config struct {
 	Authenticate func(user, password string) error
 	// Trusts reports whether a request may come without a login. Nil trusts all requests.
 	Trusts func(*http.Request) bool
+	// Fenced returns why this broker serves no clients, or nil if it does. It is optional.
+	Fenced func() error
 	// Open shows pages to trusted requests without a login, as a client without authentication sees them.
 	Open bool
 	// Logins lets users log in with a name and a password.
@@ -79,6 +81,7 @@ type Console struct {
 	logins   *logins
 	messages *messages
 	actions  *actions
+	fenced   func() error
 	mux      http.ServeMux
 	requests semaphore // limits all pages
 }
@@ -91,7 +94,10 @@ func New(cfg Config) *Console {
 	if cfg.Trusts == nil {
 		cfg.Trusts = func(*http.Request) bool { return true }
 	}
-	c := &Console{messages: newMessages(cfg.Schemas), requests: make(semaphore, maxRequests)}
+	if cfg.Fenced == nil {
+		cfg.Fenced = func() error { return nil }
+	}
+	c := &Console{fenced: cfg.Fenced, messages: newMessages(cfg.Schemas), requests: make(semaphore, maxRequests)}
 	c.layout = &layout{files: readFiles(), brokerID: cfg.BrokerID, version: cfg.Version, logins: cfg.Logins, actions: cfg.Actions, logger: cfg.Logger}
 	c.logins = &logins{
 		enabled: cfg.Logins, open: cfg.Open, trusts: cfg.Trusts, authenticate: cfg.Authenticate,
@@ -146,6 +152,11 @@ func (c *Console) page(rt route) http.Handler {
 		s := c.logins.session(hr)
 		if s == nil {
 			c.logins.refuse(w, hr, v)
+			return
+		}
+		if err := c.fenced(); err != nil { // the console is a client too
+			c.layout.fail(w, v, problem{status: http.StatusServiceUnavailable, title: "This broker serves no clients",
+				text: sentence(err.Error()) + " Use the console of another broker until this one is back."})
 			return
 		}
 		client, release, err := c.logins.connect(ctx, s)

@@ -17,12 +17,13 @@ import (
 
 // diagnosis is what is wrong, as far as one user can see it. problems_page.templ shows it.
 type diagnosis struct {
-	Problems []diagnose.Problem
-	Notes    []string // what could not be checked, and why
+	Problems  []diagnose.Problem
+	Notes     []string // what could not be checked, and why
+	Evictions []string // the recent ones that are over
 }
 
 // checked says what a diagnosis covers.
-const checked = "Checked in the whole cluster: partitions without a leader, below their minimum ISR or under-replicated; brokers that do not respond; log directories that are full, slow or have failed; relay topics and queues that are held up; tiered storage; transactions that hold back consumers; groups whose lag grows; ZooKeeper, certificates and open files."
+const checked = "Checked in the whole cluster: partitions without a leader, below their minimum ISR or under-replicated; brokers that do not respond, cannot reach each other or are evicted; log directories that are full, slow or have failed; relay topics and queues that are held up; tiered storage; transactions that hold back consumers; groups whose lag grows; ZooKeeper, certificates and open files."
 
 // afterAffected returns what follows the i-th name that a problem affects.
 func afterAffected(p diagnose.Problem, i int) string {
@@ -61,7 +62,7 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	d := &diagnosis{}
 	var (
 		checks sync.WaitGroup
-		mu     sync.Mutex // guards found and d
+		mu     sync.Mutex // guards found and d.Notes
 		found  [][]diagnose.Problem
 	)
 	add := func(problems []diagnose.Problem, notes []string) {
@@ -85,7 +86,9 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	reported := make(chan struct{})
 	checks.Go(func() {
 		defer close(reported)
-		add(checkBrokers(ctx, r.client, meta))
+		f := admin.BrokerFindings(ctx, r.client, admin.BrokerIDs(meta))
+		d.Evictions = f.Failover.History(time.Now())
+		add(brokerProblems(f, meta), uncheckedNotes(f.Gaps))
 	})
 	select {
 	case <-reported:
@@ -126,14 +129,13 @@ func ping(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) 
 	return brokers
 }
 
-// checkBrokers asks all brokers what they know to be wrong.
-func checkBrokers(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) (problems []diagnose.Problem, notes []string) {
-	f := admin.BrokerFindings(ctx, client, admin.BrokerIDs(meta))
+// brokerProblems returns the problems that the brokers' reports show.
+func brokerProblems(f admin.Findings, meta *kmsg.MetadataResponse) (problems []diagnose.Problem) {
 	for _, id := range f.Strangers {
 		b := meta.Brokers[slices.IndexFunc(meta.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id })]
 		problems = append(problems, diagnose.WrongBroker(diagnose.Broker{ID: id, Address: hostPort(b.Host, b.Port)}, "another broker"))
 	}
-	return append(problems, f.Problems()...), uncheckedNotes(f.Gaps)
+	return append(problems, f.Problems()...)
 }
 
 func uncheckedNotes(gaps []diagnose.Gap) (notes []string) {

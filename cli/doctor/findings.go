@@ -35,6 +35,9 @@ func (r *Report) examineBrokers(ctx context.Context, cl *client.Client, brokers 
 	if f.LagKnown && len(f.Lag) == 0 {
 		r.good("No group has a lag that has grown for minutes.")
 	}
+	for _, eviction := range f.Failover.History(time.Now()) {
+		r.good("Earlier: %s", eviction)
+	}
 }
 
 // addOf is add for the problems of a broker. It leaves out those of a kind that the broker has reported itself.

@@ -81,7 +81,7 @@ func (r *Reporter) findings(may describes) report.Findings {
 	if !f.Hidden {
 		local := r.Local()
 		f.Own, f.Restore, f.Dirs = local.Problems(time.Now()), local.Restore, len(local.Disks)
-		f.Store = local.Store
+		f.Store, f.Failover = local.Store, local.Failover
 	}
 	listed, _ := r.Groups.List() // groups that are still being loaded have no history
 	members := map[string]int{}

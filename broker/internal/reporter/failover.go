@@ -1,0 +1,31 @@
+package reporter
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/cluster/failover"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// FailoverOf returns the broken links of this broker, and the latest evictions of the cluster.
+func FailoverOf(s failover.Status) diagnose.Failover {
+	f, m := diagnose.Failover{Links: linksOf(s.Unreachable)}, s.Membership
+	for _, e := range m.Evictions {
+		hasSession := slices.ContainsFunc(m.Members, func(member zkmeta.Member) bool { return member.MemberID == e.Member })
+		isBack := slices.ContainsFunc(m.Brokers, func(b zkmeta.LiveBroker) bool { return b.ID == e.Member.Broker })
+		f.Evictions = append(f.Evictions, diagnose.Eviction{
+			Broker: e.Member.Broker, Epoch: e.Member.Epoch, By: e.By, Time: time.UnixMilli(e.TimestampMS),
+			Votes: linksOf(e.Votes), OneEnd: e.BrokenLink, Over: isBack || !hasSession,
+		})
+	}
+	return f
+}
+
+func linksOf(votes []zkmeta.Vote) (links []diagnose.BrokenLink) {
+	for _, v := range votes {
+		links = append(links, diagnose.BrokenLink{From: v.Voter.Broker, To: v.Suspect.Broker, Evidence: string(v.Evidence)})
+	}
+	return links
+}

@@ -1,0 +1,161 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
+	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
+)
+
+// Doctor, the console and the metrics agree while a link breaks, one end is evicted, returns, and crashes.
+func TestOperatorSeesEvictions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startInMemory(t)
+		check(t, c.examine(1, 2, 3))
+		c.expectPage(1, "/metrics", 200, "failover_enabled 1\n", "failover_fenced 0\n", "failover_evictions_total 0\n")
+
+		c.network.Cut("broker-2", "broker-3")
+		time.Sleep(2 * time.Second)
+		check(t, c.examine(1, 2, 3), "broken-link: Broker 2 cannot reach broker 3: no response", "broken-link: Broker 3 cannot reach broker 2: no response")
+
+		time.Sleep(6 * time.Second)
+		check(t, c.examine(1, 3), "evicted-broker: as one end of a broken link: broker 3 could not reach broker 2 (no response)")
+		c.expectPage(1, "/problems", 200, `Warning</span>\s*Broker 2 was evicted by broker 1`)
+		c.expectPage(1, "/metrics", 200, "failover_fenced 0\n", "failover_evictions_total 1\n", `seconds\{evicted="2",evicted_by="1",evidence="broken link"\} \d{9}\n`)
+		c.expectPage(3, "/safe-to-stop", 503, "orders-0")
+
+		const reason = "broker 2 cannot reach broker 3: no response"
+		c.expectPage(2, "/", 503, "Use the console of another broker", reason)
+		c.expectPage(2, "/readyz", 503, reason)
+		c.expectPage(2, "/healthz", 200)
+		c.expectPage(2, "/safe-to-stop", 200)
+		page := c.expectPage(2, "/metrics", 200, "failover_fenced 1\n", `broken_link\{evidence="no response",peer="3"\} 1\n`)
+		if strings.Contains(page, "replicamanager_leadercount") {
+			t.Error("the fenced broker reports the leaderships that it has lost")
+		}
+
+		c.network.Clear()
+		time.Sleep(10 * time.Second)
+		r := c.examine(1, 2, 3)
+		check(t, r)
+		expectOnce(t, ReportText(r), "Earlier: Broker 2 was evicted by broker 1")
+		c.expectPage(2, "/problems", 200, "Earlier evictions", "Broker 2 was evicted by broker 1")
+		c.expectPage(2, "/metrics", 200, "failover_fenced 0\n", `replicamanager_leadercount \d`)
+
+		c.processes[2].Kill()
+		time.Sleep(30 * time.Second) // its session ends
+		r = c.examine(1, 3)
+		check(t, r)
+		expectOnce(t, ReportText(r), `Earlier: .*brokers 1, 3 could not reach broker 2 \(connection refused\)`)
+		c.expectPage(3, "/metrics", 200, "failover_evictions_total 2\n", `evicted="2"`, `evicted_by="[13]",evidence="connection refused"`)
+	})
+}
+
+// memoryCluster has three brokers and the topic orders. Broker 1 is the controller, and runs ZooKeeper.
+type memoryCluster struct {
+	t         *testing.T
+	network   *simnet.Network
+	processes map[int]*simnet.Process
+	operator  *simnet.Process
+	client    *kgo.Client
+}
+
+func startInMemory(t *testing.T) *memoryCluster {
+	c := &memoryCluster{t: t, network: simnet.New(1), processes: map[int]*simnet.Process{}}
+	c.operator = c.network.Process("operator")
+	const zooKeeper = "broker-1:2181"
+	c.start(1, map[string]string{"zookeeper.connect": "embedded", "gracchus.zookeeper.listen": zooKeeper})
+	c.start(2, map[string]string{"zookeeper.connect": zooKeeper})
+	c.start(3, map[string]string{"zookeeper.connect": zooKeeper})
+	var err error
+	c.client, err = kgo.NewClient(kgo.SeedBrokers("broker-1:9092"), kgo.Dialer(c.dial))
+	c.must(err)
+	t.Cleanup(c.client.Close)
+	_, err = kadm.NewClient(c.client).CreateTopic(t.Context(), 3, 3, map[string]*string{"min.insync.replicas": new("2")}, "orders")
+	c.must(err)
+	time.Sleep(time.Second)
+	return c
+}
+
+func (c *memoryCluster) start(id int, properties map[string]string) {
+	host := fmt.Sprint("broker-", id)
+	p := c.network.Process(host)
+	c.processes[id] = p
+	properties["broker.id"], properties["log.dirs"], properties["listeners"] = fmt.Sprint(id), "/a", "PLAINTEXT://"+host+":9092"
+	properties["metrics.listener"], properties["metrics.listener.console.open"] = host+":9644", "true"
+	settings, _, err := config.Parse(properties)
+	c.must(err)
+	b, err := broker.New(settings, broker.Env{
+		FS: vfstest.NewMem(), Dial: p.Dial, Logger: slog.New(slog.DiscardHandler),
+		Listen:             func(_ context.Context, address string) (net.Listener, error) { return p.Listen(address) },
+		FileID:             func(path string) (string, error) { return host + path, nil },
+		Hostname:           func(context.Context) string { return host },
+		OpenZooKeeperStore: func(string) (zkserver.Store, error) { return zkserver.NewMemStore(), nil },
+	})
+	c.must(err)
+	c.must(b.Start(c.t.Context()))
+	c.t.Cleanup(func() {
+		if err := b.Stop(context.Background()); !p.Dead() {
+			c.must(err)
+		}
+	})
+}
+
+func (c *memoryCluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *memoryCluster) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	return c.operator.Dial(ctx, address)
+}
+
+func (c *memoryCluster) examine(brokers ...int32) (r Report) {
+	r.examineBrokers(c.t.Context(), &client.Client{Client: c.client}, brokers)
+	r.Problems = slices.DeleteFunc(r.Problems, dependsOnMachine)
+	return r
+}
+
+func (c *memoryCluster) expectPage(id int, path string, status int, patterns ...string) string {
+	c.t.Helper()
+	browser := http.Client{Transport: &http.Transport{DialContext: c.dial, DisableKeepAlives: true}}
+	resp, err := browser.Get(fmt.Sprintf("http://broker-%d:9644%s", id, path))
+	c.must(err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	c.must(err)
+	if resp.StatusCode != status {
+		c.t.Errorf("the status is %d, want %d: %.2000s", resp.StatusCode, status, body)
+	}
+	expectOnce(c.t, string(body), patterns...)
+	return string(body)
+}
+
+func expectOnce(t *testing.T, text string, patterns ...string) {
+	t.Helper()
+	for _, pattern := range patterns {
+		if n := len(regexp.MustCompile(pattern).FindAllString(text, -1)); n != 1 {
+			t.Errorf("%q occurs %d times, want once, in: %.2000s", pattern, n, text)
+		}
+	}
+}
