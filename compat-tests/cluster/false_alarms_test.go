@@ -88,6 +88,15 @@ func (w *strainedWorld) flood(length time.Duration) int64 {
 	create(w.t, w.client, topic, faultPartitions, 3, map[string]*string{
 		"min.insync.replicas": text("2"), "segment.bytes": text("20000000"), "retention.bytes": text("20000000"),
 	})
+	var all []*kgo.Client
+	for i := range int32(clients) {
+		c := client(w.t, w.cluster.Addrs(), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10),
+			kgo.MaxBufferedRecords(500), kgo.ProducerLinger(0),
+			kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {i % faultPartitions: kgo.NewOffset().AtEnd()}}))
+		defer c.Close()
+		produce(w.t, c, topic, faultPartitions, 1) // it connects before the time runs
+		all = append(all, c)
+	}
 	ctx, value := within(w.t, length), make([]byte, 1000)
 	var acknowledged atomic.Int64
 	count := func(_ *kgo.Record, err error) {
@@ -96,10 +105,7 @@ func (w *strainedWorld) flood(length time.Duration) int64 {
 		}
 	}
 	var running sync.WaitGroup
-	for i := range int32(clients) {
-		c := client(w.t, w.cluster.Addrs(), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10),
-			kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {i % faultPartitions: kgo.NewOffset().AtEnd()}}))
-		defer c.Close()
+	for _, c := range all {
 		running.Go(func() {
 			for n := int32(0); ctx.Err() == nil; n = (n + 1) % faultPartitions {
 				c.Produce(ctx, &kgo.Record{Topic: topic, Partition: n, Value: value}, count)
