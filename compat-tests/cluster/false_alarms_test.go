@@ -209,6 +209,7 @@ func (w *strainedWorld) overload() {
 	for _, m := range w.cluster.Members {
 		harness.LimitCPU(w.t, m.Process, smallQuota)
 	}
+	w.flood(w.length / 2) // the first one also pays for new memory and files
 	const on, off = "1000", "0"
 	records := map[string]int64{}
 	for _, timeout := range []string{on, off, off, on} { // a steady drift of the machine's speed favours neither

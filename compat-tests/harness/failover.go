@@ -3,6 +3,7 @@ package harness
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,13 +32,8 @@ type Eviction struct {
 // Failover reads the state of fail-over. It does not use the links, and waits until ZooKeeper responds.
 func (c *Cluster) Failover() Failover {
 	c.t.Helper()
-	conn, _, err := zk.Connect(c.servers, 10*time.Second, zk.WithLogger(quietZooKeeper{}))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	defer conn.Close()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		f, err := readFailover(conn, c.chroot+FailoverPath)
+		f, err := readFailover(c.servers, c.chroot+FailoverPath)
 		if err == nil {
 			return f
 		}
@@ -47,7 +43,15 @@ func (c *Cluster) Failover() Failover {
 	}
 }
 
-func readFailover(conn *zk.Conn, path string) (f Failover, err error) {
+func readFailover(servers []string, path string) (f Failover, err error) {
+	if len(servers) > 1 { // the client would wait a minute for a frozen server
+		servers = slices.DeleteFunc(slices.Clone(servers), func(s string) bool { return !answers(s) })
+	}
+	conn, _, err := zk.Connect(servers, 10*time.Second, zk.WithLogger(quietZooKeeper{}))
+	if err != nil {
+		return f, err
+	}
+	defer conn.Close()
 	data, stat, err := conn.Get(path)
 	if errors.Is(err, zk.ErrNoNode) {
 		return f, nil
