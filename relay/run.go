@@ -143,9 +143,15 @@ func (r *run) load(ctx context.Context, settings *relayconfig.Settings) (err err
 
 // wait waits for a reason to take the next step, and applies all results that are there.
 func (r *run) wait(ctx context.Context, timer *time.Timer) error {
+	var viewChanged <-chan struct{}
+	if r.machine.IsBlocked() {
+		viewChanged = r.w.relay.cfg.View.Snapshot().Replaced()
+	}
 	select {
 	case <-ctx.Done():
 	case <-timer.C:
+	case <-viewChanged:
+		r.machine.RetryNow()
 	case <-r.w.changed:
 	case response := <-r.w.requests:
 		response <- relaystatus.Partition{Blocked: r.machine.Blocked(), Next: r.machine.Next()}

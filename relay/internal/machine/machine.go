@@ -160,6 +160,13 @@ func (m *Machine) SetProducerID(id int64) { m.dispatcher.producerID = id }
 // Sent reports the result of a Send.
 func (m *Machine) Sent(r Result, nowMS int64) error { return m.dispatcher.sent(r, nowMS) }
 
+// RetryNow ends the pauses of the targets that have failed, because they may have new leaders.
+func (m *Machine) RetryNow() {
+	for _, l := range m.dispatcher.paused {
+		l.retryMS = 0
+	}
+}
+
 // Trimmed reports the end of Effects.Trim. After a failure the machine tries again later.
 func (m *Machine) Trimmed(ok bool, nowMS int64) { m.cleaner.trimmed(ok, nowMS) }
 

@@ -315,6 +315,19 @@ func TestBlockedTargetHoldsUpNoOther(t *testing.T) {
 	}
 }
 
+func TestRetryNow(t *testing.T) {
+	w := newWorld(t)
+	w.topics["out"].down = true
+	w.produce(plain("", "a"))
+	w.pass(5000)
+	w.topics["out"].down = false
+	w.settle()
+	w.want("out")
+	w.machine.RetryNow()
+	w.settle()
+	w.want("out", "a")
+}
+
 // Batches that are repeated to targets that hang must leave room for the others.
 func TestHangingTargetsLeaveRoom(t *testing.T) {
 	w := newWorld(t, "route.out=a", "route.hangs=b")
