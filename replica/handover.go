@@ -30,7 +30,7 @@ import (
 
 const (
 	// HandOverEpoch is the leader epoch in the OffsetForLeaderEpoch request with which a successor calls
-	// Partition.HandOver. Brokers that do not know it never respond with OFFSET_NOT_AVAILABLE, so nobody waits for them.
+	// Committer.HandOver. Brokers that do not know it never respond with OFFSET_NOT_AVAILABLE, so nobody waits for them.
 	HandOverEpoch = logend.LastEpoch - 1
 
 	// maxHandOver is the time that a successor gets to catch up. Then the leadership moves all the same.
@@ -42,18 +42,18 @@ const (
 
 // HandOver tells the leader of an epoch that the controller has elected one of its followers. The error wraps
 // kerr.OffsetNotAvailable while that follower lacks acknowledged records. Other errors are those of the role.
-func (p *Partition) HandOver(epoch, successor int32) error {
-	p.role.swapMu.Lock() // a late call must not lower waitBelow
-	defer p.role.swapMu.Unlock()
-	r := p.role.Load()
-	if err := r.checkRequest(p.tp, true, epoch); err != nil {
+func (c *Committer) HandOver(epoch, successor int32) error {
+	c.role.swapMu.Lock() // a late call must not lower waitBelow
+	defer c.role.swapMu.Unlock()
+	r := c.role.Load()
+	if err := r.checkRequest(c.role.tp, true, epoch); err != nil {
 		return err
 	}
-	p.Committer.acks.waitBelow.Store(r.leaderEpoch + 1)
-	if !p.Committer.acknowledgedOn(r, successor) {
-		return fmt.Errorf("%v: broker %d lacks acknowledged records: %w", p.tp, successor, kerr.OffsetNotAvailable)
+	c.acks.waitBelow.Store(r.leaderEpoch + 1)
+	if !c.acknowledgedOn(r, successor) {
+		return fmt.Errorf("%v: broker %d lacks acknowledged records: %w", c.role.tp, successor, kerr.OffsetNotAvailable)
 	}
-	p.Committer.acks.releasedBelow.Store(r.leaderEpoch + 1)
+	c.acks.releasedBelow.Store(r.leaderEpoch + 1)
 	return nil
 }
 
@@ -163,7 +163,7 @@ func (h *handOvers) mayLead(ctx context.Context, leader int32, epochs leaderEpoc
 func (h *handOvers) mayFollow(ctx context.Context, successor int32, epochs leaderEpochs) bool {
 	maps.DeleteFunc(epochs, func(tp protocol.TopicPartition, epoch int32) bool {
 		p := h.table.get(tp)
-		return p == nil || !errors.Is(p.HandOver(epoch, successor), kerr.OffsetNotAvailable)
+		return p == nil || !errors.Is(p.Committer.HandOver(epoch, successor), kerr.OffsetNotAvailable)
 	})
 	if len(epochs) == 0 {
 		return true

@@ -77,5 +77,5 @@ func (h *replicaHandlers) handOver(tp protocol.TopicPartition, epoch, successor 
 	if err != nil {
 		return err
 	}
-	return p.HandOver(epoch, successor)
+	return p.Committer.HandOver(epoch, successor)
 }
