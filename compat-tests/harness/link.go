@@ -39,7 +39,7 @@ type Link struct {
 }
 
 type linkOptions struct {
-	caller    func(net.Conn) int // returns the broker that has opened a connection, or nobody
+	caller    func(net.Conn) int // returns the broker that has opened a connection, or nobody; may be nil
 	refuses   bool               // refuse connections while the server does
 	onRequest func()             // is called before data goes to the server; may be nil
 }
@@ -184,10 +184,10 @@ const nobody = -1
 
 // wait returns when data from a broker, or from another client, may pass. It returns false if
 // the link has ended.
-func (l *Link) wait(who func() int, d direction) bool {
+func (l *Link) wait(who int, d direction) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for (!l.whole || len(l.without) > 0 && l.without[who()]&d != 0) && !l.ended {
+	for (!l.whole || l.without[who]&d != 0) && !l.ended {
 		l.changed.Wait()
 	}
 	return !l.ended
@@ -209,8 +209,11 @@ func (l *Link) serve(client net.Conn) {
 		return
 	}
 	defer l.drop(client)
-	who := sync.OnceValue(func() int { return l.caller(client) }) // it is expensive, and only a cut needs it
-	first := make([]byte, 1)                                      // a reset before the client's first write could fail its dial instead
+	who := nobody
+	if l.caller != nil {
+		who = l.caller(client)
+	}
+	first := make([]byte, 1) // a reset before the client's first write could fail its dial instead
 	if _, err := client.Read(first); err != nil || !l.wait(who, requests) {
 		return
 	}
@@ -253,7 +256,7 @@ func (l *Link) drop(c net.Conn) {
 }
 
 // pass forwards data until one side closes its connection. Then it closes the other one.
-func (l *Link) pass(to, from net.Conn, who func() int, d direction) {
+func (l *Link) pass(to, from net.Conn, who int, d direction) {
 	defer to.Close()
 	defer from.Close()
 	buffer := make([]byte, 64<<10)

@@ -104,7 +104,7 @@ func TestLinkCut(t *testing.T) {
 
 // A link may be cut for a single broker, which it recognises by the process.
 func TestLinkCutFromOneBroker(t *testing.T) {
-	c := &Cluster{Members: []*Member{{ID: 1}, {ID: 2}}}
+	c := &Cluster{t: t, Members: []*Member{{ID: 1}, {ID: 2}}}
 	c.Member(1).pid.Store(int64(os.Getppid()))
 	c.Member(2).pid.Store(int64(os.Getpid()))
 	l := startLink(t, echoServer(t), linkOptions{caller: c.caller})
