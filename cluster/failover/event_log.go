@@ -53,7 +53,11 @@ func (l *eventLog) noteLinks(before, now Status) {
 	}
 	for _, v := range now.Unreachable {
 		if !has(before, v.Suspect) {
-			l.logger.Warn("the probes to a broker fail", "broker", v.Suspect.Broker, "evidence", v.Evidence)
+			log := l.logger.Warn
+			if v.Evidence == zkmeta.Refused {
+				log = l.logger.Info // a broker that stops can close its port before ZooKeeper has told the others
+			}
+			log("the probes to a broker fail", "broker", v.Suspect.Broker, "evidence", v.Evidence)
 		}
 	}
 	for _, v := range before.Unreachable {
