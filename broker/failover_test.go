@@ -238,3 +238,25 @@ func TestEvictedBrokerForgetsDeletedTopic(t *testing.T) {
 		}
 	})
 }
+
+// A restart does not repair a network. The new process knows no topic, and must not tell that to clients.
+func TestRestartWhileCutOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, brokers := failoverCluster(t, 3)
+		defer s.report(nil)
+		defer s.close()
+		victim := brokers[1]
+		repair := s.cut(between(victim, threeBrokers...)...)
+		s.within(2*time.Second, "the broker is fenced", func() bool { return s.fenced() == 1 })
+		victim.terminate()
+		victim.restart()
+		s.within(time.Minute, "the broker has started", func() bool { return s.broker(victim.id) })
+		client := wire{process: s.clients}
+		defer client.close()
+		if _, err := client.leaders(victim.id); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("metadata has the error %v, want no response", err)
+		}
+		repair()
+		s.within(15*time.Second, "all are members", s.allAreMembers)
+	})
+}

@@ -100,8 +100,11 @@ func (a *Agent) Start(host Host) {
 	a.running.Go(a.writer.run)
 }
 
-// Ready makes the broker a member. It serves clients now.
-func (a *Agent) Ready() { a.input(a.machine.Ready) }
+// Ready makes the broker a member. It has started.
+func (a *Agent) Ready() {
+	hasController := a.cfg.View.Snapshot().ControllerID() >= 0
+	a.input(func(now machine.Time) { a.machine.Ready(now, hasController) })
+}
 
 // leaveTimeout limits how long a stop waits for ZooKeeper.
 const leaveTimeout = 2 * time.Second

@@ -41,14 +41,16 @@ func (s Status) Fenced() error {
 		return nil
 	case s.state == machine.Isolated:
 		return errors.New("neither ZooKeeper nor a majority of the brokers responds")
+	case s.state == machine.Registered && len(s.Unreachable) > 0:
+		return errors.New("this broker waits for its roles; " + describe(s.Unreachable))
 	case s.state == machine.Registered:
-		return errors.New("this broker has registered again, and waits for its roles")
+		return errors.New("this broker has registered, and waits for its roles")
 	case s.state == machine.Returning:
 		return errors.New(ended + "; it registers again")
 	case len(s.Unreachable) > 0:
 		return fmt.Errorf("%s; %s", ended, describe(s.Unreachable))
 	case s.wait > 0:
-		return fmt.Errorf("%s; it registers again when it has reached all brokers for %v", ended, s.wait)
+		return fmt.Errorf("%s; it registers again when it has ZooKeeper, and has reached all brokers for %v", ended, s.wait)
 	}
 	return errors.New(ended + "; it registers again when it reaches ZooKeeper and all brokers")
 }

@@ -43,7 +43,7 @@ const abstainTimeouts = 3
 
 // wayBack is the progress of a broker whose registration has ended.
 type wayBack struct {
-	waited    time.Duration   // Fenced: how long all links have worked. Registered: the time since the registration.
+	waited    time.Duration   // how long all links have worked in this state
 	observed  bool            // ZooKeeper was read since the broker was fenced
 	evicted   zkmeta.MemberID // the latest registration of this broker that was evicted
 	evictions []Time          // when this broker learned of its recent evictions
@@ -59,10 +59,13 @@ func (w *wayBack) noteEviction(now Time, self zkmeta.MemberID, zk *zkmeta.Member
 // State returns the broker's state.
 func (m *Machine) State() State { return m.state }
 
-// Ready records that the broker has begun to serve clients.
-func (m *Machine) Ready(now Time) {
+// Ready records that the broker has started. If no controller has reached it, it knows no topic and keeps waiting.
+func (m *Machine) Ready(now Time, hasController bool) {
 	m.state = Serving
 	m.advance(now)
+	if m.member && !hasController {
+		m.Registered(m.self.Epoch)
+	}
 }
 
 // Registered takes the result of a Register.
@@ -96,6 +99,10 @@ func (m *Machine) advance(now Time) {
 			m.way.waited = 0
 		} else if m.mayReturn() {
 			m.state = Returning
+		}
+	case Registered:
+		if len(m.Unreachable()) > 0 {
+			m.way.waited = 0
 		}
 	case Returning:
 		if m.zkState.Disconnected || m.count(m.suspects) > 0 {

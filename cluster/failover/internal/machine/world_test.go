@@ -77,7 +77,7 @@ func (w *world) start(id int32, kafka bool) {
 	}
 	w.nodes[id-1] = n
 	n.register()
-	n.Ready(w.now)
+	n.Ready(w.now, true)
 }
 
 func (w *world) truth() *zkmeta.Membership {
