@@ -36,7 +36,7 @@ func waitValue(client, operation string) string { return client + " " + operatio
 func unrepaired(wait string) string { return wait + ", until the repair" }
 
 // stalledAfter tells a wait from the pause between two operations.
-const stalledAfter = 2 * time.Second
+const stalledAfter = 2 * jvmSlowdown * transactionPause
 
 // waitBook keeps the longest waits of all lanes. It has no clock, and is safe for concurrent use.
 type waitBook struct {

@@ -19,6 +19,7 @@ type clientTask struct {
 	topic, transactionTopic  string
 	groups, transactionalIDs []string // one for each lane
 	jobs, lowered            bool
+	slowdown                 int // multiplies the pauses between steps
 
 	steps *os.File
 }
@@ -35,7 +36,7 @@ const (
 func (t clientTask) args() []string {
 	return []string{
 		strings.Join(t.brokers, ","), t.topic, t.transactionTopic, strings.Join(t.groups, ","), strings.Join(t.transactionalIDs, ","),
-		strconv.FormatBool(t.jobs), strconv.FormatBool(t.lowered),
+		strconv.FormatBool(t.jobs), strconv.FormatBool(t.lowered), strconv.Itoa(t.slowdown),
 	}
 }
 
@@ -45,14 +46,14 @@ func runOutageClient(args []string) error {
 		probeAll: func(t clientTask) { startProbe(t, -1) }, probeOne: func(t clientTask) { startProbe(t, 1) },
 		franzClient: startFranz, saramaClient: startSarama,
 	}
-	if len(args) != 8 || clients[args[0]] == nil {
+	if len(args) != 9 || clients[args[0]] == nil {
 		return fmt.Errorf("%q is not a client with a task", args)
 	}
 	log.SetFlags(log.Lmicroseconds)
 	clients[args[0]](clientTask{
 		brokers: strings.Split(args[1], ","), topic: args[2], transactionTopic: args[3],
 		groups: strings.Split(args[4], ","), transactionalIDs: strings.Split(args[5], ","),
-		jobs: args[6] == "true", lowered: args[7] == "true", steps: os.NewFile(3, "steps"),
+		jobs: args[6] == "true", lowered: args[7] == "true", slowdown: orExit(strconv.Atoi(args[8])), steps: os.NewFile(3, "steps"),
 	})
 	select {}
 }
@@ -63,7 +64,7 @@ func (t clientTask) report(operation string, index int32, begin []byte) {
 
 // repeat runs a lane. A step lasts until a call succeeds.
 func (t clientTask) repeat(operation string, index int32, pause time.Duration, call func(begin []byte) error) {
-	for ; ; time.Sleep(pause) {
+	for ; ; time.Sleep(pause * time.Duration(t.slowdown)) {
 		begin := strconv.AppendInt(nil, time.Now().UnixMicro(), 10)
 		for err := call(begin); err != nil; err = call(begin) {
 			log.Println(operation, index, err)

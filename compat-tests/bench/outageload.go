@@ -34,6 +34,9 @@ var libraries = []string{franzClient, javaClient, rdClient, saramaClient}
 
 const lostOne, lostAll = "lost acks=1 records", "lost acks=all records"
 
+// jvmSlowdown divides the load of Kafka. If three cold JVMs keep the cores busy, clients wait for them and not for the event.
+const jvmSlowdown = 4
+
 // outageLoad is a set of clients that work through many events. Each is a process, as clientTask describes.
 type outageLoad struct {
 	cluster   *outageCluster
@@ -71,7 +74,10 @@ func startOutageLoad(c *outageCluster, lowered bool) *outageLoad {
 
 func (l *outageLoad) start(client, transactions string) {
 	c, topic := l.cluster, l.topics[client]
-	task := clientTask{brokers: c.addrs(), topic: topic, transactionTopic: transactions, lowered: l.lowered}
+	task := clientTask{brokers: c.addrs(), topic: topic, transactionTopic: transactions, lowered: l.lowered, slowdown: 1}
+	if isJVM(c.subject) {
+		task.slowdown = jvmSlowdown
+	}
 	l.book.expect(client, opProduce)
 	if slices.Contains(libraries, client) {
 		l.book.expect(client, opConsume, opCommit, opTransaction)

@@ -59,7 +59,7 @@ type scale struct {
 	tieredRounds   int // of uploads, remote reads, and starts with remote segments
 
 	restartEvery time.Duration // the time for each broker in a rolling restart, at least
-	rest         time.Duration // before an outage; franz-go loads metadata at most every 5 s
+	rest         time.Duration // before an outage; franz-go may delay a load of metadata by 5 s, and then waits 5 s for the next
 	fewClients   bool          // an outage has only the probes and franz-go
 
 	spare       int64 // bytes of free memory that a turn needs besides its files, because the client and Kafka grow, too
@@ -79,7 +79,7 @@ func scales() map[string]scale {
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 3 * time.Second,
 			backlog: 400e6, grownTopics: 10, longIdle: 30 * time.Second, remoteSegments: 1e5, tieredRounds: 7,
-			restartEvery: 15 * time.Second, rest: 5500 * time.Millisecond, periodic: 15 * time.Second, spare: 256 << 20,
+			restartEvery: 15 * time.Second, rest: 10 * time.Second, periodic: 15 * time.Second, spare: 256 << 20,
 		},
 		"full": {
 			name: "full", rounds: 5, warmUp: 20 * time.Minute, every: 1, heat: 200e6, smallBatches: 150e6, largeBatches: 600e6, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
@@ -91,7 +91,7 @@ func scales() map[string]scale {
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 4 * time.Second,
 			backlog: 1e9, grownTopics: 10, longIdle: time.Minute, remoteSegments: 1e5, tieredRounds: 7,
-			restartEvery: 15 * time.Second, rest: 5500 * time.Millisecond, periodic: 15 * time.Second, spare: 256 << 20,
+			restartEvery: 15 * time.Second, rest: 10 * time.Second, periodic: 15 * time.Second, spare: 256 << 20,
 		},
 		"tiny": {
 			name: "tiny", rounds: 1, every: 5, heat: 1e6, smallBatches: 1e6, largeBatches: 3e6, short: 1, latency: 200 * time.Millisecond, idle: 100 * time.Millisecond,

@@ -21,7 +21,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 /**
  * The Java client of the scenario outages. ../outageclient.go describes its task, its pauses and its output.
  *
- * <p>usage: OutageClient BROKERS TOPIC TRANSACTION_TOPIC GROUPS TRANSACTIONAL_IDS JOBS LOWERED
+ * <p>usage: OutageClient BROKERS TOPIC TRANSACTION_TOPIC GROUPS TRANSACTIONAL_IDS JOBS LOWERED SLOWDOWN
  */
 public class OutageClient {
     static final Map<String, Object> LOWERED = Map.of(
@@ -31,6 +31,7 @@ public class OutageClient {
 
     static final Map<String, Object> common = new HashMap<>();
     static PrintStream steps;
+    static int slowdown;
 
     interface Call {
         void run(String begin) throws Exception;
@@ -38,6 +39,7 @@ public class OutageClient {
 
     public static void main(String[] args) throws IOException {
         steps = new PrintStream(new FileOutputStream("/dev/fd/3"), true);
+        slowdown = Integer.parseInt(args[7]);
         common.put("bootstrap.servers", args[0]);
         if (Boolean.parseBoolean(args[6])) {
             common.putAll(LOWERED);
@@ -129,7 +131,7 @@ public class OutageClient {
                     while (!succeeds(operation, call, begin)) {
                         Thread.sleep(100);
                     }
-                    Thread.sleep(pauseMillis);
+                    Thread.sleep(pauseMillis * slowdown);
                 }
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();

@@ -1,6 +1,6 @@
 """The librdkafka client of the scenario outages. ../outageclient.go describes its task, its pauses and its output.
 
-usage: outage_client.py BROKERS TOPIC TRANSACTION_TOPIC GROUPS TRANSACTIONAL_IDS JOBS LOWERED
+usage: outage_client.py BROKERS TOPIC TRANSACTION_TOPIC GROUPS TRANSACTIONAL_IDS JOBS LOWERED SLOWDOWN
 """
 
 import os
@@ -14,7 +14,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, ShareConsumer, T
 
 LOWERED = {"socket.timeout.ms": 3000, "socket.connection.setup.timeout.ms": 3000}
 
-brokers, topic, transaction_topic, groups, transactional_ids, jobs, lowered = sys.argv[1:]
+brokers, topic, transaction_topic, groups, transactional_ids, jobs, lowered, slowdown = sys.argv[1:]
 common = {"bootstrap.servers": brokers} | (LOWERED if lowered == "true" else {})
 
 
@@ -38,7 +38,7 @@ def repeat(operation, lane, pause, call):
         while not succeeds(call, begin):
             pass
         report(operation, lane, begin)
-        time.sleep(pause)
+        time.sleep(pause * int(slowdown))
 
 
 def produces(producer, lane):
