@@ -36,7 +36,7 @@ const (
 //
 // CLUSTER_FAULTS is the number of faults (default 8). CLUSTER_SEED repeats a run. CLUSTER_KINDS
 // is a regular expression that selects faults by name. CLUSTER_ZOOKEEPERS=3 starts an ensemble, and adds
-// the long faults of longFaults.
+// the long faults of longFaults. CLUSTER_EXTRA_SECONDS raises the limit for leaders on an overloaded machine.
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	faults := harness.FromEnvironment(t, "CLUSTER_FAULTS", 8)
@@ -77,10 +77,11 @@ func (w *world) round(from, to, of int) {
 	t.Helper()
 	create(t, w.client, w.topic, faultPartitions, 3, map[string]*string{"min.insync.replicas": text("2")})
 	busy := startProducers(t, w.cluster, w.topic, time.Millisecond, slices.Repeat([]kgo.CompressionCodec{kgo.SnappyCompression()}, faultProducers)...)
+	limit := takeover + time.Duration(harness.FromEnvironment(t, "CLUSTER_EXTRA_SECONDS", 0))*time.Second
 	for n := from; n < to; n++ {
 		f := w.pick()
 		t.Logf("fault %d of %d, after %d records: %s", n+1, of, load.Acknowledged(busy.producers), f.name)
-		led := w.suffer(f, busy, takeover+f.extra)
+		led := w.suffer(f, busy, limit+f.extra)
 		synced := eventually(t, time.Minute, "all replicas are in sync again", busy.watch.allInSync)
 		t.Logf("  after its end leaders everywhere in %v, replicas in sync %v later", led.Round(time.Millisecond), synced.Round(time.Millisecond))
 		busy.awaitHealthy()
