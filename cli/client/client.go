@@ -7,7 +7,9 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,8 +28,8 @@ type Client struct {
 // Connect returns a client that has reached a broker. If there is none, the error is a *ConnectError for
 // each server. It says what to change.
 func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) {
-	b := &brokers{cfg: c, failed: map[string]error{}}
-	k, err := kgo.NewClient(append(c.options(b.dial), opts...)...)
+	b := &brokers{cfg: c, failed: map[string]error{}, named: map[string]bool{}}
+	k, err := kgo.NewClient(slices.Concat(c.options(b.dial), []kgo.Opt{kgo.WithHooks(b)}, opts)...)
 	if err != nil {
 		return nil, err
 	}
@@ -76,6 +78,9 @@ func (cl *Client) Explain(err error) error {
 		return err
 	}
 	failed, _ := cl.brokers.failures()
+	if !errors.As(err, new(*net.OpError)) { // a bootstrap server that is down causes no other error
+		maps.DeleteFunc(failed, func(address string, _ error) bool { return !cl.brokers.isNamed(address) })
+	}
 	if len(failed) == 0 || errors.As(err, new(*kerr.Error)) || errors.As(err, new(*records.RemoteError)) {
 		if mayLackZooKeeper(err) && cl.zooKeeper().lost != "" {
 			return &ConnectError{Err: err, Text: fmt.Sprintf("%v; %s", err, cl.zooKeeper().lost)}
@@ -100,6 +105,23 @@ type brokers struct {
 	mu     sync.Mutex
 	last   string           // the address of the latest connection
 	failed map[string]error // by address, until a connection succeeds
+	named  map[string]bool  // the addresses that came from the cluster's metadata
+}
+
+// OnBrokerConnect implements [kgo.HookBrokerConnect].
+func (b *brokers) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, _ error) {
+	if broker.NodeID < 0 { // a bootstrap server
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.named[net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))] = true
+}
+
+func (b *brokers) isNamed(address string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.named[address]
 }
 
 func (b *brokers) dial(ctx context.Context, address string) (net.Conn, error) {

@@ -198,3 +198,23 @@ func TestPasswordInUTF8(t *testing.T) {
 		t.Errorf("a wrong password in ASCII: %v", err)
 	}
 }
+
+func TestTimeoutNamesTheUnreachableBroker(t *testing.T) {
+	address := startBroker(t, "listeners=PLAINTEXT://127.0.0.1:0,OUT://127.0.0.1:0", "advertised.listeners=PLAINTEXT://127.0.0.1:0,OUT://127.0.0.1:1",
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:PLAINTEXT")[1]
+	cfg, err := client.Load(address, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cl, err := cfg.Connect(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	for _, b := range cl.DiscoveredBrokers() {
+		_, _ = b.Request(t.Context(), kmsg.NewPtrApiVersionsRequest())
+	}
+	if err := cl.Explain(context.DeadlineExceeded); !strings.Contains(err.Error(), "names a broker at 127.0.0.1:1,") {
+		t.Error(err)
+	}
+}
