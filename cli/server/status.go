@@ -139,7 +139,11 @@ func brokersToAsk(flags *cmdline.Settings, file, address, clientFile string) (he
 	}}), nil
 }
 
-const healthTimeout = 10 * time.Second
+const (
+	healthTimeout = 10 * time.Second
+	// briefTimeout bounds the question whether the broker can stop, if the exit code does not depend on it.
+	briefTimeout = 4 * time.Second
+)
 
 // healthClient asks a broker about its health.
 type healthClient struct {
@@ -168,7 +172,7 @@ type healthResponse struct {
 func (c healthClients) await(ctx context.Context, safe bool, wait time.Duration) (health, error) {
 	const pause = 200 * time.Millisecond
 	for deadline := time.Now().Add(wait); ; {
-		h, err := c.all(ctx)
+		h, err := c.all(ctx, safe)
 		if err != nil || h.exitCode(safe) == 0 || time.Now().Add(pause).After(deadline) {
 			return h, err
 		}
@@ -178,17 +182,17 @@ func (c healthClients) await(ctx context.Context, safe bool, wait time.Duration)
 	}
 }
 
-// all asks everything.
-func (c healthClients) all(ctx context.Context) (h health, err error) {
+// all asks everything. safe is the flag --safe-to-stop.
+func (c healthClients) all(ctx context.Context, safe bool) (h health, err error) {
 	for _, way := range c {
-		if h, err = way.all(ctx); err != nil || h.noResponse == nil {
+		if h, err = way.all(ctx, safe); err != nil || h.noResponse == nil {
 			break
 		}
 	}
 	return h, err
 }
 
-func (c *healthClient) all(ctx context.Context) (h health, err error) {
+func (c *healthClient) all(ctx context.Context, safe bool) (h health, err error) {
 	h.url = c.url
 	if c.local {
 		h.url, err = c.consoleURL(ctx)
@@ -196,15 +200,32 @@ func (c *healthClient) all(ctx context.Context) (h health, err error) {
 			return health{noResponse: err}, nil
 		}
 	}
-	for path, response := range map[string]*healthResponse{"/healthz": &h.works, "/readyz": &h.serves, "/safe-to-stop": &h.safe} {
-		*response, err = c.ask(ctx, path)
-		if errors.Is(err, errNoResponse) {
-			return health{url: h.url, noResponse: err}, nil
-		} else if err != nil {
-			return h, err
-		}
+	h.works, err = c.ask(ctx, "/healthz")
+	if err == nil {
+		h.serves, err = c.ask(ctx, "/readyz")
 	}
-	return h, nil
+	if err == nil {
+		h.safe, err = c.askSafeToStop(ctx, safe)
+	}
+	if errors.Is(err, errNoResponse) {
+		return health{url: h.url, noResponse: err}, nil
+	}
+	return h, err
+}
+
+// askSafeToStop takes a time-out as a no. This check waits for ZooKeeper, and a broker serves clients without it.
+func (c *healthClient) askSafeToStop(ctx context.Context, patient bool) (healthResponse, error) {
+	bounded := *c
+	if !patient {
+		bounded.http.Timeout = briefTimeout
+	}
+	a, err := bounded.ask(ctx, "/safe-to-stop")
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return a, err
+	}
+	reason := fmt.Sprintf("the broker could not tell within %v; check that it reaches ZooKeeper", bounded.http.Timeout)
+	report, err := json.Marshal(map[string]any{"safe": false, "reason": reason, "partitionCount": 0, "partitions": []any{}, "silentBrokers": []any{}})
+	return healthResponse{text: reason, json: report}, err
 }
 
 // consoleURL returns the address of a broker's console, or "" if it has none.

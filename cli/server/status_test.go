@@ -9,6 +9,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
@@ -67,7 +69,7 @@ func TestStatusTellsBrokersOfOneMachineApart(t *testing.T) {
 				t.Fatal(err)
 			}
 			ways[len(ways)-1].url = port // instead of the default port
-			h, err := ways.all(t.Context())
+			h, err := ways.all(t.Context(), true)
 			if err != nil || h.exitCode(true) != test.code || strings.Contains(h.text(), "another broker") != (test.code != 0) {
 				t.Errorf("exit code %d, want %d; error %v, output %s", h.exitCode(true), test.code, err, h.text())
 			}
@@ -92,10 +94,39 @@ func TestOnlyTheBrokersOwnWordMakesItSafeToStop(t *testing.T) {
 			}
 			fmt.Fprint(w, test.json)
 		}))
-		h, err := (&healthClient{url: server.URL}).all(t.Context())
+		h, err := (&healthClient{url: server.URL}).all(t.Context(), true)
 		server.Close()
 		if safe := err == nil && h.exitCode(true) == 0; safe != test.safe {
 			t.Errorf("%s: exit code %d, error %v", name, h.exitCode(true), err)
 		}
 	}
+}
+
+// withoutZooKeeper is a broker that serves clients, and does not respond to /safe-to-stop.
+type withoutZooKeeper struct{}
+
+func (withoutZooKeeper) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/safe-to-stop" {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	w := httptest.NewRecorder()
+	fmt.Fprint(w, `{"ok": true}`)
+	return w.Result(), nil
+}
+
+func TestStatusWithoutZooKeeper(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		way := &healthClient{url: "http://broker", http: http.Client{Timeout: healthTimeout, Transport: withoutZooKeeper{}}}
+		for safe, want := range map[bool]struct {
+			code int
+			took time.Duration
+		}{false: {0, 4 * time.Second}, true: {exit.Unsafe, 10 * time.Second}} {
+			start := time.Now()
+			h, err := healthClients{way, way}.await(t.Context(), safe, 0)
+			if took := time.Since(start); err != nil || h.exitCode(safe) != want.code || took != want.took || !strings.Contains(h.text(), "ZooKeeper") {
+				t.Errorf("exit code %d after %v, want %v; error %v, output %s", h.exitCode(safe), took, want, err, h.text())
+			}
+		}
+	})
 }
