@@ -289,3 +289,30 @@ func TestCompletionOfNames(t *testing.T) {
 		}
 	}
 }
+
+func TestMisspeltBrokerSetting(t *testing.T) {
+	useBroker(t)
+	const advice = "Set gracchus.failover.timeout.ms instead"
+	for name, want := range map[string]string{
+		"gracchus.failover.timout.ms": advice, "gracchus.failover.timeout": advice, "gracchus.colour": "has no effect. Remove it",
+		"gracchus.failover.timeout.ms": "", "gracchus.moves.lock/a": "", "plugin.colour": "",
+	} {
+		got := run(t, "", "config", "alter", "broker", "--default", "--add-config", name+"=0")
+		if got.code != 0 || !strings.Contains(got.err, want) || want == "" && got.err != "" {
+			t.Errorf("%s: %+v, want the warning %q", name, got, want)
+		}
+	}
+	if got := run(t, "", "doctor", "--json"); strings.Count(got.out, "unknown-setting") != 3 {
+		t.Errorf("doctor does not find three unknown settings: %+v", got)
+	}
+	if got := run(t, "", "config", "describe", "broker", "--default"); strings.Count(got.out, "broker (default)") != 6 || strings.Contains(got.out, "broker 1") {
+		t.Errorf("the settings of all brokers: %+v", got)
+	}
+	refused(t, exit.Usage, "--default works only", "config", "describe", "broker", "1", "--default")
+}
+
+func TestDeadBootstrapServerHidesNoError(t *testing.T) {
+	servers := "127.0.0.1:1," + useBroker(t).Addr
+	refused(t, exit.NotFound, "there is no live broker 9", "config", "describe", "broker", "9", "--bootstrap-server", servers)
+	refused(t, exit.NotFound, "there is no broker 9", "cluster", "balance", "--exclude", "9", "--bootstrap-server", servers)
+}

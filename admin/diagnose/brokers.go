@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"syscall"
 )
 
@@ -19,7 +20,21 @@ type Broker struct {
 // NoConnection reports that a client gets no response from any bootstrap server.
 func NoConnection(err error) Problem {
 	return Problem{Level: Failure, Check: CheckNoConnection,
-		What: "No client can start here: " + err.Error() + ".", Do: "Correct this first, and then run gracchus doctor again."}
+		What: "No client can start here: " + strings.ReplaceAll(err.Error(), "\n", "; ") + ".", Do: "Correct this first, and then run gracchus doctor again."}
+}
+
+// NoBrokers reports a bootstrap server whose metadata has no broker.
+func NoBrokers(server string) Problem {
+	return Problem{Level: Failure, Check: CheckNoConnection,
+		What: fmt.Sprintf("No client can start here: the broker at %s responds, but names no brokers.", server),
+		Do:   "Wait if it has just started. Otherwise check that the controller reaches its inter-broker listener."}
+}
+
+// NotReady reports that the broker on this machine runs, but serves no clients.
+func NotReady(reason string) Problem {
+	return Problem{Level: Warning, Check: CheckNotReady,
+		What: "The broker on this machine runs, but is not ready for clients: " + reason + ".",
+		Do:   "Wait if it starts or stops. Otherwise correct this cause: an evicted or fenced broker comes back without a restart."}
 }
 
 // Brokers finds brokers that cannot be reached at their advertised addresses. A client that gets

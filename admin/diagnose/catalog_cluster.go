@@ -5,7 +5,7 @@ var (
 	connectionChecks = &section{title: "Connections"}
 
 	CheckNoConnection = connectionChecks.add("no-connection", onlyFailure,
-		"`doctor` cannot connect or authenticate to any bootstrap server.",
+		"`doctor` cannot connect or authenticate to any bootstrap server, or the server names no brokers.",
 		"Correct the cause that the message names, and run `doctor` again.")
 	CheckUnreachableBroker = connectionChecks.add("unreachable-broker", onlyFailure,
 		"A broker does not respond at the address that clients get for it. "+
@@ -21,6 +21,9 @@ var (
 	CheckEvictedBroker = connectionChecks.add("evicted-broker", onlyWarning,
 		"A broker is [evicted](failover.md), and still has its ZooKeeper session. The message says when, by whom, and which links failed.",
 		"Start the broker if its process has ended. Otherwise repair its network or its machine. It comes back without a restart.")
+	CheckNotReady = connectionChecks.add("not-ready", onlyWarning,
+		"The broker on this machine runs, but is not ready, for example because it is [fenced](failover.md). Only `doctor` checks this, as the broker's user or as root.",
+		"Wait if the broker starts or stops. Otherwise correct the cause that the message names.")
 )
 
 // Partitions and replicas.
@@ -72,6 +75,9 @@ var (
 	CheckKeyStore = brokerChecks.add("key-store", onlyFailure,
 		"A listener cannot use its certificates.",
 		"Correct the `ssl` properties, or the file.")
+	CheckUnknownSetting = brokerChecks.add("unknown-setting", onlyWarning,
+		"A dynamic broker setting begins with `gracchus.`, but no broker knows it. Only `doctor` checks this, if it may describe the brokers' settings.",
+		"Delete the setting. The message suggests a similar name if there is one.")
 	CheckClock = brokerChecks.add("clock", onlyWarning,
 		"A broker's clock differs from that of ZooKeeper by 5 seconds or more.",
 		"Use NTP on both machines. Retention, tokens and certificates depend on the time.")

@@ -55,7 +55,7 @@ func (f *Failover) Problems() (problems []Problem) {
 	for _, e := range f.Evictions {
 		if !e.Over {
 			problems = append(problems, Problem{Level: Warning, Check: CheckEvictedBroker, What: e.describe() + " It counts as not running.",
-				Do: fmt.Sprintf("Start broker %d if its process has ended. Otherwise repair its network or its machine: it comes back without a restart.", e.Broker)})
+				Do: e.advice()})
 		}
 	}
 	for _, u := range groupLinks(f.Links) {
@@ -66,6 +66,18 @@ func (f *Failover) Problems() (problems []Problem) {
 	return problems
 }
 
+// CorrectAdvice replaces the advice to start a broker, if that broker is evicted. Its process may still run.
+func (f *Failover) CorrectAdvice(problems []Problem) {
+	for _, e := range f.Evictions {
+		start := fmt.Sprintf("Start broker %d", e.Broker)
+		for i, p := range problems {
+			if !e.Over && (p.Do == start+"." || strings.HasPrefix(p.Do, start+", or ")) {
+				problems[i].Do = e.advice()
+			}
+		}
+	}
+}
+
 // History describes the recent evictions that are over, newest first. They are no problems.
 func (f *Failover) History(now time.Time) (sentences []string) {
 	for _, e := range slices.Backward(f.Evictions) {
@@ -74,6 +86,10 @@ func (f *Failover) History(now time.Time) (sentences []string) {
 		}
 	}
 	return sentences
+}
+
+func (e Eviction) advice() string {
+	return fmt.Sprintf("Start broker %d if its process has ended. Otherwise repair its network or its machine: it comes back without a restart.", e.Broker)
 }
 
 func (e Eviction) describe() string {

@@ -1,7 +1,9 @@
 package diagnose
 
 import (
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -39,4 +41,24 @@ func TestBrokenLinks(t *testing.T) {
 	expect(t, f.Problems(),
 		"warning broken-link: Brokers 1, 2 cannot reach broker 3: no response."+do,
 		"warning broken-link: Broker 4 cannot reach broker 3: connection refused."+do)
+}
+
+func TestAdviceForAnEvictedBroker(t *testing.T) {
+	f := Failover{Evictions: []Eviction{{Broker: 1}, {Broker: 2, Over: true}}}
+	for id, evicted := range map[int32]bool{1: true, 2: false, 12: false} {
+		down := listOf([]int32{id})
+		problems := []Problem{partitionCause{kind: leaderDown, brokers: down}.describe(1), partitionCause{kind: replicaDown, brokers: down}.describe(1)}
+		f.CorrectAdvice(problems)
+		for _, p := range problems {
+			if strings.Contains(p.Do, "repair its network") != evicted {
+				t.Errorf("broker %d: %s", id, p.Do)
+			}
+		}
+	}
+}
+
+func TestSeveralServersFitOneLine(t *testing.T) {
+	if p := NoConnection(errors.Join(errors.New("a"), errors.New("b"))); !strings.HasSuffix(p.What, ": a; b.") {
+		t.Errorf("got %q", p.What)
+	}
 }

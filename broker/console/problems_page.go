@@ -83,10 +83,12 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 		}
 		add(diagnose.Brokers("", brokers), nil)
 	})
+	var failover diagnose.Failover
 	reported := make(chan struct{})
 	checks.Go(func() {
 		defer close(reported)
 		f := admin.BrokerFindings(ctx, r.client, admin.BrokerIDs(meta))
+		failover = f.Failover
 		d.Evictions = f.Failover.History(time.Now())
 		add(brokerProblems(f, meta), uncheckedNotes(f.Gaps))
 	})
@@ -113,6 +115,7 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	slices.Sort(d.Notes)
 	d.Problems = slices.Concat(found...)
 	diagnose.BlameZooKeeper(d.Problems)
+	failover.CorrectAdvice(d.Problems)
 	diagnose.Sort(d.Problems)
 	return d, nil
 }

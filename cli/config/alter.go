@@ -3,13 +3,16 @@ package config
 import (
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -28,6 +31,9 @@ a client or an IP address. Without its own value, the default applies again.
 
 --default instead of a name changes what applies to all brokers, or to all users,
 clients or addresses without a quota of their own.
+
+Brokers store a setting that they do not know. The command warns of it if its name
+begins with "gracchus.".
 
 For broker-logger, --add-config sets the level of a logger: TRACE, DEBUG, INFO, WARN,
 ERROR or FATAL. With --delete-config it has the level of the logger "root" again. Levels
@@ -98,6 +104,9 @@ Passwords of users are not here but in "gracchus user".`,
 					what += " (default)"
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "changed the configuration of %s\n", output.Printable(what))
+				if last.kind == "broker" {
+					warnOfUnknownSettings(ctx, cl, cmd.ErrOrStderr(), set)
+				}
 				return nil
 			})
 		},
@@ -106,6 +115,27 @@ Passwords of users are not here but in "gracchus user".`,
 	alter.Flags().StringSliceVar(&remove, "delete-config", nil, "delete the configuration with this `name`; may be repeated")
 	alter.Flags().BoolVar(&isDefault, "default", false, "change what applies where nothing else is set")
 	return alter
+}
+
+// warnOfUnknownSettings warns of misspelt broker settings. They are no error: a later release may know the name.
+func warnOfUnknownSettings(ctx context.Context, cl connect.Cluster, notes io.Writer, set []admin.Property) {
+	var names []string
+	for _, p := range set {
+		if strings.HasPrefix(p.Name, diagnose.OwnPrefix) {
+			names = append(names, p.Name)
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	metadata, err := admin.Brokers(ctx, cl)
+	if err != nil {
+		return // the change has succeeded
+	}
+	known, _ := admin.OwnSettingNames(ctx, cl.Client.Client, admin.BrokerIDs(metadata))
+	for _, p := range diagnose.UnknownSettings(known, names) {
+		fmt.Fprintln(notes, "warning:", output.Printable(p.What+" "+p.Do))
+	}
 }
 
 // alterQuotas changes the quotas of a user, client or address.

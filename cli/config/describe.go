@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
@@ -38,7 +39,7 @@ type DescribedValue struct {
 }
 
 func describeCommand(c *connect.Flags) *cobra.Command {
-	var all bool
+	var all, isDefault bool
 	describe := cmdline.WithJSON(&cobra.Command{
 		Use:   "describe KIND [NAME]",
 		Short: "Show what is configured for a topic, group, broker, user, client or IP address",
@@ -58,6 +59,12 @@ With --all it also shows the values from the files of the brokers, and the defau
 			if err != nil {
 				return err
 			}
+			if isDefault {
+				if e[0].kind != "broker" || e[0].named {
+					return exit.Usagef("--default works only as in: config describe broker --default; without a name, the command shows default quotas too")
+				}
+				e[0].named = true // the empty name stands for all brokers
+			}
 			if err := checkBrokerID(e[0]); err != nil {
 				return err
 			}
@@ -75,6 +82,7 @@ With --all it also shows the values from the files of the brokers, and the defau
 		},
 	})
 	describe.Flags().BoolVar(&all, "all", false, "show the values from files and the defaults too")
+	describe.Flags().BoolVar(&isDefault, "default", false, "show only what is set for all brokers")
 	return describe
 }
 

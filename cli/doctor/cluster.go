@@ -33,6 +33,10 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 	if err != nil {
 		return err
 	}
+	if len(metadata.Brokers) == 0 {
+		r.Problems = append(r.Problems, diagnose.NoBrokers(server))
+		return nil
+	}
 	r.good("The cluster responds at %s.", server)
 	running := admin.BrokerIDs(metadata)
 
@@ -46,6 +50,7 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 		return nil
 	}
 	r.examinePartitions(ctx, cl, metadata, running)
+	r.add(diagnose.UnknownSettings(admin.OwnSettingNames(ctx, cl.Client, reached)), "")
 	reachable := *metadata
 	reachable.Brokers = slices.DeleteFunc(slices.Clone(metadata.Brokers), func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(reached, b.NodeID) })
 	topics := admin.TopicQuery{Client: cl.Client, Metadata: &reachable}

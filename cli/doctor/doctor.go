@@ -31,6 +31,7 @@ type Report struct {
 	Problems []diagnose.Problem `json:"problems"`
 
 	reported map[int32][]diagnose.Problem // what each broker has said about itself
+	failover diagnose.Failover
 }
 
 func (r *Report) good(format string, args ...any) {
@@ -65,6 +66,7 @@ func Examine(ctx context.Context, cfg Config) (Report, error) {
 		r.examineMachine(ctx, cfg.Settings)
 	}
 	diagnose.BlameZooKeeper(r.Problems)
+	r.failover.CorrectAdvice(r.Problems)
 	diagnose.Sort(r.Problems)
 	return r, context.Cause(ctx)
 }

@@ -40,11 +40,16 @@ func TestOperatorSeesEvictions(t *testing.T) {
 		check(t, c.examine(1, 3), "evicted-broker: as one end of a broken link: broker 3 could not reach broker 2 (no response)")
 		c.expectPage(1, "/problems", 200, `Warning</span>\s*Broker 2 was evicted by broker 1`)
 		c.expectPage(1, "/metrics", 200, "failover_fenced 0\n", "failover_evictions_total 1\n", `seconds\{evicted="2",evicted_by="1",evidence="broken link"\} \d{9}\n`)
+		if strings.Contains(c.expectPage(1, "/problems", 200), "Start broker 2, or") {
+			t.Error("the console advises to start a broker that runs")
+		}
 		c.expectPage(3, "/safe-to-stop", 503, "orders-0")
 
 		const reason = "broker 2 cannot reach broker 3: no response"
 		c.expectPage(2, "/", 503, "Use the console of another broker", reason)
 		c.expectPage(2, "/readyz", 503, reason)
+		check(t, c.examineReadiness(2), "not-ready: "+reason)
+		check(t, c.examineReadiness(1))
 		c.expectPage(2, "/healthz", 200)
 		c.expectPage(2, "/safe-to-stop", 200)
 		page := c.expectPage(2, "/metrics", 200, "failover_fenced 1\n", `broken_link\{evidence="no response",peer="3"\} 1\n`)
@@ -133,6 +138,13 @@ func (c *memoryCluster) dial(ctx context.Context, _, address string) (net.Conn, 
 func (c *memoryCluster) examine(brokers ...int32) (r Report) {
 	r.examineBrokers(c.t.Context(), &client.Client{Client: c.client}, brokers)
 	r.Problems = slices.DeleteFunc(r.Problems, dependsOnMachine)
+	return r
+}
+
+func (c *memoryCluster) examineReadiness(id int) (r Report) {
+	r.examineReadiness(c.t.Context(), &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return c.operator.Dial(ctx, fmt.Sprintf("broker-%d:9644", id))
+	}})
 	return r
 }
 

@@ -17,7 +17,7 @@ func (r *Report) examineBrokers(ctx context.Context, cl *client.Client, brokers 
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	f := admin.BrokerFindings(ctx, cl.Client, brokers)
-	r.reported = f.Own
+	r.reported, r.failover = f.Own, f.Failover
 	for _, gap := range f.Gaps {
 		r.skip(gap.What, gap.Err)
 	}

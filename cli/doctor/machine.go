@@ -17,6 +17,7 @@ import (
 
 // examineMachine looks at the broker with these settings on this machine.
 func (r *Report) examineMachine(ctx context.Context, settings *config.Settings) {
+	r.examineReadiness(ctx, broker.LocalTransport(settings))
 	r.examineKeyStores(settings.Broker())
 	r.examineZooKeeper(ctx, settings)
 	r.examineOpenFiles(ctx, settings.Broker())
