@@ -256,6 +256,15 @@ func TestRestartWhileCutOff(t *testing.T) {
 		if _, err := client.leaders(victim.id); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("metadata has the error %v, want no response", err)
 		}
+		// It must not win the next election either, although it is nearest to ZooKeeper.
+		s.net.SetQuality(brokers[2].name(), zooKeeperMachine, simnet.Quality{Delay: 50 * time.Millisecond})
+		brokers[0].terminate()
+		<-brokers[0].life.ended
+		s.within(5*time.Second, "the healthy broker is the controller", func() bool {
+			_, active := brokers[2].broker().parts.controller.Active()
+			return active
+		})
+		brokers[0].restart()
 		repair()
 		s.within(15*time.Second, "all are members", s.allAreMembers)
 	})

@@ -8,7 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// buildFailover builds the agent, which the server and the request handlers need.
+// buildFailover builds the agent, which the controller, the server and the request handlers need.
 func (p *parts) buildFailover(context.Context) error {
 	p.failover = failover.New(failover.Config{
 		BrokerID: p.id, ClusterID: p.clusterID, Listener: p.cfg.InterBroker, Settings: p.settings,

@@ -63,7 +63,7 @@ type Eviction struct {
 	Member MemberID `json:"member"`
 	By     int32    `json:"by"`
 	Votes  []Vote   `json:"votes"`
-	// BrokenLink means that the votes are no majority. The controller has chosen one end of a broken link.
+	// BrokenLink means that the votes are no majority. The member is one end of their links.
 	BrokenLink  bool  `json:"brokenLink,omitempty"`
 	TimestampMS int64 `json:"timestamp"`
 }

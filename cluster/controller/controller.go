@@ -43,6 +43,8 @@ type Config struct {
 	Settings      *config.Settings
 	Logger        *slog.Logger
 	Restore       RestoreGuard // optional
+	// CutOff reports whether this broker reaches no other one. It then lets them go first in an election. Optional.
+	CutOff func() bool
 }
 
 // Controller takes part in controller elections. While it is elected, it controls the

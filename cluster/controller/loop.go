@@ -28,7 +28,11 @@ type loop struct {
 	term       *term         // nil while this broker is not the controller
 	unresigned *zkmeta.Claim // claim of an ended term whose /controller znode may still exist
 	retry      *time.Timer   // time of the next election attempt, or nil
+	yielded    bool          // the last attempt has left the election to other brokers
 }
+
+// yieldTime is how long a broker that is cut off waits for another one to be elected.
+const yieldTime = 5 * time.Second
 
 // watches are created once. Each read arms its watch again.
 type watches struct {
@@ -117,6 +121,8 @@ func (l *loop) tryElection() {
 	if l.retry != nil && l.term == nil {
 		return // the retry timer is still running
 	}
+	yielded := l.yielded
+	l.yielded = false
 	if claim := l.unresigned; claim != nil {
 		// If the session is the same as before, this broker still owns the /controller
 		// znode. Resign all the same, because a new term must read what other brokers have
@@ -159,6 +165,11 @@ func (l *loop) tryElection() {
 	}
 	if !registered {
 		return // the watch reports the registration
+	}
+	if !yielded && l.cfg.CutOff != nil && l.cfg.CutOff() {
+		l.logger.Info("this broker reaches no other broker, and lets them go first in the controller election", "for", yieldTime)
+		l.yielded, l.retry = true, time.NewTimer(yieldTime)
+		return
 	}
 	// If this broker owns the znode but has no term, the term was lost without an election,
 	// for example because somebody wrote the controller epoch by hand. ClaimController then

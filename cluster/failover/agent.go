@@ -145,6 +145,13 @@ func (a *Agent) Unconfirmed() bool {
 	return until != machine.Forever && a.now() > until
 }
 
+// CutOff reports whether this broker has registered while it reaches no member.
+func (a *Agent) CutOff() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.machine.CutOff()
+}
+
 func (a *Agent) now() machine.Time { return time.Since(a.began) }
 
 // input calls give with the lock held. Then it wakes those whom the machine's new state concerns.

@@ -44,7 +44,7 @@ const abstainTimeouts = 3
 // wayBack is the progress of a broker whose registration has ended.
 type wayBack struct {
 	waited    time.Duration   // how long all links have worked in this state
-	observed  bool            // ZooKeeper was read since the broker was fenced
+	reads     int             // of ZooKeeper, since the broker was fenced
 	evicted   zkmeta.MemberID // the latest registration of this broker that was evicted
 	evictions []Time          // when this broker learned of its recent evictions
 }
@@ -73,13 +73,17 @@ func (m *Machine) Registered(epoch int64) {
 	m.self.Epoch, m.state, m.way.waited = epoch, Registered, 0
 }
 
-// NeedsRead reports whether the machine waits for a read of ZooKeeper, even if no watch fires.
-func (m *Machine) NeedsRead() bool { return m.state == Fenced && !m.way.observed }
+// NeedsRead reports whether the machine waits for a read of ZooKeeper, even if no watch fires. The first read may have
+// begun before the eviction, and lack it.
+func (m *Machine) NeedsRead() bool { return m.state == Fenced && m.way.reads < 2 }
+
+// CutOff reports whether the broker has registered while it reaches no member. It would be a useless controller.
+func (m *Machine) CutOff() bool { return m.state != Serving && m.reachesNobody() }
 
 // fence handles the end of this broker's registration.
 func (m *Machine) fence() {
 	if m.member && m.state != Fenced && m.state != Returning {
-		m.state, m.way.waited, m.way.observed = Fenced, 0, false
+		m.state, m.way.waited, m.way.reads = Fenced, 0, 0
 	}
 }
 
@@ -95,7 +99,7 @@ func (m *Machine) advance(now Time) {
 			m.state, m.abstainUntil = Isolated, now+abstainTimeouts*m.Timeout()
 		}
 	case Fenced:
-		if m.count(m.suspects) > 0 {
+		if m.count(m.suspects) > 0 || m.reachesNobody() {
 			m.way.waited = 0
 		} else if m.mayReturn() {
 			m.state = Returning
@@ -124,9 +128,9 @@ func (m *Machine) isIsolated() bool {
 
 func (m *Machine) mayReturn() bool {
 	uncertain := m.count(func(p *peer) bool {
-		return p.failure == 0 && m.evidence(p) == "" && (p.probed == never || p.doubtSince != never)
+		return p.failure == 0 && m.evidence(p) == "" && !p.responds()
 	})
-	return m.way.observed && !m.zkState.Disconnected && uncertain == 0 && m.way.waited >= m.Wait()
+	return !m.NeedsRead() && !m.zkState.Disconnected && uncertain == 0 && m.way.waited >= m.Wait()
 }
 
 // Wait returns how long all links must work before this fenced broker registers again.

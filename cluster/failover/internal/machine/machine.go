@@ -126,7 +126,7 @@ func (m *Machine) Observe(now Time, zk *zkmeta.Membership) {
 	if !m.isRegistered() {
 		m.fence()
 	}
-	m.way.observed = true
+	m.way.reads++
 	m.way.noteEviction(now, m.self, zk)
 	m.advance(now)
 }

@@ -165,7 +165,14 @@ func (m *Machine) suspects(p *peer) bool {
 }
 
 // hasZooKeeper reports whether the peer responds, and would know it if this broker were replaced.
-func (p *peer) hasZooKeeper() bool { return p.response&HasZooKeeper != 0 && p.doubtSince == never }
+func (p *peer) hasZooKeeper() bool { return p.response&HasZooKeeper != 0 && p.responds() }
+
+func (p *peer) responds() bool { return p.probed != never && p.doubtSince == never }
+
+// reachesNobody reports whether there are peers, and the links to all of them fail.
+func (m *Machine) reachesNobody() bool {
+	return len(m.peers) > 0 && len(m.Unreachable()) == len(m.peers)
+}
 
 func (m *Machine) count(is func(*peer) bool) (n int) {
 	for _, p := range m.peers {

@@ -72,15 +72,26 @@ func (m *Machine) voteOrEvict() Write {
 	return nil
 }
 
-// evictForBrokenLink lets the controller evict one end of a link that stays broken. It chooses the member with the
-// most votes, and a suspect before a voter. A controller that reaches no majority is probably the cause itself.
+// evictForBrokenLink acts on votes that stand for long and get no majority. A broker that reaches no majority is
+// probably the cause itself, and does nothing.
 func (m *Machine) evictForBrokenLink() Write {
-	if m.zk.Controller != m.self.Broker || len(m.active) < len(m.zk.Members) || len(m.active)-m.count(m.suspects) < m.majority() {
+	standing := m.selectVotes(func(v zkmeta.Vote) bool { return m.votes[v] >= max(brokenLinkTimeouts*m.Timeout(), m.patience()) })
+	if len(standing) == 0 || len(m.active) < len(m.zk.Members) || 1+m.count((*peer).responds) < m.majority() {
 		return nil
 	}
-	if m.selectVotes(func(v zkmeta.Vote) bool { return m.votes[v] >= max(brokenLinkTimeouts*m.Timeout(), m.patience()) }) == nil {
-		return nil
+	if m.zk.Controller == m.self.Broker {
+		return m.evictOneEnd()
 	}
+	// A controller that reaches no majority cannot do its work, even if all others reach it.
+	own := slices.DeleteFunc(standing, func(v zkmeta.Vote) bool { return v.Voter.Broker != m.zk.Controller })
+	if len(m.active)-len(own) < m.majority() {
+		return Evict{Member: own[0].Voter, By: m.self.Broker, Votes: own, BrokenLink: true}
+	}
+	return nil
+}
+
+// evictOneEnd chooses the peer with the most votes, and a suspect before a voter.
+func (m *Machine) evictOneEnd() Write {
 	var chosen Write
 	most := 0
 	for _, p := range m.peers {
