@@ -13,9 +13,8 @@ import (
 // A consumer learns of a new leader epoch a little before or after a broker does. An error would make it ask for
 // metadata, which some clients do only every few seconds. This file avoids such errors where that is safe.
 
-// ErrLeaderMoved is part of a consumer's kerr.FencedLeaderEpoch if this broker led in the consumer's epoch, and does
-// not lead now.
-var ErrLeaderMoved = errors.New("another broker leads now")
+// ErrEpochEnded is part of a consumer's kerr.FencedLeaderEpoch if this broker led in the consumer's epoch.
+var ErrEpochEnded = errors.New("the leadership of that epoch has ended")
 
 // tenure is the current or last run of epochs in which this broker has led a partition. The zero value has none.
 type tenure struct {
@@ -25,19 +24,20 @@ type tenure struct {
 
 func (t tenure) has(epoch int32) bool { return t.first <= epoch && epoch < t.end }
 
-// checkConsumer is checkRequest for a consumer. It accepts an old epoch if this broker has led ever since, because
-// nothing that the consumer has read was truncated then.
+// checkConsumer is checkRequest for a consumer's fetch.
+//
+// It refuses an old epoch even if this broker has led ever since. librdkafka may be validating its position in that
+// epoch. If it gets newer records meanwhile, it concludes that the log was truncated, and skips what it has prefetched.
 func (r *role) checkConsumer(tp protocol.TopicPartition, needLeader bool, epoch int32) error {
-	switch {
-	case epoch >= r.leaderEpoch || !r.tenure.has(epoch):
-		return r.checkRequest(tp, needLeader, epoch)
-	case r.leads():
-		return r.checkRequest(tp, needLeader, r.leaderEpoch)
+	err := r.checkRequest(tp, needLeader, epoch)
+	if err != nil && epoch < r.leaderEpoch && r.tenure.has(epoch) {
+		return fmt.Errorf("%w: %w", ErrEpochEnded, err)
 	}
-	return fmt.Errorf("%w: %w", ErrLeaderMoved, r.checkRequest(tp, needLeader, epoch))
+	return err
 }
 
-// ConsumerEpoch returns the epoch in which to serve a consumer that names the given one.
+// ConsumerEpoch returns the epoch in which to tell a consumer the end of an epoch. An old one is good enough if this
+// broker has led ever since, because nothing was truncated then.
 func (p *Partition) ConsumerEpoch(epoch int32) int32 {
 	if r := p.role.Load(); r.leads() && r.tenure.has(epoch) {
 		return r.leaderEpoch

@@ -38,7 +38,7 @@
 // # How a leadership moves
 //
 // If the old leader works, its successor first copies all that was acknowledged with acks=1 (handover.go).
-// Consumers whose leader epoch is a little behind or ahead get no error (consumer_epochs.go).
+// Consumers whose leader epoch is a little behind or ahead need no new metadata (consumer_epochs.go).
 //
 // # Parts
 //

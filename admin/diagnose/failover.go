@@ -27,7 +27,7 @@ type Eviction struct {
 	By     int32        `json:"by"`
 	Time   time.Time    `json:"time"`
 	Votes  []BrokenLink `json:"votes"`
-	// OneEnd means that the votes were no majority. The controller chose one end of a broken link.
+	// OneEnd means that the votes were no majority. The broker was one end of a broken link.
 	OneEnd bool `json:"oneEnd,omitempty"`
 	// Over means that the broker has registered again, or that its session has ended.
 	Over bool `json:"over,omitempty"`

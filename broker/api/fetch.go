@@ -314,8 +314,8 @@ func (h *fetchRecords) code(version int16, err error) int16 {
 	if version < 6 && (errors.Is(err, kerr.KafkaStorageError) || errors.Is(err, replica.ErrNotLoaded)) {
 		return kerr.NotLeaderForPartition.Code
 	}
-	if version >= 16 && errors.Is(err, replica.ErrLeaderMoved) {
-		return kerr.NotLeaderForPartition.Code // franz-go follows the hint only with this error
+	if version >= 16 && errors.Is(err, replica.ErrEpochEnded) {
+		return kerr.NotLeaderForPartition.Code // franz-go follows the hint only with this error, also to the same leader
 	}
 	return h.codes.of(err)
 }

@@ -66,7 +66,12 @@ func TestConsumerWithOldEpoch(t *testing.T) {
 		w := newWorld(t)
 		w.lead("t", 1, 4, self, 2)
 		w.lead("t", 1, 5, self, 2)
-		w.expectAfter(0, nil, 16, fetchInEpoch(-1, 4, 0), nil)
+		// Records of a newer epoch than that of the fetch can make librdkafka skip others.
+		w.expectAfter(0, kerr.FencedLeaderEpoch, 15, fetchInEpoch(-1, 4, 0), nil)
+		same := call[*kmsg.FetchResponse](w, 16, fetchInEpoch(-1, 4, 0))
+		if hint := same.Topics[0].Partitions[0].CurrentLeader; firstError(same) != kerr.NotLeaderForPartition || hint.LeaderID != self || hint.LeaderEpoch != 5 {
+			t.Errorf("got %+v, want NotLeaderForPartition and this broker in epoch 5", same)
+		}
 		w.expectAfter(0, nil, 4, epochEndRequest(-1, 4, 4), nil)
 		w.expectAfter(0, nil, 2, epochEndRequest(-1, 4, 4), nil)
 		w.expectAfter(0, kerr.FencedLeaderEpoch, 16, fetchInEpoch(-1, 3, 0), nil)
