@@ -48,7 +48,7 @@ func outageMachines(m Measured) string {
 	var lines, loaded []string
 	for _, c := range m.Cells {
 		run := cmp.Or(c.Run, &m.Run)
-		line := fmt.Sprintf("- Measured at commit %s, on %d cores of %s with %d GB.\n", run.Gracchus, run.Cores, run.CPU, run.MemoryGB)
+		line := fmt.Sprintf("- Measured with Gracchus %s, on %d cores of %s with %d GB.\n", run.Gracchus, run.Cores, run.CPU, run.MemoryGB)
 		if !slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}
