@@ -81,7 +81,7 @@ func TestReadBounds(t *testing.T) {
 		{"follower that is no replica", consume(asFollower(3)), nil, kerr.NotLeaderForPartition},
 		{"follower that is no replica in this epoch", consume(asFollower(3), inEpoch(6)), nil, kerr.UnknownLeaderEpoch},
 		{"current epoch", consume(inEpoch(6)), []int64{0, 2, 4, 6, 8}, nil},
-		{"older epoch of this leader", consume(inEpoch(5)), []int64{0, 2, 4, 6, 8}, nil},
+		{"older epoch of this leader", consume(inEpoch(5)), nil, kerr.FencedLeaderEpoch},
 		{"follower with that epoch", consume(asFollower(2), inEpoch(5)), nil, kerr.FencedLeaderEpoch},
 		{"epoch before this leader", consume(inEpoch(0)), nil, kerr.FencedLeaderEpoch},
 		{"newer epoch", consume(inEpoch(7)), nil, kerr.UnknownLeaderEpoch},
