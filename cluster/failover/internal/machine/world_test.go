@@ -63,7 +63,11 @@ func (w *world) connect() *zkmeta.Client {
 	s, err := session.New(session.Config{Servers: []string{"zookeeper:2181"}, SessionTimeout: 10 * time.Second, Dial: w.server.Dial})
 	w.must(err)
 	w.must(s.Start(w.t.Context()))
-	w.t.Cleanup(func() { w.must(s.Stop(context.Background())) })
+	w.t.Cleanup(func() {
+		if err := s.Stop(context.Background()); !errors.Is(err, session.ErrStopped) { // expire has stopped it
+			w.must(err)
+		}
+	})
 	return zkmeta.New(s)
 }
 
