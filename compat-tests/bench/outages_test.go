@@ -153,7 +153,7 @@ func TestOutagesAreSavedInParts(t *testing.T) {
 	r.put(part(kafka, "second", Values{wait: 20.7, unrepaired(wait): 1}, Values{wait: 30}, Values{wait: 45, unrepaired(wait): 1}))
 	r.put(part(ours, "third", Values{wait: 9, unrepaired(wait): 1}, Values{wait: 1, lostOne: 2}, Values{wait: 1.5, lostOne: 1}))
 	wantLines(t, readPage(t, reportOf(t, r), performancePage),
-		"| frozen | Gracchus | 3 | 1.5 |", "| 3 / 0 |", "| frozen | Kafka 3.9.2 | 3 | >20 |", "commit second", "commit third")
+		"| frozen | Gracchus | 3 | 1.5 |", "| 3 / 0 |", "| frozen | Kafka 3.9.2 | 3 | >20 |", "with Gracchus second", "with Gracchus third")
 	if all := comparisons(r, scenarios()); len(all) > 0 {
 		t.Errorf("the waits count as comparisons: %v", all)
 	}
