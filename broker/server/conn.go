@@ -457,6 +457,9 @@ func (c *conn) close() {
 	c.closeOnce.Do(func() {
 		first = true
 		c.cancel()
+		if c.ending() {
+			resetAfterClose(c.net)
+		}
 		switch {
 		case c.ending() && !c.responded.Load():
 			c.reset()

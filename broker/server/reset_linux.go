@@ -1,0 +1,21 @@
+package server
+
+import (
+	"net"
+
+	"golang.org/x/sys/unix"
+)
+
+// resetAfterClose makes the kernel send a reset when the client has acknowledged all data and the normal end.
+//
+// Some clients do not watch their idle connections, and use them again after the broker's restart. After a reset,
+// that write fails, and the client dials at once. Without one, it sees a request without a response, and backs off.
+func resetAfterClose(conn net.Conn) {
+	tcp, ok := conn.(*net.TCPConn)
+	if !ok {
+		return
+	}
+	if raw, err := tcp.SyscallConn(); err == nil { // after any error, there is only the normal end
+		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_LINGER2, -1) })
+	}
+}
