@@ -177,7 +177,7 @@ func (r *role) lead(current *role, c *RoleChange, logger *slog.Logger) (*role, e
 	if current.leads() && !c.Recovering { // before an unclean election, another broker may have led unnoticed
 		r.tenure.first = current.tenure.first
 	}
-	// Store the epoch before any data is written in it: a follower may ask where an older epoch
+	// Assign the epoch before any data is written in it: a follower may ask where an older epoch
 	// ended.
 	if err := r.log.Metadata.AssignLeaderEpoch(r.leaderEpoch); err != nil {
 		return goneAfter(current, kerr.KafkaStorageError), err

@@ -90,7 +90,7 @@ func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.
 	}
 	b.SetBaseOffset(l.offsets.end.Load())
 	b.SetLeaderEpoch(leaderEpoch)
-	if err := l.Metadata.assignEpoch(leaderEpoch, b.BaseOffset(), l.offsets.start.Load() == l.offsets.end.Load()); err != nil {
+	if err := l.Metadata.assignEpoch(leaderEpoch, b.BaseOffset(), true); err != nil {
 		return AppendInfo{}, err
 	}
 	return l.appender.write(b, batchRange{first: b.BaseOffset(), last: b.LastOffset(), maxTimestamp: b.MaxTimestamp()}, p)
@@ -127,7 +127,7 @@ func (w Writer) AppendOwn(batches []byte, leaderEpoch int32) (AppendInfo, error)
 		b.SetLeaderEpoch(leaderEpoch)
 		x.last, x.maxTimestamp, rest = b.LastOffset(), max(x.maxTimestamp, b.MaxTimestamp()), next
 	}
-	if err := l.Metadata.assignEpoch(leaderEpoch, end, l.offsets.start.Load() == end); err != nil {
+	if err := l.Metadata.assignEpoch(leaderEpoch, end, true); err != nil {
 		return AppendInfo{}, err
 	}
 	return l.appender.write(batches, x, w.priority)

@@ -24,9 +24,9 @@ type epochStart struct {
 // where its log diverges from the leader's. Epochs and offsets both ascend.
 //
 // Each change rewrites the whole file, leader-epoch-checkpoint, so that a crash leaves the old
-// or the new list. Only the first epoch of an empty log is not written until something is
-// appended. An epoch without records proves nothing, and a broker that gets ten thousand new
-// partitions need not write ten thousand files for it.
+// or the new list. Only changes of an epoch without records wait until something is appended.
+// Such an epoch proves nothing, and a broker that gets or loses ten thousand leaderships
+// need not write ten thousand files for them.
 //
 // Concurrency: only the holder of the log's mu changes the list. mu guards entries, which are
 // replaced and never changed in place. It is not held while the file is written, because
@@ -123,7 +123,7 @@ func (e *epochs) knows(epoch int32) bool {
 }
 
 // assign notes that epoch begins at offset, if it is later than all known ones. It removes
-// entries that begin at offset or above. empty means that the log has no records. It reports
+// entries that begin at offset or above. empty means that the epoch has no records. It reports
 // whether the file was written.
 func (e *epochs) assign(epoch int32, offset int64, empty bool) (wrote bool, err error) {
 	if epoch < 0 || e.knows(epoch) {

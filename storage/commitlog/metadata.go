@@ -94,17 +94,18 @@ func (m *Metadata) write() error {
 // syncDirBeforeAppend makes write sync the directory. The caller holds mu, or loads the log.
 func (m *Metadata) syncDirBeforeAppend() { m.unwritten, m.syncDir = true, true }
 
-// AssignLeaderEpoch notes that the epoch begins at the end offset, if it is new.
+// AssignLeaderEpoch notes that the epoch begins at the end offset, if it is new. The file is written before the next
+// append.
 func (m *Metadata) AssignLeaderEpoch(epoch int32) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.status.checkOpen(); err != nil {
 		return err
 	}
-	return m.assignEpoch(epoch, m.offsets.end.Load(), m.offsets.start.Load() == m.offsets.end.Load())
+	return m.assignEpoch(epoch, m.offsets.end.Load(), true)
 }
 
-// assignEpoch notes that epoch begins at offset, if it is new. empty means that there are no
+// assignEpoch notes that epoch begins at offset, if it is new. empty means that the epoch has no
 // records, so that the file can be written later by write. The caller holds mu.
 func (m *Metadata) assignEpoch(epoch int32, offset int64, empty bool) error {
 	if m.epochs.knows(epoch) {
@@ -152,6 +153,15 @@ func (m *Metadata) truncateStart(start int64) {
 
 // truncateEnd removes the leader epochs that begin at end or above. The caller holds mu.
 func (m *Metadata) truncateEnd(end int64) error { return m.epochsChanged(m.epochs.truncateEnd(end)) }
+
+// dropEmptyEpoch removes an epoch that begins at the log's end. The file follows before the next append. A fetcher
+// does this for each idle partition that the broker has led, and its other partitions wait. The caller holds mu.
+func (m *Metadata) dropEmptyEpoch(end int64) {
+	if kept := epochsBelow(m.epochs.entries, end); len(kept) < len(m.epochs.entries) {
+		m.epochs.replace(kept)
+		m.syncDirBeforeAppend()
+	}
+}
 
 // takeOver takes the topic's id and the leader epochs of the log that this one replaces. It writes
 // nothing. The caller holds mu of both logs.

@@ -15,8 +15,8 @@ import (
 // cannot know the producers' state at offset. A follower then gets that state as a new one does. Until then
 // LostBelow returns offset.
 //
-// When it returns, the removal is durable. Otherwise a power loss could bring old batches back
-// behind new ones, and no checksum would show it.
+// When it returns, the removal of records is durable. Otherwise a power loss could bring old batches
+// back behind new ones, and no checksum would show it.
 func (l *Log) TruncateTo(offset int64) error {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
@@ -26,9 +26,7 @@ func (l *Log) TruncateTo(offset int64) error {
 		return err
 	}
 	if end := l.offsets.end.Load(); offset >= end {
-		if err := l.Metadata.truncateEnd(end); err != nil {
-			return l.status.fail("writing the leader epochs", err)
-		}
+		l.Metadata.dropEmptyEpoch(end)
 		return nil
 	}
 	if start := l.StartOffset(); offset > start && l.offsets.isRemote(offset) {
