@@ -85,3 +85,19 @@ func TestFetchedRecordsAreChecked(t *testing.T) {
 		t.Errorf("records that the log already has: error %v, want ErrUnexpectedOffset", err)
 	}
 }
+
+// Otherwise writes would wait for the broker while it closes its logs, and again when it has registered.
+func TestStoppingBrokerFollowsOnlyInISR(t *testing.T) {
+	w := newWorld(t)
+	expect := func(epoch int32, want bool, isr ...int32) {
+		t.Helper()
+		w.apply(RoleChange{Partition: t0, TopicID: tID, Leader: 2, LeaderEpoch: epoch, Replicas: []int32{self, 2}, ISR: isr})
+		if got := w.replicas.table.get(t0).role.Load().following(); got != want {
+			t.Errorf("following is %v, want %v", got, want)
+		}
+	}
+	expect(1, true, 2)
+	w.replicas.PrepareStop(t.Context())
+	expect(2, true, 2, self)
+	expect(3, false, 2)
+}

@@ -18,8 +18,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A planned move of a leadership loses no record that was acknowledged with acks=1. The leader first stops
-// acknowledging at once (leader_acks.go). The roles change when its successor has copied the earlier records.
+// A planned move of a leadership loses no record that was acknowledged with acks=1. First, the leader lets such writes
+// wait for its followers (leader_acks.go). The roles change when its successor has copied the earlier records.
 //
 // A broker that stops does this before it asks the controller. In a preferred election or a reassignment, the
 // controller tells both brokers at the same time, and each delays its new role. The successor asks the leader

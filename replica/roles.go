@@ -229,6 +229,8 @@ func (r *Roles) nextRole(c *RoleChange, current *role, configs map[string]topicC
 		next.tenure.ended = time.Now() // unless it leads again
 	}
 	if c.Leader != r.shared.broker {
+		// A broker that stops cannot join the ISR again. If it fetched, the new leader would let writes wait for it.
+		next.stopped = r.shared.stopping.Load() && !slices.Contains(c.ISR, r.shared.broker)
 		return next.follow(current, r.shared.alive(c.Leader)), nil
 	}
 	if r.elections.mustAsk(log.LostBelow(), c) {
