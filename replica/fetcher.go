@@ -74,13 +74,15 @@ func newFetcher(leader int32, number int, fs *fetchers) *fetcher {
 	}
 }
 
-// change gives a partition another role; nil stops fetching it from this leader. It ends the pause after a
+// change gives a partition another role; nil stops fetching it from this leader. A new role ends the pause after a
 // failure. The leader ends a request that waits there (see Replicas.ExpectsFollower).
 func (f *fetcher) change(p *Partition, r *role) {
 	f.changing.Lock()
 	f.changes[p] = r
 	f.changing.Unlock()
-	async.Signal(f.changed)
+	if r != nil { // else each partition of a dead leader would cause another dial
+		async.Signal(f.changed)
+	}
 }
 
 // interrupt gives up the connection. A leader that has lost its power would keep the fetcher waiting for
@@ -232,60 +234,6 @@ func (f *fetcher) restartSession() {
 			}
 		}
 	})
-}
-
-// delay removes a partition from the session for a while.
-func (f *fetcher) delay(c *fetchedPartition) {
-	f.leaveOut(c)
-	c.failures++
-	f.delayed[c] = time.Now().Add(f.backoff(c.failures))
-}
-
-// roleBackoff is what each attempt adds to the pause of a partition whose leader lacks its role. The controller's
-// request is usually under way, and writes will wait for this follower.
-const roleBackoff = 10 * time.Millisecond
-
-// delayForRole is delay for such a partition.
-func (f *fetcher) delayForRole(c *fetchedPartition) {
-	f.delay(c)
-	f.delayed[c] = time.Now().Add(min(time.Duration(c.failures)*roleBackoff, f.settings.FetchBackoff))
-}
-
-// limitForRetries lets the leader respond when the next failed partition is due.
-func (f *fetcher) limitForRetries(req *kmsg.FetchRequest, now time.Time) {
-	for c, at := range f.delayed {
-		if c.failures > 0 {
-			req.MaxWaitMillis = int32(min(int64(req.MaxWaitMillis), max(at.Sub(now).Milliseconds(), 0)+1))
-		}
-	}
-}
-
-// firstBackoff is the pause after the first of several failures.
-const firstBackoff = 50 * time.Millisecond
-
-// backoff grows up to replica.fetch.backoff.ms. Kafka waits that long after the first failure.
-func (f *fetcher) backoff(failures int) time.Duration {
-	return backoffUpTo(f.settings.FetchBackoff, failures)
-}
-
-func backoffUpTo(limit time.Duration, failures int) time.Duration {
-	return min(firstBackoff<<min(failures-1, 10), limit)
-}
-
-func (f *fetcher) retryDelayed(now time.Time) {
-	for c, at := range f.delayed {
-		if at.After(now) {
-			continue
-		}
-		if c.starting != nil {
-			if wait := f.pollRemoteStart(c); wait > 0 {
-				f.delayed[c] = now.Add(wait)
-				continue
-			}
-		}
-		delete(f.delayed, c)
-		f.begin(c)
-	}
 }
 
 // idle waits until there is something to fetch. Without partitions it closes the connection.

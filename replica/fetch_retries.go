@@ -1,0 +1,71 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// This file decides when a fetcher tries a failed partition again.
+
+// delay removes a partition from the session for a while.
+func (f *fetcher) delay(c *fetchedPartition) { f.delayBy(c, f.backoff(c.failures+1)) }
+
+// retrySpacing is the least pause for each delayed partition. It limits the rate of retries. Thousands of them would
+// take the processor from the role changes that they wait for.
+const retrySpacing = 100 * time.Microsecond
+
+// delayBy counts a failure, and removes the partition from the session for about this pause.
+func (f *fetcher) delayBy(c *fetchedPartition, pause time.Duration) {
+	f.leaveOut(c)
+	c.failures++
+	spaced := time.Duration(len(f.delayed)) * retrySpacing
+	pause = max(pause, spaced.Truncate(firstBackoff)) // in steps, so that the retries share few requests
+	f.delayed[c] = time.Now().Add(min(pause, f.settings.FetchBackoff))
+}
+
+// roleBackoff is what each attempt adds to the pause of a partition whose leader lacks its role. The controller's
+// request is usually under way, and writes will wait for this follower.
+const roleBackoff = 10 * time.Millisecond
+
+// delayForRole is delay for such a partition.
+func (f *fetcher) delayForRole(c *fetchedPartition) {
+	f.delayBy(c, time.Duration(c.failures+1)*roleBackoff)
+}
+
+// limitForRetries lets the leader respond when the next failed partition is due.
+func (f *fetcher) limitForRetries(req *kmsg.FetchRequest, now time.Time) {
+	for c, at := range f.delayed {
+		if c.failures > 0 {
+			req.MaxWaitMillis = int32(min(int64(req.MaxWaitMillis), max(at.Sub(now).Milliseconds(), 0)+1))
+		}
+	}
+}
+
+// firstBackoff is the pause after the first of several failures.
+const firstBackoff = 50 * time.Millisecond
+
+// backoff grows up to replica.fetch.backoff.ms. Kafka waits that long after the first failure.
+func (f *fetcher) backoff(failures int) time.Duration {
+	return backoffUpTo(f.settings.FetchBackoff, failures)
+}
+
+func backoffUpTo(limit time.Duration, failures int) time.Duration {
+	return min(firstBackoff<<min(failures-1, 10), limit)
+}
+
+func (f *fetcher) retryDelayed(now time.Time) {
+	for c, at := range f.delayed {
+		if at.After(now) {
+			continue
+		}
+		if c.starting != nil {
+			if wait := f.pollRemoteStart(c); wait > 0 {
+				f.delayed[c] = now.Add(wait)
+				continue
+			}
+		}
+		delete(f.delayed, c)
+		f.begin(c)
+	}
+}

@@ -1,0 +1,46 @@
+package replica
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestRetryForMissingRole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, all := reassignedFetcher(newWorld(t), 0)
+		expect := func(want time.Duration) {
+			t.Helper()
+			f.applyOne(t.Context(), all[0], &kmsg.FetchResponseTopicPartition{ErrorCode: kerr.UnknownLeaderEpoch.Code})
+			req := &kmsg.FetchRequest{MaxWaitMillis: 5000}
+			f.limitForRetries(req, time.Now())
+			if got := time.Until(f.delayed[all[0]]); got != want || int64(req.MaxWaitMillis) != want.Milliseconds()+1 {
+				t.Errorf("the pause is %v, and the next fetch waits %d ms; want %v", got, req.MaxWaitMillis, want)
+			}
+		}
+		delayOthers := func(n int) {
+			for range n {
+				f.delayed[&fetchedPartition{}] = time.Now().Add(time.Hour)
+			}
+		}
+		expect(10 * time.Millisecond)
+		expect(20 * time.Millisecond)
+		delayOthers(3000)
+		expect(300 * time.Millisecond)
+		delayOthers(10_000)
+		expect(f.settings.FetchBackoff)
+	})
+}
+
+func TestOnlyNewRoleEndsPause(t *testing.T) {
+	f, all := reassignedFetcher(newWorld(t), 0)
+	if f.change(all[0].p, nil); len(f.changed) > 0 {
+		t.Error("the fetcher dials again because it has lost a partition")
+	}
+	if f.change(all[0].p, all[0].role); len(f.changed) == 0 {
+		t.Error("a new role does not wake the fetcher")
+	}
+}
