@@ -184,3 +184,17 @@ func TestShareHints(t *testing.T) {
 	w.assign("t", 1, 9, 6, []int32{9}) // not alive
 	expect(kerr.NotLeaderForPartition, -1)
 }
+
+func TestProducerAheadOfRole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.assign("t", 1, 2, 4, []int32{self, 2})
+		req := produceOne("t", 0, 1, batch(1, 1))
+		w.expectAfter(0, kerr.NotLeaderForPartition, 9, req, nil) // this client uses no hints
+		w.expectAfter(maxProduceRoleWait, kerr.NotLeaderForPartition, 10, req, nil)
+		w.expectAfter(20*time.Millisecond, nil, 10, req, func() { w.lead("t", 1, 5, self, 2) })
+		w.expectAfter(0, nil, 10, req, nil)
+		w.assign("t", 1, 2, 6, []int32{self, 2})
+		w.expectAfter(0, kerr.NotLeaderForPartition, 10, req, nil) // the producer is behind, and needs the hint
+	})
+}

@@ -25,6 +25,9 @@ const adminClientID = "__admin_client"
 // kafkaTieringClientID begins the client id with which Kafka's brokers write to __remote_log_metadata.
 const kafkaTieringClientID = "__remote_log_metadata_client"
 
+// firstProduceWithHints is the first version whose errors name the current leader (KIP-951).
+const firstProduceWithHints = 10
+
 // produce appends records to partitions. It reads the request in place and encodes the response at
 // the same time, partition by partition, without a copy or an allocation per record. With acks=all
 // the response may then wait for replicas, see produceWait.
@@ -46,6 +49,7 @@ type produceCall struct {
 	append     replica.AppendRequest
 	refuse     error // the error for all partitions, or nil
 	hints      hints
+	roles      roleWait // the zero value does not wait
 	response   produceResponse
 	wait       *produceWait // nil if no partition has to wait
 	failed     error        // the first error
@@ -99,11 +103,13 @@ func (h *produce) handle(ctx context.Context, r *server.Request) error {
 		r.Pause() // it may wait for another broker
 		p.verify(ctx)
 		r.Resume()
+	case r.Header.Version >= firstProduceWithHints: // a transaction is verified in the current role, so it cannot wait
+		p.roles = roleWait{r, acl.Write, maxProduceRoleWait}
 	}
 	p.response = newProduceResponse(r.NewResponse(), r.Header.Version, p.req.topics)
 	for p.req.nextTopic() {
 		if p.req.partitions > 0 {
-			p.topic()
+			p.topic(ctx)
 		}
 	}
 	p.response.end(p.hints.nodes)
@@ -153,7 +159,7 @@ func isTransactional(records []byte) bool {
 	return b.Magic() == 2 && b.IsTransactional()
 }
 
-func (p *produceCall) topic() {
+func (p *produceCall) topic(ctx context.Context) {
 	topic, known := p.req.findTopic(p.hints.snapshot)
 	unknownID := !known && p.req.version >= firstProduceByID // without a name, nothing can be authorized
 	denied := p.refuse == nil && !p.append.RelayCopy && !unknownID && !p.mayWrite(topic)
@@ -181,7 +187,7 @@ func (p *produceCall) topic() {
 			p.response.partition(&out)
 			continue
 		}
-		p.partition(topic, &out)
+		p.partition(ctx, topic, &out)
 	}
 	p.response.endTopic()
 }
@@ -196,7 +202,7 @@ func (p *produceCall) mayWrite(topic *cluster.Topic) bool {
 }
 
 // partition appends to one partition and encodes the result.
-func (p *produceCall) partition(topic *cluster.Topic, out *producePartition) {
+func (p *produceCall) partition(ctx context.Context, topic *cluster.Topic, out *producePartition) {
 	tp := protocol.TopicPartition{Topic: topic.Name, Partition: p.req.partition}
 	if _, exists := topic.Partition(tp.Partition); !exists {
 		p.fail(out, fmt.Errorf("%v: %w", tp, kerr.UnknownTopicOrPartition))
@@ -210,7 +216,7 @@ func (p *produceCall) partition(topic *cluster.Topic, out *producePartition) {
 		p.response.partition(out)
 		return
 	}
-	part, result, err := p.appendTo(tp, topic.ID)
+	part, result, err := p.appendTo(ctx, tp, topic.ID)
 	if err != nil {
 		p.fail(out, err)
 		p.describe(out, tp, part, err)
@@ -233,11 +239,12 @@ func (p *produceCall) needsReplicas(part *replica.Partition, result *replica.App
 	return p.unconfirmed != nil && p.unconfirmed() || !part.Committer.AcknowledgeNow(result)
 }
 
-func (p *produceCall) appendTo(tp protocol.TopicPartition, id protocol.TopicID) (*replica.Partition, replica.AppendResult, error) {
+func (p *produceCall) appendTo(ctx context.Context, tp protocol.TopicPartition, id protocol.TopicID) (*replica.Partition, replica.AppendResult, error) {
 	part, err := p.replicas.Partition(tp)
 	if err != nil {
 		return nil, replica.AppendResult{}, err
 	}
+	p.roles.awaitLeadership(ctx, part)
 	if p.req.version >= firstProduceByID {
 		if stored := part.TopicID(); stored != id && !stored.IsZero() { // the topic was deleted and created again
 			return nil, replica.AppendResult{}, kerr.UnknownTopicID
@@ -282,7 +289,7 @@ func isOneBatch(records []byte) bool {
 
 // describe adds details for the client to an error.
 func (p *produceCall) describe(out *producePartition, tp protocol.TopicPartition, part *replica.Partition, err error) {
-	if p.req.version >= 10 && errors.Is(err, kerr.NotLeaderForPartition) {
+	if p.req.version >= firstProduceWithHints && errors.Is(err, kerr.NotLeaderForPartition) {
 		out.currentLeader = p.hints.leader(tp, part)
 	}
 	if invalid, ok := errors.AsType[*record.InvalidRecordError](err); ok {

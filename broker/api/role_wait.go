@@ -12,8 +12,14 @@ import (
 // maxRoleWait is how long a consumer waits for roles that it has heard of before this broker.
 const maxRoleWait = 300 * time.Millisecond
 
-// roleWait lets one request wait for new roles. The old leader's hint can bring a consumer here before the
-// controller's request arrives. After an error, the consumer would pause for much longer than that takes.
+// maxProduceRoleWait is the same for a producer. It is shorter, because further requests may wait behind this one.
+const maxProduceRoleWait = 50 * time.Millisecond
+
+// justMoved is the time after the end of a leadership in which the clients that come here are behind, and not ahead.
+const justMoved = 2 * time.Second
+
+// roleWait lets one request wait for new roles. The old leader's hint can bring a client here before the
+// controller's request arrives. After an error, the client would pause for much longer than that takes.
 type roleWait struct {
 	request *server.Request
 	right   acl.Operation // what the request needs on its topics
@@ -33,4 +39,12 @@ func (w *roleWait) await(ctx context.Context, p *replica.Partition, epoch int32)
 	defer cancel()
 	w.request.Yield(func() { p.AwaitEpoch(ctx, epoch) })
 	w.left -= time.Since(began)
+}
+
+// awaitLeadership waits for a follower's next role. It is for requests without a leader epoch. Clients send these only
+// to leaders, so this one may know of an election already.
+func (w *roleWait) awaitLeadership(ctx context.Context, p *replica.Partition) {
+	if epoch, leads := p.Leads(); !leads && time.Since(p.LedUntil()) > justMoved {
+		w.await(ctx, p, epoch+1)
+	}
 }

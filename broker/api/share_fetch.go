@@ -78,11 +78,7 @@ func (h *shareRecords) handle(ctx context.Context, r *server.Request) error {
 	return nil
 }
 
-// justMoved is the time after the end of a leadership in which the members that fetch here are behind, and not ahead.
-const justMoved = 2 * time.Second
-
-// awaitRoles waits for the next role of the partitions that a member fetches from a follower. The request has no
-// leader epochs. But members fetch only from leaders, so this one may know of an election already.
+// awaitRoles waits for the next role of the partitions that a member fetches from a follower.
 func (h *shareRecords) awaitRoles(ctx context.Context, r *server.Request, q *shareRequest) {
 	limit := min(q.Limits.MaxWait, maxRoleWait)
 	wait := roleWait{r, acl.Read, limit}
@@ -90,12 +86,8 @@ func (h *shareRecords) awaitRoles(ctx context.Context, r *server.Request, q *sha
 		if len(named.Acks) > 0 {
 			continue // the member got these records here
 		}
-		p, _, err := h.replicas.ByTopicID(named.Topic, named.Partition)
-		if err != nil {
-			continue
-		}
-		if epoch, leads := p.Leads(); !leads && time.Since(p.LedUntil()) > justMoved {
-			wait.await(ctx, p, epoch+1)
+		if p, _, err := h.replicas.ByTopicID(named.Topic, named.Partition); err == nil {
+			wait.awaitLeadership(ctx, p)
 		}
 	}
 	q.Limits.MaxWait -= limit - wait.left
