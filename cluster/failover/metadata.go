@@ -84,7 +84,7 @@ func (a *Agent) roundFindsStale(ctx context.Context) bool {
 	}
 }
 
-// leaderCache knows which brokers lead partitions. It reads each snapshot once, and only if a broker is in doubt.
+// leaderCache knows which brokers lead partitions. It reads a snapshot once for each broker that is in doubt.
 type leaderCache struct {
 	mu       sync.Mutex
 	snapshot <-chan struct{} // identifies the snapshot without keeping it in memory
@@ -99,11 +99,22 @@ func (c *leaderCache) anyLeads(s *cluster.Snapshot, brokers []int32) bool {
 	defer c.mu.Unlock()
 	if c.snapshot != s.Replaced() {
 		c.snapshot, c.leaders = s.Replaced(), map[int32]bool{}
-		for t := range s.Topics() {
-			for i := range t.Partitions {
-				c.leaders[t.Partitions[i].Leader] = true
+	}
+	return slices.ContainsFunc(brokers, func(id int32) bool {
+		if _, known := c.leaders[id]; !known {
+			c.leaders[id] = leads(s, id)
+		}
+		return c.leaders[id]
+	})
+}
+
+func leads(s *cluster.Snapshot, broker int32) bool {
+	for t := range s.Topics() {
+		for i := range t.Partitions {
+			if t.Partitions[i].Leader == broker {
+				return true
 			}
 		}
 	}
-	return slices.ContainsFunc(brokers, func(id int32) bool { return c.leaders[id] })
+	return false
 }

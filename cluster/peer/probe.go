@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -31,7 +32,7 @@ func (p *Pool) DialProbes(ctx context.Context, e cluster.Endpoint, timeout time.
 	if err != nil {
 		return nil, err
 	}
-	c := newConn(nc, e, Config{RequestTimeout: timeout, MaxResponse: 1 << 20, MaxInFlight: 1})
+	c := newConn(nowait.Wrap(nc), e, Config{RequestTimeout: timeout, MaxResponse: 1 << 20, MaxInFlight: 1})
 	p.wg.Go(c.read)
 	return &ProbeConn{c}, nil
 }
