@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
@@ -217,19 +218,28 @@ const groupCoordinator, transactionCoordinator = 0, 1
 
 // keyOnEach returns a group or transactional id for each broker, which that broker coordinates.
 func (c *outageCluster) keyOnEach(kind int8, prefix string) []string {
-	keys := make([]string, clusterSize)
+	var keys []string
+	for _, all := range c.byCoordinator(kind, groupNames(prefix, offsetsPartitions)) {
+		keys = append(keys, all[0])
+	}
+	return keys
+}
+
+// byCoordinator returns the groups or transactional ids that each broker coordinates. Each must have some.
+func (c *outageCluster) byCoordinator(kind int8, all []string) (keys [][]string) {
 	c.insist("coordinators are missing", func() error {
-		response, err := c.ask(1, &kmsg.FindCoordinatorRequest{CoordinatorType: kind, CoordinatorKeys: groupNames(prefix, offsetsPartitions)})
+		response, err := c.ask(1, &kmsg.FindCoordinatorRequest{CoordinatorType: kind, CoordinatorKeys: all})
 		if err != nil {
 			return err
 		}
+		keys = make([][]string, clusterSize)
 		for _, found := range response.(*kmsg.FindCoordinatorResponse).Coordinators {
 			if err := kerr.ErrorForCode(found.ErrorCode); err != nil {
 				return err
 			}
-			keys[found.NodeID-1] = found.Key
+			keys[found.NodeID-1] = append(keys[found.NodeID-1], found.Key)
 		}
-		if i := slices.Index(keys, ""); i >= 0 {
+		if i := slices.IndexFunc(keys, func(own []string) bool { return len(own) == 0 }); i >= 0 {
 			return fmt.Errorf("broker %d coordinates nothing", i+1)
 		}
 		return nil
@@ -246,11 +256,37 @@ func (c *outageCluster) create(partitions int, topics ...string) {
 	}
 }
 
-func (c *outageCluster) addPartitions() {
-	for range manyTopics {
-		c.create(c.b.scale.partitions/manyTopics, c.b.topic())
+// addPartitions gives each new partition a record, because a broker may do less for an empty log.
+func (c *outageCluster) addPartitions() error {
+	producer, err := kgo.NewClient(kgo.SeedBrokers(c.addrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.RecordDeliveryTimeout(settleLimit), kgo.MetadataMinAge(100*time.Millisecond))
+	if err != nil {
+		return err
 	}
-	c.settle()
+	defer producer.Close()
+	for range manyTopics {
+		topic, records := c.b.topic(), make([]*kgo.Record, c.b.scale.partitions/manyTopics)
+		c.create(len(records), topic)
+		for i := range records {
+			records[i] = &kgo.Record{Topic: topic, Partition: int32(i)}
+		}
+		if err := producer.ProduceSync(context.Background(), records...).FirstErr(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *outageCluster) addOffsets() error {
+	topic := c.b.topic()
+	c.create(loadPartitions, topic)
+	groups := c.byCoordinator(groupCoordinator, groupNames("load", c.b.scale.offsets/loadPartitions))
+	return together(clusterSize, func(i int) error {
+		if err := untilCoordinated(c.addr(i+1), groups[i], 0); err != nil {
+			return err
+		}
+		return commitAll(c.addr(i+1), topic, groups[i])
+	})
 }
 
 // idleCPU measures the broker that takes the most processor time.

@@ -13,7 +13,9 @@ type outageEvent struct {
 	ofController   bool // the victim is the controller
 	needsZooKeeper bool
 	lowered        bool // the clients have lowered time-outs
-	manyPartitions bool // these partitions stay, so the event must be the last one
+
+	// fill adds much data first. The data stays, so such an event gets its own cluster.
+	fill func(*outageCluster) error
 }
 
 func outageEvents() []outageEvent {
@@ -32,7 +34,8 @@ func outageEvents() []outageEvent {
 		{name: "cut from everything", happen: (*outage).isolate},
 		{name: "frozen, low time-outs", happen: (*outage).freeze, lowered: true},
 		{name: "cut from everything, low time-outs", happen: (*outage).isolate, lowered: true},
-		{name: "kill -9, 10,000 partitions", happen: (*outage).kill, manyPartitions: true},
+		{name: "kill -9, 10,000 partitions", happen: (*outage).kill, fill: (*outageCluster).addPartitions},
+		{name: "restart, a million offsets", happen: (*outage).restart, fill: (*outageCluster).addOffsets},
 	}
 }
 
@@ -68,7 +71,7 @@ func (e outageEvent) measure(c *outageCluster, l *outageLoad) (Values, error) {
 	if e.ofController {
 		o.victim, o.bystander = o.bystander, o.victim
 	}
-	if e.manyPartitions {
+	if e.fill != nil {
 		o.limit = repairManyAfter
 	}
 	audit, err := l.beginAudit()

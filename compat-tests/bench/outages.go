@@ -57,19 +57,11 @@ func outagesScenario(b *bench) (err error) {
 		subjects = append(subjects, kafka4)
 	}
 	for i, subject := range subjects {
-		order := outageOrder{Subject: subject, Binary: harness.Binary(b), Scale: b.scale.name, Dir: b.TempDir(), Rounds: b.scale.rounds}
-		if subject == earlier {
-			order.Binary = b.against
-		}
-		if !isJVM(subject) && b.wants(outageCell(idleCluster, subject)) {
-			order.Events = append(order.Events, idleCluster)
-		}
-		for _, e := range outageEvents() {
-			if b.wants(outageCell(e.name, subject)) && (subject != kafka4 || !e.needsZooKeeper) {
-				order.Events = append(order.Events, e.name)
+		for _, events := range eventsByCluster(b, subject) {
+			order := outageOrder{Subject: subject, Binary: harness.Binary(b), Scale: b.scale.name, Dir: b.TempDir(), Events: events, Rounds: b.scale.rounds}
+			if subject == earlier {
+				order.Binary = b.against
 			}
-		}
-		if len(order.Events) > 0 {
 			b.progress.at(i, len(subjects), brokerNames[subject])
 			err = errors.Join(err, order.delegate(b))
 		}
@@ -78,6 +70,24 @@ func outagesScenario(b *bench) (err error) {
 		return fmt.Errorf("--only matches no case; one is %q", outageCell("kill -9", ours))
 	}
 	return err
+}
+
+// eventsByCluster returns the wanted events of a subject. Each list runs on a new cluster.
+func eventsByCluster(b *bench, subject string) [][]string {
+	lists := make([][]string, 1)
+	if !isJVM(subject) && b.wants(outageCell(idleCluster, subject)) {
+		lists[0] = append(lists[0], idleCluster)
+	}
+	for _, e := range outageEvents() {
+		switch {
+		case !b.wants(outageCell(e.name, subject)) || subject == kafka4 && e.needsZooKeeper:
+		case e.fill != nil:
+			lists = append(lists, []string{e.name})
+		default:
+			lists[0] = append(lists[0], e.name)
+		}
+	}
+	return slices.DeleteFunc(lists, func(events []string) bool { return len(events) == 0 })
 }
 
 // newNetwork returns the attributes of a process that is root in a new network namespace.
@@ -149,7 +159,7 @@ func measureOutages(args []string) error {
 
 func (o outageOrder) carryOut(b *bench) error {
 	events := slices.DeleteFunc(outageEvents(), func(e outageEvent) bool { return !slices.Contains(o.Events, e.name) })
-	if slices.ContainsFunc(events, func(e outageEvent) bool { return e.manyPartitions }) {
+	if slices.ContainsFunc(events, func(e outageEvent) bool { return e.fill != nil }) {
 		b.heapGiB = clusterHeapGiB
 	}
 	c := startOutageCluster(b, o.Subject, o.Binary)
@@ -160,8 +170,11 @@ func (o outageOrder) carryOut(b *bench) error {
 	}
 	var l *outageLoad
 	for _, e := range events {
-		if e.manyPartitions {
-			c.addPartitions()
+		if e.fill != nil {
+			if err := e.fill(c); err != nil {
+				return fmt.Errorf("%s: %w", outageCell(e.name, o.Subject), err)
+			}
+			c.settle()
 		}
 		if l != nil && l.lowered != e.lowered {
 			l.stop()
