@@ -234,7 +234,7 @@ func TestEvictionSetups(t *testing.T) {
 		assign(t, w.client, "elsewhere", []int32{2, 3})
 		produce(t, w.client, "elsewhere", 1, 1)
 		m(1).Kill()
-		time.Sleep(6 * time.Second) // longer than any silence is borne
+		time.Sleep(6 * time.Second) // brokers wait at most five timeouts for a peer
 		produce(t, client(t, w.cluster.Addrs()[1:]), "elsewhere", 1, 1)
 		if w.busy.watch.unregistered(1) || m(2).RefusesConnections() || m(3).RefusesConnections() {
 			t.Error("a broker was removed or fenced without ZooKeeper")

@@ -53,6 +53,7 @@ func TestKubernetesCluster(t *testing.T) {
 	load.step("new image", c.upgradeImage)
 	load.step("partition without a spare replica", c.upgradeWaitsForReplicas)
 	load.step("wrong setting", c.upgradeHaltsAtWrongSetting)
+	load.step("broker without peers", c.fencedBrokerKeepsItsPod)
 	seed := harness.FromEnvironment(t, "CLUSTER_SEED", 1)
 	faults := c.faults()
 	random := rand.New(rand.NewPCG(uint64(seed), 0))
