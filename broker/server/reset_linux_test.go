@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -33,14 +34,15 @@ func TestFirstWriteAfterStopFails(t *testing.T) {
 	}
 }
 
-// awaitHangUp waits until both directions of a connection have ended, or for testWait.
+// awaitHangUp waits until both directions of a connection have ended. It gives up before a keep-alive can
+// cause a reset.
 func awaitHangUp(t *testing.T, c *net.TCPConn) {
 	t.Helper()
 	raw, err := c.SyscallConn()
 	if err == nil {
 		err = raw.Control(func(fd uintptr) {
-			for {
-				if _, err := unix.Poll([]unix.PollFd{{Fd: int32(fd)}}, int(testWait.Milliseconds())); !errors.Is(err, unix.EINTR) {
+			for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); {
+				if n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd)}}, 100); err == nil && n > 0 {
 					return
 				}
 			}
