@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log"
+	"os"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -11,6 +12,9 @@ import (
 
 // startSarama starts the lanes of sarama, which has no share consumer.
 func startSarama(t clientTask) {
+	if os.Getenv("COMPAT_LOGS") != "" {
+		sarama.Logger = log.New(os.Stderr, "sarama ", log.Lmicroseconds)
+	}
 	producer := orExit(sarama.NewSyncProducer(t.brokers, saramaConfig(t)))
 	for i := range int32(clusterSize) {
 		go t.repeat(opProduce, i, producePause, func(begin []byte) error { return saramaSend(producer, t.topic, i, begin) })
