@@ -45,7 +45,7 @@ func (w *MetadataWaiter) Wait(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		w.Logger.Warn("serving clients before the controller has sent all topics or all roles of this broker", "missing", missing, "reason", err)
+		w.Logger.Warn("the start goes on, although the controller has not sent all topics or all roles of this broker", "missing", missing, "reason", err)
 	}
 	return nil
 }

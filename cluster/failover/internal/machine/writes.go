@@ -90,15 +90,19 @@ func (m *Machine) evictForBrokenLink() Write {
 	return nil
 }
 
-// evictOneEnd chooses the peer with the most votes, and a suspect before a voter.
+// evictOneEnd chooses the peer that is an end of the most broken links. Among equals, a suspect comes before a voter.
 func (m *Machine) evictOneEnd() Write {
 	var chosen Write
-	most := 0
+	var highest []int
 	for _, p := range m.peers {
 		against := m.selectVotes(func(v zkmeta.Vote) bool { return v.Suspect == p.MemberID })
 		votes := append(against, m.selectVotes(func(v zkmeta.Vote) bool { return v.Voter == p.MemberID })...)
-		if weight := len(votes) + len(against); weight > most {
-			chosen, most = Evict{Member: p.MemberID, By: m.self.Broker, Votes: votes, BrokenLink: true}, weight
+		links := len(votes)
+		if m.evidence(p) != "" && !m.suspects(p) { // this link has never worked, and has no vote yet
+			links++
+		}
+		if rank := []int{links, len(against)}; len(votes) > 0 && slices.Compare(rank, highest) > 0 {
+			chosen, highest = Evict{Member: p.MemberID, By: m.self.Broker, Votes: votes, BrokenLink: true}, rank
 		}
 	}
 	return chosen
