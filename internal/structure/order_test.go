@@ -114,9 +114,9 @@ var layers = []string{
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
 	"internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/traffic",
-	"internal/java/jvm internal/java/properties internal/sys/nowait internal/sys/service internal/telemetry/loglevel",
+	"internal/java/jvm internal/java/properties internal/sys/nowait internal/sys/pacing internal/sys/service internal/telemetry/loglevel",
 	"internal/release internal/telemetry/loglimit internal/telemetry/metrics internal/testkit/race",
-	"internal/sys/async internal/sys/budget internal/sys/growstack internal/sys/inproc internal/sys/mounts internal/sys/sysmon internal/sys/yield",
+	"internal/sys/async internal/sys/backoff internal/sys/budget internal/sys/growstack internal/sys/inproc internal/sys/mounts internal/sys/sysmon internal/sys/yield",
 	"internal/text internal/text/bom internal/text/timetext",
 	"internal/text/lazyregexp",
 }

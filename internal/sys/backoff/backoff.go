@@ -1,0 +1,25 @@
+// Package backoff computes the waits between attempts. It has no state and no clock, so pure state machines can use it.
+package backoff
+
+import "time"
+
+// Policy is a wait that begins at First, and doubles up to Max. If First is larger, every wait is Max.
+type Policy struct {
+	First, Max time.Duration
+}
+
+// Next returns the wait that follows the last one. Pass 0 for the first wait.
+func (p Policy) Next(last time.Duration) time.Duration {
+	if last > p.Max/2 {
+		return p.Max
+	}
+	return min(max(2*last, p.First), p.Max)
+}
+
+// After returns the wait after so many failures in a row. It is 0 without a failure.
+func (p Policy) After(failures int) (wait time.Duration) {
+	for range min(failures, 64) { // a Duration has 64 bits
+		wait = p.Next(wait)
+	}
+	return wait
+}
