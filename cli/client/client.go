@@ -1,3 +1,4 @@
+// Package client connects the program's commands to a cluster. It needs only the requests of Kafka 0.11.
 package client
 
 import (
@@ -15,7 +16,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin/records"
+	"github.com/gracchus-mq/gracchus/cluster/dialer"
 )
+
+// Config says how a command connects to a cluster.
+type Config struct{ dialer.Config }
+
+// Load reads the values of --bootstrap-server and --command-config. See [dialer.Load].
+func Load(servers, file string) (*Config, error) {
+	cfg, err := dialer.Load(servers, file)
+	if err != nil {
+		return nil, err
+	}
+	return &Config{*cfg}, nil
+}
 
 // Client is a client of a cluster.
 type Client struct {
@@ -25,11 +39,11 @@ type Client struct {
 	zooKeeper func() zooKeeperState // asks the brokers at its first call
 }
 
-// Connect returns a client that has reached a broker. If there is none, the error is a *ConnectError for
+// Connect returns a client that has reached a broker. If there is none, the error is a *dialer.ConnectError for
 // each server. It says what to change.
 func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) {
 	b := &brokers{cfg: c, failed: map[string]error{}, named: map[string]bool{}}
-	k, err := kgo.NewClient(slices.Concat(c.options(b.dial), []kgo.Opt{kgo.WithHooks(b)}, opts)...)
+	k, err := kgo.NewClient(slices.Concat(c.Options(b.dial), []kgo.Opt{kgo.WithHooks(b)}, opts)...)
 	if err != nil {
 		return nil, err
 	}
@@ -59,9 +73,9 @@ func (c *Config) explainAll(ctx context.Context, b *brokers, err error) error {
 	var all []error
 	for _, address := range c.Servers {
 		if cause, ok := failed[address]; ok {
-			all = append(all, c.explain(ctx, address, cause))
+			all = append(all, c.Explain(ctx, address, cause))
 		} else if address == last {
-			all = append(all, c.explain(ctx, address, err))
+			all = append(all, c.Explain(ctx, address, err))
 		}
 	}
 	if len(all) == 0 {
@@ -74,7 +88,7 @@ func (c *Config) explainAll(ctx context.Context, b *brokers, err error) error {
 // If it is a broker that cannot be reached, the error names it: clients connect to the addresses that the cluster
 // gives them.
 func (cl *Client) Explain(err error) error {
-	if err == nil || errors.Is(err, context.Canceled) || records.IsLocal(err) || errors.As(err, new(*ConnectError)) {
+	if err == nil || errors.Is(err, context.Canceled) || records.IsLocal(err) || errors.As(err, new(*dialer.ConnectError)) {
 		return err
 	}
 	failed, _ := cl.brokers.failures()
@@ -83,7 +97,7 @@ func (cl *Client) Explain(err error) error {
 	}
 	if len(failed) == 0 || errors.As(err, new(*kerr.Error)) || errors.As(err, new(*records.RemoteError)) {
 		if mayLackZooKeeper(err) && cl.zooKeeper().lost != "" {
-			return &ConnectError{Err: err, Text: fmt.Sprintf("%v; %s", err, cl.zooKeeper().lost)}
+			return &dialer.ConnectError{Err: err, Text: fmt.Sprintf("%v; %s", err, cl.zooKeeper().lost)}
 		}
 		return err
 	}
@@ -95,7 +109,7 @@ func (cl *Client) Explain(err error) error {
 	case !z.known:
 		text += "; if it has stopped, check that the other brokers still have their ZooKeeper"
 	}
-	return &ConnectError{Address: address, Err: failed[address], Text: text}
+	return &dialer.ConnectError{Address: address, Err: failed[address], Text: text}
 }
 
 // brokers remembers which brokers could not be reached. It is safe for concurrent use.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cluster/dialer"
 	"github.com/gracchus-mq/gracchus/security/jaas"
 	"github.com/gracchus-mq/gracchus/security/tlsconf/tlsconftest"
 )
@@ -101,7 +102,7 @@ func TestConnect(t *testing.T) {
 				}
 				return
 			}
-			var explained *client.ConnectError
+			var explained *dialer.ConnectError
 			if !errors.As(err, &explained) || explained.Address != test.address || !strings.Contains(err.Error(), "the broker at "+test.address) || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("got %v, want …%s…", err, test.want)
 			}
@@ -149,7 +150,11 @@ func TestServerOfAnotherProtocol(t *testing.T) {
 func TestProbe(t *testing.T) {
 	c := start(t)
 	for address, want := range map[string]string{c.plaintext: "PLAINTEXT", c.ssl: "SSL", c.saslPlaintext: "SASL_PLAINTEXT", c.saslSSL: "SASL_SSL"} {
-		if l, err := client.Probe(context.Background(), address); err != nil || !l.Kafka || l.Protocol() != want {
+		cfg, err := client.Load(address, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if l, err := cfg.Probe(context.Background(), address); err != nil || !l.Kafka || l.Protocol() != want {
 			t.Errorf("%s: %+v, %v, want %s", address, l, err, want)
 		}
 	}

@@ -36,7 +36,7 @@ func mayLackZooKeeper(err error) bool {
 func (c *Config) askAboutZooKeeper() (z zooKeeperState) {
 	ctx, cancel := context.WithTimeout(context.Background(), zooKeeperTimeout)
 	defer cancel()
-	k, err := kgo.NewClient(c.options(c.Dial)...)
+	k, err := kgo.NewClient(c.Options(c.Dial)...)
 	if err != nil {
 		return z
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/cluster/dialer"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
@@ -39,7 +40,7 @@ const (
 func AddFlags(cmd *cobra.Command) *Flags {
 	c := &Flags{}
 	flags := cmd.PersistentFlags()
-	flags.StringVarP(&c.Servers, "bootstrap-server", "b", "", "`host:port` of a broker, or several with commas (default $"+ServersVariable+", or "+client.DefaultServer+")")
+	flags.StringVarP(&c.Servers, "bootstrap-server", "b", "", "`host:port` of a broker, or several with commas (default $"+ServersVariable+", or "+dialer.DefaultServer+")")
 	flags.StringVar(&c.file, "command-config", "", "a `file` with the properties of Kafka's clients, for TLS and authentication (default $"+FileVariable+")")
 	flags.DurationVar(&c.Timeout, "timeout", 30*time.Second, "how long to wait for brokers")
 	return c

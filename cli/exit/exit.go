@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cluster/dialer"
 )
 
 // The exit codes. Their comments are the table in docs/reference/commands.md.
@@ -95,7 +95,7 @@ func CodeOf(err error) int {
 		}
 		return Failed
 	}
-	if errors.As(err, new(*client.ConnectError)) || errors.Is(err, context.DeadlineExceeded) {
+	if errors.As(err, new(*dialer.ConnectError)) || errors.Is(err, context.DeadlineExceeded) {
 		return Unreachable
 	}
 	return Failed

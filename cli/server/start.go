@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/broker"
-	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/cluster/dialer"
 	"github.com/gracchus-mq/gracchus/config"
 )
 
@@ -154,7 +154,7 @@ func next(info broker.Info) string {
 		if e.SecurityProtocol != "PLAINTEXT" {
 			continue
 		}
-		if e.Address() == client.DefaultServer {
+		if e.Address() == dialer.DefaultServer {
 			return "produce greetings"
 		}
 		return "produce greetings --bootstrap-server " + e.Address()

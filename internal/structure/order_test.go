@@ -86,7 +86,7 @@ var layers = []string{
 	"cluster/controller cluster/failover cluster/topics",
 	"cluster/failover/internal/machine",
 	"cluster/acls cluster/logend cluster/producerid cluster/tokens cluster/users",
-	"cluster/peer",
+	"cluster/dialer cluster/peer",
 	"cluster",
 	"cluster/dynconfig",
 	"cluster/feature",

@@ -1,9 +1,8 @@
-// Package client connects the program's commands to a cluster. It takes the settings of Kafka's own
-// tools, and needs only the requests of Kafka 0.11.
+// Package dialer connects to any cluster as a client. It takes the settings of Kafka's own tools.
 //
 // When the settings do not fit the brokers, most clients only time out. This one finds out what the
 // broker expects, and the error names the setting to change.
-package client
+package dialer
 
 import (
 	"cmp"
@@ -37,6 +36,11 @@ const defaultPort = 9092
 type Config struct {
 	Servers  []string // host:port, where the first connection goes
 	Settings *config.Client
+	// DialTCP opens a connection without TLS. A broker replaces it by that of its environment.
+	DialTCP func(ctx context.Context, address string) (net.Conn, error)
+
+	// The advice in errors names where the user sets the servers, and where the other settings.
+	serversOrigin, settingsOrigin string
 
 	tls       *tlsconf.Endpoint                                           // nil: no TLS
 	beginSASL func(ctx context.Context, host string) (sasl.Client, error) // nil: no SASL
@@ -50,8 +54,30 @@ func Load(servers, file string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Config{Settings: settings}
-	for _, text := range strings.Split(cmp.Or(servers, strings.Join(settings.Servers, ","), DefaultServer), ",") {
+	c := &Config{Settings: settings, serversOrigin: "--bootstrap-server", settingsOrigin: "the file for --command-config"}
+	return c.complete(cmp.Or(servers, strings.Join(settings.Servers, ","), DefaultServer))
+}
+
+// LoadFile is Load for a file that must name the servers.
+func LoadFile(file string) (*Config, error) {
+	settings, err := config.LoadClient(file)
+	if err != nil {
+		return nil, err
+	}
+	if len(settings.Servers) == 0 {
+		return nil, fmt.Errorf("%s names no broker: add bootstrap.servers=host:port", file)
+	}
+	c := &Config{Settings: settings, serversOrigin: "bootstrap.servers in " + file, settingsOrigin: file}
+	return c.complete(strings.Join(settings.Servers, ","))
+}
+
+// complete parses the servers, and loads the certificates and credentials.
+func (c *Config) complete(servers string) (_ *Config, err error) {
+	settings := c.Settings
+	c.DialTCP = func(ctx context.Context, address string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}
+	for _, text := range strings.Split(servers, ",") {
 		if text = strings.TrimSpace(text); text == "" {
 			continue
 		}
@@ -62,7 +88,7 @@ func Load(servers, file string) (*Config, error) {
 		c.Servers = append(c.Servers, address)
 	}
 	if len(c.Servers) == 0 {
-		return nil, fmt.Errorf("--bootstrap-server %q names no broker: write host:port", servers)
+		return nil, fmt.Errorf("%s %q names no broker: write host:port", c.serversOrigin, servers)
 	}
 	if settings.TLS != nil {
 		if c.tls, err = tlsconf.New(*settings.TLS, false); err != nil {
@@ -125,11 +151,11 @@ func (c *Config) Warnings() []string {
 	return c.tls.Warnings()
 }
 
-// options returns the options for a client of package kgo.
-func (c *Config) options(dial func(ctx context.Context, address string) (net.Conn, error)) []kgo.Opt {
+// Options returns the options for a client of package kgo.
+func (c *Config) Options(dial func(ctx context.Context, address string) (net.Conn, error)) []kgo.Opt {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(c.Servers...),
-		kgo.ClientID(cmp.Or(c.Settings.Property("client.id"), clientID)),
+		kgo.ClientID(c.ClientID()),
 		kgo.DisableClientMetrics(),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }),
 	}
@@ -141,6 +167,9 @@ func (c *Config) options(dial func(ctx context.Context, address string) (net.Con
 
 const clientID = "gracchus"
 
+// ClientID returns the name by which brokers apply quotas.
+func (c *Config) ClientID() string { return cmp.Or(c.Settings.Property("client.id"), clientID) }
+
 // dialTimeout is how long a connection may take, with TLS.
 const dialTimeout = 10 * time.Second
 
@@ -148,7 +177,7 @@ const dialTimeout = 10 * time.Second
 func (c *Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := c.DialTCP(ctx, address)
 	if err != nil || c.tls == nil {
 		return conn, err
 	}
@@ -162,4 +191,21 @@ func (c *Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, fmt.Errorf("TLS: %w", tlsconf.Explain(err))
 	}
 	return secure, nil
+}
+
+// Open is Dial with authentication. With SASL, the result is an *authn.Conn, and needs Kafka 2.5.
+func (c *Config) Open(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := c.Dial(ctx, address)
+	if err != nil || c.beginSASL == nil {
+		return conn, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	host, _, _ := net.SplitHostPort(address) // Dial has accepted it
+	authenticated, err := authn.Authenticate(ctx, conn, c.ClientID(), func(ctx context.Context) (sasl.Client, error) { return c.beginSASL(ctx, host) })
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return authenticated, nil
 }

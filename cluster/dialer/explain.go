@@ -1,4 +1,4 @@
-package client
+package dialer
 
 import (
 	"context"
@@ -28,8 +28,8 @@ func (e *ConnectError) Error() string { return e.Text }
 
 func (e *ConnectError) Unwrap() error { return e.Err }
 
-// explain returns why the first requests to a broker failed.
-func (c *Config) explain(ctx context.Context, address string, err error) error {
+// Explain returns why the first requests to a broker failed.
+func (c *Config) Explain(ctx context.Context, address string, err error) error {
 	return &ConnectError{Address: address, Text: c.reason(ctx, address, err), Err: err}
 }
 
@@ -39,9 +39,9 @@ func (c *Config) reason(ctx context.Context, address string, err error) string {
 	case errors.As(err, &dns):
 		return fmt.Sprintf("the address of the broker %s cannot be found (%v): check the host name", address, dns)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Sprintf("no broker listens at %s: start one, or name another with --bootstrap-server", address)
+		return fmt.Sprintf("no broker listens at %s: start one, or name another with %s", address, c.serversOrigin)
 	}
-	l, probeErr := Probe(ctx, address)
+	l, probeErr := c.Probe(ctx, address)
 	if probeErr != nil {
 		if errors.Is(probeErr, os.ErrDeadlineExceeded) || errors.Is(probeErr, context.DeadlineExceeded) {
 			return fmt.Sprintf("%s does not respond: the address is wrong, or a firewall is in between", address)
@@ -81,7 +81,7 @@ func (c *Config) mismatch(l Listener) string {
 	if len(l.Mechanisms) > 0 && !useSASL {
 		set += ", sasl.mechanism and sasl.jaas.config"
 	}
-	set += " in the file for --command-config"
+	set += " in " + c.settingsOrigin
 	names := slices.Sorted(slices.Values(l.Mechanisms))
 	switch {
 	case !l.Kafka && !l.TLS:

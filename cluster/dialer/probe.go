@@ -1,4 +1,4 @@
-package client
+package dialer
 
 import (
 	"context"
@@ -38,15 +38,15 @@ const probeTimeout = 5 * time.Second
 
 // Probe finds out how clients must connect to an address. It sends no names and no passwords. An error
 // means that there is no connection at all.
-func Probe(ctx context.Context, address string) (Listener, error) {
-	conn, err := probeDial(ctx, address)
+func (c *Config) Probe(ctx context.Context, address string) (Listener, error) {
+	conn, err := c.probeDial(ctx, address)
 	if err != nil {
 		return Listener{}, err
 	}
 	if l, err := ask(conn); err == nil {
 		return l, nil
 	}
-	if conn, err = probeDial(ctx, address); err != nil {
+	if conn, err = c.probeDial(ctx, address); err != nil {
 		return Listener{}, err
 	}
 	secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true}) // nothing secret is sent
@@ -59,10 +59,10 @@ func Probe(ctx context.Context, address string) (Listener, error) {
 	return l, nil
 }
 
-func probeDial(ctx context.Context, address string) (net.Conn, error) {
+func (c *Config) probeDial(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := c.DialTCP(ctx, address)
 	if err != nil {
 		return nil, err
 	}
