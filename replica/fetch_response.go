@@ -124,7 +124,7 @@ func (f *fetcher) resetOffset(ctx context.Context, c *fetchedPartition) error {
 		start, err = f.leaderOffset(ctx, c, Earliest)
 	}
 	if err != nil {
-		if f.conn.netConn == nil {
+		if f.conn.IsClosed() {
 			return err
 		}
 		f.applied(c, err)
@@ -164,7 +164,7 @@ func (f *fetcher) checkMissingRecords(ctx context.Context) error {
 			}
 			f.missingRecords[c] = time.Now()
 			end, err := f.leaderOffset(ctx, c, Latest)
-			if f.conn.netConn == nil {
+			if f.conn.IsClosed() {
 				return err
 			}
 			if err != nil || end > log.EndOffset() {
@@ -183,8 +183,8 @@ func (f *fetcher) leaderOffset(ctx context.Context, c *fetchedPartition, timesta
 	req := listOffsetRequest(f.broker, c.p.tp, c.role.leaderEpoch, timestamp)
 	resp := kmsg.NewPtrListOffsetsResponse()
 	resp.Version = req.Version
-	if err := f.conn.roundTrip(ctx, req, resp, 0); err != nil {
-		f.conn.close()
+	if err := f.conn.RoundTrip(ctx, req, resp, 0); err != nil {
+		f.conn.Close()
 		return -1, err
 	}
 	offset, _, err := listedOffset(resp)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -48,7 +49,7 @@ type fetcher struct {
 	delayed        map[*fetchedPartition]time.Time // partitions that have failed or wait, and when to try them again
 	missingRecords map[*fetchedPartition]time.Time // partitions that lack committed records, and when the leader was last asked for its log end offset
 	withoutTopicID int                             // number of partitions whose topic has no id
-	conn           leaderConn
+	conn           peer.FetchConn
 	response       kmsg.FetchResponse        // reused
 	unsynced       []*fetchedPartition       // reused: partitions to sync before the next request
 	startMoved     []protocol.TopicPartition // reused: partitions whose log start offset has moved
@@ -70,7 +71,7 @@ func newFetcher(leader int32, number int, fs *fetchers) *fetcher {
 		delayed:        map[*fetchedPartition]time.Time{},
 		missingRecords: map[*fetchedPartition]time.Time{},
 		backlogs:       backlogs{active: map[*fetchedPartition]struct{}{}},
-		conn:           leaderConn{clientID: "broker-" + strconv.Itoa(int(fs.broker)) + "-fetcher-" + strconv.Itoa(number), timeout: fs.settings.SocketTimeout},
+		conn:           peer.FetchConn{ClientID: "broker-" + strconv.Itoa(int(fs.broker)) + "-fetcher-" + strconv.Itoa(number), Timeout: fs.settings.SocketTimeout},
 	}
 }
 
@@ -108,7 +109,7 @@ func (f *fetcher) run(ctx context.Context) {
 }
 
 func (f *fetcher) fetchUntilDone(ctx context.Context) {
-	defer f.conn.close()
+	defer f.conn.Close()
 	for ctx.Err() == nil {
 		f.applyRoleChanges()
 		now := time.Now()
@@ -126,7 +127,7 @@ func (f *fetcher) fetchUntilDone(ctx context.Context) {
 		if err != nil {
 			f.failures++
 			f.logger.Debug("a fetch has failed", "err", err, "times", f.failures)
-			f.conn.close()
+			f.conn.Close()
 			f.restartSession()
 			select {
 			case <-time.After(f.backoff(f.failures)):
@@ -240,7 +241,7 @@ func (f *fetcher) restartSession() {
 func (f *fetcher) idle(ctx context.Context) {
 	var due <-chan time.Time
 	if len(f.partitions) == 0 {
-		f.conn.close()
+		f.conn.Close()
 		f.restartSession()
 	}
 	if first := f.backlogs.pausedUntil; len(f.delayed) > 0 || !first.IsZero() {
@@ -265,7 +266,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	if err := f.connect(ctx); err != nil {
 		return err
 	}
-	if err := f.conn.reauthenticate(ctx); err != nil {
+	if err := f.conn.Reauthenticate(ctx); err != nil {
 		return err
 	}
 	if epoch := f.brokerEpoch(); epoch != f.epoch {
@@ -280,7 +281,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	f.limitForCatchUp(req, begun)
 	f.limitForRetries(req, begun)
 	f.response.Version = req.Version
-	if err := f.conn.roundTrip(ctx, req, &f.response, f.settings.FetchWait); err != nil {
+	if err := f.conn.RoundTrip(ctx, req, &f.response, f.settings.FetchWait); err != nil {
 		return err
 	}
 	f.requests.Inc()
@@ -305,12 +306,12 @@ func (f *fetcher) fetch(ctx context.Context) error {
 }
 
 func (f *fetcher) connect(ctx context.Context) error {
-	if f.conn.netConn != nil {
+	if !f.conn.IsClosed() {
 		return nil
 	}
 	conn, err := f.peers.Connect(ctx, f.leader)
 	if err == nil {
-		f.conn.open(conn)
+		f.conn.Open(conn)
 	}
 	return err
 }

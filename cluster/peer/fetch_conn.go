@@ -1,6 +1,7 @@
-package replica
+package peer
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -24,11 +25,12 @@ const (
 	keepLarge = time.Second
 )
 
-// leaderConn is a fetcher's connection to its leader. It sends one request at a time and reuses
+// FetchConn is a fetcher's connection to its leader. It sends one request at a time and reuses
 // its buffers. Only one goroutine uses it.
-type leaderConn struct {
-	clientID string
-	timeout  time.Duration // replica.socket.timeout.ms
+type FetchConn struct {
+	ClientID    string
+	Timeout     time.Duration // for a request and its response
+	MaxResponse int32         // bytes; 0 means maxResponse
 
 	netConn   net.Conn    // nil if not connected
 	auth      *authn.Conn // the authentication of this connection, nil if the leader wants none
@@ -37,7 +39,8 @@ type leaderConn struct {
 	lastLarge time.Time // when a response was last larger than keptResponse
 }
 
-func (l *leaderConn) open(conn net.Conn) {
+// Open takes over a new connection.
+func (l *FetchConn) Open(conn net.Conn) {
 	l.auth, _ = conn.(*authn.Conn)
 	if l.auth != nil {
 		conn = l.auth.Conn
@@ -45,19 +48,23 @@ func (l *leaderConn) open(conn net.Conn) {
 	l.netConn = nowait.Wrap(conn)
 }
 
-// reauthenticate authenticates again if the session ends soon.
-func (l *leaderConn) reauthenticate(ctx context.Context) error {
+// Reauthenticate authenticates again if the session ends soon.
+func (l *FetchConn) Reauthenticate(ctx context.Context) error {
 	if l.auth == nil || !l.auth.Due(time.Now()) {
 		return nil
 	}
 	return l.auth.Reauthenticate(ctx, func(req kmsg.Request) (kmsg.Response, error) {
 		resp := req.ResponseKind()
 		resp.SetVersion(req.GetVersion())
-		return resp, l.roundTrip(ctx, req, resp, 0)
+		return resp, l.RoundTrip(ctx, req, resp, 0)
 	})
 }
 
-func (l *leaderConn) close() {
+// IsClosed reports whether the next request needs Open.
+func (l *FetchConn) IsClosed() bool { return l.netConn == nil }
+
+// Close closes the connection, if there is one, and frees the buffers.
+func (l *FetchConn) Close() {
 	if l.netConn != nil {
 		l.netConn.Close()
 		l.netConn = nil
@@ -65,16 +72,16 @@ func (l *leaderConn) close() {
 	l.out, l.in = nil, nil
 }
 
-// roundTrip sends a request and decodes the response into resp. The byte slices of resp are
+// RoundTrip sends a request and decodes the response into resp. The byte slices of resp are
 // valid until the next call. patience is how long the broker may delay the response on purpose.
 // After an error the connection is unusable.
-func (l *leaderConn) roundTrip(ctx context.Context, req kmsg.Request, resp kmsg.Response, patience time.Duration) error {
+func (l *FetchConn) RoundTrip(ctx context.Context, req kmsg.Request, resp kmsg.Response, patience time.Duration) error {
 	conn := l.netConn
 	now := time.Now()
-	conn.SetDeadline(now.Add(patience + l.timeout))
+	conn.SetDeadline(now.Add(patience + l.Timeout))
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	l.id = (l.id + 1) & 0x7fffffff
-	l.out = protocol.EncodeRequest(l.out[:0], l.id, l.clientID, req)
+	l.out = protocol.EncodeRequest(l.out[:0], l.id, l.ClientID, req)
 	if _, err := conn.Write(l.out); err != nil {
 		return err
 	}
@@ -84,14 +91,14 @@ func (l *leaderConn) roundTrip(ctx context.Context, req kmsg.Request, resp kmsg.
 		l.in = nil
 	}
 	var err error
-	l.in, err = protocol.ReadFrame(conn, maxResponse, l.in)
+	l.in, err = protocol.ReadFrame(conn, cmp.Or(l.MaxResponse, maxResponse), l.in)
 	if err != nil {
 		return err
 	}
 	return l.decode(req, resp)
 }
 
-func (l *leaderConn) decode(req kmsg.Request, resp kmsg.Response) error {
+func (l *FetchConn) decode(req kmsg.Request, resp kmsg.Response) error {
 	name := protocol.APIKey(req.Key())
 	header := 4
 	if req.IsFlexible() {

@@ -1,4 +1,4 @@
-package replica
+package peer
 
 import (
 	"encoding/binary"
@@ -17,16 +17,16 @@ func TestLargeBufferIsKeptForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own, leader := net.Pipe()
 		defer own.Close()
-		l := &leaderConn{netConn: own, timeout: time.Minute}
+		l := &FetchConn{netConn: own, Timeout: time.Minute}
 		fetch := func(size int) (large bool) {
 			t.Helper()
 			go func() {
-				request, _ := protocol.ReadFrame(leader, 1<<10, nil) // roundTrip reports a failure
+				request, _ := protocol.ReadFrame(leader, 1<<10, nil) // RoundTrip reports a failure
 				resp := kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: make([]byte, size)}}}}}
 				body := resp.AppendTo(request[4:8:8]) // behind the correlation id
 				_, _ = leader.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
 			}()
-			if err := l.roundTrip(t.Context(), kmsg.NewPtrFetchRequest(), kmsg.NewPtrFetchResponse(), 0); err != nil {
+			if err := l.RoundTrip(t.Context(), kmsg.NewPtrFetchRequest(), kmsg.NewPtrFetchResponse(), 0); err != nil {
 				t.Fatal(err)
 			}
 			return cap(l.in) > keptResponse

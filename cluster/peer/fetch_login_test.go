@@ -1,4 +1,4 @@
-package replica
+package peer
 
 import (
 	"context"
@@ -53,11 +53,11 @@ func TestFollowerRenewsItsLogin(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		leader := leaderConn{clientID: "broker-1-fetcher-0", timeout: time.Second}
-		leader.open(conn)
-		defer leader.close()
+		leader := FetchConn{ClientID: "broker-1-fetcher-0", Timeout: time.Second}
+		leader.Open(conn)
+		defer leader.Close()
 		for range 2 {
-			if err := leader.reauthenticate(t.Context()); err != nil {
+			if err := leader.Reauthenticate(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(9 * time.Second)
