@@ -28,9 +28,12 @@ const (
 	maxDedupIDs = 1_000_000_000
 )
 
-// admit is the replica.RelayCheck. It refuses a batch with an invalid record, and new records at a
+// admit is a replica.AppendCheck. It refuses a batch with an invalid record, and new records at a
 // limit of pending records.
 func (r *Relay) admit(p *replica.Partition, cfg *config.Topic, b record.Batch) error {
+	if cfg.Relay == nil {
+		return nil
+	}
 	w := r.worker(p.TopicPartition())
 	settings, err := settingsOf(w, cfg)
 	if err != nil && relayconfig.IsHeld(cfg.Relay) {

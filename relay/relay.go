@@ -55,7 +55,7 @@ func New(cfg Config) (*Relay, error) {
 	r := &Relay{cfg: cfg, sender: newSender(cfg), turns: newTurns(), workers: map[protocol.TopicPartition]*worker{}}
 	r.memory.pending.Limit = cfg.MemoryBytes
 	r.memory.cached.Limit = maxCachedBytes
-	cfg.Replicas.SetRelayCheck(r.admit)
+	cfg.Replicas.AddAppendCheck(r.admit)
 	cfg.Replicas.Subscribe(func(e replica.RoleEvent) { r.update(e.Partition) })
 	return r, nil
 }

@@ -124,10 +124,8 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 		return AppendResult{BaseOffset: -1, LastOffset: -1, AppendTimeMS: record.NoTimestamp, LogStart: r.log.StartOffset(), LeaderEpoch: r.leaderEpoch}, nil
 	}
 	if req.Origin == record.Client {
-		if cfg.Relay != nil {
-			if err := p.checkRelay(cfg, b, req); err != nil {
-				return AppendResult{}, fmt.Errorf("append to %v: %w", p.tp, err)
-			}
+		if err := p.checkAppend(cfg, b, req); err != nil {
+			return AppendResult{}, fmt.Errorf("append to %v: %w", p.tp, err)
 		}
 		disk := r.log.Disk()
 		if err := disk.BeginAppend(len(b)); err != nil {

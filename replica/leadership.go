@@ -5,27 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
-
-// RelayCheck decides whether a client may append a valid batch to a partition of a relay topic.
-type RelayCheck func(p *Partition, cfg *config.Topic, b record.Batch) error
-
-// SetRelayCheck sets the check of appends to relay topics. Call it before clients are served.
-func (r *Replicas) SetRelayCheck(check RelayCheck) { r.shared.relayCheck = check }
-
-// checkRelay checks a client's batch for a relay topic.
-func (p *Partition) checkRelay(cfg *config.Topic, b record.Batch, req AppendRequest) error {
-	switch {
-	case req.RelayCopy:
-		return fmt.Errorf("a relay topic takes no copies from another one: %w", kerr.PolicyViolation)
-	case p.shared.relayCheck == nil:
-		return nil
-	}
-	return p.shared.relayCheck(p, cfg, b)
-}
 
 // Leadership is the time in which this broker leads a partition without interruption. The relay
 // keeps its state in the partition's log during that time. All methods fail once it has ended.

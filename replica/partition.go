@@ -50,7 +50,7 @@ type shared struct {
 	throttles        Throttles
 	guards           guards
 	leadershipChecks *leadershipChecks // nil without peers
-	relayCheck       RelayCheck        // nil without a relay
+	appendChecks     []AppendCheck     // of clients' batches
 	remoteReader     RemoteReader      // nil without tiering
 	stopping         atomic.Bool       // the broker is about to hand over all its leaderships
 
