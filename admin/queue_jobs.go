@@ -13,6 +13,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
@@ -26,7 +27,8 @@ func AskJobs(ctx context.Context, client *kgo.Client, leader int32, group string
 		return none, kerr.LeaderNotAvailable
 	}
 	began := time.Now()
-	for pause := time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
+	retry := backoff.Policy{First: time.Millisecond, Max: 200 * time.Millisecond}
+	for pause := retry.First; ; pause = retry.Next(pause) {
 		got := configreport.Ask[sharestatus.Jobs](ctx, client.Broker(int(leader)).Request, kmsg.ConfigResourceTypeGroupConfig, q.Name(), group)[group]
 		switch {
 		case errors.Is(got.Err, configreport.ErrMissing), errors.Is(got.Err, kerr.InvalidRequest):

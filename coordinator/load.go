@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
+// loadRetry is the wait after a load has failed.
+var loadRetry = backoff.Policy{First: time.Second, Max: 30 * time.Second}
+
 const (
-	loadRetry    = time.Second // after a load has failed; doubled each time
-	loadRetryMax = 30 * time.Second
 	// lateReplicas is how long a load waits for replicas before the broker logs a warning.
 	lateReplicas = 10 * time.Second
 	// maxDecompressed is the largest size of a decompressed batch, in bytes.
@@ -112,7 +114,7 @@ func (r *Runtime[M, A]) load(p *Partition[M, A]) {
 		logger.Info(fmt.Sprintf("lost the leadership of a partition of %s before it was loaded", r.cfg.Topic), "err", err)
 		return
 	}
-	for wait := loadRetry; ; wait = min(2*wait, loadRetryMax) {
+	for wait := loadRetry.First; ; wait = loadRetry.Next(wait) {
 		err := r.tryLoad(p)
 		if err == nil || p.Resigned() {
 			return

@@ -238,7 +238,7 @@ func TestLoadIsTriedAgain(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		l.expect(keyIn(1), "COORDINATOR_LOAD_IN_PROGRESS")
 		log.FailReads(nil)
-		time.Sleep(loadRetryMax)
+		time.Sleep(loadRetry.Max)
 		synctest.Wait()
 		l.expect(keyIn(1), 9)
 		if n := l.r.Loads(); n != 2 {

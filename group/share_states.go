@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
@@ -188,7 +189,7 @@ func unlistedPartitions(t *cluster.Topic, known *shareTopicState) (numbers []int
 
 func (s *shareMembership) retryLater(now time.Time) {
 	if st := &s.states; st.retryAt.IsZero() {
-		st.wait = min(max(2*st.wait, minShareRetry), s.env.Broker.Share.InitializeRetry)
+		st.wait = backoff.Policy{First: minShareRetry, Max: s.env.Broker.Share.InitializeRetry}.Next(st.wait)
 		st.retryAt = now.Add(st.wait)
 	}
 }

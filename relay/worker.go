@@ -10,15 +10,13 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// The pause after an error doubles between these limits.
-const (
-	minPause = 100 * time.Millisecond
-	maxPause = 30 * time.Second
-)
+// restartBackoff is the pause after an error.
+var restartBackoff = backoff.Policy{First: 100 * time.Millisecond, Max: 30 * time.Second}
 
 // worker keeps one relay partition running during one leadership. After an error it pauses, and then
 // begins a new run, which loads the state from the log again.
@@ -90,15 +88,15 @@ func (w *worker) run() {
 	defer w.cancel()
 	w.leadership.Partition().Watch(w, 0, replica.Commits)
 	defer w.leadership.Partition().Unwatch(w, 0)
-	for pause := minPause; ; pause = min(2*pause, maxPause) {
+	for pause := restartBackoff.First; ; pause = restartBackoff.Next(pause) {
 		began := time.Now()
 		err := newRun(w).run(w.ctx)
 		w.gauge.stop(err)
 		if _, ended := w.leadership.Log(); ended != nil || w.ctx.Err() != nil {
 			return
 		}
-		if time.Since(began) > maxPause {
-			pause = minPause
+		if time.Since(began) > restartBackoff.Max {
+			pause = restartBackoff.First
 		}
 		w.logger.Error("the relay partition is paused; it accepts records, and passes none on", "retry_in", pause, "err", err)
 		if async.Sleep(w.ctx, pause) != nil {

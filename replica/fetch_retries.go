@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 )
 
 // This file decides when a fetcher tries a failed partition again.
@@ -47,11 +49,7 @@ const firstBackoff = 50 * time.Millisecond
 
 // backoff grows up to replica.fetch.backoff.ms. Kafka waits that long after the first failure.
 func (f *fetcher) backoff(failures int) time.Duration {
-	return backoffUpTo(f.settings.FetchBackoff, failures)
-}
-
-func backoffUpTo(limit time.Duration, failures int) time.Duration {
-	return min(firstBackoff<<min(failures-1, 10), limit)
+	return backoff.Policy{First: firstBackoff, Max: f.settings.FetchBackoff}.After(failures)
 }
 
 func (f *fetcher) retryDelayed(now time.Time) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
@@ -64,7 +65,7 @@ func (f *fetcher) pollRemoteStart(c *fetchedPartition) time.Duration {
 	c.startFailures++
 	c.p.copier.failing.Store(true)
 	f.logger.Log(context.Background(), level, "cannot continue a replica after the records in remote storage; it will be tried again", "partition", c.p.tp.String(), "err", err)
-	return backoffUpTo(maxRemoteStartBackoff, c.startFailures)
+	return backoff.Policy{First: firstBackoff, Max: maxRemoteStartBackoff}.After(c.startFailures)
 }
 
 // remoteStarter does the slow part of the attempts. It is safe for concurrent use.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica/produce"
@@ -89,7 +90,7 @@ func (w *letterWriter) run(ctx context.Context) {
 			continue
 		}
 		w.cfg.View.Snapshot().Sleep(ctx, pause)
-		pause = min(2*pause, maxLetterPause)
+		pause = backoff.Policy{First: minLetterPause, Max: maxLetterPause}.Next(pause)
 	}
 }
 

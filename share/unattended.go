@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
@@ -16,7 +17,7 @@ import (
 const (
 	// unattendedInterval is the time between two calls of checkUnattended.
 	unattendedInterval = 5 * time.Second
-	// maxExpiryPause is the longest pause in which expireAll waits for dead letters and writes.
+	// maxExpiryPause bounds the pauses in which expireAll waits for dead letters and writes.
 	maxExpiryPause = time.Second
 )
 
@@ -66,10 +67,11 @@ func (m *Manager) keepLoaded(group string, topicID protocol.TopicID) error {
 // expireAll repeats expireOldest until that has found nothing for some time.
 func (p *partition) expireAll() {
 	defer p.expiring.Store(false)
-	for pause := time.Millisecond; pause <= maxExpiryPause && async.Sleep(p.ctx, pause) == nil; {
-		pause *= 2
+	retry := backoff.Policy{First: time.Millisecond, Max: maxExpiryPause}
+	for pause := retry.First; pause < retry.Max && async.Sleep(p.ctx, pause) == nil; {
+		pause = retry.Next(pause)
 		if p.expireOldest() {
-			pause = time.Millisecond
+			pause = retry.First
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/remote"
@@ -120,7 +121,7 @@ func (c *copier) noteFailure(s *remote.Segment) {
 		c.since = c.failedAt
 	}
 	limit := min(max(time.Since(c.since)/5, uploadBackoff), maxUploadBackoff)
-	c.backoff = min(max(2*c.backoff, minBackoff), limit)
+	c.backoff = backoff.Policy{First: minBackoff, Max: limit}.Next(c.backoff)
 }
 
 // copyNext copies the first segment that has no copy, or else its stable part.

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -67,15 +68,16 @@ func newTask(r role, segments *segmentStore, replicas *replica.Replicas, w *warn
 // run does rounds until the role or the manager ends.
 func (t *task) run(manager context.Context) {
 	defer context.AfterFunc(manager, t.cancel)()
-	for backoff := minBackoff; t.ctx.Err() == nil; {
+	for failedRounds := 0; t.ctx.Err() == nil; {
 		pause := t.interval()
 		switch more := t.runRound(t.ctx); {
 		case more:
 			continue
 		case t.failures.any():
-			pause, backoff = min(pause, backoff), min(pause, 2*backoff)
+			failedRounds++
+			pause = backoff.Policy{First: minBackoff, Max: pause}.After(failedRounds)
 		default:
-			backoff = minBackoff
+			failedRounds = 0
 		}
 		sleep(t.ctx, pause, t.wake)
 	}

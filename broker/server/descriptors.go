@@ -4,6 +4,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 )
 
 // Descriptors are the file descriptors that connections share with log files.
@@ -35,8 +37,8 @@ func (s *Server) descriptorsOf(l *Listener) Descriptors {
 // connections wait in the kernel's queue. As at Limits.MaxConnections, other brokers take the place
 // of idle clients. It returns false if the server drains or stops, or the listener was removed.
 func (s *Server) awaitDescriptor(l *Listener) bool {
-	const minPause, maxPause = time.Millisecond, 100 * time.Millisecond
-	for pause := minPause; !s.descriptorsOf(l).Borrow(); pause = min(2*pause, maxPause) {
+	retry := backoff.Policy{First: time.Millisecond, Max: 100 * time.Millisecond}
+	for pause := retry.First; !s.descriptorsOf(l).Borrow(); pause = retry.Next(pause) {
 		if s.descriptorLog.Allow() {
 			s.log.Warn("new connections wait, because the broker may not open more files: raise ulimit -n, or LimitNOFILE of the service", "listener", l.Name)
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/audit"
@@ -182,7 +183,7 @@ func (s *Server) accept(l *Listener) {
 	if !s.mayAccept(l) {
 		return
 	}
-	backoff, descriptors := time.Duration(0), s.descriptorsOf(l)
+	pause, descriptors := time.Duration(0), s.descriptorsOf(l)
 	for s.conns.waitRoom(l) {
 		nc, err := l.Accept()
 		if err != nil {
@@ -193,16 +194,16 @@ func (s *Server) accept(l *Listener) {
 			if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
 				descriptors.CloseIdle()
 			}
-			backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
+			pause = backoff.Policy{First: 5 * time.Millisecond, Max: time.Second}.Next(pause)
 			s.log.Warn("cannot accept a connection", "listener", l.Name, "err", err)
 			select {
-			case <-time.After(backoff):
+			case <-time.After(pause):
 			case <-s.stopped:
 				return
 			}
 			continue
 		}
-		backoff = 0
+		pause = 0
 		if !s.awaitDescriptor(l) {
 			nc.Close()
 			return

@@ -24,6 +24,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -235,7 +236,8 @@ type permanentError struct{ error }
 // retry repeats a step until it succeeds, is refused for good, or the timeout has passed.
 func (c Cluster) retry(ctx context.Context, step func() error) error {
 	deadline := time.Now().Add(c.Timeout)
-	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
+	waits := backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
+	for wait := waits.First; ; wait = waits.Next(wait) {
 		err := step()
 		if _, permanent := errors.AsType[permanentError](err); err == nil || permanent || refused(err) || time.Now().After(deadline) {
 			return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/authn"
 )
@@ -145,8 +146,7 @@ func (l *link) connect(ctx context.Context, e cluster.Endpoint) error {
 	nc, err := l.pool.dial(dialCtx, l.key.broker, e)
 	if err != nil {
 		l.failures++
-		backoff := l.pool.cfg.MinBackoff << min(l.failures-1, 16)
-		l.nextDial = time.Now().Add(min(backoff, l.pool.cfg.MaxBackoff))
+		l.nextDial = time.Now().Add(backoff.Policy{First: l.pool.cfg.MinBackoff, Max: l.pool.cfg.MaxBackoff}.After(l.failures))
 		if ctx.Err() != nil {
 			return ErrStopped
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 )
 
 const (
@@ -202,7 +203,7 @@ func (k *keySet) finish(set parsedKeys, err error) {
 		if k.err == nil && len(k.keys) > 0 { // otherwise start or find returns the error
 			k.logger.Warn("the keys for OAUTHBEARER cannot be read; the old ones stay in use", "url", redacted(k.cfg.KeysURL), "keys", len(k.keys), "err", err)
 		}
-		k.pause = min(max(2*k.pause, k.cfg.KeysRetryBackoff, time.Millisecond), max(k.cfg.KeysRetryBackoffMax, time.Second))
+		k.pause = backoff.Policy{First: max(k.cfg.KeysRetryBackoff, time.Millisecond), Max: max(k.cfg.KeysRetryBackoffMax, time.Second)}.Next(k.pause)
 		k.err = err
 		k.schedule(k.pause, k.pause)
 		return

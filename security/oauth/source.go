@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 )
 
 // Token is a token with which this broker authenticates to other brokers.
@@ -128,7 +129,8 @@ func (s *Source) request(client *http.Client) func(ctx context.Context) ([]byte,
 	}
 	return func(ctx context.Context) ([]byte, error) {
 		end := time.Now().Add(s.cfg.LoginRetryBackoffMax)
-		for pause := max(s.cfg.LoginRetryBackoff, time.Millisecond); ; pause *= 2 {
+		retry := backoff.Policy{First: max(s.cfg.LoginRetryBackoff, time.Millisecond), Max: s.cfg.LoginRetryBackoffMax}
+		for pause := retry.First; ; pause = retry.Next(pause) {
 			response, err := s.requestOnce(ctx, client, form)
 			left := time.Until(end)
 			if err == nil || errors.Is(err, errFinal) || left <= 0 {

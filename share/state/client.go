@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/internal/sys/growstack"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
@@ -286,7 +287,7 @@ func (c *Client) finish(q *queue, result Result) {
 	if idle {
 		return
 	}
-	q.wait = min(max(2*q.wait, minRetry), maxRetry)
+	q.wait = backoff.Policy{First: minRetry, Max: maxRetry}.Next(q.wait)
 	if !repeat {
 		q.wait = 0
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/remote"
@@ -136,7 +137,7 @@ func (c *Catalog) produce(ctx context.Context, p remote.Partition, records []rem
 // retry calls attempt with the metadata partition of p, until it succeeds or ctx ends.
 func (c *Catalog) retry(ctx context.Context, p remote.Partition, attempt func(*metadataPartition) error) error {
 	var cause error
-	for backoff := minBackoff; ctx.Err() == nil; backoff = min(2*backoff, maxBackoff) {
+	for failures := 1; ctx.Err() == nil; failures++ {
 		err := c.try(ctx, p, attempt)
 		if err == nil {
 			return nil
@@ -144,7 +145,7 @@ func (c *Catalog) retry(ctx context.Context, p remote.Partition, attempt func(*m
 		if cause == nil || ctx.Err() == nil { // an earlier error says more than the end of ctx
 			cause = err
 		}
-		_ = async.Sleep(ctx, backoff) // the loop checks ctx
+		_ = async.Sleep(ctx, backoff.Policy{First: minBackoff, Max: maxBackoff}.After(failures)) // the loop checks ctx
 	}
 	return fmt.Errorf("%w: %w", ErrUnavailable, cmp.Or(cause, ctx.Err()))
 }

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
@@ -80,7 +81,7 @@ func checkSize(m *objects.Manifest, object string, listed int64) error {
 // read calls f, which reads objects of the upload. It repeats f after a failure of the store, so that one lost request
 // does not end a long search. A fault of the objects becomes the upload's Damage.
 func (u *Upload) read(ctx context.Context, f func() error) error {
-	const attempts, firstPause = 4, 250 * time.Millisecond
+	const attempts = 4
 	for attempt := range attempts {
 		switch err := f(); {
 		case isDamage(err):
@@ -89,7 +90,7 @@ func (u *Upload) read(ctx context.Context, f func() error) error {
 		case err == nil, attempt == attempts-1, errors.Is(err, bucket.ErrDenied):
 			return err
 		}
-		if async.Sleep(ctx, firstPause<<attempt) != nil {
+		if async.Sleep(ctx, backoff.Policy{First: 250 * time.Millisecond, Max: time.Second}.After(attempt+1)) != nil {
 			break
 		}
 	}

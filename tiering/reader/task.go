@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
@@ -41,6 +42,6 @@ func (t *task) finish(err error) {
 		*t = task{}
 		return
 	}
-	pause := min(max(2*t.pause, minPause), maxPause)
+	pause := backoff.Policy{First: minPause, Max: maxPause}.Next(t.pause)
 	*t = task{err: err, pause: pause, retryAt: time.Now().Add(pause)}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 )
 
 // Limits of the pause after all servers have been tried without success. After a lost
@@ -105,8 +106,7 @@ func (l *serverList) pause(ctx context.Context) {
 	if len(l.remaining) > 0 || l.attempts == 0 || l.attempts%len(l.servers) != 0 {
 		return
 	}
-	round := min(l.attempts/len(l.servers)-1, 8)
-	pause := min(minPause<<round, maxPause)
+	pause := backoff.Policy{First: minPause, Max: maxPause}.After(l.attempts / len(l.servers))
 	pause = pause/2 + rand.N(pause/2+1)
 	async.Sleep(ctx, pause)
 }

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
@@ -167,7 +168,7 @@ func (s *Server) serve(l net.Listener, internal bool) error {
 			}
 			// The process has probably run out of file descriptors. Try again after a
 			// pause.
-			pause = min(max(2*pause, 10*time.Millisecond), time.Second)
+			pause = backoff.Policy{First: 10 * time.Millisecond, Max: time.Second}.Next(pause)
 			s.cfg.Logger.Warn("zkserver: cannot accept a connection", "listener", l.Addr().String(), "err", err, "retry_in", pause)
 			select {
 			case <-time.After(pause):

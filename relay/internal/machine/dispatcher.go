@@ -46,7 +46,7 @@ type dispatcher struct {
 // open opens and builds the next batches, and saves the step that they need.
 func (d *dispatcher) open(nowMS int64, e *Effects) error {
 	d.paused = slices.DeleteFunc(d.paused, func(l *lane) bool {
-		over := nowMS >= l.retryMS || nowMS < l.retryMS-l.backoffMS // or the clock went back
+		over := nowMS >= l.retryMS || nowMS < l.retryMS-l.backoff.Milliseconds() // or the clock went back
 		if over {
 			d.runnable = append(d.runnable, l)
 		}
@@ -243,7 +243,7 @@ func (d *dispatcher) pause(l *lane, err error, nowMS int64) {
 }
 
 func (d *dispatcher) unblock(l *lane) {
-	l.err, l.sinceMS, l.backoffMS, l.stuckOnly = nil, 0, 0, false
+	l.err, l.sinceMS, l.backoff, l.stuckOnly = nil, 0, 0, false
 	delete(d.failing, l)
 }
 

@@ -2,14 +2,16 @@ package machine
 
 import (
 	"math"
+	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
 const (
-	minBackoffMS = 20
-	maxBackoffMS = 1000
+	minBackoff = 20 * time.Millisecond
+	maxBackoff = time.Second
 	// maxBatchCopies limits a batch, so that the changes after its result fit into one step.
 	maxBatchCopies = 4096
 	// regrowAfter is the number of written batches after which a lane tries larger ones again. The
@@ -45,10 +47,10 @@ type lane struct {
 	maxBytes, maxCopies int
 	written             int // batches since maxBytes changed
 
-	err       error // of the last attempt
-	sinceMS   int64 // when the attempts began to fail
-	backoffMS int64
-	retryMS   int64
+	err     error // of the last attempt
+	sinceMS int64 // when the attempts began to fail
+	backoff time.Duration
+	retryMS int64
 }
 
 // open returns the identity of a new batch. ok is false if the lane needs a new producer id.
@@ -102,8 +104,8 @@ func (l *lane) failed(err error, nowMS int64) {
 	if l.err = err; l.sinceMS == 0 {
 		l.sinceMS = nowMS
 	}
-	l.backoffMS = min(max(2*l.backoffMS, minBackoffMS), maxBackoffMS)
-	l.retryMS = nowMS + l.backoffMS
+	l.backoff = backoff.Policy{First: minBackoff, Max: maxBackoff}.Next(l.backoff)
+	l.retryMS = nowMS + l.backoff.Milliseconds()
 }
 
 // narrow finds the copies that made the target refuse a batch of count copies. It rejects those at the

@@ -336,7 +336,7 @@ func TestHangingTargetsLeaveRoom(t *testing.T) {
 	w.topics["hangs"] = &topic{partitions: 2 * batchesUnderWay, down: true}
 	w.produce(slices.Repeat([]msg{plain("", strings.Repeat("x", 1000), "relay.key=b")}, 2*batchesUnderWay)...)
 	w.settle()
-	w.now += maxBackoffMS
+	w.now += maxBackoff.Milliseconds()
 	w.step() // these sends get no result
 	w.sends = nil
 	w.produce(plain("a", "a"))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 	"github.com/gracchus-mq/gracchus/share/state"
@@ -112,9 +113,8 @@ func (m *Machine[F, A]) LoadDone(t Token[A], stored state.State, leaderEpoch int
 		if m.store.loadFailures == quietLoadFailures {
 			m.effects.LoadFailure = err
 		}
-		pause := min(RetryPause, firstLoadPause<<min(m.store.loadFailures, 5))
 		m.store.loadFailures++
-		m.request(Load, in.Now+pause)
+		m.request(Load, in.Now+backoff.Policy{First: firstLoadPause, Max: RetryPause}.After(m.store.loadFailures))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -141,7 +142,7 @@ func (m *Machine) Wait() time.Duration {
 	case len(m.active) < m.majority(): // another broker is gone too, so the cluster needs this one
 		return firstWait
 	}
-	return min(firstWait<<min(len(m.way.evictions)-1, 16), maxWait)
+	return backoff.Policy{First: firstWait, Max: maxWait}.After(len(m.way.evictions))
 }
 
 // Forever is after all other times.
