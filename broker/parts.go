@@ -30,6 +30,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/lag"
@@ -88,6 +89,7 @@ type parts struct {
 	view         *cluster.View
 	tiering      *tiered.Storage // nil if tiered storage is off
 	replicas     *replica.Replicas
+	producers    pacing.Producers // work on backlogs gives way to them
 	producerIDs  *producerid.Allocator
 	coordinators *coordinators.Set
 	relay        *relay.Relay

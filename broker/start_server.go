@@ -40,6 +40,7 @@ func (p *parts) startServer(ctx context.Context) error {
 		FailedAuthDelay: p.cfg.Network.FailedLoginDelay,
 		Limits:          initialLimits,
 		Descriptors:     p.store.Files(),
+		Producers:       &p.producers,
 		BrokersOnly:     true,
 		FromBroker:      listener.FromBroker(p.id, p.zk.Brokers, p.logger),
 		Probe:           p.failover.Respond,

@@ -74,6 +74,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 		InternalTopics:     coordinators.InternalTopics(),
 		RefreshTopicConfig: p.configs.Watcher().Reload,
 		Peers:              p.peers,
+		Producers:          &p.producers,
 		BrokerEpoch:        p.registration.Epoch,
 		Replication:        p.cfg.Replication,
 		Throttles:          replica.Throttles{Leader: leader, Follower: follower},

@@ -14,6 +14,7 @@ func (p *parts) buildTiering(context.Context) (err error) {
 	p.tiering, err = tiered.New(tiered.Config{
 		BrokerID: p.id, ClusterID: p.clusterID, Settings: p.settings, Env: bucket.Env{FS: p.env.FS, Dial: p.env.Dial},
 		ZooKeeper: p.zk, Configs: p.configs, Logs: p.store, View: p.view, Peers: p.peers, Metrics: p.metrics, Logger: p.levels.Logger(tieringLogger),
+		Producers: &p.producers,
 	})
 	return err
 }

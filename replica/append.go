@@ -93,7 +93,7 @@ func (p *Partition) Append(records []byte, req AppendRequest) (AppendResult, err
 		return result, err
 	}
 	p.traffic.countAppend(len(records), converted, &result)
-	p.shared.producers.noteAppend(p.tp.Topic)
+	p.shared.noteProducer(p)
 	return result, nil
 }
 

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 )
 
 // maxCatchingUp is how many partitions of a fetcher catch up at a time. With more, it would cost too
@@ -13,9 +15,6 @@ const maxCatchingUp = 128
 // queuedMaxWaitMS is how long the leader may wait for records while partitions are queued. The active ones may
 // be empty.
 const queuedMaxWaitMS = 5
-
-// producerTimeout is how long producers count as active after a partition in sync got records.
-const producerTimeout = time.Second
 
 // minQuietPause is the shortest pause at a broker without producers. A pause ends up to 2 ms late, so shorter ones
 // would take most of the time. The copy still pauses, because the leader may have clients.
@@ -30,13 +29,14 @@ const minQuietPause = 8 * time.Millisecond
 type backlogs struct {
 	queued      []*fetchedPartition            // some may have left the fetcher, or are delayed
 	active      map[*fetchedPartition]struct{} // all of them are in the session, except during a pause
-	chunk       chunk
+	pacer       pacing.Pacer
 	gotRecords  bool      // the last response had records for the active ones
 	otherBytes  int       // of partitions in sync, in the last response
 	quiet       bool      // no producers waited for this broker at the last response
 	hurried     bool      // their leader got records so fast that the last chunk had no pause
 	pausedUntil time.Time // zero without a pause
-	produced    time.Time // when a partition in sync last got records
+
+	producers pacing.Producers // only those that wait for this fetcher's connection, coordinators included
 }
 
 // checkLag is called for a partition outside of backlogs that got bytes. behind is how many records it lacked
@@ -44,21 +44,19 @@ type backlogs struct {
 func (f *fetcher) checkLag(c *fetchedPartition, bytes int, behind int64) {
 	switch lacks := c.p.copier.behind.Load() > 0; {
 	case !lacks && behind == 0:
-		f.backlogs.produced = time.Now()
-		c.p.shared.followedProducers.noteAppend(c.p.tp.Topic)
+		f.backlogs.producers.Note()
+		c.p.shared.noteProducer(c.p)
 		f.backlogs.otherBytes += bytes
-	case lacks && f.backlogs.producersActive(time.Now()):
+	case lacks && f.backlogs.producers.Active():
 		c.catchingUp = true
 		f.leaveOut(c)
 		f.begin(c)
 	}
 }
 
-func (r *backlogs) producersActive(now time.Time) bool { return now.Sub(r.produced) < producerTimeout }
-
 // chunkSize returns about how many bytes are copied between two pauses. A produce may have to wait for them.
-func (r *backlogs) chunkSize(now time.Time) int32 {
-	if r.producersActive(now) {
+func (r *backlogs) chunkSize() int32 {
+	if r.producers.Active() {
 		return chunkBytes / 2
 	}
 	return chunkBytes
@@ -80,8 +78,8 @@ func (r *backlogs) count(c *fetchedPartition, bytes int, behind int64) {
 	if behind == 0 { // this was the first response
 		behind = now + copied
 	}
-	r.chunk.add(bytes, copied, behind-now, 0)
-	r.quiet = !c.p.shared.producersWait()
+	r.pacer.Add(pacing.Work{Bytes: bytes, Copied: copied, Arrived: copied + now - behind})
+	r.quiet = !c.p.shared.producers.Active()
 	r.gotRecords = r.gotRecords || bytes > 0
 	if now == 0 { // it may soon be in sync, and then producers wait for it
 		c.catchingUp = false
@@ -127,7 +125,7 @@ func (f *fetcher) limitForCatchUp(req *kmsg.FetchRequest, now time.Time) {
 	}
 	if len(r.active) > 0 && !r.hurried && !f.throttles.Follower.Limited() {
 		// The partitions in sync share the response. If it is too small for them, the next one is larger.
-		req.MaxBytes = int32(min(int64(req.MaxBytes), int64(r.chunkSize(now))+2*int64(others)))
+		req.MaxBytes = int32(min(int64(req.MaxBytes), int64(r.chunkSize())+2*int64(others)))
 	}
 }
 
@@ -145,13 +143,15 @@ func (f *fetcher) pauseCatchUp(begun time.Time) {
 		return
 	}
 	now := time.Now()
-	r.chunk.took += now.Sub(begun)
-	size := r.chunkSize(now)
-	pauseTooShort := r.quiet && !r.hurried && r.chunk.gains() && r.chunk.took < minQuietPause
-	if !r.chunk.whole(size) || pauseTooShort {
+	r.pacer.Add(pacing.Work{Took: now.Sub(begun)})
+	rule := copyRule(r.chunkSize())
+	if r.quiet && !r.hurried {
+		rule.StepTime = minQuietPause
+	}
+	length, ended := r.pacer.Next(rule)
+	if !ended {
 		return
 	}
-	length := r.chunk.pause(size)
 	r.hurried = length == 0
 	if length == 0 || f.throttles.Follower.Limited() {
 		return

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -162,8 +163,8 @@ func TestOnlyCopyingCountsForRest(t *testing.T) {
 	f.pauseCatchUp(time.Now())
 	f.ask(time.Now())
 	f.pauseCatchUp(time.Now().Add(-time.Minute))
-	if f.backlogs.chunk.took > time.Second {
-		t.Errorf("%v of work count, want nearly none", f.backlogs.chunk.took)
+	if took, _ := f.backlogs.pacer.Next(&pacing.Rule{}); took > time.Second {
+		t.Errorf("%v of work count, want nearly none", took)
 	}
 }
 
@@ -171,15 +172,17 @@ func TestOnlyCopyingCountsForRest(t *testing.T) {
 // original.
 func TestRestAfterChunk(t *testing.T) {
 	for name, c := range map[string]struct {
-		chunk chunk
+		chunk pacing.Work
 		want  time.Duration
 	}{
-		"whole":              {chunk{chunkBytes, 100, 100, 3 * time.Millisecond}, 3 * time.Millisecond},
-		"too small":          {chunk{chunkBytes / 4, 100, 100, 3 * time.Millisecond}, 0},
-		"the disk stalled":   {chunk{chunkBytes, 100, 100, time.Minute}, maxPause},
-		"the original grows": {chunk{chunkBytes, 100, 70, 3 * time.Millisecond}, 0},
+		"whole":              {pacing.Work{Bytes: chunkBytes, Copied: 100, Took: 3 * time.Millisecond}, 3 * time.Millisecond},
+		"too small":          {pacing.Work{Bytes: chunkBytes / 4, Copied: 100, Took: 3 * time.Millisecond}, 0},
+		"the disk stalled":   {pacing.Work{Bytes: chunkBytes, Copied: 100, Took: time.Minute}, 100 * time.Millisecond},
+		"the original grows": {pacing.Work{Bytes: chunkBytes, Copied: 100, Arrived: 30, Took: 3 * time.Millisecond}, 0},
 	} {
-		if got := c.chunk.pause(chunkBytes); got != c.want {
+		var p pacing.Pacer
+		p.Add(c.chunk)
+		if got, _ := p.Next(copyRule(chunkBytes)); got != c.want {
 			t.Errorf("%s: pauses %v, want %v", name, got, c.want)
 		}
 	}
@@ -236,6 +239,10 @@ func restartedFetcher(t *testing.T) (f *fetcher, lagging, inSync *fetchedPartiti
 
 // A partition that is behind gives way to those in sync, but only while these get records.
 func TestLaggingPartitionGivesWayToProducers(t *testing.T) {
+	synctest.Test(t, laggingPartitionGivesWay)
+}
+
+func laggingPartitionGivesWay(t *testing.T) {
 	f, lagging, inSync := restartedFetcher(t)
 	f.respond(t, lagging, largeBatch(t, 0), 100)
 	if req, _ := f.ask(time.Now()); lagging.catchingUp || req.MaxBytes != 10<<20 {
@@ -244,10 +251,9 @@ func TestLaggingPartitionGivesWayToProducers(t *testing.T) {
 
 	batch := copiedBatch(t, 0, 0, 1)
 	f.respond(t, inSync, batch, 0)
-	if f.backlogs.produced.IsZero() {
+	if !f.backlogs.producers.Active() {
 		t.Fatal("records of a partition in sync do not count as producers")
 	}
-	f.backlogs.produced = time.Now().Add(time.Hour) // the test may be slow
 	f.respond(t, lagging, largeBatch(t, 1), 99)
 	if req, named := f.ask(time.Now()); named != 2 || len(req.ForgottenTopics) != 0 || int(req.MaxBytes) != chunkBytes/2+2*len(batch) {
 		t.Fatalf("with producers, the request is %+v; want both partitions, and room for half a chunk and for the producers", req)

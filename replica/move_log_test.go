@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -202,7 +203,9 @@ func TestMovePausesOnlyForProducers(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			p.shared.producers.appended.Store(producers)
+			if !producers {
+				time.Sleep(pacing.ProducerTimeout)
+			}
 			move, err := w.store.Mover.Begin(t0, w.otherDir(t0))
 			if err != nil {
 				t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -146,9 +147,11 @@ func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 
 func (m *mover) copyChunks(ctx context.Context, move *storage.Move, syncs *backgroundSync) error {
 	target := move.From().EndOffset()
-	var c chunk
+	var pacer pacing.Pacer
+	rule := copyRule(chunkBytes)
+	rule.MinPause = time.Millisecond // a chunk from the page cache takes less, but the disk still has to write it
 	for ctx.Err() == nil {
-		pauses := !m.rate.Limited() && m.shared.producersWait()
+		pauses := !m.rate.Limited() && m.shared.producers.Active()
 		most := int64(copyChunk)
 		if pauses {
 			most = chunkBytes
@@ -176,8 +179,8 @@ func (m *mover) copyChunks(ctx context.Context, move *storage.Move, syncs *backg
 			break
 		}
 		if pauses {
-			c.add(n, move.EndOffset()-at, lag-move.Lag(), time.Since(begun))
-			async.Sleep(ctx, c.pause(chunkBytes))
+			copied := move.EndOffset() - at
+			pacer.GiveWay(ctx, m.shared.producers, rule, pacing.Work{Bytes: n, Took: time.Since(begun), Copied: copied, Arrived: copied + move.Lag() - lag})
 		}
 	}
 	return nil

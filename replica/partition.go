@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -56,8 +57,7 @@ type shared struct {
 
 	// What has happened since the start.
 	topics                      topics
-	producers                   producerMonitor // of the partitions that this broker leads
-	followedProducers           producerMonitor // of the partitions that it follows in sync
+	producers                   *pacing.Producers
 	refusals                    refusals
 	replicatedIn, replicatedOut metrics.Counter // bytes
 	isrs                        isrCounters

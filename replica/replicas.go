@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage"
@@ -42,6 +43,8 @@ type Config struct {
 	Throttles   Throttles // optional
 	// MoveRate limits the copying between log directories. Optional.
 	MoveRate *quota.Replication
+	// Producers is told when producers write to a partition that this broker leads or follows in sync. Optional.
+	Producers *pacing.Producers
 	// RemoteStart and BeforeTopicDeletion are nil without tiered storage.
 	RemoteStart         RemoteStart
 	BeforeTopicDeletion BeforeTopicDeletion
@@ -96,6 +99,7 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 		throttles:    cfg.Throttles.orUnlimited(),
 		guards:       guards{restore: cfg.Restore, isTiered: cfg.IsTiered},
 		remoteReader: cfg.RemoteReader,
+		producers:    cfg.Producers,
 		isrLog:       isrLog{logger: cfg.Logger},
 	}
 	r := &Replicas{store: store, table: newTable(), shared: s}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage"
@@ -73,7 +74,7 @@ func newWorldOn(t testing.TB, fsys vfs.FS, dirs ...string) *world {
 	if err := w.store.Load(context.Background(), func(string) *config.Topic { return defaultTopic() }); err != nil {
 		t.Fatal(err)
 	}
-	w.replicas, err = New(Config{BrokerID: self, InternalTopics: []string{protocol.ConsumerOffsetsTopic}, TopicConfig: w.topicConfig, RefreshTopicConfig: func(topic string) {
+	w.replicas, err = New(Config{BrokerID: self, Producers: new(pacing.Producers), InternalTopics: []string{protocol.ConsumerOffsetsTopic}, TopicConfig: w.topicConfig, RefreshTopicConfig: func(topic string) {
 		if cfg, err := w.replicas.Roles.logs.readConfig(context.Background(), topic); err == nil {
 			w.store.SetTopicConfig(topic, cfg)
 		}

@@ -153,8 +153,8 @@ func (c *copier) copyNext(ctx context.Context, r *round, whole bool) (copied boo
 	if s == nil {
 		return false, err
 	}
-	pacer := newPacer(s, r.log.EndOffset, r.segments.copiers, r.replicas.ProducersActive)
-	s.Custom, c.err = r.segments.upload(bucket.WithPause(ctx, pacer.pause), s, objects.Files{
+	pause := uploadPause(ctx, s, r.log.EndOffset, r.segments.copiers, r.segments.producers)
+	s.Custom, c.err = r.segments.upload(bucket.WithPause(ctx, pause), s, objects.Files{
 		Log: files.Log, OffsetIndex: files.OffsetIndex, TimeIndex: files.TimeIndex, Snapshot: files.Snapshot, Epochs: files.Epochs, TxnIndex: files.TxnIndex,
 	})
 	if c.err != nil {

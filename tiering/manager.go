@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -30,6 +31,7 @@ type Config struct {
 	Deletions *zkmeta.RemoteDeletions
 	// ReadFailure returns why consumers cannot read a partition's remote records, or nil.
 	ReadFailure func(p remote.Partition, logStart int64) *tierstatus.Failure
+	Producers   *pacing.Producers // nil: uploads run at full speed
 	Logger      *slog.Logger
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
 
@@ -16,7 +17,7 @@ func TestPacer(t *testing.T) {
 		growth    int64
 		want      time.Duration
 	}{
-		{"producers", true, 2, 24, uploadPause},
+		{"producers", true, 2, 24, uploadRule.MinPause},
 		{"no producers", false, 2, 0, 0},
 		{"all copiers are busy", true, 1, 0, 0},
 		{"the partition grows fast", true, 2, 25, 0},
@@ -24,16 +25,20 @@ func TestPacer(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			end, copiers := int64(500), newPool(c.copiers)
 			copiers.slots <- struct{}{}
-			p := newPacer(&remote.Segment{Start: 100, End: 199}, func() int64 { return end }, copiers, func() bool { return c.producers })
+			var producers pacing.Producers
+			if c.producers {
+				producers.Note()
+			}
+			pause := uploadPause(t.Context(), &remote.Segment{Start: 100, End: 199}, func() int64 { return end }, copiers, &producers)
 			end += c.growth
 			for range 2 {
 				began := time.Now()
-				p.pause()
-				p.pause() // within the same slice
+				pause()
+				pause() // within the same step
 				if got := time.Since(began); got != c.want {
 					t.Errorf("%s: paused for %v, want %v", c.name, got, c.want)
 				}
-				time.Sleep(uploadSlice)
+				time.Sleep(uploadRule.StepTime)
 			}
 		})
 	}

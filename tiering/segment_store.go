@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 	"github.com/gracchus-mq/gracchus/tiering/catalog"
@@ -30,6 +31,7 @@ type segmentStore struct {
 
 	copiers, expirers, searches *pool
 	quota                       *copyQuota
+	producers                   *pacing.Producers
 	stats                       *stats
 }
 
@@ -39,7 +41,7 @@ func newSegmentStore(cfg Config) *segmentStore {
 		brokerID: cfg.BrokerID, settings: cfg.Settings, objects: cfg.Store, catalog: cfg.Catalog, logger: cfg.Logger,
 		copiers: newPool(settings.Copiers), expirers: newPool(settings.Expirers),
 		searches: newPool(4), // each one reads many manifests at a time
-		quota:    newCopyQuota(cfg.Settings), stats: newStats(),
+		quota:    newCopyQuota(cfg.Settings), producers: cfg.Producers, stats: newStats(),
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -58,26 +59,23 @@ func TestBacklogNeedsDiskAndProducers(t *testing.T) {
 	cold, cached := newColdFile(t), newColdFile(t)
 	cold.evict(t)
 	synctest.Test(t, func(t *testing.T) {
-		b := backlog{produces: &keyStats{versions: 2}}
+		s := sender{producers: new(pacing.Producers)}
 		responses := []*Response{{}, {files: []filePart{
 			{Range: Range{File: cold, Offset: 1, Len: 70_000}},
 			{Range: Range{File: cached, Offset: 4095, Len: len(cached.content) - 4095}},
 		}}}
-		check := func(when string, want int64) {
+		check := func(when string, want int) {
 			t.Helper()
-			if got := b.fromDisk(responses); got != want {
+			if got := s.backlogBytes(responses); got != want {
 				t.Errorf("%s, %d bytes give way, want %d", when, got, want)
 			}
 		}
-		produce := b.produces.of(false).versions[1].Inc
-		produce()
-		check("with a produce before the connection's first fetch", 0)
 		check("without producers", 0)
-		produce()
+		s.producers.Note()
 		check("after a produce", 70_000)
-		time.Sleep(producerTimeout / 2)
+		time.Sleep(pacing.ProducerTimeout / 2)
 		check("a little later", 70_000)
-		time.Sleep(producerTimeout)
+		time.Sleep(pacing.ProducerTimeout)
 		check("when the producers have stopped", 0)
 	})
 }
@@ -89,7 +87,7 @@ func TestBacklogIsPaced(t *testing.T) {
 		follower bool
 	}{{"tcp", false}, {"tls", false}, {"tcp", true}} {
 		f := newColdFile(t)
-		f.evict(t)
+		var producers pacing.Producers
 		type outcome struct{ pieces, paused bool }
 		sent := make(chan outcome, 1)
 		fetch := Route{Key: protocol.Fetch, Handle: func(_ context.Context, r *Request) error {
@@ -97,15 +95,20 @@ func TestBacklogIsPaced(t *testing.T) {
 				r.FromFollower()
 			}
 			reader, p := r.conn, r.NewResponse()
-			reader.backlog.lastProduced = time.Now().Add(time.Hour) // the test may be slow
+			producers.Note()
 			afterSend := releaseFunc(func() { sent <- outcome{reader.sender.fromDisk, reader.throttledUntil.Load() != 0} })
 			r.Send(p)
 			return p.AppendRange(Range{File: f, Len: len(f.content), Owner: afterSend})
 		}}
-		client := start(t, c.network, Config{}, Listener{}, fetch, Route{Key: protocol.Produce, Handle: echo}).dial()
-		write(t, client, frame(protocol.Fetch, 0, 1, ""))
-		expect(t, client, 1, string(f.content))
-		if got, want := <-sent, (outcome{pieces: true, paused: !c.follower}); got != want {
+		client := start(t, c.network, Config{Producers: &producers}, Listener{}, fetch, Route{Key: protocol.Produce, Handle: echo}).dial()
+		var got outcome
+		for !producers.Active() { // again if the machine was so slow that they have timed out
+			f.evict(t)
+			write(t, client, frame(protocol.Fetch, 0, 1, ""))
+			expect(t, client, 1, string(f.content))
+			got = <-sent
+		}
+		if want := (outcome{pieces: true, paused: !c.follower}); got != want {
 			t.Errorf("%+v: %+v, want %+v", c, got, want)
 		}
 		write(t, client, frame(protocol.Produce, 0, 2, "after the pause"))
@@ -154,8 +157,9 @@ func TestSizeOfPieces(t *testing.T) {
 }
 
 func TestBacklogPause(t *testing.T) {
+	defer cachestatFailed.Store(cachestatFailed.Swap(false))
 	const ms = time.Millisecond
-	for took, want := range map[time.Duration]time.Duration{100 * ms: 100 * ms, 800 * ms: 200 * ms, time.Minute: 0} {
+	for took, want := range map[time.Duration]time.Duration{0: 300 * ms, 100 * ms: 200 * ms, 200 * ms: 200 * ms, 800 * ms: 200 * ms, time.Minute: 0} {
 		if got := backlogPause(minBacklogRate, took); got != want {
 			t.Errorf("after a response that took %v, the pause is %v, want %v", took, got, want)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security"
@@ -35,8 +36,7 @@ type conn struct {
 	ctx       context.Context // ends when the connection is closed
 	cancel    context.CancelFunc
 	frames    frameReader
-	sender    sender  // used by one writing goroutine at a time
-	backlog   backlog // used by the goroutine that uses sender
+	sender    sender // used by one writing goroutine at a time
 	responses responseQueue
 	request   Request // reused: handlers must not keep it
 	handled   uint64  // number of requests so far
@@ -82,10 +82,7 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.frames = frameReader{conn: nc, waitPipeline: c.waitPipeline, pool: s.pool, max: s.cfg.MaxFrameBytes, limit: c.frameLimit, touch: c.touch, deadline: &c.frameDeadline, largeFrame: &c.largeFrame}
 	c.frames.transfer, c.frames.mayReadOn = &c.transfer, c.mayReadOn
-	c.sender = sender{conn: nc, pool: s.pool, touch: c.frames.touch, transfer: &c.transfer}
-	if produce := s.routes.find(int16(protocol.Produce)); produce != nil {
-		c.backlog.produces = produce.stats
-	}
+	c.sender = sender{conn: nc, pool: s.pool, touch: c.frames.touch, transfer: &c.transfer, producers: s.cfg.Producers}
 	if !l.Internal {
 		c.frames.budgets = c.budgetsFor
 		c.frames.wideChunks = s.clients.frames
@@ -260,7 +257,7 @@ func (c *conn) waitThrottled() error {
 		return nil
 	}
 	pause := time.Until(time.Unix(0, until))
-	if pause <= maxExactPause {
+	if pause <= pacing.MaxExactPause {
 		yield.Pause(pause)
 		return nil
 	}

@@ -28,7 +28,6 @@ func (f lentFile) Lend(position int64, n int, use func([]byte)) error {
 
 var _ Lender = lentFile{}
 
-func (f lentFile) GiveWay() {}
 func (f lentFile) Release() { close(f.released) }
 
 func TestLentRangesAreSentAndReleasedInTurn(t *testing.T) {

@@ -14,9 +14,9 @@ func (c *conn) write(responses []*Response) error {
 
 // writeResponses is write for responses that the response budget counts already.
 func (c *conn) writeResponses(responses []*Response) error {
-	fromDisk := c.backlog.fromDisk(responses)
+	fromDisk := c.sender.backlogBytes(responses)
 	if fromDisk > 0 && !c.follower { // producers wait for followers, which make their own pauses
-		c.throttledUntil.extend(timeAtRate(fromDisk, backlogRate()))
+		c.throttledUntil.extend(backlogPause(fromDisk, 0)) // the reader may go on before the flusher has sent them
 		begun := time.Now()
 		defer func() { c.throttledUntil.extend(backlogPause(fromDisk, time.Since(begun))) }()
 	}

@@ -107,8 +107,6 @@ func (s *sender) writeRange(f *Range, more bool) error {
 type Lender interface {
 	// Lend passes between 1 and n bytes at a position to use, which must not block.
 	Lend(position int64, n int, use func([]byte)) error
-	// GiveWay says that there are producers, so that downloads should make pauses.
-	GiveWay()
 }
 
 // sendLent sends n bytes of a Lender. While it waits for the client, it has only a small copy.
@@ -128,7 +126,7 @@ func (s *sender) sendLent(file Lender, position int64, n int) error {
 		if sendErr == nil {
 			sendErr = s.send(rest.b[:copied], false)
 		}
-		s.paceLent(file, sent+copied)
+		s.paceLent(sent + copied)
 	}
 	return sendErr
 }

@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 )
 
@@ -32,9 +33,10 @@ type sender struct {
 	err    error // of a callback
 	more   bool
 
-	fromDisk bool  // the responses that are being sent give way to producers; see backlog
-	lent     int32 // bytes of lenders since the last pause
-	work     yield.Work
+	fromDisk  bool // the responses that are being sent give way to producers; see backlog.go
+	producers *pacing.Producers
+	pacer     pacing.Pacer // for the bytes of lenders
+	work      yield.Work
 
 	bytesOut, bytesNow, fileOut func(socket uintptr) (done bool)
 	fileOpen                    func(file uintptr)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/audit"
@@ -45,6 +46,7 @@ type Config struct {
 	Audit           *audit.Log           // nil: no audit log
 	Quotas          *quota.Clients       // nil: clients have no quotas
 	ConnectionRates *quota.Connections   // nil: connections are accepted as fast as they come
+	Producers       *pacing.Producers    // nil: backlogs are sent at full speed
 	Log             *slog.Logger
 	RequestLog      *slog.Logger // gets each request if it wants level DEBUG; nil: none
 }

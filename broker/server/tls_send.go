@@ -76,8 +76,8 @@ func (s *sender) encryptRange(f *Range, more bool) error {
 			return err
 		}
 		done += size
-		if file, lent := f.File.(Lender); lent {
-			s.paceLent(file, size)
+		if _, lent := f.File.(Lender); lent {
+			s.paceLent(size)
 		}
 	}
 	return s.sendEncrypted(nil, more)

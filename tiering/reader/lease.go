@@ -73,9 +73,6 @@ func (l *lease) Lend(position int64, n int, use func([]byte)) error {
 	return nil
 }
 
-// GiveWay says that there are producers. Loads make pauses for a while.
-func (l *lease) GiveWay() { l.cache.turns.giveWay() }
-
 func (l *lease) has(position int64) bool {
 	return position >= l.run.marks[0].position && position < l.run.end().position
 }

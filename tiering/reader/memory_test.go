@@ -12,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
@@ -174,9 +175,13 @@ func TestQuotaChangesAtRunTime(t *testing.T) {
 
 func TestLoadsPauseOnlyWhileThereAreProducers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := &turns{taken: make(chan struct{}, 1)}
-		turns.giveWay()
-		for _, want := range []time.Duration{2 * turnPause, 0} {
+		turns := newTurns(new(pacing.Producers))
+		for len(turns.free) > 1 {
+			<-turns.free
+		}
+		turns.producers.Note()
+		pauseEvery := int64(pacing.Transfer.StepBytes)
+		for _, want := range []time.Duration{2 * pacing.Transfer.MinPause, 0} {
 			began := time.Now()
 			for range 9 {
 				turns.take(pauseEvery / 4)()
@@ -187,7 +192,7 @@ func TestLoadsPauseOnlyWhileThereAreProducers(t *testing.T) {
 			if small := turns.size() == pauseEvery; small != (want > 0) {
 				t.Errorf("a turn has %d bytes, with pauses of %v", turns.size(), want)
 			}
-			time.Sleep(giveWayFor)
+			time.Sleep(pacing.ProducerTimeout)
 		}
 	})
 }

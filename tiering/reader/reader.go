@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -40,6 +41,7 @@ type Config struct {
 	Catalog     Catalog
 	MemoryBytes int64                       // 0 takes DefaultMemoryBytes
 	Settings    func() *remoteconfig.Config // the current ones
+	Producers   *pacing.Producers           // nil: loads run at full speed
 	Logger      *slog.Logger                // nil discards all messages
 }
 
@@ -69,7 +71,7 @@ func New(cfg Config) *Reader {
 	}
 	r.cache = &cache{
 		store: cfg.Store, indexes: r.indexes, failures: r.failures, stats: r.stats, isListed: r.isListed,
-		turns: newTurns(), maxRuns: max(int(budget/budgetPerRun), minRuns),
+		turns: newTurns(cfg.Producers), maxRuns: max(int(budget/budgetPerRun), minRuns),
 		partitions: map[remote.Partition]*partition{},
 		memory:     memory{limit: budget - 2*(budget/8)},
 		throttle:   throttle{settings: cfg.Settings},

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -38,6 +39,7 @@ type Config struct {
 	Logs      *storage.Store
 	View      *cluster.View
 	Peers     peer.Sender
+	Producers *pacing.Producers
 	Metrics   *metrics.Registry
 	Logger    *slog.Logger
 }
@@ -72,9 +74,11 @@ func New(cfg Config) (_ *Storage, err error) {
 		View: cfg.View, Peers: cfg.Peers, Topic: s.ensureMetadataTopic, Produce: s.produceMetadata,
 		ReadTimeout: max(settings.Metadata.Wait, time.Second), Logger: cfg.Logger,
 	})
-	s.reader = reader.New(reader.Config{Store: store, Catalog: s.catalog, MemoryBytes: settings.MemoryBytes, Settings: s.settings, Logger: cfg.Logger})
+	s.reader = reader.New(reader.Config{
+		Store: store, Catalog: s.catalog, MemoryBytes: settings.MemoryBytes, Settings: s.settings, Producers: cfg.Producers, Logger: cfg.Logger,
+	})
 	s.Manager = tiering.New(tiering.Config{
-		BrokerID: cfg.BrokerID, Settings: s.settings, Store: store, Catalog: s.catalog, View: cfg.View,
+		BrokerID: cfg.BrokerID, Settings: s.settings, Store: store, Catalog: s.catalog, View: cfg.View, Producers: cfg.Producers,
 		Topics: cfg.ZooKeeper.Topics, Deletions: cfg.ZooKeeper.RemoteDeletions, ReadFailure: s.reader.Failure, Logger: cfg.Logger,
 	})
 	return s, nil

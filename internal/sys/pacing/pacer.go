@@ -29,7 +29,8 @@ type Rule struct {
 // Transfer is the rule for work that keeps a processor busy with moving bytes.
 var Transfer = Rule{StepBytes: 128 << 10, MinPause: 300 * time.Microsecond, MaxPause: 300 * time.Microsecond}
 
-func (r *Rule) pauseAfter(step Work) time.Duration {
+// PauseAfter returns the pause after a whole step.
+func (r *Rule) PauseAfter(step Work) time.Duration {
 	toReach := func(rate int64) time.Duration {
 		return time.Duration(step.Bytes)*time.Second/time.Duration(rate) - step.Took
 	}
@@ -91,5 +92,5 @@ func (p *Pacer) Next(r *Rule) (pause time.Duration, ended bool) {
 	if step.Urgent() {
 		return 0, true
 	}
-	return r.pauseAfter(step), true
+	return r.PauseAfter(step), true
 }
