@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"unique"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -23,11 +24,13 @@ type cachedFile struct {
 	slot      int32       // in the ring; guarded by dir.cache.mu
 
 	mu     sync.Mutex
-	base   int64 // base, suffix and state make up the file's name
-	suffix string
-	state  string // see setState
+	base   int64 // base and ending make up the file's name
+	ending unique.Handle[nameEnding]
 	file   vfs.File
 }
+
+// nameEnding is the suffix of a file and its state; see setState. Files share the few that exist, because each segment has four files.
+type nameEnding struct{ suffix, state string }
 
 func newCachedFile(dir *logDir, base int64, suffix string) *cachedFile {
 	f := new(cachedFile)
@@ -36,7 +39,7 @@ func newCachedFile(dir *logDir, base int64, suffix string) *cachedFile {
 }
 
 func (f *cachedFile) init(dir *logDir, base int64, suffix string) {
-	f.dir, f.base, f.suffix = dir, base, suffix
+	f.dir, f.base, f.ending = dir, base, unique.Make(nameEnding{suffix: suffix})
 	f.refs.Store(-1)
 }
 
@@ -123,7 +126,15 @@ func (f *cachedFile) discard() {
 }
 
 // name returns the file's name. The caller holds mu, or is the only user of the file.
-func (f *cachedFile) name() string { return fileName(f.base, f.suffix) + f.state }
+func (f *cachedFile) name() string {
+	ending := f.ending.Value()
+	return fileName(f.base, ending.suffix) + ending.state
+}
+
+// noteState changes the state in the name, but renames nothing. The caller holds mu, or is the only user of the file.
+func (f *cachedFile) noteState(state string) {
+	f.ending = unique.Make(nameEnding{f.ending.Value().suffix, state})
+}
 
 // setState renames the file. state is the suffix that marks its state: deletedSuffix,
 // cleanedSuffix, swapSuffix, or nothing for a file of the log. Users who have the file open can
@@ -136,11 +147,11 @@ func (f *cachedFile) setState(state string) error {
 	if f.dir.abandoned {
 		return &fs.PathError{Op: "rename", Path: filepath.Join(f.dir.path, f.name()), Err: fs.ErrClosed}
 	}
-	to := fileName(f.base, f.suffix) + state
+	to := fileName(f.base, f.ending.Value().suffix) + state
 	if err := f.dir.fs.Rename(filepath.Join(f.dir.path, f.name()), filepath.Join(f.dir.path, to)); err != nil {
 		return err
 	}
-	f.state = state
+	f.noteState(state)
 	return nil
 }
 

@@ -89,7 +89,7 @@ func FuzzOffsetIndex(f *testing.F) {
 	f.Add([]byte{0xff, 1, 2}, int64(-1))
 	f.Fuzz(func(t *testing.T, data []byte, offset int64) {
 		x := &offsetIndex{}
-		x.init(fuzzFile(t, data), 100, 10<<20)
+		x.init(dirWithFile(t, fileName(100, indexSuffix), data), 100, 10<<20)
 		at, _, err := x.lookup(offset)
 		if err != nil {
 			t.Fatal(err)
@@ -109,7 +109,7 @@ func FuzzTimeIndex(f *testing.F) {
 	f.Add(make([]byte, 120), int64(3))
 	f.Fuzz(func(t *testing.T, data []byte, ts int64) {
 		x := &timeIndex{}
-		x.init(fuzzFile(t, data), 100, 10<<20)
+		x.init(dirWithFile(t, fileName(100, timeSuffix), data), 100, 10<<20)
 		s, err := x.lookup(ts)
 		if err != nil {
 			t.Fatal(err)
@@ -146,7 +146,7 @@ func FuzzTxnIndex(f *testing.F) {
 	f.Add(append(slices.Clone(entry), entry[:20]...))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		x := &txnIndex{}
-		x.init(fuzzFile(t, data), true)
+		x.init(dirWithFile(t, fileName(0, txnSuffix), data), 0, true)
 		err := x.check(5)
 		if err != nil && !errors.Is(err, errTxnIndex) {
 			t.Fatal(err)
@@ -157,10 +157,10 @@ func FuzzTxnIndex(f *testing.F) {
 	})
 }
 
-func fuzzFile(t testing.TB, data []byte) *cachedFile {
+func dirWithFile(t testing.TB, name string, data []byte) *logDir {
 	mem := vfstest.NewMem()
-	must(t, vfs.WriteFile(mem, "/"+fileName(0, txnSuffix), data, false))
-	return newCachedFile(&logDir{cache: NewFileCache(3), fs: mem, path: "/"}, 0, txnSuffix)
+	must(t, vfs.WriteFile(mem, "/"+name, data, false))
+	return &logDir{cache: NewFileCache(3), fs: mem, path: "/"}
 }
 
 // Recovery of a segment with any content leaves a valid log, which does not change when it is

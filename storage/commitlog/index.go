@@ -31,7 +31,7 @@ var blocks = sync.Pool{New: func() any { return new([blockSize]byte) }}
 // Concurrency: one appender, many readers. mu guards the fields. A search does not hold it while it reads
 // the file, so appends do not wait for its disk. It holds removeMu instead.
 type indexFile struct {
-	file  *cachedFile
+	file  cachedFile
 	width int
 	max   int // largest number of entries
 

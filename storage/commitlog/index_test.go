@@ -17,7 +17,7 @@ func evenIndex(t *testing.T, n int) (*offsetIndex, *vfstest.Faults) {
 	fsys := vfstest.NewFaults(vfstest.NewMem())
 	must(t, fsys.MkdirAll("t-0", 0o755))
 	x := &offsetIndex{}
-	x.init(newCachedFile(&logDir{cache: NewFileCache(8), fs: fsys, path: "t-0"}, 1000, indexSuffix), 1000, 1<<20)
+	x.init(&logDir{cache: NewFileCache(8), fs: fsys, path: "t-0"}, 1000, 1<<20)
 	must(t, x.create())
 	for i := range int64(n) {
 		must(t, x.add(1001+2*i, 100*i))

@@ -1,8 +1,6 @@
 package commitlog
 
-import (
-	"github.com/gracchus-mq/gracchus/protocol/wire"
-)
+import "github.com/gracchus-mq/gracchus/protocol/wire"
 
 // offsetIndex maps offsets to positions in a segment. An entry has 8 bytes:
 //
@@ -13,14 +11,13 @@ import (
 // then scan a short part of the log.
 type offsetIndex struct {
 	indexFile
-	base int64
 }
 
 const offsetEntrySize = 8
 
-func (x *offsetIndex) init(f *cachedFile, base int64, maxBytes int32) {
-	x.indexFile = indexFile{file: f, width: offsetEntrySize, max: int(maxBytes) / offsetEntrySize, count: -1}
-	x.base = base
+func (x *offsetIndex) init(dir *logDir, base int64, maxBytes int32) {
+	x.indexFile = indexFile{width: offsetEntrySize, max: int(maxBytes) / offsetEntrySize, count: -1}
+	x.file.init(dir, base, indexSuffix)
 }
 
 func (x *offsetIndex) full() (bool, error) {
@@ -30,13 +27,13 @@ func (x *offsetIndex) full() (bool, error) {
 
 func (x *offsetIndex) add(lastOffset, position int64) error {
 	var e [offsetEntrySize]byte
-	wire.PutInt32(e[:], int32(lastOffset-x.base))
+	wire.PutInt32(e[:], int32(lastOffset-x.file.base))
 	wire.PutInt32(e[4:], int32(position))
 	return x.append(e[:])
 }
 
 func (x *offsetIndex) parse(e []byte) (offset, position int64) {
-	return x.base + int64(wire.Int32(e)), int64(wire.Int32(e[4:]))
+	return x.file.base + int64(wire.Int32(e)), int64(wire.Int32(e[4:]))
 }
 
 // lookup returns the greatest entry whose offset is ≤ offset, or the beginning of the segment.
@@ -44,7 +41,7 @@ func (x *offsetIndex) lookup(offset int64) (at, position int64, err error) {
 	var e [offsetEntrySize]byte
 	i, err := x.search(func(e []byte) bool { o, _ := x.parse(e); return o <= offset }, e[:])
 	if err != nil || i < 0 {
-		return x.base, 0, err
+		return x.file.base, 0, err
 	}
 	at, position = x.parse(e[:])
 	return at, position, nil

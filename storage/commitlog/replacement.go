@@ -32,7 +32,7 @@ func (c *Compaction) Replace(old []Sealed) (*Replacement, error) {
 	}
 	r.segment = c.compactor.segments.newSegment(old[0].BaseOffset, false)
 	for _, f := range r.segment.files() {
-		f.state = cleanedSuffix
+		f.noteState(cleanedSuffix)
 	}
 	if err := r.create(); err != nil {
 		r.Discard()

@@ -83,7 +83,7 @@ func (s *segment) create(cfg *config.Topic) error {
 
 // files returns the segment's files, whether they exist or not. The first one has the batches.
 func (s *segment) files() []*cachedFile {
-	return []*cachedFile{&s.file, s.offsets.file, s.times.file, s.txns.file}
+	return []*cachedFile{&s.file, &s.offsets.file, &s.times.file, &s.txns.file}
 }
 
 // discard closes the files for good. Ranges that are held stay readable.

@@ -125,9 +125,9 @@ func (sl *segmentList) newSegment(base int64, hasTxns bool) *segment {
 	s.firstAppendMS = s.created.UnixMilli()
 	s.rolledMS.Store(s.firstAppendMS)
 	s.file.init(sl.dir, base, logSuffix)
-	s.offsets.init(newCachedFile(sl.dir, base, indexSuffix), base, cfg.SegmentIndexBytes)
-	s.times.init(newCachedFile(sl.dir, base, timeSuffix), base, cfg.SegmentIndexBytes)
-	s.txns.init(newCachedFile(sl.dir, base, txnSuffix), hasTxns)
+	s.offsets.init(sl.dir, base, cfg.SegmentIndexBytes)
+	s.times.init(sl.dir, base, cfg.SegmentIndexBytes)
+	s.txns.init(sl.dir, base, hasTxns)
 	return s
 }
 

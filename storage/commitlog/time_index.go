@@ -14,7 +14,6 @@ import (
 // last entry. The last entry of a sealed segment is its greatest timestamp.
 type timeIndex struct {
 	indexFile
-	base    int64
 	scratch [timeEntrySize]byte // for add, which must not allocate
 }
 
@@ -26,9 +25,9 @@ type timestampOffset struct {
 	offset    int64
 }
 
-func (x *timeIndex) init(f *cachedFile, base int64, maxBytes int32) {
-	x.indexFile = indexFile{file: f, width: timeEntrySize, max: int(maxBytes) / timeEntrySize, count: -1}
-	x.base = base
+func (x *timeIndex) init(dir *logDir, base int64, maxBytes int32) {
+	x.indexFile = indexFile{width: timeEntrySize, max: int(maxBytes) / timeEntrySize, count: -1}
+	x.file.init(dir, base, timeSuffix)
 }
 
 // full leaves room for one entry: the last one of a sealed segment.
@@ -45,14 +44,14 @@ func (x *timeIndex) add(s timestampOffset) error {
 	}
 	var e [timeEntrySize]byte
 	wire.PutInt64(e[:], s.timestamp)
-	wire.PutInt32(e[8:], int32(s.offset-x.base))
+	wire.PutInt32(e[8:], int32(s.offset-x.file.base))
 	return x.append(e[:])
 }
 
 func (x *timeIndex) parse(e []byte) timestampOffset {
 	return timestampOffset{
 		timestamp: wire.Int64(e),
-		offset:    x.base + int64(wire.Int32(e[8:])),
+		offset:    x.file.base + int64(wire.Int32(e[8:])),
 	}
 }
 
@@ -64,7 +63,7 @@ func (x *timeIndex) last() (timestampOffset, error) {
 func (x *timeIndex) lastInto(e []byte) (timestampOffset, error) {
 	n, err := x.len()
 	if err != nil || n == 0 {
-		return timestampOffset{record.NoTimestamp, x.base}, err
+		return timestampOffset{record.NoTimestamp, x.file.base}, err
 	}
 	if err := x.read(n-1, e); err != nil {
 		return timestampOffset{}, err
@@ -78,7 +77,7 @@ func (x *timeIndex) lookup(timestamp int64) (timestampOffset, error) {
 	var e [timeEntrySize]byte
 	i, err := x.search(func(e []byte) bool { return x.parse(e).timestamp <= timestamp }, e[:])
 	if err != nil || i < 0 {
-		return timestampOffset{record.NoTimestamp, x.base}, err
+		return timestampOffset{record.NoTimestamp, x.file.base}, err
 	}
 	return x.parse(e[:]), nil
 }

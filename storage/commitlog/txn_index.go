@@ -29,7 +29,7 @@ type AbortedTxn struct {
 //
 // Concurrency: one appender, many readers. mu guards the fields.
 type txnIndex struct {
-	file *cachedFile
+	file cachedFile
 
 	mu    sync.RWMutex
 	count int    // entries in the file; −1 until it is needed
@@ -42,8 +42,8 @@ const txnEntrySize = 34
 var errTxnIndex = errors.New("transaction index is corrupt")
 
 // init sets the file, and whether it exists.
-func (x *txnIndex) init(f *cachedFile, exists bool) {
-	x.file = f
+func (x *txnIndex) init(dir *logDir, base int64, exists bool) {
+	x.file.init(dir, base, txnSuffix)
 	if exists {
 		x.count = -1
 	}
