@@ -23,11 +23,11 @@ const maxIdentities = 32
 // openACL allows everything to everybody. Nearly all nodes have it, and share this slice.
 var openACL = zkproto.WorldACL(zkproto.PermAll)
 
-func shareACL(acl []zkproto.ACL) []zkproto.ACL {
+func shareACL(acl []zkproto.ACL) *[]zkproto.ACL {
 	if slices.Equal(acl, openACL) {
-		return openACL
+		return &openACL
 	}
-	return acl
+	return new(acl)
 }
 
 // addressIdentity returns the ip identity of a connection. ZooKeeper supports only IPv4
@@ -98,7 +98,7 @@ func (l *loop) fixACL(given []zkproto.ACL, identities []identity) ([]zkproto.ACL
 	if len(out) == 0 {
 		return nil, zkproto.ErrInvalidACL
 	}
-	return shareACL(out), nil
+	return out, nil
 }
 
 // parseIPRange reads an IPv4 address with an optional prefix length ("/24").

@@ -21,7 +21,7 @@ type nodeState struct {
 	childrenCreated int32
 	owner           int64 // session id, containerOwner or 0
 	data            []byte
-	acl             []zkproto.ACL
+	acl             *[]zkproto.ACL // from shareACL; a pointer is smaller than a slice
 }
 
 // node is one znode. The tree owns it.
@@ -73,7 +73,7 @@ func (n *node) encode() []byte {
 	for _, v := range []int32{n.version, n.aversion, n.childrenCreated} {
 		dst = zkproto.AppendInt(dst, v)
 	}
-	dst = zkproto.AppendACLs(dst, n.acl)
+	dst = zkproto.AppendACLs(dst, *n.acl)
 	return zkproto.AppendBuffer(dst, n.data)
 }
 

@@ -14,7 +14,7 @@ func (l *loop) nodeFor(c *conn, path string, perm int32) (*node, error) {
 	if n == nil {
 		return nil, zkproto.ErrNoNode
 	}
-	if !permitted(n.acl, perm, c.identities) {
+	if !permitted(*n.acl, perm, c.identities) {
 		return nil, zkproto.ErrNoAuth
 	}
 	return n, nil
@@ -53,7 +53,7 @@ func (l *loop) getACL(c *conn, path string) (zkproto.Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	acl := n.acl
+	acl := *n.acl
 	if !permitted(acl, zkproto.PermAdmin, c.identities) {
 		acl = hideDigests(acl)
 	}

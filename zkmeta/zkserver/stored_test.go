@@ -14,7 +14,7 @@ import (
 
 func TestStoredFormats(t *testing.T) {
 	n := &node{nodeState: nodeState{czxid: 1, mzxid: 2, pzxid: 3, ctime: 4, mtime: 5, owner: 6, version: 7, aversion: 8, childrenCreated: 9,
-		acl: openACL, data: []byte("d")}}
+		acl: &openACL, data: []byte("d")}}
 	want := "01" + "0000000000000001" + "0000000000000002" + "0000000000000003" + "0000000000000004" + "0000000000000005" + "0000000000000006" +
 		"00000007" + "00000008" + "00000009" + "00000001" + "0000001f" + "00000005" + "776f726c64" + "00000006" + "616e796f6e65" + "00000001" + "64"
 	if got := hex.EncodeToString(n.encode()); got != want {
@@ -39,14 +39,14 @@ func TestStoredFormats(t *testing.T) {
 }
 
 func FuzzStored(f *testing.F) {
-	f.Add("0100000000000002", (&node{nodeState: nodeState{data: []byte("x"), acl: openACL}}).encode())
-	f.Add("/", (&node{nodeState: nodeState{owner: containerOwner, acl: []zkproto.ACL{{Perms: 1, Scheme: "digest", ID: "a:b"}}}}).encode())
+	f.Add("0100000000000002", (&node{nodeState: nodeState{data: []byte("x"), acl: &openACL}}).encode())
+	f.Add("/", (&node{nodeState: nodeState{owner: containerOwner, acl: &[]zkproto.ACL{{Perms: 1, Scheme: "digest", ID: "a:b"}}}}).encode())
 	f.Add("ffffffffffffffff", (&session{password: make([]byte, 16), timeout: time.Second}).encode())
 	f.Add("", []byte{1})
 	for _, frame := range traffic.ZooKeeper(f) { // stored values of the nodes that Kafka creates
 		create := &zkproto.CreateRequest{}
 		if _, body, err := zkproto.ParseRequest(frame.Bytes); err == nil && !frame.Response && frame.Op == int32(zkproto.OpCreate) && zkproto.Unmarshal(body, create) == nil {
-			f.Add(create.Path, (&node{nodeState: nodeState{data: create.Data, acl: create.ACL, czxid: 1, ctime: 2}}).encode())
+			f.Add(create.Path, (&node{nodeState: nodeState{data: create.Data, acl: &create.ACL, czxid: 1, ctime: 2}}).encode())
 		}
 	}
 	f.Fuzz(func(t *testing.T, key string, value []byte) {

@@ -58,7 +58,7 @@ func newTree() *tree {
 // versions do not count them.
 func (t *tree) createInitialNodes() {
 	for _, path := range reservedPaths {
-		n := &node{nodeState: nodeState{data: []byte{}, acl: openACL}}
+		n := &node{nodeState: nodeState{data: []byte{}, acl: &openACL}}
 		if path == "/zookeeper/config" {
 			n.acl, n.aversion = shareACL(zkproto.WorldACL(zkproto.PermRead)), -1
 		}

@@ -1,8 +1,6 @@
 package zkserver
 
-import (
-	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
-)
+import "github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 
 // watchBits are the watches of one connection on one path. There are one-shot, persistent
 // and recursive persistent watches, each for the node's data and for its children.
@@ -180,7 +178,7 @@ func (l *loop) stageEvent(c *conn, event zkproto.EventType, path string) {
 // setWatches sets watches again on a new connection. For changes after RelativeZxid the
 // client gets events at once, if it may read the node.
 func (l *loop) setWatches(c *conn, r *zkproto.SetWatchesRequest) {
-	readable := func(n *node) bool { return permitted(n.acl, zkproto.PermRead, c.identities) }
+	readable := func(n *node) bool { return permitted(*n.acl, zkproto.PermRead, c.identities) }
 	for _, path := range r.Data {
 		switch n := l.tree.get(path); {
 		case n == nil:

@@ -97,7 +97,7 @@ func (l *loop) create(c *conn, op zkproto.Op, r *zkproto.CreateRequest, ttl int6
 	now := time.Now().UnixMilli()
 	n := &node{nodeState: nodeState{
 		czxid: l.zxid, mzxid: l.zxid, pzxid: l.zxid, ctime: now, mtime: now,
-		data: bytes.Clone(r.Data), acl: acl,
+		data: bytes.Clone(r.Data), acl: shareACL(acl),
 	}}
 	switch {
 	case op == zkproto.OpCreateContainer:
@@ -113,7 +113,7 @@ func (l *loop) create(c *conn, op zkproto.Op, r *zkproto.CreateRequest, ttl int6
 	if n.owner == containerOwner {
 		l.nextCheck = min(l.nextCheck, l.nextContainerCheck)
 	}
-	l.watchEvents = append(l.watchEvents, watchEvent{zkproto.EventNodeCreated, path, acl, parent.acl})
+	l.watchEvents = append(l.watchEvents, watchEvent{zkproto.EventNodeCreated, path, acl, *parent.acl})
 	if op == zkproto.OpCreate {
 		return &zkproto.PathResponse{Path: path}, nil
 	}
@@ -148,7 +148,7 @@ func (l *loop) removeNode(path string, n *node) {
 	parent := l.tree.get(parentPath)
 	l.tree.remove(path, n)
 	l.tree.change(parentPath, parent, func(s *nodeState) { s.pzxid = l.zxid })
-	l.watchEvents = append(l.watchEvents, watchEvent{zkproto.EventNodeDeleted, path, n.acl, parent.acl})
+	l.watchEvents = append(l.watchEvents, watchEvent{zkproto.EventNodeDeleted, path, *n.acl, *parent.acl})
 }
 
 func (l *loop) setData(c *conn, r *zkproto.SetDataRequest) (zkproto.Record, error) {
@@ -168,7 +168,7 @@ func (l *loop) setData(c *conn, r *zkproto.SetDataRequest) (zkproto.Record, erro
 		s.mzxid = l.zxid
 		s.mtime = time.Now().UnixMilli()
 	})
-	l.watchEvents = append(l.watchEvents, watchEvent{event: zkproto.EventNodeDataChanged, path: r.Path, acl: n.acl})
+	l.watchEvents = append(l.watchEvents, watchEvent{event: zkproto.EventNodeDataChanged, path: r.Path, acl: *n.acl})
 	return &zkproto.StatResponse{Stat: n.stat()}, nil
 }
 
@@ -188,7 +188,7 @@ func (l *loop) setACL(c *conn, r *zkproto.SetACLRequest) (zkproto.Record, error)
 		return nil, zkproto.ErrBadVersion
 	}
 	l.tree.change(r.Path, n, func(s *nodeState) {
-		s.acl = acl
+		s.acl = shareACL(acl)
 		s.aversion++
 	})
 	return &zkproto.StatResponse{Stat: n.stat()}, nil
