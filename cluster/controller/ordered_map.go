@@ -44,7 +44,12 @@ func (m *orderedMap[K, V]) compact() {
 	m.order = kept
 }
 
-func (m *orderedMap[K, V]) remove(k K) { delete(m.items, k) }
+func (m *orderedMap[K, V]) remove(k K) {
+	delete(m.items, k)
+	if len(m.items) == 0 {
+		*m = orderedMap[K, V]{} // an empty map would keep its memory
+	}
+}
 
 // putFront puts entries back at the front, as if they had never been taken. For keys
 // inserted in the meantime, merge combines the old and the new value.
@@ -91,10 +96,7 @@ func (m *orderedMap[K, V]) take(n int) []entry[K, V] {
 		k, v, _ := m.first()
 		m.order = m.order[1:]
 		taken = append(taken, entry[K, V]{k, v})
-		delete(m.items, k)
-	}
-	if len(m.items) == 0 {
-		m.order = nil // release the backing array
+		m.remove(k)
 	}
 	return taken
 }

@@ -227,6 +227,15 @@ func (s *state) addPartitions(name string, a zkmeta.TopicAssignment) []*partitio
 	return added
 }
 
+// removeLeaderless also frees the map when it becomes empty. It may have held all partitions, and a map never shrinks.
+func (s *state) removeLeaderless(p *partition) {
+	before := len(s.leaderless)
+	delete(s.leaderless, p.TopicPartition)
+	if before > 0 && len(s.leaderless) == 0 {
+		s.leaderless = map[protocol.TopicPartition]*partition{}
+	}
+}
+
 // setState records a partition's state in ZooKeeper and updates the status.
 func (s *state) setState(p *partition, ps zkmeta.PartitionState, zkVersion int32) {
 	first := !p.stored
@@ -244,7 +253,7 @@ func (s *state) setState(p *partition, ps zkmeta.PartitionState, zkVersion int32
 	}
 	if ps.Leader != zkmeta.NoLeader && s.onlineOrShuttingDown(ps.Leader, p.TopicPartition) {
 		p.status = statusOnline
-		delete(s.leaderless, p.TopicPartition)
+		s.removeLeaderless(p)
 	} else {
 		s.setOffline(p)
 	}
@@ -258,7 +267,7 @@ func (s *state) setOffline(p *partition) {
 // excludeFromElections sets a status in which the partition gets no leader.
 func (s *state) excludeFromElections(p *partition, why status) {
 	p.status = why
-	delete(s.leaderless, p.TopicPartition)
+	s.removeLeaderless(p)
 }
 
 // removeTopic removes a topic and its deletion.
@@ -270,7 +279,7 @@ func (s *state) removeTopic(name string) {
 	for _, p := range t.partitions {
 		p.move = nil
 		s.noteMove(p)
-		delete(s.leaderless, p.TopicPartition)
+		s.removeLeaderless(p)
 		for _, id := range p.assignment.Replicas {
 			if b := s.brokers[id]; b != nil {
 				delete(b.offline, p.TopicPartition)
