@@ -81,7 +81,7 @@ func (r *Relay) Stop(ctx context.Context) error {
 
 // TopicChanged must be called after the logs of a topic have got a new configuration.
 func (r *Relay) TopicChanged(topic string) {
-	for _, tp := range r.cfg.Replicas.OfTopic(topic) {
+	for tp := range r.cfg.Replicas.OfTopic(topic) {
 		r.update(tp)
 	}
 }

@@ -70,11 +70,14 @@ func (s *shared) alive(id int32) bool {
 	return ok
 }
 
+// noRole is shared by all new partitions.
+var noRole = &role{leader: -1, leaderEpoch: -1, partitionEpoch: -1}
+
 // newPartition returns a partition without a role. It connects the parts, each only to those before it.
 func newPartition(tp protocol.TopicPartition, s *shared) *Partition {
 	p := &Partition{tp: tp, shared: s, internal: slices.Contains(s.internalTopics, tp.Topic), traffic: s.topics.join(tp.Topic)}
 	p.role.tp = tp
-	p.role.Store(&role{leader: -1, leaderEpoch: -1, partitionEpoch: -1})
+	p.role.Store(noRole)
 	p.role.resignedEpoch.Store(-1)
 	p.Committer = Committer{shared: s, role: &p.role, watchers: &p.watchers}
 	p.tracker = followerTracker{shared: s, role: &p.role, watchers: &p.watchers, committer: &p.Committer}

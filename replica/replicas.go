@@ -260,20 +260,23 @@ func (r *Replicas) LeadsForOthers() bool {
 	return false
 }
 
-// OfTopic returns the partitions of a topic that may be hosted here, in no order.
-func (r *Replicas) OfTopic(topic string) (partitions []protocol.TopicPartition) {
-	if t, ok := r.shared.view.Snapshot().Topic(topic); ok {
-		for _, p := range t.Partitions {
-			partitions = append(partitions, protocol.TopicPartition{Topic: topic, Partition: p.ID})
+// OfTopic yields the partitions of a topic that may be hosted here, in no order.
+func (r *Replicas) OfTopic(topic string) iter.Seq[protocol.TopicPartition] {
+	return func(yield func(protocol.TopicPartition) bool) {
+		if t, ok := r.shared.view.Snapshot().Topic(topic); ok {
+			for _, p := range t.Partitions {
+				if !yield(protocol.TopicPartition{Topic: topic, Partition: p.ID}) {
+					return
+				}
+			}
+			return
 		}
-		return partitions
-	}
-	for p := range r.All() { // the roles can arrive before the metadata
-		if p.tp.Topic == topic {
-			partitions = append(partitions, p.tp)
+		for p := range r.All() { // the roles can arrive before the metadata
+			if p.tp.Topic == topic && !yield(p.tp) {
+				return
+			}
 		}
 	}
-	return partitions
 }
 
 // All iterates over the hosted partitions, in no order.

@@ -92,8 +92,8 @@ type role struct {
 	// pendingElection is the decision that elected this broker, while it does not lead because
 	// its log lacks committed records; otherwise nil. declined means that it leaves the
 	// leadership to other replicas.
-	pendingElection *RoleChange
 	declined        bool
+	pendingElection *RoleChange
 	isr             []int32       // leader only: the last ISR from the controller; it has this broker
 	pending         []int32       // the proposed ISR, which has this broker, too; nil without a proposal
 	followers       *followers    // leader only

@@ -171,7 +171,7 @@ func (t *logTable) setConfig(topic string, cfg *config.Topic) []*partitionLog {
 	if t.changedWhileLoading != nil {
 		t.changedWhileLoading[topic] = cfg
 	}
-	logs := slices.Collect(maps.Values(t.logs[topic]))
+	logs := slices.AppendSeq(make([]*partitionLog, 0, len(t.logs[topic])), maps.Values(t.logs[topic]))
 	for tp, m := range t.moves {
 		if tp.Topic == topic {
 			logs = append(logs, m.to)

@@ -85,7 +85,7 @@ func (m *Manager) RemoteStart(ctx context.Context, p remote.Partition, epoch int
 
 // TopicChanged must be called after the logs of a topic have got a new configuration.
 func (m *Manager) TopicChanged(topic string) {
-	for _, tp := range m.replicas.OfTopic(topic) {
+	for tp := range m.replicas.OfTopic(topic) {
 		m.update(tp)
 	}
 }

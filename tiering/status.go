@@ -10,7 +10,7 @@ import (
 // Status reports on the tiered partitions of a topic that this broker leads. It waits neither for a disk nor for the store.
 func (m *Manager) Status(topic string) []tierstatus.Partition {
 	list := []tierstatus.Partition{}
-	for _, tp := range m.replicas.OfTopic(topic) {
+	for tp := range m.replicas.OfTopic(topic) {
 		t := m.leaderTask(tp)
 		if t == nil {
 			continue
