@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 )
 
 // The cells of tieredScenario.
@@ -150,6 +151,7 @@ func copyOnce(b *bench, c cluster) (Values, error) {
 	if err != nil {
 		return nil, err
 	}
+	time.Sleep(pacing.ProducerTimeout) // the figures are those of a broker without producers
 	v := Values{}
 	for _, step := range []func() error{
 		func() error { return writeBack(b) },
