@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
 // InvalidTopicConfig is the error of topic overrides that are not allowed. Its text is Kafka's.
@@ -40,7 +42,7 @@ func (s *Settings) ValidateTopic(name, value string) error {
 func (s *Settings) ValidateTopicAll(own map[string]string) error {
 	unknown := make([]string, 0)
 	for name := range own {
-		if topicTable.byName[name] == nil && !isRelayConfig(name) {
+		if !IsTopicConfig(name) {
 			unknown = append(unknown, name)
 		}
 	}
@@ -62,7 +64,9 @@ func (s *Settings) ValidateTopicAll(own map[string]string) error {
 }
 
 // IsTopicConfig reports whether this is a topic property.
-func IsTopicConfig(name string) bool { return topicTable.byName[name] != nil || isRelayConfig(name) }
+func IsTopicConfig(name string) bool {
+	return topicTable.byName[name] != nil || isRelayConfig(name) || mirrorconfig.IsTopicSetting(name)
+}
 
 // IsTopicList reports whether a topic property is a list. APPEND and SUBTRACT work only on lists.
 func IsTopicList(name string) bool {

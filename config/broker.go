@@ -34,6 +34,10 @@ type Broker struct {
 	Transactions     Transactions
 	RelayMemoryBytes int64 // gracchus.relay.memory.bytes; 0 means a share of the heap limit
 
+	MirrorSourcesDir     string            // gracchus.mirror.sources.dir
+	MirrorBytesPerSecond int64             // gracchus.mirror.max.bytes.per.second; 0 means no limit
+	Mirrors              map[string]string // the settings of the cluster's mirrors, as set; nil without any
+
 	Remote          *remoteconfig.Config // nil if tiered storage is off; its fields are not promised
 	Shutdown        Shutdown
 	Authorizer      Authorizer

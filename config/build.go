@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
 // build makes a snapshot from the merged broker properties, and checks the rules between
@@ -33,6 +35,7 @@ func build(given map[string]string, java JVM) (*Broker, error) {
 			Samples: int(v.int32("quota.window.num")), SampleTime: v.seconds("quota.window.size.seconds"),
 			ControllerSamples: int(v.int32("controller.quota.window.num")), ControllerSampleTime: v.seconds("controller.quota.window.size.seconds"),
 		},
+		MirrorSourcesDir: v.string(mirrorconfig.SourcesDir), MirrorBytesPerSecond: v.int64(mirrorconfig.BytesPerSecond),
 		Log: *topicFrom(v, nil),
 		JVM: java,
 	}

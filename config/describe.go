@@ -58,6 +58,7 @@ func (s *Settings) DescribeTopicProperties(overrides map[string]string, names []
 		entries = append(entries, e.finish())
 	}
 	entries = append(entries, describeRelay(overrides, names)...)
+	entries = append(entries, describeMirror(overrides, names)...)
 	slices.SortFunc(entries, byName)
 	return entries
 }
@@ -108,6 +109,8 @@ func (l *layers) describe(name string) Entry {
 		e.ReadOnly = p.mode == readOnly
 	} else if base, ok := listenerOverride(name); ok && brokerTable.byName[base] != nil {
 		p = brokerTable.byName[base]
+	} else if _, stored := l.current.Mirrors[name]; stored {
+		p = mirrorProperty(name)
 	} else {
 		p = dynamicOnly.byName[name]
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/config/internal/passwords"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
 // Settings keeps the layers of all properties and returns snapshots of the result. All methods are
@@ -161,7 +162,7 @@ func (s *Settings) with(properties map[string]string, forOne bool) (*layers, map
 	if next.id != nil {
 		current.ID = *next.id
 	}
-	current.Throttles = next.throttles()
+	current.Throttles, current.Mirrors = next.throttles(), mirrorconfig.ClusterSettings(next.cluster)
 	next.current, next.effective = current, merged
 	next.values, _ = brokerTable.parseAll(merged) // build has parsed them
 	return &next, refused, nil

@@ -43,6 +43,10 @@ var replicationProperties = []property{
 		doc: "This is the number of samples for the throttle of moves between log directories."},
 	{name: "alter.log.dirs.replication.quota.window.size.seconds", kind: kindInt, value: "1", valid: atLeast(1), status: effective,
 		doc: "This is the length of a sample for the throttle of moves between log directories, in seconds."},
+	{name: "gracchus.mirror.sources.dir", kind: kindString, value: "", own: true,
+		doc: "This folder has a file NAME.properties for each mirror, with the source's bootstrap.servers and the other properties of a client. Empty means no mirrors."},
+	{name: "gracchus.mirror.max.bytes.per.second", kind: kindLong, value: "0", valid: atLeast(0), own: true, mode: clusterWide,
+		doc: "The broker fetches at most this many bytes a second from the sources of all mirrors. 0 means no limit."},
 }
 
 var requestProperties = []property{

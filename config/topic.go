@@ -66,6 +66,10 @@ type Topic struct {
 	FollowerThrottledReplicas []string
 
 	Relay map[string]string // the settings gracchus.relay.* of a relay topic, as set; nil for other topics
+
+	// Mirror and MirrorState are gracchus.mirror.name and gracchus.mirror.state, or empty. Until such a topic is promoted,
+	// its source decides where the log starts, so RetentionMS and RetentionBytes are −1.
+	Mirror, MirrorState string
 }
 
 // Milliseconds converts a time of a Topic to a duration. 2⁶³−1 and other times that a duration

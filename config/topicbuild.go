@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 )
@@ -89,6 +90,10 @@ func topicFrom(broker values, overrides map[string]string) *Topic {
 	}
 	if relayconfig.Enabled(overrides) {
 		t.Relay = relayconfig.Own(overrides)
+	}
+	t.Mirror, t.MirrorState = overrides[mirrorconfig.TopicMirror], overrides[mirrorconfig.TopicState]
+	if mirrorconfig.IsReadOnly(t.MirrorState) {
+		t.RetentionMS, t.RetentionBytes = -1, -1
 	}
 	for _, policy := range v.list("cleanup.policy") {
 		t.Delete = t.Delete || policy == "delete"

@@ -1,0 +1,51 @@
+package config
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+)
+
+// mirrorProperties describes the settings of mirrors, by the end of their names. They are not in the tables, because each
+// mirror has names of its own.
+var mirrorProperties = []property{
+	{name: mirrorconfig.Topics, kind: kindString, doc: "The mirror copies the topics whose whole name matches this regular expression. Without it, the mirror looks for no new topics."},
+	{name: mirrorconfig.Groups, kind: kindString, doc: "The mirror copies the offsets of the groups whose whole name matches this regular expression. The default is all groups."},
+	{name: mirrorconfig.ClusterID, kind: kindString, doc: "The id of the source. The mirror copies nothing from another cluster."},
+	{name: mirrorconfig.ReplicationFactor, kind: kindShort, doc: "The number of replicas of the topics that the mirror creates."},
+	{name: mirrorconfig.ConfigPrefix, kind: kindString, doc: "The topics of the mirror get this setting, whatever the source has."},
+}
+
+// mirrorProperty returns the description of a setting of the cluster's mirrors, or nil.
+func mirrorProperty(name string) *property {
+	if name == mirrorconfig.OldProducerIDs {
+		return &property{kind: kindLong, own: true, doc: "The number of producer ids that the cluster had handed out before its first mirror. The controller sets it."}
+	}
+	_, key, _ := strings.Cut(strings.TrimPrefix(name, mirrorconfig.Prefix), ".")
+	for _, p := range mirrorProperties {
+		if key == p.name || p.name == mirrorconfig.ConfigPrefix && strings.HasPrefix(key, p.name) {
+			p.own = true
+			return &p
+		}
+	}
+	return nil
+}
+
+var mirrorTopicDocs = map[string]string{
+	mirrorconfig.TopicMirror: "The mirror that has created the topic.",
+	mirrorconfig.TopicState:  "following, stopping or promoted. Only a promoted topic takes writes.",
+}
+
+// describeMirror lists the mirror settings that a topic has. They are read-only, so that tools do not copy them to other topics.
+func describeMirror(overrides map[string]string, names []string) (entries []Entry) {
+	for name, doc := range mirrorTopicDocs {
+		if value, set := overrides[name]; set && (len(names) == 0 || slices.Contains(names, name)) {
+			own := Synonym{Name: name, Value: value, Source: kmsg.ConfigSourceDynamicTopicConfig}
+			entries = append(entries, Entry{Name: name, Value: value, ReadOnly: true, Type: kmsg.ConfigTypeString, Doc: doc, Synonyms: []Synonym{own}}.finish())
+		}
+	}
+	return entries
+}

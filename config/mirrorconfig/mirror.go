@@ -1,0 +1,154 @@
+// Package mirrorconfig has the settings of mirrors and of their topics. It is not a promised API.
+//
+// A mirror is a part of the dynamic configuration for all brokers. Each of its topics has its name, and a state.
+package mirrorconfig
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/protocol/namepattern"
+)
+
+// Prefix begins the names of all settings.
+const Prefix = "gracchus.mirror."
+
+// The settings of brokers.
+const (
+	SourcesDir     = Prefix + "sources.dir"
+	BytesPerSecond = Prefix + "max.bytes.per.second"
+	// OldProducerIDs is the number of producer ids that the cluster had handed out before its first mirror. Only the
+	// controller sets it.
+	OldProducerIDs = Prefix + "producer.ids.before"
+)
+
+// The keys of a mirror. See Setting.
+const (
+	Topics            = "topics"
+	Groups            = "groups"
+	ClusterID         = "cluster.id"
+	ReplicationFactor = "replication.factor"
+	ConfigPrefix      = "config."
+)
+
+// MaxNameLength limits the name of a mirror.
+const MaxNameLength = 100
+
+// Setting returns the name of one of a mirror's settings.
+func Setting(mirror, key string) string { return Prefix + mirror + "." + key }
+
+// IsClusterSetting reports whether a broker's setting belongs to the mirrors of the whole cluster.
+func IsClusterSetting(name string) bool {
+	return strings.HasPrefix(name, Prefix) && name != SourcesDir && name != BytesPerSecond
+}
+
+// ClusterSettings returns the settings of all mirrors, or nil if there are none.
+func ClusterSettings(all map[string]string) map[string]string {
+	own := maps.Clone(all)
+	maps.DeleteFunc(own, func(name, _ string) bool { return !IsClusterSetting(name) })
+	if len(own) == 0 {
+		return nil
+	}
+	return own
+}
+
+// OldProducers returns the value of OldProducerIDs, or 0. Producers with lower ids may have namesakes in copied batches.
+func OldProducers(settings map[string]string) int64 {
+	value, set := settings[OldProducerIDs]
+	if !set {
+		return 0
+	}
+	n, _ := strconv.ParseInt(value, 10, 64)
+	return n
+}
+
+// CheckName returns an error if a mirror cannot have this name. The name is also that of a file.
+func CheckName(name string) error {
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+	if name == "" || len(name) > MaxNameLength || strings.Trim(name, allowed) != "" {
+		return fmt.Errorf("%.120q cannot be the name of a mirror: use up to %d letters, digits, - and _", name, MaxNameLength)
+	}
+	return nil
+}
+
+// Pattern selects topics or groups. The zero value selects none.
+type Pattern struct{ whole *regexp.Regexp }
+
+// ParsePattern compiles a regular expression for a whole name.
+func ParsePattern(text string) (p Pattern, err error) {
+	if text != "" {
+		p.whole, err = namepattern.Compile(text)
+	}
+	return p, err
+}
+
+// Matches reports whether the pattern selects a name. It never selects the names that brokers keep for themselves.
+func (p Pattern) Matches(name string) bool {
+	return p.whole != nil && !strings.HasPrefix(name, "__") && p.whole.MatchString(name)
+}
+
+// Mirror is the definition of a mirror. It is immutable.
+type Mirror struct {
+	Name              string
+	ClusterID         string  // of the source
+	Topics            Pattern // finds new topics; a topic that follows goes on without it
+	Groups            Pattern
+	ReplicationFactor int16             // −1: the brokers' default
+	Config            map[string]string // settings of topics that replace those of the source
+	Err               error             // why the definition cannot be used
+}
+
+// Parse returns the mirrors in the dynamic configuration for all brokers, by name.
+func Parse(settings map[string]string) map[string]*Mirror {
+	mirrors := map[string]*Mirror{}
+	for _, setting := range slices.Sorted(maps.Keys(settings)) {
+		if !IsClusterSetting(setting) || setting == OldProducerIDs {
+			continue
+		}
+		name, key, _ := strings.Cut(strings.TrimPrefix(setting, Prefix), ".")
+		m := mirrors[name]
+		if m == nil {
+			m = &Mirror{Name: name, ReplicationFactor: -1, Config: map[string]string{}, Err: CheckName(name)}
+			m.Groups, _ = ParsePattern("(?s).*")
+			mirrors[name] = m
+		}
+		if err := m.set(key, settings[setting]); err != nil && m.Err == nil {
+			m.Err = fmt.Errorf("%s: %w", setting, err)
+		}
+	}
+	for name, m := range mirrors {
+		if m.Err == nil && m.ClusterID == "" {
+			m.Err = fmt.Errorf("%s is missing: use gracchus mirror create", Setting(name, ClusterID))
+		}
+	}
+	return mirrors
+}
+
+func (m *Mirror) set(key, value string) (err error) {
+	switch name, isConfig := strings.CutPrefix(key, ConfigPrefix); {
+	case isConfig && strings.HasPrefix(name, "gracchus."):
+		err = errors.New("a mirror cannot give this setting to its topics")
+	case isConfig:
+		m.Config[name] = value
+	case key == Topics:
+		m.Topics, err = ParsePattern(value)
+	case key == Groups:
+		m.Groups, err = ParsePattern(value)
+	case key == ClusterID:
+		m.ClusterID = value
+	case key == ReplicationFactor:
+		n, err := strconv.ParseInt(value, 10, 16)
+		if err != nil || n < 1 {
+			return fmt.Errorf("%q is no number of replicas", value)
+		}
+		m.ReplicationFactor = int16(n)
+	default:
+		err = errors.New("there is no such setting; a mirror has topics, groups, cluster.id, replication.factor and config.*")
+	}
+	return err
+}
