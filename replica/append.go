@@ -139,6 +139,9 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 	}
 	switch {
 	case info.Duplicate:
+		if err := r.checkDuplicate(b, info.LastOffset, p.shared.oldProducers); err != nil {
+			return AppendResult{}, err
+		}
 	case moved:
 		p.Committer.announce(r, allChanges, req.Wakeups)
 	default:

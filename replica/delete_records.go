@@ -27,7 +27,7 @@ func (r *Replicas) SaveLogStarts(partitions []protocol.TopicPartition) []error {
 // AwaitLowWatermark.
 //
 // Errors wrap kerr.InvalidTopicException for an internal topic, PolicyViolation if the topic's
-// cleanup.policy does not include delete or if it is a relay topic, OffsetOutOfRange if the offset
+// cleanup.policy does not include delete, or for the topic of a relay or a mirror, OffsetOutOfRange if the offset
 // is above the high watermark, and those of a broker that does not lead.
 func (p *Partition) DeleteRecords(offset int64) (target, lowWatermark int64, err error) {
 	if p.internal {
@@ -53,6 +53,9 @@ func (p *Partition) deleteRecords(offset int64, ledSince int32) (target, lowWate
 	defer p.role.logMu.RUnlock()
 	r := p.role.Load()
 	if err := r.checkRequest(p.tp, true, NoEpoch); err != nil {
+		return -1, -1, err
+	}
+	if err := p.role.checkWritable(r.log.Config()); err != nil && ledSince == NoEpoch {
 		return -1, -1, err
 	}
 	if !r.log.Config().Delete {

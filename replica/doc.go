@@ -35,6 +35,8 @@
 //
 // A follower of a tiered partition copies only what the leader has on its disk (remote_start.go).
 //
+// The leader of a mirror's partition follows another cluster (mirror.go).
+//
 // # How a leadership moves
 //
 // If the old leader works, its successor first copies all that was acknowledged with acks=1 (handover.go).

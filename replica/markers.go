@@ -33,6 +33,10 @@ func (p *Partition) AppendMarker(m TxnMarker, done func(offset int64, err error)
 		done(-1, fmt.Errorf("marker of producer %d, epoch %d, for %v: there is no such producer: %w", m.ProducerID, m.Epoch, p.tp, why))
 		return
 	}
+	if err := p.role.checkMarker(m.ProducerID); err != nil {
+		done(-1, err)
+		return
+	}
 	epoch, _ := p.Leads()
 	marker := record.EndTxnMarker(m.ProducerID, m.Epoch, m.CoordinatorEpoch, m.Commit, time.Now().UnixMilli())
 	p.appendForCoordinator(marker, AppendRequest{Acks: AcksAll, LedSince: epoch, version2Marker: m.Version2}, done)

@@ -81,9 +81,9 @@ func (p *Partition) listOffsets(req ListOffsetsRequest, search func(log TieredLo
 		if lagging != nil {
 			return noListedOffset, lagging
 		}
-		return ListedOffset{Offset: bound, Timestamp: -1, LeaderEpoch: r.leaderEpoch}, nil
+		return r.withCopiedEpoch(req, ListedOffset{Offset: bound, Timestamp: -1, LeaderEpoch: r.leaderEpoch}), nil
 	case Earliest:
-		return withEpoch(log, log.StartOffset()), nil
+		return r.withCopiedEpoch(req, withEpoch(log, log.StartOffset())), nil
 	case EarliestLocal:
 		return withEpoch(log, log.LocalStartOffset()), nil
 	case LatestTiered:
@@ -175,7 +175,7 @@ func (p *Partition) EndOffsetForEpoch(currentLeaderEpoch, epoch int32, followerA
 	if err := r.checkRequest(p.tp, !followerAllowed, currentLeaderEpoch); err != nil {
 		return -1, -1, err
 	}
-	foundEpoch, end = r.log.Metadata.EndOffsetForEpoch(epoch)
+	foundEpoch, end = r.endOfEpoch(epoch)
 	return foundEpoch, end, nil
 }
 

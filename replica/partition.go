@@ -52,6 +52,7 @@ type shared struct {
 	guards           guards
 	leadershipChecks *leadershipChecks // nil without peers
 	appendChecks     []AppendCheck     // of clients' batches
+	oldProducers     func() int64      // Config.OldProducers
 	remoteReader     RemoteReader      // nil without tiering
 	stopping         atomic.Bool       // the broker is about to hand over all its leaderships
 
@@ -129,6 +130,7 @@ func (p *Partition) setRole(change func(current *role) (*role, error)) (next *ro
 		}
 		if next.leading && !p.role.Load().leads() {
 			p.Committer.acks.end.Store(next.epochStart) // the last leader may have acknowledged all of these
+			p.role.mirroring.Store(false)
 		}
 		p.role.swapMu.Lock()
 		p.role.Store(next)

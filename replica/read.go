@@ -126,7 +126,7 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 		}
 	}
 	if req.LastFetchedEpoch != NoEpoch {
-		diverging, err := p.compareHistories(log, req, result)
+		diverging, err := p.compareHistories(r, req, result)
 		if err != nil {
 			return noReadResult, err
 		}
@@ -197,8 +197,8 @@ func (p *Partition) Continues(r commitlog.Range, end int64) bool {
 
 // compareHistories compares the requester's log with this one. The requester's last record
 // below req.Offset has the epoch LastFetchedEpoch.
-func (p *Partition) compareHistories(log *commitlog.Log, req ReadRequest, seen ReadResult) (Divergence, error) {
-	epoch, end := log.Metadata.EndOffsetForEpoch(req.LastFetchedEpoch)
+func (p *Partition) compareHistories(r *role, req ReadRequest, seen ReadResult) (Divergence, error) {
+	epoch, end := r.endOfEpoch(req.LastFetchedEpoch)
 	if epoch < 0 || end < 0 {
 		return Divergence{}, fmt.Errorf("%v: the end offset of epoch %d is unknown: %w", p.tp, req.LastFetchedEpoch, kerr.OffsetOutOfRange)
 	}

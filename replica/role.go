@@ -39,6 +39,8 @@ type roleState struct {
 	// reportedOffline: this broker told the controller that the replica is offline because its
 	// disk hangs.
 	reportedOffline atomic.Bool
+	// mirroring: a mirror has changed the log in this leadership, and has not called EndMirror yet.
+	mirroring atomic.Bool
 }
 
 // logError turns the error of a log that was closed during a request into an error about

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/remote"
@@ -34,11 +35,7 @@ func (c *continuer) run(ctx context.Context, r *round) error {
 	if c.refusal, c.refusedAt = checkStoredEnd(r, found), time.Now(); c.refusal != nil {
 		return c.refusal
 	}
-	start := max(firstStored(r.table, found), r.table.AfterDeleted(found.Lineage()), r.log.StartOffset())
-	if found.Start = start; start >= found.Next { // no record is left, but offsets must not be used twice
-		start = max(start, r.table.Highest()+1, r.log.EndOffset())
-		found = &inventory.Log{Start: start, Next: start}
-	}
+	found = continuation(r, found)
 	err = r.role.leadership.ContinueLog(func(log *commitlog.Log, leaderEpoch int32) error {
 		if found.Start == found.Next {
 			return log.TruncateFullyAndStartAt(found.Next)
@@ -51,6 +48,22 @@ func (c *continuer) run(ctx context.Context, r *round) error {
 			"partition", r.role.id.TopicPartition.String(), "start", found.Start, "lostFrom", found.Next, "abortedTransactions", len(found.Open))
 	}
 	return localError(err)
+}
+
+// continuation returns the part of the stored log that has not been deleted.
+func continuation(r *round, found *inventory.Log) *inventory.Log {
+	state := r.log.Config().MirrorState
+	found.Start = max(firstStored(r.table, found), r.log.StartOffset())
+	if state == "" { // a mirror may have copied the deleted offsets again, with the same topic id and epochs
+		found.Start = max(found.Start, r.table.AfterDeleted(found.Lineage()))
+	}
+	if state == mirrorconfig.Following { // the source has the other records, and ends the transactions
+		found.Open, found.Start = nil, min(found.Start, found.Next)
+	} else if found.Start >= found.Next { // no record is left, but offsets must not be used twice
+		start := max(found.Start, r.table.Highest()+1, r.log.EndOffset())
+		return &inventory.Log{Start: start, Next: start}
+	}
+	return found
 }
 
 func findStoredLog(ctx context.Context, r *round) (*inventory.Log, error) {

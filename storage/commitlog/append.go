@@ -175,6 +175,9 @@ func (w Writer) AppendAsFollower(batches []byte, leaderEpoch int32) (AppendInfo,
 	if err := l.appender.checkSpace(w.priority, x.bytes); err != nil {
 		return AppendInfo{}, err
 	}
+	if l.Metadata.epochs.knows(x.firstEpoch + 1) { // the batches of a mirror have lower epochs than its leaders
+		l.Metadata.dropEmptyEpoch(end)
+	}
 	return l.appender.write(batches[:x.bytes], x, w.priority)
 }
 
@@ -182,6 +185,7 @@ func (w Writer) AppendAsFollower(batches []byte, leaderEpoch int32) (AppendInfo,
 type batchRange struct {
 	first, last    int64
 	firstBatchLast int64 // last offset of the first batch
+	firstEpoch     int32
 	maxTimestamp   int64
 	bytes          int
 }
@@ -204,7 +208,7 @@ func checkBatches(batches []byte, leaderEpoch int32) (batchRange, error) {
 			return batchRange{}, err
 		}
 		if x.bytes == 0 {
-			x.first, x.firstBatchLast = h.base, h.last
+			x.first, x.firstBatchLast, x.firstEpoch = h.base, h.last, h.epoch
 		}
 		x.last = h.last
 		x.maxTimestamp = max(x.maxTimestamp, h.maxTimestamp)

@@ -126,6 +126,14 @@ func (s *Store) DeleteTopic(ctx context.Context, topic string, id protocol.Topic
 	return nil
 }
 
+// HasTopic reports whether the store has an object of a topic.
+func (s *Store) HasTopic(ctx context.Context, topic string, id protocol.TopicID) (bool, error) {
+	for _, err := range s.list(ctx, s.settings.KeyPrefix+topicPath(topic, id)) {
+		return err == nil, err
+	}
+	return false, nil
+}
+
 // List yields the objects of a partition, or of all partitions for nil. It skips keys that are not those of segments,
 // and ends after an error.
 func (s *Store) List(ctx context.Context, partition *remote.Partition) iter.Seq2[Listed, error] {

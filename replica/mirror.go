@@ -1,0 +1,198 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
+)
+
+// The leader of a mirror partition appends as a follower does, and refuses the writes of clients. The batches keep the
+// source's leader epochs, which lie far below this leader's. The log lists the leader's own epoch only while no batch
+// has been copied in it, and again when the copy ends. So the switch is an ordinary change of leaders for clients and followers.
+
+// ErrNotMirroring means that the partition takes no more batches of a source.
+var ErrNotMirroring = errors.New("the partition does not follow its source any more")
+
+// checkWritable returns an error while only a mirror may change the log.
+func (s *roleState) checkWritable(cfg *config.Topic) error {
+	switch {
+	case mirrorconfig.IsReadOnly(cfg.MirrorState):
+		return apierror.New(kerr.PolicyViolation, "The topic '%s' follows another cluster through the mirror '%s'. "+
+			"Write there, or switch with gracchus mirror promote.", s.tp.Topic, cfg.Mirror)
+	case s.mirroring.Load():
+		return fmt.Errorf("%v is about to end its copy of another cluster: %w", s.tp, kerr.NotLeaderForPartition)
+	}
+	return nil
+}
+
+// checkMarker is checkWritable for a marker. The coordinator does not repeat a refused one. So a transaction with records
+// of this cluster gets its marker, even if this broker has not heard of the switch yet.
+func (s *roleState) checkMarker(producerID int64) error {
+	r := s.Load()
+	if !r.leads() {
+		return nil // the append says why
+	}
+	refusal := s.checkWritable(r.log.Config())
+	if refusal == nil {
+		return nil
+	}
+	for _, t := range r.log.Producers.All() {
+		if t.ID == producerID && t.TxnFirstOffset >= 0 && !r.isCopied(t.TxnFirstOffset) {
+			return nil
+		}
+	}
+	return refusal
+}
+
+// isCopied reports whether an offset of a mirror's topic came from the source.
+func (r *role) isCopied(offset int64) bool {
+	return r.log.Metadata.EpochAt(offset) <= mirrorconfig.LastCopiedEpoch(r.leaderEpoch)
+}
+
+// checkDuplicate refuses a batch that only looks like a copied one. Both clusters have counted their producers from 0.
+func (r *role) checkDuplicate(b record.Batch, original int64, oldProducers func() int64) error {
+	if r.log.Config().MirrorState == "" || oldProducers == nil || b.ProducerID() >= oldProducers() || !r.isCopied(original) {
+		return nil
+	}
+	return fmt.Errorf("append to %v: a producer of the mirror's source has also had the id %d: %w", r.log.Partition(), b.ProducerID(), kerr.OutOfOrderSequenceNumber)
+}
+
+// endOfEpoch is the log's EndOffsetForEpoch. If a leader's log does not list its epoch, that epoch begins at the end.
+func (r *role) endOfEpoch(epoch int32) (int32, int64) {
+	found, end := r.log.Metadata.EndOffsetForEpoch(epoch)
+	if found >= 0 || !r.leading || epoch < 0 || epoch > r.leaderEpoch {
+		return found, end
+	}
+	end = r.log.EndOffset()
+	if latest, ok := r.log.Metadata.LatestEpoch(); ok && epoch < r.leaderEpoch {
+		return r.log.Metadata.EndOffsetForEpoch(min(epoch, latest))
+	}
+	return epoch, end
+}
+
+// withCopiedEpoch replaces this leader's epoch by that of the previous record, while records of lower epochs may follow.
+// Clients order their positions by epoch first.
+func (r *role) withCopiedEpoch(req ListOffsetsRequest, o ListedOffset) ListedOffset {
+	if req.Client && r.log.Config().MirrorState == mirrorconfig.Following && o.LeaderEpoch > mirrorconfig.LastCopiedEpoch(r.leaderEpoch) {
+		o.LeaderEpoch = r.log.Metadata.EpochAt(o.Offset - 1)
+	}
+	return o
+}
+
+// AppendMirrored appends batches of the source unchanged. Errors are those of commitlog.Log.AppendAsFollower,
+// kerr.NotEnoughReplicas and ErrNotMirroring.
+func (l Leadership) AppendMirrored(batches []byte) error {
+	return l.mirror(func(r *role) error {
+		if !r.enoughInSync() {
+			return fmt.Errorf("the in-sync replicas here are %v, and min.insync.replicas is %d: %w", r.isr, r.minInSync(), kerr.NotEnoughReplicas)
+		}
+		disk, end := r.log.Disk(), r.log.EndOffset()
+		if err := disk.BeginAppend(len(batches)); err != nil {
+			return err
+		}
+		defer disk.EndAppend(len(batches))
+		info, err := r.log.AppendAsFollower(batches, r.leaderEpoch)
+		if err != nil {
+			return err
+		}
+		r.followers.appended(end)
+		l.partition.traffic.countAppend(info.Bytes, false, &AppendResult{BaseOffset: info.FirstOffset, LastOffset: info.LastOffset})
+		return l.partition.flush(r, r.log.Config(), info.LastOffset+1, AcksAll)
+	})
+}
+
+// RestartMirrored empties the log, which then begins at a higher offset.
+func (l Leadership) RestartMirrored(offset int64) error {
+	return l.mirror(func(r *role) error { return r.log.TruncateFullyAndStartAt(offset) })
+}
+
+// FollowLogStart raises the log start offset to that of the source, at most to the high watermark.
+func (l Leadership) FollowLogStart(offset int64) error {
+	return l.mirror(func(r *role) error { return r.log.Retention.AdvanceStartOffset(min(offset, r.log.HighWatermark())) })
+}
+
+// mirror makes a change while the topic follows its source.
+func (l Leadership) mirror(change func(*role) error) error {
+	state := &l.partition.role
+	return l.changeLog(state.logMu.RLocker(), func(r *role) error {
+		// Set the flag first. Then either this change sees the new state, or a client's append sees the flag.
+		was := state.mirroring.Swap(true)
+		if r.log.Config().MirrorState != mirrorconfig.Following {
+			state.mirroring.Store(was)
+			return ErrNotMirroring
+		}
+		return change(r)
+	})
+}
+
+// changeLog calls change with a lock of the role, and then tells those who wait for the partition.
+func (l Leadership) changeLog(lock sync.Locker, change func(*role) error) error {
+	p := l.partition
+	lock.Lock()
+	r, err := p.roleForAppend(AppendRequest{Origin: record.Coordinator, LedSince: l.since})
+	if err == nil {
+		err = change(r)
+	}
+	lock.Unlock()
+	if err != nil {
+		return p.role.logError(err)
+	}
+	p.Committer.updateHighWatermark()
+	p.watchers.notify(allChanges, nil)
+	return nil
+}
+
+// EndMirror begins this leader's epoch, and aborts the copied transactions that are open. It returns their producers.
+// Call it when the topic has stopped following. It may be repeated, also by later leaders.
+func (l Leadership) EndMirror() (aborted []producerstate.Producer, err error) {
+	state := &l.partition.role
+	err = l.changeLog(&state.logMu, func(r *role) error {
+		if err := r.log.Metadata.AssignLeaderEpoch(r.leaderEpoch); err != nil {
+			return err
+		}
+		for _, t := range r.log.Producers.All() {
+			if t.TxnFirstOffset < 0 || !r.isSourceTransaction(t.TxnFirstOffset) {
+				continue
+			}
+			marker := record.EndTxnMarker(t.ID, t.Epoch, max(t.CoordinatorEpoch, 0), false, time.Now().UnixMilli())
+			info, err := r.log.WithPriority(commitlog.Unblocking).AppendAsLeader(marker, r.leaderEpoch, record.Coordinator)
+			if err != nil {
+				return fmt.Errorf("abort the transaction of producer %d: %w", t.ID, err)
+			}
+			r.followers.appended(info.FirstOffset)
+			aborted = append(aborted, t)
+		}
+		state.mirroring.Store(false)
+		return l.partition.flush(r, r.log.Config(), r.log.EndOffset(), AcksAll)
+	})
+	return aborted, err
+}
+
+// isSourceTransaction reports whether the source has begun a transaction at this offset. A promoted topic has one only
+// if an unclean election has lost its marker. There, a transaction of this cluster could also look like a copy: after its
+// first record is deleted, or after a restore, which raises the leader epoch much further than a mirror.
+func (r *role) isSourceTransaction(first int64) bool {
+	epoch := r.log.Metadata.EpochAt(first)
+	certain := mirrorconfig.IsReadOnly(r.log.Config().MirrorState) || epoch >= 0 && r.leaderEpoch-epoch < 2*mirrorconfig.EpochDistance
+	return certain && r.isCopied(first)
+}
+
+// MirroredEnd returns the end of the committed records that came from the source.
+func (l Leadership) MirroredEnd() int64 {
+	r := l.partition.role.Load()
+	if r.log == nil {
+		return 0
+	}
+	_, end := r.endOfEpoch(mirrorconfig.LastCopiedEpoch(r.leaderEpoch))
+	return min(max(end, 0), r.log.HighWatermark())
+}
