@@ -33,11 +33,11 @@ func (t *transaction) mayContinue(r *request) bool {
 		r.producerID == t.previousProducerID && r.epoch >= lastEpoch
 }
 
-// needsNewProducerID reports whether the id needs a new producer id: it has none yet, or the
-// epochs of the present one are used up.
+// needsNewProducerID reports whether the id needs a new producer id: it has none yet, the
+// epochs of the present one are used up, or it is one of InitRequest.OldProducers.
 func (t *transaction) needsNewProducerID(r *request) bool {
 	return !t.inLog || t.epoch >= lastEpoch && (r.producerID == NoProducerID || r.epoch == t.epoch) ||
-		t.epoch > lastEpoch && r.epoch == t.previousEpoch
+		t.epoch > lastEpoch && r.epoch == t.previousEpoch || r.producerID == NoProducerID && t.producerID < r.oldProducers
 }
 
 // startNewProducer gives the transactional id a new producer id, in epoch 0.

@@ -34,6 +34,7 @@ type request struct {
 	producerID    int64 // of opInit: the producer id to continue with, or NoProducerID
 	epoch         int16
 	timeoutMS     int32                     // of opInit
+	oldProducers  int64                     // of opInit
 	newProducerID int64                     // of opInit and opEnd: a producer id that was never used, or NoProducerID
 	partitions    []protocol.TopicPartition // of opAdd; sorted
 	commit        bool                      // of opEnd

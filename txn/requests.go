@@ -20,6 +20,9 @@ type InitRequest struct {
 	// NoEpoch.
 	ProducerID int64
 	Epoch      int16
+	// OldProducers is the number of producer ids that copied batches of another cluster may have, too. A new producer
+	// gets none of them, because a partition would compare its epochs with those of its namesake.
+	OldProducers int64
 }
 
 // InitResult is the result of an InitRequest, and of EndVersion2.
@@ -34,7 +37,8 @@ type InitResult struct {
 // ConcurrentTransactions, CoordinatorNotAvailable, CoordinatorLoadInProgress, NotCoordinator,
 // UnknownServerError, and those of Config.NextProducerID.
 func (c *Coordinator) InitProducerID(q InitRequest, respond func(InitResult)) {
-	r := &request{op: opInit, id: q.ID, producerID: q.ProducerID, epoch: q.Epoch, timeoutMS: q.TimeoutMS, newProducerID: NoProducerID, respond: respond}
+	r := &request{op: opInit, id: q.ID, producerID: q.ProducerID, epoch: q.Epoch, timeoutMS: q.TimeoutMS, oldProducers: q.OldProducers,
+		newProducerID: NoProducerID, respond: respond}
 	err := checkID(q.ID)
 	switch {
 	case (q.ProducerID == NoProducerID) != (q.Epoch == NoEpoch):

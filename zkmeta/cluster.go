@@ -54,6 +54,25 @@ func (c *Cluster) ID(ctx context.Context, create bool) (string, error) {
 // NextProducerIDBlock allocates the next block of producer ids for a broker. If the response
 // to the write is lost, the block may be skipped. No id is allocated twice.
 func (c *Cluster) NextProducerIDBlock(ctx context.Context, brokerID int32) (ProducerIDBlock, error) {
+	return c.allocateProducerIDs(ctx, brokerID, func(last *ProducerIDBlock) (ProducerIDBlock, error) { return last.next(brokerID) })
+}
+
+// MoveProducerIDs continues the ids at a RandomProducerID, unless they have been moved before. All ids from before the move
+// are below old.
+func (c *Cluster) MoveProducerIDs(ctx context.Context, brokerID int32) (old int64, err error) {
+	_, err = c.allocateProducerIDs(ctx, brokerID, func(last *ProducerIDBlock) (ProducerIDBlock, error) {
+		block, err := last.next(brokerID)
+		if old = min(block.First, MovedProducerIDs); old < MovedProducerIDs {
+			block.First = RandomProducerID()
+			block.Last = block.First + ProducerIDBlockSize - 1
+		}
+		return block, err
+	})
+	return old, err
+}
+
+// allocateProducerIDs stores the block that next returns. last is nil for the first one.
+func (c *Cluster) allocateProducerIDs(ctx context.Context, brokerID int32, next func(last *ProducerIDBlock) (ProducerIDBlock, error)) (ProducerIDBlock, error) {
 	fail := func(err error) (ProducerIDBlock, error) {
 		return ProducerIDBlock{}, fmt.Errorf("allocate producer ids for broker %d: %w", brokerID, err)
 	}
@@ -75,7 +94,7 @@ func (c *Cluster) NextProducerIDBlock(ctx context.Context, brokerID int32) (Prod
 			}
 			last = &block
 		}
-		block, err := last.next(brokerID)
+		block, err := next(last)
 		if err != nil {
 			return fail(err)
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"strconv"
 )
 
@@ -13,6 +14,14 @@ const ProducerIDBlockPath = "/latest_producer_id_block"
 
 // ProducerIDBlockSize is the number of ids in a block. It is the same in all brokers.
 const ProducerIDBlockSize = 1000
+
+// MovedProducerIDs is where the ids of a cluster with mirrors begin. No cluster gets there by counting.
+const MovedProducerIDs = 1 << 52
+
+// RandomProducerID returns an id between 2⁵² and 2⁵³. It keeps a distance from both, so the ids around it are in that range, too.
+func RandomProducerID() int64 {
+	return MovedProducerIDs + MovedProducerIDs/16 + rand.Int64N(MovedProducerIDs/8*7)
+}
 
 // ProducerIDBlock is a range of producer ids that is allocated to one broker.
 type ProducerIDBlock struct {

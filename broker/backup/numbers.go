@@ -57,6 +57,8 @@ func highestLogEpoch(dirs []storage.InspectedDir) (highest int32) {
 // The block begins at the current time in microseconds since 1970. No cluster allocates a million ids each
 // second, so this is also above all ids that were allocated since an earlier restore.
 //
+// A mirror moves the ids far above that time. Nobody knows how many have followed since, so they move to a new random point.
+//
 // used is the highest id in records. A client can invent any id, so it counts only if it leaves enough others.
 func nextProducerIDs(now time.Time, used int64, known ...[]Node) ([]byte, error) {
 	last := max(now.UnixMicro(), min(used, math.MaxInt64/2))
@@ -66,6 +68,9 @@ func nextProducerIDs(now time.Time, used int64, known ...[]Node) ([]byte, error)
 				last = max(last, b.Last+zkmeta.ProducerIDBlockSize)
 			}
 		}
+	}
+	if last/zkmeta.MovedProducerIDs == 1 {
+		last = zkmeta.RandomProducerID()
 	}
 	first := last - last%zkmeta.ProducerIDBlockSize
 	return zkmeta.ProducerIDBlock{First: first, Last: first + zkmeta.ProducerIDBlockSize - 1}.Encode()

@@ -39,6 +39,8 @@ const probeTimeout = 5 * time.Second
 // Probe finds out how clients must connect to an address. It sends no names and no passwords. An error
 // means that there is no connection at all.
 func (c *Config) Probe(ctx context.Context, address string) (Listener, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	conn, err := c.probeDial(ctx, address)
 	if err != nil {
 		return Listener{}, err
@@ -59,13 +61,14 @@ func (c *Config) Probe(ctx context.Context, address string) (Listener, error) {
 	return l, nil
 }
 
-func (c *Config) probeDial(ctx context.Context, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+func (c *Config) probeDial(outer context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(outer, probeTimeout)
 	defer cancel()
 	conn, err := c.DialTCP(ctx, address)
 	if err != nil {
 		return nil, err
 	}
+	context.AfterFunc(outer, func() { conn.Close() })
 	return conn, conn.SetDeadline(time.Now().Add(probeTimeout))
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -20,6 +21,8 @@ type BrokerConfigs struct {
 	ZooKeeper *zkmeta.Configs
 	Settings  *config.Settings
 	BrokerID  int32
+	// CheckMirrors checks a change of the settings of mirrors. Without it, they cannot change.
+	CheckMirrors func(ctx context.Context, before, after map[string]string) error
 }
 
 // Alter replaces the dynamic configuration of this broker, or the defaults for all brokers, and notifies
@@ -27,7 +30,14 @@ type BrokerConfigs struct {
 // compacted, or kerr.NotController while the cluster has no controller.
 func (b *BrokerConfigs) Alter(ctx context.Context, forAll bool, values []Op, validateOnly bool) error {
 	return b.update(ctx, forAll, values, func(stored map[string]string, encrypted []Op) error {
+		mirrors := mirrorconfig.ClusterSettings(stored)
 		Replace(stored, encrypted)
+		for name, value := range mirrorconfig.ClusterSettings(stored) {
+			if old, had := mirrors[name]; !had || old != value {
+				return apierror.New(kerr.InvalidRequest, "AlterConfigs cannot change %s. Use gracchus mirror create.", name)
+			}
+		}
+		maps.Copy(stored, mirrors)
 		return nil
 	}, validateOnly)
 }
@@ -60,6 +70,9 @@ func (b *BrokerConfigs) update(ctx context.Context, forAll bool, ops []Op, edit 
 		if err != nil {
 			return apierror.New(kerr.InvalidRequest, "%v", err)
 		}
+		if err := b.checkMirrors(ctx, mirrorconfig.ClusterSettings(before), mirrorconfig.ClusterSettings(stored), forAll); err != nil {
+			return apierror.New(kerr.InvalidRequest, "Invalid settings of a mirror: %v", err)
+		}
 		return b.checkTieredTopics(ctx, before, stored, forAll)
 	}
 	if err := Update(ctx, b.ZooKeeper, entity, check, validateOnly); err != nil || validateOnly {
@@ -67,6 +80,16 @@ func (b *BrokerConfigs) update(ctx context.Context, forAll bool, ops []Op, edit 
 	}
 	// All brokers read it again, even if nothing has changed: the files of TLS may have.
 	return b.ZooKeeper.Notify(ctx, entity)
+}
+
+func (b *BrokerConfigs) checkMirrors(ctx context.Context, before, after map[string]string, forAll bool) error {
+	switch {
+	case maps.Equal(before, after), !forAll && after == nil:
+		return nil
+	case !forAll || b.CheckMirrors == nil:
+		return errors.New("a mirror belongs to all brokers; of its settings, one broker can only have " + mirrorconfig.BytesPerSecond)
+	}
+	return b.CheckMirrors(ctx, before, after)
 }
 
 // encrypt returns the changes with encrypted passwords. Without a secret the validation refuses them.

@@ -31,6 +31,8 @@ type Config struct {
 	Backoff     time.Duration // between attempts to get a block [50 ms]
 	MaxWait     time.Duration // how long Next waits for a block [1 s]
 	Logger      *slog.Logger
+	// OldIDs returns the number of ids from before MoveAway, or 0. Their blocks are dropped. Optional.
+	OldIDs func() int64
 }
 
 // block is a range of ids. Those from next on are unused.
@@ -118,6 +120,11 @@ func (a *Allocator) Next(ctx context.Context) (int64, error) {
 func (a *Allocator) take() (id int64, ok, want bool, arrived <-chan struct{}) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	for _, b := range []*block{&a.current, &a.reserve} {
+		if a.cfg.OldIDs != nil && b.first < a.cfg.OldIDs() {
+			b.next = b.end
+		}
+	}
 	if a.current.next == a.current.end && a.reserve.next < a.reserve.end {
 		a.current, a.reserve = a.reserve, block{}
 	}

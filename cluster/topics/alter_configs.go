@@ -6,11 +6,12 @@ import (
 	"errors"
 	"maps"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // Configs returns the overrides of topics, in their order. If a topic does not exist, it has none.
@@ -26,16 +27,18 @@ func (m *Manager) Configs(ctx context.Context, topics []string) ([]zkmeta.Config
 // left out. The error wraps kerr.UnknownTopicOrPartition, kerr.InvalidConfig, the error of
 // rights, or kerr.NotController while the cluster has no controller.
 func (m *Manager) AlterConfigs(ctx context.Context, topic string, values []ConfigOp, rights RelayRights, validateOnly bool) error {
-	return m.updateConfigs(ctx, topic, func(overrides map[string]string) error {
+	return m.updateConfigs(ctx, topic, m.asClient(topic, true, func(overrides map[string]string) error {
 		dynconfig.Replace(overrides, values)
 		return nil
-	}, rights, validateOnly)
+	}), rights, validateOnly)
 }
 
 // IncrementalAlterConfigs applies single changes to the overrides of a topic (KIP-339) and
 // notifies all brokers. Errors are those of AlterConfigs.
 func (m *Manager) IncrementalAlterConfigs(ctx context.Context, topic string, ops []ConfigOp, rights RelayRights, validateOnly bool) error {
-	return m.updateConfigs(ctx, topic, func(overrides map[string]string) error { return dynconfig.ApplyToTopic(overrides, ops) }, rights, validateOnly)
+	return m.updateConfigs(ctx, topic, m.asClient(topic, false, func(overrides map[string]string) error {
+		return dynconfig.ApplyToTopic(overrides, ops)
+	}), rights, validateOnly)
 }
 
 func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(overrides map[string]string) error, rights RelayRights, validateOnly bool) error {
@@ -68,7 +71,7 @@ func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(ove
 			err = m.checkEmpty(ctx, found[0])
 		}
 		if err == nil && dynconfig.IsTiered(overrides) && !dynconfig.IsTiered(change.before) {
-			err = m.newTieringCheck(ctx).run(replicasOf(found[0]))
+			err = cmp.Or(m.newTieringCheck(ctx).run(replicasOf(found[0])), m.checkMirroredTiering(ctx, topic, found[0].ID, overrides))
 		}
 		addStoredRelayValues(overrides)
 		return err

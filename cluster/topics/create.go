@@ -140,6 +140,9 @@ func (m *Manager) createTopic(ctx context.Context, req CreateRequest, refresh fu
 	if err == nil && dynconfig.IsTiered(configs) {
 		err = tiering.run(slices.Concat(assignment...))
 	}
+	if err == nil {
+		err = m.checkNewMirrored(ctx, req, configs)
+	}
 	if err != nil {
 		result.Err = err
 		return result
@@ -152,7 +155,7 @@ func (m *Manager) createTopic(ctx context.Context, req CreateRequest, refresh fu
 	if result.Err = quota.Take(ctx, len(assignment)); result.Err != nil {
 		return result
 	}
-	topic := zkmeta.NewTopicAssignment(protocol.NewTopicID(), assignment)
+	topic := zkmeta.NewTopicAssignment(cmp.Or(req.SourceID, protocol.NewTopicID()), assignment)
 	err = m.zk.Topics.Create(ctx, req.Name, topic, configs)
 	switch {
 	case errors.Is(err, kerr.TopicAlreadyExists):
@@ -231,7 +234,7 @@ func (m *Manager) AutoCreate(ctx context.Context, name string) error {
 	if err := ValidateName(name); err != nil {
 		return err
 	}
-	if m.cfg.CheckNewPartitions(name) != nil {
+	if m.cfg.CheckNewPartitions(name) != nil || m.isLeftToMirror(name) {
 		return kerr.UnknownTopicOrPartition // producers try again, and keep their records meanwhile
 	}
 	if name == remoteconfig.MetadataTopicName {

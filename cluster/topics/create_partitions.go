@@ -57,6 +57,9 @@ func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequ
 	if err := m.checkRelayExpansion(ctx, req); err != nil {
 		return err
 	}
+	if err := m.checkMirroredExpansion(ctx, req); err != nil {
+		return err
+	}
 	live, _, err := m.zk.Brokers.List(ctx, nil, nil)
 	if err != nil {
 		return err

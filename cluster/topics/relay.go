@@ -12,7 +12,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
-	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
@@ -107,32 +106,11 @@ func (m *Manager) checkRelay(ctx context.Context, c relayChange) error {
 		}
 	}
 	if level := c.neededLevel(); level > 0 {
-		if err := m.checkRelayFeature(ctx, level); err != nil {
+		if err := m.checkFeature(ctx, feature.Relay, level, invalidRelay); err != nil {
 			return err
 		}
 	}
 	return m.checkTargets(ctx, c, newlyNamed)
-}
-
-// checkRelayFeature reads the registrations, and not /feature, which follows them a moment later.
-func (m *Manager) checkRelayFeature(ctx context.Context, level int16) error {
-	live, unreadable, err := m.zk.Brokers.List(ctx, nil, nil)
-	if err != nil {
-		return err
-	}
-	if len(unreadable) > 0 {
-		return invalidRelay("every broker needs the feature %s %d, and the registration of one cannot be read", feature.Relay, level)
-	}
-	var lacking []int32
-	for _, b := range live {
-		if b.Features[feature.Relay].Max < level {
-			lacking = append(lacking, b.ID)
-		}
-	}
-	if len(lacking) > 0 {
-		return invalidRelay("every broker needs the feature %s %d; first replace or upgrade the brokers that lack it: %s", feature.Relay, level, text.Join(lacking, ", "))
-	}
-	return nil
 }
 
 // checkTargets checks that newly named topics are ordinary topics. One may become a relay topic later, or

@@ -5,10 +5,12 @@ package topics
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
@@ -29,6 +31,8 @@ type Config struct {
 	CheckNewPartitions func(topic string) error
 	// LostRelay reports whether a restore has lost the settings of a relay topic. Optional.
 	LostRelay func(topic string) bool
+	// CheckOwnStore returns an error if another cluster may keep a topic with this id in our tiered storage. Mirrors need it.
+	CheckOwnStore func(ctx context.Context, topic string, id protocol.TopicID) error
 	// Peers reaches the leaders. Without it, no existing topic can become a relay topic, and no relay topic can grow.
 	Peers  peer.Sender
 	Logger *slog.Logger
@@ -44,6 +48,7 @@ type Manager struct {
 	view       *cluster.View
 	settings   *config.Settings
 	collisions *collisionIndex
+	mirrors    atomic.Pointer[parsedMirrors]
 
 	mu       sync.Mutex
 	creating map[string]bool
@@ -80,6 +85,7 @@ type CreateRequest struct {
 	Assignment map[int32][]int32
 	Configs    []ConfigOp // Name and Value
 	Rights     RelayRights
+	SourceID   protocol.TopicID // the id for the topic of a mirror; zero for a client's topic
 }
 
 // CreateResult describes a created topic, or with validateOnly, the topic that would be
@@ -98,6 +104,7 @@ type CreatePartitionsRequest struct {
 	Name       string
 	Count      int32     // total number of partitions after the request
 	Assignment [][]int32 // replicas of the new partitions, in order; if nil, the broker assigns them
+	ForMirror  bool      // the source of the topic has got them
 }
 
 // liveBrokers returns the live brokers, sorted by id.

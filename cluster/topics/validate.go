@@ -122,3 +122,25 @@ func configValues(ops []ConfigOp) (map[string]string, error) {
 	}
 	return values, nil
 }
+
+// checkFeature calls refuse unless every broker has a feature. It reads the registrations, and not /feature,
+// which follows them a moment later.
+func (m *Manager) checkFeature(ctx context.Context, name string, level int16, refuse func(string, ...any) error) error {
+	live, unreadable, err := m.zk.Brokers.List(ctx, nil, nil)
+	if err != nil {
+		return err
+	}
+	if len(unreadable) > 0 {
+		return refuse("every broker needs the feature %s %d, and the registration of one cannot be read", name, level)
+	}
+	var lacking []int32
+	for _, b := range live {
+		if b.Features[name].Max < level {
+			lacking = append(lacking, b.ID)
+		}
+	}
+	if len(lacking) > 0 {
+		return refuse("every broker needs the feature %s %d; first replace or upgrade the brokers that lack it: %s", name, level, text.Join(lacking, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,86 @@
+package topics
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+)
+
+// parsedMirrors has the mirrors of one snapshot of the settings.
+type parsedMirrors struct {
+	of  *config.Broker
+	all map[string]*mirrorconfig.Mirror
+}
+
+// Mirrors returns the mirrors of the cluster by name. The result is shared.
+func (m *Manager) Mirrors() map[string]*mirrorconfig.Mirror {
+	parsed, settings := m.mirrors.Load(), m.settings.Broker()
+	if parsed == nil || parsed.of != settings {
+		parsed = &parsedMirrors{settings, mirrorconfig.Parse(settings.Mirrors)}
+		m.mirrors.Store(parsed)
+	}
+	return parsed.all
+}
+
+// isLeftToMirror reports whether a mirror would copy a topic of this name. A client that asks a moment too early must not
+// create it automatically, because the mirror would then leave it out.
+func (m *Manager) isLeftToMirror(topic string) bool {
+	for _, mirror := range m.Mirrors() {
+		if mirror.Topics.Matches(topic) {
+			return true
+		}
+	}
+	return false
+}
+
+// CheckMirrors checks a client's change of the settings of all mirrors.
+func (m *Manager) CheckMirrors(ctx context.Context, before, after map[string]string) error {
+	if before[mirrorconfig.OldProducerIDs] != after[mirrorconfig.OldProducerIDs] {
+		return fmt.Errorf("only the controller sets %s", mirrorconfig.OldProducerIDs)
+	}
+	old, next := mirrorconfig.Parse(before), mirrorconfig.Parse(after)
+	for _, name := range slices.Sorted(maps.Keys(next)) {
+		if err := m.checkMirror(ctx, old[name], next[name]); err != nil {
+			return err
+		}
+	}
+	for name := range old {
+		if next[name] == nil {
+			if err := m.checkMirrorUnused(ctx, name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkMirror checks one definition. old is nil for a new mirror.
+func (m *Manager) checkMirror(ctx context.Context, old, next *mirrorconfig.Mirror) error {
+	if old != nil && fmt.Sprint(old.Err) == fmt.Sprint(next.Err) && maps.Equal(old.Config, next.Config) {
+		return nil // an old mistake must not prevent a switch
+	}
+	if next.Err != nil {
+		return next.Err
+	}
+	values := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"} // instead of the source's
+	maps.Copy(values, next.Config)
+	if err := m.settings.ValidateTopicAll(values); err != nil || old != nil {
+		return err
+	}
+	return m.checkFeature(ctx, feature.Mirror, 1, fmt.Errorf)
+}
+
+func (m *Manager) checkMirrorUnused(ctx context.Context, mirror string) error {
+	stored, err := m.Stored(ctx)
+	for name, t := range stored {
+		if t.Configs[mirrorconfig.TopicMirror] == mirror && mirrorconfig.IsReadOnly(t.Configs[mirrorconfig.TopicState]) {
+			return fmt.Errorf("the topic %s still follows the mirror %s; switch it with gracchus mirror promote or failover", name, mirror)
+		}
+	}
+	return err
+}
