@@ -18,6 +18,7 @@ const (
 	replicaLogger           = "kafka.server.ReplicaManager"
 	storageLogger           = "kafka.log.LogManager"
 	relayLogger             = "gracchus.relay"
+	mirrorLogger            = "gracchus.mirror"
 	tieringLogger           = "kafka.log.remote.RemoteLogManager"
 	shareLogger             = "kafka.server.share.SharePartitionManager"
 	configLogger            = "kafka.server.DynamicBrokerConfig"

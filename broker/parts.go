@@ -34,6 +34,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/lag"
+	"github.com/gracchus-mq/gracchus/mirror"
 	"github.com/gracchus-mq/gracchus/relay"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share"
@@ -101,6 +102,7 @@ type parts struct {
 	received     api.Received // from the controller
 	failover     *failover.Agent
 	topics       *topics.Manager
+	mirrors      *mirror.Manager
 }
 
 // newParts builds the components that other goroutines may use before their phase has started.
@@ -161,6 +163,7 @@ func (p *parts) phases() []phase {
 		{name: "controller elections", start: startOf(&p.controller), stop: stopOf(&p.controller)},
 		{name: "changes of listeners", start: p.followListeners, drain: p.listeners.StopFollowing},
 		{name: "allocation of producer ids", start: startOf(&p.producerIDs), stop: stopOf(&p.producerIDs)},
+		{name: "mirrors", start: func(context.Context) error { return startMirrors(p) }, drain: stopOf(&p.mirrors)},
 		{name: "topics of the settings", start: p.createTopics},
 		{name: "metrics for Cruise Control", start: p.startCruiseControl, stop: closeOf(&p.cruiseControl, (*cruisecontrol.Reporter).Stop)},
 		{name: "history", start: p.startHistory, stop: closeOf(&p.history, (*history.History).Stop)},

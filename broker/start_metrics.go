@@ -31,6 +31,7 @@ func (p *parts) addMetrics(context.Context) error {
 		p.coordinators.ShareGroups.WriteMetrics(w)
 		p.coordinators.ShareState.WriteMetrics(w)
 		p.relay.WriteMetrics(w)
+		p.mirrors.WriteMetrics(w)
 		p.shares.WriteMetrics(w)
 		writeLags(w)
 		writeQueues(w)

@@ -11,6 +11,7 @@ func (p *parts) buildProducerIDs(context.Context) (err error) {
 	p.producerIDs, err = producerid.New(producerid.Config{
 		BrokerID:    p.id,
 		BrokerEpoch: p.registration.Epoch,
+		OldIDs:      oldProducers(p.settings),
 		Logger:      p.logger,
 	}, p.peers, p.view)
 	return err

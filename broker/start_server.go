@@ -71,11 +71,12 @@ func (p *parts) routes() ([]server.Route, error) {
 	var err error
 	p.topics, err = topics.New(topics.Config{
 		Internal: coordinators.InternalTopic, CheckNewPartitions: p.review.CheckNewPartitions, LostRelay: p.review.LostRelay,
-		Peers: p.peers, Logger: p.levels.Logger(topicLogger),
+		CheckOwnStore: p.tiering.CheckOwnStore, Peers: p.peers, Logger: p.levels.Logger(topicLogger),
 	}, p.zk, p.view, p.settings)
 	if err != nil {
 		return nil, err
 	}
+	p.mirrors = newMirrors(p)
 	p.lags = &lag.Reporter{Groups: p.coordinators.Groups, View: p.view, Peers: p.peers, Replicas: p.replicas}
 	p.queues = &lag.QueueReporter{Reporter: p.lags, States: p.coordinators.ShareClient, BrokerID: p.id, Status: p.shares.Status}
 	p.reporter = &reporter.Reporter{Local: p.diagnosis, Groups: p.coordinators.Groups, View: p.view}
@@ -102,8 +103,9 @@ func (p *parts) routes() ([]server.Route, error) {
 		ZooKeeperOffsets: p.zk.Offsets,
 		Shares:           p.shares,
 		Relay:            p.relay,
+		Mirrors:          p.mirrors,
 		Users:            users.New(p.zk.Configs),
-		BrokerConfigs:    &dynconfig.BrokerConfigs{ZooKeeper: p.zk.Configs, Settings: p.settings, BrokerID: p.id},
+		BrokerConfigs:    &dynconfig.BrokerConfigs{ZooKeeper: p.zk.Configs, Settings: p.settings, BrokerID: p.id, CheckMirrors: p.topics.CheckMirrors},
 		ClientQuotas:     &dynconfig.ClientQuotas{ZooKeeper: p.zk.Configs, Resolve: configs.Resolve},
 		GroupConfigs:     p.configs.Groups(),
 		GroupLimits:      p.configs.Groups().Limits,

@@ -78,6 +78,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 		BrokerEpoch:        p.registration.Epoch,
 		Replication:        p.cfg.Replication,
 		Throttles:          replica.Throttles{Leader: leader, Follower: follower},
+		OldProducers:       oldProducers(p.settings),
 		MoveRate:           moves,
 		ResendRoles:        p.failures.NotifyLater,
 		Logger:             p.levels.Logger(replicaLogger),

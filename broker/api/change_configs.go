@@ -38,6 +38,9 @@ func (h *configHandlers) change(ctx context.Context, r *server.Request, changes 
 				}
 			}
 		}
+		if errs[i] == nil && c.changesMirror() {
+			errs[i] = mirrorAdminError(r)
+		}
 		if errs[i] == nil {
 			errs[i] = h.checkResource(c)
 		}

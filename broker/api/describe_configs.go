@@ -43,6 +43,8 @@ type describeConfigs struct {
 
 	// The sources of the reports. Each may be nil.
 	relay           Relay
+	mirrors         Mirrors
+	mirrorSlots     chan struct{}
 	tiering         Tiering
 	shares          *share.Manager
 	shareGroups     *group.Shares

@@ -52,6 +52,7 @@ type txnHandlers struct {
 	view          *cluster.View
 	replicas      *replica.Replicas
 	features      func() feature.Finalized
+	settings      *config.Settings
 	ids           ProducerIDs
 	markerTimeout time.Duration
 	codes         codes

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/txn"
@@ -64,7 +65,8 @@ func (h *txnHandlers) initIdempotent(ctx context.Context) (txn.InitResult, error
 }
 
 func (h *txnHandlers) initTransactional(ctx context.Context, r *server.Request, req *kmsg.InitProducerIDRequest) (txn.InitResult, error) {
-	q := txn.InitRequest{ID: *req.TransactionalID, TimeoutMS: req.TransactionTimeoutMillis, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch}
+	q := txn.InitRequest{ID: *req.TransactionalID, TimeoutMS: req.TransactionTimeoutMillis, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch,
+		OldProducers: mirrorconfig.OldProducers(h.settings.Broker().Mirrors)}
 	stopped := txn.InitResult{ProducerID: txn.NoProducerID, Epoch: txn.NoEpoch, Err: kerr.NotCoordinator}
 	return await(ctx, r, stopped, func(respond func(txn.InitResult)) { h.txns.InitProducerID(q, respond) })
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/release"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
@@ -39,6 +40,11 @@ var configReports = []configReport{
 	{resource: kmsg.ConfigResourceTypeBroker, name: report.Prefix, rights: brokerReportRights, value: brokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: release.ConfigName, repeat: true, value: versionReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: diagnose.RestoreConfig, repeat: true, value: restoreReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ConfigName, value: mirrorBrokerReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ProbePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.RefreshPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
+	{resource: kmsg.ConfigResourceTypeTopic, name: mirrorstatus.ConfigName, rights: mirrorTopicRights, value: mirrorTopicReport,
+		doc: "How far the partitions that this broker leads have copied their source, as JSON."},
 	{resource: kmsg.ConfigResourceTypeTopic, name: relaystatus.ConfigName, rights: relayReportRights, value: relayReport,
 		doc: "The pending records of the partitions that this broker leads, as JSON."},
 	{resource: kmsg.ConfigResourceTypeTopic, name: tierstatus.ConfigName, value: tierReport,

@@ -49,6 +49,7 @@ type Deps struct {
 	Coordinators     *coordinators.Set
 	ZooKeeperOffsets ZooKeeperOffsets
 	Relay            Relay          // nil: DescribeConfigs has no reports on relay topics
+	Mirrors          Mirrors        // nil: it has none on mirrors
 	Tiering          Tiering        // nil if tiered storage is off
 	Shares           *share.Manager // nil: ShareFetch and ShareAcknowledge are refused
 	Users            Users
@@ -137,7 +138,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	groups := &groupHandlers{groups: d.Coordinators.Groups, shares: d.Coordinators.ShareGroups, view: d.View, zookeeper: d.ZooKeeperOffsets,
 		fetchSlots: make(chan struct{}, computing), codes: codes}
 	shares := &shareGroupHandlers{groups: d.Coordinators.ShareGroups, states: d.Coordinators.ShareClient, view: d.View, endOffsets: d.EndOffsets, codes: codes}
-	txns := &txnHandlers{txns: d.Coordinators.Transactions, groups: d.Coordinators.Groups, coordinators: d.Coordinators, find: findHandler, guard: guard,
+	txns := &txnHandlers{txns: d.Coordinators.Transactions, groups: d.Coordinators.Groups, coordinators: d.Coordinators, find: findHandler, guard: guard, settings: d.Settings,
 		view: d.View, replicas: d.Replicas, features: d.Features, ids: d.ProducerIDs, idSlots: make(chan struct{}, waiting), markerTimeout: d.Settings.Broker().RequestTimeout, codes: codes}
 	security := &securityHandlers{acls: d.ACLs, tokens: d.Tokens, users: d.Users, controller: d.Controller, catchUp: d.CatchUp, codes: codes}
 	configs := &configHandlers{brokerID: d.BrokerID, view: d.View, topics: d.Topics, brokers: d.BrokerConfigs, groups: d.GroupConfigs, quotas: d.ClientQuotas,
@@ -145,7 +146,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	describer := &describeConfigs{brokerID: d.BrokerID, view: d.View, settings: d.Settings, topics: d.Topics, groups: d.GroupConfigs, groupLimits: d.GroupLimits,
 		levels: d.Levels, codes: codes, zooKeeperLost: d.ZooKeeperLost, semaphore: make(chan struct{}, computing),
 		relay: d.Relay, tiering: d.Tiering, shares: d.Shares, shareGroups: d.Coordinators.ShareGroups, reporter: d.Reporter,
-		restoreProblems: d.RestoreProblems, restoredTopics: d.RestoredTopics}
+		restoreProblems: d.RestoreProblems, restoredTopics: d.RestoredTopics, mirrors: d.Mirrors, mirrorSlots: make(chan struct{}, maxMirrorReports)}
 
 	stateRoute := func(key protocol.APIKey, maxVersion int16) server.Route {
 		return server.Route{Key: key, Min: 0, Max: maxVersion, InterBroker: true, Overlap: true, Handle: shares.shareState,
@@ -261,13 +262,13 @@ func Routes(d Deps) ([]server.Route, error) {
 		{Key: protocol.DeleteRecords, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(replicas.deleteRecords),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Delete)}},
 		{Key: protocol.DescribeConfigs, Min: 0, Max: 4, MaxConcurrent: computing, Handle: decoded(describer.handle),
-			Rights: server.Rights{acl.Topic: acl.SetOf(acl.DescribeConfigs, acl.Describe), acl.Cluster: acl.SetOf(acl.DescribeConfigs, acl.Describe, acl.ClusterAction), acl.Group: acl.SetOf(acl.DescribeConfigs, acl.Describe)}},
+			Rights: server.Rights{acl.Topic: acl.SetOf(acl.DescribeConfigs, acl.Describe), acl.Cluster: acl.SetOf(acl.DescribeConfigs, acl.Describe, acl.ClusterAction, acl.Alter, acl.AlterConfigs), acl.Group: acl.SetOf(acl.DescribeConfigs, acl.Describe)}},
 		{Key: protocol.ListConfigResources, Min: 0, Max: 1, MaxConcurrent: computing, Handle: decoded(configs.listConfigResources),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.DescribeConfigs)}},
 		{Key: protocol.AlterConfigs, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(configs.alterConfigs),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.AlterConfigs, acl.Read, acl.Write), acl.Cluster: acl.SetOf(acl.AlterConfigs), acl.Group: acl.SetOf(acl.AlterConfigs)}},
 		{Key: protocol.IncrementalAlterConfigs, Min: 0, Max: 1, MaxConcurrent: waiting, Waits: true, Handle: decoded(configs.incrementalAlterConfigs),
-			Rights: server.Rights{acl.Topic: acl.SetOf(acl.AlterConfigs, acl.Read, acl.Write), acl.Cluster: acl.SetOf(acl.AlterConfigs), acl.Group: acl.SetOf(acl.AlterConfigs)}},
+			Rights: server.Rights{acl.Topic: acl.SetOf(acl.AlterConfigs, acl.Read, acl.Write), acl.Cluster: acl.SetOf(acl.AlterConfigs, acl.Alter), acl.Group: acl.SetOf(acl.AlterConfigs)}},
 		{Key: protocol.DescribeClientQuotas, Min: 0, Max: 1, MaxConcurrent: computing, Handle: decoded(configs.describeClientQuotas),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.DescribeConfigs)}},
 		{Key: protocol.AlterClientQuotas, Min: 0, Max: 1, MaxConcurrent: waiting, Waits: true, Handle: decoded(configs.alterClientQuotas),

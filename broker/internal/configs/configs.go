@@ -156,6 +156,7 @@ func (a *Applier) defaultsChanged(ctx context.Context) error {
 			continue
 		}
 		a.cfg.Store.SetTopicConfig(topic, cfg)
+		a.topicApplied.Publish(topic) // its notification may have been missed
 	}
 	return nil
 }

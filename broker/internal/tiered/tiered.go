@@ -4,6 +4,7 @@ package tiered
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -50,6 +51,7 @@ type Storage struct {
 
 	cfg       Config
 	bucket    bucket.Bucket
+	objects   *objects.Store
 	catalog   *catalog.Catalog
 	reader    *reader.Reader
 	heartbeat *heartbeat.Writer // nil before Start
@@ -70,6 +72,7 @@ func New(cfg Config) (_ *Storage, err error) {
 	if err != nil {
 		return nil, err
 	}
+	s.objects = store
 	s.catalog = catalog.New(catalog.Config{
 		View: cfg.View, Peers: cfg.Peers, Topic: s.ensureMetadataTopic, Produce: s.produceMetadata,
 		ReadTimeout: max(settings.Metadata.Wait, time.Second), Logger: cfg.Logger,
@@ -127,6 +130,24 @@ func (s *Storage) Stop(ctx context.Context) error {
 		err = errors.Join(err, s.heartbeat.Stop(ctx))
 	}
 	return err
+}
+
+// CheckOwnStore returns an error if the store shows another cluster, or has objects of a topic that is not tiered here yet.
+// Two clusters with the same topic id would delete each other's segments.
+func (s *Storage) CheckOwnStore(ctx context.Context, topic string, id protocol.TopicID) error {
+	beats, err := heartbeat.ReadAll(ctx, s.bucket, s.objects.KeyPrefix())
+	if err != nil {
+		return err
+	}
+	for _, b := range beats {
+		if b.Cluster != s.cfg.ClusterID {
+			return fmt.Errorf("%v uses the same store; if that cluster is gone for good, delete the object %s", b, b.Key)
+		}
+	}
+	if found, err := s.objects.HasTopic(ctx, topic, id); !found {
+		return err
+	}
+	return errors.New("the store has segments of this topic already")
 }
 
 func (s *Storage) settings() *remoteconfig.Config { return s.cfg.Settings.Broker().Remote }

@@ -1,0 +1,34 @@
+package broker
+
+import (
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/mirror"
+)
+
+// maxMirrorMemory is enough for four fetchers at full speed.
+const maxMirrorMemory = 64 << 20
+
+// newMirrors builds the manager of mirrors. From then on it learns which partitions this broker leads.
+func newMirrors(p *parts) *mirror.Manager {
+	m := mirror.New(mirror.Config{
+		BrokerID: p.id, ClusterID: p.clusterID, Settings: p.settings, MemoryBytes: min(p.env.heapShare(8), maxMirrorMemory),
+		Dial: p.env.Dial, Producers: &p.producers, Features: p.features.Finalized, Reload: p.configs.Watcher().Reload,
+		ZooKeeper: p.zk, View: p.view, Peers: p.peers, Controller: p.controller, Topics: p.topics, Replicas: p.replicas,
+		Groups: p.coordinators.Groups, Logger: p.levels.Logger(mirrorLogger),
+	})
+	p.configs.OnTopicChange(m.TopicChanged)
+	return m
+}
+
+// startMirrors starts the work for the mirrors that exist, and for later ones.
+func startMirrors(p *parts) error {
+	p.configs.OnBrokerChange(p.mirrors.SettingsChanged)
+	p.mirrors.SettingsChanged()
+	return nil
+}
+
+// oldProducers returns a function with the present value of gracchus.mirror.producer.ids.before.
+func oldProducers(settings *config.Settings) func() int64 {
+	return func() int64 { return mirrorconfig.OldProducers(settings.Broker().Mirrors) }
+}

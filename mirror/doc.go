@@ -1,0 +1,13 @@
+// Package mirror lets topics follow another cluster, with the same bytes, offsets and topic ids. docs/design/mirror.md has the
+// reasons.
+//
+// All state is in the logs and in the dynamic configuration (package mirrorconfig). Four kinds of work follow from it:
+//
+//   - The leader of a partition copies its records (package copier), and ends the copy at a switch (leader.go).
+//   - The controller's broker creates topics, and gives them partitions, settings and leader epochs (topics.go).
+//   - The coordinator of a group copies its offsets (groups.go).
+//   - The controller's broker promotes a topic when all its leaders have ended their copy (promoter.go).
+//
+// A task does the second and the third in rounds (task.go). The promoter never waits for a source. A broker without mirrors
+// runs none of this.
+package mirror

@@ -1,0 +1,126 @@
+// Package compare turns descriptions of both clusters into the changes that make this one follow. It is pure.
+//
+// No change deletes anything. A source silently leaves out what the mirror's user may not see.
+package compare
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// Original is a topic of the source.
+type Original struct {
+	source.Topic
+	Settings source.Settings
+}
+
+// Copy is a topic of this cluster.
+type Copy struct {
+	ID       protocol.TopicID
+	Epochs   []int32           // the leader epochs by partition; empty while the topic is being created
+	Settings map[string]string // its own
+	Deleting bool
+}
+
+// NewTopic is a topic to create.
+type NewTopic struct {
+	Name       string
+	ID         protocol.TopicID // zero if the source has none
+	Partitions int32
+	Settings   map[string]string
+}
+
+// Plan has the changes of topics.
+type Plan struct {
+	Create      []NewTopic
+	Expand      map[string]int32
+	Configure   map[string]map[string]string
+	RaiseEpochs map[protocol.TopicPartition]int32
+	Problems    []mirrorstatus.Problem
+}
+
+// Topics compares the topics of both clusters.
+func Topics(m *mirrorconfig.Mirror, there map[string]Original, here map[string]Copy) *Plan {
+	p := &Plan{Expand: map[string]int32{}, Configure: map[string]map[string]string{}, RaiseEpochs: map[protocol.TopicPartition]int32{}}
+	for _, name := range slices.Sorted(maps.Keys(there)) {
+		original := there[name]
+		own, exists := here[name]
+		state := own.Settings[mirrorconfig.TopicState]
+		switch mirror := own.Settings[mirrorconfig.TopicMirror]; {
+		case mirror == m.Name && state == mirrorconfig.Following:
+			p.follow(m, name, original, own)
+		case mirror == m.Name, !m.Topics.Matches(name):
+		case original.Settings.Relay:
+			p.Report(name, source.Stop(mirrorstatus.Skipped, "it is a relay topic; its timers and half messages are not copied"))
+		case own.Deleting:
+			p.Report(name, errors.New("a topic of this name is still being deleted here"))
+		case exists:
+			p.Report(name, source.Stop(mirrorstatus.Conflict, "a topic of this name exists here, and stays as it is; to copy the source's, delete it"))
+		case original.Err != nil || original.Settings.Err != nil:
+			p.Report(name, cmp.Or(original.Err, original.Settings.Err))
+		default:
+			p.Create = append(p.Create, NewTopic{name, original.ID, int32(len(original.Leaders)), settings(m, original)})
+		}
+	}
+	return p
+}
+
+// Report adds a problem, unless err is nil.
+func (p *Plan) Report(topic string, err error) {
+	if err != nil {
+		p.Problems = append(p.Problems, mirrorstatus.Problem{Topic: topic, State: source.StateOf(err), Reason: err.Error()})
+	}
+}
+
+// follow plans the changes of a topic that follows.
+func (p *Plan) follow(m *mirrorconfig.Mirror, name string, original Original, own Copy) {
+	if original.Err != nil || len(own.Epochs) == 0 || !original.IsOriginalOf(own.ID) {
+		return // its leaders report that
+	}
+	if len(original.Leaders) > len(own.Epochs) {
+		p.Expand[name] = int32(len(original.Leaders))
+	}
+	for i := range min(len(own.Epochs), len(original.Leaders)) {
+		switch theirs := max(original.Leaders[i].Epoch, 0); {
+		case theirs > math.MaxInt32/2:
+			p.Report(name, source.Stop(mirrorstatus.Damaged, "the source's leader epoch %d leaves no room for those of this cluster", theirs))
+			return
+		case theirs > mirrorconfig.LastCopiedEpoch(own.Epochs[i]):
+			p.RaiseEpochs[protocol.TopicPartition{Topic: name, Partition: int32(i)}] = theirs + mirrorconfig.EpochDistance
+		}
+	}
+	if original.Settings.Err != nil {
+		p.Report(name, fmt.Errorf("its settings do not follow: %w", original.Settings.Err))
+		return
+	}
+	changed := settings(m, original)
+	maps.DeleteFunc(changed, func(name, value string) bool {
+		present, set := own.Settings[name]
+		return set && present == value
+	})
+	if len(changed) > 0 {
+		p.Configure[name] = changed
+	}
+}
+
+// settings returns what a copy must have.
+func settings(m *mirrorconfig.Mirror, original Original) map[string]string {
+	all := map[string]string{mirrorconfig.TopicMirror: m.Name, mirrorconfig.TopicState: mirrorconfig.Following}
+	maps.Copy(all, original.Settings.Values)
+	maps.Copy(all, m.Config)
+	if strings.Contains(all["cleanup.policy"], "compact") { // such a topic cannot be tiered
+		delete(all, remoteconfig.TopicEnable)
+	}
+	return all
+}

@@ -1,0 +1,246 @@
+// Package copier copies the records of the mirror partitions that this broker leads.
+//
+// A [Copier] finds each partition's leader at the source, and hands the partition to the fetcher for that broker. The fetcher
+// compares both logs before it appends (rules.go). After any error it hands the partition back, and the Copier starts over
+// after a pause. So a new connection, a new leader and a stopped partition all take the same path.
+package copier
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/security/quota"
+)
+
+const (
+	// refreshInterval is the time between two looks at the leaders of all partitions.
+	refreshInterval = 10 * time.Second
+	// gatherTime lets partitions that arrive one by one share their requests.
+	gatherTime = 20 * time.Millisecond
+	// stoppedWait is the pause of a partition that needs an operator.
+	stoppedWait = 5 * time.Second
+)
+
+var retryWaits = backoff.Policy{First: 50 * time.Millisecond, Max: 2 * time.Second}
+
+// Limits are shared by all copiers of a broker.
+type Limits struct {
+	MemoryBytes int64 // for all responses; one batch may exceed a fetcher's share
+	Rate        *quota.Replication
+	Producers   *pacing.Producers
+
+	running atomic.Int64 // fetchers
+}
+
+// Copier copies the partitions of one mirror. It is safe for concurrent use.
+type Copier struct {
+	*Limits
+	source   source.Config
+	logger   *slog.Logger
+	logLimit loglimit.Limit
+	wake     chan struct{}
+
+	mu       sync.Mutex
+	all      []*Partition
+	waiting  []*Partition        // those without a fetcher
+	fetchers map[string]*fetcher // by address
+}
+
+// New returns a copier without partitions.
+func New(from source.Config, limits *Limits, logger *slog.Logger) *Copier {
+	return &Copier{Limits: limits, source: from, logger: logger, wake: make(chan struct{}, 1), fetchers: map[string]*fetcher{}}
+}
+
+// Add begins to copy a partition. It returns at once.
+func (c *Copier) Add(l replica.Leadership) *Partition {
+	p := &Partition{name: l.Partition().TopicPartition(), id: l.Partition().TopicID(), leadership: l,
+		progress: progress{state: mirrorstatus.Starting, sourceEnd: -1, began: time.Now()}}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.all, c.waiting = append(c.all, p), append(c.waiting, p)
+	async.Signal(c.wake)
+	return p
+}
+
+// Run works until ctx ends, and then waits for the fetchers.
+func (c *Copier) Run(ctx context.Context) {
+	var fetchers sync.WaitGroup
+	defer fetchers.Wait()
+	client := &source.Client{Config: c.source}
+	defer client.Close()
+	refresh := time.NewTicker(refreshInterval)
+	defer refresh.Stop()
+	for async.Sleep(ctx, gatherTime) == nil {
+		due, next := c.takeDue()
+		for _, f := range c.assign(ctx, client, due) {
+			fetchers.Go(func() { f.run(ctx) })
+		}
+		select {
+		case <-refresh.C:
+			c.refresh(ctx, client)
+		case <-time.After(time.Until(next)):
+		case <-c.wake:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// takeDue returns the partitions for the next attempt, and when the others are due. It takes them a little early, so that
+// their attempts merge.
+func (c *Copier) takeDue() (due []*Partition, next time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	next = now.Add(refreshInterval)
+	c.waiting = slices.DeleteFunc(c.waiting, func(p *Partition) bool {
+		switch {
+		case p.closed.Load():
+			return true
+		case p.due.Sub(now) <= p.wait/2:
+			due = append(due, p)
+			return true
+		case p.due.Before(next):
+			next = p.due
+		}
+		return false
+	})
+	return due, next
+}
+
+// assign hands partitions to the fetchers of their leaders. It returns the fetchers that are new.
+func (c *Copier) assign(ctx context.Context, client *source.Client, due []*Partition) (created []*fetcher) {
+	if len(due) == 0 {
+		return nil
+	}
+	metadata, err := client.Metadata(ctx, topicsOf(due))
+	if err != nil {
+		if ctx.Err() == nil {
+			c.giveBack(err, due...)
+		}
+		return nil
+	}
+	byLeader := map[string][]*Partition{}
+	for _, p := range due {
+		if leader, err := p.sourceLeader(metadata); err != nil {
+			c.giveBack(err, p)
+		} else {
+			p.newestEpoch.Store(leader.Epoch)
+			byLeader[leader.Address] = append(byLeader[leader.Address], p)
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for address, partitions := range byLeader {
+		f := c.fetchers[address]
+		if f == nil {
+			f = &fetcher{Copier: c, address: address}
+			c.fetchers[address], created = f, append(created, f)
+		}
+		f.inbox = append(f.inbox, partitions...)
+	}
+	return created
+}
+
+// refresh tells all partitions the source's leader epochs.
+func (c *Copier) refresh(ctx context.Context, client *source.Client) {
+	if n := c.logLimit.Suppressed(); n > 0 {
+		c.logger.Info("more partitions have changed their state; see gracchus mirror describe", "changes", n)
+	}
+	c.mu.Lock()
+	c.all = slices.DeleteFunc(c.all, func(p *Partition) bool { return p.closed.Load() })
+	all, fetching := slices.Clone(c.all), len(c.fetchers) > 0
+	c.mu.Unlock()
+	if !fetching || len(all) == 0 {
+		return
+	}
+	metadata, err := client.Metadata(ctx, topicsOf(all))
+	if err != nil {
+		return // the fetchers report their own errors
+	}
+	for _, p := range all {
+		if leader, err := metadata.Leader(p.name, p.id); err == nil {
+			p.newestEpoch.Store(leader.Epoch)
+		}
+	}
+}
+
+func topicsOf(partitions []*Partition) []string {
+	names := map[string]bool{}
+	for _, p := range partitions {
+		names[p.name.Topic] = true
+	}
+	return slices.Collect(maps.Keys(names))
+}
+
+// takeInbox returns the new partitions of a fetcher. If an idle one has none, it must end.
+func (c *Copier) takeInbox(f *fetcher, idle bool) (added []*Partition, goOn bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if added, f.inbox = f.inbox, nil; idle && len(added) == 0 {
+		delete(c.fetchers, f.address)
+		return nil, false
+	}
+	return added, true
+}
+
+// retire removes a fetcher that has failed, and returns its new partitions.
+func (c *Copier) retire(f *fetcher) []*Partition {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.fetchers, f.address)
+	return f.inbox
+}
+
+// giveBack makes partitions wait for their next attempt.
+func (c *Copier) giveBack(err error, partitions ...*Partition) {
+	now := time.Now()
+	for _, p := range partitions {
+		c.noteFailure(p, err)
+		p.due = now.Add(p.wait)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.waiting = append(c.waiting, partitions...)
+	async.Signal(c.wake)
+}
+
+// noteFailure sets the state and the wait of a partition. It logs an error that may pass only when the wait has become the
+// longest, because each change of leaders causes one.
+func (c *Copier) noteFailure(p *Partition, err error) {
+	if source.StateOf(err) == mirrorstatus.Diverged {
+		p.diverged = err
+	}
+	err = cmp.Or(p.diverged, err)
+	state, changed, waited := source.StateOf(err), p.progress.fail(err), p.wait
+	p.wait = retryWaits.Next(p.wait)
+	switch {
+	case p.closed.Load():
+	case state.NeedsOperator():
+		if p.wait = stoppedWait; changed && c.logLimit.Allow() {
+			c.logger.Error("a partition has stopped following its source", "partition", p.name.String(), "state", state, "err", err)
+		}
+	case state == mirrorstatus.Retrying && p.wait == retryWaits.Max && (changed || waited != p.wait) && c.logLimit.Allow():
+		c.logger.Warn("cannot copy a partition; it will be tried again", "partition", p.name.String(), "err", err)
+	}
+}
+
+// noteFollowing ends the failures of a partition.
+func (c *Copier) noteFollowing(p *Partition, was mirrorstatus.State) {
+	if p.wait >= retryWaits.Max && was != mirrorstatus.Starting && c.logLimit.Allow() {
+		c.logger.Info("a partition follows its source again", "partition", p.name.String(), "offset", p.offset)
+	}
+	p.wait = 0
+}

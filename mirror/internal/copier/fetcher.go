@@ -1,0 +1,252 @@
+package copier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+const (
+	partitionBytes = 8 << 20 // of one partition in a response; a distant source needs that much
+	responseBytes  = 2 * partitionBytes
+	leastBytes     = 64 << 10 // of a response, whatever the limits are
+	runBytes       = 256 << 10
+
+	maxWait = 500 * time.Millisecond // of a fetch
+	// followerWait replaces maxWait while a partition waits for its followers.
+	followerWait  = 10 * time.Millisecond
+	sweepInterval = time.Second
+)
+
+// fetcher copies the partitions that one broker of the source leads, over one connection. It gives a partition back to its
+// Copier after any error, and ends when it has none.
+type fetcher struct {
+	*Copier
+	address string
+	inbox   []*Partition // guarded by Copier.mu
+
+	// confirmed is when the fetcher has sent the last request whose response it has applied.
+	confirmed atomic.Pointer[time.Time]
+
+	conn    *source.Conn
+	session *session
+	paused  []*Partition // they wait for their followers
+	sweptAt time.Time
+	pacer   pacing.Pacer
+}
+
+func (f *fetcher) run(ctx context.Context) {
+	f.running.Add(1)
+	defer f.running.Add(-1)
+	f.session = newSession()
+	f.confirmed.Store(new(time.Time))
+	var err error
+	if f.conn, err = f.source.Connect(ctx, f.address); err == nil {
+		defer f.conn.Close()
+		err = f.copy(ctx)
+	}
+	if err != nil && ctx.Err() == nil {
+		f.giveBack(err, slices.Concat(f.retire(f), f.paused, slices.Collect(maps.Values(f.session.members)))...)
+	}
+}
+
+// copy works until no partition is left, or the connection fails.
+func (f *fetcher) copy(ctx context.Context) error {
+	for {
+		added, goOn := f.takeInbox(f, len(f.session.members)+len(f.paused) == 0)
+		if !goOn {
+			return nil
+		}
+		if err := f.admit(ctx, added); err != nil {
+			return err
+		}
+		f.sweep()
+		if err := f.fetch(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// admit compares the logs of new partitions with the source's, and adds them to the session.
+func (f *fetcher) admit(ctx context.Context, added []*Partition) error {
+	if added = slices.DeleteFunc(added, func(p *Partition) bool { return p.closed.Load() }); len(added) == 0 {
+		return nil
+	}
+	metadata, err := f.conn.Metadata(ctx, topicsOf(added)) // an address may have passed to another cluster
+	if err != nil {
+		f.giveBack(err, added...)
+		return err
+	}
+	tails, queries := map[*Partition]tail{}, map[protocol.TopicPartition]source.LogQuery{}
+	for _, p := range added {
+		leader, leaderErr := p.sourceLeader(metadata)
+		own, err := p.readTail()
+		if err := cmp.Or(leaderErr, err); err != nil {
+			f.giveBack(err, p)
+			continue
+		}
+		if metadata.Topics[p.name.Topic].ID.IsZero() && f.conn.FetchByName() {
+			f.session.reset()
+		}
+		p.sourceEpoch, tails[p], queries[p.name] = leader.Epoch, own, source.LogQuery{LeaderEpoch: leader.Epoch, Epoch: own.epoch}
+	}
+	logs, err := f.conn.Logs(ctx, queries)
+	for p, own := range tails {
+		if err := p.resume(own, logs[p.name]); err != nil {
+			f.giveBack(err, p)
+		} else {
+			f.session.put(p)
+		}
+	}
+	return err
+}
+
+// sweep does the work that no response asks for.
+func (f *fetcher) sweep() {
+	f.paused = slices.DeleteFunc(f.paused, func(p *Partition) bool {
+		if p.closed.Load() {
+			return true
+		}
+		ready := !p.awaitsFollowers()
+		if ready {
+			f.session.put(p)
+		}
+		return ready
+	})
+	if time.Since(f.sweptAt) < sweepInterval {
+		return
+	}
+	f.sweptAt = time.Now()
+	for _, p := range f.session.members {
+		switch {
+		case p.closed.Load():
+			f.session.remove(p)
+		case p.newestEpoch.Load() > p.sourceEpoch: // a broker that is cut off may still believe that it leads
+			f.drop(p, errors.New("the partition has a new leader at the source"))
+		case p.sourceStart > 0:
+			f.drop(p, p.followStart())
+		}
+	}
+}
+
+// drop gives a member back, unless err is nil.
+func (f *fetcher) drop(p *Partition, err error) {
+	if err != nil {
+		f.session.remove(p)
+		f.giveBack(err, p)
+	}
+}
+
+// fetch sends one request, and applies its response.
+func (f *fetcher) fetch(ctx context.Context) error {
+	began := time.Now()
+	share := min(max(f.MemoryBytes/f.running.Load(), leastBytes), responseBytes)
+	maxBytes, limited := f.Rate.Next(began, leastBytes, share)
+	if limited > 0 || len(f.session.members) == 0 {
+		return async.Sleep(ctx, min(max(limited, followerWait), maxWait))
+	}
+	wait := maxWait
+	if len(f.paused) > 0 {
+		wait = followerWait
+	}
+	resp, err := f.conn.Fetch(ctx, f.session.request(int32(maxBytes), wait))
+	if err != nil {
+		return err
+	}
+	if err := f.session.responded(resp); err != nil || resp.ErrorCode != 0 {
+		return err
+	}
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		for j := range t.Partitions {
+			if p := f.session.find(t, t.Partitions[j].Partition); p != nil {
+				f.drop(p, f.apply(ctx, p, &t.Partitions[j]))
+			}
+		}
+	}
+	if resp.ThrottleMillis > 0 { // a quota has emptied the response, so it confirms nothing
+		return async.Sleep(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+	}
+	f.confirmed.Store(&began)
+	return nil
+}
+
+// apply applies the response for one partition.
+func (f *fetcher) apply(ctx context.Context, p *Partition, q *kmsg.FetchResponseTopicPartition) error {
+	if len(q.RecordBatches) > 0 && f.Rate.Limited() {
+		f.Rate.Record(len(q.RecordBatches), time.Now())
+	}
+	log, err := p.leadership.Log()
+	if p.closed.Load() {
+		err = replica.ErrNotMirroring
+	}
+	if err := cmp.Or(err, source.ErrorForCode(q.ErrorCode)); err != nil {
+		return err
+	}
+	asked := p.offset
+	records, err := f.align(p, log, q)
+	if err != nil || p.offset != log.EndOffset() {
+		return err
+	}
+	p.sourceStart = q.LogStartOffset
+	if err := cmp.Or(f.append(ctx, p, log, records, q.HighWatermark), p.followStart()); err != nil {
+		return err
+	}
+	confirmed := &f.confirmed
+	if p.awaitsFollowers() {
+		f.session.remove(p)
+		f.paused, confirmed = append(f.paused, p), nil
+	} else if p.offset != asked {
+		f.session.put(p)
+	}
+	if p.offset < q.HighWatermark {
+		confirmed = nil
+	}
+	f.noteFollowing(p, p.progress.follow(q.HighWatermark, confirmed))
+	return nil
+}
+
+// align handles the first records from a leader, whose offset may differ from the log's end. It returns those that are new.
+func (f *fetcher) align(p *Partition, log *commitlog.Log, q *kmsg.FetchResponseTopicPartition) ([]byte, error) {
+	switch end := log.EndOffset(); {
+	case p.expected != nil:
+		return p.skipExpected(log, q.RecordBatches)
+	case p.offset < end:
+		return nil, errors.New("the log has grown during a fetch")
+	case p.offset > end:
+		missed, err := p.skipDeleted(log, q.RecordBatches, q.HighWatermark)
+		if missed > 0 {
+			p.progress.miss(missed)
+			f.logger.Warn("the source has deleted records before they were copied; the copy starts again behind them",
+				"partition", p.name.String(), "from", end, "offsets", missed)
+		}
+		return q.RecordBatches, err
+	}
+	return q.RecordBatches, nil
+}
+
+// append appends whole batches in small runs, and gives way to this broker's producers in between.
+func (f *fetcher) append(ctx context.Context, p *Partition, log *commitlog.Log, records []byte, highWatermark int64) error {
+	for {
+		began := time.Now()
+		n, err := p.appendRun(log, records, highWatermark, min(runBytes, int(log.Config().SegmentBytes)))
+		if n == 0 {
+			return err
+		}
+		records = records[n:]
+		f.pacer.GiveWay(ctx, f.Producers, &pacing.Transfer, pacing.Work{Bytes: n, Took: time.Since(began)})
+	}
+}

@@ -1,0 +1,228 @@
+package copier
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// windowBytes bounds how far a leader runs ahead of its followers: by one to two windows. Otherwise a first copy would push
+// them out of the ISR.
+const windowBytes = 2 * partitionBytes
+
+// Partition is the copy of one partition during one leadership. Its position is the end of its log, so it saves nothing.
+type Partition struct {
+	name       protocol.TopicPartition
+	id         protocol.TopicID
+	leadership replica.Leadership
+
+	progress    progress
+	closed      atomic.Bool
+	newestEpoch atomic.Int32 // of the source, as the Copier has last seen it
+
+	// The Copier or one fetcher owns the rest at a time.
+	wait     time.Duration // after the last error
+	due      time.Time
+	diverged error // stays until a batch proves that the logs are equal
+
+	sourceEpoch int32
+	sourceStart int64
+	offset      int64        // of the next fetch
+	expected    record.Batch // the header of the batch with which the next records must begin, or nil
+	// safeSince is a time before the source's cleaner could see any tombstone or marker that this log still needs.
+	safeSince time.Time
+
+	windowEnd  int64 // the end offset of the previous window
+	windowUsed int
+}
+
+// Close ends the copy. An append may still be under way.
+func (p *Partition) Close() { p.closed.Store(true) }
+
+// Report returns the state and the lag.
+func (p *Partition) Report() mirrorstatus.Partition { return p.progress.report(time.Now()) }
+
+// lastCopiedEpoch returns the highest epoch that the partition can take now.
+func (p *Partition) lastCopiedEpoch() int32 {
+	_, epoch := p.leadership.Partition().Leader()
+	return mirrorconfig.LastCopiedEpoch(epoch)
+}
+
+// sourceLeader returns the leader from which the partition may copy.
+func (p *Partition) sourceLeader(m *source.Metadata) (source.Leader, error) {
+	leader, err := m.Leader(p.name, p.id)
+	if err == nil && max(leader.Epoch, 0) > p.lastCopiedEpoch() {
+		err = source.Stop(mirrorstatus.Starting, "the controller has not raised the leader epoch above the source's yet")
+	}
+	return leader, err
+}
+
+// readTail reads the end of the log.
+func (p *Partition) readTail() (tail, error) {
+	log, err := p.leadership.Log()
+	if err != nil {
+		return tail{}, err
+	}
+	if log.Tier.EndUnknown() {
+		return tail{}, errors.New("the log must first continue after its records in tiered storage")
+	}
+	end := log.EndOffset()
+	t := tail{end: end, epoch: log.Metadata.EpochAt(end - 1)}
+	if end <= log.LocalStartOffset() {
+		return t, nil
+	}
+	r, err := log.Reader.Read(end-1, 1, end, true)
+	if err != nil || r.Len == 0 {
+		return t, err
+	}
+	defer r.Release()
+	t.last = make(record.Batch, min(r.Len, record.HeaderSize))
+	_, err = r.ReadAt(t.last, 0)
+	return t, err
+}
+
+// resume sets the position for the first fetch from a leader.
+func (p *Partition) resume(own tail, theirs source.Log) (err error) {
+	if theirs.Err != nil {
+		return theirs.Err
+	}
+	p.progress.setSourceEnd(theirs.HighWatermark)
+	p.expected, p.sourceStart = nil, 0
+	if p.offset, err = resumeAt(own, theirs); err != nil {
+		return err
+	}
+	if own.last != nil && own.last.Magic() >= 2 {
+		p.noteTimestamp(own.last.MaxTimestamp())
+	}
+	if p.offset < own.end {
+		p.expected = own.last
+		return nil
+	}
+	return p.diverged
+}
+
+// noteTimestamp takes the timestamp of a copied batch. The source has written all later records after it.
+func (p *Partition) noteTimestamp(ms int64) {
+	if t := time.UnixMilli(ms); t.Before(time.Now()) {
+		p.safeSince = later(p.safeSince, t)
+	}
+}
+
+// skipExpected compares the first batch with the last one here, and returns the others.
+func (p *Partition) skipExpected(log *commitlog.Log, records []byte) ([]byte, error) {
+	first, rest, err := record.NextEntry(records)
+	compacted := log.Config().Compact
+	switch {
+	case errors.Is(err, record.ErrTruncated):
+		return nil, nil // a later response has it
+	case err != nil:
+		return nil, damagedAt(p.offset, err)
+	case first.BaseOffset() > p.offset && (first.Magic() >= 2 || compacted): // compaction has removed the batch
+		rest = records
+	case isSameBatch(p.expected, first, compacted):
+		p.diverged = nil
+	default:
+		return nil, divergedAt("the source has another record at offset %d", p.offset)
+	}
+	p.expected, p.offset = nil, log.EndOffset()
+	return rest, p.diverged
+}
+
+// skipDeleted empties the log if the source has deleted the batches that would continue it. It returns how many offsets
+// were missed. The new log begins with a whole batch, even if the source's start is inside of it.
+func (p *Partition) skipDeleted(log *commitlog.Log, records []byte, highWatermark int64) (missed int64, _ error) {
+	start, end := p.offset, log.EndOffset()
+	switch first, _, err := record.NextEntry(records); {
+	case err == nil:
+		start = min(start, first.BaseOffset())
+	case !errors.Is(err, record.ErrTruncated):
+		return 0, damagedAt(start, err)
+	case highWatermark > start:
+		return 0, nil // a later response has it
+	}
+	if start > end {
+		if err := p.leadership.RestartMirrored(start); err != nil {
+			return 0, err
+		}
+		if end > 0 || !p.progress.lastComplete().IsZero() { // a first copy misses nothing
+			missed = start - end
+		}
+	}
+	p.offset = log.EndOffset()
+	return missed, nil
+}
+
+// appendRun appends the first batches of records, and returns their size.
+func (p *Partition) appendRun(log *commitlog.Log, records []byte, highWatermark int64, maxBytes int) (int, error) {
+	r, err := nextRun(records, runLimits{from: p.offset, to: highWatermark, epoch: p.lastCopiedEpoch(), bytes: maxBytes})
+	if len(r.batches) == 0 {
+		return 0, err
+	}
+	if log.StartOffset() == p.offset {
+		p.safeSince = time.Now() // an empty log needs no tombstones
+	} else if r.gaps && log.Config().Compact {
+		err = p.checkFresh(log)
+	}
+	if err == nil {
+		err = p.leadership.AppendMirrored(r.batches)
+	}
+	switch {
+	case errors.Is(err, kerr.CorruptMessage) && maxBytes > 0:
+		return p.appendRun(log, records, highWatermark, 0) // the batches before the damaged one are good
+	case errors.Is(err, kerr.CorruptMessage):
+		return 0, damagedAt(p.offset, err)
+	case err != nil:
+		return 0, err
+	}
+	p.noteTimestamp(r.timestamp)
+	p.offset = log.EndOffset()
+	p.windowUsed += len(r.batches)
+	return len(r.batches), nil
+}
+
+// checkFresh returns an error if the source's cleaner has had the time to remove tombstones or markers of copied records.
+func (p *Partition) checkFresh(log *commitlog.Log) error {
+	kept := config.Milliseconds(log.Config().DeleteRetentionMS)
+	if p.safeSince = later(p.safeSince, p.progress.lastComplete()); time.Since(p.safeSince) <= kept {
+		return nil
+	}
+	created, err := log.Metadata.Created()
+	if p.safeSince = later(p.safeSince, created); err != nil || time.Since(p.safeSince) <= kept {
+		return err
+	}
+	return source.Stop(mirrorstatus.Stale, "the copy was behind for longer than delete.retention.ms, so the source may have removed tombstones "+
+		"or markers after offset %d; delete the topic to copy it again", p.offset)
+}
+
+// followStart deletes what the source has deleted, as far as it is committed here.
+func (p *Partition) followStart() error {
+	log, err := p.leadership.Log()
+	if err != nil || min(p.sourceStart, log.HighWatermark()) <= log.StartOffset() {
+		return err
+	}
+	return p.leadership.FollowLogStart(p.sourceStart)
+}
+
+// awaitsFollowers reports whether the next fetch has to wait. Otherwise it begins a new window if this one is full.
+func (p *Partition) awaitsFollowers() bool {
+	log, err := p.leadership.Log()
+	if err != nil || p.windowUsed < windowBytes {
+		return false
+	}
+	if log.HighWatermark() < p.windowEnd {
+		return true
+	}
+	p.windowEnd, p.windowUsed = log.EndOffset(), 0
+	return false
+}

@@ -1,0 +1,101 @@
+package copier
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// This file decides whether batches of the source continue a log. It is pure.
+
+// tail is the end of a log here.
+type tail struct {
+	end   int64
+	epoch int32        // of the last record; −1 if it is unknown
+	last  record.Batch // the header of the last batch; nil if the disk has none
+}
+
+// divergedAt returns the error of two logs that differ.
+func divergedAt(format string, args ...any) error {
+	return source.Stop(mirrorstatus.Diverged, "%s; keep the records here with gracchus mirror failover --topics, or delete the topic to copy it again", fmt.Sprintf(format, args...))
+}
+
+// resumeAt returns the offset of the first fetch. It is below the end if that fetch must bring the last batch again: a source
+// that has lost its tail may write other records in the same epoch.
+func resumeAt(own tail, theirs source.Log) (int64, error) {
+	switch {
+	case own.epoch >= 0 && theirs.Epoch != own.epoch:
+		return 0, divergedAt("the source does not know the leader epoch %d of offset %d", own.epoch, own.end-1)
+	case own.epoch >= 0 && theirs.EpochEnd < own.end:
+		return 0, divergedAt("the source has lost the offsets %d to %d", theirs.EpochEnd, own.end-1)
+	case own.epoch < 0 && theirs.HighWatermark < own.end:
+		return 0, divergedAt("the source has lost the offsets %d to %d", theirs.HighWatermark, own.end-1)
+	case own.last != nil && theirs.Start < own.end:
+		return own.end - 1, nil
+	}
+	return max(own.end, theirs.Start), nil
+}
+
+// isSameBatch compares the header of the last batch here with the source's batch at that offset. A header has the checksum
+// of the records.
+func isSameBatch(own, theirs record.Batch, compacted bool) bool {
+	switch {
+	case bytes.HasPrefix(theirs, own):
+		return true
+	case own.Magic() < 2 || theirs.Magic() < 2:
+		return compacted // these formats do not show what compaction has done
+	case !isCleaned(own) && !isCleaned(theirs):
+		return false
+	}
+	return own.BaseOffset() == theirs.BaseOffset() && own.LastOffset() == theirs.LastOffset() &&
+		own.LeaderEpoch() == theirs.LeaderEpoch() && own.ProducerID() == theirs.ProducerID()
+}
+
+func lacksRecords(b record.Batch) bool { return b.Count() <= b.LastOffsetDelta() }
+
+func isCleaned(b record.Batch) bool { return lacksRecords(b) || b.HasDeleteHorizon() }
+
+// run is a sequence of whole batches.
+type run struct {
+	batches   []byte
+	gaps      bool  // compaction has removed records before them or among them
+	timestamp int64 // of the last one, or 0
+}
+
+// runLimits say which batches a run may have.
+type runLimits struct {
+	from, to int64 // our log end offset, and the source's high watermark
+	epoch    int32
+	bytes    int // only its first batch may exceed this
+}
+
+// nextRun returns the batches at the beginning of records that can be appended. It returns an error if the first one is damaged.
+// The log checks the checksums, but they cover neither the offset nor the epoch.
+func nextRun(records []byte, l runLimits) (r run, _ error) {
+	for next, rest := l.from, records; next < l.to; {
+		b, after, err := record.NextEntry(rest)
+		if err == nil && (b.BaseOffset() < next || b.BaseOffset() >= l.to || record.EntryEnd(b) > l.to || b.Magic() >= 2 && b.LeaderEpoch() > l.epoch) {
+			err = errors.New("its offsets or its leader epoch do not fit the log")
+		}
+		if errors.Is(err, record.ErrTruncated) || r.batches != nil && (err != nil || len(r.batches)+len(b) > l.bytes) {
+			break
+		}
+		if err != nil {
+			return r, damagedAt(next, err)
+		}
+		r.gaps = r.gaps || b.BaseOffset() > next
+		if b.Magic() >= 2 {
+			r.gaps, r.timestamp = r.gaps || lacksRecords(b), b.MaxTimestamp()
+		}
+		r.batches, next, rest = records[:len(records)-len(after)], record.EntryEnd(b), after
+	}
+	return r, nil
+}
+
+func damagedAt(offset int64, err error) error {
+	return source.Stop(mirrorstatus.Damaged, "the source's batch at offset %d is damaged; let another replica lead there, or delete the records up to that batch there: %v", offset, err)
+}

@@ -1,0 +1,163 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gracchus-mq/gracchus/cluster/dialer"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+const (
+	// requestTimeout bounds a request of a Client with its retries.
+	requestTimeout = 15 * time.Second
+	retryTimeout   = 2 * time.Second
+)
+
+// Client asks any broker of the source. Call Metadata first, and the other methods only after it has succeeded. Only one
+// goroutine uses a client.
+type Client struct {
+	Config
+
+	dialer *dialer.Config // of the last connect
+	known  []string       // the brokers of the last metadata; they help while the bootstrap servers are down
+	client *kgo.Client    // nil if not connected
+	failed bool           // a request has failed, perhaps because the file has changed
+}
+
+// Close closes the connections.
+func (c *Client) Close() {
+	if c.client != nil {
+		c.client.Close()
+		c.client = nil
+	}
+}
+
+func (c *Client) connect() error {
+	if c.client != nil && !c.failed {
+		return nil
+	}
+	c.Close()
+	cfg, err := c.load()
+	if err != nil {
+		return err
+	}
+	if c.dialer != nil && !slices.Equal(c.dialer.Servers, cfg.Servers) {
+		c.known = nil
+	}
+	seeds := slices.Compact(slices.Sorted(slices.Values(slices.Concat(cfg.Servers, c.known))))
+	rand.Shuffle(len(seeds), func(i, j int) { seeds[i], seeds[j] = seeds[j], seeds[i] }) // the first one may hang
+	limits := kversion.Stable()
+	limits.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), lastOffsetFetchByName)
+	c.dialer, c.failed = cfg, false
+	c.client, err = kgo.NewClient(append(cfg.Options(cfg.Dial), kgo.SeedBrokers(seeds...), kgo.MaxVersions(limits),
+		kgo.RetryTimeout(retryTimeout), kgo.MetadataMinAge(retryTimeout/10))...)
+	return err
+}
+
+func (c *Client) send(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	type result struct {
+		resp kmsg.Response
+		err  error
+	}
+	done, client := make(chan result, 1), c.client
+	go func() { // kgo's first request on a connection ignores ctx; Close ends it
+		resp, err := client.Request(ctx, req)
+		done <- result{resp, err}
+	}()
+	r, err := async.Receive(ctx, done)
+	err = cmp.Or(err, r.err)
+	c.failed = c.failed || err != nil
+	return r.resp, err
+}
+
+// Metadata describes these topics, or for nil all that the mirror's user may see. It fails if another cluster responds.
+func (c *Client) Metadata(ctx context.Context, topics []string) (*Metadata, error) {
+	if err := c.connect(); err != nil {
+		return nil, err
+	}
+	m, err := c.metadata(ctx, c.send, topics)
+	switch {
+	case err == nil:
+		c.known = slices.Collect(maps.Values(m.Brokers))
+	case StateOf(err) == mirrorstatus.WrongCluster:
+		c.known, c.failed = nil, true
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		err = fmt.Errorf("the source at %s does not respond", strings.Join(c.dialer.Servers, ","))
+	case c.failed && ctx.Err() == nil:
+		err = c.dialer.Explain(ctx, c.dialer.Servers[0], err)
+	}
+	return m, err
+}
+
+// Settings are the effective settings of a topic that a mirror copies.
+type Settings struct {
+	Values map[string]string
+	Relay  bool // it is a relay topic
+	Err    error
+}
+
+// Settings returns a result for each topic.
+func (c *Client) Settings(ctx context.Context, topics []string) map[string]Settings {
+	copied := mirrorconfig.CopiedSettings()
+	described, err := configreport.Describe(ctx, c.send, kmsg.ConfigResourceTypeTopic, topics, append(copied, relayconfig.Enable))
+	all := make(map[string]Settings, len(topics))
+	for _, topic := range topics {
+		r := described[topic]
+		s := Settings{Values: make(map[string]string, len(r.Configs)), Err: ErrorForCode(r.ErrorCode)}
+		for _, v := range r.Configs {
+			s.Relay = s.Relay || v.Name == relayconfig.Enable // only relay topics list it
+			if v.Value != nil && slices.Contains(copied, v.Name) {
+				s.Values[v.Name] = *v.Value
+			}
+		}
+		if len(s.Values) == 0 {
+			s.Err = cmp.Or(s.Err, err, errNoResult)
+		}
+		all[topic] = s
+	}
+	return all
+}
+
+// Ends returns the log end offsets of topics by partition, or −1. They include records that only the leader has, because
+// these may have been acknowledged.
+func (c *Client) Ends(ctx context.Context, m *Metadata, topics []string) map[string][]int64 {
+	ends, queries := map[string][]int64{}, map[protocol.TopicPartition]LogQuery{}
+	for _, topic := range topics {
+		for i, leader := range m.Topics[topic].Leaders {
+			ends[topic] = append(ends[topic], -1)
+			if leader.Address != "" {
+				queries[protocol.TopicPartition{Topic: topic, Partition: int32(i)}] = LogQuery{leader.Epoch, leader.Epoch}
+			}
+		}
+	}
+	if len(queries) == 0 {
+		return ends
+	}
+	found, _ := logs(ctx, c.send, queries) // each result has the error, too
+	for tp, l := range found {
+		if l.Err == nil {
+			ends[tp.Topic][tp.Partition] = max(l.HighWatermark, l.EpochEnd)
+		}
+	}
+	return ends
+}

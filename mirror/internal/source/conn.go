@@ -1,0 +1,144 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/security/authn"
+)
+
+const (
+	// silenceTimeout ends a connection on which no byte arrives. A large response on a slow link may take much longer.
+	silenceTimeout = 15 * time.Second
+	// maxResponse is above the 100 MiB that Kafka accepts in a request by default, and so above its largest batch.
+	maxResponse = 128 << 20
+
+	fetchByName, fetchByID = 12, 13
+)
+
+// versions has the lowest and the highest version of each request that a Conn sends.
+var versions = map[kmsg.Key][2]int16{
+	kmsg.Metadata: {9, 12}, kmsg.ListOffsets: {4, 7}, kmsg.OffsetForLeaderEpoch: {3, 4}, kmsg.Fetch: {fetchByName, fetchByID},
+}
+
+// Conn is one connection to one broker. Unlike a Client, it never connects again, so what its user has checked stays true.
+// Only one goroutine uses it.
+type Conn struct {
+	cfg      Config
+	address  string
+	conn     peer.FetchConn
+	versions map[kmsg.Key]int16
+}
+
+// Connect connects to a broker of the source.
+func (c Config) Connect(ctx context.Context, address string) (*Conn, error) {
+	cfg, err := c.load()
+	if err != nil {
+		return nil, err
+	}
+	nc, err := cfg.Open(ctx, address)
+	if err != nil {
+		return nil, fmt.Errorf("the source names a broker at %s, which cannot be used from here: %w", address, err)
+	}
+	if authenticated, ok := nc.(*authn.Conn); ok {
+		authenticated.Conn = patientConn{authenticated.Conn}
+	} else {
+		nc = patientConn{nc}
+	}
+	conn := &Conn{cfg: c, address: address, conn: peer.FetchConn{ClientID: cfg.ClientID(), Timeout: silenceTimeout, MaxResponse: maxResponse}}
+	conn.conn.Open(nc)
+	if err := conn.negotiate(ctx); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+// patientConn extends its deadline with each read.
+type patientConn struct{ net.Conn }
+
+func (c patientConn) Read(p []byte) (int, error) {
+	if err := c.SetReadDeadline(time.Now().Add(silenceTimeout)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Read(p)
+}
+
+func (c *Conn) negotiate(ctx context.Context) error {
+	resp, err := c.send(ctx, kmsg.NewPtrApiVersionsRequest())
+	if err != nil {
+		return err
+	}
+	c.versions = map[kmsg.Key]int16{}
+	for _, k := range resp.(*kmsg.ApiVersionsResponse).ApiKeys {
+		own, used := versions[kmsg.Key(k.ApiKey)]
+		if highest := min(own[1], k.MaxVersion); used && highest >= max(own[0], k.MinVersion) {
+			c.versions[kmsg.Key(k.ApiKey)] = highest
+		}
+	}
+	if len(c.versions) < len(versions) {
+		return fmt.Errorf("the source's broker at %s lacks the requests of Kafka 2.8; upgrade it first", c.address)
+	}
+	return nil
+}
+
+// Close closes the connection.
+func (c *Conn) Close() { c.conn.Close() }
+
+// Metadata describes these topics. It fails if the broker belongs to another cluster.
+func (c *Conn) Metadata(ctx context.Context, topics []string) (*Metadata, error) {
+	return c.cfg.metadata(ctx, c.send, topics)
+}
+
+// Logs describes logs that the broker leads.
+func (c *Conn) Logs(ctx context.Context, queries map[protocol.TopicPartition]LogQuery) (map[protocol.TopicPartition]Log, error) {
+	return logs(ctx, c.send, queries)
+}
+
+// FetchByName makes later fetches identify topics by name. It reports whether they have used ids so far.
+func (c *Conn) FetchByName() (changed bool) {
+	changed = c.versions[kmsg.Fetch] != fetchByName
+	c.versions[kmsg.Fetch] = fetchByName
+	return changed
+}
+
+// Fetch sends a fetch. The records in the response are valid until the next request.
+func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	req.ReplicaID = consumer
+	resp, err := c.send(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	return resp.(*kmsg.FetchResponse), nil
+}
+
+func (c *Conn) send(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if c.conn.IsClosed() {
+		return nil, net.ErrClosed
+	}
+	req.SetVersion(c.versions[kmsg.Key(req.Key())])
+	resp := req.ResponseKind()
+	err := c.conn.Reauthenticate(ctx)
+	if err == nil {
+		err = c.conn.RoundTrip(ctx, req, resp, 0)
+	}
+	if err == nil {
+		return resp, nil
+	}
+	c.Close()
+	if errors.Is(err, protocol.ErrFrameSize) && req.Key() == kmsg.Fetch.Int16() {
+		return nil, Stop(mirrorstatus.Damaged, "a partition of the source's broker at %s has a batch that is too large for a mirror; delete that batch there: %v", c.address, err)
+	}
+	if network, ok := errors.AsType[*net.OpError](err); ok {
+		err = network.Err // without the local port, so that a repeated error has the same text
+	}
+	return nil, fmt.Errorf("the connection to the source's broker at %s has failed: %w", c.address, err)
+}

@@ -1,0 +1,104 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// LogQuery asks about the log of a partition.
+type LogQuery struct {
+	LeaderEpoch int32 // the leader refuses if it has another one
+	Epoch       int32 // see Log
+}
+
+// Log is what a leader says about its log.
+type Log struct {
+	Start, HighWatermark int64
+	// Epoch is the highest one up to that of the query, and EpochEnd its end offset. Both are −1 if it is unknown.
+	Epoch    int32
+	EpochEnd int64
+	Err      error
+}
+
+// The timestamps of ListOffsets, and the replica id of consumers.
+const (
+	latest, earliest = -1, -2
+	consumer         = -1
+)
+
+// offsetResult is one partition of a response.
+type offsetResult struct {
+	epoch  int32
+	offset int64
+	code   int16
+}
+
+type offsetResults map[protocol.TopicPartition]offsetResult
+
+// logs returns a result for each query. The error is that of a whole request.
+func logs(ctx context.Context, to send, queries map[protocol.TopicPartition]LogQuery) (map[protocol.TopicPartition]Log, error) {
+	starts, startsErr := listOffsets(ctx, to, queries, earliest)
+	ends, endsErr := listOffsets(ctx, to, queries, latest)
+	epochs, epochsErr := epochEnds(ctx, to, queries)
+	err := cmp.Or(startsErr, endsErr, epochsErr)
+	all := make(map[protocol.TopicPartition]Log, len(queries))
+	for tp := range queries {
+		l := Log{Start: starts[tp].offset, HighWatermark: ends[tp].offset, Epoch: epochs[tp].epoch, EpochEnd: epochs[tp].offset}
+		for _, results := range []offsetResults{starts, ends, epochs} {
+			r, found := results[tp]
+			if l.Err = cmp.Or(l.Err, ErrorForCode(r.code)); !found {
+				l.Err = cmp.Or(l.Err, err, errNoResult)
+			}
+		}
+		if l.Err == nil && (l.Start < 0 || l.HighWatermark < l.Start) {
+			l.Err = fmt.Errorf("the source says that its log has the offsets %d to %d", l.Start, l.HighWatermark)
+		}
+		all[tp] = l
+	}
+	return all, err
+}
+
+func listOffsets(ctx context.Context, to send, queries map[protocol.TopicPartition]LogQuery, timestamp int64) (offsetResults, error) {
+	req, index := kmsg.NewPtrListOffsetsRequest(), map[string]int{}
+	req.ReplicaID = consumer
+	for tp, q := range queries {
+		t := protocol.TopicEntry(&req.Topics, index, tp.Topic, func() kmsg.ListOffsetsRequestTopic { return kmsg.ListOffsetsRequestTopic{Topic: tp.Topic} })
+		t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: tp.Partition, CurrentLeaderEpoch: q.LeaderEpoch, Timestamp: timestamp})
+	}
+	response, err := to(ctx, req)
+	results := offsetResults{}
+	if resp, _ := response.(*kmsg.ListOffsetsResponse); resp != nil {
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				results[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = offsetResult{offset: p.Offset, code: p.ErrorCode}
+			}
+		}
+	}
+	return results, err
+}
+
+func epochEnds(ctx context.Context, to send, queries map[protocol.TopicPartition]LogQuery) (offsetResults, error) {
+	req, index := kmsg.NewPtrOffsetForLeaderEpochRequest(), map[string]int{}
+	req.ReplicaID = consumer
+	for tp, q := range queries {
+		t := protocol.TopicEntry(&req.Topics, index, tp.Topic, func() kmsg.OffsetForLeaderEpochRequestTopic {
+			return kmsg.OffsetForLeaderEpochRequestTopic{Topic: tp.Topic}
+		})
+		t.Partitions = append(t.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{Partition: tp.Partition, CurrentLeaderEpoch: q.LeaderEpoch, LeaderEpoch: q.Epoch})
+	}
+	response, err := to(ctx, req)
+	results := offsetResults{}
+	if resp, _ := response.(*kmsg.OffsetForLeaderEpochResponse); resp != nil {
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				results[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = offsetResult{p.LeaderEpoch, p.EndOffset, p.ErrorCode}
+			}
+		}
+	}
+	return results, err
+}

@@ -1,0 +1,88 @@
+// Package source reads the other cluster of a mirror. It never writes there.
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/dialer"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// Config says how to reach a source.
+type Config struct {
+	Dir, Mirror string // the file MIRROR.properties in this folder has the addresses and the secrets
+	ClusterID   string // empty accepts any but OwnID
+	OwnID       string
+	Dial        func(ctx context.Context, address string) (net.Conn, error)
+}
+
+// load reads the file. Each new connection does, so a change needs no restart.
+func (c Config) load() (*dialer.Config, error) {
+	if err := mirrorconfig.CheckName(c.Mirror); err != nil {
+		return nil, err
+	}
+	if c.Dir == "" {
+		return nil, fmt.Errorf("the broker has no %s: set it to a folder with the file %s.properties, and restart the broker", mirrorconfig.SourcesDir, c.Mirror)
+	}
+	file := filepath.Join(c.Dir, c.Mirror+".properties")
+	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("the broker has no file %s: create it with the source's bootstrap.servers", file)
+	}
+	cfg, err := dialer.LoadFile(file)
+	if err == nil {
+		cfg.DialTCP = c.Dial
+	}
+	return cfg, err
+}
+
+// stopError is an error that gives a partition another state than mirrorstatus.Retrying.
+type stopError struct {
+	state  mirrorstatus.State
+	reason string
+}
+
+func (e *stopError) Error() string { return e.reason }
+
+// Stop returns an error with a state.
+func Stop(state mirrorstatus.State, format string, args ...any) error {
+	return &stopError{state, fmt.Sprintf(format, args...)}
+}
+
+// StateOf returns the state that an error causes.
+func StateOf(err error) mirrorstatus.State {
+	if stop, ok := errors.AsType[*stopError](err); ok {
+		return stop.state
+	}
+	if errors.Is(err, kerr.SaslAuthenticationFailed) {
+		return mirrorstatus.Denied
+	}
+	return mirrorstatus.Retrying
+}
+
+// ErrorForCode returns the error of a topic or partition in a response, or nil.
+func ErrorForCode(code int16) error {
+	switch err := kerr.ErrorForCode(code); err {
+	case nil:
+		return nil
+	case kerr.TopicAuthorizationFailed:
+		return Stop(mirrorstatus.Denied, "the source refuses the mirror's user; allow it Read and DescribeConfigs on the topic")
+	default:
+		return fmt.Errorf("the source responds with %w", err)
+	}
+}
+
+// errNoResult is the error of what a response leaves out.
+var errNoResult = errors.New("the source has not responded")
+
+// send sends a request to one broker, or to those that it concerns. Some parts may succeed in spite of an error.
+type send func(context.Context, kmsg.Request) (kmsg.Response, error)

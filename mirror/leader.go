@@ -1,0 +1,127 @@
+package mirror
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	"github.com/gracchus-mq/gracchus/mirror/internal/copier"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+var endWaits = backoff.Policy{First: 100 * time.Millisecond, Max: 5 * time.Second}
+
+// leader is one leadership of a mirror's partition. It first copies, and then ends the copy.
+type leader struct {
+	leadership replica.Leadership
+	ending     atomic.Pointer[ending] // nil before the first attempt
+
+	// Guarded by Manager.mu.
+	copier    *copier.Copier
+	copy      *copier.Partition  // nil if the mirror is not defined, or the topic has not followed in this leadership
+	cancelEnd context.CancelFunc // nil while the topic follows
+}
+
+// ending is the result of the attempts to end the copy.
+type ending struct {
+	aborted []mirrorstatus.Transaction
+	err     error
+}
+
+// follow lets a copier copy the partition. nil means that the mirror is not defined.
+func (l *leader) follow(c *copier.Copier) {
+	if c == l.copier {
+		return
+	}
+	l.close()
+	if l.copier, l.copy = c, nil; c != nil {
+		l.copy = c.Add(l.leadership)
+	}
+}
+
+func (l *leader) close() {
+	if l.copy != nil {
+		l.copy.Close()
+	}
+	if l.cancelEnd != nil {
+		l.cancelEnd()
+	}
+}
+
+// end ends the copy. It tries until that has succeeded.
+func (l *leader) end(ctx context.Context, slots chan struct{}, logger *slog.Logger) {
+	name := l.leadership.Partition().TopicPartition().String()
+	var result ending
+	for failures := 0; async.Sleep(ctx, endWaits.After(failures)) == nil && async.Acquire(ctx, slots) == nil; failures++ {
+		aborted, err := l.leadership.EndMirror()
+		if err == nil {
+			err = l.sync()
+		}
+		<-slots
+		for _, p := range aborted {
+			logger.Warn("aborted a transaction that was open when the copy ended", "partition", name, "producer", p.ID, "firstOffset", p.TxnFirstOffset)
+			result.aborted = append(result.aborted, mirrorstatus.Transaction{ProducerID: p.ID, FirstOffset: p.TxnFirstOffset})
+		}
+		result.err = err
+		if l.ending.Store(new(result)); err == nil {
+			return
+		}
+		if failures == 1 {
+			logger.Warn("cannot end the copy of a partition; it will be tried again", "partition", name, "err", err)
+		}
+	}
+}
+
+// sync makes the copy durable before the switch. Afterwards nothing would fetch a lost tail again.
+func (l *leader) sync() error {
+	log, err := l.leadership.Log()
+	if err != nil || log.Config().MirrorState != mirrorconfig.Stopping {
+		return err
+	}
+	return log.Flusher.Sync(log.EndOffset())
+}
+
+// report returns the partition's status and its mirror. That is empty if there is nothing to report. The caller holds Manager.mu.
+func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
+	log, err := l.leadership.Log()
+	if err != nil {
+		return s, ""
+	}
+	s = mirrorstatus.Partition{State: mirrorstatus.Retrying, Reason: "the mirror is not defined; run gracchus mirror create", SourceEnd: -1}
+	if l.copy != nil {
+		s = l.copy.Report()
+	}
+	cfg, p := log.Config(), l.leadership.Partition()
+	if cfg.MirrorState != mirrorconfig.Following {
+		l.ending.Load().describe(&s, log)
+	}
+	s.Partition, s.Start, s.End = p.TopicPartition().Partition, log.StartOffset(), log.HighWatermark()
+	s.Copied = l.leadership.MirroredEnd()
+	_, s.LeaderEpoch = p.Leader()
+	_, s.OpenTransaction = log.Producers.OpenSince()
+	return s, cfg.Mirror
+}
+
+// describe sets the state of a partition that does not follow any more.
+func (e *ending) describe(s *mirrorstatus.Partition, log *commitlog.Log) {
+	s.State, s.Reason, s.LagMS = mirrorstatus.Stopping, "", 0
+	if e == nil {
+		return
+	}
+	switch s.Aborted = e.aborted; {
+	case e.err != nil:
+		s.Reason = e.err.Error()
+	case !mirrorconfig.IsReadOnly(log.Config().MirrorState):
+		s.State = mirrorstatus.Promoted
+	case log.HighWatermark() < log.EndOffset():
+		s.Reason = "too few replicas have the last records; start their brokers, or lower min.insync.replicas"
+	default:
+		s.State = mirrorstatus.Ready
+	}
+}

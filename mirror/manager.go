@@ -1,0 +1,227 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/controller"
+	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
+	"github.com/gracchus-mq/gracchus/mirror/internal/copier"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/security/quota"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Config has the parts of a broker that mirrors need.
+type Config struct {
+	BrokerID    int32
+	ClusterID   string
+	Settings    *config.Settings
+	MemoryBytes int64 // for the responses of sources
+	Dial        func(ctx context.Context, address string) (net.Conn, error)
+	Features    func() feature.Finalized
+	// Reload makes the broker read the configuration of a topic again.
+	Reload    func(topic string)
+	Producers *pacing.Producers
+
+	ZooKeeper  *zkmeta.Client
+	View       *cluster.View
+	Peers      peer.Sender
+	Controller *controller.Controller
+	Topics     *topics.Manager
+	Replicas   *replica.Replicas
+	Groups     *group.Coordinator
+	Logger     *slog.Logger
+}
+
+func (c *Config) source(mirror, clusterID string) source.Config {
+	return source.Config{Dir: c.Settings.Broker().MirrorSourcesDir, Mirror: mirror, ClusterID: clusterID, OwnID: c.ClusterID, Dial: c.Dial}
+}
+
+// parallelEnds is how many partitions end their copy at a time. Each waits for the disk.
+const parallelEnds = 16
+
+// Manager starts and ends the work for mirrors, as settings and leaderships change. It is safe for concurrent use.
+type Manager struct {
+	cfg      *Config
+	limits   copier.Limits
+	running  async.Group
+	endSlots chan struct{}
+
+	mu      sync.Mutex
+	mirrors map[string]*activeMirror
+	leaders map[string]map[int32]*leader // by topic and partition
+}
+
+// activeMirror has this broker's work for one mirror.
+type activeMirror struct {
+	clusterID string
+	copier    *copier.Copier
+	task      *task
+	promoter  *promoter
+	cancel    context.CancelFunc
+}
+
+// New returns a manager. Call it before the controller can send roles, and SettingsChanged when the broker runs.
+func New(cfg Config) *Manager {
+	quotas := cfg.Settings.Broker().Quotas
+	rate := quota.NewReplication(quota.Window{Samples: quotas.Samples, Size: quotas.SampleTime})
+	m := &Manager{
+		cfg: &cfg, limits: copier.Limits{MemoryBytes: cfg.MemoryBytes, Rate: rate, Producers: cfg.Producers},
+		endSlots: make(chan struct{}, parallelEnds), mirrors: map[string]*activeMirror{}, leaders: map[string]map[int32]*leader{},
+	}
+	cfg.Replicas.Subscribe(func(e replica.RoleEvent) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.update(e.Partition)
+	})
+	return m
+}
+
+// Stop ends all work. The next leaders continue it.
+func (m *Manager) Stop(ctx context.Context) error { return m.running.StopWithin(ctx) }
+
+// SettingsChanged must be called after the broker's dynamic configuration has changed.
+func (m *Manager) SettingsChanged() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.limits.Rate.SetLimit(cmp.Or(m.cfg.Settings.Broker().MirrorBytesPerSecond, quota.NoReplicationLimit))
+	defined := m.cfg.Topics.Mirrors()
+	for name, active := range m.mirrors {
+		if d := defined[name]; d == nil || d.ClusterID != active.clusterID {
+			active.cancel()
+			delete(m.mirrors, name)
+		}
+	}
+	for name, d := range defined {
+		if active := m.mirrors[name]; active != nil {
+			async.Signal(active.task.wake)
+		} else if d.ClusterID != "" {
+			m.mirrors[name] = m.start(d)
+		}
+	}
+	for topic := range m.leaders {
+		m.updateTopic(topic)
+	}
+}
+
+func (m *Manager) start(d *mirrorconfig.Mirror) *activeMirror {
+	from, logger := m.cfg.source(d.Name, d.ClusterID), m.cfg.Logger.With("mirror", d.Name)
+	a := &activeMirror{clusterID: d.ClusterID, copier: copier.New(from, &m.limits, logger), promoter: newPromoter(m.cfg, d.Name, logger),
+		task: newTask(m.cfg, from, logger)}
+	a.cancel = m.spawn(a.copier.Run, a.task.run, a.promoter.run, func(ctx context.Context) {
+		async.Every(ctx, roundInterval, func(time.Time) { m.reloadStopping(d.Name) })
+	})
+	return a
+}
+
+// reloadStopping reads the state of stopping topics again. A controller may have died after it promoted one, and before it
+// notified the brokers.
+func (m *Manager) reloadStopping(mirror string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for topic, leaders := range m.leaders {
+		for _, l := range leaders {
+			if log, err := l.leadership.Log(); err == nil && log.Config().Mirror == mirror && log.Config().MirrorState == mirrorconfig.Stopping {
+				m.cfg.Reload(topic)
+			}
+			break // all have the same configuration
+		}
+	}
+}
+
+// spawn runs functions until the manager stops, or its result is called.
+func (m *Manager) spawn(work ...func(context.Context)) context.CancelFunc {
+	ctx, cancel := context.WithCancel(context.Background())
+	for _, f := range work {
+		m.running.Go(func(manager context.Context) {
+			defer context.AfterFunc(manager, cancel)()
+			f(ctx)
+		})
+	}
+	return cancel
+}
+
+// TopicChanged must be called after a topic has got a new configuration.
+func (m *Manager) TopicChanged(topic string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.mirrors) == 0 && m.leaders[topic] == nil {
+		return
+	}
+	m.updateTopic(topic)
+	for _, active := range m.mirrors {
+		active.promoter.check(topic)
+	}
+}
+
+// updateTopic updates all partitions of a topic. The caller holds mu.
+func (m *Manager) updateTopic(topic string) {
+	for partition := range m.leaders[topic] { // the view may lack the newest ones
+		m.update(protocol.TopicPartition{Topic: topic, Partition: partition})
+	}
+	for tp := range m.cfg.Replicas.OfTopic(topic) {
+		m.update(tp)
+	}
+}
+
+// update starts or ends the work for a partition. The caller holds mu.
+func (m *Manager) update(tp protocol.TopicPartition) {
+	leadership, cfg := m.leadership(tp)
+	l := m.leaders[tp.Topic][tp.Partition]
+	if l != nil && (cfg == nil || l.leadership != leadership) {
+		l.close()
+		if delete(m.leaders[tp.Topic], tp.Partition); len(m.leaders[tp.Topic]) == 0 {
+			delete(m.leaders, tp.Topic)
+		}
+		l = nil
+	}
+	if l == nil && (cfg == nil || cfg.Mirror == "") {
+		return
+	}
+	if l == nil {
+		l = &leader{leadership: leadership}
+		if m.leaders[tp.Topic] == nil {
+			m.leaders[tp.Topic] = map[int32]*leader{}
+		}
+		m.leaders[tp.Topic][tp.Partition] = l
+	}
+	switch active := m.mirrors[cfg.Mirror]; {
+	case l.cancelEnd != nil:
+	case cfg.MirrorState != mirrorconfig.Following:
+		l.close()
+		l.cancelEnd = m.spawn(func(ctx context.Context) { l.end(ctx, m.endSlots, m.cfg.Logger.With("mirror", cfg.Mirror)) })
+	case active == nil:
+		l.follow(nil)
+	default:
+		l.follow(active.copier)
+	}
+}
+
+// leadership returns this broker's leadership of a partition, and the topic's configuration. That is nil if it does not lead.
+func (m *Manager) leadership(tp protocol.TopicPartition) (replica.Leadership, *config.Topic) {
+	p, err := m.cfg.Replicas.Partition(tp)
+	if err != nil {
+		return replica.Leadership{}, nil
+	}
+	if l, leads := p.Leadership(); leads {
+		if log, err := l.Log(); err == nil {
+			return l, log.Config()
+		}
+	}
+	return replica.Leadership{}, nil
+}

@@ -1,0 +1,41 @@
+package mirror
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// WriteMetrics writes the metrics of the partitions that this broker leads, and that are not promoted.
+func (m *Manager) WriteMetrics(w *metrics.Writer) {
+	if !w.WantsPartitions() {
+		return
+	}
+	all := slices.DeleteFunc(m.partitions(), func(p namedPartition) bool { return p.State == mirrorstatus.Promoted })
+	if len(all) == 0 {
+		return
+	}
+	each := func(write func(p *mirrorstatus.Partition, labels ...string)) {
+		for i, p := range all {
+			write(&all[i].Partition, "mirror", p.mirror, "topic", p.topic, "partition", strconv.Itoa(int(p.Partition.Partition)))
+		}
+	}
+	w.Family("gracchus_mirror_lag_records", metrics.GaugeKind, "How many offsets the source had more in its last response. It is missing until the source has responded.")
+	each(func(p *mirrorstatus.Partition, labels ...string) {
+		if p.Lag() >= 0 {
+			w.Int(p.Lag(), labels...)
+		}
+	})
+	w.Family("gracchus_mirror_lag_seconds", metrics.GaugeKind, "The time since the partition last had all records of the source, or since this broker became its leader.")
+	each(func(p *mirrorstatus.Partition, labels ...string) { w.Float(float64(p.LagMS)/1000, labels...) })
+	w.Family("gracchus_mirror_stopped", metrics.GaugeKind, "1 if the partition has stopped following, and needs an operator.")
+	each(func(p *mirrorstatus.Partition, labels ...string) {
+		if p.State.NeedsOperator() {
+			w.Int(1, labels...)
+		} else {
+			w.Int(0, labels...)
+		}
+	})
+}

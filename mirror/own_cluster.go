@@ -1,0 +1,109 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// This file reads the state of mirrors in this cluster.
+
+// leaderTimeout is how long a broker that hangs may delay the work for the partitions of others.
+const leaderTimeout = 3 * time.Second
+
+// leaderReports has the reports of the leaders that have responded.
+type leaderReports map[protocol.TopicPartition]mirrorstatus.Partition
+
+// askLeaders asks about all partitions of some topics. It leaves out the reports of leaders that have been replaced.
+func (c *Config) askLeaders(ctx context.Context, names []string) leaderReports {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	view, led := c.View.Snapshot(), map[int32][]string{}
+	for _, name := range names {
+		t, exists := view.Topic(name)
+		for i := 0; exists && i < len(t.Partitions); i++ {
+			id := t.Partitions[i].Leader
+			if n := len(led[id]); id >= 0 && (n == 0 || led[id][n-1] != name) {
+				led[id] = append(led[id], name)
+			}
+		}
+	}
+	to := func(broker int32) configreport.Send {
+		return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+			return c.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
+		}
+	}
+	results := configreport.AskBrokers[[]mirrorstatus.Partition](ctx, to, kmsg.ConfigResourceTypeTopic, mirrorstatus.ConfigName, led)
+	view, reports := c.View.Snapshot(), leaderReports{}
+	for _, byTopic := range results {
+		for name, result := range byTopic {
+			for _, report := range result.Report {
+				tp := protocol.TopicPartition{Topic: name, Partition: report.Partition}
+				if p, exists := view.Partition(tp); exists && p.LeaderEpoch == report.LeaderEpoch {
+					reports[tp] = report
+				}
+			}
+		}
+	}
+	return reports
+}
+
+// inState returns those of some topics that ZooKeeper has in a mirror and in a state.
+func (c *Config) inState(ctx context.Context, names []string, mirror, state string) (map[string]bool, error) {
+	configs, err := c.Topics.Configs(ctx, names)
+	found := map[string]bool{}
+	for i, entry := range configs {
+		if entry.Values[mirrorconfig.TopicMirror] == mirror && entry.Values[mirrorconfig.TopicState] == state {
+			found[names[i]] = true
+		}
+	}
+	return found, err
+}
+
+// storedSettings reads the settings of all mirrors from ZooKeeper. Those of the broker follow a moment later.
+func (c *Config) storedSettings(ctx context.Context) (map[string]string, error) {
+	values, err := c.ZooKeeper.Configs.Get(ctx, zkmeta.DefaultConfig(zkmeta.BrokerEntities))
+	return mirrorconfig.ClusterSettings(values), err
+}
+
+// stored reads the mirrors and their topics from ZooKeeper.
+func (c *Config) stored(ctx context.Context) (s mirrorstatus.Stored, err error) {
+	if s.Settings, err = c.storedSettings(ctx); err != nil || s.Settings == nil {
+		return s, err
+	}
+	all, err := c.Topics.Stored(ctx)
+	view := c.View.Snapshot()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		err = cmp.Or(err, all[name].Err)
+		t := mirrorstatus.Topic{Name: name, Mirror: all[name].Configs[mirrorconfig.TopicMirror], State: all[name].Configs[mirrorconfig.TopicState]}
+		if t.Mirror != "" {
+			_, t.LeaderEpochs = idAndEpochs(view, name)
+			s.Topics = append(s.Topics, t)
+		}
+	}
+	return s, err
+}
+
+// idAndEpochs returns the id of a topic, and its leader epochs by partition, as far as the view has them.
+func idAndEpochs(view *cluster.Snapshot, topic string) (id protocol.TopicID, epochs []int32) {
+	t, known := view.Topic(topic)
+	if !known {
+		return id, nil
+	}
+	for i := 0; i < len(t.Partitions) && t.Partitions[i].ID == int32(i); i++ {
+		epochs = append(epochs, t.Partitions[i].LeaderEpoch)
+	}
+	return t.ID, epochs
+}

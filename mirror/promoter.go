@@ -1,0 +1,137 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+const (
+	// scanInterval is the time between two looks at all topics. They find a change whose broker died before it could notify the others.
+	scanInterval   = 30 * time.Second
+	parallelWrites = 16
+)
+
+// promoterWaits begin again with each change of a topic.
+var promoterWaits = backoff.Policy{First: 20 * time.Millisecond, Max: 500 * time.Millisecond}
+
+// promoter promotes the stopping topics of a mirror when all their leaders are ready. It works on the controller's broker.
+type promoter struct {
+	cfg    *Config
+	mirror string
+	logger *slog.Logger
+	wake   chan struct{}
+
+	mu      sync.Mutex
+	changed map[string]bool // these topics may be stopping
+
+	// Only run uses these.
+	term      int32 // the controller epoch of the last scan
+	scannedAt time.Time
+	logLimit  loglimit.Limit
+}
+
+func newPromoter(cfg *Config, mirror string, logger *slog.Logger) *promoter {
+	return &promoter{cfg: cfg, mirror: mirror, logger: logger, wake: make(chan struct{}, 1), changed: map[string]bool{}, logLimit: loglimit.Limit{Max: 1}}
+}
+
+// check makes the promoter look at a topic. It returns at once.
+func (p *promoter) check(topic string) {
+	p.add(topic)
+	async.Signal(p.wake)
+}
+
+func (p *promoter) add(topic string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.changed[topic] = true
+}
+
+func (p *promoter) take() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	defer clear(p.changed)
+	return slices.Collect(maps.Keys(p.changed))
+}
+
+func (p *promoter) run(ctx context.Context) {
+	for wait := promoterWaits.First; ; wait = promoterWaits.Next(wait) {
+		select {
+		case <-p.wake:
+			wait = 0
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return
+		}
+		if err := p.step(ctx); err != nil && ctx.Err() == nil {
+			p.term = 0
+			if p.logLimit.Allow() {
+				p.logger.Warn("cannot promote the topics that are stopping; it will be tried again", "err", err)
+			}
+		}
+	}
+}
+
+func (p *promoter) step(ctx context.Context) (err error) {
+	names := p.take()
+	term, active := p.cfg.Controller.Active()
+	if !active {
+		return nil
+	}
+	scan := term != p.term || time.Since(p.scannedAt) >= scanInterval
+	if scan {
+		p.term, p.scannedAt = term, time.Now()
+		names, err = p.cfg.ZooKeeper.Topics.List(ctx, nil)
+	}
+	if len(names) == 0 {
+		return err
+	}
+	stopping, err := p.cfg.inState(ctx, names, p.mirror, mirrorconfig.Stopping)
+	if err != nil {
+		return err
+	}
+	reports := p.cfg.askLeaders(ctx, slices.Collect(maps.Keys(stopping)))
+	var writes errgroup.Group
+	writes.SetLimit(parallelWrites)
+	for name := range stopping {
+		if p.isReady(name, reports) {
+			writes.Go(func() error { return p.promote(ctx, name) })
+			continue
+		}
+		if p.add(name); scan {
+			writes.Go(func() error { return p.cfg.ZooKeeper.Configs.Notify(ctx, zkmeta.TopicConfig(name)) })
+		}
+	}
+	return writes.Wait()
+}
+
+func (p *promoter) isReady(name string, reports leaderReports) bool {
+	t, exists := p.cfg.View.Snapshot().Topic(name)
+	return exists && !slices.ContainsFunc(t.Partitions, func(partition cluster.Partition) bool {
+		return reports[protocol.TopicPartition{Topic: name, Partition: partition.ID}].State != mirrorstatus.Ready
+	})
+}
+
+func (p *promoter) promote(ctx context.Context, name string) error {
+	err := p.cfg.Topics.ConfigureMirrored(ctx, name, mirrorconfig.Stopping, map[string]string{mirrorconfig.TopicState: mirrorconfig.Promoted})
+	if err != nil {
+		return fmt.Errorf("topic %s: %w", name, err)
+	}
+	p.logger.Info("promoted a topic; it takes writes, and does not follow the source any more", "topic", name)
+	return nil
+}

@@ -1,0 +1,107 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// storedTimeout is how long a report waits for ZooKeeper.
+const storedTimeout = 5 * time.Second
+
+// TopicStatus reports on the partitions of a topic that this broker leads.
+func (m *Manager) TopicStatus(topic string) (list []mirrorstatus.Partition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, l := range m.leaders[topic] {
+		if s, mirror := l.report(); mirror != "" {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// Status reports all that this broker knows. The controller's broker reads ZooKeeper for it.
+func (m *Manager) Status(ctx context.Context) mirrorstatus.Broker {
+	b := mirrorstatus.Broker{Partitions: map[string][]mirrorstatus.Partition{}, Rounds: map[string]mirrorstatus.Round{}}
+	if _, active := m.cfg.Controller.Active(); active {
+		ctx, cancel := context.WithTimeout(ctx, storedTimeout)
+		defer cancel()
+		stored, err := m.cfg.stored(ctx)
+		stored.Error, b.Stored = errorText(err), &stored
+	}
+	for _, p := range m.partitions() {
+		b.Partitions[p.topic] = append(b.Partitions[p.topic], p.Partition)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for name, active := range m.mirrors {
+		if round := active.task.last.Load(); round != nil {
+			b.Rounds[name] = *round
+		}
+	}
+	return b
+}
+
+type namedPartition struct {
+	mirrorstatus.Partition
+	mirror, topic string
+}
+
+func (m *Manager) partitions() (all []namedPartition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for topic, leaders := range m.leaders {
+		for _, l := range leaders {
+			if s, mirror := l.report(); mirror != "" {
+				all = append(all, namedPartition{s, mirror, topic})
+			}
+		}
+	}
+	return all
+}
+
+// Refresh compares both clusters now, and returns the result.
+func (m *Manager) Refresh(ctx context.Context, mirror string) mirrorstatus.Round {
+	m.mu.Lock()
+	active := m.mirrors[mirror]
+	m.mu.Unlock()
+	if active == nil {
+		return mirrorstatus.Round{Error: errUnknownMirror.Error()}
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*roundTimeout)
+	defer cancel()
+	round, err := active.task.refresh(ctx)
+	round.Error = cmp.Or(errorText(err), round.Error)
+	return round
+}
+
+// Probe checks that this broker reaches every broker of a source. The mirror need not exist.
+func (m *Manager) Probe(ctx context.Context, mirror string) mirrorstatus.Probe {
+	client := &source.Client{Config: m.cfg.source(mirror, "")}
+	defer client.Close()
+	metadata, err := client.Metadata(ctx, nil)
+	if err != nil {
+		return mirrorstatus.Probe{Error: err.Error()}
+	}
+	var brokers errgroup.Group
+	for _, address := range metadata.Brokers {
+		brokers.Go(func() error {
+			conn, err := m.cfg.source(mirror, metadata.ClusterID).Connect(ctx, address)
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			_, err = conn.Metadata(ctx, []string{})
+			return err
+		})
+	}
+	return mirrorstatus.Probe{Error: errorText(brokers.Wait()), ClusterID: metadata.ClusterID, Topics: slices.Sorted(maps.Keys(metadata.Topics))}
+}

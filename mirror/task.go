@@ -1,0 +1,147 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+const (
+	roundInterval = 5 * time.Second
+	roundTimeout  = time.Minute
+	// followUpDelay replaces roundInterval when a round waits for its own changes.
+	followUpDelay = 100 * time.Millisecond
+)
+
+// task compares both clusters in rounds.
+type task struct {
+	cfg       *Config
+	logger    *slog.Logger
+	wake      chan struct{}
+	refreshes chan chan mirrorstatus.Round
+	last      atomic.Pointer[mirrorstatus.Round] // nil before the first round
+
+	// Only run uses these.
+	client *source.Client
+	topics topicFollower
+	groups groupFollower
+	logged map[string]bool // the problems of the last round
+}
+
+func newTask(cfg *Config, from source.Config, logger *slog.Logger) *task {
+	client := &source.Client{Config: from}
+	return &task{
+		cfg: cfg, logger: logger, wake: make(chan struct{}, 1), refreshes: make(chan chan mirrorstatus.Round), client: client,
+		topics: topicFollower{cfg: cfg, client: client, logger: logger},
+		groups: groupFollower{cfg: cfg, client: client},
+	}
+}
+
+func (t *task) run(ctx context.Context) {
+	defer t.client.Close()
+	var reply chan mirrorstatus.Round
+	for {
+		round, again := t.round(ctx, reply != nil)
+		if ctx.Err() != nil {
+			return
+		}
+		t.last.Store(&round)
+		t.logProblems(&round)
+		if reply != nil {
+			reply <- round
+		}
+		pause := roundInterval
+		if again {
+			pause = followUpDelay
+		}
+		reply = nil
+		select {
+		case reply = <-t.refreshes:
+		case <-time.After(pause):
+		case <-t.wake:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// refresh returns a round that has begun after the call.
+func (t *task) refresh(ctx context.Context) (mirrorstatus.Round, error) {
+	reply := make(chan mirrorstatus.Round, 1)
+	select {
+	case t.refreshes <- reply:
+		return async.Receive(ctx, reply)
+	case <-ctx.Done():
+		return mirrorstatus.Round{}, ctx.Err()
+	}
+}
+
+// round makes one round. again means that it has created partitions, which need their leader epochs next.
+func (t *task) round(ctx context.Context, allEnds bool) (r mirrorstatus.Round, again bool) {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	names := []string{} // only the controller needs topics
+	if _, r.Controller = t.cfg.Controller.Active(); r.Controller {
+		names = nil
+	}
+	metadata, err := t.client.Metadata(ctx, names)
+	mirror := t.cfg.Topics.Mirrors()[t.client.Mirror]
+	if mirror == nil {
+		mirror = &mirrorconfig.Mirror{Err: errUnknownMirror}
+	}
+	if err = cmp.Or(mirror.Err, err); err != nil {
+		r.Error = err.Error()
+		return r, false
+	}
+	if r.Controller {
+		again, err = t.topics.follow(ctx, mirror, metadata, allEnds, &r)
+		r.Error = errorText(err)
+	}
+	if !again || allEnds {
+		r.GroupsError = errorText(cmp.Or(t.groups.follow(ctx, mirror, &r), metadata.CheckCoordinators()))
+	}
+	return r, again
+}
+
+var errUnknownMirror = errors.New("the broker does not know the mirror")
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// logProblems logs the problems that the last round did not have.
+func (t *task) logProblems(r *mirrorstatus.Round) {
+	var limit loglimit.Limit
+	present := map[string]bool{}
+	warn := func(message, reason string, subject ...any) {
+		if reason == "" {
+			return
+		}
+		key := fmt.Sprint(message, subject)
+		if present[key] = true; !t.logged[key] && limit.Allow() {
+			t.logger.Warn(message, append(subject, "err", reason)...)
+		}
+	}
+	warn("cannot compare this cluster with the source", r.Error)
+	warn("cannot copy the offsets of all groups", r.GroupsError)
+	for _, p := range r.Problems {
+		warn("a topic of the source is not copied completely", p.Reason, "topic", p.Topic, "state", p.State)
+	}
+	for _, g := range r.Groups {
+		warn("cannot copy the offsets of a group", g.Error, "group", g.Name)
+	}
+	t.logged = present
+}

@@ -1,0 +1,157 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/cluster/producerid"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+const (
+	// creationsPerStep bounds how many topics can still appear after a switch has ended the search for new ones.
+	creationsPerStep = 100
+	creationTimeout  = 30 * time.Second
+)
+
+// topicFollower makes the topics of this cluster follow those of the source. It works on the controller's broker.
+type topicFollower struct {
+	cfg    *Config
+	client *source.Client
+	logger *slog.Logger
+	moved  bool // this broker has made sure that all brokers know of the moved producer ids
+}
+
+// follow does one round, and reports whether it has created partitions.
+func (f *topicFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata, allEnds bool, r *mirrorstatus.Round) (grown bool, _ error) {
+	there := f.describeSource(ctx, m, metadata)
+	here, err := f.describeOwn(ctx) // last, because a switch may have happened while the source was slow
+	if err != nil {
+		return false, err
+	}
+	plan := compare.Topics(m, there, here)
+	if err := f.cfg.Controller.RaiseLeaderEpochs(ctx, plan.RaiseEpochs); err != nil {
+		return false, fmt.Errorf("raise leader epochs: %w", err)
+	}
+	f.configure(ctx, plan)
+	grown = f.expand(ctx, plan)+f.create(ctx, m, plan) > 0
+	var watched []string
+	for name, t := range here {
+		original, exists := there[name]
+		if exists && t.Settings[mirrorconfig.TopicMirror] == m.Name && original.IsOriginalOf(t.ID) &&
+			(allEnds || t.Settings[mirrorconfig.TopicState] == mirrorconfig.Promoted) {
+			watched = append(watched, name)
+		}
+	}
+	r.Problems, r.SourceEnds = plan.Problems, f.client.Ends(ctx, metadata, watched)
+	return grown, nil
+}
+
+// describeSource returns the topics that match, and those that may follow although the pattern has changed.
+func (f *topicFollower) describeSource(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata) map[string]compare.Original {
+	var names []string
+	view := f.cfg.View.Snapshot()
+	for name, t := range metadata.Topics {
+		if own, exists := view.Topic(name); exists && t.IsOriginalOf(own.ID) || m.Topics.Matches(name) {
+			names = append(names, name)
+		}
+	}
+	all := make(map[string]compare.Original, len(names))
+	for name, settings := range f.client.Settings(ctx, names) {
+		all[name] = compare.Original{Topic: metadata.Topics[name], Settings: settings}
+	}
+	return all
+}
+
+func (f *topicFollower) describeOwn(ctx context.Context) (map[string]compare.Copy, error) {
+	stored, err := f.cfg.Topics.Stored(ctx)
+	all, view := make(map[string]compare.Copy, len(stored)), f.cfg.View.Snapshot()
+	for name, s := range stored {
+		own := compare.Copy{Settings: s.Configs, Deleting: s.Deleting}
+		own.ID, own.Epochs = idAndEpochs(view, name)
+		all[name] = own
+	}
+	return all, err
+}
+
+func (f *topicFollower) configure(ctx context.Context, plan *compare.Plan) {
+	for name, values := range plan.Configure {
+		if err := f.cfg.Topics.ConfigureMirrored(ctx, name, mirrorconfig.Following, values); err != nil {
+			plan.Report(name, fmt.Errorf("its settings do not follow: %w", err))
+		}
+	}
+}
+
+// expand returns how many topics have got more partitions.
+func (f *topicFollower) expand(ctx context.Context, plan *compare.Plan) (n int) {
+	var requests []topics.CreatePartitionsRequest
+	for name, count := range plan.Expand {
+		requests = append(requests, topics.CreatePartitionsRequest{Name: name, Count: count, ForMirror: true})
+	}
+	for i, err := range f.cfg.Topics.CreatePartitions(ctx, requests, creationTimeout, false) {
+		if err != nil {
+			plan.Report(requests[i].Name, fmt.Errorf("its new partitions cannot be created here: %w", err))
+			continue
+		}
+		n++
+		f.logger.Info("added the partitions that a topic has got at the source", "topic", requests[i].Name, "partitions", requests[i].Count)
+	}
+	return n
+}
+
+// create returns how many topics it has created.
+func (f *topicFollower) create(ctx context.Context, m *mirrorconfig.Mirror, plan *compare.Plan) (n int) {
+	for step := range slices.Chunk(plan.Create, creationsPerStep) {
+		pattern, err := f.prepareCreation(ctx, m.Name)
+		var requests []topics.CreateRequest
+		for _, t := range step {
+			if plan.Report(t.Name, err); err == nil && pattern.Matches(t.Name) {
+				requests = append(requests, createRequest(t, m.ReplicationFactor))
+			}
+		}
+		for _, result := range f.cfg.Topics.Create(ctx, requests, creationTimeout, false) {
+			if result.Err != nil {
+				plan.Report(result.Name, fmt.Errorf("it cannot be created here: %w", result.Err))
+				continue
+			}
+			n++
+			f.logger.Info("created a topic that follows the source", "topic", result.Name, "partitions", result.Partitions, "replicas", result.ReplicationFactor)
+		}
+	}
+	return n
+}
+
+// prepareCreation makes the cluster ready for copied batches. It returns the pattern that ZooKeeper has now.
+func (f *topicFollower) prepareCreation(ctx context.Context, mirror string) (none mirrorconfig.Pattern, _ error) {
+	if f.cfg.Features().Levels[feature.Mirror] < 1 {
+		return none, fmt.Errorf("a broker lacks the feature %s; replace or upgrade it", feature.Mirror)
+	}
+	settings, err := f.cfg.storedSettings(ctx)
+	m := mirrorconfig.Parse(settings)[mirror]
+	if m == nil {
+		return none, err
+	}
+	if !f.moved {
+		err = producerid.MoveAway(ctx, f.cfg.ZooKeeper, f.cfg.BrokerID)
+		f.moved = err == nil
+	}
+	return m.Topics, err
+}
+
+func createRequest(t compare.NewTopic, replicas int16) topics.CreateRequest {
+	req := topics.CreateRequest{Name: t.Name, SourceID: cmp.Or(t.ID, protocol.NewTopicID()), Partitions: t.Partitions, ReplicationFactor: replicas}
+	for name, value := range t.Settings {
+		req.Configs = append(req.Configs, topics.ConfigOp{Name: name, Value: &value})
+	}
+	return req
+}
