@@ -25,6 +25,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/local"
 	"github.com/gracchus-mq/gracchus/cli/logdump"
 	"github.com/gracchus-mq/gracchus/cli/manual"
+	"github.com/gracchus-mq/gracchus/cli/mirror"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/cli/records"
 	"github.com/gracchus-mq/gracchus/cli/relay"
@@ -50,7 +51,7 @@ func Command() *cobra.Command {
 	root.AddCommand(server.ReloadCommand(), server.ZooKeeperCommand(), kafkatools.Command(Command), kafkatools.BrokersCommand())
 	root.AddCommand(user.Command(), backup.Command(), backup.RestoreCommand(), doctor.MigrationCommand())
 	produce := records.ProduceCommand()
-	root.AddCommand(topic.Command(), relay.Command(), produce, records.ConsumeCommand(), group.Command(), config.Command(), acl.Command())
+	root.AddCommand(topic.Command(), relay.Command(), mirror.Command(), produce, records.ConsumeCommand(), group.Command(), config.Command(), acl.Command())
 	root.AddCommand(apply.Command(), cluster.Command(), txn.Command(), token.Command(), versionCommand())
 	root.AddCommand(local.Command(), logdump.Command(), server.ProtectZnodesCommand(), kubernetes.Command())
 	addVersionFlag(root)

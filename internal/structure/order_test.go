@@ -8,7 +8,7 @@ var folders = []string{
 	"cli",
 	"brokertest",
 	"broker",
-	"admin lag",
+	"admin lag mirror",
 	"group relay txn",
 	"share tiering",
 	"coordinator replica",
@@ -36,7 +36,7 @@ var layers = []string{
 	"cli",
 	"cli/kubernetes cli/local cli/records cli/topic",
 	"cli/apply",
-	"cli/group cli/relay cli/server",
+	"cli/group cli/mirror cli/relay cli/server",
 	"cli/acl cli/cluster cli/config cli/doctor cli/kafkatools cli/newtopic cli/token cli/txn cli/user",
 	"cli/backup cli/connect cli/logdump",
 	"cli/cmdline",
@@ -53,12 +53,16 @@ var layers = []string{
 	"broker/internal/authlimit broker/internal/fanout broker/internal/heap broker/internal/machine broker/internal/openfiles",
 
 	"admin/integration admin/peek",
-	"admin/deadletters admin/declared admin/offsetreset admin/records",
+	"admin/deadletters admin/declared admin/mirrors admin/offsetreset admin/records",
 	"admin",
 	"admin/recordjson admin/report",
 	"admin/diagnose admin/explain admin/schemas admin/schemas/schemastest",
 
 	"lag",
+
+	"mirror",
+	"mirror/internal/copier mirror/internal/compare",
+	"mirror/internal/source",
 
 	"group",
 	"group/internal/assignor",
@@ -106,11 +110,11 @@ var layers = []string{
 	"security security/internal/javaregexp security/internal/pki security/jaas",
 
 	"config",
-	"config/copytopic config/groupconfig config/internal/imageenv config/internal/passwords config/relayconfig config/remoteconfig",
+	"config/copytopic config/groupconfig config/internal/imageenv config/internal/passwords config/mirrorconfig config/relayconfig config/remoteconfig",
 
 	"protocol/record",
 	"protocol",
-	"protocol/apierror protocol/configreport protocol/inflate protocol/namepattern protocol/relaystatus protocol/sharestatus protocol/tierstatus protocol/wire",
+	"protocol/apierror protocol/configreport protocol/inflate protocol/mirrorstatus protocol/namepattern protocol/relaystatus protocol/sharestatus protocol/tierstatus protocol/wire",
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
 	"internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/traffic",

@@ -1,0 +1,184 @@
+package mirrors
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+var (
+	// ErrNotFound means that the cluster has no mirror of a name.
+	ErrNotFound = errors.New("does not exist")
+	// ErrUnsupported means that a broker is one of Kafka, or of a release without mirrors.
+	ErrUnsupported = fmt.Errorf("it lacks the feature %s; replace or upgrade it", feature.Mirror)
+)
+
+// statusTimeout is how long a broker that hangs may delay the reports of the others.
+const statusTimeout = 8 * time.Second
+
+// ask asks all brokers for a report. It also returns the controller.
+func ask[T any](ctx context.Context, client *kgo.Client, report string) (_ []admin.Reported[T], controller int32, _ error) {
+	metadata, err := admin.Brokers(ctx, client)
+	if err != nil {
+		return nil, -1, err
+	}
+	all, errs := admin.AskAll(slices.Sorted(slices.Values(admin.BrokerIDs(metadata))), func(id int32) (admin.Reported[T], error) {
+		name := strconv.Itoa(int(id))
+		got := configreport.Ask[T](ctx, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker, report, name)[name]
+		if errors.Is(got.Err, configreport.ErrMissing) {
+			got.Err = ErrUnsupported
+		}
+		return admin.Reported[T]{Broker: id, Report: got.Report, Err: got.Err}, got.Err
+	})
+	if errors.Is(errors.Join(errs...), kerr.ClusterAuthorizationFailed) {
+		err = apierror.New(kerr.ClusterAuthorizationFailed, "mirrors need DescribeConfigs on the cluster, and changes also need Alter and AlterConfigs on it")
+	}
+	return all, metadata.ControllerID, err
+}
+
+// All describes all mirrors.
+func All(ctx context.Context, client *kgo.Client) ([]*Mirror, error) {
+	stored, reports, err := status(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	return merge(stored, reports), nil
+}
+
+func status(ctx context.Context, client *kgo.Client) (*mirrorstatus.Stored, []admin.Reported[mirrorstatus.Broker], error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	reports, controller, err := ask[mirrorstatus.Broker](ctx, client, mirrorstatus.ConfigName)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, r := range reports {
+		switch stored := r.Report.Stored; {
+		case r.Broker != controller:
+		case r.Err != nil:
+			return nil, nil, fmt.Errorf("the controller, broker %d: %w", controller, r.Err)
+		case stored != nil && stored.Error != "":
+			return nil, nil, fmt.Errorf("the controller cannot read the mirrors in ZooKeeper: %s", stored.Error)
+		case stored != nil:
+			return stored, reports, nil
+		}
+	}
+	return nil, nil, errors.New("the cluster has no controller now; try again")
+}
+
+// Find describes one mirror.
+func Find(ctx context.Context, client *kgo.Client, name string) (*Mirror, error) {
+	all, err := All(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	return find(all, name)
+}
+
+func find(all []*Mirror, name string) (*Mirror, error) {
+	if i := slices.IndexFunc(all, func(m *Mirror) bool { return m.Name == name }); i >= 0 {
+		return all[i], nil
+	}
+	return nil, fmt.Errorf("mirror %s %w; gracchus mirror describe lists all", name, ErrNotFound)
+}
+
+// Refresh is Find, but all brokers first compare the clusters again.
+func Refresh(ctx context.Context, client *kgo.Client, name string) (*Mirror, error) {
+	rounds, _, err := ask[mirrorstatus.Round](ctx, client, mirrorstatus.RefreshPrefix+name)
+	if err != nil {
+		return nil, err
+	}
+	stored, reports, err := status(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	for i := range reports {
+		r := &reports[i]
+		r.Report.Rounds = nil
+		if j := slices.IndexFunc(rounds, func(fresh admin.Reported[mirrorstatus.Round]) bool { return fresh.Broker == r.Broker }); j >= 0 {
+			r.Report.Rounds, r.Err = map[string]mirrorstatus.Round{name: rounds[j].Report}, cmp.Or(r.Err, rounds[j].Err)
+		}
+	}
+	return find(merge(stored, reports), name)
+}
+
+// Probe checks that all brokers reach the same source. It also returns their number.
+func Probe(ctx context.Context, client *kgo.Client, name string) (found mirrorstatus.Probe, brokers int, _ error) {
+	probes, _, err := ask[mirrorstatus.Probe](ctx, client, mirrorstatus.ProbePrefix+name)
+	if err != nil {
+		return found, 0, err
+	}
+	failed, clusters := byText{}, byText{}
+	for _, p := range probes {
+		if found = p.Report; p.Err != nil {
+			found.Error = p.Err.Error()
+		}
+		failed.add(found.Error, p.Broker)
+		clusters.add(found.ClusterID, p.Broker)
+	}
+	switch {
+	case len(failed) > 0:
+		err = errors.New(strings.Join(failed.list(), "; "))
+	case len(clusters) != 1:
+		err = fmt.Errorf("the brokers reach different clusters (%s); give all of them the same %s.properties", strings.Join(clusters.list(), "; "), name)
+	}
+	return found, len(probes), err
+}
+
+// Store changes the settings of a mirror from old to next. Without settings, the mirror is deleted.
+func Store(ctx context.Context, client *kgo.Client, name string, old, next map[string]string) error {
+	var set []admin.Property
+	var remove []string
+	for key, value := range next {
+		set = append(set, admin.Property{Name: mirrorconfig.Setting(name, key), Value: value})
+	}
+	for key := range old {
+		if _, kept := next[key]; !kept {
+			remove = append(remove, mirrorconfig.Setting(name, key))
+		}
+	}
+	return admin.Resource{Type: kmsg.ConfigResourceTypeBroker}.Alter(ctx, client, set, remove)
+}
+
+// Delete deletes a mirror whose topics are all promoted. They keep their state, because they still have the source's ids.
+func Delete(ctx context.Context, client *kgo.Client, m *Mirror) error {
+	if err := alterTopics(ctx, kadm.NewClient(client).AlterTopicConfigs, m.Names(), kadm.AlterConfig{Op: kadm.DeleteConfig, Name: mirrorconfig.TopicMirror}); err != nil {
+		return err
+	}
+	return Store(ctx, client, m.Name, m.Settings, nil)
+}
+
+// alterFunc changes the settings of topics, or only validates the change.
+type alterFunc func(context.Context, []kadm.AlterConfig, ...string) (kadm.AlterConfigsResponses, error)
+
+func alterTopics(ctx context.Context, alter alterFunc, topics []string, change kadm.AlterConfig) error {
+	const perRequest = 200 // a broker writes one after the other
+	for some := range slices.Chunk(topics, perRequest) {
+		results, err := alter(ctx, []kadm.AlterConfig{change}, some...)
+		for _, r := range results {
+			err = cmp.Or(err, explain.For(r.Err, r.ErrMessage, "topic %s", r.Name))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+// Package mirrors describes mirrors, and switches their topics. It reaches a source only through the brokers.
+package mirrors
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// Mirror is what all brokers report about a mirror.
+type Mirror struct {
+	Name     string
+	Settings map[string]string // by the keys of package mirrorconfig
+	Topics   []Topic           // by name
+	Problems []mirrorstatus.Problem
+	Groups   []mirrorstatus.Group
+
+	Compared     bool     // the controller's last round has reached the source
+	Errors       []string // why brokers have not compared the clusters, or have not responded
+	GroupErrors  []string // why some groups may be missing
+	GroupsListed int      // at the source
+	GroupsMissed int      // those of them that no coordinator here has looked at
+}
+
+// Topic is a topic of a mirror.
+type Topic struct {
+	Name       string
+	State      string // see mirrorconfig.TopicState
+	Partitions []mirrorstatus.Partition
+	SourceEnds []int64 // see mirrorstatus.Round
+}
+
+// Lacking returns how many offsets of a promoted topic only the source has.
+func (t Topic) Lacking() (offsets int64) {
+	for i, end := range t.SourceEnds {
+		if i >= len(t.Partitions) {
+			offsets += max(end, 0)
+		} else if t.Partitions[i].State == mirrorstatus.Promoted {
+			offsets += max(end-t.Partitions[i].Copied, 0)
+		}
+	}
+	return offsets
+}
+
+// Names returns the topics in one of these states, or all topics.
+func (m *Mirror) Names(states ...string) (names []string) {
+	for _, t := range m.Topics {
+		if len(states) == 0 || slices.Contains(states, t.State) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// Has reports whether the description has a topic.
+func (m *Mirror) Has(topic string) bool { return m.stateOf(topic) != "" }
+
+func (m *Mirror) stateOf(topic string) string {
+	if i, found := slices.BinarySearchFunc(m.Topics, topic, func(t Topic, name string) int { return cmp.Compare(t.Name, name) }); found {
+		return m.Topics[i].State
+	}
+	return ""
+}
+
+// NeedsSource reports whether topics follow, or may still be found.
+func (m *Mirror) NeedsSource() bool {
+	return m.Settings[mirrorconfig.Topics] != "" || len(m.Names(mirrorconfig.Following)) > 0
+}
+
+// merge puts the reports of brokers together. The result is sorted by name.
+func merge(stored *mirrorstatus.Stored, reports []admin.Reported[mirrorstatus.Broker]) (all []*Mirror) {
+	for _, name := range slices.Sorted(maps.Keys(mirrorconfig.Parse(stored.Settings))) {
+		m := &Mirror{Name: name, Settings: map[string]string{}}
+		for setting, value := range stored.Settings {
+			if key, own := strings.CutPrefix(setting, mirrorconfig.Setting(name, "")); own && setting != mirrorconfig.OldProducerIDs {
+				m.Settings[key] = value
+			}
+		}
+		ends := m.addRounds(reports)
+		for _, t := range stored.Topics {
+			if t.Mirror == name {
+				m.Topics = append(m.Topics, Topic{t.Name, t.State, partitionsOf(t, reports), ends[t.Name]})
+			}
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+// addRounds adds the last round of each broker, and returns the source's ends.
+func (m *Mirror) addRounds(reports []admin.Reported[mirrorstatus.Broker]) (ends map[string][]int64) {
+	failed, failedGroups, checked := byText{}, byText{}, 0
+	for _, r := range reports {
+		round := r.Report.Rounds[m.Name]
+		if r.Err != nil {
+			round.Error = r.Err.Error()
+		}
+		failed.add(round.Error, r.Broker)
+		failedGroups.add(round.GroupsError, r.Broker)
+		if round.Controller && r.Report.Stored != nil {
+			m.Compared, m.Problems, ends = round.Error == "", round.Problems, round.SourceEnds
+		}
+		m.Groups = append(m.Groups, round.Groups...)
+		m.GroupsListed, checked = max(m.GroupsListed, round.GroupsListed), checked+round.GroupsChecked
+	}
+	slices.SortFunc(m.Groups, func(a, b mirrorstatus.Group) int { return cmp.Compare(a.Name, b.Name) })
+	m.Errors, m.GroupErrors, m.GroupsMissed = failed.list(), failedGroups.list(), max(m.GroupsListed-checked, 0)
+	return ends
+}
+
+// partitionsOf returns the reports of the present leaders.
+func partitionsOf(t mirrorstatus.Topic, reports []admin.Reported[mirrorstatus.Broker]) []mirrorstatus.Partition {
+	list := make([]mirrorstatus.Partition, len(t.LeaderEpochs))
+	for i, epoch := range t.LeaderEpochs {
+		list[i] = mirrorstatus.Partition{Partition: int32(i), LeaderEpoch: epoch, State: mirrorstatus.Unknown, Start: -1, End: -1, SourceEnd: -1,
+			Reason: "no leader here reports on the partition; see gracchus topic describe"}
+	}
+	for _, r := range reports {
+		for _, p := range r.Report.Partitions[t.Name] {
+			if p.Partition >= 0 && int(p.Partition) < len(list) && p.LeaderEpoch >= list[p.Partition].LeaderEpoch {
+				list[p.Partition] = p
+			}
+		}
+	}
+	return list
+}
+
+// byText has the brokers with the same error.
+type byText map[string][]int32
+
+func (b byText) add(text string, broker int32) {
+	if text != "" {
+		b[text] = append(b[text], broker)
+	}
+}
+
+func (b byText) list() (lines []string) {
+	for text, brokers := range b {
+		lines = append(lines, diagnose.BrokerNames(brokers)+": "+text)
+	}
+	slices.Sort(lines)
+	return lines
+}

@@ -1,0 +1,231 @@
+package mirrors
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// This file decides whether the steps of a switch are done. It is pure.
+
+// Obstacle is something that a switch waits for.
+type Obstacle struct {
+	Subject, Reason string
+	Lasting         bool // waiting will not help
+}
+
+// Obstacles is an error that lists the subjects of each reason.
+type Obstacles []Obstacle
+
+func (all Obstacles) Error() string { return strings.Join(all.Lines(), "\n") }
+
+// Err returns nil if there is no obstacle.
+func (all Obstacles) Err() error {
+	if len(all) == 0 {
+		return nil
+	}
+	return all
+}
+
+// Lines returns one line for each of the first reasons.
+func (all Obstacles) Lines() (lines []string) {
+	const listed = 10
+	var reasons []string
+	subjects := map[string][]string{}
+	for _, o := range all {
+		if subjects[o.Reason] == nil {
+			reasons = append(reasons, o.Reason)
+		}
+		subjects[o.Reason] = append(subjects[o.Reason], o.Subject)
+	}
+	for _, reason := range reasons[:min(len(reasons), listed)] {
+		lines = append(lines, text.List(subjects[reason], listed)+": "+reason)
+	}
+	if len(reasons) > listed {
+		lines = append(lines, fmt.Sprintf("and %d more; see gracchus mirror describe --json", len(reasons)-listed))
+	}
+	return lines
+}
+
+func (all *Obstacles) add(subject, format string, args ...any) {
+	*all = append(*all, Obstacle{Subject: subject, Reason: fmt.Sprintf(format, args...)})
+}
+
+func (all *Obstacles) addState(subject string, state mirrorstatus.State, reason string) {
+	*all = append(*all, Obstacle{subject, strings.TrimSuffix(string(state)+": "+reason, ": "), state.NeedsOperator()})
+}
+
+// Lasting returns those that need an operator.
+func (all Obstacles) Lasting() Obstacles {
+	return slices.DeleteFunc(slices.Clone(all), func(o Obstacle) bool { return !o.Lasting })
+}
+
+func (t Topic) partitionName(i int) string { return t.Name + "-" + strconv.Itoa(i) }
+
+// NotFollowing returns the topics and partitions that should follow, and do not. It leaves out problems with these states.
+func (m *Mirror) NotFollowing(except ...mirrorstatus.State) (all Obstacles) {
+	for _, p := range m.Problems {
+		if !slices.Contains(except, p.State) {
+			all.addState(p.Topic, p.State, p.Reason)
+		}
+	}
+	for _, t := range m.Topics {
+		if t.State == mirrorconfig.Following {
+			all = append(all, t.notIn(mirrorstatus.Following)...)
+		}
+	}
+	return all
+}
+
+// notIn returns the partitions with another state.
+func (t Topic) notIn(state mirrorstatus.State) (all Obstacles) {
+	if len(t.Partitions) == 0 {
+		all.add(t.Name, "the topic is still being created here")
+	}
+	for i, p := range t.Partitions {
+		if p.State != state {
+			all.addState(t.partitionName(i), p.State, p.Reason)
+		}
+	}
+	return all
+}
+
+// NotCompared returns why the controller knows nothing about the source.
+func (m *Mirror) NotCompared() (all Obstacles) {
+	if !m.Compared {
+		all.add("the source", "%s", cmp.Or(strings.Join(m.Errors, "; "), "the controller has not compared it yet"))
+	}
+	return all
+}
+
+// incomplete returns what the topics that follow still lack. It needs the result of Refresh.
+func (m *Mirror) incomplete() Obstacles {
+	all := append(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped)...)
+	if len(all) > 0 {
+		return all
+	}
+	for _, t := range m.Topics {
+		if t.State != mirrorconfig.Following {
+			continue
+		}
+		if len(t.SourceEnds) != len(t.Partitions) {
+			all.add(t.Name, "the source reports on %d partitions, and this cluster has %d", len(t.SourceEnds), len(t.Partitions))
+			continue
+		}
+		for i, p := range t.Partitions {
+			switch end := t.SourceEnds[i]; {
+			case end < 0:
+				all.add(t.partitionName(i), unknownEnd)
+			case end != p.End:
+				all.add(t.partitionName(i), "the source ends at offset %d, and this cluster at %d", end, p.End)
+			case p.OpenTransaction:
+				all.add(t.partitionName(i), "a transaction is open at the source")
+			}
+		}
+	}
+	return append(all, m.incompleteGroups()...)
+}
+
+const unknownEnd = "the source does not say where its log ends"
+
+// GroupProblems returns the errors of copying offsets.
+func (m *Mirror) GroupProblems() (all Obstacles) {
+	for _, err := range m.GroupErrors {
+		all.add("groups", "%s", err)
+	}
+	for _, g := range m.Groups {
+		if g.Error != "" {
+			all.add("group "+g.Name, "%s", g.Error)
+		}
+	}
+	return all
+}
+
+func (m *Mirror) incompleteGroups() Obstacles {
+	all := m.GroupProblems()
+	if m.GroupsMissed > 0 {
+		all.add(text.Count(m.GroupsMissed, "group"), "%s", cmp.Or(strings.Join(m.Errors, "; "), "no coordinator here has copied the offsets yet"))
+	}
+	for _, g := range m.Groups {
+		if slices.ContainsFunc(g.Behind, func(topic string) bool { return m.stateOf(topic) == mirrorconfig.Following }) {
+			all.add("group "+g.Name, "its offsets have not followed yet")
+		}
+	}
+	return all
+}
+
+// NotPromoted returns the partitions that take no writes yet, of the topics in these states.
+func (m *Mirror) NotPromoted(states ...string) (all Obstacles) {
+	for _, t := range m.Topics {
+		if len(states) == 0 || slices.Contains(states, t.State) {
+			all = append(all, t.notIn(mirrorstatus.Promoted)...)
+		}
+	}
+	return all
+}
+
+// Lacking returns the promoted topics of which the source has more.
+func (m *Mirror) Lacking() (all Obstacles) {
+	for _, t := range m.Topics {
+		if n := t.Lacking(); n > 0 && t.State == mirrorconfig.Promoted {
+			all = append(all, Obstacle{t.Name, fmt.Sprintf("only the source has %s; a producer may still write there", text.Count(n, "offset")), true})
+		}
+	}
+	return all
+}
+
+// Missed returns the partitions whose source has deleted records before they were copied.
+func (m *Mirror) Missed() (all Obstacles) {
+	for _, t := range m.Topics {
+		for i, p := range t.Partitions {
+			if p.Missed > 0 {
+				all.add(t.partitionName(i), "the source has deleted %s before they were copied", text.Count(p.Missed, "offset"))
+			}
+		}
+	}
+	return all
+}
+
+// unverified returns why Lacking may miss something. The source may have deleted the topics of earlier switches.
+func (m *Mirror) unverified(before *Mirror) Obstacles {
+	all := append(m.NotCompared(), m.NotPromoted(mirrorconfig.Stopping, mirrorconfig.Promoted)...)
+	for _, t := range m.Topics {
+		old := before.stateOf(t.Name) == mirrorconfig.Promoted
+		unknown := slices.Contains(t.SourceEnds, -1) || len(t.SourceEnds) < len(t.Partitions) && !old
+		if m.Compared && unknown && t.State != mirrorconfig.Following {
+			all.add(t.Name, unknownEnd)
+		}
+	}
+	return all
+}
+
+// stillness finds out how long the source's ends have not moved.
+type stillness map[string]seenEnds
+
+type seenEnds struct {
+	ends  []int64
+	since time.Time
+}
+
+// moving takes a refresh that has run from began to ended. It returns the topics that may have grown within span.
+func (s stillness) moving(m *Mirror, began, ended time.Time, span time.Duration) (all Obstacles) {
+	for _, t := range m.Topics {
+		if t.State != mirrorconfig.Following || len(t.SourceEnds) == 0 {
+			continue
+		}
+		if !slices.Equal(s[t.Name].ends, t.SourceEnds) {
+			s[t.Name] = seenEnds{t.SourceEnds, ended}
+		}
+		if began.Sub(s[t.Name].since) < span {
+			all.add(t.Name, "the source must get no record for %s, so its producers must have stopped", span)
+		}
+	}
+	return all
+}

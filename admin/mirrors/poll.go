@@ -1,0 +1,37 @@
+package mirrors
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+)
+
+var pollWaits = backoff.Policy{First: 50 * time.Millisecond, Max: time.Second}
+
+// Poll calls check until it returns nil or an error that will not pass, or until the deadline is over. It returns the last error.
+func Poll(ctx context.Context, deadline func() time.Time, check func() error) error {
+	for failures := 1; ; failures++ {
+		err := check()
+		if err == nil || isFinal(err) || time.Now().After(deadline()) || async.Sleep(ctx, pollWaits.After(failures)) != nil {
+			return err
+		}
+	}
+}
+
+// After returns a fixed deadline for Poll.
+func After(d time.Duration) func() time.Time {
+	deadline := time.Now().Add(d)
+	return func() time.Time { return deadline }
+}
+
+func isFinal(err error) bool {
+	return slices.ContainsFunc([]error{
+		ErrNotFound, ErrUnsupported, kerr.ClusterAuthorizationFailed, kerr.TopicAuthorizationFailed, kerr.InvalidConfig, kerr.InvalidRequest,
+	}, func(final error) bool { return errors.Is(err, final) })
+}

@@ -1,0 +1,128 @@
+package mirrors
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// lastingTime is how long a promotion waits for a partition that needs an operator. A source's broker can cause such a state
+// for a moment while it starts.
+const lastingTime = 7 * time.Second
+
+// Switch makes topics of a mirror take writes. All of its state is in the cluster, so it can be repeated after any step.
+type Switch struct {
+	Client   *kgo.Client
+	Mirror   string
+	Topics   *mirrorconfig.Pattern // nil: all, and the mirror stops looking for new ones
+	Patience time.Duration         // how long a step may make no progress
+	Waiting  func(error)           // learns what a promotion waits for
+}
+
+// Find describes the mirror with only the topics of the switch.
+func (s *Switch) Find(ctx context.Context) (m *Mirror, err error) {
+	err = Poll(ctx, After(s.Patience), func() (err error) {
+		m, err = s.selected(Find(ctx, s.Client, s.Mirror))
+		return err
+	})
+	return m, err
+}
+
+func (s *Switch) selected(m *Mirror, err error) (*Mirror, error) {
+	if err == nil && s.Topics != nil {
+		m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !s.Topics.Matches(t.Name) })
+		m.Problems = slices.DeleteFunc(m.Problems, func(p mirrorstatus.Problem) bool { return !s.Topics.Matches(p.Topic) })
+	}
+	return m, err
+}
+
+// CheckRights returns an error if the brokers would refuse to switch one of the topics.
+func (s *Switch) CheckRights(ctx context.Context, m *Mirror) error {
+	return Poll(ctx, After(s.Patience), func() error {
+		return alterTopics(ctx, kadm.NewClient(s.Client).ValidateAlterTopicConfigs, m.Names(mirrorconfig.Following), toStopping)
+	})
+}
+
+var toStopping = kadm.AlterConfig{Op: kadm.SetConfig, Name: mirrorconfig.TopicState, Value: new(mirrorconfig.Stopping)}
+
+// AwaitComplete waits until this cluster has all records, settings and offsets, and the source has got no record for still.
+// It changes nothing that a round would not change.
+func (s *Switch) AwaitComplete(ctx context.Context, still, wait time.Duration) (*Mirror, error) {
+	var m *Mirror
+	began, ends := time.Now(), stillness{}
+	hopeful := began // the last time at which nothing needed an operator
+	deadline := func() time.Time { return began.Add(min(wait, hopeful.Sub(began)+lastingTime)) }
+	err := Poll(ctx, deadline, func() (err error) {
+		var obstacles Obstacles
+		asked := time.Now()
+		if m, err = s.selected(Refresh(ctx, s.Client, s.Mirror)); err == nil {
+			obstacles = append(m.incomplete(), ends.moving(m, asked, time.Now(), still)...)
+			err = obstacles.Err()
+		}
+		if lasting := obstacles.Lasting(); len(lasting) > 0 {
+			return lasting
+		}
+		if hopeful = time.Now(); err != nil {
+			s.Waiting(err)
+		}
+		return err
+	})
+	return m, err
+}
+
+// Stop ends the copy of the topics that wanted selects, and waits until their leaders take writes.
+func (s *Switch) Stop(ctx context.Context, wanted func(topic string) bool) (*Mirror, error) {
+	var m *Mirror
+	progressed, fewest := time.Now(), math.MaxInt
+	err := Poll(ctx, func() time.Time { return progressed.Add(s.Patience) }, func() (err error) {
+		if m, err = s.selected(Find(ctx, s.Client, s.Mirror)); err != nil {
+			return err
+		}
+		m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !wanted(t.Name) })
+		if err := alterTopics(ctx, kadm.NewClient(s.Client).AlterTopicConfigs, m.Names(mirrorconfig.Following), toStopping); err != nil {
+			return err
+		}
+		left := m.NotPromoted()
+		if len(left) < fewest {
+			progressed, fewest = time.Now(), len(left)
+		}
+		return left.Err()
+	})
+	return m, err
+}
+
+// EndSearch stops the search for new topics, if the switch is for all topics.
+func (s *Switch) EndSearch(ctx context.Context) error {
+	if s.Topics != nil {
+		return nil
+	}
+	return Poll(ctx, After(s.Patience), func() error {
+		return Store(ctx, s.Client, s.Mirror, map[string]string{mirrorconfig.Topics: ""}, nil)
+	})
+}
+
+// Verify returns an error unless the source has no record that this cluster lacks. before is from the start of the switch.
+func (s *Switch) Verify(ctx context.Context, before *Mirror) error {
+	var m *Mirror
+	err := Poll(ctx, After(s.Patience), func() (err error) {
+		if m, err = s.selected(Refresh(ctx, s.Client, s.Mirror)); err != nil {
+			return err
+		}
+		return m.unverified(before).Err()
+	})
+	if err != nil {
+		return err
+	}
+	found := m.Lacking()
+	for _, name := range m.Names(mirrorconfig.Following) {
+		found.add(name, "the topic is new at the source, and still follows; repeat the command")
+	}
+	return append(found, m.NotFollowing(mirrorstatus.Skipped)...).Err()
+}

@@ -1,0 +1,197 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/newtopic"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// creation is one run of "mirror create".
+type creation struct {
+	topics, groups string
+	configs        []string
+	replicas       int16
+
+	cmd      *cobra.Command
+	name     string
+	pattern  mirrorconfig.Pattern
+	settings map[string]string
+}
+
+func createCommand(c *connect.Flags) *cobra.Command {
+	var n creation
+	create := cmdline.WithYes(&cobra.Command{
+		Use:   "create NAME --topics PATTERN",
+		Short: "Begin to copy topics of another cluster",
+		Long: `Checks that every broker reaches the source in its file NAME.properties, and stores the
+mirror. The brokers then create the matching topics, also those that the source gets
+later. A pattern is a regular expression for the whole name. Names that begin with __
+never match.
+
+A topic that exists here stays as it is, and is not copied. Relay topics are left out.
+For a mirror that exists, the command replaces its patterns and settings. Topics that
+follow go on following.`,
+		Example: `  gracchus mirror create old --topics 'orders.*|payments'
+  gracchus mirror create main --topics '.*' -r 3 --config min.insync.replicas=2`,
+		Args:              oneName,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			n.cmd, n.name = cmd, args[0]
+			if err := n.parse(); err != nil {
+				return err
+			}
+			return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
+				if err := n.store(ctx, cl); err != nil {
+					return err
+				}
+				if err := n.awaitStart(ctx, cl, c.Timeout); err != nil {
+					return err
+				}
+				c.PrintNext(cmd.ErrOrStderr(), "gracchus mirror describe "+n.name)
+				return nil
+			})
+		},
+	})
+	flags := create.Flags()
+	flags.StringVar(&n.topics, "topics", "", "copy the topics that match this `pattern`")
+	flags.StringVar(&n.groups, "groups", "", "copy the offsets of the groups that match this `pattern`; '' copies none (default all)")
+	flags.StringArrayVar(&n.configs, "config", nil, "a setting of the topics that replaces the source's, as `name=value`; may be repeated")
+	flags.Int16VarP(&n.replicas, "replication-factor", "r", -1, "`number` of replicas of each partition")
+	return create
+}
+
+// parse turns the flags into settings.
+func (n *creation) parse() (err error) {
+	if n.topics == "" {
+		return exit.Usagef("--topics is missing; '.*' copies all topics")
+	}
+	n.pattern, err = parsePattern("topics", n.topics)
+	_, groupsErr := parsePattern("groups", n.groups)
+	configs, configsErr := cmdline.ParseProperties("config", n.configs)
+	if err := cmp.Or(err, groupsErr, configsErr, (&newtopic.Size{Replicas: n.replicas}).Check(n.cmd)); err != nil {
+		return err
+	}
+	n.settings = map[string]string{mirrorconfig.Topics: n.topics}
+	if n.cmd.Flags().Changed("groups") {
+		n.settings[mirrorconfig.Groups] = n.groups
+	}
+	if n.replicas > 0 {
+		n.settings[mirrorconfig.ReplicationFactor] = strconv.Itoa(int(n.replicas))
+	}
+	for _, p := range configs {
+		n.settings[mirrorconfig.ConfigPrefix+p.Name] = p.Value
+	}
+	return nil
+}
+
+// store checks the source and this cluster, and stores the mirror.
+func (n *creation) store(ctx context.Context, cl *kgo.Client) error {
+	source, brokers, err := mirrors.Probe(ctx, cl, n.name)
+	if err != nil {
+		return err
+	}
+	if int(n.replicas) > brokers {
+		return fmt.Errorf("--replication-factor is %d, but this cluster has %s", n.replicas, text.Count(brokers, "running broker"))
+	}
+	matching := slices.DeleteFunc(slices.Clone(source.Topics), func(name string) bool { return !n.pattern.Matches(name) })
+	if len(matching) == 0 {
+		return exit.Errorf(exit.NotFound, "no topic of the source matches %s; the pattern is a regular expression for the whole name, and the user in %s.properties may see %s",
+			text.ShellWord(n.topics), n.name, cmp.Or(text.List(source.Topics, listed), "no topic"))
+	}
+	n.settings[mirrorconfig.ClusterID] = source.ClusterID
+	old, err := mirrors.Find(ctx, cl, n.name)
+	if errors.Is(err, mirrors.ErrNotFound) {
+		old, err = &mirrors.Mirror{}, nil
+	}
+	if err == nil && !maps.Equal(old.Settings, n.settings) {
+		err = n.agree(ctx, cl, old, matching)
+	}
+	if err != nil {
+		return err
+	}
+	return mirrors.Store(ctx, cl, n.name, old.Settings, n.settings)
+}
+
+// agree asks before it replaces settings or leaves topics out.
+func (n *creation) agree(ctx context.Context, cl *kgo.Client, old *mirrors.Mirror, matching []string) error {
+	if was, is := old.Settings[mirrorconfig.ClusterID], n.settings[mirrorconfig.ClusterID]; was != "" && was != is {
+		return exit.Errorf(exit.Exists, "mirror %s copies the cluster %q, but %s.properties now leads to %q; correct the file, or use another name", n.name, was, n.name, is)
+	}
+	own, err := kadm.NewClient(cl).ListTopics(ctx)
+	if err != nil {
+		return err
+	}
+	var questions []string
+	if old.Settings != nil {
+		questions = append(questions, fmt.Sprintf("Mirror %s exists with %s. This command replaces those settings.", n.name, formatSettings(old.Settings)))
+	}
+	conflicts := slices.DeleteFunc(slices.Clone(matching), func(name string) bool { return !own.Has(name) || old.Has(name) })
+	if len(conflicts) == len(matching) {
+		return exit.Errorf(exit.Exists, "all matching topics exist here already: %s; a mirror only copies to topics that it has created", text.List(conflicts, listed))
+	}
+	if len(conflicts) > 0 {
+		questions = append(questions, fmt.Sprintf("These topics exist here, and will not be copied: %s.", text.List(conflicts, listed)))
+	}
+	if len(questions) == 0 {
+		return nil
+	}
+	if err := cmdline.Agree(n.cmd, "%s Go on?", strings.Join(questions, " ")); err != nil {
+		return exit.With(exit.Exists, err)
+	}
+	return nil
+}
+
+// awaitStart waits until all topics follow, so that a missing right shows now. A large mirror may need longer.
+func (n *creation) awaitStart(ctx context.Context, cl *kgo.Client, timeout time.Duration) error {
+	var m *mirrors.Mirror
+	var waiting mirrors.Obstacles
+	err := mirrors.Poll(ctx, mirrors.After(timeout), func() (err error) {
+		if m, err = mirrors.Refresh(ctx, cl, n.name); err != nil {
+			return err
+		}
+		if waiting = append(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped, mirrorstatus.Conflict)...); len(waiting.Lasting()) == len(waiting) {
+			return nil
+		}
+		return waiting
+	})
+	if err := cmp.Or(err, waiting.Err()); err != nil {
+		return fmt.Errorf("mirror %s is stored, but not all topics follow yet; the brokers keep trying: %w", n.name, err)
+	}
+	following := m.Names(mirrorconfig.Following)
+	say(n.cmd, "mirror %s copies %s: %s", n.name, text.Count(len(following), "topic"), cmp.Or(text.List(following, listed), "none"))
+	warn(n.cmd, m.NotFollowing().Lines()...)
+	if m.GroupsListed == 0 && n.groups != "" {
+		warn(n.cmd, noGroups)
+	}
+	if n.replicas < 0 && len(following) > 0 {
+		n.warnOfOneReplica(ctx, cl, following[0])
+	}
+	return nil
+}
+
+const noGroups = "the source lists no matching group; if it has some, check --groups, and that the mirror's user may describe them"
+
+func (n *creation) warnOfOneReplica(ctx context.Context, cl *kgo.Client, topic string) {
+	if own, err := kadm.NewClient(cl).Metadata(ctx, topic); err == nil && len(own.Brokers) > 1 && own.Topics[topic].Partitions.NumReplicas() == 1 {
+		warn(n.cmd, "the topics have one replica, because default.replication.factor is 1; add more with gracchus topic alter, and for new topics with -r")
+	}
+}

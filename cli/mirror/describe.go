@@ -1,0 +1,172 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// describedMirror is the output of --json.
+type describedMirror struct {
+	Name          string               `json:"name"`
+	Settings      map[string]string    `json:"settings"`
+	Errors        []string             `json:"errors"`
+	Partitions    []describedPartition `json:"partitions"`
+	TopicProblems []describedProblem   `json:"topicProblems"`
+	Groups        []describedGroup     `json:"groups"`
+}
+
+// describedPartition has null for what is unknown.
+type describedPartition struct {
+	Topic           string             `json:"topic"`
+	Partition       int32              `json:"partition"`
+	State           mirrorstatus.State `json:"state"`
+	Reason          string             `json:"reason"`
+	EndOffset       *int64             `json:"endOffset"`
+	SourceEndOffset *int64             `json:"sourceEndOffset"`
+	LagRecords      *int64             `json:"lagRecords"`
+	LagSeconds      *int64             `json:"lagSeconds"`
+	MissedOffsets   int64              `json:"missedOffsets"`
+}
+
+type describedProblem struct {
+	Topic  string             `json:"topic"`
+	State  mirrorstatus.State `json:"state"`
+	Reason string             `json:"reason"`
+}
+
+type describedGroup struct {
+	Name            string `json:"name"`
+	MembersAtSource bool   `json:"membersAtSource"`
+	MembersHere     bool   `json:"membersHere"`
+	Error           string `json:"error"`
+}
+
+func describeCommand(c *connect.Flags) *cobra.Command {
+	return cmdline.WithJSON(&cobra.Command{
+		Use:   "describe [NAME]",
+		Short: "Show the state and the lag of each partition",
+		Long: `Shows the state of each partition, its end offset here and at the source, and its lag.
+SECONDS is the time since the partition last had everything. For a promoted partition,
+the lag is what only the source has.
+
+Notes say why a partition has stopped, and which topics are left out.`,
+		Example: `  gracchus mirror describe
+  gracchus mirror describe old --json`,
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: completeMirrors(c),
+		RunE: c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, args []string) error {
+			all, err := findMirrors(ctx, cl.Client.Client, args)
+			if err != nil {
+				return err
+			}
+			described := make([]describedMirror, len(all))
+			for i, m := range all {
+				described[i] = describe(m)
+			}
+			return cmdline.PrintResult(cmd, described, func() error { return printMirrors(cmd, all, described) })
+		}),
+	})
+}
+
+func findMirrors(ctx context.Context, cl *kgo.Client, names []string) ([]*mirrors.Mirror, error) {
+	if len(names) == 0 {
+		return mirrors.All(ctx, cl)
+	}
+	m, err := mirrors.Find(ctx, cl, names[0])
+	return []*mirrors.Mirror{m}, err
+}
+
+func describe(m *mirrors.Mirror) describedMirror {
+	d := describedMirror{Name: m.Name, Settings: m.Settings, Errors: append([]string{}, slices.Concat(m.Errors, m.GroupErrors)...),
+		Partitions: []describedPartition{}, TopicProblems: []describedProblem{}, Groups: []describedGroup{}}
+	for _, t := range m.Topics {
+		for i, p := range t.Partitions {
+			if p.State == mirrorstatus.Promoted && i < len(t.SourceEnds) {
+				p.SourceEnd = t.SourceEnds[i]
+			}
+			seconds := p.LagMS / 1000
+			if t.State != mirrorconfig.Following || p.State == mirrorstatus.Unknown {
+				seconds = -1
+			}
+			d.Partitions = append(d.Partitions, describedPartition{t.Name, p.Partition, p.State, p.Reason,
+				output.Known(p.End), output.Known(p.SourceEnd), output.Known(p.Lag()), output.Known(seconds), p.Missed})
+		}
+	}
+	for _, p := range m.Problems {
+		d.TopicProblems = append(d.TopicProblems, describedProblem(p))
+	}
+	for _, g := range m.Groups {
+		if g.Queue {
+			g.Error = "the offsets of queues are not copied"
+		}
+		d.Groups = append(d.Groups, describedGroup{g.Name, g.MembersAtSource, g.MembersHere, g.Error})
+	}
+	return d
+}
+
+func printMirrors(cmd *cobra.Command, all []*mirrors.Mirror, described []describedMirror) error {
+	if len(all) == 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "There are no mirrors.")
+		return nil
+	}
+	table := output.NewTable(cmd.OutOrStdout(), "MIRROR", "TOPIC", "PARTITION", "STATE", "END", "SOURCE END", "LAG", "SECONDS")
+	for _, m := range described {
+		for _, p := range m.Partitions {
+			table.Add(m.Name, p.Topic, p.Partition, string(p.State), p.EndOffset, p.SourceEndOffset, p.LagRecords, p.LagSeconds)
+		}
+	}
+	if err := table.Print(); err != nil {
+		return err
+	}
+	for _, m := range all {
+		fmt.Fprintf(cmd.ErrOrStderr(), "\n%s\n", output.Printable(fmt.Sprintf("Mirror %s has %s.", m.Name, formatSettings(m.Settings))))
+		warn(cmd, notes(m)...)
+	}
+	return nil
+}
+
+func formatSettings(settings map[string]string) string {
+	var pairs []string
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		pairs = append(pairs, key+"="+text.ShellWord(settings[key]))
+	}
+	return strings.Join(pairs, ", ")
+}
+
+func notes(m *mirrors.Mirror) []string {
+	return slices.Concat(m.Errors, m.NotFollowing().Lines(), m.NotPromoted(mirrorconfig.Stopping).Lines(), m.Lacking().Lines(), m.Missed().Lines(),
+		m.GroupProblems().Lines(), queueNote(m),
+		groupNote(m, "these groups have members in both clusters, so records are processed twice", func(g mirrorstatus.Group) bool { return g.MembersAtSource && g.MembersHere }))
+}
+
+func queueNote(m *mirrors.Mirror) []string {
+	return groupNote(m, "the offsets and settings of these queues are not copied", func(g mirrorstatus.Group) bool { return g.Queue })
+}
+
+// groupNote returns one line with the names of some groups, or none.
+func groupNote(m *mirrors.Mirror, note string, applies func(mirrorstatus.Group) bool) []string {
+	var names []string
+	for _, g := range m.Groups {
+		if applies(g) {
+			names = append(names, g.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{note + ": " + text.List(names, listed)}
+}

@@ -1,0 +1,126 @@
+// Package mirror has the command "mirror".
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Command returns the commands for mirrors.
+func Command() *cobra.Command {
+	return connect.Parent(&cobra.Command{
+		Use:   "mirror",
+		Short: "Let topics follow another cluster with the same offsets, and switch over",
+		Long: `A mirror copies topics of another cluster, the source, byte for byte. Their settings
+and the offsets of their groups follow, too. Clients can read these topics here, and
+can write to them after a switch.
+
+Run these commands against the cluster that gets the copy. Each of its brokers needs
+the file NAME.properties in the folder gracchus.mirror.sources.dir. The file has the
+source's bootstrap.servers, and the other properties of a --command-config file.
+
+You can repeat each command after an interruption.
+
+` + exit.Help,
+		Example: `  gracchus mirror create old --topics 'orders.*|payments'
+  gracchus mirror describe old
+  gracchus mirror promote old`,
+	}, createCommand, describeCommand, promoteCommand, failoverCommand, deleteCommand)
+}
+
+// oneName checks the only argument.
+var oneName = cobra.MatchAll(cmdline.Exactly(1, "the name of the mirror"), func(_ *cobra.Command, args []string) error {
+	if err := mirrorconfig.CheckName(args[0]); err != nil {
+		return exit.With(exit.Usage, err)
+	}
+	return nil
+})
+
+func completeMirrors(c *connect.Flags) cobra.CompletionFunc {
+	return c.Complete(1, func(ctx context.Context, cl connect.Cluster) (names []string, err error) {
+		all, err := mirrors.All(ctx, cl.Client.Client)
+		for _, m := range all {
+			names = append(names, m.Name)
+		}
+		return names, err
+	})
+}
+
+// run connects, and calls action. --timeout applies to each of its steps, because questions and waits come in between.
+func run(c *connect.Flags, cmd *cobra.Command, action func(ctx context.Context, cl *kgo.Client) error) error {
+	cl, err := c.Connect(cmd, kgo.RequestTimeoutOverhead(min(max(c.Timeout, time.Second), 15*time.Minute)),
+		kgo.RetryTimeout(max(c.Timeout/10, time.Second)), kgo.MetadataMinAge(100*time.Millisecond))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	return exit.Classify(action(cmd.Context(), cl.Client))
+}
+
+// parsePattern parses the value of a flag.
+func parsePattern(flag, value string) (mirrorconfig.Pattern, error) {
+	pattern, err := mirrorconfig.ParsePattern(value)
+	if err != nil {
+		return pattern, exit.Usagef("--%s takes a regular expression for the whole name, such as 'orders.*|payments' or '.*': %w", flag, err)
+	}
+	return pattern, nil
+}
+
+func warn(cmd *cobra.Command, lines ...string) {
+	for _, line := range lines {
+		output.Warn(cmd.ErrOrStderr(), line)
+	}
+}
+
+// say prints a line that may have names from the source.
+func say(cmd *cobra.Command, format string, args ...any) {
+	fmt.Fprintln(cmd.OutOrStdout(), output.Printable(fmt.Sprintf(format, args...)))
+}
+
+// listed is how many names a message has.
+const listed = 20
+
+func deleteCommand(c *connect.Flags) *cobra.Command {
+	return cmdline.WithYes(&cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a mirror whose topics have been switched",
+		Long: `Deletes a mirror, and no record. The brokers then stop watching the source for forgotten
+producers. The command refuses while a topic follows: to end a trial, use
+"gracchus mirror failover" first.`,
+		Example:           "  gracchus mirror delete old",
+		Args:              oneName,
+		ValidArgsFunction: completeMirrors(c),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
+				m, err := mirrors.Find(ctx, cl, args[0])
+				if err != nil {
+					return err
+				}
+				if names := m.Names(mirrorconfig.Following, mirrorconfig.Stopping); len(names) > 0 {
+					return fmt.Errorf("mirror %s still has topics that follow: %s; first run gracchus mirror promote or failover", m.Name, text.List(names, listed))
+				}
+				warn(cmd, m.Lacking().Lines()...)
+				if err := cmdline.Confirm(cmd, "Delete mirror %s? Its topics stay.", m.Name); err != nil {
+					return err
+				}
+				if err := mirrors.Delete(ctx, cl, m); err != nil {
+					return err
+				}
+				say(cmd, "deleted mirror %s", m.Name)
+				return nil
+			})
+		},
+	})
+}

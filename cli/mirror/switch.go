@@ -1,0 +1,184 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// reminderInterval is the time between two lines about what a promotion waits for.
+const reminderInterval = 15 * time.Second
+
+// switchCommand completes promote and failover. carryOut gets the mirror with only the topics of the switch.
+func switchCommand(c *connect.Flags, command *cobra.Command, carryOut func(context.Context, *cobra.Command, *mirrors.Switch, *mirrors.Mirror) error) *cobra.Command {
+	topics := command.Flags().String("topics", "", "switch only the topics that match this `pattern` (default all, and stop looking for new ones)")
+	command.Args, command.ValidArgsFunction = oneName, completeMirrors(c)
+	command.RunE = func(cmd *cobra.Command, args []string) error {
+		s := &mirrors.Switch{Mirror: args[0], Patience: c.Timeout}
+		if cmd.Flags().Changed("topics") {
+			pattern, err := parsePattern("topics", *topics)
+			if err != nil {
+				return err
+			}
+			s.Topics = &pattern
+		}
+		return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
+			s.Client = cl
+			m, err := s.Find(ctx)
+			if err != nil {
+				return err
+			}
+			if s.Topics != nil && len(m.Topics) == 0 {
+				return exit.Errorf(exit.NotFound, "no topic of mirror %s matches %s; gracchus mirror describe lists them", m.Name, text.ShellWord(*topics))
+			}
+			if err := s.CheckRights(ctx, m); err != nil {
+				return err
+			}
+			return carryOut(ctx, cmd, s, m)
+		})
+	}
+	return cmdline.WithYes(command)
+}
+
+func promoteCommand(c *connect.Flags) *cobra.Command {
+	var still, wait time.Duration
+	promote := switchCommand(c, &cobra.Command{
+		Use:   "promote NAME",
+		Short: "Switch to this cluster without losing a record",
+		Long: `Makes the topics of a mirror take writes here. First stop their producers and consumers
+at the source.
+
+The command waits until the source has got no record for --still, no transaction is open,
+and this cluster has all records, settings and offsets of groups. After --wait it gives
+up, and the topics still follow. After the switch it looks at the source again. It exits
+with 0 only if this cluster has every record.`,
+		Example: `  gracchus mirror promote old
+  gracchus mirror promote old --topics 'orders.*' --still 30s`,
+		PreRunE: func(*cobra.Command, []string) error {
+			if wait <= still {
+				return exit.Usagef("--wait must be longer than --still, which is %s", still)
+			}
+			return nil
+		},
+	}, func(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, before *mirrors.Mirror) error {
+		if err := cmdline.Confirm(cmd, "Promote %s? The copy then ends for good.", topicList(before)); err != nil {
+			return err
+		}
+		s.Waiting = reminder(cmd)
+		complete, err := s.AwaitComplete(ctx, still, wait)
+		if err != nil {
+			return fmt.Errorf("this command has switched no topic: %w", err)
+		}
+		warnOfGroups(cmd, complete)
+		if _, err := stop(ctx, cmd, s, complete.Has); err != nil {
+			return err
+		}
+		if err := s.Verify(ctx, before); err != nil {
+			return exit.Errorf(exit.Failed, "the promoted topics take writes, but this cluster may lack records: %w", err)
+		}
+		return s.EndSearch(ctx)
+	})
+	promote.Flags().DurationVar(&still, "still", 10*time.Second, "the source must get no record for this `span`")
+	promote.Flags().DurationVar(&wait, "wait", 5*time.Minute, "give up after this `span`")
+	return promote
+}
+
+// reminder returns a function that prints now and then what the command waits for.
+func reminder(cmd *cobra.Command) func(error) {
+	var last time.Time
+	return func(err error) {
+		if time.Since(last) >= reminderInterval {
+			first, _, _ := strings.Cut(err.Error(), "\n")
+			fmt.Fprintln(cmd.ErrOrStderr(), "waiting for", output.Printable(first))
+			last = time.Now()
+		}
+	}
+}
+
+func warnOfGroups(cmd *cobra.Command, m *mirrors.Mirror) {
+	if pattern, set := m.Settings[mirrorconfig.Groups]; m.GroupsListed == 0 && (!set || pattern != "") {
+		warn(cmd, noGroups)
+	}
+	warn(cmd, groupNote(m, "these groups still have members at the source, whose later commits are not copied",
+		func(g mirrorstatus.Group) bool { return g.MembersAtSource && !g.Queue })...)
+	warn(cmd, slices.Concat(queueNote(m), m.NotFollowing().Lines())...)
+}
+
+func topicList(m *mirrors.Mirror) string {
+	return fmt.Sprintf("%s of mirror %s (%s)", text.Count(len(m.Topics), "topic"), m.Name, cmp.Or(text.List(m.Names(), listed), "none"))
+}
+
+func stop(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, wanted func(topic string) bool) (*mirrors.Mirror, error) {
+	m, err := s.Stop(ctx, wanted)
+	if err != nil {
+		return nil, fmt.Errorf("the switch is not complete; remove the cause, and repeat the command: %w", err)
+	}
+	say(cmd, "promoted %s", topicList(m))
+	return m, nil
+}
+
+func failoverCommand(c *connect.Flags) *cobra.Command {
+	return switchCommand(c, &cobra.Command{
+		Use:   "failover NAME",
+		Short: "Switch to this cluster without the source",
+		Long: `Makes the topics of a mirror take writes here, and never waits for the source. It also
+switches partitions that have stopped following. It aborts the open transactions.
+
+Records that were not copied are lost. A transaction over several partitions can come
+over in part. The offsets of groups are some seconds old, so consumers get some records
+again. If the source still works, use "gracchus mirror promote".`,
+		Example: "  gracchus mirror failover main --yes",
+	}, func(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, before *mirrors.Mirror) error {
+		for _, t := range before.Topics {
+			if t.State == mirrorconfig.Following {
+				say(cmd, "%s: %s", t.Name, lastLag(t))
+			}
+		}
+		warn(cmd, slices.Concat(before.NotFollowing().Lasting().Lines(), queueNote(before))...)
+		if err := cmdline.Agree(cmd, "Records that were not copied will be lost. Switch %s?", topicList(before)); err != nil {
+			return err
+		}
+		if err := s.EndSearch(ctx); err != nil {
+			return err
+		}
+		after, err := stop(ctx, cmd, s, func(string) bool { return true })
+		if err != nil {
+			return err
+		}
+		for _, t := range after.Topics {
+			for _, p := range t.Partitions {
+				for _, aborted := range p.Aborted {
+					say(cmd, "%s-%d: aborted the transaction of producer %d from offset %d", t.Name, p.Partition, aborted.ProducerID, aborted.FirstOffset)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// lastLag says what a fail-over is known to lose of a topic.
+func lastLag(t mirrors.Topic) string {
+	var records, ms int64
+	for _, p := range t.Partitions {
+		if p.Lag() < 0 {
+			return "the lag is unknown, because a leader here has not heard from the source"
+		}
+		records, ms = records+p.Lag(), max(ms, p.LagMS)
+	}
+	return fmt.Sprintf("the last known lag is %s, and %s", text.Count(records, "record"), text.Count(ms/1000, "second"))
+}
