@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
 // This file gives the tables to TestReferencePage. That test is in package config_test, because security/quota imports config.
@@ -213,4 +215,20 @@ func ReferenceValue(name, value string) string {
 		}
 	}
 	return "`" + value + "`"
+}
+
+// MirrorRows returns the settings of mirrors and of their topics.
+func MirrorRows() (rows []ReferenceRow) {
+	add := func(name, values, doc string) {
+		rows = append(rows, ReferenceRow{Scope: "mirror", Name: name, Values: values, Meaning: doc, Own: true})
+	}
+	for _, p := range mirrorProperties {
+		name := strings.Replace(p.name, mirrorconfig.ConfigPrefix, mirrorconfig.ConfigPrefix+"SETTING", 1)
+		add(mirrorconfig.Setting("NAME", name), strings.ToLower(kmsg.ConfigType(p.kind).String()), p.doc)
+	}
+	add(mirrorconfig.OldProducerIDs, "long", mirrorProperty(mirrorconfig.OldProducerIDs).doc)
+	for _, name := range slices.Sorted(maps.Keys(mirrorTopicDocs)) {
+		add(name, "string", mirrorTopicDocs[name])
+	}
+	return rows
 }

@@ -24,7 +24,7 @@ import (
 
 // TestReferencePage generates docs/reference/settings.md. The template has the prose, and puts each setting into a section.
 func TestReferencePage(t *testing.T) {
-	p := &settingsPage{t: t, left: slices.Concat(config.ReferenceRows(t), groupRows(), relayRows(), quotaRows())}
+	p := &settingsPage{t: t, left: slices.Concat(config.ReferenceRows(t), groupRows(), relayRows(), config.MirrorRows(), quotaRows())}
 	p.addMeanings()
 	layout, err := template.New("settings.tmpl").Funcs(template.FuncMap{"table": p.table, "names": p.names}).ParseFiles("testdata/settings.tmpl")
 	if err != nil {
