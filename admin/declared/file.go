@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
@@ -98,7 +99,7 @@ func isTemporary(name string) bool {
 // isTopicSetting reports whether this release knows a setting of topics.
 func isTopicSetting(name string) bool {
 	if !strings.HasPrefix(name, relayconfig.Prefix) {
-		return config.IsTopicConfig(name)
+		return config.IsTopicConfig(name) && !mirrorconfig.IsTopicSetting(name)
 	}
 	_, known := relayconfig.Defaults()[name]
 	return known || strings.HasPrefix(name, relayconfig.RoutePrefix)

@@ -7,6 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -75,7 +76,8 @@ func (p planner) planTopicChange(name string, t topic) {
 		return
 	}
 	p.checkSize(name, t, present)
-	change.Settings = compare(present.config, t.config, func(setting string) bool { return declared && t.owns(setting) })
+	follows := mirrorconfig.IsReadOnly(present.config.Text(mirrorconfig.TopicState)) // then its settings come from the source
+	change.Settings = compare(present.config, t.config, func(setting string) bool { return declared && !follows && t.owns(setting) })
 	change.Settings.markLosses(present.onReplicas.DataLoss(change.Settings.Split()))
 	for _, s := range change.Settings {
 		if target := t.named[s.Name]; target != "" && !p.exists(target) {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
@@ -97,6 +98,9 @@ func ownValues(present admin.ConfigValues) map[string]string {
 
 // isOwn reports whether a value is set for the resource itself. One that is set for all brokers is only a default.
 func isOwn(v admin.ConfigValue) bool {
+	if mirrorconfig.IsTopicSetting(v.Name) {
+		return false // only a mirror changes it
+	}
 	return v.Source == kmsg.ConfigSourceDynamicTopicConfig || v.Source == kmsg.ConfigSourceGroupConfig
 }
 

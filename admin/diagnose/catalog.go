@@ -20,7 +20,7 @@ func (c *Check) UnmarshalText(id []byte) error {
 // To add a check, add it to a section in one of the files catalog_*.go, and report it from this package.
 var catalog = []*section{
 	connectionChecks, partitionChecks, brokerChecks, groupChecks, queueChecks, relayChecks, tieredChecks,
-	restoreChecks, migrationChecks, returnChecks,
+	mirrorChecks, restoreChecks, migrationChecks, returnChecks,
 }
 
 // section has the checks of one subject.

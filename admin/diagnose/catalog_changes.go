@@ -95,6 +95,9 @@ var (
 	returnChecks = &section{title: "Before a return to Kafka",
 		intro: "`gracchus check-migration --to-kafka` adds these checks."}
 
+	CheckMirrorTopics = returnChecks.add("mirror-topics", eitherLevel,
+		"Topics have the settings of a mirror. It is a failure while they follow, because Kafka would take writes.",
+		"Switch them, delete the mirror, and remove `gracchus.mirror.state`.")
 	CheckConsumerProtocol = returnChecks.add("consumer-protocol", onlyFailure,
 		"Groups have members that use the consumer protocol. Kafka 3.9 keeps the offsets, but refuses the members.",
 		"Restart the consumers with `group.protocol=classic`, one after the other.")
@@ -131,4 +134,22 @@ var (
 	CheckTieredSettings = returnChecks.add("tiered-settings", onlyWarning,
 		"Kafka could not read the remote segments with the properties in a file.",
 		"Install Aiven's tiered storage plugin, and add the properties that the message lists.")
+)
+
+// Mirrors.
+var (
+	mirrorChecks = &section{title: "Mirrors", intro: "The console does not check these."}
+
+	CheckMirrorSource = mirrorChecks.add("mirror-source", onlyFailure,
+		"A broker cannot use the source of a mirror, or lacks the feature `mirror.version`.",
+		"Remove the cause that the message names. If the source is lost, run `gracchus mirror failover`.")
+	CheckMirrorStopped = mirrorChecks.add("mirror-stopped", onlyFailure,
+		"A partition has stopped following, or a matching topic cannot be copied.",
+		"Look up its [state](mirror.md#states).")
+	CheckMirrorWaiting = mirrorChecks.add("mirror-waiting", onlyWarning,
+		"A partition, a group or a switch waits for something that may pass. Or the source has deleted records before they were copied.",
+		"If it lasts, remove the cause that the message names.")
+	CheckMirrorLacking = mirrorChecks.add("mirror-lacking", onlyFailure,
+		"The source has records of a promoted topic that this cluster lacks.",
+		"Move their producer, copy the records by hand, and delete the mirror.")
 )

@@ -68,9 +68,15 @@ func (m *Mirror) stateOf(topic string) string {
 	return ""
 }
 
-// NeedsSource reports whether topics follow, or may still be found.
-func (m *Mirror) NeedsSource() bool {
-	return m.Settings[mirrorconfig.Topics] != "" || len(m.Names(mirrorconfig.Following)) > 0
+// Diagnosis returns what is wrong. After a switch of all topics, the source may be gone.
+func (m *Mirror) Diagnosis() diagnose.Mirror {
+	all := slices.Concat(m.NotFollowing(mirrorstatus.Skipped), m.NotPromoted(mirrorconfig.Stopping), m.GroupProblems(), m.Missed())
+	d := diagnose.Mirror{Name: m.Name, Stopped: all.Lasting().Lines(), Lacking: m.Lacking().Lines()}
+	d.Waiting = slices.DeleteFunc(all, func(o Obstacle) bool { return o.Lasting }).Lines()
+	if m.Settings[mirrorconfig.Topics] != "" || len(m.Names(mirrorconfig.Following)) > 0 {
+		d.Unreachable = m.Errors
+	}
+	return d
 }
 
 // merge puts the reports of brokers together. The result is sorted by name.

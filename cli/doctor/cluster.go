@@ -50,7 +50,9 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 		return nil
 	}
 	r.examinePartitions(ctx, cl, metadata, running)
-	r.add(diagnose.UnknownSettings(admin.OwnSettingNames(ctx, cl.Client, reached)), "")
+	known, dynamic := admin.OwnSettingNames(ctx, cl.Client, reached)
+	r.add(diagnose.UnknownSettings(known, dynamic), "")
+	r.examineMirrors(ctx, cl.Client, dynamic)
 	reachable := *metadata
 	reachable.Brokers = slices.DeleteFunc(slices.Clone(metadata.Brokers), func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(reached, b.NodeID) })
 	topics := admin.TopicQuery{Client: cl.Client, Metadata: &reachable}

@@ -23,6 +23,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/service"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -52,6 +53,8 @@ type migration struct {
 	// ignored are configurations of topics without effect.
 	ignored map[string]bool
 	relays  []string // the relay topics, sorted
+
+	following, promoted []string // the topics of mirrors
 	// deadLetterTopics have the setting for dead letters, with any value. They are sorted.
 	deadLetterTopics []string
 	znodes           map[string][]byte
@@ -89,6 +92,9 @@ func ExamineMigration(ctx context.Context, cfg MigrationConfig) (Report, error) 
 	m.examineDynamic()
 	m.examineTiering()
 	m.examineRelays(ctx, live)
+	if m.cfg.ToKafka {
+		m.add(diagnose.MirrorsBeforeKafka(m.following, m.promoted), "")
+	}
 	m.examineGroups(ctx, live)
 	for _, kind := range []struct {
 		what  string
@@ -304,6 +310,11 @@ func (m *migration) examineTopicConfig(topic string) int {
 	}
 	if relayconfig.Enabled(own) {
 		m.relays = append(m.relays, topic)
+	}
+	if state := own[mirrorconfig.TopicState]; mirrorconfig.IsReadOnly(state) {
+		m.following = append(m.following, topic)
+	} else if state != "" {
+		m.promoted = append(m.promoted, topic)
 	}
 	if _, set := own[groupconfig.TopicEnable]; set {
 		m.deadLetterTopics = append(m.deadLetterTopics, topic)

@@ -267,6 +267,8 @@ func (p *producer) explain(what string, err error) error {
 			"relay.action without relay.id, both time headers, too long a delay, or half without a check topic"
 	case p.isRelay && errors.Is(err, kerr.PolicyViolation):
 		reason = "too many records are pending; see gracchus relay describe " + p.topic
+	case errors.Is(err, kerr.PolicyViolation):
+		reason = "the topic may follow another cluster; see gracchus mirror describe"
 	}
 	return fmt.Errorf("%s: %w", what, explain.For(p.cl.Explain(err), reason, "topic %s", p.topic))
 }

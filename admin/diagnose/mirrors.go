@@ -1,0 +1,53 @@
+package diagnose
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Mirror has what is wrong with a mirror, as lines with their subjects and reasons.
+type Mirror struct {
+	Name        string
+	Unreachable []string // brokers cannot compare the clusters
+	Stopped     []string // topics and partitions need an operator
+	Waiting     []string // partitions or groups do not follow now
+	Lacking     []string // the source has more of a promoted topic
+}
+
+// Problems returns one problem for each line.
+func (m Mirror) Problems() (all []Problem) {
+	add := func(level Level, check Check, lines []string, do string) {
+		for _, line := range lines {
+			all = append(all, Problem{Level: level, Check: check, What: fmt.Sprintf("Mirror %s, %s.", m.Name, strings.TrimSuffix(line, ".")), Do: do})
+		}
+	}
+	describe := "gracchus mirror describe " + m.Name + " shows all partitions."
+	add(Failure, CheckMirrorSource, m.Unreachable, "Remove that cause. If the source is lost, run gracchus mirror failover "+m.Name+".")
+	add(Failure, CheckMirrorStopped, m.Stopped, describe)
+	add(Warning, CheckMirrorWaiting, m.Waiting, "The brokers keep trying. "+describe)
+	add(Failure, CheckMirrorLacking, m.Lacking, "Move that producer, and copy its records by hand. gracchus mirror delete "+m.Name+" ends this check.")
+	return all
+}
+
+// MirrorsUnknown is the problem of a cluster with mirrors whose controller does not report on them.
+func MirrorsUnknown(err error) []Problem {
+	return []Problem{{Level: Failure, Check: CheckMirrorSource, What: fmt.Sprintf("The mirrors may not work: %v.", err), Do: "Remove that cause."}}
+}
+
+// MirrorsBeforeKafka checks the topics that mirrors have created.
+func MirrorsBeforeKafka(following, promoted []string) (all []Problem) {
+	const listed = 10
+	if len(following) > 0 {
+		all = append(all, Problem{Level: Failure, Check: CheckMirrorTopics,
+			What: "These topics follow another cluster: " + text.List(following, listed) + ". Kafka would not copy them, and would take writes.",
+			Do:   "Switch them with gracchus mirror promote or failover."})
+	}
+	if len(promoted) > 0 {
+		all = append(all, Problem{Level: Warning, Check: CheckMirrorTopics,
+			What: "These topics have settings of a mirror, which Kafka does not know: " + text.List(promoted, listed) + ".",
+			Do:   "Run gracchus mirror delete, and then gracchus config alter topic NAME --delete-config gracchus.mirror.state."})
+	}
+	return all
+}

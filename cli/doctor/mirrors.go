@@ -1,0 +1,31 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// examineMirrors asks the brokers about their mirrors, if the names of their dynamic settings show one.
+func (r *Report) examineMirrors(ctx context.Context, cl *kgo.Client, settings []string) {
+	if !slices.ContainsFunc(settings, func(name string) bool {
+		return mirrorconfig.IsClusterSetting(name) && strings.HasSuffix(name, mirrorconfig.ClusterID)
+	}) {
+		return
+	}
+	all, err := mirrors.All(ctx, cl)
+	if err != nil {
+		r.add(diagnose.MirrorsUnknown(err), "")
+	}
+	for _, m := range all {
+		r.add(m.Diagnosis().Problems(), fmt.Sprintf("Mirror %s copies %s.", m.Name, text.Count(len(m.Names(mirrorconfig.Following)), "topic")))
+	}
+}
