@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/cluster/failover"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/testkit/reference"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -76,6 +77,7 @@ func exposeAllMetrics(t *testing.T) string {
 		"metrics.listener": "127.0.0.1:9644", "gracchus.remote.url": "file:///remote", "gracchus.remote.upload.ms": "1000",
 		"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
 		"rlmm.config.remote.log.metadata.topic.num.partitions": "1", "log.retention.check.interval.ms": "10000",
+		mirrorconfig.SourcesDir: sourcesDir(t),
 	})
 	defer stop(t, b)
 	c := h.client(t)
@@ -83,6 +85,9 @@ func exposeAllMetrics(t *testing.T) string {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
+	source := newSite(t, h.neighbour(), sourceAddress)
+	createTopic(t, source.client, "t", 1, nil)
+	(&site{T: t, client: c}).follow(source)
 	createTopic(t, c, "jobs", 1, nil)
 	createTopic(t, c, "failed", 1, nil)
 	createTopic(t, c, "tiered", 1, map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1000"})

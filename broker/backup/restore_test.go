@@ -319,6 +319,18 @@ func TestNumbersOnlyGrow(t *testing.T) {
 	}
 }
 
+// After a mirror, the ids are far above the time. The cluster, and also its source, may have used many more since the backup.
+func TestRestoreLeavesMovedProducerIDs(t *testing.T) {
+	used := zkmeta.RandomProducerID()
+	next, err := nextProducerIDs(time.Now(), used)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b, err := zkmeta.DecodeProducerIDBlock(next); err != nil || b.First < zkmeta.MovedProducerIDs || max(b.First-used, used-b.First) < 1e6 {
+		t.Errorf("after %d: %s, %v", used, next, err)
+	}
+}
+
 // The settings of groups are znodes like all others, so the format of backups has not changed.
 func TestRestoreOfGroupSettings(t *testing.T) {
 	from, to := connect(t, nil), connect(t, nil)

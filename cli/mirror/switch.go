@@ -116,6 +116,7 @@ func warnOfGroups(cmd *cobra.Command, m *mirrors.Mirror) {
 	}
 	warn(cmd, groupNote(m, "these groups still have members at the source, whose later commits are not copied",
 		func(g mirrorstatus.Group) bool { return g.MembersAtSource && !g.Queue })...)
+	warn(cmd, groupNote(m, "these groups have members here, and keep their own offsets", func(g mirrorstatus.Group) bool { return g.MembersHere && !g.Queue })...)
 	warn(cmd, slices.Concat(queueNote(m), m.NotFollowing().Lines())...)
 }
 

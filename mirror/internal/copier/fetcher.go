@@ -196,27 +196,38 @@ func (f *fetcher) apply(ctx context.Context, p *Partition, q *kmsg.FetchResponse
 	if err := cmp.Or(err, source.ErrorForCode(q.ErrorCode)); err != nil {
 		return err
 	}
-	asked := p.offset
-	records, err := f.align(p, log, q)
-	if err != nil || p.offset != log.EndOffset() {
+	asked, end := p.offset, log.EndOffset()
+	if err := f.take(ctx, p, log, q); err != nil {
+		p.rejected = true
 		return err
 	}
-	p.sourceStart = q.LogStartOffset
-	if err := cmp.Or(f.append(ctx, p, log, records, q.HighWatermark), p.followStart()); err != nil {
-		return err
+	if p.offset != asked {
+		f.session.put(p)
 	}
+	if p.expected != nil || p.rejected && log.EndOffset() == end && end < q.HighWatermark {
+		return nil // only a later response shows whether the partition can go on
+	}
+	p.rejected = false
 	confirmed := &f.confirmed
 	if p.awaitsFollowers() {
 		f.session.remove(p)
 		f.paused, confirmed = append(f.paused, p), nil
-	} else if p.offset != asked {
-		f.session.put(p)
 	}
 	if p.offset < q.HighWatermark {
 		confirmed = nil
 	}
 	f.noteFollowing(p, p.progress.follow(q.HighWatermark, confirmed))
 	return nil
+}
+
+// take applies the records and the log start offset of a response. The start also follows on a full disk.
+func (f *fetcher) take(ctx context.Context, p *Partition, log *commitlog.Log, q *kmsg.FetchResponseTopicPartition) error {
+	records, err := f.align(p, log, q)
+	if err != nil || p.offset != log.EndOffset() {
+		return err
+	}
+	p.sourceStart = q.LogStartOffset
+	return cmp.Or(f.append(ctx, p, log, records, q.HighWatermark), p.followStart())
 }
 
 // align handles the first records from a leader, whose offset may differ from the log's end. It returns those that are new.

@@ -35,6 +35,7 @@ type Partition struct {
 	wait     time.Duration // after the last error
 	due      time.Time
 	diverged error // stays until a batch proves that the logs are equal
+	rejected bool  // the last records could not be appended, so the next attempts fetch little
 
 	sourceEpoch int32
 	sourceStart int64

@@ -73,12 +73,18 @@ type runLimits struct {
 	bytes    int // only its first batch may exceed this
 }
 
+// allow reports whether a batch may follow one that ends at next.
+func (l runLimits) allow(b record.Batch, next int64) bool {
+	base, end := b.BaseOffset(), record.EntryEnd(b)
+	return next <= base && base < end && end <= l.to && (b.Magic() < 2 || b.LeaderEpoch() <= l.epoch)
+}
+
 // nextRun returns the batches at the beginning of records that can be appended. It returns an error if the first one is damaged.
 // The log checks the checksums, but they cover neither the offset nor the epoch.
 func nextRun(records []byte, l runLimits) (r run, _ error) {
 	for next, rest := l.from, records; next < l.to; {
 		b, after, err := record.NextEntry(rest)
-		if err == nil && (b.BaseOffset() < next || b.BaseOffset() >= l.to || record.EntryEnd(b) > l.to || b.Magic() >= 2 && b.LeaderEpoch() > l.epoch) {
+		if err == nil && !l.allow(b, next) {
 			err = errors.New("its offsets or its leader epoch do not fit the log")
 		}
 		if errors.Is(err, record.ErrTruncated) || r.batches != nil && (err != nil || len(r.batches)+len(b) > l.bytes) {

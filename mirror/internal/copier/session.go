@@ -62,6 +62,9 @@ func (s *session) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest
 	for tp, p := range s.changed {
 		q := kmsg.NewFetchRequestTopicPartition()
 		q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = tp.Partition, p.sourceEpoch, p.offset, partitionBytes
+		if p.rejected {
+			q.PartitionMaxBytes = leastBytes
+		}
 		t := protocol.TopicEntry(&req.Topics, index, p.id, func() kmsg.FetchRequestTopic { return kmsg.FetchRequestTopic{Topic: tp.Topic, TopicID: p.id} })
 		t.Partitions = append(t.Partitions, q)
 	}
