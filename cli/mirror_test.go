@@ -84,7 +84,7 @@ func TestMirrorRights(t *testing.T) {
 	allow("--cluster --operation AlterConfigs")
 	allow("--topic orders --operation All")
 	expect(t, "old\torders\t0\tfollowing\t0\t0\t0\t0\n", "", as("app", "mirror describe")...)
-	for _, line := range []string{"mirror create empty --topics .*", "mirror failover old --yes", "config alter broker --add-config gracchus.mirror.old.topics=x"} {
+	for _, line := range []string{"mirror create empty --topics .*", "mirror failover old --yes", "config alter broker --default --add-config gracchus.mirror.old.topics=x"} {
 		refused(t, exit.Denied, "", as("app", line)...)
 	}
 	allow("--cluster --operation Alter")

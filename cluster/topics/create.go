@@ -234,7 +234,7 @@ func (m *Manager) AutoCreate(ctx context.Context, name string) error {
 	if err := ValidateName(name); err != nil {
 		return err
 	}
-	if m.cfg.CheckNewPartitions(name) != nil || m.isLeftToMirror(name) {
+	if m.cfg.CheckNewPartitions(name) != nil {
 		return kerr.UnknownTopicOrPartition // producers try again, and keep their records meanwhile
 	}
 	if name == remoteconfig.MetadataTopicName {
@@ -244,6 +244,9 @@ func (m *Manager) AutoCreate(ctx context.Context, name string) error {
 		return ErrBeingCreated
 	}
 	defer m.doneCreating(name)
+	if m.isLeftToMirror(name) {
+		return kerr.UnknownTopicOrPartition
+	}
 	return m.createBatch(ctx, []CreateRequest{m.autoCreateRequest(name)}, m.newTieringCheck(ctx), false)[0].Err
 }
 
