@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -46,11 +46,11 @@ func (s *Switch) selected(m *Mirror, err error) (*Mirror, error) {
 // CheckRights returns an error if the brokers would refuse to switch one of the topics.
 func (s *Switch) CheckRights(ctx context.Context, m *Mirror) error {
 	return Poll(ctx, After(s.Patience), func() error {
-		return alterTopics(ctx, kadm.NewClient(s.Client).ValidateAlterTopicConfigs, m.Names(mirrorconfig.Following), toStopping)
+		return alterTopics(ctx, s.Client, m.Names(mirrorconfig.Following), toStopping, true)
 	})
 }
 
-var toStopping = kadm.AlterConfig{Op: kadm.SetConfig, Name: mirrorconfig.TopicState, Value: new(mirrorconfig.Stopping)}
+var toStopping = kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: mirrorconfig.TopicState, Value: new(mirrorconfig.Stopping)}
 
 // AwaitComplete waits until this cluster has all records, settings and offsets, and the source has got no record for still.
 // It changes nothing that a round would not change.
@@ -86,7 +86,7 @@ func (s *Switch) Stop(ctx context.Context, wanted func(topic string) bool) (*Mir
 			return err
 		}
 		m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !wanted(t.Name) })
-		if err := alterTopics(ctx, kadm.NewClient(s.Client).AlterTopicConfigs, m.Names(mirrorconfig.Following), toStopping); err != nil {
+		if err := alterTopics(ctx, s.Client, m.Names(mirrorconfig.Following), toStopping, false); err != nil {
 			return err
 		}
 		left := m.NotPromoted()

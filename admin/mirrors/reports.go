@@ -10,15 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
-	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -29,6 +26,8 @@ var (
 	ErrNotFound = errors.New("does not exist")
 	// ErrUnsupported means that a broker is one of Kafka, or of a release without mirrors.
 	ErrUnsupported = fmt.Errorf("it lacks the feature %s; replace or upgrade it", feature.Mirror)
+
+	errNoController = errors.New("the cluster has no controller now; try again")
 )
 
 // statusTimeout is how long a broker that hangs may delay the reports of the others.
@@ -81,7 +80,7 @@ func status(ctx context.Context, client *kgo.Client) (*mirrorstatus.Stored, []ad
 			return stored, reports, nil
 		}
 	}
-	return nil, nil, errors.New("the cluster has no controller now; try again")
+	return nil, nil, errNoController
 }
 
 // Find describes one mirror.
@@ -141,44 +140,4 @@ func Probe(ctx context.Context, client *kgo.Client, name string) (found mirrorst
 		err = fmt.Errorf("the brokers reach different clusters (%s); give all of them the same %s.properties", strings.Join(clusters.list(), "; "), name)
 	}
 	return found, len(probes), err
-}
-
-// Store changes the settings of a mirror from old to next. Without settings, the mirror is deleted.
-func Store(ctx context.Context, client *kgo.Client, name string, old, next map[string]string) error {
-	var set []admin.Property
-	var remove []string
-	for key, value := range next {
-		set = append(set, admin.Property{Name: mirrorconfig.Setting(name, key), Value: value})
-	}
-	for key := range old {
-		if _, kept := next[key]; !kept {
-			remove = append(remove, mirrorconfig.Setting(name, key))
-		}
-	}
-	return admin.Resource{Type: kmsg.ConfigResourceTypeBroker}.Alter(ctx, client, set, remove)
-}
-
-// Delete deletes a mirror whose topics are all promoted. They keep their state, because they still have the source's ids.
-func Delete(ctx context.Context, client *kgo.Client, m *Mirror) error {
-	if err := alterTopics(ctx, kadm.NewClient(client).AlterTopicConfigs, m.Names(), kadm.AlterConfig{Op: kadm.DeleteConfig, Name: mirrorconfig.TopicMirror}); err != nil {
-		return err
-	}
-	return Store(ctx, client, m.Name, m.Settings, nil)
-}
-
-// alterFunc changes the settings of topics, or only validates the change.
-type alterFunc func(context.Context, []kadm.AlterConfig, ...string) (kadm.AlterConfigsResponses, error)
-
-func alterTopics(ctx context.Context, alter alterFunc, topics []string, change kadm.AlterConfig) error {
-	const perRequest = 200 // a broker writes one after the other
-	for some := range slices.Chunk(topics, perRequest) {
-		results, err := alter(ctx, []kadm.AlterConfig{change}, some...)
-		for _, r := range results {
-			err = cmp.Or(err, explain.For(r.Err, r.ErrMessage, "topic %s", r.Name))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

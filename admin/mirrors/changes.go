@@ -1,0 +1,73 @@
+package mirrors
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+)
+
+// Store changes the settings of a mirror from old to next. Without settings, the mirror is deleted.
+func Store(ctx context.Context, client *kgo.Client, name string, old, next map[string]string) error {
+	var set []admin.Property
+	var remove []string
+	for key, value := range next {
+		set = append(set, admin.Property{Name: mirrorconfig.Setting(name, key), Value: value})
+	}
+	for key := range old {
+		if _, kept := next[key]; !kept {
+			remove = append(remove, mirrorconfig.Setting(name, key))
+		}
+	}
+	return admin.Resource{Type: kmsg.ConfigResourceTypeBroker}.Alter(ctx, toController{client}, set, remove)
+}
+
+// Delete deletes a mirror whose topics are all promoted. They keep their state, because they still have the source's ids.
+func Delete(ctx context.Context, client *kgo.Client, m *Mirror) error {
+	leave := kmsg.IncrementalAlterConfigsRequestResourceConfig{Op: kmsg.IncrementalAlterConfigOpDelete, Name: mirrorconfig.TopicMirror}
+	if err := alterTopics(ctx, client, m.Names(), leave, false); err != nil {
+		return err
+	}
+	return Store(ctx, client, m.Name, m.Settings, nil)
+}
+
+// alterTopics makes one change of topics. It asks the controller, because another broker may lack mirrors.
+func alterTopics(ctx context.Context, client *kgo.Client, topics []string, change kmsg.IncrementalAlterConfigsRequestResourceConfig, validateOnly bool) error {
+	const perRequest = 200 // a broker writes one after the other
+	for some := range slices.Chunk(topics, perRequest) {
+		req := kmsg.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly}
+		for _, topic := range some {
+			req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change}})
+		}
+		resp, err := req.RequestWith(ctx, toController{client})
+		if err != nil {
+			return err
+		}
+		for _, r := range resp.Resources {
+			if err := explain.Code(r.ErrorCode, r.ErrorMessage, "topic %s", r.ResourceName); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// toController sends all requests to the controller.
+type toController struct{ client *kgo.Client }
+
+func (c toController) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	metadata, err := admin.Brokers(ctx, c.client)
+	if err != nil {
+		return nil, err
+	}
+	if metadata.ControllerID < 0 {
+		return nil, errNoController
+	}
+	return c.client.Broker(int(metadata.ControllerID)).Request(ctx, req)
+}
