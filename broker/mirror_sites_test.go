@@ -164,6 +164,7 @@ func (s *site) write(keys ...string) {
 func (s *site) begin(id string) (*kgo.Client, error) {
 	c := s.host.client(s.T, kgo.SeedBrokers(s.address), kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))
 	s.Cleanup(c.Close)
+	defer time.AfterFunc(time.Minute, c.Close).Stop() // it would try for ever
 	s.must(c.BeginTransaction())
 	return c, c.ProduceSync(s.Context(), &kgo.Record{Topic: "t"}).FirstErr()
 }

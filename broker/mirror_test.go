@@ -34,7 +34,7 @@ func TestMirrorCopies(t *testing.T) {
 		if !bytes.Equal(source.segment(), target.segment()) || source.log().Metadata.TopicID() != target.log().Metadata.TopicID() {
 			t.Error("the bytes or the topic ids differ")
 		}
-		if n, err := target.log().Retention.DeleteExpired(time.Now()); n > 0 || err != nil {
+		if n, err := target.log().Retention.DeleteExpired(time.Now().AddDate(1, 0, 0)); n > 0 || err != nil {
 			t.Errorf("our retention has deleted %d segments: %v", n, err)
 		}
 		if ends, err := target.admin.ListEndOffsets(t.Context(), "t"); err != nil || ends["t"][0].LeaderEpoch != 0 {
@@ -215,6 +215,9 @@ func TestMirrorObeysItsRate(t *testing.T) {
 		if p := target.mirror().Topics[0].Partitions[0]; p.End < 9 || p.End > 15 || p.Lag() != 40-p.End {
 			t.Errorf("after 12 s: %+v", p)
 		}
+		_, err := target.switcher().AwaitComplete(t.Context(), 0, time.Minute)
+		target.must(err)
+		target.expect(mirrorstatus.Following, 0, 40)
 	})
 }
 
@@ -293,6 +296,7 @@ func TestPromotionWaits(t *testing.T) {
 		await("t-0: a transaction is open")
 		source.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
 		var writer async.Group
+		defer writer.Stop()
 		writer.Go(func(ctx context.Context) { async.Every(ctx, 2*time.Second, func(time.Time) { source.write("a") }) })
 		await("must get no record for 3s")
 		writer.Stop()

@@ -94,7 +94,7 @@ func (m *Manager) Probe(ctx context.Context, mirror string) mirrorstatus.Probe {
 	var brokers errgroup.Group
 	for _, address := range metadata.Brokers {
 		brokers.Go(func() error {
-			conn, err := m.cfg.source(mirror, metadata.ClusterID).Connect(ctx, address)
+			conn, err := m.cfg.source(mirror, metadata.ClusterID).Connect(ctx, address, func(int) {})
 			if err != nil {
 				return err
 			}

@@ -9,21 +9,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/replica"
-	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
 const (
-	partitionBytes = 8 << 20 // of one partition in a response; a distant source needs that much
-	responseBytes  = 2 * partitionBytes
-	leastBytes     = 64 << 10 // of a response, whatever the limits are
-	runBytes       = 256 << 10
+	responseBytes = 16 << 20 // one busy partition of a distant source needs all of it
+	leastBytes    = 64 << 10 // of a response, whatever the limits are
 
 	maxWait = 500 * time.Millisecond // of a fetch
 	// followerWait replaces maxWait while a partition waits for its followers.
@@ -54,7 +48,7 @@ func (f *fetcher) run(ctx context.Context) {
 	f.session = newSession()
 	f.confirmed.Store(new(time.Time))
 	var err error
-	if f.conn, err = f.source.Connect(ctx, f.address); err == nil {
+	if f.conn, err = f.source.Connect(ctx, f.address, func(bytes int) { f.giveWay(ctx, bytes) }); err == nil {
 		defer f.conn.Close()
 		err = f.copy(ctx)
 	}
@@ -169,14 +163,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	if err := f.session.responded(resp); err != nil || resp.ErrorCode != 0 {
 		return err
 	}
-	for i := range resp.Topics {
-		t := &resp.Topics[i]
-		for j := range t.Partitions {
-			if p := f.session.find(t, t.Partitions[j].Partition); p != nil {
-				f.drop(p, f.apply(ctx, p, &t.Partitions[j]))
-			}
-		}
-	}
+	f.apply(ctx, resp)
 	if resp.ThrottleMillis > 0 { // a quota has emptied the response, so it confirms nothing
 		return async.Sleep(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
 	}
@@ -184,80 +171,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	return nil
 }
 
-// apply applies the response for one partition.
-func (f *fetcher) apply(ctx context.Context, p *Partition, q *kmsg.FetchResponseTopicPartition) error {
-	if len(q.RecordBatches) > 0 && f.Rate.Limited() {
-		f.Rate.Record(len(q.RecordBatches), time.Now())
-	}
-	log, err := p.leadership.Log()
-	if p.closed.Load() {
-		err = replica.ErrNotMirroring
-	}
-	if err := cmp.Or(err, source.ErrorForCode(q.ErrorCode)); err != nil {
-		return err
-	}
-	asked, end := p.offset, log.EndOffset()
-	if err := f.take(ctx, p, log, q); err != nil {
-		p.rejected = true
-		return err
-	}
-	if p.offset != asked {
-		f.session.put(p)
-	}
-	if p.expected != nil || p.rejected && log.EndOffset() == end && end < q.HighWatermark {
-		return nil // only a later response shows whether the partition can go on
-	}
-	p.rejected = false
-	confirmed := &f.confirmed
-	if p.awaitsFollowers() {
-		f.session.remove(p)
-		f.paused, confirmed = append(f.paused, p), nil
-	}
-	if p.offset < q.HighWatermark {
-		confirmed = nil
-	}
-	f.noteFollowing(p, p.progress.follow(q.HighWatermark, confirmed))
-	return nil
-}
-
-// take applies the records and the log start offset of a response. The start also follows on a full disk.
-func (f *fetcher) take(ctx context.Context, p *Partition, log *commitlog.Log, q *kmsg.FetchResponseTopicPartition) error {
-	records, err := f.align(p, log, q)
-	if err != nil || p.offset != log.EndOffset() {
-		return err
-	}
-	p.sourceStart = q.LogStartOffset
-	return cmp.Or(f.append(ctx, p, log, records, q.HighWatermark), p.followStart())
-}
-
-// align handles the first records from a leader, whose offset may differ from the log's end. It returns those that are new.
-func (f *fetcher) align(p *Partition, log *commitlog.Log, q *kmsg.FetchResponseTopicPartition) ([]byte, error) {
-	switch end := log.EndOffset(); {
-	case p.expected != nil:
-		return p.skipExpected(log, q.RecordBatches)
-	case p.offset < end:
-		return nil, errors.New("the log has grown during a fetch")
-	case p.offset > end:
-		missed, err := p.skipDeleted(log, q.RecordBatches, q.HighWatermark)
-		if missed > 0 {
-			p.progress.miss(missed)
-			f.logger.Warn("the source has deleted records before they were copied; the copy starts again behind them",
-				"partition", p.name.String(), "from", end, "offsets", missed)
-		}
-		return q.RecordBatches, err
-	}
-	return q.RecordBatches, nil
-}
-
-// append appends whole batches in small runs, and gives way to this broker's producers in between.
-func (f *fetcher) append(ctx context.Context, p *Partition, log *commitlog.Log, records []byte, highWatermark int64) error {
-	for {
-		began := time.Now()
-		n, err := p.appendRun(log, records, highWatermark, min(runBytes, int(log.Config().SegmentBytes)))
-		if n == 0 {
-			return err
-		}
-		records = records[n:]
-		f.pacer.GiveWay(ctx, f.Producers, &pacing.Transfer, pacing.Work{Bytes: n, Took: time.Since(began)})
-	}
+// giveWay counts bytes that were received or appended, and pauses for this broker's producers.
+func (f *fetcher) giveWay(ctx context.Context, bytes int) {
+	f.pacer.GiveWay(ctx, f.Producers, &pacing.Transfer, pacing.Work{Bytes: bytes})
 }

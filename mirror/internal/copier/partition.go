@@ -17,9 +17,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// windowBytes bounds how far a leader runs ahead of its followers: by one to two windows. Otherwise a first copy would push
-// them out of the ISR.
-const windowBytes = 2 * partitionBytes
+// windowBytes is the least size of a window. A leader runs at most two windows ahead of its followers. Otherwise a first
+// copy would push them out of the ISR.
+const windowBytes = responseBytes / 2
 
 // Partition is the copy of one partition during one leadership. Its position is the end of its log, so it saves nothing.
 type Partition struct {

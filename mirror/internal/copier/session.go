@@ -61,7 +61,7 @@ func (s *session) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest
 	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, maxBytes, int32(wait.Milliseconds())
 	for tp, p := range s.changed {
 		q := kmsg.NewFetchRequestTopicPartition()
-		q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = tp.Partition, p.sourceEpoch, p.offset, partitionBytes
+		q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = tp.Partition, p.sourceEpoch, p.offset, responseBytes
 		if p.rejected {
 			q.PartitionMaxBytes = leastBytes
 		}

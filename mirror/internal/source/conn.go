@@ -20,6 +20,7 @@ const (
 	silenceTimeout = 15 * time.Second
 	// maxResponse is above the 100 MiB that Kafka accepts in a request by default, and so above its largest batch.
 	maxResponse = 128 << 20
+	readBytes   = 128 << 10
 
 	fetchByName, fetchByID = 12, 13
 )
@@ -38,8 +39,8 @@ type Conn struct {
 	versions map[kmsg.Key]int16
 }
 
-// Connect connects to a broker of the source.
-func (c Config) Connect(ctx context.Context, address string) (*Conn, error) {
+// Connect connects to a broker of the source. The connection calls received after each read, so its user can pause.
+func (c Config) Connect(ctx context.Context, address string, received func(bytes int)) (*Conn, error) {
 	cfg, err := c.load()
 	if err != nil {
 		return nil, err
@@ -49,9 +50,9 @@ func (c Config) Connect(ctx context.Context, address string) (*Conn, error) {
 		return nil, fmt.Errorf("the source names a broker at %s, which cannot be used from here: %w", address, err)
 	}
 	if authenticated, ok := nc.(*authn.Conn); ok {
-		authenticated.Conn = patientConn{authenticated.Conn}
+		authenticated.Conn = pacedConn{authenticated.Conn, received}
 	} else {
-		nc = patientConn{nc}
+		nc = pacedConn{nc, received}
 	}
 	conn := &Conn{cfg: c, address: address, conn: peer.FetchConn{ClientID: cfg.ClientID(), Timeout: silenceTimeout, MaxResponse: maxResponse}}
 	conn.conn.Open(nc)
@@ -62,14 +63,19 @@ func (c Config) Connect(ctx context.Context, address string) (*Conn, error) {
 	return conn, nil
 }
 
-// patientConn extends its deadline with each read.
-type patientConn struct{ net.Conn }
+// pacedConn reads in small pieces, and extends its deadline with each.
+type pacedConn struct {
+	net.Conn
+	received func(bytes int)
+}
 
-func (c patientConn) Read(p []byte) (int, error) {
+func (c pacedConn) Read(p []byte) (int, error) {
 	if err := c.SetReadDeadline(time.Now().Add(silenceTimeout)); err != nil {
 		return 0, err
 	}
-	return c.Conn.Read(p)
+	n, err := c.Conn.Read(p[:min(len(p), readBytes)])
+	c.received(n)
+	return n, err
 }
 
 func (c *Conn) negotiate(ctx context.Context) error {
