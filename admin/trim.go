@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
@@ -100,6 +101,9 @@ func (t *Trim) check(ctx context.Context, cl *kgo.Client) error {
 	}
 	if strings.EqualFold(settings[relayconfig.Enable].Text(), "true") {
 		return fmt.Errorf("topic %s is a relay topic, and only the brokers delete its records", t.Topic)
+	}
+	if mirrorconfig.IsReadOnly(settings[mirrorconfig.TopicState].Text()) {
+		return fmt.Errorf("topic %s follows the mirror %s; trim it at the source", t.Topic, settings[mirrorconfig.TopicMirror].Text())
 	}
 	return CheckNotLostRelay(ctx, cl, t.Topic)
 }

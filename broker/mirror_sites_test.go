@@ -41,7 +41,7 @@ const sourceAddress = "127.0.0.2:9092"
 func newSite(t *testing.T, h *host, address string) *site {
 	s := &site{T: t, host: h, address: address, properties: map[string]string{
 		"listeners": "PLAINTEXT://" + address, "log.dirs": "/a", mirrorconfig.SourcesDir: sourcesDir(t),
-		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
+		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
 	}}
 	s.start()
 	t.Cleanup(s.stop)

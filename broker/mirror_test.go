@@ -116,6 +116,8 @@ func TestMirrorKeepsWhatTheSourceLoses(t *testing.T) {
 		then(mirrorstatus.Diverged)
 		source.must(source.trim(3))
 		then(mirrorstatus.Diverged)
+		target.continueOn(target.host) // and now nothing does
+		then(mirrorstatus.Diverged)
 		source.continueOn(whole)
 		then(mirrorstatus.Following)
 
@@ -310,8 +312,30 @@ func TestPromotionWaits(t *testing.T) {
 		target.write("here")
 		target.must(target.switcher().Verify(t.Context(), before))
 		source.write("late")
+		target.must(target.trim(-1))
 		if err := target.switcher().Verify(t.Context(), before); !strings.Contains(fmt.Sprint(err), "only the source has 1 offset") {
 			t.Errorf("got %v", err)
+		}
+	})
+}
+
+// The second copy has the id of the first one.
+func TestMirrorDrillLeavesNoPositionOfAQueue(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		target.follow(source)
+		target.failOver()
+		target.write("drill")
+		_, err := target.admin.AlterShareGroupOffsets(t.Context(), "workers", offsetOfT(1))
+		target.must(err)
+		source.write("first", "second")
+		target.deleteTopic()
+		rounds()
+		worker := target.host.client(t, kgo.ShareGroup("workers"), kgo.ConsumeTopics("t"))
+		defer worker.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if jobs := worker.PollFetches(ctx).Records(); len(jobs) == 0 || jobs[0].Offset != 0 {
+			t.Errorf("got %d jobs, and not the first one", len(jobs))
 		}
 	})
 }

@@ -53,6 +53,8 @@ func TestMirror(t *testing.T) {
 		t.Errorf("%+v", exported)
 	}
 	refuse(exit.Failed, "still has topics that follow: orders", "mirror delete old")
+	refuse(exit.NotFound, "to the mirror old", "produce new")
+	refuse(exit.Failed, "trim it at the source", "topic trim orders --empty")
 	refuse(exit.Failed, "Add --yes", "mirror failover old")
 	refuse(exit.NotFound, "no topic of mirror old matches", "mirror failover old --topics= --yes")
 	refuse(exit.Failed, "audit: conflict", "mirror promote old --still 0s --wait 1ms")

@@ -117,7 +117,7 @@ func (f *groupFollower) following(ctx context.Context, mirror string, groups map
 	return f.cfg.inState(ctx, slices.Collect(maps.Keys(read)), mirror, mirrorconfig.Following)
 }
 
-// copyOffsets commits what has changed for one group. It updates last and g.Behind.
+// copyOffsets commits what has changed for one group. It updates last and g.
 func (f *groupFollower) copyOffsets(ctx context.Context, g *mirrorstatus.Group, there, last offsets, reports leaderReports) error {
 	here, err := f.cfg.Groups.FetchOffsets(nil, g.Name, slices.Collect(maps.Keys(there)))
 	if err != nil {
@@ -139,7 +139,7 @@ func (f *groupFollower) copyOffsets(ctx context.Context, g *mirrorstatus.Group, 
 			behind[tp.Topic] = true
 		}
 		if !changed || g.MembersHere { // a later round must not set those members back
-			last[tp] = value
+			last[tp], g.Ahead = value, g.Ahead || own.Offset > there[tp].Offset
 			continue
 		}
 		commit.Offsets = append(commit.Offsets, group.CommitOffset{Topic: tp.Topic, Partition: tp.Partition,

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -99,6 +100,8 @@ func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
 	}
 	cfg, p := log.Config(), l.leadership.Partition()
 	if cfg.MirrorState != mirrorconfig.Following {
+		stored := slices.Contains(cfg.MirrorDiverged, p.TopicPartition().Partition)
+		s.Diverged = s.State == mirrorstatus.Diverged || stored && s.State != mirrorstatus.Following
 		l.ending.Load().describe(&s, log)
 	}
 	s.Partition, s.Start, s.End = p.TopicPartition().Partition, log.StartOffset(), log.HighWatermark()

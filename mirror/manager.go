@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 	"sync"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
@@ -23,6 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/quota"
+	"github.com/gracchus-mq/gracchus/share/state"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -45,6 +45,7 @@ type Config struct {
 	Topics     *topics.Manager
 	Replicas   *replica.Replicas
 	Groups     *group.Coordinator
+	ShareState *state.Coordinator
 	Logger     *slog.Logger
 }
 
@@ -123,25 +124,8 @@ func (m *Manager) start(d *mirrorconfig.Mirror) *activeMirror {
 	from, logger := m.cfg.source(d.Name, d.ClusterID), m.cfg.Logger.With("mirror", d.Name)
 	a := &activeMirror{clusterID: d.ClusterID, copier: copier.New(from, &m.limits, logger), promoter: newPromoter(m.cfg, d.Name, logger),
 		task: newTask(m.cfg, from, logger)}
-	a.cancel = m.spawn(a.copier.Run, a.task.run, a.promoter.run, func(ctx context.Context) {
-		async.Every(ctx, roundInterval, func(time.Time) { m.reloadStopping(d.Name) })
-	})
+	a.cancel = m.spawn(a.copier.Run, a.task.run, a.promoter.run, func(ctx context.Context) { m.upkeep(ctx, d.Name, logger) })
 	return a
-}
-
-// reloadStopping reads the state of stopping topics again. A controller may have died after it promoted one, and before it
-// notified the brokers.
-func (m *Manager) reloadStopping(mirror string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for topic, leaders := range m.leaders {
-		for _, l := range leaders {
-			if log, err := l.leadership.Log(); err == nil && log.Config().Mirror == mirror && log.Config().MirrorState == mirrorconfig.Stopping {
-				m.cfg.Reload(topic)
-			}
-			break // all have the same configuration
-		}
-	}
 }
 
 // spawn runs functions until the manager stops, or its result is called.

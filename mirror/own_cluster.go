@@ -40,12 +40,7 @@ func (c *Config) askLeaders(ctx context.Context, names []string) leaderReports {
 			}
 		}
 	}
-	to := func(broker int32) configreport.Send {
-		return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-			return c.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
-		}
-	}
-	results := configreport.AskBrokers[[]mirrorstatus.Partition](ctx, to, kmsg.ConfigResourceTypeTopic, mirrorstatus.ConfigName, led)
+	results := configreport.AskBrokers[[]mirrorstatus.Partition](ctx, c.sendTo, kmsg.ConfigResourceTypeTopic, mirrorstatus.ConfigName, led)
 	view, reports := c.View.Snapshot(), leaderReports{}
 	for _, byTopic := range results {
 		for name, result := range byTopic {
@@ -58,6 +53,12 @@ func (c *Config) askLeaders(ctx context.Context, names []string) leaderReports {
 		}
 	}
 	return reports
+}
+
+func (c *Config) sendTo(broker int32) configreport.Send {
+	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		return c.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
+	}
 }
 
 // inState returns those of some topics that ZooKeeper has in a mirror and in a state.
@@ -90,6 +91,7 @@ func (c *Config) stored(ctx context.Context) (s mirrorstatus.Stored, err error) 
 		t := mirrorstatus.Topic{Name: name, Mirror: all[name].Configs[mirrorconfig.TopicMirror], State: all[name].Configs[mirrorconfig.TopicState]}
 		if t.Mirror != "" {
 			_, t.LeaderEpochs = idAndEpochs(view, name)
+			t.Diverged, t.Ends = mirrorconfig.Diverged(all[name].Configs), mirrorconfig.Ends(all[name].Configs)
 			s.Topics = append(s.Topics, t)
 		}
 	}

@@ -11,11 +11,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -109,8 +109,8 @@ func (p *promoter) step(ctx context.Context) (err error) {
 	var writes errgroup.Group
 	writes.SetLimit(parallelWrites)
 	for name := range stopping {
-		if p.isReady(name, reports) {
-			writes.Go(func() error { return p.promote(ctx, name) })
+		if ready := p.ready(name, reports); ready != nil {
+			writes.Go(func() error { return p.promote(ctx, name, ready) })
 			continue
 		}
 		if p.add(name); scan {
@@ -120,15 +120,28 @@ func (p *promoter) step(ctx context.Context) (err error) {
 	return writes.Wait()
 }
 
-func (p *promoter) isReady(name string, reports leaderReports) bool {
+// ready returns the reports on all partitions of a topic, or nil unless all of them are ready.
+func (p *promoter) ready(name string, reports leaderReports) (all []mirrorstatus.Partition) {
 	t, exists := p.cfg.View.Snapshot().Topic(name)
-	return exists && !slices.ContainsFunc(t.Partitions, func(partition cluster.Partition) bool {
-		return reports[protocol.TopicPartition{Topic: name, Partition: partition.ID}].State != mirrorstatus.Ready
-	})
+	for i := 0; exists && i < len(t.Partitions); i++ {
+		report := reports[protocol.TopicPartition{Topic: name, Partition: int32(i)}]
+		if report.State != mirrorstatus.Ready {
+			return nil
+		}
+		all = append(all, report)
+	}
+	return all
 }
 
-func (p *promoter) promote(ctx context.Context, name string) error {
-	err := p.cfg.Topics.ConfigureMirrored(ctx, name, mirrorconfig.Stopping, map[string]string{mirrorconfig.TopicState: mirrorconfig.Promoted})
+func (p *promoter) promote(ctx context.Context, name string, reports []mirrorstatus.Partition) error {
+	ends, diverged := make([]int64, len(reports)), map[int32]bool{}
+	for i, r := range reports {
+		ends[i], diverged[r.Partition] = r.Copied, r.Diverged
+	}
+	err := p.cfg.Topics.ConfigureMirrored(ctx, name, mirrorconfig.Stopping, func(values map[string]string) {
+		values[mirrorconfig.TopicState], values[mirrorconfig.TopicEnds] = mirrorconfig.Promoted, text.Join(ends, " ")
+		mirrorconfig.SetDiverged(values, diverged)
+	})
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", name, err)
 	}

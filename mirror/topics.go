@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -86,7 +87,8 @@ func (f *topicFollower) describeOwn(ctx context.Context) (map[string]compare.Cop
 
 func (f *topicFollower) configure(ctx context.Context, plan *compare.Plan) {
 	for name, values := range plan.Configure {
-		if err := f.cfg.Topics.ConfigureMirrored(ctx, name, mirrorconfig.Following, values); err != nil {
+		err := f.cfg.Topics.ConfigureMirrored(ctx, name, mirrorconfig.Following, func(own map[string]string) { maps.Copy(own, values) })
+		if err != nil {
 			plan.Report(name, fmt.Errorf("its settings do not follow: %w", err))
 		}
 	}
@@ -113,9 +115,15 @@ func (f *topicFollower) expand(ctx context.Context, plan *compare.Plan) (n int) 
 func (f *topicFollower) create(ctx context.Context, m *mirrorconfig.Mirror, plan *compare.Plan) (n int) {
 	for step := range slices.Chunk(plan.Create, creationsPerStep) {
 		pattern, err := f.prepareCreation(ctx, m.Name)
+		leftovers, unknown := f.cfg.leftovers(ctx)
 		var requests []topics.CreateRequest
 		for _, t := range step {
-			if plan.Report(t.Name, err); err == nil && pattern.Matches(t.Name) {
+			switch {
+			case err != nil || unknown != nil:
+				plan.Report(t.Name, cmp.Or(err, unknown))
+			case leftovers[t.ID.String()]:
+				plan.Report(t.Name, errLeftovers)
+			case pattern.Matches(t.Name):
 				requests = append(requests, createRequest(t, m.ReplicationFactor))
 			}
 		}

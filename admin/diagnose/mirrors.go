@@ -26,8 +26,8 @@ func (m Mirror) Problems() (all []Problem) {
 	describe := "gracchus mirror describe " + m.Name + " shows all partitions."
 	add(Failure, CheckMirrorSource, m.Unreachable, "Remove that cause. If the source is lost, run gracchus mirror failover "+m.Name+".")
 	add(Failure, CheckMirrorStopped, m.Stopped, describe)
-	add(Warning, CheckMirrorWaiting, m.Waiting, "The brokers keep trying. "+describe)
-	add(Failure, CheckMirrorLacking, m.Lacking, "Move that producer, and copy its records by hand. gracchus mirror delete "+m.Name+" ends this check.")
+	add(Warning, CheckMirrorWaiting, m.Waiting, describe)
+	add(Failure, CheckMirrorLacking, m.Lacking, "Move the producers, and copy those records by hand. gracchus mirror delete "+m.Name+" ends this check.")
 	return all
 }
 

@@ -34,6 +34,7 @@ type Topic struct {
 	State      string // see mirrorconfig.TopicState
 	Partitions []mirrorstatus.Partition
 	SourceEnds []int64 // see mirrorstatus.Round
+	Diverged   []int32 // partitions
 }
 
 // Lacking returns how many offsets of a promoted topic only the source has.
@@ -91,7 +92,7 @@ func merge(stored *mirrorstatus.Stored, reports []admin.Reported[mirrorstatus.Br
 		ends := m.addRounds(reports)
 		for _, t := range stored.Topics {
 			if t.Mirror == name {
-				m.Topics = append(m.Topics, Topic{t.Name, t.State, partitionsOf(t, reports), ends[t.Name]})
+				m.Topics = append(m.Topics, Topic{t.Name, t.State, partitionsOf(t, reports), ends[t.Name], t.Diverged})
 			}
 		}
 		all = append(all, m)
@@ -125,7 +126,7 @@ func partitionsOf(t mirrorstatus.Topic, reports []admin.Reported[mirrorstatus.Br
 	list := make([]mirrorstatus.Partition, len(t.LeaderEpochs))
 	for i, epoch := range t.LeaderEpochs {
 		list[i] = mirrorstatus.Partition{Partition: int32(i), LeaderEpoch: epoch, State: mirrorstatus.Unknown, Start: -1, End: -1, SourceEnd: -1,
-			Reason: "no leader here reports on the partition; see gracchus topic describe"}
+			Reason: "it has no leader here, or that broker does not report on mirrors; see gracchus doctor"}
 	}
 	for _, r := range reports {
 		for _, p := range r.Report.Partitions[t.Name] {
@@ -133,6 +134,9 @@ func partitionsOf(t mirrorstatus.Topic, reports []admin.Reported[mirrorstatus.Br
 				list[p.Partition] = p
 			}
 		}
+	}
+	for i := range min(len(list), len(t.Ends)) {
+		list[i].Copied = min(list[i].Copied, t.Ends[i])
 	}
 	return list
 }

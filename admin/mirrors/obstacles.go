@@ -174,8 +174,12 @@ func (m *Mirror) NotPromoted(states ...string) (all Obstacles) {
 // Lacking returns the promoted topics of which the source has more.
 func (m *Mirror) Lacking() (all Obstacles) {
 	for _, t := range m.Topics {
-		if n := t.Lacking(); n > 0 && t.State == mirrorconfig.Promoted {
-			all = append(all, Obstacle{t.Name, fmt.Sprintf("only the source has %s; a producer may still write there", text.Count(n, "offset")), true})
+		switch n := t.Lacking(); {
+		case t.State != mirrorconfig.Promoted:
+		case len(t.Diverged) > 0:
+			all.add(t.Name, "the logs had diverged before the switch, so the source may have other records")
+		case n > 0:
+			all.add(t.Name, "only the source has %s; a producer may still write there", text.Count(n, "offset"))
 		}
 	}
 	return all

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -140,4 +141,18 @@ func Probe(ctx context.Context, client *kgo.Client, name string) (found mirrorst
 		err = fmt.Errorf("the brokers reach different clusters (%s); give all of them the same %s.properties", strings.Join(clusters.list(), "; "), name)
 	}
 	return found, len(probes), err
+}
+
+// Matching returns a mirror in a broker's settings whose pattern matches a topic, or "".
+func Matching(broker admin.ConfigValues, topic string) string {
+	settings := map[string]string{}
+	for name, value := range broker {
+		settings[name] = value.Text()
+	}
+	for name, m := range mirrorconfig.Parse(settings) {
+		if m.Topics.Matches(topic) {
+			return name
+		}
+	}
+	return ""
 }

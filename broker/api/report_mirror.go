@@ -23,6 +23,7 @@ type Mirrors interface {
 	Status(ctx context.Context) mirrorstatus.Broker
 	Refresh(ctx context.Context, mirror string) mirrorstatus.Round
 	Probe(ctx context.Context, mirror string) mirrorstatus.Probe
+	Leftovers(ctx context.Context) mirrorstatus.Leftovers
 }
 
 // maxMirrorReports is how many reports may wait for ZooKeeper or a source at a time.
@@ -52,6 +53,17 @@ func mirrorTopicReport(q *describedResource) any {
 		return nil
 	}
 	return q.mirrors.TopicStatus(q.ResourceName)
+}
+
+func leftoversRights(q *describedResource) (applies bool, err error) {
+	return true, clusterError(q.r, acl.ClusterAction)
+}
+
+func leftoversReport(q *describedResource) (value any) {
+	if q.mirrors != nil && len(q.req.Resources) == 1 {
+		q.r.Yield(func() { value = q.mirrors.Leftovers(q.ctx) })
+	}
+	return value
 }
 
 func mirrorAdminRights(q *describedResource) (applies bool, err error) {

@@ -72,8 +72,8 @@ follow go on following.`,
 		},
 	})
 	flags := create.Flags()
-	flags.StringVar(&n.topics, "topics", "", "copy the topics that match this `pattern`")
-	flags.StringVar(&n.groups, "groups", "", "copy the offsets of the groups that match this `pattern`; '' copies none (default all)")
+	flags.Var((*patternFlag)(&n.topics), "topics", "copy the topics that match this `pattern`")
+	flags.Var((*patternFlag)(&n.groups), "groups", "copy the offsets of the groups that match this `pattern`; '' copies none (default all)")
 	flags.StringArrayVar(&n.configs, "config", nil, "a setting of the topics that replaces the source's, as `name=value`; may be repeated")
 	flags.Int16VarP(&n.replicas, "replication-factor", "r", -1, "`number` of replicas of each partition")
 	return create
@@ -174,7 +174,7 @@ func (n *creation) awaitStart(ctx context.Context, cl *kgo.Client, timeout time.
 		return waiting
 	})
 	if err := cmp.Or(err, waiting.Err()); err != nil {
-		return fmt.Errorf("mirror %s is stored, but not all topics follow yet; the brokers keep trying: %w", n.name, err)
+		return failure(n.cmd, "mirror "+n.name+" is stored and keeps trying, but not all topics follow yet", err)
 	}
 	following := m.Names(mirrorconfig.Following)
 	say(n.cmd, "mirror %s copies %s: %s", n.name, text.Count(len(following), "topic"), cmp.Or(text.List(following, listed), "none"))

@@ -3,6 +3,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -68,6 +69,31 @@ func run(c *connect.Flags, cmd *cobra.Command, action func(ctx context.Context, 
 	defer cl.Close()
 	return exit.Classify(action(cmd.Context(), cl.Client))
 }
+
+// failure returns an error with its first cause. It prints further causes on lines of their own.
+func failure(cmd *cobra.Command, what string, err error) error {
+	if obstacles, ok := errors.AsType[mirrors.Obstacles](err); ok {
+		lines := obstacles.Lines()
+		warn(cmd, lines[1:]...)
+		err = errors.New(lines[0])
+	}
+	return fmt.Errorf("%s: %w", what, err)
+}
+
+// patternFlag is a flag whose repeated values are alternatives.
+type patternFlag string
+
+func (p *patternFlag) Set(value string) error {
+	if *p != "" {
+		*p += "|"
+	}
+	*p += patternFlag(value)
+	return nil
+}
+
+func (p *patternFlag) String() string { return string(*p) }
+
+func (p *patternFlag) Type() string { return "string" }
 
 // parsePattern parses the value of a flag.
 func parsePattern(flag, value string) (mirrorconfig.Pattern, error) {

@@ -26,12 +26,13 @@ const reminderInterval = 15 * time.Second
 
 // switchCommand completes promote and failover. carryOut gets the mirror with only the topics of the switch.
 func switchCommand(c *connect.Flags, command *cobra.Command, carryOut func(context.Context, *cobra.Command, *mirrors.Switch, *mirrors.Mirror) error) *cobra.Command {
-	topics := command.Flags().String("topics", "", "switch only the topics that match this `pattern` (default all, and stop looking for new ones)")
+	topics := new(patternFlag)
+	command.Flags().Var(topics, "topics", "switch only the topics that match this `pattern` (default all, and stop looking for new ones)")
 	command.Args, command.ValidArgsFunction = oneName, completeMirrors(c)
 	command.RunE = func(cmd *cobra.Command, args []string) error {
 		s := &mirrors.Switch{Mirror: args[0], Patience: c.Timeout}
 		if cmd.Flags().Changed("topics") {
-			pattern, err := parsePattern("topics", *topics)
+			pattern, err := parsePattern("topics", topics.String())
 			if err != nil {
 				return err
 			}
@@ -44,7 +45,7 @@ func switchCommand(c *connect.Flags, command *cobra.Command, carryOut func(conte
 				return err
 			}
 			if s.Topics != nil && len(m.Topics) == 0 {
-				return exit.Errorf(exit.NotFound, "no topic of mirror %s matches %s; gracchus mirror describe lists them", m.Name, text.ShellWord(*topics))
+				return exit.Errorf(exit.NotFound, "no topic of mirror %s matches %s; gracchus mirror describe lists them", m.Name, text.ShellWord(topics.String()))
 			}
 			if err := s.CheckRights(ctx, m); err != nil {
 				return err
@@ -66,7 +67,7 @@ at the source.
 The command waits until the source has got no record for --still, no transaction is open,
 and this cluster has all records, settings and offsets of groups. After --wait it gives
 up, and the topics still follow. After the switch it looks at the source again. It exits
-with 0 only if this cluster has every record.`,
+with 0 only if this cluster has every record that the source has in those topics.`,
 		Example: `  gracchus mirror promote old
   gracchus mirror promote old --topics 'orders.*' --still 30s`,
 		PreRunE: func(*cobra.Command, []string) error {
@@ -82,14 +83,14 @@ with 0 only if this cluster has every record.`,
 		s.Waiting = reminder(cmd)
 		complete, err := s.AwaitComplete(ctx, still, wait)
 		if err != nil {
-			return fmt.Errorf("this command has switched no topic: %w", err)
+			return failure(cmd, "this command has switched no topic", err)
 		}
-		warnOfGroups(cmd, complete)
+		warnBeforePromotion(cmd, complete)
 		if _, err := stop(ctx, cmd, s, complete.Has); err != nil {
 			return err
 		}
 		if err := s.Verify(ctx, before); err != nil {
-			return exit.Errorf(exit.Failed, "the promoted topics take writes, but this cluster may lack records: %w", err)
+			return exit.With(exit.Failed, failure(cmd, "the promoted topics take writes, but this cluster may lack records (gracchus mirror failover accepts that)", err))
 		}
 		return s.EndSearch(ctx)
 	})
@@ -110,14 +111,16 @@ func reminder(cmd *cobra.Command) func(error) {
 	}
 }
 
-func warnOfGroups(cmd *cobra.Command, m *mirrors.Mirror) {
+func warnBeforePromotion(cmd *cobra.Command, m *mirrors.Mirror) {
 	if pattern, set := m.Settings[mirrorconfig.Groups]; m.GroupsListed == 0 && (!set || pattern != "") {
 		warn(cmd, noGroups)
 	}
 	warn(cmd, groupNote(m, "these groups still have members at the source, whose later commits are not copied",
 		func(g mirrorstatus.Group) bool { return g.MembersAtSource && !g.Queue })...)
+	warn(cmd, groupNote(m, "these groups have read further here than at the source; if that was a trial, reset them",
+		func(g mirrorstatus.Group) bool { return g.Ahead && !g.MembersHere })...)
 	warn(cmd, groupNote(m, "these groups have members here, and keep their own offsets", func(g mirrorstatus.Group) bool { return g.MembersHere && !g.Queue })...)
-	warn(cmd, slices.Concat(queueNote(m), m.NotFollowing().Lines())...)
+	warn(cmd, slices.Concat(queueNote(m), m.NotFollowing().Lines(), m.Missed().Lines())...)
 }
 
 func topicList(m *mirrors.Mirror) string {
@@ -127,7 +130,7 @@ func topicList(m *mirrors.Mirror) string {
 func stop(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, wanted func(topic string) bool) (*mirrors.Mirror, error) {
 	m, err := s.Stop(ctx, wanted)
 	if err != nil {
-		return nil, fmt.Errorf("the switch is not complete; remove the cause, and repeat the command: %w", err)
+		return nil, failure(cmd, "the switch is not complete, so repeat the command", err)
 	}
 	say(cmd, "promoted %s", topicList(m))
 	return m, nil
@@ -150,7 +153,7 @@ again. If the source still works, use "gracchus mirror promote".`,
 				say(cmd, "%s: %s", t.Name, lastLag(t))
 			}
 		}
-		warn(cmd, slices.Concat(before.NotFollowing().Lasting().Lines(), queueNote(before))...)
+		warn(cmd, slices.Concat(before.NotFollowing().Lines(), before.Missed().Lines(), queueNote(before))...)
 		if err := cmdline.Agree(cmd, "Records that were not copied will be lost. Switch %s?", topicList(before)); err != nil {
 			return err
 		}
@@ -176,6 +179,9 @@ again. If the source still works, use "gracchus mirror promote".`,
 func lastLag(t mirrors.Topic) string {
 	var records, ms int64
 	for _, p := range t.Partitions {
+		if p.State.NeedsOperator() {
+			return "the lag is unknown, because the copy has stopped"
+		}
 		if p.Lag() < 0 {
 			return "the lag is unknown, because a leader here has not heard from the source"
 		}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -130,6 +131,10 @@ func (p *producer) createTopic(ctx context.Context, cl connect.Cluster) (kadm.To
 		first := admin.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: strconv.Itoa(int(m.Brokers[0].NodeID))}
 		settings, _ := first.Describe(ctx, cl) // the user may not see them
 		if settings["auto.create.topics.enable"].Text() == "false" {
+			return nil, missing
+		}
+		if mirror := mirrors.Matching(settings, p.topic); mirror != "" {
+			missing.Text = fmt.Sprintf("the brokers leave this name to the mirror %s, so %s", mirror, missing.Text)
 			return nil, missing
 		}
 	}

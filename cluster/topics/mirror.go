@@ -48,11 +48,11 @@ func (m *Manager) Stored(ctx context.Context) (map[string]StoredTopic, error) {
 	return all, err
 }
 
-// ConfigureMirrored sets values of a mirror's topic, unless it has left this state meanwhile.
-func (m *Manager) ConfigureMirrored(ctx context.Context, topic, state string, values map[string]string) error {
+// ConfigureMirrored changes the settings of a mirror's topic, unless it has left this state meanwhile.
+func (m *Manager) ConfigureMirrored(ctx context.Context, topic, state string, edit func(values map[string]string)) error {
 	return m.updateConfigs(ctx, topic, func(overrides map[string]string) error {
 		if overrides[mirrorconfig.TopicState] == state {
-			maps.Copy(overrides, values)
+			edit(overrides)
 		}
 		return nil
 	}, nil, false)
@@ -83,13 +83,17 @@ func (m *Manager) asClient(topic string, replaces bool, edit func(map[string]str
 					"Change it at the source, or with --config of gracchus mirror create.", topic, name, mirror)
 			}
 		}
+		if after[mirrorconfig.TopicMirror] == "" {
+			delete(after, mirrorconfig.TopicDiverged)
+			delete(after, mirrorconfig.TopicEnds)
+		}
 		return nil
 	}
 }
 
 // settingsOfMirror returns the settings of a topic that its mirror decides.
 func (m *Manager) settingsOfMirror(mirror, state string) []string {
-	names := []string{mirrorconfig.TopicMirror, mirrorconfig.TopicState}
+	names := []string{mirrorconfig.TopicMirror, mirrorconfig.TopicState, mirrorconfig.TopicDiverged, mirrorconfig.TopicEnds}
 	if !mirrorconfig.IsReadOnly(state) {
 		return names
 	}

@@ -14,6 +14,8 @@ const (
 	// The names of these reports of a broker end with that of a mirror.
 	ProbePrefix   = "gracchus.mirror.status.probe."   // a Probe
 	RefreshPrefix = "gracchus.mirror.status.refresh." // a Round that begins after the request
+	// LeftoversName is the Leftovers of a broker. Only brokers ask for it.
+	LeftoversName = "gracchus.mirror.status.leftovers"
 )
 
 // State is what a partition does, or why a topic is not copied.
@@ -67,6 +69,7 @@ type Partition struct {
 	LagMS       int64  `json:"lagMs,omitempty"`
 	// Missed counts the offsets that the source had deleted before this leader could copy them.
 	Missed          int64         `json:"missed,omitempty"`
+	Diverged        bool          `json:"diverged,omitempty"` // when the copy ended
 	OpenTransaction bool          `json:"openTransaction,omitempty"`
 	Aborted         []Transaction `json:"aborted,omitempty"` // by this leader, when the copy ended
 }
@@ -121,8 +124,10 @@ type Stored struct {
 type Topic struct {
 	Name         string  `json:"name"`
 	Mirror       string  `json:"mirror"`
-	State        string  `json:"state"`        // the setting
-	LeaderEpochs []int32 `json:"leaderEpochs"` // by partition; empty while the topic is being created
+	State        string  `json:"state"`              // the setting
+	LeaderEpochs []int32 `json:"leaderEpochs"`       // by partition; empty while the topic is being created
+	Diverged     []int32 `json:"diverged,omitempty"` // see mirrorconfig.TopicDiverged
+	Ends         []int64 `json:"ends,omitempty"`     // see mirrorconfig.TopicEnds
 }
 
 // Round is the result of one comparison of both clusters. Each broker compares the groups that it coordinates. The
@@ -155,6 +160,7 @@ type Group struct {
 	MembersAtSource bool     `json:"membersAtSource,omitempty"`
 	MembersHere     bool     `json:"membersHere,omitempty"`
 	Behind          []string `json:"behind,omitempty"` // the topics whose offsets still have to follow
+	Ahead           bool     `json:"ahead,omitempty"`  // an offset here is higher than at the source
 	Error           string   `json:"error,omitempty"`
 }
 
@@ -163,4 +169,10 @@ type Probe struct {
 	Error     string   `json:"error,omitempty"`
 	ClusterID string   `json:"clusterId"`
 	Topics    []string `json:"topics"` // all that the mirror's user may see
+}
+
+// Leftovers says which topics have states of queues at a share coordinator.
+type Leftovers struct {
+	Loaded   []int32  `json:"loaded"` // its partitions of __share_group_state
+	TopicIDs []string `json:"topicIds"`
 }

@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // maintain does what lets the runtime cut the log, until ctx ends.
 func (c *Coordinator) maintain(ctx context.Context) {
 	async.Every(ctx, c.cfg.ColdSnapshotInterval, func(time.Time) {
-		c.deleteOrphans(ctx)
+		c.DeleteOrphans(ctx)
 		for _, p := range c.states.Partitions() {
 			c.rewriteOld(p)
 		}
@@ -64,9 +65,9 @@ func (c *Coordinator) cutLog(ctx context.Context, written *entry, batches int) {
 	}
 }
 
-// deleteOrphans deletes the states of topics that do not exist any more. This broker may not have
+// DeleteOrphans deletes the states of topics that do not exist any more. This broker may not have
 // seen their deletion, and may not know all topics yet. So ZooKeeper decides.
-func (c *Coordinator) deleteOrphans(ctx context.Context) {
+func (c *Coordinator) DeleteOrphans(ctx context.Context) {
 	var unknown []Key
 	view := c.view.Snapshot()
 	for e := range c.states.Entries() {
@@ -96,4 +97,22 @@ func (c *Coordinator) deleteOrphans(ctx context.Context) {
 	if deleted > 0 {
 		c.cfg.Logger.Info("removing the state of share-partitions whose topics were deleted", "share-partitions", deleted)
 	}
+}
+
+// Topics returns the partitions that this broker has loaded, and the topics that have a state in them.
+func (c *Coordinator) Topics() (loaded []int32, ids map[protocol.TopicID]bool) {
+	ids = map[protocol.TopicID]bool{}
+	for number, p := range c.states.Partitions() {
+		if p.Loading() {
+			continue
+		}
+		for _, e := range p.Entries() {
+			ids[e.Lock().key.TopicID] = true
+			e.Unlock()
+		}
+		if _, err := p.Get(""); err == nil { // the leadership has lasted
+			loaded = append(loaded, number)
+		}
+	}
+	return loaded, ids
 }

@@ -68,6 +68,9 @@ func New(from source.Config, limits *Limits, logger *slog.Logger) *Copier {
 func (c *Copier) Add(l replica.Leadership) *Partition {
 	p := &Partition{name: l.Partition().TopicPartition(), id: l.Partition().TopicID(), leadership: l,
 		progress: progress{state: mirrorstatus.Starting, sourceEnd: -1, began: time.Now()}}
+	if log, err := l.Log(); err == nil && slices.Contains(log.Config().MirrorDiverged, p.name.Partition) {
+		p.diverged = divergedAt("an earlier leader has found that the source has lost records")
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.all, c.waiting = append(c.all, p), append(c.waiting, p)

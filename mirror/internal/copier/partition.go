@@ -54,6 +54,9 @@ func (p *Partition) Close() { p.closed.Store(true) }
 // Report returns the state and the lag.
 func (p *Partition) Report() mirrorstatus.Partition { return p.progress.report(time.Now()) }
 
+// State returns only the state.
+func (p *Partition) State() mirrorstatus.State { return p.progress.report(time.Time{}).State }
+
 // lastCopiedEpoch returns the highest epoch that the partition can take now.
 func (p *Partition) lastCopiedEpoch() int32 {
 	_, epoch := p.leadership.Partition().Leader()

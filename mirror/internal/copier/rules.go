@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -21,19 +24,22 @@ type tail struct {
 
 // divergedAt returns the error of two logs that differ.
 func divergedAt(format string, args ...any) error {
-	return source.Stop(mirrorstatus.Diverged, "%s; keep the records here with gracchus mirror failover --topics, or delete the topic to copy it again", fmt.Sprintf(format, args...))
+	return source.Stop(mirrorstatus.Diverged, "%s; only this cluster has some records: keep them with gracchus mirror failover --topics, "+
+		"or give them up and delete the topic to copy it again", fmt.Sprintf(format, args...))
 }
 
 // resumeAt returns the offset of the first fetch. It is below the end if that fetch must bring the last batch again: a source
 // that has lost its tail may write other records in the same epoch.
 func resumeAt(own tail, theirs source.Log) (int64, error) {
 	switch {
+	case own.epoch >= 0 && theirs.Epoch < 0:
+		return 0, divergedAt("clients have written offset %d here, or the source is back at an older state", own.end-1)
 	case own.epoch >= 0 && theirs.Epoch != own.epoch:
 		return 0, divergedAt("the source does not know the leader epoch %d of offset %d", own.epoch, own.end-1)
 	case own.epoch >= 0 && theirs.EpochEnd < own.end:
-		return 0, divergedAt("the source has lost the offsets %d to %d", theirs.EpochEnd, own.end-1)
+		return 0, divergedAt("the source has lost at least the offsets %d to %d", theirs.EpochEnd, own.end-1)
 	case own.epoch < 0 && theirs.HighWatermark < own.end:
-		return 0, divergedAt("the source has lost the offsets %d to %d", theirs.HighWatermark, own.end-1)
+		return 0, divergedAt("the source has lost at least the offsets %d to %d", theirs.HighWatermark, own.end-1)
 	case own.last != nil && theirs.Start < own.end:
 		return own.end - 1, nil
 	}
@@ -103,5 +109,6 @@ func nextRun(records []byte, l runLimits) (r run, _ error) {
 }
 
 func damagedAt(offset int64, err error) error {
-	return source.Stop(mirrorstatus.Damaged, "the source's batch at offset %d is damaged; let another replica lead there, or delete the records up to that batch there: %v", offset, err)
+	return source.Stop(mirrorstatus.Damaged, "the source's batch at offset %d is damaged (%s); let another replica lead there, "+
+		"or trim the topic there to the offset of the next batch", offset, strings.TrimSuffix(err.Error(), ": "+kerr.CorruptMessage.Error()))
 }

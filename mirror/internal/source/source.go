@@ -9,12 +9,15 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster/dialer"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
@@ -35,14 +38,35 @@ func (c Config) load() (*dialer.Config, error) {
 		return nil, fmt.Errorf("the broker has no %s: set it to a folder with the file %s.properties, and restart the broker", mirrorconfig.SourcesDir, c.Mirror)
 	}
 	file := filepath.Join(c.Dir, c.Mirror+".properties")
-	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
+	switch content, err := os.ReadFile(file); {
+	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("the broker has no file %s: create it with the source's bootstrap.servers", file)
+	case hasMisplacedSecret(content):
+		return nil, fmt.Errorf("%s has a secret inside of another property: give each property its own line, without a backslash at its end, "+
+			"and put the user into sasl.jaas.config", file)
 	}
 	cfg, err := dialer.LoadFile(file)
 	if err == nil {
 		cfg.DialTCP = c.Dial
 	}
 	return cfg, err
+}
+
+var (
+	secretName = lazyregexp.New(`(?i)(password|secret|jaas\.config|keystore\.key)$`)
+	secretText = lazyregexp.New(`(?i)(password|secret|jaas\.config|keystore\.key)[\s=]|(password|secret):\s|:[^/@]*@`)
+)
+
+// hasMisplacedSecret reports whether lines of a file have run together, or an address has a password. Errors quote the values
+// that are no secrets, and a mirror's errors go to the log and to clients.
+func hasMisplacedSecret(content []byte) bool {
+	values, _ := properties.Parse(content) // the dialer reports that
+	for name, value := range values {
+		if !secretName().MatchString(name) && secretText().MatchString(strings.TrimSpace(value)) {
+			return true
+		}
+	}
+	return false
 }
 
 // stopError is an error that gives a partition another state than mirrorstatus.Retrying.
