@@ -28,7 +28,7 @@ type switching struct {
 	own       []string // settings of the listener SASL_SSL
 }
 
-// TestSwitchToSASLSSL follows docs/guides/security.md: it restarts one broker after the other in each step.
+// TestSwitchToSASLSSL follows docs/reference/security.md: it restarts one broker after the other in each step.
 // One producer writes by plaintext until the clients move, and another one by SASL_SSL from then on.
 // SWITCH_BROKERS is the number of brokers, 2 by default.
 func TestSwitchToSASLSSL(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 // olderKafka is the release with which TestOlderKafka begins.
 const olderKafka = "2.8"
 
-// TestOlderKafka follows docs/guides/migrate.md with a cluster of an older Kafka: its brokers become Kafka 3.9.2
+// TestOlderKafka follows docs/reference/migration.md with a cluster of an older Kafka: its brokers become Kafka 3.9.2
 // as in "Older clusters", and then Gracchus. At the end one of them returns to Kafka. Meanwhile the clients
 // of TestReplacement run, and the test checks the same. gracchus check-migration must say after each step
 // what is to do.
