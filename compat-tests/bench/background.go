@@ -70,7 +70,7 @@ func backgroundCell(b *bench, work chore) error {
 					return nil, err
 				}
 			}
-			return backgroundOnce(b, b.running[subject][0].Pid(), crowdPair{c, atFloor}, next)
+			return backgroundOnce(b, b.running[subject][0].Pid(), foregrounds{c, atFloor}, next)
 		}})
 	}
 	var rounds []Round
@@ -111,11 +111,11 @@ func heatForeground(b *bench, subject string, c *crowd) error {
 // The values of the floor within the turn of a broker.
 const floorP99, floorQuietP99 = "floor p99 ms", "floor p99 ms when quiet"
 
-// crowdPair is the foreground at a broker and at the floor.
-type crowdPair [2]*crowd
+// foregrounds has the crowd at a broker. A second crowd may send to the floor.
+type foregrounds []*crowd
 
-// measure adds the latencies of both crowds to into, and sorts them.
-func (p crowdPair) measure(into *[2][]float64, more func() func() bool) error {
+// measure adds the latencies of each crowd to into, and sorts them.
+func (p foregrounds) measure(into *[2][]float64, more func() func() bool) error {
 	return together(len(p), func(i int) error {
 		latencies, err := p[i].atRate(more())
 		into[i] = append(into[i], latencies...)
@@ -124,7 +124,16 @@ func (p crowdPair) measure(into *[2][]float64, more func() func() bool) error {
 	})
 }
 
-func (p crowdPair) measureDuring(into *[2][]float64, work func() error) (err error) {
+// measureQuiet measures while the broker has no other work.
+func (p foregrounds) measureQuiet(b *bench, into *[2][]float64) error {
+	if err := writeBack(b); err != nil {
+		return err
+	}
+	defer holdGarbage()()
+	return p.measure(into, func() func() bool { return during(b.scale.crowd) })
+}
+
+func (p foregrounds) measureDuring(into *[2][]float64, work func() error) (err error) {
 	var ended atomic.Bool
 	measured := make(chan error, 1)
 	go func() {
@@ -138,7 +147,7 @@ func (p crowdPair) measureDuring(into *[2][]float64, work func() error) (err err
 }
 
 // measureEpisode does the next episode, and returns how long it took without its preparation.
-func (p crowdPair) measureEpisode(b *bench, into *[2][]float64, next nextEpisode) (time.Duration, error) {
+func (p foregrounds) measureEpisode(b *bench, into *[2][]float64, next nextEpisode) (time.Duration, error) {
 	e, err := next()
 	if err != nil {
 		return 0, err
@@ -164,14 +173,9 @@ func (p crowdPair) measureEpisode(b *bench, into *[2][]float64, next nextEpisode
 
 // backgroundOnce measures the crowds of a broker and of the floor. It repeats the chore until it has as many
 // latencies as without.
-func backgroundOnce(b *bench, pid int, crowds crowdPair, next nextEpisode) (Values, error) {
+func backgroundOnce(b *bench, pid int, crowds foregrounds, next nextEpisode) (Values, error) {
 	var quiet, busy [2][]float64
-	if err := writeBack(b); err != nil {
-		return nil, err
-	}
-	release := holdGarbage()
-	err := crowds.measure(&quiet, func() func() bool { return during(b.scale.crowd) })
-	if release(); err != nil {
+	if err := crowds.measureQuiet(b, &quiet); err != nil {
 		return nil, err
 	}
 	var worked time.Duration

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 // of a running thread only every few milliseconds.
 var mayBeZero = []string{
 	cpuPerMinute, grown, grownPerConnection, heapPerTimer, heapPerRetry, residentPerTimer, heapPerID, residentPerID, cpuAddedMS, cpuPerBatch,
-	coresBusy, switchesPerRequest,
+	coresBusy, switchesPerRequest, coreShare,
 }
 
 // TestAllScenarios runs every scenario at the smallest scale, without Kafka. The scenario outages has its own test.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,7 +27,7 @@ type command struct {
 }
 
 // families are name prefixes. Each stands for all scenarios whose names begin with it.
-var families = []string{"group", "relay", "cluster"}
+var families = []string{"group", "relay", "mirror", "cluster"}
 
 // parse reads a command line. The results of a full run are saved, because a full run is made
 // for the docs.
@@ -113,9 +115,9 @@ func names(all []scenario) []string {
 	return names
 }
 
-const usage = `bench [quick|full] [--save] [--without-kafka] [--against BINARY] [--only PATTERN] [--rounds N] [SCENARIO|group|relay|cluster...]
+const usage = `bench [quick|full] [--save] [--without-kafka] [--against BINARY] [--only PATTERN] [--rounds N] [SCENARIO|group|relay|mirror|cluster...]
 bench list
-bench tables [SCENARIO|group|relay|cluster...]
+bench tables [SCENARIO|group|relay|mirror|cluster...]
 bench report
 `
 
@@ -144,13 +146,32 @@ func run(args []string, out *os.File) error {
 		}
 		return writeReport(root, r)
 	}
-	if slices.Contains(names(c.scenarios), outages) {
-		fetchOutageTools(root, !c.withoutKafka && c.against == "")
+	fetchTools(root, c)
+	if slices.Contains(names(c.scenarios), mirrorCopy) {
+		if err := enterOwnNetwork(); err != nil {
+			fmt.Fprintf(os.Stderr, "bench: the case %q needs root: %v\n", slowLinkCell, err)
+		}
 	}
 	if err := withoutPacing(); err != nil {
 		fmt.Fprintf(os.Stderr, "bench: TCP is paced here (%s) and cannot be had without: %v. Processor times of consuming will vary by half; run this as root\n", congestionControlled(), err)
 	}
 	return measureAndPrint(c, root, out)
+}
+
+// fetchTools downloads what the scenarios need. That is impossible once they are in a network namespace.
+func fetchTools(root string, c command) {
+	var tools []string
+	for _, s := range c.scenarios {
+		tools = append(tools, s.tools...)
+		if !c.withoutKafka && c.against == "" {
+			tools = append(tools, s.peerTools...)
+		}
+	}
+	for _, tool := range tools {
+		cmd := exec.Command(filepath.Join(root, "scripts", "fetch"), tool)
+		cmd.Stderr = os.Stderr
+		_ = cmd.Run() // the scenario fails if it misses the tool, and the others can run
+	}
 }
 
 // measureAndPrint prints only new results. A scenario that fails keeps its stored ones.

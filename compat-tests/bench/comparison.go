@@ -22,7 +22,7 @@ type comparison struct {
 }
 
 // peers are the other products.
-var peers = []string{kafka, kafka4, rocketMQ, rabbitMQ, rabbitClassic, rabbitQuorum}
+var peers = []string{kafka, kafka4, mirrorMaker, rocketMQ, rabbitMQ, rabbitClassic, rabbitQuorum}
 
 // equalWork is a subject in which Gracchus does the work that it skips by default, and that some peers always do.
 type equalWork struct {

@@ -9,7 +9,9 @@ import (
 )
 
 // isJVM reports whether a subject runs on a JVM, which compiles its code while it works.
-func isJVM(subject string) bool { return subject == kafka || subject == kafka4 || subject == rocketMQ }
+func isJVM(subject string) bool {
+	return subject == kafka || subject == kafka4 || subject == rocketMQ || subject == mirrorMaker
+}
 
 // keepCompilerThreads is the option without which a JVM ends idle compiler threads, so that compilerTime misses them.
 const keepCompilerThreads = "-XX:-UseDynamicNumberOfCompilerThreads"

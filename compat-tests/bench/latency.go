@@ -43,7 +43,7 @@ func latencyScenario(b *bench) error {
 		if err := f.relay(topic); err != nil {
 			return nil, err
 		}
-		return latencyTurn(b, f.kafka, f.spent, topic, latencyRate)
+		return latencyTurn(b, latencyPath{from: f.kafka, to: f.kafka, topic: topic}, f.spent, latencyRate)
 	}})
 	return latencyRounds(b, latencyCell, turns)
 }
@@ -59,7 +59,7 @@ func latencyOnce(b *bench, c cluster, rate int) (Values, error) {
 	if err := createTopics(c.addr(), 1, topic); err != nil {
 		return nil, err
 	}
-	values, err := latencyTurn(b, c.addr(), c.spent, topic, rate)
+	values, err := latencyTurn(b, latencyPath{from: c.addr(), to: c.addr(), topic: topic}, c.spent, rate)
 	if err != nil {
 		return nil, err
 	}
@@ -69,12 +69,19 @@ func latencyOnce(b *bench, c cluster, rate int) (Values, error) {
 	return values, b.drop(c, topic)
 }
 
-// latencyTurn sends records to an empty topic, at rate records a second. The scale sets the
+// latencyPath leads from a producer to a consumer.
+type latencyPath struct {
+	from, to string // their brokers
+	topic    string
+	end      int64 // of the topic before the turn
+}
+
+// latencyTurn sends records along a path, at rate records a second. The scale sets the
 // duration.
-func latencyTurn(b *bench, addr string, spent func(func() error) (time.Duration, error), topic string, rate int) (Values, error) {
+func latencyTurn(b *bench, path latencyPath, spent func(func() error) (time.Duration, error), rate int) (Values, error) {
 	m := &meter{}
 	producer, err := kgo.NewClient(
-		kgo.SeedBrokers(addr), kgo.WithHooks(m), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.SeedBrokers(path.from), kgo.WithHooks(m), kgo.DefaultProduceTopic(path.topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
 	)
 	if err != nil {
@@ -82,7 +89,7 @@ func latencyTurn(b *bench, addr string, spent func(func() error) (time.Duration,
 	}
 	defer producer.Close()
 	consumer, err := kgo.NewClient(
-		kgo.SeedBrokers(addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(0)}}),
+		kgo.SeedBrokers(path.to), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{path.topic: {0: kgo.NewOffset().At(path.end)}}),
 	)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -26,11 +27,24 @@ func congestionControlled() string {
 	return strings.TrimSpace(string(content))
 }
 
-// withoutPacing restarts this program in a new network namespace if TCP is paced here. The new
-// namespace has only the loopback interface and uses Reno. withoutPacing then does not return.
-// It needs root. The error says why a restart was not possible.
+// withoutPacing calls enterOwnNetwork if TCP is paced here.
 func withoutPacing() error {
 	if !paced(congestionControlled()) {
+		return nil
+	}
+	return enterOwnNetwork()
+}
+
+// ownNetwork is in the environment of a process whose network namespace the benchmark has made.
+const ownNetwork = "BENCH_IN_NEW_NETWORK=true"
+
+func inOwnNetwork() bool { return slices.Contains(os.Environ(), ownNetwork) }
+
+// enterOwnNetwork restarts this program in a new network namespace, unless it has done so before. The new
+// namespace has only the loopback interface and uses Reno. enterOwnNetwork then does not return.
+// It needs root. The error says why a restart was not possible.
+func enterOwnNetwork() error {
+	if inOwnNetwork() {
 		return nil
 	}
 	program, err := os.Executable()
@@ -50,7 +64,7 @@ func withoutPacing() error {
 			if err := unpacedLoopback(); err != nil {
 				return err
 			}
-			return syscall.Exec(program, os.Args, os.Environ())
+			return syscall.Exec(program, os.Args, append(os.Environ(), ownNetwork))
 		}()
 	}()
 	return <-failed

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -18,19 +17,6 @@ import (
 
 // outages names the scenario that measures how long clients wait when a broker stops or the network breaks.
 const outages = "outages"
-
-// fetchOutageTools downloads the scenario's tools while this process still has the network of the machine.
-func fetchOutageTools(root string, withPeers bool) {
-	tools := []string{"ip", "kafka", "clients-4", "python"}
-	if withPeers {
-		tools = append(tools, "kafka-4.3")
-	}
-	for _, tool := range tools {
-		cmd := exec.Command(filepath.Join(root, "scripts", "fetch"), tool)
-		cmd.Stderr = os.Stderr
-		_ = cmd.Run() // the scenario fails if it misses the tool, and the others can run
-	}
-}
 
 // outagesCommand is the argument that makes this program carry out an outageOrder.
 const outagesCommand = "measure-outages"

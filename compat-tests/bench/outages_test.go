@@ -51,15 +51,23 @@ func TestOutages(t *testing.T) {
 	wantLines(t, summary(r, chosen), "| restart | Gracchus | 1 |", "idle brokers of Gracchus")
 }
 
+// rerunInNewNetwork runs the test in a process with a new network namespace. In that process, it returns false.
+func rerunInNewNetwork(t *testing.T) bool {
+	t.Helper()
+	if inOwnNetwork() {
+		return false
+	}
+	needNamespaces(t)
+	cmd := thisProgram("-test.run=^" + t.Name() + "$")
+	cmd.SysProcAttr, cmd.Env = newNetwork(), append(os.Environ(), ownNetwork)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return true
+}
+
 func TestCutIsSilent(t *testing.T) {
-	const marker = "BENCH_IN_NEW_NETWORK"
-	if os.Getenv(marker) == "" {
-		needNamespaces(t)
-		cmd := thisProgram("-test.run=^" + t.Name() + "$")
-		cmd.SysProcAttr, cmd.Env = newNetwork(), append(os.Environ(), marker+"=true")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
+	if rerunInNewNetwork(t) {
 		return
 	}
 	hub := bridgeHost(t, clientHost)

@@ -58,6 +58,8 @@ type scale struct {
 	remoteSegments int // at a start, before they grow tenfold
 	tieredRounds   int // of uploads, remote reads, and starts with remote segments
 
+	mirrorMakerInAll bool // MirrorMaker is the peer in all cells of mirrors, and not only for the backlog
+
 	restartEvery time.Duration // the time for each broker in a rolling restart, at least
 	rest         time.Duration // before an outage; franz-go may delay a load of metadata by 5 s, and then waits 5 s for the next
 	fewClients   bool          // an outage has only the probes and franz-go
@@ -90,7 +92,7 @@ func scales() map[string]scale {
 			batchedMessages: 200000, singleMessages: 50000, jvmHeat: 30 * time.Second, timerDelay: time.Second, waitingTimers: 10e6, dedupIDs: 10e6,
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 4 * time.Second,
-			backlog: 1e9, grownTopics: 10, longIdle: time.Minute, remoteSegments: 1e5, tieredRounds: 7,
+			backlog: 1e9, grownTopics: 10, longIdle: time.Minute, remoteSegments: 1e5, tieredRounds: 7, mirrorMakerInAll: true,
 			restartEvery: 15 * time.Second, rest: 10 * time.Second, periodic: 15 * time.Second, spare: 256 << 20,
 		},
 		"tiny": {
@@ -137,6 +139,8 @@ type scenario struct {
 	name, about string
 	quick, full time.Duration // expected duration on two idle cores; the warm-ups of JVMs may take much longer
 	run         func(b *bench) error
+
+	tools, peerTools []string // arguments of scripts/fetch
 }
 
 func scenarios() []scenario {
@@ -184,6 +188,7 @@ func scenarios() []scenario {
 		{
 			name: "tiered", about: "tiered storage: uploads, remote reads, a slow store, a start with a million remote segments",
 			quick: 17 * time.Minute, full: 53 * time.Minute, run: tieredScenario,
+			peerTools: []string{"tiered-plugin"},
 		},
 		{
 			name: "partitions", about: "10,000 partitions: creating them, idle, ten of them active, the cost of an idle fetch",
@@ -220,30 +225,37 @@ func scenarios() []scenario {
 		{
 			name: "group-assignment", about: "Kafka 4's consumer groups: 100 members form a group, one more joins 1,000; beside Kafka 4.3.1",
 			quick: 3 * time.Minute, full: 5 * time.Minute, run: assignmentScenario,
+			peerTools: []string{"kafka-4.3"},
 		},
 		{
 			name: "queues", about: "share groups: processor time and latency, beside Kafka 4.3.1 and RabbitMQ",
 			quick: 5 * time.Minute, full: 25 * time.Minute, run: queuesScenario,
+			peerTools: []string{"kafka-4.3", "rabbitmq"},
 		},
 		{
 			name: "jobs", about: "queues for jobs: 32 slow workers, order by key, a million waiting jobs; beside Kafka 4.3.1",
 			quick: 5 * time.Minute, full: 39 * time.Minute, run: jobsScenario,
+			peerTools: []string{"kafka-4.3"},
 		},
 		{
 			name: "transactions", about: "transactions of ten records, of one producer and of eight",
 			quick: 60 * time.Second, full: 10 * time.Minute, run: transactionsScenario,
+			peerTools: []string{"kafka-4.3"},
 		},
 		{
 			name: "relay-routes", about: "processor time of routes to three targets, beside RabbitMQ",
 			quick: 50 * time.Second, full: 3 * time.Minute, run: routesScenario,
+			peerTools: []string{"rabbitmq"},
 		},
 		{
 			name: "relay-half", about: "processor time of half messages with their commits, beside RocketMQ",
 			quick: 90 * time.Second, full: 5 * time.Minute, run: halfScenario,
+			peerTools: []string{"rocketmq"},
 		},
 		{
 			name: "relay-timers", about: "processor time and lateness of timers, beside RocketMQ",
 			quick: 130 * time.Second, full: 9 * time.Minute, run: timersScenario,
+			peerTools: []string{"rocketmq"},
 		},
 		{
 			name: "relay-waiting", about: "1 and 10 million waiting timers on three brokers: memory, and a new leader",
@@ -252,6 +264,16 @@ func scenarios() []scenario {
 		{
 			name: "relay-dedup", about: "1 and 10 million ids against duplicates, a tenth in a quick run: memory, and a new leader",
 			quick: 90 * time.Second, full: 5 * time.Minute, run: dedupScenario,
+		},
+		{
+			name: mirrorCopy, about: "mirrors: a backlog, latency, 50 ms between the sites, producers during a first copy; beside MirrorMaker 2",
+			quick: 4 * time.Minute, full: 20 * time.Minute, run: mirrorCopyScenario,
+			tools: []string{"ip"}, peerTools: []string{"kafka-4.3", "mirror-maker"},
+		},
+		{
+			name: mirrorIdle, about: "mirrors: 1,000 and 10,000 idle partitions; beside MirrorMaker 2 in a full run",
+			quick: 80 * time.Second, full: 20 * time.Minute, run: mirrorIdleScenario,
+			peerTools: []string{"kafka-4.3", "mirror-maker"},
 		},
 		{
 			name: "cluster-mix", about: "three brokers: TLS, lz4, two groups and a compacted topic, also during a rolling restart",
@@ -296,6 +318,7 @@ func scenarios() []scenario {
 		{
 			name: outages, about: "three brokers: how long four clients wait in restarts, crashes and broken networks; also beside Kafka 4.3.1",
 			quick: 2 * time.Hour, full: 200 * time.Minute, run: outagesScenario,
+			tools: []string{"ip", "clients-4", "python"}, peerTools: []string{"kafka-4.3"},
 		},
 	}
 }

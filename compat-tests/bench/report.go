@@ -22,6 +22,7 @@ func writeReport(root string, r *Results) error {
 		{performancePage, "results", headlineTable(all, append(headlines(), worst(all)...)) + "\n" + shortfalls(all)},
 		{performancePage, "machines", machinesOf(r) + disturbances(r)},
 		{performancePage, "outages", outageTable(r.of(outages))},
+		{performancePage, "mirrors", mirrorTable(r)},
 		{performancePage, "range", rangeOf(all)},
 		{readme, "reasons", reasons(all)},
 		{readme, "losses", tallyAgainstKafka(all).losses() + "\n"},

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+// mirrorMaker is the subject that consists of MirrorMaker 2 and its target, both of Kafka 4.3.1.
+const mirrorMaker = "MirrorMaker 2"
+
+const mirrorMakerSettings = `clusters=%s
+target.bootstrap.servers=%s
+replication.policy.class=org.apache.kafka.connect.mirror.IdentityReplicationPolicy
+emit.heartbeats.enabled=false
+sync.topic.acls.enabled=false
+replication.factor=1
+checkpoints.topic.replication.factor=1
+heartbeats.topic.replication.factor=1
+offset-syncs.topic.replication.factor=1
+config.storage.replication.factor=1
+offset.storage.replication.factor=1
+status.storage.replication.factor=1
+offset.storage.partitions=1
+status.storage.partitions=1
+`
+
+// flowSettings let MirrorMaker fetch as much as a mirror does. With -1, the kernel sizes a socket buffer.
+const flowSettings = `%[1]s.bootstrap.servers=%[2]s
+%[1]s.consumer.max.partition.fetch.bytes=8388608
+%[1]s.consumer.max.poll.records=10000
+%[1]s.consumer.receive.buffer.bytes=-1
+%[1]s->target.enabled=true
+%[1]s->target.topics=%[3]s
+%[1]s->target.offset.lag.max=10000
+%[1]s->target.producer.override.compression.type=lz4
+%[1]s->target.producer.override.batch.size=524288
+%[1]s->target.producer.override.linger.ms=%[4]d
+%[1]s->target.producer.override.send.buffer.bytes=-1
+`
+
+// startMirrorMaker starts one process for all flows. It does not wait until they copy.
+func startMirrorMaker(b *bench, target string, flows []flow) *harness.Process {
+	clusters, settings := []string{"target"}, ""
+	for _, f := range flows {
+		clusters = append(clusters, f.name)
+		settings += fmt.Sprintf(flowSettings, f.name, f.source, f.pattern(), f.linger.Milliseconds())
+	}
+	settings += fmt.Sprintf(mirrorMakerSettings, strings.Join(clusters, ","), target)
+	return harness.StartProcess(b, mirrorMaker, exec.Command("java", append(strings.Fields(javaOptions(2)),
+		"-XX:+UseG1GC", "-Dgracchus.log.level=WARN",
+		"-Dlog4j.configuration=file:"+filepath.Join(harness.Repository(), "scripts", "lib", "log4j.properties"),
+		"-cp", filepath.Join(harness.Fetch(b, "mirror-maker"), "*"), "org.apache.kafka.connect.mirror.MirrorMaker",
+		writeFile(b, b.TempDir(), "mm2.properties", settings), "--clusters", "target")...))
+}

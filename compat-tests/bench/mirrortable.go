@@ -1,0 +1,31 @@
+package main
+
+import "slices"
+
+// mirrorTable returns the stored figures of mirrors beside their aims, and the runs that measured them.
+func mirrorTable(r *Results) string {
+	chosen := []scenario{{name: mirrorCopy}, {name: mirrorIdle}}
+	all := comparisons(r, chosen)
+	var rows [][]string
+	for _, row := range []struct {
+		what, aim string
+		figure
+	}{
+		{"a backlog with lz4: CPU s/GB", "a ratio of 0.2", figure{mirrorCopy, backlogCell, cpuPerGB}},
+		{"2,000 records a second, from a producer there to a consumer here: p99, ms", "20", figure{mirrorCopy, latencyCell, p99}},
+		{"a round trip of 50 ms, one partition: MB/s, more is better", "50", figure{mirrorCopy, slowLinkCell, rate}},
+		{"1,000 idle partitions: % of a core", "", figure{mirrorIdle, fewIdleCell, coreShare}},
+		{"10,000 idle partitions: % of a core", "5, and ten times the row above", figure{mirrorIdle, manyIdleCell, coreShare}},
+		{"the target's own producers: p99, ms", "", figure{mirrorCopy, firstCopyCell, quietP99}},
+		{"the same during a first copy", "twice the row above", figure{mirrorCopy, firstCopyCell, p99}},
+		{"that copy: MB/s, more is better", "", figure{mirrorCopy, firstCopyCell, choreSpeed}},
+	} {
+		if i := slices.IndexFunc(all, func(c comparison) bool { return c.figure == row.figure }); i >= 0 {
+			rows = append(rows, append([]string{row.what, row.aim}, all[i].columns()...))
+		}
+	}
+	if len(rows) == 0 {
+		return "No stored run measures mirrors.\n"
+	}
+	return table("llrrr", []string{"", "Aim", "Gracchus", "MirrorMaker 2 and Kafka", "Ratio (range)"}, rows) + "\n" + runsOf(r, chosen)
+}

@@ -1,0 +1,12 @@
+package main
+
+import "testing"
+
+func TestMirrorTable(t *testing.T) {
+	r := &Results{}
+	r.put(Measured{Scenario: mirrorCopy, Cells: []Cell{
+		{Name: backlogCell, Rounds: []Round{{ours: {cpuPerGB: 2}, mirrorMaker: {cpuPerGB: 9}}}},
+		{Name: slowLinkCell, Rounds: []Round{{ours: {rate: 60}}}},
+	}})
+	wantLines(t, readPage(t, reportOf(t, r), performancePage), "| a ratio of 0.2 | 2.00 | | not warm |", "| 50 | 60.0 | | |")
+}
