@@ -167,20 +167,28 @@ func (s *sites) copyBesideProducers(b *bench) (Values, error) {
 	if err := producers.measureQuiet(b, &quiet); err != nil {
 		return nil, err
 	}
-	var begin time.Time
-	_, err = producers.measureEpisode(b, &busy, func() (episode, error) {
+	var took time.Duration
+	next := func() (episode, error) {
 		return episode{
-			begin:   func() { s.copyAgain(b) },
-			work:    func() error { begin = time.Now(); return s.catchUp(firstTopic) },
+			begin: func() { s.copyAgain(b) },
+			work: func() error {
+				begin := time.Now()
+				err := s.catchUp(firstTopic)
+				took += time.Since(begin)
+				return err
+			},
 			cleanUp: func() error { return nil },
 		}, s.prepareFirstCopy(b)
-	})
-	if err != nil {
-		return nil, err
+	}
+	var copied int64
+	for ; 3*len(busy[0]) < len(quiet[0]); copied += b.scale.backlog { // one fast copy has too few latencies for a p99
+		if _, err := producers.measureEpisode(b, &busy, next); err != nil {
+			return nil, err
+		}
 	}
 	return Values{
 		quietP99: percentile(quiet[0], 0.99), p99: percentile(busy[0], 0.99),
-		choreSpeed: float64(b.scale.backlog) / 1e6 / time.Since(begin).Seconds(),
+		choreSpeed: float64(copied) / 1e6 / took.Seconds(),
 	}, check()
 }
 
