@@ -63,18 +63,23 @@ func mirrorCopyScenario(b *bench) error {
 			all = all[:last]
 		}
 		b.progress.at(i, len(cells), cell.name)
-		if err := b.measureLoad(cell.name, cell.cost, cell.rounds, turnsOfSites(all, cell.measure)); err != nil {
+		if err := measureSites(b, cell.name, cell.cost, cell.rounds, all, cell.measure); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func turnsOfSites(all []*sites, measure func(*sites) (Values, error)) (turns []turn) {
+// measureSites adds a cell. Without MirrorMaker, it saves the time of a warm-up.
+func measureSites(b *bench, name, cost string, rounds int, all []*sites, measure func(*sites) (Values, error)) error {
+	var turns []turn
 	for _, s := range all {
 		turns = append(turns, turn{s.subject, func() (Values, error) { return measure(s) }})
 	}
-	return turns
+	if slices.Contains(b.copiers(name), mirrorMaker) {
+		return b.measureLoad(name, cost, rounds, turns)
+	}
+	return b.measure(name, steadyLoad, rounds, turns)
 }
 
 // startCopying starts both sites, and waits until the target follows each topic.

@@ -44,10 +44,10 @@ func idleMirrorCell(b *bench, name string, partitions int) error {
 		}
 		all = append(all, s)
 	}
-	err := b.measureLoad(name, coreShare, max(1, b.scale.long-1), turnsOfSites(all, func(s *sites) (Values, error) {
+	err := measureSites(b, name, coreShare, max(1, b.scale.long-1), all, func(s *sites) (Values, error) {
 		values, err := idleFor(b.scale.periodic, s.target.pids()...)
 		return Values{coreShare: 100 * values[cpuPerMinute] / 60e3}, err
-	}))
+	})
 	if err != nil {
 		return err
 	}

@@ -267,7 +267,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: mirrorCopy, about: "mirrors: a backlog, latency, 50 ms between the sites, producers during a first copy; beside MirrorMaker 2",
-			quick: 4 * time.Minute, full: 20 * time.Minute, run: mirrorCopyScenario,
+			quick: 5 * time.Minute, full: 20 * time.Minute, run: mirrorCopyScenario,
 			tools: []string{"ip"}, peerTools: []string{"kafka-4.3", "mirror-maker"},
 		},
 		{
