@@ -176,6 +176,10 @@ func TestMirrorOfACompactedTopicBecomesStale(t *testing.T) {
 		compactFor(2 * time.Minute)
 		rounds()
 		target.expect(mirrorstatus.Stale, 0, 6)
+		source.must(source.set("delete.retention.ms", "999999999")) // too late
+		target.continueOn(target.host)
+		rounds()
+		target.expect(mirrorstatus.Stale, 0, 6)
 	})
 }
 

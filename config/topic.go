@@ -70,7 +70,8 @@ type Topic struct {
 	// Mirror and MirrorState are gracchus.mirror.name and gracchus.mirror.state, or empty. Until such a topic is promoted,
 	// its source decides where the log starts, so RetentionMS and RetentionBytes are −1.
 	Mirror, MirrorState string
-	MirrorDiverged      []int32 // the partitions that differ from those of the source
+	MirrorCreatedMS     int64            // when the copy has begun, since 1970
+	MirrorStopped       map[int32]string // the states of the partitions that must not go on
 }
 
 // Milliseconds converts a time of a Topic to a duration. 2⁶³−1 and other times that a duration

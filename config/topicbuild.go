@@ -92,7 +92,7 @@ func topicFrom(broker values, overrides map[string]string) *Topic {
 		t.Relay = relayconfig.Own(overrides)
 	}
 	t.Mirror, t.MirrorState = overrides[mirrorconfig.TopicMirror], overrides[mirrorconfig.TopicState]
-	t.MirrorDiverged = mirrorconfig.Diverged(overrides)
+	t.MirrorCreatedMS, t.MirrorStopped = mirrorconfig.Created(overrides), mirrorconfig.Stopped(overrides)
 	if mirrorconfig.IsReadOnly(t.MirrorState) {
 		t.RetentionMS, t.RetentionBytes = -1, -1
 	}

@@ -3,10 +3,10 @@ package mirror
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
@@ -88,6 +88,19 @@ func (l *leader) sync() error {
 	return log.Flusher.Sync(log.EndOffset())
 }
 
+// stopped returns what mirrorconfig.TopicStopped should have for the partition. The caller holds Manager.mu.
+func (l *leader) stopped(cfg *config.Topic) string {
+	if l.copy != nil {
+		switch state := l.copy.State(); state {
+		case mirrorstatus.Diverged, mirrorstatus.Stale:
+			return string(state)
+		case mirrorstatus.Following:
+			return ""
+		}
+	}
+	return cfg.MirrorStopped[l.leadership.Partition().TopicPartition().Partition]
+}
+
 // report returns the partition's status and its mirror. That is empty if there is nothing to report. The caller holds Manager.mu.
 func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
 	log, err := l.leadership.Log()
@@ -100,8 +113,7 @@ func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
 	}
 	cfg, p := log.Config(), l.leadership.Partition()
 	if cfg.MirrorState != mirrorconfig.Following {
-		stored := slices.Contains(cfg.MirrorDiverged, p.TopicPartition().Partition)
-		s.Diverged = s.State == mirrorstatus.Diverged || stored && s.State != mirrorstatus.Following
+		s.Stopped = l.stopped(cfg)
 		l.ending.Load().describe(&s, log)
 	}
 	s.Partition, s.Start, s.End = p.TopicPartition().Partition, log.StartOffset(), log.HighWatermark()

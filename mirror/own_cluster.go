@@ -91,7 +91,7 @@ func (c *Config) stored(ctx context.Context) (s mirrorstatus.Stored, err error) 
 		t := mirrorstatus.Topic{Name: name, Mirror: all[name].Configs[mirrorconfig.TopicMirror], State: all[name].Configs[mirrorconfig.TopicState]}
 		if t.Mirror != "" {
 			_, t.LeaderEpochs = idAndEpochs(view, name)
-			t.Diverged, t.Ends = mirrorconfig.Diverged(all[name].Configs), mirrorconfig.Ends(all[name].Configs)
+			t.Stopped, t.Ends = mirrorconfig.Stopped(all[name].Configs), mirrorconfig.Ends(all[name].Configs)
 			s.Topics = append(s.Topics, t)
 		}
 	}

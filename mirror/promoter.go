@@ -79,10 +79,11 @@ func (p *promoter) run(ctx context.Context) {
 			return
 		}
 		if err := p.step(ctx); err != nil && ctx.Err() == nil {
-			p.term = 0
 			if p.logLimit.Allow() {
 				p.logger.Warn("cannot promote the topics that are stopping; it will be tried again", "err", err)
 			}
+			p.term = 0                              // the next step scans all topics
+			_ = async.Sleep(ctx, promoterWaits.Max) // its own notifications would wake it at once
 		}
 	}
 }
@@ -134,13 +135,13 @@ func (p *promoter) ready(name string, reports leaderReports) (all []mirrorstatus
 }
 
 func (p *promoter) promote(ctx context.Context, name string, reports []mirrorstatus.Partition) error {
-	ends, diverged := make([]int64, len(reports)), map[int32]bool{}
+	ends, stopped := make([]int64, len(reports)), map[int32]string{}
 	for i, r := range reports {
-		ends[i], diverged[r.Partition] = r.Copied, r.Diverged
+		ends[i], stopped[r.Partition] = r.Copied, r.Stopped
 	}
 	err := p.cfg.Topics.ConfigureMirrored(ctx, name, mirrorconfig.Stopping, func(values map[string]string) {
 		values[mirrorconfig.TopicState], values[mirrorconfig.TopicEnds] = mirrorconfig.Promoted, text.Join(ends, " ")
-		mirrorconfig.SetDiverged(values, diverged)
+		mirrorconfig.SetStopped(values, stopped)
 	})
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", name, err)

@@ -107,7 +107,7 @@ func (t *task) round(ctx context.Context, allEnds bool) (r mirrorstatus.Round, a
 		again, err = t.topics.follow(ctx, mirror, metadata, allEnds, &r)
 		r.Error = errorText(err)
 	}
-	if !again || allEnds {
+	if mirror.Groups != (mirrorconfig.Pattern{}) && (!again || allEnds) {
 		r.GroupsError = errorText(cmp.Or(t.groups.follow(ctx, mirror, &r), metadata.CheckCoordinators()))
 	}
 	return r, again

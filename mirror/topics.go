@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster/feature"
@@ -46,16 +47,15 @@ func (f *topicFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, meta
 	}
 	f.configure(ctx, plan)
 	grown = f.expand(ctx, plan)+f.create(ctx, m, plan) > 0
-	var watched []string
+	watched := map[string]protocol.TopicID{}
 	for name, t := range here {
-		original, exists := there[name]
-		if exists && t.Settings[mirrorconfig.TopicMirror] == m.Name && original.IsOriginalOf(t.ID) &&
-			(allEnds || t.Settings[mirrorconfig.TopicState] == mirrorconfig.Promoted) {
-			watched = append(watched, name)
+		if t.Settings[mirrorconfig.TopicMirror] == m.Name && (allEnds || t.Settings[mirrorconfig.TopicState] == mirrorconfig.Promoted) {
+			watched[name] = t.ID
 		}
 	}
-	r.Problems, r.SourceEnds = plan.Problems, f.client.Ends(ctx, metadata, watched)
-	return grown, nil
+	r.Problems = plan.Problems
+	r.SourceEnds, err = f.client.Ends(ctx, watched)
+	return grown, err
 }
 
 // describeSource returns the topics that match, and those that may follow although the pattern has changed.
@@ -158,6 +158,7 @@ func (f *topicFollower) prepareCreation(ctx context.Context, mirror string) (non
 
 func createRequest(t compare.NewTopic, replicas int16) topics.CreateRequest {
 	req := topics.CreateRequest{Name: t.Name, SourceID: cmp.Or(t.ID, protocol.NewTopicID()), Partitions: t.Partitions, ReplicationFactor: replicas}
+	t.Settings[mirrorconfig.TopicCreated] = strconv.FormatInt(time.Now().UnixMilli(), 10)
 	for name, value := range t.Settings {
 		req.Configs = append(req.Configs, topics.ConfigOp{Name: name, Value: &value})
 	}

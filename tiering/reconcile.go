@@ -31,8 +31,10 @@ type reconciler struct {
 func (c *reconciler) allowsRetention() bool { return c.complete || !c.searchedAt.IsZero() }
 
 func (c *reconciler) run(ctx context.Context, r *round) error {
-	if err := skipDeleted(r); err != nil {
-		return err
+	if r.log.Config().MirrorState == "" { // a mirror may have copied deleted offsets again, so search the store first
+		if err := skipDeleted(r); err != nil {
+			return err
+		}
 	}
 	if c.complete = c.checkGaps(r) == nil; c.complete {
 		return nil

@@ -34,7 +34,7 @@ type Topic struct {
 	State      string // see mirrorconfig.TopicState
 	Partitions []mirrorstatus.Partition
 	SourceEnds []int64 // see mirrorstatus.Round
-	Diverged   []int32 // partitions
+	Differs    bool    // a partition is diverged or stale, or was at its switch
 }
 
 // Lacking returns how many offsets of a promoted topic only the source has.
@@ -92,7 +92,7 @@ func merge(stored *mirrorstatus.Stored, reports []admin.Reported[mirrorstatus.Br
 		ends := m.addRounds(reports)
 		for _, t := range stored.Topics {
 			if t.Mirror == name {
-				m.Topics = append(m.Topics, Topic{t.Name, t.State, partitionsOf(t, reports), ends[t.Name], t.Diverged})
+				m.Topics = append(m.Topics, Topic{t.Name, t.State, partitionsOf(t, reports), ends[t.Name], len(t.Stopped) > 0})
 			}
 		}
 		all = append(all, m)

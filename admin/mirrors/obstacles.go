@@ -176,8 +176,8 @@ func (m *Mirror) Lacking() (all Obstacles) {
 	for _, t := range m.Topics {
 		switch n := t.Lacking(); {
 		case t.State != mirrorconfig.Promoted:
-		case len(t.Diverged) > 0:
-			all.add(t.Name, "the logs had diverged before the switch, so the source may have other records")
+		case t.Differs:
+			all.add(t.Name, "it was diverged or stale at its switch, so the source may have other records")
 		case n > 0:
 			all.add(t.Name, "only the source has %s; a producer may still write there", text.Count(n, "offset"))
 		}

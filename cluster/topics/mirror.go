@@ -84,8 +84,9 @@ func (m *Manager) asClient(topic string, replaces bool, edit func(map[string]str
 			}
 		}
 		if after[mirrorconfig.TopicMirror] == "" {
-			delete(after, mirrorconfig.TopicDiverged)
-			delete(after, mirrorconfig.TopicEnds)
+			for _, name := range mirrorconfig.Notes() {
+				delete(after, name)
+			}
 		}
 		return nil
 	}
@@ -93,7 +94,7 @@ func (m *Manager) asClient(topic string, replaces bool, edit func(map[string]str
 
 // settingsOfMirror returns the settings of a topic that its mirror decides.
 func (m *Manager) settingsOfMirror(mirror, state string) []string {
-	names := []string{mirrorconfig.TopicMirror, mirrorconfig.TopicState, mirrorconfig.TopicDiverged, mirrorconfig.TopicEnds}
+	names := append(mirrorconfig.Notes(), mirrorconfig.TopicMirror, mirrorconfig.TopicState)
 	if !mirrorconfig.IsReadOnly(state) {
 		return names
 	}
@@ -104,6 +105,7 @@ func (m *Manager) settingsOfMirror(mirror, state string) []string {
 }
 
 // isStepOfSwitch reports whether a change stops a topic that follows, or takes a promoted one out of its mirror.
+// Before a return to Kafka, a promoted topic must also lose its state.
 func isStepOfSwitch(state, name, value string) bool {
 	return state == mirrorconfig.Following && name == mirrorconfig.TopicState && value == mirrorconfig.Stopping ||
 		state == mirrorconfig.Promoted && value == ""

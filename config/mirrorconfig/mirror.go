@@ -58,14 +58,7 @@ func ClusterSettings(all map[string]string) map[string]string {
 }
 
 // OldProducers returns the value of OldProducerIDs, or 0. Producers with lower ids may have namesakes in copied batches.
-func OldProducers(settings map[string]string) int64 {
-	value, set := settings[OldProducerIDs]
-	if !set {
-		return 0
-	}
-	n, _ := strconv.ParseInt(value, 10, 64)
-	return n
-}
+func OldProducers(settings map[string]string) int64 { return number(settings[OldProducerIDs]) }
 
 // CheckName returns an error if a mirror cannot have this name. The name is also that of a file.
 func CheckName(name string) error {

@@ -69,7 +69,7 @@ type Partition struct {
 	LagMS       int64  `json:"lagMs,omitempty"`
 	// Missed counts the offsets that the source had deleted before this leader could copy them.
 	Missed          int64         `json:"missed,omitempty"`
-	Diverged        bool          `json:"diverged,omitempty"` // when the copy ended
+	Stopped         string        `json:"stopped,omitempty"` // for mirrorconfig.TopicStopped
 	OpenTransaction bool          `json:"openTransaction,omitempty"`
 	Aborted         []Transaction `json:"aborted,omitempty"` // by this leader, when the copy ended
 }
@@ -122,12 +122,12 @@ type Stored struct {
 
 // Topic is a topic that a mirror has created.
 type Topic struct {
-	Name         string  `json:"name"`
-	Mirror       string  `json:"mirror"`
-	State        string  `json:"state"`              // the setting
-	LeaderEpochs []int32 `json:"leaderEpochs"`       // by partition; empty while the topic is being created
-	Diverged     []int32 `json:"diverged,omitempty"` // see mirrorconfig.TopicDiverged
-	Ends         []int64 `json:"ends,omitempty"`     // see mirrorconfig.TopicEnds
+	Name         string           `json:"name"`
+	Mirror       string           `json:"mirror"`
+	State        string           `json:"state"`             // the setting
+	LeaderEpochs []int32          `json:"leaderEpochs"`      // by partition; empty while the topic is being created
+	Stopped      map[int32]string `json:"stopped,omitempty"` // see mirrorconfig.TopicStopped
+	Ends         []int64          `json:"ends,omitempty"`    // see mirrorconfig.TopicEnds
 }
 
 // Round is the result of one comparison of both clusters. Each broker compares the groups that it coordinates. The

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -59,15 +58,6 @@ func (m *Metadata) SetTopicID(id protocol.TopicID) error {
 	m.topicID.Store(&id)
 	m.unwritten = true
 	return nil
-}
-
-// Created returns when the topic's id was written. That happens once, at the latest before the first append.
-func (m *Metadata) Created() (time.Time, error) {
-	info, err := m.dir.fs.Stat(m.dir.join(metadataFile))
-	if err != nil {
-		return time.Time{}, err
-	}
-	return info.ModTime(), nil
 }
 
 // write writes the small files that are outdated. It is called before anything is

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
@@ -105,6 +106,10 @@ func (p *Plan) follow(m *mirrorconfig.Mirror, name string, original Original, ow
 		return
 	}
 	changed := settings(m, original)
+	if isCompacted(changed) && strings.EqualFold(own.Settings[remoteconfig.TopicEnable], "true") {
+		p.Report(name, source.Stop(mirrorstatus.Conflict, "the source compacts the topic now, and a tiered copy cannot; delete it to copy it again"))
+		return
+	}
 	maps.DeleteFunc(changed, func(name, value string) bool {
 		present, set := own.Settings[name]
 		return set && present == value
@@ -119,8 +124,19 @@ func settings(m *mirrorconfig.Mirror, original Original) map[string]string {
 	all := map[string]string{mirrorconfig.TopicMirror: m.Name, mirrorconfig.TopicState: mirrorconfig.Following}
 	maps.Copy(all, original.Settings.Values)
 	maps.Copy(all, m.Config)
-	if strings.Contains(all["cleanup.policy"], "compact") { // such a topic cannot be tiered
+	if isCompacted(all) { // such a topic cannot be tiered
 		delete(all, remoteconfig.TopicEnable)
 	}
+	for _, name := range []string{"retention.ms", "retention.bytes"} { // the local limit must be within the total one
+		total, totalErr := strconv.ParseInt(all[name], 10, 64)
+		local, localErr := strconv.ParseInt(all["local."+name], 10, 64)
+		if totalErr == nil && localErr == nil && total >= 0 && (local > total || local == -1) {
+			all["local."+name] = all[name]
+		}
+	}
 	return all
+}
+
+func isCompacted(settings map[string]string) bool {
+	return strings.Contains(settings["cleanup.policy"], "compact")
 }

@@ -8,6 +8,7 @@ package copier
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -68,8 +69,14 @@ func New(from source.Config, limits *Limits, logger *slog.Logger) *Copier {
 func (c *Copier) Add(l replica.Leadership) *Partition {
 	p := &Partition{name: l.Partition().TopicPartition(), id: l.Partition().TopicID(), leadership: l,
 		progress: progress{state: mirrorstatus.Starting, sourceEnd: -1, began: time.Now()}}
-	if log, err := l.Log(); err == nil && slices.Contains(log.Config().MirrorDiverged, p.name.Partition) {
-		p.diverged = divergedAt("an earlier leader has found that the source has lost records")
+	if log, err := l.Log(); err == nil {
+		p.safeSince = time.UnixMilli(log.Config().MirrorCreatedMS)
+		switch mirrorstatus.State(log.Config().MirrorStopped[p.name.Partition]) {
+		case mirrorstatus.Diverged:
+			p.stopped = divergedAt("an earlier leader has found that the source has lost records")
+		case mirrorstatus.Stale:
+			p.stopped = errStale
+		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -223,10 +230,10 @@ func (c *Copier) giveBack(err error, partitions ...*Partition) {
 // noteFailure sets the state and the wait of a partition. It logs an error that may pass only when the wait has become the
 // longest, because each change of leaders causes one.
 func (c *Copier) noteFailure(p *Partition, err error) {
-	if source.StateOf(err) == mirrorstatus.Diverged {
-		p.diverged = err
+	if source.StateOf(err) == mirrorstatus.Diverged || errors.Is(err, errStale) {
+		p.stopped = err
 	}
-	err = cmp.Or(p.diverged, err)
+	err = cmp.Or(p.stopped, err)
 	state, changed, waited := source.StateOf(err), p.progress.fail(err), p.wait
 	p.wait = retryWaits.Next(p.wait)
 	switch {

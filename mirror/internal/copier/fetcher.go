@@ -22,6 +22,7 @@ const (
 	maxWait = 500 * time.Millisecond // of a fetch
 	// followerWait replaces maxWait while a partition waits for its followers.
 	followerWait  = 10 * time.Millisecond
+	maxThrottle   = 30 * time.Second
 	sweepInterval = time.Second
 )
 
@@ -102,7 +103,7 @@ func (f *fetcher) admit(ctx context.Context, added []*Partition) error {
 		if err := p.resume(own, logs[p.name]); err != nil {
 			f.giveBack(err, p)
 		} else {
-			f.session.put(p)
+			f.session.add(p)
 		}
 	}
 	return err
@@ -165,7 +166,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	}
 	f.apply(ctx, resp)
 	if resp.ThrottleMillis > 0 { // a quota has emptied the response, so it confirms nothing
-		return async.Sleep(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+		return async.Sleep(ctx, min(time.Duration(resp.ThrottleMillis)*time.Millisecond, maxThrottle))
 	}
 	f.confirmed.Store(&began)
 	return nil

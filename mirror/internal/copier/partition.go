@@ -34,7 +34,7 @@ type Partition struct {
 	// The Copier or one fetcher owns the rest at a time.
 	wait     time.Duration // after the last error
 	due      time.Time
-	diverged error // stays until a batch proves that the logs are equal
+	stopped  error // it is stale for good, or diverged until a batch proves that the logs are equal
 	rejected bool  // the last records could not be appended, so the next attempts fetch little
 
 	sourceEpoch int32
@@ -102,6 +102,9 @@ func (p *Partition) resume(own tail, theirs source.Log) (err error) {
 		return theirs.Err
 	}
 	p.progress.setSourceEnd(theirs.HighWatermark)
+	if errors.Is(p.stopped, errStale) {
+		return errStale
+	}
 	p.expected, p.sourceStart = nil, 0
 	if p.offset, err = resumeAt(own, theirs); err != nil {
 		return err
@@ -113,7 +116,7 @@ func (p *Partition) resume(own tail, theirs source.Log) (err error) {
 		p.expected = own.last
 		return nil
 	}
-	return p.diverged
+	return p.stopped
 }
 
 // noteTimestamp takes the timestamp of a copied batch. The source has written all later records after it.
@@ -135,12 +138,12 @@ func (p *Partition) skipExpected(log *commitlog.Log, records []byte) ([]byte, er
 	case first.BaseOffset() > p.offset && (first.Magic() >= 2 || compacted): // compaction has removed the batch
 		rest = records
 	case isSameBatch(p.expected, first, compacted):
-		p.diverged = nil
+		p.stopped = nil
 	default:
 		return nil, divergedAt("the source has another record at offset %d", p.offset)
 	}
 	p.expected, p.offset = nil, log.EndOffset()
-	return rest, p.diverged
+	return rest, p.stopped
 }
 
 // skipDeleted empties the log if the source has deleted the batches that would continue it. It returns how many offsets
@@ -201,13 +204,11 @@ func (p *Partition) checkFresh(log *commitlog.Log) error {
 	if p.safeSince = later(p.safeSince, p.progress.lastComplete()); time.Since(p.safeSince) <= kept {
 		return nil
 	}
-	created, err := log.Metadata.Created()
-	if p.safeSince = later(p.safeSince, created); err != nil || time.Since(p.safeSince) <= kept {
-		return err
-	}
-	return source.Stop(mirrorstatus.Stale, "the copy was behind for longer than delete.retention.ms, so the source may have removed tombstones "+
-		"or markers after offset %d; delete the topic to copy it again", p.offset)
+	return errStale
 }
+
+var errStale = source.Stop(mirrorstatus.Stale, "the copy was behind for longer than delete.retention.ms, so it may lack tombstones or markers; "+
+	"delete the topic to copy it again")
 
 // followStart deletes what the source has deleted, as far as it is committed here.
 func (p *Partition) followStart() error {

@@ -137,9 +137,9 @@ func (f *fetcher) goOn(r *fetched) {
 	if p.offset < r.HighWatermark {
 		confirmed = nil
 	}
-	if p.awaitsFollowers() {
+	if confirmed == nil && p.awaitsFollowers() {
 		f.session.remove(p)
-		f.paused, confirmed = append(f.paused, p), nil
+		f.paused = append(f.paused, p)
 	}
 	f.noteFollowing(p, p.progress.follow(r.HighWatermark, confirmed))
 }

@@ -3,7 +3,6 @@ package copier
 import (
 	"cmp"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,31 +17,45 @@ type session struct {
 	id, epoch int32
 	members   map[protocol.TopicPartition]*Partition
 	changed   map[protocol.TopicPartition]*Partition
-	forgotten []*Partition
+	forgotten map[protocol.TopicPartition]protocol.TopicID
 	names     map[protocol.TopicID]string
 }
 
 func newSession() *session {
-	return &session{members: map[protocol.TopicPartition]*Partition{}, names: map[protocol.TopicID]string{}}
+	return &session{
+		members: map[protocol.TopicPartition]*Partition{}, names: map[protocol.TopicID]string{},
+	}
 }
 
-// put adds a partition, or sends its new position.
-func (s *session) put(p *Partition) {
-	if old := s.members[p.name]; old != nil && old.id != p.id {
-		s.reset() // the topic was deleted and created again
+// add adds a partition, which the next response will have. If the source still has an earlier one of that name, it would
+// leave the new one out while it is idle. So the session begins again.
+func (s *session) add(p *Partition) {
+	if _, forgotten := s.forgotten[p.name]; forgotten || s.members[p.name] != nil {
+		s.reset()
 	}
+	s.names[p.id] = p.name.Topic
+	s.put(p)
+}
+
+// put sends the new position of a partition, also after remove.
+func (s *session) put(p *Partition) {
 	if s.changed == nil {
 		s.changed = map[protocol.TopicPartition]*Partition{}
 	}
-	s.members[p.name], s.changed[p.name], s.names[p.id] = p, p, p.name.Topic
+	s.members[p.name], s.changed[p.name] = p, p
+	delete(s.forgotten, p.name)
 }
 
 func (s *session) remove(p *Partition) {
-	if s.members[p.name] == p {
-		delete(s.members, p.name)
-		delete(s.changed, p.name)
-		s.forgotten = append(s.forgotten, p)
+	if s.members[p.name] != p {
+		return
 	}
+	if s.forgotten == nil {
+		s.forgotten = map[protocol.TopicPartition]protocol.TopicID{}
+	}
+	s.forgotten[p.name] = p.id
+	delete(s.members, p.name)
+	delete(s.changed, p.name)
 }
 
 // reset makes the next request replace the session.
@@ -50,9 +63,6 @@ func (s *session) reset() { s.epoch = 0 }
 
 // request returns the next request. Its partitions are in random order, so none starves if the source keeps no session.
 func (s *session) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest {
-	if slices.ContainsFunc(s.forgotten, func(p *Partition) bool { return s.members[p.name] != nil && s.members[p.name] != p }) {
-		s.reset()
-	}
 	if s.epoch == 0 {
 		s.changed, s.forgotten = s.members, nil
 	}
@@ -68,10 +78,8 @@ func (s *session) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest
 		t := protocol.TopicEntry(&req.Topics, index, p.id, func() kmsg.FetchRequestTopic { return kmsg.FetchRequestTopic{Topic: tp.Topic, TopicID: p.id} })
 		t.Partitions = append(t.Partitions, q)
 	}
-	for _, p := range s.forgotten {
-		if s.members[p.name] == nil {
-			req.ForgottenTopics = append(req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{Topic: p.name.Topic, TopicID: p.id, Partitions: []int32{p.name.Partition}})
-		}
+	for tp, id := range s.forgotten {
+		req.ForgottenTopics = append(req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{Topic: tp.Topic, TopicID: id, Partitions: []int32{tp.Partition}})
 	}
 	s.changed, s.forgotten = nil, nil
 	return req

@@ -140,10 +140,26 @@ func (c *Client) Settings(ctx context.Context, topics []string) map[string]Setti
 
 // Ends returns the log end offsets of topics by partition, or −1. They include records that only the leader has, because
 // these may have been acknowledged.
-func (c *Client) Ends(ctx context.Context, m *Metadata, topics []string) map[string][]int64 {
+//
+// It leaves out the topics that the source has deleted or replaced. It asks by name, so a missing right does not look like that.
+func (c *Client) Ends(ctx context.Context, topics map[string]protocol.TopicID) (map[string][]int64, error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	m, err := c.metadata(ctx, c.send, slices.Collect(maps.Keys(topics)))
+	if err != nil {
+		return nil, err
+	}
 	ends, queries := map[string][]int64{}, map[protocol.TopicPartition]LogQuery{}
-	for _, topic := range topics {
-		for i, leader := range m.Topics[topic].Leaders {
+	for topic, id := range topics {
+		t := m.Topics[topic]
+		if errors.Is(t.Err, errMissing) || !t.IsOriginalOf(id) {
+			continue
+		}
+		if len(t.Leaders) == 0 {
+			ends[topic] = []int64{-1}
+		}
+		for i, leader := range t.Leaders {
 			ends[topic] = append(ends[topic], -1)
 			if leader.Address != "" {
 				queries[protocol.TopicPartition{Topic: topic, Partition: int32(i)}] = LogQuery{leader.Epoch, leader.Epoch}
@@ -151,7 +167,7 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, topics []string) map[str
 		}
 	}
 	if len(queries) == 0 {
-		return ends
+		return ends, nil
 	}
 	found, _ := logs(ctx, c.send, queries) // each result has the error, too
 	for tp, l := range found {
@@ -159,5 +175,5 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, topics []string) map[str
 			ends[tp.Topic][tp.Partition] = max(l.HighWatermark, l.EpochEnd)
 		}
 	}
-	return ends
+	return ends, nil
 }

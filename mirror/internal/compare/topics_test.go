@@ -1,0 +1,32 @@
+package compare
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+)
+
+func TestTieredCopies(t *testing.T) {
+	m := mirrorconfig.Parse(map[string]string{
+		"gracchus.mirror.old.topics": ".*", "gracchus.mirror.old.config.remote.storage.enable": "true", "gracchus.mirror.old.config.local.retention.ms": "50",
+	})["old"]
+	original := func(policy, retention string) Original {
+		return Original{source.Topic{Leaders: make([]source.Leader, 1)}, source.Settings{Values: map[string]string{"cleanup.policy": policy, "retention.ms": retention}}}
+	}
+	there := map[string]Original{"a": original("delete", "10"), "b": original("delete", "-1"), "c": original("compact", "90")}
+	var got []string
+	here := map[string]Copy{}
+	for _, c := range Topics(m, there, nil).Create {
+		got = append(got, c.Settings["remote.storage.enable"]+"/"+c.Settings["local.retention.ms"])
+		here[c.Name] = Copy{Epochs: []int32{mirrorconfig.EpochDistance}, Settings: c.Settings}
+	}
+	if want := []string{"true/10", "true/50", "/50"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	there["a"] = original("compact", "10")
+	if p := Topics(m, there, here); len(p.Configure)+len(p.RaiseEpochs) > 0 || len(p.Problems) != 1 || !p.Problems[0].State.NeedsOperator() {
+		t.Errorf("%+v", p)
+	}
+}
