@@ -173,7 +173,7 @@ func (o Options) kafkaCommand() string {
 func (b *Broker) untilKafkaIsReady() {
 	b.t.Helper()
 	b.Addr = b.WaitFor(`Awaiting socket connections on ([^ ]+:\d+)\.`, b.Options.startLimit())[1]
-	b.WaitFor(`\[KafkaServer id=\d+\] started`, b.Options.startLimit())
+	b.WaitFor(`\[KafkaServer id=\d+\] started|Kafka Server started`, b.Options.startLimit())
 }
 
 func (o Options) withDir(t TB) Options {

@@ -14,7 +14,7 @@ import (
 type ClusterOptions struct {
 	Brokers    int                   // 0 means 3
 	Kafka      []int                 // ids of the brokers that run Kafka
-	Release    string                // of these brokers, see Options
+	Release    string                // of these brokers, see Options; with KRaftRelease, all brokers must run Kafka
 	First      []int                 // ids of brokers to start first; the others start when these are ready and one of them is the controller
 	Embedded   bool                  // run the ZooKeeper inside broker 1
 	Own        Ensemble              // use this ZooKeeper, which the test may stop and start
@@ -28,6 +28,9 @@ type ClusterOptions struct {
 	// DefaultTimes keeps the defaults of the fail-over timeout and of the linger. Otherwise a stop lingers only briefly, and
 	// a long session gets a long timeout: a stall of a busy machine that ends no session must evict nobody.
 	DefaultTimes bool
+
+	// Remote is the security protocol of a listener named REMOTE, for the mirrors of another cluster. "" means none.
+	Remote string
 
 	// PropertiesOf returns more properties for one broker. It may be nil.
 	PropertiesOf func(id int) []string
@@ -56,6 +59,7 @@ type Member struct {
 	*Broker // the latest process
 	ID      int
 	Metrics string // host:port of the metrics, if ClusterOptions.Metrics is set
+	Remote  *Link  // from another cluster to this broker, if ClusterOptions.Remote is set
 
 	cluster   *Cluster
 	kafka     bool
@@ -83,7 +87,10 @@ func StartCluster(t TB, o ClusterOptions) *Cluster {
 	if !o.DefaultTimes {
 		c.times = []string{"gracchus.shutdown.linger.ms=100", fmt.Sprint("gracchus.failover.timeout.ms=", max(o.Session/3, time.Second).Milliseconds())}
 	}
+	var controllers quorum
 	switch {
+	case o.Release == KRaftRelease:
+		controllers = newQuorum(t, o.Brokers)
 	case o.Embedded:
 		c.servers = []string{fmt.Sprintf("127.0.0.1:%d", FreePort(t))}
 	case o.Own != nil:
@@ -97,18 +104,13 @@ func StartCluster(t TB, o ClusterOptions) *Cluster {
 	dir := t.TempDir()
 	for id := 1; id <= o.Brokers; id++ {
 		m := &Member{ID: id, cluster: c, kafka: slices.Contains(o.Kafka, id)}
-		client, peer := fmt.Sprintf("127.0.0.1:%d", FreePort(t)), fmt.Sprintf("127.0.0.1:%d", FreePort(t))
-		m.clients, m.peers = StartLink(t, client), startLink(t, peer, linkOptions{caller: c.caller, refuses: true})
 		m.options = Options{
 			Dirs: []string{filepath.Join(dir, fmt.Sprint(id))}, JavaOpts: o.JavaOpts, Release: o.Release,
-			Properties: append([]string{
+			Properties: slices.Concat(m.startLinks(o.Remote, controllers), []string{
 				fmt.Sprintf("broker.id=%d", id),
-				fmt.Sprintf("listeners=PLAINTEXT://%s,BROKERS://%s", client, peer),
-				fmt.Sprintf("advertised.listeners=PLAINTEXT://%s,BROKERS://%s", m.clients.Addr, m.peers.Addr),
-				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
 				fmt.Sprintf("zookeeper.session.timeout.ms=%d", o.Session.Milliseconds()), "zookeeper.connection.timeout.ms=20000",
 				"controlled.shutdown.retry.backoff.ms=500",
-			}, o.Properties...),
+			}, o.Properties),
 		}
 		if o.PropertiesOf != nil {
 			m.Set(o.PropertiesOf(id)...)
@@ -149,6 +151,29 @@ func StartCluster(t TB, o ClusterOptions) *Cluster {
 		}
 	}
 	return c
+}
+
+// startLinks starts the links to the broker's listeners, and returns the properties of these. controllers is nil without KRaft.
+func (m *Member) startLinks(remote string, controllers quorum) (properties []string) {
+	t := m.cluster.t
+	var listeners, advertised, protocols []string
+	add := func(name, protocol string, o linkOptions) *Link {
+		l := startLink(t, fmt.Sprintf("127.0.0.1:%d", FreePort(t)), o)
+		listeners, advertised = append(listeners, name+"://"+l.server), append(advertised, name+"://"+l.Addr)
+		protocols = append(protocols, name+":"+protocol)
+		return l
+	}
+	m.clients = add("PLAINTEXT", "PLAINTEXT", linkOptions{})
+	m.peers = add("BROKERS", "PLAINTEXT", linkOptions{caller: m.cluster.caller, refuses: true})
+	if remote != "" {
+		m.Remote = add("REMOTE", remote, linkOptions{})
+	}
+	if controllers != nil {
+		listeners, protocols = append(listeners, "CONTROLLER://"+controllers[m.ID-1]), append(protocols, "CONTROLLER:PLAINTEXT")
+		properties = controllers.properties(m.ID)
+	}
+	return append(properties, "listeners="+strings.Join(listeners, ","), "advertised.listeners="+strings.Join(advertised, ","),
+		"listener.security.protocol.map="+strings.Join(protocols, ","), "inter.broker.listener.name=BROKERS")
 }
 
 func (m *Member) linkToZooKeeper() {

@@ -5,15 +5,41 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
+
+// KRaftRelease is the release of Kafka that runs without ZooKeeper. See ClusterOptions.Release.
+const KRaftRelease = "4.3"
+
+// quorum has the addresses of the KRaft controllers, in the order of their ids. Each one is also a broker.
+type quorum []string
+
+func newQuorum(t TB, nodes int) (q quorum) {
+	for range nodes {
+		q = append(q, fmt.Sprint("127.0.0.1:", FreePort(t)))
+	}
+	return q
+}
+
+// properties returns the properties of a node, except its listeners.
+func (q quorum) properties(id int) []string {
+	var voters []string
+	for i, addr := range q {
+		voters = append(voters, fmt.Sprint(i+1, "@", addr))
+	}
+	return []string{
+		"process.roles=broker,controller", fmt.Sprint("node.id=", id), "controller.quorum.voters=" + strings.Join(voters, ","),
+		"controller.listener.names=CONTROLLER", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
+	}
+}
 
 // Kafka4 returns a command of scripts/kafka for Kafka 4.3.1, such as one of its tools.
 func Kafka4(t TB, args ...string) *exec.Cmd {
 	t.Helper()
-	Fetch(t, "kafka-4.3")
+	Fetch(t, "kafka-"+KRaftRelease)
 	cmd := exec.Command(filepath.Join(Repository(), "scripts", "kafka"), args...)
-	cmd.Env = append(os.Environ(), "KAFKA_RELEASE=4.3")
+	cmd.Env = append(os.Environ(), "KAFKA_RELEASE="+KRaftRelease)
 	return cmd
 }
 
@@ -23,13 +49,9 @@ func Kafka4(t TB, args ...string) *exec.Cmd {
 func StartKafka4(t TB, o Options) *Broker {
 	t.Helper()
 	o = o.withDir(t)
-	addr, controller := fmt.Sprint("127.0.0.1:", FreePort(t)), fmt.Sprint("127.0.0.1:", FreePort(t))
+	addr, controllers := fmt.Sprint("127.0.0.1:", FreePort(t)), newQuorum(t, 1)
 	node := o
-	node.Properties = append([]string{
-		"process.roles=broker,controller", "node.id=1", "controller.quorum.voters=1@" + controller,
-		"listeners=PLAINTEXT://" + addr + ",CONTROLLER://" + controller, "controller.listener.names=CONTROLLER",
-		"share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
-	}, o.Properties...)
+	node.Properties = slices.Concat(controllers.properties(1), []string{"listeners=PLAINTEXT://" + addr + ",CONTROLLER://" + controllers[0]}, o.Properties)
 	file := filepath.Join(t.TempDir(), "server.properties")
 	if err := os.WriteFile(file, []byte(strings.Join(node.properties(), "\n")+"\n"), 0o600); err != nil {
 		t.Fatal(err)
