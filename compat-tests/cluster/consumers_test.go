@@ -272,14 +272,16 @@ func (m *franzMember) commit() {
 var errWasOut = errors.New("the member has been out of the group since it was assigned its partitions")
 
 // saramaMember is a member that uses sarama, which commits at intervals.
-type saramaMember struct{ g *consumers }
+type saramaMember struct {
+	process func(partition int32, offset int64)
+}
 
 func (saramaMember) Setup(sarama.ConsumerGroupSession) error   { return nil }
 func (saramaMember) Cleanup(sarama.ConsumerGroupSession) error { return nil }
 
 func (m saramaMember) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	for r := range claim.Messages() {
-		m.g.process(r.Partition, r.Offset)
+		m.process(r.Partition, r.Offset)
 		session.MarkMessage(r, "")
 	}
 	return nil
@@ -307,7 +309,7 @@ func joinSarama(t *testing.T, addrs []string, g *consumers) (leave func()) {
 		for ctx.Err() == nil {
 			member, err := sarama.NewConsumerGroup(addrs, g.name, config)
 			for err == nil && ctx.Err() == nil {
-				err = member.Consume(ctx, []string{g.topic}, saramaMember{g})
+				err = member.Consume(ctx, []string{g.topic}, saramaMember{g.process})
 			}
 			if member != nil {
 				member.Close()

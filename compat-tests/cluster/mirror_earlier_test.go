@@ -1,0 +1,50 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+// beforeMirrors is the last release without mirrors.
+const beforeMirrors = "62d9648d"
+
+// TestMirrorBesideEarlierRelease checks that a broker without mirrors prevents a new mirror. If it joins
+// later, it is a correct follower, and can lead after the switch.
+func TestMirrorBesideEarlierRelease(t *testing.T) {
+	t.Parallel()
+	const topic, partitions = "orders", 3
+	earlier := harness.Earlier(t, beforeMirrors)
+	source := startSite(t, harness.ClusterOptions{Brokers: 1})
+	target := startSite(t, harness.ClusterOptions{Brokers: 3, Properties: []string{"auto.leader.rebalance.enable=false"}})
+	m, guest := newMirror(source, target), target.cluster.Member(3)
+	restart := func(broker *harness.Member, binary string) {
+		broker.Terminate(mirrorPatience)
+		source.write(newRecords(topic, partitions, firstBatch))
+		broker.UseBinary(binary)
+		broker.Start()
+		target.awaitInSync()
+	}
+	source.createTopic(topic, partitions)
+	restart(guest, earlier)
+	m.refused("mirror.version", "create", "--topics", topic)
+
+	restart(guest, "")
+	m.run("create", "--topics", topic)
+	m.awaitEqual(topic)
+	for range 2 {
+		restart(guest, earlier)
+		source.begin(newRecords(topic, partitions, 3))(kgo.TryAbort)
+		source.trim(topic, 0, 13)
+		m.awaitEqual(topic)
+	}
+
+	m.run("promote", "--still", "1s")
+	m.checkWritable(topic)
+	for _, broker := range target.cluster.Members[:2] {
+		broker.Terminate(mirrorPatience)
+	}
+	m.checkPromoted(topic)
+}

@@ -1,0 +1,193 @@
+package cluster
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+// mirrorRoundFaults is the number of random faults between two switches.
+const mirrorRoundFaults = 30
+
+// TestMirrorFaults copies idempotent, transactional and compacted topics between two clusters of three brokers,
+// during faults of both and of the link. It checks the invariants of mirror_checks_test.go after the faults.
+// Each round has new topics, and ends with a switch. The next one copies in the other direction.
+// In each round, the commands are interrupted, the source loses records, and the target has an unclean election.
+//
+// CLUSTER_FAULTS is the number of random faults (default 3). CLUSTER_ROUNDS is the number of rounds (by default
+// one for 30 faults). CLUSTER_SEED repeats the random choices.
+func TestMirrorFaults(t *testing.T) {
+	t.Parallel()
+	faults := harness.FromEnvironment(t, "CLUSTER_FAULTS", 3)
+	rounds := harness.FromEnvironment(t, "CLUSTER_ROUNDS", (faults+mirrorRoundFaults-1)/mirrorRoundFaults)
+	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
+	t.Logf("CLUSTER_SEED=%d", seed)
+	random := rand.New(rand.NewPCG(uint64(seed), 0))
+	o := harness.ClusterOptions{Brokers: 3, Session: harness.SessionTimeout, Properties: []string{
+		"replica.lag.time.max.ms=3000", "replica.fetch.backoff.ms=200", "log.segment.bytes=100000",
+	}}
+	source, target := startSite(t, o), startSite(t, o)
+	source.random, target.random = random, random
+	// The length is odd, so that each switch happens in both directions.
+	switches := []func(*mirrorRound){(*mirrorRound).failOverCutOff, (*mirrorRound).promote, (*mirrorRound).failOverDead, (*mirrorRound).promote, (*mirrorRound).failOverLive}
+	for n := range rounds {
+		r := startMirrorRound(newMirror(source, target), random, n)
+		r.electUncleanly()
+		r.diverge()
+		for done, last := faults*n/rounds, faults*(n+1)/rounds; done < last; {
+			r.log("%d of %d faults are done", done, faults)
+			done += r.suffer(last - done)
+		}
+		r.awaitStopped(r.diverged, "diverged")
+		switches[n%len(switches)](r)
+		r.finish()
+		source, target = target, source
+	}
+}
+
+// suffer causes up to three faults at once: of the link, of the source and of the target. It returns their number.
+// The link's fault lasts until after the audit, so that this also sees a copy that is behind.
+func (r *mirrorRound) suffer(most int) int {
+	places := r.random.Perm(3)[:min(most, 1+r.random.IntN(5), 3)]
+	var heals []func()
+	r.load.rate.atFullSpeed(func() {
+		for _, place := range places {
+			switch place {
+			case 0:
+				r.breakLink()
+			case 1:
+				heals = append(heals, r.breakSite("source", r.source))
+			case 2:
+				heals = append(heals, r.breakSite("target", r.target))
+			}
+		}
+	})
+	r.sleepUpTo(harness.SessionTimeout + time.Second)
+	for _, heal := range heals {
+		heal()
+	}
+	r.source.awaitRecovery()
+	r.target.awaitRecovery()
+	r.audit()
+	r.source.onLinks(func(l *harness.Link) { l.Heal(); l.Delay(0) })
+	r.awaitCopying()
+	return len(places)
+}
+
+func (r *mirrorRound) sleepUpTo(limit time.Duration) {
+	time.Sleep(time.Duration(r.random.Int64N(int64(limit))))
+}
+
+func (r *mirrorRound) breakLink() {
+	one := r.source.any()
+	switch r.random.IntN(4) {
+	case 0:
+		r.log("the link is cut")
+		r.source.onLinks((*harness.Link).Cut)
+	case 1:
+		r.log("the link to broker %d is cut", one.ID)
+		one.Remote.Cut()
+	case 2:
+		r.log("the link loses its connections")
+		r.source.onLinks((*harness.Link).Reset)
+	case 3:
+		r.log("the link is slow")
+		r.source.onLinks(func(l *harness.Link) { l.Delay(200 * time.Millisecond) })
+	}
+}
+
+func (r *mirrorRound) breakSite(name string, s *site) (heal func()) {
+	outage := fault{name: "all brokers are killed", cause: func(*world) int { s.killAll(); return 0 }, heal: func(*world, int) { s.startAll() }}
+	all := slices.Concat(onBroker("the controller", (*world).controller), onBroker("a leader", (*world).leader), []fault{outage, outage})
+	all = slices.DeleteFunc(all, func(f fault) bool { return strings.HasSuffix(f.name, "cut from clients") }) // mirrors have their own link
+	f := all[r.random.IntN(len(all))]
+	r.log("%s: %s", name, f.name)
+	victim := f.cause(&s.world)
+	return func() { f.heal(&s.world, victim) }
+}
+
+// awaitRecovery waits for the replicas. It restarts a broker that has come back twice, because each eviction doubles its wait.
+func (s *site) awaitRecovery() {
+	s.t.Helper()
+	s.awaitInSync()
+	for _, m := range s.cluster.Members {
+		if strings.Count(m.Output(), "this broker serves clients again") >= 2 {
+			m.Terminate(mirrorPatience)
+			m.Start()
+			s.awaitInSync()
+		}
+	}
+}
+
+// awaitLeader waits until a broker leads the first partition of a topic.
+func (s *site) awaitLeader(topic string, m *harness.Member) {
+	s.t.Helper()
+	settle(s.t, fmt.Sprintf("broker %d leads %s", m.ID, topic), func() error {
+		if leader := s.awaitTopic(topic).Partitions[0].Leader; int(leader) != m.ID {
+			return fmt.Errorf("the leader is %d", leader)
+		}
+		return nil
+	})
+}
+
+// extendFragile writes a batch to the fragile topic, and waits until the target's leader has it.
+func (r *mirrorRound) extendFragile() {
+	r.source.write(newRecords(r.fragile, 1, firstBatch))
+	settle(r.t, r.fragile+" has caught up", func() error { return checkCaughtUp(r.source.read(r.fragile)[0], r.target.read(r.fragile)[0]) })
+}
+
+// electUncleanly gives the target a leader that lacks copied records. It must copy them again.
+func (r *mirrorRound) electUncleanly() {
+	s := r.target
+	behind := s.any()
+	r.log("target: broker %d wins an unclean election", behind.ID)
+	s.set(r.fragile, "unclean.leader.election.enable", "true")
+	behind.Terminate(mirrorPatience)
+	r.extendFragile()
+	s.killAll()
+	behind.Start()
+	s.awaitLeader(r.fragile, behind)
+	s.startAll()
+	s.set(r.fragile, "unclean.leader.election.enable", "false")
+	s.awaitRecovery()
+	r.awaitEqual(r.fragile)
+}
+
+// diverge lets the source lose a copied batch, and write others in its place: after an unclean election, or
+// after all replicas have lost their tails. In half of the cases, the mirror does not see the shorter log.
+func (r *mirrorRound) diverge() {
+	s := r.source
+	behind, unclean, unseen := s.any(), r.random.IntN(2) == 0, r.random.IntN(2) == 0
+	r.log("source: it loses records; by an unclean election: %v; while the link is cut: %v", unclean, unseen)
+	if unclean {
+		s.set(r.fragile, "unclean.leader.election.enable", "true")
+		behind.Terminate(mirrorPatience)
+	}
+	r.extendFragile()
+	r.diverged = r.target.read(r.fragile)[0]
+	s.killAll()
+	if unseen {
+		s.onLinks((*harness.Link).Cut)
+	}
+	if unclean {
+		behind.Start()
+		s.awaitLeader(r.fragile, behind)
+	} else {
+		for _, m := range s.cluster.Members {
+			truncateLog(r.t, replicaDir(m, r.fragile, 0), 9, 10)
+		}
+	}
+	s.startAll()
+	s.awaitRecovery()
+	if first := s.write(newRecords(r.fragile, 1, firstBatch))[0].Offset; first >= r.diverged.end {
+		r.t.Fatalf("the source has lost nothing: it writes on at %d", first)
+	}
+	s.write(newRecords(r.fragile, 1, firstBatch)) // this batch would fit behind the copy
+	s.onLinks((*harness.Link).Heal)
+	r.awaitStopped(r.diverged, "diverged")
+}

@@ -1,0 +1,192 @@
+package cluster
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+const mirrorName = "other"
+
+// mirror runs the commands of a mirror, and compares its two clusters.
+type mirror struct {
+	t              *testing.T
+	source, target *site
+	commands       []*harness.Process // all that have run
+}
+
+// newMirror tells the target's brokers how to reach the source.
+func newMirror(source, target *site) *mirror {
+	var addrs []string
+	source.onLinks(func(l *harness.Link) { addrs = append(addrs, l.Addr) })
+	lines := append([]string{"bootstrap.servers=" + strings.Join(addrs, ",")}, source.login...)
+	file := filepath.Join(target.sources, mirrorName+".properties")
+	require(target.t, file, os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+	return &mirror{t: target.t, source: source, target: target}
+}
+
+// launch starts "gracchus mirror VERB NAME FLAGS".
+func (m *mirror) launch(verb string, flags ...string) *harness.Process {
+	args := append([]string{"mirror", verb, mirrorName, "--bootstrap-server", strings.Join(m.target.cluster.Addrs(), ",")}, flags...)
+	if verb != "describe" {
+		args = append(args, "--yes")
+	}
+	p := harness.StartProcess(m.t, "mirror "+verb, exec.Command(harness.Binary(m.t), args...))
+	m.commands = append(m.commands, p)
+	return p
+}
+
+// run runs a command that must succeed.
+func (m *mirror) run(verb string, flags ...string) {
+	m.t.Helper()
+	p := m.launch(verb, flags...)
+	if err := p.Wait("by itself", mirrorPatience); err != nil {
+		m.t.Fatalf("mirror %s %v: %v\n%s", verb, flags, err, p.Output())
+	}
+}
+
+// refused runs a command that must exit with 1, and print a text.
+func (m *mirror) refused(want, verb string, flags ...string) {
+	m.t.Helper()
+	p := m.launch(verb, flags...)
+	if err := p.Wait("by itself", mirrorPatience); !exitedWith(err, 1) || !strings.Contains(p.Output(), want) {
+		m.t.Fatalf("mirror %s %v: %v, want exit status 1 and %q\n%s", verb, flags, err, want, p.Output())
+	}
+}
+
+func exitedWith(err error, code int) bool {
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	return ok && exit.ExitCode() == code
+}
+
+// describe returns the output of "mirror describe --json", or its error message.
+func (m *mirror) describe() string {
+	said, _ := runCommand(m.t, m.target.cluster.Member(1), "mirror", "describe", mirrorName, "--json")
+	return said
+}
+
+// state returns the state of a topic's first partition, or the reason why the mirror leaves the topic out.
+func (m *mirror) state(topic string) string {
+	var described []struct {
+		Partitions, TopicProblems []struct{ Topic, State string }
+	}
+	if said := m.describe(); json.Unmarshal([]byte(said), &described) != nil {
+		return said
+	}
+	for _, p := range slices.Concat(described[0].Partitions, described[0].TopicProblems) {
+		if p.Topic == topic {
+			return p.State
+		}
+	}
+	return ""
+}
+
+// describeAfterFailure runs "mirror describe" while the brokers still run. A failed test shows the output of its processes.
+func (m *mirror) describeAfterFailure() {
+	if m.t.Failed() {
+		m.launch("describe").Wait("by itself", mirrorPatience)
+	}
+}
+
+// awaitStopped waits for the state of a partition, which must have stayed as it was.
+func (m *mirror) awaitStopped(before logView, want string) {
+	m.t.Helper()
+	settle(m.t, before.topic+" has stopped", func() error {
+		state := m.state(before.topic)
+		return checkStopped(before, m.target.read(before.topic)[0], state, want)
+	})
+}
+
+// awaitEqual waits until topics have caught up with an idle source, and checks them and their replicas.
+func (m *mirror) awaitEqual(topics ...string) {
+	m.t.Helper()
+	defer m.describeAfterFailure()
+	for _, topic := range topics {
+		var sources, copies []logView
+		settle(m.t, topic+" has caught up", func() (err error) {
+			copies, sources = m.target.read(topic), m.source.read(topic)
+			if len(copies) != len(sources) {
+				return fmt.Errorf("it has %d partitions, want %d", len(copies), len(sources))
+			}
+			for p := range sources {
+				if err := checkCaughtUp(sources[p], copies[p]); err != nil {
+					return fmt.Errorf("partition %d: %w", p, err)
+				}
+			}
+			return nil
+		})
+		for _, v := range copies {
+			require(m.t, v, checkEpoch(v))
+		}
+		m.checkReplicas(m.source, copies)
+		if got, want := m.target.awaitTopic(topic).TopicID, m.source.awaitTopic(topic).TopicID; got != want {
+			m.t.Fatalf("%s has the id %x, want %x", topic, got, want)
+		}
+	}
+}
+
+// checkReplicas compares the files of the target's replicas with the leaders of a site, up to the ends of copies.
+// It tries again, because the cleaner replaces files, and a replica outside the ISR may be behind.
+func (m *mirror) checkReplicas(original *site, copies []logView) {
+	m.t.Helper()
+	topic, brokers := copies[0].topic, m.target.cluster.Members
+	tiered := m.target.settings(topic)["remote.storage.enable"] == "true"
+	settle(m.t, "all replicas have the batches of "+topic, func() error {
+		replicas := map[string]logView{}
+		for _, v := range copies {
+			for _, broker := range brokers {
+				replica, err := v.onDisk(broker, tiered)
+				if err != nil {
+					return err
+				}
+				replicas[fmt.Sprintf("%v on broker %d", v, broker.ID)] = replica
+			}
+		}
+		want := original.read(topic)
+		for name, replica := range replicas {
+			if err := checkBytes(want[replica.partition], replica); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+		return nil
+	})
+}
+
+// checkPromoted compares topics with the source after "mirror promote".
+func (m *mirror) checkPromoted(topics ...string) {
+	m.t.Helper()
+	for _, topic := range topics {
+		copies := m.target.read(topic)
+		for p, source := range m.source.read(topic) {
+			require(m.t, source, checkPromoted(source, copies[p]))
+		}
+	}
+}
+
+// checkWritable lets new producers write after a switch. Each batch has the sequence numbers of a first batch at
+// the source. Then the topic and its replicas must have these records, and the acknowledged ones.
+func (m *mirror) checkWritable(topic string, acknowledged ...*kgo.Record) {
+	m.t.Helper()
+	partitions := len(m.target.awaitTopic(topic).Partitions)
+	for range 3 {
+		acknowledged = slices.Concat(acknowledged, m.target.write(newRecords(topic, partitions, firstBatch)))
+	}
+	views := m.target.read(topic)
+	for _, v := range views {
+		require(m.t, v, checkAcknowledged(v, acknowledged))
+	}
+	m.checkReplicas(m.target, views)
+}
+
+// firstBatch is the number of records in the first batch of most producers, on both sides.
+const firstBatch = 10
