@@ -49,7 +49,7 @@ func TestTakeOverSecuredZnodes(t *testing.T) {
 	takeOver(t, harness.Options{
 		ZooKeeper: z.Addr() + "/secured", Properties: append(s.properties(), "zookeeper.set.acl=true"),
 		JavaOpts: loginFile(t, map[string]string{"Client": digestModule + ` required username="kafka" password="zk secret"`}),
-	}, 1, true, s.turn)
+	}, 3, true, s.turn)
 }
 
 // TestSecuredZnodes compares the znodes of both brokers, with their ACLs. Both log in with Kerberos, and

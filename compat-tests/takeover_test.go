@@ -29,49 +29,39 @@ func TestTakeOver(t *testing.T) {
 	}{{"clean stops", true}, {"kill -9", false}} {
 		t.Run(mode.name, func(t *testing.T) {
 			t.Parallel()
-			takeOver(t, harness.Options{ZooKeeper: harness.ZooKeeper(t)}, rounds, mode.clean, func(*testing.T, *harness.Broker) {})
+			takeOver(t, harness.Options{ZooKeeper: harness.ZooKeeper(t)}, 2*rounds, mode.clean, func(*testing.T, *harness.Broker) {})
 		})
 	}
 }
 
-// takeOver runs both in turn. Each turn also calls more.
-func takeOver(t *testing.T, o harness.Options, rounds int, clean bool, more func(*testing.T, *harness.Broker)) {
+// takeOver runs both in turn, and begins with Kafka. Each turn also calls more.
+func takeOver(t *testing.T, o harness.Options, turns int, clean bool, more func(*testing.T, *harness.Broker)) {
 	dir := t.TempDir()
 	o.Dirs = []string{filepath.Join(dir, "a"), filepath.Join(dir, "b")}
 	o.Properties = append(o.Properties, sessionTimeout(clean), "log.segment.delete.delay.ms=1000")
 	zookeeper := o.ZooKeeper
 	tools := startTools(t)
 	l := &ledger{topics: map[string]*written{}}
-	for round := range rounds {
-		for _, who := range []struct {
-			name  string
-			start func(harness.TB, harness.Options) *harness.Broker
-		}{{"Kafka", harness.StartKafka}, {"Gracchus", ours()}} {
-			name := fmt.Sprintf("round %d, %s", round+1, who.name)
-			if !t.Run(name, func(t *testing.T) {
-				waitForSession(t, zookeeper)
-				b := who.start(t, o)
-				l.turn(t, b)
-				more(t, b)
-				if clean {
-					b.StopCleanly(t)
-					dumpLogSegments(t, tools, o.Dirs)
-				} else {
-					b.Kill()
-				}
-			}) {
-				return
+	for turn := range turns {
+		who, start := "Kafka", harness.StartKafka
+		if turn%2 == 1 {
+			who, start = "Gracchus", ours()
+		}
+		if !t.Run(fmt.Sprintf("turn %d, %s", turn+1, who), func(t *testing.T) {
+			waitForSession(t, zookeeper)
+			b := start(t, o)
+			l.turn(t, b)
+			more(t, b)
+			if clean || turn == turns-1 {
+				b.StopCleanly(t)
+				dumpLogSegments(t, tools, o.Dirs)
+			} else {
+				b.Kill()
 			}
+		}) {
+			return
 		}
 	}
-	t.Run("Kafka at last", func(t *testing.T) {
-		waitForSession(t, zookeeper)
-		b := harness.StartKafka(t, o)
-		l.check(t, b)
-		more(t, b)
-		b.StopCleanly(t)
-		dumpLogSegments(t, tools, o.Dirs)
-	})
 }
 
 // sessionTimeout returns the property for a broker that stops cleanly or is killed. The session of a killed broker

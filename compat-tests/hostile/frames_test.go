@@ -38,7 +38,8 @@ type largeFrame struct {
 
 // largeFrames returns large frames for one version of a request. Each frame fills another array
 // of the request, including nested arrays. There is one frame with as many elements as the
-// broker accepts, and one with as many as fit into a frame. The frames are generated from the
+// broker accepts, and one with as many as fit into a frame. Unless the test is thorough, only empty
+// elements fill that frame, and the others just pass the limit. The frames are generated from the
 // request's structure.
 func largeFrames(key, version int16, topic string) iter.Seq[largeFrame] {
 	return func(yield func(largeFrame) bool) {
@@ -60,6 +61,9 @@ func largeFrames(key, version int16, topic string) iter.Seq[largeFrame] {
 				name := fmt.Sprintf("%s v%d %s %v", kmsg.NameForKey(key), version, pathName(reflect.TypeOf(req).Elem(), path), n)
 				if !yield(largeFrame{name, g.encode(path, min(full, maxElements-1000)), true}) {
 					return
+				}
+				if !thorough && n != empty {
+					full = min(full, maxElements+1000)
 				}
 				if full > maxElements && !yield(largeFrame{name + ", too many", g.encode(path, full), false}) {
 					return

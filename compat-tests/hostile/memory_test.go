@@ -306,8 +306,16 @@ func manyBombs(v *target) func() {
 func TestUnreadResponses(t *testing.T) {
 	v := start(t)
 	v.while("unread responses")
-	v.expectGrowth(manyClients)
+	v.expectGrowth(unreadLimit())
 	v.expectStop()
+}
+
+// unreadLimit is the limit of the broker's growth by unread responses. The clients ask for twice as much.
+func unreadLimit() int {
+	if thorough {
+		return manyClients
+	}
+	return manyClients / 2
 }
 
 func unreadResponses(v *target) func() {
@@ -318,7 +326,7 @@ func unreadResponses(v *target) func() {
 		describe.Resources = append(describe.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1"})
 	}
 	question := bytes.Repeat(frame(describe), 30)
-	conns := make([]net.Conn, 1000)
+	conns := make([]net.Conn, 4*unreadLimit()>>20) // a response has nearly 1 MiB
 	return func() {
 		for i := range conns {
 			conns[i] = v.dialWith(ethernetSegments)
@@ -329,12 +337,12 @@ func unreadResponses(v *target) func() {
 		responses, sum := 0, 0
 		for size := range responseSizes(conns) {
 			responses++
-			if sum += size; sum > 2*manyClients {
+			if sum += size; sum > 2*unreadLimit() {
 				break
 			}
 		}
 		v.t.Logf("%d responses with %d MiB have begun", responses, sum>>20)
-		if sum <= 2*manyClients {
+		if sum <= 2*unreadLimit() {
 			v.t.Errorf("these responses are too few to show that their memory has a limit")
 		}
 		if thorough {
