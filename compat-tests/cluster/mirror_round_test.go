@@ -65,6 +65,7 @@ func startMirrorRound(m *mirror, random *rand.Rand, number int) *mirrorRound {
 	r.interrupt(200*time.Millisecond, "create", "--topics", prefix+".*")
 	r.run("create", "--topics", prefix+".*")
 	r.awaitEqual(r.fragile)
+	r.load.awaitProgress()
 	r.awaitCopying()
 	r.audit()
 	return r
@@ -139,7 +140,7 @@ func (r *mirrorRound) advance() {
 	r.source.commit(r.reader, offsets...)
 	p := r.random.Int32N(faultPartitions / 2)
 	name := partitionName(r.plain, p)
-	r.trimmed[name] = max(r.trimmed[name], r.committed[p]-r.random.Int64N(50))
+	r.trimmed[name] = max(r.trimmed[name], r.committed[p]-r.random.Int64N(min(50, r.committed[p]/2+1)))
 	r.source.trim(r.plain, p, r.trimmed[name])
 }
 

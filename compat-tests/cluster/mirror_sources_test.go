@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,19 +17,21 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
+var sourceKinds = []struct {
+	name, mechanism string
+	options         harness.ClusterOptions
+}{
+	{"Kafka-4.3", "SCRAM-SHA-256", harness.ClusterOptions{Kafka: []int{1}, Release: harness.KRaftRelease}},
+	{"Kafka-3.9", "PLAIN", harness.ClusterOptions{Kafka: []int{1}}},
+	{"Kafka-2.8", "SCRAM-SHA-256", harness.ClusterOptions{Kafka: []int{1}, Release: olderKafka}},
+	{"Gracchus", "PLAIN", harness.ClusterOptions{}},
+}
+
 // TestMirrorSources lets three brokers follow each kind of source, over TLS and SASL. The source has each kind of
 // topic, changes in each way, and is finally left with "mirror promote". scripts/test runs only Kafka 4.3.1.
 func TestMirrorSources(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []struct {
-		name, mechanism string
-		options         harness.ClusterOptions
-	}{
-		{"Kafka-4.3", "SCRAM-SHA-256", harness.ClusterOptions{Kafka: []int{1}, Release: harness.KRaftRelease}},
-		{"Kafka-3.9", "PLAIN", harness.ClusterOptions{Kafka: []int{1}}},
-		{"Kafka-2.8", "SCRAM-SHA-256", harness.ClusterOptions{Kafka: []int{1}, Release: olderKafka}},
-		{"Gracchus", "PLAIN", harness.ClusterOptions{}},
-	} {
+	for _, kind := range sourceKinds {
 		t.Run(kind.name, func(t *testing.T) {
 			o := kind.options
 			o.Brokers, o.Properties = 1, []string{"log.retention.hours=720", "message.max.bytes=3000000"}
@@ -45,6 +48,47 @@ func TestMirrorSources(t *testing.T) {
 			w.checkNoSecret()
 			w.restartTarget()
 			w.promote()
+		})
+	}
+}
+
+// TestMirrorLostTail restarts a single source broker. One topic loses its last batch, and gets others before the mirror
+// connects again. A Gracchus broker keeps its leader epoch, so only the bytes show the fork. The other topic goes on.
+func TestMirrorLostTail(t *testing.T) {
+	t.Parallel()
+	for _, kind := range sourceKinds {
+		t.Run(kind.name, func(t *testing.T) {
+			o := kind.options
+			o.Brokers = 1
+			s := startSite(t, o)
+			m, broker := newMirror(s, startSite(t, harness.ClusterOptions{Brokers: 1})), s.cluster.Member(1)
+			write := func() {
+				for range 2 {
+					s.write(slices.Concat(newRecords("cut", 1, firstBatch), newRecords("whole", 1, firstBatch)), kgo.ProducerBatchCompression(kgo.NoCompression()))
+				}
+			}
+			s.createTopic("cut", 1)
+			s.createTopic("whole", 1)
+			write()
+			m.run("create", "--topics", ".*")
+			m.awaitEqual("cut", "whole")
+			before := m.target.read("cut")[0]
+
+			broker.Remote.Cut()
+			broker.Kill()
+			truncateLog(t, replicaDir(broker, "cut", 0), 9, 10)
+			if broker.Kind() != "Gracchus" && o.Release != harness.KRaftRelease {
+				conn, registration := dialRegistration(t, broker)
+				defer conn.Close()
+				_ = conn.Delete(registration, -1) // as the end of its long session would; otherwise Kafka does not start
+			}
+			broker.Start()
+			write()
+			broker.Remote.Heal()
+			m.awaitEqual("whole")
+			m.awaitStopped(before, "diverged")
+			m.run("failover")
+			m.checkWritable("cut", before.committed...)
 		})
 	}
 }
