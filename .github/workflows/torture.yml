@@ -30,6 +30,7 @@ jobs:
           - version2
           - relay
           - tiered
+          - mirror
           - failpoints
           - mixed
           - replacement
