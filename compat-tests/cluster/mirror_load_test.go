@@ -50,9 +50,10 @@ func (l *mirrorLoad) repeat(producer *kgo.Client, next func() []*kgo.Record) {
 	})
 }
 
-// addIntruder adds a producer that tries again and again to write to topics that follow. Its keys never repeat.
+// addIntruder adds a producer that tries again and again to write to topics that follow. It repeats no key and no
+// request, so compaction keeps the record at the fork.
 func (l *mirrorLoad) addIntruder(topics ...string) {
-	l.repeat(l.site.newClient(append(impatient(), kgo.DisableIdempotentWrite())...), func() (records []*kgo.Record) {
+	l.repeat(l.site.newClient(append(impatient(), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0))...), func() (records []*kgo.Record) {
 		for _, topic := range topics {
 			records = append(records, newRecords(topic, faultPartitions, 1)...)
 		}
