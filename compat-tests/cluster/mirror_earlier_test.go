@@ -32,7 +32,7 @@ func TestMirrorBesideEarlierRelease(t *testing.T) {
 	m.refused("mirror.version", "create", "--topics", topic)
 
 	restart(guest, "")
-	m.run("create", "--topics", topic)
+	m.run("create", "--topics", topic, "--config", "min.insync.replicas=1") // at the end, the guest must move the high watermark alone
 	m.awaitEqual(topic)
 	for range 2 {
 		restart(guest, earlier)
