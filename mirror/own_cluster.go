@@ -84,7 +84,7 @@ func (c *Config) stored(ctx context.Context) (s mirrorstatus.Stored, err error) 
 	if s.Settings, err = c.storedSettings(ctx); err != nil || s.Settings == nil {
 		return s, err
 	}
-	all, err := c.Topics.Stored(ctx)
+	all, err := c.Topics.Stored(ctx, nil)
 	view := c.View.Snapshot()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		err = cmp.Or(err, all[name].Err)

@@ -22,7 +22,8 @@ import (
 )
 
 const (
-	// scanInterval is the time between two looks at all topics. They find a change whose broker died before it could notify the others.
+	// scanInterval is the time between two looks at all topics, for each topicsPerRound of them. These find a change whose
+	// notification was never written.
 	scanInterval   = 30 * time.Second
 	parallelWrites = 16
 )
@@ -94,7 +95,7 @@ func (p *promoter) step(ctx context.Context) (err error) {
 	if !active {
 		return nil
 	}
-	scan := term != p.term || time.Since(p.scannedAt) >= scanInterval
+	scan := term != p.term || time.Since(p.scannedAt) >= scanInterval*time.Duration(1+p.cfg.View.Snapshot().TopicCount()/topicsPerRound)
 	if scan {
 		p.term, p.scannedAt = term, time.Now()
 		names, err = p.cfg.ZooKeeper.Topics.List(ctx, nil)

@@ -87,7 +87,7 @@ func (t *task) refresh(ctx context.Context) (mirrorstatus.Round, error) {
 }
 
 // round makes one round. again means that it has created partitions, which need their leader epochs next.
-func (t *task) round(ctx context.Context, allEnds bool) (r mirrorstatus.Round, again bool) {
+func (t *task) round(ctx context.Context, refresh bool) (r mirrorstatus.Round, again bool) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	names := []string{} // only the controller needs topics
@@ -104,10 +104,10 @@ func (t *task) round(ctx context.Context, allEnds bool) (r mirrorstatus.Round, a
 		return r, false
 	}
 	if r.Controller {
-		again, err = t.topics.follow(ctx, mirror, metadata, allEnds, &r)
+		again, err = t.topics.follow(ctx, mirror, metadata, refresh, &r)
 		r.Error = errorText(err)
 	}
-	if mirror.Groups != (mirrorconfig.Pattern{}) && (!again || allEnds) {
+	if mirror.Groups != (mirrorconfig.Pattern{}) && (!again || refresh) {
 		r.GroupsError = errorText(cmp.Or(t.groups.follow(ctx, mirror, &r), metadata.CheckCoordinators()))
 	}
 	return r, again

@@ -28,16 +28,21 @@ const (
 
 // topicFollower makes the topics of this cluster follow those of the source. It works on the controller's broker.
 type topicFollower struct {
-	cfg    *Config
-	client *source.Client
-	logger *slog.Logger
-	moved  bool // this broker has made sure that all brokers know of the moved producer ids
+	cfg     *Config
+	client  *source.Client
+	logger  *slog.Logger
+	settled settledTopics
+	moved   bool // this broker has made sure that all brokers know of the moved producer ids
 }
 
-// follow does one round, and reports whether it has created partitions.
-func (f *topicFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata, allEnds bool, r *mirrorstatus.Round) (grown bool, _ error) {
-	there := f.describeSource(ctx, m, metadata)
-	here, err := f.describeOwn(ctx) // last, because a switch may have happened while the source was slow
+// follow does one round, and reports whether it has created partitions. A refresh compares all topics, and reads all ends.
+func (f *topicFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata, refresh bool, r *mirrorstatus.Round) (grown bool, _ error) {
+	if refresh {
+		f.settled = settledTopics{}
+	}
+	skipped := f.settled.skip(m, metadata, f.cfg.View.Snapshot())
+	there := f.describeSource(ctx, m, metadata, skipped)
+	here, err := f.describeOwn(ctx, skipped) // last, because a switch may have happened while the source was slow
 	if err != nil {
 		return false, err
 	}
@@ -49,21 +54,22 @@ func (f *topicFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, meta
 	grown = f.expand(ctx, plan)+f.create(ctx, m, plan) > 0
 	watched := map[string]protocol.TopicID{}
 	for name, t := range here {
-		if t.Settings[mirrorconfig.TopicMirror] == m.Name && (allEnds || t.Settings[mirrorconfig.TopicState] == mirrorconfig.Promoted) {
+		if t.Settings[mirrorconfig.TopicMirror] == m.Name && (refresh || t.Settings[mirrorconfig.TopicState] == mirrorconfig.Promoted) {
 			watched[name] = t.ID
 		}
 	}
 	r.Problems = plan.Problems
+	f.settled.add(here, plan.Problems)
 	r.SourceEnds, err = f.client.Ends(ctx, watched)
 	return grown, err
 }
 
 // describeSource returns the topics that match, and those that may follow although the pattern has changed.
-func (f *topicFollower) describeSource(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata) map[string]compare.Original {
+func (f *topicFollower) describeSource(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata, skipped map[string]bool) map[string]compare.Original {
 	var names []string
 	view := f.cfg.View.Snapshot()
 	for name, t := range metadata.Topics {
-		if own, exists := view.Topic(name); exists && t.IsOriginalOf(own.ID) || m.Topics.Matches(name) {
+		if own, exists := view.Topic(name); !skipped[name] && (exists && t.IsOriginalOf(own.ID) || m.Topics.Matches(name)) {
 			names = append(names, name)
 		}
 	}
@@ -74,8 +80,8 @@ func (f *topicFollower) describeSource(ctx context.Context, m *mirrorconfig.Mirr
 	return all
 }
 
-func (f *topicFollower) describeOwn(ctx context.Context) (map[string]compare.Copy, error) {
-	stored, err := f.cfg.Topics.Stored(ctx)
+func (f *topicFollower) describeOwn(ctx context.Context, skipped map[string]bool) (map[string]compare.Copy, error) {
+	stored, err := f.cfg.Topics.Stored(ctx, skipped)
 	all, view := make(map[string]compare.Copy, len(stored)), f.cfg.View.Snapshot()
 	for name, s := range stored {
 		own := compare.Copy{Settings: s.Configs, Deleting: s.Deleting}

@@ -80,15 +80,17 @@ func (s *Switch) AwaitComplete(ctx context.Context, still, wait time.Duration) (
 // Stop ends the copy of the topics that wanted selects, and waits until their leaders take writes.
 func (s *Switch) Stop(ctx context.Context, wanted func(topic string) bool) (*Mirror, error) {
 	var m *Mirror
+	states := []string{mirrorconfig.Following, mirrorconfig.Stopping} // an interrupted change may not have reached the leaders
 	progressed, fewest := time.Now(), math.MaxInt
 	err := Poll(ctx, func() time.Time { return progressed.Add(s.Patience) }, func() (err error) {
 		if m, err = s.selected(Find(ctx, s.Client, s.Mirror)); err != nil {
 			return err
 		}
 		m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !wanted(t.Name) })
-		if err := alterTopics(ctx, s.Client, m.Names(mirrorconfig.Following), toStopping, false); err != nil {
+		if err := alterTopics(ctx, s.Client, m.Names(states...), toStopping, false); err != nil {
 			return err
 		}
+		states = states[:1]
 		left := m.NotPromoted()
 		if len(left) < fewest {
 			progressed, fewest = time.Now(), len(left)

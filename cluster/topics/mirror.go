@@ -27,12 +27,13 @@ type StoredTopic struct {
 	Err      error // Configs cannot be read
 }
 
-// Stored reads all topics from ZooKeeper.
-func (m *Manager) Stored(ctx context.Context) (map[string]StoredTopic, error) {
+// Stored reads all topics from ZooKeeper, except some.
+func (m *Manager) Stored(ctx context.Context, except map[string]bool) (map[string]StoredTopic, error) {
 	names, err := m.zk.Topics.List(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
+	names = slices.DeleteFunc(names, func(name string) bool { return except[name] })
 	configs, err := m.Configs(ctx, names)
 	if err != nil {
 		return nil, err
