@@ -3,13 +3,17 @@ package lag
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // If a leader does not respond in time, its latest response counts. Without one, there is no lag.
-func TestMetricsWithoutResponse(t *testing.T) {
+func TestMetricsWithoutResponse(t *testing.T) { synctest.Test(t, metricsWithoutResponse) }
+
+// metricsWithoutResponse needs a clock that stands still, because it expects delays of 0.
+func metricsWithoutResponse(t *testing.T) {
 	of := func(partition int32, committed, end int64) Lag {
 		l := Lag{Group: "g", TopicPartition: protocol.TopicPartition{Topic: "t", Partition: partition}, Committed: committed, End: Unknown, Lag: Unknown}
 		if end != Unknown {
