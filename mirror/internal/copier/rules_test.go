@@ -3,6 +3,7 @@ package copier
 import (
 	"bytes"
 	"math"
+	"os"
 	"slices"
 	"testing"
 
@@ -55,6 +56,12 @@ func FuzzNextRun(f *testing.F) {
 		f.Add(next)
 		f.Add(slices.Concat(good, next))
 	}
+	ofKafka, err := os.ReadFile("../../../storage/testdata/kafka-0.10.2.2/format0-0/00000000000000000000.log")
+	if err != nil {
+		f.Fatal(err)
+	}
+	record.Batch(ofKafka).SetBaseOffset(10)
+	f.Add(ofKafka)
 	f.Fuzz(func(t *testing.T, records []byte) {
 		limits := runLimits{from: 10, to: 20, epoch: 5, bytes: 1000}
 		r, err := nextRun(records, limits)
