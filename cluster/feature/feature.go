@@ -10,7 +10,7 @@ import "slices"
 const (
 	Failover    = "failover.version"    // level 1: brokers evict a broker that has failed
 	Group       = "group.version"       // level 1: consumer groups (KIP-848)
-	Mirror      = "mirror.version"      // level 1: topics that follow another cluster
+	Mirror      = "mirror.version"      // level 1: topics that follow another cluster; level 2: ACLs, fences and the way back
 	Queue       = "queue.version"       // level 1: large states of share-partitions
 	Relay       = "relay.version"       // level 1: relay topics; level 2: they drop duplicates
 	Share       = "share.version"       // level 1: share groups (KIP-932)
@@ -27,7 +27,7 @@ type Range struct {
 var table = []Range{
 	{Name: Failover, Min: 0, Max: 1},
 	{Name: Group, Min: 0, Max: 1},
-	{Name: Mirror, Min: 0, Max: 1},
+	{Name: Mirror, Min: 0, Max: 2},
 	{Name: Queue, Min: 0, Max: 1},
 	{Name: Relay, Min: 0, Max: 2},
 	{Name: Share, Min: 0, Max: 1},

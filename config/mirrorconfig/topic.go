@@ -12,9 +12,11 @@ const (
 
 // The values of TopicState, in the order in which a topic gets them.
 const (
-	Following = "following" // the leaders copy the source
-	Stopping  = "stopping"  // they end the copy
-	Promoted  = "promoted"  // they take writes
+	Following  = "following"  // the leaders copy the source
+	Stopping   = "stopping"   // they end the copy
+	Promoted   = "promoted"   // they take writes
+	Fenced     = "fenced"     // they refuse producers, because another cluster takes over
+	Discarding = "discarding" // they cut the records that the source lacks; then the topic follows again
 )
 
 // IsReadOnly reports whether clients cannot write to a topic in this state. That includes the states of later releases.

@@ -1,0 +1,48 @@
+package mirrorstatus
+
+import (
+	"maps"
+	"slices"
+)
+
+// Broker is all that a broker knows about mirrors.
+type Broker struct {
+	Partitions map[string][]Partition `json:"partitions,omitempty"` // that it leads, by topic
+	Rounds     map[string]Round       `json:"rounds,omitempty"`     // the last one of each mirror
+	Stored     *Stored                `json:"stored,omitempty"`     // only from the controller
+}
+
+// Hide removes topics and groups. It does not change what the rounds share with their tasks.
+func (b Broker) Hide(topic, group func(name string) bool) {
+	maps.DeleteFunc(b.Partitions, func(name string, _ []Partition) bool { return topic(name) })
+	if b.Stored != nil {
+		b.Stored.Topics = slices.DeleteFunc(b.Stored.Topics, func(t Topic) bool { return topic(t.Name) })
+	}
+	for mirror, r := range b.Rounds {
+		r.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(p Problem) bool { return topic(p.Topic) })
+		r.Groups = slices.DeleteFunc(slices.Clone(r.Groups), func(g Group) bool { return group(g.Name) })
+		for i := range r.Groups {
+			r.Groups[i].Behind = slices.DeleteFunc(slices.Clone(r.Groups[i].Behind), topic)
+		}
+		r.SourceEnds = maps.Clone(r.SourceEnds)
+		maps.DeleteFunc(r.SourceEnds, func(name string, _ []int64) bool { return topic(name) })
+		b.Rounds[mirror] = r
+	}
+}
+
+// Stored is what ZooKeeper has about mirrors.
+type Stored struct {
+	Error    string            `json:"error,omitempty"`
+	Settings map[string]string `json:"settings,omitempty"`
+	Topics   []Topic           `json:"topics,omitempty"`
+}
+
+// Topic is a topic that a mirror has created.
+type Topic struct {
+	Name         string           `json:"name"`
+	Mirror       string           `json:"mirror"`
+	State        string           `json:"state"`             // the setting
+	LeaderEpochs []int32          `json:"leaderEpochs"`      // by partition; empty while the topic is being created
+	Stopped      map[int32]string `json:"stopped,omitempty"` // see mirrorconfig.TopicStopped
+	Ends         []int64          `json:"ends,omitempty"`    // see mirrorconfig.TopicEnds
+}

@@ -1,0 +1,33 @@
+package mirrorstatus
+
+// Partition is a leader's report.
+type Partition struct {
+	Partition   int32  `json:"partition"`
+	LeaderEpoch int32  `json:"leaderEpoch"`
+	State       State  `json:"state"`
+	Reason      string `json:"reason,omitempty"`
+	Start       int64  `json:"start"`
+	End         int64  `json:"end"`       // the high watermark
+	Copied      int64  `json:"copied"`    // the end of the committed records that came from the source
+	SourceEnd   int64  `json:"sourceEnd"` // the source's last high watermark; −1 if this leader has not seen one
+	LagMS       int64  `json:"lagMs,omitempty"`
+	// Missed counts the offsets that the source had deleted before this leader could copy them.
+	Missed          int64         `json:"missed,omitempty"`
+	Stopped         string        `json:"stopped,omitempty"` // for mirrorconfig.TopicStopped
+	OpenTransaction bool          `json:"openTransaction,omitempty"`
+	Aborted         []Transaction `json:"aborted,omitempty"` // by this leader, when the copy ended
+}
+
+// Lag returns how many offsets the source has more, or −1 if that is unknown.
+func (p *Partition) Lag() int64 {
+	if p.SourceEnd < 0 {
+		return -1
+	}
+	return max(p.SourceEnd-p.Copied, 0)
+}
+
+// Transaction is a transaction of the source in one partition.
+type Transaction struct {
+	ProducerID  int64 `json:"producerId"`
+	FirstOffset int64 `json:"firstOffset"`
+}

@@ -1,0 +1,8 @@
+package mirrorstatus
+
+// Probe is the result of connecting to all brokers of a source.
+type Probe struct {
+	Error     string   `json:"error,omitempty"`
+	ClusterID string   `json:"clusterId"`
+	Topics    []string `json:"topics"` // all that the mirror's user may see
+}

@@ -1,0 +1,35 @@
+package mirrorstatus
+
+// Round is the result of one comparison of both clusters. Each broker compares the groups that it coordinates. The
+// controller also compares the topics.
+type Round struct {
+	Error string `json:"error,omitempty"` // why topics and groups were not compared
+
+	Controller bool      `json:"controller,omitempty"`
+	Problems   []Problem `json:"problems,omitempty"`
+	// SourceEnds has the log end offsets of promoted topics, and in a refresh those of all topics. −1 means unknown.
+	SourceEnds map[string][]int64 `json:"sourceEnds,omitempty"`
+
+	GroupsError   string  `json:"groupsError,omitempty"`   // why some groups may be missing
+	GroupsListed  int     `json:"groupsListed,omitempty"`  // the matching groups of the source
+	GroupsChecked int     `json:"groupsChecked,omitempty"` // those of them that this broker coordinates
+	Groups        []Group `json:"groups,omitempty"`        // those of them that read the mirror's topics, or may do so
+}
+
+// Problem says why a topic, its settings or its new partitions are not copied.
+type Problem struct {
+	Topic  string `json:"topic"`
+	State  State  `json:"state"`
+	Reason string `json:"reason"`
+}
+
+// Group is a group of the source.
+type Group struct {
+	Name            string   `json:"name"`
+	Queue           bool     `json:"queue,omitempty"` // it is a share group, whose offsets are not copied
+	MembersAtSource bool     `json:"membersAtSource,omitempty"`
+	MembersHere     bool     `json:"membersHere,omitempty"`
+	Behind          []string `json:"behind,omitempty"` // the topics whose offsets still have to follow
+	Ahead           bool     `json:"ahead,omitempty"`  // an offset here is higher than at the source
+	Error           string   `json:"error,omitempty"`
+}
