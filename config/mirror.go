@@ -35,8 +35,8 @@ func mirrorProperty(name string) *property {
 }
 
 var mirrorTopicDocs = map[string]string{
-	mirrorconfig.TopicMirror: "The mirror that has created the topic.",
-	mirrorconfig.TopicState:  "following, stopping or promoted. Only a promoted topic takes writes.",
+	mirrorconfig.TopicMirror: "The mirror that the topic belongs to.",
+	mirrorconfig.TopicState:  "following, discarding, stopping, promoted or fenced. Only a promoted topic takes writes. Deleting the setting removes a fence.",
 }
 
 // describeMirror lists the mirror settings that a topic has. They are read-only, so that tools do not copy them to other topics.

@@ -70,7 +70,7 @@ type Topic struct {
 	// Mirror and MirrorState are gracchus.mirror.name and gracchus.mirror.state, or empty. Until such a topic is promoted,
 	// its source decides where the log starts, so RetentionMS and RetentionBytes are −1.
 	Mirror, MirrorState string
-	MirrorCreatedMS     int64            // when the copy has begun, since 1970
+	MirrorCreatedMS     int64            // when the copy has begun, since 1970; 0 if the topic had existed before
 	MirrorStopped       map[int32]string // the states of the partitions that must not go on
 }
 

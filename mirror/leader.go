@@ -18,7 +18,7 @@ import (
 
 var endWaits = backoff.Policy{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
-// leader is one leadership of a mirror's partition. It first copies, and then ends the copy.
+// leader is one leadership of a mirror's partition. It first copies, and then ends the copy or cuts the log.
 type leader struct {
 	leadership replica.Leadership
 	ending     atomic.Pointer[ending] // nil before the first attempt
@@ -27,6 +27,15 @@ type leader struct {
 	copier    *copier.Copier
 	copy      *copier.Partition  // nil if the mirror is not defined, or the topic has not followed in this leadership
 	cancelEnd context.CancelFunc // nil while the topic follows
+	cut       *cut               // nil unless the topic is discarding
+}
+
+// isOver reports whether the topic has got a state that this leader has left behind. A new one then takes its place.
+func (l *leader) isOver(state string) bool {
+	if l.cut != nil {
+		return state != mirrorconfig.Discarding
+	}
+	return l.cancelEnd != nil && (state == mirrorconfig.Following || state == mirrorconfig.Discarding)
 }
 
 // ending is the result of the attempts to end the copy.
@@ -52,6 +61,9 @@ func (l *leader) close() {
 	}
 	if l.cancelEnd != nil {
 		l.cancelEnd()
+	}
+	if l.cut != nil {
+		l.cut.cancel()
 	}
 }
 
@@ -112,13 +124,18 @@ func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
 		s = l.copy.Report()
 	}
 	cfg, p := log.Config(), l.leadership.Partition()
-	if cfg.MirrorState != mirrorconfig.Following {
+	_, s.LeaderEpoch = p.Leader() // first, so that a report from before a cut has the old epoch
+	switch {
+	case cfg.MirrorState == mirrorconfig.Discarding:
+		l.cut.describe(&s, log)
+	case cfg.MirrorState == mirrorconfig.Following && l.isOver(cfg.MirrorState):
+		s.State, s.Reason = mirrorstatus.Starting, ""
+	case cfg.MirrorState != mirrorconfig.Following:
 		s.Stopped = l.stopped(cfg)
 		l.ending.Load().describe(&s, log)
 	}
 	s.Partition, s.Start, s.End = p.TopicPartition().Partition, log.StartOffset(), log.HighWatermark()
 	s.Copied = l.leadership.MirroredEnd()
-	_, s.LeaderEpoch = p.Leader()
 	_, s.OpenTransaction = log.Producers.OpenSince()
 	return s, cfg.Mirror
 }
@@ -132,7 +149,9 @@ func (e *ending) describe(s *mirrorstatus.Partition, log *commitlog.Log) {
 	switch s.Aborted = e.aborted; {
 	case e.err != nil:
 		s.Reason = e.err.Error()
-	case !mirrorconfig.IsReadOnly(log.Config().MirrorState):
+	case log.Config().MirrorState == mirrorconfig.Fenced:
+		s.State, s.SourceEnd = mirrorstatus.Fenced, -1
+	case !mirrorconfig.IsCopy(log.Config().MirrorState):
 		s.State = mirrorstatus.Promoted
 	case log.HighWatermark() < log.EndOffset():
 		s.Reason = "too few replicas have the last records; start their brokers, or lower min.insync.replicas"

@@ -165,9 +165,9 @@ func (m *Manager) updateTopic(topic string) {
 
 // update starts or ends the work for a partition. The caller holds mu.
 func (m *Manager) update(tp protocol.TopicPartition) {
-	leadership, cfg := m.leadership(tp)
+	leadership, cfg := m.cfg.Replicas.Leading(tp)
 	l := m.leaders[tp.Topic][tp.Partition]
-	if l != nil && (cfg == nil || l.leadership != leadership) {
+	if l != nil && (cfg == nil || l.leadership != leadership || l.isOver(cfg.MirrorState)) {
 		l.close()
 		if delete(m.leaders[tp.Topic], tp.Partition); len(m.leaders[tp.Topic]) == 0 {
 			delete(m.leaders, tp.Topic)
@@ -185,7 +185,11 @@ func (m *Manager) update(tp protocol.TopicPartition) {
 		m.leaders[tp.Topic][tp.Partition] = l
 	}
 	switch active := m.mirrors[cfg.Mirror]; {
-	case l.cancelEnd != nil:
+	case l.cancelEnd != nil, l.cut != nil:
+	case cfg.MirrorState == mirrorconfig.Discarding:
+		l.follow(nil)
+		l.cut = &cut{leadership: leadership}
+		l.cut.cancel = m.spawn(func(ctx context.Context) { l.cut.prepare(ctx, m.cfg) })
 	case cfg.MirrorState != mirrorconfig.Following:
 		l.close()
 		l.cancelEnd = m.spawn(func(ctx context.Context) { l.end(ctx, m.endSlots, m.cfg.Logger.With("mirror", cfg.Mirror)) })
@@ -194,18 +198,4 @@ func (m *Manager) update(tp protocol.TopicPartition) {
 	default:
 		l.follow(active.copier)
 	}
-}
-
-// leadership returns this broker's leadership of a partition, and the topic's configuration. That is nil if it does not lead.
-func (m *Manager) leadership(tp protocol.TopicPartition) (replica.Leadership, *config.Topic) {
-	p, err := m.cfg.Replicas.Partition(tp)
-	if err != nil {
-		return replica.Leadership{}, nil
-	}
-	if l, leads := p.Leadership(); leads {
-		if log, err := l.Log(); err == nil {
-			return l, log.Config()
-		}
-	}
-	return replica.Leadership{}, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -61,12 +62,12 @@ func (c *Config) sendTo(broker int32) configreport.Send {
 	}
 }
 
-// inState returns those of some topics that ZooKeeper has in a mirror and in a state.
-func (c *Config) inState(ctx context.Context, names []string, mirror, state string) (map[string]bool, error) {
+// inState returns those of some topics that ZooKeeper has in a mirror and in one of the states.
+func (c *Config) inState(ctx context.Context, names []string, mirror string, states ...string) (map[string]bool, error) {
 	configs, err := c.Topics.Configs(ctx, names)
 	found := map[string]bool{}
 	for i, entry := range configs {
-		if entry.Values[mirrorconfig.TopicMirror] == mirror && entry.Values[mirrorconfig.TopicState] == state {
+		if entry.Values[mirrorconfig.TopicMirror] == mirror && slices.Contains(states, entry.Values[mirrorconfig.TopicState]) {
 			found[names[i]] = true
 		}
 	}
@@ -108,4 +109,16 @@ func idAndEpochs(view *cluster.Snapshot, topic string) (id protocol.TopicID, epo
 		epochs = append(epochs, t.Partitions[i].LeaderEpoch)
 	}
 	return t.ID, epochs
+}
+
+// describeTopics returns all topics, except some.
+func (c *Config) describeTopics(ctx context.Context, skipped map[string]bool) (map[string]compare.Copy, error) {
+	stored, err := c.Topics.Stored(ctx, skipped)
+	all, view := make(map[string]compare.Copy, len(stored)), c.View.Snapshot()
+	for name, s := range stored {
+		own := compare.Copy{Settings: s.Configs, Deleting: s.Deleting}
+		own.ID, own.Epochs = idAndEpochs(view, name)
+		all[name] = own
+	}
+	return all, err
 }

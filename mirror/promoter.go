@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -31,7 +32,8 @@ const (
 // promoterWaits begin again with each change of a topic.
 var promoterWaits = backoff.Policy{First: 20 * time.Millisecond, Max: 500 * time.Millisecond}
 
-// promoter promotes the stopping topics of a mirror when all their leaders are ready. It works on the controller's broker.
+// promoter promotes the stopping topics of a mirror when all their leaders are ready, and raises the leader epochs that
+// discarding topics wait for. It works on the controller's broker.
 type promoter struct {
 	cfg    *Config
 	mirror string
@@ -39,7 +41,7 @@ type promoter struct {
 	wake   chan struct{}
 
 	mu      sync.Mutex
-	changed map[string]bool // these topics may be stopping
+	changed map[string]bool // these topics may be stopping or discarding
 
 	// Only run uses these.
 	term      int32 // the controller epoch of the last scan
@@ -81,7 +83,7 @@ func (p *promoter) run(ctx context.Context) {
 		}
 		if err := p.step(ctx); err != nil && ctx.Err() == nil {
 			if p.logLimit.Allow() {
-				p.logger.Warn("cannot promote the topics that are stopping; it will be tried again", "err", err)
+				p.logger.Warn("cannot go on with the topics that are stopping or discarding; it will be tried again", "err", err)
 			}
 			p.term = 0                              // the next step scans all topics
 			_ = async.Sleep(ctx, promoterWaits.Max) // its own notifications would wake it at once
@@ -103,7 +105,7 @@ func (p *promoter) step(ctx context.Context) (err error) {
 	if len(names) == 0 {
 		return err
 	}
-	stopping, err := p.cfg.inState(ctx, names, p.mirror, mirrorconfig.Stopping)
+	stopping, err := p.cfg.inState(ctx, names, p.mirror, mirrorconfig.Stopping, mirrorconfig.Discarding)
 	if err != nil {
 		return err
 	}
@@ -119,7 +121,13 @@ func (p *promoter) step(ctx context.Context) (err error) {
 			writes.Go(func() error { return p.cfg.ZooKeeper.Configs.Notify(ctx, zkmeta.TopicConfig(name)) })
 		}
 	}
-	return writes.Wait()
+	epochs := map[protocol.TopicPartition]int32{}
+	for tp, r := range reports {
+		if r.AwaitsEpoch {
+			epochs[tp] = r.LeaderEpoch + 1
+		}
+	}
+	return cmp.Or(p.cfg.Controller.RaiseLeaderEpochs(ctx, epochs), writes.Wait())
 }
 
 // ready returns the reports on all partitions of a topic, or nil unless all of them are ready.

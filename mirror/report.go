@@ -16,12 +16,17 @@ import (
 // storedTimeout is how long a report waits for ZooKeeper.
 const storedTimeout = 5 * time.Second
 
-// TopicStatus reports on the partitions of a topic that this broker leads.
+// TopicStatus reports on the partitions of a topic that this broker leads. Of a fenced topic, it reports all replicas here.
 func (m *Manager) TopicStatus(topic string) (list []mirrorstatus.Partition) {
+	for tp := range m.cfg.Replicas.OfTopic(topic) {
+		if m.cfg.Replicas.IsFenced(tp) {
+			list = append(list, mirrorstatus.Partition{Partition: tp.Partition, LeaderEpoch: -1, State: mirrorstatus.Fenced})
+		}
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, l := range m.leaders[topic] {
-		if s, mirror := l.report(); mirror != "" {
+		if s, mirror := l.report(); mirror != "" && s.State != mirrorstatus.Fenced {
 			list = append(list, s)
 		}
 	}
@@ -68,11 +73,16 @@ func (m *Manager) partitions() (all []namedPartition) {
 	return all
 }
 
+// active returns this broker's work for a mirror, or nil.
+func (m *Manager) active(mirror string) *activeMirror {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mirrors[mirror]
+}
+
 // Refresh compares both clusters now, and returns the result.
 func (m *Manager) Refresh(ctx context.Context, mirror string) mirrorstatus.Round {
-	m.mu.Lock()
-	active := m.mirrors[mirror]
-	m.mu.Unlock()
+	active := m.active(mirror)
 	if active == nil {
 		return mirrorstatus.Round{Error: errUnknownMirror.Error()}
 	}
@@ -103,5 +113,12 @@ func (m *Manager) Probe(ctx context.Context, mirror string) mirrorstatus.Probe {
 			return err
 		})
 	}
-	return mirrorstatus.Probe{Error: errorText(brokers.Wait()), ClusterID: metadata.ClusterID, Topics: slices.Sorted(maps.Keys(metadata.Topics))}
+	probe := mirrorstatus.Probe{Error: errorText(brokers.Wait()), ClusterID: metadata.ClusterID, Topics: slices.Sorted(maps.Keys(metadata.Topics))}
+	probe.Servers = slices.Sorted(maps.Values(metadata.Brokers))
+	for _, name := range probe.Topics {
+		if own, exists := m.cfg.View.Snapshot().Topic(name); exists && own.ID == metadata.Topics[name].ID {
+			probe.Related = append(probe.Related, name)
+		}
+	}
+	return probe
 }

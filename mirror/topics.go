@@ -42,20 +42,25 @@ func (f *topicFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, meta
 	}
 	skipped := f.settled.skip(m, metadata, f.cfg.View.Snapshot())
 	there := f.describeSource(ctx, m, metadata, skipped)
-	here, err := f.describeOwn(ctx, skipped) // last, because a switch may have happened while the source was slow
+	here, err := f.cfg.describeTopics(ctx, skipped) // last, because a switch may have happened while the source was slow
 	if err != nil {
 		return false, err
 	}
 	plan := compare.Topics(m, there, here)
+	if !f.moved && plan.Follows { // an existing topic can begin to follow without a creation
+		if err := f.moveProducerIDs(ctx); err != nil {
+			return false, err
+		}
+	}
 	if err := f.cfg.Controller.RaiseLeaderEpochs(ctx, plan.RaiseEpochs); err != nil {
 		return false, fmt.Errorf("raise leader epochs: %w", err)
 	}
 	f.configure(ctx, plan)
 	grown = f.expand(ctx, plan)+f.create(ctx, m, plan) > 0
-	watched := map[string]protocol.TopicID{}
+	watched := map[string]source.Watched{}
 	for name, t := range here {
 		if t.Settings[mirrorconfig.TopicMirror] == m.Name && (refresh || t.Settings[mirrorconfig.TopicState] == mirrorconfig.Promoted) {
-			watched[name] = t.ID
+			watched[name] = source.Watched{ID: t.ID, Epochs: t.Epochs, Copied: mirrorconfig.Ends(t.Settings)}
 		}
 	}
 	r.Problems = plan.Problems
@@ -78,17 +83,6 @@ func (f *topicFollower) describeSource(ctx context.Context, m *mirrorconfig.Mirr
 		all[name] = compare.Original{Topic: metadata.Topics[name], Settings: settings}
 	}
 	return all
-}
-
-func (f *topicFollower) describeOwn(ctx context.Context, skipped map[string]bool) (map[string]compare.Copy, error) {
-	stored, err := f.cfg.Topics.Stored(ctx, skipped)
-	all, view := make(map[string]compare.Copy, len(stored)), f.cfg.View.Snapshot()
-	for name, s := range stored {
-		own := compare.Copy{Settings: s.Configs, Deleting: s.Deleting}
-		own.ID, own.Epochs = idAndEpochs(view, name)
-		all[name] = own
-	}
-	return all, err
 }
 
 func (f *topicFollower) configure(ctx context.Context, plan *compare.Plan) {
@@ -156,10 +150,15 @@ func (f *topicFollower) prepareCreation(ctx context.Context, mirror string) (non
 		return none, err
 	}
 	if !f.moved {
-		err = producerid.MoveAway(ctx, f.cfg.ZooKeeper, f.cfg.BrokerID)
-		f.moved = err == nil
+		err = f.moveProducerIDs(ctx)
 	}
 	return m.Topics, err
+}
+
+func (f *topicFollower) moveProducerIDs(ctx context.Context) error {
+	err := producerid.MoveAway(ctx, f.cfg.ZooKeeper, f.cfg.BrokerID)
+	f.moved = err == nil
+	return err
 }
 
 func createRequest(t compare.NewTopic, replicas int16) topics.CreateRequest {

@@ -19,7 +19,7 @@ func (m *Manager) upkeep(ctx context.Context, mirror string, logger *slog.Logger
 	async.Every(ctx, upkeepInterval, func(time.Time) {
 		stopping, changes := m.unsettled(mirror)
 		for topic := range stopping {
-			m.cfg.Reload(topic) // a controller may have died after it promoted the topic, and before it notified the brokers
+			m.cfg.Reload(topic) // a controller may have died after it changed the state, and before it notified the brokers
 		}
 		for topic, partitions := range changes {
 			err := m.cfg.Topics.ConfigureMirrored(ctx, topic, mirrorconfig.Following, func(values map[string]string) { mirrorconfig.SetStopped(values, partitions) })
@@ -30,7 +30,7 @@ func (m *Manager) upkeep(ctx context.Context, mirror string, logger *slog.Logger
 	})
 }
 
-// unsettled returns the topics that are stopping, and the changes for mirrorconfig.TopicStopped.
+// unsettled returns the topics that are stopping or discarding, and the changes for mirrorconfig.TopicStopped.
 func (m *Manager) unsettled(mirror string) (stopping map[string]bool, changes map[string]map[int32]string) {
 	stopping, changes = map[string]bool{}, map[string]map[int32]string{}
 	m.mu.Lock()
@@ -43,7 +43,7 @@ func (m *Manager) unsettled(mirror string) (stopping map[string]bool, changes ma
 			}
 			switch cfg := log.Config(); {
 			case cfg.Mirror != mirror:
-			case cfg.MirrorState == mirrorconfig.Stopping:
+			case cfg.MirrorState == mirrorconfig.Stopping, cfg.MirrorState == mirrorconfig.Discarding:
 				stopping[topic] = true
 			case cfg.MirrorState == mirrorconfig.Following && l.stopped(cfg) != cfg.MirrorStopped[partition]:
 				if changes[topic] == nil {

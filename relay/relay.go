@@ -119,15 +119,8 @@ func (r *Relay) update(tp protocol.TopicPartition) {
 
 // leadership returns ok if this broker leads the partition, and its topic is a relay topic.
 func (r *Relay) leadership(tp protocol.TopicPartition) (l replica.Leadership, ok bool) {
-	p, err := r.cfg.Replicas.Partition(tp)
-	if err != nil {
-		return l, false
-	}
-	if l, ok = p.Leadership(); !ok {
-		return l, false
-	}
-	log, err := l.Log()
-	return l, err == nil && log.Config().Relay != nil
+	l, cfg := r.cfg.Replicas.Leading(tp)
+	return l, cfg != nil && cfg.Relay != nil
 }
 
 func (r *Relay) worker(tp protocol.TopicPartition) *worker {

@@ -187,6 +187,11 @@ func (p *Partition) appendLocked(b record.Batch, req AppendRequest) (info commit
 	if r, err = p.roleForAppend(req); err != nil {
 		return info, r, false, err
 	}
+	if req.Origin == record.Client { // again, because a fence may have come since checkAppend
+		if err := p.role.checkWritable(r.log.Config()); err != nil {
+			return info, r, false, err
+		}
+	}
 	if req.RetryExpected && !r.log.Producers.Has(b.ProducerID()) {
 		return info, r, false, fmt.Errorf("append to %v: producer %d sent sequence number %d before the retry of an earlier batch: %w",
 			p.tp, b.ProducerID(), b.BaseSequence(), kerr.OutOfOrderSequenceNumber)

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -20,6 +22,16 @@ type Leadership struct {
 func (p *Partition) Leadership() (l Leadership, ok bool) {
 	r := p.role.Load()
 	return Leadership{p, r.leadingSince}, r.leads()
+}
+
+// Leading returns this broker's leadership of a partition, and the topic's configuration. That is nil if it does not lead.
+func (r *Replicas) Leading(tp protocol.TopicPartition) (Leadership, *config.Topic) {
+	if p, err := r.Partition(tp); err == nil {
+		if now := p.role.Load(); now.leads() {
+			return Leadership{p, now.leadingSince}, now.log.Config()
+		}
+	}
+	return Leadership{}, nil
 }
 
 // Partition returns the partition that is led.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -23,10 +24,31 @@ import (
 // ErrNotMirroring means that the partition takes no more batches of a source.
 var ErrNotMirroring = errors.New("the partition does not follow its source any more")
 
-// checkWritable returns an error while only a mirror may change the log.
+// checkWritable returns an error while the partition refuses producers.
 func (s *roleState) checkWritable(cfg *config.Topic) error {
+	if cfg.MirrorState == mirrorconfig.Fenced {
+		return apierror.New(kerr.PolicyViolation, "The topic '%s' is fenced, because it moves to another cluster. Write there.", s.tp.Topic)
+	}
+	return s.checkNotCopy(cfg)
+}
+
+// IsFenced reports whether this replica knows of its topic's fence, and no append from before it is under way.
+func (r *Replicas) IsFenced(tp protocol.TopicPartition) bool {
+	p := r.table.get(tp)
+	if p == nil {
+		return false
+	}
+	if log := p.role.Load().log; log == nil || log.Config().MirrorState != mirrorconfig.Fenced || !p.role.logMu.TryLock() {
+		return false
+	}
+	p.role.logMu.Unlock()
+	return true
+}
+
+// checkNotCopy returns an error while only a mirror may change the log.
+func (s *roleState) checkNotCopy(cfg *config.Topic) error {
 	switch {
-	case mirrorconfig.IsReadOnly(cfg.MirrorState):
+	case mirrorconfig.IsCopy(cfg.MirrorState):
 		return apierror.New(kerr.PolicyViolation, "The topic '%s' follows another cluster through the mirror '%s'. "+
 			"Write there, or switch with gracchus mirror promote.", s.tp.Topic, cfg.Mirror)
 	case s.mirroring.Load():
@@ -35,20 +57,31 @@ func (s *roleState) checkWritable(cfg *config.Topic) error {
 	return nil
 }
 
-// checkMarker is checkWritable for a marker. The coordinator does not repeat a refused one. So a transaction with records
+// checkMarker is checkNotCopy for a marker. The coordinator does not repeat a refused one. So a transaction with records
 // of this cluster gets its marker, even if this broker has not heard of the switch yet.
+//
+// A topic that had existed before it followed can have an open transaction of this cluster, too. If the logs are equal, the
+// source's marker ends it. Otherwise ours must, or read_committed consumers could not save the records behind it.
 func (s *roleState) checkMarker(producerID int64) error {
 	r := s.Load()
 	if !r.leads() {
 		return nil // the append says why
 	}
-	refusal := s.checkWritable(r.log.Config())
+	cfg := r.log.Config()
+	refusal := s.checkNotCopy(cfg)
 	if refusal == nil {
 		return nil
 	}
 	for _, t := range r.log.Producers.All() {
-		if t.ID == producerID && t.TxnFirstOffset >= 0 && !r.isCopied(t.TxnFirstOffset) {
+		switch {
+		case t.ID != producerID || t.TxnFirstOffset < 0:
+		case !r.isCopied(t.TxnFirstOffset):
 			return nil
+		case cfg.MirrorState != mirrorconfig.Following || cfg.MirrorCreatedMS != 0:
+		case cfg.MirrorStopped[s.tp.Partition] != "":
+			return nil
+		default:
+			return fmt.Errorf("%v may get this marker from its source: %w", s.tp, kerr.NotLeaderForPartition)
 		}
 	}
 	return refusal
@@ -83,7 +116,8 @@ func (r *role) endOfEpoch(epoch int32) (int32, int64) {
 // withCopiedEpoch replaces this leader's epoch by that of the previous record, while records of lower epochs may follow.
 // Clients order their positions by epoch first.
 func (r *role) withCopiedEpoch(req ListOffsetsRequest, o ListedOffset) ListedOffset {
-	if req.Client && r.log.Config().MirrorState == mirrorconfig.Following && o.LeaderEpoch > mirrorconfig.LastCopiedEpoch(r.leaderEpoch) {
+	state := r.log.Config().MirrorState
+	if req.Client && (state == mirrorconfig.Following || state == mirrorconfig.Discarding) && o.LeaderEpoch > mirrorconfig.LastCopiedEpoch(r.leaderEpoch) {
 		o.LeaderEpoch = r.log.Metadata.EpochAt(o.Offset - 1)
 	}
 	return o
@@ -124,8 +158,12 @@ func (l Leadership) FollowLogStart(offset int64) error {
 // mirror makes a change while the topic follows its source.
 func (l Leadership) mirror(change func(*role) error) error {
 	state := &l.partition.role
-	return l.changeLog(state.logMu.RLocker(), func(r *role) error {
-		// Set the flag first. Then either this change sees the new state, or a client's append sees the flag.
+	lock := state.logMu.RLocker()
+	if !state.mirroring.Load() {
+		lock = &state.logMu // a client's append from before the topic followed may be under way
+	}
+	return l.changeLog(lock, func(r *role) error {
+		// Set the flag first. Then either this change sees the new state, or a marker sees the flag.
 		was := state.mirroring.Swap(true)
 		if r.log.Config().MirrorState != mirrorconfig.Following {
 			state.mirroring.Store(was)
@@ -157,6 +195,9 @@ func (l Leadership) changeLog(lock sync.Locker, change func(*role) error) error 
 func (l Leadership) EndMirror() (aborted []producerstate.Producer, err error) {
 	state := &l.partition.role
 	err = l.changeLog(&state.logMu, func(r *role) error {
+		if now := r.log.Config().MirrorState; now == mirrorconfig.Following || now == mirrorconfig.Discarding {
+			return errors.New("the topic follows its source again")
+		}
 		if err := r.log.Metadata.AssignLeaderEpoch(r.leaderEpoch); err != nil {
 			return err
 		}
@@ -183,7 +224,7 @@ func (l Leadership) EndMirror() (aborted []producerstate.Producer, err error) {
 // first record is deleted, or after a restore, which raises the leader epoch much further than a mirror.
 func (r *role) isSourceTransaction(first int64) bool {
 	epoch := r.log.Metadata.EpochAt(first)
-	certain := mirrorconfig.IsReadOnly(r.log.Config().MirrorState) || epoch >= 0 && r.leaderEpoch-epoch < 2*mirrorconfig.EpochDistance
+	certain := mirrorconfig.IsCopy(r.log.Config().MirrorState) || epoch >= 0 && r.leaderEpoch-epoch < 2*mirrorconfig.EpochDistance
 	return certain && r.isCopied(first)
 }
 

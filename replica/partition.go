@@ -128,7 +128,7 @@ func (p *Partition) setRole(change func(current *role) (*role, error)) (next *ro
 		if next.leading {
 			next.resignedEpoch = &p.role.resignedEpoch
 		}
-		if next.leading && !p.role.Load().leads() {
+		if next.leading && !p.role.Load().ledSince(next.leadingSince) {
 			p.Committer.acks.end.Store(next.epochStart) // the last leader may have acknowledged all of these
 			p.role.mirroring.Store(false)
 		}

@@ -41,6 +41,8 @@ type roleState struct {
 	reportedOffline atomic.Bool
 	// mirroring: a mirror has changed the log in this leadership, and has not called EndMirror yet.
 	mirroring atomic.Bool
+	// fork is where the next leader epoch cuts the log, or nil (mirror_cut.go).
+	fork atomic.Pointer[fork]
 }
 
 // logError turns the error of a log that was closed during a request into an error about

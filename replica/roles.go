@@ -161,7 +161,7 @@ func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 	if now := p.role.Load(); c.LeaderEpoch == now.leaderEpoch && !now.leading && p.role.reportedOffline.Swap(false) {
 		return nil // it follows as before, but the controller believes it to be offline
 	}
-	next, err := p.setRole(func(current *role) (*role, error) { return r.nextRole(c, current, configs) })
+	next, err := p.setRole(func(current *role) (*role, error) { return r.nextRole(c, current, p.role.fork.Load(), configs) })
 	if err == nil {
 		p.role.reportedOffline.Store(false)
 	}
@@ -186,7 +186,7 @@ func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 }
 
 // nextRole returns the role after a change, or nil if the current role stays.
-func (r *Roles) nextRole(c *RoleChange, current *role, configs map[string]topicConfig) (*role, error) {
+func (r *Roles) nextRole(c *RoleChange, current *role, cut *fork, configs map[string]topicConfig) (*role, error) {
 	if current.gone != nil {
 		return nil, current.checkRequest(c.Partition, false, NoEpoch)
 	}
@@ -238,6 +238,9 @@ func (r *Roles) nextRole(c *RoleChange, current *role, configs map[string]topicC
 		elected.ISR = slices.Clone(c.ISR)
 		next.pendingElection = &elected
 		return next, next.electionError(c.Partition)
+	}
+	if cut.isDue(current) {
+		return next.leadFromFork(cut.offset, c, r.logger)
 	}
 	return next.lead(current, c, r.logger)
 }

@@ -57,7 +57,7 @@ func continuation(r *round, found *inventory.Log) *inventory.Log {
 	if state == "" { // a mirror may have copied the deleted offsets again, with the same topic id and epochs
 		found.Start = max(found.Start, r.table.AfterDeleted(found.Lineage()))
 	}
-	if state == mirrorconfig.Following { // the source has the other records, and ends the transactions
+	if state == mirrorconfig.Following || state == mirrorconfig.Discarding { // the source has the other records, and ends the transactions
 		found.Open, found.Start = nil, min(found.Start, found.Next)
 	} else if found.Start >= found.Next { // no record is left, but offsets must not be used twice
 		start := max(found.Start, r.table.Highest()+1, r.log.EndOffset())

@@ -23,6 +23,8 @@ type Mirrors interface {
 	Status(ctx context.Context) mirrorstatus.Broker
 	Refresh(ctx context.Context, mirror string) mirrorstatus.Round
 	Probe(ctx context.Context, mirror string) mirrorstatus.Probe
+	Forks(ctx context.Context, mirror string) []mirrorstatus.Fork
+	Candidates(ctx context.Context, mirror string) mirrorstatus.Candidates
 	Leftovers(ctx context.Context) mirrorstatus.Leftovers
 }
 
@@ -70,7 +72,7 @@ func mirrorAdminRights(q *describedResource) (applies bool, err error) {
 	return true, cmp.Or(mirrorAdminError(q.r), q.checkBrokerID(q.ResourceName))
 }
 
-// mirrorBrokerReport returns the status, a probe or a refresh. The request may ask for nothing else, so it cannot multiply
+// mirrorBrokerReport returns the status, or a report on one mirror. The request may ask for nothing else, so it cannot multiply
 // the work. Before version 4, a value cannot be longer than 32 KiB.
 func mirrorBrokerReport(q *describedResource) (value any) {
 	if q.mirrors == nil || !q.req.IsFlexible() || len(q.req.Resources) != 1 || len(q.ConfigNames) != 1 {
@@ -85,6 +87,10 @@ func mirrorBrokerReport(q *describedResource) (value any) {
 			value = q.mirrors.Probe(q.ctx, mirror)
 		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.RefreshPrefix); ok {
 			value = q.mirrors.Refresh(q.ctx, mirror)
+		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.ForksPrefix); ok {
+			value = q.mirrors.Forks(q.ctx, mirror)
+		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.CandidatesPrefix); ok {
+			value = q.mirrors.Candidates(q.ctx, mirror)
 		} else {
 			value = q.mirrors.Status(q.ctx)
 		}

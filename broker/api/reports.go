@@ -43,6 +43,8 @@ var configReports = []configReport{
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ConfigName, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ProbePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.RefreshPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ForksPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.CandidatesPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.LeftoversName, rights: leftoversRights, value: leftoversReport},
 	{resource: kmsg.ConfigResourceTypeTopic, name: mirrorstatus.ConfigName, rights: mirrorTopicRights, value: mirrorTopicReport,
 		doc: "How far the partitions that this broker leads have copied their source, as JSON."},

@@ -27,7 +27,7 @@ func (m *Manager) Configs(ctx context.Context, topics []string) ([]zkmeta.Config
 // left out. The error wraps kerr.UnknownTopicOrPartition, kerr.InvalidConfig, the error of
 // rights, or kerr.NotController while the cluster has no controller.
 func (m *Manager) AlterConfigs(ctx context.Context, topic string, values []ConfigOp, rights RelayRights, validateOnly bool) error {
-	return m.updateConfigs(ctx, topic, m.asClient(topic, true, func(overrides map[string]string) error {
+	return m.updateConfigs(ctx, topic, m.asClient(ctx, topic, true, func(overrides map[string]string) error {
 		dynconfig.Replace(overrides, values)
 		return nil
 	}), rights, validateOnly)
@@ -36,7 +36,7 @@ func (m *Manager) AlterConfigs(ctx context.Context, topic string, values []Confi
 // IncrementalAlterConfigs applies single changes to the overrides of a topic (KIP-339) and
 // notifies all brokers. Errors are those of AlterConfigs.
 func (m *Manager) IncrementalAlterConfigs(ctx context.Context, topic string, ops []ConfigOp, rights RelayRights, validateOnly bool) error {
-	return m.updateConfigs(ctx, topic, m.asClient(topic, false, func(overrides map[string]string) error {
+	return m.updateConfigs(ctx, topic, m.asClient(ctx, topic, false, func(overrides map[string]string) error {
 		return dynconfig.ApplyToTopic(overrides, ops)
 	}), rights, validateOnly)
 }

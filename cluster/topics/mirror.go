@@ -4,21 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // This file has the rules for the topics of mirrors. Only a mirror creates such a topic, and gives it partitions and the
-// source's settings. A client can only ask for the switch.
+// source's settings. A client can only ask for another state (mirror_states.go).
 
 // StoredTopic is a topic in ZooKeeper.
 type StoredTopic struct {
@@ -57,63 +55,6 @@ func (m *Manager) ConfigureMirrored(ctx context.Context, topic, state string, ed
 		}
 		return nil
 	}, nil, false)
-}
-
-// asClient returns an edit that leaves the settings of a mirror alone. If it replaces all settings, those stay.
-func (m *Manager) asClient(topic string, replaces bool, edit func(map[string]string) error) func(map[string]string) error {
-	return func(after map[string]string) error {
-		before := maps.Clone(after)
-		if err := edit(after); err != nil {
-			return err
-		}
-		state, mirror := before[mirrorconfig.TopicState], before[mirrorconfig.TopicMirror]
-		if state == mirrorconfig.Promoted && after[mirrorconfig.TopicState] == mirrorconfig.Stopping {
-			after[mirrorconfig.TopicState] = state // a command repeats the switch
-		}
-		for _, name := range m.settingsOfMirror(mirror, state) {
-			old, had := before[name]
-			switch value, has := after[name]; {
-			case replaces && had && !has:
-				after[name] = old
-			case value == old && has == had:
-			case !replaces && isStepOfSwitch(state, name, value):
-			case mirrorconfig.IsTopicSetting(name):
-				return errMirrorSetting(name)
-			default:
-				return apierror.New(kerr.PolicyViolation, "The topic '%s' gets %s from the mirror '%s'. "+
-					"Change it at the source, or with --config of gracchus mirror create.", topic, name, mirror)
-			}
-		}
-		if after[mirrorconfig.TopicMirror] == "" {
-			for _, name := range mirrorconfig.Notes() {
-				delete(after, name)
-			}
-		}
-		return nil
-	}
-}
-
-// settingsOfMirror returns the settings of a topic that its mirror decides.
-func (m *Manager) settingsOfMirror(mirror, state string) []string {
-	names := append(mirrorconfig.Notes(), mirrorconfig.TopicMirror, mirrorconfig.TopicState)
-	if !mirrorconfig.IsReadOnly(state) {
-		return names
-	}
-	if definition := m.Mirrors()[mirror]; definition != nil {
-		names = slices.AppendSeq(names, maps.Keys(definition.Config))
-	}
-	return slices.Concat(names, mirrorconfig.CopiedSettings(), []string{relayconfig.Enable})
-}
-
-// isStepOfSwitch reports whether a change stops a topic that follows, or takes a promoted one out of its mirror.
-// Before a return to Kafka, a promoted topic must also lose its state.
-func isStepOfSwitch(state, name, value string) bool {
-	return state == mirrorconfig.Following && name == mirrorconfig.TopicState && value == mirrorconfig.Stopping ||
-		state == mirrorconfig.Promoted && value == ""
-}
-
-func errMirrorSetting(name string) error {
-	return apierror.New(kerr.InvalidConfig, "Only a mirror sets %s. Use gracchus mirror create, promote or failover.", name)
 }
 
 // checkNewMirrored checks what a new topic has to do with mirrors.
@@ -158,7 +99,9 @@ func (m *Manager) checkMirroredExpansion(ctx context.Context, req CreatePartitio
 		return err
 	case req.ForMirror && state != mirrorconfig.Following:
 		return errors.New("the topic does not follow any more")
-	case !req.ForMirror && mirrorconfig.IsReadOnly(state):
+	case state == mirrorconfig.Fenced:
+		return apierror.New(kerr.PolicyViolation, "The topic '%s' is fenced, because it moves to another cluster. Add the partitions there.", req.Name)
+	case !req.ForMirror && mirrorconfig.IsCopy(state):
 		return apierror.New(kerr.PolicyViolation, "The topic '%s' follows another cluster through the mirror '%s'. Add the partitions there.",
 			req.Name, configs[mirrorconfig.TopicMirror])
 	}

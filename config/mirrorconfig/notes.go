@@ -11,13 +11,17 @@ import (
 // The brokers keep these notes in the settings of a topic, and DescribeConfigs leaves them out. The logs show the same only
 // until retention deletes their records.
 const (
-	TopicCreated = Prefix + "created.ms" // when the copy has begun
-	TopicStopped = Prefix + "stopped"    // the partitions that are diverged or stale, such as "0:stale 3:diverged"
-	TopicEnds    = Prefix + "ends"       // by partition, the offset at which the copy has ended
+	TopicCreated  = Prefix + "created.ms" // when the copy has begun; a topic that had existed before has none
+	TopicStopped  = Prefix + "stopped"    // the partitions that are diverged or stale, such as "0:stale 3:diverged"
+	TopicEnds     = Prefix + "ends"       // by partition, the offset at which the copy has ended
+	TopicForks    = Prefix + "forks"      // where a discarding topic cuts its partitions, such as "0:17 3:0"
+	TopicUnfenced = Prefix + "unfenced"   // the state that a fenced topic had before, if any
 )
 
 // Notes returns their names.
-func Notes() []string { return []string{TopicCreated, TopicStopped, TopicEnds} }
+func Notes() []string {
+	return []string{TopicCreated, TopicStopped, TopicEnds, TopicForks, TopicUnfenced}
+}
 
 // Created returns the value of TopicCreated, or 0.
 func Created(settings map[string]string) int64 { return number(settings[TopicCreated]) }
@@ -47,15 +51,36 @@ func SetStopped(settings map[string]string, changes map[int32]string) {
 	all := map[int32]string{}
 	maps.Copy(all, Stopped(settings))
 	maps.Copy(all, changes)
-	var items []string
-	for _, partition := range slices.Sorted(maps.Keys(all)) {
-		if all[partition] != "" {
-			items = append(items, fmt.Sprintf("%d:%s", partition, all[partition]))
-		}
-	}
-	if settings[TopicStopped] = strings.Join(items, " "); items == nil {
+	maps.DeleteFunc(all, func(_ int32, state string) bool { return state == "" })
+	if settings[TopicStopped] = formatByPartition(all); len(all) == 0 {
 		delete(settings, TopicStopped)
 	}
+}
+
+// ParseForks parses a value of TopicForks.
+func ParseForks(value string) (map[int32]int64, error) {
+	forks := map[int32]int64{}
+	for item := range strings.SplitSeq(value, " ") {
+		before, after, _ := strings.Cut(item, ":")
+		partition, partitionErr := strconv.ParseUint(before, 10, 31)
+		offset, offsetErr := strconv.ParseUint(after, 10, 63)
+		if partitionErr != nil || offsetErr != nil {
+			return nil, fmt.Errorf("%s has %.40q instead of partition:offset", TopicForks, item)
+		}
+		forks[int32(partition)] = int64(offset)
+	}
+	return forks, nil
+}
+
+// FormatForks returns a value of TopicForks.
+func FormatForks(forks map[int32]int64) string { return formatByPartition(forks) }
+
+func formatByPartition[T any](values map[int32]T) string {
+	var items []string
+	for _, partition := range slices.Sorted(maps.Keys(values)) {
+		items = append(items, fmt.Sprintf("%d:%v", partition, values[partition]))
+	}
+	return strings.Join(items, " ")
 }
 
 // number reads a value that only brokers write. It is 0 if there is none.

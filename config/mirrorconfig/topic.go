@@ -10,7 +10,7 @@ const (
 	TopicState  = Prefix + "state"
 )
 
-// The values of TopicState, in the order in which a topic gets them.
+// The values of TopicState. Package topics has the changes that clients may ask for.
 const (
 	Following  = "following"  // the leaders copy the source
 	Stopping   = "stopping"   // they end the copy
@@ -19,8 +19,8 @@ const (
 	Discarding = "discarding" // they cut the records that the source lacks; then the topic follows again
 )
 
-// IsReadOnly reports whether clients cannot write to a topic in this state. That includes the states of later releases.
-func IsReadOnly(state string) bool { return state != "" && state != Promoted }
+// IsCopy reports whether only the mirror may change a topic in this state. That includes the states of later releases.
+func IsCopy(state string) bool { return state != "" && state != Promoted && state != Fenced }
 
 // IsTopicSetting reports whether a setting ties a topic to its mirror.
 func IsTopicSetting(name string) bool {

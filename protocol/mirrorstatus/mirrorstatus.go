@@ -7,8 +7,10 @@ const (
 	// ConfigName is a Broker for a broker. For a topic, it is a list of the Partitions that the broker leads.
 	ConfigName = "gracchus.mirror.status"
 	// The names of these reports of a broker end with that of a mirror.
-	ProbePrefix   = "gracchus.mirror.status.probe."   // a Probe
-	RefreshPrefix = "gracchus.mirror.status.refresh." // a Round that begins after the request
+	ProbePrefix      = "gracchus.mirror.status.probe."      // a Probe
+	RefreshPrefix    = "gracchus.mirror.status.refresh."    // a Round that begins after the request
+	ForksPrefix      = "gracchus.mirror.status.forks."      // a list of Forks
+	CandidatesPrefix = "gracchus.mirror.status.candidates." // the Candidates
 	// LeftoversName is the Leftovers of a broker. Only brokers ask for it.
 	LeftoversName = "gracchus.mirror.status.leftovers"
 )

@@ -16,6 +16,9 @@ type Partition struct {
 	Stopped         string        `json:"stopped,omitempty"` // for mirrorconfig.TopicStopped
 	OpenTransaction bool          `json:"openTransaction,omitempty"`
 	Aborted         []Transaction `json:"aborted,omitempty"` // by this leader, when the copy ended
+
+	HasFork     bool `json:"hasFork,omitempty"`     // a discarding topic cuts this partition
+	AwaitsEpoch bool `json:"awaitsEpoch,omitempty"` // it does so with its next leader epoch
 }
 
 // Lag returns how many offsets the source has more, or −1 if that is unknown.

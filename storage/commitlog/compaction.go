@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
@@ -66,8 +67,12 @@ func (c *Compactor) Pause() {
 func (c *Compactor) Resume() { c.paused.Store(false) }
 
 // Paused reports whether the log must not be compacted now. A tiered log is never compacted: a
-// tombstone would vanish while remote storage keeps the record that it deletes.
-func (c *Compactor) Paused() bool { return c.paused.Load() || c.tier.enabled() }
+// tombstone would vanish while remote storage keeps the record that it deletes. Neither is a mirror's copy
+// that has stopped: a record that may be discarded must not replace an older one.
+func (c *Compactor) Paused() bool {
+	cfg := c.cfg.Load()
+	return c.paused.Load() || c.tier.enabled() || mirrorconfig.IsCopy(cfg.MirrorState) && cfg.MirrorStopped[c.status.partition.Partition] != ""
+}
 
 // Compaction is one compaction of a log. Only one goroutine may use it.
 type Compaction struct {

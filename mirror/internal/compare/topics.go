@@ -49,6 +49,7 @@ type Plan struct {
 	Configure   map[string]map[string]string
 	RaiseEpochs map[protocol.TopicPartition]int32
 	Problems    []mirrorstatus.Problem
+	Follows     bool // a topic follows
 }
 
 // Topics compares the topics of both clusters.
@@ -60,12 +61,15 @@ func Topics(m *mirrorconfig.Mirror, there map[string]Original, here map[string]C
 		state := own.Settings[mirrorconfig.TopicState]
 		switch mirror := own.Settings[mirrorconfig.TopicMirror]; {
 		case mirror == m.Name && state == mirrorconfig.Following:
+			p.Follows = true
 			p.follow(m, name, original, own)
 		case mirror == m.Name, !m.Topics.Matches(name):
 		case original.Settings.Relay:
 			p.Report(name, source.Stop(mirrorstatus.Skipped, "it is a relay topic; its timers and half messages are not copied"))
 		case own.Deleting:
 			p.Report(name, errors.New("a topic of this name is still being deleted here"))
+		case exists && own.ID == original.ID && !own.ID.IsZero():
+			p.Report(name, source.Stop(mirrorstatus.Conflict, "the topic exists here with the same id, and does not follow yet; run gracchus mirror follow %s", m.Name))
 		case exists:
 			p.Report(name, source.Stop(mirrorstatus.Conflict, "a topic of this name exists here, and stays as it is; to copy the source's, delete it"))
 		case original.Err != nil || original.Settings.Err != nil:

@@ -73,7 +73,7 @@ func (c *Copier) Add(l replica.Leadership) *Partition {
 		p.safeSince = time.UnixMilli(log.Config().MirrorCreatedMS)
 		switch mirrorstatus.State(log.Config().MirrorStopped[p.name.Partition]) {
 		case mirrorstatus.Diverged:
-			p.stopped = divergedAt("an earlier leader has found that the source has lost records")
+			p.stopped = divergedAt("an earlier leader has found that the logs differ")
 		case mirrorstatus.Stale:
 			p.stopped = errStale
 		}

@@ -81,7 +81,11 @@ func (p *Partition) readTail() (tail, error) {
 	if log.Tier.EndUnknown() {
 		return tail{}, errors.New("the log must first continue after its records in tiered storage")
 	}
-	end := log.EndOffset()
+	return tailAt(log, log.EndOffset())
+}
+
+// tailAt returns the tail that a log would have if it ended at an offset.
+func tailAt(log *commitlog.Log, end int64) (tail, error) {
 	t := tail{end: end, epoch: log.Metadata.EpochAt(end - 1)}
 	if end <= log.LocalStartOffset() {
 		return t, nil
@@ -209,6 +213,14 @@ func (p *Partition) checkFresh(log *commitlog.Log) error {
 
 var errStale = source.Stop(mirrorstatus.Stale, "the copy was behind for longer than delete.retention.ms, so it may lack tombstones or markers; "+
 	"delete the topic to copy it again")
+
+// hasGrown reports whether the log has got a record that is not from the source.
+func (p *Partition) hasGrown() bool {
+	log, err := p.leadership.Log()
+	return err == nil && p.expected == nil && log.EndOffset() > p.offset
+}
+
+var errGrown = errors.New("the log has grown during a fetch")
 
 // followStart deletes what the source has deleted, as far as it is committed here.
 func (p *Partition) followStart() error {

@@ -3,7 +3,6 @@ package copier
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -102,10 +101,10 @@ func (f *fetcher) take(r *fetched, appended func(bytes int)) error {
 // align handles the first records from a leader, whose offset may differ from the log's end. It returns those that are new.
 func (f *fetcher) align(r *fetched) ([]byte, error) {
 	switch p := r.p; {
-	case p.expected != nil:
+	case p.expected != nil && r.asked+1 == r.end:
 		return p.skipExpected(r.log, r.RecordBatches)
 	case r.asked < r.end:
-		return nil, errors.New("the log has grown during a fetch")
+		return nil, errGrown
 	case r.asked > r.end:
 		missed, err := p.skipDeleted(r.log, r.RecordBatches, r.HighWatermark)
 		if missed > 0 {

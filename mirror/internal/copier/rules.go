@@ -25,7 +25,7 @@ type tail struct {
 // divergedAt returns the error of two logs that differ.
 func divergedAt(format string, args ...any) error {
 	return source.Stop(mirrorstatus.Diverged, "%s; only this cluster has some records: keep them with gracchus mirror failover --topics, "+
-		"or give them up and delete the topic to copy it again", fmt.Sprintf(format, args...))
+		"or give them up with gracchus mirror follow --discard", fmt.Sprintf(format, args...))
 }
 
 // resumeAt returns the offset of the first fetch. It is below the end if that fetch must bring the last batch again: a source
@@ -37,7 +37,7 @@ func resumeAt(own tail, theirs source.Log) (int64, error) {
 	case own.epoch >= 0 && theirs.Epoch != own.epoch:
 		return 0, divergedAt("the source does not know the leader epoch %d of offset %d", own.epoch, own.end-1)
 	case own.epoch >= 0 && theirs.EpochEnd < own.end:
-		return 0, divergedAt("the source has lost at least the offsets %d to %d", theirs.EpochEnd, own.end-1)
+		return 0, divergedAt("the source lacks at least the offsets %d to %d", theirs.EpochEnd, own.end-1)
 	case own.epoch < 0 && theirs.HighWatermark < own.end:
 		return 0, divergedAt("the source has lost at least the offsets %d to %d", theirs.HighWatermark, own.end-1)
 	case own.last != nil && theirs.Start < own.end:
@@ -110,5 +110,5 @@ func nextRun(records []byte, l runLimits) (r run, _ error) {
 
 func damagedAt(offset int64, err error) error {
 	return source.Stop(mirrorstatus.Damaged, "the source's batch at offset %d is damaged (%s); let another replica lead there, "+
-		"or trim the topic there to the offset of the next batch", offset, strings.TrimSuffix(err.Error(), ": "+kerr.CorruptMessage.Error()))
+		"or trim the topic there to the offset of the next batch, which deletes all earlier records in both clusters", offset, strings.TrimSuffix(err.Error(), ": "+kerr.CorruptMessage.Error()))
 }

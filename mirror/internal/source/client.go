@@ -20,7 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
@@ -112,20 +112,24 @@ func (c *Client) Metadata(ctx context.Context, topics []string) (*Metadata, erro
 // Settings are the effective settings of a topic that a mirror copies.
 type Settings struct {
 	Values map[string]string
-	Relay  bool // it is a relay topic
+	Relay  bool   // it is a relay topic
+	State  string // its mirrorconfig.TopicState
 	Err    error
 }
 
 // Settings returns a result for each topic.
 func (c *Client) Settings(ctx context.Context, topics []string) map[string]Settings {
 	copied := mirrorconfig.CopiedSettings()
-	described, err := configreport.Describe(ctx, c.send, kmsg.ConfigResourceTypeTopic, topics, append(copied, relayconfig.Enable))
+	described, err := configreport.Describe(ctx, c.send, kmsg.ConfigResourceTypeTopic, topics, append(copied, relayconfig.Enable, mirrorconfig.TopicState))
 	all := make(map[string]Settings, len(topics))
 	for _, topic := range topics {
 		r := described[topic]
 		s := Settings{Values: make(map[string]string, len(r.Configs)), Err: ErrorForCode(r.ErrorCode)}
 		for _, v := range r.Configs {
 			s.Relay = s.Relay || v.Name == relayconfig.Enable // only relay topics list it
+			if v.Name == mirrorconfig.TopicState {
+				s.State = text.OrEmpty(v.Value)
+			}
 			if v.Value != nil && slices.Contains(copied, v.Name) {
 				s.Values[v.Name] = *v.Value
 			}
@@ -136,44 +140,4 @@ func (c *Client) Settings(ctx context.Context, topics []string) map[string]Setti
 		all[topic] = s
 	}
 	return all
-}
-
-// Ends returns the log end offsets of topics by partition, or −1. They include records that only the leader has, because
-// these may have been acknowledged.
-//
-// It leaves out the topics that the source has deleted or replaced. It asks by name, so a missing right does not look like that.
-func (c *Client) Ends(ctx context.Context, topics map[string]protocol.TopicID) (map[string][]int64, error) {
-	if len(topics) == 0 {
-		return nil, nil
-	}
-	m, err := c.metadata(ctx, c.send, slices.Collect(maps.Keys(topics)))
-	if err != nil {
-		return nil, err
-	}
-	ends, queries := map[string][]int64{}, map[protocol.TopicPartition]LogQuery{}
-	for topic, id := range topics {
-		t := m.Topics[topic]
-		if errors.Is(t.Err, errMissing) || !t.IsOriginalOf(id) {
-			continue
-		}
-		if len(t.Leaders) == 0 {
-			ends[topic] = []int64{-1}
-		}
-		for i, leader := range t.Leaders {
-			ends[topic] = append(ends[topic], -1)
-			if leader.Address != "" {
-				queries[protocol.TopicPartition{Topic: topic, Partition: int32(i)}] = LogQuery{leader.Epoch, leader.Epoch}
-			}
-		}
-	}
-	if len(queries) == 0 {
-		return ends, nil
-	}
-	found, _ := logs(ctx, c.send, queries) // each result has the error, too
-	for tp, l := range found {
-		if l.Err == nil {
-			ends[tp.Topic][tp.Partition] = max(l.HighWatermark, l.EpochEnd)
-		}
-	}
-	return ends, nil
 }

@@ -1,0 +1,76 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
+	"github.com/gracchus-mq/gracchus/mirror/internal/copier"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+// This file has the reports for "gracchus mirror follow". They change nothing.
+
+// Candidates says which existing topics can follow a mirror. Only the controller lists them; others check the source.
+func (m *Manager) Candidates(ctx context.Context, mirror string) mirrorstatus.Candidates {
+	active := m.active(mirror)
+	if active == nil {
+		return mirrorstatus.Candidates{Error: errUnknownMirror.Error()}
+	}
+	client := &source.Client{Config: m.cfg.source(mirror, active.clusterID)}
+	defer client.Close()
+	if _, controls := m.cfg.Controller.Active(); !controls {
+		_, err := client.Metadata(ctx, []string{})
+		return mirrorstatus.Candidates{Error: errorText(err)}
+	}
+	metadata, err := client.Metadata(ctx, nil)
+	here, ownErr := m.cfg.describeTopics(ctx, nil)
+	if err := cmp.Or(err, ownErr); err != nil {
+		return mirrorstatus.Candidates{Error: err.Error()}
+	}
+	maps.DeleteFunc(metadata.Topics, func(name string, _ source.Topic) bool {
+		own, exists := here[name]
+		return !exists || own.Settings[mirrorconfig.TopicMirror] == mirror && mirrorconfig.IsCopy(own.Settings[mirrorconfig.TopicState])
+	})
+	all, starts := map[string]mirrorstatus.Candidate{}, client.Starts(ctx, metadata)
+	for name, settings := range client.Settings(ctx, slices.Collect(maps.Keys(metadata.Topics))) {
+		if !settings.Relay {
+			all[name] = compare.Candidate(compare.Original{Topic: metadata.Topics[name], Settings: settings}, here[name], starts[name])
+		}
+	}
+	return mirrorstatus.Candidates{Topics: all}
+}
+
+// Forks reports on this broker's replicas of the partitions that are stored as diverged. Their cleaners are paused.
+func (m *Manager) Forks(ctx context.Context, mirror string) []mirrorstatus.Fork {
+	all, active := []mirrorstatus.Fork{}, m.active(mirror)
+	if active == nil {
+		return all
+	}
+	var led []replica.Leadership
+	for p := range m.cfg.Replicas.All() {
+		tp := p.TopicPartition()
+		log, err := p.Log()
+		if err != nil || log.Config().Mirror != mirror || log.Config().MirrorStopped[tp.Partition] != string(mirrorstatus.Diverged) {
+			continue
+		}
+		if l, leads := p.Leadership(); leads {
+			led = append(led, l)
+		} else {
+			all = append(all, copier.ReplicaFork(log))
+		}
+	}
+	for _, fork := range copier.FindForks(ctx, m.cfg.source(mirror, active.clusterID), led) {
+		if p, exists := m.cfg.View.Snapshot().Partition(protocol.TopicPartition{Topic: fork.Topic, Partition: fork.Partition}); exists {
+			fork.Replicas = p.Replicas
+			all = append(all, fork)
+		}
+	}
+	return all
+}

@@ -1,0 +1,228 @@
+package copier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// This file finds the offset from which a diverged log differs from the source's. It goes back by leader epochs, as a follower
+// does, and then compares the last batch that would stay. It changes nothing.
+
+// ReplicaFork returns what each replica reports. A crash can hide how far the cleaner has come, so all sealed segments count.
+func ReplicaFork(log *commitlog.Log) mirrorstatus.Fork {
+	f := mirrorstatus.Fork{Topic: log.Partition().Topic, Partition: log.Partition().Partition, Compacted: log.Compactor.CleanedOffset()}
+	if log.Config().Compact {
+		f.Compacted = max(f.Compacted, sealedEnd(log))
+	}
+	return f
+}
+
+func sealedEnd(log *commitlog.Log) int64 {
+	if sealed := log.Sealed(); len(sealed) > 0 {
+		return sealed[len(sealed)-1].NextOffset
+	}
+	return log.LocalStartOffset()
+}
+
+// forkSearch is the search in one log. Offset falls until both logs agree below it.
+type forkSearch struct {
+	mirrorstatus.Fork
+	log         *commitlog.Log
+	sourceEpoch int32
+	last        record.Batch // the header of the batch before the fork, until it is compared
+}
+
+// forkSearches are the searches at one broker of the source that need another request.
+type forkSearches map[protocol.TopicPartition]*forkSearch
+
+// FindForks returns the reports of leaders.
+func FindForks(ctx context.Context, from source.Config, led []replica.Leadership) (forks []mirrorstatus.Fork) {
+	if len(led) == 0 {
+		return nil
+	}
+	client := &source.Client{Config: from}
+	defer client.Close()
+	metadata, metadataErr := client.Metadata(ctx, nil)
+	var all []*forkSearch
+	byLeader := map[string]forkSearches{}
+	for _, l := range led {
+		_, epoch := l.Partition().Leader()
+		log, err := l.Log()
+		if err != nil {
+			continue
+		}
+		s := &forkSearch{Fork: ReplicaFork(log), log: log}
+		s.Leader, s.LeaderEpoch, s.End = true, epoch, log.EndOffset()
+		if all = append(all, s); s.fails(metadataErr) {
+			continue
+		}
+		leader, err := metadata.Leader(log.Partition(), log.Metadata.TopicID())
+		if s.fails(err) {
+			continue
+		}
+		if byLeader[leader.Address] == nil {
+			byLeader[leader.Address] = forkSearches{}
+		}
+		byLeader[leader.Address][log.Partition()] = s
+		s.Offset, s.sourceEpoch = s.End, leader.Epoch
+		s.keepEpochs(leader.Epoch)
+	}
+	var brokers sync.WaitGroup
+	for address, searches := range byLeader {
+		brokers.Go(func() {
+			err := maps.Clone(searches).run(ctx, from, address)
+			for _, s := range searches {
+				s.fails(err)
+			}
+		})
+	}
+	brokers.Wait()
+	for _, s := range all {
+		forks = append(forks, s.Fork)
+	}
+	return forks
+}
+
+func (all forkSearches) run(ctx context.Context, from source.Config, address string) error {
+	conn, err := from.Connect(ctx, address, func(int) {})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	conn.FetchByName()
+	_, err = conn.Metadata(ctx, []string{}) // the address may have passed to another cluster
+	for open := maps.Clone(all); err == nil && len(open) > 0; {
+		err = open.compareEpochs(ctx, conn)
+	}
+	maps.DeleteFunc(all, func(_ protocol.TopicPartition, s *forkSearch) bool { return s.last == nil })
+	for err == nil && len(all) > 0 {
+		err = all.compareBatches(ctx, conn)
+	}
+	return err
+}
+
+// compareEpochs takes one step back in each log, and removes the searches whose epochs agree.
+func (all forkSearches) compareEpochs(ctx context.Context, conn *source.Conn) error {
+	queries := map[protocol.TopicPartition]source.LogQuery{}
+	for tp, s := range all {
+		queries[tp] = source.LogQuery{LeaderEpoch: s.sourceEpoch, Epoch: s.log.Metadata.EpochAt(s.Offset - 1)}
+	}
+	logs, err := conn.Logs(ctx, queries)
+	maps.DeleteFunc(all, func(tp protocol.TopicPartition, s *forkSearch) bool {
+		before, theirs := s.Offset, logs[tp]
+		if s.fails(theirs.Err) {
+			return true
+		}
+		if theirs.Epoch >= 0 && theirs.EpochEnd >= 0 {
+			s.Offset = min(s.Offset, theirs.EpochEnd)
+			s.keepEpochs(theirs.Epoch)
+		}
+		if s.Offset < before {
+			return false
+		}
+		s.conclude(theirs)
+		return true
+	})
+	return err
+}
+
+// keepEpochs moves the fork before the records of higher epochs.
+func (s *forkSearch) keepEpochs(highest int32) {
+	if _, end := s.log.Metadata.EndOffsetForEpoch(highest); end >= 0 {
+		s.Offset = min(s.Offset, end)
+	}
+}
+
+// conclude checks the fork that the epochs show.
+func (s *forkSearch) conclude(theirs source.Log) {
+	start := s.log.StartOffset()
+	if s.Offset <= max(start, theirs.Start) { // the source has none of our records
+		s.Offset = start
+	}
+	own, err := tailAt(s.log, s.Offset)
+	if s.fails(err) {
+		return
+	}
+	switch _, differs := resumeAt(own, theirs); {
+	case s.Offset == start && theirs.Start < start:
+		s.Refusal = "both logs have no record in common, and the source's begins earlier"
+	case s.Offset < s.log.LocalStartOffset():
+		s.Refusal = "the fork is only in tiered storage"
+	case s.log.Tier.Enabled() && s.Offset < sealedEnd(s.log) && s.log.Metadata.EpochAt(s.Offset) == s.sourceEpoch:
+		s.Refusal = "the source goes on in the leader epoch of records that may be in tiered storage"
+	case s.Offset == start:
+	case differs != nil, own.last == nil && s.Offset == s.End:
+		s.refuseBytes()
+	default:
+		s.last = own.last
+	}
+}
+
+func (s *forkSearch) refuseBytes() {
+	s.Offset, s.Refusal = -1, "the logs differ within one leader epoch, so the fork cannot be found"
+}
+
+// compareBatches fetches the batches before the forks, and removes the searches that have got theirs. That is at least one.
+func (all forkSearches) compareBatches(ctx context.Context, conn *source.Conn) error {
+	req, index := kmsg.NewPtrFetchRequest(), map[string]int{}
+	req.MaxBytes, req.SessionEpoch = responseBytes, -1
+	for tp, s := range all {
+		q := kmsg.NewFetchRequestTopicPartition()
+		q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = tp.Partition, s.sourceEpoch, s.Offset-1, leastBytes
+		t := protocol.TopicEntry(&req.Topics, index, tp.Topic, func() kmsg.FetchRequestTopic { return kmsg.FetchRequestTopic{Topic: tp.Topic} })
+		t.Partitions = append(t.Partitions, q)
+	}
+	resp, err := conn.Fetch(ctx, req)
+	if err != nil {
+		return err
+	}
+	before := len(all)
+	for _, t := range resp.Topics {
+		for _, q := range t.Partitions {
+			tp := protocol.TopicPartition{Topic: t.Topic, Partition: q.Partition}
+			if s := all[tp]; s != nil && (s.fails(source.ErrorForCode(q.ErrorCode)) || s.compareBatch(q.RecordBatches)) {
+				delete(all, tp)
+			}
+		}
+	}
+	if len(all) == before {
+		return cmp.Or(source.ErrorForCode(resp.ErrorCode), errors.New("the source has not sent the record before the fork"))
+	}
+	return nil
+}
+
+// compareBatch reports whether the records have decided the search.
+func (s *forkSearch) compareBatch(records []byte) bool {
+	first, _, err := record.NextEntry(records)
+	switch {
+	case errors.Is(err, record.ErrTruncated):
+		return false
+	case s.fails(err):
+	case first.BaseOffset() >= s.Offset && s.Offset < s.End: // compaction has removed the batch
+	case !isSameBatch(s.last, first, s.log.Config().Compact):
+		s.refuseBytes()
+	case s.Offset == s.End:
+		s.Error = "the logs are equal again"
+	}
+	return true
+}
+
+// fails ends the search if there is an error.
+func (s *forkSearch) fails(err error) bool {
+	if err != nil {
+		s.Error = err.Error()
+	}
+	return err != nil
+}

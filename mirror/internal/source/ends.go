@@ -1,0 +1,102 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// Watched is a topic of this cluster whose original is watched.
+type Watched struct {
+	ID     protocol.TopicID
+	Epochs []int32 // our leader epochs
+	Copied []int64 // where the copy has ended; nil unless the topic is promoted
+}
+
+// Ends returns the log end offsets of topics by partition, or −1. They include records that only the leader has, because
+// these may have been acknowledged. They do not count what the source has copied from this cluster since a switch.
+//
+// It leaves out the topics that the source has deleted or replaced. It asks by name, so a missing right does not look like that.
+func (c *Client) Ends(ctx context.Context, topics map[string]Watched) (map[string][]int64, error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	m, err := c.metadata(ctx, c.send, slices.Collect(maps.Keys(topics)))
+	if err != nil {
+		return nil, err
+	}
+	present := map[string]Topic{}
+	for name, own := range topics {
+		if t := m.Topics[name]; !errors.Is(t.Err, errMissing) && t.IsOriginalOf(own.ID) {
+			present[name] = t
+		}
+	}
+	ends, found := c.logsOf(ctx, present)
+	below, own := map[protocol.TopicPartition]LogQuery{}, map[protocol.TopicPartition]LogQuery{}
+	for tp, l := range found {
+		ends[tp.Topic][tp.Partition] = max(l.HighWatermark, l.EpochEnd)
+		t, theirs := topics[tp.Topic], present[tp.Topic].Leaders[tp.Partition].Epoch
+		if int(tp.Partition) >= len(t.Epochs) || t.Copied == nil {
+			continue
+		}
+		if ours := t.Epochs[tp.Partition]; theirs > ours { // a source that follows us has raised its epoch
+			below[tp], own[tp] = LogQuery{theirs, max(mirrorconfig.LastCopiedEpoch(ours), 0)}, LogQuery{theirs, ours}
+		}
+	}
+	if len(own) == 0 {
+		return ends, nil
+	}
+	from, _ := logs(ctx, c.send, below) // each result has the error, too
+	to, _ := logs(ctx, c.send, own)
+	for tp := range own {
+		end := &ends[tp.Topic][tp.Partition]
+		*end = topics[tp.Topic].withoutOwn(tp.Partition, *end, from[tp], to[tp])
+	}
+	return ends, nil
+}
+
+// withoutOwn subtracts the records of our leader epochs from an end of the source. They lie between the ends of two epochs.
+func (w Watched) withoutOwn(partition int32, end int64, from, to Log) int64 {
+	if from.Err != nil || to.Err != nil || from.EpochEnd < 0 || to.EpochEnd < 0 {
+		return -1
+	}
+	switch later := max(end-to.EpochEnd, 0); {
+	case int(partition) >= len(w.Copied): // we have added the partition since
+		return later
+	case from.EpochEnd <= to.Start: // the source has deleted all older records
+		return w.Copied[partition] + later
+	default:
+		return from.EpochEnd + later
+	}
+}
+
+// Starts returns the log start offsets of the topics in m by partition, or −1.
+func (c *Client) Starts(ctx context.Context, m *Metadata) map[string][]int64 {
+	starts, found := c.logsOf(ctx, m.Topics)
+	for tp, l := range found {
+		starts[tp.Topic][tp.Partition] = l.Start
+	}
+	return starts
+}
+
+// logsOf returns −1 for each partition, and the logs whose leaders have responded.
+func (c *Client) logsOf(ctx context.Context, topics map[string]Topic) (unknown map[string][]int64, found map[protocol.TopicPartition]Log) {
+	unknown, queries := map[string][]int64{}, map[protocol.TopicPartition]LogQuery{}
+	for name, t := range topics {
+		unknown[name] = slices.Repeat([]int64{-1}, max(len(t.Leaders), 1))
+		for i, leader := range t.Leaders {
+			if leader.Address != "" {
+				queries[protocol.TopicPartition{Topic: name, Partition: int32(i)}] = LogQuery{leader.Epoch, leader.Epoch}
+			}
+		}
+	}
+	if len(queries) > 0 {
+		found, _ = logs(ctx, c.send, queries) // each result has the error, too
+		maps.DeleteFunc(found, func(_ protocol.TopicPartition, l Log) bool { return l.Err != nil })
+	}
+	return unknown, found
+}
