@@ -12,6 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
+// topicsPerRequest keeps a change short. A broker writes one topic after the other.
+const topicsPerRequest = 200
+
 // Store changes the settings of a mirror from old to next. Without settings, the mirror is deleted.
 func Store(ctx context.Context, client *kgo.Client, name string, old, next map[string]string) error {
 	var set []admin.Property
@@ -29,21 +32,26 @@ func Store(ctx context.Context, client *kgo.Client, name string, old, next map[s
 
 // Delete deletes a mirror whose topics are all promoted. They keep their state, because they still have the source's ids.
 func Delete(ctx context.Context, client *kgo.Client, m *Mirror) error {
-	leave := kmsg.IncrementalAlterConfigsRequestResourceConfig{Op: kmsg.IncrementalAlterConfigOpDelete, Name: mirrorconfig.TopicMirror}
-	if err := alterTopics(ctx, client, m.Names(), leave, false); err != nil {
+	if err := alterTopics(ctx, client, m.Names(), false, setting(mirrorconfig.TopicMirror, "")); err != nil {
 		return err
 	}
 	return Store(ctx, client, m.Name, m.Settings, nil)
 }
 
-// alterTopics makes one change of topics. It asks the controller, because another broker may lack mirrors.
-func alterTopics(ctx context.Context, client *kgo.Client, topics []string, change kmsg.IncrementalAlterConfigsRequestResourceConfig, validateOnly bool) error {
-	const perRequest = 200 // a broker writes one after the other
-	for some := range slices.Chunk(topics, perRequest) {
+// setting returns the change of a topic's setting. An empty value deletes it.
+func setting(name, value string) kmsg.IncrementalAlterConfigsRequestResourceConfig {
+	if value == "" {
+		return kmsg.IncrementalAlterConfigsRequestResourceConfig{Op: kmsg.IncrementalAlterConfigOpDelete, Name: name}
+	}
+	return kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value}
+}
+
+// alterTopics makes the same changes of topics. It asks the controller, because another broker may lack mirrors.
+func alterTopics(ctx context.Context, client *kgo.Client, topics []string, validateOnly bool, changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
+	for some := range slices.Chunk(topics, topicsPerRequest) {
 		req := kmsg.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly}
 		for _, topic := range some {
-			req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
-				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change}})
+			req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, Configs: changes})
 		}
 		resp, err := req.RequestWith(ctx, toController{client})
 		if err != nil {

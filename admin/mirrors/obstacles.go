@@ -58,6 +58,10 @@ func (all *Obstacles) add(subject, format string, args ...any) {
 	*all = append(*all, Obstacle{Subject: subject, Reason: fmt.Sprintf(format, args...)})
 }
 
+func (all *Obstacles) refuse(subject, format string, args ...any) {
+	*all = append(*all, Obstacle{subject, fmt.Sprintf(format, args...), true})
+}
+
 func (all *Obstacles) addState(subject string, state mirrorstatus.State, reason string) {
 	*all = append(*all, Obstacle{subject, strings.TrimSuffix(string(state)+": "+reason, ": "), state.NeedsOperator()})
 }
@@ -107,7 +111,7 @@ func (m *Mirror) NotCompared() (all Obstacles) {
 
 // incomplete returns what the topics that follow still lack. It needs the result of Refresh.
 func (m *Mirror) incomplete() Obstacles {
-	all := append(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped)...)
+	all := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.discarding())
 	if len(all) > 0 {
 		return all
 	}
@@ -229,6 +233,31 @@ func (s stillness) moving(m *Mirror, began, ended time.Time, span time.Duration)
 		}
 		if began.Sub(s[t.Name].since) < span {
 			all.add(t.Name, "the source must get no record for %s, so its producers must have stopped", span)
+		}
+	}
+	return all
+}
+
+// smallLag is how far a copy may be behind when its source gets the fence.
+const smallLag = 5 * time.Second
+
+// recentEnds has the source's ends by topic, from a refresh that is at most about smallLag old.
+type recentEnds map[string]seenEnds
+
+// behind takes a refresh, and returns the partitions that lack records from before those ends.
+func (r recentEnds) behind(m *Mirror, now time.Time) (all Obstacles) {
+	for _, t := range m.Topics {
+		seen, known := r[t.Name]
+		if !known {
+			seen.ends = t.SourceEnds
+		}
+		for i, p := range t.Partitions {
+			if t.State == mirrorconfig.Following && (i >= len(seen.ends) || seen.ends[i] < 0 || p.End < seen.ends[i]) {
+				all.add(t.partitionName(i), "the copy must be less than %s behind before the source gets its fence", smallLag)
+			}
+		}
+		if now.Sub(seen.since) >= smallLag {
+			r[t.Name] = seenEnds{t.SourceEnds, now}
 		}
 	}
 	return all

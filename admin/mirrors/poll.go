@@ -3,6 +3,7 @@ package mirrors
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -32,6 +33,19 @@ func After(d time.Duration) func() time.Time {
 
 func isFinal(err error) bool {
 	return slices.ContainsFunc([]error{
-		ErrNotFound, ErrUnsupported, kerr.ClusterAuthorizationFailed, kerr.TopicAuthorizationFailed, kerr.InvalidConfig, kerr.InvalidRequest,
+		ErrNotFound, ErrUnsupported, kerr.ClusterAuthorizationFailed, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed,
+		kerr.InvalidConfig, kerr.InvalidRequest,
 	}, func(final error) bool { return errors.Is(err, final) })
+}
+
+// pollWhileProgress is Poll with a deadline that moves on whenever check returns fewer Obstacles than before.
+func pollWhileProgress(ctx context.Context, patience time.Duration, check func() error) error {
+	progressed, fewest := time.Now(), math.MaxInt
+	return Poll(ctx, func() time.Time { return progressed.Add(patience) }, func() error {
+		err := check()
+		if left, ok := errors.AsType[Obstacles](err); ok && len(left) < fewest {
+			progressed, fewest = time.Now(), len(left)
+		}
+		return err
+	})
 }

@@ -25,8 +25,8 @@ import (
 var (
 	// ErrNotFound means that the cluster has no mirror of a name.
 	ErrNotFound = errors.New("does not exist")
-	// ErrUnsupported means that a broker is one of Kafka, or of a release without mirrors.
-	ErrUnsupported = fmt.Errorf("it lacks the feature %s; replace or upgrade it", feature.Mirror)
+	// ErrUnsupported means that a broker is one of Kafka, or of a release that lacks a report.
+	ErrUnsupported = fmt.Errorf("it lacks the feature %s, or its level is too low; replace or upgrade it", feature.Mirror)
 
 	errNoController = errors.New("the cluster has no controller now; try again")
 )

@@ -1,13 +1,13 @@
 package mirrors
 
 import (
+	"cmp"
 	"context"
-	"math"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -24,6 +24,9 @@ type Switch struct {
 	Topics   *mirrorconfig.Pattern // nil: all, and the mirror stops looking for new ones
 	Patience time.Duration         // how long a step may make no progress
 	Waiting  func(error)           // learns what a promotion waits for
+	Fence    *Fence                // nil: the operator stops the producers
+
+	Fenced []string // the topics that the switch leaves out, because they have moved to another cluster
 }
 
 // Find describes the mirror with only the topics of the switch.
@@ -36,24 +39,29 @@ func (s *Switch) Find(ctx context.Context) (m *Mirror, err error) {
 }
 
 func (s *Switch) selected(m *Mirror, err error) (*Mirror, error) {
-	if err == nil && s.Topics != nil {
+	if err != nil {
+		return nil, err
+	}
+	if s.Topics != nil {
 		m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !s.Topics.Matches(t.Name) })
 		m.Problems = slices.DeleteFunc(m.Problems, func(p mirrorstatus.Problem) bool { return !s.Topics.Matches(p.Topic) })
 	}
-	return m, err
+	s.Fenced = m.Names(mirrorconfig.Fenced)
+	m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return t.State == mirrorconfig.Fenced })
+	return m, nil
 }
 
 // CheckRights returns an error if the brokers would refuse to switch one of the topics.
 func (s *Switch) CheckRights(ctx context.Context, m *Mirror) error {
 	return Poll(ctx, After(s.Patience), func() error {
-		return alterTopics(ctx, s.Client, m.Names(mirrorconfig.Following), toStopping, true)
+		return alterTopics(ctx, s.Client, m.Names(mirrorconfig.Following), true, toStopping)
 	})
 }
 
-var toStopping = kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: mirrorconfig.TopicState, Value: new(mirrorconfig.Stopping)}
+var toStopping = setting(mirrorconfig.TopicState, mirrorconfig.Stopping)
 
 // AwaitComplete waits until this cluster has all records, settings and offsets, and the source has got no record for still.
-// It changes nothing that a round would not change.
+// It changes nothing that a round would not change, except that it sets the fence when the lag is small.
 func (s *Switch) AwaitComplete(ctx context.Context, still, wait time.Duration) (*Mirror, error) {
 	var m *Mirror
 	began, ends := time.Now(), stillness{}
@@ -64,7 +72,9 @@ func (s *Switch) AwaitComplete(ctx context.Context, still, wait time.Duration) (
 		asked := time.Now()
 		if m, err = s.selected(Refresh(ctx, s.Client, s.Mirror)); err == nil {
 			obstacles = append(m.incomplete(), ends.moving(m, asked, time.Now(), still)...)
-			err = obstacles.Err()
+			if err = obstacles.Err(); s.Fence != nil {
+				err = cmp.Or(s.fence(ctx, m), err)
+			}
 		}
 		if lasting := obstacles.Lasting(); len(lasting) > 0 {
 			return lasting
@@ -77,25 +87,33 @@ func (s *Switch) AwaitComplete(ctx context.Context, still, wait time.Duration) (
 	return m, err
 }
 
+// fence returns nil if the source's topics were closed before m was read. Otherwise it closes them once the lag is small,
+// so that their producers wait only briefly.
+func (s *Switch) fence(ctx context.Context, m *Mirror) error {
+	open := s.Fence.open(m)
+	if len(open) == 0 {
+		return nil
+	}
+	if err := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.GroupProblems(), s.Fence.recent.behind(m, time.Now())).Err(); err != nil {
+		return err
+	}
+	return cmp.Or(s.Fence.set(ctx, open), errors.New("the last records from before the fence"))
+}
+
 // Stop ends the copy of the topics that wanted selects, and waits until their leaders take writes.
 func (s *Switch) Stop(ctx context.Context, wanted func(topic string) bool) (*Mirror, error) {
 	var m *Mirror
-	states := []string{mirrorconfig.Following, mirrorconfig.Stopping} // an interrupted change may not have reached the leaders
-	progressed, fewest := time.Now(), math.MaxInt
-	err := Poll(ctx, func() time.Time { return progressed.Add(s.Patience) }, func() (err error) {
+	states := []string{mirrorconfig.Following, mirrorconfig.Discarding, mirrorconfig.Stopping} // an interrupted change may not have reached the leaders
+	err := pollWhileProgress(ctx, s.Patience, func() (err error) {
 		if m, err = s.selected(Find(ctx, s.Client, s.Mirror)); err != nil {
 			return err
 		}
 		m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !wanted(t.Name) })
-		if err := alterTopics(ctx, s.Client, m.Names(states...), toStopping, false); err != nil {
+		if err := alterTopics(ctx, s.Client, m.Names(states...), false, toStopping); err != nil {
 			return err
 		}
-		states = states[:1]
-		left := m.NotPromoted()
-		if len(left) < fewest {
-			progressed, fewest = time.Now(), len(left)
-		}
-		return left.Err()
+		states = states[:2]
+		return m.NotPromoted().Err()
 	})
 	return m, err
 }
@@ -114,6 +132,11 @@ func (s *Switch) EndSearch(ctx context.Context) error {
 func (s *Switch) Verify(ctx context.Context, before *Mirror) error {
 	var m *Mirror
 	err := Poll(ctx, After(s.Patience), func() (err error) {
+		if s.Fence != nil { // another command may have removed it
+			if err := s.Fence.check(ctx, s.Fence.Closed()); err != nil {
+				return err
+			}
+		}
 		if m, err = s.selected(Refresh(ctx, s.Client, s.Mirror)); err != nil {
 			return err
 		}

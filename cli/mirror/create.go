@@ -47,7 +47,9 @@ mirror. The brokers then create the matching topics, also those that the source 
 later. A pattern is a regular expression for the whole name. Names that begin with __
 never match.
 
-A topic that exists here stays as it is, and is not copied. Relay topics are left out.
+A topic that exists here stays as it is, and is not copied; after a switch, "gracchus
+mirror follow" changes that. Relay topics are left out.
+
 For a mirror that exists, the command replaces its patterns and settings. Topics that
 follow go on following.`,
 		Example: `  gracchus mirror create old --topics 'orders.*|payments'
@@ -123,7 +125,7 @@ func (n *creation) store(ctx context.Context, cl *kgo.Client) error {
 		old, err = &mirrors.Mirror{}, nil
 	}
 	if err == nil && !maps.Equal(old.Settings, n.settings) {
-		err = n.agree(ctx, cl, old, matching)
+		err = n.agree(ctx, cl, old, matching, source.Related)
 	}
 	if err != nil {
 		return err
@@ -132,7 +134,7 @@ func (n *creation) store(ctx context.Context, cl *kgo.Client) error {
 }
 
 // agree asks before it replaces settings or leaves topics out.
-func (n *creation) agree(ctx context.Context, cl *kgo.Client, old *mirrors.Mirror, matching []string) error {
+func (n *creation) agree(ctx context.Context, cl *kgo.Client, old *mirrors.Mirror, matching, related []string) error {
 	if was, is := old.Settings[mirrorconfig.ClusterID], n.settings[mirrorconfig.ClusterID]; was != "" && was != is {
 		return exit.Errorf(exit.Exists, "mirror %s copies the cluster %q, but %s.properties now leads to %q; correct the file, or use another name", n.name, was, n.name, is)
 	}
@@ -144,9 +146,12 @@ func (n *creation) agree(ctx context.Context, cl *kgo.Client, old *mirrors.Mirro
 	if old.Settings != nil {
 		questions = append(questions, fmt.Sprintf("Mirror %s exists with %s. This command replaces those settings.", n.name, formatSettings(old.Settings)))
 	}
-	conflicts := slices.DeleteFunc(slices.Clone(matching), func(name string) bool { return !own.Has(name) || old.Has(name) })
+	conflicts := slices.DeleteFunc(slices.Clone(matching), func(name string) bool {
+		_, canFollow := slices.BinarySearch(related, name)
+		return !own.Has(name) || old.Has(name) || canFollow
+	})
 	if len(conflicts) == len(matching) {
-		return exit.Errorf(exit.Exists, "all matching topics exist here already: %s; a mirror only copies to topics that it has created", text.List(conflicts, listed))
+		return exit.Errorf(exit.Exists, "all matching topics exist here already: %s; they have other ids than the source's, so delete them first", text.List(conflicts, listed))
 	}
 	if len(conflicts) > 0 {
 		questions = append(questions, fmt.Sprintf("These topics exist here, and will not be copied: %s.", text.List(conflicts, listed)))

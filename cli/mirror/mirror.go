@@ -38,7 +38,7 @@ You can repeat each command after an interruption.
 		Example: `  gracchus mirror create old --topics 'orders.*|payments'
   gracchus mirror describe old
   gracchus mirror promote old`,
-	}, createCommand, describeCommand, promoteCommand, failoverCommand, deleteCommand)
+	}, createCommand, describeCommand, promoteCommand, failoverCommand, followCommand, deleteCommand)
 }
 
 // oneName checks the only argument.
@@ -61,13 +61,17 @@ func completeMirrors(c *connect.Flags) cobra.CompletionFunc {
 
 // run connects, and calls action. --timeout applies to each of its steps, because questions and waits come in between.
 func run(c *connect.Flags, cmd *cobra.Command, action func(ctx context.Context, cl *kgo.Client) error) error {
-	cl, err := c.Connect(cmd, kgo.RequestTimeoutOverhead(min(max(c.Timeout, time.Second), 15*time.Minute)),
-		kgo.RetryTimeout(max(c.Timeout/10, time.Second)), kgo.MetadataMinAge(100*time.Millisecond))
+	cl, err := c.Connect(cmd, clientOptions(c.Timeout)...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
 	return exit.Classify(action(cmd.Context(), cl.Client))
+}
+
+func clientOptions(timeout time.Duration) []kgo.Opt {
+	return []kgo.Opt{kgo.RequestTimeoutOverhead(min(max(timeout, time.Second), 15*time.Minute)),
+		kgo.RetryTimeout(max(timeout/10, time.Second)), kgo.MetadataMinAge(100 * time.Millisecond)}
 }
 
 // failure returns an error with its first cause. It prints further causes on lines of their own.
@@ -104,6 +108,16 @@ func parsePattern(flag, value string) (mirrorconfig.Pattern, error) {
 	return pattern, nil
 }
 
+// selectedTopics returns the pattern of --topics, or nil without that flag.
+func selectedTopics(cmd *cobra.Command) (*mirrorconfig.Pattern, error) {
+	flag := cmd.Flags().Lookup("topics")
+	if !flag.Changed {
+		return nil, nil
+	}
+	pattern, err := parsePattern(flag.Name, flag.Value.String())
+	return &pattern, err
+}
+
 func warn(cmd *cobra.Command, lines ...string) {
 	for _, line := range lines {
 		output.Warn(cmd.ErrOrStderr(), line)
@@ -134,7 +148,7 @@ producers. The command refuses while a topic follows: to end a trial, use
 				if err != nil {
 					return err
 				}
-				if names := m.Names(mirrorconfig.Following, mirrorconfig.Stopping); len(names) > 0 {
+				if names := m.Names(mirrorconfig.Following, mirrorconfig.Discarding, mirrorconfig.Stopping); len(names) > 0 {
 					return fmt.Errorf("mirror %s still has topics that follow: %s; first run gracchus mirror promote or failover", m.Name, text.List(names, listed))
 				}
 				warn(cmd, m.Lacking().Lines()...)

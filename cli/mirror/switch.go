@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,19 +31,22 @@ func switchCommand(c *connect.Flags, command *cobra.Command, carryOut func(conte
 	command.Flags().Var(topics, "topics", "switch only the topics that match this `pattern` (default all, and stop looking for new ones)")
 	command.Args, command.ValidArgsFunction = oneName, completeMirrors(c)
 	command.RunE = func(cmd *cobra.Command, args []string) error {
-		s := &mirrors.Switch{Mirror: args[0], Patience: c.Timeout}
-		if cmd.Flags().Changed("topics") {
-			pattern, err := parsePattern("topics", topics.String())
-			if err != nil {
-				return err
-			}
-			s.Topics = &pattern
+		pattern, err := selectedTopics(cmd)
+		if err != nil {
+			return err
 		}
 		return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
-			s.Client = cl
+			s := &mirrors.Switch{Client: cl, Mirror: args[0], Topics: pattern, Patience: c.Timeout}
 			m, err := s.Find(ctx)
 			if err != nil {
 				return err
+			}
+			if len(s.Fenced) > 0 {
+				note := "these topics are fenced, and stay so: " + text.List(s.Fenced, listed) + "; first run gracchus mirror follow"
+				if len(m.Topics) == 0 {
+					return errors.New(note)
+				}
+				warn(cmd, note)
 			}
 			if s.Topics != nil && len(m.Topics) == 0 {
 				return exit.Errorf(exit.NotFound, "no topic of mirror %s matches %s; gracchus mirror describe lists them", m.Name, text.ShellWord(topics.String()))
@@ -58,30 +62,37 @@ func switchCommand(c *connect.Flags, command *cobra.Command, carryOut func(conte
 
 func promoteCommand(c *connect.Flags) *cobra.Command {
 	var still, wait time.Duration
+	var fence fenceFlag
 	promote := switchCommand(c, &cobra.Command{
 		Use:   "promote NAME",
 		Short: "Switch to this cluster without losing a record",
-		Long: `Makes the topics of a mirror take writes here. First stop their producers and consumers
-at the source.
+		Long: `Makes the topics of a mirror take writes here. First stop their consumers at the source.
+Also stop their producers, or let --fence close the source's topics when the lag is small.
+The fence is a state of the topic in Gracchus, and an ACL that denies Write in Kafka.
 
 The command waits until the source has got no record for --still, no transaction is open,
 and this cluster has all records, settings and offsets of groups. After --wait it gives
-up, and the topics still follow. After the switch it looks at the source again. It exits
-with 0 only if this cluster has every record that the source has in those topics.`,
-		Example: `  gracchus mirror promote old
+up and removes its fence, and the topics still follow. After the switch it looks at the
+source again. It exits with 0 only if this cluster has every record that the source has
+in those topics.`,
+		Example: `  gracchus mirror promote old --fence old-admin.properties
   gracchus mirror promote old --topics 'orders.*' --still 30s`,
-		PreRunE: func(*cobra.Command, []string) error {
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if wait <= still {
 				return exit.Usagef("--wait must be longer than --still, which is %s", still)
 			}
-			return nil
+			return fence.load(cmd)
 		},
 	}, func(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, before *mirrors.Mirror) error {
-		if err := cmdline.Confirm(cmd, "Promote %s? The copy then ends for good.", topicList(before)); err != nil {
+		defer fence.close()
+		if err := fence.prepare(ctx, cmd, s, before); err != nil {
+			return err
+		}
+		if err := cmdline.Confirm(cmd, "Promote %s? The copy then ends.", topicList(before)); err != nil {
 			return err
 		}
 		s.Waiting = reminder(cmd)
-		complete, err := s.AwaitComplete(ctx, still, wait)
+		complete, err := awaitComplete(ctx, cmd, s, before, still, wait)
 		if err != nil {
 			return failure(cmd, "this command has switched no topic", err)
 		}
@@ -94,6 +105,7 @@ with 0 only if this cluster has every record that the source has in those topics
 		}
 		return s.EndSearch(ctx)
 	})
+	promote.Flags().StringVar(&fence.file, "fence", "", "close the source's topics for producers, as the client in this `file`")
 	promote.Flags().DurationVar(&still, "still", 10*time.Second, "the source must get no record for this `span`")
 	promote.Flags().DurationVar(&wait, "wait", 5*time.Minute, "give up after this `span`")
 	return promote

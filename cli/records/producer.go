@@ -273,7 +273,7 @@ func (p *producer) explain(what string, err error) error {
 	case p.isRelay && errors.Is(err, kerr.PolicyViolation):
 		reason = "too many records are pending; see gracchus relay describe " + p.topic
 	case errors.Is(err, kerr.PolicyViolation):
-		reason = "the topic may follow another cluster; see gracchus mirror describe"
+		reason = "the topic may follow another cluster, or be fenced; see gracchus.mirror.state in gracchus topic describe"
 	}
 	return fmt.Errorf("%s: %w", what, explain.For(p.cl.Explain(err), reason, "topic %s", p.topic))
 }

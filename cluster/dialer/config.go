@@ -67,8 +67,14 @@ func LoadFile(file string) (*Config, error) {
 	if len(settings.Servers) == 0 {
 		return nil, fmt.Errorf("%s names no broker: add bootstrap.servers=host:port", file)
 	}
-	c := &Config{Settings: settings, serversOrigin: "bootstrap.servers in " + file, settingsOrigin: file}
+	c := &Config{Settings: settings}
+	c.SetOrigin(file)
 	return c.complete(strings.Join(settings.Servers, ","))
+}
+
+// SetOrigin makes errors name a file instead of the flags of a command.
+func (c *Config) SetOrigin(file string) {
+	c.serversOrigin, c.settingsOrigin = "bootstrap.servers in "+file, file
 }
 
 // complete parses the servers, and loads the certificates and credentials.

@@ -1,0 +1,154 @@
+package mirrors
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// This file finds and cuts the records that only this cluster has.
+
+// Fork is where a diverged partition leaves the source's log.
+type Fork struct {
+	protocol.TopicPartition
+	Offset, End int64  // see mirrorstatus.Fork
+	Refusal     string // why the log cannot be cut
+}
+
+// forks asks all replicas of the diverged partitions. Each has its own cleaner.
+func (f *Follow) forks(ctx context.Context, m *Mirror) (forks []Fork, _ error) {
+	reports, _, err := ask[[]mirrorstatus.Fork](ctx, f.Client, mirrorstatus.ForksPrefix+f.Mirror)
+	replicas := map[protocol.TopicPartition]map[int32]mirrorstatus.Fork{}
+	for _, r := range reports {
+		for _, fork := range r.Report {
+			tp := protocol.TopicPartition{Topic: fork.Topic, Partition: fork.Partition}
+			if replicas[tp] == nil {
+				replicas[tp] = map[int32]mirrorstatus.Fork{}
+			}
+			replicas[tp][r.Broker] = fork
+		}
+	}
+	var waiting Obstacles
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			if tp := (protocol.TopicPartition{Topic: t.Name, Partition: p.Partition}); t.State == mirrorconfig.Following && p.State == mirrorstatus.Diverged {
+				fork, err := f.forkOf(tp, p.LeaderEpoch, replicas[tp])
+				if forks = append(forks, fork); err != nil {
+					waiting.add(tp.String(), "%v", err)
+				}
+			}
+		}
+	}
+	return forks, cmp.Or(err, waiting.Err())
+}
+
+func (f *Follow) forkOf(tp protocol.TopicPartition, leaderEpoch int32, replicas map[int32]mirrorstatus.Fork) (Fork, error) {
+	leader := mirrorstatus.Fork{Error: "its leader has not searched for the fork yet"}
+	for _, r := range replicas {
+		if r.Leader && r.LeaderEpoch == leaderEpoch {
+			leader = r
+		}
+	}
+	fork := Fork{tp, leader.Offset, leader.End, leader.Refusal}
+	if leader.Error != "" {
+		return fork, errors.New(leader.Error)
+	}
+	for _, id := range leader.Replicas {
+		switch r, reported := replicas[id]; {
+		case fork.Refusal != "":
+		case !reported && f.Discard:
+			return fork, fmt.Errorf("--discard needs all replicas, and broker %d does not report on its own; start it, or move the replica away", id)
+		case r.Compacted > fork.Offset:
+			fork.Refusal = "the cleaner may have passed the fork, and replaced older records by those behind it"
+		}
+	}
+	return fork, nil
+}
+
+// Unresolved returns what keeps the topics from following. It takes the results of Follow.Compare.
+func (m *Mirror) Unresolved(forks []Fork) (all Obstacles) {
+	explained, refused := map[string]bool{}, map[string]bool{}
+	for _, f := range forks {
+		if explained[f.String()] = true; f.Refusal != "" {
+			refused[f.Topic] = true
+			all.refuse(f.String(), "%s; save its records, and delete the topic to copy it again", f.Refusal)
+		}
+	}
+	for _, f := range forks {
+		if !refused[f.Topic] {
+			all.refuse(f.String(), "the logs differ; save the records that only this cluster has, and repeat the command with --discard --yes")
+		}
+	}
+	return slices.Concat(all, m.discarding(), slices.DeleteFunc(m.NotFollowing(), func(o Obstacle) bool { return explained[o.Subject] }))
+}
+
+func (m *Mirror) discarding() (all Obstacles) {
+	for _, name := range m.Names(mirrorconfig.Discarding) {
+		all.refuse(name, "it is discarding; repeat gracchus mirror follow --discard")
+	}
+	return all
+}
+
+// BeginCut stores the forks, and so lets the leaders cut their logs. It first checks that the groups can be set back.
+func (f *Follow) BeginCut(ctx context.Context, forks []Fork) error {
+	ends := logEnds{}
+	for _, fork := range forks {
+		ends.add(fork.Topic, fork.Partition, fork.Offset)
+	}
+	if _, err := f.rewindGroups(ctx, ends, true); err != nil {
+		return err
+	}
+	for topic, offsets := range ends {
+		err := Poll(ctx, After(f.Patience), func() error {
+			return alterTopics(ctx, f.Client, []string{topic}, false,
+				setting(mirrorconfig.TopicState, mirrorconfig.Discarding), setting(mirrorconfig.TopicForks, mirrorconfig.FormatForks(offsets)))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// FinishCut waits until the discarding ones of the topics are cut, sets their groups back, and lets them follow. It returns
+// those groups. Nothing is copied before, or a group would skip the new records below its offset.
+func (f *Follow) FinishCut(ctx context.Context, topics []string) (groups []string, _ error) {
+	var m *Mirror
+	ends := logEnds{}
+	err := pollWhileProgress(ctx, f.Patience, func() (err error) {
+		if m, err = Find(ctx, f.Client, f.Mirror); err != nil {
+			return err
+		}
+		var waiting Obstacles
+		for _, t := range m.only(topics).only(m.Names(mirrorconfig.Discarding)).Topics {
+			waiting = append(waiting, t.notIn(mirrorstatus.Discarded)...)
+		}
+		return waiting.Err()
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			if p.HasFork {
+				ends.add(t.Name, p.Partition, p.End)
+			}
+		}
+	}
+	if groups, err = f.rewindGroups(ctx, ends, false); err != nil {
+		return nil, err
+	}
+	return groups, Poll(ctx, After(f.Patience), func() error {
+		now, err := Find(ctx, f.Client, f.Mirror) // a fail-over may have come in between
+		if err != nil {
+			return err
+		}
+		return alterTopics(ctx, f.Client, now.only(m.Names()).Names(mirrorconfig.Discarding, mirrorconfig.Following), false, toFollowing)
+	})
+}

@@ -1,0 +1,183 @@
+package mirrors
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+const notObeyed = "broker %d of the source does not obey the fence yet"
+
+// stateFence gives the topics of a Gracchus cluster the state fenced. Nobody passes it.
+type stateFence struct{ source *kgo.Client }
+
+func (stateFence) Removal() string {
+	return "gracchus config alter topic NAME --delete-config " + mirrorconfig.TopicState
+}
+
+func (f stateFence) prepare(ctx context.Context, topics []string) ([]string, error) {
+	if _, err := f.present(ctx, topics); err != nil {
+		return nil, err
+	}
+	return nil, alterTopics(ctx, f.source, topics, true, setting(mirrorconfig.TopicState, mirrorconfig.Fenced))
+}
+
+func (f stateFence) present(ctx context.Context, topics []string) (map[string]bool, error) {
+	described, err := configreport.Describe(ctx, toController{f.source}.Request, kmsg.ConfigResourceTypeTopic, topics, []string{mirrorconfig.TopicState})
+	fenced := map[string]bool{}
+	for name, r := range described {
+		if r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+			err = cmp.Or(err, explain.Code(r.ErrorCode, r.ErrorMessage, "topic %s", name))
+		}
+		for _, state := range r.Configs {
+			if fenced[name] = text.OrEmpty(state.Value) == mirrorconfig.Fenced; mirrorconfig.IsCopy(text.OrEmpty(state.Value)) {
+				err = fmt.Errorf("topic %s follows a mirror at the source, too; first promote it there", name)
+			}
+		}
+	}
+	return fenced, err
+}
+
+func (f stateFence) add(ctx context.Context, topics []string) error {
+	return alterTopics(ctx, f.source, topics, false, setting(mirrorconfig.TopicState, mirrorconfig.Fenced))
+}
+
+// remove looks first, because a second deletion would take away the state promoted.
+func (f stateFence) remove(ctx context.Context, topics []string) error {
+	fenced, err := f.present(ctx, topics)
+	topics = slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return !fenced[name] })
+	return cmp.Or(alterTopics(ctx, f.source, topics, false, setting(mirrorconfig.TopicState, "")), err)
+}
+
+// check asks all in-sync replicas, because each of them can be the next leader.
+func (f stateFence) check(ctx context.Context, topics []string) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	metadata, err := admin.Metadata(ctx, f.source, topics...)
+	if err != nil {
+		return err
+	}
+	asked := map[int32][]string{}
+	for _, id := range admin.BrokerIDs(metadata) {
+		asked[id] = topics
+	}
+	to := func(id int32) configreport.Send { return f.source.Broker(int(id)).Request }
+	results := configreport.AskBrokers[[]mirrorstatus.Partition](ctx, to, kmsg.ConfigResourceTypeTopic, mirrorstatus.ConfigName, asked)
+	var all Obstacles
+	for _, t := range metadata.Topics {
+		name, fenced := text.OrEmpty(t.Topic), map[[2]int32]bool{}
+		err = cmp.Or(err, explain.Code(t.ErrorCode, nil, "topic %s at the source", name))
+		for id, byTopic := range results {
+			for _, p := range byTopic[name].Report {
+				fenced[[2]int32{id, p.Partition}] = p.State == mirrorstatus.Fenced
+			}
+		}
+		for _, p := range t.Partitions {
+			if i := slices.IndexFunc(p.ISR, func(id int32) bool { return !fenced[[2]int32{id, p.Partition}] }); i >= 0 {
+				all.add(Topic{Name: name}.partitionName(int(p.Partition)), notObeyed, p.ISR[i])
+			}
+		}
+	}
+	return cmp.Or(err, all.Err())
+}
+
+// aclFence denies Write to all users. Super users pass it.
+type aclFence struct{ source *kgo.Client }
+
+func (aclFence) Removal() string {
+	return "kafka-acls.sh --remove --deny-principal 'User:*' --operation Write --topic NAME"
+}
+
+// denyWrite matches the fence of a topic, or for nil those of all topics.
+func denyWrite(topic *string) admin.ACLFilter {
+	return admin.ACLFilter{
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: topic, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Principal: new("User:*"), Host: new("*"), Operation: kmsg.ACLOperationWrite, PermissionType: kmsg.ACLPermissionTypeDeny,
+	}
+}
+
+func (f aclFence) prepare(ctx context.Context, topics []string) (warnings []string, _ error) {
+	all, err := admin.AllACLs(ctx, f.source)
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return nil, errors.New("the source has no authorizer, so no ACL can close its topics; stop the producers, and leave out --fence")
+	}
+	snapshot := admin.ACLSnapshot(acl.Policy{AllowUnlisted: true}, all)
+	open := slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
+		return !snapshot.IsOpen(acl.Pattern{Type: acl.Topic, Kind: acl.Literal, Name: name})
+	})
+	if len(open) > 0 {
+		warnings = append(warnings, "these topics have no ACL at the source; with allow.everyone.if.no.acl.found=true, "+
+			"the fence also locks out their consumers and the mirror: "+text.List(open, 10))
+	}
+	return append(warnings, "the fence is an ACL, so it does not stop the source's super users"), err
+}
+
+func (f aclFence) present(ctx context.Context, _ []string) (map[string]bool, error) {
+	return deniedTopics(ctx, f.source)
+}
+
+func deniedTopics(ctx context.Context, from kmsg.Requestor) (map[string]bool, error) {
+	found, err := admin.FindACLs(ctx, from, []admin.ACLFilter{denyWrite(nil)})
+	denied := map[string]bool{}
+	for _, a := range found {
+		denied[a.ResourceName] = true
+	}
+	return denied, err
+}
+
+func (f aclFence) add(ctx context.Context, topics []string) error {
+	return f.change(ctx, topics, admin.CreateACLs)
+}
+
+func (f aclFence) remove(ctx context.Context, topics []string) error {
+	return f.change(ctx, topics, admin.DeleteACLs)
+}
+
+func (f aclFence) change(ctx context.Context, topics []string, send func(context.Context, kmsg.Requestor, []admin.ACL) error) error {
+	for some := range slices.Chunk(topics, topicsPerRequest) {
+		var acls []admin.ACL
+		for _, name := range some {
+			acls = append(acls, admin.NewACL(denyWrite(&name)))
+		}
+		if err := send(ctx, f.source, acls); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// check asks each broker, which responds with the ACLs that it has loaded.
+func (f aclFence) check(ctx context.Context, topics []string) error {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	metadata, err := admin.Brokers(ctx, f.source)
+	if err != nil {
+		return err
+	}
+	brokers := admin.BrokerIDs(metadata)
+	denied, errs := admin.AskAll(brokers, func(id int32) (map[string]bool, error) { return deniedTopics(ctx, f.source.Broker(int(id))) })
+	var all Obstacles
+	for _, name := range topics {
+		if i := slices.IndexFunc(denied, func(d map[string]bool) bool { return !d[name] }); i >= 0 {
+			all.add(name, notObeyed, brokers[i])
+		}
+	}
+	return cmp.Or(errors.Join(errs...), all.Err())
+}

@@ -1,0 +1,191 @@
+package mirrors
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// Follow makes existing and diverged topics follow a mirror. Like a Switch, it can be repeated after any step.
+type Follow struct {
+	Client   *kgo.Client
+	Mirror   string
+	Topics   *mirrorconfig.Pattern // nil: those of the mirror, and those that match its pattern
+	Discard  bool                  // records that only this cluster has may be deleted
+	Patience time.Duration         // how long a step may make no progress
+}
+
+// FollowPlan says what becomes of the selected topics.
+type FollowPlan struct {
+	Following         []string // these follow already, or try to
+	Fenced, Writable  []string // these begin to follow
+	Promoted          []string // those of Writable that the mirror has copied before
+	Searches          bool     // the mirror looks for new topics
+	Refused, Warnings Obstacles
+}
+
+// Names returns the topics that are to follow.
+func (p *FollowPlan) Names() []string { return slices.Concat(p.Following, p.Fenced, p.Writable) }
+
+// Plan selects and checks the topics. It changes nothing.
+func (f *Follow) Plan(ctx context.Context) (plan *FollowPlan, err error) {
+	err = Poll(ctx, After(f.Patience), func() error {
+		m, err := Find(ctx, f.Client, f.Mirror)
+		if err != nil {
+			return err
+		}
+		candidates, err := f.candidates(ctx, m)
+		if err != nil {
+			return err
+		}
+		plan, err = f.plan(ctx, m, candidates)
+		return err
+	})
+	return plan, err
+}
+
+// candidates returns the selected topics that do not follow.
+func (f *Follow) candidates(ctx context.Context, m *Mirror) (map[string]mirrorstatus.Candidate, error) {
+	reports, controller, err := ask[mirrorstatus.Candidates](ctx, f.Client, mirrorstatus.CandidatesPrefix+f.Mirror)
+	var found map[string]mirrorstatus.Candidate
+	for _, r := range reports { // all brokers must reach the source
+		if r.Report.Error != "" {
+			r.Err = errors.New(r.Report.Error)
+		}
+		if r.Err != nil && err == nil {
+			err = fmt.Errorf("broker %d: %w", r.Broker, r.Err)
+		}
+		if r.Broker == controller {
+			found = r.Report.Topics
+		}
+	}
+	if err != nil || found == nil {
+		return nil, cmp.Or(err, errNoController)
+	}
+	for _, name := range m.Names(mirrorconfig.Promoted, mirrorconfig.Fenced) {
+		if _, listed := found[name]; !listed {
+			found[name] = mirrorstatus.Candidate{Refusal: "the source does not have it, or hides it from the mirror's user"}
+		}
+	}
+	for _, name := range m.Names(mirrorconfig.Stopping) {
+		found[name] = mirrorstatus.Candidate{Error: "a switch is under way"}
+	}
+	pattern, err := mirrorconfig.ParsePattern(m.Settings[mirrorconfig.Topics])
+	maps.DeleteFunc(found, func(name string, _ mirrorstatus.Candidate) bool {
+		return !cmp.Or(f.Topics, &pattern).Matches(name) && (f.Topics != nil || !m.Has(name))
+	})
+	return found, err
+}
+
+func (f *Follow) plan(ctx context.Context, m *Mirror, candidates map[string]mirrorstatus.Candidate) (*FollowPlan, error) {
+	plan := &FollowPlan{Searches: m.Settings[mirrorconfig.Topics] != ""}
+	plan.Following = slices.DeleteFunc(m.Names(mirrorconfig.Following, mirrorconfig.Discarding), func(name string) bool {
+		return f.Topics != nil && !f.Topics.Matches(name)
+	})
+	if len(candidates) == 0 {
+		return plan, nil
+	}
+	names := slices.Sorted(maps.Keys(candidates))
+	logs := admin.ListLogs(ctx, kadm.NewClient(f.Client), names...)
+	for _, name := range names {
+		c, refused := candidates[name], len(plan.Refused)
+		if c.Error != "" {
+			return nil, fmt.Errorf("topic %s: %s", name, c.Error)
+		}
+		if c.Refusal != "" {
+			plan.Refused.refuse(name, "%s", c.Refusal)
+		} else if err := f.compareStarts(plan, name, c, logs); err != nil {
+			return nil, explain.For(err, "", "topic %s", name)
+		}
+		switch {
+		case len(plan.Refused) > refused:
+		case c.Fenced:
+			plan.Fenced = append(plan.Fenced, name)
+		case m.Has(name):
+			plan.Writable, plan.Promoted = append(plan.Writable, name), append(plan.Promoted, name)
+		default:
+			plan.Writable = append(plan.Writable, name)
+		}
+	}
+	return plan, logs.Err
+}
+
+// compareStarts finds the logs that a leader could not compare, because retention has deleted their common part.
+func (f *Follow) compareStarts(plan *FollowPlan, topic string, c mirrorstatus.Candidate, logs admin.Logs) error {
+	for i, theirs := range c.SourceStarts[:min(len(c.SourceStarts), max(len(logs.Ends[topic]), 1))] {
+		name := Topic{Name: topic}.partitionName(i)
+		switch start, end, err := logs.Bounds(topic, int32(i)); {
+		case err != nil:
+			return err
+		case start < end && end <= theirs && !f.Discard:
+			plan.Refused.refuse(name, "only this cluster has the offsets %d to %d, because the source's log starts at %d; save them, and add --discard", start, end-1, theirs)
+		case start < theirs && start < end:
+			plan.Warnings.add(name, "the source has deleted the offsets %d to %d, and they will be deleted here, too", start, min(end, theirs)-1)
+		case start > theirs && start == end && !c.Fenced:
+			plan.Refused.refuse(name, "no record is left here to compare with the source's; delete the topic to copy it again")
+		case start > theirs:
+			plan.Warnings.add(name, "the log starts later here than at the source; to get the older records, delete the topic")
+		}
+	}
+	return nil
+}
+
+// Begin closes the topics, and lets them follow. It also tells the brokers of those that follow, because an interrupted
+// change may not have reached them.
+func (f *Follow) Begin(ctx context.Context, plan *FollowPlan) error {
+	mirror := setting(mirrorconfig.TopicMirror, f.Mirror)
+	return Poll(ctx, After(f.Patience), func() error {
+		for _, validateOnly := range []bool{true, false} {
+			if err := alterTopics(ctx, f.Client, slices.Concat(plan.Fenced, plan.Writable), validateOnly, mirror, toFollowing); err != nil {
+				return err
+			}
+		}
+		return alterTopics(ctx, f.Client, plan.Following, false, mirror)
+	})
+}
+
+var toFollowing = setting(mirrorconfig.TopicState, mirrorconfig.Following)
+
+// only leaves some topics in a description.
+func (m *Mirror) only(topics []string) *Mirror {
+	wanted := map[string]bool{}
+	for _, name := range topics {
+		wanted[name] = true
+	}
+	m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !wanted[t.Name] })
+	m.Problems = slices.DeleteFunc(m.Problems, func(p mirrorstatus.Problem) bool { return !wanted[p.Topic] })
+	return m
+}
+
+// Compare waits until each partition of the topics follows or has stopped. It returns the forks of the diverged ones.
+func (f *Follow) Compare(ctx context.Context, topics []string) (m *Mirror, forks []Fork, err error) {
+	err = pollWhileProgress(ctx, f.Patience, func() (err error) {
+		if m, err = Refresh(ctx, f.Client, f.Mirror); err != nil {
+			return err
+		}
+		waiting := slices.DeleteFunc(append(m.only(topics).NotCompared(), m.NotFollowing()...), func(o Obstacle) bool { return o.Lasting })
+		for _, name := range topics {
+			if state := m.stateOf(name); state != mirrorconfig.Following && state != mirrorconfig.Discarding {
+				waiting.add(name, "another command has switched or deleted it")
+			}
+		}
+		if len(waiting) > 0 {
+			return waiting
+		}
+		forks, err = f.forks(ctx, m)
+		return err
+	})
+	return m, forks, err
+}

@@ -1,0 +1,95 @@
+package mirrors
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// parallelGroups is how many groups are read at a time.
+const parallelGroups = 32
+
+// logEnds has the ends of the logs that are cut, by topic and partition.
+type logEnds map[string]map[int32]int64
+
+func (e logEnds) add(topic string, partition int32, end int64) {
+	if e[topic] == nil {
+		e[topic] = map[int32]int64{}
+	}
+	e[topic][partition] = end
+}
+
+// rewindGroups lowers the offsets of all groups to the ends. It returns the groups that it has changed.
+func (f *Follow) rewindGroups(ctx context.Context, ends logEnds, validateOnly bool) ([]string, error) {
+	if len(ends) == 0 {
+		return nil, nil
+	}
+	changed := map[string]bool{}
+	err := Poll(ctx, After(f.Patience), func() error {
+		groups, err := f.allGroups(ctx, slices.Collect(maps.Keys(ends)))
+		for some := range slices.Chunk(groups, parallelGroups) {
+			done, errs := admin.AskAll(some, func(g admin.Group) (bool, error) { return f.rewindGroup(ctx, g, ends, validateOnly) })
+			for i, g := range some {
+				if err = cmp.Or(err, explain.For(errs[i], "", "group %s", g.Name)); done[i] {
+					changed[g.Name] = true
+				}
+			}
+		}
+		return err
+	})
+	return slices.Sorted(maps.Keys(changed)), err
+}
+
+// allGroups lists the groups. It fails if the brokers would silently leave out some of them, or their offsets in the topics.
+func (f *Follow) allGroups(ctx context.Context, topics []string) ([]admin.Group, error) {
+	groups, listErr := admin.ListGroups(ctx, f.Client)
+	metadata, err := admin.Metadata(ctx, f.Client, append(topics, protocol.ConsumerOffsetsTopic)...)
+	if err := cmp.Or(listErr, err); err != nil {
+		return nil, err
+	}
+	for _, t := range metadata.Topics {
+		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			return nil, explain.Code(t.ErrorCode, nil, "topic %s", text.OrEmpty(t.Topic))
+		}
+		if slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }) {
+			return nil, fmt.Errorf("a partition of %s has no leader", text.OrEmpty(t.Topic))
+		}
+	}
+	return groups, nil
+}
+
+// rewindGroup also resets a queue that starts before the end, because it may have finished single records behind it.
+func (f *Follow) rewindGroup(ctx context.Context, g admin.Group, ends logEnds, validateOnly bool) (changed bool, _ error) {
+	client, lower := kadm.NewClient(f.Client), kadm.Offsets{}
+	present, err := admin.GroupOffsets(ctx, client, g)
+	present.Each(func(o kadm.Offset) {
+		if end, cut := ends[o.Topic][o.Partition]; cut && (o.At > end || g.IsQueue() && o.At >= 0) {
+			lower.AddOffset(o.Topic, o.Partition, min(o.At, end), -1)
+		}
+	})
+	switch {
+	case err != nil || len(lower) == 0:
+		return false, err
+	case g.State != "Empty":
+		return false, errors.New("it must be set back to the fork, but has members; stop them")
+	case validateOnly:
+		return false, nil
+	}
+	failed, err := admin.SetGroupOffsets(ctx, client, g, lower)
+	if len(failed) > 0 {
+		err = &failed[0]
+	}
+	return err == nil, err
+}

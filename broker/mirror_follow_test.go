@@ -1,0 +1,293 @@
+package broker
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// turnTo gives the former source the mirror "old", which leads to the former target.
+func (s *site) turnTo(other *site) {
+	s.must(os.WriteFile(filepath.Join(s.properties[mirrorconfig.SourcesDir], "old.properties"), []byte("bootstrap.servers="+other.address), 0o600))
+	s.follow(other)
+}
+
+func (s *site) follower() *mirrors.Follow {
+	return &mirrors.Follow{Client: s.client, Mirror: "old", Patience: time.Minute}
+}
+
+func (s *site) plan() *mirrors.FollowPlan {
+	s.Helper()
+	plan, err := s.follower().Plan(s.Context())
+	s.must(err)
+	return plan
+}
+
+// followAgain lets t follow, and checks how its fork begins as text.
+func (s *site) followAgain(want string) []mirrors.Fork {
+	s.Helper()
+	plan := s.plan()
+	s.must(plan.Refused.Err())
+	s.must(s.follower().Begin(s.Context(), plan))
+	_, forks, err := s.follower().Compare(s.Context(), plan.Names())
+	s.must(err)
+	got := "none"
+	for _, f := range forks {
+		got = fmt.Sprintf("%d to %d: %s", f.Offset, f.End, cmp.Or(f.Refusal, "can be cut"))
+	}
+	if !strings.HasPrefix(got, want) {
+		s.Fatalf("the fork is %q, want %q", got, want)
+	}
+	return forks
+}
+
+func (s *site) finishCut() {
+	s.Helper()
+	_, err := s.follower().FinishCut(s.Context(), []string{"t"})
+	s.must(err)
+}
+
+func (s *site) discard(forks []mirrors.Fork) {
+	s.Helper()
+	s.must(s.follower().BeginCut(s.Context(), forks))
+	s.finishCut()
+}
+
+func (s *site) expectCopyOf(other *site) {
+	s.Helper()
+	rounds()
+	if s.expect(mirrorstatus.Following, 0, other.log().EndOffset()); !bytes.Equal(s.segment(), other.segment()) {
+		s.Error("the bytes differ")
+	}
+}
+
+func (s *site) failsWith(err error, part string) {
+	s.Helper()
+	if err == nil || !strings.Contains(err.Error(), part) {
+		s.Fatalf("got %v, want %q", err, part)
+	}
+}
+
+// fencer returns a switch with a fence.
+func (s *site) fencer(source *site) *mirrors.Switch {
+	s.Helper()
+	sw := s.switcher()
+	var err error
+	sw.Fence, _, err = mirrors.NewFence(s.Context(), source.client, s.mirror())
+	s.must(err)
+	return sw
+}
+
+func TestMirrorGoesBackAndForthWithFences(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		target.follow(source)
+		source.turnTo(target)
+		source.failsWith(source.plan().Refused, "the source's topic is following")
+		for range 3 {
+			last := make(chan int64)
+			go func() {
+				for acknowledged := int64(-1); ; time.Sleep(300 * time.Millisecond) {
+					offset, err := source.send(record.NewBuilder(), "a")
+					if err != nil {
+						last <- acknowledged
+						return
+					}
+					acknowledged = offset
+				}
+			}()
+			time.Sleep(time.Second)
+			s := target.fencer(source)
+			before, err := s.AwaitComplete(t.Context(), 0, time.Minute)
+			target.must(err)
+			target.failOver()
+			if next, err := target.send(record.NewBuilder(), "b"); next != <-last+1 || err != nil {
+				t.Fatalf("the next record has offset %d: %v", next, err)
+			}
+			target.must(s.Verify(t.Context(), before))
+			target.failsWith(target.plan().Refused, "the source's topic is fenced")
+			source.followAgain("none")
+			source.expectCopyOf(target)
+			target.must(target.switcher().Verify(t.Context(), before)) // copies of its own records do not count
+			source, target = target, source
+		}
+		if id := target.producerID(nil); id < 1<<52 {
+			t.Errorf("the first cluster hands out the producer id %d", id)
+		}
+		source.must(source.trim(-1))
+		rounds()
+		source.must(source.mirror().Lacking().Err())
+		target.failOver()
+		target.write("both take writes")
+		rounds()
+		source.failsWith(source.mirror().Lacking(), "only the source has 1 offset")
+	})
+}
+
+func TestMirrorFenceIsRemoved(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		createTopic(t, source.client, "t2", 1, nil)
+		source.must(admin.TopicResource("t2").Alter(t.Context(), source.client, []admin.Property{{Name: mirrorconfig.TopicState, Value: mirrorconfig.Fenced}}, nil))
+		producer, err := source.begin("shop")
+		source.must(err)
+		target.follow(source)
+		s := target.fencer(source)
+		before, err := s.AwaitComplete(t.Context(), time.Second, 5*time.Second)
+		target.failsWith(err, "a transaction is open")
+		if _, err := source.send(record.NewBuilder(), "a"); !errors.Is(err, kerr.PolicyViolation) {
+			t.Errorf("a fenced topic responds with %v", err)
+		}
+		source.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
+		rounds()
+		target.expect(mirrorstatus.Following, 0, 2)
+		if removed, kept, err := s.Unfence(t.Context(), before); fmt.Sprint(removed, kept, err) != "[t] [t2] <nil>" {
+			t.Errorf("removed %v, kept %v: %v", removed, kept, err)
+		}
+		target.failOver()
+		target.failsWith(s.Verify(t.Context(), before), "t-0: broker 1 of the source does not obey the fence")
+		source.write("b")
+
+		target.must(target.set(mirrorconfig.TopicState, mirrorconfig.Fenced))
+		target.must(admin.TopicResource("t").Alter(t.Context(), target.client, nil, []string{mirrorconfig.TopicState}))
+		if state := target.mirror().Topics[0].State; state != mirrorconfig.Promoted {
+			t.Errorf("a promoted topic is %q after its fence", state)
+		}
+	})
+}
+
+func TestMirrorFencesOnlyWithASmallLag(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		for range 20 {
+			source.write(strings.Repeat("x", 40_000))
+		}
+		target.properties[mirrorconfig.BytesPerSecond] = "10000"
+		target.continueOn(target.host)
+		target.follow(source)
+		_, err := target.fencer(source).AwaitComplete(t.Context(), time.Second, 20*time.Second)
+		target.failsWith(err, "before the source gets its fence")
+		source.write("a")
+	})
+}
+
+func TestMirrorDiscardsBehindTheFork(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, old, next *site) {
+		old.write("a")
+		next.follow(old)
+		next.failOver()
+		next.write("p", "q", "r", "s", "t")
+		old.write("b")
+		producer, err := old.begin("shop")
+		old.must(err)
+		old.commit(2)
+		_, err = old.admin.AlterShareGroupOffsets(t.Context(), "workers", offsetOfT(2))
+		old.must(err)
+		old.turnTo(next)
+		old.followAgain("1 to 3: can be cut")
+		old.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
+		if rounds(); old.log().LastStableOffset() != 4 {
+			t.Fatal("a read_committed consumer cannot save the records")
+		}
+		forks := old.followAgain("1 to 4: can be cut")
+
+		member := old.host.client(t, kgo.SeedBrokers(old.address), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+		rounds()
+		err = old.follower().BeginCut(t.Context(), forks)
+		member.Close()
+		old.failsWith(err, "has members")
+		old.failsWith(old.set(mirrorconfig.TopicState, mirrorconfig.Discarding), "instead of partition:offset")
+		old.expect(mirrorstatus.Diverged, 0, 4)
+
+		leadership, _ := old.broker.parts.replicas.Leading(old.log().Partition())
+		old.must(old.follower().BeginCut(t.Context(), forks))
+		rounds()
+		if _, err := leadership.Log(); err == nil {
+			t.Error("the log has shrunk within a leadership")
+		}
+		old.continueOn(old.host)
+		rounds()
+		old.expect(mirrorstatus.Discarded, 0, 1)
+		_, err = old.switcher().AwaitComplete(t.Context(), 0, time.Minute)
+		old.failsWith(err, "it is discarding")
+		old.finishCut()
+		old.expectCopyOf(next)
+		for _, g := range []admin.Group{{Name: "g"}, {Name: "workers", Type: admin.ShareGroup}} {
+			if offsets, err := admin.GroupOffsets(t.Context(), old.admin, g); offsets["t"][0].At != 1 {
+				t.Errorf("%s has %+v, %v", g.Name, offsets, err)
+			}
+		}
+	})
+}
+
+func TestMirrorFollowsAgainAfterDrills(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		target.follow(source)
+		for end := range 2 {
+			target.failOver()
+			target.write("drill")
+			source.write("real")
+			target.discard(target.followAgain(fmt.Sprintf("%d to %d: can be cut", end, end+1)))
+			target.expectCopyOf(source)
+		}
+	})
+}
+
+func TestMirrorDiscardsOnlyIfTheLogsBecomeEqual(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		source.write("a")
+		shorter, other := source.host.kill(t), source.host.kill(t)
+		source.write("b")
+		source.write("c")
+		target.follow(source)
+		source.continueOn(other)
+		source.write("x")
+		rounds()
+		target.followAgain("-1 to 3: the logs differ within one leader epoch")
+		source.continueOn(shorter)
+		target.discard(target.followAgain("1 to 3: can be cut"))
+		source.write("y")
+		target.expectCopyOf(source)
+
+		target.failOver()
+		target.write("d")
+		target.write("e")
+		target.must(target.trim(3))
+		target.followAgain("3 to 4: both logs have no record in common")
+		target.failOver()
+		source.write("p", "q", "r")
+		source.must(source.trim(4))
+		target.failsWith(target.plan().Refused, "only this cluster has the offsets 3 to 3")
+		source.deleteTopic()
+		rounds()
+		createTopic(t, source.client, "t", 1, nil)
+		target.failsWith(target.plan().Refused, "another id")
+	})
+}
+
+func TestMirrorKeepsAForkThatTheCleanerMayHavePassed(t *testing.T) {
+	withSites(t, map[string]string{"cleanup.policy": "compact", "segment.bytes": "100"}, func(t *testing.T, source, target *site) {
+		source.write("k")
+		target.follow(source)
+		target.failOver()
+		target.write("k")
+		if target.followAgain("1 to 2: can be cut"); !target.log().Compactor.Paused() {
+			t.Error("the cleaner could pass the fork now")
+		}
+		target.failOver()
+		target.write("k")
+		target.followAgain("1 to 3: the cleaner may have passed the fork")
+	})
+}

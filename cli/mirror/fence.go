@@ -1,0 +1,100 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// fenceFlag is the flag --fence, and the connection to the source that it leads to. Without the flag its methods do nothing.
+type fenceFlag struct {
+	file   string
+	cfg    *client.Config
+	source *client.Client
+}
+
+func (f *fenceFlag) load(cmd *cobra.Command) (err error) {
+	if !cmd.Flags().Changed("fence") {
+		return nil
+	}
+	if f.file == "" {
+		return exit.Usagef("--fence needs a file with the properties of a client of the source")
+	}
+	if f.cfg, err = client.Load("", f.file); err != nil {
+		return exit.Usagef("--fence: %w", err)
+	}
+	f.cfg.SetOrigin(f.file)
+	return nil
+}
+
+// prepare connects to the source, and gives the switch its fence. If the file names no broker, the mirror knows them.
+func (f *fenceFlag) prepare(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, m *mirrors.Mirror) (err error) {
+	if f.cfg == nil {
+		return nil
+	}
+	if len(f.cfg.Settings.Servers) == 0 {
+		probe, _, err := mirrors.Probe(ctx, s.Client, s.Mirror)
+		if err != nil {
+			return err
+		}
+		if f.cfg.Servers = probe.Servers; len(probe.Servers) == 0 {
+			return exit.Usagef("%s names no broker: add the source's bootstrap.servers", f.file)
+		}
+	}
+	connecting, cancel := context.WithTimeout(ctx, s.Patience)
+	defer cancel()
+	var warnings []string
+	if f.source, err = f.cfg.Connect(connecting, clientOptions(s.Patience)...); err == nil {
+		s.Fence, warnings, err = mirrors.NewFence(ctx, f.source.Client, m)
+	}
+	if err != nil {
+		return fmt.Errorf("--fence %s: %w", f.file, err)
+	}
+	warn(cmd, append(f.cfg.Warnings(), warnings...)...)
+	return nil
+}
+
+func (f *fenceFlag) close() {
+	if f.source != nil {
+		f.source.Close()
+	}
+}
+
+// awaitComplete is Switch.AwaitComplete. If that fails or a signal ends it, the source's producers get their topics back.
+func awaitComplete(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, before *mirrors.Mirror, still, wait time.Duration) (*mirrors.Mirror, error) {
+	if s.Fence == nil {
+		return s.AwaitComplete(ctx, still, wait)
+	}
+	waiting, stop := cmdline.Interruptible(cmd)
+	m, err := s.AwaitComplete(waiting, still, wait)
+	if waiting.Err() != nil {
+		err = errors.New("it was interrupted")
+	}
+	stop()
+	if cmd.SetContext(ctx); err == nil {
+		if closed := s.Fence.Closed(); len(closed) > 0 {
+			say(cmd, "fenced %s at the source: %s", text.Count(len(closed), "topic"), text.List(closed, listed))
+		}
+		return m, nil
+	}
+	removed, kept, removeErr := s.Unfence(context.WithoutCancel(ctx), before)
+	if len(removed) > 0 {
+		say(cmd, "removed the fence of %s", text.List(removed, listed))
+	}
+	if removeErr != nil {
+		warn(cmd, "cannot check or remove the fence: "+removeErr.Error())
+	}
+	if len(kept) > 0 {
+		warn(cmd, fmt.Sprintf("these topics may still refuse producers at the source: %s; to open one, run there: %s", text.List(kept, listed), s.Fence.Removal()))
+	}
+	return nil, err
+}

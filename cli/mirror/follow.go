@@ -1,0 +1,134 @@
+package mirror
+
+import (
+	"context"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+func followCommand(c *connect.Flags) *cobra.Command {
+	var discard bool
+	follow := cmdline.WithYes(&cobra.Command{
+		Use:   "follow NAME",
+		Short: "Make existing or diverged topics follow: the way back after a switch",
+		Long: `Closes topics of this cluster, and lets them follow the source from where both logs are
+equal. They must have the source's topic ids, as they do after a switch. In the old
+cluster, first run "gracchus mirror create".
+
+After a fail-over, this cluster can have records that the source lacks. The command then
+shows their offsets and exits with 1, so that you can save them. --discard deletes them,
+and sets groups back to the fork. That needs all replicas, and groups without members.`,
+		Example: `  gracchus mirror follow new
+  gracchus mirror follow new --topics orders --discard`,
+		Args:              oneName,
+		ValidArgsFunction: completeMirrors(c),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			pattern, err := selectedTopics(cmd)
+			if err != nil {
+				return err
+			}
+			return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
+				return following{cmd, &mirrors.Follow{Client: cl, Mirror: args[0], Topics: pattern, Discard: discard, Patience: c.Timeout}}.run(ctx)
+			})
+		},
+	})
+	follow.Flags().Var(new(patternFlag), "topics", "take the topics that match this `pattern` (default all of the mirror)")
+	follow.Flags().BoolVar(&discard, "discard", false, "delete the records that only this cluster has")
+	return follow
+}
+
+// following is one run of "mirror follow".
+type following struct {
+	cmd *cobra.Command
+	*mirrors.Follow
+}
+
+func (f following) run(ctx context.Context) error {
+	plan, err := f.Plan(ctx)
+	if err != nil {
+		return err
+	}
+	if err := f.agree(plan); err != nil {
+		return err
+	}
+	if err := f.Begin(ctx, plan); err != nil {
+		return err
+	}
+	m, forks, err := f.Compare(ctx, plan.Names())
+	if err == nil {
+		m, forks, err = f.discard(ctx, m, forks)
+	}
+	if err != nil {
+		return failure(f.cmd, "the topics are closed, but not all follow yet, so repeat the command", err)
+	}
+	if err := append(plan.Refused, m.Unresolved(forks)...).Err(); err != nil {
+		return failure(f.cmd, "not all topics follow", err)
+	}
+	say(f.cmd, "mirror %s copies %s: %s", m.Name, text.Count(len(m.Topics), "topic"), text.List(m.Names(), listed))
+	if !plan.Searches {
+		warn(f.cmd, "the mirror does not look for new topics; to change that, repeat gracchus mirror create")
+	}
+	return nil
+}
+
+// agree asks before it closes topics that take writes.
+func (f following) agree(plan *mirrors.FollowPlan) error {
+	switch {
+	case len(plan.Names()) == 0 && len(plan.Refused) > 0:
+		return failure(f.cmd, "nothing has changed", plan.Refused)
+	case len(plan.Names()) == 0:
+		return exit.Errorf(exit.NotFound, "no topic matches that both clusters have; the pattern is a regular expression for the whole name")
+	case f.Topics == nil && len(plan.Promoted) > 0 && len(plan.Promoted) < len(plan.Names()):
+		return exit.Usagef("only some topics of mirror %s are promoted and take writes here: %s; say with --topics which are to follow", f.Mirror, text.List(plan.Promoted, listed))
+	}
+	warn(f.cmd, plan.Warnings.Lines()...)
+	if len(plan.Writable) == 0 && len(plan.Warnings) == 0 {
+		return nil
+	}
+	return cmdline.Agree(f.cmd, "These topics will follow the source, and refuse producers here: %s. Go on?", text.List(slices.Concat(plan.Writable, plan.Fenced), listed))
+}
+
+// discard shows the forks. With --discard it cuts the topics whose logs all allow that, and compares again.
+func (f following) discard(ctx context.Context, m *mirrors.Mirror, forks []mirrors.Fork) (*mirrors.Mirror, []mirrors.Fork, error) {
+	refused := map[string]bool{}
+	for _, fork := range forks {
+		if refused[fork.Topic] = refused[fork.Topic] || fork.Refusal != ""; 0 <= fork.Offset && fork.Offset < fork.End {
+			say(f.cmd, "%s: only this cluster has the offsets %d to %d", fork.TopicPartition, fork.Offset, fork.End-1)
+		}
+	}
+	cuts := slices.DeleteFunc(slices.Clone(forks), func(fork mirrors.Fork) bool { return refused[fork.Topic] })
+	if !f.Discard || len(cuts)+len(m.Names(mirrorconfig.Discarding)) == 0 {
+		return m, forks, nil
+	}
+	var offsets int64
+	for _, fork := range cuts {
+		offsets += fork.End - fork.Offset
+	}
+	amount := text.Count(offsets, "offset") + " in " + text.Count(len(cuts), "partition")
+	if offsets > 0 && cmdline.Agree(f.cmd, "Delete %s for good?", amount) != nil {
+		return m, forks, nil
+	}
+	if err := f.BeginCut(ctx, cuts); err != nil {
+		return nil, nil, err
+	}
+	groups, err := f.FinishCut(ctx, m.Names())
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(cuts) > 0 {
+		say(f.cmd, "discarded %s", amount)
+	}
+	if len(groups) > 0 {
+		say(f.cmd, "set back %s: %s", text.Count(len(groups), "group"), text.List(groups, listed))
+	}
+	return f.Compare(ctx, m.Names())
+}
