@@ -58,8 +58,7 @@ func (s *site) followAgain(want string) []mirrors.Fork {
 
 func (s *site) finishCut() {
 	s.Helper()
-	_, err := s.follower().FinishCut(s.Context(), []string{"t"})
-	s.must(err)
+	s.must(s.follower().FinishCut(s.Context(), []string{"t"}))
 }
 
 func (s *site) discard(forks []mirrors.Fork) {
@@ -222,13 +221,21 @@ func TestMirrorDiscardsBehindTheFork(t *testing.T) {
 		old.expect(mirrorstatus.Discarded, 0, 1)
 		_, err = old.switcher().AwaitComplete(t.Context(), 0, time.Minute)
 		old.failsWith(err, "it is discarding")
-		old.finishCut()
-		old.expectCopyOf(next)
-		for _, g := range []admin.Group{{Name: "g"}, {Name: "workers", Type: admin.ShareGroup}} {
-			if offsets, err := admin.GroupOffsets(t.Context(), old.admin, g); offsets["t"][0].At != 1 {
-				t.Errorf("%s has %+v, %v", g.Name, offsets, err)
+		old.failsWith(old.set(mirrorconfig.TopicState, mirrorconfig.Following), "Only a mirror sets")
+		expectGroupsAtFork := func() {
+			t.Helper()
+			for _, g := range []admin.Group{{Name: "g"}, {Name: "workers", Type: admin.ShareGroup}} {
+				if offsets, err := admin.GroupOffsets(t.Context(), old.admin, g); offsets["t"][0].At != 1 {
+					t.Errorf("%s has %+v, %v", g.Name, offsets, err)
+				}
 			}
 		}
+		expectGroupsAtFork() // a fail-over could come now
+		old.commit(3)
+		old.finishCut()
+		old.expectCopyOf(next)
+		expectGroupsAtFork()
+		old.failsWith(old.follower().BeginCut(t.Context(), forks), "not diverged")
 	})
 }
 

@@ -50,10 +50,12 @@ func (c *cut) describe(s *mirrorstatus.Partition, log *commitlog.Log) {
 		return
 	}
 	fork := *c.fork.Load()
-	s.HasFork, s.AwaitsEpoch = fork >= 0, fork >= 0 && fork < log.EndOffset()
+	s.HasFork, s.AwaitsEpoch = fork >= 0, fork >= 0 && replica.CanCut(log, fork)
 	switch unequal := c.leadership.UnequalReplicas(); {
 	case s.AwaitsEpoch:
 		s.Reason = "the controller has not raised the leader epoch yet"
+	case s.HasFork && fork < log.EndOffset():
+		s.Reason = "the fork has moved to tiered storage; save the records, and delete the topic to copy it again"
 	case s.HasFork && len(unequal) > 0:
 		s.Reason = "these brokers have not cut their replicas yet: " + text.Join(unequal, ", ")
 	case s.HasFork && log.HighWatermark() < log.EndOffset():

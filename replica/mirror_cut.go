@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
 // A leader's log never shrinks within a leadership. So the leader of a discarding topic cuts its log while it takes a new epoch,
@@ -32,7 +33,12 @@ func (l Leadership) PrepareCut(offset int64) (withdraw func()) {
 }
 
 func (f *fork) isDue(current *role) bool {
-	return f != nil && current.ledSince(f.ledSince) && current.log.Config().MirrorState == mirrorconfig.Discarding && f.offset < current.log.EndOffset()
+	return f != nil && current.ledSince(f.ledSince) && current.log.Config().MirrorState == mirrorconfig.Discarding && CanCut(current.log, f.offset)
+}
+
+// CanCut reports whether a cut at an offset removes records, and no earlier ones. One in tiered storage would empty the log.
+func CanCut(log *commitlog.Log, offset int64) bool {
+	return offset < log.EndOffset() && (offset >= log.LocalStartOffset() || offset <= log.StartOffset())
 }
 
 // leadFromFork is lead, but it first cuts the log.

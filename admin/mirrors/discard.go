@@ -95,14 +95,17 @@ func (m *Mirror) discarding() (all Obstacles) {
 	return all
 }
 
-// BeginCut stores the forks, and so lets the leaders cut their logs. It first checks that the groups can be set back.
+// BeginCut stores the forks, and so lets the leaders cut their logs. It first sets the groups back, because a fail-over may
+// come before FinishCut.
 func (f *Follow) BeginCut(ctx context.Context, forks []Fork) error {
 	ends := logEnds{}
 	for _, fork := range forks {
 		ends.add(fork.Topic, fork.Partition, fork.Offset)
 	}
-	if _, err := f.rewindGroups(ctx, ends, true); err != nil {
-		return err
+	for _, validateOnly := range []bool{true, false} {
+		if err := f.rewindGroups(ctx, ends, validateOnly); err != nil {
+			return err
+		}
 	}
 	for topic, offsets := range ends {
 		err := Poll(ctx, After(f.Patience), func() error {
@@ -116,9 +119,9 @@ func (f *Follow) BeginCut(ctx context.Context, forks []Fork) error {
 	return nil
 }
 
-// FinishCut waits until the discarding ones of the topics are cut, sets their groups back, and lets them follow. It returns
-// those groups. Nothing is copied before, or a group would skip the new records below its offset.
-func (f *Follow) FinishCut(ctx context.Context, topics []string) (groups []string, _ error) {
+// FinishCut waits until the discarding ones of the topics are cut, sets their groups back again, and lets them follow.
+// Nothing is copied before, or a group would skip the new records below its offset.
+func (f *Follow) FinishCut(ctx context.Context, topics []string) error {
 	var m *Mirror
 	ends := logEnds{}
 	err := pollWhileProgress(ctx, f.Patience, func() (err error) {
@@ -132,7 +135,7 @@ func (f *Follow) FinishCut(ctx context.Context, topics []string) (groups []strin
 		return waiting.Err()
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
@@ -141,14 +144,15 @@ func (f *Follow) FinishCut(ctx context.Context, topics []string) (groups []strin
 			}
 		}
 	}
-	if groups, err = f.rewindGroups(ctx, ends, false); err != nil {
-		return nil, err
+	if err := f.rewindGroups(ctx, ends, false); err != nil {
+		return err
 	}
-	return groups, Poll(ctx, After(f.Patience), func() error {
+	return Poll(ctx, After(f.Patience), func() error {
 		now, err := Find(ctx, f.Client, f.Mirror) // a fail-over may have come in between
 		if err != nil {
 			return err
 		}
-		return alterTopics(ctx, f.Client, now.only(m.Names()).Names(mirrorconfig.Discarding, mirrorconfig.Following), false, toFollowing)
+		return alterTopics(ctx, f.Client, now.only(m.Names()).Names(mirrorconfig.Discarding, mirrorconfig.Following), false,
+			toFollowing, setting(mirrorconfig.TopicForks, ""))
 	})
 }

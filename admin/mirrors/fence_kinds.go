@@ -41,7 +41,7 @@ func (f stateFence) present(ctx context.Context, topics []string) (map[string]bo
 	fenced := map[string]bool{}
 	for name, r := range described {
 		if r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
-			err = cmp.Or(err, explain.Code(r.ErrorCode, r.ErrorMessage, "topic %s", name))
+			fenced[name], err = false, cmp.Or(err, explain.Code(r.ErrorCode, r.ErrorMessage, "topic %s", name))
 		}
 		for _, state := range r.Configs {
 			if fenced[name] = text.OrEmpty(state.Value) == mirrorconfig.Fenced; mirrorconfig.IsCopy(text.OrEmpty(state.Value)) {
@@ -56,11 +56,16 @@ func (f stateFence) add(ctx context.Context, topics []string) error {
 	return alterTopics(ctx, f.source, topics, false, setting(mirrorconfig.TopicState, mirrorconfig.Fenced))
 }
 
-// remove looks first, because a second deletion would take away the state promoted.
+// remove looks first, because a second deletion would take away the state promoted. The other topics get a change without
+// effect, because an interrupted removal may not have reached the brokers.
 func (f stateFence) remove(ctx context.Context, topics []string) error {
 	fenced, err := f.present(ctx, topics)
-	topics = slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return !fenced[name] })
-	return cmp.Or(alterTopics(ctx, f.source, topics, false, setting(mirrorconfig.TopicState, "")), err)
+	byState := map[bool][]string{}
+	for name, is := range fenced {
+		byState[is] = append(byState[is], name)
+	}
+	return cmp.Or(alterTopics(ctx, f.source, byState[true], false, setting(mirrorconfig.TopicState, "")),
+		alterTopics(ctx, f.source, byState[false], false, setting(mirrorconfig.TopicUnfenced, "")), err)
 }
 
 // check asks all in-sync replicas, because each of them can be the next leader.
@@ -131,6 +136,14 @@ func (f aclFence) prepare(ctx context.Context, topics []string) (warnings []stri
 
 func (f aclFence) present(ctx context.Context, _ []string) (map[string]bool, error) {
 	return deniedTopics(ctx, f.source)
+}
+
+// Denied returns the topics that have the ACL of a fence in this cluster, as far as it tells.
+func (s *Switch) Denied(ctx context.Context, m *Mirror) []string {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	denied, _ := deniedTopics(ctx, toController{s.Client}) // most clusters have no authorizer
+	return slices.DeleteFunc(m.Names(), func(name string) bool { return !denied[name] })
 }
 
 func deniedTopics(ctx context.Context, from kmsg.Requestor) (map[string]bool, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
@@ -25,6 +26,8 @@ type Follow struct {
 	Topics   *mirrorconfig.Pattern // nil: those of the mirror, and those that match its pattern
 	Discard  bool                  // records that only this cluster has may be deleted
 	Patience time.Duration         // how long a step may make no progress
+
+	rewound []string
 }
 
 // FollowPlan says what becomes of the selected topics.
@@ -34,6 +37,7 @@ type FollowPlan struct {
 	Promoted          []string // those of Writable that the mirror has copied before
 	Searches          bool     // the mirror looks for new topics
 	Refused, Warnings Obstacles
+	Trims             []Fork // the records that the source's log start will delete here
 }
 
 // Names returns the topics that are to follow.
@@ -124,6 +128,7 @@ func (f *Follow) plan(ctx context.Context, m *Mirror, candidates map[string]mirr
 
 // compareStarts finds the logs that a leader could not compare, because retention has deleted their common part.
 func (f *Follow) compareStarts(plan *FollowPlan, topic string, c mirrorstatus.Candidate, logs admin.Logs) error {
+	trims, refused := plan.Trims, len(plan.Refused)
 	for i, theirs := range c.SourceStarts[:min(len(c.SourceStarts), max(len(logs.Ends[topic]), 1))] {
 		name := Topic{Name: topic}.partitionName(i)
 		switch start, end, err := logs.Bounds(topic, int32(i)); {
@@ -132,12 +137,15 @@ func (f *Follow) compareStarts(plan *FollowPlan, topic string, c mirrorstatus.Ca
 		case start < end && end <= theirs && !f.Discard:
 			plan.Refused.refuse(name, "only this cluster has the offsets %d to %d, because the source's log starts at %d; save them, and add --discard", start, end-1, theirs)
 		case start < theirs && start < end:
-			plan.Warnings.add(name, "the source has deleted the offsets %d to %d, and they will be deleted here, too", start, min(end, theirs)-1)
+			trims = append(trims, Fork{TopicPartition: protocol.TopicPartition{Topic: topic, Partition: int32(i)}, Offset: start, End: min(end, theirs)})
 		case start > theirs && start == end && !c.Fenced:
 			plan.Refused.refuse(name, "no record is left here to compare with the source's; delete the topic to copy it again")
 		case start > theirs:
 			plan.Warnings.add(name, "the log starts later here than at the source; to get the older records, delete the topic")
 		}
+	}
+	if len(plan.Refused) == refused {
+		plan.Trims = trims
 	}
 	return nil
 }

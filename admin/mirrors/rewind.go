@@ -31,26 +31,27 @@ func (e logEnds) add(topic string, partition int32, end int64) {
 	e[topic][partition] = end
 }
 
-// rewindGroups lowers the offsets of all groups to the ends. It returns the groups that it has changed.
-func (f *Follow) rewindGroups(ctx context.Context, ends logEnds, validateOnly bool) ([]string, error) {
+// rewindGroups lowers the offsets of all groups to the ends.
+func (f *Follow) rewindGroups(ctx context.Context, ends logEnds, validateOnly bool) error {
 	if len(ends) == 0 {
-		return nil, nil
+		return nil
 	}
-	changed := map[string]bool{}
-	err := Poll(ctx, After(f.Patience), func() error {
+	return Poll(ctx, After(f.Patience), func() error {
 		groups, err := f.allGroups(ctx, slices.Collect(maps.Keys(ends)))
 		for some := range slices.Chunk(groups, parallelGroups) {
 			done, errs := admin.AskAll(some, func(g admin.Group) (bool, error) { return f.rewindGroup(ctx, g, ends, validateOnly) })
 			for i, g := range some {
 				if err = cmp.Or(err, explain.For(errs[i], "", "group %s", g.Name)); done[i] {
-					changed[g.Name] = true
+					f.rewound = append(f.rewound, g.Name)
 				}
 			}
 		}
 		return err
 	})
-	return slices.Sorted(maps.Keys(changed)), err
 }
+
+// Rewound returns the groups that were set back.
+func (f *Follow) Rewound() []string { return slices.Compact(slices.Sorted(slices.Values(f.rewound))) }
 
 // allGroups lists the groups. It fails if the brokers would silently leave out some of them, or their offsets in the topics.
 func (f *Follow) allGroups(ctx context.Context, topics []string) ([]admin.Group, error) {
@@ -72,19 +73,20 @@ func (f *Follow) allGroups(ctx context.Context, topics []string) ([]admin.Group,
 
 // rewindGroup also resets a queue that starts before the end, because it may have finished single records behind it.
 func (f *Follow) rewindGroup(ctx context.Context, g admin.Group, ends logEnds, validateOnly bool) (changed bool, _ error) {
-	client, lower := kadm.NewClient(f.Client), kadm.Offsets{}
+	client, lower, reads := kadm.NewClient(f.Client), kadm.Offsets{}, false
 	present, err := admin.GroupOffsets(ctx, client, g)
 	present.Each(func(o kadm.Offset) {
-		if end, cut := ends[o.Topic][o.Partition]; cut && (o.At > end || g.IsQueue() && o.At >= 0) {
+		end, cut := ends[o.Topic][o.Partition]
+		if reads = reads || cut; cut && (o.At > end || g.IsQueue() && o.At >= 0) {
 			lower.AddOffset(o.Topic, o.Partition, min(o.At, end), -1)
 		}
 	})
 	switch {
-	case err != nil || len(lower) == 0:
+	case err != nil || !reads:
 		return false, err
-	case g.State != "Empty":
-		return false, errors.New("it must be set back to the fork, but has members; stop them")
-	case validateOnly:
+	case g.State != "Empty": // they may be ahead of their commits
+		return false, errors.New("it has members, which may have read beyond the fork; stop them")
+	case validateOnly || len(lower) == 0:
 		return false, nil
 	}
 	failed, err := admin.SetGroupOffsets(ctx, client, g, lower)

@@ -1,7 +1,9 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -91,10 +93,24 @@ func (f following) agree(plan *mirrors.FollowPlan) error {
 		return exit.Usagef("only some topics of mirror %s are promoted and take writes here: %s; say with --topics which are to follow", f.Mirror, text.List(plan.Promoted, listed))
 	}
 	warn(f.cmd, plan.Warnings.Lines()...)
-	if len(plan.Writable) == 0 && len(plan.Warnings) == 0 {
+	question := "These topics will follow the source, and refuse producers here: " + text.List(slices.Concat(plan.Writable, plan.Fenced), listed) + "."
+	for _, trim := range plan.Trims {
+		say(f.cmd, "%s: the source's log starts behind the offsets %d to %d", trim.TopicPartition, trim.Offset, trim.End-1)
+	}
+	if len(plan.Trims) > 0 {
+		question += " That deletes " + amount(plan.Trims) + "."
+	} else if len(plan.Writable) == 0 {
 		return nil
 	}
-	return cmdline.Agree(f.cmd, "These topics will follow the source, and refuse producers here: %s. Go on?", text.List(slices.Concat(plan.Writable, plan.Fenced), listed))
+	return cmdline.Agree(f.cmd, "%s Go on?", question)
+}
+
+func amount(forks []mirrors.Fork) string {
+	var offsets int64
+	for _, fork := range forks {
+		offsets += fork.End - fork.Offset
+	}
+	return text.Count(offsets, "offset") + " in " + text.Count(len(forks), "partition")
 }
 
 // discard shows the forks. With --discard it cuts the topics whose logs all allow that, and compares again.
@@ -109,25 +125,24 @@ func (f following) discard(ctx context.Context, m *mirrors.Mirror, forks []mirro
 	if !f.Discard || len(cuts)+len(m.Names(mirrorconfig.Discarding)) == 0 {
 		return m, forks, nil
 	}
-	var offsets int64
-	for _, fork := range cuts {
-		offsets += fork.End - fork.Offset
-	}
-	amount := text.Count(offsets, "offset") + " in " + text.Count(len(cuts), "partition")
-	if offsets > 0 && cmdline.Agree(f.cmd, "Delete %s for good?", amount) != nil {
-		return m, forks, nil
+	if yes, _ := f.cmd.Flags().GetBool("yes"); !yes && len(cuts) > 0 {
+		if cmdline.Agree(f.cmd, "Delete %s for good?", amount(cuts)) != nil {
+			return m, forks, nil
+		}
+		if _, now, err := f.Compare(ctx, m.Names()); err != nil || !slices.Equal(now, forks) {
+			return nil, nil, cmp.Or(err, errors.New("the logs have changed since the question"))
+		}
 	}
 	if err := f.BeginCut(ctx, cuts); err != nil {
 		return nil, nil, err
 	}
-	groups, err := f.FinishCut(ctx, m.Names())
-	if err != nil {
+	if err := f.FinishCut(ctx, m.Names()); err != nil {
 		return nil, nil, err
 	}
 	if len(cuts) > 0 {
-		say(f.cmd, "discarded %s", amount)
+		say(f.cmd, "discarded %s", amount(cuts))
 	}
-	if len(groups) > 0 {
+	if groups := f.Rewound(); len(groups) > 0 {
 		say(f.cmd, "set back %s: %s", text.Count(len(groups), "group"), text.List(groups, listed))
 	}
 	return f.Compare(ctx, m.Names())

@@ -54,6 +54,9 @@ func switchCommand(c *connect.Flags, command *cobra.Command, carryOut func(conte
 			if err := s.CheckRights(ctx, m); err != nil {
 				return err
 			}
+			if denied := s.Denied(ctx, m); len(denied) > 0 {
+				warn(cmd, "an ACL of this cluster denies Write on these topics to all users; if it is an old fence, run gracchus acl remove: "+text.List(denied, listed))
+			}
 			return carryOut(ctx, cmd, s, m)
 		})
 	}
@@ -161,7 +164,7 @@ again. If the source still works, use "gracchus mirror promote".`,
 		Example: "  gracchus mirror failover main --yes",
 	}, func(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, before *mirrors.Mirror) error {
 		for _, t := range before.Topics {
-			if t.State == mirrorconfig.Following {
+			if t.State == mirrorconfig.Following || t.State == mirrorconfig.Discarding {
 				say(cmd, "%s: %s", t.Name, lastLag(t))
 			}
 		}
@@ -191,7 +194,7 @@ again. If the source still works, use "gracchus mirror promote".`,
 func lastLag(t mirrors.Topic) string {
 	var records, ms int64
 	for _, p := range t.Partitions {
-		if p.State.NeedsOperator() {
+		if p.State.NeedsOperator() || t.State == mirrorconfig.Discarding {
 			return "the lag is unknown, because the copy has stopped"
 		}
 		if p.Lag() < 0 {

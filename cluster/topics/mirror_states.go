@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
 // This file decides what a client may change in the settings of a mirror's topic.
@@ -83,7 +84,7 @@ func stateChange(before, asked map[string]string) map[string]string {
 		step[state], step[forks] = to, ""
 	case to == mirrorconfig.Discarding && from == mirrorconfig.Following:
 		step[state], step[forks] = to, asked[forks]
-	case to == mirrorconfig.Following && from == mirrorconfig.Discarding:
+	case to == mirrorconfig.Following && from == mirrorconfig.Discarding && asked[forks] == "": // the command has seen the cut
 		step[state], step[forks], step[mirrorconfig.TopicStopped] = to, "", stoppedAfterCut(before)
 	case mirrorconfig.IsCopy(from):
 	case to == mirrorconfig.Following:
@@ -119,8 +120,15 @@ func (m *Manager) checkState(ctx context.Context, topic string, settings map[str
 	case state == mirrorconfig.Following && m.Mirrors()[settings[mirrorconfig.TopicMirror]] == nil:
 		return errMirrorSetting(mirrorconfig.TopicState)
 	case state == mirrorconfig.Discarding:
-		if _, err := mirrorconfig.ParseForks(settings[mirrorconfig.TopicForks]); err != nil {
+		forks, err := mirrorconfig.ParseForks(settings[mirrorconfig.TopicForks])
+		if err != nil {
 			return refuse("%v. Use gracchus mirror follow --discard.", err)
+		}
+		stopped := mirrorconfig.Stopped(settings)
+		for partition := range forks {
+			if stopped[partition] != string(mirrorstatus.Diverged) {
+				return refuse("The partition %d is not diverged, so it has nothing to discard.", partition)
+			}
 		}
 	}
 	return m.checkFeature(ctx, feature.Mirror, 2, refuse)
