@@ -141,6 +141,9 @@ func TestMirrorFenceIsRemoved(t *testing.T) {
 	withSites(t, nil, func(t *testing.T, source, target *site) {
 		createTopic(t, source.client, "t2", 1, nil)
 		source.must(admin.TopicResource("t2").Alter(t.Context(), source.client, []admin.Property{{Name: mirrorconfig.TopicState, Value: mirrorconfig.Fenced}}, nil))
+		idempotent := func() *record.Builder { return record.NewBuilder().SetProducer(77, 0, 0) }
+		_, err := source.send(idempotent(), "a")
+		source.must(err)
 		producer, err := source.begin("shop")
 		source.must(err)
 		target.follow(source)
@@ -151,8 +154,15 @@ func TestMirrorFenceIsRemoved(t *testing.T) {
 			t.Errorf("a fenced topic responds with %v", err)
 		}
 		source.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
+		for range 2 { // the second producer aborts the transaction of the first
+			_, err := source.begin("late")
+			source.failsWith(err, "POLICY_VIOLATION")
+		}
+		if offset, err := source.send(idempotent(), "a"); offset != 0 || err != nil {
+			t.Errorf("the retry of a batch from before the fence gets %d, %v", offset, err)
+		}
 		rounds()
-		target.expect(mirrorstatus.Following, 0, 2)
+		target.expect(mirrorstatus.Following, 0, 3)
 		if removed, kept, err := s.Unfence(t.Context(), before); fmt.Sprint(removed, kept, err) != "[t] [t2] <nil>" {
 			t.Errorf("removed %v, kept %v: %v", removed, kept, err)
 		}

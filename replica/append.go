@@ -187,9 +187,9 @@ func (p *Partition) appendLocked(b record.Batch, req AppendRequest) (info commit
 	if r, err = p.roleForAppend(req); err != nil {
 		return info, r, false, err
 	}
-	if req.Origin == record.Client { // again, because a fence may have come since checkAppend
-		if err := p.role.checkWritable(r.log.Config()); err != nil {
-			return info, r, false, err
+	if req.Origin == record.Client {
+		if err := p.role.checkWritable(r.log, b); err != nil {
+			return info, r, false, fmt.Errorf("append to %v: %w", p.tp, err)
 		}
 	}
 	if req.RetryExpected && !r.log.Producers.Has(b.ProducerID()) {

@@ -23,9 +23,6 @@ func (p *Partition) checkAppend(cfg *config.Topic, b record.Batch, req AppendReq
 	if req.RelayCopy && cfg.Relay != nil {
 		return fmt.Errorf("a relay topic takes no copies from another one: %w", kerr.PolicyViolation)
 	}
-	if err := p.role.checkWritable(cfg); err != nil {
-		return err
-	}
 	for _, check := range p.shared.appendChecks {
 		if err := check(p, cfg, b); err != nil {
 			return err

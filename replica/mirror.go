@@ -10,7 +10,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -23,27 +22,6 @@ import (
 
 // ErrNotMirroring means that the partition takes no more batches of a source.
 var ErrNotMirroring = errors.New("the partition does not follow its source any more")
-
-// checkWritable returns an error while the partition refuses producers.
-func (s *roleState) checkWritable(cfg *config.Topic) error {
-	if cfg.MirrorState == mirrorconfig.Fenced {
-		return apierror.New(kerr.PolicyViolation, "The topic '%s' is fenced, because it moves to another cluster. Write there.", s.tp.Topic)
-	}
-	return s.checkNotCopy(cfg)
-}
-
-// IsFenced reports whether this replica knows of its topic's fence, and no append from before it is under way.
-func (r *Replicas) IsFenced(tp protocol.TopicPartition) bool {
-	p := r.table.get(tp)
-	if p == nil {
-		return false
-	}
-	if log := p.role.Load().log; log == nil || log.Config().MirrorState != mirrorconfig.Fenced || !p.role.logMu.TryLock() {
-		return false
-	}
-	p.role.logMu.Unlock()
-	return true
-}
 
 // checkNotCopy returns an error while only a mirror may change the log.
 func (s *roleState) checkNotCopy(cfg *config.Topic) error {
@@ -68,23 +46,22 @@ func (s *roleState) checkMarker(producerID int64) error {
 		return nil // the append says why
 	}
 	cfg := r.log.Config()
+	if cfg.MirrorState == mirrorconfig.Fenced {
+		return s.checkFencedMarker(r.log, producerID)
+	}
 	refusal := s.checkNotCopy(cfg)
 	if refusal == nil {
 		return nil
 	}
-	for _, t := range r.log.Producers.All() {
-		switch {
-		case t.ID != producerID || t.TxnFirstOffset < 0:
-		case !r.isCopied(t.TxnFirstOffset):
-			return nil
-		case cfg.MirrorState != mirrorconfig.Following || cfg.MirrorCreatedMS != 0:
-		case cfg.MirrorStopped[s.tp.Partition] != "":
-			return nil
-		default:
-			return fmt.Errorf("%v may get this marker from its source: %w", s.tp, kerr.NotLeaderForPartition)
-		}
+	switch first := r.log.Producers.TransactionStart(producerID); {
+	case first >= 0 && !r.isCopied(first):
+		return nil
+	case first < 0 || cfg.MirrorState != mirrorconfig.Following || cfg.MirrorCreatedMS != 0:
+		return refusal
+	case cfg.MirrorStopped[s.tp.Partition] != "":
+		return nil
 	}
-	return refusal
+	return fmt.Errorf("%v may get this marker from its source: %w", s.tp, kerr.NotLeaderForPartition)
 }
 
 // isCopied reports whether an offset of a mirror's topic came from the source.

@@ -112,7 +112,7 @@ func (m *markerSender) handleResult(broker int32, t *pendingCompleteTxn, tp prot
 	case err == nil, errors.Is(err, kerr.UnsupportedForMessageFormat), errors.Is(err, kerr.UnsupportedVersion):
 		t.partitionsLeft-- // a partition that cannot store transactions has no records of this one
 	case errors.Is(err, kerr.PolicyViolation):
-		t.partitionsLeft-- // it follows another cluster, and has refused the records, too
+		t.partitionsLeft-- // a mirror has closed it, so it has refused the records, too
 	case errors.Is(err, kerr.InvalidProducerEpoch):
 		// The partition has seen a later epoch of the producer. A producer gets a later epoch
 		// only when all markers are written, so the transaction log must have lost something. The

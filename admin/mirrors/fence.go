@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -64,8 +65,9 @@ func (f *Fence) open(m *Mirror) []string {
 
 // set closes topics. It also repeats a fence that exists, because an interrupted change may not have reached all brokers.
 func (f *Fence) set(ctx context.Context, topics []string) error {
+	_, refusal := f.prepare(ctx, topics) // some may be new
 	present, err := f.present(ctx, topics)
-	if err != nil {
+	if err := cmp.Or(refusal, err); err != nil {
 		return fmt.Errorf("the fence: %w", err)
 	}
 	for _, name := range topics {

@@ -9,8 +9,5 @@ func (c *FileCache) Open() int {
 
 // HasOpenTransaction reports whether the producer has a transaction here without a marker.
 func (p *Producers) HasOpenTransaction(producerID int64) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	producer, known := p.state.Producer(producerID)
-	return known && producer.TxnFirstOffset >= 0
+	return p.TransactionStart(producerID) >= 0
 }

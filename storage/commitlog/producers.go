@@ -97,6 +97,24 @@ func (p *Producers) Has(producerID int64) bool {
 	return known
 }
 
+// TransactionStart returns the first offset of a producer's open transaction, or −1.
+func (p *Producers) TransactionStart(producerID int64) int64 {
+	p = p.lockCurrent()
+	defer p.mu.Unlock()
+	if producer, known := p.state.Producer(producerID); known {
+		return producer.TxnFirstOffset
+	}
+	return -1
+}
+
+// IsDuplicate reports whether a client's batch repeats one of its producer's last batches.
+func (p *Producers) IsDuplicate(b record.Batch) bool {
+	p = p.lockCurrent()
+	defer p.mu.Unlock()
+	original, _ := p.check(b, record.Client) // a batch with an error is none
+	return original != nil
+}
+
 // OldestTransaction calls producerstate.State.OldestTransaction. It takes no lock if no
 // transaction is open.
 func (p *Producers) OldestTransaction() (t producerstate.OpenTransaction, ok bool) {
