@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
@@ -62,6 +63,7 @@ type Manager struct {
 	limits   copier.Limits
 	running  async.Group
 	endSlots chan struct{}
+	updates  atomic.Int64 // counts the calls of update
 
 	mu      sync.Mutex
 	mirrors map[string]*activeMirror
@@ -124,7 +126,7 @@ func (m *Manager) start(d *mirrorconfig.Mirror) *activeMirror {
 	from, logger := m.cfg.source(d.Name, d.ClusterID), m.cfg.Logger.With("mirror", d.Name)
 	a := &activeMirror{clusterID: d.ClusterID, copier: copier.New(from, &m.limits, logger), promoter: newPromoter(m.cfg, d.Name, logger),
 		task: newTask(m.cfg, from, logger)}
-	a.cancel = m.spawn(a.copier.Run, a.task.run, a.promoter.run, func(ctx context.Context) { m.upkeep(ctx, d.Name, logger) })
+	a.cancel = m.spawn(a.copier.Run, a.task.run, a.promoter.run, func(ctx context.Context) { m.upkeep(ctx, d.Name, a.copier, logger) })
 	return a
 }
 
@@ -165,6 +167,7 @@ func (m *Manager) updateTopic(topic string) {
 
 // update starts or ends the work for a partition. The caller holds mu.
 func (m *Manager) update(tp protocol.TopicPartition) {
+	m.updates.Add(1)
 	leadership, cfg := m.cfg.Replicas.Leading(tp)
 	l := m.leaders[tp.Topic][tp.Partition]
 	if l != nil && (cfg == nil || l.leadership != leadership || l.isOver(cfg.MirrorState)) {

@@ -8,16 +8,25 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
+	"github.com/gracchus-mq/gracchus/mirror/internal/copier"
 )
 
 // upkeepInterval is how soon a topic's settings show that a partition is diverged or stale.
 const upkeepInterval = 2 * time.Second
 
 // upkeep keeps the settings of a mirror's topics in step with the partitions that this broker leads, until ctx ends.
-func (m *Manager) upkeep(ctx context.Context, mirror string, logger *slog.Logger) {
+func (m *Manager) upkeep(ctx context.Context, mirror string, c *copier.Copier, logger *slog.Logger) {
 	limit := loglimit.Limit{Max: 1}
+	settled := int64(-1) // the number of events when there was last nothing to do
 	async.Every(ctx, upkeepInterval, func(time.Time) {
+		events := m.updates.Load() + c.Changes()
+		if events == settled {
+			return
+		}
 		stopping, changes := m.unsettled(mirror)
+		if len(stopping)+len(changes) == 0 {
+			settled = events
+		}
 		for topic := range stopping {
 			m.cfg.Reload(topic) // a controller may have died after it changed the state, and before it notified the brokers
 		}

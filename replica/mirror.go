@@ -132,18 +132,26 @@ func (l Leadership) FollowLogStart(offset int64) error {
 	return l.mirror(func(r *role) error { return r.log.Retention.AdvanceStartOffset(min(offset, r.log.HighWatermark())) })
 }
 
-// mirror makes a change while the topic follows its source.
+// BeginMirror waits for the appends from before the topic followed. Then clients cannot append until EndMirror.
+func (l Leadership) BeginMirror() error {
+	state := &l.partition.role
+	if state.mirroring.Load() {
+		return nil
+	}
+	return l.changeLog(&state.logMu, func(r *role) error {
+		if r.log.Config().MirrorState != mirrorconfig.Following {
+			return ErrNotMirroring
+		}
+		state.mirroring.Store(true)
+		return nil
+	})
+}
+
+// mirror makes a change after BeginMirror, while the topic follows its source.
 func (l Leadership) mirror(change func(*role) error) error {
 	state := &l.partition.role
-	lock := state.logMu.RLocker()
-	if !state.mirroring.Load() {
-		lock = &state.logMu // a client's append from before the topic followed may be under way
-	}
-	return l.changeLog(lock, func(r *role) error {
-		// Set the flag first. Then either this change sees the new state, or a marker sees the flag.
-		was := state.mirroring.Swap(true)
-		if r.log.Config().MirrorState != mirrorconfig.Following {
-			state.mirroring.Store(was)
+	return l.changeLog(state.logMu.RLocker(), func(r *role) error {
+		if !state.mirroring.Load() || r.log.Config().MirrorState != mirrorconfig.Following {
 			return ErrNotMirroring
 		}
 		return change(r)

@@ -39,7 +39,7 @@ type roleState struct {
 	// reportedOffline: this broker told the controller that the replica is offline because its
 	// disk hangs.
 	reportedOffline atomic.Bool
-	// mirroring: a mirror has changed the log in this leadership, and has not called EndMirror yet.
+	// mirroring: a mirror has called BeginMirror in this leadership, and not EndMirror yet.
 	mirroring atomic.Bool
 	// fork is where the next leader epoch cuts the log, or nil (mirror_cut.go).
 	fork atomic.Pointer[fork]

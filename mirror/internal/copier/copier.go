@@ -53,6 +53,7 @@ type Copier struct {
 	logger   *slog.Logger
 	logLimit loglimit.Limit
 	wake     chan struct{}
+	changes  atomic.Int64
 
 	mu       sync.Mutex
 	all      []*Partition
@@ -84,6 +85,9 @@ func (c *Copier) Add(l replica.Leadership) *Partition {
 	async.Signal(c.wake)
 	return p
 }
+
+// Changes returns a number that grows whenever a partition has changed its state.
+func (c *Copier) Changes() int64 { return c.changes.Load() }
 
 // Run works until ctx ends, and then waits for the fetchers.
 func (c *Copier) Run(ctx context.Context) {
@@ -235,7 +239,9 @@ func (c *Copier) noteFailure(p *Partition, err error) {
 	}
 	err = cmp.Or(p.stopped, err)
 	state, changed, waited := source.StateOf(err), p.progress.fail(err), p.wait
-	p.wait = retryWaits.Next(p.wait)
+	if p.wait = retryWaits.Next(p.wait); changed {
+		c.changes.Add(1)
+	}
 	switch {
 	case p.closed.Load():
 	case state.NeedsOperator():
@@ -252,5 +258,7 @@ func (c *Copier) noteFollowing(p *Partition, was mirrorstatus.State) {
 	if p.wait >= retryWaits.Max && was != mirrorstatus.Starting && c.logLimit.Allow() {
 		c.logger.Info("a partition follows its source again", "partition", p.name.String(), "offset", p.offset)
 	}
-	p.wait = 0
+	if p.wait = 0; was != mirrorstatus.Following {
+		c.changes.Add(1)
+	}
 }

@@ -131,8 +131,6 @@ func (f *fetcher) sweep() {
 			f.session.remove(p)
 		case p.newestEpoch.Load() > p.sourceEpoch: // a broker that is cut off may still believe that it leads
 			f.drop(p, errors.New("the partition has a new leader at the source"))
-		case p.hasGrown(): // an append had begun before the topic followed
-			f.drop(p, errGrown)
 		case p.sourceStart > 0:
 			f.drop(p, p.followStart())
 		}

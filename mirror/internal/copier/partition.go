@@ -81,6 +81,9 @@ func (p *Partition) readTail() (tail, error) {
 	if log.Tier.EndUnknown() {
 		return tail{}, errors.New("the log must first continue after its records in tiered storage")
 	}
+	if err := p.leadership.BeginMirror(); err != nil {
+		return tail{}, err
+	}
 	return tailAt(log, log.EndOffset())
 }
 
@@ -213,14 +216,6 @@ func (p *Partition) checkFresh(log *commitlog.Log) error {
 
 var errStale = source.Stop(mirrorstatus.Stale, "the copy was behind for longer than delete.retention.ms, so it may lack tombstones or markers; "+
 	"delete the topic to copy it again")
-
-// hasGrown reports whether the log has got a record that is not from the source.
-func (p *Partition) hasGrown() bool {
-	log, err := p.leadership.Log()
-	return err == nil && p.expected == nil && log.EndOffset() > p.offset
-}
-
-var errGrown = errors.New("the log has grown during a fetch")
 
 // followStart deletes what the source has deleted, as far as it is committed here.
 func (p *Partition) followStart() error {

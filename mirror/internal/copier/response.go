@@ -3,6 +3,7 @@ package copier
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -104,7 +105,7 @@ func (f *fetcher) align(r *fetched) ([]byte, error) {
 	case p.expected != nil && r.asked+1 == r.end:
 		return p.skipExpected(r.log, r.RecordBatches)
 	case r.asked < r.end:
-		return nil, errGrown
+		return nil, errors.New("the log has grown during a fetch")
 	case r.asked > r.end:
 		missed, err := p.skipDeleted(r.log, r.RecordBatches, r.HighWatermark)
 		if missed > 0 {
