@@ -16,6 +16,7 @@ func newMirrors(p *parts) *mirror.Manager {
 		Dial: p.env.Dial, Producers: &p.producers, Features: p.features.Finalized, Reload: p.configs.Watcher().Reload,
 		ZooKeeper: p.zk, View: p.view, Peers: p.peers, Controller: p.controller, Topics: p.topics, Replicas: p.replicas,
 		Groups: p.coordinators.Groups, ShareState: p.coordinators.ShareState, Logger: p.levels.Logger(mirrorLogger),
+		Queues: p.coordinators.ShareGroups, GroupConfigs: p.configs.Groups(), CreateInternalTopic: p.createInternalTopic,
 	})
 	p.configs.OnTopicChange(m.TopicChanged)
 	return m

@@ -13,7 +13,7 @@ import (
 // mirror has names of its own.
 var mirrorProperties = []property{
 	{name: mirrorconfig.Topics, kind: kindString, doc: "The mirror copies the topics whose whole name matches this regular expression. Without it, the mirror looks for no new topics."},
-	{name: mirrorconfig.Groups, kind: kindString, doc: "The mirror copies the offsets of the groups whose whole name matches this regular expression. The default is all groups."},
+	{name: mirrorconfig.Groups, kind: kindString, doc: "The mirror copies the offsets of the groups, and the settings of the queues, whose whole name matches this regular expression. The default is all groups."},
 	{name: mirrorconfig.ClusterID, kind: kindString, doc: "The id of the source. The mirror copies nothing from another cluster."},
 	{name: mirrorconfig.ReplicationFactor, kind: kindShort, doc: "The number of replicas of the topics that the mirror creates."},
 	{name: mirrorconfig.ConfigPrefix, kind: kindString, doc: "The topics of the mirror get this setting, whatever the source has."},

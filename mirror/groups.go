@@ -3,19 +3,14 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/group"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -26,11 +21,11 @@ const parallelCommits = 64
 
 type offsets = map[protocol.TopicPartition]source.Offset
 
-// groupFollower copies the offsets of the groups that this broker coordinates. So the brokers' user needs no right to them.
+// groupFollower copies the groups and queues that this broker coordinates. So the brokers' user needs no right to them.
 type groupFollower struct {
 	cfg    *Config
 	client *source.Client
-	last   map[string]offsets // see compare.Offset
+	memory map[string]*groupMemory
 }
 
 // follow does one round.
@@ -39,67 +34,71 @@ func (f *groupFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, r *m
 	listed = slices.DeleteFunc(listed, func(g source.Group) bool { return !m.Groups.Matches(g.Name) })
 	r.GroupsListed = len(listed)
 	if _, exists := f.cfg.View.Snapshot().Topic(protocol.ConsumerOffsetsTopic); !exists && len(listed) > 0 {
-		return f.createOffsetsTopic(ctx)
+		if err := f.cfg.CreateInternalTopic(ctx, protocol.ConsumerOffsetsTopic); err != nil {
+			return fmt.Errorf("create %s: %w", protocol.ConsumerOffsetsTopic, err)
+		}
+		return nil
 	}
 	groups := f.coordinated(listed)
 	r.GroupsChecked = len(groups)
-	var names []string
-	for _, g := range groups {
-		if !g.Queue {
-			names = append(names, g.Name)
-		}
-	}
-	there := f.client.Offsets(ctx, names)
+	consumers, queues := namesOf(groups)
+	there, settings := f.client.Offsets(ctx, consumers, queues), f.client.QueueSettings(ctx, queues)
 	following, err := f.following(ctx, m.Name, there)
 	if err != nil {
 		return err
 	}
 	reports := f.cfg.askLeaders(ctx, slices.Collect(maps.Keys(following)))
-	last := make(map[string]offsets, len(groups))
-	if listErr != nil {
-		maps.Copy(last, f.last)
+	if listErr == nil {
+		clear(f.memory)
 	}
 	var commits errgroup.Group
 	commits.SetLimit(parallelCommits)
 	r.Groups = make([]mirrorstatus.Group, 0, len(groups)) // it must not move while commits write to it
 	for _, g := range groups {
-		theirs := there[g.Name]
-		maps.DeleteFunc(theirs.Offsets, func(tp protocol.TopicPartition, _ source.Offset) bool { return !following[tp.Topic] })
-		if g.Error = errorText(theirs.Err); len(theirs.Offsets) == 0 && g.Error == "" && !g.Queue {
+		g.there, g.Error = there[g.Name].Offsets, errorText(there[g.Name].Err)
+		maps.DeleteFunc(g.there, func(tp protocol.TopicPartition, _ source.Offset) bool { return !following[tp.Topic] })
+		if len(g.there) == 0 && g.Error == "" {
 			continue
 		}
-		seen := offsets{}
-		maps.Copy(seen, f.last[g.Name])
-		last[g.Name], r.Groups = seen, append(r.Groups, g)
+		f.memory[g.Name], r.Groups = g.groupMemory, append(r.Groups, g.Group)
 		result := &r.Groups[len(r.Groups)-1]
 		commits.Go(func() error {
-			result.Error = cmp.Or(result.Error, errorText(f.copyOffsets(ctx, result, theirs.Offsets, seen, reports)))
+			g.Error = cmp.Or(g.Error, errorText(g.run(ctx, m.Name, settings[g.Name], reports)))
+			*result = g.Group
 			return nil
 		})
 	}
-	f.last = last
 	return cmp.Or(commits.Wait(), listErr)
 }
 
-func (f *groupFollower) createOffsetsTopic(ctx context.Context) error {
-	err := f.cfg.Topics.AutoCreate(ctx, protocol.ConsumerOffsetsTopic)
-	if err == nil || errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, topics.ErrBeingCreated) {
-		return nil
+func namesOf(groups []*groupCopy) (consumers, queues []string) {
+	for _, g := range groups {
+		if g.queue {
+			queues = append(queues, g.Name)
+		} else {
+			consumers = append(consumers, g.Name)
+		}
 	}
-	return fmt.Errorf("create %s: %w", protocol.ConsumerOffsetsTopic, err)
+	return consumers, queues
 }
 
 // coordinated returns the groups that this broker can serve now.
-func (f *groupFollower) coordinated(listed []source.Group) (groups []mirrorstatus.Group) {
-	own, _ := f.cfg.Groups.List() // FetchOffsets fails for those that it lacks
-	hasMembers := map[string]bool{}
-	for _, g := range own {
-		hasMembers[g.Group] = g.State != group.Empty && g.State != group.Dead
+func (f *groupFollower) coordinated(listed []source.Group) (groups []*groupCopy) {
+	all, _ := f.cfg.Groups.List() // FetchOffsets fails for those that it lacks
+	here := map[string]group.ListedGroup{}
+	for _, g := range all {
+		here[g.Group] = g
 	}
 	for _, g := range listed {
-		if _, err := f.cfg.Groups.FetchOffsets(nil, g.Name, nil); err == nil {
-			groups = append(groups, mirrorstatus.Group{Name: g.Name, Queue: g.Queue, MembersAtSource: g.HasMembers, MembersHere: hasMembers[g.Name]})
+		if _, err := f.cfg.Groups.FetchOffsets(nil, g.Name, nil); err != nil {
+			continue
 		}
+		own, exists := here[g.Name]
+		groups = append(groups, &groupCopy{
+			Group:       mirrorstatus.Group{Name: g.Name, MembersAtSource: g.HasMembers, MembersHere: exists && own.State != group.Empty && own.State != group.Dead},
+			groupMemory: cmp.Or(f.memory[g.Name], &groupMemory{last: offsets{}}),
+			cfg:         f.cfg, queue: g.Queue, otherType: exists && g.Queue != (own.ProtocolType == "share"),
+		})
 	}
 	return groups
 }
@@ -115,55 +114,4 @@ func (f *groupFollower) following(ctx context.Context, mirror string, groups map
 		}
 	}
 	return f.cfg.inState(ctx, slices.Collect(maps.Keys(read)), mirror, mirrorconfig.Following)
-}
-
-// copyOffsets commits what has changed for one group. It updates last and g.
-func (f *groupFollower) copyOffsets(ctx context.Context, g *mirrorstatus.Group, there, last offsets, reports leaderReports) error {
-	here, err := f.cfg.Groups.FetchOffsets(nil, g.Name, slices.Collect(maps.Keys(there)))
-	if err != nil {
-		return err
-	}
-	commit, behind := &group.Commit{Group: g.Name, Generation: group.NoGeneration}, map[string]bool{}
-	for _, own := range here {
-		tp := own.TopicPartition
-		if reports[tp].State != mirrorstatus.Following {
-			behind[tp.Topic] = true
-			continue
-		}
-		previous, known := last[tp]
-		if !known {
-			previous = compare.NoOffset
-		}
-		value, changed := compare.Offset(there[tp], source.Offset{Offset: own.Offset, LeaderEpoch: own.LeaderEpoch, Metadata: own.Metadata}, previous, reports[tp].End)
-		if value != there[tp] && reports[tp].End < reports[tp].SourceEnd {
-			behind[tp.Topic] = true
-		}
-		if !changed || g.MembersHere { // a later round must not set those members back
-			last[tp], g.Ahead = value, g.Ahead || own.Offset > there[tp].Offset
-			continue
-		}
-		commit.Offsets = append(commit.Offsets, group.CommitOffset{Topic: tp.Topic, Partition: tp.Partition,
-			Offset: value.Offset, LeaderEpoch: value.LeaderEpoch, Metadata: value.Metadata, CommitMS: group.NoTime, ExpireMS: group.NoExpiry})
-	}
-	g.Behind = slices.Sorted(maps.Keys(behind))
-	return f.commit(ctx, commit, last)
-}
-
-func (f *groupFollower) commit(ctx context.Context, c *group.Commit, last offsets) (err error) {
-	if len(c.Offsets) == 0 {
-		return nil
-	}
-	done := make(chan struct{})
-	f.cfg.Groups.CommitOffsets(c, func() { close(done) })
-	if err := async.Wait(ctx, done); err != nil {
-		return err
-	}
-	for _, o := range c.Offsets {
-		if o.Err == nil || errors.Is(o.Err, kerr.UnknownMemberID) { // a member has just joined
-			last[o.TopicPartition()] = source.Offset{Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
-		} else {
-			err = fmt.Errorf("commit here: %w", o.Err)
-		}
-	}
-	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
@@ -48,6 +49,11 @@ type Config struct {
 	Groups     *group.Coordinator
 	ShareState *state.Coordinator
 	Logger     *slog.Logger
+
+	Queues       *group.Shares
+	GroupConfigs *dynconfig.GroupConfigs
+	// CreateInternalTopic creates the topic of a coordinator, unless it exists.
+	CreateInternalTopic func(ctx context.Context, topic string) error
 }
 
 func (c *Config) source(mirror, clusterID string) source.Config {

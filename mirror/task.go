@@ -43,7 +43,7 @@ func newTask(cfg *Config, from source.Config, logger *slog.Logger) *task {
 	return &task{
 		cfg: cfg, logger: logger, wake: make(chan struct{}, 1), refreshes: make(chan chan mirrorstatus.Round), client: client,
 		topics: topicFollower{cfg: cfg, client: client, logger: logger},
-		groups: groupFollower{cfg: cfg, client: client},
+		groups: groupFollower{cfg: cfg, client: client, memory: map[string]*groupMemory{}},
 	}
 }
 
@@ -141,7 +141,7 @@ func (t *task) logProblems(r *mirrorstatus.Round) {
 		warn("a topic of the source is not copied completely", p.Reason, "topic", p.Topic, "state", p.State)
 	}
 	for _, g := range r.Groups {
-		warn("cannot copy the offsets of a group", g.Error, "group", g.Name)
+		warn("cannot copy the offsets or settings of a group", g.Error, "group", g.Name)
 	}
 	t.logged = present
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -29,7 +30,7 @@ func dependsOnTime(rules *queue.Rules) bool { return rules.MessageTTL > 0 || len
 func (m *Manager) checkUnattended() {
 	for _, p := range m.all() {
 		p.followCompaction()
-		if p.rules().MessageTTL > 0 && !p.expiring.Load() && p.expireOldest() {
+		if p.rules().MessageTTL > 0 && !p.isMirrored() && !p.expiring.Load() && p.expireOldest() {
 			p.expiring.Store(true)
 			m.spawn(p.expireAll)
 		}
@@ -46,6 +47,12 @@ func (m *Manager) checkUnattended() {
 			}
 		}
 	}
+}
+
+// isMirrored reports whether the topic follows or is fenced. The other cluster then decides which records expire.
+func (p *partition) isMirrored() bool {
+	log, err := p.leadership.Log()
+	return err == nil && log.Config().MirrorState != "" && log.Config().MirrorState != mirrorconfig.Promoted
 }
 
 // keepLoaded loads the share-partitions of a topic that this broker leads, or keeps them from being dropped.

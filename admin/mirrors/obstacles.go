@@ -145,8 +145,8 @@ func (m *Mirror) GroupProblems() (all Obstacles) {
 		all.add("groups", "%s", err)
 	}
 	for _, g := range m.Groups {
-		if g.Error != "" {
-			all.add("group "+g.Name, "%s", g.Error)
+		if problem := g.Problem(); problem != "" {
+			all.add("group "+g.Name, "%s", problem)
 		}
 	}
 	return all

@@ -110,10 +110,7 @@ func describe(m *mirrors.Mirror) describedMirror {
 		d.TopicProblems = append(d.TopicProblems, describedProblem(p))
 	}
 	for _, g := range m.Groups {
-		if g.Queue {
-			g.Error = "the offsets of queues are not copied"
-		}
-		d.Groups = append(d.Groups, describedGroup{g.Name, g.MembersAtSource, g.MembersHere, g.Error})
+		d.Groups = append(d.Groups, describedGroup{g.Name, g.MembersAtSource, g.MembersHere, g.Problem()})
 	}
 	return d
 }
@@ -149,12 +146,8 @@ func formatSettings(settings map[string]string) string {
 
 func notes(m *mirrors.Mirror) []string {
 	return slices.Concat(m.Errors, m.NotFollowing().Lines(), m.NotPromoted(mirrorconfig.Stopping).Lines(), m.Lacking().Lines(), m.Missed().Lines(),
-		m.GroupProblems().Lines(), queueNote(m),
+		m.GroupProblems().Lines(),
 		groupNote(m, "these groups have members in both clusters, so records are processed twice", func(g mirrorstatus.Group) bool { return g.MembersAtSource && g.MembersHere }))
-}
-
-func queueNote(m *mirrors.Mirror) []string {
-	return groupNote(m, "the offsets and settings of these queues are not copied", func(g mirrorstatus.Group) bool { return g.Queue })
 }
 
 // groupNote returns one line with the names of some groups, or none.

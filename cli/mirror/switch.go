@@ -131,11 +131,11 @@ func warnBeforePromotion(cmd *cobra.Command, m *mirrors.Mirror) {
 		warn(cmd, noGroups)
 	}
 	warn(cmd, groupNote(m, "these groups still have members at the source, whose later commits are not copied",
-		func(g mirrorstatus.Group) bool { return g.MembersAtSource && !g.Queue })...)
+		func(g mirrorstatus.Group) bool { return g.MembersAtSource })...)
 	warn(cmd, groupNote(m, "these groups have read further here than at the source; if that was a trial, reset them",
 		func(g mirrorstatus.Group) bool { return g.Ahead && !g.MembersHere })...)
-	warn(cmd, groupNote(m, "these groups have members here, and keep their own offsets", func(g mirrorstatus.Group) bool { return g.MembersHere && !g.Queue })...)
-	warn(cmd, slices.Concat(queueNote(m), m.NotFollowing().Lines(), m.Missed().Lines())...)
+	warn(cmd, groupNote(m, "these groups have members here, and keep their own offsets", func(g mirrorstatus.Group) bool { return g.MembersHere })...)
+	warn(cmd, slices.Concat(m.NotFollowing().Lines(), m.Missed().Lines())...)
 }
 
 func topicList(m *mirrors.Mirror) string {
@@ -168,7 +168,7 @@ again. If the source still works, use "gracchus mirror promote".`,
 				say(cmd, "%s: %s", t.Name, lastLag(t))
 			}
 		}
-		warn(cmd, slices.Concat(before.NotFollowing().Lines(), before.Missed().Lines(), queueNote(before))...)
+		warn(cmd, slices.Concat(before.NotFollowing().Lines(), before.Missed().Lines(), before.GroupProblems().Lines())...)
 		if err := cmdline.Agree(cmd, "Records that were not copied will be lost. Switch %s?", topicList(before)); err != nil {
 			return err
 		}

@@ -26,10 +26,18 @@ type Problem struct {
 // Group is a group of the source.
 type Group struct {
 	Name            string   `json:"name"`
-	Queue           bool     `json:"queue,omitempty"` // it is a share group, whose offsets are not copied
+	SkippedQueue    bool     `json:"queue,omitempty"` // only from brokers with mirror.version 1, which copy no queues
 	MembersAtSource bool     `json:"membersAtSource,omitempty"`
 	MembersHere     bool     `json:"membersHere,omitempty"`
 	Behind          []string `json:"behind,omitempty"` // the topics whose offsets still have to follow
 	Ahead           bool     `json:"ahead,omitempty"`  // an offset here is higher than at the source
 	Error           string   `json:"error,omitempty"`
+}
+
+// Problem returns why the group does not follow, or "".
+func (g Group) Problem() string {
+	if g.SkippedQueue {
+		return "its coordinator here has an earlier release, which copies no queues; upgrade that broker, or leave the queue out with --groups"
+	}
+	return g.Error
 }

@@ -17,11 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gracchus-mq/gracchus/cluster/dialer"
-	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
@@ -107,37 +103,4 @@ func (c *Client) Metadata(ctx context.Context, topics []string) (*Metadata, erro
 		err = c.dialer.Explain(ctx, c.dialer.Servers[0], err)
 	}
 	return m, err
-}
-
-// Settings are the effective settings of a topic that a mirror copies.
-type Settings struct {
-	Values map[string]string
-	Relay  bool   // it is a relay topic
-	State  string // its mirrorconfig.TopicState
-	Err    error
-}
-
-// Settings returns a result for each topic.
-func (c *Client) Settings(ctx context.Context, topics []string) map[string]Settings {
-	copied := mirrorconfig.CopiedSettings()
-	described, err := configreport.Describe(ctx, c.send, kmsg.ConfigResourceTypeTopic, topics, append(copied, relayconfig.Enable, mirrorconfig.TopicState))
-	all := make(map[string]Settings, len(topics))
-	for _, topic := range topics {
-		r := described[topic]
-		s := Settings{Values: make(map[string]string, len(r.Configs)), Err: ErrorForCode(r.ErrorCode)}
-		for _, v := range r.Configs {
-			s.Relay = s.Relay || v.Name == relayconfig.Enable // only relay topics list it
-			if v.Name == mirrorconfig.TopicState {
-				s.State = text.OrEmpty(v.Value)
-			}
-			if v.Value != nil && slices.Contains(copied, v.Name) {
-				s.Values[v.Name] = *v.Value
-			}
-		}
-		if len(s.Values) == 0 {
-			s.Err = cmp.Or(s.Err, err, errNoResult)
-		}
-		all[topic] = s
-	}
-	return all
 }

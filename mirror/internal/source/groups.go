@@ -61,9 +61,9 @@ type GroupOffsets struct {
 	Err     error
 }
 
-// Offsets returns a result for each group.
-func (c *Client) Offsets(ctx context.Context, groups []string) map[string]GroupOffsets {
-	all := make(map[string]GroupOffsets, len(groups))
+// Offsets returns a result for each group and queue.
+func (c *Client) Offsets(ctx context.Context, groups, queues []string) map[string]GroupOffsets {
+	all := c.startOffsets(ctx, queues)
 	for some := range slices.Chunk(groups, groupsPerRequest) {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		for _, name := range some {

@@ -93,13 +93,15 @@ func StateOf(err error) mirrorstatus.State {
 	return mirrorstatus.Retrying
 }
 
-// ErrorForCode returns the error of a topic or partition in a response, or nil.
+// ErrorForCode returns the error for a code in a response, or nil.
 func ErrorForCode(code int16) error {
 	switch err := kerr.ErrorForCode(code); err {
 	case nil:
 		return nil
 	case kerr.TopicAuthorizationFailed:
 		return Stop(mirrorstatus.Denied, "the source refuses the mirror's user; allow it Read and DescribeConfigs on the topic")
+	case kerr.GroupAuthorizationFailed:
+		return Stop(mirrorstatus.Denied, "the source refuses the mirror's user; allow it Describe and DescribeConfigs on the group")
 	default:
 		return fmt.Errorf("the source responds with %w", err)
 	}

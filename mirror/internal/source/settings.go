@@ -1,0 +1,64 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
+)
+
+// Settings are the effective settings of a topic or a queue that a mirror copies.
+type Settings struct {
+	Values map[string]string
+	Relay  bool   // it is a relay topic
+	State  string // its mirrorconfig.TopicState
+	Err    error
+}
+
+// Settings returns a result for each topic.
+func (c *Client) Settings(ctx context.Context, topics []string) map[string]Settings {
+	copied := mirrorconfig.CopiedSettings()
+	names := append(copied, relayconfig.Enable, mirrorconfig.TopicState, groupconfig.TopicEnable)
+	return c.settings(ctx, kmsg.ConfigResourceTypeTopic, topics, names, func(name, value string) bool {
+		// Kafka 3.9 does not know TopicEnable, so only dead letter topics get it.
+		return slices.Contains(copied, name) || name == groupconfig.TopicEnable && value == "true"
+	})
+}
+
+// QueueSettings returns a result for each queue.
+func (c *Client) QueueSettings(ctx context.Context, queues []string) map[string]Settings {
+	return c.settings(ctx, kmsg.ConfigResourceTypeGroupConfig, queues, nil, func(name, _ string) bool {
+		return groupconfig.IsSetting(name) && !strings.HasPrefix(name, "consumer.")
+	})
+}
+
+func (c *Client) settings(ctx context.Context, kind kmsg.ConfigResourceType, resources, names []string, copied func(name, value string) bool) map[string]Settings {
+	described, err := configreport.Describe(ctx, c.send, kind, resources, names)
+	all := make(map[string]Settings, len(resources))
+	for _, resource := range resources {
+		r := described[resource]
+		s := Settings{Values: make(map[string]string, len(r.Configs)), Err: ErrorForCode(r.ErrorCode)}
+		for _, v := range r.Configs {
+			s.Relay = s.Relay || v.Name == relayconfig.Enable // only relay topics list it
+			if v.Name == mirrorconfig.TopicState {
+				s.State = text.OrEmpty(v.Value)
+			}
+			if v.Value != nil && copied(v.Name, *v.Value) {
+				s.Values[v.Name] = *v.Value
+			}
+		}
+		if len(s.Values) == 0 {
+			s.Err = cmp.Or(s.Err, err, errNoResult)
+		}
+		all[resource] = s
+	}
+	return all
+}
