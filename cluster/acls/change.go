@@ -17,24 +17,38 @@ import (
 // Create stores ACLs. It returns an error for each of them, in their order. It is no error if an ACL
 // exists already. This broker applies the ACLs before Create returns, and the others soon after.
 func (s *Store) Create(ctx context.Context, bindings []acl.Binding) []error {
+	return s.change(ctx, bindings, union)
+}
+
+// Remove is the opposite of Create. It is faster than Delete with a filter for each ACL.
+func (s *Store) Remove(ctx context.Context, bindings []acl.Binding) []error {
+	return s.change(ctx, bindings, func(old []acl.Entry, bindings []acl.Binding, removed []int) []acl.Entry {
+		return slices.DeleteFunc(slices.Clone(old), func(e acl.Entry) bool {
+			return slices.ContainsFunc(removed, func(i int) bool { return bindings[i].Entry == e })
+		})
+	})
+}
+
+// change combines the stored ACLs of each pattern with its bindings.
+func (s *Store) change(ctx context.Context, bindings []acl.Binding, combine func([]acl.Entry, []acl.Binding, []int) []acl.Entry) []error {
 	errs := make([]error, len(bindings))
-	added := map[acl.Pattern][]int{} // indexes of bindings
+	byPattern := map[acl.Pattern][]int{} // indexes of bindings
 	var edits []zkmeta.ACLEdit
 	for i, b := range bindings {
 		if err := zkmeta.CheckACLPattern(b.Pattern); err != nil {
 			errs[i] = fmt.Errorf("%w: %w", err, kerr.InvalidRequest)
 			continue
 		}
-		if added[b.Pattern] == nil {
+		if byPattern[b.Pattern] == nil {
 			edits = append(edits, zkmeta.ACLEdit{Pattern: b.Pattern, Edit: func(old []acl.Entry) []acl.Entry {
-				return union(old, bindings, added[b.Pattern])
+				return combine(old, bindings, byPattern[b.Pattern])
 			}})
 		}
-		added[b.Pattern] = append(added[b.Pattern], i)
+		byPattern[b.Pattern] = append(byPattern[b.Pattern], i)
 	}
 	results, err := s.edit(ctx, edits)
 	for n, e := range edits {
-		for _, i := range added[e.Pattern] {
+		for _, i := range byPattern[e.Pattern] {
 			if errs[i] = err; err == nil {
 				errs[i] = results[n].Err
 			}
