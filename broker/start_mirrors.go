@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"github.com/gracchus-mq/gracchus/cluster/acls"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/mirror"
@@ -11,12 +12,16 @@ const maxMirrorMemory = 64 << 20
 
 // newMirrors builds the manager of mirrors. From then on it learns which partitions this broker leads.
 func newMirrors(p *parts) *mirror.Manager {
+	var store *acls.Store
+	if p.authorizer != nil {
+		store = p.authorizer.acls
+	}
 	m := mirror.New(mirror.Config{
 		BrokerID: p.id, ClusterID: p.clusterID, Settings: p.settings, MemoryBytes: min(p.env.heapShare(8), maxMirrorMemory),
 		Dial: p.env.Dial, Producers: &p.producers, Features: p.features.Finalized, Reload: p.configs.Watcher().Reload,
 		ZooKeeper: p.zk, View: p.view, Peers: p.peers, Controller: p.controller, Topics: p.topics, Replicas: p.replicas,
 		Groups: p.coordinators.Groups, ShareState: p.coordinators.ShareState, Logger: p.levels.Logger(mirrorLogger),
-		Queues: p.coordinators.ShareGroups, GroupConfigs: p.configs.Groups(), CreateInternalTopic: p.createInternalTopic,
+		ACLs: store, Queues: p.coordinators.ShareGroups, GroupConfigs: p.configs.Groups(), CreateInternalTopic: p.createInternalTopic,
 	})
 	p.configs.OnTopicChange(m.TopicChanged)
 	return m

@@ -14,6 +14,7 @@ import (
 var mirrorProperties = []property{
 	{name: mirrorconfig.Topics, kind: kindString, doc: "The mirror copies the topics whose whole name matches this regular expression. Without it, the mirror looks for no new topics."},
 	{name: mirrorconfig.Groups, kind: kindString, doc: "The mirror copies the offsets of the groups, and the settings of the queues, whose whole name matches this regular expression. The default is all groups."},
+	{name: mirrorconfig.ACLs, kind: kindBool, doc: "With true, the ACLs of all topics, groups and transactional ids become those of the source. That is the only value, and only one mirror can have it. A switch deletes it."},
 	{name: mirrorconfig.ClusterID, kind: kindString, doc: "The id of the source. The mirror copies nothing from another cluster."},
 	{name: mirrorconfig.ReplicationFactor, kind: kindShort, doc: "The number of replicas of the topics that the mirror creates."},
 	{name: mirrorconfig.ConfigPrefix, kind: kindString, doc: "The topics of the mirror get this setting, whatever the source has."},

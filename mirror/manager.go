@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/acls"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
@@ -50,6 +51,7 @@ type Config struct {
 	ShareState *state.Coordinator
 	Logger     *slog.Logger
 
+	ACLs         *acls.Store // nil without an authorizer
 	Queues       *group.Shares
 	GroupConfigs *dynconfig.GroupConfigs
 	// CreateInternalTopic creates the topic of a coordinator, unless it exists.

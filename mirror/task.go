@@ -33,6 +33,7 @@ type task struct {
 
 	// Only run uses these.
 	client *source.Client
+	acls   aclFollower
 	topics topicFollower
 	groups groupFollower
 	logged map[string]bool // the problems of the last round
@@ -42,6 +43,7 @@ func newTask(cfg *Config, from source.Config, logger *slog.Logger) *task {
 	client := &source.Client{Config: from}
 	return &task{
 		cfg: cfg, logger: logger, wake: make(chan struct{}, 1), refreshes: make(chan chan mirrorstatus.Round), client: client,
+		acls:   aclFollower{cfg: cfg, client: client, logger: logger},
 		topics: topicFollower{cfg: cfg, client: client, logger: logger},
 		groups: groupFollower{cfg: cfg, client: client, memory: map[string]*groupMemory{}},
 	}
@@ -103,6 +105,9 @@ func (t *task) round(ctx context.Context, refresh bool) (r mirrorstatus.Round, a
 		r.Error = err.Error()
 		return r, false
 	}
+	if r.Controller && mirror.ACLs { // first, so that they protect new topics
+		r.ACLs = t.acls.follow(ctx, metadata, refresh)
+	}
 	if r.Controller {
 		again, err = t.topics.follow(ctx, mirror, metadata, refresh, &r)
 		r.Error = errorText(err)
@@ -137,6 +142,7 @@ func (t *task) logProblems(r *mirrorstatus.Round) {
 	}
 	warn("cannot compare this cluster with the source", r.Error)
 	warn("cannot copy the offsets of all groups", r.GroupsError)
+	warn("the ACLs do not follow the source", r.ACLs.Reason, "state", r.ACLs.State)
 	for _, p := range r.Problems {
 		warn("a topic of the source is not copied completely", p.Reason, "topic", p.Topic, "state", p.State)
 	}

@@ -32,6 +32,12 @@ func (s *Configs) Get(ctx context.Context, entity ConfigEntity) (map[string]stri
 	return configs[0].Values, configs[0].Err
 }
 
+// Sync makes later reads see all earlier changes, also those through another server of the ensemble.
+func (s *Configs) Sync(ctx context.Context) error {
+	_, err := s.do1(ctx, session.Sync("/"))
+	return err
+}
+
 // ConfigEntry is the configuration of one entity.
 type ConfigEntry struct {
 	Entity ConfigEntity

@@ -25,6 +25,7 @@ type Mirrors interface {
 	Probe(ctx context.Context, mirror string) mirrorstatus.Probe
 	Forks(ctx context.Context, mirror string) []mirrorstatus.Fork
 	Candidates(ctx context.Context, mirror string) mirrorstatus.Candidates
+	PreviewACLs(ctx context.Context, mirror string) mirrorstatus.ACLPreview
 	Leftovers(ctx context.Context) mirrorstatus.Leftovers
 }
 
@@ -91,6 +92,8 @@ func mirrorBrokerReport(q *describedResource) (value any) {
 			value = q.mirrors.Forks(q.ctx, mirror)
 		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.CandidatesPrefix); ok {
 			value = q.mirrors.Candidates(q.ctx, mirror)
+		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.ACLsPrefix); ok {
+			value = q.mirrors.PreviewACLs(q.ctx, mirror)
 		} else {
 			value = q.mirrors.Status(q.ctx)
 		}

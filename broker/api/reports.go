@@ -42,6 +42,7 @@ var configReports = []configReport{
 	{resource: kmsg.ConfigResourceTypeBroker, name: diagnose.RestoreConfig, repeat: true, value: restoreReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ConfigName, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ProbePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ACLsPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.RefreshPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ForksPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.CandidatesPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},

@@ -56,7 +56,7 @@ func (m *Manager) CheckMirrors(ctx context.Context, before, after map[string]str
 			}
 		}
 	}
-	return nil
+	return m.checkACLMirror(ctx, old, next)
 }
 
 // checkMirror checks one definition. old is nil for a new mirror.

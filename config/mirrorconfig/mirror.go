@@ -31,6 +31,7 @@ const (
 const (
 	Topics            = "topics"
 	Groups            = "groups"
+	ACLs              = "acls"
 	ClusterID         = "cluster.id"
 	ReplicationFactor = "replication.factor"
 	ConfigPrefix      = "config."
@@ -91,6 +92,7 @@ type Mirror struct {
 	ClusterID         string  // of the source
 	Topics            Pattern // finds new topics; a topic that follows goes on without it
 	Groups            Pattern
+	ACLs              bool
 	ReplicationFactor int16             // −1: the brokers' default
 	Config            map[string]string // settings of topics that replace those of the source
 	Err               error             // why the definition cannot be used
@@ -132,6 +134,10 @@ func (m *Mirror) set(key, value string) (err error) {
 		m.Topics, err = ParsePattern(value)
 	case key == Groups:
 		m.Groups, err = ParsePattern(value)
+	case key == ACLs:
+		if m.ACLs = value == "true"; !m.ACLs {
+			err = errors.New("the only value is true; to turn it off, delete the setting")
+		}
 	case key == ClusterID:
 		m.ClusterID = value
 	case key == ReplicationFactor:
@@ -141,7 +147,20 @@ func (m *Mirror) set(key, value string) (err error) {
 		}
 		m.ReplicationFactor = int16(n)
 	default:
-		err = errors.New("there is no such setting; a mirror has topics, groups, cluster.id, replication.factor and config.*")
+		err = errors.New("there is no such setting; a mirror has topics, groups, acls, cluster.id, replication.factor and config.*")
 	}
 	return err
 }
+
+// ACLMirror returns the mirror that copies the ACLs of a source, or "".
+func ACLMirror(all map[string]*Mirror, clusterID string) string {
+	for name, m := range all {
+		if m.ACLs && m.ClusterID == clusterID {
+			return name
+		}
+	}
+	return ""
+}
+
+// ErrNoAuthorizer is the error of a mirror with ACLs on a broker that would not enforce them.
+var ErrNoAuthorizer = errors.New("this cluster has no authorizer; set authorizer.class.name on all brokers, or run gracchus mirror create without --acls")

@@ -12,7 +12,7 @@ type Broker struct {
 	Stored     *Stored                `json:"stored,omitempty"`     // only from the controller
 }
 
-// Hide removes topics and groups. It does not change what the rounds share with their tasks.
+// Hide removes topics, groups and ACLs. It does not change what the rounds share with their tasks.
 func (b Broker) Hide(topic, group func(name string) bool) {
 	maps.DeleteFunc(b.Partitions, func(name string, _ []Partition) bool { return topic(name) })
 	if b.Stored != nil {
@@ -26,6 +26,9 @@ func (b Broker) Hide(topic, group func(name string) bool) {
 		}
 		r.SourceEnds = maps.Clone(r.SourceEnds)
 		maps.DeleteFunc(r.SourceEnds, func(name string, _ []int64) bool { return topic(name) })
+		if r.ACLs.State == Conflict {
+			r.ACLs.Reason = "you need Alter on the cluster to see the reason"
+		}
 		b.Rounds[mirror] = r
 	}
 }

@@ -11,6 +11,7 @@ const (
 	RefreshPrefix    = "gracchus.mirror.status.refresh."    // a Round that begins after the request
 	ForksPrefix      = "gracchus.mirror.status.forks."      // a list of Forks
 	CandidatesPrefix = "gracchus.mirror.status.candidates." // the Candidates
+	ACLsPrefix       = "gracchus.mirror.status.acls."       // an ACLPreview
 	// LeftoversName is the Leftovers of a broker. Only brokers ask for it.
 	LeftoversName = "gracchus.mirror.status.leftovers"
 )

@@ -1,11 +1,12 @@
 package mirrorstatus
 
 // Round is the result of one comparison of both clusters. Each broker compares the groups that it coordinates. The
-// controller also compares the topics.
+// controller also compares the topics and the ACLs.
 type Round struct {
 	Error string `json:"error,omitempty"` // why topics and groups were not compared
 
 	Controller bool      `json:"controller,omitempty"`
+	ACLs       ACLs      `json:"acls,omitzero"`
 	Problems   []Problem `json:"problems,omitempty"`
 	// SourceEnds has the log end offsets of promoted topics, and in a refresh those of all topics. −1 means unknown.
 	SourceEnds map[string][]int64 `json:"sourceEnds,omitempty"`

@@ -1,6 +1,6 @@
 // Package compare turns descriptions of both clusters into the changes that make this one follow. It is pure.
 //
-// No change deletes anything. A source silently leaves out what the mirror's user may not see.
+// No change deletes a topic or a group. A source silently leaves out what the mirror's user may not see.
 package compare
 
 import (

@@ -69,15 +69,19 @@ func (c *Client) connect() error {
 }
 
 func (c *Client) send(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return c.sendTo(ctx, c.client, req)
+}
+
+func (c *Client) sendTo(ctx context.Context, to kmsg.Requestor, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	type result struct {
 		resp kmsg.Response
 		err  error
 	}
-	done, client := make(chan result, 1), c.client
+	done := make(chan result, 1)
 	go func() { // kgo's first request on a connection ignores ctx; Close ends it
-		resp, err := client.Request(ctx, req)
+		resp, err := to.Request(ctx, req)
 		done <- result{resp, err}
 	}()
 	r, err := async.Receive(ctx, done)

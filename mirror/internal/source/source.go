@@ -100,6 +100,10 @@ func ErrorForCode(code int16) error {
 		return nil
 	case kerr.TopicAuthorizationFailed:
 		return Stop(mirrorstatus.Denied, "the source refuses the mirror's user; allow it Read and DescribeConfigs on the topic")
+	case kerr.ClusterAuthorizationFailed:
+		return Stop(mirrorstatus.Denied, "the source refuses the mirror's user; allow it Describe on the cluster")
+	case kerr.SecurityDisabled:
+		return Stop(mirrorstatus.SourceMissing, "the source has no authorizer; run gracchus mirror create without --acls")
 	case kerr.GroupAuthorizationFailed:
 		return Stop(mirrorstatus.Denied, "the source refuses the mirror's user; allow it Describe and DescribeConfigs on the group")
 	default:

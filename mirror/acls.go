@@ -1,0 +1,131 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// aclStepPause lets the other brokers apply one step before the next. They follow literal and prefixed ACLs separately.
+const aclStepPause = time.Second
+
+// aclFollower makes the ACLs of this cluster equal to those of the source. It works on the controller's broker.
+type aclFollower struct {
+	cfg    *Config
+	client *source.Client
+	logger *slog.Logger
+}
+
+// follow does one round.
+func (f *aclFollower) follow(ctx context.Context, metadata *source.Metadata, refresh bool) mirrorstatus.ACLs {
+	plan, err := f.plan(ctx, metadata, refresh)
+	if err == nil {
+		err = cmp.Or(f.apply(ctx, plan), plan.Err)
+	}
+	if err != nil {
+		return mirrorstatus.ACLs{State: source.StateOf(err), Reason: err.Error()}
+	}
+	return mirrorstatus.ACLs{State: mirrorstatus.Following}
+}
+
+// plan compares both clusters. All brokers of the source must agree on a change, and in a refresh also on no change.
+func (f *aclFollower) plan(ctx context.Context, metadata *source.Metadata, refresh bool) (*compare.ACLPlan, error) {
+	if f.cfg.ACLs == nil {
+		return nil, source.Stop(mirrorstatus.Conflict, "%v", mirrorconfig.ErrNoAuthorizer)
+	}
+	there, err := f.client.ACLs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	plan := compare.ACLs(there, f.cfg.ACLs.Snapshot())
+	if refresh || len(plan.Steps()) > 0 {
+		err = f.client.ConfirmACLs(ctx, metadata, there)
+	}
+	return plan, err
+}
+
+// apply takes the steps of a plan, until one fails.
+func (f *aclFollower) apply(ctx context.Context, plan *compare.ACLPlan) (err error) {
+	for i, step := range plan.Steps() {
+		if i == 0 {
+			err = f.checkWanted(ctx)
+		} else {
+			err = async.Sleep(ctx, aclStepPause)
+		}
+		if _, active := f.cfg.Controller.Active(); err != nil || !active {
+			return cmp.Or(err, errors.New("the controller has changed"))
+		}
+		if err := f.take(ctx, plan, step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkWanted returns an error if a switch has ended the copy. It runs after both clusters were read. So no plan has an
+// ACL that was made after that end, such as the fence at the source.
+func (f *aclFollower) checkWanted(ctx context.Context) error {
+	if err := f.cfg.ZooKeeper.Configs.Sync(ctx); err != nil {
+		return err
+	}
+	settings, err := f.cfg.storedSettings(ctx)
+	all := mirrorconfig.Parse(settings)
+	if mirrorconfig.ACLMirror(all, f.client.ClusterID) != f.client.Mirror {
+		return cmp.Or(err, errors.New("the mirror does not copy them any more"))
+	}
+	return f.cfg.Topics.CheckNotSwitched(ctx, all, f.client.ClusterID) // the command of an earlier release leaves the setting
+}
+
+func (f *aclFollower) take(ctx context.Context, plan *compare.ACLPlan, step compare.ACLStep) (failed error) {
+	change, message := f.cfg.ACLs.Create, "added an ACL of the source"
+	if step.Remove {
+		change, message = f.cfg.ACLs.Remove, "removed an ACL that the source does not have"
+	}
+	for i, err := range change(ctx, step.ACLs) {
+		switch text := compare.ACLText(step.ACLs[i]); {
+		case err != nil:
+			failed = source.Stop(mirrorstatus.Conflict, "cannot change %s: %v", text, err)
+		case plan.Restricting[step.ACLs[i]]:
+			f.logger.Warn(message+"; it may also restrict brokers and operators that are not in super.users", "acl", text)
+		default:
+			f.logger.Info(message, "acl", text)
+		}
+	}
+	return failed
+}
+
+// PreviewACLs returns what a copy of the ACLs would change now. The mirror need not exist.
+func (m *Manager) PreviewACLs(ctx context.Context, mirror string) (p mirrorstatus.ACLPreview) {
+	f := aclFollower{cfg: m.cfg, client: &source.Client{Config: m.cfg.source(mirror, "")}}
+	defer f.client.Close()
+	var plan *compare.ACLPlan
+	metadata, err := f.client.Metadata(ctx, []string{})
+	if err == nil {
+		plan, err = f.plan(ctx, metadata, true)
+	}
+	if err != nil {
+		return mirrorstatus.ACLPreview{Error: err.Error()}
+	}
+	for _, step := range plan.Steps() {
+		for _, b := range step.ACLs {
+			if step.Remove {
+				p.Removed = append(p.Removed, compare.ACLText(b))
+			} else if plan.Restricting[b] {
+				p.Restricting = append(p.Restricting, compare.ACLText(b))
+			}
+		}
+	}
+	slices.Sort(p.Removed)
+	slices.Sort(p.Restricting)
+	p.Error = errorText(plan.Err)
+	return p
+}

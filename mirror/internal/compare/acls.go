@@ -1,0 +1,138 @@
+package compare
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// ACLPlan has the changes of ACLs.
+type ACLPlan struct {
+	addDenies, addAllows, removeAllows, removeDenies []acl.Binding
+
+	Restricting map[acl.Binding]bool // the new ACLs that may take rights from this cluster's brokers and operators
+	Err         error                // why the ACLs will not be equal
+}
+
+// ACLStep has changes that can be made in any order.
+type ACLStep struct {
+	Remove bool
+	ACLs   []acl.Binding
+}
+
+// Steps returns the changes in a safe order. At each point, a client may do at most what the old or the new ACLs allow.
+// It keeps what an old and a new ACL both give it.
+func (p *ACLPlan) Steps() []ACLStep {
+	all := []ACLStep{{false, p.addDenies}, {false, p.addAllows}, {true, p.removeAllows}, {true, p.removeDenies}}
+	return slices.DeleteFunc(all, func(s ACLStep) bool { return len(s.ACLs) == 0 })
+}
+
+// ACLs compares the ACLs of both clusters.
+func ACLs(there source.ACLs, here *acl.Snapshot) *ACLPlan {
+	p, own, staying := &ACLPlan{Restricting: map[acl.Binding]bool{}}, bindings(here), map[acl.Pattern][]acl.Entry{}
+	admins := adminsOf(own)
+	for b := range own {
+		entries := staying[b.Pattern]
+		switch {
+		case !source.CopiesACLs(b.Type), there.Usable[b], b.Permission == acl.Allow && admins[clientOf(b)]:
+			entries = append(entries, b.Entry)
+		case b.Permission == acl.Allow:
+			p.removeAllows = append(p.removeAllows, b)
+		default:
+			p.removeDenies = append(p.removeDenies, b)
+		}
+		staying[b.Pattern] = entries
+	}
+	if len(there.Usable)+len(there.Unusable) == 0 && len(p.Steps()) > 0 {
+		return &ACLPlan{Err: conflict("the source lists no ACLs, so those here stay; if that is right, remove them with gracchus acl remove")}
+	}
+	lacksDeny := slices.Contains(slices.Collect(maps.Values(there.Unusable)), true)
+	for b := range there.Usable {
+		switch {
+		case own[b], b.Permission == acl.Allow && lacksDeny:
+			continue
+		case b.Permission == acl.Allow:
+			p.addAllows = append(p.addAllows, b)
+		default:
+			p.addDenies = append(p.addDenies, b)
+		}
+		staying[b.Pattern] = append(staying[b.Pattern], b.Entry)
+		p.Restricting[b] = here.IsOpen(b.Pattern) || b.Permission == acl.Deny && (b.Principal == acl.Everyone || admins[clientOf(b)])
+	}
+	if lacksDeny {
+		p.removeDenies = nil
+	}
+	if len(there.Unusable) > 0 {
+		p.Err = conflict("this cluster cannot store or enforce %s; replace that at the source, or run gracchus mirror create without --acls",
+			text.List(slices.Sorted(maps.Keys(there.Unusable)), listedACLs))
+	}
+	if len(p.Steps()) > 0 {
+		p.keepClosed(here.With(staying))
+	}
+	return p
+}
+
+// keepClosed drops the removals that would open a resource to everybody. Without ACLs, the source may close it instead.
+func (p *ACLPlan) keepClosed(after *acl.Snapshot) {
+	var kept []string
+	opens := func(b acl.Binding) bool { return after.IsOpen(b.Pattern) }
+	for _, b := range slices.Concat(p.removeAllows, p.removeDenies) {
+		if opens(b) {
+			kept = append(kept, ACLText(b))
+		}
+	}
+	if slices.Sort(kept); len(kept) > 0 {
+		p.removeAllows, p.removeDenies = slices.DeleteFunc(p.removeAllows, opens), nil // a Deny may limit an Allow that stays
+		p.Err = cmp.Or(p.Err, conflict("only this cluster has %s, but allow.everyone.if.no.acl.found would let everybody in without it; "+
+			"if that is right, use gracchus acl remove", text.List(kept, listedACLs)))
+	}
+}
+
+// listedACLs is how many ACLs an error names.
+const listedACLs = 3
+
+func conflict(format string, args ...any) error {
+	return source.Stop(mirrorstatus.Conflict, format, args...)
+}
+
+// ACLText describes an ACL in one line.
+func ACLText(b acl.Binding) string {
+	return fmt.Sprintf("%v %v for %s from %s on %v %v %s", b.Permission, b.Operation, b.Principal, b.Host, b.Kind, b.Type, b.Name)
+}
+
+func bindings(s *acl.Snapshot) map[acl.Binding]bool {
+	all := map[acl.Binding]bool{}
+	for _, p := range s.Find(&acl.Filter{Type: acl.AnyType, Kind: acl.AnyKind, Operation: acl.AnyOperation, Permission: acl.AnyPermission}) {
+		for _, e := range p.Entries {
+			all[acl.Binding{Pattern: p.Pattern, Entry: e}] = true
+		}
+	}
+	return all
+}
+
+// adminsOf returns the clients that the cluster's ACLs make brokers or operators. The source does not know them, so they keep
+// their rights.
+func adminsOf(all map[acl.Binding]bool) map[string]bool {
+	admins := map[string]bool{}
+	for b := range all {
+		if b.Type == acl.Cluster && b.Permission == acl.Allow && acl.SetOf(b.Operation)&acl.SetOf(acl.Alter, acl.ClusterAction) != 0 {
+			admins[clientOf(b)] = true
+		}
+	}
+	delete(admins, acl.Any) // otherwise no revocation for all users would follow
+	return admins
+}
+
+// clientOf returns the principal of an ACL, or its host if it is for all users.
+func clientOf(b acl.Binding) string {
+	if b.Principal == acl.Everyone {
+		return b.Host
+	}
+	return b.Principal.String()
+}

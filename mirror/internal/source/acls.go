@@ -1,0 +1,81 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/acls"
+	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// ACLs are the source's ACLs of topics, groups and transactional ids.
+type ACLs struct {
+	Usable map[acl.Binding]bool
+	// Unusable has those that this cluster cannot store or enforce, as texts. The value is true unless the ACL allows.
+	Unusable map[string]bool
+}
+
+// CopiesACLs reports whether the ACLs of a type of resource follow.
+func CopiesACLs(t acl.ResourceType) bool {
+	return t == acl.Topic || t == acl.Group || t == acl.TransactionalID
+}
+
+// ACLs asks any broker, which may lag behind the others.
+func (c *Client) ACLs(ctx context.Context) (ACLs, error) { return describeACLs(ctx, c.send) }
+
+// ConfirmACLs returns an error unless all brokers have these ACLs. One that lags could bring back a revoked right.
+func (c *Client) ConfirmACLs(ctx context.Context, m *Metadata, want ACLs) error {
+	for id := range m.Brokers {
+		to := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+			return c.sendTo(ctx, c.client.Broker(int(id)), req)
+		}
+		got, err := describeACLs(ctx, to)
+		if err == nil {
+			_, err = c.metadata(ctx, to, []string{}) // the address may lead to another cluster
+		}
+		if err != nil {
+			return fmt.Errorf("broker %d of the source: %w", id, err)
+		}
+		if !maps.Equal(got.Usable, want.Usable) || !maps.Equal(got.Unusable, want.Unusable) {
+			return errors.New("the brokers of the source do not have the same ACLs yet")
+		}
+	}
+	return nil
+}
+
+func describeACLs(ctx context.Context, to send) (ACLs, error) {
+	response, err := to(ctx, &kmsg.DescribeACLsRequest{ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny})
+	if err != nil {
+		return ACLs{}, err
+	}
+	resp, all := response.(*kmsg.DescribeACLsResponse), ACLs{map[acl.Binding]bool{}, map[string]bool{}}
+	for _, r := range resp.Resources {
+		for _, a := range r.ACLs {
+			b, err := acls.Parse(&kmsg.CreateACLsRequestCreation{ResourceType: r.ResourceType, ResourceName: r.ResourceName,
+				ResourcePatternType: r.ResourcePatternType, Principal: a.Principal, Host: a.Host, Operation: a.Operation, PermissionType: a.PermissionType})
+			switch kind := acl.ResourceType(r.ResourceType); {
+			case !CopiesACLs(kind):
+			case err == nil && isUsable(b):
+				all.Usable[b] = true
+			default:
+				text := fmt.Sprintf("%v for %q on %v %q", acl.Permission(a.PermissionType), a.Principal, kind, r.ResourceName)
+				all.Unusable[text] = a.PermissionType != kmsg.ACLPermissionTypeAllow
+			}
+		}
+	}
+	return all, ErrorForCode(resp.ErrorCode)
+}
+
+// isUsable reports whether ZooKeeper can store an ACL, and whether it means the same here. A role or a network would match nobody.
+func isUsable(b acl.Binding) bool {
+	return zkmeta.CheckACLPattern(b.Pattern) == nil && utf8.ValidString(b.Principal.Name) && utf8.ValidString(b.Host) &&
+		b.Principal.Type == acl.Everyone.Type && !strings.Contains(b.Host, "/")
+}

@@ -1,0 +1,14 @@
+package mirrorstatus
+
+// ACLs is the result of comparing the ACLs of both clusters.
+type ACLs struct {
+	State  State  `json:"state"`            // Following if they are equal
+	Reason string `json:"reason,omitempty"` // that of a Conflict can name ACLs
+}
+
+// ACLPreview has the changes of a first copy that need the operator's consent.
+type ACLPreview struct {
+	Error       string   `json:"error,omitempty"`
+	Removed     []string `json:"removed,omitempty"`
+	Restricting []string `json:"restricting,omitempty"` // new ACLs that may take rights from brokers and operators
+}
