@@ -144,7 +144,7 @@ var (
 		"A broker cannot use the source of a mirror, or lacks the feature `mirror.version`.",
 		"Remove the cause that the message names. If the source is lost, run `gracchus mirror failover`.")
 	CheckMirrorStopped = mirrorChecks.add("mirror-stopped", onlyFailure,
-		"A partition has stopped following, or a matching topic cannot be copied.",
+		"A partition has stopped following, or a matching topic or the ACLs cannot be copied.",
 		"Look up its [state](mirror.md#states).")
 	CheckMirrorWaiting = mirrorChecks.add("mirror-waiting", onlyWarning,
 		"A partition, a group or a switch waits for something that may pass. Or the source has deleted records before they were copied.",

@@ -20,6 +20,7 @@ type Mirror struct {
 	Topics   []Topic           // by name
 	Problems []mirrorstatus.Problem
 	Groups   []mirrorstatus.Group
+	ACLs     ACLs
 
 	Compared     bool     // the controller's last round has reached the source
 	Errors       []string // why brokers have not compared the clusters, or have not responded
@@ -71,7 +72,7 @@ func (m *Mirror) stateOf(topic string) string {
 
 // Diagnosis returns what is wrong. After a switch of all topics, the source may be gone.
 func (m *Mirror) Diagnosis() diagnose.Mirror {
-	all := slices.Concat(m.NotFollowing(mirrorstatus.Skipped), m.NotPromoted(mirrorconfig.Stopping), m.GroupProblems(), m.Missed())
+	all := slices.Concat(m.NotFollowing(mirrorstatus.Skipped), m.NotPromoted(mirrorconfig.Stopping), m.GroupProblems(), m.ACLProblems(), m.Missed())
 	d := diagnose.Mirror{Name: m.Name, Stopped: all.Lasting().Lines(), Lacking: m.Lacking().Lines()}
 	d.Waiting = slices.DeleteFunc(all, func(o Obstacle) bool { return o.Lasting }).Lines()
 	if m.Settings[mirrorconfig.Topics] != "" || len(m.Names(mirrorconfig.Following)) > 0 {
@@ -83,7 +84,7 @@ func (m *Mirror) Diagnosis() diagnose.Mirror {
 // merge puts the reports of brokers together. The result is sorted by name.
 func merge(stored *mirrorstatus.Stored, reports []admin.Reported[mirrorstatus.Broker]) (all []*Mirror) {
 	for _, name := range slices.Sorted(maps.Keys(mirrorconfig.Parse(stored.Settings))) {
-		m := &Mirror{Name: name, Settings: map[string]string{}}
+		m := &Mirror{Name: name, Settings: map[string]string{}, ACLs: aclsOf(name, stored, reports)}
 		for setting, value := range stored.Settings {
 			if key, own := strings.CutPrefix(setting, mirrorconfig.Setting(name, "")); own && setting != mirrorconfig.OldProducerIDs {
 				m.Settings[key] = value

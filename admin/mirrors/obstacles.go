@@ -134,7 +134,7 @@ func (m *Mirror) incomplete() Obstacles {
 			}
 		}
 	}
-	return append(all, m.incompleteGroups()...)
+	return slices.Concat(all, m.incompleteGroups(), m.ACLProblems())
 }
 
 const unknownEnd = "the source does not say where its log ends"

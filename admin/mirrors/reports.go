@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -112,9 +113,11 @@ func Refresh(ctx context.Context, client *kgo.Client, name string) (*Mirror, err
 	}
 	for i := range reports {
 		r := &reports[i]
-		r.Report.Rounds = nil
+		others := r.Report.Rounds // one of them may copy the ACLs
+		delete(others, name)
 		if j := slices.IndexFunc(rounds, func(fresh admin.Reported[mirrorstatus.Round]) bool { return fresh.Broker == r.Broker }); j >= 0 {
 			r.Report.Rounds, r.Err = map[string]mirrorstatus.Round{name: rounds[j].Report}, cmp.Or(r.Err, rounds[j].Err)
+			maps.Copy(r.Report.Rounds, others)
 		}
 	}
 	return find(merge(stored, reports), name)

@@ -30,6 +30,7 @@ type creation struct {
 	topics, groups string
 	configs        []string
 	replicas       int16
+	acls           bool
 
 	cmd      *cobra.Command
 	name     string
@@ -76,6 +77,7 @@ follow go on following.`,
 	flags := create.Flags()
 	flags.Var((*patternFlag)(&n.topics), "topics", "copy the topics that match this `pattern`")
 	flags.Var((*patternFlag)(&n.groups), "groups", "copy the offsets of the groups that match this `pattern`; '' copies none (default all)")
+	flags.BoolVar(&n.acls, "acls", false, "replace the ACLs of all topics, groups and transactional ids by the source's, until the first switch")
 	flags.StringArrayVar(&n.configs, "config", nil, "a setting of the topics that replaces the source's, as `name=value`; may be repeated")
 	flags.Int16VarP(&n.replicas, "replication-factor", "r", -1, "`number` of replicas of each partition")
 	return create
@@ -95,6 +97,9 @@ func (n *creation) parse() (err error) {
 	n.settings = map[string]string{mirrorconfig.Topics: n.topics}
 	if n.cmd.Flags().Changed("groups") {
 		n.settings[mirrorconfig.Groups] = n.groups
+	}
+	if n.acls {
+		n.settings[mirrorconfig.ACLs] = "true"
 	}
 	if n.replicas > 0 {
 		n.settings[mirrorconfig.ReplicationFactor] = strconv.Itoa(int(n.replicas))
@@ -142,7 +147,10 @@ func (n *creation) agree(ctx context.Context, cl *kgo.Client, old *mirrors.Mirro
 	if err != nil {
 		return err
 	}
-	var questions []string
+	questions, err := n.aclQuestions(ctx, cl, old)
+	if err != nil {
+		return err
+	}
 	if old.Settings != nil {
 		questions = append(questions, fmt.Sprintf("Mirror %s exists with %s. This command replaces those settings.", n.name, formatSettings(old.Settings)))
 	}
@@ -173,13 +181,14 @@ func (n *creation) awaitStart(ctx context.Context, cl *kgo.Client, timeout time.
 		if m, err = mirrors.Refresh(ctx, cl, n.name); err != nil {
 			return err
 		}
-		if waiting = append(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped, mirrorstatus.Conflict)...); len(waiting.Lasting()) == len(waiting) {
+		waiting = slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped, mirrorstatus.Conflict), m.ACLProblems())
+		if len(waiting.Lasting()) == len(waiting) {
 			return nil
 		}
 		return waiting
 	})
 	if err := cmp.Or(err, waiting.Err()); err != nil {
-		return failure(n.cmd, "mirror "+n.name+" is stored and keeps trying, but not all topics follow yet", err)
+		return failure(n.cmd, "mirror "+n.name+" is stored and keeps trying, but not everything follows yet", err)
 	}
 	following := m.Names(mirrorconfig.Following)
 	say(n.cmd, "mirror %s copies %s: %s", n.name, text.Count(len(following), "topic"), cmp.Or(text.List(following, listed), "none"))

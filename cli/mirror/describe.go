@@ -91,7 +91,7 @@ func findMirrors(ctx context.Context, cl *kgo.Client, names []string) ([]*mirror
 }
 
 func describe(m *mirrors.Mirror) describedMirror {
-	d := describedMirror{Name: m.Name, Settings: m.Settings, Errors: append([]string{}, slices.Concat(m.Errors, m.GroupErrors)...),
+	d := describedMirror{Name: m.Name, Settings: m.Settings, Errors: append([]string{}, slices.Concat(m.Errors, m.GroupErrors, m.ACLProblems().Lines())...),
 		Partitions: []describedPartition{}, TopicProblems: []describedProblem{}, Groups: []describedGroup{}}
 	for _, t := range m.Topics {
 		for i, p := range t.Partitions {
@@ -146,7 +146,7 @@ func formatSettings(settings map[string]string) string {
 
 func notes(m *mirrors.Mirror) []string {
 	return slices.Concat(m.Errors, m.NotFollowing().Lines(), m.NotPromoted(mirrorconfig.Stopping).Lines(), m.Lacking().Lines(), m.Missed().Lines(),
-		m.GroupProblems().Lines(),
+		m.GroupProblems().Lines(), m.ACLProblems().Lines(),
 		groupNote(m, "these groups have members in both clusters, so records are processed twice", func(g mirrorstatus.Group) bool { return g.MembersAtSource && g.MembersHere }))
 }
 

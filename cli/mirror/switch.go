@@ -57,6 +57,7 @@ func switchCommand(c *connect.Flags, command *cobra.Command, carryOut func(conte
 			if denied := s.Denied(ctx, m); len(denied) > 0 {
 				warn(cmd, "an ACL of this cluster denies Write on these topics to all users; if it is an old fence, run gracchus acl remove: "+text.List(denied, listed))
 			}
+			warnOfACLs(cmd, m)
 			return carryOut(ctx, cmd, s, m)
 		})
 	}
@@ -100,6 +101,9 @@ in those topics.`,
 			return failure(cmd, "this command has switched no topic", err)
 		}
 		warnBeforePromotion(cmd, complete)
+		if err := s.EndACLs(ctx); err != nil {
+			return err
+		}
 		if _, err := stop(ctx, cmd, s, complete.Has); err != nil {
 			return err
 		}
@@ -170,6 +174,9 @@ again. If the source still works, use "gracchus mirror promote".`,
 		}
 		warn(cmd, slices.Concat(before.NotFollowing().Lines(), before.Missed().Lines(), before.GroupProblems().Lines())...)
 		if err := cmdline.Agree(cmd, "Records that were not copied will be lost. Switch %s?", topicList(before)); err != nil {
+			return err
+		}
+		if err := s.EndACLs(ctx); err != nil {
 			return err
 		}
 		if err := s.EndSearch(ctx); err != nil {

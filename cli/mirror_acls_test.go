@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+)
+
+func TestMirrorACLs(t *testing.T) {
+	const authorizer = "kafka.security.authorizer.AclAuthorizer"
+	source := brokertest.Start(t, brokertest.Topic("orders", 1), brokertest.Property("authorizer.class.name", authorizer), brokertest.Property("super.users", "User:ANONYMOUS"))
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "old.properties"), []byte("bootstrap.servers="+source.Addr), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	useBroker(t, "gracchus.mirror.sources.dir="+dir, "authorizer.class.name="+authorizer, "super.users=User:ANONYMOUS")
+	succeedLine(t, "", "acl add --deny-principal User:* --topic orders --operation Delete -b "+source.Addr)
+	succeedLine(t, "", "acl add --allow-principal User:app --allow-principal User:broker --topic * --operation Read")
+	succeedLine(t, "", "acl add --allow-principal User:broker --cluster --operation ClusterAction")
+
+	const create = "mirror create old --topics orders --acls"
+	want := "to remove: Allow Read for User:app from * on Literal Topic *\nto add: Deny Delete for User:* from * on Literal Topic orders\n"
+	if got := run(t, "", strings.Fields(create)...); got.code != exit.Exists || got.out != want {
+		t.Errorf("%+v", got)
+	}
+	succeedLine(t, "", create+" --yes")
+	if got := succeedLine(t, "", "acl list").out; strings.Contains(got, "User:app") || strings.Count(got, "\n") != 3 {
+		t.Error(got)
+	}
+	wantParts(t, succeedLine(t, "", "mirror failover old --yes").err, "stops copying the ACLs")
+	refused(t, exit.Failed, "has promoted topics", strings.Fields(create+" --yes")...)
+}
