@@ -61,7 +61,7 @@ func (s *Switch) CheckRights(ctx context.Context, m *Mirror) error {
 var toStopping = setting(mirrorconfig.TopicState, mirrorconfig.Stopping)
 
 // AwaitComplete waits until this cluster has all records, settings and offsets, and the source has got no record for still.
-// It changes nothing that a round would not change, except that it sets the fence when the lag is small.
+// It changes nothing that a round would not change, except that it ends the copy of ACLs and sets the fence when the lag is small.
 func (s *Switch) AwaitComplete(ctx context.Context, still, wait time.Duration) (*Mirror, error) {
 	var m *Mirror
 	began, ends := time.Now(), stillness{}
@@ -94,7 +94,11 @@ func (s *Switch) fence(ctx context.Context, m *Mirror) error {
 	if len(open) == 0 {
 		return nil
 	}
-	if err := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.GroupProblems(), s.Fence.recent.behind(m, time.Now())).Err(); err != nil {
+	problems := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.GroupProblems(), m.ACLProblems())
+	if err := append(problems, s.Fence.recent.behind(m, time.Now())...).Err(); err != nil {
+		return err
+	}
+	if err := s.EndACLs(ctx); err != nil { // the fence may be an ACL
 		return err
 	}
 	return cmp.Or(s.Fence.set(ctx, open), errors.New("the last records from before the fence"))

@@ -90,6 +90,9 @@ func awaitComplete(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, b
 	if len(removed) > 0 {
 		say(cmd, "removed the fence of %s", text.List(removed, listed))
 	}
+	if name := before.ACLs.Mirror; name != "" {
+		warn(cmd, "mirror "+name+" may have stopped copying ACLs; when the source has no fence, repeat gracchus mirror create with --acls")
+	}
 	if removeErr != nil {
 		warn(cmd, "cannot check or remove the fence: "+removeErr.Error())
 	}
