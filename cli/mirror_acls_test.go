@@ -11,6 +11,12 @@ import (
 )
 
 func TestMirrorACLs(t *testing.T) {
+	for _, command := range []string{"failover", "promote --still 0s"} {
+		t.Run(command, func(t *testing.T) { copyACLsUntil(t, command) })
+	}
+}
+
+func copyACLsUntil(t *testing.T, command string) {
 	const authorizer = "kafka.security.authorizer.AclAuthorizer"
 	source := brokertest.Start(t, brokertest.Topic("orders", 1), brokertest.Property("authorizer.class.name", authorizer), brokertest.Property("super.users", "User:ANONYMOUS"))
 	dir := t.TempDir()
@@ -31,6 +37,6 @@ func TestMirrorACLs(t *testing.T) {
 	if got := succeedLine(t, "", "acl list").out; strings.Contains(got, "User:app") || strings.Count(got, "\n") != 3 {
 		t.Error(got)
 	}
-	wantParts(t, succeedLine(t, "", "mirror failover old --yes").err, "stops copying the ACLs")
+	wantParts(t, succeedLine(t, "", "mirror "+command+" old --yes").err, "stops copying the ACLs")
 	refused(t, exit.Failed, "has promoted topics", strings.Fields(create+" --yes")...)
 }

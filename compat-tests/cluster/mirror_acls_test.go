@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -28,22 +30,24 @@ func TestMirrorACLsAndQueues(t *testing.T) {
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS", "share.coordinator.state.topic.num.partitions=3",
 	}})
 	m := newMirror(source, target)
-	// work finishes the next batch of the queue.
-	work := func(s *site, first int64) {
+	// work finishes the jobs from first to end.
+	work := func(s *site, first, end int64) {
 		t.Helper()
 		worker := s.newClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
 		defer worker.Close()
 		jobs := worker.PollFetches(within(t, mirrorPatience)).Records()
-		if len(jobs) != 5 || jobs[0].Offset != first {
-			t.Fatalf("got %d jobs, want 5 from offset %d", len(jobs), first)
+		if len(jobs) != int(end-first) || jobs[0].Offset != first {
+			t.Fatalf("got %d jobs, want those from %d to %d", len(jobs), first, end)
 		}
 		worker.MarkAcks(kgo.AckAccept, jobs...)
 		require(t, "accept the jobs", worker.FlushAcks(s.ctx()))
 	}
 	source.createTopic("jobs", 1)
 	source.command("config alter group workers --add-config share.auto.offset.reset=earliest")
-	source.write(newRecords("jobs", 1, 5))
-	work(source, 0)
+	for _, first := range []int64{0, 5} {
+		source.write(newRecords("jobs", 1, 5))
+		work(source, first, first+5)
+	}
 	source.write(newRecords("jobs", 1, 5))
 
 	m.refused("allow it Describe on the cluster", "create", "--topics", "jobs", "--acls")
@@ -60,12 +64,15 @@ func TestMirrorACLsAndQueues(t *testing.T) {
 		m.refused(problem, "promote", "--still", "0s", "--wait", "1s")
 		source.command("acl remove --yes " + rule)
 	}
-	m.run("promote", "--still", "0s")
+	fence := filepath.Join(t.TempDir(), "admin.properties")
+	require(t, fence, os.WriteFile(fence, []byte("bootstrap.servers="+source.cluster.Addrs()[0]), 0o600))
+	m.run("promote", "--still", "0s", "--fence", fence)
 
 	if described := m.describe(); strings.Contains(described, `"acls"`) {
 		t.Errorf("the ACLs still follow: %s", described)
 	}
 	source.command("acl remove --yes --allow-principal User:mirror --cluster --operation Describe")
+	source.command("acl remove --yes --deny-principal User:* --topic jobs --operation Write")
 	settle(t, "the ACLs are equal", func() error {
 		if got, want := target.command("acl list"), source.command("acl list"); got != want {
 			return fmt.Errorf("got\n%s\nwant\n%s", got, want)
@@ -78,5 +85,5 @@ func TestMirrorACLsAndQueues(t *testing.T) {
 			t.Errorf("the queue lacks %s:\n%s", want, settings)
 		}
 	}
-	work(target, 5)
+	work(target, 5, 15) // Kafka reports the start offset from before its last acknowledgement
 }
