@@ -52,7 +52,10 @@ A topic that exists here stays as it is, and is not copied; after a switch, "gra
 mirror follow" changes that. Relay topics are left out.
 
 For a mirror that exists, the command replaces its patterns and settings. Topics that
-follow go on following.`,
+follow go on following.
+
+With --acls, the mirror also removes the ACLs that only this cluster has, now and later.
+The command lists them, and asks. The ACLs of the cluster itself stay as they are.`,
 		Example: `  gracchus mirror create old --topics 'orders.*|payments'
   gracchus mirror create main --topics '.*' -r 3 --config min.insync.replicas=2`,
 		Args:              oneName,
