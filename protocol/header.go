@@ -16,7 +16,7 @@ var (
 	ErrMalformed = wire.ErrMalformed
 	// ErrTooManyElements says that a request has more elements in its arrays than
 	// the receiver wants to decode.
-	ErrTooManyElements = errors.New("too many elements in the request's arrays")
+	ErrTooManyElements = errors.New("too many elements in its arrays")
 )
 
 // RequestHeader is what stands before the body of every request (KIP-482 for

@@ -46,3 +46,27 @@ func DecodeResponse(resp kmsg.Response, body []byte) error {
 	}
 	return nil
 }
+
+// maxResponseElements limits the structures and strings that CheckResponse accepts. The decoder can make a hundred bytes
+// of one that has three on the wire.
+const maxResponseElements = 2_000_000
+
+// CheckResponse is ParseResponseHeader for a caller that decodes the body itself. It walks the body as DecodeResponse does,
+// and also limits its elements.
+func CheckResponse(frame []byte, key APIKey, version int16) (correlationID int32, body []byte, err error) {
+	if correlationID, body, err = ParseResponseHeader(frame, key, version); err != nil {
+		return 0, nil, err
+	}
+	if _, err := checkShape(responseShapes[:], key, version, body, maxResponseElements); err != nil {
+		return 0, nil, fmt.Errorf("the response to %v cannot be read: %w", key, err)
+	}
+	return correlationID, body, nil
+}
+
+// LastResponseVersion returns the highest version that CheckResponse knows, or −1.
+func LastResponseVersion(key APIKey) int16 {
+	if key < 0 || int(key) >= len(responseShapes) || responseShapes[key].fields == nil {
+		return -1
+	}
+	return responseShapes[key].last
+}

@@ -88,7 +88,7 @@ func TestDecodeResponseIsCheapForLiars(t *testing.T) {
 			t.Fatalf("%v: error %v after %v, want ErrMalformed within 1s", key, err, took)
 		}
 	}
-	resp := kmsg.NewPtrMetadataResponse()
+	resp := kmsg.NewPtrJoinGroupResponse()
 	if err := DecodeResponse(resp, resp.AppendTo(nil)); !errors.Is(err, ErrUnknownAPIKey) {
 		t.Errorf("a response that brokers do not send each other: error %v, want ErrUnknownAPIKey", err)
 	}

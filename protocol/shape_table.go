@@ -84,7 +84,7 @@ var shapes = [...]bodyShape{
 	DeleteShareGroupOffsets:      request(0, str, list(str)),
 }
 
-// responseShapes holds the shapes of the responses to what brokers ask each other,
+// responseShapes holds the shapes of the responses to what brokers ask each other and the source of a mirror,
 // in the versions that they use.
 var responseShapes = [...]bodyShape{
 	Produce:              response(8, list(str, list(i32, i16, i64, i64.since(2), i64.since(5), list(i32, str).since(8), str.since(8))), i32.since(1)),
@@ -110,4 +110,10 @@ var responseShapes = [...]bodyShape{
 	WriteShareGroupState:       response(1, list(uuid, list(i32, i16, str))),
 	DeleteShareGroupState:      response(0, list(uuid, list(i32, i16, str))),
 	ReadShareGroupStateSummary: response(1, list(uuid, list(i32, i16, str, i32, i32, i64, i32.since(1)))),
+
+	Metadata:                  response(13, i32.since(3), list(i32, str, i32, str.since(1)), str.since(2), i32.since(1), list(i16, str, uuid.since(10), i8.since(1), list(i16, i32, i32, i32.since(7), array(i32), array(i32), array(i32).since(5)), i32.since(8)), i32.since(8).until(10), i16.since(13)),
+	ListGroups:                response(5, i32.since(1), i16, list(str, str, str.since(4), str.since(5))),
+	OffsetFetch:               response(9, i32.since(3), list(str, list(i32, i64, i32.since(5), str, i16)).until(7), i16.since(2).until(7), list(str, list(str, list(i32, i64, i32, str, i16)), i16).since(8)),
+	DescribeAcls:              response(3, i32, i16, str, list(i8, str, i8.since(1), list(str, str, i8, i8))),
+	DescribeShareGroupOffsets: response(1, i32, list(str, list(str, uuid, list(i32, i64, i32, i64.since(1), i16, str)), i16, str)),
 }

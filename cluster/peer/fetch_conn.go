@@ -3,7 +3,6 @@ package peer
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"net"
 	"time"
@@ -100,14 +99,14 @@ func (l *FetchConn) RoundTrip(ctx context.Context, req kmsg.Request, resp kmsg.R
 
 func (l *FetchConn) decode(req kmsg.Request, resp kmsg.Response) error {
 	name := protocol.APIKey(req.Key())
-	header := 4
-	if req.IsFlexible() {
-		header++ // no tagged fields
+	id, body, err := protocol.CheckResponse(l.in, name, req.GetVersion())
+	if err != nil {
+		return err
 	}
-	if len(l.in) < header || int32(binary.BigEndian.Uint32(l.in)) != l.id || req.IsFlexible() && l.in[4] != 0 {
+	if id != l.id {
 		return fmt.Errorf("the response to %v has a wrong header", name)
 	}
-	if err := resp.ReadFrom(l.in[header:]); err != nil {
+	if err := resp.ReadFrom(body); err != nil {
 		return fmt.Errorf("the response to %v cannot be read: %w", name, err)
 	}
 	return nil

@@ -14,7 +14,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gracchus-mq/gracchus/cluster/dialer"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
@@ -60,10 +59,8 @@ func (c *Client) connect() error {
 	}
 	seeds := slices.Compact(slices.Sorted(slices.Values(slices.Concat(cfg.Servers, c.known))))
 	rand.Shuffle(len(seeds), func(i, j int) { seeds[i], seeds[j] = seeds[j], seeds[i] }) // the first one may hang
-	limits := kversion.Stable()
-	limits.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), lastOffsetFetchByName)
 	c.dialer, c.failed = cfg, false
-	c.client, err = kgo.NewClient(append(cfg.Options(cfg.Dial), kgo.SeedBrokers(seeds...), kgo.MaxVersions(limits),
+	c.client, err = kgo.NewClient(append(cfg.Options(checked(cfg.Dial)), kgo.SeedBrokers(seeds...), kgo.MaxVersions(checkedVersions()),
 		kgo.RetryTimeout(retryTimeout), kgo.MetadataMinAge(retryTimeout/10))...)
 	return err
 }

@@ -1,0 +1,83 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+// checkedConn checks each response before kgo reads it, because kgo's decoder believes the counts in a response.
+// One goroutine may read while another one writes.
+type checkedConn struct {
+	net.Conn
+	sent   sync.Map    // the protocol.RequestHeader of each correlation id without a response
+	unread net.Buffers // the rest of a checked frame
+}
+
+type dial = func(ctx context.Context, address string) (net.Conn, error)
+
+func checked(open dial) dial {
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := open(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		return &checkedConn{Conn: conn}, nil
+	}
+}
+
+// checkedVersions allows only the requests whose responses have a shape in package protocol.
+func checkedVersions() *kversion.Versions {
+	limits := kversion.Stable()
+	kversion.Stable().EachMaxKeyVersion(func(key, version int16) {
+		limits.SetMaxKeyVersion(key, min(version, protocol.LastResponseVersion(protocol.APIKey(key))))
+	})
+	limits.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), lastOffsetFetchByName)
+	limits.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 0) // the response to a later one can have either version
+	return limits
+}
+
+// Write takes one whole request with its size, as kgo writes it.
+func (c *checkedConn) Write(request []byte) (int, error) {
+	h, _, err := protocol.ParseRequestHeader(request[4:])
+	if err != nil { // its text could have a part of a raw SASL token
+		return 0, errors.New("the source lacks the requests of Kafka 2.8; upgrade it first")
+	}
+	c.sent.Store(h.CorrelationID, h)
+	return c.Conn.Write(request)
+}
+
+func (c *checkedConn) Read(p []byte) (int, error) {
+	if len(c.unread) == 0 {
+		frame, err := c.readFrame()
+		if err != nil {
+			return 0, err
+		}
+		c.unread = net.Buffers{wire.AppendInt32(nil, int32(len(frame))), frame}
+	}
+	n, _ := c.unread.Read(p) // io.EOF only ends this frame
+	return n, nil
+}
+
+func (c *checkedConn) readFrame() ([]byte, error) {
+	frame, err := protocol.ReadFrame(c.Conn, maxResponse, nil)
+	if err != nil {
+		return nil, err
+	}
+	r := wire.NewReader(frame, false)
+	sent, _ := c.sent.LoadAndDelete(r.Int32())
+	h, asked := sent.(protocol.RequestHeader)
+	if !asked {
+		return nil, fmt.Errorf("a response belongs to no request: %w", protocol.ErrMalformed)
+	}
+	_, _, err = protocol.CheckResponse(frame, h.Key, h.Version)
+	return frame, err
+}
