@@ -19,6 +19,16 @@ type Partition struct {
 
 	HasFork     bool `json:"hasFork,omitempty"`     // a discarding topic cuts this partition
 	AwaitsEpoch bool `json:"awaitsEpoch,omitempty"` // it does so with its next leader epoch
+
+	SourceStart int64  `json:"sourceStart,omitempty"` // the source's log start offset at the last connect
+	Trend       *Trend `json:"trend,omitempty"`       // nil while the leader measures it, and before mirror.version 2
+	Leader      int32  `json:"-"`                     // the receiver of the report sets it
+}
+
+// Trend says how the lag has changed recently.
+type Trend struct {
+	Gain        float64 `json:"gain,omitempty"`        // the offsets per second by which it has shrunk; negative if it has grown
+	OffsetBytes float64 `json:"offsetBytes,omitempty"` // the mean size of an offset; 0 if none has come yet
 }
 
 // Lag returns how many offsets the source has more, or −1 if that is unknown.
@@ -26,7 +36,7 @@ func (p *Partition) Lag() int64 {
 	if p.SourceEnd < 0 {
 		return -1
 	}
-	return max(p.SourceEnd-p.Copied, 0)
+	return max(p.SourceEnd-max(p.Copied, p.SourceStart), 0)
 }
 
 // Transaction is a transaction of the source in one partition.

@@ -108,7 +108,7 @@ func (p *Partition) resume(own tail, theirs source.Log) (err error) {
 	if theirs.Err != nil {
 		return theirs.Err
 	}
-	p.progress.setSourceEnd(theirs.HighWatermark)
+	p.progress.connect(theirs, own.end)
 	if errors.Is(p.stopped, errStale) {
 		return errStale
 	}

@@ -14,12 +14,14 @@ const quietTime = 4 * maxWait
 
 // progress is what a partition reports. It is safe for concurrent use.
 type progress struct {
-	mu        sync.Mutex
-	state     mirrorstatus.State
-	reason    string
-	sourceEnd int64
-	missed    int64
-	began     time.Time
+	mu          sync.Mutex
+	state       mirrorstatus.State
+	reason      string
+	sourceStart int64
+	sourceEnd   int64
+	trend       trend
+	missed      int64
+	began       time.Time
 	// completeAt is when the partition last had everything, or zero. While it has everything, the responses leave it
 	// out. Then confirmed points to the time of its fetcher's last one.
 	completeAt time.Time
@@ -49,12 +51,13 @@ func later(a, b time.Time) time.Time {
 }
 
 // follow notes a response. confirmed is nil if the source has more. It returns the previous state.
-func (p *progress) follow(sourceEnd int64, confirmed *atomic.Pointer[time.Time]) (was mirrorstatus.State) {
+func (p *progress) follow(r *fetched, confirmed *atomic.Pointer[time.Time]) (was mirrorstatus.State) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.settle()
 	was = p.state
-	p.state, p.reason, p.sourceEnd, p.confirmed = mirrorstatus.Following, "", sourceEnd, confirmed
+	p.state, p.reason, p.sourceEnd, p.confirmed = mirrorstatus.Following, "", r.HighWatermark, confirmed
+	p.trend.add(time.Now(), max(r.HighWatermark-r.p.offset, 0), r.p.offset-r.asked, len(r.RecordBatches))
 	return was
 }
 
@@ -68,10 +71,12 @@ func (p *progress) fail(err error) (changed bool) {
 	return changed
 }
 
-func (p *progress) setSourceEnd(offset int64) {
+// connect notes the log of a new leader or connection, and the end here. The trend begins again, so it leaves out an outage.
+func (p *progress) connect(theirs source.Log, end int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.sourceEnd = offset
+	p.sourceStart, p.sourceEnd = theirs.Start, theirs.HighWatermark
+	p.trend = newTrend(time.Now(), max(theirs.HighWatermark-max(end, theirs.Start), 0))
 }
 
 func (p *progress) miss(offsets int64) {
@@ -88,5 +93,9 @@ func (p *progress) report(now time.Time) mirrorstatus.Partition {
 	if p.confirmed != nil && lag < quietTime {
 		lag = 0
 	}
-	return mirrorstatus.Partition{State: p.state, Reason: p.reason, SourceEnd: p.sourceEnd, Missed: p.missed, LagMS: lag.Milliseconds()}
+	s := mirrorstatus.Partition{State: p.state, Reason: p.reason, SourceStart: p.sourceStart, SourceEnd: p.sourceEnd, Missed: p.missed, LagMS: lag.Milliseconds()}
+	if p.sourceEnd >= 0 {
+		s.Trend = p.trend.report(now)
+	}
+	return s
 }

@@ -141,5 +141,5 @@ func (f *fetcher) goOn(r *fetched) {
 		f.session.remove(p)
 		f.paused = append(f.paused, p)
 	}
-	f.noteFollowing(p, p.progress.follow(r.HighWatermark, confirmed))
+	f.noteFollowing(p, p.progress.follow(r, confirmed))
 }
