@@ -49,6 +49,9 @@ func TestMirror(t *testing.T) {
 	}
 	expect(t, "old\torders\t0\tfollowing\t2\t2\t0\t0\n", "", "mirror", "describe")
 	refuse(exit.Failures, "audit: conflict", "doctor")
+	refuse(exit.Failures, "The lag is 0 records and ", "doctor")
+	wantParts(t, succeedLine(t, "", "mirror describe").err, "The lag is 0 records and ")
+	wantParts(t, succeedLine(t, "", "mirror describe --json").out, `"percentCopied": 100`, `"secondsLeft": 0`)
 	if exported := succeedLine(t, "", "apply --export"); strings.Contains(exported.out+exported.err, "gracchus.mirror") {
 		t.Errorf("%+v", exported)
 	}

@@ -8,12 +8,12 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// WriteMetrics writes the metrics of the partitions that this broker leads, and that are not promoted.
+// WriteMetrics writes the metrics of the partitions that this broker leads, and that are neither promoted nor fenced.
 func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	if !w.WantsPartitions() {
 		return
 	}
-	all := slices.DeleteFunc(m.partitions(), func(p namedPartition) bool { return p.State == mirrorstatus.Promoted })
+	all := slices.DeleteFunc(m.partitions(), func(p namedPartition) bool { return p.State == mirrorstatus.Promoted || p.State == mirrorstatus.Fenced })
 	if len(all) == 0 {
 		return
 	}
@@ -37,5 +37,9 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 		} else {
 			w.Int(0, labels...)
 		}
+	})
+	w.Family("gracchus_mirror_state", metrics.GaugeKind, "Always 1. The label has the partition's state, which says why it has stopped.")
+	each(func(p *mirrorstatus.Partition, labels ...string) {
+		w.Int(1, append(labels, "state", string(p.State))...)
 	})
 }

@@ -138,7 +138,7 @@ var (
 
 // Mirrors.
 var (
-	mirrorChecks = &section{title: "Mirrors", intro: "The console does not check these."}
+	mirrorChecks = &section{title: "Mirrors", intro: "The line about a mirror, or its first problem, also has its [lag and progress](mirror.md#states)."}
 
 	CheckMirrorSource = mirrorChecks.add("mirror-source", onlyFailure,
 		"A broker cannot use the source of a mirror, or lacks the feature `mirror.version`.",
@@ -147,7 +147,8 @@ var (
 		"A partition has stopped following, or a matching topic or the ACLs cannot be copied.",
 		"Look up its [state](mirror.md#states).")
 	CheckMirrorWaiting = mirrorChecks.add("mirror-waiting", onlyWarning,
-		"A partition, a group or a switch waits for something that may pass. Or the source has deleted records before they were copied.",
+		"A partition, a group or a switch waits for something that may pass. A topic is `discarding`. The copy has been behind for a minute, "+
+			"and does not catch up. Or the source has deleted records before they were copied.",
 		"If it lasts, remove the cause that the message names.")
 	CheckMirrorLacking = mirrorChecks.add("mirror-lacking", onlyFailure,
 		"The source has records of a promoted topic that this cluster lacks.",

@@ -10,13 +10,14 @@ import (
 // Mirror has what is wrong with a mirror, as lines with their subjects and reasons.
 type Mirror struct {
 	Name        string
+	Lag         string   // sentences about the whole mirror; may be empty
 	Unreachable []string // brokers cannot compare the clusters
 	Stopped     []string // topics and partitions need an operator
 	Waiting     []string // partitions or groups do not follow now
 	Lacking     []string // the source has more of a promoted topic
 }
 
-// Problems returns one problem for each line.
+// Problems returns one problem for each line. The first one also has the lag.
 func (m Mirror) Problems() (all []Problem) {
 	add := func(level Level, check Check, lines []string, do string) {
 		for _, line := range lines {
@@ -28,6 +29,9 @@ func (m Mirror) Problems() (all []Problem) {
 	add(Failure, CheckMirrorStopped, m.Stopped, describe)
 	add(Warning, CheckMirrorWaiting, m.Waiting, describe)
 	add(Failure, CheckMirrorLacking, m.Lacking, "Move the producers, and copy those records by hand. gracchus mirror delete "+m.Name+" ends this check.")
+	if len(all) > 0 && m.Lag != "" {
+		all[0].What += " " + m.Lag
+	}
 	return all
 }
 

@@ -72,10 +72,14 @@ func (m *Mirror) stateOf(topic string) string {
 
 // Diagnosis returns what is wrong. After a switch of all topics, the source may be gone.
 func (m *Mirror) Diagnosis() diagnose.Mirror {
-	all := slices.Concat(m.NotFollowing(mirrorstatus.Skipped), m.NotPromoted(mirrorconfig.Stopping), m.GroupProblems(), m.ACLProblems(), m.Missed())
-	d := diagnose.Mirror{Name: m.Name, Stopped: all.Lasting().Lines(), Lacking: m.Lacking().Lines()}
+	all := slices.Concat(m.NotFollowing(mirrorstatus.Skipped), m.NotPromoted(mirrorconfig.Stopping), m.stillDiscarding(), m.GroupProblems(), m.ACLProblems(), m.Missed())
+	progress := m.Progress()
+	if progress.isStuck() {
+		all.add("the copy", "it does not catch up; check the link, the source's quotas and gracchus.mirror.max.bytes.per.second")
+	}
+	d := diagnose.Mirror{Name: m.Name, Lag: progress.String(), Stopped: all.Lasting().Lines(), Lacking: m.Lacking().Lines()}
 	d.Waiting = slices.DeleteFunc(all, func(o Obstacle) bool { return o.Lasting }).Lines()
-	if m.Settings[mirrorconfig.Topics] != "" || len(m.Names(mirrorconfig.Following)) > 0 {
+	if m.Settings[mirrorconfig.Topics] != "" || len(m.Names(mirrorconfig.Following, mirrorconfig.Discarding)) > 0 {
 		d.Unreachable = m.Errors
 	}
 	return d
@@ -132,6 +136,7 @@ func partitionsOf(t mirrorstatus.Topic, reports []admin.Reported[mirrorstatus.Br
 	for _, r := range reports {
 		for _, p := range r.Report.Partitions[t.Name] {
 			if p.Partition >= 0 && int(p.Partition) < len(list) && p.LeaderEpoch >= list[p.Partition].LeaderEpoch {
+				p.Leader = r.Broker
 				list[p.Partition] = p
 			}
 		}

@@ -26,6 +26,7 @@ func (r *Report) examineMirrors(ctx context.Context, cl *kgo.Client, settings []
 		r.add(diagnose.MirrorsUnknown(err), "")
 	}
 	for _, m := range all {
-		r.add(m.Diagnosis().Problems(), fmt.Sprintf("Mirror %s copies %s.", m.Name, text.Count(len(m.Names(mirrorconfig.Following)), "topic")))
+		d, topics := m.Diagnosis(), text.Count(len(m.Names(mirrorconfig.Following)), "topic")
+		r.add(d.Problems(), strings.TrimSpace(fmt.Sprintf("Mirror %s copies %s. %s", m.Name, topics, d.Lag)))
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
-	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
@@ -24,9 +23,18 @@ type describedMirror struct {
 	Name          string               `json:"name"`
 	Settings      map[string]string    `json:"settings"`
 	Errors        []string             `json:"errors"`
+	Progress      describedProgress    `json:"progress"`
 	Partitions    []describedPartition `json:"partitions"`
 	TopicProblems []describedProblem   `json:"topicProblems"`
 	Groups        []describedGroup     `json:"groups"`
+}
+
+// describedProgress has null for what is unknown.
+type describedProgress struct {
+	LagRecords    *int64 `json:"lagRecords"`
+	LagSeconds    *int64 `json:"lagSeconds"`
+	PercentCopied *int64 `json:"percentCopied"`
+	SecondsLeft   *int64 `json:"secondsLeft"`
 }
 
 // describedPartition has null for what is unknown.
@@ -63,6 +71,7 @@ func describeCommand(c *connect.Flags) *cobra.Command {
 SECONDS is the time since the partition last had everything. For a promoted partition,
 the lag is what only the source has.
 
+While a mirror is behind, it shows how much is copied, and estimates the time left.
 Notes say why a partition has stopped, and which topics are left out.`,
 		Example: `  gracchus mirror describe
   gracchus mirror describe old --json`,
@@ -93,18 +102,11 @@ func findMirrors(ctx context.Context, cl *kgo.Client, names []string) ([]*mirror
 func describe(m *mirrors.Mirror) describedMirror {
 	d := describedMirror{Name: m.Name, Settings: m.Settings, Errors: append([]string{}, slices.Concat(m.Errors, m.GroupErrors, m.ACLProblems().Lines())...),
 		Partitions: []describedPartition{}, TopicProblems: []describedProblem{}, Groups: []describedGroup{}}
-	for _, t := range m.Topics {
-		for i, p := range t.Partitions {
-			if p.State == mirrorstatus.Promoted && i < len(t.SourceEnds) {
-				p.SourceEnd = t.SourceEnds[i]
-			}
-			seconds := p.LagMS / 1000
-			if t.State != mirrorconfig.Following || p.State == mirrorstatus.Unknown {
-				seconds = -1
-			}
-			d.Partitions = append(d.Partitions, describedPartition{t.Name, p.Partition, p.State, p.Reason,
-				output.Known(p.End), output.Known(p.SourceEnd), output.Known(p.Lag()), output.Known(seconds), p.Missed})
-		}
+	sum := m.Progress()
+	d.Progress = describedProgress{output.Known(sum.LagRecords), output.Known(sum.LagSeconds), output.Known(sum.Percent), output.Known(sum.SecondsLeft)}
+	for _, p := range m.Rows() {
+		d.Partitions = append(d.Partitions, describedPartition{p.Topic, p.Partition, p.State, p.Reason,
+			output.Known(p.End), output.Known(p.SourceEnd), output.Known(p.LagRecords), output.Known(p.LagSeconds), p.Missed})
 	}
 	for _, p := range m.Problems {
 		d.TopicProblems = append(d.TopicProblems, describedProblem(p))
@@ -131,7 +133,10 @@ func printMirrors(cmd *cobra.Command, all []*mirrors.Mirror, described []describ
 	}
 	for _, m := range all {
 		fmt.Fprintf(cmd.ErrOrStderr(), "\n%s\n", output.Printable(fmt.Sprintf("Mirror %s has %s.", m.Name, formatSettings(m.Settings))))
-		warn(cmd, notes(m)...)
+		if progress := m.Progress().String(); progress != "" {
+			fmt.Fprintln(cmd.ErrOrStderr(), progress)
+		}
+		warn(cmd, m.Notes()...)
 	}
 	return nil
 }
@@ -142,24 +147,4 @@ func formatSettings(settings map[string]string) string {
 		pairs = append(pairs, key+"="+text.ShellWord(settings[key]))
 	}
 	return strings.Join(pairs, ", ")
-}
-
-func notes(m *mirrors.Mirror) []string {
-	return slices.Concat(m.Errors, m.NotFollowing().Lines(), m.NotPromoted(mirrorconfig.Stopping).Lines(), m.Lacking().Lines(), m.Missed().Lines(),
-		m.GroupProblems().Lines(), m.ACLProblems().Lines(),
-		groupNote(m, "these groups have members in both clusters, so records are processed twice", func(g mirrorstatus.Group) bool { return g.MembersAtSource && g.MembersHere }))
-}
-
-// groupNote returns one line with the names of some groups, or none.
-func groupNote(m *mirrors.Mirror, note string, applies func(mirrorstatus.Group) bool) []string {
-	var names []string
-	for _, g := range m.Groups {
-		if applies(g) {
-			names = append(names, g.Name)
-		}
-	}
-	if len(names) == 0 {
-		return nil
-	}
-	return []string{note + ": " + text.List(names, listed)}
 }

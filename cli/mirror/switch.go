@@ -134,11 +134,11 @@ func warnBeforePromotion(cmd *cobra.Command, m *mirrors.Mirror) {
 	if pattern, set := m.Settings[mirrorconfig.Groups]; m.GroupsListed == 0 && (!set || pattern != "") {
 		warn(cmd, noGroups)
 	}
-	warn(cmd, groupNote(m, "these groups still have members at the source, whose later commits are not copied",
+	warn(cmd, m.GroupNote("these groups still have members at the source, whose later commits are not copied",
 		func(g mirrorstatus.Group) bool { return g.MembersAtSource })...)
-	warn(cmd, groupNote(m, "these groups have read further here than at the source; if that was a trial, reset them",
+	warn(cmd, m.GroupNote("these groups have read further here than at the source; if that was a trial, reset them",
 		func(g mirrorstatus.Group) bool { return g.Ahead && !g.MembersHere })...)
-	warn(cmd, groupNote(m, "these groups have members here, and keep their own offsets", func(g mirrorstatus.Group) bool { return g.MembersHere })...)
+	warn(cmd, m.GroupNote("these groups have members here, and keep their own offsets", func(g mirrorstatus.Group) bool { return g.MembersHere })...)
 	warn(cmd, slices.Concat(m.NotFollowing().Lines(), m.Missed().Lines())...)
 }
 

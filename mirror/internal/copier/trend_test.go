@@ -3,6 +3,8 @@ package copier
 import (
 	"testing"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 )
 
 func TestTrendIsRecent(t *testing.T) {
@@ -20,5 +22,13 @@ func TestTrendIsRecent(t *testing.T) {
 	measured.add(at(3000), 1200, 0, 0)
 	if got := measured.report(at(3000)); got.Gain != -10 {
 		t.Errorf("after a quiet time and a burst: %+v", got)
+	}
+}
+
+func TestLagBeginsAtTheStartOfTheSource(t *testing.T) {
+	var p progress
+	p.connect(source.Log{Start: 1_000_000, HighWatermark: 1_000_005}, 0)
+	if got := p.report(time.Now()); got.Lag() != 5 || p.trend.lag != 5 {
+		t.Errorf("got %+v and %+v, want a lag of 5", got, p.trend)
 	}
 }

@@ -1,0 +1,73 @@
+package mirrors
+
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// This file has what both the commands and the console show.
+
+// Row is a partition in a table. A number is −1 if it is unknown, or has no meaning in this state.
+type Row struct {
+	Topic                                          string
+	Partition                                      int32
+	State                                          mirrorstatus.State
+	Reason                                         string
+	End, SourceEnd, LagRecords, LagSeconds, Missed int64
+}
+
+// Rows returns all partitions in the order of their names.
+func (m *Mirror) Rows() (rows []Row) {
+	for _, t := range m.Topics {
+		for i, p := range t.Partitions {
+			switch {
+			case p.State == mirrorstatus.Promoted && i < len(t.SourceEnds):
+				p.SourceStart, p.SourceEnd = 0, t.SourceEnds[i] // as in Lacking
+			case t.State == mirrorconfig.Fenced, t.State == mirrorconfig.Discarding:
+				p.SourceEnd = -1
+			}
+			seconds := p.LagMS / 1000
+			if t.State != mirrorconfig.Following || p.State == mirrorstatus.Unknown {
+				seconds = -1
+			}
+			rows = append(rows, Row{t.Name, p.Partition, p.State, p.Reason, p.End, p.SourceEnd, p.Lag(), seconds, p.Missed})
+		}
+	}
+	return rows
+}
+
+// Notes says why partitions have stopped, and what is left out.
+func (m *Mirror) Notes() []string {
+	return slices.Concat(m.Errors, m.NotFollowing().Lines(), m.NotPromoted(mirrorconfig.Stopping).Lines(), m.stillDiscarding().Lines(),
+		m.Lacking().Lines(), m.Missed().Lines(), m.GroupProblems().Lines(), m.ACLProblems().Lines(),
+		m.GroupNote("these groups have members in both clusters, so records are processed twice", func(g mirrorstatus.Group) bool { return g.MembersAtSource && g.MembersHere }))
+}
+
+// stillDiscarding returns the topics that only a command can make follow again, and what their partitions wait for.
+func (m *Mirror) stillDiscarding() (all Obstacles) {
+	for _, t := range m.Topics {
+		if t.State == mirrorconfig.Discarding {
+			all.add(t.Name, "discarding, so nothing is copied; if the command has ended, repeat gracchus mirror follow %s --discard with the same --topics", m.Name)
+			all = append(all, t.notIn(mirrorstatus.Discarded)...)
+		}
+	}
+	return all
+}
+
+// GroupNote returns one line with the names of some groups, or none.
+func (m *Mirror) GroupNote(note string, applies func(mirrorstatus.Group) bool) []string {
+	const listed = 20
+	var names []string
+	for _, g := range m.Groups {
+		if applies(g) {
+			names = append(names, g.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{note + ": " + text.List(names, listed)}
+}
