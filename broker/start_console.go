@@ -44,6 +44,7 @@ func (p *parts) consoleConfig() console.Config {
 	cfg.Fenced = func() error { return p.failover.Status().Fenced() }
 	cfg.Policy = acl.Policy{SuperUsers: p.cfg.Authorizer.SuperUsers, AllowUnlisted: p.cfg.Authorizer.AllowUnlisted}
 	cfg.TopicDefaults = func() []config.Entry { return p.settings.DescribeTopic(nil) }
+	cfg.HasMirrors = func() bool { return len(p.topics.Mirrors()) > 0 }
 	connector := &consoleclient.Connector{Settings: p.settings, Env: machine.Env(p.env), Listeners: p.listeners, Certificates: p.certificates, Authentication: p.authentication}
 	connector.Configure(&cfg)
 	return cfg

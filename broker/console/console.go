@@ -56,6 +56,8 @@ type Config struct {
 	// TopicDefaults returns the settings of a topic without values of its own. DescribeConfigs leaves out some
 	// defaults, such as that of retention.ms. It is optional.
 	TopicDefaults func() []config.Entry
+	// HasMirrors reports whether the cluster has a mirror. It is optional.
+	HasMirrors func() bool
 }
 
 // ErrLogin means that a user name or a password is wrong.
@@ -89,6 +91,7 @@ const (
 type localSettings struct {
 	policy        acl.Policy
 	topicDefaults func() []config.Entry // may be nil
+	hasMirrors    func() bool           // may be nil
 }
 
 // Console serves the pages. It is safe for concurrent use.
@@ -120,7 +123,7 @@ func New(cfg Config) *Console {
 		enabled: cfg.Logins, open: cfg.Open, trusts: cfg.Trusts, authenticate: cfg.Authenticate,
 		attempts: cmp.Or(cfg.Attempts, new(authlimit.Limit)), sessions: newSessions(cfg.Connect), layout: c.layout, logger: cfg.Logger,
 	}
-	c.local = localSettings{cfg.Policy, cfg.TopicDefaults}
+	c.local = localSettings{cfg.Policy, cfg.TopicDefaults, cfg.HasMirrors}
 	c.actions = newActions(cfg, c.messages)
 	for _, r := range append(pageRoutes(c.messages), c.actions.routes()...) {
 		c.mux.Handle(cmp.Or(r.method, http.MethodGet)+" "+r.path, c.page(r))
@@ -172,6 +175,7 @@ func (c *Console) page(rt route) http.Handler {
 			c.logins.refuse(w, hr, v)
 			return
 		}
+		v.hasMirrors = c.local.hasMirrors != nil && c.local.hasMirrors()
 		if err := c.fenced(); err != nil { // the console is a client too
 			c.layout.fail(w, v, problem{status: http.StatusServiceUnavailable, title: "This broker serves no clients",
 				text: sentence(err.Error()) + " Use the console of another broker until this one is back."})

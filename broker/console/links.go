@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
 // pageSubject returns the topic or the queue that a page is about. Both are empty for other pages.
@@ -47,7 +48,8 @@ func link(title, path string, parameters ...string) view {
 }
 
 // actionLinks returns the actions to which a page leads.
-func actionLinks(u *url.URL) (links []view) {
+func actionLinks(r *request) (links []view) {
+	u := r.URL
 	id := u.Query().Get("id")
 	reset := link("Reset offsets", resetPath, "id", id)
 	switch u.Path {
@@ -59,12 +61,22 @@ func actionLinks(u *url.URL) (links []view) {
 		return []view{link("Send dead letters back", resendPath, "id", id), reset, link("Delete the queue", "/actions/delete-group", "id", id)}
 	}
 	topic, _ := pageSubject(u)
-	if topic != "" && !strings.HasPrefix(topic, "__") { // brokers write the internal topics
+	if topic == "" {
+		return nil
+	}
+	state := mirrorState(r, topic)
+	writable := !mirrorconfig.IsCopy(state) && state != mirrorconfig.Fenced
+	if writable && !strings.HasPrefix(topic, "__") { // brokers write the internal topics
 		links = append(links, link("Write a message", writePath, "topic", topic))
 	}
-	if u.Path == "/topic" && !admin.IsOwnTopic(topic) {
-		links = append(links, link("Add partitions", "/actions/add-partitions", "topic", topic),
-			link("Delete records", "/actions/delete-records", "topic", topic), link("Delete the topic", "/actions/delete-topic", "topic", topic))
+	if u.Path != "/topic" || admin.IsOwnTopic(topic) {
+		return links
 	}
-	return links
+	if writable {
+		links = append(links, link("Add partitions", "/actions/add-partitions", "topic", topic))
+	}
+	if !mirrorconfig.IsCopy(state) {
+		links = append(links, link("Delete records", "/actions/delete-records", "topic", topic))
+	}
+	return append(links, link("Delete the topic", "/actions/delete-topic", "topic", topic))
 }

@@ -33,6 +33,8 @@ type visitor struct {
 	user    string // "" without a login
 	path    string // of the page with its parameters; "" for the login
 	refresh int    // the browser loads the page again after so many seconds; 0: it does not
+
+	hasMirrors bool // the cluster has some, and the visitor may use the console
 }
 
 func (l *logins) visitor(r *http.Request) visitor {

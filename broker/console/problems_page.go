@@ -23,7 +23,7 @@ type diagnosis struct {
 }
 
 // checked says what a diagnosis covers.
-const checked = "Checked in the whole cluster: partitions without a leader, below their minimum ISR or under-replicated; brokers that do not respond, cannot reach each other or are evicted; log directories that are full, slow or have failed; relay topics and queues that are held up; tiered storage; transactions that hold back consumers; groups whose lag grows; ZooKeeper, certificates and open files."
+const checked = "Checked in the whole cluster: partitions without a leader, below their minimum ISR or under-replicated; brokers that do not respond, cannot reach each other or are evicted; log directories that are full, slow or have failed; relay topics and queues that are held up; tiered storage; mirrors; transactions that hold back consumers; groups whose lag grows; ZooKeeper, certificates and open files."
 
 // afterAffected returns what follows the i-th name that a problem affects.
 func afterAffected(p diagnose.Problem, i int) string {
@@ -46,7 +46,7 @@ const (
 
 func showProblems(r *request) error {
 	d, err := r.session.diagnosis.get(r.Context(), diagnosisTime, func(ctx context.Context) (*diagnosis, error) {
-		return readDiagnosis(ctx, &request{Request: r.WithContext(ctx), session: r.session, client: r.client, admin: r.admin})
+		return readDiagnosis(ctx, &request{Request: r.WithContext(ctx), visitor: r.visitor, session: r.session, client: r.client, admin: r.admin})
 	})
 	if err != nil {
 		return err
@@ -105,6 +105,7 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	})
 	checks.Go(func() { add(checkRelays(ctx, r, meta)) })
 	checks.Go(func() { add(checkTiering(ctx, r, meta)) })
+	checks.Go(func() { add(checkMirrors(r)) })
 	checks.Go(func() { add(checkQueues(r)) })
 	checks.Go(func() { add(checkTransactions(ctx, r.client, meta)) })
 	checks.Wait()

@@ -53,7 +53,7 @@ func (r *request) show(p page) error {
 	}
 	p.tabs = tabs(r.URL)
 	if r.layout.actions {
-		p.actions = append(p.actions, actionLinks(r.URL)...)
+		p.actions = append(p.actions, actionLinks(r)...)
 	} else {
 		p.actions = nil
 	}

@@ -19,6 +19,7 @@ var (
 	relaysSection        = section{"Relay topics", "/relays"}
 	groupsSection        = section{"Groups", "/groups"}
 	queuesSection        = section{"Queues", "/queues"}
+	mirrorsSection       = section{"Mirrors", "/mirrors"}
 	configurationSection = section{"Configuration", "/configuration"}
 	activitySection      = section{"Activity", "/activity"}
 	securitySection      = section{"Security", "/acls"}
@@ -26,7 +27,7 @@ var (
 )
 
 // menu lists the sections in their order.
-var menu = []section{clusterSection, topicsSection, relaysSection, groupsSection, queuesSection, activitySection, problemsSection, securitySection, configurationSection}
+var menu = []section{clusterSection, topicsSection, relaysSection, groupsSection, queuesSection, mirrorsSection, activitySection, problemsSection, securitySection, configurationSection}
 
 // route is a page, or data for one.
 type route struct {
@@ -58,6 +59,7 @@ func pageRoutes(ms *messages) []route {
 		{path: "/queues", section: queuesSection, handle: showQueues},
 		{path: "/queue", section: queuesSection, limit: readLimit + pageLimit, handle: func(r *request) error { return showQueue(r, ms) }},
 		{path: "/jobs", section: queuesSection, limit: readLimit + 2*pageLimit, handle: ms.showJobs},
+		{path: "/mirrors", section: mirrorsSection, handle: showMirrors},
 		{path: "/activity", section: activitySection, handle: showActivity},
 		{path: "/problems", section: problemsSection, handle: showProblems},
 		{path: "/acls", section: securitySection, handle: showACLs},

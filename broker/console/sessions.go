@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
@@ -37,6 +38,7 @@ type session struct {
 	groups    cached[*groupList]
 	queues    cached[*queueList]
 	assigned  cached[*assignments]
+	mirrors   cached[[]*mirrors.Mirror]
 	diagnosis cached[*diagnosis]
 
 	// Guarded by sessions.mu.

@@ -22,6 +22,7 @@ import (
 type settings struct {
 	Changed  []setting // those that are not the default
 	Defaults []setting
+	Mirrored mirroredTopic
 }
 
 // setting is one property.
@@ -177,14 +178,14 @@ func (r *request) settings(of admin.Resource) (*settings, []string) {
 	} else if err != nil {
 		return nil, []string{"The configuration is missing: " + explain(err) + "."}
 	}
-	s := &settings{}
+	s := &settings{Mirrored: newMirroredTopic(values)}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if of.Type == kmsg.ConfigResourceTypeGroupConfig && strings.HasPrefix(name, "consumer.") {
 			continue // it has no effect on a queue
 		}
 		c := values[name]
 		one := newSetting(of, c)
-		if r.layout.actions && isEditable(c) {
+		if r.layout.actions && isEditable(c) && !s.Mirrored.locks(name) {
 			one.Edit = address("/actions/edit-setting", nil, resourceParameters[of.Type], of.Name, "name", name)
 		}
 		if c.Source == kmsg.ConfigSourceDefaultConfig {

@@ -12,7 +12,8 @@ import (
 
 func TestConsole(t *testing.T) {
 	harness.Fetch(t, "chromium")
-	console := startBroker(t)
+	sourcesDir := t.TempDir()
+	console, broker := startBroker(t, "gracchus.mirror.sources.dir="+sourcesDir)
 	b := openBrowser(t, console)
 	t.Run("queue", func(t *testing.T) { b.testQueue(t) }) // it waits for the plots, which the pictures should have
 	for _, look := range looks {
@@ -57,6 +58,7 @@ func TestConsole(t *testing.T) {
 	b.resize(t, looks[0])
 	t.Run("keyboard", func(t *testing.T) { b.testKeyboard(t) })
 	t.Run("search", func(t *testing.T) { b.testSearch(t) })
+	t.Run("mirrors", func(t *testing.T) { b.testMirrors(t, broker, sourcesDir) })
 }
 
 // unnamedControls lists the controls that a screen reader cannot name.

@@ -19,17 +19,17 @@ import (
 // clients, and into keys, values and headers. Names of topics cannot have it.
 const evil = `<script>alert("evil")</script><img src=x onerror=alert(1)>`
 
-// startBroker starts a broker with some content and returns the address of its console.
-func startBroker(t *testing.T) (console string) {
+// startBroker starts a broker with some content and returns the address of its console, and its own.
+func startBroker(t *testing.T, properties ...string) (console, broker string) {
 	t.Helper()
 	address := fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t))
-	b := harness.StartGracchus(t, harness.Options{Properties: []string{"metrics.listener=" + address}})
+	b := harness.StartGracchus(t, harness.Options{Properties: append(properties, "metrics.listener="+address)})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	fill(ctx, t, b.Addr)
 	fillRelay(ctx, t, b.Addr)
 	fillQueue(ctx, t, b.Addr)
-	return "http://" + address
+	return "http://" + address, b.Addr
 }
 
 func fill(ctx context.Context, t *testing.T, broker string) {

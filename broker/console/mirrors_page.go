@@ -1,0 +1,96 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// mirrorsPage is what mirrors_page.templ shows: one mirror, and links to the others.
+type mirrorsPage struct {
+	Choices  []view
+	Mirror   *mirrors.Mirror // nil if there is none
+	Progress mirrors.Progress
+	List     *list
+	Rows     []mirrors.Row
+}
+
+var mirrorOrders = map[string]order[mirrors.Row]{
+	"name":    {compare: func(a, b mirrors.Row) int { return cmp.Compare(a.Topic, b.Topic) }},
+	"state":   {down: true, compare: func(a, b mirrors.Row) int { return cmp.Compare(mirrorUrgency(a.State), mirrorUrgency(b.State)) }},
+	"lag":     {down: true, compare: func(a, b mirrors.Row) int { return cmp.Compare(a.LagRecords, b.LagRecords) }},
+	"seconds": {down: true, compare: func(a, b mirrors.Row) int { return cmp.Compare(a.LagSeconds, b.LagSeconds) }},
+}
+
+// mirrorClass returns the style of a state.
+func mirrorClass(s mirrorstatus.State) string {
+	switch {
+	case s.NeedsOperator():
+		return "bad"
+	case s == mirrorstatus.Following:
+		return "ok"
+	case s == mirrorstatus.Promoted, s == mirrorstatus.Fenced:
+		return "idle"
+	}
+	return "warn"
+}
+
+func mirrorUrgency(s mirrorstatus.State) int {
+	return slices.Index([]string{"idle", "ok", "warn", "bad"}, mirrorClass(s))
+}
+
+func formatWholeSeconds(n int64) string {
+	if n == unknown {
+		return formatCount(n)
+	}
+	return formatDuration(time.Duration(n) * time.Second)
+}
+
+func showMirrors(r *request) error {
+	all, err := readMirrors(r)
+	if err != nil {
+		return err
+	}
+	var p mirrorsPage
+	name := r.URL.Query().Get("name")
+	for _, m := range all {
+		if name = cmp.Or(name, m.Name); name == m.Name {
+			p.Mirror, p.Progress = m, m.Progress()
+			p.Rows, p.List = choose(mirrorsSection.Path, r.URL.Query(), m.Rows(), func(row mirrors.Row) string { return row.Topic }, mirrorOrders, "state")
+			p.List.SearchLabel = "Topic contains"
+		}
+		p.Choices = append(p.Choices, view{Title: m.Name, Address: address(mirrorsSection.Path, nil, "name", m.Name), Current: name == m.Name})
+	}
+	if p.Mirror == nil && name != "" {
+		return problem{status: http.StatusNotFound, title: "There is no such mirror", text: "The mirror " + quote(name) + " does not exist."}
+	}
+	return r.show(page{title: mirrorsSection.Title, content: p.html()})
+}
+
+// readMirrors returns the mirrors with the topics and groups that the user may see.
+func readMirrors(r *request) ([]*mirrors.Mirror, error) {
+	return r.session.mirrors.get(r.Context(), keepTime, func(ctx context.Context) ([]*mirrors.Mirror, error) { return mirrors.All(ctx, r.client) })
+}
+
+func checkMirrors(r *request) (problems []diagnose.Problem, notes []string) {
+	if !r.visitor.hasMirrors {
+		return nil, nil
+	}
+	all, err := readMirrors(r)
+	if errors.Is(err, mirrors.ErrUnsupported) {
+		return diagnose.MirrorsUnknown(err), nil
+	} else if err != nil {
+		return nil, []string{"The mirrors were not checked: " + explain(err) + "."}
+	}
+	for _, m := range all {
+		problems = append(problems, m.Diagnosis().Problems()...)
+	}
+	return problems, nil
+}
