@@ -3,9 +3,11 @@
 //
 // All state is in the logs and in the dynamic configuration (package mirrorconfig). Four kinds of work follow from it:
 //
-//   - The leader of a partition copies its records (package copier), and ends the copy at a switch (leader.go).
-//   - The controller's broker creates topics, and gives them partitions, settings and leader epochs (topics.go).
-//   - The coordinator of a group copies its offsets (groups.go).
+//   - The leader of a partition copies its records (package copier). It ends the copy at a switch (leader.go), or cuts its
+//     log at a fork (cut.go).
+//   - The controller's broker creates topics, and gives them partitions, settings and leader epochs (topics.go). It also
+//     copies ACLs (acls.go).
+//   - The coordinator of a group copies its offsets (groups.go), and the settings of a queue (queues.go).
 //   - The controller's broker promotes a topic when all its leaders have ended their copy (promoter.go).
 //
 // A task does the second and the third in rounds (task.go). The promoter never waits for a source. A broker without mirrors

@@ -32,7 +32,7 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	each(func(p *mirrorstatus.Partition, labels ...string) { w.Float(float64(p.LagMS)/1000, labels...) })
 	w.Family("gracchus_mirror_stopped", metrics.GaugeKind, "1 if the partition has stopped following, and needs an operator.")
 	each(func(p *mirrorstatus.Partition, labels ...string) {
-		if p.State.NeedsOperator() {
+		if p.State.NeedsOperator() || p.State == mirrorstatus.Discarding || p.State == mirrorstatus.Discarded { // only a command ends those
 			w.Int(1, labels...)
 		} else {
 			w.Int(0, labels...)

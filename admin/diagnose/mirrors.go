@@ -45,8 +45,8 @@ func MirrorsBeforeKafka(following, promoted []string) (all []Problem) {
 	const listed = 10
 	if len(following) > 0 {
 		all = append(all, Problem{Level: Failure, Check: CheckMirrorTopics,
-			What: "These topics follow another cluster: " + text.List(following, listed) + ". Kafka would not copy them, and would take writes.",
-			Do:   "Switch them with gracchus mirror promote or failover."})
+			What: "These topics follow another cluster, or are fenced: " + text.List(following, listed) + ". Kafka would not copy them, and would take writes.",
+			Do:   "Switch them with gracchus mirror promote or failover. Replace a fence by an ACL."})
 	}
 	if len(promoted) > 0 {
 		all = append(all, Problem{Level: Warning, Check: CheckMirrorTopics,

@@ -311,7 +311,7 @@ func (m *migration) examineTopicConfig(topic string) int {
 	if relayconfig.Enabled(own) {
 		m.relays = append(m.relays, topic)
 	}
-	if state := own[mirrorconfig.TopicState]; mirrorconfig.IsCopy(state) {
+	if state := own[mirrorconfig.TopicState]; mirrorconfig.IsCopy(state) || state == mirrorconfig.Fenced {
 		m.following = append(m.following, topic)
 	} else if state != "" {
 		m.promoted = append(m.promoted, topic)
