@@ -343,3 +343,14 @@ func TestMirrorDrillLeavesNoPositionOfAQueue(t *testing.T) {
 		}
 	})
 }
+
+func TestMirrorReportDoesNotHoldUpAStop(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		target.follow(source)
+		target.must(target.broker.parts.mirrors.Stop(t.Context())) // the server drains later
+		began := time.Now()
+		if m, err := mirrors.Refresh(t.Context(), target.client, "old"); time.Since(began) > time.Second || err == nil && m.Compared {
+			t.Errorf("got %+v, %v after %v", m, err, time.Since(began))
+		}
+	})
+}

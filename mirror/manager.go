@@ -70,6 +70,8 @@ type Manager struct {
 	cfg      *Config
 	limits   copier.Limits
 	running  async.Group
+	life     context.Context // ends with Stop
+	endLife  context.CancelFunc
 	endSlots chan struct{}
 	updates  atomic.Int64 // counts the calls of update
 
@@ -95,6 +97,7 @@ func New(cfg Config) *Manager {
 		cfg: &cfg, limits: copier.Limits{MemoryBytes: cfg.MemoryBytes, Rate: rate, Producers: cfg.Producers},
 		endSlots: make(chan struct{}, parallelEnds), mirrors: map[string]*activeMirror{}, leaders: map[string]map[int32]*leader{},
 	}
+	m.life, m.endLife = context.WithCancel(context.Background())
 	cfg.Replicas.Subscribe(func(e replica.RoleEvent) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -104,7 +107,13 @@ func New(cfg Config) *Manager {
 }
 
 // Stop ends all work. The next leaders continue it.
-func (m *Manager) Stop(ctx context.Context) error { return m.running.StopWithin(ctx) }
+func (m *Manager) Stop(ctx context.Context) error {
+	m.endLife()
+	return m.running.StopWithin(ctx)
+}
+
+// Context ends when the manager stops. A report must end then, too: it may wait for a source, or for a round that never comes.
+func (m *Manager) Context() context.Context { return m.life }
 
 // SettingsChanged must be called after the broker's dynamic configuration has changed.
 func (m *Manager) SettingsChanged() {
@@ -140,12 +149,9 @@ func (m *Manager) start(d *mirrorconfig.Mirror) *activeMirror {
 
 // spawn runs functions until the manager stops, or its result is called.
 func (m *Manager) spawn(work ...func(context.Context)) context.CancelFunc {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(m.life)
 	for _, f := range work {
-		m.running.Go(func(manager context.Context) {
-			defer context.AfterFunc(manager, cancel)()
-			f(ctx)
-		})
+		m.running.Go(func(context.Context) { f(ctx) })
 	}
 	return cancel
 }

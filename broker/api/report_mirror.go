@@ -19,6 +19,7 @@ import (
 
 // Mirrors reports on mirrors: *mirror.Manager.
 type Mirrors interface {
+	Context() context.Context
 	TopicStatus(topic string) []mirrorstatus.Partition
 	Status(ctx context.Context) mirrorstatus.Broker
 	Refresh(ctx context.Context, mirror string) mirrorstatus.Round
@@ -79,23 +80,26 @@ func mirrorBrokerReport(q *describedResource) (value any) {
 	if q.mirrors == nil || !q.req.IsFlexible() || len(q.req.Resources) != 1 || len(q.ConfigNames) != 1 {
 		return nil
 	}
+	ctx, cancel := context.WithCancel(q.ctx)
+	defer cancel()
+	defer context.AfterFunc(q.mirrors.Context(), cancel)()
 	q.r.Yield(func() {
 		if async.Acquire(q.ctx, q.mirrorSlots) != nil {
 			return
 		}
 		defer func() { <-q.mirrorSlots }()
 		if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.ProbePrefix); ok {
-			value = q.mirrors.Probe(q.ctx, mirror)
+			value = q.mirrors.Probe(ctx, mirror)
 		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.RefreshPrefix); ok {
-			value = q.mirrors.Refresh(q.ctx, mirror)
+			value = q.mirrors.Refresh(ctx, mirror)
 		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.ForksPrefix); ok {
-			value = q.mirrors.Forks(q.ctx, mirror)
+			value = q.mirrors.Forks(ctx, mirror)
 		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.CandidatesPrefix); ok {
-			value = q.mirrors.Candidates(q.ctx, mirror)
+			value = q.mirrors.Candidates(ctx, mirror)
 		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.ACLsPrefix); ok {
-			value = q.mirrors.PreviewACLs(q.ctx, mirror)
+			value = q.mirrors.PreviewACLs(ctx, mirror)
 		} else {
-			value = q.mirrors.Status(q.ctx)
+			value = q.mirrors.Status(ctx)
 		}
 	})
 	if status, ok := value.(mirrorstatus.Broker); ok && !q.r.FilterCluster(acl.Alter) { // a switch must not overlook a topic
