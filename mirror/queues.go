@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
 // queueTimeout is how long a share coordinator that is away may delay a round.
@@ -33,7 +34,9 @@ func (g *groupCopy) copyQueue(ctx context.Context, mirror string, settings sourc
 	if err := g.alterStartOffsets(ctx, g.changes(here, reports)); err != nil {
 		return fmt.Errorf("set the start offsets here: %w", err)
 	}
-	if err = settings.Err; err == nil {
+	if source.StateOf(settings.Err) == mirrorstatus.Denied { // mirrors have not always needed that right
+		g.Warning = "its settings do not follow: " + settings.Err.Error()
+	} else if err = settings.Err; err == nil {
 		err = g.copySettings(ctx, mirror, g.settingsToFollow(settings.Values), topics)
 	}
 	if err != nil {

@@ -96,7 +96,7 @@ var (
 		intro: "`gracchus check-migration --to-kafka` adds these checks."}
 
 	CheckMirrorTopics = returnChecks.add("mirror-topics", eitherLevel,
-		"Topics have the settings of a mirror. It is a failure while they follow, because Kafka would take writes.",
+		"Topics have the settings of a mirror. It is a failure while they follow or are fenced, because Kafka would take writes.",
 		"Switch them, delete the mirror, and remove `gracchus.mirror.state`.")
 	CheckConsumerProtocol = returnChecks.add("consumer-protocol", onlyFailure,
 		"Groups have members that use the consumer protocol. Kafka 3.9 keeps the offsets, but refuses the members.",

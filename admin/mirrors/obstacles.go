@@ -139,13 +139,20 @@ func (m *Mirror) incomplete() Obstacles {
 
 const unknownEnd = "the source does not say where its log ends"
 
-// GroupProblems returns the errors of copying offsets.
-func (m *Mirror) GroupProblems() (all Obstacles) {
+// GroupProblems returns why groups do not follow completely.
+func (m *Mirror) GroupProblems() Obstacles { return m.groupProblems(mirrorstatus.Group.Problem) }
+
+// groupFailures returns those of them that hold up a promotion.
+func (m *Mirror) groupFailures() Obstacles {
+	return m.groupProblems(func(g mirrorstatus.Group) string { return g.Error })
+}
+
+func (m *Mirror) groupProblems(of func(mirrorstatus.Group) string) (all Obstacles) {
 	for _, err := range m.GroupErrors {
 		all.add("groups", "%s", err)
 	}
 	for _, g := range m.Groups {
-		if problem := g.Problem(); problem != "" {
+		if problem := of(g); problem != "" {
 			all.add("group "+g.Name, "%s", problem)
 		}
 	}
@@ -153,7 +160,7 @@ func (m *Mirror) GroupProblems() (all Obstacles) {
 }
 
 func (m *Mirror) incompleteGroups() Obstacles {
-	all := m.GroupProblems()
+	all := m.groupFailures()
 	if m.GroupsMissed > 0 {
 		all.add(text.Count(m.GroupsMissed, "group"), "%s", cmp.Or(strings.Join(m.Errors, "; "), "no coordinator here has copied the offsets yet"))
 	}

@@ -94,7 +94,7 @@ func (s *Switch) fence(ctx context.Context, m *Mirror) error {
 	if len(open) == 0 {
 		return nil
 	}
-	problems := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.GroupProblems(), m.ACLProblems())
+	problems := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.groupFailures(), m.ACLProblems())
 	if err := append(problems, s.Fence.recent.behind(m, time.Now())...).Err(); err != nil {
 		return err
 	}

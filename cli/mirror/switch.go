@@ -139,7 +139,7 @@ func warnBeforePromotion(cmd *cobra.Command, m *mirrors.Mirror) {
 	warn(cmd, m.GroupNote("these groups have read further here than at the source; if that was a trial, reset them",
 		func(g mirrorstatus.Group) bool { return g.Ahead && !g.MembersHere })...)
 	warn(cmd, m.GroupNote("these groups have members here, and keep their own offsets", func(g mirrorstatus.Group) bool { return g.MembersHere })...)
-	warn(cmd, slices.Concat(m.NotFollowing().Lines(), m.Missed().Lines())...)
+	warn(cmd, slices.Concat(m.GroupProblems().Lines(), m.NotFollowing().Lines(), m.Missed().Lines())...)
 }
 
 func topicList(m *mirrors.Mirror) string {

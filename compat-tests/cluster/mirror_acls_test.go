@@ -55,15 +55,19 @@ func TestMirrorACLsAndQueues(t *testing.T) {
 	source.command("acl add --allow-principal User:app --transactional-id pay. --resource-pattern-type prefixed --operation Write")
 	target.command("acl add --allow-principal User:stranger --topic jobs --operation Read")
 	m.run("create", "--topics", "jobs", "--acls")
-	for rule, problem := range map[string]string{
-		"--deny-principal User:app --group a/b --operation Read":                   "cannot store or enforce",
-		"--deny-principal User:mirror --group workers --operation DescribeConfigs": "DescribeConfigs on the group",
-	} {
+	deny := func(rule, problem string) {
 		source.command("acl add " + rule)
 		eventually(t, mirrorPatience, "describe shows "+problem, func() bool { return strings.Contains(m.describe(), problem) })
-		m.refused(problem, "promote", "--still", "0s", "--wait", "1s")
-		source.command("acl remove --yes " + rule)
 	}
+	const unusable = "--deny-principal User:app --group a/b --operation Read"
+	deny(unusable, "cannot store or enforce")
+	m.refused("cannot store or enforce", "promote", "--still", "0s", "--wait", "1s")
+	source.command("acl remove --yes " + unusable)
+	eventually(t, mirrorPatience, "the queue has followed", func() bool {
+		own, err := target.admin.DescribeShareGroupOffsets(t.Context(), "workers")
+		return err == nil && len(own["workers"].Offsets) > 0 && !strings.Contains(m.describe(), "cannot store or enforce")
+	})
+	deny("--deny-principal User:mirror --group workers --operation DescribeConfigs", "DescribeConfigs on the group") // promote only warns
 	fence := filepath.Join(t.TempDir(), "admin.properties")
 	require(t, fence, os.WriteFile(fence, []byte("bootstrap.servers="+source.cluster.Addrs()[0]), 0o600))
 	m.run("promote", "--still", "0s", "--fence", fence)

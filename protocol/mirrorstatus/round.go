@@ -1,5 +1,7 @@
 package mirrorstatus
 
+import "cmp"
+
 // Round is the result of one comparison of both clusters. Each broker compares the groups that it coordinates. The
 // controller also compares the topics and the ACLs.
 type Round struct {
@@ -33,12 +35,13 @@ type Group struct {
 	Behind          []string `json:"behind,omitempty"` // the topics whose offsets still have to follow
 	Ahead           bool     `json:"ahead,omitempty"`  // an offset here is higher than at the source
 	Error           string   `json:"error,omitempty"`
+	Warning         string   `json:"warning,omitempty"` // unlike Error, it does not hold up a promotion
 }
 
 // Problem returns why the group does not follow, or "".
 func (g Group) Problem() string {
 	if g.SkippedQueue {
-		return "its coordinator here has an earlier release, which copies no queues; upgrade that broker, or leave the queue out with --groups"
+		return "its coordinator here has an earlier release, which copies no queues; upgrade that broker"
 	}
-	return g.Error
+	return cmp.Or(g.Error, g.Warning)
 }
