@@ -3,12 +3,14 @@ package broker
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -306,5 +308,78 @@ func TestMirrorKeepsAForkThatTheCleanerMayHavePassed(t *testing.T) {
 		target.failOver()
 		target.write("k")
 		target.followAgain("1 to 3: the cleaner may have passed the fork")
+	})
+}
+
+func TestMirrorDiscardsWhatAQueueHasFinished(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		finishAllButFirst := func() (offsets []int64) {
+			worker := target.host.client(t, kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+			defer worker.Close()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			jobs := worker.PollFetches(ctx).Records()
+			for _, job := range jobs {
+				if offsets = append(offsets, job.Offset); job.Offset > 0 {
+					worker.MarkAcks(kgo.AckAccept, job)
+				}
+			}
+			target.must(worker.FlushAcks(ctx))
+			return offsets
+		}
+		source.write("a")
+		target.follow(source)
+		target.failOver()
+		target.write("drill")
+		target.startQueueAt(0)
+		before := finishAllButFirst()
+		target.expectQueue(0)
+		source.write("real")
+		target.discard(target.followAgain("1 to 2"))
+		target.expectCopyOf(source)
+		if got := fmt.Sprint(before, finishAllButFirst()); got != "[0 1] [0 1]" {
+			t.Errorf("the workers have got the offsets %s", got)
+		}
+	})
+}
+
+// The source goes on in the epoch of the discarded record. So a replica that missed the cut would keep it for good.
+func TestMirrorDiscardsOnAllReplicas(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		z := &elsewhere{t: t, host: newHost()}
+		z.up()
+		defer z.down()
+		source := newSite(t, z.host.neighbour(), sourceAddress)
+		var members []*site
+		for id := 1; id <= 2; id++ {
+			s := &site{T: t, host: z.host.neighbour(), address: memberAddress(id), properties: member(id)}
+			s.properties["log.dirs"], s.properties[mirrorconfig.SourcesDir] = "/a", sourcesDir(t)
+			s.start()
+			defer s.stop()
+			members = append(members, s)
+		}
+		target, away := members[0], members[1]
+		createTopic(t, source.client, "t", 1, nil)
+		source.write("a")
+		shorter := source.host.kill(t)
+		source.write("b")
+		target.follow(source, mirrorconfig.ReplicationFactor, "2")
+		source.continueOn(shorter)
+		rounds()
+		forks := target.followAgain("1 to 2: can be cut")
+
+		away.stop()
+		f := target.follower()
+		f.Discard = true
+		_, _, err := f.Compare(t.Context(), []string{"t"})
+		target.failsWith(err, "broker 2 does not report")
+		target.must(f.BeginCut(t.Context(), forks))
+		source.write("x")
+		target.failsWith(f.FinishCut(t.Context(), []string{"t"}), "have not cut their replicas yet: 2")
+		away.start()
+		target.finishCut()
+		target.expectCopyOf(source)
+		away.expectCopyOf(source)
 	})
 }
