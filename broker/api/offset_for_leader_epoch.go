@@ -50,7 +50,8 @@ func (h *replicaHandlers) offsetForLeaderEpoch(ctx context.Context, r *server.Re
 				}
 				found.Epoch, found.Offset, err = h.endOfEpoch(tp, current, q.LeaderEpoch)
 				if err == nil && found.Offset < 0 && q.LeaderEpoch >= 0 && req.ReplicaID == consumerID {
-					err = ends.confirm(ctx, tp) // a newer leader may have this epoch
+					// A newer leader may have this epoch. Other leaders need a slot of this route for the same check.
+					r.Yield(func() { err = ends.confirm(ctx, tp) })
 				}
 			}
 			p.ErrorCode = h.codes.of(err)
