@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -381,5 +382,40 @@ func TestMirrorDiscardsOnAllReplicas(t *testing.T) {
 		target.finishCut()
 		target.expectCopyOf(source)
 		away.expectCopyOf(source)
+	})
+}
+
+func TestMirrorDrillLeavesNoTrace(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		source.write("a", "b", "c", "d")
+		source.startQueueAt(2)
+		target.follow(source)
+		target.expectQueue(2)
+		target.failOver()
+		target.startQueueAt(4)
+		target.must(target.trim(1))
+		target.followAgain("none")
+		target.expectQueue(2)
+		target.expectObstacle("only the source has the offsets before 1")
+		target.deleteTopic()
+		rounds()
+		target.expectQueue(2)
+		target.expectObstacle("")
+	})
+}
+
+func TestMirrorNamesOffsetsThatTheSourceLacks(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		source.write("a")
+		_, err := source.admin.CreatePartitions(t.Context(), 1, "t")
+		source.must(err)
+		rounds()
+		source.must(source.admin.CommitAllOffsets(t.Context(), "g", kadm.Offsets{"t": {1: {}}}))
+		target.follow(source)
+		before := target.mirror().AheadNote()
+		target.commit(1)
+		if rounds(); before != nil || target.mirror().AheadNote() == nil {
+			t.Errorf("the notes are %q, and then %q", before, target.mirror().AheadNote())
+		}
 	})
 }

@@ -55,8 +55,12 @@ func TestMetricsSayWhyAMirrorHasStopped(t *testing.T) {
 		target.failOver()
 		target.must(target.set(mirrorconfig.TopicState, mirrorconfig.Fenced))
 		rounds()
-		if got, problems := scrape(), target.mirror().Diagnosis().Problems(); got != "" || len(problems) > 0 {
+		if got, problems := scrape(), target.mirror().Diagnosis().Problems(); strings.Contains(got, "topic=") || !strings.Contains(got, `_problems{mirror="old"} 0`) || len(problems) > 0 {
 			t.Errorf("a fenced topic has %v and\n%s", problems, got)
+		}
+		source.stop()
+		if rounds(); !strings.Contains(scrape(), `_problems{mirror="old"} 1`) {
+			t.Error(scrape())
 		}
 	})
 }

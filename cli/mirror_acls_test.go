@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
@@ -18,8 +19,9 @@ func TestMirrorACLs(t *testing.T) {
 
 func copyACLsUntil(t *testing.T, command string) {
 	const authorizer = "kafka.security.authorizer.AclAuthorizer"
-	source := brokertest.Start(t, brokertest.Topic("orders", 1), brokertest.Property("authorizer.class.name", authorizer), brokertest.Property("super.users", "User:ANONYMOUS"))
 	dir := t.TempDir()
+	source := brokertest.Start(t, brokertest.Property("gracchus.mirror.sources.dir", dir),
+		brokertest.Topic("orders", 1), brokertest.Property("authorizer.class.name", authorizer), brokertest.Property("super.users", "User:ANONYMOUS"))
 	if err := os.WriteFile(filepath.Join(dir, "old.properties"), []byte("bootstrap.servers="+source.Addr), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -37,6 +39,22 @@ func copyACLsUntil(t *testing.T, command string) {
 	if got := succeedLine(t, "", "acl list").out; strings.Contains(got, "User:app") || strings.Count(got, "\n") != 3 {
 		t.Error(got)
 	}
+	if err := os.WriteFile(filepath.Join(dir, "new.properties"), []byte("bootstrap.servers="+os.Getenv(connect.ServersVariable)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	refused(t, exit.Failed, "undo each other", strings.Fields("mirror create new --topics orders --acls --yes -b "+source.Addr)...)
 	wantParts(t, succeedLine(t, "", "mirror "+command+" old --yes").err, "stops copying the ACLs")
 	refused(t, exit.Failed, "has promoted topics", strings.Fields(create+" --yes")...)
+
+	const fence = "acl add --deny-principal User:* --topic orders --operation Write"
+	succeedLine(t, "", fence+" -b "+source.Addr)
+	succeedLine(t, "", fence)
+	for line, want := range map[string]string{
+		"mirror follow old --discard --yes":                                  "the source's topic is fenced",
+		"mirror promote old --fence " + filepath.Join(dir, "old.properties"): "gracchus: an ACL of this cluster denies all users Write",
+	} {
+		if got := run(t, "", strings.Fields(line)...); got.code != exit.Failed || !strings.Contains(got.err, want) {
+			t.Errorf("%s: %+v", line, got)
+		}
+	}
 }

@@ -109,6 +109,9 @@ func (m *Manager) PreviewACLs(ctx context.Context, mirror string) (p mirrorstatu
 	defer f.client.Close()
 	var plan *compare.ACLPlan
 	metadata, err := f.client.Metadata(ctx, []string{})
+	if err == nil && f.client.CopiesOurACLs(ctx) {
+		err = errors.New("the source copies the ACLs of this cluster, so both would undo each other's changes; leave out --acls")
+	}
 	if err == nil {
 		plan, err = f.plan(ctx, metadata, true)
 	}

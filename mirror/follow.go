@@ -38,8 +38,15 @@ func (m *Manager) Candidates(ctx context.Context, mirror string) mirrorstatus.Ca
 		own, exists := here[name]
 		return !exists || own.Settings[mirrorconfig.TopicMirror] == mirror && mirrorconfig.IsCopy(own.Settings[mirrorconfig.TopicState])
 	})
+	acls, err := client.ACLs(ctx)
+	if err != nil && !source.StateOf(err).NeedsOperator() { // it needs neither an authorizer nor the right to read them
+		return mirrorstatus.Candidates{Error: err.Error()}
+	}
 	all, starts := map[string]mirrorstatus.Candidate{}, client.Starts(ctx, metadata)
 	for name, settings := range client.Settings(ctx, slices.Collect(maps.Keys(metadata.Topics))) {
+		if acls.Fences(name) {
+			settings.State = mirrorconfig.Fenced
+		}
 		if !settings.Relay {
 			all[name] = compare.Candidate(compare.Original{Topic: metadata.Topics[name], Settings: settings}, here[name], starts[name])
 		}

@@ -44,7 +44,7 @@ func (g *groupCopy) run(ctx context.Context, mirror string, settings source.Sett
 	case g.queue:
 		return g.copyQueue(ctx, mirror, settings, reports)
 	}
-	committed, err := g.cfg.Groups.FetchOffsets(nil, g.Name, slices.Collect(maps.Keys(g.there)))
+	committed, err := g.cfg.Groups.FetchAllOffsets(nil, g.Name)
 	if err != nil {
 		return err
 	}
@@ -64,6 +64,9 @@ func (g *groupCopy) changes(here offsets, reports leaderReports) offsets {
 			continue
 		}
 		own, last := offsetOf(here, tp), offsetOf(g.last, tp)
+		if g.queue && own.Offset <= reports[tp].Start { // a queue starts there if its topic was deleted and copied again
+			last = compare.NoOffset
+		}
 		value, changed := compare.Offset(there, own, last, reports[tp].End)
 		if value != there && reports[tp].End < reports[tp].SourceEnd {
 			behind[tp.Topic] = true
@@ -76,6 +79,10 @@ func (g *groupCopy) changes(here offsets, reports leaderReports) offsets {
 		}
 		g.last[tp] = value // a later round must not set the members here back
 		g.Ahead = g.Ahead || own.Offset > max(there.Offset, 0)
+	}
+	for tp, own := range here {
+		_, known := g.there[tp]
+		g.Ahead = g.Ahead || !known && reports[tp].State == mirrorstatus.Following && own.Offset > reports[tp].Start
 	}
 	g.Behind = slices.Sorted(maps.Keys(behind))
 	return changes

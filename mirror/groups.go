@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -43,7 +44,7 @@ func (f *groupFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, r *m
 	r.GroupsChecked = len(groups)
 	consumers, queues := namesOf(groups)
 	there, settings := f.client.Offsets(ctx, consumers, queues), f.client.QueueSettings(ctx, queues)
-	following, err := f.following(ctx, m.Name, there)
+	following, promoted, err := f.topicsOf(ctx, m.Name, there)
 	if err != nil {
 		return err
 	}
@@ -56,6 +57,11 @@ func (f *groupFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, r *m
 	r.Groups = make([]mirrorstatus.Group, 0, len(groups)) // it must not move while commits write to it
 	for _, g := range groups {
 		g.there, g.Error = there[g.Name].Offsets, errorText(there[g.Name].Err)
+		for tp := range g.there {
+			if promoted[tp.Topic] {
+				g.last[tp], f.memory[g.Name] = compare.Outdated, g.groupMemory
+			}
+		}
 		maps.DeleteFunc(g.there, func(tp protocol.TopicPartition, _ source.Offset) bool { return !following[tp.Topic] })
 		if len(g.there) == 0 && g.Error == "" {
 			continue
@@ -103,8 +109,9 @@ func (f *groupFollower) coordinated(listed []source.Group) (groups []*groupCopy)
 	return groups
 }
 
-// following returns the topics of the groups that follow this mirror. Another mirror may have a topic of the same name.
-func (f *groupFollower) following(ctx context.Context, mirror string, groups map[string]source.GroupOffsets) (map[string]bool, error) {
+// topicsOf returns the topics of the groups that follow this mirror, and those that it has promoted. Another mirror may have
+// a topic of the same name.
+func (f *groupFollower) topicsOf(ctx context.Context, mirror string, groups map[string]source.GroupOffsets) (following, promoted map[string]bool, _ error) {
 	read, view := map[string]bool{}, f.cfg.View.Snapshot()
 	for _, g := range groups {
 		for tp := range g.Offsets {
@@ -113,5 +120,6 @@ func (f *groupFollower) following(ctx context.Context, mirror string, groups map
 			}
 		}
 	}
-	return f.cfg.inState(ctx, slices.Collect(maps.Keys(read)), mirror, mirrorconfig.Following)
+	byState, err := f.cfg.byState(ctx, slices.Collect(maps.Keys(read)), mirror)
+	return byState[mirrorconfig.Following], byState[mirrorconfig.Promoted], err
 }

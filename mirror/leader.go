@@ -135,6 +135,9 @@ func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
 		l.ending.Load().describe(&s, log)
 	}
 	s.Partition, s.Start, s.End = p.TopicPartition().Partition, log.StartOffset(), log.HighWatermark()
+	if s.State == mirrorstatus.Following && cfg.MirrorCreatedMS == 0 { // otherwise only the source has moved the start
+		s.Older = max(s.Start-s.SourceStart, 0)
+	}
 	s.Copied = l.leadership.MirroredEnd()
 	_, s.OpenTransaction = log.Producers.OpenSince()
 	return s, cfg.Mirror

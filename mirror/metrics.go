@@ -8,8 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// WriteMetrics writes the metrics of the partitions that this broker leads, and that are neither promoted nor fenced.
+// WriteMetrics writes the metrics of the rounds, and of the partitions that this broker leads, unless they are promoted or fenced.
 func (m *Manager) WriteMetrics(w *metrics.Writer) {
+	m.writeProblems(w)
 	if !w.WantsPartitions() {
 		return
 	}
@@ -42,4 +43,14 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	each(func(p *mirrorstatus.Partition, labels ...string) {
 		w.Int(1, append(labels, "state", string(p.State))...)
 	})
+}
+
+func (m *Manager) writeProblems(w *metrics.Writer) {
+	rounds := m.lastRounds()
+	if len(rounds) > 0 {
+		w.Family("gracchus_mirror_problems", metrics.GaugeKind, "How many errors this broker's last comparison with the source has had: of topics, their settings, groups and ACLs.")
+	}
+	for mirror, r := range rounds {
+		w.Int(int64(r.CountProblems()), "mirror", mirror)
+	}
 }

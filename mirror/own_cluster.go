@@ -62,13 +62,16 @@ func (c *Config) sendTo(broker int32) configreport.Send {
 	}
 }
 
-// inState returns those of some topics that ZooKeeper has in a mirror and in one of the states.
-func (c *Config) inState(ctx context.Context, names []string, mirror string, states ...string) (map[string]bool, error) {
+// byState returns those of some topics that ZooKeeper has in a mirror, as one set for each state.
+func (c *Config) byState(ctx context.Context, names []string, mirror string) (map[string]map[string]bool, error) {
 	configs, err := c.Topics.Configs(ctx, names)
-	found := map[string]bool{}
+	found := map[string]map[string]bool{}
 	for i, entry := range configs {
-		if entry.Values[mirrorconfig.TopicMirror] == mirror && slices.Contains(states, entry.Values[mirrorconfig.TopicState]) {
-			found[names[i]] = true
+		if state := entry.Values[mirrorconfig.TopicState]; entry.Values[mirrorconfig.TopicMirror] == mirror {
+			if found[state] == nil {
+				found[state] = map[string]bool{}
+			}
+			found[state][names[i]] = true
 		}
 	}
 	return found, err

@@ -105,14 +105,15 @@ func (p *promoter) step(ctx context.Context) (err error) {
 	if len(names) == 0 {
 		return err
 	}
-	stopping, err := p.cfg.inState(ctx, names, p.mirror, mirrorconfig.Stopping, mirrorconfig.Discarding)
+	byState, err := p.cfg.byState(ctx, names, p.mirror)
 	if err != nil {
 		return err
 	}
-	reports := p.cfg.askLeaders(ctx, slices.Collect(maps.Keys(stopping)))
+	names = slices.AppendSeq(slices.Collect(maps.Keys(byState[mirrorconfig.Stopping])), maps.Keys(byState[mirrorconfig.Discarding]))
+	reports := p.cfg.askLeaders(ctx, names)
 	var writes errgroup.Group
 	writes.SetLimit(parallelWrites)
-	for name := range stopping {
+	for _, name := range names {
 		if ready := p.ready(name, reports); ready != nil {
 			writes.Go(func() error { return p.promote(ctx, name, ready) })
 			continue

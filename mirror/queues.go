@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
@@ -33,6 +35,11 @@ func (g *groupCopy) copyQueue(ctx context.Context, mirror string, settings sourc
 	}
 	if err := g.alterStartOffsets(ctx, g.changes(here, reports)); err != nil {
 		return fmt.Errorf("set the start offsets here: %w", err)
+	}
+	if letters := strings.TrimSpace(settings.Values[groupconfig.DeadLetterTopic]); letters != "" {
+		if _, exists := g.cfg.View.Snapshot().Topic(letters); !exists {
+			g.Warning = "its dead letter topic is missing here; let --topics of gracchus mirror create match it"
+		}
 	}
 	if source.StateOf(settings.Err) == mirrorstatus.Denied { // mirrors have not always needed that right
 		g.Warning = "its settings do not follow: " + settings.Err.Error()

@@ -35,7 +35,7 @@ func (m *Manager) TopicStatus(topic string) (list []mirrorstatus.Partition) {
 
 // Status reports all that this broker knows. The controller's broker reads ZooKeeper for it.
 func (m *Manager) Status(ctx context.Context) mirrorstatus.Broker {
-	b := mirrorstatus.Broker{Partitions: map[string][]mirrorstatus.Partition{}, Rounds: map[string]mirrorstatus.Round{}}
+	b := mirrorstatus.Broker{Partitions: map[string][]mirrorstatus.Partition{}, Rounds: m.lastRounds()}
 	if _, active := m.cfg.Controller.Active(); active {
 		ctx, cancel := context.WithTimeout(ctx, storedTimeout)
 		defer cancel()
@@ -45,14 +45,19 @@ func (m *Manager) Status(ctx context.Context) mirrorstatus.Broker {
 	for _, p := range m.partitions() {
 		b.Partitions[p.topic] = append(b.Partitions[p.topic], p.Partition)
 	}
+	return b
+}
+
+func (m *Manager) lastRounds() map[string]mirrorstatus.Round {
+	rounds := map[string]mirrorstatus.Round{}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, active := range m.mirrors {
 		if round := active.task.last.Load(); round != nil {
-			b.Rounds[name] = *round
+			rounds[name] = *round
 		}
 	}
-	return b
+	return rounds
 }
 
 type namedPartition struct {

@@ -42,7 +42,7 @@ func (m *Mirror) Rows() (rows []Row) {
 // Notes says why partitions have stopped, and what is left out.
 func (m *Mirror) Notes() []string {
 	return slices.Concat(m.Errors, m.NotFollowing().Lines(), m.NotPromoted(mirrorconfig.Stopping).Lines(), m.stillDiscarding().Lines(),
-		m.Lacking().Lines(), m.Missed().Lines(), m.GroupProblems().Lines(), m.ACLProblems().Lines(),
+		m.Lacking().Lines(), m.Missed().Lines(), m.GroupProblems().Lines(), m.ACLProblems().Lines(), m.lackingOlder().Lines(), m.NotSearching().Lines(), m.AheadNote(),
 		m.GroupNote("these groups have members in both clusters, so records are processed twice", func(g mirrorstatus.Group) bool { return g.MembersAtSource && g.MembersHere }))
 }
 
@@ -55,6 +55,12 @@ func (m *Mirror) stillDiscarding() (all Obstacles) {
 		}
 	}
 	return all
+}
+
+// AheadNote names the idle groups that would skip records which they have not read at the source.
+func (m *Mirror) AheadNote() []string {
+	return m.GroupNote("these groups have read further here than at the source; if that was a trial, reset them",
+		func(g mirrorstatus.Group) bool { return g.Ahead && !g.MembersHere })
 }
 
 // GroupNote returns one line with the names of some groups, or none.

@@ -18,6 +18,8 @@ import (
 // Fence closes topics of a source for producers. Open transactions can still end.
 type Fence struct {
 	fenceKind
+	OnClose func(topics []string)
+
 	recent recentEnds
 	// closed has the topics whose fence all brokers obey. own has those that this Fence may have set.
 	closed, own map[string]bool
@@ -50,7 +52,7 @@ func NewFence(ctx context.Context, source *kgo.Client, m *Mirror) (_ *Fence, war
 	if err != nil {
 		return nil, nil, err
 	}
-	f := &Fence{fenceKind: aclFence{source}, recent: recentEnds{}, closed: map[string]bool{}, own: map[string]bool{}}
+	f := &Fence{fenceKind: aclFence{source}, OnClose: func([]string) {}, recent: recentEnds{}, closed: map[string]bool{}, own: map[string]bool{}}
 	if admin.HasFeature(versions, feature.Mirror, 2) {
 		f.fenceKind = stateFence{source}
 	}
@@ -82,11 +84,9 @@ func (f *Fence) set(ctx context.Context, topics []string) error {
 	for _, name := range topics {
 		f.closed[name] = true
 	}
+	f.OnClose(topics)
 	return nil
 }
-
-// Closed returns the topics that the fence has closed.
-func (f *Fence) Closed() []string { return slices.Sorted(maps.Keys(f.closed)) }
 
 // Unfence removes the fences that this switch has set, unless another command has switched their topics meanwhile. kept has
 // the other topics that may have a fence: an operator may have set it.

@@ -152,12 +152,15 @@ func (f aclFence) present(ctx context.Context, _ []string) (map[string]bool, err
 	return deniedTopics(ctx, f.source)
 }
 
-// Denied returns the topics that have the ACL of a fence in this cluster, as far as it tells.
-func (s *Switch) Denied(ctx context.Context, m *Mirror) []string {
+// CheckNotDenied returns an error if topics have the ACL of a fence in this cluster, as far as it tells.
+func (s *Switch) CheckNotDenied(ctx context.Context, m *Mirror) error {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	denied, _ := deniedTopics(ctx, toController{s.Client}) // most clusters have no authorizer
-	return slices.DeleteFunc(m.Names(), func(name string) bool { return !denied[name] })
+	if names := slices.DeleteFunc(m.Names(), func(name string) bool { return !denied[name] }); len(names) > 0 {
+		return fmt.Errorf("an ACL of this cluster denies all users Write on %s; if it is an old or a copied fence, delete it with gracchus acl remove", text.List(names, 10))
+	}
+	return nil
 }
 
 func deniedTopics(ctx context.Context, from kmsg.Requestor) (map[string]bool, error) {

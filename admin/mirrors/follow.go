@@ -46,7 +46,7 @@ func (p *FollowPlan) Names() []string { return slices.Concat(p.Following, p.Fenc
 // Plan selects and checks the topics. It changes nothing.
 func (f *Follow) Plan(ctx context.Context) (plan *FollowPlan, err error) {
 	err = Poll(ctx, After(f.Patience), func() error {
-		m, err := Find(ctx, f.Client, f.Mirror)
+		m, err := Refresh(ctx, f.Client, f.Mirror) // so the coordinators notice even a short drill
 		if err != nil {
 			return err
 		}
@@ -87,8 +87,12 @@ func (f *Follow) candidates(ctx context.Context, m *Mirror) (map[string]mirrorst
 		found[name] = mirrorstatus.Candidate{Error: "a switch is under way"}
 	}
 	pattern, err := mirrorconfig.ParsePattern(m.Settings[mirrorconfig.Topics])
-	maps.DeleteFunc(found, func(name string, _ mirrorstatus.Candidate) bool {
-		return !cmp.Or(f.Topics, &pattern).Matches(name) && (f.Topics != nil || !m.Has(name))
+	maps.DeleteFunc(found, func(name string, c mirrorstatus.Candidate) bool {
+		if f.Topics != nil {
+			return !f.Topics.Matches(name)
+		}
+		moved := c.Fenced && c.Refusal == "" && m.Settings[mirrorconfig.Topics] == "" // this cluster has created it since the last switch
+		return !pattern.Matches(name) && !m.Has(name) && !moved
 	})
 	return found, err
 }

@@ -72,13 +72,15 @@ func (m *Mirror) stateOf(topic string) string {
 
 // Diagnosis returns what is wrong. After a switch of all topics, the source may be gone.
 func (m *Mirror) Diagnosis() diagnose.Mirror {
-	all := slices.Concat(m.NotFollowing(mirrorstatus.Skipped), m.NotPromoted(mirrorconfig.Stopping), m.stillDiscarding(), m.GroupProblems(), m.ACLProblems(), m.Missed())
+	all := slices.Concat(m.NotFollowing(mirrorstatus.Skipped), m.NotPromoted(mirrorconfig.Stopping), m.stillDiscarding(), m.GroupProblems(), m.ACLProblems(), m.Missed(),
+		m.NotSearching())
 	progress := m.Progress()
 	if progress.isStuck() {
 		all.add("the copy", "it does not catch up; check the link, the source's quotas and gracchus.mirror.max.bytes.per.second")
 	}
 	d := diagnose.Mirror{Name: m.Name, Lag: progress.String(), Stopped: all.Lasting().Lines(), Lacking: m.Lacking().Lines()}
 	d.Waiting = slices.DeleteFunc(all, func(o Obstacle) bool { return o.Lasting }).Lines()
+	d.Waiting = append(d.Waiting, m.lackingOlder().Lines()...) // the source's retention may end that
 	if m.Settings[mirrorconfig.Topics] != "" || len(m.Names(mirrorconfig.Following, mirrorconfig.Discarding)) > 0 {
 		d.Unreachable = m.Errors
 	}

@@ -111,7 +111,7 @@ func (m *Mirror) NotCompared() (all Obstacles) {
 
 // incomplete returns what the topics that follow still lack. It needs the result of Refresh.
 func (m *Mirror) incomplete() Obstacles {
-	all := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.discarding())
+	all := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.discarding(), m.lackingOlder())
 	if len(all) > 0 {
 		return all
 	}
@@ -195,6 +195,29 @@ func (m *Mirror) Lacking() (all Obstacles) {
 	}
 	return all
 }
+
+// lackingOlder returns the partitions that start later than the source's, because this cluster has deleted records.
+func (m *Mirror) lackingOlder() (all Obstacles) {
+	for _, t := range m.Topics {
+		for i, p := range t.Partitions {
+			if p.Older > 0 {
+				all.refuse(t.partitionName(i), "only the source has the offsets before %d; trim it there, or delete the topic here to copy it again", p.Start)
+			}
+		}
+	}
+	return all
+}
+
+// NotSearching returns a note if topics follow, but a switch has ended the search for new ones.
+func (m *Mirror) NotSearching() (all Obstacles) {
+	if m.Settings[mirrorconfig.Topics] == "" && len(m.Names(mirrorconfig.Following)) > 0 {
+		all.add("new topics", NotSearched)
+	}
+	return all
+}
+
+// NotSearched is the reason in that note.
+const NotSearched = "since its last switch, the mirror copies no new topics, none that you delete here, and no ACLs; repeat gracchus mirror create"
 
 // Missed returns the partitions whose source has deleted records before they were copied.
 func (m *Mirror) Missed() (all Obstacles) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -94,7 +95,7 @@ func (s *Switch) fence(ctx context.Context, m *Mirror) error {
 	if len(open) == 0 {
 		return nil
 	}
-	problems := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.groupFailures(), m.ACLProblems())
+	problems := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.discarding(), m.lackingOlder(), m.groupFailures(), m.ACLProblems())
 	if err := append(problems, s.Fence.recent.behind(m, time.Now())...).Err(); err != nil {
 		return err
 	}
@@ -137,7 +138,7 @@ func (s *Switch) Verify(ctx context.Context, before *Mirror) error {
 	var m *Mirror
 	err := Poll(ctx, After(s.Patience), func() (err error) {
 		if s.Fence != nil { // another command may have removed it
-			if err := s.Fence.check(ctx, s.Fence.Closed()); err != nil {
+			if err := s.Fence.check(ctx, slices.Sorted(maps.Keys(s.Fence.closed))); err != nil {
 				return err
 			}
 		}

@@ -13,6 +13,9 @@ import (
 
 // aclQuestions prints which rights a new --acls would take away here, and returns the sentences for the question.
 func (n *creation) aclQuestions(ctx context.Context, cl *kgo.Client, old *mirrors.Mirror) (questions []string, _ error) {
+	if !n.acls && old.ACLs.Mirror == n.name {
+		warn(n.cmd, "without --acls, the mirror stops copying ACLs")
+	}
 	if !n.acls || old.ACLs.Mirror == n.name {
 		return nil, nil
 	}

@@ -4,13 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
@@ -74,16 +76,20 @@ func awaitComplete(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, b
 	if s.Fence == nil {
 		return s.AwaitComplete(ctx, still, wait)
 	}
-	waiting, stop := cmdline.Interruptible(cmd)
+	s.Fence.OnClose = func(topics []string) {
+		say(cmd, "fenced %s at the source: %s", text.Count(len(topics), "topic"), text.List(topics, listed))
+	}
+	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) {
+		signals = append(signals, syscall.SIGHUP)
+	}
+	waiting, stop := signal.NotifyContext(ctx, signals...)
+	defer stop() // only after the removal, because a signal often comes twice
 	m, err := s.AwaitComplete(waiting, still, wait)
 	if waiting.Err() != nil {
 		err = errors.New("it was interrupted")
 	}
-	stop()
-	if cmd.SetContext(ctx); err == nil {
-		if closed := s.Fence.Closed(); len(closed) > 0 {
-			say(cmd, "fenced %s at the source: %s", text.Count(len(closed), "topic"), text.List(closed, listed))
-		}
+	if err == nil {
 		return m, nil
 	}
 	removed, kept, removeErr := s.Unfence(context.WithoutCancel(ctx), before)

@@ -59,6 +59,11 @@ func (f following) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if !plan.Searches {
+		warn(f.cmd, mirrors.NotSearched)
+	} else if len(plan.Promoted) > 0 {
+		warn(f.cmd, "if the mirror had --acls before its switch, repeat gracchus mirror create")
+	}
 	if err := f.agree(plan); err != nil {
 		return err
 	}
@@ -76,9 +81,6 @@ func (f following) run(ctx context.Context) error {
 		return failure(f.cmd, "not all topics follow", err)
 	}
 	say(f.cmd, "mirror %s copies %s: %s", m.Name, text.Count(len(m.Topics), "topic"), text.List(m.Names(), listed))
-	if !plan.Searches {
-		warn(f.cmd, "the mirror does not look for new topics; to change that, repeat gracchus mirror create")
-	}
 	return nil
 }
 
@@ -95,7 +97,7 @@ func (f following) agree(plan *mirrors.FollowPlan) error {
 	warn(f.cmd, plan.Warnings.Lines()...)
 	question := "These topics will follow the source, and refuse producers here: " + text.List(slices.Concat(plan.Writable, plan.Fenced), listed) + "."
 	for _, trim := range plan.Trims {
-		say(f.cmd, "%s: the source's log starts behind the offsets %d to %d", trim.TopicPartition, trim.Offset, trim.End-1)
+		say(f.cmd, "%s: the offsets %d to %d will be deleted, because the source's log starts behind them", trim.TopicPartition, trim.Offset, trim.End-1)
 	}
 	if len(plan.Trims) > 0 {
 		question += " That deletes " + amount(plan.Trims) + "."

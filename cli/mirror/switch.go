@@ -54,10 +54,11 @@ func switchCommand(c *connect.Flags, command *cobra.Command, carryOut func(conte
 			if err := s.CheckRights(ctx, m); err != nil {
 				return err
 			}
-			if denied := s.Denied(ctx, m); len(denied) > 0 {
-				warn(cmd, "an ACL of this cluster denies Write on these topics to all users; if it is an old fence, run gracchus acl remove: "+text.List(denied, listed))
+			if err := s.CheckNotDenied(ctx, m); err != nil {
+				warn(cmd, err.Error())
 			}
 			warnOfACLs(cmd, m)
+			warn(cmd, m.NotSearching().Lines()...)
 			return carryOut(ctx, cmd, s, m)
 		})
 	}
@@ -110,7 +111,10 @@ in those topics.`,
 		if err := s.Verify(ctx, before); err != nil {
 			return exit.With(exit.Failed, failure(cmd, "the promoted topics take writes, but this cluster may lack records (gracchus mirror failover accepts that)", err))
 		}
-		return s.EndSearch(ctx)
+		if err := s.EndSearch(ctx); err != nil || s.Fence == nil {
+			return err
+		}
+		return s.CheckNotDenied(ctx, complete) // otherwise neither cluster takes writes
 	})
 	promote.Flags().StringVar(&fence.file, "fence", "", "close the source's topics for producers, as the client in this `file`")
 	promote.Flags().DurationVar(&still, "still", 10*time.Second, "the source must get no record for this `span`")
@@ -136,10 +140,8 @@ func warnBeforePromotion(cmd *cobra.Command, m *mirrors.Mirror) {
 	}
 	warn(cmd, m.GroupNote("these groups still have members at the source, whose later commits are not copied",
 		func(g mirrorstatus.Group) bool { return g.MembersAtSource })...)
-	warn(cmd, m.GroupNote("these groups have read further here than at the source; if that was a trial, reset them",
-		func(g mirrorstatus.Group) bool { return g.Ahead && !g.MembersHere })...)
 	warn(cmd, m.GroupNote("these groups have members here, and keep their own offsets", func(g mirrorstatus.Group) bool { return g.MembersHere })...)
-	warn(cmd, slices.Concat(m.GroupProblems().Lines(), m.NotFollowing().Lines(), m.Missed().Lines())...)
+	warn(cmd, slices.Concat(m.AheadNote(), m.GroupProblems().Lines(), m.NotFollowing().Lines(), m.Missed().Lines())...)
 }
 
 func topicList(m *mirrors.Mirror) string {
@@ -172,7 +174,7 @@ again. If the source still works, use "gracchus mirror promote".`,
 				say(cmd, "%s: %s", t.Name, lastLag(t))
 			}
 		}
-		warn(cmd, slices.Concat(before.NotFollowing().Lines(), before.Missed().Lines(), before.GroupProblems().Lines())...)
+		warn(cmd, slices.Concat(before.AheadNote(), before.NotFollowing().Lines(), before.Missed().Lines(), before.GroupProblems().Lines())...)
 		if err := cmdline.Agree(cmd, "Records that were not copied will be lost. Switch %s?", topicList(before)); err != nil {
 			return err
 		}

@@ -34,7 +34,7 @@ func (m *Manager) CheckNotSwitched(ctx context.Context, mirrors map[string]*mirr
 	for _, t := range stored {
 		mirror, state := mirrors[t.Configs[mirrorconfig.TopicMirror]], t.Configs[mirrorconfig.TopicState]
 		if mirror != nil && mirror.ClusterID == clusterID && (state == mirrorconfig.Stopping || state == mirrorconfig.Promoted) {
-			return fmt.Errorf("the mirror %s has promoted topics, so the ACLs of its source cannot follow; run gracchus mirror create without --acls", mirror.Name)
+			return fmt.Errorf("the mirror %s has promoted topics, so the ACLs of its source cannot follow; first run gracchus mirror follow, or leave out --acls", mirror.Name)
 		}
 	}
 	return err

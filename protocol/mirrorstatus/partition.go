@@ -20,7 +20,8 @@ type Partition struct {
 	HasFork     bool `json:"hasFork,omitempty"`     // a discarding topic cuts this partition
 	AwaitsEpoch bool `json:"awaitsEpoch,omitempty"` // it does so with its next leader epoch
 
-	SourceStart int64  `json:"sourceStart,omitempty"` // the source's log start offset at the last connect
+	SourceStart int64  `json:"sourceStart,omitempty"` // the source's last log start offset
+	Older       int64  `json:"older,omitempty"`       // the source's offsets that this cluster had deleted before the topic followed
 	Trend       *Trend `json:"trend,omitempty"`       // nil while the leader measures it, and before mirror.version 2
 	Leader      int32  `json:"-"`                     // the receiver of the report sets it
 }

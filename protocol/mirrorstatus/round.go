@@ -1,6 +1,9 @@
 package mirrorstatus
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // Round is the result of one comparison of both clusters. Each broker compares the groups that it coordinates. The
 // controller also compares the topics and the ACLs.
@@ -17,6 +20,20 @@ type Round struct {
 	GroupsListed  int     `json:"groupsListed,omitempty"`  // the matching groups of the source
 	GroupsChecked int     `json:"groupsChecked,omitempty"` // those of them that this broker coordinates
 	Groups        []Group `json:"groups,omitempty"`        // those of them that read the mirror's topics, or may do so
+}
+
+// CountProblems returns the number of errors. A relay topic is none.
+func (r *Round) CountProblems() int {
+	reasons := []string{r.Error, r.GroupsError, r.ACLs.Reason}
+	for _, p := range r.Problems {
+		if p.State != Skipped {
+			reasons = append(reasons, p.Reason)
+		}
+	}
+	for _, g := range r.Groups {
+		reasons = append(reasons, g.Problem())
+	}
+	return len(slices.DeleteFunc(reasons, func(reason string) bool { return reason == "" }))
 }
 
 // Problem says why a topic, its settings or its new partitions are not copied.

@@ -1,9 +1,16 @@
 package compare
 
-import "github.com/gracchus-mq/gracchus/mirror/internal/source"
+import (
+	"math"
+
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+)
 
 // NoOffset stands for an offset that is missing.
 var NoOffset = source.Offset{Offset: -1}
+
+// Outdated is the last value while a topic is promoted. If it follows again, the source's offset replaces that of a drill.
+var Outdated = source.Offset{Offset: math.MaxInt64}
 
 // Offset decides on the committed offset of a group in one partition. It returns the value that follows from the source's,
 // and whether to commit it. last is the value of the previous round.

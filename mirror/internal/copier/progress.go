@@ -57,6 +57,7 @@ func (p *progress) follow(r *fetched, confirmed *atomic.Pointer[time.Time]) (was
 	p.settle()
 	was = p.state
 	p.state, p.reason, p.sourceEnd, p.confirmed = mirrorstatus.Following, "", r.HighWatermark, confirmed
+	p.sourceStart = r.LogStartOffset
 	p.trend.add(time.Now(), max(r.HighWatermark-r.p.offset, 0), r.p.offset-r.asked, len(r.RecordBatches))
 	return was
 }

@@ -22,6 +22,14 @@ type ACLs struct {
 	Unusable map[string]bool
 }
 
+// Fences reports whether a topic has the ACL that "promote --fence" sets.
+func (a ACLs) Fences(topic string) bool {
+	return a.Usable[acl.Binding{
+		Pattern: acl.Pattern{Type: acl.Topic, Kind: acl.Literal, Name: topic},
+		Entry:   acl.Entry{Principal: acl.Everyone, Host: acl.Any, Operation: acl.Write, Permission: acl.Deny},
+	}]
+}
+
 // CopiesACLs reports whether the ACLs of a type of resource follow.
 func CopiesACLs(t acl.ResourceType) bool {
 	return t == acl.Topic || t == acl.Group || t == acl.TransactionalID

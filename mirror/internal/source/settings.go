@@ -40,6 +40,12 @@ func (c *Client) QueueSettings(ctx context.Context, queues []string) map[string]
 	})
 }
 
+// CopiesOurACLs reports whether the source shows a mirror that copies the ACLs of this cluster.
+func (c *Client) CopiesOurACLs(ctx context.Context) bool {
+	all := c.settings(ctx, kmsg.ConfigResourceTypeBroker, []string{""}, nil, func(name, _ string) bool { return mirrorconfig.IsClusterSetting(name) })
+	return mirrorconfig.ACLMirror(mirrorconfig.Parse(all[""].Values), c.OwnID) != ""
+}
+
 func (c *Client) settings(ctx context.Context, kind kmsg.ConfigResourceType, resources, names []string, copied func(name, value string) bool) map[string]Settings {
 	described, err := configreport.Describe(ctx, c.send, kind, resources, names)
 	all := make(map[string]Settings, len(resources))
