@@ -94,6 +94,15 @@ func TestMirrorChecksFind(t *testing.T) {
 	expect(checkFailedOver(source, first, log(all, open)), "is open")
 	expect(checkFailedOver(log("ax0 bx0!"), first, log("ax0 bx0 cx9")), "only in the copy")
 
+	own, line := []logView{source}, source.String()+": "+onlyHere+" 1 to 2"
+	expect(checkNamed(own, forks{source.String(): 1}, line), "")
+	expect(checkNamed(own, forks{source.String(): 1}, ""), "names []")
+	expect(checkNamed(own, forks{source.String(): 2}, line), "2 to 2")
+	expect(checkNamed(own, nil, line), "want []")
+
+	expect(checkDiscarded(source, log("ax0 cx9"), 1), "")
+	expect(checkDiscarded(source, log("ax0 bx0", func(v *logView) { v.end = 1 }), 1), "offset 1 is still there")
+
 	expect(checkAcknowledged(log("- bx0 ay1", compacted), source.committed), "")
 	expect(checkAcknowledged(log("- bx0 ay1"), source.committed), "offset 0 is missing")
 	expect(checkAcknowledged(log("ax0 bx0 -", compacted), source.committed), "offset 2 is missing")

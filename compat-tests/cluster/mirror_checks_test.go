@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,6 +14,17 @@ import (
 )
 
 // This file has the invariants of a mirror, as pure functions. Unless the source is idle, the caller reads the copy first.
+//
+//  1. Each replica has the source's batches: checkBytes.
+//  2. A copy that has caught up has the source's offsets and records: checkCaughtUp.
+//  3. Only the mirror writes to a topic that follows: splitAtFork, and the intruder of each round.
+//  4. The leader epoch is above all copied ones: checkEpoch.
+//  5. No copied offset of a group is too high: checkGroupOffset.
+//  6. Only trims, compaction and --discard remove records: checkKept, checkStopped.
+//  7. A promotion with a fence loses no record, and leaves no gap: checkPromoted, checkAcknowledged.
+//  8. After a switch no copied transaction is open, and no new write is lost: checkNoneOpen, checkAcknowledged.
+//  9. Logs that differ are reported, and stay as they are: checkStopped, checkNamed.
+//  10. After the way back, 1 and 2 hold in the other direction; see also checkDiscarded.
 
 // checkBytes: below its high watermark, the copy has the source's batches. If the topic is compacted, it has each key's last record.
 func checkBytes(source, copied logView) error {
@@ -136,6 +148,47 @@ func checkFailedOver(source, before, switched logView) error {
 	for _, r := range copied.committed {
 		if r.Offset >= source.start && !hasRecord(source.committed, r) {
 			return fmt.Errorf("the record at offset %d is committed only in the copy", r.Offset)
+		}
+	}
+	return nil
+}
+
+// forks has the first offset at which two logs differ, by partition.
+type forks map[string]int64
+
+// of returns the end of a log without a fork.
+func (f forks) of(v logView) int64 {
+	if fork, found := f[v.String()]; found {
+		return fork
+	}
+	return v.end
+}
+
+const onlyHere = "only this cluster has the offsets"
+
+// checkNamed: the output of "mirror follow" has a line for each log with offsets behind its fork, and for no other.
+func checkNamed(own []logView, f forks, output string) error {
+	var want []string
+	for _, v := range own {
+		if f.of(v) < v.end {
+			want = append(want, fmt.Sprintf("%v: %s %d to %d", v, onlyHere, f.of(v), v.end-1))
+		}
+	}
+	got := regexp.MustCompile(`(?m)^\S+: `+onlyHere+` \d+ to \d+$`).FindAllString(output, -1)
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		return fmt.Errorf("the command names %q, want %q", got, want)
+	}
+	return nil
+}
+
+// checkDiscarded: a replica has none of the batches that were behind the fork, not even above its high watermark.
+func checkDiscarded(before, replica logView, fork int64) error {
+	discarded := before.between(fork, before.end)
+	for _, b := range replica.between(fork, before.end) {
+		if slices.ContainsFunc(discarded, func(d record.Batch) bool { return bytes.Equal(d, b) }) {
+			return fmt.Errorf("the batch at offset %d is still there, behind the fork at %d", b.BaseOffset(), fork)
 		}
 	}
 	return nil

@@ -16,8 +16,9 @@ const mirrorRoundFaults = 30
 
 // TestMirrorFaults copies idempotent, transactional and compacted topics between two clusters of three brokers,
 // during faults of both and of the link. It checks the invariants of mirror_checks_test.go after the faults.
-// Each round has new topics, and ends with a switch. The next one copies in the other direction.
+// Each round ends with a switch and the way back, so the next one copies the same topics in the other direction.
 // In each round, the commands are interrupted, the source loses records, and the target has an unclean election.
+// For every five rounds, a short one follows that has only a switch with a fence.
 //
 // CLUSTER_FAULTS is the number of random faults (default 3). CLUSTER_ROUNDS is the number of rounds (by default
 // one for 30 faults). CLUSTER_SEED repeats the random choices.
@@ -34,20 +35,33 @@ func TestMirrorFaults(t *testing.T) {
 	source, target := startSite(t, o), startSite(t, o)
 	source.random, target.random = random, random
 	// The length is odd, so that each switch happens in both directions.
-	switches := []func(*mirrorRound){(*mirrorRound).failOverCutOff, (*mirrorRound).promote, (*mirrorRound).failOverDead, (*mirrorRound).promote, (*mirrorRound).failOverLive}
+	switches := []func(*mirrorRound){
+		(*mirrorRound).failOverCutOff, (*mirrorRound).promote, (*mirrorRound).failOverDead, (*mirrorRound).promoteFenced, (*mirrorRound).failOverLive,
+	}
+	r := startMirrorRound(newMirror(source, target), random)
 	for n := range rounds {
-		r := startMirrorRound(newMirror(source, target), random, n)
+		r.awaitCopying(loadedTopics...)
+		r.audit()
+		r.advance()
 		r.electUncleanly()
-		r.diverge()
+		mended := n%3 == 0 // otherwise the topic is diverged at the switch
+		r.diverge(mended || random.IntN(3) == 0)
 		for done, last := faults*n/rounds, faults*(n+1)/rounds; done < last; {
 			r.log("%d of %d faults are done", done, faults)
 			done += r.suffer(last - done)
 		}
-		r.awaitStopped(r.diverged, "diverged")
+		r.awaitStopped(*r.diverged, "diverged")
+		if mended {
+			r.mend()
+		}
 		switches[n%len(switches)](r)
-		r.finish()
-		source, target = target, source
 	}
+	for range (rounds + 4) / 5 {
+		r.promoteFenced()
+	}
+	r.load.end()
+	r.awaitEqual(roundTopics...)
+	r.audit()
 }
 
 // suffer causes up to three faults at once: of the link, of the source and of the target. It returns their number.
@@ -74,8 +88,9 @@ func (r *mirrorRound) suffer(most int) int {
 	r.source.awaitRecovery()
 	r.target.awaitRecovery()
 	r.audit()
+	r.advance()
 	r.source.onLinks(func(l *harness.Link) { l.Heal(); l.Delay(0) })
-	r.awaitCopying()
+	r.awaitCopying(loadedTopics...)
 	return len(places)
 }
 
@@ -137,8 +152,8 @@ func (s *site) awaitLeader(topic string, m *harness.Member) {
 
 // extendFragile writes a batch to the fragile topic, and waits until the target's leader has it.
 func (r *mirrorRound) extendFragile() {
-	r.source.write(newRecords(r.fragile, 1, firstBatch))
-	settle(r.t, r.fragile+" has caught up", func() error { return checkCaughtUp(r.source.read(r.fragile)[0], r.target.read(r.fragile)[0]) })
+	r.source.write(newRecords(fragileTopic, 1, firstBatch))
+	settle(r.t, fragileTopic+" has caught up", func() error { return checkCaughtUp(r.source.read(fragileTopic)[0], r.target.read(fragileTopic)[0]) })
 }
 
 // electUncleanly gives the target a leader that lacks copied records. It must copy them again.
@@ -146,48 +161,63 @@ func (r *mirrorRound) electUncleanly() {
 	s := r.target
 	behind := s.any()
 	r.log("target: broker %d wins an unclean election", behind.ID)
-	s.set(r.fragile, "unclean.leader.election.enable", "true")
+	s.set(fragileTopic, "unclean.leader.election.enable", "true")
 	behind.Terminate(mirrorPatience)
 	r.extendFragile()
 	s.killAll()
 	behind.Start()
-	s.awaitLeader(r.fragile, behind)
+	s.awaitLeader(fragileTopic, behind)
 	s.startAll()
-	s.set(r.fragile, "unclean.leader.election.enable", "false")
+	s.set(fragileTopic, "unclean.leader.election.enable", "false")
 	s.awaitRecovery()
-	r.awaitEqual(r.fragile)
+	r.awaitEqual(fragileTopic)
 }
 
 // diverge lets the source lose a copied batch, and write others in its place: after an unclean election, or
 // after all replicas have lost their tails. In half of the cases, the mirror does not see the shorter log.
-func (r *mirrorRound) diverge() {
+func (r *mirrorRound) diverge(unclean bool) {
 	s := r.source
-	behind, unclean, unseen := s.any(), r.random.IntN(2) == 0, r.random.IntN(2) == 0
+	behind, unseen := s.any(), r.random.IntN(2) == 0
 	r.log("source: it loses records; by an unclean election: %v; while the link is cut: %v", unclean, unseen)
 	if unclean {
-		s.set(r.fragile, "unclean.leader.election.enable", "true")
+		s.set(fragileTopic, "unclean.leader.election.enable", "true")
 		behind.Terminate(mirrorPatience)
 	}
 	r.extendFragile()
-	r.diverged = r.target.read(r.fragile)[0]
+	r.diverged = &r.target.read(fragileTopic)[0]
 	s.killAll()
 	if unseen {
 		s.onLinks((*harness.Link).Cut)
 	}
 	if unclean {
 		behind.Start()
-		s.awaitLeader(r.fragile, behind)
+		s.awaitLeader(fragileTopic, behind)
 	} else {
 		for _, m := range s.cluster.Members {
-			truncateLog(r.t, replicaDir(m, r.fragile, 0), 9, 10)
+			truncateLog(r.t, replicaDir(m, fragileTopic, 0), 9, 10)
 		}
 	}
 	s.startAll()
 	s.awaitRecovery()
-	if first := s.write(newRecords(r.fragile, 1, firstBatch))[0].Offset; first >= r.diverged.end {
+	s.set(fragileTopic, "unclean.leader.election.enable", "false")
+	first := s.write(newRecords(fragileTopic, 1, firstBatch))[0].Offset
+	r.forks[r.diverged.String()] = first
+	if first >= r.diverged.end {
 		r.t.Fatalf("the source has lost nothing: it writes on at %d", first)
 	}
-	s.write(newRecords(r.fragile, 1, firstBatch)) // this batch would fit behind the copy
+	lastEpoch := func(v logView) int32 { return epochOf(v.batches[len(v.batches)-1]) }
+	if lastEpoch(s.read(fragileTopic)[0]) == lastEpoch(*r.diverged) { // only the bytes differ
+		r.uncuttable[fragileTopic] = true
+	}
+	s.write(newRecords(fragileTopic, 1, firstBatch)) // this batch would fit behind the copy
 	s.onLinks((*harness.Link).Heal)
-	r.awaitStopped(r.diverged, "diverged")
+	r.awaitStopped(*r.diverged, "diverged")
+}
+
+// mend discards the records that the source has lost. The other topics go on following under load.
+func (r *mirrorRound) mend() {
+	r.log("target: it discards what the source has lost")
+	r.followDiscarding(r.forks, r.interrupt, fragileTopic)
+	r.diverged, r.forks = nil, forks{}
+	r.awaitEqual(fragileTopic)
 }

@@ -2,11 +2,14 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // mirrorLoad is a set of producers. It keeps their acknowledged and committed records.
@@ -65,13 +68,14 @@ func (l *mirrorLoad) addIntruder(topics ...string) {
 }
 
 // addTransactions adds a producer whose transactions span the topics. It aborts every third one, and leaves none open.
-func (l *mirrorLoad) addTransactions(id string, topics ...string) {
-	opts := append(impatient(), kgo.TransactionalID(id))
+// After an error it starts again, also behind a fence.
+func (l *mirrorLoad) addTransactions(id string, versions *kversion.Versions, topics ...string) {
+	opts := append(impatient(), kgo.TransactionalID(id), kgo.MaxVersions(versions))
 	l.running.Go(func() {
 		producer := l.site.newClient(opts...)
 		defer func() { producer.Close() }()
 		var err error
-		for n := 0; l.site.t.Context().Err() == nil && (l.ctx.Err() == nil || err != nil); n++ {
+		for n := 0; l.site.t.Context().Err() == nil && (l.ctx.Err() == nil || err != nil && !isFenced(err)); n++ {
 			var records []*kgo.Record
 			for _, topic := range topics {
 				records = append(records, newRecords(topic, faultPartitions, 2)...)
@@ -86,6 +90,11 @@ func (l *mirrorLoad) addTransactions(id string, topics ...string) {
 			l.rate.sleep(2 * loadPause)
 		}
 	})
+}
+
+// isFenced reports whether an error comes from the fence of Gracchus or of Kafka.
+func isFenced(err error) bool {
+	return errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.TopicAuthorizationFailed)
 }
 
 func (l *mirrorLoad) note(records ...*kgo.Record) {

@@ -12,6 +12,9 @@ import (
 
 	"github.com/go-zookeeper/zk"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
@@ -42,21 +45,25 @@ func startSecuredSite(t *testing.T, o harness.ClusterOptions, mechanism string) 
 	s := startSite(t, o)
 	s.login = append(authority.Properties(""), "security.protocol=SASL_SSL", "sasl.mechanism="+mechanism,
 		fmt.Sprintf(`sasl.jaas.config=%s username="mirror" password=%q;`, module, mirrorPassword))
+	login := plain.Auth{User: "mirror", Pass: mirrorPassword}.AsMechanism()
 	if mechanism != "PLAIN" {
+		login = scram.Auth{User: "mirror", Pass: mirrorPassword}.AsSha256Mechanism()
 		altered, err := s.admin.AlterUserSCRAMs(s.ctx(), nil, []kadm.UpsertSCRAM{{User: "mirror", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: mirrorPassword}})
 		require(t, "create the user", cmp.Or(err, altered.Error()))
 	}
-	for _, acls := range []*kadm.ACLBuilder{
-		kadm.NewACLs().Topics("*").Operations(kadm.OpRead, kadm.OpDescribeConfigs),
-		kadm.NewACLs().Groups("*").Operations(kadm.OpDescribe, kadm.OpDescribeConfigs),
-	} {
-		created, err := s.admin.CreateACLs(s.ctx(), acls.Allow("User:mirror").ResourcePatternType(kadm.ACLPatternLiteral))
-		require(t, "create ACLs", err)
-		for _, c := range created {
-			require(t, "create an ACL", c.Err)
-		}
-	}
+	s.asUser = []kgo.Opt{kgo.SeedBrokers(s.linkAddrs()...), kgo.DialTLSConfig(authority.Client("")), kgo.SASL(login)}
+	s.allow(kadm.NewACLs().Topics("*").Operations(kadm.OpRead, kadm.OpDescribeConfigs))
+	s.allow(kadm.NewACLs().Groups("*").Operations(kadm.OpDescribe, kadm.OpDescribeConfigs))
 	return s
+}
+
+// allow gives rights to the mirror's user.
+func (s *site) allow(acls *kadm.ACLBuilder) {
+	created, err := s.admin.CreateACLs(s.ctx(), acls.Allow("User:mirror").ResourcePatternType(kadm.ACLPatternLiteral))
+	require(s.t, "create ACLs", err)
+	for _, c := range created {
+		require(s.t, "create an ACL", c.Err)
+	}
 }
 
 // checkNoSecret looks for the password in the target's znodes, backup, settings and logs, and in the output of the commands.

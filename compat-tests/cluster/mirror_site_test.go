@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -56,8 +59,10 @@ type site struct {
 	world
 	admin   *kadm.Client
 	brokers []*kgo.Client
-	sources string   // its gracchus.mirror.sources.dir
-	login   []string // the properties with which a mirror logs in here
+	sources string    // its gracchus.mirror.sources.dir
+	login   []string  // the properties with which a mirror logs in here
+	asUser  []kgo.Opt // the same for a client
+	opts    []kgo.Opt // of each new client
 }
 
 // startSite needs o.Brokers. Topics get a replica on each broker, and a majority must be in sync.
@@ -82,7 +87,7 @@ func startSite(t *testing.T, o harness.ClusterOptions) *site {
 }
 
 func (s *site) newClient(opts ...kgo.Opt) *kgo.Client {
-	return client(s.t, s.cluster.Addrs(), opts...)
+	return client(s.t, s.cluster.Addrs(), slices.Concat(s.opts, opts)...)
 }
 
 func (s *site) ctx() context.Context { return within(s.t, 30*time.Second) }
@@ -212,14 +217,41 @@ func (s *site) begin(records []*kgo.Record) (end func(kgo.TransactionEndTry)) {
 	}
 }
 
-func (s *site) deleteRecords(topic string, partition int32, before int64) error {
-	deleted, err := s.admin.DeleteRecords(s.ctx(), kadm.OffsetsList{{Topic: topic, Partition: partition, At: before}}.Offsets())
+// awaitTransactions waits until the coordinators have completed all transactions.
+func (s *site) awaitTransactions() {
+	s.t.Helper()
+	settle(s.t, "all transactions are complete", func() error {
+		listed, err := s.admin.ListTransactions(s.ctx(), nil, []string{"Ongoing", "PrepareCommit", "PrepareAbort"})
+		if len(listed) > 0 {
+			return fmt.Errorf("these are not: %v", listed.Sorted())
+		}
+		return err
+	})
+}
+
+// awaitCompaction writes to the first partition until the cleaner has removed a new batch.
+func (s *site) awaitCompaction(topic string) {
+	write := func() *kgo.Record {
+		return s.write([]*kgo.Record{{Topic: topic, Key: []byte("last"), Value: []byte("value")}}, kgo.DisableIdempotentWrite())[0]
+	}
+	first := write()
+	settle(s.t, topic+" is compacted", func() error {
+		write()
+		if hasRecord(s.read(topic)[0].committed, first) {
+			return errors.New("a replaced record is still there")
+		}
+		return nil
+	})
+}
+
+func (s *site) deleteRecords(starts ...kadm.Offset) error {
+	deleted, err := s.admin.DeleteRecords(s.ctx(), kadm.OffsetsList(starts).Offsets())
 	return cmp.Or(err, deleted.Error())
 }
 
 func (s *site) trim(topic string, partition int32, before int64) {
 	s.t.Helper()
-	settle(s.t, topic+" is trimmed", func() error { return s.deleteRecords(topic, partition, before) })
+	settle(s.t, topic+" is trimmed", func() error { return s.deleteRecords(kadm.Offset{Topic: topic, Partition: partition, At: before}) })
 }
 
 func (s *site) commit(group string, offsets ...kadm.Offset) {
@@ -261,6 +293,19 @@ func (s *site) onLinks(do func(*harness.Link)) {
 	for _, m := range s.cluster.Members {
 		do(m.Remote)
 	}
+}
+
+// linkAddrs returns the addresses of these links.
+func (s *site) linkAddrs() (addrs []string) {
+	s.onLinks(func(l *harness.Link) { addrs = append(addrs, l.Addr) })
+	return addrs
+}
+
+// adminFile returns a file for --fence. Its user has all rights, and does not use the links.
+func (s *site) adminFile() string {
+	file := filepath.Join(s.t.TempDir(), "admin.properties")
+	require(s.t, file, os.WriteFile(file, []byte("bootstrap.servers="+strings.Join(s.cluster.Addrs(), ",")+"\n"), 0o600))
+	return file
 }
 
 func (s *site) killAll() {

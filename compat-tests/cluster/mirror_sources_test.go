@@ -138,27 +138,12 @@ func (w *sourceWorld) fillSource() {
 	w.add("in.compacted", allCodecs, compactedSettings...)
 	s.begin(newRecords("in.compacted", 1, 3))(kgo.TryAbort)
 	s.write([]*kgo.Record{{Topic: "in.compacted", Key: []byte("deleted"), Value: []byte("old")}, {Topic: "in.compacted", Key: []byte("deleted")}})
-	w.compact()
+	s.awaitCompaction("in.compacted")
 
 	for _, topic := range []string{"in.missing", "in.replaced", "in.conflict", "not.in.pattern"} {
 		s.createTopic(topic, 1)
 		s.write(newRecords(topic, 1, firstBatch))
 	}
-}
-
-// compact writes until the source's cleaner has removed a new batch.
-func (w *sourceWorld) compact() {
-	write := func() *kgo.Record {
-		return w.source.write([]*kgo.Record{{Topic: "in.compacted", Key: []byte("last"), Value: []byte("value")}}, kgo.DisableIdempotentWrite())[0]
-	}
-	first := write()
-	settle(w.t, "the source has compacted", func() error {
-		write()
-		if hasRecord(w.source.read("in.compacted")[0].committed, first) {
-			return errors.New("a replaced record is still there")
-		}
-		return nil
-	})
 }
 
 // addOldFormats adds a topic for each format before Kafka 0.11. The second gets batches of the present format later.
@@ -228,7 +213,7 @@ func (w *sourceWorld) checkReadOnly() {
 	for request, err := range map[string]error{
 		"CreatePartitions": cmp.Or(err, added.Error()),
 		"Produce":          s.newClient().ProduceSync(s.ctx(), newRecords("in.codecs", 1, 1)...).FirstErr(),
-		"DeleteRecords":    s.deleteRecords("in.codecs", 0, 1),
+		"DeleteRecords":    s.deleteRecords(kadm.Offset{Topic: "in.codecs", At: 1}),
 	} {
 		if !errors.Is(err, kerr.PolicyViolation) {
 			w.t.Errorf("%s: %v, want POLICY_VIOLATION", request, err)
@@ -274,7 +259,7 @@ func (w *sourceWorld) changeUnseen() {
 		s.write(newRecords("in.trimmed", 1, firstBatch))
 	}
 	s.trim("in.trimmed", 0, 63)
-	w.compact()
+	s.awaitCompaction("in.compacted")
 	for _, topic := range []string{"in.missing", "in.replaced", "in.conflict", "in.new"} {
 		deleteTopic(w.t, w.target.client, topic)
 	}

@@ -27,13 +27,16 @@ type mirror struct {
 
 // newMirror tells the target's brokers how to reach the source.
 func newMirror(source, target *site) *mirror {
-	var addrs []string
-	source.onLinks(func(l *harness.Link) { addrs = append(addrs, l.Addr) })
-	lines := append([]string{"bootstrap.servers=" + strings.Join(addrs, ",")}, source.login...)
+	lines := append([]string{"bootstrap.servers=" + strings.Join(source.linkAddrs(), ",")}, source.login...)
 	file := filepath.Join(target.sources, mirrorName+".properties")
 	require(target.t, file, os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 	return &mirror{t: target.t, source: source, target: target}
 }
+
+// reversed returns the mirror of the way back.
+func (m *mirror) reversed() *mirror { return newMirror(m.target, m.source) }
+
+func selecting(topics ...string) []string { return []string{"--topics", strings.Join(topics, "|")} }
 
 // launch starts "gracchus mirror VERB NAME FLAGS".
 func (m *mirror) launch(verb string, flags ...string) *harness.Process {
@@ -55,13 +58,14 @@ func (m *mirror) run(verb string, flags ...string) {
 	}
 }
 
-// refused runs a command that must exit with 1, and print a text.
-func (m *mirror) refused(want, verb string, flags ...string) {
+// refused runs a command that must exit with 1, and print a text. It returns the output.
+func (m *mirror) refused(want, verb string, flags ...string) string {
 	m.t.Helper()
 	p := m.launch(verb, flags...)
 	if err := p.Wait("by itself", mirrorPatience); !exitedWith(err, 1) || !strings.Contains(p.Output(), want) {
 		m.t.Fatalf("mirror %s %v: %v, want exit status 1 and %q\n%s", verb, flags, err, want, p.Output())
 	}
+	return p.Output()
 }
 
 func exitedWith(err error, code int) bool {
@@ -105,6 +109,23 @@ func (m *mirror) awaitStopped(before logView, want string) {
 		state := m.state(before.topic)
 		return checkStopped(before, m.target.read(before.topic)[0], state, want)
 	})
+}
+
+// awaitCopying waits until the target has all that the source has now.
+func (m *mirror) awaitCopying(topics ...string) {
+	m.t.Helper()
+	defer m.describeAfterFailure()
+	for _, topic := range topics {
+		for p := range int32(faultPartitions) {
+			want := listOffset(m.t, m.source.client, topic, p, latestOffset).offset
+			settle(m.t, partitionName(topic, p)+" follows", func() error {
+				if got := listOffset(m.t, m.target.client, topic, p, latestOffset).offset; got < want {
+					return fmt.Errorf("it ends at %d, want %d", got, want)
+				}
+				return nil
+			})
+		}
+	}
 }
 
 // awaitEqual waits until topics have caught up with an idle source, and checks them and their replicas.

@@ -27,12 +27,17 @@ func startTieredSite(t *testing.T, o harness.ClusterOptions, store harness.Store
 // fillCold creates a topic, most of whose records are only in the store.
 func (s *site) fillCold() {
 	s.createTopic(coldTopic, coldPartitions, coldSettings("segment.bytes=20000")...)
+	s.extendCold()
+	s.awaitCold()
+}
+
+// extendCold writes several segments.
+func (s *site) extendCold() {
 	for i := range 8 {
 		end := s.begin(newRecords(coldTopic, coldPartitions, firstBatch))
 		s.write(newRecords(coldTopic, coldPartitions, 100), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		end(i%2 == 0)
 	}
-	s.awaitCold()
 }
 
 func (s *site) awaitCold() {
@@ -40,6 +45,16 @@ func (s *site) awaitCold() {
 	for p := range coldPartitions {
 		awaitColdReplicas(s.t, s.cluster, s.client, coldTopic, p)
 	}
+}
+
+// emptyColdReplicas restarts a broker without its files of the topic.
+func (s *site) emptyColdReplicas() {
+	emptied := s.cluster.Member(2)
+	emptied.Terminate(mirrorPatience)
+	for p := range coldPartitions {
+		require(s.t, "delete a replica", os.RemoveAll(replicaDir(emptied, coldTopic, p)))
+	}
+	emptied.Start()
 }
 
 var tieredTarget = []string{"--topics", coldTopic, "--config", "remote.storage.enable=true", "--config", "local.retention.bytes=1"}
@@ -64,12 +79,7 @@ func TestMirrorTiered(t *testing.T) {
 			m.awaitEqual(coldTopic)
 
 			t.Log("a replica with an empty disk follows, and the start moves within the store")
-			emptied := m.target.cluster.Member(2)
-			emptied.Terminate(mirrorPatience)
-			for p := range coldPartitions {
-				require(t, "delete a replica", os.RemoveAll(replicaDir(emptied, coldTopic, p)))
-			}
-			emptied.Start()
+			m.target.emptyColdReplicas()
 			source.trim(coldTopic, 0, 250)
 			m.target.awaitInSync()
 			m.awaitEqual(coldTopic)
@@ -82,6 +92,69 @@ func TestMirrorTiered(t *testing.T) {
 			local.awaitEqual(coldTopic) // the source still has its objects
 		})
 	}
+}
+
+// TestMirrorColdWayBack switches a tiered topic back and forth: without a fork, and with one in each kind of segment.
+func TestMirrorColdWayBack(t *testing.T) {
+	t.Parallel()
+	store, o := harness.StartFakeStore(t).Store, harness.ClusterOptions{Brokers: 3}
+	m := newMirror(startTieredSite(t, o, store, "first/"), startTieredSite(t, o, store, "second/"))
+	create := func() { m.run("create", "--topics", coldTopic, "--config", "remote.storage.enable=true") }
+	// New segments take the offsets of discarded ones. Readers and a new replica must get the new ones from the store.
+	checkCopy := func() {
+		m.awaitEqual(coldTopic)
+		m.target.set(coldTopic, "local.retention.bytes", "1")
+		m.source.extendCold()
+		m.awaitEqual(coldTopic)
+		m.target.awaitCold()
+		m.target.emptyColdReplicas()
+		m.target.awaitInSync()
+		m.awaitEqual(coldTopic)
+	}
+	failOver := func() forks {
+		m.run("failover")
+		m.checkWritable(coldTopic)
+		m = m.reversed()
+		create()
+		return endsOf(m.target.read(coldTopic))
+	}
+	m.source.fillCold()
+	create()
+	checkCopy()
+
+	t.Log("there is no fork")
+	m.run("promote", "--still", "1s", "--fence", m.source.adminFile())
+	m.target.extendCold()
+	m.target.awaitCold()
+	m = m.reversed()
+	create()
+	m.run("follow")
+	checkCopy()
+
+	t.Log("the fork is in the active segment")
+	f := failOver()
+	m.target.write(newRecords(coldTopic, coldPartitions, 1))
+	m.followDiscarding(f, undisturbed, coldTopic)
+	checkCopy()
+
+	t.Log("the fork is in an uploaded segment that the disks still have")
+	m.source.set(coldTopic, "local.retention.bytes", "1000000000")
+	f = failOver()
+	m.target.extendCold()
+	for _, v := range m.target.read(coldTopic) {
+		eventually(t, mirrorPatience, "several segments behind the fork are uploaded", func() bool {
+			return listOffset(t, m.target.client, coldTopic, v.partition, latestTieredOffset).offset > (f.of(v)+v.end)/2
+		})
+	}
+	m.followDiscarding(f, undisturbed, coldTopic)
+	checkCopy()
+
+	t.Log("the fork is only in the store")
+	failOver()
+	m.target.extendCold()
+	m.target.awaitCold()
+	m.copyAgain(coldTopic)
+	checkCopy()
 }
 
 // TestMirrorSharedPrefix gives both clusters the same bucket and prefix. Their topics have the same id, so the

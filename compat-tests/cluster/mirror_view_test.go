@@ -35,6 +35,13 @@ func (v logView) between(from, end int64) []record.Batch {
 	return slices.DeleteFunc(slices.Clone(v.batches), func(b record.Batch) bool { return record.EntryEnd(b) <= from || record.EntryEnd(b) > end })
 }
 
+// from returns the view without the records before an offset.
+func (v logView) from(start int64) logView {
+	v.start = max(v.start, start)
+	v.committed = slices.DeleteFunc(slices.Clone(v.committed), func(r *kgo.Record) bool { return r.Offset < start })
+	return v
+}
+
 var decompressor = kgo.DefaultDecompressor()
 
 // records returns the records under read_uncommitted.
@@ -82,6 +89,14 @@ func (s *site) read(topic string) (views []logView) {
 		}
 		return nil
 	})
+	return views
+}
+
+func (s *site) readAll(topics ...string) (views []logView) {
+	s.t.Helper()
+	for _, topic := range topics {
+		views = append(views, s.read(topic)...)
+	}
 	return views
 }
 
