@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -161,6 +162,9 @@ func (s *Snapshot) continued(e *Existing, epoch int32, now time.Time) ([]Node, e
 		if _, ok := statePartition(n.Path); ok {
 			n.Data = state
 		}
+		if n.Data, err = withoutCut(n); err != nil {
+			return nil, err
+		}
 		switch n.Path {
 		case zkmeta.ClusterIDPath, "/cluster": // see marker
 			continue
@@ -185,6 +189,22 @@ func (s *Snapshot) continued(e *Existing, epoch int32, now time.Time) ([]Node, e
 		nodes = append(append(nodes, Node{Path: review.TopicPath(name), Data: review.Encode(restored)}), s.missingStates(name, assignment, state)...)
 	}
 	return nodes, nil
+}
+
+// withoutCut returns a node's data. A mirror's topic that was discarding follows instead. Otherwise its leaders would cut all
+// records that have come since the backup.
+func withoutCut(n Node) ([]byte, error) {
+	name, ok := topicOf(n.Path)
+	if !ok || n.Path != zkmeta.TopicConfig(name).Path() {
+		return n.Data, nil
+	}
+	values, _ := zkmeta.DecodeConfig(zkmeta.TopicConfig(name), n.Data) // the brokers report a damaged one
+	if values[mirrorconfig.TopicState] != mirrorconfig.Discarding {
+		return n.Data, nil
+	}
+	values[mirrorconfig.TopicState] = mirrorconfig.Following
+	delete(values, mirrorconfig.TopicForks)
+	return zkmeta.EncodeConfig(values)
 }
 
 // missingStates returns the znodes of partitions that were so new during the backup that they had no state. The

@@ -366,3 +366,13 @@ func TestRestoreOfGroupSettings(t *testing.T) {
 		t.Errorf("the group has %v, %v", own, err)
 	}
 }
+
+func TestRestoreDoesNotRepeatACut(t *testing.T) {
+	s := newSite(t)
+	backup := &Snapshot{Cluster: "abc", Nodes: []Node{{Path: "/config"}, {Path: "/config/topics"},
+		{Path: "/config/topics/t", Data: []byte(`{"version":1,"config":{"gracchus.mirror.forks":"0:7","gracchus.mirror.state":"discarding"}}`)}}}
+	if err := Restore(t.Context(), s.zk, backup, &Existing{}); err != nil {
+		t.Fatal(err)
+	}
+	s.check("/config/topics/t", `{"gracchus.mirror.state":"following"}`)
+}
