@@ -25,7 +25,8 @@ func serveACL(conn net.Conn, principal string) {
 	defer conn.Close()
 	responses := map[kmsg.Key]kmsg.Response{
 		kmsg.ApiVersions: &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{
-			{ApiKey: kmsg.Metadata.Int16(), MaxVersion: 8}, {ApiKey: kmsg.DescribeACLs.Int16(), MaxVersion: 1}}},
+			{ApiKey: kmsg.Metadata.Int16(), MaxVersion: 8}, {ApiKey: kmsg.DescribeACLs.Int16(), MaxVersion: 1}, {ApiKey: kmsg.DescribeConfigs.Int16()}}},
+		kmsg.DescribeConfigs: &kmsg.DescribeConfigsResponse{},
 		kmsg.Metadata: &kmsg.MetadataResponse{ClusterID: new("source"), Brokers: []kmsg.MetadataResponseBroker{
 			{NodeID: 1, Host: "127.0.0.1", Port: 1}, {NodeID: 2, Host: "127.0.0.1", Port: 2}}},
 		kmsg.DescribeACLs: &kmsg.DescribeACLsResponse{Resources: []kmsg.DescribeACLsResponseResource{{

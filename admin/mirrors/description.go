@@ -41,20 +41,9 @@ func (m *Mirror) Rows() (rows []Row) {
 
 // Notes says why partitions have stopped, and what is left out.
 func (m *Mirror) Notes() []string {
-	return slices.Concat(m.Errors, m.NotFollowing().Lines(), m.NotPromoted(mirrorconfig.Stopping).Lines(), m.stillDiscarding().Lines(),
+	return slices.Concat(m.Errors, m.NotFollowing().Lines(), m.NotPromoted(mirrorconfig.Stopping).Lines(), m.discarding().Lines(),
 		m.Lacking().Lines(), m.Missed().Lines(), m.GroupProblems().Lines(), m.ACLProblems().Lines(), m.lackingOlder().Lines(), m.NotSearching().Lines(), m.AheadNote(),
 		m.GroupNote("these groups have members in both clusters, so records are processed twice", func(g mirrorstatus.Group) bool { return g.MembersAtSource && g.MembersHere }))
-}
-
-// stillDiscarding returns the topics that only a command can make follow again, and what their partitions wait for.
-func (m *Mirror) stillDiscarding() (all Obstacles) {
-	for _, t := range m.Topics {
-		if t.State == mirrorconfig.Discarding {
-			all.add(t.Name, "discarding, so nothing is copied; if the command has ended, repeat gracchus mirror follow %s --discard with the same --topics", m.Name)
-			all = append(all, t.notIn(mirrorstatus.Discarded)...)
-		}
-	}
-	return all
 }
 
 // AheadNote names the idle groups that would skip records which they have not read at the source.

@@ -88,13 +88,6 @@ func (m *Mirror) Unresolved(forks []Fork) (all Obstacles) {
 	return slices.Concat(all, m.discarding(), slices.DeleteFunc(m.NotFollowing(), func(o Obstacle) bool { return explained[o.Subject] }))
 }
 
-func (m *Mirror) discarding() (all Obstacles) {
-	for _, name := range m.Names(mirrorconfig.Discarding) {
-		all.refuse(name, "it is discarding; repeat gracchus mirror follow --discard")
-	}
-	return all
-}
-
 // BeginCut stores the forks, and so lets the leaders cut their logs. It first sets the groups back, because a fail-over may
 // come before FinishCut.
 func (f *Follow) BeginCut(ctx context.Context, forks []Fork) error {

@@ -25,7 +25,9 @@ type Fence struct {
 	closed, own map[string]bool
 }
 
-// fenceKind is how a source closes a topic (fence_kinds.go).
+const notObeyed = "broker %d of the source does not obey the fence yet"
+
+// fenceKind is how a source closes a topic: stateFence or aclFence.
 type fenceKind interface {
 	// prepare returns an error if the topics cannot get a fence. Otherwise it may warn of side effects.
 	prepare(ctx context.Context, topics []string) (warnings []string, _ error)

@@ -72,7 +72,7 @@ func (m *Mirror) stateOf(topic string) string {
 
 // Diagnosis returns what is wrong. After a switch of all topics, the source may be gone.
 func (m *Mirror) Diagnosis() diagnose.Mirror {
-	all := slices.Concat(m.NotFollowing(mirrorstatus.Skipped), m.NotPromoted(mirrorconfig.Stopping), m.stillDiscarding(), m.GroupProblems(), m.ACLProblems(), m.Missed(),
+	all := slices.Concat(m.NotFollowing(mirrorstatus.Skipped), m.NotPromoted(mirrorconfig.Stopping), m.GroupProblems(), m.ACLProblems(), m.Missed(),
 		m.NotSearching())
 	progress := m.Progress()
 	if progress.isStuck() {
@@ -80,7 +80,7 @@ func (m *Mirror) Diagnosis() diagnose.Mirror {
 	}
 	d := diagnose.Mirror{Name: m.Name, Lag: progress.String(), Stopped: all.Lasting().Lines(), Lacking: m.Lacking().Lines()}
 	d.Waiting = slices.DeleteFunc(all, func(o Obstacle) bool { return o.Lasting }).Lines()
-	d.Waiting = append(d.Waiting, m.lackingOlder().Lines()...) // the source's retention may end that
+	d.Waiting = slices.Concat(d.Waiting, m.discarding().Lines(), m.lackingOlder().Lines()) // a command or the source's retention may end these
 	if m.Settings[mirrorconfig.Topics] != "" || len(m.Names(mirrorconfig.Following, mirrorconfig.Discarding)) > 0 {
 		d.Unreachable = m.Errors
 	}

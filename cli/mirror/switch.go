@@ -103,7 +103,7 @@ in those topics.`,
 		}
 		warnBeforePromotion(cmd, complete)
 		if err := s.EndACLs(ctx); err != nil {
-			return err
+			return failure(cmd, repeatSwitch, err)
 		}
 		if _, err := stop(ctx, cmd, s, complete.Has); err != nil {
 			return err
@@ -148,10 +148,12 @@ func topicList(m *mirrors.Mirror) string {
 	return fmt.Sprintf("%s of mirror %s (%s)", text.Count(len(m.Topics), "topic"), m.Name, cmp.Or(text.List(m.Names(), listed), "none"))
 }
 
+const repeatSwitch = "the switch is not complete, so repeat the command"
+
 func stop(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, wanted func(topic string) bool) (*mirrors.Mirror, error) {
 	m, err := s.Stop(ctx, wanted)
 	if err != nil {
-		return nil, failure(cmd, "the switch is not complete, so repeat the command", err)
+		return nil, failure(cmd, repeatSwitch, err)
 	}
 	say(cmd, "promoted %s", topicList(m))
 	return m, nil
