@@ -39,7 +39,7 @@ func (s *roleState) checkNotCopy(cfg *config.Topic) error {
 // of this cluster gets its marker, even if this broker has not heard of the switch yet.
 //
 // A topic that had existed before it followed can have an open transaction of this cluster, too. If the logs are equal, the
-// source's marker ends it. Otherwise ours must, or read_committed consumers could not save the records behind it.
+// source's marker ends it. Otherwise ours must, or read_committed consumers could not save the records after it.
 func (s *roleState) checkMarker(producerID int64) error {
 	r := s.Load()
 	if !r.leads() {

@@ -71,7 +71,7 @@ func (f *Follow) allGroups(ctx context.Context, topics []string) ([]admin.Group,
 	return groups, nil
 }
 
-// rewindGroup also resets a queue that starts before the end, because it may have finished single records behind it.
+// rewindGroup also resets a queue that starts before the end, because it may have finished single records after it.
 func (f *Follow) rewindGroup(ctx context.Context, g admin.Group, ends logEnds, validateOnly bool) (changed bool, _ error) {
 	client, lower, reads := kadm.NewClient(f.Client), kadm.Offsets{}, false
 	present, err := admin.GroupOffsets(ctx, client, g)

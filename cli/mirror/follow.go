@@ -97,7 +97,7 @@ func (f following) agree(plan *mirrors.FollowPlan) error {
 	warn(f.cmd, plan.Warnings.Lines()...)
 	question := "These topics will follow the source, and refuse producers here: " + text.List(slices.Concat(plan.Writable, plan.Fenced), listed) + "."
 	for _, trim := range plan.Trims {
-		say(f.cmd, "%s: the offsets %d to %d will be deleted, because the source's log starts behind them", trim.TopicPartition, trim.Offset, trim.End-1)
+		say(f.cmd, "%s: the offsets %d to %d will be deleted, because the source's log starts after them", trim.TopicPartition, trim.Offset, trim.End-1)
 	}
 	if len(plan.Trims) > 0 {
 		question += " That deletes " + amount(plan.Trims) + "."

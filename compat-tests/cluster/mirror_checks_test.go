@@ -183,12 +183,12 @@ func checkNamed(own []logView, f forks, output string) error {
 	return nil
 }
 
-// checkDiscarded: a replica has none of the batches that were behind the fork, not even above its high watermark.
+// checkDiscarded: a replica has none of the batches that were after the fork, not even above its high watermark.
 func checkDiscarded(before, replica logView, fork int64) error {
 	discarded := before.between(fork, before.end)
 	for _, b := range replica.between(fork, before.end) {
 		if slices.ContainsFunc(discarded, func(d record.Batch) bool { return bytes.Equal(d, b) }) {
-			return fmt.Errorf("the batch at offset %d is still there, behind the fork at %d", b.BaseOffset(), fork)
+			return fmt.Errorf("the batch at offset %d is still there, after the fork at %d", b.BaseOffset(), fork)
 		}
 	}
 	return nil

@@ -32,7 +32,7 @@ func endsOf(views []logView) forks {
 }
 
 // followDiscarding makes idle topics of the target follow, which have records behind their forks. Without --discard, the command
-// must name these and change nothing. With it, no replica and no group may stay behind a fork.
+// must name these and change nothing. With it, no replica and no group may stay after a fork.
 func (m *mirror) followDiscarding(f forks, disturb disturbance, topics ...string) {
 	defer m.describeAfterFailure()
 	t, s, flags := m.t, m.target, selecting(topics...)

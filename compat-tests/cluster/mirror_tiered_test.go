@@ -142,7 +142,7 @@ func TestMirrorColdWayBack(t *testing.T) {
 	f = failOver()
 	m.target.extendCold()
 	for _, v := range m.target.read(coldTopic) {
-		eventually(t, mirrorPatience, "several segments behind the fork are uploaded", func() bool {
+		eventually(t, mirrorPatience, "several segments after the fork are uploaded", func() bool {
 			return listOffset(t, m.target.client, coldTopic, v.partition, latestTieredOffset).offset > (f.of(v)+v.end)/2
 		})
 	}
