@@ -84,3 +84,24 @@ func TestSignalAndIsClosed(t *testing.T) {
 		t.Fatal("a closed channel is open")
 	}
 }
+
+// In Go 1.26, the timers of a bubble share their state in the race detector. A timer that is already due runs in the
+// goroutine that waits for it. Two of them can run at once, and crash the detector. So Sleep must not start one.
+func TestSleepUntilAPastTime(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	synctest.Test(t, func(t *testing.T) {
+		var sleepers sync.WaitGroup
+		for ctx, want := range map[context.Context]error{t.Context(): nil, context.Background(): nil, ended: context.Canceled} {
+			sleepers.Go(func() {
+				for past := range time.Duration(100_000) {
+					if err := Sleep(ctx, -past); !errors.Is(err, want) {
+						t.Errorf("Sleep(%v): error %v, want %v", -past, err, want)
+						return
+					}
+				}
+			})
+		}
+		sleepers.Wait()
+	})
+}

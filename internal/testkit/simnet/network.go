@@ -15,6 +15,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Network connects machines. A machine is only a name. The methods are safe for concurrent use and
@@ -229,14 +231,7 @@ func (n *Network) cross(ctx context.Context, p *Process, w way, rnd *rand.Rand) 
 			return errKilled
 		}
 		if open {
-			timer := time.NewTimer(delay)
-			defer timer.Stop()
-			select {
-			case <-timer.C:
-				return nil
-			case <-ctx.Done():
-				return ctx.Err()
-			}
+			return async.Sleep(ctx, delay)
 		}
 		select {
 		case <-changed:
