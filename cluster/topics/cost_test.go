@@ -65,6 +65,33 @@ func TestCostOfTopic(t *testing.T) {
 	})
 }
 
+func TestCreatePartitionsReadsTheBrokersOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, stop := newTestCluster(t, zkserver.NewMemStore(), nil)
+		defer stop()
+		requests := make([]topics.CreatePartitionsRequest, 100)
+		for i := range requests {
+			requests[i] = topics.CreatePartitionsRequest{Name: fmt.Sprint("missing.", i), Count: 2}
+		}
+		synctest.Wait()
+		list := l.meter.Measure(func() {
+			if _, _, err := l.zk.Brokers.List(l.ctx, nil, nil); err != nil {
+				t.Fatal(err)
+			}
+		})
+		all := l.meter.Measure(func() {
+			for _, err := range l.topics.CreatePartitions(l.ctx, requests, time.Minute, false) {
+				if !errors.Is(err, kerr.UnknownTopicOrPartition) {
+					t.Fatalf("error %v, want an unknown topic", err)
+				}
+			}
+		})
+		if each := all / int64(len(requests)); each >= list {
+			t.Errorf("each topic costs %d bytes from ZooKeeper, and the list of brokers has %d", each, list)
+		}
+	})
+}
+
 // The index of names follows this manager, the controller and other brokers.
 func TestCollisionsAmongMany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

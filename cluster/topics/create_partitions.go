@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,8 +26,9 @@ import (
 func (m *Manager) CreatePartitions(ctx context.Context, requests []CreatePartitionsRequest, timeout time.Duration, validateOnly bool) []error {
 	began := time.Now()
 	errs := make([]error, len(requests))
+	registered := sync.OnceValues(func() ([]brokerMetadata, error) { return m.registeredBrokers(ctx) })
 	forEachByPartitions(len(requests), func(i int) int { return int(requests[i].Count) }, func(i int) {
-		errs[i] = m.createPartitions(ctx, requests[i], validateOnly)
+		errs[i] = m.createPartitions(ctx, requests[i], registered, validateOnly)
 	})
 	if !validateOnly {
 		m.await(ctx, began, timeout, errs, func(s *cluster.Snapshot, i int) bool { return hasLeaders(s, requests[i].Name, requests[i].Count) })
@@ -34,10 +36,19 @@ func (m *Manager) CreatePartitions(ctx context.Context, requests []CreatePartiti
 	return errs
 }
 
+func (m *Manager) registeredBrokers(ctx context.Context) ([]brokerMetadata, error) {
+	live, _, err := m.zk.Brokers.List(ctx, nil, nil)
+	brokers := make([]brokerMetadata, len(live))
+	for i, b := range live {
+		brokers[i] = brokerMetadata{b.ID, b.Rack, b.EmptyRack}
+	}
+	return brokers, err
+}
+
 // errValidated ends an update after the validation.
 var errValidated = errors.New("validated")
 
-func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequest, validateOnly bool) error {
+func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequest, registered func() ([]brokerMetadata, error), validateOnly bool) error {
 	if !isValidPath(req.Name) {
 		return kerr.UnknownServerError // Kafka's response: its ZooKeeper client rejects the path
 	}
@@ -60,13 +71,9 @@ func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequ
 	if err := m.checkMirroredExpansion(ctx, req); err != nil {
 		return err
 	}
-	live, _, err := m.zk.Brokers.List(ctx, nil, nil)
+	brokers, err := registered()
 	if err != nil {
 		return err
-	}
-	brokers := make([]brokerMetadata, len(live))
-	for i, b := range live {
-		brokers[i] = brokerMetadata{b.ID, b.Rack, b.EmptyRack}
 	}
 	counted := false // the function may be called more than once
 	err = m.zk.Topics.Update(ctx, req.Name, func(t *zkmeta.TopicAssignment) error {
