@@ -79,10 +79,9 @@ func (s *Settings) DescribeBroker() []Entry {
 		}
 	}
 	entries := make([]Entry, 0, len(shown))
-	for name := range shown {
+	for _, name := range slices.Sorted(maps.Keys(shown)) {
 		entries = append(entries, l.describe(name))
 	}
-	slices.SortFunc(entries, byName)
 	return entries
 }
 
