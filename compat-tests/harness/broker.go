@@ -152,6 +152,9 @@ func launchKafka(t TB, o Options) *Broker {
 	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	if o.canReuseJVM() {
+		return &Broker{Process: startInIdleJVM(t, file), Options: o}
+	}
 	cmd := Kafka(t, o.kafkaCommand(), file)
 	cmd.Env = append(os.Environ(), "KAFKA_OPTS="+o.JavaOpts, noInstanceMetadata)
 	if o.Release != "" {

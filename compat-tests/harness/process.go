@@ -1,11 +1,9 @@
 package harness
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"regexp"
@@ -25,6 +23,10 @@ type Process struct {
 	lines []string
 	grown chan struct{} // closed and replaced when a line is added
 
+	signaling sync.Mutex
+	detached  bool // the server has ended, and another one may use its process
+	killed    bool
+
 	ended chan struct{} // closed when the process has ended and all output is read
 	err   error         // result of the process; read it only after ended is closed
 }
@@ -41,33 +43,24 @@ func StartProcess(t TB, name string, cmd *exec.Cmd) *Process {
 	return start(t, name, cmd)
 }
 
-// ownGroup lets a command run in its own process group, so a kill also ends the processes that
-// it started. The kernel kills the command if the test process ends without cleaning up, for
-// example after Ctrl-C or at go test's time limit.
-func ownGroup() *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-}
-
 // start starts a command in its own process group.
 func start(t TB, name string, cmd *exec.Cmd) *Process {
 	t.Helper()
-	p := &Process{t: t, name: name, cmd: cmd, grown: make(chan struct{}), ended: make(chan struct{})}
-	cmd.SysProcAttr = ownGroup()
-	read, write, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd.Stdout, cmd.Stderr = write, write
-	if err := cmd.Start(); err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	write.Close()
+	c := startChild(t, name, cmd)
+	p := newProcess(t, name, cmd)
 	go func() {
 		defer close(p.ended)
-		p.readLines(read)
-		p.err = cmd.Wait()
-		read.Close()
+		for line := range c.lines {
+			p.add(line)
+		}
+		p.err = c.wait()
 	}()
+	return p
+}
+
+// newProcess gives a running command to a test. The caller adds the output, and closes ended.
+func newProcess(t TB, name string, cmd *exec.Cmd) *Process {
+	p := &Process{t: t, name: name, cmd: cmd, grown: make(chan struct{}), ended: make(chan struct{})}
 	t.Cleanup(func() {
 		p.Kill()
 		switch {
@@ -78,22 +71,6 @@ func start(t TB, name string, cmd *exec.Cmd) *Process {
 		}
 	})
 	return p
-}
-
-// readLines keeps the beginning of each line. It reads all output to the end, because a process
-// blocks if its output is not read.
-func (p *Process) readLines(output io.Reader) {
-	lines := bufio.NewReaderSize(output, longestLine)
-	for {
-		line, more, err := lines.ReadLine()
-		if err != nil {
-			return
-		}
-		p.add(string(line))
-		for more && err == nil {
-			_, more, err = lines.ReadLine()
-		}
-	}
 }
 
 func (p *Process) add(line string) {
@@ -135,9 +112,28 @@ func (p *Process) WaitFor(pattern string, limit time.Duration) []string {
 	}
 }
 
+// send sends a signal to the process, or with a negative pid to its group. The group can outlive the process.
+func (p *Process) send(pid int, signal syscall.Signal) error {
+	p.signaling.Lock()
+	defer p.signaling.Unlock()
+	if p.detached || pid > 0 && p.Ended() {
+		return syscall.ESRCH
+	}
+	p.killed = p.killed || signal == syscall.SIGKILL
+	return syscall.Kill(pid, signal)
+}
+
+// detach keeps all later signals away from the process. It fails if the process has been killed.
+func (p *Process) detach() bool {
+	p.signaling.Lock()
+	defer p.signaling.Unlock()
+	p.detached = !p.killed
+	return p.detached
+}
+
 // Kill ends the process at once, as kill -9 does. The process may have ended before.
 func (p *Process) Kill() {
-	if err := syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
+	if err := p.send(-p.Pid(), syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
 		p.t.Errorf("kill %s: %v", p.name, err)
 	}
 	<-p.ended
@@ -151,7 +147,7 @@ func (p *Process) Resume() { p.tell(syscall.SIGCONT) }
 
 func (p *Process) tell(signal syscall.Signal) {
 	p.t.Helper()
-	if err := syscall.Kill(-p.cmd.Process.Pid, signal); err != nil {
+	if err := p.send(-p.Pid(), signal); err != nil {
 		p.t.Errorf("%v to %s: %v", signal, p.name, err)
 	}
 }
@@ -160,7 +156,7 @@ func (p *Process) tell(signal syscall.Signal) {
 // if that takes longer than limit.
 func (p *Process) Signal(signal syscall.Signal, limit time.Duration) error {
 	p.t.Helper()
-	if err := p.cmd.Process.Signal(signal); err != nil {
+	if err := p.send(p.Pid(), signal); err != nil {
 		return fmt.Errorf("%s: %w", p.name, err)
 	}
 	return p.Wait(fmt.Sprint("after ", signal), limit)
@@ -195,7 +191,8 @@ func (p *Process) Ended() bool {
 
 // WasKilled reports whether kill -9 has ended the process.
 func (p *Process) WasKilled() bool {
-	return p.Ended() && p.cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL
+	var exit *exec.ExitError
+	return p.Ended() && errors.As(p.err, &exit) && exit.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL
 }
 
 // Output returns the output so far.

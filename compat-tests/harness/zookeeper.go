@@ -35,8 +35,9 @@ func ZooKeeper(t TB) string {
 	return fmt.Sprintf("%s/compat-%d", strings.TrimRight(shared.connect, "/"), rand.Uint64())
 }
 
-// StopShared stops the server that ZooKeeper started. TestMain calls it.
+// StopShared stops the server that ZooKeeper started, and Kafka's idle JVMs. TestMain calls it.
 func StopShared() {
+	stopIdleJVMs()
 	shared.mu.Lock()
 	defer shared.mu.Unlock()
 	if shared.stop != nil {
