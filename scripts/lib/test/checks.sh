@@ -41,7 +41,7 @@ checks() {
   fi
   staticcheck=$(go_tool tools honnef.co/go/tools/cmd/staticcheck "$work") || status=1
   check_go . || status=1
-  check_go compat-tests || status=1
+  GOFLAGS=$compat_flags check_go compat-tests || status=1
   if "$scripts/fetch" sqlite >/dev/null; then # with the system's library, the checks need not compile SQLite
     check_go examples/half/go -tags libsqlite3 || status=1
   else
