@@ -15,8 +15,8 @@ import sun.misc.Signal;
 /**
  * Runs Kafka brokers one after the other. Each input line has the path of a server.properties.
  *
- * <p>SIGTERM stops the broker. SIGUSR1 stops it without a controlled shutdown. Then the JVM prints its argument as a line,
- * and waits for the next path. It exits instead if the broker has left a thread behind.
+ * <p>SIGTERM stops the broker, once it has started. SIGUSR1 does the same without a controlled shutdown. Then the JVM
+ * prints its argument as a line, and waits for the next path. It exits instead if the broker has left a thread behind.
  */
 public class KafkaBrokers {
     /** Java and the library for metrics start these threads once, and never end them. */
@@ -51,6 +51,12 @@ public class KafkaBrokers {
             @Override
             public Boolean controlledShutdownEnable() {
                 return !skipControlledShutdown && super.controlledShutdownEnable();
+            }
+
+            /** The cleaner clears its whole buffer in each pass. The default has 128 MiB, and this one holds 600,000 keys. */
+            @Override
+            public Long logCleanerDedupeBufferSize() {
+                return originals().containsKey("log.cleaner.dedupe.buffer.size") ? super.logCleanerDedupeBufferSize() : 16L << 20;
             }
         };
         var server = new KafkaServer(config, Time.SYSTEM, Option.empty(), false);

@@ -187,7 +187,7 @@ func (o Options) withDir(t TB) Options {
 }
 
 // StopCleanly stops a broker with SIGTERM. It fails the test if the exit code reports an error.
-// (Kafka's JVM ends with 143 after SIGTERM.)
+// (A Kafka with its own JVM ends with 143 after SIGTERM.)
 func (b *Broker) StopCleanly(t TB) {
 	t.Helper()
 	b.terminate(t, 60*time.Second)

@@ -22,7 +22,11 @@ func (c *Cluster) caller(conn net.Conn) int {
 	}
 	socket := fmt.Sprintf("socket:[%d]", inode)
 	for _, m := range c.Members {
-		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", m.pid.Load()))
+		p := m.process.Load()
+		if p == nil || p.Ended() { // another broker may have its JVM now
+			continue
+		}
+		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.Pid()))
 		for _, file := range files {
 			if target, err := os.Readlink(file); err == nil && target == socket {
 				return m.ID

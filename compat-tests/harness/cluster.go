@@ -63,10 +63,10 @@ type Member struct {
 
 	cluster   *Cluster
 	kafka     bool
-	clients   *Link        // from clients to this broker
-	peers     *Link        // from other brokers to this broker
-	pid       atomic.Int64 // of the latest process
-	zookeeper []*Link      // from this broker to each server; none if ZooKeeper is inside this broker
+	clients   *Link                   // from clients to this broker
+	peers     *Link                   // from other brokers to this broker
+	process   atomic.Pointer[Process] // the latest one, for other goroutines
+	zookeeper []*Link                 // from this broker to each server; none if ZooKeeper is inside this broker
 	options   Options
 }
 
@@ -243,7 +243,7 @@ func (m *Member) Launch() {
 		o.Properties = slices.Concat(m.cluster.times, o.Properties)
 	}
 	m.Broker = launch(m.cluster.t, o)
-	m.pid.Store(int64(m.Pid()))
+	m.process.Store(m.Process)
 	m.Broker.name = fmt.Sprintf("broker %d", m.ID)
 }
 

@@ -14,7 +14,7 @@ import (
 // of classes take more processor time than most tests. Signals reach the whole JVM, so kill -9 and pauses are real.
 type kafkaJVM struct {
 	*child
-	input io.Writer
+	input io.WriteCloser // the JVM exits at its end
 }
 
 // brokerStopped is the last line of a broker whose JVM can run another one.
@@ -59,12 +59,16 @@ func (jvm *kafkaJVM) follow(p *Process) {
 	defer close(p.ended)
 	for line := range jvm.lines {
 		p.add(line)
-		if line == brokerStopped && p.detach() {
+		if line != brokerStopped {
+			continue
+		}
+		if p.detach() {
 			idleJVMs.mu.Lock()
 			idleJVMs.all = append(idleJVMs.all, jvm)
 			idleJVMs.mu.Unlock()
 			return
 		}
+		jvm.input.Close()
 	}
 	p.err = jvm.wait()
 }

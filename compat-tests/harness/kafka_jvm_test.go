@@ -44,6 +44,9 @@ func TestKafkaBrokersShareAJVM(t *testing.T) {
 	if second == nil || !refuses(second.Addr) {
 		t.Fatal("the second broker has not ended with its test")
 	}
+	if said := second.Output(); !strings.Contains(said, "] shutting down") || strings.Contains(said, "controlled shutdown") {
+		t.Errorf("the end of the test must stop the broker, without a controlled shutdown:\n%s", said)
+	}
 
 	third := StartKafka(t, Options{ZooKeeper: ZooKeeper(t)})
 	third.Kill()

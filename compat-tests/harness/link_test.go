@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"testing"
 	"time"
 )
@@ -105,8 +106,9 @@ func TestLinkCut(t *testing.T) {
 // A link may be cut for a single broker, which it recognises by the process.
 func TestLinkCutFromOneBroker(t *testing.T) {
 	c := &Cluster{t: t, Members: []*Member{{ID: 1}, {ID: 2}}}
-	c.Member(1).pid.Store(int64(os.Getppid()))
-	c.Member(2).pid.Store(int64(os.Getpid()))
+	for id, pid := range map[int]int{1: os.Getppid(), 2: os.Getpid()} {
+		c.Member(id).process.Store(&Process{cmd: &exec.Cmd{Process: &os.Process{Pid: pid}}})
+	}
 	l := startLink(t, echoServer(t), linkOptions{caller: c.caller})
 	l.cutFrom(1, requests|responses)
 	second := call(t, l, "2")

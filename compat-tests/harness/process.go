@@ -14,6 +14,7 @@ import (
 )
 
 // Process is a server that a test started. It keeps the output, and shows it if the test fails.
+// A Kafka broker counts as ended when it has stopped, although its JVM may go on (see kafkaJVM).
 type Process struct {
 	t    TB
 	name string
@@ -25,7 +26,7 @@ type Process struct {
 
 	signaling sync.Mutex
 	detached  bool // the server has ended, and another one may use its process
-	killed    bool
+	signals   int  // how many were sent
 
 	ended chan struct{} // closed when the process has ended and all output is read
 	err   error         // result of the process; read it only after ended is closed
@@ -119,15 +120,16 @@ func (p *Process) send(pid int, signal syscall.Signal) error {
 	if p.detached || pid > 0 && p.Ended() {
 		return syscall.ESRCH
 	}
-	p.killed = p.killed || signal == syscall.SIGKILL
+	p.signals++
 	return syscall.Kill(pid, signal)
 }
 
-// detach keeps all later signals away from the process. It fails if the process has been killed.
+// detach keeps all later signals away from the process. It fails if the process got another signal than the one
+// that stopped the server, because that signal could reach the next server.
 func (p *Process) detach() bool {
 	p.signaling.Lock()
 	defer p.signaling.Unlock()
-	p.detached = !p.killed
+	p.detached = p.signals == 1
 	return p.detached
 }
 
