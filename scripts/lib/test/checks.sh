@@ -32,13 +32,8 @@ shell_scripts() {
   done
 }
 
-checks() {
-  local status=0 unformatted staticcheck templ actionlint
-  unformatted=$(gofmt -l .)
-  if [ -n "$unformatted" ]; then
-    printf 'not as gofmt has it:\n%s\n' "$unformatted"
-    status=1
-  fi
+check_go_modules() {
+  local status=0 staticcheck
   staticcheck=$(go_tool tools honnef.co/go/tools/cmd/staticcheck "$work") || status=1
   check_go . || status=1
   GOFLAGS=$compat_flags check_go compat-tests || status=1
@@ -46,6 +41,16 @@ checks() {
     check_go examples/half/go -tags libsqlite3 || status=1
   else
     not_tested "the linters on examples/half/go" "this machine cannot get SQLite" || status=1
+  fi
+  return "$status"
+}
+
+check_files() {
+  local status=0 unformatted templ actionlint
+  unformatted=$(gofmt -l .)
+  if [ -n "$unformatted" ]; then
+    printf 'not as gofmt has it:\n%s\n' "$unformatted"
+    status=1
   fi
   check_python || status=1
   if ! { templ=$(go_tool tools github.com/a-h/templ/cmd/templ "$work") && "$templ" generate -check -path broker/console -log-level warn; }; then
@@ -60,4 +65,14 @@ checks() {
   actionlint=$(go_tool tools/actionlint github.com/rhysd/actionlint/cmd/actionlint "$work") &&
     "$actionlint" .github/workflows/*.yml || status=1
   return "$status"
+}
+
+# The linters of single files use one core, so they run beside those of Go's modules.
+checks() {
+  local status=0 files
+  "$scripts/fetch" sqlite >/dev/null # first, because two installations would compete for the locks of apt
+  check_files &
+  files=$!
+  check_go_modules || status=1
+  wait_for "$files" && return "$status"
 }
