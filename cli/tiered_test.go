@@ -20,6 +20,13 @@ func useTieredBroker(t *testing.T, properties ...string) {
 		"rlmm.config.remote.log.metadata.topic.num.partitions=1", "remote.fetch.max.wait.ms=20")...)
 }
 
+// doctorWithoutDiskAdvice returns the output of doctor. It removes the mention of tiered topics from the advice that
+// every cluster gets if the machine's disk is almost full.
+func doctorWithoutDiskAdvice(t *testing.T, flags ...string) string {
+	t.Helper()
+	return strings.ReplaceAll(run(t, "", append([]string{"doctor"}, flags...)...).out, "enlarge the disk. For tiered topics,", "")
+}
+
 const remoteLines = "a\nb\nc\n"
 
 // fillRemoteTopics creates topics whose records are only in the remote store.
@@ -50,15 +57,15 @@ func TestTieredFlagsWithoutStore(t *testing.T) {
 	} {
 		refused(t, exit.Usage, message, strings.Fields("topic "+line)...)
 	}
-	if out := mustRun(t, "topic", "describe", "--json") + run(t, "", "doctor").out; strings.Contains(out, "tiered") {
+	if out := mustRun(t, "topic", "describe", "--json") + doctorWithoutDiskAdvice(t); strings.Contains(out, "tiered") {
 		t.Errorf("a cluster without tiering mentions it: %s", out)
 	}
 }
 
 func TestTieredTopicsInFolder(t *testing.T) {
 	useTieredBroker(t, "gracchus.remote.url=file://"+t.TempDir())
-	if got := run(t, "", "doctor", "--json"); strings.Contains(got.out, "tiered") || strings.Contains(got.out, "remote") {
-		t.Errorf("a new broker has a finding: %s", got.out)
+	if out := doctorWithoutDiskAdvice(t, "--json"); strings.Contains(out, "tiered") || strings.Contains(out, "remote") {
+		t.Errorf("a new broker has a finding: %s", out)
 	}
 	refused(t, exit.Failed, "raise the total with --config retention.ms", "topic", "create", "t", "--tiered", "--local-retention", "8d")
 	refused(t, exit.Failed, "cleanup.policy=delete", "topic", "create", "t", "--tiered", "--config", "cleanup.policy=compact")
