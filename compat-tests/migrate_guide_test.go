@@ -35,6 +35,16 @@ systemctl() {
   esac
 }
 sleep() { command sleep 0.2; }
+retry() {
+  local deadline=$((SECONDS + 180)) said
+  until said=$("$@" 2>&1); do
+    if [ "$(jobs -pr | wc -l)" -lt 3 ] || [ $SECONDS -gt $deadline ]; then
+      echo "$(jobs -pr | wc -l) of 3 brokers run, and $* says: $said"
+      return 1
+    fi
+    command sleep 1
+  done
+}
 `
 
 // TestMigrationGuide runs the commands of docs/guides/migrate.md as they are written there: a cluster of three
@@ -48,6 +58,11 @@ func TestMigrationGuide(t *testing.T) {
 	check, replace, goBack := strings.Join(blocks[:2], "\n"), blocks[2], strings.Join(blocks[3:], "\n")
 	dir, zookeeper := t.TempDir(), harness.ZooKeeper(t)
 	harness.Kafka(t) // fetches it
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(harness.Run(t, time.Minute, exec.Command("find", dir, "-maxdepth", "2", "-name", "*.log", "-exec", "tail", "-v", "-n", "30", "{}", "+")))
+		}
+	})
 	if err := os.Symlink(harness.Binary(t), filepath.Join(dir, "gracchus")); err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +83,7 @@ func TestMigrationGuide(t *testing.T) {
 		}
 		properties := []string{
 			fmt.Sprintf("broker.id=%d", id), "listeners=PLAINTEXT://" + addresses[id-1], "log.dirs=" + machine + "/var/lib/kafka/logs", "zookeeper.connect=" + zookeeper,
-			"offsets.topic.num.partitions=3", "zookeeper.session.timeout.ms=6000", "zookeeper.connection.timeout.ms=60000", "group.initial.rebalance.delay.ms=0", "controlled.shutdown.retry.backoff.ms=200",
+			"offsets.topic.num.partitions=3", "zookeeper.connection.timeout.ms=60000", "group.initial.rebalance.delay.ms=0", "controlled.shutdown.retry.backoff.ms=200",
 			fmt.Sprintf("metrics.listener=127.0.0.1:%d", harness.FreePort(t)),
 		}
 		if err := os.WriteFile(filepath.Join(machine, "etc/kafka/server.properties"), []byte(strings.Join(properties, "\n")+"\n"), 0o600); err != nil {
@@ -76,8 +91,8 @@ func TestMigrationGuide(t *testing.T) {
 		}
 		on(id, "Kafka starts", "systemctl enable --now kafka")
 	}
-	on(1, "topics", `until gracchus topic create orders --partitions 3 --replication-factor 3 --config min.insync.replicas=2 2>/dev/null; do sleep 1; done
-until gracchus check-migration --config /etc/kafka/server.properties >/dev/null; do sleep 1; done
+	on(1, "topics", `retry gracchus topic create orders --if-not-exists --partitions 3 --replication-factor 3 --config min.insync.replicas=2
+retry gracchus check-migration --config /etc/kafka/server.properties
 echo "before" | gracchus produce orders`)
 	on(1, "Check", check)
 	for _, id := range []int{2, 3, 1} {
