@@ -3,8 +3,9 @@ package compat
 import (
 	"os/exec"
 	"strings"
-	"sync"
 	"testing"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
 // tools is a JVM that runs Kafka's tools and the program Logins, one after the other.
@@ -15,21 +16,13 @@ type tools struct {
 
 // idleTools are JVMs that earlier tests have started and no test uses now. The start of a JVM takes
 // longer than most tools.
-var idleTools struct {
-	mu  sync.Mutex
-	all []*answering
-}
+var idleTools harness.Pool[answering]
 
 // startTools returns a JVM for this test. It does not log, because some tools leave clients behind that
 // would log while another test uses the JVM.
 func startTools(t *testing.T) *tools {
 	t.Helper()
-	idleTools.mu.Lock()
-	var p *answering
-	if n := len(idleTools.all); n > 0 {
-		p, idleTools.all = idleTools.all[n-1], idleTools.all[:n-1]
-	}
-	idleTools.mu.Unlock()
+	p := idleTools.Take()
 	if p == nil {
 		cmd := toolsCommand(t)
 		cmd.Env = append(cmd.Env, "KAFKA_LOG_LEVEL=OFF")
@@ -40,15 +33,13 @@ func startTools(t *testing.T) *tools {
 			p.end()
 			return
 		}
-		idleTools.mu.Lock()
-		defer idleTools.mu.Unlock()
-		idleTools.all = append(idleTools.all, p)
+		idleTools.Put(p)
 	})
 	return &tools{t, p}
 }
 
 func endIdleTools() {
-	for _, p := range idleTools.all {
+	for p := range idleTools.Drain {
 		p.end()
 	}
 }

@@ -68,7 +68,7 @@ public class KafkaBrokers {
     static boolean otherThreadsEnd(Set<Thread> own) throws InterruptedException {
         for (Thread thread : Thread.getAllStackTraces().keySet()) {
             if (own.contains(thread) || LASTING_THREADS.stream().anyMatch(thread.getName()::startsWith)) continue;
-            thread.join(1000);
+            thread.join(4000);
             if (thread.isAlive()) {
                 System.err.println("the JVM exits, because the broker has left the thread " + thread.getName());
                 return false;
@@ -77,12 +77,11 @@ public class KafkaBrokers {
         return true;
     }
 
-    /** The global metrics refer to the stopped broker. Only a garbage collection unmaps all of its index files. */
+    /** Frees the memory of the stopped broker. The global metrics still refer to it. */
     static void reset() {
         var metrics = KafkaYammerMetrics.defaultRegistry();
         metrics.allMetrics().keySet().forEach(metrics::removeMetric);
         System.gc();
-        stop.drainPermits();
         skipControlledShutdown = false;
     }
 }

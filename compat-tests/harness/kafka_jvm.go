@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"sync"
 	"syscall"
 	"time"
 )
@@ -23,10 +22,7 @@ const brokerStopped = "the broker has stopped, and its JVM is idle"
 // reuseLimit is how long a broker may take to stop at the end of its test. Then the test kills its JVM.
 const reuseLimit = 5 * time.Second
 
-var idleJVMs struct {
-	mu  sync.Mutex
-	all []*kafkaJVM
-}
+var idleJVMs Pool[kafkaJVM]
 
 // canReuseJVM reports whether a Kafka broker needs only the usual JVM. scripts/kafka also obeys KAFKA_RELEASE.
 func (o Options) canReuseJVM() bool {
@@ -36,7 +32,7 @@ func (o Options) canReuseJVM() bool {
 // startInIdleJVM starts a Kafka broker with a file of properties. The Process ends with the broker.
 func startInIdleJVM(t TB, file string) *Process {
 	t.Helper()
-	jvm := takeJVM(t)
+	jvm := runInJVM(t, file)
 	p := newProcess(t, "Kafka", jvm.cmd)
 	go jvm.follow(p)
 	t.Cleanup(func() { // this runs before the Process is killed
@@ -48,9 +44,6 @@ func startInIdleJVM(t TB, file string) *Process {
 		case <-time.After(reuseLimit):
 		}
 	})
-	if _, err := fmt.Fprintln(jvm.input, file); err != nil {
-		t.Fatalf("the JVM for Kafka has ended: %v", err)
-	}
 	return p
 }
 
@@ -63,9 +56,7 @@ func (jvm *kafkaJVM) follow(p *Process) {
 			continue
 		}
 		if p.detach() {
-			idleJVMs.mu.Lock()
-			idleJVMs.all = append(idleJVMs.all, jvm)
-			idleJVMs.mu.Unlock()
+			idleJVMs.Put(jvm)
 			return
 		}
 		jvm.input.Close()
@@ -73,18 +64,25 @@ func (jvm *kafkaJVM) follow(p *Process) {
 	p.err = jvm.wait()
 }
 
-// takeJVM returns an idle JVM, or starts a new one.
-func takeJVM(t TB) *kafkaJVM {
+// runInJVM gives a file of properties to an idle JVM, or to a new one.
+func runInJVM(t TB, file string) *kafkaJVM {
 	t.Helper()
-	idleJVMs.mu.Lock()
-	if last := len(idleJVMs.all) - 1; last >= 0 {
-		defer idleJVMs.mu.Unlock()
-		jvm := idleJVMs.all[last]
-		idleJVMs.all = idleJVMs.all[:last]
-		return jvm
+	for jvm := range idleJVMs.Drain {
+		if _, err := fmt.Fprintln(jvm.input, file); err == nil {
+			return jvm
+		}
+		jvm.kill() // it has ended while it was idle
 	}
-	idleJVMs.mu.Unlock()
+	jvm := startJVM(t)
+	if _, err := fmt.Fprintln(jvm.input, file); err != nil {
+		jvm.kill()
+		t.Fatalf("the JVM for Kafka has ended: %v", err)
+	}
+	return jvm
+}
 
+func startJVM(t TB) *kafkaJVM {
+	t.Helper()
 	args := []string{"-XX:MaxHeapFreeRatio=100"} // the next broker needs the same heap
 	if heap := os.Getenv("KAFKA_HEAP"); heap != "" {
 		args = append(args, "-Xmx"+heap)
@@ -99,12 +97,14 @@ func takeJVM(t TB) *kafkaJVM {
 	return &kafkaJVM{startChild(t, "Kafka", cmd), input}
 }
 
+// kill ends a JVM that runs no broker.
+func (jvm *kafkaJVM) kill() {
+	_ = jvm.cmd.Process.Kill()
+	_ = jvm.wait()
+}
+
 func stopIdleJVMs() {
-	idleJVMs.mu.Lock()
-	defer idleJVMs.mu.Unlock()
-	for _, jvm := range idleJVMs.all {
-		_ = jvm.cmd.Process.Kill()
-		_ = jvm.wait()
+	for jvm := range idleJVMs.Drain {
+		jvm.kill()
 	}
-	idleJVMs.all = nil
 }

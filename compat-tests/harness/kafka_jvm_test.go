@@ -48,9 +48,13 @@ func TestKafkaBrokersShareAJVM(t *testing.T) {
 		t.Errorf("the end of the test must stop the broker, without a controlled shutdown:\n%s", said)
 	}
 
+	dead := startJVM(t) // the next broker must skip it
+	dead.kill()
+	idleJVMs.Put(dead)
+
 	third := StartKafka(t, Options{ZooKeeper: ZooKeeper(t)})
 	third.Kill()
-	if !third.WasKilled() || first.WasKilled() || len(idleJVMs.all) > 0 {
-		t.Errorf("killed are the third broker: %v, and the first: %v; %d JVMs are idle", third.WasKilled(), first.WasKilled(), len(idleJVMs.all))
+	if !third.WasKilled() || first.WasKilled() || len(idleJVMs.idle) > 0 {
+		t.Errorf("killed are the third broker: %v, and the first: %v; %d JVMs are idle", third.WasKilled(), first.WasKilled(), len(idleJVMs.idle))
 	}
 }

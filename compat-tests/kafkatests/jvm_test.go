@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -51,9 +50,7 @@ type jvms struct {
 	dir  string
 	java harness.Java
 	args []string
-
-	mu   sync.Mutex
-	idle []*jvm
+	idle harness.Pool[jvm]
 }
 
 // newJVMs compiles the Java classes.
@@ -91,23 +88,15 @@ func (p *jvms) run(t harness.TB, o order) message {
 		j.process.Kill()
 		return done
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.idle = append(p.idle, j)
+	p.idle.Put(j)
 	return done
 }
 
 func (p *jvms) take(t harness.TB) *jvm {
 	t.Helper()
-	p.mu.Lock()
-	if last := len(p.idle) - 1; last >= 0 {
-		defer p.mu.Unlock()
-		j := p.idle[last]
-		p.idle = p.idle[:last]
+	if j := p.idle.Take(); j != nil {
 		return j
 	}
-	p.mu.Unlock()
-
 	cmd := p.java.Command(p.args...)
 	cmd.Dir = p.dir
 	input, err := cmd.StdinPipe()
