@@ -32,12 +32,12 @@ shell_scripts() {
   done
 }
 
-check_go_modules() {
+check_go_modules() { # SQLITE_HEADER
   local status=0 staticcheck
   staticcheck=$(go_tool tools honnef.co/go/tools/cmd/staticcheck "$work") || status=1
   check_go . || status=1
   GOFLAGS=$compat_flags check_go compat-tests || status=1
-  if "$scripts/fetch" sqlite >/dev/null; then # with the system's library, the checks need not compile SQLite
+  if [ -n "$1" ]; then # with the system's library, the checks need not compile SQLite
     check_go examples/half/go -tags libsqlite3 || status=1
   else
     not_tested "the linters on examples/half/go" "this machine cannot get SQLite" || status=1
@@ -69,10 +69,10 @@ check_files() {
 
 # The linters of single files use one core, so they run beside those of Go's modules.
 checks() {
-  local status=0 files
-  "$scripts/fetch" sqlite >/dev/null # first, because two installations would compete for the locks of apt
+  local status=0 files sqlite
+  sqlite=$("$scripts/fetch" sqlite) # first, because two installations would compete for the locks of apt
   check_files &
   files=$!
-  check_go_modules || status=1
+  check_go_modules "$sqlite" || status=1
   wait_for "$files" && return "$status"
 }
