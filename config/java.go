@@ -19,8 +19,8 @@ var doublePattern = regexp.MustCompile(`^[+-]?(NaN|Infinity|((\d+\.?\d*|\.\d+)([
 
 // parseDouble works like Java's Double.parseDouble, without hexadecimal numbers.
 func parseDouble(s string) (float64, bool) {
-	// Most numbers are whole, and the pattern is slow.
-	if _, err := strconv.ParseInt(s, 10, 64); err != nil && !doublePattern.MatchString(s) {
+	// The pattern is slow. Go and Java agree on numbers that have only digits, signs and points.
+	if strings.Trim(s, "0123456789+-.") != "" && !doublePattern.MatchString(s) {
 		return 0, false
 	}
 	f, err := strconv.ParseFloat(strings.TrimRight(s, "fFdD"), 64)

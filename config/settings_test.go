@@ -202,7 +202,7 @@ func TestDoublesArePrintedAsByJava(t *testing.T) {
 			t.Errorf("%s: %s %v, want %s", text, got, ok, want)
 		}
 	}
-	for _, text := range []string{"", "inf", "nan", "0x1p3", "1_0", "1e", "."} {
+	for _, text := range []string{"", "inf", "nan", "0x1p3", "1_0", "1e", ".", "+", "1.2.3", "1-2", "--1"} {
 		if _, ok := parseDouble(text); ok {
 			t.Errorf("%q was parsed as a double, but Java does not accept it", text)
 		}
