@@ -49,6 +49,14 @@ go_test() {
   return "$status"
 }
 
+# race_level prints the GOAMD64 for the race detector. Go has a faster detector for processors of level v3.
+race_level() {
+  case $(ld.so --help 2>/dev/null) in
+  *"x86-64-v3 (supported"*) echo v3 ;;
+  *) go env GOAMD64 ;;
+  esac
+}
+
 # race_test PACKAGE... runs tests with the race detector. Some tests skip themselves or some of their cases
 # with it, for example if they count allocations (see internal/testkit/race). These run again without it.
 race_test() {
@@ -59,7 +67,7 @@ race_test() {
     return "$status"
   fi
   # Without inlining, the code compiles in half of the time. Beside the detector's own work, the calls hardly count.
-  run_tests . -race "${without_inlining[@]}" "$@" || status=1
+  GOAMD64=$(race_level) run_tests . -race "${without_inlining[@]}" "$@" || status=1
   mapfile -t packages < <(tests_that skip | cut -d' ' -f1 | sort -u)
   tests=$(tests_that skip | cut -d' ' -f2 | cut -d/ -f1 | sort -u | paste -sd'|')
   [ -z "$tests" ] || go_test . -run "^($tests)\$" "${packages[@]}" || status=1
