@@ -178,6 +178,7 @@ type Replication struct {
 	ResponseMaxBytes int32         // replica.fetch.response.max.bytes
 	FetchBackoff     time.Duration // replica.fetch.backoff.ms
 	SocketTimeout    time.Duration // replica.socket.timeout.ms
+	ElectionWait     time.Duration // gracchus.leader.election.wait.ms
 
 	Samples        int           // replication.quota.window.num
 	SampleTime     time.Duration // replication.quota.window.size.seconds

@@ -242,7 +242,8 @@ func replicationOf(v values) Replication {
 		FetchMinBytes: v.int32("replica.fetch.min.bytes"), FetchMaxBytes: v.int32("replica.fetch.max.bytes"),
 		ResponseMaxBytes: v.int32("replica.fetch.response.max.bytes"),
 		FetchBackoff:     v.millis("replica.fetch.backoff.ms"), SocketTimeout: v.millis("replica.socket.timeout.ms"),
-		Samples: int(v.int32("replication.quota.window.num")), SampleTime: v.seconds("replication.quota.window.size.seconds"),
+		ElectionWait: v.millis("gracchus.leader.election.wait.ms"),
+		Samples:      int(v.int32("replication.quota.window.num")), SampleTime: v.seconds("replication.quota.window.size.seconds"),
 		MoveSamples:    int(v.int32("alter.log.dirs.replication.quota.window.num")),
 		MoveSampleTime: v.seconds("alter.log.dirs.replication.quota.window.size.seconds"),
 	}
