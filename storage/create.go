@@ -7,6 +7,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -67,10 +68,11 @@ func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, from origi
 	committed := s.Placement.takeMissing(tp)
 	if from.newHere {
 		committed = 0 // the lost log belonged to an earlier topic of this name
+		s.Doubts.Clear(tp)
 	}
 	var noRoom error
 	for _, d := range candidates {
-		h, err := s.opener.create(d, tp.String(), tp, protocol.TopicID{}, cfg, commitlog.Options{HighWatermark: committed, PartitionExisted: from.existed})
+		h, err := s.createIn(d, tp, cfg, commitlog.Options{HighWatermark: committed, PartitionExisted: from.existed})
 		if err == nil {
 			s.table.add(h)
 			h.checkFlushInterval()
@@ -90,4 +92,15 @@ func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, from origi
 		return nil, noRoom
 	}
 	return nil, fmt.Errorf("no log directory is online: %w", kerr.KafkaStorageError)
+}
+
+// createIn creates a log in one directory. A doubt about the log is saved first: after a crash, nothing else would show
+// that the new log replaces a lost one.
+func (s *Store) createIn(d *directory, tp protocol.TopicPartition, cfg *config.Topic, o commitlog.Options) (*partitionLog, error) {
+	if s.Doubts.Of(tp) != replicastatus.NoDoubt {
+		if err := s.Doubts.saveRaised(d); err != nil {
+			return nil, err
+		}
+	}
+	return s.opener.create(d, tp.String(), tp, protocol.TopicID{}, cfg, o)
 }

@@ -26,6 +26,7 @@ import (
 // keep the other partitions from being deleted.
 func (s *Store) Delete(partitions ...protocol.TopicPartition) error {
 	var errs []error
+	var deleted []protocol.TopicPartition
 	touched := map[*directory]bool{}
 	for _, tp := range partitions {
 		d, err := s.delete(tp)
@@ -34,6 +35,7 @@ func (s *Store) Delete(partitions ...protocol.TopicPartition) error {
 		}
 		if d != nil {
 			touched[d] = true
+			deleted = append(deleted, tp)
 		}
 	}
 	for _, d := range s.Directories {
@@ -44,6 +46,9 @@ func (s *Store) Delete(partitions ...protocol.TopicPartition) error {
 			errs = append(errs, fmt.Errorf("delete partitions: %w", storageError(err)))
 		}
 		async.Signal(d.checkpointRequest)
+	}
+	for _, tp := range deleted {
+		s.Doubts.Clear(tp) // not earlier: a power failure could bring the log back
 	}
 	return errors.Join(errs...)
 }

@@ -57,13 +57,16 @@ type directory struct {
 
 	changes           changes
 	checkpoints       checkpoints
+	doubtsFile        doubtsFile
 	removals          removals
+	urgentRequest     chan struct{} // asks for an update of the doubts and the high watermarks after urgentDelay
 	checkpointRequest chan struct{} // asks for an update of all checkpoints after checkpointDelay
 	flushRequest      chan struct{} // asks the flusher to check flush.ms of all logs again
 }
 
 func newDirectory(path string, fsys vfs.FS, reserve int64, failed chan<- *directory, logger *slog.Logger) *directory {
 	d := &directory{path: path, logger: logger, failed: failed, checkpointRequest: make(chan struct{}, 1), flushRequest: make(chan struct{}, 1)}
+	d.urgentRequest = make(chan struct{}, 1)
 	d.writes.pending = make(chan struct{}, maxPendingWrites)
 	d.fs = &watchedFS{fs: fsys, dir: d}
 	d.space = diskSpace{dir: d, fs: fsys, reserveSize: reserve, becameFull: make(chan struct{}, 1)}

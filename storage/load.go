@@ -17,6 +17,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -58,6 +59,7 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 	if err != nil {
 		return err
 	}
+	s.loadDoubts(l)
 	s.Mover.continueMoves()
 	for d := range s.Directories.online() {
 		// The checkpoints get the real offsets of the logs. If the disk is full, nothing is
@@ -72,6 +74,18 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 		s.logger.Info("loaded logs", "count", len(l.jobs), "took", time.Since(begun).Round(time.Millisecond))
 	}
 	return nil
+}
+
+// loadDoubts finds and saves the doubts about the logs. If a disk is full, its maintenance saves them later.
+func (s *Store) loadDoubts(l *loader) {
+	s.Doubts.load(l, s.cfg.FileID)
+	for d := range s.Directories.online() {
+		d.failUnlessFull(s.Doubts.save(d))
+	}
+	if counts := s.Doubts.count(); len(counts) > 0 {
+		s.logger.Warn("some logs may have lost records; each is compared with the other replicas of its partition before it leads",
+			"afterReboot", counts[replicastatus.Rebooted], "short", counts[replicastatus.Short], "missing", counts[replicastatus.Missing])
+	}
 }
 
 // loader opens the logs for one call of Load. After plan has returned, only its counters change,

@@ -14,6 +14,9 @@ const (
 	// checkpointDelay delays the update of the checkpoints after a deletion, so that deleting a
 	// thousand partitions one by one writes the files only a few times.
 	checkpointDelay = time.Second
+	// urgentDelay delays the update of the doubts and of the high watermarks on request. Thousands of doubts can end one
+	// after the other.
+	urgentDelay = 50 * time.Millisecond
 	// purgeInterval is how often the logs remove deleted segments whose file.delete.delay.ms is
 	// over.
 	purgeInterval = 10 * time.Second
@@ -47,13 +50,14 @@ func after(now time.Time, d time.Duration) time.Time {
 type maintenance struct {
 	dir            *directory
 	table          *logTable
+	doubts         *Doubts
 	cfg            *Config
 	retainSoon     func() // is called while the directory is full
 	spaceAvailable func() // is called when partitions may be created again
 }
 
 func (s *Store) newMaintenance(d *directory) maintenance {
-	return maintenance{dir: d, table: s.table, cfg: &s.cfg, retainSoon: s.cleaner.RetainSoon, spaceAvailable: s.Placement.retryCreations}
+	return maintenance{dir: d, table: s.table, doubts: &s.Doubts, cfg: &s.cfg, retainSoon: s.cleaner.RetainSoon, spaceAvailable: s.Placement.retryCreations}
 }
 
 // run works until ctx ends or the directory fails.
@@ -65,6 +69,7 @@ func (m maintenance) run(ctx context.Context) {
 	now := time.Now()
 	initial := m.cfg.InitialTaskDelay
 	soon := &task{run: func(time.Time) error { return d.checkpoints.updateAll() }}
+	urgent := &task{run: m.saveUrgent}
 	remove := &task{run: func(now time.Time) error { return d.removeDeleted(now, m.cfg.FileDeleteDelay()) }}
 	makeRoom := &task{run: m.freeSpace}
 	whileFull := &task{run: m.retryWhileFull}
@@ -75,6 +80,7 @@ func (m maintenance) run(ctx context.Context) {
 		{every: m.cfg.ProducerExpirationCheck, next: after(now, m.cfg.ProducerExpirationCheck), run: m.expireProducers},
 		{every: purgeInterval, next: after(now, purgeInterval), run: func(now time.Time) error { return m.purge(now, false) }},
 		soon,
+		urgent,
 		remove,
 		makeRoom,
 		whileFull,
@@ -102,6 +108,11 @@ func (m maintenance) run(ctx context.Context) {
 				soon.next = time.Now().Add(checkpointDelay)
 			}
 			continue
+		case <-d.urgentRequest:
+			if urgent.next.IsZero() {
+				urgent.next = time.Now().Add(urgentDelay)
+			}
+			continue
 		case <-d.space.becameFull:
 			m.retainSoon()
 			continue
@@ -124,6 +135,14 @@ func (m maintenance) run(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// saveUrgent saves the doubts and the high watermarks.
+func (m maintenance) saveUrgent(time.Time) error {
+	if err := m.doubts.save(m.dir); err != nil {
+		return err
+	}
+	return m.dir.checkpoints.updateIfMoved(highWatermarks)
 }
 
 // earliest returns the time of the next task, or zero if none is scheduled.
@@ -160,6 +179,9 @@ func (m maintenance) freeSpace(now time.Time) error {
 	}
 	if !m.dir.space.restoreReserve() {
 		return nil
+	}
+	if err := m.doubts.save(m.dir); err != nil {
+		return err
 	}
 	if err := m.dir.checkpoints.updateAll(); err != nil {
 		return err

@@ -47,7 +47,7 @@ func (s *Store) Stop(ctx context.Context) error {
 	for _, d := range s.Directories {
 		done := make(chan error, 1)
 		left[d] = done
-		go func() { done <- d.stop(ctx, logs[d], cmp.Or(s.cfg.LoadWorkers, closeWorkers)) }()
+		go func() { done <- d.stop(ctx, logs[d], &s.Doubts, cmp.Or(s.cfg.LoadWorkers, closeWorkers)) }()
 	}
 	for _, d := range s.Directories {
 		select {
@@ -61,11 +61,12 @@ func (s *Store) Stop(ctx context.Context) error {
 }
 
 // stop does the work of Stop for one directory. logs are the logs in it.
-func (d *directory) stop(ctx context.Context, logs []*partitionLog, workers int) error {
+func (d *directory) stop(ctx context.Context, logs []*partitionLog, doubts *Doubts, workers int) error {
 	defer d.release()
 	d.running.Wait()
 	var errs []error
 	if d.online() && d.loaded.Load() {
+		errs = append(errs, d.unclean(doubts.save(d)))
 		errs = append(errs, d.unclean(d.checkpoints.update(highWatermarks)))
 	}
 	errs = append(errs, d.closeLogs(ctx, logs, workers))

@@ -38,6 +38,10 @@ type Config struct {
 	// can change. nil disables compaction.
 	Compaction func() config.Cleaner
 
+	// FileID identifies a file on this boot of the machine. Without it, or after an error, every start after a crash counts
+	// as a reboot (see Doubts).
+	FileID func(path string) (string, error)
+
 	// LoadWorkers is how many logs are opened or closed at a time. 0 means twice GOMAXPROCS for
 	// opening, recoveryWorkers for short recoveries, and closeWorkers for closing.
 	LoadWorkers int
@@ -58,6 +62,7 @@ type Store struct {
 	Placement   Placement   // chooses the directory for a new partition
 	Mover       Mover       // moves partitions between directories
 	Monitor     Monitor     // handles directories that fail or hang
+	Doubts      Doubts      // knows which logs may have lost records
 	table       *logTable   // the open logs
 	opener      logOpener
 	cleaner     *cleaner.Cleaner // retention and compaction
@@ -114,6 +119,7 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	s := &Store{Directories: dirs, table: table, cfg: cfg, logger: logger, hungTimeout: defaultHungTimeout}
 	s.opener = logOpener{cfg: &s.cfg, files: files}
 	s.Placement = Placement{dirs: dirs, table: table, preferred: map[protocol.TopicPartition]string{}}
+	s.Doubts = Doubts{dirs: dirs}
 	s.Mover = Mover{dirs: dirs, table: table, opener: s.opener}
 	s.Monitor = Monitor{dirs: dirs, table: table, failed: failed, stallTimeout: cfg.StallTimeout}
 	allLogs := func() iter.Seq[*commitlog.Log] { return table.withFutures(table.snapshot(nil)) }
@@ -187,6 +193,14 @@ func (s *Store) Start(ctx context.Context) error {
 		d.running.Go(func() { s.newFlusher(d).run(background) })
 	}
 	return s.cleaner.Start(ctx)
+}
+
+// SaveHighWatermarksSoon writes the checkpoints of the high watermarks before they are due. After a crash they prove that
+// a log is short. It returns at once.
+func (s *Store) SaveHighWatermarksSoon() {
+	for _, d := range s.Directories {
+		async.Signal(d.urgentRequest)
+	}
 }
 
 // SaveStartOffsets makes the current log start offsets of these partitions durable, so that

@@ -88,7 +88,7 @@ var layers = []string{
 	"replica",
 
 	"cluster/controller cluster/failover cluster/topics",
-	"cluster/failover/internal/machine",
+	"cluster/election cluster/failover/internal/machine",
 	"cluster/acls cluster/logend cluster/producerid cluster/tokens cluster/users",
 	"cluster/dialer cluster/peer",
 	"cluster",
@@ -114,7 +114,7 @@ var layers = []string{
 
 	"protocol/record",
 	"protocol",
-	"protocol/apierror protocol/configreport protocol/inflate protocol/mirrorstatus protocol/namepattern protocol/relaystatus protocol/sharestatus protocol/tierstatus protocol/wire",
+	"protocol/apierror protocol/configreport protocol/inflate protocol/mirrorstatus protocol/namepattern protocol/relaystatus protocol/replicastatus protocol/sharestatus protocol/tierstatus protocol/wire",
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
 	"internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/traffic",

@@ -55,6 +55,9 @@ func (ld *loader) load() error {
 	if err := ld.loadSegments(names); err != nil {
 		return err
 	}
+	if err := ld.dropEmptiedSegments(); err != nil {
+		return err
+	}
 	l.offsets.start.Store(o.StartOffset)
 	if list := l.segments.list(); len(list) > 0 {
 		l.offsets.start.Store(max(o.StartOffset, list[0].base))
@@ -93,6 +96,28 @@ func (ld *loader) load() error {
 		return err
 	}
 	return ld.finishTier()
+}
+
+// dropEmptiedSegments removes the empty segments at the end of the log, if the last one has had synced records. The disk
+// has lost those. The log would otherwise end at that segment's base offset, and nobody would copy what is missing before it.
+func (ld *loader) dropEmptiedSegments() error {
+	l := ld.log
+	list := l.segments.list()
+	if len(list) == 0 || list[len(list)-1].base >= ld.options.RecoveryPoint {
+		return nil
+	}
+	keep := len(list)
+	for keep > 1 && list[keep-1].size.Load() == 0 {
+		keep--
+		delete(ld.due, list[keep].base)
+		l.status.logger().Warn("removing a segment that has lost all of its records", "file", list[keep].file.path())
+	}
+	if keep == len(list) {
+		return nil
+	}
+	ld.due[list[keep-1].base] = true
+	l.segments.publish(list[:keep:keep])
+	return l.Retention.deleted.dropAll(slices.Backward(list[keep:]))
 }
 
 // dropUselessSegments removes all segments if they do not fit the start offset.

@@ -1,0 +1,36 @@
+// Package replicastatus has what brokers report about replicas that may have lost records, and about the partitions that
+// wait because of them. docs/design/elections.md has the rules.
+package replicastatus
+
+// Doubt says why a replica's log may lack records that the replica has acknowledged. A higher value is a stronger doubt.
+// Brokers send the values to each other, so they must not change.
+type Doubt int8
+
+const (
+	// NoDoubt means that the log has everything that the replica has acknowledged.
+	NoDoubt Doubt = iota
+	// Rebooted means that the machine has restarted without a clean stop. Records that were not synced may be gone.
+	Rebooted
+	// Short means that the log ended below one of its checkpoints.
+	Short
+	// Missing means that the log was gone, for example with its disk.
+	Missing
+)
+
+// String returns the name that logs and reports use.
+func (d Doubt) String() string {
+	switch d {
+	case NoDoubt:
+		return "none"
+	case Rebooted:
+		return "rebooted"
+	case Short:
+		return "short"
+	case Missing:
+		return "missing"
+	}
+	return "unknown"
+}
+
+// Proven reports whether the replica is known to have lost data.
+func (d Doubt) Proven() bool { return d >= Short }

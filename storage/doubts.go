@@ -1,0 +1,139 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+)
+
+// Doubts knows which logs may lack records that this broker has acknowledged. A doubt lasts until somebody clears it, also
+// across restarts. A new doubt is durable before the evidence for it is gone. A cleared one is saved a moment later.
+//
+// Each log directory has a file with all doubts, so a doubt follows a log that moves. Any goroutine may call the methods.
+type Doubts struct {
+	dirs Directories
+
+	mu      sync.Mutex // guards the fields below; never held while a file is written
+	logs    map[protocol.TopicPartition]replicastatus.Doubt
+	version int64 // grows with each change of logs
+	raised  int64 // the version of the last new doubt
+}
+
+// Of returns the doubt about a partition's log.
+func (d *Doubts) Of(tp protocol.TopicPartition) replicastatus.Doubt {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.logs[tp]
+}
+
+// NoteMissing says that a partition should have a log here, and has none. Store.Create saves the doubt before it creates
+// the log. So a caller with many partitions notes all of them first.
+func (d *Doubts) NoteMissing(tp protocol.TopicPartition) { d.raise(tp, replicastatus.Missing) }
+
+// raise adds a doubt, unless the log has a stronger one.
+func (d *Doubts) raise(tp protocol.TopicPartition, doubt replicastatus.Doubt) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if doubt <= d.logs[tp] {
+		return
+	}
+	if d.logs == nil {
+		d.logs = map[protocol.TopicPartition]replicastatus.Doubt{}
+	}
+	d.logs[tp] = doubt
+	d.version++
+	d.raised = d.version
+}
+
+// Clear ends the doubt about a log. Call it when the log has everything that the partition's leader has committed.
+func (d *Doubts) Clear(tp protocol.TopicPartition) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.logs[tp] == replicastatus.NoDoubt {
+		return
+	}
+	delete(d.logs, tp)
+	if len(d.logs) == 0 {
+		d.logs = nil // it may have held all partitions, and a map never shrinks
+	}
+	d.version++
+	for _, dir := range d.dirs {
+		async.Signal(dir.urgentRequest)
+	}
+}
+
+// saveRaised makes sure that the file of a directory has all doubts. It may also have cleared ones.
+func (d *Doubts) saveRaised(dir *directory) error {
+	d.mu.Lock()
+	raised := d.raised
+	d.mu.Unlock()
+	if dir.doubtsFile.savedVersion.Load() >= raised {
+		return nil
+	}
+	return d.save(dir)
+}
+
+// save rewrites the file of a directory if it is outdated.
+func (d *Doubts) save(dir *directory) error {
+	file := &dir.doubtsFile
+	file.mu.Lock()
+	defer file.mu.Unlock()
+	d.mu.Lock()
+	version := d.version
+	if file.current && file.savedVersion.Load() == version {
+		d.mu.Unlock()
+		return nil
+	}
+	logs := maps.Clone(d.logs)
+	d.mu.Unlock()
+	if err := file.write(dir, logs); err != nil {
+		return fmt.Errorf("write %s: %w", doubtsFileName, storageError(err))
+	}
+	file.current = true
+	file.savedVersion.Store(version)
+	return nil
+}
+
+// load finds the doubts about the logs that Load has opened. It must be followed by save, before the checkpoints are
+// rewritten: their old entries are the evidence.
+func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
+	rebooted := map[*directory]bool{}
+	saved := map[protocol.TopicPartition]replicastatus.Doubt{}
+	for dir := range d.dirs.online() {
+		logs, sameBoot, err := dir.doubtsFile.read(dir, fileID)
+		if errors.Is(err, errDoubtsFile) {
+			dir.logger.Warn("a file is damaged; the logs in its directory are compared with other replicas before they lead", "file", dir.join(doubtsFileName), "err", err)
+		} else if err != nil {
+			dir.fail(err)
+		}
+		rebooted[dir] = err != nil || !dir.clean && !sameBoot
+		for tp, doubt := range logs {
+			saved[tp] = max(saved[tp], doubt)
+		}
+	}
+	for _, h := range l.table.snapshot(nil) {
+		d.raise(h.tp, saved[h.tp])
+		if rebooted[h.dir] {
+			d.raise(h.tp, replicastatus.Rebooted)
+		}
+		if h.log.LostBelow() > 0 || l.onDisk[h.dir][recoveryPoints][h.tp] > h.log.EndOffset() {
+			d.raise(h.tp, replicastatus.Short)
+		}
+	}
+}
+
+// count returns the number of logs with each doubt.
+func (d *Doubts) count() map[replicastatus.Doubt]int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	counts := map[replicastatus.Doubt]int{}
+	for _, doubt := range d.logs {
+		counts[doubt]++
+	}
+	return counts
+}

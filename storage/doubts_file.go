@@ -1,0 +1,114 @@
+package storage
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// doubtsFileName is the file of Doubts in each log directory. Kafka and earlier releases ignore it.
+const doubtsFileName = "gracchus-log-doubts.json"
+
+// savedDoubts is the content of that file.
+type savedDoubts struct {
+	Version int `json:"version"`
+	// Lock identifies the directory's lock file, by Config.FileID. If the next process finds the same id, the machine has
+	// not rebooted, and the directory is no copy. So it has everything that was written, synced or not.
+	Lock string `json:"lock"`
+	// The partitions with each doubt, by topic.
+	Rebooted map[string][]int32 `json:"rebooted,omitempty"`
+	Short    map[string][]int32 `json:"short,omitempty"`
+	Missing  map[string][]int32 `json:"missing,omitempty"`
+}
+
+const doubtsFileVersion = 1
+
+var errDoubtsFile = errors.New("the file of doubts is invalid")
+
+func (s *savedDoubts) byDoubt() map[replicastatus.Doubt]map[string][]int32 {
+	return map[replicastatus.Doubt]map[string][]int32{
+		replicastatus.Rebooted: s.Rebooted, replicastatus.Short: s.Short, replicastatus.Missing: s.Missing,
+	}
+}
+
+// doubtsFile reads and writes the file of one directory.
+type doubtsFile struct {
+	mu           sync.Mutex // held while the file is written; guards lock and current
+	lock         string     // the id of the lock file in this process, or "" if it is unknown
+	current      bool       // the file has this id, and the doubts of savedVersion
+	savedVersion atomic.Int64
+}
+
+// read returns the doubts in the file, and whether its writer ran since the last boot. A missing file has no doubts.
+func (f *doubtsFile) read(dir *directory, fileID func(string) (string, error)) (logs map[protocol.TopicPartition]replicastatus.Doubt, sameBoot bool, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.lock = lockID(dir, fileID)
+	data, err := vfs.ReadFile(dir.fs, dir.join(doubtsFileName), maxCheckpointBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, false, nil
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	var saved savedDoubts
+	if err := json.Unmarshal(data, &saved); err != nil {
+		return nil, false, fmt.Errorf("%w: %w", errDoubtsFile, err)
+	}
+	if saved.Version != doubtsFileVersion {
+		return nil, false, fmt.Errorf("%w: it has version %d", errDoubtsFile, saved.Version)
+	}
+	logs = map[protocol.TopicPartition]replicastatus.Doubt{}
+	for doubt, topics := range saved.byDoubt() {
+		for topic, partitions := range topics {
+			for _, partition := range partitions {
+				tp := protocol.TopicPartition{Topic: topic, Partition: partition}
+				logs[tp] = max(logs[tp], doubt)
+			}
+		}
+	}
+	f.current = saved.Lock == f.lock && len(logs) == 0
+	return logs, f.lock != "" && saved.Lock == f.lock, nil
+}
+
+// lockID returns "" if files cannot be told apart on this system.
+func lockID(dir *directory, fileID func(string) (string, error)) string {
+	if fileID == nil {
+		return ""
+	}
+	id, err := fileID(dir.join(lockFile))
+	if err != nil {
+		return ""
+	}
+	return id
+}
+
+// write replaces the file. The caller holds mu.
+func (f *doubtsFile) write(dir *directory, logs map[protocol.TopicPartition]replicastatus.Doubt) error {
+	saved := savedDoubts{
+		Version: doubtsFileVersion, Lock: f.lock,
+		Rebooted: map[string][]int32{}, Short: map[string][]int32{}, Missing: map[string][]int32{},
+	}
+	byDoubt := saved.byDoubt()
+	for tp, doubt := range logs {
+		byDoubt[doubt][tp.Topic] = append(byDoubt[doubt][tp.Topic], tp.Partition)
+	}
+	for _, topics := range byDoubt {
+		for _, partitions := range topics {
+			slices.Sort(partitions)
+		}
+	}
+	data, err := json.Marshal(saved)
+	if err != nil {
+		return err
+	}
+	return vfs.WriteFileAtomic(dir.fs, dir.join(doubtsFileName), data)
+}
