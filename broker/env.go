@@ -28,7 +28,8 @@ type Env struct {
 	Resolve func(ctx context.Context, host string) ([]string, error)
 	// FileID identifies an open file: no other file that is open at the same time, on any machine,
 	// has the same id. Without it, or after an error, a broker that starts after a crash waits
-	// until the ZooKeeper session of the previous process expires.
+	// until the ZooKeeper session of the previous process expires. It also treats its logs as after
+	// a reboot, because an id must change with each boot.
 	FileID func(path string) (string, error)
 	// Hostname returns this machine's name for other machines.
 	Hostname func(ctx context.Context) string

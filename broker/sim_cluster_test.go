@@ -116,6 +116,7 @@ type simBroker struct {
 	id         int32
 	properties map[string]string
 	disk       *vfstest.Mem
+	boots      int
 	life       *life // nil while nothing runs on it
 	// beforeCall, if not nil at the start of a process, sees each of its operations on the disk.
 	beforeCall func(*vfstest.Mem, vfstest.Call)
@@ -124,6 +125,7 @@ type simBroker struct {
 // life is one process of a broker.
 type life struct {
 	*simBroker
+	boot     int
 	disk     *vfstest.Mem
 	fs       vfs.FS // the disk, as the broker uses it
 	process  *simnet.Process
@@ -143,7 +145,7 @@ func (b *simBroker) start() {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &life{simBroker: b, disk: b.disk, process: b.s.net.Process(b.name()), cancel: cancel, ended: make(chan struct{})}
+	l := &life{simBroker: b, boot: b.boots, disk: b.disk, process: b.s.net.Process(b.name()), cancel: cancel, ended: make(chan struct{})}
 	l.fs = failpointDisk{l.disk, l}
 	if before := b.beforeCall; before != nil {
 		watched := vfstest.NewFaults(l.fs)
@@ -175,6 +177,7 @@ func (b *simBroker) powerOff(rnd *rand.Rand) {
 	}
 	b.life.process.PowerOff()
 	b.disk = b.disk.Crash(rnd)
+	b.boots++
 	b.life.cancel()
 	b.life = nil
 }
@@ -323,7 +326,7 @@ func (l *life) env() Env {
 			defer cancel()
 			return l.process.Dial(ctx, address)
 		},
-		FileID:   func(path string) (string, error) { return path, nil },
+		FileID:   func(path string) (string, error) { return fmt.Sprint(l.boot, path), nil },
 		Hostname: func(context.Context) string { return l.name() },
 		OpenZooKeeperStore: func(string) (zkserver.Store, error) {
 			return nil, errors.New("ZooKeeper is elsewhere")

@@ -155,7 +155,13 @@ func (s *simulation) survivors() (best [simPartitions][]byte) {
 			log, end := intact(logOf(b.disk, simPartition(int32(p))))
 			logs, ends = append(logs, log), append(ends, end)
 		}
-		best[p] = logs[logend.Best(ends)]
+		most := 0
+		for i, end := range ends {
+			if end.Above(ends[most]) {
+				most = i
+			}
+		}
+		best[p] = logs[most]
 		s.note("partition %d: the replicas end at %v", p, ends)
 	}
 	return best

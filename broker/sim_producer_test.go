@@ -101,7 +101,7 @@ func (l *simProducer) burst(stop <-chan struct{}) (done bool, err error) {
 			if next == len(l.sent) {
 				l.prepare()
 			}
-			if err := l.wire.send(l.request(l.sent[next].bytes)); err != nil {
+			if err := l.wire.send(produceToSimTopic(l.partition, l.sent[next].bytes)); err != nil {
 				return false, err
 			}
 			next++
@@ -156,13 +156,14 @@ func (l *simProducer) prepare() {
 	l.sent = append(l.sent, sentBatch{bytes: bytes, first: first, count: count, offset: -1})
 }
 
-func (l *simProducer) request(batch []byte) *kmsg.ProduceRequest {
+// produceToSimTopic returns a request with acks=all.
+func produceToSimTopic(partition int32, batch []byte) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = wireProduce, -1, 2000
 	topic := kmsg.NewProduceRequestTopic()
 	topic.Topic = simTopic
 	p := kmsg.NewProduceRequestTopicPartition()
-	p.Partition, p.Records = l.partition, batch
+	p.Partition, p.Records = partition, batch
 	topic.Partitions = append(topic.Partitions, p)
 	req.Topics = append(req.Topics, topic)
 	return req

@@ -68,7 +68,7 @@ func (p *timedProducer) send(value []byte) error {
 	if err != nil {
 		return err
 	}
-	req := (&simProducer{partition: p.partition}).request(batch)
+	req := produceToSimTopic(p.partition, batch)
 	req.Acks, req.TimeoutMillis = p.acks, 30_000
 	resp, err := p.wire.ask(p.leader, req, wireProduce, p.timeout)
 	if err != nil {

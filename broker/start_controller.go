@@ -26,6 +26,8 @@ func (p *parts) buildController(context.Context) (err error) {
 	p.health.Checks = append(p.health.Checks, p.controller.CheckNoKRaft)
 	p.zookeeper.OnSession(p.controller.OnSession)
 	p.configs.OnUncleanElectionEnabled(p.controller.AllowUncleanElection)
+	p.configs.OnTopicChange(p.controller.ConfigChanged)
+	p.configs.OnBrokerChange(func() { p.controller.ConfigChanged("") })
 	return nil
 }
 

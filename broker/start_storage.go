@@ -26,6 +26,7 @@ func (p *parts) openDirectories(context.Context) (err error) {
 		FileDeleteDelay: func() time.Duration {
 			return config.Milliseconds(p.settings.Broker().Log.FileDeleteDelayMS)
 		},
+		FileID:     p.env.FileID,
 		Compaction: func() config.Cleaner { return p.settings.Broker().Cleaner },
 	}, p.env.FS, files, p.levels.Logger(storageLogger))
 	if err != nil {
@@ -69,6 +70,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 	p.replicas, err = replica.New(p.tiering.AddTo(replica.Config{
 		BrokerID:           p.id,
 		TopicConfig:        p.configs.TopicConfig,
+		TopicExisted:       p.configs.TopicExisted,
 		IsTiered:           p.configs.IsTiered,
 		Restore:            p.review,
 		InternalTopics:     coordinators.InternalTopics(),

@@ -54,6 +54,7 @@ type Partition struct {
 	Leader          int32 // NoLeader if there is none
 	LeaderEpoch     int32
 	ISR             []int32
+	ELR             []int32 // eligible leader replicas; only a controller of Gracchus sends them
 	Replicas        []int32 // in assignment order: the first is the preferred leader
 	OfflineReplicas []int32
 	ControllerEpoch int32

@@ -42,6 +42,11 @@
 // If the old leader works, its successor first copies all that was acknowledged with acks=1 (handover.go).
 // Consumers whose leader epoch is a little behind or ahead need no new metadata (consumer_epochs.go).
 //
+// # How a replica that may have lost records is elected
+//
+// A log is in doubt after a reboot without a clean stop, or if it is short or was missing (doubt.go). Its replica does not
+// lead before it has compared the logs of all replicas (elections.go). docs/design/elections.md has the rules.
+//
 // # Parts
 //
 // [Replicas] and [Partition] list their parts. A job that has state of its own is a part, and gets only

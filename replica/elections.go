@@ -5,29 +5,27 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// After a power failure a log can end below its high watermark: committed records are missing
-// (commitlog.Log.LostBelow). If the controller elects such a replica and it leads at once, as
-// in Kafka, its followers truncate their logs where its log ends. Records are lost that others
-// still had.
+// If a replica that has lost records leads at once, its followers truncate their logs where its log ends. So an elected
+// replica in doubt first asks all other replicas for their logs, and passes them to election.Choose. Then it leads, waits,
+// or declines in favour of another replica (decline.go).
 //
-// So this broker asks the other in-sync replicas for their log end offsets first. It leads if
-// none of them has more. Otherwise it responds to the controller as if its log directory had
-// failed, and the controller elects another replica. That replica does the same. With each
-// election the elected replica has more records, or is the last one in sync. The controller
-// needs no support for this, so it works with Kafka's controller, too.
+// Only the elected replica decides, and the controller needs no support for this. So it works with Kafka's controller, too.
 
 // elections are the partitions in which this broker was elected but does not lead yet, and
 // those in which it declined.
@@ -40,47 +38,62 @@ type elections struct {
 	events      *events
 	peers       Peers
 	resendRoles func()
+	waitLimit   time.Duration // gracchus.leader.election.wait.ms
 	logger      *slog.Logger
+	waits       waits
 
 	mu      sync.Mutex
-	pending map[*Partition]*role // elections without a result, with the role in which this broker was elected
+	pending map[*Partition]*pendingElection
 	offline map[*Partition]int32 // the controller believes this replica to be offline; with the leader epoch that it declined
 	wakeup  chan struct{}        // holds at most one signal
-
-	loggedWaits map[*Partition]string // used by run: the replicas that the last log message named
 }
 
-// electionRetryDelay is the pause before replicas that have not responded are asked again. They
-// may be starting.
-const electionRetryDelay = 250 * time.Millisecond
+// pendingElection is an election without a result.
+type pendingElection struct {
+	role *role // in which this broker was elected
+	// proposed means that the controller may have put a successor into the ISR. This broker must then not lead in this
+	// epoch, because it would commit records without that member. Only run uses it.
+	proposed bool
+}
+
+const (
+	// electionRetryDelay is the pause before live replicas that have not responded are asked again. They may be starting.
+	electionRetryDelay = 250 * time.Millisecond
+	// electionWaitDelay is the pause while all elections wait for brokers that are down. A new broker ends it early.
+	electionWaitDelay = 2 * time.Second
+)
 
 func newElections(cfg Config, s *shared, table *table, events *events) *elections {
 	return &elections{
-		shared: s, table: table, events: events, peers: cfg.Peers, resendRoles: cfg.ResendRoles, logger: cfg.Logger,
-		pending: map[*Partition]*role{}, offline: map[*Partition]int32{}, wakeup: make(chan struct{}, 1), loggedWaits: map[*Partition]string{},
+		shared: s, table: table, events: events, peers: cfg.Peers, resendRoles: cfg.ResendRoles,
+		waitLimit: cfg.Replication.ElectionWait, logger: cfg.Logger, waits: waits{logger: cfg.Logger},
+		pending: map[*Partition]*pendingElection{}, offline: map[*Partition]int32{}, wakeup: make(chan struct{}, 1),
 	}
 }
 
-// mustAsk reports whether the log lacks committed records that another in-sync replica
-// may have. After an unclean election the operator has accepted their loss.
-func (e *elections) mustAsk(lostBelow int64, c *RoleChange) bool {
-	return e != nil && lostBelow > 0 && !c.Recovering && slices.ContainsFunc(c.ISR, func(id int32) bool { return id != e.shared.broker })
+// mustAsk reports whether another replica may have records that this log has lost. After an unclean election the operator
+// has accepted their loss.
+func (e *elections) mustAsk(log *commitlog.Log, c *RoleChange) bool {
+	return e != nil && len(c.Replicas) > 1 && !c.Recovering && e.shared.doubts.of(log) != replicastatus.NoDoubt
 }
 
 // add queues an election: the other replicas will be asked.
 func (e *elections) add(p *Partition, r *role) {
 	e.mu.Lock()
-	e.pending[p] = r
+	e.pending[p] = &pendingElection{role: r}
 	e.mu.Unlock()
-	async.Signal(e.wakeup)
+	e.wake()
 }
+
+// wake begins the next round at once.
+func (e *elections) wake() { async.Signal(e.wakeup) }
 
 // run decides pending elections until ctx ends.
 func (e *elections) run(ctx context.Context) {
 	for {
 		var again <-chan time.Time
-		if e.round(ctx) {
-			again = time.After(electionRetryDelay)
+		if delay := e.round(ctx); delay > 0 {
+			again = time.After(delay)
 		}
 		select {
 		case <-ctx.Done():
@@ -91,65 +104,84 @@ func (e *elections) run(ctx context.Context) {
 	}
 }
 
-// round asks the replicas once and decides the elections that it can. It reports whether some
-// are left.
-func (e *elections) round(ctx context.Context) (more bool) {
+// round asks the replicas once and decides the elections that it can. It returns the pause before the next round, or 0 if
+// nothing is left to do.
+func (e *elections) round(ctx context.Context) time.Duration {
 	elected := e.current()
-	ends := e.ask(ctx, elected)
+	responses := e.ask(ctx, elected)
 	if ctx.Err() != nil {
-		return false
+		return 0
 	}
-	changed := e.removeSettled(e.shared.view.Snapshot())
-	for p, r := range elected {
+	view := e.shared.view.Snapshot()
+	changed := e.removeSettled(view)
+	waiting := map[*Partition]replicastatus.Wait{}
+	var successors []successor
+	for p, pending := range elected {
+		r := pending.role
 		if r.log.Disk().Hangs() {
 			continue // do not let the other partitions wait for this disk
 		}
-		others := e.candidates(r, ends[p.tp])
-		own := endOf(r.log)
-		switch verdict, other := decideElection(own, others); verdict {
-		case electionWon:
-			changed = e.becomeLeader(p, r) || changed
-		case electionDeclined:
-			e.logger.Info("this replica lacks committed records and leaves the leadership to another replica that has more",
-				"partition", p.tp.String(), "end", own.Offset, "other", other.broker, "otherEnd", other.end.Offset)
+		known := e.forElection(p, r, view, responses[p.tp])
+		d := election.Choose(known, election.Event{Kind: election.LeaderInDoubt})
+		switch {
+		case !d.Decided:
+			waiting[p] = e.waitFor(p, known, d)
+		case d.State.Leader != e.shared.broker:
+			successors = append(successors, successor{p, pending, d, known.Logs})
+		case pending.proposed:
 			changed = e.decline(p, r) || changed
-		case electionWaits:
-			e.logWaiting(p, r, others)
+		default:
+			e.logGivenUp(p, d)
+			changed = e.becomeLeader(p, r, d) || changed
 		}
 	}
+	changed = e.proposeSuccessors(ctx, successors) || changed
+	e.waits.replace(waiting, e.shared.alive)
 	if changed {
 		e.resendRoles()
 	}
+	return e.nextDelay(waiting)
+}
+
+// nextDelay returns the pause after a round in which these partitions have waited.
+func (e *elections) nextDelay(waiting map[*Partition]replicastatus.Wait) time.Duration {
 	e.mu.Lock()
-	defer e.mu.Unlock()
-	return len(e.pending)+len(e.offline) > 0
+	left := len(e.pending) + len(e.offline)
+	e.mu.Unlock()
+	if left == 0 {
+		return 0
+	}
+	if left > len(waiting) {
+		return electionRetryDelay
+	}
+	for _, wait := range waiting {
+		if slices.ContainsFunc(wait.For, e.shared.alive) {
+			return electionRetryDelay
+		}
+	}
+	return electionWaitDelay
 }
 
 // current returns the elections that are still pending. A newer role has decided the others.
-func (e *elections) current() map[*Partition]*role {
+func (e *elections) current() map[*Partition]*pendingElection {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	elected := make(map[*Partition]*role, len(e.pending))
-	for p, r := range e.pending {
-		if p.role.Load() == r {
-			elected[p] = r
+	elected := make(map[*Partition]*pendingElection, len(e.pending))
+	for p, pending := range e.pending {
+		if p.role.Load() == pending.role {
+			elected[p] = pending
 		} else {
 			delete(e.pending, p)
-		}
-	}
-	for p := range e.loggedWaits {
-		if elected[p] == nil {
-			delete(e.loggedWaits, p)
 		}
 	}
 	return elected
 }
 
-// ask asks all live in-sync brokers in parallel.
-func (e *elections) ask(ctx context.Context, elected map[*Partition]*role) map[protocol.TopicPartition]map[int32]logend.Response {
+// ask asks the live replicas of the partitions, also those outside of the ISR.
+func (e *elections) ask(ctx context.Context, elected map[*Partition]*pendingElection) map[protocol.TopicPartition]map[int32]logend.Response {
 	asked := map[int32][]protocol.TopicPartition{}
-	for p, r := range elected {
-		for _, id := range r.pendingElection.ISR {
+	for p, pending := range elected {
+		for _, id := range pending.role.replicas {
 			if id != e.shared.broker && e.shared.alive(id) {
 				asked[id] = append(asked[id], p.tp)
 			}
@@ -157,102 +189,61 @@ func (e *elections) ask(ctx context.Context, elected map[*Partition]*role) map[p
 	}
 	ctx, cancel := context.WithTimeout(ctx, leadershipCheckTimeout)
 	defer cancel()
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	all := make(map[protocol.TopicPartition]map[int32]logend.Response, len(elected))
-	for id, partitions := range asked {
-		asking.Go(func() {
-			ends, err := logend.Ask(ctx, e.peers, peer.Target{Broker: id, Purpose: peer.ForLeaderCheck}, partitions)
-			if err != nil {
-				e.logger.Debug("an in-sync replica has not returned its log end offset", "err", err)
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			for tp, a := range ends {
-				if all[tp] == nil {
-					all[tp] = map[int32]logend.Response{}
-				}
-				all[tp][id] = a
-			}
-		})
-	}
-	asking.Wait()
-	return all
+	return logend.AskAll(ctx, e.peers, peer.ForLeaderCheck, asked)
 }
 
-// candidate is another in-sync replica.
-type candidate struct {
-	broker int32
-	state  candidateState
-	end    logend.End // if state is responded
-}
-
-type candidateState int8
-
-const (
-	noResponse candidateState = iota // it has not responded yet, or is down
-	responded                        // it sent its log end offset
-	refused                          // it is alive but does not support or allow the request
-)
-
-// candidates returns the other in-sync replicas that count. If unclean elections are allowed,
-// those that are down do not count.
-func (e *elections) candidates(r *role, ends map[int32]logend.Response) (others []candidate) {
-	unclean := r.log.Config().UncleanLeaderElection
-	for _, id := range r.pendingElection.ISR {
-		if id == e.shared.broker || unclean && !e.shared.alive(id) {
-			continue
-		}
-		c := candidate{broker: id}
-		if a, ok := ends[id]; ok {
-			switch a.Err {
-			case nil:
-				c.state, c.end = responded, a.End
-			case kerr.TopicAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.UnsupportedVersion:
-				c.state = refused
-			}
-		}
-		others = append(others, c)
+// forElection returns what this broker knows about a partition in which it was elected.
+func (e *elections) forElection(p *Partition, r *role, view *cluster.Snapshot, responses map[int32]logend.Response) election.Partition {
+	known := election.Partition{
+		State:     zkmeta.PartitionState{Leader: e.shared.broker, LeaderEpoch: r.leaderEpoch, ISR: r.pendingElection.ISR},
+		Replicas:  r.replicas,
+		MinInSync: int(r.log.Config().MinInsyncReplicas),
+		Unclean:   r.log.Config().UncleanLeaderElection,
+		Logs:      map[int32]logend.Log{e.shared.broker: p.describeLog(r)},
+		WaitLimit: e.waitLimit,
 	}
-	return others
-}
-
-type verdict int8
-
-const (
-	electionWaits    verdict = iota // wait for responses
-	electionWon                     // no other replica has more
-	electionDeclined                // leave the leadership to another replica
-)
-
-// decideElection decides what an elected replica does that lacks committed records. It is pure.
-// If the replica declines, other is the one that has most records, or may have all.
-func decideElection(own logend.End, others []candidate) (v verdict, other candidate) {
-	v, best := electionWon, own
-	for _, c := range others {
-		switch {
-		case c.state == responded && c.end.Above(best):
-			v, other = electionDeclined, c
-			best = c.end
-		case v == electionDeclined:
-		case c.state == refused:
-			v, other = electionDeclined, c
-		case c.state == noResponse:
-			v = electionWaits
+	var offline []int32
+	if state, found := view.Partition(p.tp); found && state.PartitionEpoch == r.partitionEpoch {
+		known.State.ELR, offline = state.ELR, state.OfflineReplicas
+	}
+	for id, response := range responses {
+		if response.Err == nil {
+			known.Logs[id] = response.Log
 		}
 	}
-	return v, other
+	known.Replica = func(id int32) election.Replica {
+		_, registered := view.Broker(id)
+		return election.Replica{Registered: registered, Online: registered && !slices.Contains(offline, id), Refuses: isRefusal(responses[id].Err)}
+	}
+	return known
+}
+
+// isRefusal reports whether a broker will never tell where its log ends.
+func isRefusal(err error) bool {
+	return err == kerr.TopicAuthorizationFailed || err == kerr.ClusterAuthorizationFailed || err == kerr.UnsupportedVersion
+}
+
+// logGivenUp logs a decision that was made without the logs of some replicas.
+func (e *elections) logGivenUp(p *Partition, d election.Decision) {
+	if len(d.Absent) > 0 {
+		e.logger.Warn("a partition no longer waits for absent replicas; if they have more records, they set them aside when they return",
+			"partition", p.tp.String(), "brokers", d.Absent, "leader", d.State.Leader)
+	}
 }
 
 // becomeLeader makes this broker the leader that it was elected to be.
-func (e *elections) becomeLeader(p *Partition, elected *role) bool {
+func (e *elections) becomeLeader(p *Partition, elected *role, d election.Decision) bool {
 	defer e.events.deliver()
 	p.role.changeMu.Lock()
 	defer p.role.changeMu.Unlock()
 	next, err := p.setRole(func(current *role) (*role, error) {
 		if current != elected {
 			return nil, nil
+		}
+		if d.Confirmed {
+			e.shared.doubts.clear(current.log)
+		} else {
+			e.shared.doubts.giveUp(current.log, e.logger)
 		}
 		next := *current
 		next.pendingElection = nil
@@ -267,88 +258,11 @@ func (e *elections) becomeLeader(p *Partition, elected *role) bool {
 	return next != nil
 }
 
-// decline leaves the leadership to another replica. When the controller repeats its request,
-// the response is an error.
-func (e *elections) decline(p *Partition, elected *role) bool {
-	p.role.changeMu.Lock()
-	defer p.role.changeMu.Unlock()
-	next, _ := p.setRole(func(current *role) (*role, error) {
-		if current != elected {
-			return nil, nil
-		}
-		next := *current
-		next.declined = true
-		return &next, nil
-	})
-	if next == nil {
-		return false
-	}
-	e.markOffline(p, next.leaderEpoch)
-	return true
-}
-
-// markOffline notes that the controller believes this broker to be offline in a partition, or is
-// about to, because the broker does not lead in the epoch in which it was elected.
-func (e *elections) markOffline(p *Partition, epoch int32) {
-	e.mu.Lock()
-	e.offline[p] = epoch
-	e.mu.Unlock()
-	async.Signal(e.wakeup)
-}
-
-// removeSettled removes the partitions that another live broker leads by now, or in which this
-// broker is not in sync any more. It reports whether there were any. The controller believes
-// this replica to be offline, so it does not send it the new leader. This broker has to ask for
-// its roles again. The controller would not elect it again without an unclean election.
-//
-// Only a newer epoch than the declined one counts. Before, the view may still name the previous
-// leader, and the controller would be asked before it has decided.
-func (e *elections) removeSettled(view *cluster.Snapshot) (some bool) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for p, declined := range e.offline {
-		if e.table.get(p.tp) != p { // the partition was deleted
-			delete(e.offline, p)
-			continue
-		}
-		state, known := view.Partition(p.tp)
-		if !known || state.LeaderEpoch <= declined {
-			continue
-		}
-		if _, alive := view.Broker(state.Leader); alive && state.Leader != e.shared.broker || !slices.Contains(state.ISR, e.shared.broker) {
-			delete(e.offline, p)
-			some = true
-		}
-	}
-	return some
-}
-
-// logWaiting logs which replicas a partition waits for, once for each set of replicas.
-func (e *elections) logWaiting(p *Partition, r *role, others []candidate) {
-	var names []string
-	for _, c := range others {
-		if c.state == noResponse {
-			names = append(names, fmt.Sprint(c.broker))
-		}
-	}
-	whom := strings.Join(names, " ")
-	if e.loggedWaits[p] == whom {
-		return
-	}
-	e.loggedWaits[p] = whom
-	level := slog.LevelWarn
-	if !slices.ContainsFunc(others, func(c candidate) bool { return c.state == noResponse && !e.shared.alive(c.broker) }) {
-		level = slog.LevelInfo // they are about to respond
-	}
-	e.logger.Log(context.Background(), level, "this replica lacks committed records and waits for the log end offsets of other in-sync replicas before it leads; if these brokers do not come back, run an unclean election, which chooses the replica that has most records",
-		"partition", p.tp.String(), "end", r.log.EndOffset(), "committedBelow", r.log.LostBelow(), "brokers", whom)
-}
-
 // electionError is the response when the controller repeats the role in which this broker was
 // elected.
 func (r *role) electionError(tp protocol.TopicPartition) error {
 	if r.declined {
-		return fmt.Errorf("%v lacks committed records that another replica has: %w", tp, kerr.KafkaStorageError)
+		return fmt.Errorf("%v has lost records that another replica has: %w", tp, kerr.KafkaStorageError)
 	}
-	return fmt.Errorf("%v lacks committed records, and this broker asks the other replicas first: %w", tp, kerr.LeaderNotAvailable)
+	return fmt.Errorf("%v may have lost records, and this broker asks the other replicas first: %w", tp, kerr.LeaderNotAvailable)
 }

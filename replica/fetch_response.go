@@ -37,7 +37,7 @@ func (f *fetcher) apply(ctx context.Context) error {
 	if err := f.handleOutOfRange(ctx); err != nil {
 		return err
 	}
-	return f.checkMissingRecords(ctx)
+	return f.checkDoubts(ctx)
 }
 
 // applyOne applies the response for one partition.
@@ -65,7 +65,7 @@ func (f *fetcher) applyData(c *fetchedPartition, q *kmsg.FetchResponseTopicParti
 		if end := c.role.log.EndOffset(); end < c.position.offset {
 			f.logger.Info("truncated the log: the leader does not have these records", "partition", c.p.tp.String(), "records", c.position.offset-end, "from", end, "lastEpoch", c.position.lastEpoch, "leaderEpoch", d.Epoch, "leaderEnd", d.EndOffset)
 		}
-		f.watchMissingRecords(c)
+		f.watchDoubt(c)
 		f.applied(c, c.checkProgress(err))
 		return
 	}
@@ -81,6 +81,9 @@ func (f *fetcher) applyData(c *fetchedPartition, q *kmsg.FetchResponseTopicParti
 		if follower := f.throttles.Follower; follower.Limited() && c.p.copier.throttled(c.role) {
 			follower.Record(len(q.RecordBatches), time.Now())
 		}
+	}
+	if check := f.inDoubt[c]; check != nil && err == nil {
+		check.matches = true
 	}
 	switch {
 	case err != nil:
@@ -132,49 +135,7 @@ func (f *fetcher) resetOffset(ctx context.Context, c *fetchedPartition) error {
 	}
 	f.logger.Info("the log ends outside of the leader's log", "partition", c.p.tp.String(), "end", c.position.offset, "leaderStart", start, "leaderEnd", end)
 	f.applied(c, c.checkProgress(c.p.copier.applyOffsetReset(c.role, start, end)))
-	f.watchMissingRecords(c)
-	return nil
-}
-
-// missingRecordsCheckInterval is the shortest time between two requests for a leader's log end
-// offset.
-const missingRecordsCheckInterval = time.Second
-
-// watchMissingRecords hands a partition to checkMissingRecords if its log lacks committed records. A power failure
-// can cause that, or the truncation of a tiered log.
-func (f *fetcher) watchMissingRecords(c *fetchedPartition) {
-	if c.role.log.LostBelow() > 0 {
-		f.missingRecords[c] = time.Time{}
-	}
-}
-
-// checkMissingRecords finishes the recovery of logs that lacked committed records. A log is
-// complete if it has the records again, or if it has everything that the leader has: then the
-// missing records are lost. The leader has to be asked for its log end offset. Its responses do
-// not mention idle partitions, and its high watermark may be old. An error is about the
-// connection.
-func (f *fetcher) checkMissingRecords(ctx context.Context) error {
-	for c, asked := range f.missingRecords {
-		log := c.role.log
-		if lost := log.LostBelow(); lost > log.EndOffset() {
-			// If the partition is in the session at its current position, the logs do not
-			// diverge.
-			if !c.inSession || c.role.position() != c.position || time.Since(asked) < missingRecordsCheckInterval {
-				continue
-			}
-			f.missingRecords[c] = time.Now()
-			end, err := f.leaderOffset(ctx, c, Latest)
-			if f.conn.IsClosed() {
-				return err
-			}
-			if err != nil || end > log.EndOffset() {
-				continue
-			}
-			f.logger.Warn("committed records are gone: the leader does not have them either", "partition", c.p.tp.String(), "records", lost-end, "from", end)
-		}
-		log.ClearLost()
-		delete(f.missingRecords, c)
-	}
+	f.watchDoubt(c)
 	return nil
 }
 

@@ -46,9 +46,9 @@ type fetcher struct {
 	epoch          int64 // the broker epoch that the session's requests carry
 	partitions     map[*Partition]*fetchedPartition
 	byTarget       map[fetchTarget]*fetchedPartition
-	delayed        map[*fetchedPartition]time.Time // partitions that have failed or wait, and when to try them again
-	missingRecords map[*fetchedPartition]time.Time // partitions that lack committed records, and when the leader was last asked for its log end offset
-	withoutTopicID int                             // number of partitions whose topic has no id
+	delayed        map[*fetchedPartition]time.Time   // partitions that have failed or wait, and when to try them again
+	inDoubt        map[*fetchedPartition]*doubtCheck // partitions whose logs may have lost records
+	withoutTopicID int                               // number of partitions whose topic has no id
 	conn           peer.FetchConn
 	response       kmsg.FetchResponse        // reused
 	unsynced       []*fetchedPartition       // reused: partitions to sync before the next request
@@ -60,18 +60,18 @@ type fetcher struct {
 
 func newFetcher(leader int32, number int, fs *fetchers) *fetcher {
 	return &fetcher{
-		fetchers:       fs,
-		leader:         leader,
-		logger:         fs.logger.With("leader", leader),
-		changes:        map[*Partition]*role{},
-		changed:        make(chan struct{}, 1),
-		session:        newFetchSession(),
-		partitions:     map[*Partition]*fetchedPartition{},
-		byTarget:       map[fetchTarget]*fetchedPartition{},
-		delayed:        map[*fetchedPartition]time.Time{},
-		missingRecords: map[*fetchedPartition]time.Time{},
-		backlogs:       backlogs{active: map[*fetchedPartition]struct{}{}},
-		conn:           peer.FetchConn{ClientID: "broker-" + strconv.Itoa(int(fs.broker)) + "-fetcher-" + strconv.Itoa(number), Timeout: fs.settings.SocketTimeout},
+		fetchers:   fs,
+		leader:     leader,
+		logger:     fs.logger.With("leader", leader),
+		changes:    map[*Partition]*role{},
+		changed:    make(chan struct{}, 1),
+		session:    newFetchSession(),
+		partitions: map[*Partition]*fetchedPartition{},
+		byTarget:   map[fetchTarget]*fetchedPartition{},
+		delayed:    map[*fetchedPartition]time.Time{},
+		inDoubt:    map[*fetchedPartition]*doubtCheck{},
+		backlogs:   backlogs{active: map[*fetchedPartition]struct{}{}},
+		conn:       peer.FetchConn{ClientID: "broker-" + strconv.Itoa(int(fs.broker)) + "-fetcher-" + strconv.Itoa(number), Timeout: fs.settings.SocketTimeout},
 	}
 }
 
@@ -177,7 +177,7 @@ func (f *fetcher) add(p *Partition, r *role) {
 	if c.id.IsZero() {
 		f.withoutTopicID++
 	}
-	f.watchMissingRecords(c)
+	f.watchDoubt(c)
 	if err := p.copier.beginFollowing(r); err != nil {
 		f.applied(c, err)
 		return
@@ -201,7 +201,7 @@ func (f *fetcher) drop(c *fetchedPartition) {
 	f.leaveOut(c)
 	delete(f.partitions, c.p)
 	delete(f.delayed, c)
-	delete(f.missingRecords, c)
+	delete(f.inDoubt, c)
 	if f.byTarget[c.target] == c {
 		delete(f.byTarget, c.target)
 	}

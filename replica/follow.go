@@ -139,6 +139,15 @@ func (c *copier) truncate(r *role, how func(*commitlog.Log) error) error {
 	return err
 }
 
+// endDoubt ends the doubt about the log, and reports whether the role was still r.
+func (c *copier) endDoubt(r *role) bool {
+	err := c.inRole(r, func(log *commitlog.Log) error {
+		c.shared.doubts.clear(log)
+		return nil
+	})
+	return err == nil
+}
+
 // unsynced reports whether flush.messages requires an fsync before the next fetch reports the
 // log's end.
 func (r *role) unsynced() bool {

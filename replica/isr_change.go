@@ -73,6 +73,12 @@ func (t *followerTracker) maybeExpandISR() {
 	}
 }
 
+// reportRecovered ends the state Recovering after an unclean election, by proposing the same ISR. While the state lasts, this
+// broker would lead again without a comparison, even after the loss of its disk.
+func (t *followerTracker) reportRecovered() {
+	t.proposeISR(func(r *role) []int32 { return slices.Clone(r.isr) })
+}
+
 // isrResult is the controller's result to a proposal.
 type isrResult int8
 
@@ -94,7 +100,7 @@ func (c *isrCounters) count(proposed *role, result isrResult) {
 		c.failures.Inc()
 	case len(proposed.pending) > len(proposed.isr):
 		c.expands.Inc()
-	default:
+	case len(proposed.pending) < len(proposed.isr):
 		c.shrinks.Inc()
 	}
 }

@@ -60,57 +60,70 @@ type proposal struct {
 	role    *role
 }
 
-// sendAll sends the proposals of the partitions and applies the results. It needs one request,
-// or two if some topics have no id. Proposals without a result are queued again after a pause.
+// sendAll sends the proposals of the partitions and applies the results. Proposals without a result
+// are queued again after a pause.
 func (a *isrProposals) sendAll(ctx context.Context, _ peer.Target, partitions []*followerTracker) {
-	var byID, byName []proposal
+	var proposals []proposal
 	seen := make(map[*followerTracker]bool, len(partitions)) // a partition with a new role can be queued twice
 	for _, p := range partitions {
 		r := p.role.Load()
 		twice := seen[p]
 		seen[p] = true
-		switch {
-		case twice, r.pending == nil || r.gone != nil: // the role has changed
-		case r.log.Metadata.TopicID().IsZero():
-			byName = append(byName, proposal{p, r})
-		default:
-			byID = append(byID, proposal{p, r})
+		if !twice && r.pending != nil && r.gone == nil { // otherwise the role has changed
+			proposals = append(proposals, proposal{p, r})
 		}
 	}
-	again := append(a.send(ctx, byID), a.send(ctx, byName)...)
+	var again []*followerTracker
+	for n, result := range a.requestAll(ctx, proposals) {
+		if result == nil || !a.handleResult(proposals[n], result) {
+			again = append(again, proposals[n].tracker)
+		}
+	}
 	if len(again) > 0 && async.Sleep(ctx, proposalRetryDelay) == nil {
 		a.submit(again...)
 	}
 }
 
-// send sends one request, if there are proposals. It returns the partitions that got no result.
-func (a *isrProposals) send(ctx context.Context, proposals []proposal) (again []*followerTracker) {
+// requestAll returns the result of each proposal, or nil for one without a result. It needs one request, or two if some
+// topics have no id. It changes the order of proposals.
+func (a *isrProposals) requestAll(ctx context.Context, proposals []proposal) []*kmsg.AlterPartitionResponseTopicPartition {
+	var byID, byName []proposal
+	for _, proposed := range proposals {
+		if proposed.role.log.Metadata.TopicID().IsZero() {
+			byName = append(byName, proposed)
+		} else {
+			byID = append(byID, proposed)
+		}
+	}
+	copy(proposals, byID)
+	copy(proposals[len(byID):], byName)
+	results := a.request(ctx, byID)
+	return append(results, a.request(ctx, byName)...)
+}
+
+// request sends one request, if there are proposals.
+func (a *isrProposals) request(ctx context.Context, proposals []proposal) []*kmsg.AlterPartitionResponseTopicPartition {
 	if len(proposals) == 0 {
 		return nil
 	}
+	results := make([]*kmsg.AlterPartitionResponseTopicPartition, len(proposals))
 	req, index := a.buildRequest(proposals)
 	controller := a.view.Snapshot().ControllerID()
 	resp, err := a.sendToController(ctx, controller, req)
 	if err != nil {
 		a.logger.Debug("the controller has not responded to the proposed in-sync replicas", "controller", controller, "partitions", len(proposals), "err", err)
-		resp = &kmsg.AlterPartitionResponse{}
+		return results
 	}
-	decided := make([]bool, len(proposals))
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			q := &t.Partitions[j]
 			if n, ok := index[proposalKey{id: t.TopidID, topic: t.Topic, partition: q.Partition}]; ok {
-				decided[n] = a.handleResult(proposals[n], q)
+				results[n] = q
 			}
 		}
 	}
-	for n, proposed := range proposals {
-		if !decided[n] {
-			again = append(again, proposed.tracker)
-		}
-	}
-	return again
+	return results
 }
 
 // sendToController returns the controller's response. It gives up when another controller takes
@@ -181,6 +194,9 @@ func (r *role) brokerEpochOf(id, self int32, own int64) int64 {
 	if id == self {
 		return own
 	}
+	if r.followers == nil { // this broker is elected, and does not lead
+		return -1
+	}
 	r.followers.mu.Lock()
 	defer r.followers.mu.Unlock()
 	if f := r.followers.find(id); f != nil {
@@ -192,21 +208,28 @@ func (r *role) brokerEpochOf(id, self int32, own int64) int64 {
 // handleResult applies the controller's result to the partition. It returns false if there is
 // no decision and the proposal must be sent again.
 func (a *isrProposals) handleResult(proposed proposal, q *kmsg.AlterPartitionResponseTopicPartition) (decided bool) {
-	err := kerr.ErrorForCode(q.ErrorCode)
-	result := isrDecided
-	switch {
-	case err == nil && q.LeaderEpoch != proposed.role.leaderEpoch:
-		result = isrSuperseded
-	case err == nil:
-	case errors.Is(err, kerr.IneligibleReplica), errors.Is(err, kerr.OperationNotAttempted):
-		result = isrRefused
-	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.InvalidRequest), errors.Is(err, kerr.FencedLeaderEpoch),
-		errors.Is(err, kerr.InvalidUpdateVersion), errors.Is(err, kerr.UnknownTopicID):
-		result = isrSuperseded
-	default:
+	result, decided := resultOf(proposed, q)
+	if !decided {
 		return false
 	}
-	a.logger.Debug("in-sync replicas", "partition", proposed.tracker.role.tp.String(), "proposed", proposed.role.pending, "isr", q.ISR, "version", q.PartitionEpoch, "err", err)
+	a.logger.Debug("in-sync replicas", "partition", proposed.tracker.role.tp.String(), "proposed", proposed.role.pending, "isr", q.ISR, "version", q.PartitionEpoch, "err", kerr.ErrorForCode(q.ErrorCode))
 	proposed.tracker.applyISRResult(proposed.role, result, q.ISR, q.PartitionEpoch)
 	return true
+}
+
+// resultOf interprets the controller's response. It returns false if the controller has not decided.
+func resultOf(proposed proposal, q *kmsg.AlterPartitionResponseTopicPartition) (result isrResult, decided bool) {
+	err := kerr.ErrorForCode(q.ErrorCode)
+	switch {
+	case err == nil && q.LeaderEpoch != proposed.role.leaderEpoch:
+		return isrSuperseded, true
+	case err == nil:
+		return isrDecided, true
+	case errors.Is(err, kerr.IneligibleReplica), errors.Is(err, kerr.OperationNotAttempted):
+		return isrRefused, true
+	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.InvalidRequest), errors.Is(err, kerr.FencedLeaderEpoch),
+		errors.Is(err, kerr.InvalidUpdateVersion), errors.Is(err, kerr.UnknownTopicID):
+		return isrSuperseded, true
+	}
+	return result, false
 }

@@ -7,8 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/cluster/logend"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -177,27 +175,4 @@ func (p *Partition) EndOffsetForEpoch(currentLeaderEpoch, epoch int32, followerA
 	}
 	foundEpoch, end = r.endOfEpoch(epoch)
 	return foundEpoch, end, nil
-}
-
-// LogEnd returns the end of this broker's replica, whatever its role is. Brokers compare them
-// to find the replica with most records. Errors are those of Partition, and
-// kerr.NotLeaderForPartition until the controller has confirmed that the log belongs to this
-// topic.
-func (r *Replicas) LogEnd(tp protocol.TopicPartition) (logend.End, error) {
-	p, err := r.Partition(tp)
-	if err != nil {
-		return logend.End{}, err
-	}
-	log, err := p.Log()
-	if err != nil {
-		return logend.End{}, err
-	}
-	return endOf(log), nil
-}
-
-// endOf returns the log end offset and the epoch of the last record. The latest epoch of the
-// log can be later, if its leader has appended nothing.
-func endOf(log *commitlog.Log) logend.End {
-	end := log.EndOffset()
-	return logend.End{Epoch: log.Metadata.EpochAt(end - 1), Offset: end}
 }

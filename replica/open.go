@@ -16,6 +16,7 @@ type logOpener struct {
 	store         *storage.Store
 	readConfig    func(ctx context.Context, topic string) (*config.Topic, error) // Config.TopicConfig
 	refreshConfig func(topic string)                                             // Config.RefreshTopicConfig; may be nil
+	topicExisted  func(topic string) bool                                        // Config.TopicExisted; may be nil
 }
 
 // topicConfig is a topic's configuration, or the error of reading it.
@@ -39,6 +40,20 @@ func (o *logOpener) configsOfNew(ctx context.Context, changes []RoleChange) map[
 		}
 	}
 	return configs
+}
+
+// noteMissing raises a doubt about each log that an earlier process of this broker may have had, and that is not here.
+func (o *logOpener) noteMissing(changes []RoleChange) {
+	if o.topicExisted == nil {
+		return
+	}
+	for i := range changes {
+		c := &changes[i]
+		_, here := o.store.Log(c.Partition)
+		if !here && !c.IsNew && o.topicExisted(c.Partition.Topic) {
+			o.store.Doubts.NoteMissing(c.Partition)
+		}
+	}
 }
 
 // open returns the partition's log and creates it if necessary.

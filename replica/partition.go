@@ -37,6 +37,8 @@ type Partition struct {
 	Committer Committer       // moves a leader's high watermark, and completes the produces that wait for it
 	tracker   followerTracker // knows a leader's followers, and changes the ISR
 	copier    copier          // changes a follower's log
+
+	limitedWait stopwatch // of an election; see elections.waitFor
 }
 
 // shared is what all partitions of a broker have in common.
@@ -46,6 +48,7 @@ type shared struct {
 	internalTopics   []string
 	view             *cluster.View
 	syncer           *syncer
+	doubts           doubts
 	expected         expectedFollowers
 	isrProposals     *isrProposals
 	throttles        Throttles

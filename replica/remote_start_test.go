@@ -148,7 +148,9 @@ func TestDivergenceBelowTheLocalStart(t *testing.T) {
 		t.Fatalf("offsets %d to %d, lost below %d; want 5, 5 and 50", log.StartOffset(), log.EndOffset(), log.LostBelow())
 	}
 	err := starterFor(tieredLeader{local: 51}, twoSegments(60)).run(t.Context(), c.p, c.role)
-	if err := errors.Join(err, f.checkMissingRecords(t.Context())); err != nil || log.LostBelow() != 0 {
+	check := f.inDoubt[c]
+	check.matches, check.leaderEnd = true, 60 // as the leader has responded
+	if err := errors.Join(err, f.checkDoubts(t.Context())); err != nil || log.LostBelow() != 0 {
 		t.Errorf("lost below %d, error %v; want 0", log.LostBelow(), err)
 	}
 }

@@ -33,6 +33,9 @@ type Config struct {
 	// RefreshTopicConfig has a topic's configuration read again and passed to the store. It
 	// returns at once. Optional.
 	RefreshTopicConfig func(topic string)
+	// TopicExisted reports whether a topic existed when this process started. Only then can it have had a log here that is
+	// lost. It must return at once. Without it, no log counts as lost.
+	TopicExisted func(topic string) bool
 	// Peers connects to leaders and to the controller. Without it this broker can lead, as the
 	// only replica, but not follow.
 	Peers Peers
@@ -69,7 +72,7 @@ type Replicas struct {
 	Roles     Roles      // gives partitions their roles, stops them and deletes them
 	mover     *mover     // moves partitions to other log directories
 	fetchers  *fetchers  // copy partitions from their leaders; nil without peers
-	elections *elections // decide whether a replica that lacks records may lead; nil without peers
+	elections *elections // decide whether a replica in doubt may lead; nil without peers
 	tasks     async.Group
 
 	// The parts share these.
@@ -97,6 +100,7 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 	}
 	s := &shared{
 		broker: cfg.BrokerID, internalTopics: cfg.InternalTopics, lagMax: cfg.Replication.LagTimeMax, view: view,
+		doubts:       doubts{store: store},
 		syncer:       newSyncer(store.Files().Budget(), cfg.Logger),
 		throttles:    cfg.Throttles.orUnlimited(),
 		guards:       guards{restore: cfg.Restore, isTiered: cfg.IsTiered},
@@ -118,7 +122,7 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 	r.Roles = Roles{
 		shared: s, store: store, table: r.table, events: &r.events, fetchers: r.fetchers, elections: r.elections, mover: r.mover,
 		handOvers: handOvers{shared: s, table: r.table, peers: cfg.Peers},
-		logs:      logOpener{store: store, readConfig: cfg.TopicConfig, refreshConfig: cfg.RefreshTopicConfig},
+		logs:      logOpener{store: store, readConfig: cfg.TopicConfig, refreshConfig: cfg.RefreshTopicConfig, topicExisted: cfg.TopicExisted},
 		resend:    cfg.ResendRoles, beforeTopicDeletion: cfg.BeforeTopicDeletion, logger: cfg.Logger, received: make(chan struct{}),
 	}
 	store.Monitor.OnDirFailure(r.Roles.dirFailed)
@@ -167,7 +171,8 @@ func (r *Replicas) checkISRs(ctx context.Context) {
 // nothing might move the high watermark again: the remaining followers do not fetch again what
 // they already have. Kafka's followers fetch each partition again and again.
 //
-// It also interrupts the fetches from brokers that are gone.
+// It also interrupts the fetches from brokers that are gone, and saves the high watermarks. If a log here is damaged later,
+// they prove that such a broker may have more.
 func (r *Replicas) watchBrokers(ctx context.Context) {
 	known := r.shared.view.Snapshot().Brokers()
 	for {
@@ -178,8 +183,10 @@ func (r *Replicas) watchBrokers(ctx context.Context) {
 		for _, b := range known {
 			if _, alive := s.Broker(b.ID); !alive {
 				r.fetchers.leaderGone(b.ID)
+				r.store.SaveHighWatermarksSoon()
 			}
 		}
+		r.elections.wake()
 		known = s.Brokers()
 		for p := range r.table.all() {
 			p.Committer.updateHighWatermark()

@@ -94,7 +94,7 @@ type role struct {
 	adding     bool // this broker gets the partition by a reassignment, and is not in sync when the role begins
 	stopped    bool // a follower that must not fetch any more
 	// pendingElection is the decision that elected this broker, while it does not lead because
-	// its log lacks committed records; otherwise nil. declined means that it leaves the
+	// its log is in doubt; otherwise nil. declined means that it leaves the
 	// leadership to other replicas.
 	declined        bool
 	pendingElection *RoleChange
@@ -186,10 +186,6 @@ func (r *role) lead(current *role, c *RoleChange, logger *slog.Logger) (*role, e
 	if err := r.log.Metadata.AssignLeaderEpoch(r.leaderEpoch); err != nil {
 		return goneAfter(current, kerr.KafkaStorageError), err
 	}
-	if lost := r.log.LostBelow(); lost > r.epochStart {
-		logger.Warn("committed records are gone: no replica that could lead has them", "partition", c.Partition.String(), "records", lost-r.epochStart, "from", r.epochStart)
-	}
-	r.log.ClearLost()
 	logger.Debug("this broker leads a partition", "partition", c.Partition.String(), "epoch", r.leaderEpoch, "from", r.epochStart, "isr", r.isr, "controllerEpoch", c.ControllerEpoch)
 	return r, nil
 }

@@ -68,7 +68,7 @@ type Roles struct {
 //
 //   - kerr.KafkaStorageError: the partition's log directory has failed or has no room for a new
 //     log, the log is withheld (see guards), or this broker was elected and another replica has more records;
-//   - LeaderNotAvailable: this broker was elected, lacks committed records and asks the other
+//   - LeaderNotAvailable: this broker was elected, may have lost records and asks the other
 //     replicas first (see elections);
 //   - InconsistentTopicID: the log here belongs to an earlier topic of the same name;
 //   - StaleControllerEpoch: the leader epoch is not newer than the known one;
@@ -88,6 +88,7 @@ func (r *Roles) Apply(ctx context.Context, controllerEpoch int32, changes []Role
 	if err := r.checkController(controllerEpoch); err != nil {
 		return nil, err
 	}
+	r.logs.noteMissing(changes)
 	errs = partitionChanges{
 		n:            len(changes),
 		do:           func(i int) error { return r.applyRole(&changes[i], configs) },
@@ -175,6 +176,9 @@ func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 	if next.pendingElection != nil {
 		r.elections.add(p, next)
 	}
+	if c.Recovering {
+		p.tracker.reportRecovered()
+	}
 	r.events.announce(p.tp, next)
 	if next.log == nil {
 		return err
@@ -233,12 +237,13 @@ func (r *Roles) nextRole(c *RoleChange, current *role, cut *fork, configs map[st
 		next.stopped = r.shared.stopping.Load() && !slices.Contains(c.ISR, r.shared.broker)
 		return next.follow(current, r.shared.alive(c.Leader)), nil
 	}
-	if r.elections.mustAsk(log.LostBelow(), c) {
+	if r.elections.mustAsk(log, c) {
 		elected := *c
 		elected.ISR = slices.Clone(c.ISR)
 		next.pendingElection = &elected
 		return next, next.electionError(c.Partition)
 	}
+	r.shared.doubts.giveUp(log, r.logger)
 	if cut.isDue(current) {
 		return next.leadFromFork(cut.offset, c, r.logger)
 	}

@@ -23,6 +23,9 @@ type PartitionState struct {
 	// Recovering is set after an unclean leader election, until the new leader has
 	// recovered its log (KIP-704).
 	Recovering bool
+	// ELR lists the eligible leader replicas (KIP-966): they are outside of the ISR, but have all committed records.
+	// Kafka 3.9 and earlier releases ignore this member, and drop it when they write the state.
+	ELR []int32
 }
 
 // PartitionPath returns the parent of a partition's state.
@@ -56,7 +59,8 @@ func (s PartitionState) Encode() ([]byte, error) {
 		ISR             []int32 `json:"isr"`
 		ControllerEpoch int32   `json:"controller_epoch"`
 		Recovery        int     `json:"leader_recovery_state,omitempty"`
-	}{1, s.Leader, s.LeaderEpoch, orEmpty(s.ISR), s.ControllerEpoch, recovery})
+		ELR             []int32 `json:"gracchus_elr,omitempty"`
+	}{1, s.Leader, s.LeaderEpoch, orEmpty(s.ISR), s.ControllerEpoch, recovery, s.ELR})
 }
 
 // DecodePartitionState reads the state of tp. The error is a *MalformedError.
@@ -77,6 +81,7 @@ func readPartitionState(r reader) (s PartitionState) {
 		r.failf("unknown leader_recovery_state %d", recovery)
 	}
 	s.Recovering = recovery == 1
+	s.ELR = r.optionalIDs("gracchus_elr")
 	return s
 }
 
@@ -120,8 +125,8 @@ func plainPartitionState(data []byte) (s PartitionState, ok bool) {
 	return s, ok && hasLeader && hasLeaderEpoch && hasControllerEpoch && s.ISR != nil
 }
 
-// Equal reports whether two states are equal, including the order of the ISR.
+// Equal reports whether two states are equal, including the order of the ISR and the ELR.
 func (s PartitionState) Equal(o PartitionState) bool {
 	return slices.Equal(s.ISR, o.ISR) && s.Leader == o.Leader && s.LeaderEpoch == o.LeaderEpoch &&
-		s.ControllerEpoch == o.ControllerEpoch && s.Recovering == o.Recovering
+		s.ControllerEpoch == o.ControllerEpoch && s.Recovering == o.Recovering && slices.Equal(s.ELR, o.ELR)
 }

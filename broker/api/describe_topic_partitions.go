@@ -126,8 +126,17 @@ func pagedTopic(r *server.Request, s *cluster.Snapshot, t *cluster.Topic, partit
 		}
 		out.Partitions[i] = kmsg.DescribeTopicPartitionsResponseTopicPartition{
 			Partition: p.ID, LeaderID: leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR, OfflineReplicas: p.OfflineReplicas,
-			EligibleLeaderReplicas: []int32{}, LastKnownELR: []int32{}, // Java's client fails on null
+			EligibleLeaderReplicas: append([]int32{}, p.ELR...), LastKnownELR: lastKnownLeader(p), // Java's client fails on null
 		}
 	}
 	return out
+}
+
+// lastKnownLeader returns what Kafka 4 reports as LastKnownElr: the last leader of a partition that has none. Here that
+// replica stays in the ISR, as its last member.
+func lastKnownLeader(p *cluster.Partition) []int32 {
+	if p.Leader == cluster.NoLeader && len(p.ISR) == 1 {
+		return p.ISR
+	}
+	return []int32{}
 }

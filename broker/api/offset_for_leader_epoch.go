@@ -40,7 +40,7 @@ func (h *replicaHandlers) offsetForLeaderEpoch(ctx context.Context, r *server.Re
 			if !described.Allows(i) {
 				err = kerr.TopicAuthorizationFailed
 			} else if r.Header.Version >= 3 && req.ReplicaID == logend.AnyReplica && q.LeaderEpoch == logend.LastEpoch {
-				found, err = h.replicas.LogEnd(tp)
+				found, err = h.describeLog(tp, &p)
 			} else if req.ReplicaID >= 0 && q.LeaderEpoch == replica.HandOverEpoch && clusterAction && r.ServesBrokers() {
 				err = h.handOver(tp, current, req.ReplicaID)
 			} else {
@@ -63,6 +63,16 @@ func (h *replicaHandlers) offsetForLeaderEpoch(ctx context.Context, r *server.Re
 		resp.Topics = append(resp.Topics, out)
 	}
 	return nil
+}
+
+// describeLog returns the end of a replica's log, and adds the rest of its description to the response.
+func (h *replicaHandlers) describeLog(tp protocol.TopicPartition, p *kmsg.OffsetForLeaderEpochResponseTopicPartition) (logend.End, error) {
+	log, err := h.replicas.DescribeLog(tp)
+	if err != nil {
+		return logend.End{}, err
+	}
+	log.WriteDetails(&p.UnknownTags)
+	return log.End, nil
 }
 
 func (h *replicaHandlers) endOfEpoch(tp protocol.TopicPartition, current, wanted int32) (epoch int32, end int64, err error) {

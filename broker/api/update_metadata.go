@@ -127,7 +127,7 @@ func topicUpdates(req *kmsg.UpdateMetadataRequest) []cluster.TopicUpdate {
 func partitionUpdate(p *kmsg.UpdateMetadataRequestTopicPartition) cluster.Partition {
 	return cluster.Partition{
 		ID: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
-		ISR: p.ISR, Replicas: p.Replicas, OfflineReplicas: p.OfflineReplicas,
+		ISR: p.ISR, ELR: cluster.ReadELR(&p.UnknownTags), Replicas: p.Replicas, OfflineReplicas: p.OfflineReplicas,
 		ControllerEpoch: p.ControllerEpoch, PartitionEpoch: p.ZKVersion,
 	}
 }

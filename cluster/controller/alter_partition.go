@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -110,6 +111,9 @@ func (x *isrChanger) changeISRs() error {
 			x.waiting = append(x.waiting, r)
 		}
 	}
+	if err := x.readMinInSync(w.partitions); err != nil {
+		return err
+	}
 	if err := x.writeISRs(&w); err != nil {
 		return err
 	}
@@ -134,7 +138,7 @@ func (x *isrChanger) checkBrokerEpoch(id int32, epoch int64) error {
 
 // isrWrites are valid changes that are written together.
 type isrWrites struct {
-	entries    []zkmeta.PartitionEntry
+	changes    []*ISRChange
 	partitions []*partition
 	results    []*ISRResult
 }
@@ -151,7 +155,7 @@ func (x *isrChanger) prepareISRChange(w *isrWrites, sender int32, c *ISRChange, 
 		result.Err = kerr.NotController
 		return
 	}
-	next, write, err := c.apply(sender, p.state, p.zkVersion, p.assignment.Replicas, x.st.brokerAvailableIn)
+	write, err := c.check(sender, p.state, p.zkVersion, p.assignment.Replicas, x.st.brokerAvailableIn)
 	if err != nil {
 		x.logger.Info("rejected an ISR change", "partition", p.TopicPartition, "broker", sender, "err", err,
 			"requested ISR", c.ISR, "requested leader epoch", c.LeaderEpoch, "requested partition epoch", c.PartitionEpoch,
@@ -163,8 +167,7 @@ func (x *isrChanger) prepareISRChange(w *isrWrites, sender int32, c *ISRChange, 
 		result.State, result.PartitionEpoch = p.state, p.zkVersion
 		return
 	}
-	next.ControllerEpoch = x.claim.Epoch
-	w.entries = append(w.entries, zkmeta.PartitionEntry{TopicPartition: p.TopicPartition, State: next, ZkVersion: p.zkVersion})
+	w.changes = append(w.changes, c)
 	w.partitions = append(w.partitions, p)
 	w.results = append(w.results, result)
 }
@@ -187,7 +190,14 @@ func (s *state) find(c *ISRChange) (*partition, error) {
 // ZooKeeper has changed, the controller takes it over, and the leader has to try again. A
 // write that succeeded, but whose response was lost, counts as successful.
 func (x *isrChanger) writeISRs(w *isrWrites) error {
-	written, err := x.fenced.UpdatePartitionStates(x.ctx, w.entries)
+	entries := make([]zkmeta.PartitionEntry, len(w.partitions))
+	for i, p := range w.partitions {
+		c := w.changes[i]
+		next, _ := x.st.choose(p, election.Event{Kind: election.ISRProposed, ISR: c.ISR, Recovering: c.Recovering})
+		next.ControllerEpoch = x.claim.Epoch
+		entries[i] = zkmeta.PartitionEntry{TopicPartition: p.TopicPartition, State: next, ZkVersion: p.zkVersion}
+	}
+	written, err := x.fenced.UpdatePartitionStates(x.ctx, entries)
 	if err != nil {
 		return err
 	}

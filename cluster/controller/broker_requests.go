@@ -122,6 +122,7 @@ func (b updateBatch) updateMetadata(from identity, brokerEpoch int64, brokers *b
 		state.Partition = u.Partition
 		state.ControllerEpoch = u.state.ControllerEpoch
 		state.ISR, state.Replicas, state.OfflineReplicas = u.state.ISR, u.assignment.Replicas, u.offline
+		cluster.WriteELR(&state.UnknownTags, u.state.ELR)
 		if u.deleting {
 			state.Leader = cluster.LeaderDuringDelete
 		} else {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -73,7 +74,7 @@ func (t *term) moveLeaderships(id int32) ([]protocol.TopicPartition, error) {
 			followed = append(followed, p)
 		}
 	}
-	if err := t.elector.electAll(electShutdown, led, nil); err != nil {
+	if err := t.elector.electAll(election.LeaderStopping, led, nil); err != nil {
 		return nil, err
 	}
 	if err := t.stopFollowing(id, followed); err != nil {
@@ -96,7 +97,7 @@ func (t *term) stopFollowing(id int32, followed []*partition) error {
 	}
 	b.enqueue(t.st)
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
-		return withoutReplicas(p.state, func(other int32) bool { return other == id }, nil)
+		return t.st.choose(p, election.Event{Kind: election.ReplicasStopped, Leaves: func(other int32) bool { return other == id }})
 	}
 	return t.writer.update(followed, next, func(b *brokerUpdates, p *partition) {
 		b.addLeaderAndISR(t.st, p, filter(p.assignment.Replicas, func(other int32) bool { return other != id }), false)

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -225,7 +226,8 @@ func (x *deleter) begin(begin []*deletion) error {
 	}
 	b.enqueue(x.st)
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
-		return withoutReplicas(p.state, func(id int32) bool { return x.st.onlineOrShuttingDown(id, p.TopicPartition) }, nil)
+		online := func(id int32) bool { return x.st.onlineOrShuttingDown(id, p.TopicPartition) }
+		return x.st.choose(p, election.Event{Kind: election.ReplicasStopped, Leaves: online})
 	}
 	return x.writer.update(all, next, func(*brokerUpdates, *partition) {})
 }

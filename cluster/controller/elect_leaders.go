@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,7 +30,7 @@ type ElectionResult struct {
 // configuration is. The results have the order of partitions. The error applies to the
 // whole request: kerr.NotController, or the error of ctx. Some leaders may have been elected then.
 func (c *Controller) ElectLeaders(ctx context.Context, unclean bool, partitions []protocol.TopicPartition) ([]ElectionResult, error) {
-	var mostComplete map[protocol.TopicPartition]int32
+	var logs partitionLogs
 	if unclean {
 		query, err := runInLoop(ctx, c, func(t *term) (logEndQuery, error) {
 			return t.elector.newLogEndQuery(t.elector.needUncleanElection(partitions)), nil
@@ -37,12 +38,12 @@ func (c *Controller) ElectLeaders(ctx context.Context, unclean bool, partitions 
 		if err != nil {
 			return nil, err
 		}
-		mostComplete = query.run(ctx, c.sender)
+		logs = query.run(ctx, c.sender)
 	}
 	results := make([]ElectionResult, 0, len(partitions))
 	for {
 		some, err := runInLoop(ctx, c, func(t *term) ([]ElectionResult, error) {
-			return t.elector.electLeaders(unclean, partitions[len(results):], mostComplete)
+			return t.elector.electLeaders(unclean, partitions[len(results):], logs)
 		})
 		if err != nil {
 			return nil, err
@@ -56,7 +57,7 @@ func (c *Controller) ElectLeaders(ctx context.Context, unclean bool, partitions 
 // needUncleanElection returns the partitions that an unclean election applies to.
 func (e *elector) needUncleanElection(requested []protocol.TopicPartition) (partitions []*partition) {
 	for _, tp := range requested {
-		if p, err := e.partitionToElect(electUnclean, tp); err == nil {
+		if p, err := e.partitionToElect(election.UncleanRequested, tp); err == nil {
 			partitions = append(partitions, p)
 		}
 	}
@@ -64,14 +65,14 @@ func (e *elector) needUncleanElection(requested []protocol.TopicPartition) (part
 }
 
 // electLeaders holds the elections for as many of the first partitions as its pace allows.
-func (e *elector) electLeaders(unclean bool, partitions []protocol.TopicPartition, mostComplete map[protocol.TopicPartition]int32) ([]ElectionResult, error) {
+func (e *elector) electLeaders(unclean bool, partitions []protocol.TopicPartition, logs partitionLogs) ([]ElectionResult, error) {
 	partitions = partitions[:min(e.pace.next(), len(partitions))]
 	defer e.pace.took(len(partitions), time.Now())
-	why := electPreferred
+	why := election.PreferredRequested
 	failure := kerr.PreferredLeaderNotAvailable
 	strategy := "PreferredReplicaPartitionLeaderElectionStrategy"
 	if unclean {
-		why = electUnclean
+		why = election.UncleanRequested
 		failure = kerr.EligibleLeadersNotAvailable
 		strategy = "OfflinePartitionLeaderElectionStrategy(true)"
 	}
@@ -86,7 +87,7 @@ func (e *elector) electLeaders(unclean bool, partitions []protocol.TopicPartitio
 		}
 		electing, indexes = append(electing, p), append(indexes, i)
 	}
-	if err := e.electAll(why, electing, mostComplete); err != nil {
+	if err := e.electAll(why, electing, logs); err != nil {
 		return nil, err
 	}
 	for i, p := range electing {
@@ -108,7 +109,7 @@ var (
 
 // partitionToElect returns the partition if it needs this kind of election, or the reason
 // why it does not.
-func (e *elector) partitionToElect(why election, tp protocol.TopicPartition) (*partition, error) {
+func (e *elector) partitionToElect(why election.Kind, tp protocol.TopicPartition) (*partition, error) {
 	p, known := e.st.partition(tp)
 	switch {
 	case !known:
@@ -123,14 +124,14 @@ func (e *elector) partitionToElect(why election, tp protocol.TopicPartition) (*p
 
 // hasRequiredLeader reports whether a partition already has a leader that this kind of
 // election would choose.
-func (e *elector) hasRequiredLeader(why election, p *partition) bool {
+func (e *elector) hasRequiredLeader(why election.Kind, p *partition) bool {
 	if !p.stored || p.state.Leader == zkmeta.NoLeader {
 		return false
 	}
-	if why == electPreferred {
+	if why == election.PreferredRequested {
 		return p.state.Leader == p.preferred()
 	}
-	return e.st.brokerAvailable(p.state.Leader) && p.leaderStatus != leaderWaiting
+	return e.st.brokerAvailable(p.state.Leader) && p.leaderStatus != election.LeaderWaiting
 }
 
 // electPreferred handles a request for preferred leaders in the znode
@@ -152,7 +153,7 @@ func (e *elector) electPreferred() error {
 		}
 	}
 	sortPartitions(partitions)
-	if err := e.electAll(electPreferred, partitions, nil); err != nil {
+	if err := e.electAll(election.PreferredRequested, partitions, nil); err != nil {
 		return err
 	}
 	return e.fenced.DeletePreferredElection(e.ctx)

@@ -1,9 +1,7 @@
 package controller
 
 import (
-	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -11,9 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Other brokers evict a broker after a second of silence, and they may be wrong. That must not make records less safe.
-// So an evicted broker loses its leaderships at once, but leaves only those ISRs that keep enough live members. It
-// leaves the others when its session ends, as without the eviction. No unclean election passes it over before then.
+// Other brokers evict a broker after a second of silence, and they may be wrong. So elections treat an evicted broker
+// with more care than one whose session has ended (see package election). This file finds out which brokers are evicted.
 
 // loadEvicted finds the evicted brokers at the start of a term.
 func (t *term) loadEvicted() error {
@@ -59,47 +56,4 @@ func (t *term) onEvictedGone(ids map[int32]bool) error {
 	}
 	t.logger.Info("the sessions of evicted brokers have ended", "brokers", slices.Sorted(maps.Keys(ids)))
 	return t.onReplicasOffline(func(id int32, _ protocol.TopicPartition) bool { return ids[id] })
-}
-
-// readMinInSync reads min.insync.replicas of the topics with an evicted broker in an ISR.
-func (t *term) readMinInSync(partitions []*partition) error {
-	var entities []zkmeta.ConfigEntity
-	var last *topic
-	for _, p := range partitions { // ordered by topic
-		if p.topic != last && t.st.hasEvictedInISR(p) {
-			last = p.topic
-			entities = append(entities, zkmeta.TopicConfig(p.Topic))
-		}
-	}
-	if len(entities) == 0 {
-		return nil
-	}
-	configs, err := t.zk.Configs.GetAll(t.ctx, entities)
-	if err != nil {
-		return fmt.Errorf("reading min.insync.replicas: %w", err)
-	}
-	for _, c := range configs {
-		topic := t.st.topics[c.Entity.Name()]
-		if c.Err != nil {
-			t.logger.Error("cannot read a topic's configuration; evicted brokers stay in its ISRs", "topic", topic.name, "err", c.Err)
-			topic.minInSync = math.MaxInt
-			continue
-		}
-		topic.minInSync = int(t.cfg.Settings.Topic(c.Values).MinInsyncReplicas)
-	}
-	return nil
-}
-
-func (s *state) isEvicted(id int32) bool {
-	_, evicted := s.evicted[id]
-	return evicted
-}
-
-func (s *state) hasEvictedInISR(p *partition) bool {
-	return slices.ContainsFunc(p.state.ISR, s.isEvicted)
-}
-
-// needsEvicted reports whether a member of an ISR is evicted, and the live members are too few without it.
-func (s *state) needsEvicted(p *partition, member int32) bool {
-	return s.isEvicted(member) && len(filter(p.state.ISR, s.onlineReplica(p))) < max(2, p.topic.minInSync)
 }

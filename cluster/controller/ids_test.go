@@ -2,7 +2,6 @@ package controller
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,58 +10,11 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// TestLeaderChoice replays testdata/leader: one election per case.
-//
-//	elect why=<offline|preferred|reassigned|shutdown|unclean> assignment=(…) isr=(…) live=(…) leader=N epoch=N [down=(…)] [unclean]
-//	first assignment=(…) live=(…)
-//	leave gone=(…) isr=(…) leader=N epoch=N
-//
-// The brokers in down are shutting down.
-func TestLeaderChoice(t *testing.T) {
-	datadriven.RunTest(t, "testdata/leader", func(t *testing.T, d *datadriven.TestData) string {
-		ids := func(name string) []int32 { return idsArg(t, d, name) }
-		in := func(name string) func(int32) bool {
-			set := ids(name)
-			return func(id int32) bool { return slices.Contains(set, id) }
-		}
-		old := zkmeta.PartitionState{Leader: zkmeta.NoLeader, ISR: ids("isr")}
-		d.MaybeScanArgs(t, "leader", &old.Leader)
-		d.MaybeScanArgs(t, "epoch", &old.LeaderEpoch)
-		old.Recovering = d.HasArg("recovering")
-		before := fmt.Sprint(old)
-
-		var next zkmeta.PartitionState
-		var ok bool
-		switch d.Cmd {
-		case "first":
-			next, ok = initialState(ids("assignment"), in("live"))
-		case "leave":
-			next, ok = withoutReplicas(old, in("gone"), nil)
-			if !ok {
-				return "unchanged"
-			}
-		case "elect":
-			var why string
-			d.ScanArgs(t, "why", &why)
-			at := slices.IndexFunc([]election{electOffline, electPreferred, electReassigned, electShutdown, electUnclean}, func(e election) bool { return e.String() == why })
-			next, ok = elect(election(at), old, candidates{
-				assignment: ids("assignment"), live: in("live"), shuttingDown: in("down"), unclean: d.HasArg("unclean"),
-			})
-		default:
-			d.Fatalf(t, "no such command")
-		}
-		if fmt.Sprint(old) != before {
-			t.Errorf("%s: the old state was changed to %v, want %v", d.Pos, old, before)
-		}
-		if !ok {
-			return "no leader"
-		}
-		return describeState(next)
-	})
-}
-
 func describeState(s zkmeta.PartitionState) string {
 	text := fmt.Sprintf("leader=%d epoch=%d isr=%s", s.Leader, s.LeaderEpoch, joinIDs(s.ISR))
+	if len(s.ELR) > 0 {
+		text += " elr=" + joinIDs(s.ELR)
+	}
 	if s.Recovering {
 		text += " recovering"
 	}

@@ -17,6 +17,7 @@ type events struct {
 	brokers         bool // registrations in /brokers/ids
 	topics          bool // the list of topics in /brokers/topics
 	topicData       map[string]bool
+	configs         map[string]bool // topics whose configurations have changed; "" stands for the defaults
 	deletions       bool
 	preferred       bool
 	reassignments   bool     // old tools have changed their request for reassignments
@@ -27,7 +28,7 @@ type events struct {
 	responses       []brokerResponse
 	alterPartitions []*alterPartitionRequest // AlterPartition requests of leaders
 	requests        []*loopRequest           // all other requests
-	logEnds         []logEndResult
+	logEnds         []partitionLogs
 	unclean         bool // unclean election was allowed for a topic or by default
 	rebalance       bool // the rebalance timer has fired
 }
@@ -96,7 +97,7 @@ func (b *inbox) waiting() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	e := &b.events
-	n := len(e.topicData) + len(e.responses) + len(e.alterPartitions) + len(e.requests) + len(e.logEnds) + len(e.ending)
+	n := len(e.topicData) + len(e.configs) + len(e.responses) + len(e.alterPartitions) + len(e.requests) + len(e.logEnds) + len(e.ending)
 	for _, raised := range []bool{e.sessionChanged, e.controller, e.brokers, e.topics, e.deletions, e.preferred, e.reassignments, e.tasks, e.logDirs, e.isrChanges, e.unclean, e.rebalance} {
 		if raised {
 			n++

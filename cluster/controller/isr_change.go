@@ -23,7 +23,7 @@ type ISRChange struct {
 	Recovering   bool // the leader was elected outside the ISR, and has not recovered yet (KIP-704)
 }
 
-// apply checks whether a broker may change the ISR of a partition. It makes the checks of
+// check finds out whether a broker may change the ISR of a partition. It makes the checks of
 // Kafka's controller in the same order, so that leaders react in the same way.
 //
 // Two checks exist only in KRaft, and return KRaft's error here: the sender must be the
@@ -35,34 +35,31 @@ type ISRChange struct {
 // follower that can take over. A new member that has restarted since its last fetch may
 // have lost records.
 //
-// apply returns the new state with the old controller epoch. It returns false if the
-// partition already has that state, for example because the response to the same request
-// was lost. It does not change the old state or share memory with it.
-func (c *ISRChange) apply(sender int32, now zkmeta.PartitionState, partitionEpoch int32, replicas []int32, available func(broker int32, epoch int64) bool) (next zkmeta.PartitionState, write bool, err error) {
-	next = now
-	next.ISR, next.Recovering = slices.Clone(c.ISR), c.Recovering
+// check returns false if the partition already has that state, for example because the
+// response to the same request was lost.
+func (c *ISRChange) check(sender int32, now zkmeta.PartitionState, partitionEpoch int32, replicas []int32, available func(broker int32, epoch int64) bool) (write bool, err error) {
 	switch {
 	case c.LeaderEpoch > now.LeaderEpoch, c.PartitionEpoch > partitionEpoch:
-		return now, false, kerr.NotController // the leader knows a later epoch, so there must be a newer controller
+		return false, kerr.NotController // the leader knows a later epoch, so there must be a newer controller
 	case c.LeaderEpoch < now.LeaderEpoch:
-		return now, false, kerr.FencedLeaderEpoch
+		return false, kerr.FencedLeaderEpoch
 	case sender != now.Leader:
-		return now, false, kerr.InvalidRequest
-	case next.Equal(now):
-		return now, false, nil
+		return false, kerr.InvalidRequest
+	case slices.Equal(c.ISR, now.ISR) && c.Recovering == now.Recovering:
+		return false, nil
 	case c.PartitionEpoch < partitionEpoch:
-		return now, false, kerr.InvalidUpdateVersion
+		return false, kerr.InvalidUpdateVersion
 	case c.Recovering && len(c.ISR) > 1, c.Recovering && !now.Recovering:
-		return now, false, kerr.InvalidRequest
+		return false, kerr.InvalidRequest
 	case !validISR(c.ISR, now.Leader, replicas):
-		return now, false, kerr.InvalidRequest
+		return false, kerr.InvalidRequest
 	}
 	for i, id := range c.ISR {
 		if !slices.Contains(now.ISR, id) && !available(id, c.brokerEpoch(i)) {
-			return now, false, kerr.IneligibleReplica
+			return false, kerr.IneligibleReplica
 		}
 	}
-	return next, true, nil
+	return true, nil
 }
 
 // brokerEpoch returns the broker epoch of a member of the ISR, or −1 if the request has

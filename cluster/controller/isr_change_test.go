@@ -62,26 +62,19 @@ func TestISRChange(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			before := tt.now
 			before.ISR = slices.Clone(tt.now.ISR)
-			next, write, err := tt.change.apply(tt.sender, tt.now, 7, []int32{1, 2, 3, 4}, func(id int32, epoch int64) bool { return id != 4 && epoch != 69 })
+			write, err := tt.change.check(tt.sender, tt.now, 7, []int32{1, 2, 3, 4}, func(id int32, epoch int64) bool { return id != 4 && epoch != 69 })
 			if write != tt.write || err != tt.err {
 				t.Errorf("write %v, error %v; want %v, %v", write, err, tt.write, tt.err)
 			}
 			if !reflect.DeepEqual(tt.now, before) {
-				t.Errorf("apply changed the old state to %+v, want %+v", tt.now, before)
-			}
-			want := tt.now
-			if tt.write {
-				want.ISR, want.Recovering = tt.change.ISR, tt.change.Recovering
-			}
-			if !next.Equal(want) {
-				t.Errorf("%+v, want %+v", next, want)
+				t.Errorf("check changed the old state to %+v, want %+v", tt.now, before)
 			}
 		})
 	}
 	// Existing members that are shutting down may stay in the ISR. One of them may be the
 	// leader, which needs a follower that can take over.
 	c := change(5, 7, 1, 2, 3)
-	if _, write, err := c.apply(1, now, 7, []int32{1, 2, 3}, func(id int32, _ int64) bool { return id == 3 }); !write || err != nil {
+	if write, err := c.check(1, now, 7, []int32{1, 2, 3}, func(id int32, _ int64) bool { return id == 3 }); !write || err != nil {
 		t.Errorf("write %v, error %v; want true", write, err)
 	}
 }

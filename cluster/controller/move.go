@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -76,11 +77,14 @@ func (s *state) nextStep(p *partition) (step moveStep, leave []int32) {
 		stays := func(id int32) bool { return !slices.Contains(leave, id) }
 		switch {
 		case leads && stays(p.state.Leader):
-			// After a power failure a leader may lack records that only the others have.
-			if len(filter(leave, inSync)) > 0 && p.leaderStatus != leaderConfirmed {
-				return moveAwaits, nil
+			// Until the leader serves, it may lack records that only a leaving replica has, also one outside of the ISR.
+			if len(leave) == 0 || p.leaderServes {
+				return moveLeaves, leave
 			}
-			return moveLeaves, leave
+			if p.leaderStatus == election.LeaderWaiting {
+				return moveWaits, nil
+			}
+			return moveAwaits, nil
 		case slices.ContainsFunc(p.assignment.Replicas, func(id int32) bool {
 			return stays(id) && inSync(id) && s.online(id, p.TopicPartition)
 		}):
@@ -95,19 +99,18 @@ func (s *state) nextStep(p *partition) (step moveStep, leave []int32) {
 
 // stateAfter returns the state that a step writes, or false if it writes none.
 func (s *state) stateAfter(p *partition, step moveStep, leave []int32) (zkmeta.PartitionState, bool) {
-	next := p.state
+	leaves := func(id int32) bool { return slices.Contains(leave, id) }
 	switch step {
 	case moveAnnounces:
+		next := p.state
 		next.LeaderEpoch++
 		return next, true
 	case moveElects:
-		return elect(electReassigned, p.state, candidates{assignment: excluding(p.assignment.Replicas, leave), live: s.onlineReplica(p)})
+		return s.choose(p, election.Event{Kind: election.LeaderReassigned, Leaves: leaves})
 	case moveLeaves:
-		next.ISR = excluding(p.state.ISR, leave)
-		next.LeaderEpoch++
-		return next, true
+		return s.choose(p, election.Event{Kind: election.ReplicasRemoved, Leaves: leaves})
 	}
-	return next, false
+	return p.state, false
 }
 
 // moveTo changes the assignment of a partition after the topic's znode has changed. planMove

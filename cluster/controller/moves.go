@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -45,7 +46,7 @@ func (m *mover) continueMoves() error {
 		switch plans[p].step {
 		case moveElects:
 			// The other replicas stay until the new leader has confirmed that it leads.
-			p.leaderStatus = leaderUnconfirmed
+			p.leaderStatus = election.LeaderUnconfirmed
 		case moveLeaves:
 			left := plans[p].leave
 			m.st.replicasLeft(p, left)

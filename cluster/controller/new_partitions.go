@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -44,7 +45,7 @@ func (c *creator) createPartitionStates() error {
 	var entries []zkmeta.PartitionEntry
 	var created []*partition
 	for _, p := range partitions {
-		first, ok := initialState(p.assignment.Replicas, c.st.onlineReplica(p))
+		first, ok := c.st.choose(p, election.Event{Kind: election.Created})
 		if !ok {
 			c.logger.Warn("a new partition has no live replica; it gets a leader when a broker with a replica registers", "partition", p.TopicPartition, "replicas", p.assignment.Replicas)
 			continue
@@ -78,7 +79,7 @@ func (c *creator) createPartitionStates() error {
 	}
 	c.deferPartialTopic(&b)
 	b.enqueue(c.st)
-	return c.elector.electAll(electOffline, existing, nil)
+	return c.elector.electAll(election.LeaderOffline, existing, nil)
 }
 
 func (c *creator) due() bool { return len(c.queue)+len(c.deferred) > 0 }

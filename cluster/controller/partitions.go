@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -27,7 +28,7 @@ func (t *term) electLeaderless() error {
 		}
 	}
 	t.creator.queue = created // with those that were there
-	return t.elector.electAll(electOffline, offline, nil)
+	return t.elector.electAll(election.LeaderOffline, offline, nil)
 }
 
 // elector elects leaders: for partitions that have lost theirs, on request, and to restore the
@@ -39,9 +40,8 @@ type elector struct {
 	// pace counts partitions whose preferred replicas become leaders, and those of requests for
 	// elections. Leaders that are gone are replaced at once.
 	pace pace
-	// queries holds the partitions whose live replicas are asked for their log end offsets before
-	// an unclean election.
-	queries      map[protocol.TopicPartition]queryState
+	// queries holds the partitions whose live replicas are being asked for their logs.
+	queries      map[protocol.TopicPartition]bool
 	restoredWait string // the brokers that restored partitions wait for, as they were last logged
 
 	// rebalanceTimer triggers the next check for leaders that should move back to preferred
@@ -52,9 +52,9 @@ type elector struct {
 }
 
 // electAll elects leaders for partitions, writes the new states and sends them to brokers.
-// If no replica of a partition may lead, its state does not change. mostComplete has the live
-// replicas with the most records, if a query has found them.
-func (e *elector) electAll(why election, partitions []*partition, mostComplete map[protocol.TopicPartition]int32) error {
+// If no replica of a partition may lead, its state does not change. logs has the results of a
+// query, if there was one.
+func (e *elector) electAll(why election.Kind, partitions []*partition, logs partitionLogs) error {
 	if len(partitions) == 0 {
 		return nil
 	}
@@ -63,24 +63,27 @@ func (e *elector) electAll(why election, partitions []*partition, mostComplete m
 	if err != nil {
 		return err
 	}
-	if why == electOffline {
-		partitions = e.queryLogEnds(partitions, unclean)
+	if why == election.LeaderOffline {
+		partitions = e.withoutGuarded(partitions)
 	}
+	var needLogs []*partition
+	absent := map[*partition][]int32{}
 	notInSync := map[*partition]bool{} // the elected leader was not in sync
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
-		s, ok := elect(why, p.state, candidates{
-			assignment:    p.assignment.Replicas,
-			live:          e.st.onlineReplica(p),
-			shuttingDown:  e.st.shuttingDown,
-			unclean:       unclean[p.Topic] && !e.st.hasEvictedInISR(p) || p.isRestored(),
-			keepInISR:     e.st.keepInISR(p),
-			leaderWaiting: p.leaderStatus == leaderWaiting,
-			mostComplete:  mostComplete[p.TopicPartition],
-		})
-		notInSync[p] = ok && !slices.Contains(p.state.ISR, s.Leader) && !p.isRestored()
-		return s, ok
+		known := e.st.forElection(p)
+		known.Unclean, known.Logs = unclean[p.Topic], logs[p.TopicPartition]
+		d := election.Choose(known, election.Event{Kind: why})
+		switch {
+		case d.NeedsLogs:
+			needLogs = append(needLogs, p)
+		case len(d.Absent) > 0:
+			absent[p] = d.Absent
+		case d.Decided:
+			notInSync[p] = !slices.Contains(p.state.ISR, d.State.Leader) && !p.isRestored()
+		}
+		return d.State, d.Decided
 	}
-	return e.writer.update(partitions, next, func(b *brokerUpdates, p *partition) {
+	err = e.writer.update(partitions, next, func(b *brokerUpdates, p *partition) {
 		if notInSync[p] {
 			e.counts.unclean.Inc()
 		}
@@ -88,6 +91,12 @@ func (e *elector) electAll(why election, partitions []*partition, mostComplete m
 		e.st.noteElection(p)
 		b.addLeaderAndISR(e.st, p, p.assignment.Replicas, false)
 	})
+	if err != nil {
+		return err
+	}
+	e.queryLogs(needLogs)
+	e.awaitReplicas(absent)
+	return nil
 }
 
 // stateWriter changes the states of partitions on the controller's own decision. It belongs to the loop.
@@ -100,6 +109,9 @@ type stateWriter struct {
 // or returns false if there is nothing to write. If the state in ZooKeeper has changed,
 // update takes it over and calls next again. It calls done for each state written.
 func (w *stateWriter) update(partitions []*partition, next func(*partition) (zkmeta.PartitionState, bool), done func(*brokerUpdates, *partition)) error {
+	if err := w.readMinInSync(partitions); err != nil {
+		return err
+	}
 	for left := range slices.Chunk(partitions, writeChunk) {
 		for len(left) > 0 {
 			var entries []zkmeta.PartitionEntry
@@ -167,7 +179,7 @@ func (t *term) replaceOfflineLeaders(offline func(id int32, tp protocol.TopicPar
 			t.st.setOffline(p)
 		}
 	}
-	if err := t.readMinInSync(affected); err != nil {
+	if err := t.readMinInSync(affected); err != nil { // one read for the elections and the ISRs
 		return nil, err
 	}
 	return affected, t.electLeaderless()
@@ -176,7 +188,8 @@ func (t *term) replaceOfflineLeaders(offline func(id int32, tp protocol.TopicPar
 // removeFromISRs removes offline replicas from the ISRs of partitions.
 func (t *term) removeFromISRs(affected []*partition, offline func(id int32, tp protocol.TopicPartition) bool) error {
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
-		return withoutReplicas(p.state, func(id int32) bool { return offline(id, p.TopicPartition) }, t.st.keepInISR(p))
+		failed := func(id int32) bool { return offline(id, p.TopicPartition) }
+		return t.st.choose(p, election.Event{Kind: election.ReplicasOffline, Leaves: failed})
 	}
 	err := t.writer.update(affected, next, func(b *brokerUpdates, p *partition) {
 		b.addLeaderAndISR(t.st, p, p.assignment.Replicas, false)

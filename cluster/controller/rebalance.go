@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
+
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -79,7 +81,7 @@ func (e *elector) continueRebalance() error {
 		return !e.st.isCurrent(p) || p.status == statusDeleting || p.state.Leader == p.preferred()
 	})
 	e.imbalanced = e.imbalanced[n:]
-	return e.electAll(electPreferred, next, nil)
+	return e.electAll(election.PreferredRequested, next, nil)
 }
 
 // imbalanced returns the partitions, in order, whose preferred replica could lead but does

@@ -12,9 +12,8 @@ import (
 )
 
 // After gracchus restore nobody knows which replicas of a partition have all committed records. Its
-// ISR is empty, which no broker ever writes. The controller waits until all of its replicas are online
-// and have said where their logs end. Then the one with the most records leads. If a replica is lost
-// for ever, an unclean election on request chooses among the others.
+// ISR is empty, which no broker ever writes. Its election waits for the logs of all replicas (see
+// package election). This file asks the guard of the restore, and repeats such elections.
 
 // RestoreGuard knows what brokers have found on their disks after a restore.
 type RestoreGuard interface {
@@ -44,35 +43,40 @@ func (x *deleter) forgetRestored(done []*deletion) error {
 // isRestored reports whether the partition has been restored and had no leader since.
 func (p *partition) isRestored() bool { return p.stored && len(p.state.ISR) == 0 }
 
-// restoredPartitions removes the restored partitions that have to wait for replicas or for the
-// operator. unclean has the topics that need not wait for replicas.
-func (e *elector) restoredPartitions(partitions []*partition, unclean map[string]bool) []*partition {
-	waiting, missing := 0, map[int32]bool{}
-	ready := slices.DeleteFunc(slices.Clone(partitions), func(p *partition) bool {
-		if p.isRestored() && e.cfg.Restore != nil && e.cfg.Restore.Waits(p.TopicPartition) {
-			return true // the brokers log the reason
-		}
-		if !p.isRestored() || unclean[p.Topic] {
-			return false
-		}
-		live := e.st.onlineReplica(p)
-		offline := filter(p.assignment.Replicas, func(id int32) bool { return !live(id) })
+// withoutGuarded removes the restored partitions that have to wait for the operator. The brokers log the reason.
+func (e *elector) withoutGuarded(partitions []*partition) []*partition {
+	if e.cfg.Restore == nil {
+		return partitions
+	}
+	return slices.DeleteFunc(slices.Clone(partitions), func(p *partition) bool {
+		return p.isRestored() && e.cfg.Restore.Waits(p.TopicPartition)
+	})
+}
+
+// awaitReplicas handles restored partitions whose elections wait for these replicas. It asks the online ones again later,
+// and logs the others.
+func (e *elector) awaitReplicas(absent map[*partition][]int32) {
+	waiting, missing, askAgain := 0, map[int32]bool{}, false
+	for p, ids := range absent {
+		offline := filter(ids, func(id int32) bool { return !e.st.online(id, p.TopicPartition) })
 		for _, id := range offline {
 			missing[id] = true
 		}
 		if len(offline) > 0 {
 			waiting++
-		}
-		return len(offline) > 0
-	})
-	if waiting > 0 {
-		if whom := fmt.Sprint(slices.Sorted(maps.Keys(missing))); whom != e.restoredWait {
-			e.restoredWait = whom
-			e.logger.Warn("restored partitions wait for all of their replicas, because nobody knows which of them has the most records; if these brokers are lost, run gracchus topic elect --unclean",
-				"partitions", waiting, "brokers", whom)
+		} else {
+			askAgain = true
 		}
 	}
-	return ready
+	if askAgain {
+		e.electRestoredLater()
+	}
+	whom := fmt.Sprint(slices.Sorted(maps.Keys(missing)))
+	if waiting > 0 && whom != e.restoredWait {
+		e.restoredWait = whom
+		e.logger.Warn("restored partitions wait for all of their replicas, because nobody knows which of them has the most records; if these brokers are lost, run gracchus topic elect --unclean",
+			"partitions", waiting, "brokers", whom)
+	}
 }
 
 // restoredRetryDelay is the pause before replicas that have not responded are asked again. They may be

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -34,7 +35,8 @@ type partition struct {
 	state        zkmeta.PartitionState // zero unless stored is set
 	zkVersion    int32                 // version of the state's znode
 	stored       bool                  // has a state in ZooKeeper
-	leaderStatus leaderStatus
+	leaderStatus election.LeaderStatus
+	leaderServes bool  // the leader has responded that it leads, since its election and in this term
 	move         *move // nil unless the partition moves to other replicas
 	mzxid        int64 // transaction that wrote the state that this controller found; see zkmeta.PartitionEntry
 }
@@ -61,8 +63,9 @@ type topic struct {
 	// ownWrite: this controller has written the znode, and has not read it since. Its watch reports that
 	// write, too.
 	ownWrite bool
-	// minInSync is min.insync.replicas. It is read only after an eviction.
-	minInSync int
+	// minInSync is min.insync.replicas, or 0 if the configuration is invalid. It is read before the first change of an ISR.
+	minInSync    int
+	hasMinInSync bool
 }
 
 // part returns how many partitions move with one write of the topic's znode at most. It bounds the
@@ -133,6 +136,7 @@ type state struct {
 	// leaderless holds the new and the offline partitions. When a broker starts, the
 	// controller checks only these for elections.
 	leaderless map[protocol.TopicPartition]*partition
+	withELR    map[protocol.TopicPartition]*partition // the partitions whose ELR is not empty
 	deletions  map[string]*deletion
 	// moving holds the partitions that move to other replicas, and dueMoves those of them whose
 	// next step may be possible. These go topic by topic, because the moves of a topic end with one write.
@@ -153,6 +157,7 @@ func newState() *state {
 		topics:     map[string]*topic{},
 		byID:       map[protocol.TopicID]*topic{},
 		leaderless: map[protocol.TopicPartition]*partition{},
+		withELR:    map[protocol.TopicPartition]*partition{},
 		deletions:  map[string]*deletion{},
 		moving:     map[protocol.TopicPartition]*partition{},
 		evicted:    map[int32]session.ID{},
@@ -240,9 +245,15 @@ func (s *state) removeLeaderless(p *partition) {
 func (s *state) setState(p *partition, ps zkmeta.PartitionState, zkVersion int32) {
 	first := !p.stored
 	s.preferredInSync = s.preferredInSync || p.rejoinsPreferred(ps)
+	p.leaderServes = p.leaderServes && ps.Leader == p.state.Leader
 	p.state = ps
 	p.zkVersion = zkVersion
 	p.stored = true
+	if len(ps.ELR) > 0 {
+		s.withELR[p.TopicPartition] = p
+	} else {
+		delete(s.withELR, p.TopicPartition)
+	}
 	if first {
 		s.adoptMove(p)
 	} else if p.move != nil {
@@ -280,6 +291,7 @@ func (s *state) removeTopic(name string) {
 		p.move = nil
 		s.noteMove(p)
 		s.removeLeaderless(p)
+		delete(s.withELR, p.TopicPartition)
 		for _, id := range p.assignment.Replicas {
 			if b := s.brokers[id]; b != nil {
 				delete(b.offline, p.TopicPartition)
@@ -335,6 +347,16 @@ func inOrder[K comparable](partitions map[K]*partition) []*partition {
 	all := slices.Collect(maps.Values(partitions))
 	sortPartitions(all)
 	return all
+}
+
+func filter(ids []int32, keep func(int32) bool) []int32 {
+	kept := make([]int32, 0, len(ids))
+	for _, id := range ids {
+		if keep(id) {
+			kept = append(kept, id)
+		}
+	}
+	return kept
 }
 
 func sortPartitions(all []*partition) {

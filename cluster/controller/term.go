@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -65,7 +66,7 @@ func newTerm(l *loop, claim zkmeta.Claim) *term {
 	}
 	t := &term{shared: s, cancel: cancel, active: &l.c.active}
 	t.writer = stateWriter{shared: s}
-	t.elector = elector{shared: s, writer: &t.writer, queries: map[protocol.TopicPartition]queryState{}}
+	t.elector = elector{shared: s, writer: &t.writer, queries: map[protocol.TopicPartition]bool{}}
 	t.creator = creator{shared: s, elector: &t.elector}
 	t.isrs = isrChanger{shared: s}
 	t.mover = mover{shared: s, writer: &t.writer, creator: &t.creator, continued: make(chan struct{})}
@@ -91,8 +92,9 @@ func (t *term) begin() error {
 		t.loadEvicted,
 		t.deleter.list,
 		t.startOutboxes,
-		t.elector.renewTieredEpochs,
+		t.elector.renewEpochs,
 		t.startReplicas,
+		t.writer.checkELRs,
 		t.mover.readOldRequests,
 		t.deleter.resume,
 		t.elector.electPreferred,
@@ -124,6 +126,7 @@ func (t *term) handle(e events) error {
 		due bool
 		do  func() error
 	}{
+		{len(e.configs) > 0, func() error { return t.writer.configsChanged(e.configs) }},
 		{e.brokers, t.readBrokers},
 		{e.topics, t.topics.readTopics},
 		{len(e.topicData) > 0, func() error { return t.topics.readForeignAssignments(e.topicData) }},
@@ -204,7 +207,7 @@ func (t *term) load() error {
 		switch {
 		case e.Err == nil:
 			t.st.setState(added[i], e.State, e.ZkVersion)
-			added[i].leaderStatus = leaderUnconfirmed
+			added[i].leaderStatus = election.LeaderUnconfirmed
 			added[i].mzxid = e.Mzxid
 		case errors.Is(e.Err, kerr.UnknownTopicOrPartition): // the partition is new
 		default:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -28,8 +29,8 @@ func (s *state) uncleanChoices(p *partition) int {
 
 // uncleanCandidates returns the topics for which unclean election is allowed. It reads the
 // configuration only of topics with a partition that has live replicas, but none in sync.
-func (e *elector) uncleanCandidates(why election, partitions []*partition) (map[string]bool, error) {
-	if why != electOffline {
+func (e *elector) uncleanCandidates(why election.Kind, partitions []*partition) (map[string]bool, error) {
+	if why != election.LeaderOffline {
 		return nil, nil
 	}
 	topics := map[string]bool{}

@@ -1,5 +1,5 @@
-// Package logend asks brokers for the log end offsets of their replicas. After a power
-// failure, this shows which replica has the most records, whether or not it is the leader.
+// Package logend asks brokers where the logs of their replicas end. After a power failure or the loss of a disk, this
+// shows which replica has the most records, whether or not it is the leader.
 package logend
 
 import (
@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -36,18 +37,6 @@ func (e End) Above(o End) bool {
 	return e.Offset > o.Offset
 }
 
-// Best returns the index of the replica that has the most records, or −1 if ends is empty.
-// Of equal replicas it returns the first.
-func Best(ends []End) int {
-	best := -1
-	for i, e := range ends {
-		if best < 0 || e.Above(ends[best]) {
-			best = i
-		}
-	}
-	return best
-}
-
 // AnyReplica is a replica id with which followers respond, too. Kafka calls it the debugging
 // replica id.
 const AnyReplica int32 = -2
@@ -59,7 +48,7 @@ const LastEpoch int32 = math.MaxInt32
 // Response is a broker's response for one replica. Err is a Kafka error. For example, a broker
 // that is starting does not know its replicas yet.
 type Response struct {
-	End End
+	Log
 	Err error
 }
 
@@ -96,6 +85,32 @@ func Ask(ctx context.Context, s peer.Sender, to peer.Target, partitions []protoc
 	return responses, nil
 }
 
+// AskAll asks several brokers at the same time. The result has the responses of each partition by broker. It lacks the
+// brokers that have not responded before ctx ends.
+func AskAll(ctx context.Context, s peer.Sender, purpose peer.Purpose, asked map[int32][]protocol.TopicPartition) map[protocol.TopicPartition]map[int32]Response {
+	all := map[protocol.TopicPartition]map[int32]Response{}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for id, partitions := range asked {
+		asking.Go(func() {
+			responses, err := Ask(ctx, s, peer.Target{Broker: id, Purpose: purpose}, partitions)
+			if err != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for tp, response := range responses {
+				if all[tp] == nil {
+					all[tp] = map[int32]Response{}
+				}
+				all[tp][id] = response
+			}
+		})
+	}
+	asking.Wait()
+	return all
+}
+
 func epochRequest(partitions []protocol.TopicPartition) *kmsg.OffsetForLeaderEpochRequest {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = AnyReplica
@@ -117,7 +132,7 @@ func readEpochs(resp *kmsg.OffsetForLeaderEpochResponse, responses map[protocol.
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 && p.EndOffset >= 0 {
-				responses[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = Response{End: End{p.LeaderEpoch, p.EndOffset}}
+				responses[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = Response{Log: readLog(&p)}
 			}
 		}
 	}
@@ -169,7 +184,7 @@ func offsetRequest(partitions []protocol.TopicPartition, timestamp int64) *kmsg.
 func readOffsets(resp *kmsg.ListOffsetsResponse, responses map[protocol.TopicPartition]Response) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			responses[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = Response{End{UnknownEpoch, p.Offset}, kerr.ErrorForCode(p.ErrorCode)}
+			responses[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = Response{onlyEnd(End{UnknownEpoch, p.Offset}), kerr.ErrorForCode(p.ErrorCode)}
 		}
 	}
 }

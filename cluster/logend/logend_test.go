@@ -2,33 +2,52 @@ package logend
 
 import (
 	"context"
+	"reflect"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
-func TestBest(t *testing.T) {
+func TestAbove(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		ends []End
-		want int
+		name        string
+		more, fewer End
 	}{
-		{"none", nil, -1},
-		{"the longest", []End{{3, 5}, {3, 9}, {3, 7}}, 1},
-		{"the first of equals", []End{{3, 5}, {3, 9}, {3, 9}}, 1},
-		{"a later epoch", []End{{3, 900}, {4, 7}, {2, 1000}}, 1},
-		{"an epoch that is not known", []End{{3, 5}, {UnknownEpoch, 6}}, 1},
-		{"an epoch that is not known, and fewer records", []End{{3, 5}, {UnknownEpoch, 4}}, 0},
-		{"an empty log", []End{{UnknownEpoch, 0}, {0, 1}}, 1},
+		{"longer", End{3, 9}, End{3, 7}},
+		{"a later epoch", End{4, 7}, End{3, 900}},
+		{"an epoch that is not known", End{UnknownEpoch, 6}, End{3, 5}},
+		{"an epoch that is not known, and fewer records", End{3, 5}, End{UnknownEpoch, 4}},
+		{"an empty log", End{0, 1}, End{UnknownEpoch, 0}},
 	} {
-		if got := Best(c.ends); got != c.want {
-			t.Errorf("%s: %d, want %d", c.name, got, c.want)
+		if !c.more.Above(c.fewer) || c.fewer.Above(c.more) || c.more.Above(c.more) {
+			t.Errorf("%s: want %v above %v, and not above itself", c.name, c.more, c.fewer)
 		}
 	}
+}
+
+// A description survives the response. One that is cut off counts as missing, and never as a log without a doubt.
+func TestDetailsInResponse(t *testing.T) {
+	want := Log{End: End{4, 17}, Committed: 30, Waits: true, Waited: 3 * time.Second, Epochs: []EpochStart{{1, 0}, {4, 9}}}
+	sent := kmsg.OffsetForLeaderEpochResponseTopicPartition{LeaderEpoch: 4, EndOffset: 17}
+	want.WriteDetails(&sent.UnknownTags)
+	if got := readLog(&sent); !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+	sent.UnknownTags.Each(func(tag uint32, field []byte) {
+		for n := range len(field) {
+			cut := kmsg.OffsetForLeaderEpochResponseTopicPartition{LeaderEpoch: 4, EndOffset: 17}
+			cut.UnknownTags.Set(tag, field[:n])
+			if got := readLog(&cut); !reflect.DeepEqual(got, Log{End: want.End, Doubt: replicastatus.Rebooted}) {
+				t.Errorf("%d bytes: %+v, want only the end, in doubt", n, got)
+			}
+		}
+	})
 }
 
 // answering is a peer.Sender with fixed responses.
@@ -102,14 +121,14 @@ func TestAskBrokersOfAllKinds(t *testing.T) {
 		t.Fatal(err)
 	}
 	for p, want := range []Response{
-		{End: End{4, 17}},
-		{End: End{UnknownEpoch, 0}},
-		{End: End{UnknownEpoch, 8}},
-		{End: End{UnknownEpoch, 9}},
-		{End: End{UnknownEpoch, -1}, Err: kerr.KafkaStorageError},
+		{Log: onlyEnd(End{4, 17})},
+		{Log: onlyEnd(End{UnknownEpoch, 0})},
+		{Log: onlyEnd(End{UnknownEpoch, 8})},
+		{Log: onlyEnd(End{UnknownEpoch, 9})},
+		{Log: onlyEnd(End{UnknownEpoch, -1}), Err: kerr.KafkaStorageError},
 		{Err: kerr.UnknownTopicOrPartition},
 	} {
-		if got[all[p]] != want {
+		if !reflect.DeepEqual(got[all[p]], want) {
 			t.Errorf("partition %d: %+v, want %+v", p, got[all[p]], want)
 		}
 	}

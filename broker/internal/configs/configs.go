@@ -52,6 +52,7 @@ type Applier struct {
 	brokerChanged  fanout.Subscribers[struct{}]
 	topicApplied   fanout.Subscribers[string]
 	uncleanEnabled fanout.Subscribers[struct{}]
+	topicsAtStart  []string // sorted; set by LoadLogs
 }
 
 // New returns an Applier that has not started.

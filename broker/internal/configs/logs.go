@@ -150,6 +150,12 @@ func (a *Applier) LoadLogs(ctx context.Context) error {
 	return err
 }
 
+// TopicExisted reports whether ZooKeeper had a topic during LoadLogs. Call it only afterwards.
+func (a *Applier) TopicExisted(topic string) bool {
+	_, found := slices.BinarySearch(a.topicsAtStart, topic)
+	return found
+}
+
 // tryLoadLogs opens the logs with the configurations of their topics, if all of these are valid. Without tiered
 // storage, no topic of the cluster may be tiered.
 func (a *Applier) tryLoadLogs(ctx context.Context) error {
@@ -159,6 +165,7 @@ func (a *Applier) tryLoadLogs(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		a.topicsAtStart = slices.Sorted(slices.Values(names))
 		configOf = a.configsOf(names, own)
 		return a.refuseTiered(ctx, names, own)
 	})

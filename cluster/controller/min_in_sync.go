@@ -1,0 +1,82 @@
+package controller
+
+import (
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/cluster/election"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Elections need min.insync.replicas for the ELR and for evicted brokers. This file reads it once for each topic, and again
+// after a change.
+
+// ConfigChanged must be called after the configuration of a topic has changed, or with "" after the defaults have. It
+// returns at once, and does nothing if this broker is not the controller.
+func (c *Controller) ConfigChanged(topic string) {
+	if c.activeTerm() == nil {
+		return // a later controller reads the configuration itself
+	}
+	c.inbox.put(func(e *events) {
+		if e.configs == nil {
+			e.configs = map[string]bool{}
+		}
+		e.configs[topic] = true
+	})
+}
+
+// configsChanged forgets min.insync.replicas of these topics, and checks the ELRs with the new values.
+func (w *stateWriter) configsChanged(topics map[string]bool) error {
+	if topics[""] {
+		for _, t := range w.st.topics {
+			t.hasMinInSync = false
+		}
+	}
+	for name := range topics {
+		if t := w.st.topics[name]; t != nil {
+			t.hasMinInSync = false
+		}
+	}
+	return w.checkELRs()
+}
+
+// checkELRs empties the ELRs that a lower min.insync.replicas has outdated.
+func (w *stateWriter) checkELRs() error {
+	next := func(p *partition) (zkmeta.PartitionState, bool) {
+		if !p.inUse() {
+			return p.state, false
+		}
+		return w.st.choose(p, election.Event{Kind: election.MinInSyncChanged})
+	}
+	return w.update(inOrder(w.st.withELR), next, func(b *brokerUpdates, p *partition) {
+		b.addLeaderAndISR(w.st, p, p.assignment.Replicas, false)
+	})
+}
+
+// readMinInSync reads min.insync.replicas for the replicated ones of these partitions, unless it is known.
+func (s *shared) readMinInSync(partitions []*partition) error {
+	var entities []zkmeta.ConfigEntity
+	topics := map[string]*topic{}
+	for _, p := range partitions {
+		if !p.topic.hasMinInSync && len(p.assignment.Replicas) > 1 && topics[p.Topic] == nil {
+			topics[p.Topic] = p.topic
+			entities = append(entities, zkmeta.TopicConfig(p.Topic))
+		}
+	}
+	if len(entities) == 0 {
+		return nil
+	}
+	configs, err := s.zk.Configs.GetAll(s.ctx, entities)
+	if err != nil {
+		return fmt.Errorf("reading min.insync.replicas: %w", err)
+	}
+	for _, c := range configs {
+		t := topics[c.Entity.Name()]
+		t.minInSync, t.hasMinInSync = 0, true
+		if c.Err != nil {
+			s.logger.Error("cannot read a topic's configuration; evicted brokers stay in its ISRs, and it has no eligible leader replicas", "topic", t.name, "err", c.Err)
+			continue
+		}
+		t.minInSync = int(s.cfg.Settings.Topic(c.Values).MinInsyncReplicas)
+	}
+	return nil
+}

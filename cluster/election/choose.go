@@ -1,0 +1,144 @@
+package election
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Kind says what has happened to a partition.
+type Kind int
+
+const (
+	// Created: the partition has no state yet.
+	Created Kind = iota
+	// LeaderOffline: the partition has no live leader.
+	LeaderOffline
+	// UncleanRequested: an operator asks for a leader, and gives up the records that only absent replicas have.
+	UncleanRequested
+	// PreferredRequested: the first replica of the assignment should lead.
+	PreferredRequested
+	// LeaderStopping: the leader's broker has asked for a controlled shutdown.
+	LeaderStopping
+	// LeaderReassigned: the leader must not be one of the replicas that a reassignment removes.
+	LeaderReassigned
+	// LeaderInDoubt: the elected leader may have lost records, and has asked the other replicas for their logs.
+	LeaderInDoubt
+	// ReplicasOffline: brokers or log directories have failed.
+	ReplicasOffline
+	// ReplicasStopped: the controller stops replicas, for a controlled shutdown or a topic's deletion.
+	ReplicasStopped
+	// ReplicasRemoved: a reassignment takes replicas out of the assignment.
+	ReplicasRemoved
+	// ISRProposed: the leader has proposed an ISR, and the controller has checked the request.
+	ISRProposed
+	// MinInSyncChanged: min.insync.replicas may have changed.
+	MinInSyncChanged
+)
+
+// String returns a short name for logs.
+func (k Kind) String() string {
+	return [...]string{
+		"created", "offline", "unclean", "preferred", "shutdown", "reassigned", "doubt",
+		"replicas-offline", "replicas-stopped", "replicas-removed", "proposed", "min-in-sync",
+	}[k]
+}
+
+// Event is the reason for a call of Choose.
+type Event struct {
+	Kind Kind
+	// Leaves names the replicas of LeaderReassigned, ReplicasOffline, ReplicasStopped and ReplicasRemoved.
+	Leaves func(id int32) bool
+	// ISR and Recovering are the proposal of ISRProposed.
+	ISR        []int32
+	Recovering bool
+}
+
+// Decision is the result of Choose. Its zero value means that nothing can or must change.
+type Decision struct {
+	// Decided means that State is the partition's next state. The caller sets its controller epoch.
+	Decided bool
+	State   zkmeta.PartitionState
+	// Confirmed means that an intact replica has shown that the leader lacks no committed record. Only LeaderInDoubt sets it.
+	Confirmed bool
+
+	// NeedsLogs means that the caller must ask the online replicas for their logs, and call Choose again.
+	NeedsLogs bool
+
+	// Absent lists the replicas that may have more records, and have not responded. Without a decision, the partition waits
+	// for them. With a decision, their records are given up.
+	Absent []int32
+	// Limited means that the wait ends after Remaining, which is the rest of Partition.WaitLimit.
+	Limited   bool
+	Remaining time.Duration
+}
+
+// Choose decides who leads a partition after an event, and which replicas are in its ISR and ELR. It does not change its
+// arguments, and the result shares no memory with them.
+func Choose(p Partition, e Event) Decision {
+	d := p.chooseLeaderAndISR(e)
+	if d.Decided {
+		d.State.ELR = p.nextELR(e, d.State)
+	}
+	return d
+}
+
+func (p *Partition) chooseLeaderAndISR(e Event) Decision {
+	switch e.Kind {
+	case Created:
+		return p.create()
+	case LeaderOffline:
+		return p.replaceLeader()
+	case UncleanRequested:
+		return p.forceLeader()
+	case PreferredRequested:
+		preferred := p.Replicas[:min(1, len(p.Replicas))]
+		return p.elect(first(preferred, p.availableInISR), p.State.ISR)
+	case LeaderStopping:
+		stopping := func(id int32) bool { return p.Replica(id).Stopping }
+		return p.elect(first(p.Replicas, p.availableInISR), without(p.State.ISR, stopping))
+	case LeaderReassigned:
+		return p.elect(first(without(p.Replicas, e.Leaves), p.availableInISR), p.State.ISR)
+	case LeaderInDoubt:
+		return p.compareLogs()
+	case ReplicasOffline:
+		return p.removeOffline(e.Leaves)
+	case ReplicasStopped:
+		return p.shrinkISR(without(p.State.ISR, e.Leaves), e.Leaves)
+	case ReplicasRemoved:
+		return p.nextEpoch(p.State.Leader, without(p.State.ISR, e.Leaves))
+	case ISRProposed:
+		next := p.State
+		next.ISR, next.Recovering = slices.Clone(e.ISR), e.Recovering
+		return Decision{Decided: true, State: next}
+	case MinInSyncChanged:
+		return p.dropOutdatedELR()
+	}
+	return Decision{}
+}
+
+// create returns the first state. All available replicas are in sync, because they are empty.
+func (p *Partition) create() Decision {
+	isr := filter(p.Replicas, p.available)
+	if len(isr) == 0 {
+		return Decision{}
+	}
+	return Decision{Decided: true, State: zkmeta.PartitionState{Leader: isr[0], ISR: isr}}
+}
+
+// elect decides for a leader. It decides nothing if leader is zkmeta.NoLeader.
+func (p *Partition) elect(leader int32, isr []int32) Decision {
+	if leader == zkmeta.NoLeader {
+		return Decision{}
+	}
+	return p.nextEpoch(leader, isr)
+}
+
+// nextEpoch decides for a state in the next leader epoch.
+func (p *Partition) nextEpoch(leader int32, isr []int32) Decision {
+	next := p.State
+	next.Leader, next.ISR = leader, slices.Clone(isr)
+	next.LeaderEpoch++
+	return Decision{Decided: true, State: next}
+}

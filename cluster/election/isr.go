@@ -1,0 +1,97 @@
+package election
+
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// This file has the rules by which replicas leave the ISR, and enter the ELR.
+
+// removeOffline takes failed replicas out of the ISR, as far as that is safe.
+func (p *Partition) removeOffline(failed func(int32) bool) Decision {
+	stays := func(id int32) bool { return !failed(id) || p.staysInISR(p.State.Leader, id) }
+	isr := filter(p.State.ISR, stays)
+	online := func(id int32) bool { return p.Replica(id).Online }
+	if len(isr) > 0 && !slices.ContainsFunc(isr, online) {
+		isr = p.State.ISR // the members that have failed earlier must not push out those that have worked longer
+	}
+	return p.shrinkISR(isr, failed)
+}
+
+// shrinkISR decides for a smaller ISR, and for no leader if the leader leaves. The ISR never becomes empty, because Kafka 3.9
+// needs a member. shrinkISR decides nothing if nothing changes.
+func (p *Partition) shrinkISR(isr []int32, leaves func(int32) bool) Decision {
+	leader := p.State.Leader
+	if len(isr) == 0 && len(p.State.ISR) > 0 {
+		last := p.State.ISR[len(p.State.ISR)-1]
+		if p.inISR(leader) {
+			last = leader
+		}
+		isr = []int32{last}
+	}
+	if leader != zkmeta.NoLeader && leaves(leader) {
+		leader = zkmeta.NoLeader
+	}
+	if leader == p.State.Leader && len(isr) == len(p.State.ISR) {
+		return Decision{}
+	}
+	return p.nextEpoch(leader, isr)
+}
+
+// staysInISR reports whether an offline member stays in the ISR under a leader, which may be zkmeta.NoLeader.
+func (p *Partition) staysInISR(leader, member int32) bool {
+	if p.isEvicted(member) && !p.enoughWithoutEvicted() {
+		return true
+	}
+	if p.Leader == LeaderConfirmed || p.Replica(member).Registered {
+		return false
+	}
+	// After a power failure of all brokers, this member may have records that the leader has lost.
+	return leader == p.State.Leader || !p.Replica(leader).Uninterrupted
+}
+
+func (p *Partition) isEvicted(id int32) bool { return p.Replica(id).Evicted }
+
+// enoughWithoutEvicted reports whether the ISR can do without its evicted members. An eviction may be a mistake, and must
+// not make records less safe.
+func (p *Partition) enoughWithoutEvicted() bool {
+	return p.MinInSync > 0 && len(filter(p.State.ISR, p.available)) >= max(2, p.MinInSync)
+}
+
+// highWatermarkStands reports whether an ISR is too small to commit records.
+func (p *Partition) highWatermarkStands(isr, replicas []int32) bool {
+	return len(isr) < min(p.MinInSync, len(replicas))
+}
+
+// nextELR returns the ELR of the next state. A replica that leaves the ISR keeps all committed records for as long as the
+// high watermark stands.
+func (p *Partition) nextELR(e Event, next zkmeta.PartitionState) []int32 {
+	replicas := p.Replicas
+	if e.Kind == ReplicasRemoved {
+		replicas = without(replicas, e.Leaves)
+	}
+	if next.Recovering || !p.highWatermarkStands(next.ISR, replicas) {
+		return nil
+	}
+	var elr []int32
+	for _, id := range slices.Concat(p.State.ELR, p.State.ISR) {
+		if slices.Contains(replicas, id) && !slices.Contains(next.ISR, id) && !slices.Contains(elr, id) {
+			elr = append(elr, id)
+		}
+	}
+	return elr
+}
+
+// dropOutdatedELR empties the ELR if the leader can commit records without its members.
+func (p *Partition) dropOutdatedELR() Decision {
+	if len(p.State.ELR) == 0 || p.highWatermarkStands(p.State.ISR, p.Replicas) {
+		return Decision{}
+	}
+	return p.nextEpoch(p.State.Leader, p.State.ISR) // a leader takes a new state only with a new epoch
+}
+
+// hadAllCommitted reports whether a replica has acknowledged all committed records. It may have lost some since.
+func (p *Partition) hadAllCommitted(id int32) bool {
+	return p.inISR(id) || slices.Contains(p.State.ELR, id) && p.highWatermarkStands(p.State.ISR, p.Replicas)
+}

@@ -1,0 +1,72 @@
+package election
+
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// This file has the rules for partitions without a leader.
+
+// replaceLeader elects the first available member of the ISR. Another replica leads only after a restore, or if the topic
+// allows unclean elections.
+func (p *Partition) replaceLeader() Decision {
+	leader := first(p.Replicas, p.availableInISR)
+	switch {
+	case leader != zkmeta.NoLeader:
+		return p.electFromISR(leader)
+	case p.Unclean && !slices.ContainsFunc(p.State.ISR, p.isEvicted): // the eviction may be a mistake
+		return p.electOutsideISR()
+	case p.isRestored():
+		return p.electRestored()
+	}
+	return Decision{}
+}
+
+// forceLeader holds the unclean election that an operator has asked for.
+func (p *Partition) forceLeader() Decision {
+	leader := first(p.Replicas, p.availableInISR)
+	if leader != zkmeta.NoLeader && p.Leader != LeaderWaiting {
+		return p.electFromISR(leader)
+	}
+	return p.electOutsideISR()
+}
+
+func (p *Partition) electFromISR(leader int32) Decision {
+	stays := func(id int32) bool { return p.available(id) || p.staysInISR(leader, id) }
+	return p.elect(leader, filter(p.State.ISR, stays))
+}
+
+// electRestored waits for the logs of all replicas, because a backup does not say which of them has the most records.
+func (p *Partition) electRestored() Decision {
+	absent := without(p.Replicas, p.available)
+	if len(absent) == 0 && p.Logs != nil && len(p.Replicas) > 1 {
+		absent = without(p.Replicas, p.hasResponded)
+	}
+	if len(absent) > 0 {
+		return Decision{Absent: absent}
+	}
+	return p.electOutsideISR()
+}
+
+// electOutsideISR elects the available replica with the most complete log. It becomes the only member of the ISR, and is
+// marked as recovering (KIP-704), so that it leads whatever it has lost.
+func (p *Partition) electOutsideISR() Decision {
+	candidates := filter(p.Replicas, p.available)
+	if len(candidates) == 0 {
+		return Decision{}
+	}
+	if len(candidates) > 1 && p.Logs == nil {
+		return Decision{NeedsLogs: true}
+	}
+	leader := p.mostComplete(filter(candidates, p.hasResponded))
+	if leader == zkmeta.NoLeader {
+		leader = first(candidates, p.inISR)
+	}
+	if leader == zkmeta.NoLeader {
+		leader = candidates[0]
+	}
+	d := p.elect(leader, []int32{leader})
+	d.State.Recovering = true
+	return d
+}

@@ -1,0 +1,92 @@
+// Package election chooses the leader, the ISR and the ELR of a partition. [Choose] is the only place that does so. It is
+// pure: a partition and an event go in, and a decision comes out. docs/design/elections.md has the reasons for its rules,
+// and testdata has a scenario for each.
+//
+// The controller calls it for every change of a partition's state. An elected replica that may have lost records calls it
+// before it leads.
+package election
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Partition is what the caller of Choose knows about a partition.
+type Partition struct {
+	State    zkmeta.PartitionState
+	Replicas []int32 // in order of preference
+	// Replica describes a replica. It is also called for members of the ISR that are not assigned.
+	Replica func(id int32) Replica
+	Leader  LeaderStatus
+
+	MinInSync int  // min.insync.replicas, or 0 if it is unknown
+	Unclean   bool // unclean.leader.election.enable
+
+	// Logs has the logs of the replicas that have responded. It is nil if nobody has asked them.
+	Logs map[int32]logend.Log
+	// WaitLimit is gracchus.leader.election.wait.ms.
+	WaitLimit time.Duration
+}
+
+// Replica is what the caller of Choose knows about one replica.
+type Replica struct {
+	Registered bool // its broker is in ZooKeeper
+	Online     bool // its broker is registered, and its log directory works
+	Stopping   bool // its broker has asked for a controlled shutdown
+	Evicted    bool // its broker has lost its registration, but not its session
+	// Uninterrupted means that its broker responds, and has not registered again since the ISR was written. So it has not
+	// lost records since.
+	Uninterrupted bool
+	// Refuses means that its broker does not allow or support the request for its log.
+	Refuses bool
+}
+
+// LeaderStatus is what the controller knows about a partition's leader.
+type LeaderStatus int8
+
+const (
+	LeaderConfirmed   LeaderStatus = iota // it leads, or has been running since the ISR was written
+	LeaderUnconfirmed                     // it has not confirmed to this controller that it leads
+	LeaderWaiting                         // it may have lost records, and compares its log with the others
+)
+
+// available reports whether a replica can take a new role.
+func (p *Partition) available(id int32) bool {
+	r := p.Replica(id)
+	return r.Online && !r.Stopping
+}
+
+func (p *Partition) inISR(id int32) bool { return slices.Contains(p.State.ISR, id) }
+
+// availableInISR reports whether a replica may lead without a look at the logs.
+func (p *Partition) availableInISR(id int32) bool { return p.available(id) && p.inISR(id) }
+
+// isRestored reports whether the partition has had no leader since gracchus restore. Only that writes an empty ISR.
+func (p *Partition) isRestored() bool { return len(p.State.ISR) == 0 }
+
+// first returns the first of ids that fits, or zkmeta.NoLeader.
+func first(ids []int32, fits func(int32) bool) int32 {
+	i := slices.IndexFunc(ids, fits)
+	if i < 0 {
+		return zkmeta.NoLeader
+	}
+	return ids[i]
+}
+
+// filter returns a new list of the ids that fit.
+func filter(ids []int32, fits func(int32) bool) []int32 {
+	kept := make([]int32, 0, len(ids))
+	for _, id := range ids {
+		if fits(id) {
+			kept = append(kept, id)
+		}
+	}
+	return kept
+}
+
+func without(ids []int32, leaves func(int32) bool) []int32 {
+	return filter(ids, func(id int32) bool { return !leaves(id) })
+}

@@ -1,0 +1,110 @@
+package logend
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+// Log describes a replica's log for an election. Kafka and earlier releases send only the End.
+type Log struct {
+	End End
+	// Doubt is Rebooted if the broker has sent only the End, because nothing shows that its log is intact.
+	Doubt replicastatus.Doubt
+	// Committed is the highest high watermark that the replica knows. It is above the end if the log is short.
+	Committed int64
+	// Epochs has the last leader epochs with records, in ascending order. There are at most MaxEpochs.
+	Epochs []EpochStart
+	// Waits is set while the replica is the elected leader, and does not lead yet.
+	Waits bool
+	// Waited is how long ago the replica has begun a wait with a limit. Its successor does not begin that wait again.
+	Waited time.Duration
+}
+
+// EpochStart is a leader epoch and its first offset.
+type EpochStart struct {
+	Epoch  int32
+	Offset int64
+}
+
+// MaxEpochs is the number of leader epochs that a Log describes.
+const MaxEpochs = 32
+
+func onlyEnd(end End) Log { return Log{End: end, Doubt: replicastatus.Rebooted} }
+
+// Fork returns an offset from which two logs certainly have different records: one has begun a later leader epoch there,
+// while the other goes on in its last one. It returns false if one log may continue the other.
+//
+// A replica that has copied a compacted log can know a later first offset of an epoch than the others. So only the last
+// record of a log proves a fork.
+func Fork(a, b Log) (offset int64, found bool) {
+	older, newer := a, b
+	if a.End.Epoch > b.End.Epoch {
+		older, newer = b, a
+	}
+	if older.End.Epoch == UnknownEpoch {
+		return 0, false
+	}
+	for _, start := range newer.Epochs {
+		if start.Epoch > older.End.Epoch {
+			return start.Offset, start.Offset < older.End.Offset
+		}
+	}
+	return 0, false
+}
+
+// detailsTag is the tagged field of a partition in an OffsetForLeaderEpoch response that has all of a Log but its End.
+// A later release may append to it.
+const detailsTag = 10_000
+
+// WriteDetails adds everything but the End to the partition of a response.
+func (l Log) WriteDetails(tags *kmsg.Tags) {
+	field := []byte{byte(l.Doubt)}
+	field = wire.AppendInt64(field, l.Committed)
+	field = wire.AppendBool(field, l.Waits)
+	field = wire.AppendInt64(field, l.Waited.Milliseconds())
+	field = wire.AppendArrayLen(field, len(l.Epochs), true)
+	for _, start := range l.Epochs {
+		field = wire.AppendInt32(field, start.Epoch)
+		field = wire.AppendInt64(field, start.Offset)
+	}
+	tags.Set(detailsTag, field)
+}
+
+// readLog reads the partition of a response. Malformed details count as missing.
+func readLog(p *kmsg.OffsetForLeaderEpochResponseTopicPartition) Log {
+	log := onlyEnd(End{p.LeaderEpoch, p.EndOffset})
+	p.UnknownTags.Each(func(tag uint32, field []byte) {
+		if tag != detailsTag {
+			return
+		}
+		detailed, ok := decodeDetails(log.End, field)
+		if ok {
+			log = detailed
+		}
+	})
+	return log
+}
+
+func decodeDetails(end End, field []byte) (Log, bool) {
+	const epochSize = 12
+	r := wire.NewReader(field, true)
+	log := Log{End: end}
+	log.Doubt = replicastatus.Doubt(r.Int8())
+	log.Committed = r.Int64()
+	log.Waits = r.Bool()
+	log.Waited = time.Duration(r.Int64()) * time.Millisecond
+	count := r.ArrayLen(epochSize)
+	if count > MaxEpochs {
+		return Log{}, false
+	}
+	for range count {
+		epoch := r.Int32()
+		offset := r.Int64()
+		log.Epochs = append(log.Epochs, EpochStart{epoch, offset})
+	}
+	return log, !r.Failed()
+}

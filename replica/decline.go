@@ -1,0 +1,125 @@
+package replica
+
+import (
+	"context"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/election"
+	"github.com/gracchus-mq/gracchus/cluster/logend"
+)
+
+// An elected replica that has less than another one declines in two steps. As the leader in ZooKeeper, it first makes the
+// other one a member of the ISR. Then it responds to the controller as if its log directory had failed. So the controller
+// elects the other one, with an ordinary clean election.
+
+// successor is an election that another replica has won.
+type successor struct {
+	partition *Partition
+	pending   *pendingElection
+	decision  election.Decision
+	logs      map[int32]logend.Log
+}
+
+// proposeSuccessors proposes the ISRs of the successors, and declines where the controller has accepted. It reports whether
+// it has declined any election. The next round repeats the others.
+func (e *elections) proposeSuccessors(ctx context.Context, successors []successor) (declined bool) {
+	proposals := make([]proposal, len(successors))
+	byTracker := make(map[*followerTracker]successor, len(successors))
+	for i, s := range successors {
+		s.pending.proposed = true
+		proposing := *s.pending.role
+		proposing.pending = s.decision.State.ISR
+		if !slices.Contains(proposing.pending, e.shared.broker) { // an ISR must have its leader
+			proposing.pending = append(proposing.pending, e.shared.broker)
+		}
+		proposals[i] = proposal{&s.partition.tracker, &proposing}
+		byTracker[&s.partition.tracker] = s
+	}
+	for i, response := range e.shared.isrProposals.requestAll(ctx, proposals) {
+		if response == nil {
+			continue
+		}
+		// A proposal is superseded if an earlier one has succeeded unnoticed. The controller then elects a member of that ISR.
+		result, decided := resultOf(proposals[i], response)
+		if !decided || result == isrRefused {
+			continue
+		}
+		s := byTracker[proposals[i].tracker]
+		if e.decline(s.partition, s.pending.role) {
+			declined = true
+			e.logSuccessor(s)
+		}
+	}
+	return declined
+}
+
+func (e *elections) logSuccessor(s successor) {
+	leader := s.decision.State.Leader
+	e.logGivenUp(s.partition, s.decision)
+	e.logger.Warn("this replica has lost records, and leaves the leadership to another replica that has more", "partition", s.partition.tp.String(),
+		"end", s.logs[e.shared.broker].End.Offset, "other", leader, "otherEnd", s.logs[leader].End.Offset)
+}
+
+// decline leaves the leadership to another replica. When the controller repeats its request,
+// the response is an error.
+func (e *elections) decline(p *Partition, elected *role) bool {
+	p.role.changeMu.Lock()
+	defer p.role.changeMu.Unlock()
+	next, _ := p.setRole(func(current *role) (*role, error) {
+		if current != elected {
+			return nil, nil
+		}
+		next := *current
+		next.declined = true
+		return &next, nil
+	})
+	if next == nil {
+		return false
+	}
+	e.markOffline(p, next.leaderEpoch)
+	return true
+}
+
+// markOffline notes that the controller believes this broker to be offline in a partition, or is
+// about to, because the broker does not lead in the epoch in which it was elected.
+func (e *elections) markOffline(p *Partition, epoch int32) {
+	e.mu.Lock()
+	e.offline[p] = epoch
+	e.mu.Unlock()
+	e.wake()
+}
+
+// removeSettled removes the partitions in which the controller has acted on the refusal, and reports whether there were
+// any. The controller believes this replica to be offline, so it neither sends it the new leader nor elects it again. This
+// broker has to ask for its roles again.
+//
+// Only a newer epoch than the declined one counts. Before, the view may still name the previous
+// leader, and the controller would be asked before it has decided.
+func (e *elections) removeSettled(view *cluster.Snapshot) (some bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for p, declined := range e.offline {
+		if e.table.get(p.tp) != p { // the partition was deleted
+			delete(e.offline, p)
+			continue
+		}
+		state, known := view.Partition(p.tp)
+		if known && state.LeaderEpoch > declined && e.isSettled(view, state) {
+			delete(e.offline, p)
+			some = true
+		}
+	}
+	return some
+}
+
+// isSettled reports whether another live broker leads, this one is no longer in sync, or no other member is left to lead.
+func (e *elections) isSettled(view *cluster.Snapshot, state *cluster.Partition) bool {
+	isOther := func(id int32) bool {
+		_, alive := view.Broker(id)
+		return alive && id != e.shared.broker
+	}
+	canLead := func(id int32) bool { return isOther(id) && !slices.Contains(state.OfflineReplicas, id) }
+	return isOther(state.Leader) || !slices.Contains(state.ISR, e.shared.broker) ||
+		state.Leader == cluster.NoLeader && !slices.ContainsFunc(state.ISR, canLead)
+}

@@ -1,0 +1,83 @@
+package replica
+
+import (
+	"log/slog"
+
+	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// doubts says which logs may lack records that this broker has acknowledged. A doubt ends when the replica leads
+// (elections.go), or has caught up with a leader (doubt_check.go).
+type doubts struct {
+	store *storage.Store
+}
+
+// of returns the doubt about a log. The truncation of a tiered log can raise one while the broker runs.
+func (d doubts) of(log *commitlog.Log) replicastatus.Doubt {
+	doubt := d.store.Doubts.Of(log.Partition())
+	if log.LostBelow() > 0 {
+		return max(doubt, replicastatus.Short)
+	}
+	return doubt
+}
+
+func (d doubts) clear(log *commitlog.Log) {
+	log.ClearLost()
+	d.store.Doubts.Clear(log.Partition())
+}
+
+// giveUp ends the doubt about a log that is about to lead, and logs what it has lost.
+func (d doubts) giveUp(log *commitlog.Log, logger *slog.Logger) {
+	doubt, end := d.of(log), log.EndOffset()
+	switch {
+	case doubt == replicastatus.NoDoubt:
+		return
+	case log.LostBelow() > end:
+		logger.Warn("committed records are gone: no replica that could lead has them", "partition", log.Partition().String(), "records", log.LostBelow()-end, "from", end)
+	case doubt.Proven():
+		logger.Warn("this replica leads although it has lost its log or the end of it: no replica that could lead has more, so any later records are gone",
+			"partition", log.Partition().String(), "log", doubt.String(), "from", end)
+	}
+	d.clear(log)
+}
+
+// describe returns what an election needs to know about a log.
+func (d doubts) describe(log *commitlog.Log) logend.Log {
+	end := log.EndOffset()
+	described := logend.Log{
+		// The latest epoch of the log can be later than that of its last record, if its leader has appended nothing.
+		End:       logend.End{Epoch: log.Metadata.EpochAt(end - 1), Offset: end},
+		Doubt:     d.of(log),
+		Committed: max(min(log.HighWatermark(), end), log.LostBelow()),
+	}
+	for epoch, offset := range log.Metadata.EpochsBelow(end, logend.MaxEpochs) {
+		described.Epochs = append(described.Epochs, logend.EpochStart{Epoch: epoch, Offset: offset})
+	}
+	return described
+}
+
+// DescribeLog describes this broker's replica, whatever its role is. Brokers compare the descriptions to find the replica
+// with most records. Errors are those of Partition, and kerr.NotLeaderForPartition until the controller has confirmed that
+// the log belongs to this topic.
+func (r *Replicas) DescribeLog(tp protocol.TopicPartition) (logend.Log, error) {
+	p, err := r.Partition(tp)
+	if err != nil {
+		return logend.Log{}, err
+	}
+	role := p.role.Load()
+	if err := role.checkRequest(tp, false, NoEpoch); err != nil {
+		return logend.Log{}, err
+	}
+	return p.describeLog(role), nil
+}
+
+func (p *Partition) describeLog(r *role) logend.Log {
+	described := p.shared.doubts.describe(r.log)
+	described.Waits = r.pendingElection != nil
+	described.Waited = p.limitedWait.elapsed()
+	return described
+}

@@ -1,0 +1,98 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+)
+
+// This file ends the doubts about followers' logs. A log is complete when it matches the leader's, and reaches the offset
+// at which the leader's log ended at some time after the loss. The leader has to be asked for that offset. Its responses
+// do not mention idle partitions, and its high watermark may be old.
+
+// doubtCheckInterval is the shortest time between two requests for the end of a leader's log.
+const doubtCheckInterval = time.Second
+
+// doubtCheck is the progress of one partition under one leader.
+type doubtCheck struct {
+	matches   bool // the leader has accepted a fetch, so the logs do not diverge
+	asked     time.Time
+	leaderEnd int64 // −1 until the leader has responded
+}
+
+// watchDoubt hands a partition to checkDoubts if its log is in doubt. It is called for a new role and after a truncation.
+func (f *fetcher) watchDoubt(c *fetchedPartition) {
+	if c.p.shared.doubts.of(c.role.log) != replicastatus.NoDoubt {
+		f.inDoubt[c] = &doubtCheck{leaderEnd: -1}
+	}
+}
+
+// checkDoubts ends the doubts about the logs that have caught up. It is called after a response. An error is about the
+// connection.
+func (f *fetcher) checkDoubts(ctx context.Context) error {
+	if len(f.inDoubt) == 0 {
+		return nil
+	}
+	if err := f.askLeaderEnds(ctx); err != nil {
+		return err
+	}
+	for c, check := range f.inDoubt {
+		if check.matches && check.leaderEnd >= 0 && c.role.log.EndOffset() >= check.leaderEnd {
+			f.endDoubt(c)
+		}
+	}
+	return nil
+}
+
+// endDoubt ends the doubt about a log that has caught up, unless the replica has another role by now.
+func (f *fetcher) endDoubt(c *fetchedPartition) {
+	delete(f.inDoubt, c)
+	lost, end := c.role.log.LostBelow(), c.role.log.EndOffset()
+	if c.p.copier.endDoubt(c.role) && lost > end {
+		f.logger.Warn("committed records are gone: the leader does not have them either", "partition", c.p.tp.String(), "records", lost-end, "from", end)
+	}
+}
+
+// askLeaderEnds asks for the log end offsets that are still unknown, in one request.
+func (f *fetcher) askLeaderEnds(ctx context.Context) error {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Version, req.ReplicaID = lastListOffsets, f.broker
+	topics := map[string]int{}
+	asked := map[protocol.TopicPartition]*fetchedPartition{}
+	now := time.Now()
+	for c, check := range f.inDoubt {
+		// If the partition is in the session at its current position, the leader has had no objection to it.
+		check.matches = check.matches || c.inSession && c.role.position() == c.position
+		if !check.matches || check.leaderEnd >= 0 || now.Sub(check.asked) < doubtCheckInterval {
+			continue
+		}
+		check.asked = now
+		asked[c.p.tp] = c
+		topic := protocol.TopicEntry(&req.Topics, topics, c.p.tp.Topic, func() kmsg.ListOffsetsRequestTopic {
+			return kmsg.ListOffsetsRequestTopic{Topic: c.p.tp.Topic}
+		})
+		topic.Partitions = append(topic.Partitions, listOffsetPartition(c.p.tp.Partition, c.role.leaderEpoch, Latest))
+	}
+	if len(asked) == 0 {
+		return nil
+	}
+	resp := kmsg.NewPtrListOffsetsResponse()
+	resp.Version = req.Version
+	if err := f.conn.RoundTrip(ctx, req, resp, 0); err != nil {
+		return err
+	}
+	for _, topic := range resp.Topics {
+		for _, q := range topic.Partitions {
+			c := asked[protocol.TopicPartition{Topic: topic.Topic, Partition: q.Partition}]
+			if c != nil && q.ErrorCode == 0 {
+				f.inDoubt[c].leaderEnd = q.Offset
+				c.p.limitedWait.reset() // the partition has a leader again
+			}
+		}
+	}
+	return nil
+}

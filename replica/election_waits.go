@@ -1,0 +1,120 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster/election"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+)
+
+// Waits lists the partitions in which this broker was elected and waits for other replicas, ordered by name.
+func (r *Replicas) Waits() []replicastatus.Wait {
+	if r.elections == nil {
+		return nil
+	}
+	return r.elections.waits.list()
+}
+
+// waitFor describes the wait that an election has decided on, and starts or stops its clock.
+func (e *elections) waitFor(p *Partition, known election.Partition, d election.Decision) replicastatus.Wait {
+	wait := replicastatus.Wait{
+		Topic: p.tp.Topic, Partition: p.tp.Partition, Leader: e.shared.broker,
+		Doubt: known.Logs[e.shared.broker].Doubt.String(), For: d.Absent, Since: time.Now(),
+	}
+	if !d.Limited {
+		p.limitedWait.reset()
+		return wait
+	}
+	p.limitedWait.start()
+	wait.Until = time.Now().Add(d.Remaining)
+	return wait
+}
+
+// stopwatch measures a partition's wait with a limit. It goes on when the leader epoch changes. Safe for concurrent use.
+type stopwatch struct {
+	began atomic.Pointer[time.Time]
+}
+
+// start does nothing if the stopwatch runs.
+func (s *stopwatch) start() {
+	now := time.Now()
+	s.began.CompareAndSwap(nil, &now)
+}
+
+func (s *stopwatch) reset() { s.began.Store(nil) }
+
+func (s *stopwatch) elapsed() time.Duration {
+	if began := s.began.Load(); began != nil {
+		return time.Since(*began)
+	}
+	return 0
+}
+
+// waits has the result of the last round of elections, and logs its changes. Safe for concurrent use.
+type waits struct {
+	logger *slog.Logger
+	limit  loglimit.Limit // thousands of partitions can wait for one broker
+
+	mu  sync.Mutex
+	all map[*Partition]replicastatus.Wait
+}
+
+// replace stores the waits of a round. It logs each wait again when the awaited brokers or the kind of wait change.
+func (w *waits) replace(next map[*Partition]replicastatus.Wait, alive func(id int32) bool) {
+	w.mu.Lock()
+	before := w.all
+	for p, wait := range next {
+		if old, waited := before[p]; waited {
+			wait.Since = old.Since
+			next[p] = wait
+		}
+	}
+	w.all = next
+	w.mu.Unlock()
+	for p, wait := range next {
+		old := before[p]
+		same := slices.Equal(old.For, wait.For) && old.Until.IsZero() == wait.Until.IsZero()
+		if !same && w.limit.Allow() {
+			w.log(p, wait, alive)
+		}
+	}
+	if n := w.limit.Suppressed(); n > 0 {
+		w.logger.Warn("further partitions wait for replicas; gracchus doctor lists them", "count", n)
+	}
+}
+
+func (w *waits) log(p *Partition, wait replicastatus.Wait, alive func(id int32) bool) {
+	level := slog.LevelInfo // they are about to respond
+	if slices.ContainsFunc(wait.For, func(id int32) bool { return !alive(id) }) {
+		level = slog.LevelWarn
+	}
+	limit := "none"
+	if !wait.Until.IsZero() {
+		limit = time.Until(wait.Until).Round(time.Second).String()
+	}
+	w.logger.Log(context.Background(), level, "a partition waits for other replicas, because its leader may have lost records that they have; start their brokers, or give up these records with gracchus topic elect --unclean",
+		"partition", p.tp.String(), "log", wait.Doubt, "brokers", wait.For, "limit", limit)
+}
+
+// list returns the waits of the partitions that still have no leader.
+func (w *waits) list() []replicastatus.Wait {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var all []replicastatus.Wait
+	for p, wait := range w.all {
+		if p.role.Load().pendingElection != nil {
+			all = append(all, wait)
+		}
+	}
+	slices.SortFunc(all, func(a, b replicastatus.Wait) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return all
+}
