@@ -57,31 +57,26 @@ func (f *fetcher) endDoubt(c *fetchedPartition) {
 	}
 }
 
-// askLeaderEnds asks for the log end offsets that are still unknown, in one request.
+// askLeaderEnds asks for the log end offsets that are still unknown, in one request. It asks for the end of the current
+// leader epoch, because ListOffsets would need a right to the topic on Kafka.
 func (f *fetcher) askLeaderEnds(ctx context.Context) error {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = lastListOffsets, f.broker
-	topics := map[string]int{}
 	asked := map[protocol.TopicPartition]*fetchedPartition{}
+	epochs := leaderEpochs{}
 	now := time.Now()
 	for c, check := range f.inDoubt {
 		// If the partition is in the session at its current position, the leader has had no objection to it.
 		check.matches = check.matches || c.inSession && c.role.position() == c.position
-		if !check.matches || check.leaderEnd >= 0 || now.Sub(check.asked) < doubtCheckInterval {
-			continue
+		if check.matches && check.leaderEnd < 0 && now.Sub(check.asked) >= doubtCheckInterval {
+			check.asked = now
+			asked[c.p.tp], epochs[c.p.tp] = c, c.role.leaderEpoch
 		}
-		check.asked = now
-		asked[c.p.tp] = c
-		topic := protocol.TopicEntry(&req.Topics, topics, c.p.tp.Topic, func() kmsg.ListOffsetsRequestTopic {
-			return kmsg.ListOffsetsRequestTopic{Topic: c.p.tp.Topic}
-		})
-		topic.Partitions = append(topic.Partitions, listOffsetPartition(c.p.tp.Partition, c.role.leaderEpoch, Latest))
 	}
 	if len(asked) == 0 {
 		return nil
 	}
-	resp := kmsg.NewPtrListOffsetsResponse()
-	resp.Version = req.Version
+	req := epochRequest(f.broker, epochs, func(epoch int32) (current, wanted int32) { return epoch, epoch })
+	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	req.Version, resp.Version = lastOffsetForLeaderEpoch, lastOffsetForLeaderEpoch
 	if err := f.conn.RoundTrip(ctx, req, resp, 0); err != nil {
 		return err
 	}
@@ -89,7 +84,7 @@ func (f *fetcher) askLeaderEnds(ctx context.Context) error {
 		for _, q := range topic.Partitions {
 			c := asked[protocol.TopicPartition{Topic: topic.Topic, Partition: q.Partition}]
 			if c != nil && q.ErrorCode == 0 {
-				f.inDoubt[c].leaderEnd = q.Offset
+				f.inDoubt[c].leaderEnd = q.EndOffset
 				c.p.limitedWait.reset() // the partition has a leader again
 			}
 		}

@@ -13,9 +13,10 @@ import (
 // lastFetchWithNames is the last version of Fetch that identifies topics by name instead of id.
 // The other versions are those of inter.broker.protocol.version 3.9.
 const (
-	lastFetchWithNames = 12
-	lastFetch          = 17
-	lastListOffsets    = 9
+	lastFetchWithNames       = 12
+	lastFetch                = 17
+	lastListOffsets          = 9
+	lastOffsetForLeaderEpoch = 4
 )
 
 // Special session epochs (KIP-227).

@@ -80,17 +80,12 @@ func listOffsetRequest(broker int32, tp protocol.TopicPartition, leaderEpoch int
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version = lastListOffsets
 	req.ReplicaID = broker
-	p := listOffsetPartition(tp.Partition, leaderEpoch, timestamp)
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
-	return req
-}
-
-func listOffsetPartition(partition, leaderEpoch int32, timestamp int64) kmsg.ListOffsetsRequestTopicPartition {
 	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition = partition
+	p.Partition = tp.Partition
 	p.CurrentLeaderEpoch = leaderEpoch
 	p.Timestamp = timestamp
-	return p
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+	return req
 }
 
 // listedOffset reads the response to a listOffsetRequest.

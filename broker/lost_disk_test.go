@@ -1,0 +1,262 @@
+package broker
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+)
+
+// waitLimit is gracchus.leader.election.wait.ms in these tests.
+const waitLimit = 20 * time.Second
+
+// TestLostDisks has a script for each rule of elections that needs whole brokers. Each begins with ten records in
+// partition 0, which broker 1 leads. In the end all brokers start, and must have all records that no damage has destroyed.
+func TestLostDisks(t *testing.T) {
+	for name, script := range map[string]func(c *lostDisks){
+		"the last replica returns with an empty disk": func(c *lostDisks) {
+			c.stopInOrder(3, 2, 1)
+			c.wipe(c.brokers[0], "/a")
+			c.startInOrder(1)
+			c.awaitWait(false, 2, 3)
+			time.Sleep(2 * waitLimit)
+			c.awaitWait(false, 2, 3)
+			c.kill(c.brokers[0]) // its new logs must not pass for the old ones
+			c.startInOrder(1, 3)
+			c.awaitWait(false, 2)
+		},
+		"an eligible replica ends the wait": func(c *lostDisks) {
+			c.stopInOrder(3, 2)
+			c.awaitELR(2)
+			c.stopInOrder(1)
+			c.wipe(c.brokers[0], "/a")
+			c.startInOrder(1, 2)
+			c.awaitLeader(2)
+		},
+		"a lower minimum ends the ELR": func(c *lostDisks) {
+			c.stopInOrder(3, 2)
+			c.awaitELR(2)
+			c.setMinInSync(1)
+			c.awaitELR()
+		},
+		"a checkpoint proves the loss without a reboot": func(c *lostDisks) {
+			c.stopInOrder(3, 2)
+			time.Sleep(time.Second) // less than the interval of checkpoints
+			c.kill(c.brokers[0])
+			c.shorten(c.brokers[0], 0.5)
+			c.brokers[0].boots--
+			c.startInOrder(1)
+			c.awaitWait(false, 2, 3)
+		},
+		"kill -9 and a clean restart wait for nothing": func(c *lostDisks) {
+			c.stopInOrder(3, 2)
+			c.kill(c.brokers[0])
+			c.startInOrder(1)
+			c.awaitLeader(1)
+			c.stopInOrder(1)
+			c.brokers[0].boots++
+			c.startInOrder(1)
+			c.awaitLeader(1)
+		},
+		"a replica that has caught up is no longer in doubt": func(c *lostDisks) {
+			c.stopInOrder(2)
+			c.wipe(c.brokers[1], "/a")
+			c.startInOrder(2)
+			c.settled()
+			time.Sleep(time.Second)
+			c.stopInOrder(3, 1)
+			c.kill(c.brokers[1])
+			c.startInOrder(2)
+			c.awaitLeader(2)
+		},
+		"the wait after a reboot ends by itself": func(c *lostDisks) {
+			for _, b := range c.brokers {
+				c.kill(b)
+				c.shorten(b, 1)
+			}
+			c.startInOrder(1, 2)
+			c.awaitWait(true, 3)
+			time.Sleep(waitLimit / 2)
+			c.awaitWait(true, 3)
+			time.Sleep(waitLimit / 2)
+			c.awaitLeader(1)
+		},
+		"an evicted replica has what the others have lost": func(c *lostDisks) {
+			c.kill(c.brokers[2])
+			time.Sleep(time.Second)
+			for _, b := range c.brokers[:2] {
+				c.kill(b)
+				c.shorten(b, 0.5)
+			}
+			c.startInOrder(1, 2)
+			c.awaitWait(false, 3)
+		},
+		"an operator gives up, and the next loss waits again": func(c *lostDisks) {
+			for range 2 {
+				c.stopInOrder(3, 2, 1)
+				c.wipe(c.brokers[0], "/a")
+				c.startInOrder(1)
+				c.awaitWait(false, 2, 3)
+				c.electUnclean()
+				c.awaitLeader(1)
+				time.Sleep(time.Second)
+			}
+			c.acknowledged = nil
+		},
+		"a reassignment does not delete the only copy": func(c *lostDisks) {
+			c.stopInOrder(3)
+			c.setMinInSync(1)
+			c.stopInOrder(2, 1)
+			c.wipe(c.brokers[0], "/a")
+			c.wipe(c.brokers[2], "/a")
+			c.startInOrder(1, 2)
+			c.awaitWait(false, 3)
+			c.reassign(1)
+			time.Sleep(5 * time.Second)
+			c.awaitWait(false, 3)
+			c.reassign(1, 2, 3)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				c := newLostDisks(t)
+				script(c)
+				c.finish()
+			})
+		})
+	}
+}
+
+// lostDisks has the steps of the scripts.
+type lostDisks struct {
+	*damagedCluster
+	client wire
+}
+
+func newLostDisks(t *testing.T) *lostDisks {
+	properties := map[string]string{"min.insync.replicas": "2", "gracchus.leader.election.wait.ms": fmt.Sprint(waitLimit.Milliseconds())}
+	c := &lostDisks{damagedCluster: newDamagedCluster(t, 1, slog.New(slog.DiscardHandler), properties)}
+	c.client.process = c.clients
+	c.settled()
+	for range 10 {
+		if err := c.write(&c.client, 1, 0); err != nil {
+			c.seen.bad("write: %v", err)
+		}
+	}
+	c.client.close()
+	return c
+}
+
+func (c *lostDisks) stopInOrder(ids ...int32) {
+	for _, id := range ids {
+		c.stop(c.brokers[id-1])
+	}
+}
+
+func (c *lostDisks) startInOrder(ids ...int32) {
+	for _, id := range ids {
+		c.start(c.brokers[id-1])
+		c.within(startLimit, "it runs", func() bool { return c.broker(id) })
+	}
+}
+
+// electionTime is how long an election may take. The sessions of killed brokers may have to end first.
+const electionTime = simSessionTimeout + 3*time.Second
+
+func (c *lostDisks) awaitLeader(id int32) {
+	c.within(electionTime, fmt.Sprint("broker ", id, " leads"), func() bool {
+		b := c.brokers[id-1].broker()
+		return b != nil && b.leads(simPartition(0))
+	})
+}
+
+// awaitWait waits until a broker reports that partition 0 waits for these brokers.
+func (c *lostDisks) awaitWait(limited bool, awaited ...int32) {
+	fits := func(w replicastatus.Wait) bool {
+		return w.Partition == 0 && slices.Equal(w.For, awaited) && w.Until.IsZero() != limited
+	}
+	reports := func(m *simBroker) bool {
+		b := m.broker()
+		return b != nil && !b.leads(simPartition(0)) && slices.ContainsFunc(b.parts.replicas.Waits(), fits)
+	}
+	what := fmt.Sprintf("the partition waits for %v, with a limit: %v", awaited, limited)
+	c.within(electionTime, what, func() bool { return slices.ContainsFunc(c.brokers, reports) })
+}
+
+// awaitELR waits until DescribeTopicPartitions has these eligible leader replicas for partition 0.
+func (c *lostDisks) awaitELR(want ...int32) {
+	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
+	req.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: simTopic}}
+	c.within(time.Second, fmt.Sprint("the ELR is ", want), func() bool {
+		resp, ok := c.ask(req, 0).(*kmsg.DescribeTopicPartitionsResponse)
+		return ok && slices.Equal(resp.Topics[0].Partitions[0].EligibleLeaderReplicas, want)
+	})
+}
+
+// ask sends a request to the controller. It returns nil after an error.
+func (c *lostDisks) ask(req kmsg.Request, version int16) kmsg.Response {
+	controller := cluster.NoLeader
+	c.within(electionTime, "a controller", func() bool {
+		for _, m := range c.brokers {
+			if b := m.broker(); b != nil {
+				if _, active := b.parts.controller.Active(); active {
+					controller = m.id
+				}
+			}
+		}
+		return controller != cluster.NoLeader
+	})
+	defer c.client.close()
+	resp, err := c.client.ask(controller, req, version, 15*time.Second)
+	if err != nil {
+		c.seen.bad("%T: %v", req, err)
+		return nil
+	}
+	return resp
+}
+
+func (c *lostDisks) wantNoError(what string, code int16) {
+	if code != 0 {
+		c.seen.bad("%s: %v", what, kerr.ErrorForCode(code))
+	}
+}
+
+func (c *lostDisks) setMinInSync(n int) {
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: simTopic,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "min.insync.replicas", Value: kmsg.StringPtr(fmt.Sprint(n))}},
+	}}
+	if resp, ok := c.ask(req, 0).(*kmsg.IncrementalAlterConfigsResponse); ok {
+		c.wantNoError("set min.insync.replicas", resp.Resources[0].ErrorCode)
+	}
+}
+
+func (c *lostDisks) electUnclean() {
+	const unclean = 1
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.ElectionType = unclean
+	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: simTopic, Partitions: []int32{0}}}
+	if resp, ok := c.ask(req, 1).(*kmsg.ElectLeadersResponse); ok {
+		c.wantNoError("the unclean election", resp.Topics[0].Partitions[0].ErrorCode)
+	}
+}
+
+func (c *lostDisks) reassign(replicas ...int32) {
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
+		Topic: simTopic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: 0, Replicas: replicas}},
+	}}
+	if resp, ok := c.ask(req, 0).(*kmsg.AlterPartitionAssignmentsResponse); ok {
+		c.wantNoError("the reassignment", resp.Topics[0].Partitions[0].ErrorCode)
+	}
+}

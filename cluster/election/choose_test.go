@@ -1,0 +1,178 @@
+package election
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+
+	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// TestScenarios replays testdata. Each case is one call of Choose, and its command is the name of the event.
+//
+//	replicas=(…) leader=N epoch=N isr=(…) elr=(…) [recovering]    the assignment and the state
+//	live=(…)                       the online replicas; all by default
+//	stopping=(…) evicted=(…) failed=(…) uninterrupted=(…) refusing=(…)    see Replica; failed are registered, but not online
+//	min=N [unclean]                the topic's settings; min.insync.replicas is 1 by default
+//	[unconfirmed] [waiting]        the status of the leader
+//	leaves=(…) proposal=(…)        the fields of the event
+//
+// Each input line is the log of a replica that has responded. The limit of a wait is five minutes.
+//
+//	BROKER: END [epochs=EPOCH@OFFSET,…] [committed=N] [waited=DURATION] [rebooted|short|missing]
+//
+// Without epochs, all records are of epoch 0. "epochs=" is a log of Kafka, which does not tell them.
+func TestScenarios(t *testing.T) {
+	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			p := partitionOf(t, d)
+			before := fmt.Sprint(p.State, p.Replicas)
+			decision := Choose(p, eventOf(t, d))
+			described := describe(decision)
+			clear(decision.State.ISR)
+			clear(decision.State.ELR)
+			if after := fmt.Sprint(p.State, p.Replicas); after != before {
+				t.Errorf("%s: the partition has changed from %s to %s, or shares memory with the decision", d.Pos, before, after)
+			}
+			return described
+		})
+	})
+}
+
+func eventOf(t *testing.T, d *datadriven.TestData) Event {
+	for kind := Created; kind <= MinInSyncChanged; kind++ {
+		if kind.String() == d.Cmd {
+			return Event{Kind: kind, Leaves: listed(t, d, "leaves"), ISR: ids(t, d, "proposal")}
+		}
+	}
+	d.Fatalf(t, "there is no such event")
+	return Event{}
+}
+
+func partitionOf(t *testing.T, d *datadriven.TestData) Partition {
+	p := Partition{
+		State:    zkmeta.PartitionState{Leader: zkmeta.NoLeader, ISR: ids(t, d, "isr"), ELR: ids(t, d, "elr"), Recovering: d.HasArg("recovering")},
+		Replicas: ids(t, d, "replicas"), MinInSync: 1, Unclean: d.HasArg("unclean"), WaitLimit: 5 * time.Minute,
+	}
+	d.MaybeScanArgs(t, "leader", &p.State.Leader)
+	d.MaybeScanArgs(t, "epoch", &p.State.LeaderEpoch)
+	d.MaybeScanArgs(t, "min", &p.MinInSync)
+	if d.HasArg("unconfirmed") {
+		p.Leader = LeaderUnconfirmed
+	}
+	if d.HasArg("waiting") {
+		p.Leader = LeaderWaiting
+	}
+	live := listed(t, d, "live")
+	if !d.HasArg("live") {
+		live = listed(t, d, "replicas")
+	}
+	p.Replica = func(id int32) Replica {
+		is := func(name string) bool { return listed(t, d, name)(id) }
+		return Replica{
+			Registered: live(id) || is("failed"), Online: live(id), Stopping: is("stopping"), Evicted: is("evicted"),
+			Uninterrupted: is("uninterrupted"), Refuses: is("refusing"),
+		}
+	}
+	for line := range strings.Lines(d.Input) {
+		if p.Logs == nil {
+			p.Logs = map[int32]logend.Log{}
+		}
+		broker, log, _ := strings.Cut(line, ":")
+		p.Logs[int32(number(t, broker))] = logOf(t, strings.Fields(log))
+	}
+	return p
+}
+
+func logOf(t *testing.T, words []string) logend.Log {
+	log := logend.Log{End: logend.End{Epoch: logend.UnknownEpoch, Offset: number(t, words[0])}}
+	epochs := ""
+	if log.End.Offset > 0 {
+		epochs = "0@0"
+	}
+	doubts := map[string]replicastatus.Doubt{"rebooted": replicastatus.Rebooted, "short": replicastatus.Short, "missing": replicastatus.Missing}
+	for _, word := range words[1:] {
+		name, value, _ := strings.Cut(word, "=")
+		var err error
+		switch {
+		case name == "epochs":
+			epochs = value
+		case name == "committed":
+			log.Committed = number(t, value)
+		case name == "waited":
+			log.Waited, err = time.ParseDuration(value)
+		case doubts[name] != replicastatus.NoDoubt:
+			log.Doubt = doubts[name]
+		default:
+			t.Fatalf("a log has no %q", word)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for start := range strings.FieldsFuncSeq(epochs, func(r rune) bool { return r == ',' }) {
+		epoch, offset, _ := strings.Cut(start, "@")
+		log.End.Epoch = int32(number(t, epoch))
+		log.Epochs = append(log.Epochs, logend.EpochStart{Epoch: log.End.Epoch, Offset: number(t, offset)})
+	}
+	return log
+}
+
+func describe(d Decision) string {
+	switch {
+	case d.NeedsLogs:
+		return "needs the logs"
+	case d.Limited:
+		return fmt.Sprintf("waits for %s, at most %v", text.Join(d.Absent, ","), d.Remaining)
+	case !d.Decided && len(d.Absent) > 0:
+		return "waits for " + text.Join(d.Absent, ",")
+	case !d.Decided:
+		return "no change"
+	}
+	out := fmt.Sprintf("leader=%d epoch=%d isr=%s", d.State.Leader, d.State.LeaderEpoch, text.Join(d.State.ISR, ","))
+	if len(d.State.ELR) > 0 {
+		out += " elr=" + text.Join(d.State.ELR, ",")
+	}
+	if d.State.Recovering {
+		out += " recovering"
+	}
+	if d.Confirmed {
+		out += ", confirmed"
+	}
+	if len(d.Absent) > 0 {
+		out += ", gives up " + text.Join(d.Absent, ",")
+	}
+	return out
+}
+
+// ids reads a list of brokers, "name=(1,2,3)" or "name=1". It returns nil if the argument is missing.
+func ids(t *testing.T, d *datadriven.TestData, name string) (all []int32) {
+	arg, _ := d.Arg(name)
+	for _, value := range arg.Vals {
+		if value != "" {
+			all = append(all, int32(number(t, value)))
+		}
+	}
+	return all
+}
+
+func listed(t *testing.T, d *datadriven.TestData, name string) func(int32) bool {
+	all := ids(t, d, name)
+	return func(id int32) bool { return slices.Contains(all, id) }
+}
+
+func number(t *testing.T, word string) int64 {
+	n, err := strconv.ParseInt(word, 10, 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
