@@ -37,8 +37,9 @@ func damageDisks(t *testing.T, seed uint64, logger *slog.Logger) {
 	}
 	c := newDamagedCluster(t, seed, logger, properties)
 	stop := make(chan struct{})
+	var writers sync.WaitGroup
 	for p := range int32(simPartitions) {
-		c.running.Go(func() { c.writeUntil(stop, p) })
+		writers.Go(func() { c.writeUntil(stop, p) })
 	}
 	rnd := c.random(1)
 	for range 6 + rnd.IntN(6) {
@@ -51,6 +52,7 @@ func damageDisks(t *testing.T, seed uint64, logger *slog.Logger) {
 		time.Sleep(time.Duration(rnd.ExpFloat64() * float64(2*time.Second)))
 	}
 	close(stop)
+	writers.Wait()
 	c.finish()
 }
 

@@ -86,7 +86,11 @@ func (e *elections) add(p *Partition, r *role) {
 }
 
 // wake begins the next round at once.
-func (e *elections) wake() { async.Signal(e.wakeup) }
+func (e *elections) wake() {
+	if e != nil {
+		async.Signal(e.wakeup)
+	}
+}
 
 // run decides pending elections until ctx ends.
 func (e *elections) run(ctx context.Context) {
