@@ -13,7 +13,10 @@ import (
 )
 
 // domNodes returns the number of nodes that the browser keeps, also outside of the page.
+// Chromium keeps removed nodes until it has drawn the page without them, so this waits for a whole frame.
 func (b *tab) domNodes(t *testing.T) (nodes int64) {
+	evaluate[bool](t, b, `window.drawn = false, requestAnimationFrame(() => requestAnimationFrame(() => window.drawn = true)), true`)
+	b.waitFor(t, "window.drawn")
 	b.run(t, call(heapprofiler.CollectGarbage, cdp.Empty{}), chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
 		counters, err := cdp.Call(ctx, target, memory.GetDOMCounters, cdp.Empty{})
 		if err == nil {
