@@ -28,14 +28,18 @@ func (p *Process) OwnMemory(line string) int {
 }
 
 // OwnMemoryOf returns VmRSS or VmHWM in bytes without the pages of files. These are mainly the
-// program itself, and are in the page cache anyway.
+// program itself, and are in the page cache anyway. Linux counts mapped files of a tmpfs apart, as RssShmem.
 func OwnMemoryOf(pid int, line string) (int, error) {
 	all, err := MemoryOf(pid, line)
 	if err != nil {
 		return 0, err
 	}
 	files, err := MemoryOf(pid, "RssFile")
-	return all - files, err
+	if err != nil {
+		return 0, err
+	}
+	onTmpfs, err := MemoryOf(pid, "RssShmem")
+	return all - files - onTmpfs, err
 }
 
 // MemoryOf returns a line of /proc/PID/status in bytes. VmRSS is the current resident memory,
