@@ -24,6 +24,8 @@ const (
 	heapShare = 0.75
 	// growDelay is how long the live heap or the stacks must be larger before the memory limit follows.
 	growDelay = time.Second
+	// growStep is by how many bytes a small size must rise to count as still growing.
+	growStep = 1 << 20
 	// headroom is how many bytes the heap may always grow above the live heap. With less, the
 	// garbage collector would run all the time without result, and use half of the processor.
 	headroom = 6 << 20
@@ -77,6 +79,8 @@ type sizer struct {
 }
 
 // lasting is a size that falls at once, but rises only when a larger size has been needed for growDelay.
+// A small size must also have stopped growing. Otherwise a slow machine would reach a higher peak of memory
+// than a fast one with the same work, because growDelay passes more often meanwhile.
 type lasting struct {
 	size  int64
 	since time.Time // when a larger size began to be needed, zero if none is
@@ -85,16 +89,14 @@ type lasting struct {
 
 // follow notes the size that is needed now, and returns the lasting size.
 func (l *lasting) follow(needed int64, now time.Time) int64 {
-	delayOver := now.Sub(l.since) >= growDelay
-	stillGrows := l.first > 0 && l.first < needed
+	begins := l.since.IsZero() && l.size > 0
+	stillGrows := l.first > 0 && needed >= l.first+growStep && needed <= largeHeap
 	switch {
 	case needed <= l.size:
 		*l = lasting{size: needed}
-	case l.since.IsZero() && l.size > 0:
+	case begins, stillGrows:
 		l.since, l.first = now, needed
-	case delayOver && stillGrows && needed <= largeHeap:
-		*l = lasting{size: l.first, since: now, first: needed} // only the earlier size has lasted
-	case delayOver:
+	case now.Sub(l.since) >= growDelay:
 		*l = lasting{size: needed}
 	}
 	return l.size

@@ -175,13 +175,39 @@ func TestRoomForStacksFollowsLate(t *testing.T) {
 	}
 }
 
-// While a small heap grows, its limit follows the size that has lasted, and not the newest one.
+// While a small heap grows, it gets no more room for garbage. A large one does.
 func TestLastingSizeOfAGrowingHeap(t *testing.T) {
 	var l lasting
 	now := time.Now()
-	for i, step := range []struct{ needed, want int64 }{{32, 32}, {40, 32}, {50, 40}, {60, 50}, {60, 60}, {70, 60}, {200, 200}} {
+	for i, step := range []struct{ needed, want int64 }{{32, 32}, {40, 32}, {50, 32}, {60, 32}, {60, 60}, {70, 60}, {200, 200}} {
 		if got := l.follow(step.needed<<20, now.Add(time.Duration(i)*growDelay)) >> 20; got != step.want {
 			t.Errorf("step %d: %d MiB, want %d", i, got, step.want)
 		}
+	}
+}
+
+// The creation of 10,000 partitions adds about 2 MiB to the live heap between two collections.
+func TestGrowingHeapHasTheSameLimitAtAnySpeed(t *testing.T) {
+	for _, between := range []time.Duration{growDelay / 100, growDelay / 3, growDelay, 10 * growDelay} {
+		h, now := &sizer{max: 1000 * mib}, time.Unix(1, 0)
+		var limit int64
+		for live := int64(4 * mib); live <= 44*mib; live += 2 * mib {
+			now = now.Add(between)
+			_, limit = h.adapt(memory{live: live}, now)
+		}
+		if want := int64(44*mib + headroom); limit != want {
+			t.Errorf("with %v between collections, the limit is %d MiB, want %d", between, limit/mib, want/mib)
+		}
+	}
+}
+
+// The live heap of a busy broker goes up and down. That is not growth.
+func TestUnsteadyHeapGetsRoom(t *testing.T) {
+	l, now := lasting{size: 32 * mib}, time.Unix(1, 0)
+	for i := range int64(20) {
+		l.follow((50+i%2*5)*mib, now.Add(time.Duration(i)*growDelay/10))
+	}
+	if l.size < 50*mib {
+		t.Errorf("after two seconds of 50 to 55 MiB, the lasting size is %d MiB", l.size/mib)
 	}
 }
