@@ -20,6 +20,7 @@ func TestLeadersConfirmEachOtherAtOnce(t *testing.T) {
 		for id := 1; id <= 2; id++ {
 			defer stop(t, z.host.neighbour().start(t, member(id)))
 		}
+		synctest.Wait() // the controller has heard of the second broker
 		var consumers sync.WaitGroup
 		start := make(chan struct{})
 		for i := range 2*runtime.GOMAXPROCS(0) + 16 {
