@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -58,7 +59,7 @@ func (c *copier) beginFollowing(r *role) error {
 	if _, ok := r.log.Metadata.LatestEpoch(); ok {
 		return nil
 	}
-	return c.inRole(r, func(log *commitlog.Log) error { return log.TruncateTo(log.HighWatermark()) })
+	return c.inRole(r, func(log *commitlog.Log) error { return truncateFollower(log, log.HighWatermark()) })
 }
 
 // fetchedData is a leader's response for one partition.
@@ -126,7 +127,7 @@ func (c *copier) applyOffsetReset(r *role, leaderStart, leaderEnd int64) error {
 		switch {
 		case d.truncate:
 			return c.truncateTo(log, r.leaderEpoch, d.offset)
-		case d.startOver:
+		case d.startOver: // the leader has deleted these offsets, so nothing is set aside
 			return log.TruncateFullyAndStartAt(d.offset)
 		}
 		return nil
@@ -161,5 +162,14 @@ func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64)
 			return err
 		}
 	}
-	return log.TruncateTo(offset)
+	return truncateFollower(log, offset)
+}
+
+// truncateFollower truncates a follower's log. Committed records are set aside, because no other replica may have
+// them. The exception is a mirror whose operator has ordered it to discard them.
+func truncateFollower(log *commitlog.Log, offset int64) error {
+	if log.Config().MirrorState == mirrorconfig.Discarding {
+		return log.TruncateTo(offset)
+	}
+	return log.SetAsideAndTruncateTo(offset)
 }

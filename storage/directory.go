@@ -60,6 +60,7 @@ type directory struct {
 	doubtsFile        doubtsFile
 	removals          removals
 	urgentRequest     chan struct{} // asks for an update of the doubts and the high watermarks after urgentDelay
+	aside             asideFiles
 	checkpointRequest chan struct{} // asks for an update of all checkpoints after checkpointDelay
 	flushRequest      chan struct{} // asks the flusher to check flush.ms of all logs again
 }
@@ -71,6 +72,7 @@ func newDirectory(path string, fsys vfs.FS, reserve int64, failed chan<- *direct
 	d.fs = &watchedFS{fs: fsys, dir: d}
 	d.space = diskSpace{dir: d, fs: fsys, reserveSize: reserve, becameFull: make(chan struct{}, 1)}
 	d.checkpoints.dir = d
+	d.aside.dir = d
 	return d
 }
 
@@ -137,6 +139,10 @@ func (d *directory) prepare() error {
 	}
 	d.lock = lock
 	d.space.readReserve()
+	if err := d.aside.load(); err != nil {
+		d.fail(fmt.Errorf("list: %w", err))
+		return nil
+	}
 	return d.readMeta()
 }
 

@@ -116,9 +116,10 @@ func TestIdleLogIsCheckpointedAfterChange(t *testing.T) {
 			want   int64
 		}{
 			{func() error { log.AdvanceHighWatermark(end); return nil }, highWatermarks, end},
-			{func() error { log.SetHighWatermark(1); return nil }, highWatermarks, 1},
+			{func() error { log.SetHighWatermark(1); return nil }, highWatermarks, end}, // they stay committed
 			{func() error { return log.Retention.AdvanceStartOffset(1) }, logStarts, 1},
 			{log.Flusher.Checkpoint, recoveryPoints, end},
+			{func() error { return log.TruncateTo(2) }, highWatermarks, 2},
 		} {
 			time.Sleep(3 * time.Minute)
 			synctest.Wait()

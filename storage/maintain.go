@@ -79,6 +79,7 @@ func (m maintenance) run(ctx context.Context) {
 		{every: m.cfg.StartCheckpointInterval, next: after(now, initial+m.cfg.StartCheckpointInterval), run: checkpoint(logStarts)},
 		{every: m.cfg.ProducerExpirationCheck, next: after(now, m.cfg.ProducerExpirationCheck), run: m.expireProducers},
 		{every: purgeInterval, next: after(now, purgeInterval), run: func(now time.Time) error { return m.purge(now, false) }},
+		{every: purgeInterval, next: after(now, purgeInterval), run: d.aside.expire},
 		soon,
 		urgent,
 		remove,
@@ -171,14 +172,17 @@ func (d *directory) removeDeleted(now time.Time, delay time.Duration) error {
 	}
 }
 
-// freeSpace removes all deleted files of a full directory without delay. Then it checks whether
-// there is enough space to accept appends again.
+// freeSpace removes all deleted files of a full directory without delay. If that is not enough, it
+// removes records that were set aside. With enough space, appends are accepted again.
 func (m maintenance) freeSpace(now time.Time) error {
 	if err := errors.Join(m.dir.removeDeleted(now, 0), m.purge(now, true)); err != nil {
 		return err
 	}
-	if !m.dir.space.restoreReserve() {
-		return nil
+	for !m.dir.space.restoreReserve() {
+		removed, err := m.dir.aside.removeOldest()
+		if err != nil || !removed {
+			return err
+		}
 	}
 	if err := m.doubts.save(m.dir); err != nil {
 		return err

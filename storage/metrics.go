@@ -38,6 +38,10 @@ func (s *Store) WriteMetrics(w *metrics.Writer) {
 	for _, d := range s.Directories {
 		w.Quantiles(d.syncTimes.Recent(), second, "logDirectory", d.path)
 	}
+	w.Family("gracchus_log_directory_set_aside_bytes", metrics.GaugeKind, "Size of the files with committed records that truncations have set aside.")
+	for _, d := range s.Directories {
+		w.Int(d.aside.size(), "logDirectory", d.path)
+	}
 	s.writeCleaner(w)
 }
 

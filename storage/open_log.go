@@ -32,6 +32,7 @@ func (l logOpener) open(d *directory, name string, tp protocol.TopicPartition, c
 	o.Disk = d
 	o.Observer = &d.changes
 	o.Space = &d.space
+	o.Aside = asideWriter{d}
 	return commitlog.Open(o)
 }
 

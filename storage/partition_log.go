@@ -38,7 +38,7 @@ func (h *partitionLog) checkpointOffset(kind checkpointKind) int64 {
 	case recoveryPoints:
 		return h.log.Flusher.RecoveryPoint()
 	case highWatermarks:
-		return max(h.log.HighWatermark(), h.log.LostBelow()) // keep it if a second crash follows
+		return max(h.log.CommittedOffset(), h.log.LostBelow()) // keep it if a second crash follows
 	case cleanerOffsets:
 		return h.log.Compactor.CleanedOffset()
 	}

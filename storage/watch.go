@@ -179,6 +179,11 @@ func (w *watchedFS) Rename(oldName, newName string) error {
 	return w.changeNames(func() error { return w.fs.Rename(oldName, newName) }, fs.ErrNotExist, oldName, newName)
 }
 
+// renameIfSameDisk is Rename, but the names may be on different file systems. The error then is syscall.EXDEV.
+func (w *watchedFS) renameIfSameDisk(oldName, newName string) error {
+	return w.changeNames(func() error { return w.fs.Rename(oldName, newName) }, syscall.EXDEV, oldName, newName)
+}
+
 func (w *watchedFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	if err := w.dir.err(); err != nil {
 		return nil, err
@@ -243,9 +248,9 @@ func (f *watchedFile) wrote(n int64) {
 }
 
 // holdsRecords reports whether a file has records: a segment's log file, or the one that
-// compaction writes to replace it. Index files are small.
+// compaction writes to replace it, or a copy that is being set aside. Index files are small.
 func holdsRecords(name string) bool {
-	return filepath.Ext(strings.TrimSuffix(name, ".cleaned")) == ".log"
+	return filepath.Ext(strings.TrimSuffix(name, ".cleaned")) == ".log" || strings.HasSuffix(name, asideSuffix+unfinishedSuffix)
 }
 
 // watchedOSFile is a watchedFile with a real file, which sendfile can use.

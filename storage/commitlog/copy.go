@@ -277,6 +277,7 @@ func (c *Copy) Finish(commitSwitch func() error) error {
 	to.Metadata.takeOver(&from.Metadata)
 	to.SetConfig(from.Config())
 	to.offsets.setHighWatermark(from.HighWatermark())
+	to.offsets.rememberCommitted(from.CommittedOffset())
 	to.Retention.advanceStart(from.StartOffset())
 	to.Compactor.cleaned.Store(from.Compactor.CleanedOffset())
 	to.offsets.setCopiedEnd(from.offsets.copiedEnd.Load())

@@ -30,8 +30,21 @@ type deletedFiles struct {
 
 // dropAll removes the files of segments that are no longer in the list. It uses the given
 // order, so that a crash leaves a log without gaps.
-func (df *deletedFiles) dropAll(segments iter.Seq2[int, *segment]) (err error) {
+func (df *deletedFiles) dropAll(segments iter.Seq2[int, *segment]) error {
+	return df.keepAndDropAll(segments, keepNothing)
+}
+
+// keepFunc may take the batches of a segment away before its files are removed.
+type keepFunc func(*segment) error
+
+func keepNothing(*segment) error { return nil }
+
+// keepAndDropAll is dropAll, but it first calls keep for each segment.
+func (df *deletedFiles) keepAndDropAll(segments iter.Seq2[int, *segment], keep keepFunc) (err error) {
 	for _, s := range segments {
+		if err == nil {
+			err = keep(s)
+		}
 		if err == nil {
 			err = df.drop(s)
 		}

@@ -155,6 +155,20 @@ func (f *cachedFile) setState(state string) error {
 	return nil
 }
 
+// handOver discards the file and calls take with its path. The directory keeps its name during the call.
+func (f *cachedFile) handOver(take func(path string) error) error {
+	f.discard()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.dir.mu.RLock()
+	defer f.dir.mu.RUnlock()
+	path := filepath.Join(f.dir.path, f.name())
+	if f.dir.abandoned {
+		return &fs.PathError{Op: "rename", Path: path, Err: fs.ErrClosed}
+	}
+	return take(path)
+}
+
 // remove removes the file if it exists. The file must not be in use. It can be created again.
 func (f *cachedFile) remove() error {
 	f.close()

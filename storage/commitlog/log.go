@@ -51,13 +51,14 @@ type Log struct {
 	tierState tierState
 
 	disk          Disk
+	aside         Aside                // may be nil
 	copying       atomic.Pointer[Copy] // the running Copy of this log, or nil
 	closedCleanly bool                 // Close has succeeded; guarded by syncMu
 }
 
 // newLog returns a log without segments. It connects the parts, each only to those before it.
 func newLog(o Options) *Log {
-	l := &Log{disk: cmp.Or[Disk](o.Disk, unknownDisk{})}
+	l := &Log{disk: cmp.Or[Disk](o.Disk, unknownDisk{}), aside: o.Aside}
 	mu, syncMu, cfg := &l.mu, &l.syncMu, &l.cfg
 	st, dir, offsets, segments := &l.status, &l.dir, &l.offsets, &l.segments
 	metadata, producers, flusher := &l.Metadata, &l.Producers, &l.Flusher
@@ -129,6 +130,10 @@ func (l *Log) EndOffset() int64 { return l.offsets.end.Load() }
 
 // HighWatermark returns the high watermark. All records below it are replicated.
 func (l *Log) HighWatermark() int64 { return l.offsets.highWatermark.Load() }
+
+// CommittedOffset returns the offset below which the log's records are known to be committed. It is above the high
+// watermark if a follower has lowered that to a new leader's.
+func (l *Log) CommittedOffset() int64 { return l.offsets.committed() }
 
 // LastStableOffset returns the high watermark or, if it is lower, the first offset of a
 // transaction that is open or whose marker is not below the high watermark yet.

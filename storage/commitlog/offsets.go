@@ -30,6 +30,9 @@ type logOffsets struct {
 	// highWatermark is between the local start and end. Truncation and a follower may lower it. It changes
 	// with hwMu held.
 	highWatermark atomic.Int64
+	// earlierHighWatermark is the highest value from which a follower has lowered the high watermark. Only the end of a
+	// truncation lowers it. It changes with hwMu held.
+	earlierHighWatermark atomic.Int64
 	// end is the offset of the next record. It is not below the base offset of the active segment.
 	// Only truncation lowers it. It changes with the log's mu held.
 	end atomic.Int64
@@ -66,7 +69,31 @@ func (o *logOffsets) advanceHighWatermark(offset int64) int64 {
 func (o *logOffsets) setHighWatermark(offset int64) int64 {
 	o.hwMu.Lock()
 	defer o.hwMu.Unlock()
+	if now := min(o.highWatermark.Load(), o.end.Load()); offset < now {
+		o.earlierHighWatermark.Store(max(o.earlierHighWatermark.Load(), now))
+	}
 	return o.storeHighWatermark(offset)
+}
+
+// committed returns the highest value that the high watermark has had for the records of the log.
+func (o *logOffsets) committed() int64 {
+	o.hwMu.Lock()
+	defer o.hwMu.Unlock()
+	return max(o.highWatermark.Load(), o.earlierHighWatermark.Load())
+}
+
+// rememberCommitted makes committed return at least offset, until forgetCommittedPastEnd.
+func (o *logOffsets) rememberCommitted(offset int64) {
+	o.hwMu.Lock()
+	defer o.hwMu.Unlock()
+	o.earlierHighWatermark.Store(max(o.earlierHighWatermark.Load(), offset))
+}
+
+// forgetCommittedPastEnd ends a truncation. The caller holds the log's mu.
+func (o *logOffsets) forgetCommittedPastEnd() {
+	o.hwMu.Lock()
+	defer o.hwMu.Unlock()
+	lower(&o.earlierHighWatermark, o.end.Load())
 }
 
 // storeHighWatermark is setHighWatermark for a caller that holds hwMu.

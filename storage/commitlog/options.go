@@ -49,6 +49,8 @@ type Options struct {
 	OnTruncate func() error
 	// Space decides which appends go on when the disk is full. Optional.
 	Space Space
+	// Aside takes the committed records that [Log.SetAsideAndTruncateTo] removes. Optional.
+	Aside Aside
 	// Disk describes the state of the log directory. Optional.
 	Disk     Disk
 	Observer Observer     // optional

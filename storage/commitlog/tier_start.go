@@ -68,7 +68,7 @@ func (part remotePart) install(l *Log) error {
 	if err := l.status.checkOpen(); err != nil {
 		return err
 	}
-	if err := l.truncateFully(part.start); err != nil {
+	if err := l.truncateFully(part.start, keepNothing); err != nil {
 		return err
 	}
 	if err := part.writeFiles(l); err != nil {

@@ -25,18 +25,23 @@ func (l *Log) TruncateTo(offset int64) error {
 	if err := l.status.checkOpen(); err != nil {
 		return err
 	}
+	return l.truncateTo(offset, keepNothing)
+}
+
+// truncateTo is TruncateTo for a caller that holds both locks.
+func (l *Log) truncateTo(offset int64, keep keepFunc) error {
 	if end := l.offsets.end.Load(); offset >= end {
 		l.Metadata.dropEmptyEpoch(end)
 		return nil
 	}
 	if start := l.StartOffset(); offset > start && l.offsets.isRemote(offset) {
 		l.offsets.lostBelow.Store(offset)
-		return l.truncateFully(start)
+		return l.truncateFully(start, keep)
 	}
 	if offset < l.segments.list()[0].base {
-		return l.truncateFully(offset)
+		return l.truncateFully(offset, keep)
 	}
-	if err := l.truncate(offset); err != nil {
+	if err := l.truncate(offset, keep); err != nil {
 		return l.status.fail("truncating", err)
 	}
 	return nil
@@ -45,11 +50,11 @@ func (l *Log) TruncateTo(offset int64) error {
 // truncate does the work of TruncateTo. The order matters for a crash. Segments are removed
 // from the last one backward, so that the rest is always a beginning of the log. The epochs
 // come last, because loading truncates them to the log's end.
-func (l *Log) truncate(offset int64) error {
+func (l *Log) truncate(offset int64, keep keepFunc) error {
 	// Update the offsets first, so that no reader looks for data that is being removed.
 	list := l.segments.list()
-	keep := max(0, floor(list, offset)) + 1
-	s := list[keep-1]
+	left := max(0, floor(list, offset)) + 1
+	s := list[left-1]
 	size := s.size.Load()
 	h, found, err := s.find(offset, size)
 	if err != nil {
@@ -65,11 +70,11 @@ func (l *Log) truncate(offset int64) error {
 	l.Compactor.truncate(end)
 	l.offsets.truncate(end)
 	l.noteTruncation(end)
-	l.segments.publish(slices.Clip(list[:keep]))
+	l.segments.publish(slices.Clip(list[:left]))
 	l.Reader.tail.reset(s, end, size)
 	s.size.Store(size)
 
-	if err := l.Retention.deleted.dropAll(slices.Backward(list[keep:])); err != nil {
+	if err := l.Retention.deleted.keepAndDropAll(slices.Backward(list[left:]), keep); err != nil {
 		return err
 	}
 	if err := l.Producers.snapshots.dropIf(func(at int64) bool { return at > end }); err != nil {
@@ -78,6 +83,7 @@ func (l *Log) truncate(offset int64) error {
 	if err := s.truncate(end, size); err != nil {
 		return err
 	}
+	l.forgetTruncated()
 	if err := l.Producers.truncateEnd(end); err != nil {
 		return err
 	}
@@ -99,20 +105,21 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	if err := l.status.checkOpen(); err != nil {
 		return err
 	}
-	return l.truncateFully(offset)
+	return l.truncateFully(offset, keepNothing)
 }
 
 // truncateFully does its work. The removal of the old segments is durable before the new one is
 // created, so that a crash never leaves both.
-func (l *Log) truncateFully(offset int64) error {
+func (l *Log) truncateFully(offset int64, keep keepFunc) error {
 	l.appender.unchangedEmpty = false
 	list := l.segments.list()
 	l.Compactor.truncate(notCleaned)
 	l.offsets.reset(offset) // for readers first
 	l.noteTruncation(0)     // what the log knew about producers is gone, too
-	if err := l.Retention.deleted.dropAll(slices.Backward(list)); err != nil {
+	if err := l.Retention.deleted.keepAndDropAll(slices.Backward(list), keep); err != nil {
 		return l.status.fail("truncating", err)
 	}
+	l.forgetTruncated()
 	if err := l.startEmpty(offset); err != nil {
 		return l.status.fail("truncating", err)
 	}
@@ -123,6 +130,13 @@ func (l *Log) truncateFully(offset int64) error {
 		return l.status.fail("truncating", err)
 	}
 	return nil
+}
+
+// forgetTruncated lowers the committed offset to the end. It is called when the records are gone from the files. Until
+// then, the checkpoint must tell a restarted log that they were committed.
+func (l *Log) forgetTruncated() {
+	l.offsets.forgetCommittedPastEnd()
+	l.status.observer.OffsetsMoved()
 }
 
 // startEmpty creates the first segment of a log that begins and ends at offset.

@@ -1,0 +1,112 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// asideCopyStep is how many bytes are copied and synced at a time. One large write would look like a disk that hangs.
+const asideCopyStep = 16 << 20
+
+// asideWriter writes the files for the records that the logs of a directory set aside. It implements commitlog.Aside,
+// and is safe for concurrent use.
+type asideWriter struct{ dir *directory }
+
+// Begin implements commitlog.Aside.
+func (w asideWriter) Begin() error {
+	err := w.dir.checkpoints.update(highWatermarks)
+	if vfs.IsNoSpace(err) {
+		return nil
+	}
+	return err
+}
+
+// Copy implements commitlog.Aside.
+func (w asideWriter) Copy(batches commitlog.Removed, from vfs.File, position int64) error {
+	f := w.dir.aside.newFile(batches)
+	return w.finish(f, w.copy(f, from, position))
+}
+
+// Move implements commitlog.Aside.
+func (w asideWriter) Move(batches commitlog.Removed, path string) error {
+	f := w.dir.aside.newFile(batches)
+	err := w.dir.fs.renameIfSameDisk(path, f.Path)
+	if errors.Is(err, syscall.EXDEV) { // the partition's directory is a symbolic link
+		err = w.copyFile(f, path)
+	}
+	return w.finish(f, err)
+}
+
+// finish makes the name of a new file durable, and reports the file. err is the error of making it.
+func (w asideWriter) finish(f AsideFile, err error) error {
+	logger := w.dir.logger.With("partition", f.Partition.String(), "first", f.First, "last", f.Last, "bytes", f.Bytes)
+	if vfs.IsNoSpace(err) {
+		logger.Error("no room to set aside the records that a truncation below the high watermark removes: this replica loses them",
+			"dir", w.dir.path, "err", err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := w.dir.fs.SyncDir(w.dir.path); err != nil {
+		return err
+	}
+	w.dir.aside.add(f)
+	logger.Warn("set aside the records that a truncation below the high watermark removes; read them with: gracchus log dump "+f.Path,
+		"until", f.Expires().Format(time.RFC3339))
+	return nil
+}
+
+func (w asideWriter) copyFile(f AsideFile, path string) error {
+	from, err := w.dir.fs.OpenFile(path, os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	return w.copy(f, from, 0)
+}
+
+// copy gives f its name only when it is complete. It does not begin a copy that would fill the disk, because that
+// would stop producers, and remove older files.
+func (w asideWriter) copy(f AsideFile, from vfs.File, position int64) error {
+	if free := w.dir.space.free(); free >= 0 && free < f.Bytes+minHeadroom {
+		return fmt.Errorf("%d bytes are free: %w", free, vfs.ErrNoSpace)
+	}
+	unfinished := f.Path + unfinishedSuffix
+	err := w.write(unfinished, from, position, f.Bytes)
+	if err == nil {
+		err = w.dir.fs.Rename(unfinished, f.Path)
+	}
+	if err == nil {
+		return nil
+	}
+	if err := w.dir.fs.Remove(unfinished); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return err
+}
+
+// write creates a file with n bytes of another one, and makes its content durable.
+func (w asideWriter) write(path string, from vfs.File, position, n int64) error {
+	to, err := w.dir.fs.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return err
+	}
+	defer to.Close()
+	for done := int64(0); done < n; done += asideCopyStep {
+		if err := vfs.Copy(to, done, from, position+done, min(n-done, asideCopyStep)); err != nil {
+			return err
+		}
+		if err := to.Sync(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+package commitlog
+
+import (
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// Aside keeps records that a truncation removes. Its methods are called with the log's locks held, and may only read
+// the log's offsets. What they keep is durable when they return. A full disk is no error: they report what they
+// could not keep, and the truncation goes on.
+type Aside interface {
+	// Begin is called first. It saves the log's CommittedOffset, so that a truncation which is repeated after a crash
+	// sets the rest aside.
+	Begin() error
+	// Copy keeps the batches that begin at a position of a file.
+	Copy(batches Removed, from vfs.File, position int64) error
+	// Move keeps a synced file that has only these batches. It may rename the file.
+	Move(batches Removed, path string) error
+}
+
+// Removed describes the batches that a truncation removes from one segment.
+type Removed struct {
+	Partition   protocol.TopicPartition
+	First, Last int64 // offsets
+	Bytes       int64
+}
+
+// SetAsideAndTruncateTo is TruncateTo. But if that removes a committed record, all removed records go to
+// [Options.Aside], also those after the committed offset, which may be out of date. A crash leaves each of them in the
+// log, or aside, or in both places. Records that are deleted or only in remote storage are not set aside.
+//
+// Only the segment that is cut is copied. Later ones are moved.
+func (l *Log) SetAsideAndTruncateTo(offset int64) error {
+	l.syncMu.Lock()
+	defer l.syncMu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.status.checkOpen(); err != nil {
+		return err
+	}
+	first, committed := max(offset, l.LocalStartOffset()), l.CommittedOffset()
+	if l.aside == nil || first >= committed {
+		return l.truncateTo(offset, keepNothing)
+	}
+	// A log that loses all its records starts a new segment, so that it need not copy the first one.
+	restarts := offset <= l.BaseOffset() && !l.offsets.hasRemote()
+	dropsAll := restarts || offset < l.BaseOffset()
+	whole, err := l.beginSettingAside(first, dropsAll)
+	if err != nil {
+		return l.status.storageError("setting records aside", err)
+	}
+	l.offsets.rememberCommitted(committed)
+	keep := func(s *segment) error {
+		batches, found := whole[s]
+		if !found {
+			return nil
+		}
+		return s.moveAside(l.aside, batches)
+	}
+	if restarts {
+		return l.truncateFully(offset, keep)
+	}
+	return l.truncateTo(offset, keep)
+}
+
+// beginSettingAside copies the batches from offset first on out of their segment, unless that can be moved. It returns
+// the segments to move. It does not change the log.
+func (l *Log) beginSettingAside(first int64, dropsAll bool) (map[*segment]Removed, error) {
+	if err := l.aside.Begin(); err != nil {
+		return nil, err
+	}
+	list := l.segments.list()
+	list = list[max(0, floor(list, first)):]
+	whole := map[*segment]Removed{}
+	for i, s := range list {
+		next := l.EndOffset()
+		if i+1 < len(list) {
+			next = list[i+1].base
+		}
+		if size := s.size.Load(); size > 0 {
+			whole[s] = Removed{Partition: l.status.partition, First: s.base, Last: next - 1, Bytes: size}
+		}
+	}
+	cut := list[0]
+	if dropsAll && first == cut.base {
+		return whole, nil
+	}
+	batches := whole[cut]
+	delete(whole, cut)
+	return whole, cut.copyAside(l.aside, batches, first)
+}
+
+// copyAside copies those of the segment's batches that have offset first or a later one.
+func (s *segment) copyAside(aside Aside, batches Removed, first int64) error {
+	h, found, err := s.find(first, batches.Bytes)
+	if err != nil || !found {
+		return err
+	}
+	batches.First = min(first, h.base)
+	batches.Bytes -= h.position
+	return s.file.with(func(file vfs.File) error { return aside.Copy(batches, file, h.position) })
+}
+
+// moveAside gives the segment's file away. The segment is no longer in the list.
+func (s *segment) moveAside(aside Aside, batches Removed) error {
+	if err := s.file.truncate(batches.Bytes); err != nil { // it may be preallocated
+		return err
+	}
+	if err := s.file.sync(); err != nil {
+		return err
+	}
+	return s.file.handOver(func(path string) error { return aside.Move(batches, path) })
+}
