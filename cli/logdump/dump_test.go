@@ -213,3 +213,16 @@ func TestMemoryIsBounded(t *testing.T) {
 		t.Errorf("%+v, %d bytes allocated: %q", totals, after.TotalAlloc-before.TotalAlloc, lines)
 	}
 }
+
+func TestRecordsThatWereSetAside(t *testing.T) {
+	const rest = "-7.00000000000000000005-5.20270101T184158.000Z.log"
+	batch := batchAt(t, 5, []byte("\x00\x01short"), []byte("raw"))
+	path := write(t, filepath.Join(t.TempDir(), "gracchus-aside.orders"+rest), batch)
+	if totals, lines := dump(t, Dump{Detail: Records}, path); totals.problems() != 0 || !has(lines, "record", "offset=5", "value=raw") {
+		t.Errorf("%q", lines)
+	}
+	path = write(t, filepath.Join(t.TempDir(), "gracchus-aside.__consumer_offsets"+rest), batch)
+	if _, lines := dump(t, Dump{Detail: Records}, path); !has(lines, "is malformed") {
+		t.Errorf("the name of the file selects no decoder: %q", lines)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/share/state"
+	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/txn"
 )
 
@@ -39,6 +40,14 @@ func decoderOf(name string) decoder {
 	return nil
 }
 
+// partitionNameOf returns the name of a segment's directory, or the partition of records that were set aside.
+func partitionNameOf(path string) string {
+	if f, ok := storage.ParseAsidePath(path); ok {
+		return f.Partition.String()
+	}
+	return filepath.Base(filepath.Dir(path))
+}
+
 // Decodes reports whether the records of a topic can be decoded.
 func Decodes(topic string) bool { return decoderOf(topic) != nil }
 
@@ -62,7 +71,7 @@ func (d *Dump) segment(f *window, base int64, listed bool) {
 		return
 	}
 	path, _ := filepath.Abs(d.path) // without a working directory there is no decoder
-	s := segment{Dump: d, f: f, base: base, decode: decoderOf(cmp.Or(d.Topic, filepath.Base(filepath.Dir(path)))), budget: 8*f.size + blockSize, file: segmentFile{d.path, info}}
+	s := segment{Dump: d, f: f, base: base, decode: decoderOf(cmp.Or(d.Topic, partitionNameOf(path))), budget: 8*f.size + blockSize, file: segmentFile{d.path, info}}
 	d.next, d.intact = max(d.next, base), base >= 0
 	for position, end := int64(0), f.size; position < end && f.err == nil && d.failed == nil; {
 		position = s.step(position)
