@@ -382,6 +382,9 @@ func TestMirrorDiscardsOnAllReplicas(t *testing.T) {
 		target.finishCut()
 		target.expectCopyOf(source)
 		away.expectCopyOf(source)
+		if files := away.broker.parts.store.Directories.AsideFiles(); len(files) > 0 {
+			t.Errorf("discarded records were set aside: %+v", files)
+		}
 	})
 }
 

@@ -45,6 +45,10 @@ var (
 			"Replicas that a move adds do not count.",
 		"Start the broker or repair the disk. Run `gracchus cluster decommission` for a broker that is lost. "+
 			"A broker that has just started needs time.")
+	CheckSetAsideRecords = partitionChecks.add("set-aside-records", onlyWarning,
+		"A replica had committed records that its leader lacked, for example after an unclean election. "+
+			"It has [set them aside](repair.md#records-that-are-set-aside), and consumers no longer get them.",
+		"Read the files with `gracchus log dump`, and produce again what you need. Then delete the files, or move them elsewhere.")
 	CheckLeftThrottle = partitionChecks.add("left-throttle", onlyWarning,
 		"No partition is moving, but the throttle of a move is left, also one of Kafka's tool. "+
 			"A throttle for all replicas of a topic does not count.",

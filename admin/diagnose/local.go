@@ -9,6 +9,7 @@ import (
 type Local struct {
 	Broker       int32
 	Disks        []Disk
+	SetAside     []SetAside
 	ZooKeeper    ZooKeeper
 	Failover     Failover
 	Certificates []Certificate
@@ -23,6 +24,7 @@ type Local struct {
 func (l *Local) Problems(now time.Time) []Problem {
 	problems := ZooKeepers([]ZooKeeper{l.ZooKeeper})
 	problems = append(problems, Disks(l.Disks)...)
+	problems = append(problems, setAsideRecords(l.Broker, l.SetAside)...)
 	problems = append(problems, Certificates(now, l.Certificates)...)
 	for _, s := range l.Secrets {
 		problems = append(problems, s.problem())

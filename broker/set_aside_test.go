@@ -1,0 +1,100 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// setAside returns the values that a broker has set aside, and their size.
+func (c *tieredCase) setAside(b *simBroker) (values []string, bytes int) {
+	for _, f := range b.broker().parts.store.Directories.AsideFiles() {
+		content, err := vfs.ReadFile(b.disk, f.Path, 1<<20)
+		c.check(err)
+		bytes += len(content)
+		for batch := range batchesOf(content) {
+			values = append(values, firstValue(batch))
+		}
+	}
+	slices.Sort(values)
+	return values, bytes
+}
+
+func setAsideProblems(b *simBroker) []diagnose.Problem {
+	local := b.broker().parts.diagnosis()
+	return slices.DeleteFunc(local.Problems(time.Now()), func(p diagnose.Problem) bool { return p.Check != diagnose.CheckSetAsideRecords })
+}
+
+func TestUncleanElectionSetsRecordsAside(t *testing.T) {
+	for _, tiered := range []bool{false, true} {
+		runBeforeTiered(t, 3, func(c *tieredCase) {
+			first, second := c.brokers[0], c.brokers[1]
+			createReplicated(c.t, c.kafka, simTopic, "1", 1, 2)
+			c.alter(simTopic, "segment.bytes=750", "unclean.leader.election.enable=true", "local.retention.bytes=1", fmt.Sprint("remote.storage.enable=", tiered))
+			kept := c.write("kept", 15)
+			second.kill()
+			lost, from := c.write("lost", 20), 15
+			if tiered {
+				c.has(0, 30, 3)
+				lost, from = lost[15:], 30
+			}
+			time.Sleep(10 * time.Second) // for the checkpoint
+			first.kill()
+			second.start()
+			c.awaitLeader(2)
+			later := c.write("late", 3)
+			first.start()
+			c.settled()
+			c.readsFrom(0, slices.Concat(kept, later))
+
+			values, bytes := c.setAside(first)
+			if !slices.Equal(values, lost) {
+				c.t.Fatalf("set aside: %q, want %q", values, lost)
+			}
+			scrape(c.t, first.broker()).expect(c.t, fmt.Sprintf(`gracchus_log_directory_set_aside_bytes{logDirectory="/a"} %d`, bytes))
+			problems := setAsideProblems(first)
+			if len(problems) != 1 || !strings.Contains(problems[0].Do, "`gracchus log dump /a/gracchus-aside.*.log`") ||
+				!slices.Equal(problems[0].Affected, []string{fmt.Sprintf("%v (offsets %d to 34)", simPartition(0), from)}) {
+				c.t.Errorf("problems: %+v", problems)
+			}
+
+			for _, f := range first.broker().parts.store.Directories.AsideFiles() {
+				c.check(first.disk.Remove(f.Path))
+			}
+			time.Sleep(11 * time.Second)
+			if problems := setAsideProblems(first); len(problems) > 0 {
+				c.t.Errorf("problems without files: %+v", problems)
+			}
+		})
+	}
+}
+
+func TestFailoverSetsNothingAside(t *testing.T) {
+	runBeforeTiered(t, 3, func(c *tieredCase) {
+		first, second := c.brokers[0], c.brokers[1]
+		createReplicated(c.t, c.kafka, simTopic, "1", 1, 2)
+		kept := c.write("kept", 5)
+		time.Sleep(10 * time.Second) // for the checkpoint
+		hasty := fullCase{tieredCase: c}.clientWith(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
+		defer hasty.Close()
+		second.kill()
+		c.check(hasty.ProduceSync(c.t.Context(), &kgo.Record{Topic: simTopic, Value: []byte("uncommitted")}).FirstErr())
+		first.kill()
+		second.start()
+		c.awaitLeader(2)
+		later := c.write("late", 3)
+		first.start()
+		c.settled()
+		c.readsFrom(0, slices.Concat(kept, later))
+		if values, _ := c.setAside(first); len(values) > 0 {
+			c.t.Errorf("set aside: %q", values)
+		}
+	})
+}
