@@ -50,6 +50,7 @@ func prepareRepair(t *testing.T, b *harness.Broker) {
 	createTopic(t, b, "orders", 1, nil)
 	createTopic(t, b, "payments", 1, nil)
 	runCommands(t, b, "seq 2000 | gracchus produce orders; gracchus group reset-offsets billing --topic orders --to-offset 1990 --execute")
+	putAsideFile(t, b.Options.Dirs[0], "orders-0", 1999)
 	producer := franz(t, b, kgo.TransactionalID("billing-1"), kgo.TransactionTimeout(10*time.Minute))
 	if err := producer.BeginTransaction(); err != nil {
 		t.Fatal(err)

@@ -29,7 +29,7 @@ func TestTakeOver(t *testing.T) {
 	}{{"clean stops", true}, {"kill -9", false}} {
 		t.Run(mode.name, func(t *testing.T) {
 			t.Parallel()
-			takeOver(t, harness.Options{ZooKeeper: harness.ZooKeeper(t)}, 2*rounds, mode.clean, func(*testing.T, *harness.Broker) {})
+			takeOver(t, harness.Options{ZooKeeper: harness.ZooKeeper(t)}, 2*rounds, mode.clean, new(asideFile).turn)
 		})
 	}
 }

@@ -9,7 +9,7 @@
 //	.kafka_cleanshutdown              exists only after a clean stop
 //	recovery-point-offset-checkpoint  per log: everything below this offset is durable
 //	log-start-offset-checkpoint       per log: the log start offset, if DeleteRecords moved it
-//	replication-offset-checkpoint     per log: the high watermark
+//	replication-offset-checkpoint     per log: the highest high watermark of its records
 //	cleaner-offset-checkpoint         per compacted log: where the next compaction begins
 //	gracchus-reserve                  space for small files when the disk is full
 //	gracchus-aside.orders-0.….log     committed records that a truncation has removed, see [AsideFile]
