@@ -38,19 +38,20 @@ func (l *Log) SetAsideAndTruncateTo(offset int64) error {
 	if err := l.status.checkOpen(); err != nil {
 		return err
 	}
+	t := truncation{l, keepNothing}
 	first, committed := max(offset, l.LocalStartOffset()), l.CommittedOffset()
 	if l.aside == nil || first >= committed {
-		return l.truncateTo(offset, keepNothing)
+		return t.to(offset)
 	}
 	// A log that loses all its records starts a new segment, so that it need not copy the first one.
 	restarts := offset <= l.BaseOffset() && !l.offsets.hasRemote()
 	dropsAll := restarts || offset < l.BaseOffset()
-	whole, err := l.beginSettingAside(first, dropsAll)
+	whole, err := t.beginSettingAside(first, dropsAll)
 	if err != nil {
 		return l.status.storageError("setting records aside", err)
 	}
 	l.offsets.rememberCommitted(committed)
-	keep := func(s *segment) error {
+	t.keep = func(s *segment) error {
 		batches, found := whole[s]
 		if !found {
 			return nil
@@ -58,14 +59,15 @@ func (l *Log) SetAsideAndTruncateTo(offset int64) error {
 		return s.moveAside(l.aside, batches)
 	}
 	if restarts {
-		return l.truncateFully(offset, keep)
+		return t.fully(offset)
 	}
-	return l.truncateTo(offset, keep)
+	return t.to(offset)
 }
 
 // beginSettingAside copies the batches from offset first on out of their segment, unless that can be moved. It returns
 // the segments to move. It does not change the log.
-func (l *Log) beginSettingAside(first int64, dropsAll bool) (map[*segment]Removed, error) {
+func (t truncation) beginSettingAside(first int64, dropsAll bool) (map[*segment]Removed, error) {
+	l := t.log
 	if err := l.aside.Begin(); err != nil {
 		return nil, err
 	}

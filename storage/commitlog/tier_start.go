@@ -68,7 +68,8 @@ func (part remotePart) install(l *Log) error {
 	if err := l.status.checkOpen(); err != nil {
 		return err
 	}
-	if err := l.truncateFully(part.start, keepNothing); err != nil {
+	emptying := truncation{l, keepNothing}
+	if err := emptying.fully(part.start); err != nil {
 		return err
 	}
 	if err := part.writeFiles(l); err != nil {

@@ -25,32 +25,40 @@ func (l *Log) TruncateTo(offset int64) error {
 	if err := l.status.checkOpen(); err != nil {
 		return err
 	}
-	return l.truncateTo(offset, keepNothing)
+	return truncation{l, keepNothing}.to(offset)
 }
 
-// truncateTo is TruncateTo for a caller that holds both locks.
-func (l *Log) truncateTo(offset int64, keep keepFunc) error {
+// truncation removes the end of a log, or all of it. Its user holds both locks of the log.
+type truncation struct {
+	log  *Log
+	keep keepFunc // gets each segment that is removed as a whole
+}
+
+// to does the work of TruncateTo.
+func (t truncation) to(offset int64) error {
+	l := t.log
 	if end := l.offsets.end.Load(); offset >= end {
 		l.Metadata.dropEmptyEpoch(end)
 		return nil
 	}
 	if start := l.StartOffset(); offset > start && l.offsets.isRemote(offset) {
 		l.offsets.lostBelow.Store(offset)
-		return l.truncateFully(start, keep)
+		return t.fully(start)
 	}
 	if offset < l.segments.list()[0].base {
-		return l.truncateFully(offset, keep)
+		return t.fully(offset)
 	}
-	if err := l.truncate(offset, keep); err != nil {
+	if err := t.cut(offset); err != nil {
 		return l.status.fail("truncating", err)
 	}
 	return nil
 }
 
-// truncate does the work of TruncateTo. The order matters for a crash. Segments are removed
+// cut ends the log within a segment. The order matters for a crash. Segments are removed
 // from the last one backward, so that the rest is always a beginning of the log. The epochs
 // come last, because loading truncates them to the log's end.
-func (l *Log) truncate(offset int64, keep keepFunc) error {
+func (t truncation) cut(offset int64) error {
+	l := t.log
 	// Update the offsets first, so that no reader looks for data that is being removed.
 	list := l.segments.list()
 	left := max(0, floor(list, offset)) + 1
@@ -74,7 +82,7 @@ func (l *Log) truncate(offset int64, keep keepFunc) error {
 	l.Reader.tail.reset(s, end, size)
 	s.size.Store(size)
 
-	if err := l.Retention.deleted.keepAndDropAll(slices.Backward(list[left:]), keep); err != nil {
+	if err := l.Retention.deleted.keepAndDropAll(slices.Backward(list[left:]), t.keep); err != nil {
 		return err
 	}
 	if err := l.Producers.snapshots.dropIf(func(at int64) bool { return at > end }); err != nil {
@@ -83,7 +91,7 @@ func (l *Log) truncate(offset int64, keep keepFunc) error {
 	if err := s.truncate(end, size); err != nil {
 		return err
 	}
-	l.forgetTruncated()
+	t.forgetCommitted()
 	if err := l.Producers.truncateEnd(end); err != nil {
 		return err
 	}
@@ -105,21 +113,22 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	if err := l.status.checkOpen(); err != nil {
 		return err
 	}
-	return l.truncateFully(offset, keepNothing)
+	return truncation{l, keepNothing}.fully(offset)
 }
 
-// truncateFully does its work. The removal of the old segments is durable before the new one is
+// fully does its work. The removal of the old segments is durable before the new one is
 // created, so that a crash never leaves both.
-func (l *Log) truncateFully(offset int64, keep keepFunc) error {
+func (t truncation) fully(offset int64) error {
+	l := t.log
 	l.appender.unchangedEmpty = false
 	list := l.segments.list()
 	l.Compactor.truncate(notCleaned)
 	l.offsets.reset(offset) // for readers first
 	l.noteTruncation(0)     // what the log knew about producers is gone, too
-	if err := l.Retention.deleted.keepAndDropAll(slices.Backward(list), keep); err != nil {
+	if err := l.Retention.deleted.keepAndDropAll(slices.Backward(list), t.keep); err != nil {
 		return l.status.fail("truncating", err)
 	}
-	l.forgetTruncated()
+	t.forgetCommitted()
 	if err := l.startEmpty(offset); err != nil {
 		return l.status.fail("truncating", err)
 	}
@@ -132,11 +141,11 @@ func (l *Log) truncateFully(offset int64, keep keepFunc) error {
 	return nil
 }
 
-// forgetTruncated lowers the committed offset to the end. It is called when the records are gone from the files. Until
+// forgetCommitted lowers the committed offset to the end. It is called when the records are gone from the files. Until
 // then, the checkpoint must tell a restarted log that they were committed.
-func (l *Log) forgetTruncated() {
-	l.offsets.forgetCommittedPastEnd()
-	l.status.observer.OffsetsMoved()
+func (t truncation) forgetCommitted() {
+	t.log.offsets.forgetCommittedPastEnd()
+	t.log.status.observer.OffsetsMoved()
 }
 
 // startEmpty creates the first segment of a log that begins and ends at offset.
