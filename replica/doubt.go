@@ -52,7 +52,7 @@ func (d doubts) describe(log *commitlog.Log) logend.Log {
 		// The latest epoch of the log can be later than that of its last record, if its leader has appended nothing.
 		End:       logend.End{Epoch: log.Metadata.EpochAt(end - 1), Offset: end},
 		Doubt:     d.of(log),
-		Committed: max(min(log.HighWatermark(), end), log.LostBelow()),
+		Committed: max(min(log.CommittedOffset(), end), log.LostBelow()),
 	}
 	for epoch, offset := range log.Metadata.EpochsBelow(end, logend.MaxEpochs) {
 		described.Epochs = append(described.Epochs, logend.EpochStart{Epoch: epoch, Offset: offset})
@@ -72,10 +72,11 @@ func (r *Replicas) DescribeLog(tp protocol.TopicPartition) (logend.Log, error) {
 	if err := role.checkRequest(tp, false, NoEpoch); err != nil {
 		return logend.Log{}, err
 	}
-	return p.describeLog(role), nil
+	return describeLog(p, role), nil
 }
 
-func (p *Partition) describeLog(r *role) logend.Log {
+// describeLog adds the state of an election to the description of a log.
+func describeLog(p *Partition, r *role) logend.Log {
 	described := p.shared.doubts.describe(r.log)
 	described.Waits = r.pendingElection != nil
 	described.Waited = p.limitedWait.elapsed()

@@ -203,7 +203,7 @@ func (e *elections) forElection(p *Partition, r *role, view *cluster.Snapshot, r
 		Replicas:  r.replicas,
 		MinInSync: int(r.log.Config().MinInsyncReplicas),
 		Unclean:   r.log.Config().UncleanLeaderElection,
-		Logs:      map[int32]logend.Log{e.shared.broker: p.describeLog(r)},
+		Logs:      map[int32]logend.Log{e.shared.broker: describeLog(p, r)},
 		WaitLimit: e.waitLimit,
 	}
 	var offline []int32

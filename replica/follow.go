@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -59,7 +60,7 @@ func (c *copier) beginFollowing(r *role) error {
 	if _, ok := r.log.Metadata.LatestEpoch(); ok {
 		return nil
 	}
-	return c.inRole(r, func(log *commitlog.Log) error { return truncateFollower(log, log.HighWatermark()) })
+	return c.inRole(r, func(log *commitlog.Log) error { return c.setAsideAndTruncate(log, log.HighWatermark()) })
 }
 
 // fetchedData is a leader's response for one partition.
@@ -162,14 +163,16 @@ func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64)
 			return err
 		}
 	}
-	return truncateFollower(log, offset)
+	return c.setAsideAndTruncate(log, offset)
 }
 
-// truncateFollower truncates a follower's log. Committed records are set aside, because no other replica may have
+// setAsideAndTruncate truncates a follower's log. Committed records are set aside, because no other replica may have
 // them. The exception is a mirror whose operator has ordered it to discard them.
-func truncateFollower(log *commitlog.Log, offset int64) error {
+func (c *copier) setAsideAndTruncate(log *commitlog.Log, offset int64) error {
 	if log.Config().MirrorState == mirrorconfig.Discarding {
 		return log.TruncateTo(offset)
 	}
-	return log.SetAsideAndTruncateTo(offset)
+	// After a power failure, an election may have given up the last records, which no checkpoint shows as committed.
+	always := c.shared.doubts.of(log) != replicastatus.NoDoubt
+	return log.SetAsideAndTruncateTo(offset, always)
 }

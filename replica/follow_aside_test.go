@@ -17,6 +17,10 @@ func TestFollowerSetsCommittedRecordsAside(t *testing.T) {
 		"divergence":          {func(c *copier, r *role) error { return c.applyDivergence(r, Divergence{0, 3}) }, 3, true},
 		"an empty leader":     {func(c *copier, r *role) error { return c.applyOffsetReset(r, 0, 0) }, 0, true},
 		"retention":           {func(c *copier, r *role) error { return c.applyOffsetReset(r, 20, 30) }, 20, false},
+		"the tail of a log in doubt": {func(c *copier, r *role) error {
+			c.shared.doubts.store.Doubts.NoteMissing(c.role.tp)
+			return c.applyDivergence(r, Divergence{0, 6})
+		}, 6, true},
 		"a mirror discards": {func(c *copier, r *role) error {
 			cfg := *r.log.Config()
 			cfg.MirrorState = mirrorconfig.Discarding

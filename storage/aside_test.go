@@ -174,7 +174,7 @@ func TestWhatIsSetAside(t *testing.T) {
 			if test.before != nil {
 				test.before(c)
 			}
-			c.check(c.log.SetAsideAndTruncateTo(test.to))
+			c.check(c.log.SetAsideAndTruncateTo(test.to, false))
 			if end := c.log.EndOffset(); end != test.end {
 				t.Errorf("the log ends at %d, want %d", end, test.end)
 			}
@@ -182,7 +182,7 @@ func TestWhatIsSetAside(t *testing.T) {
 
 			// The records that take these offsets are not committed.
 			fill(t, c.log, 2)
-			c.check(c.log.SetAsideAndTruncateTo(test.end))
+			c.check(c.log.SetAsideAndTruncateTo(test.end, false))
 			c.restart()
 			c.check(c.store.Delete(asidePartition))
 			c.expect(test.want)
@@ -193,10 +193,10 @@ func TestWhatIsSetAside(t *testing.T) {
 func TestSameOffsetsAreSetAsideTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newAsideCase(t)
-		c.check(c.log.SetAsideAndTruncateTo(18))
+		c.check(c.log.SetAsideAndTruncateTo(18, false))
 		fill(t, c.log, 3)
 		c.log.SetHighWatermark(24)
-		c.check(c.log.SetAsideAndTruncateTo(18))
+		c.check(c.log.SetAsideAndTruncateTo(18, false))
 		c.expect("18-23 18-23")
 		c.expectLogged("level=WARN", "partition=orders.eu-3 first=18 last=23",
 			"gracchus log dump /a/gracchus-aside.orders.eu-3.00000000000000000018-23.20000101T000000.000Z.log", "until=2000-01-08T00:00:00Z")
@@ -223,13 +223,13 @@ func TestPowerLossWhileSettingAside(t *testing.T) {
 			}
 			return nil
 		})
-		c.check(c.log.SetAsideAndTruncateTo(to))
+		c.check(c.log.SetAsideAndTruncateTo(to, false))
 		c.faults.Inject(nil)
 		crash()
 		for i, disk := range disks {
 			s := loaded(t, disk, "/a")
 			log, _ := s.Log(asidePartition)
-			c.check(log.SetAsideAndTruncateTo(to))
+			c.check(log.SetAsideAndTruncateTo(to, false))
 			c.check(s.Directories[0].aside.expire(time.Now()))
 			var kept []int64
 			for _, path := range asideNames(t, disk) {
@@ -249,7 +249,7 @@ func TestPowerLossWhileSettingAside(t *testing.T) {
 
 func TestHighWatermarkIsSavedBeforeSettingAside(t *testing.T) {
 	c := newAsideCase(t)
-	c.check(c.log.SetAsideAndTruncateTo(8))
+	c.check(c.log.SetAsideAndTruncateTo(8, false))
 	saved, err := ReadSavedOffsets(c.disk, "/a")
 	if got := saved.HighWatermarks[asidePartition]; err != nil || got != 20 {
 		t.Errorf("the checkpoint has %d, error %v; want 20", got, err)
@@ -264,7 +264,7 @@ func TestNoRoomToSetAside(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newAsideCase(t)
 			fill(c)
-			c.check(c.log.SetAsideAndTruncateTo(8))
+			c.check(c.log.SetAsideAndTruncateTo(8, false))
 			if end := c.log.EndOffset(); end != 8 {
 				t.Errorf("the log ends at %d, want 8", end)
 			}
@@ -277,11 +277,11 @@ func TestNoRoomToSetAside(t *testing.T) {
 func TestFailedCopyTruncatesNothing(t *testing.T) {
 	c := newAsideCase(t)
 	c.faults.Inject(vfstest.FailOp(vfstest.OpOpen, asidePrefix, syscall.EMFILE))
-	if err := c.log.SetAsideAndTruncateTo(8); err == nil || c.log.EndOffset() != 24 {
+	if err := c.log.SetAsideAndTruncateTo(8, false); err == nil || c.log.EndOffset() != 24 {
 		t.Fatalf("the log ends at %d, error %v; want 24 and an error", c.log.EndOffset(), err)
 	}
 	c.faults.Inject(nil)
-	c.check(c.log.SetAsideAndTruncateTo(8))
+	c.check(c.log.SetAsideAndTruncateTo(8, false))
 	c.expect("08-11 12-17 18-23")
 }
 
@@ -293,7 +293,7 @@ func TestAsideFilesAreRemoved(t *testing.T) {
 			synctest.Wait()
 		}
 		for _, to := range []int64{18, 12, 6, 0} {
-			c.check(c.log.SetAsideAndTruncateTo(to))
+			c.check(c.log.SetAsideAndTruncateTo(to, false))
 			pass(time.Hour)
 		}
 		c.restart()

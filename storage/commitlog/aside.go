@@ -29,8 +29,8 @@ type Removed struct {
 // [Options.Aside], also those after the committed offset, which may be out of date. A crash leaves each of them in the
 // log, or aside, or in both places. Records that are deleted or only in remote storage are not set aside.
 //
-// Only the segment that is cut is copied. Later ones are moved.
-func (l *Log) SetAsideAndTruncateTo(offset int64) error {
+// With always, every record counts as committed. Only the segment that is cut is copied. Later ones are moved.
+func (l *Log) SetAsideAndTruncateTo(offset int64, always bool) error {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	l.mu.Lock()
@@ -40,7 +40,8 @@ func (l *Log) SetAsideAndTruncateTo(offset int64) error {
 	}
 	t := truncation{l, keepNothing}
 	first, committed := max(offset, l.LocalStartOffset()), l.CommittedOffset()
-	if l.aside == nil || first >= committed {
+	needed := first < committed || always && first < l.EndOffset()
+	if l.aside == nil || !needed {
 		return t.to(offset)
 	}
 	// A log that loses all its records starts a new segment, so that it need not copy the first one.
