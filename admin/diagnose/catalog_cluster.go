@@ -36,6 +36,9 @@ var (
 			"or the controller has not chosen one.",
 		"Start the broker or repair the disk that the message names. After a restore, run `gracchus restore --pending`. "+
 			"Otherwise read the controller's log.")
+	CheckWaitingPartitions = partitionChecks.add("waiting-partitions", onlyFailure,
+		"Partitions [wait](elections.md#a-partition-waits) and serve nobody, because their elected leader may have lost records that absent replicas have.",
+		"Bring back the brokers that the message names, with their disks. Or [give up](elections.md#giving-up) the records that only they have.")
 	CheckUnderMinISR = partitionChecks.add("under-min-isr", eitherLevel,
 		"Partitions have fewer in-sync replicas than `min.insync.replicas`, so producers with `acks=all` get errors. "+
 			"It is only a warning if the topic has fewer replicas than that setting.",

@@ -3,6 +3,8 @@ package diagnose
 import (
 	"fmt"
 	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // Partition has the state of a partition, as Kafka's Metadata response describes it.
@@ -23,6 +25,8 @@ type Partition struct {
 	Adding []int32
 	// MinISR is min.insync.replicas of the topic, 0 if unknown.
 	MinISR int
+	// Wait is nil unless the partition waits for replicas. It then serves nobody, also if it has a Leader.
+	Wait *replicastatus.Wait
 }
 
 func (p *Partition) name() string { return fmt.Sprintf("%s-%d", p.Topic, p.ID) }
@@ -49,11 +53,12 @@ const (
 	replicaBehind                       // not in sync, although the broker runs
 )
 
-// Partitions finds partitions without a leader, with fewer in-sync replicas than
+// Partitions finds partitions that wait, without a leader, with fewer in-sync replicas than
 // min.insync.replicas, and with replicas that are not in sync. running has the ids of the brokers
 // that run. Partitions with the same cause are one problem.
 func Partitions(running []int32, partitions []Partition) []Problem {
 	var found causes[partitionCause]
+	var waits []replicastatus.Wait
 	runs := map[int32]bool{}
 	for _, id := range running {
 		runs[id] = true
@@ -62,6 +67,10 @@ func Partitions(running []int32, partitions []Partition) []Problem {
 		p := &partitions[i]
 		add := func(kind partitionKind, brokers []int32) {
 			found.add(partitionCause{kind, listOf(brokers)}, p.name)
+		}
+		if p.Wait != nil {
+			waits = append(waits, *p.Wait)
+			continue
 		}
 		if p.Leader < 0 {
 			add(whyOffline(p, runs))
@@ -97,6 +106,7 @@ func Partitions(running []int32, partitions []Partition) []Problem {
 		}
 		return p
 	})
+	problems = append(problems, Waits(waits)...)
 	Sort(problems)
 	return problems
 }

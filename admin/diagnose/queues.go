@@ -184,7 +184,7 @@ func QueueState(brokers int, partitions []Partition) []Problem {
 	for i := range partitions {
 		switch p := &partitions[i]; {
 		case p.Topic != shareStateTopic:
-		case p.Leader < 0 || len(p.ISR) < min(p.MinISR, len(p.Replicas)):
+		case p.Leader < 0 || p.Wait != nil || len(p.ISR) < min(p.MinISR, len(p.Replicas)):
 			found.add(stopped, p.name)
 		case len(p.ISR) < len(p.Replicas)-len(p.Adding):
 			found.add(behind, p.name)

@@ -27,6 +27,7 @@ type Kind string
 // The kinds. The numbers of a group or a queue are sums over its topics, so they also need DESCRIBE on all of these.
 const (
 	Problems Kind = "problems" // [Findings], with what the user may describe
+	Waits    Kind = "waits"    // a list of replicastatus.Wait, for the topics that the user may describe
 	Activity Kind = "activity" // [History] of the broker and its topics, as far as the user may describe them
 	Topic    Kind = "topic"    // [History] of a topic; needs DESCRIBE on it
 	Group    Kind = "group"    // [History] of a consumer group; needs DESCRIBE on it
@@ -57,7 +58,7 @@ func Parse(configName string) (q Query, ok bool) {
 	}
 	span, err := strconv.Atoi(parts[1])
 	switch q = (Query{Kind(parts[0]), span, parts[2]}); q.Kind {
-	case Problems, Activity, Topic, Group, Queue:
+	case Problems, Waits, Activity, Topic, Group, Queue:
 		return q, err == nil && span >= 0 && span < Spans
 	}
 	return Query{}, false

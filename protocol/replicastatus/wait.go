@@ -7,11 +7,11 @@ import "time"
 type Wait struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Leader    int32  `json:"leader"` // the elected replica
-	Doubt     string `json:"doubt"`  // why it does not lead: "rebooted", "short" or "missing"; see Doubt
+	Leader    int32  `json:"leader"` // the elected replica; -1 after gracchus restore
+	Doubt     string `json:"doubt"`  // why it does not lead: "rebooted", "short" or "missing"; see Doubt. After gracchus restore it is "restored".
 	// For lists the brokers whose replicas have not responded.
 	For   []int32   `json:"waitsFor"`
-	Since time.Time `json:"since"`
+	Since time.Time `json:"since,omitzero"`
 	// Until is when the most complete of the other replicas leads anyway. It is zero if the wait has no limit.
 	Until time.Time `json:"until,omitzero"`
 }

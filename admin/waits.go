@@ -1,0 +1,124 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+)
+
+// WaitsPatience is how long a broker may take to report its waits, if they are only a part of a result.
+const WaitsPatience = 1500 * time.Millisecond
+
+// Waits has the partitions that wait for replicas. Their metadata can name a leader, but that serves nobody.
+type Waits map[protocol.TopicPartition]replicastatus.Wait
+
+// AskWaits asks brokers which partitions wait. Kafka and earlier releases report none. If a broker fails, AskWaits
+// returns the waits of the others, and an error.
+func AskWaits(ctx context.Context, client *kgo.Client, brokers []int32, patience time.Duration) (Waits, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	waits := Waits{}
+	var errs []error
+	for _, r := range Reports[[]replicastatus.Wait](ctx, client, brokers, report.Query{Kind: report.Waits}) {
+		if r.Err != nil && !errors.Is(r.Err, ErrNoReports) {
+			errs = append(errs, fmt.Errorf("broker %d: %w", r.Broker, r.Err))
+		}
+		for _, w := range r.Report {
+			waits[protocol.TopicPartition{Topic: w.Topic, Partition: w.Partition}] = w
+		}
+	}
+	return waits, errors.Join(errs...)
+}
+
+// WaitsOfTopics returns the waits of the named topics, or of all. It asks only the brokers that can report them, and
+// leaves out those that do not respond.
+func WaitsOfTopics(ctx context.Context, client *kgo.Client, topics ...string) Waits {
+	ctx, cancel := context.WithTimeout(ctx, 2*WaitsPatience)
+	defer cancel()
+	metadata, err := Metadata(ctx, client, topics...)
+	if err != nil {
+		return nil
+	}
+	waits, _ := AskWaits(ctx, client, reportersOfWaits(metadata), WaitsPatience)
+	if len(topics) == 0 {
+		return waits
+	}
+	named := map[string]bool{}
+	for _, topic := range topics {
+		named[topic] = true
+	}
+	maps.DeleteFunc(waits, func(tp protocol.TopicPartition, _ replicastatus.Wait) bool { return !named[tp.Topic] })
+	return waits
+}
+
+// reportersOfWaits returns the leaders of the partitions, and the controller if a partition has none.
+func reportersOfWaits(metadata *kmsg.MetadataResponse) []int32 {
+	needed := map[int32]bool{}
+	for _, t := range metadata.Topics {
+		for _, p := range t.Partitions {
+			if p.Leader < 0 {
+				needed[metadata.ControllerID] = true
+			} else {
+				needed[p.Leader] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(BrokerIDs(metadata), func(id int32) bool { return !needed[id] })
+}
+
+// Of returns the wait of a partition, or nil.
+func (w Waits) Of(topic string, partition int32) *replicastatus.Wait {
+	wait, found := w[protocol.TopicPartition{Topic: topic, Partition: partition}]
+	if !found {
+		return nil
+	}
+	return &wait
+}
+
+// Sorted returns the waits by topic and partition.
+func (w Waits) Sorted() (all []replicastatus.Wait) {
+	for _, tp := range slices.SortedFunc(maps.Keys(w), protocol.TopicPartition.Compare) {
+		all = append(all, w[tp])
+	}
+	return all
+}
+
+// AddTo sets the Wait of each partition.
+func (w Waits) AddTo(partitions []diagnose.Partition) {
+	for i := range partitions {
+		p := &partitions[i]
+		p.Wait = w.Of(p.Topic, p.ID)
+	}
+}
+
+// WithoutLeaders returns the metadata with no leader for the waiting partitions. Other checks then do not blame a
+// broker that refuses their requests. It does not change its argument.
+func (w Waits) WithoutLeaders(metadata *kmsg.MetadataResponse) *kmsg.MetadataResponse {
+	if len(w) == 0 {
+		return metadata
+	}
+	served := *metadata
+	served.Topics = slices.Clone(metadata.Topics)
+	for i := range served.Topics {
+		t := &served.Topics[i]
+		t.Partitions = slices.Clone(t.Partitions)
+		for j, p := range t.Partitions {
+			if w.Of(text.OrEmpty(t.Topic), p.Partition) != nil {
+				t.Partitions[j].Leader = -1
+			}
+		}
+	}
+	return &served
+}
