@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
 	"github.com/gracchus-mq/gracchus/cluster/failover"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
@@ -115,6 +116,7 @@ func exposeAllMetrics(t *testing.T) string {
 	consume(t, h, "tiered", 0, 1)
 	// A single broker has no links and no evictions. parseFamilies keeps the later of two families with one name.
 	b.parts.metrics.Add(failover.Status{Unreachable: []zkmeta.Vote{{Evidence: zkmeta.Silent}}, Membership: &zkmeta.Membership{Evictions: []zkmeta.Eviction{{}}}}.WriteMetrics)
+	b.parts.metrics.Add(reporter.Waits{{Topic: "jobs", For: []int32{2}}}.WriteMetrics)
 	var out strings.Builder
 	if err := b.parts.metrics.Write(&out); err != nil {
 		t.Fatal(err)

@@ -26,6 +26,7 @@ func (p *parts) addMetrics(context.Context) error {
 		writeQueues := queues.Begin()
 		_, controller := p.controller.Active()
 		p.replicas.WriteMetrics(w, controller)
+		p.reporter.Waits().WriteMetrics(w)
 		p.controller.WriteMetrics(w, p.view)
 		p.coordinators.Groups.WriteMetrics(w)
 		p.coordinators.ShareGroups.WriteMetrics(w)

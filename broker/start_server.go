@@ -79,7 +79,8 @@ func (p *parts) routes() ([]server.Route, error) {
 	p.mirrors = newMirrors(p)
 	p.lags = &lag.Reporter{Groups: p.coordinators.Groups, View: p.view, Peers: p.peers, Replicas: p.replicas}
 	p.queues = &lag.QueueReporter{Reporter: p.lags, States: p.coordinators.ShareClient, BrokerID: p.id, Status: p.shares.Status}
-	p.reporter = &reporter.Reporter{Local: p.diagnosis, Groups: p.coordinators.Groups, View: p.view}
+	waits := func() reporter.Waits { return reporter.WaitsOf(p.id, p.replicas.Waits(), p.view.Snapshot()) }
+	p.reporter = &reporter.Reporter{Local: p.diagnosis, Waits: waits, Groups: p.coordinators.Groups, View: p.view}
 	deps := api.Deps{
 		BrokerID:         p.id,
 		ClusterID:        p.clusterID,

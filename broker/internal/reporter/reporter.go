@@ -2,6 +2,7 @@
 package reporter
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/console/history"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -24,6 +26,7 @@ const (
 // It is safe for concurrent use.
 type Reporter struct {
 	Local   func() diagnose.Local
+	Waits   func() Waits
 	Groups  *group.Coordinator
 	View    *cluster.View
 	History atomic.Pointer[history.History] // nil if the broker keeps none
@@ -37,6 +40,9 @@ type describes = func(acl.ResourceType, string) bool
 func (r *Reporter) Report(q report.Query, may describes) any {
 	if q.Kind == report.Problems {
 		return r.findings(may)
+	}
+	if q.Kind == report.Waits {
+		return slices.DeleteFunc(r.Waits(), func(w replicastatus.Wait) bool { return !may(acl.Topic, w.Topic) })
 	}
 	past, span := r.History.Load(), history.Span(q.Span)
 	if past == nil {

@@ -1,0 +1,56 @@
+package reporter
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+)
+
+const (
+	// usualWait is how long live brokers may take to describe their logs. Such a wait follows each reboot.
+	usualWait = 5 * time.Second
+	// maxWaitSeries bounds the series of one broker. Thousands of partitions can wait for the same reason.
+	maxWaitSeries = 100
+)
+
+// Waits are partitions that wait for replicas.
+type Waits []replicastatus.Wait
+
+// WaitsOf returns the waits that a broker reports, so that each comes from one broker only. elected has the waits of its
+// own elections. The controller adds those after a restore.
+func WaitsOf(broker int32, elected []replicastatus.Wait, view *cluster.Snapshot) Waits {
+	isDown := func(id int32) bool {
+		_, registered := view.Broker(id)
+		return !registered
+	}
+	var waits Waits
+	for _, wait := range elected {
+		if slices.ContainsFunc(wait.For, isDown) || time.Since(wait.Since) >= usualWait {
+			waits = append(waits, wait)
+		}
+	}
+	if view.ControllerID() == broker {
+		waits = append(waits, RestoredWaits(view)...)
+	}
+	return waits
+}
+
+// WriteMetrics writes the number of the waits, and names the first ones.
+func (waits Waits) WriteMetrics(w *metrics.Writer) {
+	w.Gauge("gracchus_election_waiting_partitions", "Partitions that serve nobody, because they wait for replicas that may have more records.", int64(len(waits)))
+	w.Family("gracchus_election_awaited_replica", metrics.GaugeKind, "1 for each broker for which a partition waits. A broker writes at most 100 series.")
+	written := 0
+	for _, wait := range waits {
+		for _, id := range wait.For {
+			if written == maxWaitSeries {
+				return
+			}
+			w.Int(1, "awaited", strconv.Itoa(int(id)), "partition", strconv.Itoa(int(wait.Partition)), "topic", wait.Topic)
+			written++
+		}
+	}
+}
