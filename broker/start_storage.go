@@ -88,7 +88,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	p.health.Safety = &health.Safety{BrokerID: p.id, Replicas: p.replicas, Topics: p.zk.Topics, Peers: p.peers, Brokers: p.zk.Brokers, Embedded: p.cfg.ZooKeeper.Embedded}
+	p.health.Safety = &health.Safety{BrokerID: p.id, Replicas: p.replicas, View: p.view, Topics: p.zk.Topics, Peers: p.peers, Brokers: p.zk.Brokers, Embedded: p.cfg.ZooKeeper.Embedded}
 	p.replicas.Subscribe(p.configs.RoleChanged)
 	p.configs.OnTieringChange(func(topic string) {
 		if p.configs.IsTiered(topic) {

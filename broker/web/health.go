@@ -15,7 +15,7 @@ type Health interface {
 	// Serves reports whether the broker serves clients.
 	Serves(ctx context.Context) Response
 	// SafeToStop reports whether all partitions would keep their minimum of in-sync replicas, and the other
-	// brokers their ZooKeeper, if this broker stopped now.
+	// brokers their ZooKeeper, if this broker stopped now. No partition may wait for its log either.
 	SafeToStop(ctx context.Context) Response
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/web"
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -42,6 +43,9 @@ type SafetyReport struct {
 	SilentBrokers []int32 `json:"silentBrokers"`
 	// ZooKeeperFor has the other brokers that use the embedded ZooKeeper of this one.
 	ZooKeeperFor []int32 `json:"zooKeeperFor,omitempty"`
+	// WaitingCount is the number of this broker's partitions that wait for replicas, and Waiting has the first ones.
+	WaitingCount int       `json:"waitingCount,omitempty"`
+	Waiting      []Waiting `json:"waiting,omitempty"`
 }
 
 // AtRisk is a partition that would fall below its minimum without this broker.
@@ -52,11 +56,12 @@ type AtRisk struct {
 	Minimum   int     `json:"minInSync"`
 }
 
-// Safety checks whether all partitions keep their minimum of in-sync replicas without this broker, and
-// whether the other brokers keep their ZooKeeper.
+// Safety checks whether all partitions keep their minimum of in-sync replicas without this broker, whether none
+// waits for its log, and whether the other brokers keep their ZooKeeper.
 type Safety struct {
 	BrokerID int32
 	Replicas *replica.Replicas
+	View     *cluster.View
 	Topics   *zkmeta.Topics
 	Peers    *peer.Pool
 	Brokers  *zkmeta.Brokers
@@ -104,9 +109,16 @@ func (s *Safety) check(ctx context.Context) SafetyReport {
 			return SafetyReport{Reason: fmt.Sprintf("the in-sync replicas of %v cannot be read from ZooKeeper: %v", e.TopicPartition, e.Err)}
 		}
 	}
-	states = slices.DeleteFunc(states, func(e zkmeta.PartitionEntry) bool { return !slices.Contains(e.State.ISR, s.BrokerID) })
-	a := SafetyReport{SilentBrokers: s.unresponsive(ctx, states)}
-	for _, e := range states {
+	inSync := slices.DeleteFunc(slices.Clone(states), func(e zkmeta.PartitionEntry) bool { return !slices.Contains(e.State.ISR, s.BrokerID) })
+	var a SafetyReport
+	var probing sync.WaitGroup
+	probing.Go(func() { a.SilentBrokers = s.unresponsive(ctx, inSync) })
+	waiting, err := s.waiting(ctx, states)
+	probing.Wait()
+	if err != nil {
+		return SafetyReport{Reason: fmt.Sprintf("the other brokers cannot be read from ZooKeeper: %v", err)}
+	}
+	for _, e := range inSync {
 		left := slices.DeleteFunc(slices.Clone(e.State.ISR), func(id int32) bool { return id == s.BrokerID || slices.Contains(a.SilentBrokers, id) })
 		if n := minimum[e.TopicPartition]; len(left) < n {
 			a.Partitions = append(a.Partitions, AtRisk{e.Topic, e.Partition, left, n})
@@ -125,6 +137,7 @@ func (s *Safety) check(ctx context.Context) SafetyReport {
 	default:
 		a.Safe, a.Reason = false, fmt.Sprintf("%d partitions would fall below their minimum of in-sync replicas", a.PartitionCount)
 	}
+	a.addWaiting(waiting)
 	if a.ZooKeeperFor, err = s.dependents(ctx); err != nil {
 		a.Safe, a.Reason = false, fmt.Sprintf("the other brokers cannot be read from ZooKeeper: %v", err)
 	} else if len(a.ZooKeeperFor) > 0 {
@@ -194,6 +207,7 @@ func (a SafetyReport) text() string {
 	if len(a.ZooKeeperFor) > 0 {
 		b.WriteString("while it is stopped, no leader can be elected, no topic can change, and new idempotent producers may be unable to start: stop it last, or start it again at once\n")
 	}
+	b.WriteString(a.waitingText())
 	for _, e := range a.Partitions {
 		fmt.Fprintf(&b, "%s-%d: the minimum is %d, and without this broker in sync are %s\n", e.Topic, e.Partition, e.Minimum, brokerList(e.Left))
 	}

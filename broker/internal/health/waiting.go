@@ -1,0 +1,141 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
+	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// This file finds the partitions that wait for replicas. Each of their brokers must keep running, also outside of the
+// ISR: the election needs all logs at the same time.
+
+// Waiting is a partition that waits for its replicas, and has one on this broker.
+type Waiting struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Leader    int32  `json:"leader"` // the elected replica; -1 after a restore
+	// Unconfirmed means that the leader has not said whether the partition waits.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+}
+
+func (w Waiting) topicPartition() protocol.TopicPartition {
+	return protocol.TopicPartition{Topic: w.Topic, Partition: w.Partition}
+}
+
+// waiting returns the partitions of this broker that wait or may wait, in order.
+func (s *Safety) waiting(ctx context.Context, states []zkmeta.PartitionEntry) ([]Waiting, error) {
+	live, _, err := s.Brokers.List(ctx, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	registered := map[int32]bool{}
+	for _, b := range live {
+		registered[b.ID] = true
+	}
+	led := slices.DeleteFunc(slices.Clone(states), func(e zkmeta.PartitionEntry) bool { return e.Err != nil || !registered[e.State.Leader] })
+	logs := s.askInSync(ctx, led)
+	found := s.restored()
+	for _, e := range led {
+		waits, known := s.waits(e, logs[e.TopicPartition])
+		if waits || !known {
+			found = append(found, Waiting{Topic: e.Topic, Partition: e.Partition, Leader: e.State.Leader, Unconfirmed: !known})
+		}
+	}
+	slices.SortFunc(found, func(a, b Waiting) int { return a.topicPartition().Compare(b.topicPartition()) })
+	return found, nil
+}
+
+// askInSync asks the other members of the ISRs for their logs, in the partitions that other brokers lead.
+func (s *Safety) askInSync(ctx context.Context, states []zkmeta.PartitionEntry) map[protocol.TopicPartition]map[int32]logend.Response {
+	asked := map[int32][]protocol.TopicPartition{}
+	for _, e := range states {
+		for _, id := range e.State.ISR {
+			if id != s.BrokerID && e.State.Leader != s.BrokerID {
+				asked[id] = append(asked[id], e.TopicPartition)
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	return logend.AskAll(ctx, s.Peers, peer.ForReports, asked)
+}
+
+// waits tells from the responses of the ISR whether a partition waits.
+func (s *Safety) waits(e zkmeta.PartitionEntry, inSync map[int32]logend.Response) (waits, known bool) {
+	if e.State.Leader == s.BrokerID {
+		own, err := s.Replicas.DescribeLog(e.TopicPartition)
+		return own.Waits, err == nil
+	}
+	leader, responded := inSync[e.State.Leader]
+	switch {
+	case responded && leader.Err == nil:
+		return leader.Waits, true
+	case errors.Is(leader.Err, kerr.TopicAuthorizationFailed): // Kafka wants a right to the topic, and never waits
+		return false, true
+	}
+	for _, other := range inSync {
+		if other.Err == nil && other.Doubt == replicastatus.NoDoubt {
+			return false, true // an intact member ends each wait
+		}
+	}
+	return false, false
+}
+
+// restored returns the partitions of this broker that wait after a restore.
+func (s *Safety) restored() (found []Waiting) {
+	view := s.View.Snapshot()
+	for _, wait := range reporter.RestoredWaits(view) {
+		w := Waiting{Topic: wait.Topic, Partition: wait.Partition, Leader: wait.Leader}
+		p, _ := view.Partition(w.topicPartition())
+		if slices.Contains(p.Replicas, s.BrokerID) {
+			found = append(found, w)
+		}
+	}
+	return found
+}
+
+// addWaiting makes the report unsafe if partitions wait.
+func (a *SafetyReport) addWaiting(waiting []Waiting) {
+	if len(waiting) == 0 {
+		return
+	}
+	verb := text.Plural(len(waiting), "waits", "wait")
+	if slices.ContainsFunc(waiting, func(w Waiting) bool { return w.Unconfirmed }) {
+		verb = "may wait"
+	}
+	reason := fmt.Sprintf("%s %s to compare the logs of all replicas (see gracchus doctor)", text.Count(len(waiting), "partition"), verb)
+	if !a.Safe {
+		reason = a.Reason + "; " + reason
+	}
+	a.Safe, a.Reason = false, reason
+	a.WaitingCount = len(waiting)
+	a.Waiting = waiting[:min(len(waiting), maxAtRisk)]
+}
+
+// waitingText has a line for each partition that waits.
+func (a SafetyReport) waitingText() string {
+	var b strings.Builder
+	for _, w := range a.Waiting {
+		if w.Unconfirmed {
+			fmt.Fprintf(&b, "%v: its leader, broker %d, does not say whether it waits\n", w.topicPartition(), w.Leader)
+		} else {
+			fmt.Fprintf(&b, "%v: it waits, and needs the log of this broker\n", w.topicPartition())
+		}
+	}
+	if more := a.WaitingCount - len(a.Waiting); more > 0 {
+		fmt.Fprintf(&b, "and %d more partitions that wait\n", more)
+	}
+	return b.String()
+}
