@@ -23,7 +23,7 @@ type diagnosis struct {
 }
 
 // checked says what a diagnosis covers.
-const checked = "Checked in the whole cluster: partitions without a leader, below their minimum ISR or under-replicated; brokers that do not respond, cannot reach each other or are evicted; log directories that are full, slow or have failed; relay topics and queues that are held up; tiered storage; mirrors; transactions that hold back consumers; groups whose lag grows; ZooKeeper, certificates and open files."
+const checked = "Checked in the whole cluster: partitions that wait for replicas, are without a leader, below their minimum ISR or under-replicated; brokers that do not respond, cannot reach each other or are evicted; log directories that are full, slow or have failed; relay topics and queues that are held up; tiered storage; mirrors; transactions that hold back consumers; groups whose lag grows; ZooKeeper, certificates and open files."
 
 // afterAffected returns what follows the i-th name that a problem affects.
 func afterAffected(p diagnose.Problem, i int) string {
@@ -83,6 +83,13 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 		}
 		add(diagnose.Brokers("", brokers), nil)
 	})
+	waits := sync.OnceValue(func() admin.Waits {
+		// The ping names the brokers that do not respond.
+		found, _ := admin.AskWaits(ctx, r.client, admin.BrokerIDs(meta), admin.WaitsPatience)
+		return found
+	})
+	served := sync.OnceValue(func() *kmsg.MetadataResponse { return waits().WithoutLeaders(meta) })
+	checks.Go(func() { waits() })
 	var failover diagnose.Failover
 	reported := make(chan struct{})
 	checks.Go(func() {
@@ -103,12 +110,13 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 			add(nil, []string{"Partitions were not compared with min.insync.replicas: " + explain(noMinimum) + "."})
 		}
 	})
-	checks.Go(func() { add(checkRelays(ctx, r, meta)) })
-	checks.Go(func() { add(checkTiering(ctx, r, meta)) })
+	checks.Go(func() { add(checkRelays(ctx, r, served())) })
+	checks.Go(func() { add(checkTiering(ctx, r, served())) })
 	checks.Go(func() { add(checkMirrors(r)) })
 	checks.Go(func() { add(checkQueues(r)) })
-	checks.Go(func() { add(checkTransactions(ctx, r.client, meta)) })
+	checks.Go(func() { add(checkTransactions(ctx, r.client, served())) })
 	checks.Wait()
+	waits().AddTo(partitions)
 	running := diagnose.Running(admin.BrokerIDs(meta), responding, slices.Concat(found...))
 	add(append(diagnose.Partitions(running, partitions), diagnose.QueueState(len(running), partitions)...), nil)
 	// The order must not depend on which check ends first.

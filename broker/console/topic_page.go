@@ -24,6 +24,7 @@ type topicPage struct {
 	Bytes      int64 // of all replicas
 	Behind     int
 	Offline    int
+	Waits      []diagnose.Problem
 	Settings   *settings
 	Tiers      *tiers // nil unless the topic is tiered
 	Plots      *plots
@@ -32,10 +33,11 @@ type topicPage struct {
 }
 
 type partitionRow struct {
-	ID     int32
-	Leader int32 // −1: there is none
-	InSync []int32
-	Behind []int32
+	ID       int32
+	Leader   int32   // −1: there is none
+	WaitsFor []int32 // the brokers for which it waits
+	InSync   []int32
+	Behind   []int32
 	// Unreachable has the replicas in the ISR whose brokers do not respond. They are not in InSync.
 	Unreachable []int32
 	Start       int64 // unknown if it could not be read, as the others
@@ -72,6 +74,7 @@ func showTopic(r *request) error {
 		dirs        kadm.DescribedAllLogDirs
 		missing     [3][]string
 		unreachable []int32
+		waits       admin.Waits
 	)
 	reads.Go(func() { logs, missing[0] = r.logs(name) })
 	reads.Go(func() {
@@ -87,12 +90,17 @@ func showTopic(r *request) error {
 	reads.Go(func() { p.Plots = r.topicPlots(name) })
 	reads.Go(func() { p.Readers = r.readers(name) })
 	reads.Go(func() { p.Tiers = r.tiers(name)[name] })
+	reads.Go(func() { waits = admin.WaitsOfTopics(r.Context(), r.client, name) })
 	reads.Wait()
+	p.Waits = diagnose.Waits(waits.Sorted())
 	p.Notes = slices.Concat(missing[:]...)
 
 	rows := make([]partitionRow, 0, len(topic.Partitions))
 	for _, t := range topic.Partitions.Sorted() {
 		row := partitionRow{ID: t.Partition, Leader: t.Leader, Start: logs.Start(name, t.Partition), End: logs.End(name, t.Partition), Bytes: unknown}
+		if wait := waits.Of(name, t.Partition); wait != nil {
+			row.WaitsFor = wait.For
+		}
 		for _, id := range t.ISR {
 			if slices.Contains(unreachable, id) {
 				row.Unreachable = append(row.Unreachable, id)
@@ -115,7 +123,7 @@ func showTopic(r *request) error {
 		if len(row.Behind) > 0 {
 			p.Behind++
 		}
-		if row.Leader < 0 {
+		if row.Leader < 0 || len(row.WaitsFor) > 0 {
 			p.Offline++
 		}
 		rows = append(rows, row)

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
@@ -24,7 +25,7 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 	defer cancel()
 	connected, cancelConnect := context.WithTimeout(ctx, limit)
 	defer cancelConnect()
-	cl, err := cfg.Connect(connected)
+	cl, err := cfg.Connect(connected, kgo.RetryTimeoutFn(retryTimeout))
 	if err != nil {
 		return err
 	}
@@ -43,13 +44,15 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 	reached, certificates := r.examineAddresses(ctx, cfg, server, metadata)
 	r.examineBrokers(ctx, cl, reached)
 	r.examineCertificates(certificates)
+	waits := r.askWaits(ctx, cl.Client, reached)
+	metadata = waits.WithoutLeaders(metadata)
 	if slices.ContainsFunc(r.Problems, diagnose.Problem.IsLostZooKeeper) {
-		r.examinePartitions(ctx, withoutZooKeeper{}, metadata, diagnose.Running(running, reached, r.Problems))
+		r.examinePartitions(ctx, withoutZooKeeper{}, metadata, diagnose.Running(running, reached, r.Problems), waits)
 		r.skip("tiered storage, relay topics and queues", errNoZooKeeper)
 		r.examineTransactions(ctx, cl, metadata)
 		return nil
 	}
-	r.examinePartitions(ctx, cl, metadata, running)
+	r.examinePartitions(ctx, cl, metadata, running, waits)
 	known, dynamic := admin.OwnSettingNames(ctx, cl.Client, reached)
 	r.add(diagnose.UnknownSettings(known, dynamic), "")
 	r.examineMirrors(ctx, cl.Client, dynamic)
@@ -167,11 +170,12 @@ func visitBroker(ctx context.Context, cfg *client.Config, b kmsg.MetadataRespons
 }
 
 // examinePartitions looks for replicas that are missing.
-func (r *Report) examinePartitions(ctx context.Context, cl kmsg.Requestor, metadata *kmsg.MetadataResponse, running []int32) {
+func (r *Report) examinePartitions(ctx context.Context, cl kmsg.Requestor, metadata *kmsg.MetadataResponse, running []int32, waits admin.Waits) {
 	partitions, err := admin.Partitions(ctx, cl, metadata)
 	if err != nil {
 		r.skip("min.insync.replicas of the topics", err)
 	}
+	waits.AddTo(partitions)
 	topics := map[string]bool{}
 	for _, p := range partitions {
 		topics[p.Topic] = true
