@@ -20,13 +20,17 @@ import (
 // health is what a broker says about itself. Only its own, well-formed response makes it idle or safe to stop:
 // a network policy can refuse a connection, and a proxy can respond with any status.
 type health struct {
-	idle   bool // it certainly serves no clients
-	safe   bool
-	reason string // why it is not safe to stop
+	idle       bool // it certainly serves no clients
+	safe       bool
+	recovering bool   // it is idle, and will describe its logs to elections when it has opened them
+	waits      bool   // one of its partitions waits for replicas
+	reason     string // why it is not safe to stop
 }
 
 // idleStates are the states of /readyz in which a broker's listeners serve no clients.
-var idleStates = []string{"not running", "starting", "recovering logs", "stopping"}
+var idleStates = []string{"not running", "starting", recoveringState, "stopping"}
+
+const recoveringState = "recovering logs"
 
 // healthClient uses no proxy. The broker needs up to 10 seconds for /safe-to-stop.
 var healthClient = http.Client{
@@ -48,7 +52,7 @@ func askHealth(ctx context.Context, url string) health {
 		return unknownHealth(err)
 	}
 	if ready.OK != nil && !*ready.OK && slices.Contains(idleStates, ready.State) {
-		return health{idle: true, reason: "the broker is " + ready.State}
+		return health{idle: true, recovering: ready.State == recoveringState, reason: "the broker is " + ready.State}
 	}
 	safety, err := check(ctx, url+"/safe-to-stop")
 	if err != nil {
@@ -63,7 +67,10 @@ func askHealth(ctx context.Context, url string) health {
 		reason += fmt.Sprintf("; %s-%d: the minimum is %d, and without this broker in sync are %v",
 			p.Topic, p.Partition, p.MinInSync, p.InSyncWithoutThisBroker)
 	}
-	return health{reason: reason}
+	for _, p := range safety.Waiting[:min(len(safety.Waiting), shownPartitions)] {
+		reason += fmt.Sprintf("; %s-%d needs the log of this broker", p.Topic, p.Partition)
+	}
+	return health{waits: len(safety.Waiting) > 0, reason: reason}
 }
 
 func unknownHealth(err error) health {
@@ -79,6 +86,10 @@ type checkResult struct {
 		Topic                   string
 		Partition, MinInSync    int
 		InSyncWithoutThisBroker []int
+	}
+	Waiting []struct {
+		Topic     string
+		Partition int
 	}
 }
 

@@ -24,7 +24,8 @@ func TestAskHealth(t *testing.T) {
 		{ready, safe, health{safe: true}},
 		{ready, unsafe, health{reason: "orders-4: the minimum is 2"}},
 		{`503 {"ok": false, "state": "starting"}`, unsafe, health{idle: true}},
-		{`503 {"ok": false, "state": "recovering logs"}`, unsafe, health{idle: true}},
+		{`503 {"ok": false, "state": "recovering logs"}`, unsafe, health{idle: true, recovering: true}},
+		{ready, `503 {"safe": false, "waiting": [{"topic": "orders", "partition": 4}]}`, health{waits: true, reason: "orders-4 needs the log"}},
 		{`503 {"ok": false, "state": "handing over leaderships"}`, unsafe, health{}},
 		{`503 {"ok": false, "state": "running", "reason": "KRaft has taken over"}`, unsafe, health{}},
 		{`503 {"ok": false, "state": "of a later release"}`, unsafe, health{}},
@@ -50,7 +51,8 @@ func TestAskHealth(t *testing.T) {
 		}))
 		got := askHealth(t.Context(), server.URL)
 		server.Close()
-		if got.idle != c.want.idle || got.safe != c.want.safe || !strings.Contains(got.reason, c.want.reason) {
+		if got.idle != c.want.idle || got.safe != c.want.safe || got.waits != c.want.waits || got.recovering != c.want.recovering ||
+			!strings.Contains(got.reason, c.want.reason) {
 			t.Errorf("/readyz %s and /safe-to-stop %s give %+v, want %+v", c.readyz, c.safeToStop, got, c.want)
 		}
 	}

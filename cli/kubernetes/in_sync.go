@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
@@ -27,15 +28,20 @@ func inSyncCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return checkInSync(metadata, int32(pod.BrokerID()))
+			id := int32(pod.BrokerID())
+			if checkInSync(metadata, nil, id) == nil {
+				return nil
+			}
+			waits, _ := admin.AskWaits(ctx, cl.Client.Client, metadata.Brokers.NodeIDs(), admin.WaitsPatience) // a silent leader counts as serving
+			return checkInSync(metadata, waits, id)
 		})
 	}
 	return cmd
 }
 
-// checkInSync returns an error if the broker is behind a leader. It cannot copy a partition without a leader,
-// so such a partition does not count.
-func checkInSync(metadata kadm.Metadata, id int32) error {
+// checkInSync returns an error if the broker is behind a leader. It cannot copy a partition without a leader
+// or one that waits, so such a partition does not count.
+func checkInSync(metadata kadm.Metadata, waits admin.Waits, id int32) error {
 	if !slices.Contains(metadata.Brokers.NodeIDs(), id) {
 		return fmt.Errorf("broker %d has not joined the cluster", id)
 	}
@@ -46,7 +52,8 @@ func checkInSync(metadata kadm.Metadata, id int32) error {
 	}
 	var behind []string
 	metadata.Topics.EachPartition(func(p kadm.PartitionDetail) {
-		if p.Leader >= 0 && slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id) {
+		served := p.Leader >= 0 && waits.Of(p.Topic, p.Partition) == nil
+		if served && slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id) {
 			behind = append(behind, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
 		}
 	})

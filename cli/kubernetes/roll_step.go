@@ -76,6 +76,8 @@ func nextRepair(set kubeapi.StatefulSet, pods []kubeapi.Pod, ask func(kubeapi.Po
 			return step{remove, pod, fmt.Sprintf("Replacing %s, which is the only broker and is not ready.", name)}
 		}
 		switch h := ask(pod); {
+		case h.recovering && slices.ContainsFunc(pods, func(other kubeapi.Pod) bool { return ask(other).waits }):
+			stuck = fmt.Sprintf("The Job lets %s recover its logs, because a partition may wait for them.", name)
 		case h.idle:
 			return step{remove, pod, fmt.Sprintf("Replacing %s, which serves no clients.", name)}
 		case !h.safe:

@@ -9,11 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/kubernetes/kubeapi"
 )
 
 // podsOf makes a pod of each description. Its words are: old, unready, crashed, terminating, idle, unsafe, missing,
-// maintenance, pending, and lost for a pod without a status.
+// recovering, waits, maintenance, pending, and lost for a pod without a status.
 func podsOf(t *testing.T, descriptions []string) (pods []kubeapi.Pod, ask func(kubeapi.Pod) health) {
 	for i, description := range descriptions {
 		choose := func(word, yes, no string) string {
@@ -42,7 +43,10 @@ func podsOf(t *testing.T, descriptions []string) (pods []kubeapi.Pod, ask func(k
 	return pods, func(pod kubeapi.Pod) health {
 		description := descriptions[ordinal(pod)]
 		idle := strings.Contains(description, "idle")
-		return health{idle: idle, safe: !idle && !strings.Contains(description, "unsafe"), reason: "orders-0 needs it"}
+		return health{
+			idle: idle, safe: !idle && !strings.Contains(description, "unsafe"), reason: "orders-0 needs it",
+			recovering: strings.Contains(description, "recovering"), waits: strings.Contains(description, "waits"),
+		}
 	}
 }
 
@@ -68,6 +72,8 @@ func TestNextStep(t *testing.T) {
 		{"old unready pending unsafe, old, old", 3, false, remove, "k-0, which runs no broker"},
 		{"old unready lost unsafe, old, old", 3, false, wait, "cannot replace k-0: orders-0 needs it"},
 		{"old unready idle, old, new unready", 3, false, remove, "k-0, which serves no clients"},
+		{"old unready idle recovering, old, old", 3, false, remove, "k-0, which serves no clients"},
+		{"old unready idle recovering, old unsafe waits, old", 3, false, wait, "lets k-0 recover its logs"},
 		{"old idle, old idle, old idle", 3, false, wait, "k-2: "},
 		{"old maintenance unsafe, old maintenance unsafe, new unready", 3, false, remove, "k-1, which runs no broker"},
 		{"new, new, old unready", 3, false, remove, "k-2, which is not ready and is safe"},
@@ -112,12 +118,15 @@ func TestCheckInSync(t *testing.T) {
 		}}},
 	}
 	for id, want := range []string{"<nil>", "broker 1 is not in sync in 1 partition, such as t-0", "<nil>", "broker 3 has not joined the cluster"} {
-		if got := fmt.Sprint(checkInSync(metadata, int32(id))); got != want {
+		if got := fmt.Sprint(checkInSync(metadata, nil, int32(id))); got != want {
 			t.Errorf("broker %d: %s, want %s", id, got, want)
 		}
 	}
+	if err := checkInSync(metadata, admin.Waits{{Topic: "t"}: {}}, 1); err != nil {
+		t.Errorf("a partition that waits keeps the pod from becoming ready: %v", err)
+	}
 	metadata.Topics["u"] = kadm.TopicDetail{Topic: "u", Err: kerr.LeaderNotAvailable}
-	if err := checkInSync(metadata, 0); err == nil {
+	if err := checkInSync(metadata, nil, 0); err == nil {
 		t.Error("a broker is in sync, although the replicas of a topic are unknown")
 	}
 }
