@@ -174,7 +174,8 @@ func decommissionCommand(c *connect.Flags) *cobra.Command {
 		Long: `Moves all replicas of brokers to the others. A broker need not run, so this also
 replaces one that is lost. Stop the broker afterwards: while it runs, new topics
 and gracchus cluster balance use it. The command refuses a broker that runs the
-embedded ZooKeeper, because the others cannot work without it.
+embedded ZooKeeper, because the others cannot work without it. It also refuses a
+broker with a replica of a partition that waits (see gracchus doctor).
 
 ` + PlanHelp,
 		Example: `  gracchus cluster decommission 4
@@ -193,7 +194,10 @@ embedded ZooKeeper, because the others cannot work without it.
 		}
 		return flags.run(cmd, c, moveJob{
 			prepare: func(ctx context.Context, cl moves.Cluster, s *moves.State) error {
-				return checkNoZooKeeper(ctx, cmd, cl, s, ids)
+				if err := checkNoZooKeeper(ctx, cmd, cl, s, ids); err != nil {
+					return err
+				}
+				return checkNoWaits(ctx, cl, s, ids)
 			},
 			plan:  func(cl plan.Cluster) (plan.Plan, error) { return plan.Decommission(cl, ids) },
 			check: func(s *moves.State) error { return checkEmptied(cmd, s, ids) },

@@ -41,8 +41,13 @@ type describedPartition struct {
 	StartOffset *int64  `json:"startOffset"` // null: not known
 	EndOffset   *int64  `json:"endOffset"`
 
-	Tiered *describedTiers `json:"tiered,omitempty"`
+	// EligibleLeaders are outside of the ISR, but have all committed records.
+	EligibleLeaders []int32         `json:"eligibleLeaders,omitempty"`
+	Wait            *describedWait  `json:"wait,omitempty"`
+	Tiered          *describedTiers `json:"tiered,omitempty"`
 }
+
+func (p describedPartition) available() bool { return p.Leader != nil && p.Wait == nil }
 
 func (p describedPartition) underReplicated() bool { return len(p.InSync) < len(p.Replicas) }
 
@@ -53,6 +58,10 @@ func describeCommand(c *connect.Flags) *cobra.Command {
 		Short: "Show partitions, leaders, replicas and offsets",
 		Long: `Shows the partitions of topics: their leaders, all replicas, those in sync, and the
 first and the next offset. Without a name it shows all topics.
+
+A warning names the partitions that wait for replicas because their leader may have lost
+records. It says for whom, until when, and how to give up. On a terminal, the column ELIGIBLE
+has the replicas that are not in sync but have all committed records, if there are some.
 
 For tiered topics it adds the first offset on the leader's disk, the last offset in the remote
 store, the local and the remote size, the size of the rolled segments that are not copied yet,
@@ -68,13 +77,14 @@ On a terminal it also shows what is configured for each topic. See also
 			topics, err := describeTopics(ctx, cl, args)
 			for i := range topics {
 				topics[i].Partitions = slices.DeleteFunc(topics[i].Partitions, func(p describedPartition) bool {
-					return underReplicated && !p.underReplicated() || unavailable && p.Leader != nil
+					return underReplicated && !p.underReplicated() || unavailable && p.available()
 				})
 			}
 			if underReplicated || unavailable {
 				topics = slices.DeleteFunc(topics, func(t Described) bool { return len(t.Partitions) == 0 })
 			}
-			warnings := addTiers(ctx, cl, topics)
+			addEligibleLeaders(ctx, cl, topics)
+			warnings := append(waitWarnings(topics), addTiers(ctx, cl, topics)...)
 			err = errors.Join(err, cmdline.PrintResult(cmd, topics, func() error { return printTopics(cmd, topics) }))
 			for _, w := range warnings {
 				output.Warn(cmd.ErrOrStderr(), w)
@@ -83,16 +93,23 @@ On a terminal it also shows what is configured for each topic. See also
 		}),
 	})
 	describe.Flags().BoolVar(&underReplicated, "under-replicated-partitions", false, "only partitions with fewer replicas in sync than there should be")
-	describe.Flags().BoolVar(&unavailable, "unavailable-partitions", false, "only partitions without a leader")
+	describe.Flags().BoolVar(&unavailable, "unavailable-partitions", false, "only partitions without a leader, and those that wait")
 	return describe
 }
 
 func printTopics(cmd *cobra.Command, topics []Described) error {
 	out := cmd.OutOrStdout()
 	table := output.NewTable(out, "TOPIC", "PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END")
+	eligible := table.Width > 0 && slices.ContainsFunc(topics, hasEligibleLeaders)
+	if eligible {
+		table.Header = append(table.Header, "ELIGIBLE")
+	}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			cells := []any{t.Name, p.Partition, p.Leader, text.Join(p.Replicas, ","), text.Join(p.InSync, ","), p.StartOffset, p.EndOffset}
+			if eligible {
+				cells = append(cells, text.Join(p.EligibleLeaders, ","))
+			}
 			if p.Tiered != nil && table.Width == 0 { // scripts expect one line for each partition
 				cells = append(cells, p.Tiered.cells(false)...)
 			}
@@ -137,8 +154,9 @@ func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]
 	if len(known) == 0 {
 		return described, errors.Join(errs...)
 	}
+	waits := admin.WaitsOfTopics(ctx, cl.Client.Client, names...)
 	// Offsets of partitions without a leader, and configurations that the user may not see, stay empty.
-	logs := admin.ListLogs(ctx, cl.Admin, known...)
+	logs := servedLogs(ctx, cl, found, known, waits)
 	settings, _ := admin.DescribeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, known)
 	for _, name := range known {
 		t := found[name]
@@ -158,6 +176,7 @@ func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]
 			one := describedPartition{
 				Partition: p.Partition, Leader: output.Known(int64(p.Leader)), Replicas: nonNil(p.Replicas), InSync: nonNil(p.ISR),
 				StartOffset: output.Known(logs.Start(name, p.Partition)), EndOffset: output.Known(logs.End(name, p.Partition)),
+				Wait: describeWait(waits.Of(name, p.Partition)),
 			}
 			d.Partitions = append(d.Partitions, one)
 		}

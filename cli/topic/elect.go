@@ -27,7 +27,11 @@ Without a name, that concerns all topics.
 With --unclean, partitions without a leader get one although no replica in sync
 runs. Records that only the missing replicas have are lost. Use it if their
 brokers are lost for ever. Gracchus chooses the replica with the most records,
-and Kafka the first one that runs. On a terminal the command asks first.`,
+and Kafka the first one that runs. On a terminal the command asks first.
+
+--unclean also ends the wait of partitions whose leader may have lost records,
+and names them first. If Kafka is the controller, that needs the topic's setting
+unclean.leader.election.enable=true instead.`,
 		Example: `  gracchus topic elect
   gracchus topic elect orders --unclean`,
 		ValidArgsFunction: c.CompleteTopics(0),
@@ -35,7 +39,7 @@ and Kafka the first one that runs. On a terminal the command asks first.`,
 			how := kadm.ElectPreferredReplica
 			if unclean {
 				how = kadm.ElectLiveReplica
-				if err := cmdline.Confirm(cmd, "Give up records that only missing replicas have?"); err != nil {
+				if err := confirmUnclean(cmd, c, args); err != nil {
 					return err
 				}
 			}
@@ -72,6 +76,10 @@ func electLeaders(ctx context.Context, cmd *cobra.Command, cl connect.Cluster, h
 				failed = append(failed, explain.For(r.Err, r.ErrMessage, "partition %s-%d", r.Topic, r.Partition))
 			}
 		}
+	}
+	if how == kadm.ElectLiveReplica {
+		waits := admin.WaitsOfTopics(ctx, cl.Client.Client, partitions.Topics()...)
+		failed = append(failed, skippedWaits(waits, results)...)
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s got another leader\n", text.Count(elected, "partition"))
 	if len(failed) > 0 {

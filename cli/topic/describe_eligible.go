@@ -1,0 +1,62 @@
+package topic
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// addEligibleLeaders adds the eligible leader replicas. Only under-replicated partitions have some.
+func addEligibleLeaders(ctx context.Context, from kmsg.Requestor, topics []Described) {
+	var names []string
+	for _, t := range topics {
+		if slices.ContainsFunc(t.Partitions, describedPartition.underReplicated) {
+			names = append(names, t.Name)
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	eligible := eligibleLeaders(ctx, from, names)
+	for _, t := range topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			p.EligibleLeaders = eligible[protocol.TopicPartition{Topic: t.Name, Partition: p.Partition}]
+		}
+	}
+}
+
+// eligibleLeaders returns what it has got so far if a request fails. Older brokers lack DescribeTopicPartitions.
+func eligibleLeaders(ctx context.Context, from kmsg.Requestor, topics []string) map[protocol.TopicPartition][]int32 {
+	ctx, cancel := admin.WarningContext(ctx)
+	defer cancel()
+	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
+	for _, name := range topics {
+		req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: name})
+	}
+	eligible := map[protocol.TopicPartition][]int32{}
+	for {
+		resp, err := req.RequestWith(ctx, from)
+		if err != nil {
+			return eligible
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				eligible[protocol.TopicPartition{Topic: text.OrEmpty(t.Topic), Partition: p.Partition}] = p.EligibleLeaderReplicas
+			}
+		}
+		if resp.NextCursor == nil {
+			return eligible
+		}
+		req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: resp.NextCursor.Topic, Partition: resp.NextCursor.Partition}
+	}
+}
+
+func hasEligibleLeaders(t Described) bool {
+	return slices.ContainsFunc(t.Partitions, func(p describedPartition) bool { return len(p.EligibleLeaders) > 0 })
+}

@@ -1,0 +1,44 @@
+package topic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/output"
+)
+
+// confirmUnclean says what an unclean election gives up in the partitions that wait, and asks the user.
+func confirmUnclean(cmd *cobra.Command, c *connect.Flags, topics []string) error {
+	err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+		for _, p := range diagnose.Waits(admin.WaitsOfTopics(ctx, cl.Client.Client, topics...).Sorted()) {
+			output.Warn(cmd.ErrOrStderr(), fmt.Sprintf("%s: %s The election gives up the records that only absent replicas have. "+
+				"These set them aside if they return.", affectedText(p), p.What))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return cmdline.Confirm(cmd, "Give up records that only missing replicas have?")
+}
+
+// skippedWaits returns an error for each waiting partition in which the controller has seen no need for an unclean election.
+func skippedWaits(waits admin.Waits, results kadm.ElectLeadersResults) (errs []error) {
+	for _, w := range waits.Sorted() {
+		r, listed := results[w.Topic][w.Partition]
+		if !listed || errors.Is(r.Err, kerr.ElectionNotNeeded) {
+			errs = append(errs, fmt.Errorf("partition %s-%d still waits, because the controller takes it for served, as Kafka and earlier releases do: "+
+				"set unclean.leader.election.enable=true on the topic until it serves", w.Topic, w.Partition))
+		}
+	}
+	return errs
+}

@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/topic"
+)
+
+// The broker that has stopped last returns alone, with an empty disk.
+func TestPartitionThatWaits(t *testing.T) {
+	t.Setenv("KAFKA_OPTS", "")
+	c := brokertest.Start(t, brokertest.Brokers(2), brokertest.Topic("orders", 1), brokertest.Topic("other", 1), brokertest.Property("min.insync.replicas", "2"))
+	t.Setenv(connect.ServersVariable, c.Addr)
+	succeed(t, "a\n", "produce", "orders")
+	dirs, err := kadm.NewClient(newKafkaClient(t)).DescribeBrokerLogDirs(t.Context(), 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.StopBroker(2)
+	c.StopBroker(1)
+	if err := os.RemoveAll(dirs.Sorted()[0].Dir); err != nil {
+		t.Fatal(err)
+	}
+	c.StartBroker(1)
+	awaitOutput(t, `"waitsFor"`, "topic", "describe", "orders", "--json")
+
+	const what, giveUp = "for broker 2 without a limit", "gracchus topic elect TOPIC --unclean"
+	described := succeed(t, "", "topic", "describe", "orders", "--unavailable-partitions")
+	wantParts(t, described.out, "orders")
+	wantParts(t, described.err, "orders-0: 1 partition waits "+what, giveUp)
+	p := decode[[]topic.Described](t, "topic", "describe", "orders", "--json")[0].Partitions[0]
+	if p.Wait == nil || p.Wait.Doubt != "missing" || !strings.Contains(p.Wait.Do, giveUp) || len(p.EligibleLeaders) != 1 {
+		t.Errorf("the partition is %+v", p)
+	}
+
+	report := run(t, "", "doctor", "--json").out
+	wantParts(t, report, `"waiting-partitions"`, "2 partitions wait "+what, "orders-0", giveUp)
+	if strings.Contains(report, "decommission") {
+		t.Errorf("doctor advises to remove the awaited broker: %s", report)
+	}
+	refused(t, exit.Failed, "must stay while it waits", "cluster", "decommission", "2", "--execute")
+
+	elected := succeed(t, "", "topic", "elect", "other", "--unclean", "--yes")
+	wantParts(t, elected.out+elected.err, "1 partition got", "other-0", "gives up the records")
+	awaitOutput(t, `"endOffset": 0`, "topic", "describe", "--json") // of one topic, while the other waits
+	elected = succeed(t, "", "topic", "elect", "--unclean", "--yes")
+	wantParts(t, elected.out+elected.err, "1 partition got", "orders-0")
+	awaitOutput(t, `"endOffset": 0`, "topic", "describe", "orders", "--json")
+}
