@@ -115,7 +115,7 @@ func (h *controllerHandlers) awaitElected(ctx context.Context, timeout time.Dura
 	defer cancel()
 	_, err := h.view.Wait(bounded, func(s *cluster.Snapshot) bool {
 		for tp, result := range waiting {
-			if p, known := s.Partition(tp); known && p.Leader == result.Leader {
+			if p, known := s.Partition(tp); known && p.Leader == result.Leader && p.LeaderEpoch >= result.LeaderEpoch {
 				delete(waiting, tp)
 			}
 		}

@@ -189,7 +189,7 @@ func TestElectLeadersAwaitsTheView(t *testing.T) {
 		if took := time.Since(began); took != 3*time.Second || results[0].Err != nil || results[1].Err != kerr.ElectionNotNeeded || results[2].Err != nil {
 			t.Errorf("after %v: %v, want ElectionNotNeeded only for the second partition after 3s", took, results)
 		}
-		results[0].Leader = 9
+		results[0].LeaderEpoch = 1 // the same leader is elected again
 		h.awaitElected(t.Context(), time.Second, tps, results)
 		if (codes{}).of(results[0].Err) != kerr.RequestTimedOut.Code || results[2].Err != nil {
 			t.Errorf("results %v, want RequestTimedOut only for the first partition", results)

@@ -16,7 +16,8 @@ import (
 
 // ElectionResult is the result for one partition.
 type ElectionResult struct {
-	Leader int32 // the new leader; brokers receive the state soon afterwards
+	Leader      int32 // the new leader; brokers receive the state soon afterwards
+	LeaderEpoch int32 // in which it leads; a leader that has waited can be elected again
 	// Err is nil if a leader was elected. Otherwise it has Kafka's message and wraps
 	// kerr.ElectionNotNeeded, kerr.PreferredLeaderNotAvailable,
 	// kerr.EligibleLeadersNotAvailable, kerr.InvalidTopicException (the topic is being
@@ -92,7 +93,7 @@ func (e *elector) electLeaders(unclean bool, partitions []protocol.TopicPartitio
 	}
 	for i, p := range electing {
 		if e.hasRequiredLeader(why, p) {
-			results[indexes[i]].Leader = p.state.Leader
+			results[indexes[i]] = ElectionResult{Leader: p.state.Leader, LeaderEpoch: p.state.LeaderEpoch}
 		} else {
 			results[indexes[i]].Err = fmt.Errorf("Failed to elect leader for partition %v under strategy %s: %w", p.TopicPartition, strategy, failure)
 		}
