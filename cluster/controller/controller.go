@@ -107,7 +107,8 @@ func (c *Controller) activeTerm() *activeTerm {
 }
 
 // Start takes part in the election and returns when the cluster has a controller. If this
-// broker is elected, Start returns after the term has begun. ctx bounds only the start.
+// broker is elected, Start returns after the term has begun. ctx bounds only the start. If it
+// ends first, the controller stops.
 func (c *Controller) Start(ctx context.Context) error {
 	if c.ended != nil {
 		return errors.New("controller: started twice")
@@ -123,7 +124,8 @@ func (c *Controller) Start(ctx context.Context) error {
 		c.loop.run(c.inbox.root)
 	}()
 	if err := async.Wait(ctx, c.loop.decided); err != nil {
-		return fmt.Errorf("waiting for the controller election: %w", err)
+		stopErr := c.Stop(context.WithoutCancel(ctx))
+		return errors.Join(fmt.Errorf("waiting for the controller election: %w", err), stopErr)
 	}
 	return c.CheckNoKRaft()
 }
