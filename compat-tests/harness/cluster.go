@@ -15,6 +15,7 @@ type ClusterOptions struct {
 	Brokers    int                   // 0 means 3
 	Kafka      []int                 // ids of the brokers that run Kafka
 	Release    string                // of these brokers, see Options; with KRaftRelease, all brokers must run Kafka
+	Binaries   map[int]string        // other builds of Gracchus by broker id, see Earlier
 	First      []int                 // ids of brokers to start first; the others start when these are ready and one of them is the controller
 	Embedded   bool                  // run the ZooKeeper inside broker 1
 	Own        Ensemble              // use this ZooKeeper, which the test may stop and start
@@ -105,7 +106,7 @@ func StartCluster(t TB, o ClusterOptions) *Cluster {
 	for id := 1; id <= o.Brokers; id++ {
 		m := &Member{ID: id, cluster: c, kafka: slices.Contains(o.Kafka, id)}
 		m.options = Options{
-			Dirs: []string{filepath.Join(dir, fmt.Sprint(id))}, JavaOpts: o.JavaOpts, Release: o.Release,
+			Dirs: []string{filepath.Join(dir, fmt.Sprint(id))}, JavaOpts: o.JavaOpts, Release: o.Release, Binary: o.Binaries[id],
 			Properties: slices.Concat(m.startLinks(o.Remote, controllers), []string{
 				fmt.Sprintf("broker.id=%d", id),
 				fmt.Sprintf("zookeeper.session.timeout.ms=%d", o.Session.Milliseconds()), "zookeeper.connection.timeout.ms=20000",
