@@ -111,6 +111,20 @@ func TestLostDisks(t *testing.T) {
 			}
 			c.acknowledged = nil
 		},
+		"a replica sets aside what was given up, whatever its checkpoint says": func(c *lostDisks) {
+			c.kill(c.brokers[1]) // before its first checkpoint
+			c.stopInOrder(3, 1)
+			c.wipe(c.brokers[0], "/a")
+			c.startInOrder(1)
+			c.awaitWait(false, 2, 3)
+			c.electUnclean()
+			c.startInOrder(2)
+			c.within(electionTime, "ten records are aside", func() bool {
+				files := c.brokers[1].broker().parts.store.Directories.AsideFiles()
+				return len(files) == 1 && files[0].First == 0 && files[0].Last == 9
+			})
+			c.acknowledged = nil
+		},
 		"a reassignment does not delete the only copy": func(c *lostDisks) {
 			c.stopInOrder(3)
 			c.setMinInSync(1)

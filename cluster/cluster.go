@@ -59,6 +59,7 @@ type Partition struct {
 	OfflineReplicas []int32
 	ControllerEpoch int32
 	PartitionEpoch  int32 // data version of the partition's state znode
+	AfterUnclean    bool  // an unclean election has given up records, and not all replicas have caught up since
 }
 
 // Topic is a topic with its partitions. It is immutable.

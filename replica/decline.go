@@ -2,7 +2,10 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/election"
@@ -12,6 +15,9 @@ import (
 // An elected replica that has less than another one declines in two steps. As the leader in ZooKeeper, it first makes the
 // other one a member of the ISR. Then it responds to the controller as if its log directory had failed. So the controller
 // elects the other one, with an ordinary clean election.
+
+// ErrDeclined is that response. It wraps kerr.KafkaStorageError, although no disk has failed.
+var ErrDeclined = fmt.Errorf("another replica has more records: %w", kerr.KafkaStorageError)
 
 // successor is an election that another replica has won.
 type successor struct {
@@ -51,12 +57,18 @@ func (e *elections) proposeSuccessors(ctx context.Context, successors []successo
 			e.logSuccessor(s)
 		}
 	}
+	if n := e.declineLines.Suppressed(); n > 0 {
+		e.logger.Warn("further replicas of this broker have lost records, and leave their leaderships to replicas that have more", "count", n)
+	}
 	return declined
 }
 
 func (e *elections) logSuccessor(s successor) {
 	leader := s.decision.State.Leader
 	e.logGivenUp(s.partition, s.decision)
+	if !e.declineLines.Allow() {
+		return
+	}
 	e.logger.Warn("this replica has lost records, and leaves the leadership to another replica that has more", "partition", s.partition.tp.String(),
 		"end", s.logs[e.shared.broker].End.Offset, "other", leader, "otherEnd", s.logs[leader].End.Offset)
 }

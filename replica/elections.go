@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -33,14 +34,15 @@ import (
 // Concurrency: one goroutine, run, asks and decides. mu guards the maps; no other lock is taken
 // while it is held.
 type elections struct {
-	shared      *shared
-	table       *table
-	events      *events
-	peers       Peers
-	resendRoles func()
-	waitLimit   time.Duration // gracchus.leader.election.wait.ms
-	logger      *slog.Logger
-	waits       waits
+	shared       *shared
+	table        *table
+	events       *events
+	peers        Peers
+	resendRoles  func()
+	waitLimit    time.Duration // gracchus.leader.election.wait.ms
+	logger       *slog.Logger
+	waits        waits
+	declineLines loglimit.Limit // a new disk can decline thousands of elections
 
 	mu      sync.Mutex
 	pending map[*Partition]*pendingElection
@@ -230,7 +232,7 @@ func isRefusal(err error) bool {
 // logGivenUp logs a decision that was made without the logs of some replicas.
 func (e *elections) logGivenUp(p *Partition, d election.Decision) {
 	if len(d.Absent) > 0 {
-		e.logger.Warn("a partition no longer waits for absent replicas; if they have more records, they set them aside when they return",
+		e.logger.Warn("a partition no longer waits for absent replicas; records that only they have are given up",
 			"partition", p.tp.String(), "brokers", d.Absent, "leader", d.State.Leader)
 	}
 }
@@ -266,7 +268,7 @@ func (e *elections) becomeLeader(p *Partition, elected *role, d election.Decisio
 // elected.
 func (r *role) electionError(tp protocol.TopicPartition) error {
 	if r.declined {
-		return fmt.Errorf("%v has lost records that another replica has: %w", tp, kerr.KafkaStorageError)
+		return fmt.Errorf("%v: %w", tp, ErrDeclined)
 	}
 	return fmt.Errorf("%v may have lost records, and this broker asks the other replicas first: %w", tp, kerr.LeaderNotAvailable)
 }

@@ -172,7 +172,12 @@ func (c *copier) setAsideAndTruncate(log *commitlog.Log, offset int64) error {
 	if log.Config().MirrorState == mirrorconfig.Discarding {
 		return log.TruncateTo(offset)
 	}
-	// After a power failure, an election may have given up the last records, which no checkpoint shows as committed.
-	always := c.shared.doubts.of(log) != replicastatus.NoDoubt
-	return log.SetAsideAndTruncateTo(offset, always)
+	return log.SetAsideAndTruncateTo(offset, c.mayHaveGivenUpRecords(log))
+}
+
+// mayHaveGivenUpRecords reports whether an election may have given up records of this log. Its high watermark does not show
+// all committed ones: a follower learns it one fetch late, and after a crash it is as old as the checkpoint.
+func (c *copier) mayHaveGivenUpRecords(log *commitlog.Log) bool {
+	state, known := c.shared.view.Snapshot().Partition(c.role.tp)
+	return known && state.AfterUnclean || c.shared.doubts.of(log) != replicastatus.NoDoubt
 }

@@ -33,7 +33,11 @@ func (d *Doubts) Of(tp protocol.TopicPartition) replicastatus.Doubt {
 
 // NoteMissing says that a partition should have a log here, and has none. Store.Create saves the doubt before it creates
 // the log. So a caller with many partitions notes all of them first.
-func (d *Doubts) NoteMissing(tp protocol.TopicPartition) { d.raise(tp, replicastatus.Missing) }
+func (d *Doubts) NoteMissing(tp protocol.TopicPartition) {
+	if !d.dirs.anyOffline() { // otherwise the log may be there, and Store.Create refuses
+		d.raise(tp, replicastatus.Missing)
+	}
+}
 
 // raise adds a doubt, unless the log has a stronger one.
 func (d *Doubts) raise(tp protocol.TopicPartition, doubt replicastatus.Doubt) {

@@ -107,6 +107,16 @@ func TestDoubtLastsUntilItIsCleared(t *testing.T) {
 	stop(t, s)
 }
 
+// The log may be in the directory that is offline, and come back with it.
+func TestLogIsNotMissingWhileADirectoryIsOffline(t *testing.T) {
+	mem := vfstest.NewMem()
+	put(t, mem, "/b", "a file instead of the directory")
+	s := loadedAfterBoot(t, mem, "1", "/a", "/b")
+	defer stop(t, s)
+	s.Doubts.NoteMissing(tp("t", 0))
+	wantDoubt(t, s, "with an offline directory", replicastatus.NoDoubt)
+}
+
 func TestNewPartitionHasNoDoubt(t *testing.T) {
 	s := loadedAfterBoot(t, vfstest.NewMem(), "1", "/a")
 	defer stop(t, s)

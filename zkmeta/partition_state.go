@@ -23,8 +23,13 @@ type PartitionState struct {
 	// Recovering is set after an unclean leader election, until the new leader has
 	// recovered its log (KIP-704).
 	Recovering bool
+
+	// Kafka 3.9 and earlier releases ignore the following members, and drop them when they write the state.
+
+	// AfterUnclean is set from an unclean election until all replicas are in sync. The others may have committed records
+	// that the leader lacks.
+	AfterUnclean bool
 	// ELR lists the eligible leader replicas (KIP-966): they are outside of the ISR, but have all committed records.
-	// Kafka 3.9 and earlier releases ignore this member, and drop it when they write the state.
 	ELR []int32
 }
 
@@ -60,7 +65,8 @@ func (s PartitionState) Encode() ([]byte, error) {
 		ControllerEpoch int32   `json:"controller_epoch"`
 		Recovery        int     `json:"leader_recovery_state,omitempty"`
 		ELR             []int32 `json:"gracchus_elr,omitempty"`
-	}{1, s.Leader, s.LeaderEpoch, orEmpty(s.ISR), s.ControllerEpoch, recovery, s.ELR})
+		AfterUnclean    bool    `json:"gracchus_after_unclean,omitempty"`
+	}{1, s.Leader, s.LeaderEpoch, orEmpty(s.ISR), s.ControllerEpoch, recovery, s.ELR, s.AfterUnclean})
 }
 
 // DecodePartitionState reads the state of tp. The error is a *MalformedError.
@@ -82,6 +88,7 @@ func readPartitionState(r reader) (s PartitionState) {
 	}
 	s.Recovering = recovery == 1
 	s.ELR = r.optionalIDs("gracchus_elr")
+	s.AfterUnclean = fieldOr(r, "gracchus_after_unclean", false)
 	return s
 }
 
@@ -128,5 +135,6 @@ func plainPartitionState(data []byte) (s PartitionState, ok bool) {
 // Equal reports whether two states are equal, including the order of the ISR and the ELR.
 func (s PartitionState) Equal(o PartitionState) bool {
 	return slices.Equal(s.ISR, o.ISR) && s.Leader == o.Leader && s.LeaderEpoch == o.LeaderEpoch &&
-		s.ControllerEpoch == o.ControllerEpoch && s.Recovering == o.Recovering && slices.Equal(s.ELR, o.ELR)
+		s.ControllerEpoch == o.ControllerEpoch && s.Recovering == o.Recovering &&
+		s.AfterUnclean == o.AfterUnclean && slices.Equal(s.ELR, o.ELR)
 }

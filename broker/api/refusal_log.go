@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
 )
 
 // maxRefusalLines is how many partitions are logged one by one for a single request.
@@ -34,8 +35,8 @@ func (r *refusalLog) logErrors(request string, partition func(i int) protocol.To
 			delete(r.logged, tp)
 			continue
 		}
-		if errors.Is(err, kerr.StaleControllerEpoch) || errors.Is(err, kerr.LeaderNotAvailable) {
-			continue // a stale request has no effect, and elections log the wait for other replicas
+		if errors.Is(err, kerr.StaleControllerEpoch) || errors.Is(err, kerr.LeaderNotAvailable) || errors.Is(err, replica.ErrDeclined) {
+			continue // a stale request has no effect, and elections log their waits and results
 		}
 		code := int16(-1)
 		if known, ok := errors.AsType[*kerr.Error](err); ok {

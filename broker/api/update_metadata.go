@@ -125,9 +125,10 @@ func topicUpdates(req *kmsg.UpdateMetadataRequest) []cluster.TopicUpdate {
 }
 
 func partitionUpdate(p *kmsg.UpdateMetadataRequestTopicPartition) cluster.Partition {
+	elr, afterUnclean := cluster.ReadTags(&p.UnknownTags)
 	return cluster.Partition{
 		ID: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
-		ISR: p.ISR, ELR: cluster.ReadELR(&p.UnknownTags), Replicas: p.Replicas, OfflineReplicas: p.OfflineReplicas,
-		ControllerEpoch: p.ControllerEpoch, PartitionEpoch: p.ZKVersion,
+		ISR: p.ISR, ELR: elr, Replicas: p.Replicas, OfflineReplicas: p.OfflineReplicas,
+		ControllerEpoch: p.ControllerEpoch, PartitionEpoch: p.ZKVersion, AfterUnclean: afterUnclean,
 	}
 }

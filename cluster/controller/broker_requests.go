@@ -122,7 +122,7 @@ func (b updateBatch) updateMetadata(from identity, brokerEpoch int64, brokers *b
 		state.Partition = u.Partition
 		state.ControllerEpoch = u.state.ControllerEpoch
 		state.ISR, state.Replicas, state.OfflineReplicas = u.state.ISR, u.assignment.Replicas, u.offline
-		cluster.WriteELR(&state.UnknownTags, u.state.ELR)
+		cluster.WriteTags(&state.UnknownTags, u.state.ELR, u.state.AfterUnclean)
 		if u.deleting {
 			state.Leader = cluster.LeaderDuringDelete
 		} else {

@@ -13,7 +13,7 @@ func (t *term) readLogDirEvents() error {
 		if !live || b.outbox == nil {
 			continue
 		}
-		t.logger.Warn("a log directory of a broker failed, hangs, or works again; asking the broker for the state of its replicas", "broker", id)
+		t.logger.Warn("a broker reports a change of its replicas: it has compared logs for an election, or a log directory failed, hangs, or works again; asking it for their state", "broker", id)
 		hosted := t.st.selectPartitions(func(p *partition) bool { return p.hostedBy(id) })
 		b.outbox.add(func(updates *pendingUpdates) {
 			for _, p := range hosted {

@@ -80,6 +80,7 @@ func Choose(p Partition, e Event) Decision {
 	d := p.chooseLeaderAndISR(e)
 	if d.Decided {
 		d.State.ELR = p.nextELR(e, d.State)
+		d.State.AfterUnclean = d.State.AfterUnclean && len(d.State.ISR) < len(p.replicasAfter(e))
 	}
 	return d
 }

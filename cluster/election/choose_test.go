@@ -18,7 +18,7 @@ import (
 
 // TestScenarios replays testdata. Each case is one call of Choose, and its command is the name of the event.
 //
-//	replicas=(…) leader=N epoch=N isr=(…) elr=(…) [recovering]    the assignment and the state
+//	replicas=(…) leader=N epoch=N isr=(…) elr=(…) [recovering] [after-unclean]    the assignment and the state
 //	live=(…)                       the online replicas; all by default
 //	stopping=(…) evicted=(…) failed=(…) uninterrupted=(…) refusing=(…)    see Replica; failed are registered, but not online
 //	min=N [unclean]                the topic's settings; min.insync.replicas is 1 by default
@@ -62,6 +62,7 @@ func partitionOf(t *testing.T, d *datadriven.TestData) Partition {
 		State:    zkmeta.PartitionState{Leader: zkmeta.NoLeader, ISR: ids(t, d, "isr"), ELR: ids(t, d, "elr"), Recovering: d.HasArg("recovering")},
 		Replicas: ids(t, d, "replicas"), MinInSync: 1, Unclean: d.HasArg("unclean"), WaitLimit: 5 * time.Minute,
 	}
+	p.State.AfterUnclean = d.HasArg("after-unclean")
 	d.MaybeScanArgs(t, "leader", &p.State.Leader)
 	d.MaybeScanArgs(t, "epoch", &p.State.LeaderEpoch)
 	d.MaybeScanArgs(t, "min", &p.MinInSync)
@@ -143,6 +144,9 @@ func describe(d Decision) string {
 	}
 	if d.State.Recovering {
 		out += " recovering"
+	}
+	if d.State.AfterUnclean {
+		out += " after-unclean"
 	}
 	if d.Confirmed {
 		out += ", confirmed"

@@ -67,10 +67,7 @@ func (p *Partition) highWatermarkStands(isr, replicas []int32) bool {
 // nextELR returns the ELR of the next state. A replica that leaves the ISR keeps all committed records for as long as the
 // high watermark stands.
 func (p *Partition) nextELR(e Event, next zkmeta.PartitionState) []int32 {
-	replicas := p.Replicas
-	if e.Kind == ReplicasRemoved {
-		replicas = without(replicas, e.Leaves)
-	}
+	replicas := p.replicasAfter(e)
 	if next.Recovering || !p.highWatermarkStands(next.ISR, replicas) {
 		return nil
 	}
@@ -81,6 +78,14 @@ func (p *Partition) nextELR(e Event, next zkmeta.PartitionState) []int32 {
 		}
 	}
 	return elr
+}
+
+// replicasAfter returns the assignment after an event.
+func (p *Partition) replicasAfter(e Event) []int32 {
+	if e.Kind == ReplicasRemoved {
+		return without(p.Replicas, e.Leaves)
+	}
+	return p.Replicas
 }
 
 // dropOutdatedELR empties the ELR if the leader can commit records without its members.

@@ -67,6 +67,6 @@ func (p *Partition) electOutsideISR() Decision {
 		leader = candidates[0]
 	}
 	d := p.elect(leader, []int32{leader})
-	d.State.Recovering = true
+	d.State.Recovering, d.State.AfterUnclean = true, true
 	return d
 }
