@@ -113,6 +113,9 @@ func TestLostDisks(t *testing.T) {
 		},
 		"a replica sets aside what was given up, whatever its checkpoint says": func(c *lostDisks) {
 			c.kill(c.brokers[1]) // before its first checkpoint
+			c.within(electionTime, "it has left the ISR", func() bool {
+				return c.others(c.brokers[1], func(p *cluster.Partition) bool { return len(p.ISR) == 2 })
+			})
 			c.stopInOrder(3, 1)
 			c.wipe(c.brokers[0], "/a")
 			c.startInOrder(1)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -43,6 +44,7 @@ type elector struct {
 	// queries holds the partitions whose live replicas are being asked for their logs.
 	queries      map[protocol.TopicPartition]bool
 	restoredWait string // the brokers that restored partitions wait for, as they were last logged
+	uncleanLines loglimit.Limit
 
 	// rebalanceTimer triggers the next check for leaders that should move back to preferred
 	// replicas. It is nil if auto.leader.rebalance.enable is false.
@@ -69,6 +71,7 @@ func (e *elector) electAll(why election.Kind, partitions []*partition, logs part
 	var needLogs []*partition
 	absent := map[*partition][]int32{}
 	notInSync := map[*partition]bool{} // the elected leader was not in sync
+	givesUp := map[*partition]bool{}   // the election has not waited for absent replicas
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
 		known := e.st.forElection(p)
 		known.Unclean, known.Logs = unclean[p.Topic], logs[p.TopicPartition]
@@ -79,6 +82,7 @@ func (e *elector) electAll(why election.Kind, partitions []*partition, logs part
 		case len(d.Absent) > 0:
 			absent[p] = d.Absent
 		case d.Decided:
+			givesUp[p] = d.State.Recovering && (why == election.UncleanRequested || known.Unclean)
 			notInSync[p] = !slices.Contains(p.state.ISR, d.State.Leader) && !p.isRestored()
 		}
 		return d.State, d.Decided
@@ -87,12 +91,18 @@ func (e *elector) electAll(why election.Kind, partitions []*partition, logs part
 		if notInSync[p] {
 			e.counts.unclean.Inc()
 		}
+		if givesUp[p] {
+			e.logUnclean(p, logs[p.TopicPartition])
+		}
 		e.logger.Debug("elected", "partition", p.TopicPartition, "why", why, "leader", p.state.Leader, "isr", p.state.ISR, "leader epoch", p.state.LeaderEpoch)
 		e.st.noteElection(p)
 		b.addLeaderAndISR(e.st, p, p.assignment.Replicas, false)
 	})
 	if err != nil {
 		return err
+	}
+	if n := e.uncleanLines.Suppressed(); n > 0 {
+		e.logger.Warn("further partitions have had an unclean election", "count", n)
 	}
 	e.queryLogs(needLogs)
 	e.awaitReplicas(absent)

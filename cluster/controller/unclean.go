@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
+	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -16,6 +17,19 @@ func (c *Controller) AllowUncleanElection() {
 	if c.activeTerm() != nil { // a later controller reads the configuration itself
 		c.inbox.put(func(e *events) { e.unclean = true })
 	}
+}
+
+// logUnclean logs the result of an unclean election. logs has the leader's log if the election has asked for it.
+func (e *elector) logUnclean(p *partition, logs map[int32]logend.Log) {
+	if !e.uncleanLines.Allow() {
+		return
+	}
+	absent := filter(p.assignment.Replicas, func(id int32) bool { return e.st.offline(id, p.TopicPartition) })
+	attrs := []any{"partition", p.TopicPartition.String(), "leader", p.state.Leader, "absent", absent}
+	if log, asked := logs[p.state.Leader]; asked {
+		attrs = append(attrs, "from", log.End.Offset)
+	}
+	e.logger.Warn("an unclean election gives up the records that only absent replicas have", attrs...)
 }
 
 // uncleanChoices returns the number of live replicas of a partition, or 0 if one of them is in sync.
