@@ -242,9 +242,10 @@ func (p *partition) allReplicas() zkmeta.ReplicaAssignment {
 }
 
 // isNewOn reports whether a reassignment adds the replica on a broker and it is not in sync yet.
-// Only then may the broker create its log in any log directory.
+// Only then may the broker create its log in any log directory, and without a doubt. An eligible
+// leader replica has been in sync, so it must not take a lost log for a new one.
 func (p *partition) isNewOn(id int32) bool {
-	return slices.Contains(p.assignment.Adding, id) && !slices.Contains(p.state.ISR, id)
+	return slices.Contains(p.assignment.Adding, id) && !slices.Contains(p.state.ISR, id) && !slices.Contains(p.state.ELR, id)
 }
 
 func excluding(ids, drop []int32) []int32 {
