@@ -123,7 +123,7 @@ func TestOwnSettingsDoNotReachTheTests(t *testing.T) {
 	bin := t.TempDir()
 	write(t, bin, map[string]string{"go": "#!/bin/sh\nenv", "uname": "#!/bin/sh\necho Darwin"}) // on macOS, scripts/test only calls go test
 	for _, script := range []string{"scripts/test", "scripts/torture cluster"} {
-		said, _ := bash(t, harness.Repository(), script+" | grep -F own-value | cut -d= -f1 | sort", "PATH="+bin+":"+os.Getenv("PATH"),
+		said, _ := bash(t, harness.Repository(), script+" | grep -F own-value | cut -d= -f1 | sort -u", "PATH="+bin+":"+os.Getenv("PATH"),
 			"GRACCHUS_BOOTSTRAP_SERVER=own-value", "GRACCHUS_COMMAND_CONFIG=own-value", "AWS_PROFILE=own-value", "KAFKA_OPTS=own-value",
 			"JAVA_TOOL_OPTIONS=-Dhttps.proxyHost=own-value", "GRACCHUS_CACHE=own-value", "KAFKA_LOG_LEVEL=own-value")
 		if want := "GRACCHUS_CACHE\nKAFKA_LOG_LEVEL\nMAVEN_OPTS\n"; said != want {
