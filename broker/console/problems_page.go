@@ -83,13 +83,18 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 		}
 		add(diagnose.Brokers("", brokers), nil)
 	})
-	waits := sync.OnceValue(func() admin.Waits {
-		// The ping names the brokers that do not respond.
-		found, _ := admin.AskWaits(ctx, r.client, admin.BrokerIDs(meta), admin.WaitsPatience)
-		return found
+	var waits admin.Waits
+	var withoutWaiting *kmsg.MetadataResponse
+	waitsKnown := make(chan struct{})
+	checks.Go(func() {
+		defer close(waitsKnown)
+		waits, _ = admin.AskWaits(ctx, r.client, admin.BrokerIDs(meta), admin.WaitsPatience) // the ping names silent brokers
+		withoutWaiting = waits.WithoutLeaders(meta)
 	})
-	served := sync.OnceValue(func() *kmsg.MetadataResponse { return waits().WithoutLeaders(meta) })
-	checks.Go(func() { waits() })
+	served := func() *kmsg.MetadataResponse {
+		<-waitsKnown
+		return withoutWaiting
+	}
 	var failover diagnose.Failover
 	reported := make(chan struct{})
 	checks.Go(func() {
@@ -116,7 +121,7 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	checks.Go(func() { add(checkQueues(r)) })
 	checks.Go(func() { add(checkTransactions(ctx, r.client, served())) })
 	checks.Wait()
-	waits().AddTo(partitions)
+	waits.AddTo(partitions)
 	running := diagnose.Running(admin.BrokerIDs(meta), responding, slices.Concat(found...))
 	add(append(diagnose.Partitions(running, partitions), diagnose.QueueState(len(running), partitions)...), nil)
 	// The order must not depend on which check ends first.
