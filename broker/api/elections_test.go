@@ -191,11 +191,11 @@ func TestElectedReplicaWaitsForTheOthers(t *testing.T) {
 	}
 }
 
-// An unclean election, or one with a single in-sync replica, does not wait.
+// An unclean election, or one with a single replica, does not wait.
 func TestElectedReplicaNeedNotWait(t *testing.T) {
 	for name, change := range map[string]func(*replica.RoleChange){
 		"an unclean election": func(c *replica.RoleChange) { c.Recovering = true },
-		"nobody else in sync": func(c *replica.RoleChange) { c.ISR = []int32{1} },
+		"a single replica":    func(c *replica.RoleChange) { c.Replicas, c.ISR = []int32{1}, []int32{1} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

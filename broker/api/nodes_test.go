@@ -236,7 +236,8 @@ func (ns *nodes) start(id int32) *node {
 	check("listen")
 	fsys, dir := ns.disk(id)
 	topicConfig := func(string) *config.Topic { return ns.settings.Topic(nil) }
-	n.store, err = storage.Open(storage.Config{Storage: config.Storage{Dirs: []string{dir}, HWCheckpointInterval: 5 * time.Second}}, fsys, commitlog.NewFileCache(100), nil)
+	sameBoot := func(path string) (string, error) { return path, nil }
+	n.store, err = storage.Open(storage.Config{Storage: config.Storage{Dirs: []string{dir}, HWCheckpointInterval: 5 * time.Second}, FileID: sameBoot}, fsys, commitlog.NewFileCache(100), nil)
 	check("open")
 	err = errors.Join(n.store.Identify(id, clusterID), n.store.Load(context.Background(), topicConfig))
 	check("load")
