@@ -98,22 +98,23 @@ func (ld *loader) load() error {
 	return ld.finishTier()
 }
 
-// dropEmptiedSegments removes the empty segments at the end of the log, if the last one has had synced records. The disk
-// has lost those. The log would otherwise end at that segment's base offset, and nobody would copy what is missing before it.
+// dropEmptiedSegments removes the empty segments at the end of the log, if the recovery point is inside one of them. The
+// disk has lost its synced records. The log would otherwise end at that segment's base offset, and nobody would copy what is
+// missing before it.
 func (ld *loader) dropEmptiedSegments() error {
 	l := ld.log
 	list := l.segments.list()
-	if len(list) == 0 || list[len(list)-1].base >= ld.options.RecoveryPoint {
-		return nil
-	}
 	keep := len(list)
 	for keep > 1 && list[keep-1].size.Load() == 0 {
 		keep--
-		delete(ld.due, list[keep].base)
-		l.status.logger().Warn("removing a segment that has lost all of its records", "file", list[keep].file.path())
 	}
-	if keep == len(list) {
+	point := ld.options.RecoveryPoint
+	if at := floor(list, point); at < keep || list[at].base == point {
 		return nil
+	}
+	for _, s := range list[keep:] {
+		delete(ld.due, s.base)
+		l.status.logger().Warn("removing a segment that has lost all of its records", "file", s.file.path())
 	}
 	ld.due[list[keep-1].base] = true
 	l.segments.publish(list[:keep:keep])
