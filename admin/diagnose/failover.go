@@ -71,7 +71,7 @@ func (f *Failover) CorrectAdvice(problems []Problem) {
 	for _, e := range f.Evictions {
 		start := fmt.Sprintf("Start broker %d", e.Broker)
 		for i, p := range problems {
-			if !e.Over && (p.Do == start+"." || strings.HasPrefix(p.Do, start+", or ")) {
+			if !e.Over && (strings.HasPrefix(p.Do, start+".") || strings.HasPrefix(p.Do, start+", or ")) {
 				problems[i].Do = e.advice()
 			}
 		}
