@@ -159,7 +159,7 @@ func (c partitionCause) describe(n int) Problem {
 		return Problem{Level: Failure, Check: CheckOfflinePartitions,
 			What: fmt.Sprintf("%s no leader, because only %v %s in sync and %s not run.", number(n, "partition has", "partitions have"), b, b.either("is", "are"), b.either("does", "do")),
 			Do: b.either(fmt.Sprintf("Start %v.", b), fmt.Sprintf("Start one of the %v.", b)) +
-				" A new, empty disk will do, because the replicas then compare their logs. If that is impossible, run gracchus topic elect --unclean TOPIC."}
+				" Only if its disk is lost, use an empty one: the replicas then compare their logs. If that is impossible, run gracchus topic elect --unclean TOPIC."}
 	case leaderDisk:
 		return Problem{Level: Failure, Check: CheckOfflinePartitions,
 			What: fmt.Sprintf("%s no leader, because a log directory of %v has failed and no other broker has all records.", number(n, "partition has", "partitions have"), b),

@@ -46,13 +46,13 @@ func TestPartitions(t *testing.T) {
 			{Topic: "a", ID: 1, Leader: 1, Replicas: []int32{3, 1}, ISR: []int32{1}, Offline: []int32{3}, MinISR: 1},
 			{Topic: "b", ID: 0, Leader: -1, Replicas: []int32{3}, ISR: []int32{3}, Offline: []int32{3}, MinISR: 1},
 		}, want: []string{
-			"failure offline-partitions: 1 partition has no leader, because only broker 3 is in sync and does not run. -> Start broker 3. A new, empty disk will do, because the replicas then compare their logs. If that is impossible, run gracchus topic elect --unclean TOPIC. [b-0]",
+			"failure offline-partitions: 1 partition has no leader, because only broker 3 is in sync and does not run. -> Start broker 3. Only if its disk is lost, use an empty one: the replicas then compare their logs. If that is impossible, run gracchus topic elect --unclean TOPIC. [b-0]",
 			"warning under-replicated: Broker 3 does not run, so 2 partitions have one replica less. -> Start broker 3, or move its partitions with gracchus cluster decommission 3 if it is lost. [a-0 a-1]",
 		}},
 		{name: "an old replica runs, and the last leader does not", partitions: []Partition{
 			{Topic: "a", Leader: -1, Replicas: []int32{1, 3, 4}, ISR: []int32{4, 3}, Offline: []int32{3, 4}},
 		}, want: []string{
-			"failure offline-partitions: 1 partition has no leader, because only brokers 3, 4 are in sync and do not run. -> Start one of the brokers 3, 4. A new, empty disk will do, because the replicas then compare their logs. If that is impossible, run gracchus topic elect --unclean TOPIC. [a-0]",
+			"failure offline-partitions: 1 partition has no leader, because only brokers 3, 4 are in sync and do not run. -> Start one of the brokers 3, 4. Only if its disk is lost, use an empty one: the replicas then compare their logs. If that is impossible, run gracchus topic elect --unclean TOPIC. [a-0]",
 		}},
 		{name: "a disk has failed", partitions: []Partition{
 			{Topic: "a", ID: 0, Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}, Offline: []int32{2}},
