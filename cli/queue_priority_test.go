@@ -29,7 +29,7 @@ func TestPriorityOnThreeBrokers(t *testing.T) {
 			}
 		}
 		succeed(t, strings.Repeat("n\n", 20), "produce", "normal0")
-		// A fetch waits only 20 ms for the state of the urgent topic. On a busy machine that may be too short, so this job loads it.
+		// The urgent topic holds up the other for at most a second. On a busy machine its first load may take longer, so this job loads it.
 		succeed(t, "first\n", "produce", "urgent0")
 		succeedLine(t, "", "consume urgent0 --queue q0 --max-messages 1")
 		succeed(t, strings.Repeat("u\n", 20), "produce", "urgent0")

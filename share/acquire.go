@@ -66,7 +66,7 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 	p.apply(func(m *stateMachine) {
 		in = p.input()
 		a, err = m.Acquirable(queue.Limits{MaxRecords: limits.records, NoLastAttempt: limits.noLastAttempt, Extra: limits.extra}, p.ranges[:0], in)
-		got.unready = m.AwaitsCoordinator()
+		got.unready = m.AwaitsCoordinator(in.Now)
 	})
 	got.withheld = got.withheld || a.Withheld
 	got.checking = got.checking || a.Checking

@@ -65,7 +65,7 @@ func (a *aloneState) endClaim(c *claim) {
 }
 
 // acquireUnlessClaimed runs an attempt. A member that is claimed gets nothing, or the record of the claim.
-func (f *fetch) acquireUnlessClaimed(last bool) {
+func (f *fetch) acquireUnlessClaimed() {
 	s := f.session
 	a := &s.alone
 	a.mu.Lock()
@@ -83,7 +83,7 @@ func (f *fetch) acquireUnlessClaimed(last bool) {
 	case s.m.claims.has(s.key, s.m.now()):
 		f.withheld = true
 	default:
-		f.acquireAny(last)
+		f.acquireAny()
 		f.noteDeliveries(false)
 		if f.withheld {
 			f.claimIfWanted()

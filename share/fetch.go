@@ -88,16 +88,16 @@ func (f *fetch) attempt(last bool) (over bool) {
 		return false
 	}
 	f.withheld = false
-	f.acquireUnlessClaimed(last)
+	f.acquireUnlessClaimed()
 	return last || f.urgent || len(f.parts) == 0 && len(f.results) == 0
 }
 
 // acquireAny acquires the records of a member that no broker has claimed.
-func (f *fetch) acquireAny(last bool) {
+func (f *fetch) acquireAny() {
 	if f.prefetch == nil {
 		f.acquireFrom(f.parts, &f.limits)
 	} else {
-		f.acquireJobs(last)
+		f.acquireJobs()
 	}
 }
 
@@ -117,7 +117,7 @@ func (f *fetch) prepareJobs(p *prefetch) {
 }
 
 // acquireJobs acquires within the prefetch, and from one level of priority: clients may reorder the topics of a response.
-func (f *fetch) acquireJobs(last bool) {
+func (f *fetch) acquireJobs() {
 	p := f.prefetch
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -130,8 +130,8 @@ func (f *fetch) acquireJobs(last bool) {
 			p.pace.Delivered(f.records, f.session.m.now())
 			return
 		}
-		waits := func(p *partition) bool { return p.storeWait.isShort() || !last && (unready || p.awaitsCoordinator()) }
-		if len(rest) > 0 && slices.ContainsFunc(level, waits) {
+		waits := func(p *partition) bool { return p.storeWait.isShort() || p.awaitsCoordinator() }
+		if len(rest) > 0 && (unready || slices.ContainsFunc(level, waits)) {
 			f.withheld = true // this level may have records in a moment
 			return
 		}

@@ -38,6 +38,6 @@ func levelLength(parts []*partition, priority []string) int {
 }
 
 func (p *partition) awaitsCoordinator() (awaits bool) {
-	p.apply(func(m *stateMachine) { awaits = m.AwaitsCoordinator() })
+	p.apply(func(m *stateMachine) { awaits = m.AwaitsCoordinator(p.m.now()) })
 	return awaits
 }

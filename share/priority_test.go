@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
@@ -61,6 +62,27 @@ func TestFetchWaitsForTheStateOfAHigherLevel(t *testing.T) {
 		w.fetch("0-1×1")
 		w.fetch("0-6×1")
 	})
+}
+
+// A slow share coordinator does not turn the priority round. One that does not respond stops only its own topic.
+func TestSlowStateOfAHigherLevel(t *testing.T) {
+	for _, c := range []struct {
+		readTakes time.Duration
+		first     string
+	}{{machine.ShortWait / 4, "0-1×1"}, {time.Minute, "0-6×1"}} {
+		bubble(t, func(f *fixture) {
+			f.set(func(q *queue.Rules) { q.TopicPriority = []string{"urgent"} })
+			urgent := f.addUrgentTopic()
+			f.store.readTakes = map[protocol.TopicID]time.Duration{urgent.Topic: c.readTakes}
+			f.produce(7)
+			f.appendTo(urgent, f.build(record.NewBuilder(), 2, 0))
+			w := f.worker()
+			w.partitions = []PartitionID{jobs0, urgent}
+			w.fetch("")
+			time.Sleep(machine.ShortWait)
+			w.fetch(c.first)
+		})
+	}
 }
 
 // A partition's state arrives when the fetch has already gone on to the next partition of the same level.

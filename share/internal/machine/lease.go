@@ -10,6 +10,9 @@ import (
 // A leader that was paused or cut off may have a successor, whose members have finished these records.
 const leaseDuration = time.Second
 
+// ShortWait is how long a share coordinator that does not respond holds up topics of a lower priority.
+const ShortWait = time.Second
+
 // lease says whether the leader may deliver records. Each successful request to the share coordinator
 // renews it.
 type lease struct {
@@ -18,6 +21,17 @@ type lease struct {
 
 	checks      int           // in flight
 	pausedUntil time.Duration // 0 unless the check of a fetch has failed
+
+	asking       bool          // a load or a check has begun, and no request has succeeded since
+	waitingSince time.Duration // the first of these loads and checks, or else the last success
+}
+
+// ask notes the start of a load or a check.
+func (l *lease) ask(now time.Duration) {
+	if !l.asking {
+		l.asking = true
+		l.waitingSince = now
+	}
 }
 
 // renew counts from the time at which a request began, because its response may be old after a pause of
@@ -31,14 +45,17 @@ func (l *lease) renew(began, now time.Duration) {
 	l.until = max(l.until, began+usual+leaseDuration)
 	l.began = began
 	l.ended = now
+	l.asking = false
+	l.waitingSince = now
 }
 
 // suspended reports whether deliveries wait for a check, or for the pause after one.
 func (l *lease) suspended() bool { return l.checks > 0 || l.pausedUntil != 0 }
 
-// AwaitsCoordinator reports whether deliveries wait for a load or a check that is under way.
-func (m *Machine[F, A]) AwaitsCoordinator() bool {
-	return m.closed == nil && (m.queue == nil || m.lease.checks > 0)
+// AwaitsCoordinator reports whether deliveries wait for a load or a check, and have done so for less than ShortWait.
+func (m *Machine[F, A]) AwaitsCoordinator(now time.Duration) bool {
+	underWay := m.closed == nil && (m.queue == nil || m.lease.checks > 0)
+	return underWay && now-m.lease.waitingSince < ShortWait
 }
 
 // Check asks the share coordinator whether the queue is still the stored one. No records are acquired
@@ -52,6 +69,7 @@ func (m *Machine[F, A]) Check(in Input) {
 
 func (m *Machine[F, A]) startCheck(now time.Duration, forFetch bool) {
 	m.lease.checks++
+	m.lease.ask(now)
 	m.request(Check, now).Token.forFetch = forFetch
 }
 

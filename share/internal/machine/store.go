@@ -86,6 +86,7 @@ func (m *Machine[F, A]) Reload(in Input) {
 	}
 	m.dropQueue(errReplaced)
 	m.store.loadFailures = 0
+	m.lease.ask(in.Now)
 	m.request(Load, in.Now)
 }
 
