@@ -240,9 +240,6 @@ func (c *damagedCluster) shortenLog(disk *vfstest.Mem, dir string, keep int64) {
 		c.must(f.Truncate(min(size, keep)))
 		c.must(f.Sync())
 		c.must(f.Close())
-		if keep == 0 { // an empty segment would make a gap in the middle of the log, which a broker cannot always notice
-			c.must(disk.Remove(path.Join(dir, e.Name())))
-		}
 		keep -= min(size, keep)
 	}
 }

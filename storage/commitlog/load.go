@@ -98,29 +98,6 @@ func (ld *loader) load() error {
 	return ld.finishTier()
 }
 
-// dropEmptiedSegments removes the empty segments at the end of the log, if the recovery point is inside one of them. The
-// disk has lost its synced records. The log would otherwise end at that segment's base offset, and nobody would copy what is
-// missing before it.
-func (ld *loader) dropEmptiedSegments() error {
-	l := ld.log
-	list := l.segments.list()
-	keep := len(list)
-	for keep > 1 && list[keep-1].size.Load() == 0 {
-		keep--
-	}
-	point := ld.options.RecoveryPoint
-	if at := floor(list, point); at < keep || list[at].base == point {
-		return nil
-	}
-	for _, s := range list[keep:] {
-		delete(ld.due, s.base)
-		l.status.logger().Warn("removing a segment that has lost all of its records", "file", s.file.path())
-	}
-	ld.due[list[keep-1].base] = true
-	l.segments.publish(list[:keep:keep])
-	return l.Retention.deleted.dropAll(slices.Backward(list[keep:]))
-}
-
 // dropUselessSegments removes all segments if they do not fit the start offset.
 func (ld *loader) dropUselessSegments() error {
 	l, start := ld.log, ld.options.StartOffset

@@ -66,10 +66,11 @@ func (rc *recovery) run() error {
 			continue // it is sealed and trusted
 		}
 		s.sealed = false
-		whole, err := rc.findEnd(s)
+		end, whole, err := s.findEnd()
 		if err != nil {
 			return err
 		}
+		rc.offsets.end.Store(end)
 		if !whole {
 			due[s.base] = true // the stop was not as clean as its marker says
 			if _, err := rc.recoverSegment(s, s.base, trusted); err != nil {
@@ -110,27 +111,6 @@ func (rc *recovery) removeFrom(list []*segment, i int) error {
 		list[i-1].sealed = false
 	}
 	return nil
-}
-
-// findEnd finds the log's end in the last segment, starting from its index. whole is false if
-// the file does not end with a complete batch.
-func (rc *recovery) findEnd(s *segment) (whole bool, err error) {
-	size := s.size.Load()
-	if size == 0 {
-		rc.offsets.end.Store(s.base)
-		return true, nil
-	}
-	_, from, err := s.offsets.lookup(math.MaxInt64)
-	if err != nil || from > size {
-		return false, err
-	}
-	end, position := s.base, from
-	err = s.file.eachHeader(from, size, func(h header) { end, position = h.next(), h.position+h.size })
-	if errors.Is(err, kerr.CorruptMessage) {
-		return false, nil
-	}
-	rc.offsets.end.Store(end)
-	return position == size, err
 }
 
 // recoverSegment checks every batch of a segment from the recovery point on, truncates it

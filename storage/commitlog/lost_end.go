@@ -1,0 +1,89 @@
+package commitlog
+
+import (
+	"errors"
+	"io/fs"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// This file finds the end of a log whose disk may have lost synced records. An empty segment claims that the log ends at its
+// base offset. If records are missing before that offset, no election notices it, and no follower copies them.
+
+// dropEmptiedSegments removes the empty segments at the end of the log, if synced records are missing in or before them.
+func (ld *loader) dropEmptiedSegments() error {
+	l := ld.log
+	list := l.segments.list()
+	keep := len(list)
+	for keep > 1 && list[keep-1].size.Load() == 0 {
+		keep--
+	}
+	lost, err := ld.lostSyncedRecords(list, keep)
+	if err != nil || !lost {
+		return err
+	}
+	for _, s := range list[keep:] {
+		delete(ld.due, s.base)
+		l.status.logger().Warn("removing an empty segment, because the log has lost its end", "file", s.file.path())
+	}
+	ld.due[list[keep-1].base] = true
+	l.segments.publish(list[:keep:keep])
+	return l.Retention.deleted.dropAll(slices.Backward(list[keep:]))
+}
+
+// lostSyncedRecords reports whether records below the recovery point are missing at the end of a log. Its segments are empty
+// from the index firstEmpty on. A gap between segments proves nothing, because compaction leaves gaps too.
+func (ld *loader) lostSyncedRecords(list []*segment, firstEmpty int) (bool, error) {
+	point := ld.options.RecoveryPoint
+	at := floor(list, point)
+	if at < firstEmpty {
+		return false, nil // the recovery checks everything from there on
+	}
+	if list[at].base < point {
+		return true, nil
+	}
+	for _, s := range list[firstEmpty-1 : at] {
+		short, err := s.isShort()
+		if err != nil || short {
+			return short, err
+		}
+	}
+	return false, nil
+}
+
+// isShort reports whether the file of a synced segment ends inside a batch, or before a batch that an index names.
+func (s *segment) isShort() (bool, error) {
+	end, whole, err := s.findEnd()
+	if err != nil {
+		return false, err
+	}
+	newest, err := s.times.last()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, err
+	}
+	return !whole || newest.timestamp > 0 && newest.offset >= end, nil
+}
+
+// findEnd returns the offset after the last batch. It starts from the last entry of the offset index. whole is false if the
+// file ends inside a batch, or before the batch of that entry.
+func (s *segment) findEnd() (end int64, whole bool, err error) {
+	size := s.size.Load()
+	if size == 0 {
+		return s.base, true, nil
+	}
+	_, from, err := s.offsets.lookup(math.MaxInt64)
+	if errors.Is(err, fs.ErrNotExist) {
+		from, err = 0, nil // the recovery rebuilds the index
+	}
+	if err != nil || from >= size {
+		return s.base, false, err
+	}
+	end, position := s.base, from
+	err = s.file.eachHeader(from, size, func(h header) { end, position = h.next(), h.position+h.size })
+	if errors.Is(err, kerr.CorruptMessage) {
+		return end, false, nil
+	}
+	return end, position == size, err
+}
