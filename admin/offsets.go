@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
@@ -32,17 +31,6 @@ func ListLogs(ctx context.Context, client *kadm.Client, topics ...string) (l Log
 	asking.Wait()
 	l.Err = cmp.Or(startErr, endErr)
 	return l
-}
-
-// ListLogsOf is like [ListLogs], but asks only for these partitions.
-func ListLogsOf(ctx context.Context, from kmsg.Requestor, partitions map[string][]int32) Logs {
-	if len(partitions) == 0 {
-		return Logs{}
-	}
-	offsets, errs := AskAll([]int64{Earliest, Latest}, func(timestamp int64) (Offsets, error) {
-		return ListOffsets(ctx, from, partitions, timestamp, ReadUncommitted)
-	})
-	return Logs{Starts: offsets[0].listed(), Ends: offsets[1].listed(), Err: errors.Join(errs...)}
 }
 
 // Start returns the start offset of a partition, or [diagnose.Unknown].
@@ -89,17 +77,6 @@ func (o Offsets) set(topic string, partition int32, offset int64) {
 		o[topic] = map[int32]int64{}
 	}
 	o[topic][partition] = offset
-}
-
-func (o Offsets) listed() kadm.ListedOffsets {
-	listed := kadm.ListedOffsets{}
-	for topic, offsets := range o {
-		listed[topic] = map[int32]kadm.ListedOffset{}
-		for partition, offset := range offsets {
-			listed[topic][partition] = kadm.ListedOffset{Topic: topic, Partition: partition, Offset: offset}
-		}
-	}
-	return listed
 }
 
 // The timestamps that have a special meaning for [ListOffsets].

@@ -45,6 +45,9 @@ func TestPartitionThatWaits(t *testing.T) {
 	if strings.Contains(report, "decommission") {
 		t.Errorf("doctor advises to remove the awaited broker: %s", report)
 	}
+	for _, args := range [][]string{{"produce", "orders", "--timeout", "1s"}, {"consume", "orders", "--timeout", "1s"}} {
+		wantParts(t, run(t, "b\n", args...).err, "the cause may be orders-0, other-0: 2 partitions wait "+what, giveUp)
+	}
 	refused(t, exit.Failed, "must stay while it waits", "cluster", "decommission", "2", "--execute")
 
 	elected := succeed(t, "", "topic", "elect", "other", "--unclean", "--yes")

@@ -7,6 +7,7 @@ package diagnose
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -117,4 +118,13 @@ func (b brokerList) either(one, many string) string {
 		return many
 	}
 	return one
+}
+
+// AffectedText lists the names that the problem affects, and counts those that are left out.
+func (p Problem) AffectedText() string {
+	names := strings.Join(p.Affected, ", ")
+	if more := p.Total - len(p.Affected); more > 0 {
+		return fmt.Sprintf("%s and %d more", names, more)
+	}
+	return names
 }

@@ -84,9 +84,8 @@ func (c *Config) explainAll(ctx context.Context, b *brokers, err error) error {
 	return errors.Join(all...)
 }
 
-// Explain returns the error of a request. If the reason is that the brokers have lost ZooKeeper, the error says so.
-// If it is a broker that cannot be reached, the error names it: clients connect to the addresses that the cluster
-// gives them.
+// Explain returns the error of a request. If the brokers have lost ZooKeeper, or partitions wait for replicas, the error
+// says so. If a broker cannot be reached, the error names it: clients connect to the addresses that the cluster gives them.
 func (cl *Client) Explain(err error) error {
 	if err == nil || errors.Is(err, context.Canceled) || records.IsLocal(err) || errors.As(err, new(*dialer.ConnectError)) {
 		return err
@@ -98,6 +97,9 @@ func (cl *Client) Explain(err error) error {
 	if len(failed) == 0 || errors.As(err, new(*kerr.Error)) || errors.As(err, new(*records.RemoteError)) {
 		if mayLackZooKeeper(err) && cl.zooKeeper().lost != "" {
 			return &dialer.ConnectError{Err: err, Text: fmt.Sprintf("%v; %s", err, cl.zooKeeper().lost)}
+		}
+		if mayComeFromWait(err) && cl.zooKeeper().known { // silent brokers would only delay the error again
+			return cl.cfg.withWaits(err)
 		}
 		return err
 	}

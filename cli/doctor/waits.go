@@ -19,7 +19,8 @@ func (r *Report) askWaits(ctx context.Context, cl *kgo.Client, brokers []int32) 
 	return waits
 }
 
-// retryTimeout is how long the client repeats a request. The leader of a waiting partition refuses each ListOffsets.
+// retryTimeout is how long the client repeats a request. The checks of queues list the offsets of whole topics, and the
+// leader of a waiting partition refuses that each time.
 func retryTimeout(key int16) time.Duration {
 	if key == kmsg.ListOffsets.Int16() {
 		return 500 * time.Millisecond

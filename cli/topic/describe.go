@@ -156,7 +156,7 @@ func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]
 	}
 	waits := admin.WaitsOfTopics(ctx, cl.Client.Client, names...)
 	// Offsets of partitions without a leader, and configurations that the user may not see, stay empty.
-	logs := servedLogs(ctx, cl, found, known, waits)
+	logs := waits.ListLogs(ctx, cl.Client.Client, found, known...)
 	settings, _ := admin.DescribeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, known)
 	for _, name := range known {
 		t := found[name]

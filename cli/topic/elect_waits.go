@@ -21,7 +21,7 @@ func confirmUnclean(cmd *cobra.Command, c *connect.Flags, topics []string) error
 	err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
 		for _, p := range diagnose.Waits(admin.WaitsOfTopics(ctx, cl.Client.Client, topics...).Sorted()) {
 			output.Warn(cmd.ErrOrStderr(), fmt.Sprintf("%s: %s The election gives up the records that only absent replicas have. "+
-				"These set them aside if they return.", affectedText(p), p.What))
+				"These set them aside if they return.", p.AffectedText(), p.What))
 		}
 		return nil
 	})
