@@ -68,6 +68,12 @@ func (s *Snapshot) Partition(tp protocol.TopicPartition) (*Partition, bool) {
 	return t.Partition(tp.Partition)
 }
 
+// IsOnline reports whether a replica's broker is registered, and its log directory works.
+func (s *Snapshot) IsOnline(p *Partition, replica int32) bool {
+	_, registered := s.Broker(replica)
+	return registered && !slices.Contains(p.OfflineReplicas, replica)
+}
+
 // Topics returns all topics, in no particular order.
 func (s *Snapshot) Topics() iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {

@@ -27,11 +27,10 @@ type successor struct {
 	logs      map[int32]logend.Log
 }
 
-// proposeSuccessors proposes the ISRs of the successors, and declines where the controller has accepted. It reports whether
-// it has declined any election. The next round repeats the others.
-func (e *elections) proposeSuccessors(ctx context.Context, successors []successor) (declined bool) {
+// proposeSuccessors proposes the ISRs of the successors, and declines where the controller has accepted. The next round
+// repeats the others.
+func (e *elections) proposeSuccessors(ctx context.Context, successors []successor) {
 	proposals := make([]proposal, len(successors))
-	byTracker := make(map[*followerTracker]successor, len(successors))
 	for i, s := range successors {
 		s.pending.proposed = true
 		proposing := *s.pending.role
@@ -40,7 +39,6 @@ func (e *elections) proposeSuccessors(ctx context.Context, successors []successo
 			proposing.pending = append(proposing.pending, e.shared.broker)
 		}
 		proposals[i] = proposal{&s.partition.tracker, &proposing}
-		byTracker[&s.partition.tracker] = s
 	}
 	for i, response := range e.shared.isrProposals.requestAll(ctx, proposals) {
 		if response == nil {
@@ -51,16 +49,14 @@ func (e *elections) proposeSuccessors(ctx context.Context, successors []successo
 		if !decided || result == isrRefused {
 			continue
 		}
-		s := byTracker[proposals[i].tracker]
+		s := successors[i]
 		if e.decline(s.partition, s.pending.role) {
-			declined = true
 			e.logSuccessor(s)
 		}
 	}
 	if n := e.declineLines.Suppressed(); n > 0 {
 		e.logger.Warn("further replicas of this broker have lost records, and leave their leaderships to replicas that have more", "count", n)
 	}
-	return declined
 }
 
 func (e *elections) logSuccessor(s successor) {
@@ -74,7 +70,7 @@ func (e *elections) logSuccessor(s successor) {
 }
 
 // decline leaves the leadership to another replica. When the controller repeats its request,
-// the response is an error.
+// the response is an error. It returns false if the replica has a newer role.
 func (e *elections) decline(p *Partition, elected *role) bool {
 	p.role.changeMu.Lock()
 	defer p.role.changeMu.Unlock()
@@ -90,6 +86,7 @@ func (e *elections) decline(p *Partition, elected *role) bool {
 		return false
 	}
 	e.markOffline(p, next.leaderEpoch)
+	e.needsRoles = true
 	return true
 }
 
@@ -102,13 +99,12 @@ func (e *elections) markOffline(p *Partition, epoch int32) {
 	e.wake()
 }
 
-// removeSettled removes the partitions in which the controller has acted on the refusal, and reports whether there were
-// any. The controller believes this replica to be offline, so it neither sends it the new leader nor elects it again. This
-// broker has to ask for its roles again.
+// removeSettled removes the partitions in which the controller has acted on the refusal. The controller believes this
+// replica to be offline, so it neither sends it the new leader nor elects it again. This broker has to ask for its roles again.
 //
 // Only a newer epoch than the declined one counts. Before, the view may still name the previous
 // leader, and the controller would be asked before it has decided.
-func (e *elections) removeSettled(view *cluster.Snapshot) (some bool) {
+func (e *elections) removeSettled(view *cluster.Snapshot) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for p, declined := range e.offline {
@@ -119,10 +115,9 @@ func (e *elections) removeSettled(view *cluster.Snapshot) (some bool) {
 		state, known := view.Partition(p.tp)
 		if known && state.LeaderEpoch > declined && e.isSettled(view, state) {
 			delete(e.offline, p)
-			some = true
+			e.needsRoles = true
 		}
 	}
-	return some
 }
 
 // isSettled reports whether another live broker leads, this one is no longer in sync, or no other member is left to lead.
@@ -131,7 +126,7 @@ func (e *elections) isSettled(view *cluster.Snapshot, state *cluster.Partition) 
 		_, alive := view.Broker(id)
 		return alive && id != e.shared.broker
 	}
-	canLead := func(id int32) bool { return isOther(id) && !slices.Contains(state.OfflineReplicas, id) }
+	canLead := func(id int32) bool { return id != e.shared.broker && view.IsOnline(state, id) }
 	return isOther(state.Leader) || !slices.Contains(state.ISR, e.shared.broker) ||
 		state.Leader == cluster.NoLeader && !slices.ContainsFunc(state.ISR, canLead)
 }

@@ -61,24 +61,23 @@ func (d doubts) describe(log *commitlog.Log) logend.Log {
 }
 
 // DescribeLog describes this broker's replica, whatever its role is. Brokers compare the descriptions to find the replica
-// with most records. Errors are those of Partition, and kerr.NotLeaderForPartition until the controller has confirmed that
-// the log belongs to this topic.
+// with most records. Errors are those of Partition and Partition.Log.
 func (r *Replicas) DescribeLog(tp protocol.TopicPartition) (logend.Log, error) {
 	p, err := r.Partition(tp)
 	if err != nil {
 		return logend.Log{}, err
 	}
-	role := p.role.Load()
-	if err := role.checkRequest(tp, false, NoEpoch); err != nil {
+	log, err := p.Log()
+	if err != nil {
 		return logend.Log{}, err
 	}
-	return describeLog(p, role), nil
+	return describeLog(p, log), nil
 }
 
 // describeLog adds the state of an election to the description of a log.
-func describeLog(p *Partition, r *role) logend.Log {
-	described := p.shared.doubts.describe(r.log)
-	described.Waits = r.pendingElection != nil
+func describeLog(p *Partition, log *commitlog.Log) logend.Log {
+	described := p.shared.doubts.describe(log)
+	described.Waits = p.role.Load().pendingElection != nil
 	described.Waited = p.limitedWait.elapsed()
 	return described
 }

@@ -43,6 +43,9 @@ type elections struct {
 	logger       *slog.Logger
 	waits        waits
 	declineLines loglimit.Limit // a new disk can decline thousands of elections
+	// needsRoles means that the controller must send this broker's roles again, because the response has changed or a role is
+	// missing. Only run uses it.
+	needsRoles bool
 
 	mu      sync.Mutex
 	pending map[*Partition]*pendingElection
@@ -119,7 +122,7 @@ func (e *elections) round(ctx context.Context) time.Duration {
 		return 0
 	}
 	view := e.shared.view.Snapshot()
-	changed := e.removeSettled(view)
+	e.removeSettled(view)
 	waiting := map[*Partition]replicastatus.Wait{}
 	var successors []successor
 	for p, pending := range elected {
@@ -135,15 +138,16 @@ func (e *elections) round(ctx context.Context) time.Duration {
 		case d.State.Leader != e.shared.broker:
 			successors = append(successors, successor{p, pending, d, known.Logs})
 		case pending.proposed:
-			changed = e.decline(p, r) || changed
+			e.decline(p, r)
 		default:
 			e.logGivenUp(p, d)
-			changed = e.becomeLeader(p, r, d) || changed
+			e.becomeLeader(p, r, d)
 		}
 	}
-	changed = e.proposeSuccessors(ctx, successors) || changed
+	e.proposeSuccessors(ctx, successors)
 	e.waits.replace(waiting, e.shared.alive)
-	if changed {
+	if e.needsRoles {
+		e.needsRoles = false
 		e.resendRoles()
 	}
 	return e.nextDelay(waiting)
@@ -205,13 +209,14 @@ func (e *elections) forElection(p *Partition, r *role, view *cluster.Snapshot, r
 		Replicas:  r.replicas,
 		MinInSync: int(r.log.Config().MinInsyncReplicas),
 		Unclean:   r.log.Config().UncleanLeaderElection,
-		Logs:      map[int32]logend.Log{e.shared.broker: describeLog(p, r)},
+		Logs:      map[int32]logend.Log{e.shared.broker: describeLog(p, r.log)},
 		WaitLimit: e.waitLimit,
 	}
-	var offline []int32
-	if state, found := view.Partition(p.tp); found && state.PartitionEpoch == r.partitionEpoch {
-		known.State.ELR, offline = state.ELR, state.OfflineReplicas
+	state, found := view.Partition(p.tp)
+	if !found || state.PartitionEpoch != r.partitionEpoch {
+		state = &cluster.Partition{} // the view is about another election
 	}
+	known.State.ELR = state.ELR
 	for id, response := range responses {
 		if response.Err == nil {
 			known.Logs[id] = response.Log
@@ -219,7 +224,7 @@ func (e *elections) forElection(p *Partition, r *role, view *cluster.Snapshot, r
 	}
 	known.Replica = func(id int32) election.Replica {
 		_, registered := view.Broker(id)
-		return election.Replica{Registered: registered, Online: registered && !slices.Contains(offline, id), Refuses: isRefusal(responses[id].Err)}
+		return election.Replica{Registered: registered, Online: view.IsOnline(state, id), Refuses: isRefusal(responses[id].Err)}
 	}
 	return known
 }
@@ -238,7 +243,7 @@ func (e *elections) logGivenUp(p *Partition, d election.Decision) {
 }
 
 // becomeLeader makes this broker the leader that it was elected to be.
-func (e *elections) becomeLeader(p *Partition, elected *role, d election.Decision) bool {
+func (e *elections) becomeLeader(p *Partition, elected *role, d election.Decision) {
 	defer e.events.deliver()
 	p.role.changeMu.Lock()
 	defer p.role.changeMu.Unlock()
@@ -260,8 +265,8 @@ func (e *elections) becomeLeader(p *Partition, elected *role, d election.Decisio
 	}
 	if next != nil {
 		e.events.announce(p.tp, next)
+		e.needsRoles = true
 	}
-	return next != nil
 }
 
 // electionError is the response when the controller repeats the role in which this broker was

@@ -15,6 +15,11 @@ func TestDeclinedElectionIsSettled(t *testing.T) {
 	p := w.replicas.table.getOrAdd(t0, func() *Partition { return newPartition(t0, w.replicas.shared) })
 	const declined = 5 // the epoch in which this broker was elected
 	e.offline[p] = declined
+	needsRoles := func() bool {
+		e.needsRoles = false
+		e.removeSettled(w.view.Snapshot())
+		return e.needsRoles
+	}
 	for _, step := range []struct {
 		name    string
 		epoch   int32
@@ -36,13 +41,13 @@ func TestDeclinedElectionIsSettled(t *testing.T) {
 			e.offline[p] = declined
 		}
 		w.view.Apply(cluster.Update{ControllerID: self, Brokers: slices.Clone(step.brokers), Topics: []cluster.TopicUpdate{{Name: "t", ID: tID, Partitions: []cluster.Partition{{Leader: step.leader, LeaderEpoch: step.epoch, ISR: step.isr}}}}})
-		if got := e.removeSettled(w.view.Snapshot()); got != step.want {
+		if got := needsRoles(); got != step.want {
 			t.Errorf("%s: settled %v, want %v", step.name, got, step.want)
 		}
 	}
 	e.offline[p] = declined
 	w.replicas.table.remove(t0)
-	if e.removeSettled(w.view.Snapshot()) || len(e.offline) > 0 {
+	if needsRoles() || len(e.offline) > 0 {
 		t.Error("the election of a deleted partition is still pending")
 	}
 }

@@ -85,20 +85,27 @@ func (a *isrProposals) sendAll(ctx context.Context, _ peer.Target, partitions []
 }
 
 // requestAll returns the result of each proposal, or nil for one without a result. It needs one request, or two if some
-// topics have no id. It changes the order of proposals.
+// topics have no id.
 func (a *isrProposals) requestAll(ctx context.Context, proposals []proposal) []*kmsg.AlterPartitionResponseTopicPartition {
-	var byID, byName []proposal
-	for _, proposed := range proposals {
+	var byID, byName []int
+	for n, proposed := range proposals {
 		if proposed.role.log.Metadata.TopicID().IsZero() {
-			byName = append(byName, proposed)
+			byName = append(byName, n)
 		} else {
-			byID = append(byID, proposed)
+			byID = append(byID, n)
 		}
 	}
-	copy(proposals, byID)
-	copy(proposals[len(byID):], byName)
-	results := a.request(ctx, byID)
-	return append(results, a.request(ctx, byName)...)
+	results := make([]*kmsg.AlterPartitionResponseTopicPartition, len(proposals))
+	for _, indexes := range [][]int{byID, byName} {
+		batch := make([]proposal, len(indexes))
+		for i, n := range indexes {
+			batch[i] = proposals[n]
+		}
+		for i, result := range a.request(ctx, batch) {
+			results[indexes[i]] = result
+		}
+	}
+	return results
 }
 
 // request sends one request, if there are proposals.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -43,20 +44,20 @@ type ReplicaAssignment struct {
 func (r ReplicaAssignment) Reassigning() bool { return len(r.Adding)+len(r.Removing) > 0 }
 
 // Target returns the replicas after the reassignment: all but those being removed.
-func (r ReplicaAssignment) Target() []int32 { return without(r.Replicas, r.Removing) }
+func (r ReplicaAssignment) Target() []int32 { return lists.Without(r.Replicas, r.Removing) }
 
 // Origin returns the replicas before the reassignment: all but those being added.
-func (r ReplicaAssignment) Origin() []int32 { return without(r.Replicas, r.Adding) }
+func (r ReplicaAssignment) Origin() []int32 { return lists.Without(r.Replicas, r.Adding) }
 
 // ReassignTo returns the assignment while the partition moves to the target replicas. If a
 // reassignment is in progress, the target replaces its target, and the original replicas stay
 // the same.
 func (r ReplicaAssignment) ReassignTo(target []int32) ReplicaAssignment {
 	origin := r.Origin()
-	removing := without(origin, target)
+	removing := lists.Without(origin, target)
 	return ReplicaAssignment{
 		Replicas: slices.Concat(target, removing),
-		Adding:   without(target, origin),
+		Adding:   lists.Without(target, origin),
 		Removing: removing,
 	}
 }
@@ -65,16 +66,6 @@ func (r ReplicaAssignment) ReassignTo(target []int32) ReplicaAssignment {
 // the lists.
 func (r ReplicaAssignment) Equal(other ReplicaAssignment) bool {
 	return slices.Equal(r.Replicas, other.Replicas) && slices.Equal(r.Adding, other.Adding) && slices.Equal(r.Removing, other.Removing)
-}
-
-func without(ids, drop []int32) []int32 {
-	left := make([]int32, 0, len(ids))
-	for _, id := range ids {
-		if !slices.Contains(drop, id) {
-			left = append(left, id)
-		}
-	}
-	return left
 }
 
 // NewTopicAssignment returns the assignment of a topic in which partition i has the

@@ -113,7 +113,7 @@ func Partitions(running []int32, partitions []Partition) []Problem {
 
 // whyOffline returns why a partition has no leader. Only an in-sync replica may lead.
 func whyOffline(p *Partition, runs map[int32]bool) (partitionKind, []int32) {
-	if len(p.ISR) == 0 { // only a restore writes an empty ISR
+	if replicastatus.IsRestored(p.ISR) {
 		return restored, slices.DeleteFunc(slices.Clone(p.Replicas), func(r int32) bool { return runs[r] })
 	}
 	var down, refused, failed []int32

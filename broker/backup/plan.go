@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -329,7 +330,7 @@ func (p *Plan) addReplicas(t *PlannedTopic, number int32, logs []foundLog) {
 		if isNew {
 			all = append(all, log.broker)
 		}
-		changes = changes || isNew || log.Topic != t.Name || len(state.ISR) == 0 && log.Epoch > state.LeaderEpoch
+		changes = changes || isNew || log.Topic != t.Name || replicastatus.IsRestored(state.ISR) && log.Epoch > state.LeaderEpoch
 	}
 	if !changes {
 		return

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -112,7 +113,7 @@ func (r *TieredRestore) hadLeader(name string) bool {
 			return false
 		}
 		state, err := zkmeta.DecodePartitionState(tp, n.Data)
-		return err != nil || len(state.ISR) > 0
+		return err != nil || !replicastatus.IsRestored(state.ISR)
 	})
 }
 

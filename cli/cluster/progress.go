@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
@@ -92,7 +93,7 @@ func (v *moveView) show(now time.Time, p moves.Progress) {
 			v.screen.Print(waitingText(p.WaitingFor) + "\n")
 		}
 	}
-	if added := plan.Without(p.NoRoom, v.noRoom); len(added) > 0 { // once, although free space goes up and down
+	if added := lists.Without(p.NoRoom, v.noRoom); len(added) > 0 { // once, although free space goes up and down
 		v.noRoom = append(v.noRoom, added...)
 		v.screen.Print(noRoomText(added) + "\n")
 	}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -221,7 +222,7 @@ func (c Cluster) Running(ctx context.Context) ([]plan.Move, error) {
 	var all []plan.Move
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			all = append(all, plan.Move{ID: plan.ID{Topic: t.Topic, Partition: p.Partition}, From: plan.Without(p.Replicas, p.AddingReplicas), To: plan.Without(p.Replicas, p.RemovingReplicas)})
+			all = append(all, plan.Move{ID: plan.ID{Topic: t.Topic, Partition: p.Partition}, From: lists.Without(p.Replicas, p.AddingReplicas), To: lists.Without(p.Replicas, p.RemovingReplicas)})
 		}
 	}
 	slices.SortFunc(all, func(a, b plan.Move) int { return a.Compare(b.ID) })

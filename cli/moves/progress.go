@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
@@ -45,7 +46,7 @@ func progressOf(s *State, running []plan.Move) Progress {
 		r := RunningMove{Move: m}
 		if p := s.partition(m.ID); p != nil {
 			r.Bytes = p.Bytes * int64(len(m.Added()))
-			for _, id := range plan.Without(m.To, p.ISR) {
+			for _, id := range lists.Without(m.To, p.ISR) {
 				if b := s.Broker(id); b != nil {
 					r.BytesLeft += max(p.Bytes-b.Replicas[m.ID], 0)
 					lacks[b] += max(p.Bytes-b.Replicas[m.ID], 0)

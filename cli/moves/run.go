@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
 // Start sets the throttle, unless rate is 0, and gives all moves to the controller. They then end also without this
@@ -192,7 +193,7 @@ func (c Cluster) Cancel(ctx context.Context, force bool) (cancelled, kept []plan
 
 // needsNewReplicas reports whether the ISR would shrink to below its minimum without the replicas that a move adds.
 func needsNewReplicas(p plan.Partition, m plan.Move) bool {
-	old := len(plan.Without(p.ISR, m.Added()))
+	old := len(lists.Without(p.ISR, m.Added()))
 	return old < len(p.ISR) && old < max(min(p.MinISR, len(m.From)), 1)
 }
 

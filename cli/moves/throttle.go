@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -117,7 +118,7 @@ func (c Cluster) Unthrottle(ctx context.Context) (left []int32, err error) {
 			return err
 		}
 		all, err := c.notes(ctx, c.Client)
-		if left = plan.Without(all.brokers(), s.ids()); err != nil || len(all) == 0 {
+		if left = lists.Without(all.brokers(), s.ids()); err != nil || len(all) == 0 {
 			return err // without a note no list has changed
 		}
 		present, err := c.lists(ctx, s.Topics())

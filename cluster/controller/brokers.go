@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -154,7 +155,7 @@ func (t *term) onBrokerStartup(started []zkmeta.LiveBroker) error {
 	var hosted brokerUpdates   // for all brokers, because these partitions have fewer offline replicas now
 	for _, p := range t.st.selectPartitions(func(p *partition) bool { return p.stored }) {
 		all = append(all, t.st.updateFor(p))
-		if hosts := filter(ids, p.hostedBy); len(hosts) > 0 {
+		if hosts := lists.Filter(ids, p.hostedBy); len(hosts) > 0 {
 			hosted.addLeaderAndISR(t.st, p, hosts, false)
 		}
 	}

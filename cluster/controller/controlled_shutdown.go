@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -100,6 +101,6 @@ func (t *term) stopFollowing(id int32, followed []*partition) error {
 		return t.st.choose(p, election.Event{Kind: election.ReplicasStopped, Leaves: func(other int32) bool { return other == id }})
 	}
 	return t.writer.update(followed, next, func(b *brokerUpdates, p *partition) {
-		b.addLeaderAndISR(t.st, p, filter(p.assignment.Replicas, func(other int32) bool { return other != id }), false)
+		b.addLeaderAndISR(t.st, p, lists.Filter(p.assignment.Replicas, func(other int32) bool { return other != id }), false)
 	})
 }

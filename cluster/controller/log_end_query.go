@@ -8,6 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -28,7 +29,7 @@ type partitionLogs map[protocol.TopicPartition]map[int32]logend.Log
 func (e *elector) newLogEndQuery(partitions []*partition) logEndQuery {
 	q := logEndQuery{}
 	for _, p := range partitions {
-		live := filter(p.assignment.Replicas, e.st.onlineReplica(p))
+		live := lists.Filter(p.assignment.Replicas, e.st.onlineReplica(p))
 		if len(live) < 2 {
 			continue
 		}

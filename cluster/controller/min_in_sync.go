@@ -30,24 +30,36 @@ func (w *stateWriter) configsChanged(topics map[string]bool) error {
 		for _, t := range w.st.topics {
 			t.hasMinInSync = false
 		}
+		return w.checkAllELRs()
 	}
+	var partitions []*partition
 	for name := range topics {
-		if t := w.st.topics[name]; t != nil {
-			t.hasMinInSync = false
+		t := w.st.topics[name]
+		if t == nil {
+			continue
+		}
+		t.hasMinInSync = false
+		for _, p := range t.partitions {
+			if len(p.state.ELR) > 0 {
+				partitions = append(partitions, p)
+			}
 		}
 	}
-	return w.checkELRs()
+	sortPartitions(partitions)
+	return w.checkELRs(partitions)
 }
 
+func (w *stateWriter) checkAllELRs() error { return w.checkELRs(inOrder(w.st.withELR)) }
+
 // checkELRs empties the ELRs that a lower min.insync.replicas has outdated.
-func (w *stateWriter) checkELRs() error {
+func (w *stateWriter) checkELRs(partitions []*partition) error {
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
 		if !p.inUse() {
 			return p.state, false
 		}
 		return w.st.choose(p, election.Event{Kind: election.MinInSyncChanged})
 	}
-	return w.update(inOrder(w.st.withELR), next, func(b *brokerUpdates, p *partition) {
+	return w.update(partitions, next, func(b *brokerUpdates, p *partition) {
 		b.addLeaderAndISR(w.st, p, p.assignment.Replicas, false)
 	})
 }

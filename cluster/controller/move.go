@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -143,7 +144,7 @@ func (p *partition) planMove(target []int32) (next zkmeta.ReplicaAssignment, ear
 		return zkmeta.ReplicaAssignment{Replicas: target}, nil
 	}
 	next = now.ReassignTo(target)
-	early = excluding(p.assignment.Replicas, next.Replicas)
+	early = lists.Without(p.assignment.Replicas, next.Replicas)
 	next.Replicas = slices.Concat(next.Replicas, early)
 	next.Removing = slices.Concat(next.Removing, early)
 	return next, early
@@ -159,7 +160,7 @@ func (p *partition) requested() zkmeta.ReplicaAssignment {
 
 // withoutLeft returns the assignment after replicas have left.
 func withoutLeft(a zkmeta.ReplicaAssignment, left []int32) zkmeta.ReplicaAssignment {
-	return zkmeta.ReplicaAssignment{Replicas: excluding(a.Replicas, left), Adding: a.Adding, Removing: excluding(a.Removing, left)}
+	return zkmeta.ReplicaAssignment{Replicas: lists.Without(a.Replicas, left), Adding: a.Adding, Removing: lists.Without(a.Removing, left)}
 }
 
 // replicasLeft updates a move whose replicas have left the ISR. Live brokers have to delete them
@@ -222,7 +223,7 @@ func (s *state) noteMoves() {
 // controller leaves such replicas if it ends while it cancels a reassignment.
 func (s *state) adoptMove(p *partition) {
 	znode := p.assignment
-	outside := excluding(p.state.ISR, znode.Replicas)
+	outside := lists.Without(p.state.ISR, znode.Replicas)
 	if l := p.state.Leader; l != zkmeta.NoLeader && !slices.Contains(znode.Replicas, l) && !slices.Contains(outside, l) {
 		outside = append(outside, l)
 	}
@@ -238,7 +239,7 @@ func (s *state) adoptMove(p *partition) {
 // allReplicas returns an assignment without a move for a partition whose topic is being deleted:
 // all replicas must go.
 func (p *partition) allReplicas() zkmeta.ReplicaAssignment {
-	return zkmeta.ReplicaAssignment{Replicas: slices.Concat(p.assignment.Replicas, excluding(p.inZnode().Replicas, p.assignment.Replicas))}
+	return zkmeta.ReplicaAssignment{Replicas: slices.Concat(p.assignment.Replicas, lists.Without(p.inZnode().Replicas, p.assignment.Replicas))}
 }
 
 // isNewOn reports whether a reassignment adds the replica on a broker and it is not in sync yet.
@@ -246,8 +247,4 @@ func (p *partition) allReplicas() zkmeta.ReplicaAssignment {
 // leader replica has been in sync, so it must not take a lost log for a new one.
 func (p *partition) isNewOn(id int32) bool {
 	return slices.Contains(p.assignment.Adding, id) && !slices.Contains(p.state.ISR, id) && !slices.Contains(p.state.ELR, id)
-}
-
-func excluding(ids, drop []int32) []int32 {
-	return filter(ids, func(id int32) bool { return !slices.Contains(drop, id) })
 }

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
 // After gracchus restore nobody knows which replicas of a partition have all committed records. Its
@@ -41,7 +43,7 @@ func (x *deleter) forgetRestored(done []*deletion) error {
 }
 
 // isRestored reports whether the partition has been restored and had no leader since.
-func (p *partition) isRestored() bool { return p.stored && len(p.state.ISR) == 0 }
+func (p *partition) isRestored() bool { return p.stored && replicastatus.IsRestored(p.state.ISR) }
 
 // withoutGuarded removes the restored partitions that have to wait for the operator. The brokers log the reason.
 func (e *elector) withoutGuarded(partitions []*partition) []*partition {
@@ -58,7 +60,7 @@ func (e *elector) withoutGuarded(partitions []*partition) []*partition {
 func (e *elector) awaitReplicas(absent map[*partition][]int32) {
 	waiting, missing, askAgain := 0, map[int32]bool{}, false
 	for p, ids := range absent {
-		offline := filter(ids, func(id int32) bool { return !e.st.online(id, p.TopicPartition) })
+		offline := lists.Filter(ids, func(id int32) bool { return !e.st.online(id, p.TopicPartition) })
 		for _, id := range offline {
 			missing[id] = true
 		}

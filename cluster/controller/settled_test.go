@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -57,7 +58,7 @@ func (tc *testCluster) checkSettled(fail func(format string, args ...any)) map[s
 			}
 			all[e.TopicPartition.String()] = e
 			text := fmt.Sprintf("leader=%d epoch=%d isr=%s zv=%d", e.State.Leader, e.State.LeaderEpoch, joinIDs(e.State.ISR), e.ZkVersion)
-			if offline := filter(replicas, func(id int32) bool { return id != 1 && tc.others[id] == nil }); len(offline) > 0 {
+			if offline := lists.Filter(replicas, func(id int32) bool { return id != 1 && tc.others[id] == nil }); len(offline) > 0 {
 				text += " offline=" + joinIDs(offline)
 			}
 			states[e.TopicPartition.String()] = text

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -349,16 +350,6 @@ func inOrder[K comparable](partitions map[K]*partition) []*partition {
 	return all
 }
 
-func filter(ids []int32, keep func(int32) bool) []int32 {
-	kept := make([]int32, 0, len(ids))
-	for _, id := range ids {
-		if keep(id) {
-			kept = append(kept, id)
-		}
-	}
-	return kept
-}
-
 func sortPartitions(all []*partition) {
 	slices.SortFunc(all, func(a, b *partition) int { return a.TopicPartition.Compare(b.TopicPartition) })
 }
@@ -371,7 +362,7 @@ func (s *state) updateFor(p *partition) *partitionUpdate {
 		state:          p.state,
 		zkVersion:      p.zkVersion,
 		assignment:     p.assignment,
-		offline:        filter(p.assignment.Replicas, func(id int32) bool { return !s.online(id, p.TopicPartition) }),
+		offline:        lists.Filter(p.assignment.Replicas, func(id int32) bool { return !s.online(id, p.TopicPartition) }),
 		deleting:       s.deletions[p.Topic] != nil,
 	}
 }

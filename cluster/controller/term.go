@@ -94,7 +94,7 @@ func (t *term) begin() error {
 		t.startOutboxes,
 		t.elector.renewEpochs,
 		t.startReplicas,
-		t.writer.checkELRs,
+		t.writer.checkAllELRs,
 		t.mover.readOldRequests,
 		t.deleter.resume,
 		t.elector.electPreferred,

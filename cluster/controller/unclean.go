@@ -6,6 +6,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -24,7 +25,7 @@ func (e *elector) logUnclean(p *partition, logs map[int32]logend.Log) {
 	if !e.uncleanLines.Allow() {
 		return
 	}
-	absent := filter(p.assignment.Replicas, func(id int32) bool { return e.st.offline(id, p.TopicPartition) })
+	absent := lists.Filter(p.assignment.Replicas, func(id int32) bool { return e.st.offline(id, p.TopicPartition) })
 	attrs := []any{"partition", p.TopicPartition.String(), "leader", p.state.Leader, "absent", absent}
 	if log, asked := logs[p.state.Leader]; asked {
 		attrs = append(attrs, "from", log.End.Offset)
@@ -38,7 +39,7 @@ func (s *state) uncleanChoices(p *partition) int {
 	if slices.ContainsFunc(p.state.ISR, live) {
 		return 0
 	}
-	return len(filter(p.assignment.Replicas, live))
+	return len(lists.Filter(p.assignment.Replicas, live))
 }
 
 // uncleanCandidates returns the topics for which unclean election is allowed. It reads the

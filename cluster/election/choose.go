@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -98,17 +99,17 @@ func (p *Partition) chooseLeaderAndISR(e Event) Decision {
 		return p.elect(first(preferred, p.availableInISR), p.State.ISR)
 	case LeaderStopping:
 		stopping := func(id int32) bool { return p.Replica(id).Stopping }
-		return p.elect(first(p.Replicas, p.availableInISR), without(p.State.ISR, stopping))
+		return p.elect(first(p.Replicas, p.availableInISR), lists.WithoutFunc(p.State.ISR, stopping))
 	case LeaderReassigned:
-		return p.elect(first(without(p.Replicas, e.Leaves), p.availableInISR), p.State.ISR)
+		return p.elect(first(lists.WithoutFunc(p.Replicas, e.Leaves), p.availableInISR), p.State.ISR)
 	case LeaderInDoubt:
 		return p.compareLogs()
 	case ReplicasOffline:
 		return p.removeOffline(e.Leaves)
 	case ReplicasStopped:
-		return p.shrinkISR(without(p.State.ISR, e.Leaves), e.Leaves)
+		return p.shrinkISR(lists.WithoutFunc(p.State.ISR, e.Leaves), e.Leaves)
 	case ReplicasRemoved:
-		return p.nextEpoch(p.State.Leader, without(p.State.ISR, e.Leaves))
+		return p.nextEpoch(p.State.Leader, lists.WithoutFunc(p.State.ISR, e.Leaves))
 	case ISRProposed:
 		next := p.State
 		next.ISR, next.Recovering = slices.Clone(e.ISR), e.Recovering
@@ -121,7 +122,7 @@ func (p *Partition) chooseLeaderAndISR(e Event) Decision {
 
 // create returns the first state. All available replicas are in sync, because they are empty.
 func (p *Partition) create() Decision {
-	isr := filter(p.Replicas, p.available)
+	isr := lists.Filter(p.Replicas, p.available)
 	if len(isr) == 0 {
 		return Decision{}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -17,13 +18,13 @@ func (p *Partition) compareLogs() Decision {
 	if other := first(p.Replicas, refuses); other != zkmeta.NoLeader {
 		return p.elect(other, []int32{other}) // it is in sync, and there is no way to learn more
 	}
-	if intact := filter(p.Replicas, p.isIntact); len(intact) > 0 {
+	if intact := lists.Filter(p.Replicas, p.isIntact); len(intact) > 0 {
 		d := p.electMostComplete(append([]int32{elected}, intact...))
 		d.Confirmed = true
 		return d
 	}
-	responded := append([]int32{elected}, filter(p.Replicas, p.hasResponded)...)
-	absent := without(p.Replicas, p.hasResponded)
+	responded := append([]int32{elected}, lists.Filter(p.Replicas, p.hasResponded)...)
+	absent := lists.WithoutFunc(p.Replicas, p.hasResponded)
 	if len(absent) == 0 {
 		return p.electMostComplete(responded)
 	}
@@ -84,5 +85,5 @@ func (p *Partition) electMostComplete(candidates []int32) Decision {
 	lacksNothing := func(id int32) bool {
 		return id != best && p.hasResponded(id) && (p.isIntact(id) || p.Logs[id].End == p.Logs[best].End)
 	}
-	return p.elect(best, append([]int32{best}, filter(p.State.ISR, lacksNothing)...))
+	return p.elect(best, append([]int32{best}, lists.Filter(p.State.ISR, lacksNothing)...))
 }

@@ -3,6 +3,7 @@ package election
 import (
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -11,7 +12,7 @@ import (
 // removeOffline takes failed replicas out of the ISR, as far as that is safe.
 func (p *Partition) removeOffline(failed func(int32) bool) Decision {
 	stays := func(id int32) bool { return !failed(id) || p.staysInISR(p.State.Leader, id) }
-	isr := filter(p.State.ISR, stays)
+	isr := lists.Filter(p.State.ISR, stays)
 	online := func(id int32) bool { return p.Replica(id).Online }
 	if len(isr) > 0 && !slices.ContainsFunc(isr, online) {
 		isr = p.State.ISR // the members that have failed earlier must not push out those that have worked longer
@@ -56,7 +57,7 @@ func (p *Partition) isEvicted(id int32) bool { return p.Replica(id).Evicted }
 // enoughWithoutEvicted reports whether the ISR can do without its evicted members. An eviction may be a mistake, and must
 // not make records less safe.
 func (p *Partition) enoughWithoutEvicted() bool {
-	return p.MinInSync > 0 && len(filter(p.State.ISR, p.available)) >= max(2, p.MinInSync)
+	return p.MinInSync > 0 && len(lists.Filter(p.State.ISR, p.available)) >= max(2, p.MinInSync)
 }
 
 // highWatermarkStands reports whether an ISR is too small to commit records.
@@ -83,7 +84,7 @@ func (p *Partition) nextELR(e Event, next zkmeta.PartitionState) []int32 {
 // replicasAfter returns the assignment after an event.
 func (p *Partition) replicasAfter(e Event) []int32 {
 	if e.Kind == ReplicasRemoved {
-		return without(p.Replicas, e.Leaves)
+		return lists.WithoutFunc(p.Replicas, e.Leaves)
 	}
 	return p.Replicas
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -19,7 +20,7 @@ func (p *Partition) hasResponded(id int32) bool {
 // mostComplete returns the candidate whose log has the most committed records, or zkmeta.NoLeader if there is no
 // candidate. Of equal logs it returns the first.
 func (p *Partition) mostComplete(candidates []int32) int32 {
-	trusted := filter(candidates, p.hadAllCommitted)
+	trusted := lists.Filter(candidates, p.hadAllCommitted)
 	best := zkmeta.NoLeader
 	for _, id := range candidates {
 		if !slices.Contains(trusted, id) && p.forksFromAny(id, trusted) {

@@ -3,6 +3,8 @@ package election
 import (
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -17,7 +19,7 @@ func (p *Partition) replaceLeader() Decision {
 		return p.electFromISR(leader)
 	case p.Unclean && !slices.ContainsFunc(p.State.ISR, p.isEvicted): // the eviction may be a mistake
 		return p.electOutsideISR()
-	case p.isRestored():
+	case replicastatus.IsRestored(p.State.ISR):
 		return p.electRestored()
 	}
 	return Decision{}
@@ -34,14 +36,14 @@ func (p *Partition) forceLeader() Decision {
 
 func (p *Partition) electFromISR(leader int32) Decision {
 	stays := func(id int32) bool { return p.available(id) || p.staysInISR(leader, id) }
-	return p.elect(leader, filter(p.State.ISR, stays))
+	return p.elect(leader, lists.Filter(p.State.ISR, stays))
 }
 
 // electRestored waits for the logs of all replicas, because a backup does not say which of them has the most records.
 func (p *Partition) electRestored() Decision {
-	absent := without(p.Replicas, p.available)
+	absent := lists.WithoutFunc(p.Replicas, p.available)
 	if len(absent) == 0 && p.Logs != nil && len(p.Replicas) > 1 {
-		absent = without(p.Replicas, p.hasResponded)
+		absent = lists.WithoutFunc(p.Replicas, p.hasResponded)
 	}
 	if len(absent) > 0 {
 		return Decision{Absent: absent}
@@ -52,14 +54,14 @@ func (p *Partition) electRestored() Decision {
 // electOutsideISR elects the available replica with the most complete log. It becomes the only member of the ISR, and is
 // marked as recovering (KIP-704), so that it leads whatever it has lost.
 func (p *Partition) electOutsideISR() Decision {
-	candidates := filter(p.Replicas, p.available)
+	candidates := lists.Filter(p.Replicas, p.available)
 	if len(candidates) == 0 {
 		return Decision{}
 	}
 	if len(candidates) > 1 && p.Logs == nil {
 		return Decision{NeedsLogs: true}
 	}
-	leader := p.mostComplete(filter(candidates, p.hasResponded))
+	leader := p.mostComplete(lists.Filter(candidates, p.hasResponded))
 	if leader == zkmeta.NoLeader {
 		leader = first(candidates, p.inISR)
 	}

@@ -64,9 +64,6 @@ func (p *Partition) inISR(id int32) bool { return slices.Contains(p.State.ISR, i
 // availableInISR reports whether a replica may lead without a look at the logs.
 func (p *Partition) availableInISR(id int32) bool { return p.available(id) && p.inISR(id) }
 
-// isRestored reports whether the partition has had no leader since gracchus restore. Only that writes an empty ISR.
-func (p *Partition) isRestored() bool { return len(p.State.ISR) == 0 }
-
 // first returns the first of ids that fits, or zkmeta.NoLeader.
 func first(ids []int32, fits func(int32) bool) int32 {
 	i := slices.IndexFunc(ids, fits)
@@ -74,19 +71,4 @@ func first(ids []int32, fits func(int32) bool) int32 {
 		return zkmeta.NoLeader
 	}
 	return ids[i]
-}
-
-// filter returns a new list of the ids that fit.
-func filter(ids []int32, fits func(int32) bool) []int32 {
-	kept := make([]int32, 0, len(ids))
-	for _, id := range ids {
-		if fits(id) {
-			kept = append(kept, id)
-		}
-	}
-	return kept
-}
-
-func without(ids []int32, leaves func(int32) bool) []int32 {
-	return filter(ids, func(id int32) bool { return !leaves(id) })
 }

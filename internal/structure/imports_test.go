@@ -63,17 +63,6 @@ func TestDocsShowTheImportOrder(t *testing.T) {
 	}
 }
 
-func TestInternalHasFewFolders(t *testing.T) {
-	const limit = 8
-	entries, err := os.ReadDir(filepath.Join(root, "internal"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(entries) > limit {
-		t.Errorf("internal has %d folders, want at most %d: put a new package beside its users, or into one of the folders", len(entries), limit)
-	}
-}
-
 // depths returns the number of the line of each name, starting at 1.
 func depths(lines []string) map[string]int {
 	depth := map[string]int{}

@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -157,7 +158,7 @@ func (c checker) gather(ctx context.Context, s *State, all bool) (map[string]*co
 		return nil, err
 	}
 	for _, e := range states {
-		if e.Err == nil && len(e.State.ISR) == 0 {
+		if e.Err == nil && replicastatus.IsRestored(e.State.ISR) {
 			topics[e.Topic].restored[e.Partition] = e.State.LeaderEpoch
 		}
 	}

@@ -7,6 +7,8 @@ package plan
 import (
 	"fmt"
 	"slices"
+
+	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
 // Cluster is the state from which a plan starts. No partition of it is moving.
@@ -54,12 +56,7 @@ type Move struct {
 }
 
 // Added returns the brokers that get a replica.
-func (m Move) Added() []int32 { return Without(m.To, m.From) }
-
-// Without returns the ids that are not in drop.
-func Without(ids, drop []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return slices.Contains(drop, id) })
-}
+func (m Move) Added() []int32 { return lists.Without(m.To, m.From) }
 
 // Load is what a broker holds.
 type Load struct {

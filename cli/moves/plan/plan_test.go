@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
@@ -154,7 +155,7 @@ func TestAnyCluster(t *testing.T) {
 			c.Brokers, excluded = slices.Delete(c.Brokers, int(victim-1), int(victim)), []int32{victim}
 			for i := range c.Partitions {
 				p := &c.Partitions[i]
-				p.ISR = Without(p.ISR, excluded)
+				p.ISR = lists.Without(p.ISR, excluded)
 				p.Leader = append(slices.Clone(p.ISR), -1)[0]
 			}
 		}
@@ -168,22 +169,22 @@ func TestAnyCluster(t *testing.T) {
 			ok   func(before, after Partition) bool
 		}{
 			{"balance", func() (Plan, error) { return Balance(c, excluded) }, func(before, after Partition) bool {
-				return len(after.Replicas) == s.factor && len(Without(excluded, before.Replicas)) == len(Without(excluded, after.Replicas))
+				return len(after.Replicas) == s.factor && len(lists.Without(excluded, before.Replicas)) == len(lists.Without(excluded, after.Replicas))
 			}},
 			{"decommission", func() (Plan, error) { return Decommission(c, []int32{victim}) }, func(before, after Partition) bool {
-				return len(after.Replicas) == s.factor && !slices.Contains(after.Replicas, victim) && len(Without(before.Replicas, append([]int32{victim}, after.Replicas...))) == 0
+				return len(after.Replicas) == s.factor && !slices.Contains(after.Replicas, victim) && len(lists.Without(before.Replicas, append([]int32{victim}, after.Replicas...))) == 0
 			}},
 			{"relocate", func() (Plan, error) { return Relocate(c, topic0, nil, to) }, func(before, after Partition) bool {
 				if !topic0(before.ID) {
 					return slices.Equal(before.Replicas, after.Replicas)
 				}
-				return len(after.Replicas) == s.factor && len(Without(after.Replicas, to)) == 0
+				return len(after.Replicas) == s.factor && len(lists.Without(after.Replicas, to)) == 0
 			}},
 			{"factor", func() (Plan, error) { return SetReplicationFactor(c, topic0, factor) }, func(before, after Partition) bool {
 				if !topic0(before.ID) {
 					return slices.Equal(before.Replicas, after.Replicas)
 				}
-				return len(after.Replicas) == factor && len(Without(after.Replicas, before.Replicas)) == max(factor-s.factor, 0)
+				return len(after.Replicas) == factor && len(lists.Without(after.Replicas, before.Replicas)) == max(factor-s.factor, 0)
 			}},
 		} {
 			plan, err := test.plan()

@@ -1,0 +1,26 @@
+// Package lists selects elements of short lists, such as the replicas of a partition. Each function returns a new list that
+// is not nil, and keeps the order.
+package lists
+
+import "slices"
+
+// Filter returns the elements for which keep is true.
+func Filter[T any](list []T, keep func(T) bool) []T {
+	kept := make([]T, 0, len(list))
+	for _, element := range list {
+		if keep(element) {
+			kept = append(kept, element)
+		}
+	}
+	return kept
+}
+
+// WithoutFunc returns the elements for which drop is false.
+func WithoutFunc[T any](list []T, drop func(T) bool) []T {
+	return Filter(list, func(element T) bool { return !drop(element) })
+}
+
+// Without returns the elements that are not in drop.
+func Without[T comparable](list, drop []T) []T {
+	return WithoutFunc(list, func(element T) bool { return slices.Contains(drop, element) })
+}
