@@ -8,6 +8,7 @@ import (
 
 // TestKubernetesLostClaim stops the brokers one after the other, and deletes the claim of the last one. That one returns
 // first, with an empty volume. Its partitions wait for the other pods, and these must be able to start meanwhile.
+// An upgrade that begins during the wait stops that broker only after the wait.
 func TestKubernetesLostClaim(t *testing.T) {
 	r := runningRelease(t, "claim", "brokers=3", "zookeeper.servers=1")
 	r.upgrade()
@@ -24,10 +25,22 @@ func TestKubernetesLostClaim(t *testing.T) {
 	r.scheduleDespiteCordon(last)
 	r.awaitLog(last, "a partition waits for other replicas")
 	t.Logf("while the partitions wait:\n%s", r.kubectl("get", "pods"))
+
+	upgraded := make(chan error, 1)
 	r.withoutRestart(1, func() {
-		uncordon()
-		r.awaitReady("broker", 3)
+		go func() {
+			_, err := r.tryUpgrade("--set", "podAnnotations.restart=during-the-wait")
+			upgraded <- err
+		}()
+		r.scheduleJobDespiteCordon("kafka-prepare")
+		r.scheduleJobDespiteCordon("kafka-roll")
+		r.awaitLog("job/kafka-roll", "Waiting: kafka-2 is not ready")
 	})
+	uncordon()
+	if err := <-upgraded; err != nil {
+		t.Fatal(err)
+	}
+	r.awaitLog("job/kafka-roll", "Restarting kafka-0, which is safe to stop.")
 	load.verify()
 }
 
@@ -49,6 +62,17 @@ func (r *release) scheduleDespiteCordon(pod string) {
 		_, err := r.tryKubectl("patch", "pod", pod, "--type", "json", "--patch", tolerate)
 		return err
 	})
+}
+
+// scheduleJobDespiteCordon lets the next pod of a Job start.
+func (r *release) scheduleJobDespiteCordon(job string) {
+	r.t.Helper()
+	var pod string
+	await(r.t, func() (err error) {
+		pod, err = r.tryKubectl("get", "pods", "-l", "job-name="+job, "--field-selector", "status.phase=Pending", "-o", "jsonpath={.items[0].metadata.name}")
+		return err
+	})
+	r.scheduleDespiteCordon(pod)
 }
 
 // replaceClaim deletes the claim of a pod that does not run. The StatefulSet creates a new claim with the next pod.
