@@ -32,6 +32,19 @@ func setAsideProblems(b *simBroker) []diagnose.Problem {
 	return slices.DeleteFunc(local.Problems(time.Now()), func(p diagnose.Problem) bool { return p.Check != diagnose.CheckSetAsideRecords })
 }
 
+// failOverToSecond kills broker 1, and lets broker 2 lead and take more records. Then broker 1 returns as its follower. kept has
+// the records that broker 2 had when it was killed.
+func (c *tieredCase) failOverToSecond(kept []string) {
+	first, second := c.brokers[0], c.brokers[1]
+	first.kill()
+	second.start()
+	c.awaitLeader(2)
+	later := c.write("late", 3)
+	first.start()
+	c.settled()
+	c.readsFrom(0, slices.Concat(kept, later))
+}
+
 func TestUncleanElectionSetsRecordsAside(t *testing.T) {
 	for _, tiered := range []bool{false, true} {
 		runBeforeTiered(t, 3, func(c *tieredCase) {
@@ -46,13 +59,7 @@ func TestUncleanElectionSetsRecordsAside(t *testing.T) {
 				lost, from = lost[15:], 30
 			}
 			time.Sleep(10 * time.Second) // for the checkpoint
-			first.kill()
-			second.start()
-			c.awaitLeader(2)
-			later := c.write("late", 3)
-			first.start()
-			c.settled()
-			c.readsFrom(0, slices.Concat(kept, later))
+			c.failOverToSecond(kept)
 
 			values, bytes := c.setAside(first)
 			if !slices.Equal(values, lost) {
@@ -86,13 +93,7 @@ func TestFailoverSetsNothingAside(t *testing.T) {
 		defer hasty.Close()
 		second.kill()
 		c.check(hasty.ProduceSync(c.t.Context(), &kgo.Record{Topic: simTopic, Value: []byte("uncommitted")}).FirstErr())
-		first.kill()
-		second.start()
-		c.awaitLeader(2)
-		later := c.write("late", 3)
-		first.start()
-		c.settled()
-		c.readsFrom(0, slices.Concat(kept, later))
+		c.failOverToSecond(kept)
 		if values, _ := c.setAside(first); len(values) > 0 {
 			c.t.Errorf("set aside: %q", values)
 		}

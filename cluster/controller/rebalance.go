@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
-
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
