@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -13,12 +14,9 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/topic"
 )
 
-// The broker that has stopped last returns alone, with an empty disk.
-func TestPartitionThatWaits(t *testing.T) {
-	t.Setenv("KAFKA_OPTS", "")
-	c := brokertest.Start(t, brokertest.Brokers(2), brokertest.Topic("orders", 1), brokertest.Topic("other", 1), brokertest.Property("min.insync.replicas", "2"))
-	t.Setenv(connect.ServersVariable, c.Addr)
-	succeed(t, "a\n", "produce", "orders")
+// loseLastDisk stops two brokers. The last one returns alone, with an empty disk, and the topic orders waits.
+func loseLastDisk(t *testing.T, c *brokertest.Cluster) {
+	t.Helper()
 	dirs, err := kadm.NewClient(newKafkaClient(t)).DescribeBrokerLogDirs(t.Context(), 1, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -30,6 +28,35 @@ func TestPartitionThatWaits(t *testing.T) {
 	}
 	c.StartBroker(1)
 	awaitOutput(t, `"waitsFor"`, "topic", "describe", "orders", "--json")
+}
+
+// An empty list would tell the user that there are no groups and no transactions.
+func TestListsFailWhileCoordinatorsWait(t *testing.T) {
+	t.Setenv("KAFKA_OPTS", "")
+	c := brokertest.Start(t, brokertest.Brokers(2), brokertest.Topic("orders", 1))
+	t.Setenv(connect.ServersVariable, c.Addr)
+	producer := newKafkaClient(t, kgo.TransactionalID("shop"))
+	if _, _, err := producer.ProducerID(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	succeed(t, "a\n", "produce", "orders")
+	succeedLine(t, "", "consume orders --group billing --from-beginning --max-messages 1")
+	loseLastDisk(t, c)
+	for command, topic := range map[string]string{"group": "__consumer_offsets", "txn": "__transaction_state"} {
+		awaitOutput(t, `"waitsFor"`, "topic", "describe", topic, "--json")
+		listed := run(t, "", command, "list", "--timeout", "2s")
+		if listed.code == 0 || strings.Count(listed.err, "the cause may be orders-0, __consumer_offsets-0") != 1 {
+			t.Errorf("%s list: %+v", command, listed)
+		}
+	}
+}
+
+func TestPartitionThatWaits(t *testing.T) {
+	t.Setenv("KAFKA_OPTS", "")
+	c := brokertest.Start(t, brokertest.Brokers(2), brokertest.Topic("orders", 1), brokertest.Topic("other", 1), brokertest.Property("min.insync.replicas", "2"))
+	t.Setenv(connect.ServersVariable, c.Addr)
+	succeed(t, "a\n", "produce", "orders")
+	loseLastDisk(t, c)
 
 	const what, giveUp = "for broker 2 without a limit", "gracchus topic elect TOPIC --unclean"
 	described := succeed(t, "", "topic", "describe", "orders", "--unavailable-partitions")
@@ -51,7 +78,7 @@ func TestPartitionThatWaits(t *testing.T) {
 	refused(t, exit.Failed, "must stay while it waits", "cluster", "decommission", "2", "--execute")
 
 	elected := succeed(t, "", "topic", "elect", "other", "--unclean", "--yes")
-	wantParts(t, elected.out+elected.err, "1 partition got", "other-0", "gives up the records")
+	wantParts(t, elected.out+elected.err, "1 partition got", "other-0", "gives up the records", "gracchus txn abort --hanging")
 	awaitOutput(t, `"endOffset": 0`, "topic", "describe", "--json") // of one topic, while the other waits
 	elected = succeed(t, "", "topic", "elect", "--unclean", "--yes")
 	wantParts(t, elected.out+elected.err, "1 partition got", "orders-0")

@@ -22,6 +22,19 @@ func (r *Replicas) Waits() []replicastatus.Wait {
 	return r.elections.waits.list()
 }
 
+// AwaitsElection reports whether this broker was elected in a partition of a topic, and does not lead it yet.
+func (r *Replicas) AwaitsElection(topic string) bool {
+	if r.elections == nil {
+		return false
+	}
+	for p := range r.elections.current() {
+		if p.tp.Topic == topic {
+			return true
+		}
+	}
+	return false
+}
+
 // waitFor describes the wait that an election has decided on, and starts or stops its clock.
 func (e *elections) waitFor(p *Partition, known election.Partition, d election.Decision) replicastatus.Wait {
 	wait := replicastatus.Wait{

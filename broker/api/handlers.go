@@ -25,6 +25,7 @@ type groupHandlers struct {
 	groups    *group.Coordinator
 	shares    *group.Shares
 	view      *cluster.View
+	replicas  *replica.Replicas
 	zookeeper ZooKeeperOffsets
 	codes     codes
 

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/namepattern"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/txn"
@@ -31,6 +32,9 @@ func (h *txnHandlers) listTransactions(ctx context.Context, r *server.Request, r
 		return nil
 	}
 	list, err := h.txns.List(filter)
+	if err == nil {
+		err = checkNoElection(h.replicas, protocol.TransactionStateTopic)
+	}
 	resp.ErrorCode = h.codes.of(err)
 	visible := authorizeAll(r, acl.Describe, acl.TransactionalID, list, func(t *txn.ListedTransaction) string { return t.ID })
 	for _, t := range allowedOf(list, visible) {

@@ -135,7 +135,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	from := &fromController{brokerEpoch: d.BrokerEpoch, view: d.View, replicas: d.Replicas, coordinators: d.Coordinators, codes: codes,
 		received: cmp.Or(d.Received, new(Received)), busy: make(chan struct{}, 1), roleRefusals: refusalLog{log: d.Logger}, stopRefusals: refusalLog{log: d.Logger}}
 	topics := &topicHandlers{controller: d.Controller, topics: d.Topics, settings: d.Settings, view: d.View, from: from, codes: codes}
-	groups := &groupHandlers{groups: d.Coordinators.Groups, shares: d.Coordinators.ShareGroups, view: d.View, zookeeper: d.ZooKeeperOffsets,
+	groups := &groupHandlers{groups: d.Coordinators.Groups, shares: d.Coordinators.ShareGroups, view: d.View, replicas: d.Replicas, zookeeper: d.ZooKeeperOffsets,
 		fetchSlots: make(chan struct{}, computing), codes: codes}
 	shares := &shareGroupHandlers{groups: d.Coordinators.ShareGroups, states: d.Coordinators.ShareClient, view: d.View, endOffsets: d.EndOffsets, codes: codes}
 	txns := &txnHandlers{txns: d.Coordinators.Transactions, groups: d.Coordinators.Groups, coordinators: d.Coordinators, find: findHandler, guard: guard, settings: d.Settings,

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/cluster/dialer"
 )
@@ -90,6 +91,24 @@ func (cl *Client) Explain(err error) error {
 	if err == nil || errors.Is(err, context.Canceled) || records.IsLocal(err) || errors.As(err, new(*dialer.ConnectError)) {
 		return err
 	}
+	if errors.Is(err, errWaits) {
+		return err // it is explained already
+	}
+	explained := cl.explainFailures(err)
+	if !mayComeFromWait(err) {
+		return explained
+	}
+	if z := cl.zooKeeper(); !z.known || z.lost != "" { // silent brokers would only delay the error again
+		return explained
+	}
+	if waits := cl.cfg.describeWaits(); waits != "" {
+		return &explain.Error{Text: fmt.Sprintf("%v; the cause may be %s", err, waits), Err: errors.Join(explained, errWaits)}
+	}
+	return explained
+}
+
+// explainFailures adds a lost ZooKeeper or an unreachable broker to an error.
+func (cl *Client) explainFailures(err error) error {
 	failed, _ := cl.brokers.failures()
 	if !errors.As(err, new(*net.OpError)) { // a bootstrap server that is down causes no other error
 		maps.DeleteFunc(failed, func(address string, _ error) bool { return !cl.brokers.isNamed(address) })
@@ -97,9 +116,6 @@ func (cl *Client) Explain(err error) error {
 	if len(failed) == 0 || errors.As(err, new(*kerr.Error)) || errors.As(err, new(*records.RemoteError)) {
 		if mayLackZooKeeper(err) && cl.zooKeeper().lost != "" {
 			return &dialer.ConnectError{Err: err, Text: fmt.Sprintf("%v; %s", err, cl.zooKeeper().lost)}
-		}
-		if mayComeFromWait(err) && cl.zooKeeper().known { // silent brokers would only delay the error again
-			return cl.cfg.withWaits(err)
 		}
 		return err
 	}

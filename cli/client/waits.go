@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,34 +12,36 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/explain"
 )
+
+// errWaits marks an error whose text names the waiting partitions.
+var errWaits = errors.New("partitions wait for replicas")
 
 // mayComeFromWait reports whether a partition that waits for replicas can cause an error.
 func mayComeFromWait(err error) bool {
 	for _, cause := range []error{
 		context.DeadlineExceeded, kgo.ErrRecordTimeout, kerr.NotLeaderForPartition, kerr.LeaderNotAvailable,
-		kerr.CoordinatorNotAvailable, kerr.NotCoordinator,
+		kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator,
 	} {
 		if errors.Is(err, cause) {
 			return true
 		}
 	}
-	return false
+	return errors.As(err, new(*net.OpError)) // a retry has tried the awaited broker as a bootstrap server
 }
 
-// withWaits adds the partitions that wait for replicas to an error. Clients get no error code that names such a wait.
-func (c *Config) withWaits(err error) error {
-	k, clientErr := kgo.NewClient(c.Options(c.Dial)...) // the other connections may have requests that wait
-	if clientErr != nil {
-		return err
+// describeWaits says which partitions wait for replicas, and what to do. It returns "" if it finds none. No error code
+// names such a wait.
+func (c *Config) describeWaits() string {
+	k, err := kgo.NewClient(c.Options(c.Dial)...) // the other connections may have requests that wait
+	if err != nil {
+		return ""
 	}
 	defer k.Close()
 	problems := diagnose.Waits(admin.WaitsOfTopics(context.Background(), k).Sorted())
 	if len(problems) == 0 {
-		return err
+		return ""
 	}
 	p := problems[0]
-	text := fmt.Sprintf("%v; the cause may be %s: %s %s", err, p.AffectedText(), p.What, strings.TrimSuffix(p.Do, "."))
-	return &explain.Error{Text: text, Err: err}
+	return fmt.Sprintf("%s: %s %s", p.AffectedText(), p.What, strings.TrimSuffix(p.Do, "."))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -60,6 +61,10 @@ unclean.leader.election.enable=true instead.`,
 	return elect
 }
 
+// afterUnclean says what the loss of records leaves behind.
+const afterUnclean = "if records were lost, transactions may have lost their ends, and groups may skip new records. Before the clients return, " +
+	"run gracchus txn abort --hanging, and for each group and queue gracchus group reset-offsets GROUP --topic TOPIC --to-current --execute"
+
 func electLeaders(ctx context.Context, cmd *cobra.Command, cl connect.Cluster, how kadm.ElectLeadersHow, partitions kadm.TopicsSet) error {
 	results, err := cl.Admin.ElectLeaders(ctx, how, partitions)
 	if err != nil {
@@ -80,6 +85,9 @@ func electLeaders(ctx context.Context, cmd *cobra.Command, cl connect.Cluster, h
 	if how == kadm.ElectLiveReplica {
 		waits := admin.WaitsOfTopics(ctx, cl.Client.Client, partitions.Topics()...)
 		failed = append(failed, skippedWaits(waits, results)...)
+	}
+	if how == kadm.ElectLiveReplica && elected > 0 {
+		output.Warn(cmd.ErrOrStderr(), afterUnclean)
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s got another leader\n", text.Count(elected, "partition"))
 	if len(failed) > 0 {
