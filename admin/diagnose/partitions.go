@@ -140,6 +140,9 @@ func whyOffline(p *Partition, runs map[int32]bool) (partitionKind, []int32) {
 	return notElected, nil
 }
 
+// ifDiskIsLost ends the advice about a partition whose last in-sync replicas are offline.
+const ifDiskIsLost = " Only if its disk is lost, use an empty one: the replicas then compare their logs. If that is impossible, run gracchus topic elect --unclean TOPIC."
+
 func (c partitionCause) describe(n int) Problem {
 	b, id := c.brokers, string(c.brokers)
 	switch c.kind {
@@ -158,12 +161,11 @@ func (c partitionCause) describe(n int) Problem {
 	case leaderDown:
 		return Problem{Level: Failure, Check: CheckOfflinePartitions,
 			What: fmt.Sprintf("%s no leader, because only %v %s in sync and %s not run.", number(n, "partition has", "partitions have"), b, b.either("is", "are"), b.either("does", "do")),
-			Do: b.either(fmt.Sprintf("Start %v.", b), fmt.Sprintf("Start one of the %v.", b)) +
-				" Only if its disk is lost, use an empty one: the replicas then compare their logs. If that is impossible, run gracchus topic elect --unclean TOPIC."}
+			Do:   b.either(fmt.Sprintf("Start %v.", b), fmt.Sprintf("Start one of the %v.", b)) + ifDiskIsLost}
 	case leaderDisk:
 		return Problem{Level: Failure, Check: CheckOfflinePartitions,
-			What: fmt.Sprintf("%s no leader, because a log directory of %v has failed and no other broker has all records.", number(n, "partition has", "partitions have"), b),
-			Do:   fmt.Sprintf("Repair the disk, then restart %v.", b)}
+			What: fmt.Sprintf("%s no leader, because a log directory of %v has failed and no other replica is in sync.", number(n, "partition has", "partitions have"), b),
+			Do:   fmt.Sprintf("Repair the disk, then restart %v.", b) + ifDiskIsLost}
 	case leaderRefuses:
 		return Problem{Level: Failure, Check: CheckOfflinePartitions,
 			What: fmt.Sprintf("%s no leader, because only %v %s all records, and %s no tiered storage.",

@@ -120,10 +120,12 @@ func (b brokerList) either(one, many string) string {
 	return one
 }
 
-// AffectedText lists the names that the problem affects, and counts those that are left out.
+// AffectedText lists the first names that the problem affects, and counts the others.
 func (p Problem) AffectedText() string {
-	names := strings.Join(p.Affected, ", ")
-	if more := p.Total - len(p.Affected); more > 0 {
+	const most = 5
+	shown := p.Affected[:min(most, len(p.Affected))]
+	names := strings.Join(shown, ", ")
+	if more := p.Total - len(shown); more > 0 {
 		return fmt.Sprintf("%s and %d more", names, more)
 	}
 	return names

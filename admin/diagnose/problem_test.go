@@ -58,7 +58,7 @@ func TestPartitions(t *testing.T) {
 			{Topic: "a", ID: 0, Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}, Offline: []int32{2}},
 			{Topic: "a", ID: 1, Leader: -1, Replicas: []int32{2}, ISR: []int32{2}, Offline: []int32{2}},
 		}, want: []string{
-			"failure offline-partitions: 1 partition has no leader, because a log directory of broker 2 has failed and no other broker has all records. -> Repair the disk, then restart broker 2. [a-1]",
+			"failure offline-partitions: 1 partition has no leader, because a log directory of broker 2 has failed and no other replica is in sync. -> Repair the disk, then restart broker 2." + ifDiskIsLost + " [a-1]",
 			"warning under-replicated: A log directory of broker 2 has failed, so 1 partition has one replica less. -> Repair the disk, then restart broker 2. [a-0]",
 		}},
 		{name: "no election", partitions: []Partition{{Topic: "a", Leader: -1, Replicas: []int32{1, 3}, ISR: []int32{3, 1}, Offline: []int32{3}}}, want: []string{

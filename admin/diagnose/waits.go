@@ -2,6 +2,8 @@ package diagnose
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
@@ -21,7 +23,7 @@ type waitCause struct {
 func Waits(waits []replicastatus.Wait) []Problem {
 	var found causes[waitCause]
 	firstEnd := map[waitCause]time.Time{}
-	for _, w := range waits {
+	for _, w := range SpreadOverTopics(waits) {
 		c := waitCause{listOf(w.For), w.Doubt == RestoredDoubt, !w.Until.IsZero()}
 		found.add(c, func() string { return fmt.Sprintf("%s-%d", w.Topic, w.Partition) })
 		if end, seen := firstEnd[c]; !seen || w.Until.Before(end) {
@@ -29,6 +31,26 @@ func Waits(waits []replicastatus.Wait) []Problem {
 		}
 	}
 	return found.problems(func(c waitCause, n int) Problem { return c.describe(n, firstEnd[c]) })
+}
+
+// SpreadOverTopics orders waits so that a short beginning names many topics. It takes one partition of each topic in turn,
+// and those of internal topics last.
+func SpreadOverTopics(waits []replicastatus.Wait) []replicastatus.Wait {
+	var users, internal [][]replicastatus.Wait // element n has the n-th partition of each topic
+	taken := map[string]int{}
+	for _, w := range waits {
+		turns := &users
+		if strings.HasPrefix(w.Topic, "__") {
+			turns = &internal
+		}
+		n := taken[w.Topic]
+		taken[w.Topic]++
+		if n == len(*turns) {
+			*turns = append(*turns, nil)
+		}
+		(*turns)[n] = append((*turns)[n], w)
+	}
+	return slices.Concat(slices.Concat(users, internal)...)
 }
 
 func (c waitCause) describe(n int, until time.Time) Problem {

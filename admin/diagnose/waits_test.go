@@ -33,3 +33,16 @@ func TestWaitsAreSummarised(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitsNameEachTopicEarly(t *testing.T) {
+	var waits []replicastatus.Wait
+	for _, topic := range []string{"__consumer_offsets", "large", "small"} {
+		for p := range map[string]int32{"__consumer_offsets": 50, "large": 50, "small": 1}[topic] {
+			waits = append(waits, replicastatus.Wait{Topic: topic, Partition: p, For: []int32{2}})
+		}
+	}
+	p := Waits(waits)[0]
+	if got := strings.Join(p.Affected[:3], " "); got != "large-0 small-0 large-1" || p.Total != 101 {
+		t.Errorf("%d partitions wait, first %s", p.Total, got)
+	}
+}

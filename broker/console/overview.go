@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -98,9 +99,10 @@ func (r *request) metadata(ctx context.Context) (*kmsg.MetadataResponse, error) 
 
 // brokerState is what one broker says for the overview.
 type brokerState struct {
-	id   int32
-	dirs *kmsg.DescribeLogDirsResponse
-	lost []string // see lostZooKeeper
+	id    int32
+	dirs  *kmsg.DescribeLogDirsResponse
+	lost  []string // see lostZooKeeper
+	waits admin.Waits
 }
 
 func (r *request) readOverview(ctx context.Context) (*overview, error) {
@@ -113,11 +115,14 @@ func (r *request) readOverview(ctx context.Context) (*overview, error) {
 		if err != nil {
 			return brokerState{id: b.NodeID}, err
 		}
-		return brokerState{b.NodeID, dirs, lostZooKeeper(ctx, r.client, b.NodeID)}, nil
+		waits, _ := admin.AskWaits(ctx, r.client, []int32{b.NodeID}, admin.WaitsPatience) // the page Problems names a slow broker
+		return brokerState{b.NodeID, dirs, lostZooKeeper(ctx, r.client, b.NodeID), waits}, nil
 	})
 	o := &overview{}
 	unreachable := map[int32]bool{}
+	waits := admin.Waits{}
 	for i, s := range states {
+		maps.Copy(waits, s.waits)
 		o.Notes = append(o.Notes, s.lost...)
 		unreachable[s.id] = errs[i] != nil
 	}
@@ -125,9 +130,12 @@ func (r *request) readOverview(ctx context.Context) (*overview, error) {
 	if len(o.Notes) > 0 {
 		o.Notes = append(o.Notes, "Without ZooKeeper, these pages can be out of date and lack the settings of topics and groups. The page Problems says what to do.")
 	}
+	if len(waits) > 0 {
+		o.Notes = append(o.Notes, "Some partitions have no leader because they wait for replicas. The page Problems says for which, and what to do.")
+	}
 	sizes := map[string]int64{}
 	o.addDirs(states, errs, sizes)
-	o.addMetadata(m, sizes, unreachable)
+	o.addMetadata(waits.WithoutLeaders(m), sizes, unreachable)
 	return o, nil
 }
 

@@ -57,6 +57,8 @@ func explain(err error) string {
 		return "there was no response in time"
 	case errors.Is(err, context.Canceled):
 		return "the connection was closed meanwhile"
+	case errors.Is(err, kerr.CoordinatorLoadInProgress):
+		return "a coordinator is loading, or waits for replicas; the page Problems names such a wait"
 	case errors.As(err, &kafka):
 		return strings.TrimSuffix(kafka.Description, ".")
 	}

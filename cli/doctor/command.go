@@ -141,12 +141,7 @@ func ReportText(r Report) string {
 	for _, p := range r.Problems {
 		fmt.Fprintf(&out, "\n%-8s %s\n", strings.ToUpper(string(p.Level)), output.Printable(p.What))
 		if len(p.Affected) > 0 {
-			const most = 5
-			names := strings.Join(p.Affected[:min(most, len(p.Affected))], ", ")
-			if p.Total > most {
-				names += ", ..."
-			}
-			fmt.Fprintf(&out, "         %s\n", output.Printable(names))
+			fmt.Fprintf(&out, "         %s\n", output.Printable(p.AffectedText()))
 		}
 		fmt.Fprintf(&out, "         -> %s\n", output.Printable(p.Do))
 	}

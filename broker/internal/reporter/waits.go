@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
@@ -42,9 +43,9 @@ func WaitsOf(broker int32, elected []replicastatus.Wait, view *cluster.Snapshot)
 // WriteMetrics writes the number of the waits, and names the first ones.
 func (waits Waits) WriteMetrics(w *metrics.Writer) {
 	w.Gauge("gracchus_election_waiting_partitions", "Partitions that serve nobody, because they wait for replicas that may have more records.", int64(len(waits)))
-	w.Family("gracchus_election_awaited_replica", metrics.GaugeKind, "1 for each broker for which a partition waits. A broker writes at most 100 series.")
+	w.Family("gracchus_election_awaited_replica", metrics.GaugeKind, "1 for each broker for which a partition waits. A broker writes at most 100 series, spread over the topics.")
 	written := 0
-	for _, wait := range waits {
+	for _, wait := range diagnose.SpreadOverTopics(waits) {
 		for _, id := range wait.For {
 			if written == maxWaitSeries {
 				return

@@ -43,6 +43,7 @@ func TestSeriesOfWaitsAreBounded(t *testing.T) {
 	for p := range int32(5000) {
 		waits = append(waits, replicastatus.Wait{Topic: "orders", Partition: p, For: []int32{2, 3, 4}})
 	}
+	waits[len(waits)-1].Topic = "small"
 	var out strings.Builder
 	w := metrics.NewWriter(&out)
 	waits.WriteMetrics(w)
@@ -51,6 +52,9 @@ func TestSeriesOfWaitsAreBounded(t *testing.T) {
 	}
 	if strings.Count(out.String(), "awaited_replica{") != maxWaitSeries || !strings.Contains(out.String(), "waiting_partitions 5000\n") {
 		t.Errorf("the metrics are %.1000s", out.String())
+	}
+	if !strings.Contains(out.String(), `topic="small"`) {
+		t.Error("one topic has taken all series")
 	}
 }
 
