@@ -91,7 +91,7 @@ func (o *outbox) run(ctx context.Context) {
 				o.logger.Warn("a broker rejected the controller's request", "broker", o.broker,
 					"request", requestName(b.kind), "err", kerr.ErrorForCode(r.errorCode))
 			} else if tp, code, n := r.failedPartitions(); n > 0 {
-				o.logger.Warn("a broker reported errors for some partitions of the controller's request; see that broker's log", "broker", o.broker,
+				o.logger.Warn(failureMessage(code), "broker", o.broker,
 					"request", requestName(b.kind), "partitions", n, "first partition", tp.String(), "err", kerr.ErrorForCode(code))
 			}
 			o.report(r)
@@ -122,4 +122,12 @@ func endpointOf(b zkmeta.LiveBroker, listener string) (cluster.Endpoint, bool) {
 		}
 	}
 	return cluster.Endpoint{}, false
+}
+
+// failureMessage returns the log message for partitions in which a broker has not done what the controller has requested.
+func failureMessage(code int16) string {
+	if code == kerr.KafkaStorageError.Code {
+		return "a broker reported some replicas as offline: their log directory has failed, or they have lost records and let others lead; see that broker's log"
+	}
+	return "a broker reported errors for some partitions of the controller's request; see that broker's log"
 }
