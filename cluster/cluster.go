@@ -6,7 +6,7 @@ package cluster
 import (
 	"cmp"
 	"net"
-	"slices"
+	"sort"
 	"strconv"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -76,11 +76,16 @@ func (t *Topic) Partition(id int32) (*Partition, bool) {
 	if id >= 0 && int(id) < len(t.Partitions) && t.Partitions[id].ID == id {
 		return &t.Partitions[id], true
 	}
-	i, found := slices.BinarySearchFunc(t.Partitions, id, func(p Partition, id int32) int { return cmp.Compare(p.ID, id) })
+	i, found := searchPartition(t.Partitions, id)
 	if !found {
 		return nil, false
 	}
 	return &t.Partitions[i], true
+}
+
+// searchPartition returns the index that a partition has or would have in a sorted list.
+func searchPartition(sorted []Partition, id int32) (i int, found bool) {
+	return sort.Find(len(sorted), func(i int) int { return cmp.Compare(id, sorted[i].ID) })
 }
 
 // Update is the content of one UpdateMetadata request. Apply replaces the brokers and the

@@ -162,12 +162,12 @@ func onlyDeletions(partitions []Partition) bool {
 // and a newer one on the next connection.
 func (m *merger) mergePartitions(topic string, old, changes []Partition, ordered bool) []Partition {
 	slices.SortStableFunc(changes, func(a, b Partition) int { return cmp.Compare(a.ID, b.ID) })
-	out := make([]Partition, 0, len(old)+len(changes))
+	out := make([]Partition, 0, len(old)+countNew(old, changes))
 	for i, p := range changes {
 		if i+1 < len(changes) && changes[i+1].ID == p.ID {
 			continue
 		}
-		n, known := slices.BinarySearchFunc(old, p.ID, func(q Partition, id int32) int { return cmp.Compare(q.ID, id) })
+		n, known := searchPartition(old, p.ID)
 		out = append(out, old[:n]...)
 		old = old[n:]
 		if known {
@@ -184,6 +184,17 @@ func (m *merger) mergePartitions(topic string, old, changes []Partition, ordered
 		}
 	}
 	return append(out, old...)
+}
+
+// countNew returns the number of changes about partitions that are not in old. A fail-over changes all partitions of a topic,
+// and adds none.
+func countNew(old, changes []Partition) (n int) {
+	for i := range changes {
+		if _, known := searchPartition(old, changes[i].ID); !known {
+			n++
+		}
+	}
+	return n
 }
 
 // put stores a topic. before is the number of partitions of the topic that it replaces in
