@@ -64,7 +64,7 @@ func TestFetchWaitsForTheStateOfAHigherLevel(t *testing.T) {
 	})
 }
 
-// A slow share coordinator does not turn the priority round. One that does not respond stops only its own topic.
+// A slow share coordinator does not reverse the priority. One that does not respond stops only its own topic.
 func TestSlowStateOfAHigherLevel(t *testing.T) {
 	for _, c := range []struct {
 		readTakes time.Duration

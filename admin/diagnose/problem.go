@@ -7,7 +7,6 @@ package diagnose
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -123,10 +122,8 @@ func (b brokerList) either(one, many string) string {
 // AffectedText lists the first names that the problem affects, and counts the others.
 func (p Problem) AffectedText() string {
 	const most = 5
-	shown := p.Affected[:min(most, len(p.Affected))]
-	names := strings.Join(shown, ", ")
-	if more := p.Total - len(shown); more > 0 {
-		return fmt.Sprintf("%s and %d more", names, more)
-	}
-	return names
+	return text.ListFirst(p.Affected, p.Total, most)
 }
+
+// Line describes a problem that affects some names: which ones, what is wrong, and what to do.
+func (p Problem) Line() string { return p.AffectedText() + ": " + p.What + " " + p.Do }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
@@ -33,24 +34,26 @@ func Waits(waits []replicastatus.Wait) []Problem {
 	return found.problems(func(c waitCause, n int) Problem { return c.describe(n, firstEnd[c]) })
 }
 
-// SpreadOverTopics orders waits so that a short beginning names many topics. It takes one partition of each topic in turn,
-// and those of internal topics last.
+// SpreadOverTopics orders waits so that the first ones name many topics. It takes one partition of each topic in turn.
+// Internal topics come last.
 func SpreadOverTopics(waits []replicastatus.Wait) []replicastatus.Wait {
-	var users, internal [][]replicastatus.Wait // element n has the n-th partition of each topic
+	isInternal := func(w replicastatus.Wait) bool { return strings.HasPrefix(w.Topic, "__") }
+	return slices.Concat(inTurns(lists.WithoutFunc(waits, isInternal)), inTurns(lists.Filter(waits, isInternal)))
+}
+
+// inTurns returns the first wait of each topic, then the second of each, and so on.
+func inTurns(waits []replicastatus.Wait) []replicastatus.Wait {
+	var turns [][]replicastatus.Wait
 	taken := map[string]int{}
 	for _, w := range waits {
-		turns := &users
-		if strings.HasPrefix(w.Topic, "__") {
-			turns = &internal
-		}
 		n := taken[w.Topic]
 		taken[w.Topic]++
-		if n == len(*turns) {
-			*turns = append(*turns, nil)
+		if n == len(turns) {
+			turns = append(turns, nil)
 		}
-		(*turns)[n] = append((*turns)[n], w)
+		turns[n] = append(turns[n], w)
 	}
-	return slices.Concat(slices.Concat(users, internal)...)
+	return slices.Concat(turns...)
 }
 
 func (c waitCause) describe(n int, until time.Time) Problem {

@@ -39,7 +39,7 @@ func (h *groupHandlers) listGroups(_ context.Context, r *server.Request, req *km
 }
 
 // checkNoElection returns an error while this broker is the elected leader in a coordinator's topic, but waits for other
-// replicas. The metadata names this broker, so a client would take its list for complete.
+// replicas. The metadata names this broker, so a client would believe that its list is complete.
 func checkNoElection(replicas *replica.Replicas, topic string) error {
 	if replicas.AwaitsElection(topic) {
 		return kerr.CoordinatorLoadInProgress

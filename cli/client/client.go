@@ -107,6 +107,11 @@ func (cl *Client) Explain(err error) error {
 	return explained
 }
 
+// isOneOf reports whether an error wraps one of these causes.
+func isOneOf(err error, causes ...error) bool {
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
 // explainFailures adds a lost ZooKeeper or an unreachable broker to an error.
 func (cl *Client) explainFailures(err error) error {
 	failed, _ := cl.brokers.failures()

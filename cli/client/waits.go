@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"strings"
 
@@ -19,15 +18,11 @@ var errWaits = errors.New("partitions wait for replicas")
 
 // mayComeFromWait reports whether a partition that waits for replicas can cause an error.
 func mayComeFromWait(err error) bool {
-	for _, cause := range []error{
-		context.DeadlineExceeded, kgo.ErrRecordTimeout, kerr.NotLeaderForPartition, kerr.LeaderNotAvailable,
-		kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator,
-	} {
-		if errors.Is(err, cause) {
-			return true
-		}
+	if errors.As(err, new(*net.OpError)) {
+		return true // a retry may have tried the awaited broker as a bootstrap server
 	}
-	return errors.As(err, new(*net.OpError)) // a retry has tried the awaited broker as a bootstrap server
+	return isOneOf(err, context.DeadlineExceeded, kgo.ErrRecordTimeout, kerr.NotLeaderForPartition, kerr.LeaderNotAvailable,
+		kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator)
 }
 
 // describeWaits says which partitions wait for replicas, and what to do. It returns "" if it finds none. No error code
@@ -42,6 +37,5 @@ func (c *Config) describeWaits() string {
 	if len(problems) == 0 {
 		return ""
 	}
-	p := problems[0]
-	return fmt.Sprintf("%s: %s %s", p.AffectedText(), p.What, strings.TrimSuffix(p.Do, "."))
+	return strings.TrimSuffix(problems[0].Line(), ".")
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"os"
 	"slices"
 	"time"
@@ -26,10 +25,8 @@ const zooKeeperTimeout = 3 * time.Second
 
 // mayLackZooKeeper reports whether brokers without ZooKeeper can cause an error.
 func mayLackZooKeeper(err error) bool {
-	return slices.ContainsFunc([]error{
-		context.DeadlineExceeded, os.ErrDeadlineExceeded, kerr.RequestTimedOut, kerr.NotController, kerr.UnknownServerError,
-		kerr.CoordinatorNotAvailable, kerr.LeaderNotAvailable, kerr.BrokerNotAvailable,
-	}, func(cause error) bool { return errors.Is(err, cause) })
+	return isOneOf(err, context.DeadlineExceeded, os.ErrDeadlineExceeded, kerr.RequestTimedOut, kerr.NotController,
+		kerr.UnknownServerError, kerr.CoordinatorNotAvailable, kerr.LeaderNotAvailable, kerr.BrokerNotAvailable)
 }
 
 // askAboutZooKeeper uses new connections, because the others may have requests that wait for ZooKeeper.

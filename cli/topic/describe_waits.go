@@ -1,8 +1,6 @@
 package topic
 
 import (
-	"fmt"
-
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
@@ -31,7 +29,7 @@ func waitWarnings(topics []Described) (warnings []string) {
 		}
 	}
 	for _, p := range diagnose.Waits(waits) {
-		warnings = append(warnings, fmt.Sprintf("%s: %s %s", p.AffectedText(), p.What, p.Do))
+		warnings = append(warnings, p.Line())
 	}
 	return warnings
 }

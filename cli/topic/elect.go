@@ -85,9 +85,9 @@ func electLeaders(ctx context.Context, cmd *cobra.Command, cl connect.Cluster, h
 	if how == kadm.ElectLiveReplica {
 		waits := admin.WaitsOfTopics(ctx, cl.Client.Client, partitions.Topics()...)
 		failed = append(failed, skippedWaits(waits, results)...)
-	}
-	if how == kadm.ElectLiveReplica && elected > 0 {
-		output.Warn(cmd.ErrOrStderr(), afterUnclean)
+		if elected > 0 {
+			output.Warn(cmd.ErrOrStderr(), afterUnclean)
+		}
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s got another leader\n", text.Count(elected, "partition"))
 	if len(failed) > 0 {

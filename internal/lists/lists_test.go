@@ -13,7 +13,7 @@ func TestWithoutKeepsOrderAndArgument(t *testing.T) {
 	}
 }
 
-// A znode must have [] for an empty list, not null.
+// JSON then has [] for an empty list, not null.
 func TestEmptyResultIsNotNil(t *testing.T) {
 	if Without[int](nil, nil) == nil {
 		t.Error("the result is nil")

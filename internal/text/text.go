@@ -45,11 +45,16 @@ func Join[N Integer](numbers []N, separator string) string {
 }
 
 // List returns at most limit names and counts the others, such as "a, b and 3 more".
-func List(names []string, limit int) string {
-	if len(names) <= limit {
-		return strings.Join(names, ", ")
+func List(names []string, limit int) string { return ListFirst(names, len(names), limit) }
+
+// ListFirst is List for a caller that has only the first of total names.
+func ListFirst(names []string, total, limit int) string {
+	shown := names[:min(limit, len(names))]
+	list := strings.Join(shown, ", ")
+	if more := total - len(shown); more > 0 {
+		return list + " and " + strconv.Itoa(more) + " more"
 	}
-	return strings.Join(names[:limit], ", ") + " and " + strconv.Itoa(len(names)-limit) + " more"
+	return list
 }
 
 // Truncate returns the first limit bytes of a longer text, followed by an ellipsis.
