@@ -92,10 +92,6 @@ func showTopic(r *request) error {
 	reads.Go(func() { p.Tiers = r.tiers(name)[name] })
 	reads.Go(func() { waits = admin.WaitsOfTopics(r.Context(), r.client, name) })
 	reads.Wait()
-	if len(waits) > 0 { // the waiting partitions have made the first request fail
-		logs = waits.ListLogs(r.Context(), r.client, kadm.TopicDetails{name: topic}, name)
-		missing[0] = missingOffsets(logs)
-	}
 	p.Waits = diagnose.Waits(waits.Sorted())
 	p.Notes = slices.Concat(missing[:]...)
 

@@ -69,13 +69,8 @@ func showTopics(r *request) error {
 // logs returns the offsets of topics. Those of partitions that do not respond are missing.
 func (r *request) logs(topics ...string) (logs admin.Logs, notes []string) {
 	logs = admin.ListLogs(r.Context(), r.admin, topics...)
-	return logs, missingOffsets(logs)
-}
-
-// missingOffsets returns a note if some partitions have not told their offsets.
-func missingOffsets(logs admin.Logs) []string {
-	if logs.Err == nil {
-		return nil
+	if logs.Err != nil {
+		notes = append(notes, "The offsets of some partitions are missing: "+explain(logs.Err)+".")
 	}
-	return []string{"The offsets of some partitions are missing: " + explain(logs.Err) + "."}
+	return logs, notes
 }
