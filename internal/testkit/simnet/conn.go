@@ -28,6 +28,7 @@ var _ net.Conn = (*Conn)(nil)
 // connect makes the two ends of a connection. Call it with mu held.
 func (n *Network) connect(from, to *Process, w way, there, back *rand.Rand) (near, far *Conn) {
 	forth, hither := newStream(n.link(w.from, w.to), there), newStream(n.link(w.to, w.from), back)
+	forth.fromDialer = true
 	near = &Conn{n: n, process: from, in: hither, out: forth, local: addr(w.from), remote: addr(w.to)}
 	far = &Conn{n: n, process: to, in: forth, out: hither, local: addr(w.to), remote: addr(w.from)}
 	from.conns[near] = true

@@ -9,6 +9,7 @@ package simnet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -48,6 +49,8 @@ type link struct {
 	Quality
 	cut     bool
 	cutAt   time.Time
+	blocked bool // see Block
+	rejects bool // see Reject
 	dialed  int
 	streams map[*stream]bool // streams that may still deliver bytes
 }
@@ -122,6 +125,49 @@ func (n *Network) Mend(from, to string) {
 	n.signal()
 }
 
+// Block keeps one machine from connecting to another, like a firewall. The connections that it has made break, and
+// new ones wait. Connections that the other machine makes still work.
+func (n *Network) Block(from, to string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.link(from, to).blocked = true
+	for s := range n.link(from, to).streams {
+		if s.fromDialer {
+			s.tear()
+		}
+	}
+	for s := range n.link(to, from).streams {
+		if !s.fromDialer {
+			s.tear()
+		}
+	}
+}
+
+// Unblock ends a Block.
+func (n *Network) Unblock(from, to string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.link(from, to).blocked = false
+	n.signal()
+}
+
+// ErrRejected is the error of a Dial after Reject. It is neither a refusal nor a timeout.
+var ErrRejected = errors.New("authentication failed")
+
+// Reject makes new connections from one machine to another fail, like an expired certificate. Existing ones stay.
+func (n *Network) Reject(from, to string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.link(from, to).rejects = true
+}
+
+// Admit ends a Reject.
+func (n *Network) Admit(from, to string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.link(from, to).rejects = false
+}
+
 // SetQuality sets the quality of the link from one machine to another, from now on.
 func (n *Network) SetQuality(from, to string, q Quality) {
 	n.mu.Lock()
@@ -129,14 +175,17 @@ func (n *Network) SetQuality(from, to string, q Quality) {
 	n.link(from, to).Quality = q
 }
 
-// Clear mends all links and gives them the default quality.
+// Clear ends all faults of links and gives them the default quality.
 func (n *Network) Clear() {
 	n.mu.Lock()
 	ways := make([]way, 0, len(n.links))
 	for w, l := range n.links {
 		l.Quality = Normal
+		l.blocked = false
+		l.rejects = false
 		ways = append(ways, w)
 	}
+	n.signal()
 	n.mu.Unlock()
 	for _, w := range ways {
 		n.Mend(w.from, w.to)
@@ -190,7 +239,7 @@ func (n *Network) dial(ctx context.Context, p *Process, address string) (*Conn, 
 
 	// The first message and its response.
 	for _, w := range []way{there, back} {
-		if err := n.cross(ctx, p, w, rnd); err != nil {
+		if err := n.cross(ctx, p, w, w == there, rnd); err != nil {
 			return nil, fail(err)
 		}
 	}
@@ -202,8 +251,12 @@ func (n *Network) dial(ctx context.Context, p *Process, address string) (*Conn, 
 		return nil, fail(errKilled)
 	case n.machine(to).off:
 		return nil, fail(syscall.ETIMEDOUT)
+	case n.link(there.from, there.to).blocked: // since the first message
+		return nil, fail(syscall.ETIMEDOUT)
 	case l == nil:
 		return nil, fail(syscall.ECONNREFUSED)
+	case n.link(there.from, there.to).rejects:
+		return nil, fail(ErrRejected)
 	}
 	near, far := n.connect(p, l.process, there, rnd, n.random(back, nth, false))
 	if !l.put(far) {
@@ -214,13 +267,14 @@ func (n *Network) dial(ctx context.Context, p *Process, address string) (*Conn, 
 	return near, nil
 }
 
-// cross waits for the time that one message takes in one direction.
-func (n *Network) cross(ctx context.Context, p *Process, w way, rnd *rand.Rand) error {
+// cross waits for the time that one message takes in one direction. A Block stops only the first message.
+func (n *Network) cross(ctx context.Context, p *Process, w way, first bool, rnd *rand.Rand) error {
 	delay := time.Duration(-1)
 	for {
 		n.mu.Lock()
 		l := n.link(w.from, w.to)
-		open := !l.cut && !n.machine(w.to).off
+		blocked := first && l.blocked
+		open := !l.cut && !blocked && !n.machine(w.to).off
 		dead := p.dead
 		changed := n.changed
 		if delay < 0 {

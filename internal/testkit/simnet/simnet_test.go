@@ -119,6 +119,49 @@ func TestCut(t *testing.T) {
 
 // If a connection breaks, a part of the bytes sent arrives, from their beginning. Then both ends
 // get an error.
+func TestBlock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := connect(t, 1)
+		p.n.Block("b", "a")
+		p.write(t, []byte("x"))
+		if _, err := p.to.Read(make([]byte, 1)); err != nil {
+			t.Errorf("a connection of the other machine has the error %v", err)
+		}
+		if _, err := p.a.Dial(t.Context(), "b:1"); err != nil {
+			t.Errorf("the other machine cannot connect: %v", err)
+		}
+		p.n.Block("a", "b")
+		for _, c := range []net.Conn{p.near, p.to} {
+			if _, err := c.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+				t.Errorf("a blocked connection has the error %v, want a reset", err)
+			}
+		}
+		began := time.Now()
+		time.AfterFunc(time.Minute, func() { p.n.Unblock("a", "b") })
+		if _, err := p.a.Dial(t.Context(), "b:1"); err != nil || time.Since(began) < time.Minute {
+			t.Errorf("a dial ends after %v with the error %v, want a connection after a minute", time.Since(began), err)
+		}
+	})
+}
+
+func TestReject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := connect(t, 1)
+		p.n.Reject("a", "b")
+		if _, err := p.a.Dial(t.Context(), "b:1"); !errors.Is(err, ErrRejected) {
+			t.Errorf("a dial has the error %v, want %v", err, ErrRejected)
+		}
+		p.write(t, []byte("x"))
+		if _, err := p.to.Read(make([]byte, 1)); err != nil {
+			t.Errorf("an existing connection has the error %v", err)
+		}
+		p.n.Admit("a", "b")
+		if _, err := p.a.Dial(t.Context(), "b:1"); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestTear(t *testing.T) {
 	tear := map[string]func(p *pair){
 		"by hand": func(p *pair) { p.near.Write(make([]byte, 100)); p.n.Tear("a", "b") },

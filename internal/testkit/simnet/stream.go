@@ -12,6 +12,8 @@ type stream struct {
 	rnd     *rand.Rand
 	changed chan struct{} // closed when the reader must look again
 
+	fromDialer bool // the writer has made the connection
+
 	queue   []packet // packets that are not read yet; the last one may be the end
 	last    time.Time
 	ended   bool // the end was put into the queue
