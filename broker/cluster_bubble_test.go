@@ -48,6 +48,13 @@ func TestClusterInBubble(t *testing.T) { eachSeed(t, 3, 24, simulate) }
 // eachSeed runs a simulation with the seeds 1 to all, unless the environment chooses others. Under the race detector
 // and with -short, it stops after some (see race.Every).
 func eachSeed(t *testing.T, some, all uint64, run func(t *testing.T, seed uint64, logger *slog.Logger)) {
+	eachSeedWithoutBubble(t, some, all, func(t *testing.T, seed uint64, logger *slog.Logger) {
+		synctest.Test(t, func(t *testing.T) { run(t, seed, logger) })
+	})
+}
+
+// eachSeedWithoutBubble is eachSeed for a function that makes its own bubbles.
+func eachSeedWithoutBubble(t *testing.T, some, all uint64, run func(t *testing.T, seed uint64, logger *slog.Logger)) {
 	from, n := seeds.Cluster(t, 1, 0)
 	logs := cmp.Or(n, all) == 1
 	if n == 0 {
@@ -62,7 +69,7 @@ func eachSeed(t *testing.T, some, all uint64, run func(t *testing.T, seed uint64
 			if logs {
 				logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 			}
-			synctest.Test(t, func(t *testing.T) { run(t, seed, logger) })
+			run(t, seed, logger)
 			if t.Failed() {
 				name, _, _ := strings.Cut(t.Name(), "/")
 				t.Logf("to repeat: GRACCHUS_CLUSTER_FROM=%d GRACCHUS_CLUSTER_SEEDS=1 go test -race -run %s ./broker", seed, name)

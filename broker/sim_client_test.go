@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -22,7 +23,11 @@ type wire struct {
 	broker  int32
 	id      int32
 	pending []int32 // of requests that wait for their response
+
+	timeout time.Duration // for a connection, and for metadata [2 s]
 }
+
+func (w *wire) patience() time.Duration { return cmp.Or(w.timeout, 2*time.Second) }
 
 // Versions of requests: the last ones without tagged fields, and the first version of OffsetFetch
 // that can require stable offsets.
@@ -50,7 +55,7 @@ func (w *wire) open(broker int32) error {
 		return nil
 	}
 	w.close()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), w.patience())
 	defer cancel()
 	conn, err := w.process.Dial(ctx, memberAddress(int(broker)))
 	if err != nil {
@@ -122,7 +127,7 @@ func (w *wire) leadersOf(broker int32, name string) ([]leaderAndEpoch, error) {
 	topic := kmsg.NewMetadataRequestTopic()
 	topic.Topic = kmsg.StringPtr(name)
 	req.Topics = append(req.Topics, topic)
-	response, err := w.ask(broker, req, wireMetadata, 2*time.Second)
+	response, err := w.ask(broker, req, wireMetadata, w.patience())
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +135,7 @@ func (w *wire) leadersOf(broker int32, name string) ([]leaderAndEpoch, error) {
 	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 		return nil, err
 	}
-	found := make([]leaderAndEpoch, simPartitions)
+	found := make([]leaderAndEpoch, max(simPartitions, len(t.Partitions)))
 	for i := range found {
 		found[i] = leaderAndEpoch{-1, -1}
 	}
@@ -222,23 +227,31 @@ func offsetFetch(group string) *kmsg.OffsetFetchRequest {
 // createSimTopic creates a topic with a replica of each partition on every broker. With three
 // brokers, broker p+1 leads partition p.
 func createSimTopic(w *wire, name string, brokers int32, configs map[string]string) error {
+	replicas := make([][]int32, simPartitions)
+	for p := range int32(simPartitions) {
+		for i := range brokers {
+			replicas[p] = append(replicas[p], 1+(p+i)%brokers)
+		}
+	}
+	return createAssignedTopic(w, name, replicas, configs)
+}
+
+// createAssignedTopic creates a topic with the given replicas of each partition.
+func createAssignedTopic(w *wire, name string, replicas [][]int32, configs map[string]string) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = 10_000
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
-	for p := range int32(simPartitions) {
+	for p, brokers := range replicas {
 		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-		a.Partition = p
-		for i := range brokers {
-			a.Replicas = append(a.Replicas, 1+(p+i)%brokers)
-		}
+		a.Partition, a.Replicas = int32(p), brokers
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, a)
 	}
 	for name, value := range configs {
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 	}
 	req.Topics = append(req.Topics, topic)
-	for broker := range max(brokers, 3) { // the controller may have no replica
+	for broker := range int32(max(len(replicas[0]), 3)) { // the controller may have no replica
 		resp, err := w.ask(broker+1, req, wireCreateTopics, 15*time.Second)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)

@@ -60,6 +60,16 @@ const simSessionTimeout = 6 * time.Second
 
 func newSimulation(t *testing.T, brokers int, seed uint64, logger *slog.Logger, properties map[string]string) *simulation {
 	t.Helper()
+	s := newIdleSimulation(t, brokers, seed, logger, properties)
+	for _, b := range s.brokers {
+		b.start()
+	}
+	return s
+}
+
+// newIdleSimulation starts only ZooKeeper.
+func newIdleSimulation(t *testing.T, brokers int, seed uint64, logger *slog.Logger, properties map[string]string) *simulation {
+	t.Helper()
 	s := &simulation{
 		t: t, net: simnet.New(seed), seed: seed, began: time.Now(), logger: logger, seen: newObservations(), abandoned: make(chan struct{}),
 		brokers: make([]*simBroker, brokers), replicated: simReplicated(),
@@ -72,7 +82,6 @@ func newSimulation(t *testing.T, brokers int, seed uint64, logger *slog.Logger, 
 	}
 	for i := range s.brokers {
 		s.brokers[i] = &simBroker{s: s, id: int32(i + 1), disk: vfstest.NewMem(), properties: properties}
-		s.brokers[i].start()
 	}
 	return s
 }
@@ -120,6 +129,8 @@ type simBroker struct {
 	life       *life // nil while nothing runs on it
 	// beforeCall, if not nil at the start of a process, sees each of its operations on the disk.
 	beforeCall func(*vfstest.Mem, vfstest.Call)
+	// route, if not nil, replaces each address that the broker dials.
+	route func(address string) string
 }
 
 // life is one process of a broker.
@@ -324,6 +335,9 @@ func (l *life) env() Env {
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 			defer cancel()
+			if l.route != nil && !l.process.Dead() {
+				address = l.route(address)
+			}
 			return l.process.Dial(ctx, address)
 		},
 		FileID:   func(path string) (string, error) { return fmt.Sprint(l.boot, path), nil },

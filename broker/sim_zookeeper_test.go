@@ -3,7 +3,11 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
@@ -17,6 +21,7 @@ type simZooKeeper struct {
 	process *simnet.Process
 	server  *zkserver.Server
 	serving sync.WaitGroup
+	fronts  [simEnsemble]*simnet.Process // nil for those that do not run
 }
 
 func (z *simZooKeeper) up() {
@@ -34,6 +39,11 @@ func (z *simZooKeeper) up() {
 	}
 	z.server = server
 	z.serving.Go(func() { server.Serve(l) })
+	for i, front := range z.fronts {
+		if front != nil {
+			z.serveFront(i)
+		}
+	}
 }
 
 func (z *simZooKeeper) down() {
@@ -46,4 +56,60 @@ func (z *simZooKeeper) down() {
 		z.s.t.Error(err)
 	}
 	z.serving.Wait()
+}
+
+// simEnsemble is the number of fronts. A front is a further listener of the one server, on a machine of its own. To a
+// broker it looks like a server of an ensemble.
+const simEnsemble = 3
+
+func frontMachine(i int) string { return fmt.Sprint(zooKeeperMachine, "-", i+1) }
+func frontAddress(i int) string { return frontMachine(i) + ":2181" }
+
+// ensembleConnect returns zookeeper.connect for brokers that use the fronts.
+func ensembleConnect() string {
+	var addresses []string
+	for i := range simEnsemble {
+		addresses = append(addresses, frontAddress(i))
+	}
+	return strings.Join(addresses, ",")
+}
+
+// frontsInTurn is a route to the fronts in a fixed order. The client's own order differs between runs.
+func frontsInTurn(first int) func(address string) string {
+	addresses := strings.Split(ensembleConnect(), ",")
+	var dials atomic.Int64
+	return func(address string) string {
+		if !slices.Contains(addresses, address) {
+			return address
+		}
+		earlier := int(dials.Add(1)) - 1
+		return frontAddress((first + earlier) % simEnsemble)
+	}
+}
+
+func (z *simZooKeeper) startFront(i int) {
+	if z.fronts[i] != nil {
+		return
+	}
+	z.fronts[i] = z.s.net.Process(frontMachine(i))
+	if z.process != nil {
+		z.serveFront(i)
+	}
+}
+
+func (z *simZooKeeper) serveFront(i int) {
+	l, err := z.fronts[i].Listen(frontAddress(i))
+	if err != nil {
+		z.s.t.Fatal(err)
+	}
+	server := z.server
+	z.serving.Go(func() { server.Serve(l) })
+}
+
+// stopFront ends a front with Kill or PowerOff.
+func (z *simZooKeeper) stopFront(i int, stop func(*simnet.Process)) {
+	if z.fronts[i] != nil {
+		stop(z.fronts[i])
+		z.fronts[i] = nil
+	}
 }
