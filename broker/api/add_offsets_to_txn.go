@@ -38,7 +38,11 @@ func (h *txnHandlers) addOffsets(ctx context.Context, r *server.Request, req *km
 		return err, nil
 	}
 	partition := []protocol.TopicPartition{{Topic: protocol.ConsumerOffsetsTopic, Partition: n}}
-	return awaitError(ctx, r, func(respond func(error)) {
+	failed, err = awaitError(ctx, r, func(respond func(error)) {
 		h.txns.AddPartitions(req.TransactionalID, req.ProducerID, req.ProducerEpoch, partition, respond)
 	})
+	if failed == nil && err == nil {
+		h.stalled.watch(ctx, r.Conn(), req.TransactionalID, req.Group, partition[0])
+	}
+	return failed, err
 }

@@ -20,6 +20,7 @@ func (h *txnHandlers) endTxn(ctx context.Context, r *server.Request, req *kmsg.E
 		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
 		return nil
 	}
+	h.stalled.ending(req.TransactionalID, req.Commit)
 	if r.Header.Version >= firstVersion2End {
 		return h.endVersion2(ctx, r, req, resp)
 	}

@@ -50,6 +50,7 @@ type txnHandlers struct {
 	coordinators  *coordinators.Set
 	find          *findCoordinator
 	guard         *txnGuard
+	stalled       *stalledProducers
 	view          *cluster.View
 	replicas      *replica.Replicas
 	features      func() feature.Finalized

@@ -139,7 +139,8 @@ func Routes(d Deps) ([]server.Route, error) {
 		fetchSlots: make(chan struct{}, computing), codes: codes}
 	shares := &shareGroupHandlers{groups: d.Coordinators.ShareGroups, states: d.Coordinators.ShareClient, view: d.View, endOffsets: d.EndOffsets, codes: codes}
 	txns := &txnHandlers{txns: d.Coordinators.Transactions, groups: d.Coordinators.Groups, coordinators: d.Coordinators, find: findHandler, guard: guard, settings: d.Settings,
-		view: d.View, replicas: d.Replicas, features: d.Features, ids: d.ProducerIDs, idSlots: make(chan struct{}, waiting), markerTimeout: d.Settings.Broker().RequestTimeout, codes: codes}
+		view: d.View, replicas: d.Replicas, features: d.Features, ids: d.ProducerIDs, idSlots: make(chan struct{}, waiting), markerTimeout: d.Settings.Broker().RequestTimeout, codes: codes,
+		stalled: newStalledProducers(d.View, d.Settings.Broker().Transactions.MaxTimeout, d.Logger)}
 	security := &securityHandlers{acls: d.ACLs, tokens: d.Tokens, users: d.Users, controller: d.Controller, catchUp: d.CatchUp, codes: codes}
 	configs := &configHandlers{brokerID: d.BrokerID, view: d.View, topics: d.Topics, brokers: d.BrokerConfigs, groups: d.GroupConfigs, quotas: d.ClientQuotas,
 		shares: d.Coordinators.ShareGroups, catchUp: d.CatchUp, levels: d.Levels, codes: codes}

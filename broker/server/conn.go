@@ -62,9 +62,10 @@ type conn struct {
 	single            [1]*Response
 	closeReason       atomic.Pointer[string] // why the server has closed the connection
 
-	holds             bool // the kernel holds back the last response; see mayHold
-	broker            bool // see Request.FromBroker
-	follower          bool // see FromFollower
+	holds             bool        // the kernel holds back the last response; see mayHold
+	broker            bool        // see Request.FromBroker
+	follower          bool        // see FromFollower
+	produced          atomic.Bool // a Produce request has been read; any goroutine may read it
 	quotaClient       *quota.Client
 	transfer          transferTime
 	budgets           *budgets        // used by the current request
@@ -311,6 +312,9 @@ func (c *conn) handleFrame(frame []byte) error {
 		return &frameError{fmt.Sprintf("%s version %d is not served, only %d to %d", h.Key, h.Version, route.Min, route.Max)}
 	case route.InterBroker && !c.servesBrokers():
 		return &frameError{fmt.Sprintf("%s is for brokers and not served on listener %s", h.Key, c.listener.Name)}
+	}
+	if h.Key == protocol.Produce && !c.produced.Load() {
+		c.produced.Store(true)
 	}
 	alone := c.responses.empty()
 	if !alone && !c.overlaps(route) {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -56,6 +57,21 @@ func (r *Request) Connection() uint64 { return r.conn.number }
 // KeepOpen returns a function that restarts the idle time of the connection. Any goroutine may call it,
 // also after the handler has returned.
 func (r *Request) KeepOpen() func() { return r.conn.frames.touch }
+
+// Conn returns the connection of the request.
+func (r *Request) Conn() ConnRef { return ConnRef{r.conn} }
+
+// ConnRef refers to a connection. Any goroutine may use it, also after the handler has returned.
+type ConnRef struct{ c *conn }
+
+// Unused reports whether the connection has been silent for d, and has never had a Produce request. If it is closed
+// then, the client has no records whose outcome it does not know.
+func (r ConnRef) Unused(d time.Duration) bool {
+	return !r.c.produced.Load() && time.Now().UnixNano()-r.c.lastActive.Load() >= int64(d)
+}
+
+// Close closes the connection in the same way as an idle one.
+func (r ConnRef) Close() { r.c.close() }
 
 // Size returns the number of bytes of the request with its header.
 func (r *Request) Size() int { return r.size }

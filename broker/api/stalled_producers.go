@@ -1,0 +1,144 @@
+package api
+
+import (
+	"context"
+	"hash/maphash"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+const (
+	// stallCheck is the time between two checks of a producer. librdkafka looks for a coordinator once a second at
+	// most, and ignores an earlier reason to do so.
+	stallCheck = time.Second
+	// maxStallEntries bounds each map of stalledProducers.
+	maxStallEntries = 50_000
+)
+
+// stalledProducers wakes producers that wait for a group coordinator which is gone.
+//
+// After AddOffsetsToTxn, librdkafka sends TxnOffsetCommit to the group coordinator in its cache. Since 2.10 it stops
+// connecting to a broker that is missing from a Metadata response, but leaves that broker in the cache. It then waits
+// without a limit, and looks for another coordinator only when any of its connections opens or closes. No response
+// has that effect.
+//
+// So the transaction coordinator closes the producer's connection, if the transaction stands after AddOffsetsToTxn and
+// the group's partition has a leader epoch in which the producer has not committed yet. It does so once for each epoch.
+// To any client, that is the end of an idle connection.
+type stalledProducers struct {
+	view  *cluster.View
+	limit time.Duration // no transaction is open for longer
+	log   *slog.Logger
+	lines loglimit.Limit
+	seed  maphash.Seed // the maps have hashes, because names can be long
+
+	mu      sync.Mutex
+	watches map[uint64]*stallWatch // by transactional id
+	known   map[uint64]int32       // by transactional id and group: the leader epoch of the last commit or wake-up
+}
+
+// stallWatch is a transaction between AddOffsetsToTxn and EndTxn.
+type stallWatch struct {
+	id, pair  uint64 // the keys in watches and known
+	partition protocol.TopicPartition
+	added     int32 // the leader epoch at AddOffsetsToTxn
+	seen      int32 // the leader epoch at the previous check
+	until     time.Time
+	conn      server.ConnRef
+	timer     *time.Timer
+}
+
+func newStalledProducers(view *cluster.View, limit time.Duration, log *slog.Logger) *stalledProducers {
+	return &stalledProducers{view: view, limit: limit, log: log, seed: maphash.MakeSeed(),
+		watches: map[uint64]*stallWatch{}, known: map[uint64]int32{}}
+}
+
+// watch is called when a group's partition has been added to a transaction. ctx ends with the connection.
+func (s *stalledProducers) watch(ctx context.Context, conn server.ConnRef, transactionalID, group string, partition protocol.TopicPartition) {
+	epoch := s.leaderEpoch(partition)
+	w := &stallWatch{id: maphash.String(s.seed, transactionalID), pair: maphash.Comparable(s.seed, [2]string{transactionalID, group}),
+		partition: partition, added: epoch, seen: epoch, until: time.Now().Add(s.limit), conn: conn}
+	transactionalID, group = loglimit.Shorten(transactionalID), loglimit.Shorten(group)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if previous := s.watches[w.id]; previous != nil {
+		previous.timer.Stop()
+	} else if len(s.watches) >= maxStallEntries {
+		return
+	}
+	s.watches[w.id] = w
+	w.timer = time.AfterFunc(stallCheck, func() {
+		if s.check(ctx, w) && s.lines.Allow() {
+			s.log.Info("closed the connection of a waiting producer, so that it looks for its group's coordinator again",
+				"transactional_id", transactionalID, "group", group)
+		}
+	})
+}
+
+// ending is called for EndTxn. A producer that commits has reached the group's coordinator.
+func (s *stalledProducers) ending(transactionalID string, commit bool) {
+	id := maphash.String(s.seed, transactionalID)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w := s.watches[id]
+	if w == nil {
+		return
+	}
+	w.timer.Stop()
+	delete(s.watches, id)
+	if commit {
+		s.remember(w.pair, w.added)
+	}
+}
+
+// check closes the connection, checks again later, or ends the watch. It reports whether it has closed the connection.
+func (s *stalledProducers) check(ctx context.Context, w *stallWatch) (closed bool) {
+	epoch := s.leaderEpoch(w.partition)
+	s.mu.Lock()
+	if s.watches[w.id] != w {
+		s.mu.Unlock()
+		return false
+	}
+	// A producer without an entry counts as knowing epoch 0, because there is no earlier coordinator.
+	closed = ctx.Err() == nil && epoch > s.known[w.pair] && epoch == w.seen && w.conn.Unused(stallCheck/2)
+	w.seen = epoch
+	switch {
+	case closed:
+		s.remember(w.pair, epoch)
+		delete(s.watches, w.id)
+	case ctx.Err() != nil || time.Now().After(w.until):
+		delete(s.watches, w.id)
+	default:
+		w.timer.Reset(stallCheck)
+	}
+	s.mu.Unlock()
+	if closed {
+		w.conn.Close()
+	}
+	return closed
+}
+
+// remember stores an epoch. A forgotten one costs at most one needless reconnect.
+func (s *stalledProducers) remember(pair uint64, epoch int32) {
+	if _, has := s.known[pair]; !has && len(s.known) >= maxStallEntries {
+		clear(s.known)
+	}
+	s.known[pair] = epoch
+}
+
+// leaderEpoch returns -1 if the partition has no live leader. A producer would find no coordinator then.
+func (s *stalledProducers) leaderEpoch(tp protocol.TopicPartition) int32 {
+	snapshot := s.view.Snapshot()
+	if p, exists := snapshot.Partition(tp); exists {
+		if _, alive := snapshot.Broker(p.Leader); alive {
+			return p.LeaderEpoch
+		}
+	}
+	return -1
+}
