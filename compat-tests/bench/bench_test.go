@@ -26,13 +26,15 @@ func TestMain(m *testing.M) {
 var mayBeZero = []string{
 	cpuPerMinute, grown, grownPerConnection, heapPerTimer, heapPerRetry, residentPerTimer, heapPerID, residentPerID, cpuAddedMS, cpuPerBatch,
 	coresBusy, switchesPerRequest, coreShare,
+	idleAmongMany, idleAmongThree, idleGrowth, metadataWith, metadataWithout, metadataGrowth, requestsOfMean, requestsOfMedian,
 }
 
 // TestAllScenarios runs every scenario at the smallest scale, without Kafka. The scenario outages has its own test.
+// The simulation is left out, because it would compile the tests of package broker once more.
 func TestAllScenarios(t *testing.T) {
 	harness.Fetch(t, "kafka") // the clusters use Apache ZooKeeper
 	c := command{scale: scales()["tiny"], scenarios: scenarios(), withoutKafka: true}
-	c.scenarios = slices.DeleteFunc(c.scenarios, func(s scenario) bool { return s.name == outages })
+	c.scenarios = slices.DeleteFunc(c.scenarios, func(s scenario) bool { return s.name == outages || s.name == simulatedBrokers })
 	var out bytes.Buffer
 	r, kept := &Results{}, 0
 	err := measure(c, r, newProgress(&out, time.Now), func() error { kept++; return nil })

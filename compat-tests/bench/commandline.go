@@ -40,6 +40,7 @@ func parse(args []string) (command, error) {
 	flags.StringVar(&c.against, "against", "", "")
 	only := flags.String("only", "", "")
 	rounds := flags.Uint("rounds", 0, "")
+	brokers := flags.Uint("brokers", 0, "")
 	var words []string
 	for len(args) > 0 { // flags may stand anywhere
 		if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
@@ -72,10 +73,21 @@ func parse(args []string) (command, error) {
 	}
 	inParts := slices.Equal(names(c.scenarios), []string{outages})
 	if *rounds > 0 {
-		if !inParts {
-			return command{}, errors.New("--rounds is only for the scenario outages")
+		if !inParts && !c.hasOnly(manyBrokers, simulatedBrokers) {
+			return command{}, errors.New("--rounds is only for the scenarios outages and brokers")
 		}
 		c.scale.rounds = int(*rounds)
+		c.scale.long = int(*rounds)
+	}
+	if *brokers > 0 {
+		if !c.hasOnly(manyBrokers, simulatedBrokers) {
+			return command{}, errors.New("--brokers is only for the scenarios brokers and brokers-simulated")
+		}
+		if *brokers < racks {
+			return command{}, fmt.Errorf("--brokers must be at least %d", racks)
+		}
+		c.scale.manyBrokers = int(*brokers)
+		c.scale.simulated = []int{int(*brokers)}
 	}
 	if c.save && (c.against != "" || !inParts && (c.withoutKafka || *only != "")) {
 		return command{}, errors.New("only complete runs with Kafka can be saved into docs: leave out --without-kafka, --against and --only")
@@ -84,6 +96,11 @@ func parse(args []string) (command, error) {
 		return command{}, fmt.Errorf("--only %q: %w", *only, err)
 	}
 	return c, nil
+}
+
+// hasOnly reports whether the command has no other scenarios than these.
+func (c command) hasOnly(allowed ...string) bool {
+	return !slices.ContainsFunc(c.scenarios, func(s scenario) bool { return !slices.Contains(allowed, s.name) })
 }
 
 // choose returns the scenarios with the given names, or all scenarios if there are none.
@@ -115,7 +132,7 @@ func names(all []scenario) []string {
 	return names
 }
 
-const usage = `bench [quick|full] [--save] [--without-kafka] [--against BINARY] [--only PATTERN] [--rounds N] [SCENARIO|group|relay|mirror|cluster...]
+const usage = `bench [quick|full] [--save] [--without-kafka] [--against BINARY] [--only PATTERN] [--rounds N] [--brokers N] [SCENARIO|group|relay|mirror|cluster...]
 bench list
 bench tables [SCENARIO|group|relay|mirror|cluster...]
 bench report

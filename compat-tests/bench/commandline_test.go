@@ -30,6 +30,7 @@ func TestParse(t *testing.T) {
 		{"--without-kafka produce", "run", "quick", []string{"produce"}, false, true},
 		{"produce --without-kafka", "run", "quick", []string{"produce"}, false, true},
 		{"full outages --only kill --rounds 1 --without-kafka", "run", "full", []string{"outages"}, true, true},
+		{"brokers brokers-simulated --brokers 6 --rounds 1", "run", "quick", []string{"brokers", "brokers-simulated"}, false, false},
 		{"list", "list", "quick", nil, false, false},
 		{"report", "report", "quick", nil, false, false},
 		{"tables", "tables", "quick", all, false, false},
@@ -56,7 +57,9 @@ func TestParse(t *testing.T) {
 		"--save --against b":       "only complete runs",
 		"full outages --against b": "only complete runs",
 		"full --only kill":         "only complete runs",
-		"produce --rounds 2":       "only for the scenario outages",
+		"produce --rounds 2":       "only for the scenarios outages and brokers",
+		"produce --brokers 6":      "only for the scenarios brokers and",
+		"brokers --brokers 2":      "at least 3",
 		"--only [ produce":         "--only",
 		"produce quick --whatever": "not defined",
 	} {

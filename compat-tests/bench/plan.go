@@ -64,6 +64,10 @@ type scale struct {
 	rest         time.Duration // before an outage; franz-go may delay a load of metadata by 5 s, and then waits 5 s for the next
 	fewClients   bool          // an outage has only the probes and franz-go
 
+	manyBrokers   int           // real processes of a large cluster
+	rackedSession time.Duration // their ZooKeeper session timeout
+	simulated     []int         // the sizes of simulated clusters
+
 	spare       int64 // bytes of free memory that a turn needs besides its files, because the client and Kafka grow, too
 	busyMachine bool  // other programs may leave no processor idle
 }
@@ -82,6 +86,7 @@ func scales() map[string]scale {
 			clients: 1000, crowd: 3 * time.Second,
 			backlog: 400e6, grownTopics: 10, longIdle: 30 * time.Second, remoteSegments: 1e5, tieredRounds: 7,
 			restartEvery: 15 * time.Second, rest: 10 * time.Second, periodic: 15 * time.Second, spare: 256 << 20,
+			manyBrokers: 60, rackedSession: 18 * time.Second, simulated: []int{60, 200},
 		},
 		"full": {
 			name: "full", rounds: 5, warmUp: 20 * time.Minute, every: 1, heat: 200e6, smallBatches: 150e6, largeBatches: 600e6, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
@@ -94,6 +99,7 @@ func scales() map[string]scale {
 			clients: 1000, crowd: 4 * time.Second,
 			backlog: 1e9, grownTopics: 10, longIdle: time.Minute, remoteSegments: 1e5, tieredRounds: 7, mirrorMakerInAll: true,
 			restartEvery: 15 * time.Second, rest: 10 * time.Second, periodic: 15 * time.Second, spare: 256 << 20,
+			manyBrokers: 60, rackedSession: 18 * time.Second, simulated: []int{60, 200},
 		},
 		"tiny": {
 			name: "tiny", rounds: 1, every: 5, heat: 1e6, smallBatches: 1e6, largeBatches: 3e6, short: 1, latency: 200 * time.Millisecond, idle: 100 * time.Millisecond,
@@ -106,6 +112,7 @@ func scales() map[string]scale {
 			clients: 20, crowd: time.Millisecond, diskless: true,
 			backlog: 3e6, grownTopics: 1, longIdle: 10 * time.Millisecond, remoteSegments: 100, tieredRounds: 1,
 			periodic: 100 * time.Millisecond, busyMachine: true, fewClients: true,
+			manyBrokers: 4, rackedSession: 2 * time.Second,
 		},
 	}
 }
@@ -314,6 +321,14 @@ func scenarios() []scenario {
 		{
 			name: "cluster-memory", about: "three brokers: resident when idle and under load",
 			quick: 60 * time.Second, full: 5 * time.Minute, run: clusterMemoryScenario,
+		},
+		{
+			name: manyBrokers, about: "60 brokers: new leaders after a crash or freeze, requests to ZooKeeper, the cost of Metadata and of an idle broker",
+			quick: 8 * time.Minute, full: 13 * time.Minute, run: manyBrokersScenario,
+		},
+		{
+			name: simulatedBrokers, about: "60 and 200 simulated brokers: new leaders after a crash or a loss of power",
+			quick: 10 * time.Minute, full: 10 * time.Minute, run: simulatedScenario,
 		},
 		{
 			name: outages, about: "three brokers: how long four clients wait in restarts, crashes and broken networks; also beside Kafka 4.3.1",

@@ -101,6 +101,19 @@ func StartGracchus(t TB, o Options) *Broker {
 	return b
 }
 
+// StartTogether starts several Gracchus brokers at the same time, and waits until all are ready.
+func StartTogether(t TB, options []Options) []*Broker {
+	t.Helper()
+	var all []*Broker
+	for _, o := range options {
+		all = append(all, LaunchGracchus(t, o))
+	}
+	for _, b := range all {
+		b.untilReady()
+	}
+	return all
+}
+
 // LaunchGracchus starts Gracchus without waiting until it is ready.
 func LaunchGracchus(t TB, o Options) *Broker {
 	t.Helper()

@@ -1,0 +1,177 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+const (
+	racks          = 3
+	partitionsEach = 3  // that a broker leads
+	startTogether  = 10 // brokers
+)
+
+// rackedCluster is a cluster of any size in three racks. It has its own ZooKeeper, which counts only its requests.
+type rackedCluster struct {
+	b         *bench
+	subject   string
+	brokers   cluster
+	server    *harness.ZooKeeperServer
+	zookeeper *zooKeeperObserver
+	topic     string  // "" until createTopic
+	victims   []int32 // the brokers that have failed
+}
+
+// startRacked starts brokers without a topic. The caller must destroy the cluster.
+func startRacked(b *bench, subject string, size int) (*rackedCluster, error) {
+	c := &rackedCluster{b: b, subject: subject, server: harness.StartZooKeeper(b)}
+	var all []harness.Options
+	for i := range size {
+		all = append(all, c.options(i+1))
+	}
+	for some := range slices.Chunk(all, startTogether) {
+		c.say(fmt.Sprintf("%d of %d brokers run", len(c.brokers), size))
+		c.brokers = append(c.brokers, harness.StartTogether(b, some)...)
+		b.running[subject] = c.brokers
+	}
+	var err error
+	c.zookeeper, err = observeZooKeeper(c.server.Addr())
+	return c, err
+}
+
+func (c *rackedCluster) options(id int) harness.Options {
+	o := c.b.options(
+		fmt.Sprint("broker.id=", id),
+		fmt.Sprint("broker.rack=rack-", id%racks),
+		fmt.Sprint("default.replication.factor=", racks),
+		fmt.Sprint("zookeeper.session.timeout.ms=", c.b.scale.rackedSession.Milliseconds()),
+		"zookeeper.connection.timeout.ms=60000",
+	)
+	o.ZooKeeper = c.server.Addr()
+	if c.subject == earlier {
+		o.Binary = c.b.against
+	}
+	return o
+}
+
+func (c *rackedCluster) destroy() {
+	if c.zookeeper != nil {
+		c.zookeeper.close()
+	}
+	for _, broker := range c.brokers {
+		broker.Pause() // otherwise the others evict each broker that is killed
+	}
+	c.brokers.destroy()
+	c.server.Kill()
+}
+
+func (c *rackedCluster) say(what string) { c.b.progress.say(what + ": " + c.subject) }
+
+func (c *rackedCluster) createTopic() error {
+	c.topic = c.b.topic()
+	return createTopics(c.brokers.addr(), partitionsEach*len(c.brokers), c.topic)
+}
+
+// settle restarts the brokers that have ended, and waits until the cluster is healthy and at rest.
+func (c *rackedCluster) settle() error {
+	c.say("until the cluster is healthy")
+	for i, broker := range c.brokers {
+		if broker.Ended() {
+			c.brokers[i] = harness.StartGracchus(c.b, broker.Options)
+		}
+	}
+	if err := c.untilEach("all brokers are there and in sync", c.inSync); err != nil {
+		return err
+	}
+	if c.topic != "" {
+		if err := withAdmin(c.brokers.addr(), electPreferred); err != nil {
+			return err
+		}
+		if err := c.untilEach("the preferred replicas lead", c.preferredLead); err != nil {
+			return err
+		}
+	}
+	time.Sleep(c.b.scale.idle)
+	return nil
+}
+
+func (c *rackedCluster) inSync(m *kmsg.MetadataResponse) bool {
+	return len(m.Brokers) == len(c.brokers) && allPartitions(m, func(p kmsg.MetadataResponseTopicPartition) bool {
+		return len(p.ISR) == racks
+	})
+}
+
+func (c *rackedCluster) preferredLead(m *kmsg.MetadataResponse) bool {
+	return allPartitions(m, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == p.Replicas[0] })
+}
+
+// allPartitions reports whether all topics of a response exist, and all their partitions meet a condition.
+func allPartitions(m *kmsg.MetadataResponse, is func(kmsg.MetadataResponseTopicPartition) bool) bool {
+	for _, topic := range m.Topics {
+		if len(topic.Partitions) == 0 {
+			return false
+		}
+		for _, p := range topic.Partitions {
+			if !is(p) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// untilEach asks one broker after the other. Requests to so many brokers at once could overload the machine.
+func (c *rackedCluster) untilEach(what string, is func(*kmsg.MetadataResponse) bool) error {
+	for _, broker := range c.brokers {
+		if err := c.until(broker, 100*time.Millisecond, is); err != nil {
+			return fmt.Errorf("wait until %s: %w", what, err)
+		}
+	}
+	return nil
+}
+
+// until waits until a broker's metadata meets a condition. The broker may refuse connections meanwhile.
+func (c *rackedCluster) until(broker *harness.Broker, pause time.Duration, is func(*kmsg.MetadataResponse) bool) error {
+	deadline := time.Now().Add(settleLimit)
+	for {
+		m, err := c.metadata(broker)
+		if err == nil && is(m) {
+			return nil
+		}
+		if broker.Ended() {
+			return fmt.Errorf("the broker at %s has ended", broker.Addr)
+		}
+		if time.Now().After(deadline) {
+			return errors.Join(fmt.Errorf("the broker at %s does not report it within %v", broker.Addr, settleLimit), err)
+		}
+		time.Sleep(pause)
+	}
+}
+
+func (c *rackedCluster) metadata(broker *harness.Broker) (*kmsg.MetadataResponse, error) {
+	w, err := dial(broker.Addr)
+	if err != nil {
+		return nil, err
+	}
+	defer w.close()
+	response, err := w.ask(c.metadataRequest())
+	if err != nil {
+		return nil, err
+	}
+	return response.(*kmsg.MetadataResponse), nil
+}
+
+func (c *rackedCluster) metadataRequest() *kmsg.MetadataRequest {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{}
+	if c.topic != "" {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &c.topic})
+	}
+	return request
+}
