@@ -130,7 +130,7 @@ func TestListenersChangeWhileTheBrokerRuns(t *testing.T) {
 	extra := r.address("EXTRA")
 	r.serves("EXTRA")
 	r.serves("PLAINTEXT")
-	registered, _, err := r.parts.zk.Brokers.List(r.Context(), nil, nil)
+	registered, _, err := r.parts.zk.Brokers.List(r.Context(), nil)
 	if err != nil || len(registered) != 1 || len(registered[0].Endpoints) != 2 || registered[0].Epoch != r.parts.registration.Epoch() {
 		t.Errorf("registered is %+v, %v", registered, err)
 	}

@@ -45,7 +45,7 @@ func TestSessionExpiryInBubble(t *testing.T) {
 		if epoch, active := p.controller.Active(); !active || epoch != controllerEpoch+1 {
 			t.Errorf("controller epoch %d, active %v; want %d and true", epoch, active, controllerEpoch+1)
 		}
-		live, _, err := p.zk.Brokers.List(t.Context(), nil, nil)
+		live, _, err := p.zk.Brokers.List(t.Context(), nil)
 		if err != nil || len(live) != 1 || live[0].Epoch != p.registration.Epoch() || live[0].Epoch <= oldEpoch {
 			t.Errorf("registered: %+v (%v); want this broker in an epoch above %d", live, err, oldEpoch)
 		}

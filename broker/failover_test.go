@@ -87,8 +87,8 @@ func TestFailoverInBubble(t *testing.T) {
 		{name: "controller cut from peers", controller: true, fault: cutFrom(threeBrokers...), evictions: 1, fenced: 1, wait: 1500 * ms, loss: 600 * ms},
 		{name: "cut from peers and ZooKeeper", fault: cutFrom(append([]string{zooKeeperMachine}, threeBrokers...)...),
 			evictions: 1, fenced: 1, wait: 2500 * ms, loss: 600 * ms},
-		{name: "broken link", fault: breakLink, length: 6 * second, evictions: 1, fenced: 1, wait: 4500 * ms, loss: 1200 * ms},
-		{name: "broken link of the controller", controller: true, fault: breakLink, length: 6 * second, evictions: 1, fenced: 1, wait: 4500 * ms, loss: 1200 * ms},
+		{name: "broken link", fault: breakLink, length: 6 * second, wait: 2300 * ms},
+		{name: "broken link of the controller", controller: true, fault: breakLink, length: 6 * second, wait: 2300 * ms},
 
 		{name: "ZooKeeper down", length: 10 * second, wait: 100 * ms,
 			fault: func(s *simulation, _, _ *simBroker) func() { s.zk.down(); return s.zk.up }},

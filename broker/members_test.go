@@ -113,7 +113,7 @@ func TestRefusesTakenAddressInBubble(t *testing.T) {
 		if err := second.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "10.0.0.1:9092 is registered by broker 1") {
 			t.Errorf("broker 2 at the address of broker 1: error %v, want one that names broker 1", err)
 		}
-		live, _, err := first.parts.zk.Brokers.List(t.Context(), nil, nil)
+		live, _, err := first.parts.zk.Brokers.List(t.Context(), nil)
 		if err != nil || len(live) != 1 || live[0].ID != 1 {
 			t.Errorf("registered brokers %+v, error %v; want only 1", live, err)
 		}

@@ -81,6 +81,9 @@ func (c comparison) checkIntact() {
 func (c comparison) checkFenced() {
 	for _, p := range c.plan.partitions() {
 		for _, acks := range planAcks {
+			if acks == 0 && c.plan.has(faultReassignment) {
+				continue // a move tells the old leader only when the new one has confirmed, and acks=0 does not wait for that
+			}
 			c.checkFencedFor(p, c.with.producers[planLoad{p.TopicPartition, acks}], "records")
 		}
 		c.checkFencedFor(p, c.with.stragglers[p.TopicPartition], "records of a client with old metadata")

@@ -24,6 +24,13 @@ var comparisonExceptions = []comparisonException{
 			})
 		},
 	},
+	{
+		name:   "new connections fail authentication",
+		reason: "Only the old connections work. A new leader, a new controller and a repaired link need new ones.",
+		applies: func(plan faultPlan, _ planPartition, _ int16) bool {
+			return len(plan.faults) > 1 && plan.has(faultAuthentication, faultCertificate)
+		},
+	},
 }
 
 // exceptionUses counts the producers that each exception has excused.

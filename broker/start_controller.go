@@ -18,7 +18,7 @@ func (p *parts) buildController(context.Context) (err error) {
 		Settings:    p.settings,
 		Logger:      p.levels.Logger(controllerLogger),
 		Restore:     p.review,
-		CutOff:      p.failover.CutOff,
+		Yields:      p.failover.Yields,
 	}, p.zk, p.peers)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/fence"
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/failover"
 	"github.com/gracchus-mq/gracchus/replica"
 )
@@ -12,7 +13,8 @@ import (
 func (p *parts) buildFailover(context.Context) error {
 	p.failover = failover.New(failover.Config{
 		BrokerID: p.id, ClusterID: p.clusterID, Listener: p.cfg.InterBroker, Settings: p.settings,
-		ZooKeeper: p.zk, Peers: p.peers, View: p.view, Logger: p.logger,
+		ZooKeeper: p.zk, Peers: p.peers, Replicas: p.replicas, View: p.view, Logger: p.logger,
+		Report: func(r cluster.LinkReport) { p.controller.LinksChanged(r) },
 	})
 	p.zookeeper.OnSession(p.failover.OnSession)
 	p.configs.OnBrokerChange(p.failover.OnSettings)
@@ -25,6 +27,7 @@ func (p *parts) buildFailover(context.Context) error {
 func (p *parts) startFailover(context.Context) error {
 	p.failover.Start(&fence.Broker{
 		ID: p.id, Listeners: p.listeners, Server: p.server, Registration: p.registration, Topics: p.zk.Topics, View: p.view, Received: &p.received,
+		Replicas: p.replicas, Logger: p.logger,
 	})
 	return nil
 }

@@ -1,6 +1,6 @@
 // Package cluster holds this broker's view of the cluster: the live brokers, the
-// controller, and the leader of each partition. Only UpdateMetadata requests of the
-// controller change it.
+// controller, and the leader of each partition. UpdateMetadata requests of the
+// controller change it. Fail-over adds the broken links, and what the controller could not send.
 package cluster
 
 import (

@@ -18,6 +18,7 @@ type Snapshot struct {
 	controllerID    int32
 	controllerEpoch int32
 	brokers         []Broker // sorted by id
+	links           Links
 	topics          [shards]map[string]*Topic
 	topicsByID      [shards]map[protocol.TopicID]*Topic
 	topicCount      int
@@ -37,6 +38,9 @@ func (s *Snapshot) ControllerEpoch() int32 { return s.controllerEpoch }
 
 // Brokers returns the live brokers, sorted by id. The slice is shared; do not modify it.
 func (s *Snapshot) Brokers() []Broker { return s.brokers }
+
+// Links returns the links between brokers that fail-over reports as broken.
+func (s *Snapshot) Links() Links { return s.links }
 
 // Broker returns a live broker by id.
 func (s *Snapshot) Broker(id int32) (Broker, bool) {

@@ -61,35 +61,54 @@ func (s *Snapshot) Sleep(ctx context.Context, d time.Duration) error {
 // Apply merges an update and returns the partitions that it removed. The caller has checked
 // the controller epoch.
 func (v *View) Apply(u Update) (removed []protocol.TopicPartition) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	old := v.current.Load()
-	next := *old
-	next.replaced = make(chan struct{})
-	next.controllerID, next.controllerEpoch = u.ControllerID, u.ControllerEpoch
-	next.brokers = sortedBrokers(u.Brokers)
-	m := merger{next: &next}
-	for _, t := range u.Topics {
-		m.merge(t)
-	}
-	v.current.Store(&next)
-	close(old.replaced)
-	return m.removed
+	v.replace(func(m *merger) {
+		m.next.controllerID, m.next.controllerEpoch = u.ControllerID, u.ControllerEpoch
+		m.next.brokers = sortedBrokers(u.Brokers)
+		for _, t := range u.Topics {
+			m.merge(t)
+		}
+		removed = m.removed
+	})
+	return removed
 }
 
 // Remove removes topics whose deletion this broker has missed. A newer topic of the same name stays.
 func (v *View) Remove(topics []*Topic) {
+	v.replace(func(m *merger) {
+		for _, t := range topics {
+			if now, known := m.next.Topic(t.Name); known && now.ID == t.ID {
+				m.drop(now)
+			}
+		}
+	})
+}
+
+// Refresh merges newer states of partitions that the controller could not send. It adds no topic.
+func (v *View) Refresh(topics []TopicUpdate) {
+	v.replace(func(m *merger) {
+		for _, t := range topics {
+			if now, known := m.next.Topic(t.Name); known && now.ID == t.ID {
+				m.merge(t)
+			}
+		}
+	})
+}
+
+// SetLinks replaces the broken links.
+func (v *View) SetLinks(links Links) {
+	if !v.Snapshot().links.Equal(links) {
+		v.replace(func(m *merger) { m.next.links = links })
+	}
+}
+
+// replace publishes a changed copy of the current snapshot.
+func (v *View) replace(change func(*merger)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	old := v.current.Load()
 	next := *old
 	next.replaced = make(chan struct{})
-	m := merger{next: &next}
-	for _, t := range topics {
-		if now, known := next.Topic(t.Name); known && now.ID == t.ID {
-			m.drop(now)
-		}
-	}
+	change(&merger{next: &next})
 	v.current.Store(&next)
 	close(old.replaced)
 }

@@ -30,7 +30,7 @@ var ownProperties = []property{
 	{name: "gracchus.log.dir.stall.timeout.ms", kind: kindLong, value: "30000", valid: atLeast(0), own: true,
 		doc: "If a log directory completes no write for this many milliseconds, other in-sync replicas lead its partitions until it completes writes again. With 0 the partitions keep their leaders."},
 	{name: "gracchus.failover.timeout.ms", kind: kindInt, value: "1000", valid: orAtLeast{special: 0, least: 200}, mode: clusterWide, own: true,
-		doc: "If a broker answers no probe for this many milliseconds, the other brokers vote to evict it, and take over its partitions. 0 turns voting off: partitions then fail over when the broker's ZooKeeper session ends."},
+		doc: "If a broker answers no probe for this many milliseconds, the other brokers vote against it, and take over its partitions. 0 turns voting off: partitions then fail over when the broker's ZooKeeper session ends."},
 	{name: "gracchus.leader.election.wait.ms", kind: kindInt, value: "300000", valid: atLeast(0), own: true,
 		doc: "After a reboot without a clean stop, an elected replica waits this many milliseconds for absent replicas, which may have more records. Then the most complete of the others leads. A log that is missing or provably short waits without a limit."},
 	{name: "gracchus.shutdown.linger.ms", kind: kindInt, value: "2000", valid: atLeast(0), own: true,

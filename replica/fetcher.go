@@ -37,6 +37,8 @@ type fetcher struct {
 
 	assigned int // number of partitions; guarded by fetchers.mu
 
+	silence peer.Silence // of the leader; any goroutine may check it
+
 	// For metrics; any goroutine may read them.
 	copied   atomic.Int64 // number of partitions
 	requests metrics.Counter
@@ -263,6 +265,7 @@ func (f *fetcher) idle(ctx context.Context) {
 
 // fetch sends one request and applies the response. An error concerns all partitions.
 func (f *fetcher) fetch(ctx context.Context) error {
+	f.silence.Sent()
 	if err := f.connect(ctx); err != nil {
 		return err
 	}
@@ -284,6 +287,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	if err := f.conn.RoundTrip(ctx, req, &f.response, f.settings.FetchWait); err != nil {
 		return err
 	}
+	f.silence.Responded()
 	f.requests.Inc()
 	switch err := kerr.ErrorForCode(f.response.ErrorCode); err {
 	case nil:

@@ -114,8 +114,8 @@ func (f *fetcher) unassign(p *Partition) {
 	}
 }
 
-// leaderGone interrupts the fetches from a broker that has left the cluster.
-func (fs *fetchers) leaderGone(leader int32) {
+// interruptFrom interrupts the fetches from a broker.
+func (fs *fetchers) interruptFrom(leader int32) {
 	if fs == nil {
 		return
 	}

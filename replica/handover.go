@@ -137,7 +137,7 @@ func (h *handOvers) beforeRoles(ctx context.Context, changes []RoleChange) {
 func (h *handOvers) isPlanned(r *role, c *RoleChange) bool {
 	involved := r.leads() || r.following() && c.Leader == h.shared.broker
 	return involved && c.Leader != r.leader && c.LeaderEpoch == r.leaderEpoch+1 &&
-		slices.Contains(c.ISR, r.leader) && h.shared.alive(r.leader) && h.shared.alive(c.Leader)
+		slices.Contains(c.ISR, r.leader) && h.shared.connected(r.leader) && h.shared.connected(c.Leader)
 }
 
 // mayLead asks the leader once, and reports whether the wait is over. It removes the partitions that are ready.

@@ -58,7 +58,7 @@ func (c *Committer) advanceLocked(r *role) (moved bool) {
 	if fs := r.followers; fs != nil {
 		now, leaderEnd := time.Now(), r.log.EndOffset()
 		fs.mu.Lock()
-		hw = highWatermark(hw, leaderEnd, r.maximalISR(), fs.all, now, c.shared.lagMax, c.shared.alive)
+		hw = highWatermark(hw, leaderEnd, r.maximalISR(), fs.all, now, c.shared.lagMax, func(id int32) bool { return c.shared.admits(r, id) })
 		fs.mu.Unlock()
 	}
 	before := r.log.HighWatermark()

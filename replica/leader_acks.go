@@ -49,6 +49,20 @@ func (c *Committer) completeCopied() {
 	}
 }
 
+// ReleaseAcks completes the produces with acks=1 that have waited for the followers only because this broker was unconfirmed.
+func (r *Replicas) ReleaseAcks() {
+	for p := range r.table.all() {
+		c := &p.Committer
+		mayAcknowledge := func(w *waiter) bool {
+			epoch, leads := p.Leads()
+			return leads && c.AcknowledgeNow(&AppendResult{LeaderEpoch: epoch, LastOffset: w.offset - 1})
+		}
+		for _, w := range c.acks.waiters.remove(mayAcknowledge) {
+			w.notify(nil)
+		}
+	}
+}
+
 // acknowledgedOn reports whether these in-sync replicas have all that the leader has acknowledged at once.
 func (c *Committer) acknowledgedOn(r *role, replicas ...int32) bool {
 	return min(c.acks.end.Load(), r.log.EndOffset()) <= r.endOn(replicas)

@@ -179,6 +179,6 @@ func (p *Partition) resign(epoch int32) {
 	}
 	p.role.resignedEpoch.Store(epoch)
 	p.role.swapMu.Unlock()
-	p.Committer.failWaiters(fmt.Errorf("%v: its disk hangs, and other replicas lead: %w", p.tp, kerr.NotLeaderForPartition))
+	p.Committer.failWaiters(fmt.Errorf("%v: this broker has given up its leadership: %w", p.tp, kerr.NotLeaderForPartition))
 	p.watchers.notify(allChanges, nil)
 }

@@ -99,5 +99,5 @@ func (t *followerTracker) shouldJoinISR(r *role, id int32) bool {
 	f := r.followers.find(id)
 	ok := f != nil && canJoinISR(f, r.log.HighWatermark(), r.epochStart)
 	r.followers.mu.Unlock()
-	return ok && t.shared.alive(id)
+	return ok && t.shared.admits(r, id)
 }

@@ -166,7 +166,7 @@ func (r *Replicas) checkISRs(ctx context.Context) {
 	})
 }
 
-// watchBrokers updates the high watermarks when brokers come or go. A follower that is about to
+// watchBrokers updates the high watermarks when brokers come or go, or their links change. A follower that is about to
 // join the ISR holds back the high watermark only as long as it is alive. Without this check
 // nothing might move the high watermark again: the remaining followers do not fetch again what
 // they already have. Kafka's followers fetch each partition again and again.
@@ -174,21 +174,26 @@ func (r *Replicas) checkISRs(ctx context.Context) {
 // It also interrupts the fetches from brokers that are gone, and saves the high watermarks. If a log here is damaged later,
 // they prove that such a broker may have more.
 func (r *Replicas) watchBrokers(ctx context.Context) {
-	known := r.shared.view.Snapshot().Brokers()
+	known, links := r.shared.view.Snapshot().Brokers(), cluster.Links{}
 	for {
-		s, err := r.shared.view.Wait(ctx, func(s *cluster.Snapshot) bool { return !sameBrokers(s.Brokers(), known) })
+		s, err := r.shared.view.Wait(ctx, func(s *cluster.Snapshot) bool { return !sameBrokers(s.Brokers(), known) || !s.Links().Equal(links) })
 		if err != nil {
 			return
 		}
 		for _, b := range known {
 			if _, alive := s.Broker(b.ID); !alive {
-				r.fetchers.leaderGone(b.ID)
+				r.fetchers.interruptFrom(b.ID)
 				r.store.SaveHighWatermarksSoon()
 			}
 		}
+		r.fetchers.interruptRepaired(links, s)
 		r.elections.wake()
-		known = s.Brokers()
+		mayAdmit := !links.AllWork() // followers may have waited for a link
+		known, links = s.Brokers(), s.Links()
 		for p := range r.table.all() {
+			if mayAdmit {
+				p.tracker.maybeExpandISR()
+			}
 			p.Committer.updateHighWatermark()
 		}
 	}

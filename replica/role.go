@@ -32,7 +32,7 @@ type roleState struct {
 	logMu  sync.RWMutex
 	swapMu sync.Mutex // held while the role is swapped or the high watermark moves, never while waiting for a disk
 
-	// resignedEpoch is the newest leader epoch that this broker has given up because its disk
+	// resignedEpoch is the newest leader epoch that this broker has given up, for example because its disk
 	// hangs. It does not lead in this epoch or an earlier one, whatever the controller said.
 	// −1: none.
 	resignedEpoch atomic.Int32

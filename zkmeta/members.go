@@ -26,60 +26,32 @@ type failoverNode struct {
 // in which its Membership was read.
 type Members struct{ tree }
 
-// Read reads the membership in the current session. w fires when any part of it changes.
-func (s *Members) Read(ctx context.Context, w *session.Watch) (*Membership, error) {
-	m := &Membership{Session: s.zk.SessionID(), Controller: -1}
-	if m.Session == 0 {
-		return nil, fmt.Errorf("read the members: %w", session.ErrExpired)
-	}
-	z := s.inSession(m.Session)
-	// The epoch is read before the controller. So if the epoch is still the same later, no other broker was elected.
-	r := z.zk.Do(ctx, m.Session,
-		session.Exists(ControllerEpochPath, w), session.Get(ControllerPath, w), session.Exists(BrokerIDsPath, nil),
-		session.Exists(FailoverPath, w), session.Get(FailoverPath, nil), session.Children(FailoverPath, w))
-	for _, each := range r {
-		if each.Err != nil && !errors.Is(each.Err, session.ErrNoNode) {
-			return nil, fmt.Errorf("read the members: %w", each.Err)
-		}
-	}
-	epoch, controller, ids, parent, children := r[0], r[1], r[2], r[4], r[5].Children
-	m.controllerEpochVersion, m.AsOf, m.version = epoch.Stat.Version, ids.Stat.Pzxid, parent.Stat.Version
-	if reg, err := DecodeController(controller.Data); err == nil {
-		m.Controller = reg.BrokerID
-	}
-	var node failoverNode
-	if json.Unmarshal(parent.Data, &node) == nil {
-		m.Evictions = node.Evictions
-	}
-	if err := readFailoverChildren(ctx, z, m, children); err != nil {
-		return nil, err
-	}
-	live, unreadable, err := (&Brokers{tree: z}).List(ctx, w, w)
-	m.Brokers, m.Unreadable = live, len(unreadable) > 0
-	return m, err
-}
-
 // List reads only the members. w fires when one of them leaves.
 func (s *Members) List(ctx context.Context, w *session.Watch) ([]Member, error) {
 	names, err := s.children(ctx, FailoverPath, w)
 	if err != nil {
 		return nil, fmt.Errorf("list the members: %w", err)
 	}
-	var m Membership
-	err = readFailoverChildren(ctx, s.tree, &m, names)
-	return m.Members, err
+	ids, _ := parseFailoverChildren(names)
+	return s.readMembers(ctx, ids)
 }
 
-func readFailoverChildren(ctx context.Context, z tree, m *Membership, names []string) error {
-	slices.Sort(names)
-	for i, r := range z.getAll(ctx, pathsBelow(FailoverPath, names), nil) {
-		if r.Err == nil {
-			m.add(names[i], r)
-		} else if !errors.Is(r.Err, session.ErrNoNode) {
-			return fmt.Errorf("read the members: %w", r.Err)
-		}
+// readMembers leaves out the members whose node does not exist.
+func (z tree) readMembers(ctx context.Context, ids []MemberID) (members []Member, err error) {
+	paths := make([]string, len(ids))
+	for i, id := range ids {
+		paths[i] = id.path()
 	}
-	return nil
+	for i, r := range z.getAll(ctx, paths, nil) {
+		if errors.Is(r.Err, session.ErrNoNode) {
+			continue
+		}
+		if r.Err != nil {
+			return nil, fmt.Errorf("read the member node of broker %d: %w", ids[i].Broker, r.Err)
+		}
+		members = append(members, Member{ids[i], session.ID(r.Stat.EphemeralOwner), r.Stat.Version > 0})
+	}
+	return members, nil
 }
 
 // Join makes a registration a member, in place of the broker's earlier ones.
@@ -114,9 +86,15 @@ func (s *Members) Leave(ctx context.Context, id MemberID) error {
 	return nil
 }
 
-// Vote stores a vote.
+// Vote stores a vote. It replaces the voter's vote about the same member.
 func (s *Members) Vote(ctx context.Context, m *Membership, v Vote) error {
-	return s.write(ctx, m, "vote", session.Create(v.path(), []byte(v.Evidence), session.Ephemeral))
+	var ops []session.Op
+	for _, old := range m.Votes {
+		if old.Voter == v.Voter && old.Suspect == v.Suspect {
+			ops = append(ops, session.Delete(old.path(), session.AnyVersion))
+		}
+	}
+	return s.write(ctx, m, "vote", append(ops, session.Create(v.path(), nil, session.Ephemeral))...)
 }
 
 // Withdraw deletes a vote.
@@ -136,10 +114,7 @@ func (s *Members) Evict(ctx context.Context, m *Membership, e Eviction) error {
 	if err != nil {
 		return err
 	}
-	ops := []session.Op{session.Check(ControllerEpochPath, m.controllerEpochVersion)}
-	for _, v := range e.Votes {
-		ops = append(ops, session.Check(v.path(), 0))
-	}
+	ops := checkVotes(m, e.Votes)
 	for _, member := range m.Active() {
 		ops = append(ops, session.Check(member.path(), 0))
 	}
@@ -151,6 +126,21 @@ func (s *Members) Evict(ctx context.Context, m *Membership, e Eviction) error {
 		ops = append(ops, session.Delete(ControllerPath, session.AnyVersion))
 	}
 	return s.write(ctx, m, fmt.Sprint("evict broker ", e.Member.Broker), ops...)
+}
+
+// ReplaceController deletes /controller, so that the brokers elect another one. It does nothing if a vote or the
+// controller has changed since m was read.
+func (s *Members) ReplaceController(ctx context.Context, m *Membership, votes []Vote) error {
+	return s.write(ctx, m, "replace the controller", append(checkVotes(m, votes), session.Delete(ControllerPath, session.AnyVersion))...)
+}
+
+// checkVotes returns the checks that the votes still stand, and that there was no election.
+func checkVotes(m *Membership, votes []Vote) []session.Op {
+	ops := []session.Op{session.Check(ControllerEpochPath, m.controllerEpochVersion)}
+	for _, v := range votes {
+		ops = append(ops, session.Check(v.path(), 0))
+	}
+	return ops
 }
 
 func (s *Members) write(ctx context.Context, m *Membership, what string, ops ...session.Op) error {

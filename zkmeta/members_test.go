@@ -51,7 +51,7 @@ func TestEvictChecksWhatItReliesOn(t *testing.T) {
 
 func (f *fixture) membership() *Membership {
 	f.Helper()
-	m, err := f.c.Members.Read(f.ctx, nil)
+	m, err := f.c.Members.NewReader(func() {}).Read(f.ctx)
 	f.ok(err)
 	return m
 }

@@ -1,6 +1,7 @@
 package zkmeta
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -13,8 +14,8 @@ const FailoverPath = "/brokers/gracchus_failover"
 
 // The names of the children of FailoverPath.
 const (
-	memberName = "member-%d-%d"             // broker id and broker epoch
-	voteName   = "vote-%d-%d-against-%d-%d" // those of the voter and of the suspect
+	memberName = "member-%d-%d"                // broker id and broker epoch
+	voteName   = "vote-%d-%d-against-%d-%d-%s" // those of the voter and of the suspect, and the word of the evidence
 )
 
 // MemberID names one registration of a broker.
@@ -25,6 +26,10 @@ type MemberID struct {
 
 func (id MemberID) path() string {
 	return FailoverPath + "/" + fmt.Sprintf(memberName, id.Broker, id.Epoch)
+}
+
+func (id MemberID) compare(other MemberID) int {
+	return cmp.Or(cmp.Compare(id.Broker, other.Broker), cmp.Compare(id.Epoch, other.Epoch))
 }
 
 // Member is a broker that takes part in fail-over. Its node has version 0 until it is evicted.
@@ -39,11 +44,16 @@ type Evidence string
 
 // The kinds of evidence.
 const (
-	Refused Evidence = "connection refused"
-	Silent  Evidence = "no response"
+	Refused    Evidence = "connection refused"
+	Silent     Evidence = "no response"
+	Unreliable Evidence = "repeated interruptions" // the link may work at this moment
+	CutOff     Evidence = "cut off"                // a member says about itself that it lacks links to most others
 )
 
-// Vote says that one member cannot reach another.
+// evidenceWords has the words that stand for the evidence in the names of votes.
+var evidenceWords = map[Evidence]string{Refused: "refused", Silent: "silent", Unreliable: "unreliable", CutOff: "cutoff"}
+
+// Vote says that one member cannot reach another. A member that is cut off votes against itself.
 type Vote struct {
 	Voter    MemberID `json:"voter"`
 	Suspect  MemberID `json:"suspect"`
@@ -51,10 +61,13 @@ type Vote struct {
 }
 
 func (v Vote) path() string {
-	return FailoverPath + "/" + fmt.Sprintf(voteName, v.Voter.Broker, v.Voter.Epoch, v.Suspect.Broker, v.Suspect.Epoch)
+	return FailoverPath + "/" + fmt.Sprintf(voteName, v.Voter.Broker, v.Voter.Epoch, v.Suspect.Broker, v.Suspect.Epoch, evidenceWords[v.Evidence])
 }
 
 func (v Vote) String() string {
+	if v.Evidence == CutOff {
+		return fmt.Sprintf("broker %d is cut off from most other brokers", v.Voter.Broker)
+	}
 	return fmt.Sprintf("broker %d cannot reach broker %d: %s", v.Voter.Broker, v.Suspect.Broker, v.Evidence)
 }
 
@@ -63,7 +76,7 @@ type Eviction struct {
 	Member MemberID `json:"member"`
 	By     int32    `json:"by"`
 	Votes  []Vote   `json:"votes"`
-	// BrokenLink means that the votes are no majority. The member is one end of their links.
+	// BrokenLink means that the votes are no quorum. The member is one end of their links.
 	BrokenLink  bool  `json:"brokenLink,omitempty"`
 	TimestampMS int64 `json:"timestamp"`
 }
@@ -71,11 +84,11 @@ type Eviction struct {
 // Membership is what ZooKeeper knows about fail-over. It is immutable. Its parts are read one after the other, so
 // an eviction checks again what it relies on.
 type Membership struct {
-	Session    session.ID // in which it was read
-	Brokers    []LiveBroker
-	Unreadable bool  // Brokers lacks a registration that cannot be parsed
-	AsOf       int64 // Brokers reflects all transactions up to this one
-	Controller int32 // -1 if there is none
+	Session    session.ID   // in which it was read
+	Brokers    []LiveBroker // ordered by id
+	Unreadable bool         // Brokers lacks a registration that cannot be parsed
+	AsOf       int64        // Brokers reflects all transactions up to this one
+	Controller int32        // -1 if there is none
 	Members    []Member
 	Votes      []Vote
 	Evictions  []Eviction // the latest ones, oldest first
@@ -85,12 +98,11 @@ type Membership struct {
 
 // Registration returns the registration with this broker id and epoch.
 func (m *Membership) Registration(id MemberID) (LiveBroker, bool) {
-	for _, b := range m.Brokers {
-		if b.ID == id.Broker && b.Epoch == id.Epoch {
-			return b, true
-		}
+	i, found := slices.BinarySearchFunc(m.Brokers, id.Broker, func(b LiveBroker, id int32) int { return cmp.Compare(b.ID, id) })
+	if !found || m.Brokers[i].Epoch != id.Epoch {
+		return LiveBroker{}, false
 	}
-	return LiveBroker{}, false
+	return m.Brokers[i], true
 }
 
 // HasEnded reports whether a registration is certainly gone. One that is newer than m has not ended.
@@ -107,15 +119,31 @@ func (m *Membership) Active() []Member {
 	})
 }
 
-// add adds a child of FailoverPath. It ignores other names, which a later release may use.
-func (m *Membership) add(name string, node session.Result) {
-	var id MemberID
-	if _, err := fmt.Sscanf(name, memberName, &id.Broker, &id.Epoch); err == nil && id.path() == FailoverPath+"/"+name {
-		m.Members = append(m.Members, Member{id, session.ID(node.Stat.EphemeralOwner), node.Stat.Version > 0})
+// parseFailoverChildren parses the children of FailoverPath. It ignores other names, which other releases may use.
+func parseFailoverChildren(names []string) (members []MemberID, votes []Vote) {
+	slices.Sort(names)
+	for _, name := range names {
+		if id, ok := parseMember(name); ok {
+			members = append(members, id)
+		} else if v, ok := parseVote(name); ok {
+			votes = append(votes, v)
+		}
 	}
-	v := Vote{Evidence: Evidence(node.Data)}
-	_, err := fmt.Sscanf(name, voteName, &v.Voter.Broker, &v.Voter.Epoch, &v.Suspect.Broker, &v.Suspect.Epoch)
-	if err == nil && v.path() == FailoverPath+"/"+name {
-		m.Votes = append(m.Votes, v)
+	return members, votes
+}
+
+func parseMember(name string) (id MemberID, ok bool) {
+	_, err := fmt.Sscanf(name, memberName, &id.Broker, &id.Epoch)
+	return id, err == nil && id.path() == FailoverPath+"/"+name
+}
+
+func parseVote(name string) (v Vote, ok bool) {
+	var word string
+	_, err := fmt.Sscanf(name, voteName, &v.Voter.Broker, &v.Voter.Epoch, &v.Suspect.Broker, &v.Suspect.Epoch, &word)
+	for evidence, its := range evidenceWords {
+		if its == word {
+			v.Evidence = evidence
+		}
 	}
+	return v, err == nil && v.path() == FailoverPath+"/"+name
 }

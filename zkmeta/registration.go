@@ -125,15 +125,24 @@ func (s *Brokers) IsRegistered(ctx context.Context, id session.ID, brokerID int3
 	return err == nil && r.Stat.EphemeralOwner == int64(id), nil
 }
 
-// List reads all registrations, ordered by id. list fires when a broker registers or
-// leaves. each fires when the data of a registration changes, or it is deleted.
-// Registrations that cannot be read are left out, and their errors returned as malformed.
-func (s *Brokers) List(ctx context.Context, list, each *session.Watch) (live []LiveBroker, malformed []error, err error) {
-	names, err := s.children(ctx, BrokerIDsPath, list)
+// List reads all registrations, ordered by id. w fires when a broker registers or leaves. Registrations that cannot be
+// read are left out, and their errors returned as malformed. A caller that reads after each change uses a [BrokerList].
+func (s *Brokers) List(ctx context.Context, w *session.Watch) (live []LiveBroker, malformed []error, err error) {
+	names, err := s.children(ctx, BrokerIDsPath, w)
 	if err != nil {
 		return nil, nil, fmt.Errorf("list the brokers: %w", err)
 	}
-	var ids []int32
+	ids, malformed := parseBrokerIDs(names)
+	nodes, err := s.readRegistrations(ctx, ids, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	live, unreadable := splitRegistrations(ids, nodes)
+	return live, append(malformed, unreadable...), nil
+}
+
+// parseBrokerIDs returns the ids among the children of BrokerIDsPath, in order.
+func parseBrokerIDs(names []string) (ids []int32, malformed []error) {
 	for _, name := range names {
 		id, err := strconv.ParseInt(name, 10, 32)
 		if err != nil || id < 0 {
@@ -143,25 +152,41 @@ func (s *Brokers) List(ctx context.Context, list, each *session.Watch) (live []L
 		ids = append(ids, int32(id))
 	}
 	slices.Sort(ids)
+	return ids, malformed
+}
+
+// readRegistrations leaves out those that do not exist. w fires when one of the others changes or is deleted.
+func (z tree) readRegistrations(ctx context.Context, ids []int32, w *session.Watch) (map[int32]registrationNode, error) {
 	paths := make([]string, len(ids))
 	for i, id := range ids {
 		paths[i] = BrokerIDPath(id)
 	}
-	for i, r := range s.getAll(ctx, paths, each) {
+	nodes := make(map[int32]registrationNode, len(ids))
+	for i, r := range z.getAll(ctx, paths, w) {
 		if errors.Is(r.Err, session.ErrNoNode) {
 			continue
 		}
 		if r.Err != nil {
-			return nil, nil, fmt.Errorf("read broker %d: %w", ids[i], r.Err)
+			return nil, fmt.Errorf("read broker %d: %w", ids[i], r.Err)
 		}
 		reg, err := DecodeBrokerRegistration(ids[i], r.Data)
-		if err != nil {
-			malformed = append(malformed, err)
-			continue
-		}
-		live = append(live, LiveBroker{reg, r.Stat.Czxid, session.ID(r.Stat.EphemeralOwner)})
+		nodes[ids[i]] = registrationNode{LiveBroker{reg, r.Stat.Czxid, session.ID(r.Stat.EphemeralOwner)}, err}
 	}
-	return live, malformed, nil
+	return nodes, nil
+}
+
+// splitRegistrations returns the nodes of ids, in that order.
+func splitRegistrations(ids []int32, nodes map[int32]registrationNode) (live []LiveBroker, malformed []error) {
+	for _, id := range ids {
+		node, exists := nodes[id]
+		switch {
+		case node.err != nil:
+			malformed = append(malformed, node.err)
+		case exists:
+			live = append(live, node.broker)
+		}
+	}
+	return live, malformed
 }
 
 // NextSequenceID returns a number from 1 up that no other call returns. Kafka adds

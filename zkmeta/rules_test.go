@@ -251,7 +251,7 @@ func TestUnreadableNodes(t *testing.T) {
 	f.put(ISRChangesPath+"/isr_change_0000000001", []byte(`{"version":1,"partitions":[{"topic":"t","partition":0}]}`))
 	f.put(ProducerIDBlockPath, []byte{})
 
-	live, malformed, err := f.c.Brokers.List(f.ctx, nil, nil)
+	live, malformed, err := f.c.Brokers.List(f.ctx, nil)
 	if err != nil || len(live) != 3 || live[0].ID != 1 || live[1].ID != 7 || live[2].ID != 10 || live[1].Epoch == 0 || len(malformed) != 2 {
 		t.Errorf("brokers %+v, malformed %v, error %v; want 1, 7 and 10, and two malformed nodes", live, malformed, err)
 	}
@@ -422,7 +422,7 @@ func TestWatches(t *testing.T) {
 	arm := func(_ any, err error) { t.Helper(); f.ok(err) }
 	arm(f.c.Topics.List(f.ctx, w))
 	arm(f.c.Topics.DeletionRequests(f.ctx, w))
-	_, _, err := f.c.Brokers.List(f.ctx, w, nil)
+	_, _, err := f.c.Brokers.List(f.ctx, w)
 	arm(nil, err)
 	_, _, err = f.c.Election.Controller(f.ctx, w)
 	arm(nil, err)
@@ -464,13 +464,7 @@ func TestWatches(t *testing.T) {
 			t.Fatalf("a change of %s caused no event", step.path)
 		}
 	}
-	// The data watch of a broker, of a topic, and of an existing node.
-	_, _, err = f.c.Brokers.List(f.ctx, nil, w)
-	f.ok(err)
-	f.ok(f.admin.Brokers.Update(f.ctx, 0, broker(3)))
-	if e := <-fired; e != (session.WatchEvent{Type: session.NodeDataChanged, Path: "/brokers/ids/3"}) {
-		t.Errorf("event %v, want a change of the data of /brokers/ids/3", e)
-	}
+	// The data watch of a topic, and of an existing node.
 	arm(f.c.Topics.Assignments(f.ctx, []string{"t"}, w))
 	f.put("/brokers/topics/t", nil)
 	if e := <-fired; e != (session.WatchEvent{Type: session.NodeDataChanged, Path: "/brokers/topics/t"}) {

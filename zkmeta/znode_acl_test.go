@@ -66,7 +66,7 @@ func TestCheckAccess(t *testing.T) {
 			t.Errorf("user %q: %v", user, err)
 		}
 	}
-	if live, _, err := c.Brokers.List(t.Context(), nil, nil); err != nil || len(live) > 0 {
+	if live, _, err := c.Brokers.List(t.Context(), nil); err != nil || len(live) > 0 {
 		t.Errorf("the check has left %v, %v", live, err)
 	}
 }

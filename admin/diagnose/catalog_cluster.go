@@ -16,7 +16,7 @@ var (
 		"Another broker or another cluster responds at a broker's address.",
 		"Set the broker's `advertised.listeners` to an address that leads to it.")
 	CheckBrokenLink = connectionChecks.add("broken-link", onlyWarning,
-		"The [probes](failover.md) from one broker to another are refused or get no response, and neither is evicted yet.",
+		"The [probes](failover.md) from one broker to another are refused, get no response, or were interrupted twice in 30 seconds. One end is demoted meanwhile, or is about to be evicted.",
 		"Start the broker. If it runs, check the advertised address of its inter-broker listener, the firewalls and the routes.")
 	CheckEvictedBroker = connectionChecks.add("evicted-broker", onlyWarning,
 		"A broker is [evicted](failover.md), and still has its ZooKeeper session. The message says when, by whom, and which links failed.",

@@ -27,7 +27,7 @@ type Eviction struct {
 	By     int32        `json:"by"`
 	Time   time.Time    `json:"time"`
 	Votes  []BrokenLink `json:"votes"`
-	// OneEnd means that the votes were no majority. The broker was one end of a broken link.
+	// OneEnd means that the votes were no quorum. The broker was one end of a broken link.
 	OneEnd bool `json:"oneEnd,omitempty"`
 	// Over means that the broker has registered again, or that its session has ended.
 	Over bool `json:"over,omitempty"`
@@ -99,6 +99,10 @@ func (e Eviction) describe() string {
 	}
 	var evidence []string
 	for _, u := range groupLinks(e.Votes) {
+		if slices.Equal(u.from, []int32{u.to}) {
+			evidence = append(evidence, "it was cut off from most other brokers")
+			continue
+		}
 		evidence = append(evidence, fmt.Sprintf("%v could not reach broker %d (%s)", listOf(u.from), u.to, u.evidence))
 	}
 	return what + ": " + strings.Join(evidence, "; ") + "."

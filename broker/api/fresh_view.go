@@ -13,8 +13,8 @@ func withFreshView(agent *failover.Agent, handle server.Handler) server.Handler 
 		return handle
 	}
 	return func(ctx context.Context, r *server.Request) error {
-		if agent.HasPeers() {
-			r.Yield(func() { agent.AwaitMetadata(ctx) })
+		if wait := agent.MetadataWait(); wait != nil {
+			r.Yield(func() { wait(ctx) })
 		}
 		return handle(ctx, r)
 	}

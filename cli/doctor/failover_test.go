@@ -25,7 +25,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
 
-// Doctor, the console and the metrics agree while a link breaks, one end is evicted, returns, and crashes.
+// Doctor, the console and the metrics agree while a link breaks, and while one end is cut off, returns, and crashes.
 func TestOperatorSeesEvictions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startInMemory(t)
@@ -33,13 +33,19 @@ func TestOperatorSeesEvictions(t *testing.T) {
 		c.expectPage(1, "/metrics", 200, "failover_enabled 1\n", "failover_fenced 0\n", "failover_evictions_total 0\n")
 
 		c.network.Cut("broker-2", "broker-3")
-		time.Sleep(2 * time.Second)
+		time.Sleep(4 * time.Second)
 		check(t, c.examine(1, 2, 3), "broken-link: Broker 2 cannot reach broker 3: no response", "broken-link: Broker 3 cannot reach broker 2: no response")
 
-		time.Sleep(6 * time.Second)
-		check(t, c.examine(1, 3), "evicted-broker: as one end of a broken link: broker 3 could not reach broker 2 (no response)")
+		c.network.Clear()
+		time.Sleep(40 * time.Second) // the interruption is forgotten
+		check(t, c.examine(1, 2, 3))
+
+		c.network.Cut("broker-2", "broker-1")
+		c.network.Cut("broker-2", "broker-3")
+		time.Sleep(4 * time.Second)
+		check(t, c.examine(1, 3), "evicted-broker: brokers 1, 3 could not reach broker 2 (no response)")
 		c.expectPage(1, "/problems", 200, `Warning</span>\s*Broker 2 was evicted by broker 1`)
-		c.expectPage(1, "/metrics", 200, "failover_fenced 0\n", "failover_evictions_total 1\n", `seconds\{evicted="2",evicted_by="1",evidence="broken link"\} \d{9}\n`)
+		c.expectPage(1, "/metrics", 200, "failover_fenced 0\n", "failover_evictions_total 1\n", `seconds\{evicted="2",evicted_by="1",evidence="no response"\} \d{9}\n`)
 		if strings.Contains(c.expectPage(1, "/problems", 200), "Start broker 2, or") {
 			t.Error("the console advises to start a broker that runs")
 		}
@@ -51,7 +57,7 @@ func TestOperatorSeesEvictions(t *testing.T) {
 		check(t, c.examineReadiness(2), "not-ready: "+reason)
 		check(t, c.examineReadiness(1))
 		c.expectPage(2, "/healthz", 200)
-		c.expectPage(2, "/safe-to-stop", 200)
+		c.expectPage(2, "/safe-to-stop", 503, "may wait to compare the logs") // it can ask no leader
 		page := c.expectPage(2, "/metrics", 200, "failover_fenced 1\n", `broken_link\{evidence="no response",peer="3"\} 1\n`)
 		if strings.Contains(page, "replicamanager_leadercount") {
 			t.Error("the fenced broker reports the leaderships that it has lost")
@@ -74,7 +80,9 @@ func TestOperatorSeesEvictions(t *testing.T) {
 	})
 }
 
-// memoryCluster has three brokers and the topic orders. Broker 1 is the controller, and runs ZooKeeper.
+const zooKeeper = "zookeeper:2181"
+
+// memoryCluster has three brokers and the topic orders. Broker 1 is the controller. It runs ZooKeeper, on a network of its own.
 type memoryCluster struct {
 	t         *testing.T
 	network   *simnet.Network
@@ -86,7 +94,6 @@ type memoryCluster struct {
 func startInMemory(t *testing.T) *memoryCluster {
 	c := &memoryCluster{t: t, network: simnet.New(1), processes: map[int]*simnet.Process{}}
 	c.operator = c.network.Process("operator")
-	const zooKeeper = "broker-1:2181"
 	c.start(1, map[string]string{"zookeeper.connect": "embedded", "gracchus.zookeeper.listen": zooKeeper})
 	c.start(2, map[string]string{"zookeeper.connect": zooKeeper})
 	c.start(3, map[string]string{"zookeeper.connect": zooKeeper})
@@ -110,7 +117,12 @@ func (c *memoryCluster) start(id int, properties map[string]string) {
 	c.must(err)
 	b, err := broker.New(settings, broker.Env{
 		FS: vfstest.NewMem(), Dial: p.Dial, Logger: slog.New(slog.DiscardHandler),
-		Listen:             func(_ context.Context, address string) (net.Listener, error) { return p.Listen(address) },
+		Listen: func(_ context.Context, address string) (net.Listener, error) {
+			if address == zooKeeper {
+				return c.network.Process("zookeeper").Listen(address)
+			}
+			return p.Listen(address)
+		},
 		FileID:             func(path string) (string, error) { return host + path, nil },
 		Hostname:           func(context.Context) string { return host },
 		OpenZooKeeperStore: func(string) (zkserver.Store, error) { return zkserver.NewMemStore(), nil },

@@ -17,7 +17,7 @@ func TestOperatorSeesWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startInMemory(t)
 		cl := kadm.NewClient(c.client)
-		start := func(id int) { c.start(id, map[string]string{"zookeeper.connect": "broker-1:2181"}) }
+		start := func(id int) { c.start(id, map[string]string{"zookeeper.connect": zooKeeper}) }
 		start(4)
 		createOn(c, "alone", 2, 3, 4)
 		c.processes[3].Kill()

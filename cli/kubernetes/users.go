@@ -130,7 +130,7 @@ func (s *secretUsers) delete(ctx context.Context, zk *zkmeta.Client, name string
 // checkOwnPassword fails if other brokers run with another password, because storing this one would lock them out.
 func (s *secretUsers) checkOwnPassword(ctx context.Context, zk *zkmeta.Client, password string) error {
 	// A broker stores its password before it registers, so the registrations are read first.
-	live, malformed, err := zk.Brokers.List(ctx, nil, nil)
+	live, malformed, err := zk.Brokers.List(ctx, nil)
 	if err != nil {
 		return err
 	}

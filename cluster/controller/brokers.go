@@ -11,7 +11,7 @@ import (
 
 // listBrokers reads the registrations and arms their watches.
 func (t *term) listBrokers() ([]zkmeta.LiveBroker, error) {
-	live, malformed, err := t.zk.Brokers.List(t.ctx, t.watch.brokers, t.watch.brokers)
+	live, malformed, err := t.registrations.Read(t.ctx, t.claim.Session)
 	for _, err := range malformed {
 		t.logger.Error("cannot read a broker's registration; the controller ignores the broker", "err", err)
 	}

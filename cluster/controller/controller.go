@@ -43,8 +43,8 @@ type Config struct {
 	Settings      *config.Settings
 	Logger        *slog.Logger
 	Restore       RestoreGuard // optional
-	// CutOff reports whether this broker reaches no other one. It then lets them go first in an election. Optional.
-	CutOff func() bool
+	// Yields reports whether other brokers have better links than this one. It then lets them go first in an election. Optional.
+	Yields func() bool
 }
 
 // Controller takes part in controller elections. While it is elected, it controls the

@@ -79,7 +79,7 @@ func TestStartInAnotherSession(t *testing.T) {
 		}
 		tc.startController()
 		synctest.Wait()
-		live, _, err := tc.admin.Brokers.List(tc.ctx, nil, nil)
+		live, _, err := tc.admin.Brokers.List(tc.ctx, nil)
 		if err != nil || len(live) != 1 || live[0].ID != 1 {
 			t.Errorf("registered brokers %+v, error %v; want only broker 1", live, err)
 		}

@@ -18,6 +18,7 @@ func (s *state) forElection(p *partition) election.Partition {
 		Replicas:  p.assignment.Replicas,
 		Replica:   func(id int32) election.Replica { return s.describeReplica(p, id) },
 		Leader:    p.leaderStatus,
+		Links:     s.links.Links,
 		MinInSync: p.topic.minInSync,
 	}
 }
@@ -29,9 +30,12 @@ func (s *state) describeReplica(p *partition, id int32) election.Replica {
 		return election.Replica{Evicted: evicted}
 	}
 	return election.Replica{
-		Registered: true,
-		Online:     !b.offline[p.TopicPartition],
-		Stopping:   b.shuttingDown,
+		Registered:  true,
+		Online:      !b.offline[p.TopicPartition],
+		Stopping:    b.shuttingDown,
+		Demoted:     s.demoted[id],
+		Unreachable: s.links.Unreachable[id],
+		Down:        s.links.Down[id],
 		// A broker that has not responded in this term may be down, although its session has not expired.
 		Uninterrupted: b.hasResponded && b.Epoch <= p.mzxid,
 	}

@@ -14,7 +14,7 @@ import (
 
 // loadEvicted finds the evicted brokers at the start of a term.
 func (t *term) loadEvicted() error {
-	members, err := t.zk.Members.List(t.ctx, t.watch.brokers)
+	members, err := t.zk.Members.List(t.ctx, t.watch.members)
 	for _, m := range members {
 		if m.Evicted && t.st.brokers[m.Broker] == nil {
 			t.st.evicted[m.Broker] = m.Session
@@ -30,7 +30,7 @@ func (t *term) updateEvicted(failed map[int32]bool, started []zkmeta.LiveBroker)
 	if len(failed)+len(t.st.evicted) == 0 {
 		return nil, nil
 	}
-	members, err := t.zk.Members.List(t.ctx, t.watch.brokers)
+	members, err := t.zk.Members.List(t.ctx, t.watch.members)
 	if err != nil {
 		return nil, err
 	}

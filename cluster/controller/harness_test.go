@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
@@ -234,18 +236,41 @@ func (tc *testCluster) brokerUp(id int32) {
 	tc.register(id, tc.connect(tc.dial, nil))
 }
 
+// join makes a broker a member of fail-over. It returns the member, and the membership from before.
+func (tc *testCluster) join(id int32) (zkmeta.MemberID, *zkmeta.Membership) {
+	tc.t.Helper()
+	members := zkmeta.New(tc.others[id]).Members
+	m, err := members.NewReader(func() {}).Read(tc.ctx)
+	tc.must(err)
+	i := slices.IndexFunc(m.Brokers, func(b zkmeta.LiveBroker) bool { return b.ID == id })
+	member := zkmeta.MemberID{Broker: id, Epoch: m.Brokers[i].Epoch}
+	tc.must(members.Join(tc.ctx, m, member))
+	return member, m
+}
+
 // evict makes a broker a member of fail-over, and evicts it.
 func (tc *testCluster) evict(id int32) {
 	tc.t.Helper()
-	members := zkmeta.New(tc.others[id]).Members
-	m, err := members.Read(tc.ctx, nil)
-	tc.must(err)
-	for _, b := range m.Brokers {
-		if member := (zkmeta.MemberID{Broker: b.ID, Epoch: b.Epoch}); b.ID == id {
-			tc.must(members.Join(tc.ctx, m, member))
-			tc.must(members.Evict(tc.ctx, m, zkmeta.Eviction{Member: member}))
-		}
+	member, m := tc.join(id)
+	tc.must(zkmeta.New(tc.others[id]).Members.Evict(tc.ctx, m, zkmeta.Eviction{Member: member}))
+}
+
+// reportLinks reports the link between two ends as broken, and a broker as unreachable. Both are optional.
+func (tc *testCluster) reportLinks(ends []int, unreachable int32) {
+	tc.t.Helper()
+	var r cluster.LinkReport
+	if len(ends) == 2 {
+		r.Links.Broken = map[cluster.Link]bool{cluster.LinkBetween(int32(ends[0]), int32(ends[1])): true}
 	}
+	if unreachable > 0 {
+		member, _ := tc.join(unreachable)
+		m, err := zkmeta.New(tc.self).Members.NewReader(func() {}).Read(tc.ctx)
+		tc.must(err)
+		r.Unreachable = map[int32]bool{unreachable: true}
+		r.Links.Faulty = r.Unreachable
+		r.Evictions, r.Membership = []zkmeta.Eviction{{Member: member}}, m
+	}
+	tc.controller.LinksChanged(r)
 }
 
 func (tc *testCluster) register(id int32, s *session.Client) {

@@ -3,7 +3,9 @@ package controller
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -15,6 +17,7 @@ type events struct {
 	sessionChanged  bool
 	controller      bool // /controller was created, deleted or changed
 	brokers         bool // registrations in /brokers/ids
+	links           bool // fail-over has a new report
 	topics          bool // the list of topics in /brokers/topics
 	topicData       map[string]bool
 	configs         map[string]bool // topics whose configurations have changed; "" stands for the defaults
@@ -51,8 +54,9 @@ type sessionScope struct {
 // scope's context before a new session can open, so that any write the loop is making then
 // fails.
 type inbox struct {
-	root context.Context // parent of all session scopes
-	wake chan struct{}   // capacity 1
+	root  context.Context                    // parent of all session scopes
+	wake  chan struct{}                      // capacity 1
+	links atomic.Pointer[cluster.LinkReport] // the latest one; a new term also needs it
 
 	mu     sync.Mutex
 	events events
@@ -98,7 +102,7 @@ func (b *inbox) waiting() int {
 	defer b.mu.Unlock()
 	e := &b.events
 	n := len(e.topicData) + len(e.configs) + len(e.responses) + len(e.alterPartitions) + len(e.requests) + len(e.logEnds) + len(e.ending)
-	for _, raised := range []bool{e.sessionChanged, e.controller, e.brokers, e.topics, e.deletions, e.preferred, e.reassignments, e.tasks, e.logDirs, e.isrChanges, e.unclean, e.rebalance} {
+	for _, raised := range []bool{e.sessionChanged, e.controller, e.brokers, e.links, e.topics, e.deletions, e.preferred, e.reassignments, e.tasks, e.logDirs, e.isrChanges, e.unclean, e.rebalance} {
 		if raised {
 			n++
 		}

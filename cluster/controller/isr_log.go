@@ -36,7 +36,7 @@ func (l *isrLog) note(s *state, p *partition, next zkmeta.PartitionState) {
 		if slices.Contains(next.ISR, id) {
 			continue
 		}
-		key := isrRemoval{id, whyRemoved(s, p, id)}
+		key := isrRemoval{id, whyRemoved(s, p, next, id)}
 		if l.removed == nil {
 			l.removed = map[isrRemoval]*removedReplicas{}
 		}
@@ -47,7 +47,7 @@ func (l *isrLog) note(s *state, p *partition, next zkmeta.PartitionState) {
 	}
 }
 
-func whyRemoved(s *state, p *partition, id int32) string {
+func whyRemoved(s *state, p *partition, next zkmeta.PartitionState, id int32) string {
 	switch b := s.brokers[id]; {
 	case b == nil:
 		return "the broker is offline"
@@ -55,6 +55,8 @@ func whyRemoved(s *state, p *partition, id int32) string {
 		return "the broker is shutting down"
 	case b.offline[p.TopicPartition]:
 		return "the broker cannot use its log"
+	case s.links.Links.IsBroken(next.Leader, id):
+		return "its link to the leader is broken"
 	case p.move != nil:
 		return "a reassignment removes it"
 	}

@@ -33,6 +33,9 @@ func (s *state) handleLeaderResponse(p *partition, broker int32, response leader
 	case 0, kerr.StaleControllerEpoch.Code: // it leads now, or was already the leader in this epoch
 		was := p.leaderStatus
 		p.leaderStatus, p.leaderServes = election.LeaderConfirmed, true
+		if was != election.LeaderConfirmed {
+			s.checkLinksOf(p)
+		}
 		offline := func(id int32) bool { return s.offline(id, p.TopicPartition) }
 		return was != election.LeaderConfirmed && slices.ContainsFunc(p.state.ISR, offline)
 	case kerr.LeaderNotAvailable.Code:

@@ -18,34 +18,37 @@ import (
 // If anything fails within a term, the term ends and the controller resigns. The next term,
 // on this broker or another, reads the whole state again.
 type loop struct {
-	c          *Controller
-	cfg        Config
-	zk         *zkmeta.Client
-	logger     *slog.Logger
-	watch      watches
-	decided    chan struct{} // closed when the first election is over
-	scope      sessionScope
-	term       *term         // nil while this broker is not the controller
-	unresigned *zkmeta.Claim // claim of an ended term whose /controller znode may still exist
-	retry      *time.Timer   // time of the next election attempt, or nil
-	yielded    bool          // the last attempt has left the election to other brokers
+	c             *Controller
+	cfg           Config
+	zk            *zkmeta.Client
+	logger        *slog.Logger
+	watch         watches
+	registrations *zkmeta.BrokerList
+	decided       chan struct{} // closed when the first election is over
+	scope         sessionScope
+	term          *term         // nil while this broker is not the controller
+	unresigned    *zkmeta.Claim // claim of an ended term whose /controller znode may still exist
+	retry         *time.Timer   // time of the next election attempt, or nil
+	yielded       bool          // the last attempt has left the election to other brokers
 }
 
-// yieldTime is how long a broker that is cut off waits for another one to be elected.
-const yieldTime = 5 * time.Second
+// yieldTime is how long a broker with broken links waits for another one to be elected.
+const yieldTime = 2 * time.Second
 
 // watches are created once. Each read arms its watch again.
 type watches struct {
-	controller, brokers, topics, topicData, deletions, preferred, reassignments, logDirs, isrChanges *session.Watch
+	controller, members, topics, topicData, deletions, preferred, reassignments, logDirs, isrChanges *session.Watch
 }
 
 func newLoop(c *Controller) *loop {
 	b := c.inbox
+	brokersChanged := func(e *events) { e.brokers = true }
 	return &loop{
 		c: c, cfg: c.cfg, zk: c.zk, logger: c.cfg.Logger, decided: make(chan struct{}),
+		registrations: c.zk.Brokers.NewList(func() { b.put(brokersChanged) }),
 		watch: watches{
 			controller:    b.flag(func(e *events) { e.controller = true }),
-			brokers:       b.flag(func(e *events) { e.brokers = true }),
+			members:       b.flag(brokersChanged),
 			topics:        b.flag(func(e *events) { e.topics = true }),
 			deletions:     b.flag(func(e *events) { e.deletions = true }),
 			preferred:     b.flag(func(e *events) { e.preferred = true }),
@@ -166,8 +169,8 @@ func (l *loop) tryElection() {
 	if !registered {
 		return // the watch reports the registration
 	}
-	if !yielded && l.cfg.CutOff != nil && l.cfg.CutOff() {
-		l.logger.Info("this broker reaches no other broker, and lets them go first in the controller election", "for", yieldTime)
+	if !yielded && l.cfg.Yields != nil && l.cfg.Yields() {
+		l.logger.Info("this broker has broken links, and lets others go first in the controller election", "for", yieldTime)
 		l.yielded, l.retry = true, time.NewTimer(yieldTime)
 		return
 	}

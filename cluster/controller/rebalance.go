@@ -109,7 +109,7 @@ func (s *state) imbalanced(percentage int32) []*partition {
 	for _, p := range elsewhere {
 		count := counts[p.preferred()]
 		tooMany := int64(count.elsewhere)*100 > int64(count.all)*int64(percentage)
-		canLead := s.online(p.preferred(), p.TopicPartition) && slices.Contains(p.state.ISR, p.preferred())
+		canLead := s.online(p.preferred(), p.TopicPartition) && slices.Contains(p.state.ISR, p.preferred()) && !s.demoted[p.preferred()]
 		if canLead && (tooMany || s.brokers[p.preferred()].returning) {
 			moving = append(moving, p)
 		}

@@ -32,6 +32,7 @@ func testLogger(t testing.TB) *slog.Logger {
 //	start [set=(name=value,…)]     register broker 1 and start its controller
 //	up id=N | down id=N            another broker registers, or its session ends
 //	evict id=N | return id=N       a broker loses its registration but not its session, or registers there again
+//	links [broken=(A,B)] [id=N]    fail-over reports a broken link, or an unreachable broker that may be evicted
 //	bounce id=N                    replace a broker's registration by one in a new session
 //	create topic=T [config=(k=v)]  create a topic; each input line has the replicas of a partition
 //	expand topic=T                 overwrite a topic's znode; the input is the whole assignment
@@ -139,6 +140,11 @@ func (s *scenario) run(t *testing.T, d *datadriven.TestData) string {
 		return "ok"
 	case "evict":
 		tc.evict(id)
+		return "ok"
+	case "links":
+		var ends []int
+		d.MaybeScanArgs(t, "broken", &ends)
+		tc.reportLinks(ends, id)
 		return "ok"
 	case "return":
 		tc.register(id, tc.others[id])

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -148,6 +149,11 @@ type state struct {
 	undeleted map[replicaID]bool
 	// evicted holds the brokers that have lost their registration, but not their session.
 	evicted map[int32]session.ID
+	// links is the latest report of fail-over, and demoted holds the brokers that were chosen for it. uncheckedLinks holds the
+	// partitions that may depend on a broken link, until the end of the step.
+	links          cluster.LinkReport
+	demoted        map[int32]bool
+	uncheckedLinks map[protocol.TopicPartition]*partition
 	// preferredInSync is set from the return of a preferred replica to its ISR until a rebalance is scheduled.
 	preferredInSync bool
 }
@@ -163,6 +169,8 @@ func newState() *state {
 		moving:     map[protocol.TopicPartition]*partition{},
 		evicted:    map[int32]session.ID{},
 		undeleted:  map[replicaID]bool{},
+
+		uncheckedLinks: map[protocol.TopicPartition]*partition{},
 	}
 }
 
@@ -255,6 +263,7 @@ func (s *state) setState(p *partition, ps zkmeta.PartitionState, zkVersion int32
 	} else {
 		delete(s.withELR, p.TopicPartition)
 	}
+	s.checkLinksOf(p)
 	if first {
 		s.adoptMove(p)
 	} else if p.move != nil {

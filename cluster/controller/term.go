@@ -28,26 +28,28 @@ type term struct {
 	cancel context.CancelFunc
 	active *atomic.Pointer[activeTerm] // see publish
 
-	writer  stateWriter // changes partition states in ZooKeeper
-	elector elector     // elects leaders
-	creator creator     // gives new partitions their first state
-	isrs    isrChanger  // makes the ISR changes that leaders request
-	mover   mover       // moves partitions to other replicas
-	topics  topicReader // follows the znodes of topics
-	deleter deleter     // deletes topics
-	tasks   scheduler   // lets the long tasks of these parts take turns
+	writer   stateWriter  // changes partition states in ZooKeeper
+	elector  elector      // elects leaders
+	creator  creator      // gives new partitions their first state
+	isrs     isrChanger   // makes the ISR changes that leaders request
+	mover    mover        // moves partitions to other replicas
+	topics   topicReader  // follows the znodes of topics
+	deleter  deleter      // deletes topics
+	repairer linkRepairer // keeps partitions away from broken links
+	tasks    scheduler    // lets the long tasks of these parts take turns
 }
 
 // shared is what all parts of a term use. The fields are set once.
 type shared struct {
 	st *state
 
-	cfg    Config
-	logger *slog.Logger
-	counts *counts
-	inbox  *inbox
-	sender peer.Sender
-	watch  watches
+	cfg           Config
+	logger        *slog.Logger
+	counts        *counts
+	inbox         *inbox
+	sender        peer.Sender
+	watch         watches
+	registrations *zkmeta.BrokerList
 
 	claim  zkmeta.Claim
 	zk     *zkmeta.Client // bound to the claim's session
@@ -61,7 +63,7 @@ type shared struct {
 func newTerm(l *loop, claim zkmeta.Claim) *term {
 	ctx, cancel := context.WithCancel(l.scope.ctx)
 	s := &shared{
-		st: newState(), cfg: l.cfg, logger: l.logger, counts: &l.c.counts, inbox: l.c.inbox, sender: l.c.sender, watch: l.watch,
+		st: newState(), cfg: l.cfg, logger: l.logger, counts: &l.c.counts, inbox: l.c.inbox, sender: l.c.sender, watch: l.watch, registrations: l.registrations,
 		claim: claim, zk: l.zk.InSession(claim.Session), fenced: l.zk.Fenced(claim), ctx: ctx,
 	}
 	t := &term{shared: s, cancel: cancel, active: &l.c.active}
@@ -72,6 +74,7 @@ func newTerm(l *loop, claim zkmeta.Claim) *term {
 	t.mover = mover{shared: s, writer: &t.writer, creator: &t.creator, continued: make(chan struct{})}
 	t.topics = topicReader{shared: s, creator: &t.creator, list: s.zk.Topics.NewList(), unreadable: map[string]bool{}}
 	t.deleter = deleter{shared: s, writer: &t.writer, mover: &t.mover, topics: &t.topics}
+	t.repairer = linkRepairer{shared: s, writer: &t.writer}
 	t.tasks = scheduler{inbox: s.inbox, creator: &t.creator, oldTools: &t.mover.oldTools, tasks: []task{
 		{func() bool { return len(t.isrs.waiting) > 0 }, t.isrs.changeISRs},
 		{func() bool { return len(t.mover.oldTools.queue) > 0 }, t.mover.startOldRequests},
@@ -94,6 +97,7 @@ func (t *term) begin() error {
 		t.startOutboxes,
 		t.elector.renewEpochs,
 		t.startReplicas,
+		t.readLinks,
 		t.writer.checkAllELRs,
 		t.mover.readOldRequests,
 		t.deleter.resume,
@@ -128,6 +132,7 @@ func (t *term) handle(e events) error {
 	}{
 		{len(e.configs) > 0, func() error { return t.writer.configsChanged(e.configs) }},
 		{e.brokers, t.readBrokers},
+		{e.links, t.readLinks},
 		{e.topics, t.topics.readTopics},
 		{len(e.topicData) > 0, func() error { return t.topics.readForeignAssignments(e.topicData) }},
 		{e.deletions, t.deleter.read},
@@ -142,6 +147,7 @@ func (t *term) handle(e events) error {
 		{e.rebalance, t.elector.rebalance},
 		{len(e.ending) > 0, func() error { t.mover.resumeEnding(e.ending); return nil }},
 		{true, func() error { return t.tasks.next(begin) }},
+		{true, t.repairer.repair},
 	} {
 		if step.due {
 			if err := step.do(); err != nil {

@@ -42,7 +42,7 @@ func (g *GroupConfigs) checkQueueFeature(ctx context.Context, before, after map[
 	if len(names) == 0 {
 		return nil
 	}
-	live, unreadable, err := g.ZooKeeper.Brokers.List(ctx, nil, nil)
+	live, unreadable, err := g.ZooKeeper.Brokers.List(ctx, nil)
 	if err != nil {
 		return err
 	}

@@ -36,13 +36,15 @@ const (
 	ISRProposed
 	// MinInSyncChanged: min.insync.replicas may have changed.
 	MinInSyncChanged
+	// LinksBroken: the partition may depend on a broken link, or on an evicted broker.
+	LinksBroken
 )
 
 // String returns a short name for logs.
 func (k Kind) String() string {
 	return [...]string{
 		"created", "offline", "unclean", "preferred", "shutdown", "reassigned", "doubt",
-		"replicas-offline", "replicas-stopped", "replicas-removed", "proposed", "min-in-sync",
+		"replicas-offline", "replicas-stopped", "replicas-removed", "proposed", "min-in-sync", "links",
 	}[k]
 }
 
@@ -96,12 +98,12 @@ func (p *Partition) chooseLeaderAndISR(e Event) Decision {
 		return p.forceLeader()
 	case PreferredRequested:
 		preferred := p.Replicas[:min(1, len(p.Replicas))]
-		return p.elect(first(preferred, p.availableInISR), p.State.ISR)
+		return p.elect(first(preferred, p.mayLeadAsPreferred), p.State.ISR)
 	case LeaderStopping:
 		stopping := func(id int32) bool { return p.Replica(id).Stopping }
-		return p.elect(first(p.Replicas, p.availableInISR), lists.WithoutFunc(p.State.ISR, stopping))
+		return p.elect(p.firstConnected(p.Replicas, p.availableInISR), lists.WithoutFunc(p.State.ISR, stopping))
 	case LeaderReassigned:
-		return p.elect(first(lists.WithoutFunc(p.Replicas, e.Leaves), p.availableInISR), p.State.ISR)
+		return p.elect(p.firstConnected(lists.WithoutFunc(p.Replicas, e.Leaves), p.availableInISR), p.State.ISR)
 	case LeaderInDoubt:
 		return p.compareLogs()
 	case ReplicasOffline:
@@ -116,6 +118,8 @@ func (p *Partition) chooseLeaderAndISR(e Event) Decision {
 		return Decision{Decided: true, State: next}
 	case MinInSyncChanged:
 		return p.dropOutdatedELR()
+	case LinksBroken:
+		return p.avoidBrokenLinks()
 	}
 	return Decision{}
 }
@@ -126,7 +130,7 @@ func (p *Partition) create() Decision {
 	if len(isr) == 0 {
 		return Decision{}
 	}
-	return Decision{Decided: true, State: zkmeta.PartitionState{Leader: isr[0], ISR: isr}}
+	return Decision{Decided: true, State: zkmeta.PartitionState{Leader: p.firstConnected(isr, p.available), ISR: isr}}
 }
 
 // elect decides for a leader. It decides nothing if leader is zkmeta.NoLeader.

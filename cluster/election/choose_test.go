@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
@@ -21,6 +22,7 @@ import (
 //	replicas=(…) leader=N epoch=N isr=(…) elr=(…) [recovering] [after-unclean]    the assignment and the state
 //	live=(…)                       the online replicas; all by default
 //	stopping=(…) evicted=(…) failed=(…) uninterrupted=(…) refusing=(…)    see Replica; failed are registered, but not online
+//	demoted=(…) unreachable=(…) down=(…) broken=(A,B)    each of these states includes those before it; a link
 //	min=N [unclean]                the topic's settings; min.insync.replicas is 1 by default
 //	[unconfirmed] [waiting]        the status of the leader
 //	leaves=(…) proposal=(…)        the fields of the event
@@ -48,7 +50,7 @@ func TestScenarios(t *testing.T) {
 }
 
 func eventOf(t *testing.T, d *datadriven.TestData) Event {
-	for kind := Created; kind <= MinInSyncChanged; kind++ {
+	for kind := Created; kind <= LinksBroken; kind++ {
 		if kind.String() == d.Cmd {
 			return Event{Kind: kind, Leaves: listed(t, d, "leaves"), ISR: ids(t, d, "proposal")}
 		}
@@ -76,9 +78,18 @@ func partitionOf(t *testing.T, d *datadriven.TestData) Partition {
 	if !d.HasArg("live") {
 		live = listed(t, d, "replicas")
 	}
+	p.Links = cluster.Links{Broken: map[cluster.Link]bool{}, Faulty: map[int32]bool{}}
+	if ends := ids(t, d, "broken"); len(ends) == 2 {
+		p.Links.Broken[cluster.LinkBetween(ends[0], ends[1])] = true
+	}
+	for _, id := range slices.Concat(ids(t, d, "unreachable"), ids(t, d, "down")) {
+		p.Links.Faulty[id] = true
+	}
 	p.Replica = func(id int32) Replica {
 		is := func(name string) bool { return listed(t, d, name)(id) }
+		unreachable := is("unreachable") || is("down")
 		return Replica{
+			Demoted: is("demoted") || unreachable, Unreachable: unreachable, Down: is("down"),
 			Registered: live(id) || is("failed"), Online: live(id), Stopping: is("stopping"), Evicted: is("evicted"),
 			Uninterrupted: is("uninterrupted"), Refuses: is("refusing"),
 		}

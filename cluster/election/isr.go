@@ -45,19 +45,20 @@ func (p *Partition) staysInISR(leader, member int32) bool {
 	if p.isEvicted(member) && !p.enoughWithoutEvicted() {
 		return true
 	}
-	if p.Leader == LeaderConfirmed || p.Replica(member).Registered {
-		return false
-	}
-	// After a power failure of all brokers, this member may have records that the leader has lost.
-	return leader == p.State.Leader || !p.Replica(leader).Uninterrupted
+	return !p.Replica(member).Registered && !p.lacksNothing(leader)
+}
+
+// lacksNothing reports whether a leader certainly has all committed records. After a power failure of all brokers, another
+// member of the ISR may have records that the leader has lost.
+func (p *Partition) lacksNothing(leader int32) bool {
+	return p.Leader == LeaderConfirmed || leader != p.State.Leader && p.Replica(leader).Uninterrupted
 }
 
 func (p *Partition) isEvicted(id int32) bool { return p.Replica(id).Evicted }
 
-// enoughWithoutEvicted reports whether the ISR can do without its evicted members. An eviction may be a mistake, and must
-// not make records less safe.
+// enoughWithoutEvicted reports whether the ISR can do without its evicted members.
 func (p *Partition) enoughWithoutEvicted() bool {
-	return p.MinInSync > 0 && len(lists.Filter(p.State.ISR, p.available)) >= max(2, p.MinInSync)
+	return EnoughReplicas(len(lists.Filter(p.State.ISR, p.available)), p.MinInSync)
 }
 
 // highWatermarkStands reports whether an ISR is too small to commit records.

@@ -13,7 +13,7 @@ import (
 // replaceLeader elects the first available member of the ISR. Another replica leads only after a restore, or if the topic
 // allows unclean elections.
 func (p *Partition) replaceLeader() Decision {
-	leader := first(p.Replicas, p.availableInISR)
+	leader := p.firstConnected(p.Replicas, p.availableInISR)
 	switch {
 	case leader != zkmeta.NoLeader:
 		return p.electFromISR(leader)
@@ -27,7 +27,7 @@ func (p *Partition) replaceLeader() Decision {
 
 // forceLeader holds the unclean election that an operator has asked for.
 func (p *Partition) forceLeader() Decision {
-	leader := first(p.Replicas, p.availableInISR)
+	leader := p.firstConnected(p.Replicas, p.availableInISR)
 	if leader != zkmeta.NoLeader && p.Leader != LeaderWaiting {
 		return p.electFromISR(leader)
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -21,6 +22,7 @@ type Partition struct {
 	// Replica describes a replica. It is also called for members of the ISR that are not assigned.
 	Replica func(id int32) Replica
 	Leader  LeaderStatus
+	Links   cluster.Links
 
 	MinInSync int  // min.insync.replicas, or 0 if it is unknown
 	Unclean   bool // unclean.leader.election.enable
@@ -33,10 +35,13 @@ type Partition struct {
 
 // Replica is what the caller of Choose knows about one replica.
 type Replica struct {
-	Registered bool // its broker is in ZooKeeper
-	Online     bool // its broker is registered, and its log directory works
-	Stopping   bool // its broker has asked for a controlled shutdown
-	Evicted    bool // its broker has lost its registration, but not its session
+	Registered  bool // its broker is in ZooKeeper
+	Online      bool // its broker is registered, and its log directory works
+	Stopping    bool // its broker has asked for a controlled shutdown
+	Evicted     bool // its broker has lost its registration, but not its session
+	Demoted     bool // its broker has broken links, and leads only what no other broker can
+	Unreachable bool // its broker is demoted, and does not get the controller's requests
+	Down        bool // its broker is unreachable, and probably serves no client
 	// Uninterrupted means that its broker responds, and has not registered again since the ISR was written. So it has not
 	// lost records since.
 	Uninterrupted bool

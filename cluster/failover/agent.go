@@ -1,8 +1,9 @@
 // Package failover replaces a failed broker long before its ZooKeeper session expires.
 //
-// Brokers probe each other. One that gets no response stores a vote in ZooKeeper. With the votes of a majority, it
-// evicts the suspect: it deletes the registration, and the controller does what it does after any session. The evicted
-// broker behaves as a dead process until its links work again. docs/design/failover.md has the rules and their reasons.
+// Each broker probes its neighbours. One that gets no response stores a vote in ZooKeeper. With a quorum of votes, the
+// suspect is evicted: its registration is deleted, and the controller does what it does after any session. If partitions
+// need the suspect, or only single links are broken, the controller moves leaderships instead.
+// docs/design/failover.md has the rules and their reasons.
 //
 // Package machine makes all decisions. This package connects it to the clock, the network and ZooKeeper.
 package failover
@@ -37,6 +38,16 @@ type Host interface {
 	Register(context.Context, session.ID) (int64, error)
 	// RolesEpoch returns the latest broker epoch for which the controller has sent the roles and the metadata.
 	RolesEpoch() int64
+	// CheckRoles gives up the leaderships that the controller has moved, according to ZooKeeper.
+	CheckRoles(context.Context) error
+}
+
+// Replicas are the partitions of the broker.
+type Replicas interface {
+	// SilentLeaders returns the leaders that have not responded to a fetch since the last call.
+	SilentLeaders() []int32
+	// ReleaseAcks completes the produces that have waited only because the broker was unconfirmed.
+	ReleaseAcks()
 }
 
 // Config is what an Agent needs.
@@ -47,8 +58,11 @@ type Config struct {
 	Settings  *config.Settings
 	ZooKeeper *zkmeta.Client
 	Peers     *peer.Pool
+	Replicas  Replicas
 	View      *cluster.View
-	Logger    *slog.Logger
+	// Report passes the broken links to this broker's controller. It must return at once.
+	Report func(cluster.LinkReport)
+	Logger *slog.Logger
 }
 
 // Agent runs fail-over in one broker. It is safe for concurrent use.
@@ -65,14 +79,20 @@ type Agent struct {
 	leaders leaderCache
 	events  eventLog
 
+	// These belong to the ticks.
+	reported         cluster.LinkReport
+	lastSilenceCheck machine.Time
+
 	access         atomic.Int32 // what the host does now; only the ticks change it
 	confirmedUntil atomic.Int64
+	release        atomic.Bool // produces may wait that need not
 	newestRole     atomic.Pointer[role]
 
-	mu      sync.Mutex // never held while waiting
-	machine *machine.Machine
-	probers map[zkmeta.MemberID]*prober
-	changed chan struct{} // closed after the next input; nil if nobody waits
+	mu        sync.Mutex // never held while waiting
+	machine   *machine.Machine
+	probers   map[zkmeta.MemberID]*prober
+	changed   chan struct{} // closed after the next input; nil if nobody waits
+	lastCheck machine.Time  // see checkSpacing
 }
 
 // Whom the host serves.
@@ -145,11 +165,11 @@ func (a *Agent) Unconfirmed() bool {
 	return until != machine.Forever && a.now() > until
 }
 
-// CutOff reports whether this broker has registered while it reaches no member.
-func (a *Agent) CutOff() bool {
+// Yields reports whether this broker should let others go first in a controller election.
+func (a *Agent) Yields() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.machine.CutOff()
+	return a.machine.Yields()
 }
 
 func (a *Agent) now() machine.Time { return time.Since(a.began) }
@@ -159,13 +179,17 @@ func (a *Agent) input(give func(now machine.Time)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	m := a.machine
-	state, member := m.State(), m.IsMember()
-	give(a.now())
-	a.confirmedUntil.Store(int64(m.ConfirmedUntil()))
+	state, member, now := m.State(), m.IsMember(), a.now()
+	give(now)
+	until := m.ConfirmedUntil()
+	if before := machine.Time(a.confirmedUntil.Swap(int64(until))); before < now && until >= now {
+		a.release.Store(true)
+		async.Signal(a.wake)
+	}
 	if m.State() != state {
 		async.Signal(a.wake)
 	}
-	if m.IsMember() != member || m.NeedsRead() || m.Next() != nil {
+	if m.IsMember() != member || m.Next() != nil {
 		async.Signal(a.writer.wake)
 	}
 	if a.changed != nil {
@@ -194,23 +218,45 @@ func (a *Agent) run(ctx context.Context) {
 // tick returns the time until the next tick, or 0.
 func (a *Agent) tick(ctx context.Context) (interval time.Duration) {
 	t := machine.Tick{Timeout: a.cfg.Settings.Broker().FailoverTimeout}
-	_, t.ZooKeeper.Disconnected = a.cfg.ZooKeeper.Session().DisconnectedSince()
-	t.ZooKeeper.Silent = a.writer.isStuck(t.Timeout)
+	t.ZooKeeper = a.writer.zooKeeperState(t.Timeout)
+	t.SilentBrokers = a.silentBrokers(t.Timeout)
 	if a.access.Load() == brokersOnly {
 		t.RolesEpoch = a.host.RolesEpoch()
 	}
 	var status Status
+	var links cluster.Links
+	var report cluster.LinkReport
+	var hasReport bool
 	a.input(func(now machine.Time) {
 		a.machine.Tick(now, t)
-		interval, status = a.machine.Interval(), a.status()
+		interval, status, links = a.machine.Interval(), a.status(), a.machine.Links()
+		report, hasReport = a.machine.Report()
 		a.probeAll()
 	})
+	a.cfg.View.SetLinks(links)
+	if hasReport && !report.Equal(a.reported) {
+		a.reported = report
+		a.cfg.Report(report)
+	}
+	if a.release.Swap(false) && !a.Unconfirmed() {
+		a.cfg.Replicas.ReleaseAcks()
+	}
 	if t.ZooKeeper.Silent && len(status.Unreachable) > 0 {
 		a.writer.changeServer() // the server may have failed together with the peer
 	}
 	err := a.apply(ctx, status.state)
 	a.events.note(status, err)
 	return interval
+}
+
+// silentBrokers returns the brokers that have left a request without a response for longer than a fetch may wait.
+func (a *Agent) silentBrokers(timeout time.Duration) []int32 {
+	now := a.now()
+	if now < a.lastSilenceCheck+timeout+a.cfg.Settings.Broker().Replication.FetchWait {
+		return nil
+	}
+	a.lastSilenceCheck = now
+	return append(a.cfg.Replicas.SilentLeaders(), a.cfg.Peers.SilentBrokers()...)
 }
 
 // apply makes the host serve those whom the state allows. After an error, the next tick tries again.

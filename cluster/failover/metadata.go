@@ -17,6 +17,11 @@ import (
 const (
 	maxMetadataWait = 2 * time.Second
 	roundPause      = 20 * time.Millisecond // between two rounds of probes, while metadata is stale
+	// A client can notice a crash a moment before the brokers do. So a request also looks for a crash, unless another one has
+	// done so within checkSpacing. That bounds the cost, however many requests come.
+	checkSpacing = 200 * time.Millisecond
+	// voteDelay is the time in which the first vote about a crash reaches the brokers that do not watch the crashed one.
+	voteDelay = 20 * time.Millisecond
 )
 
 // role is a leader epoch that the controller has given this broker.
@@ -31,28 +36,59 @@ func (a *Agent) OnRole(tp protocol.TopicPartition, leaderEpoch int32) {
 	a.newestRole.Store(&role{tp, leaderEpoch, time.Now()})
 }
 
-// HasPeers reports whether this broker probes others. If not, AwaitMetadata has nothing to wait for.
-func (a *Agent) HasPeers() bool {
+// MetadataWait returns the wait of a request that tells clients about leaders, or nil if it can be served at once.
+func (a *Agent) MetadataWait() func(context.Context) {
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	return len(a.probers) > 0
+	now := a.now()
+	on, inDoubt := len(a.probers) > 0, len(a.machine.InDoubt(now)) > 0
+	checks := on && now >= a.lastCheck+checkSpacing
+	if checks {
+		a.lastCheck = now
+	}
+	watchesAll := a.machine.WatchesAll()
+	a.mu.Unlock()
+	switch {
+	case inDoubt || checks && watchesAll:
+		return a.awaitMetadata
+	case checks:
+		return a.awaitVotes
+	case on && a.hasNewerRole(a.cfg.View.Snapshot()):
+		return a.awaitMetadata
+	}
+	return nil
 }
 
-// AwaitMetadata waits while the view probably names leaders that are about to be replaced.
-//
-// A client can notice a crash before the brokers do, so it always waits for a new round of probes. The round also
-// shows whether the other brokers know their new roles.
-func (a *Agent) AwaitMetadata(ctx context.Context) {
+// awaitVotes is the look for a crash in a large cluster.
+func (a *Agent) awaitVotes(ctx context.Context) {
+	if async.Sleep(ctx, voteDelay) != nil {
+		return
+	}
+	a.mu.Lock()
+	inDoubt := len(a.machine.InDoubt(a.now())) > 0
+	a.mu.Unlock()
+	if inDoubt || a.hasNewerRole(a.cfg.View.Snapshot()) {
+		a.awaitMetadata(ctx)
+	}
+}
+
+// awaitMetadata waits while the view probably names leaders that are about to be replaced. Its rounds of probes also show
+// whether the neighbours know their new roles.
+func (a *Agent) awaitMetadata(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, maxMetadataWait)
 	defer cancel()
 	for a.roundFindsStale(ctx) && async.Sleep(ctx, roundPause) == nil {
 	}
-	if r := a.newestRole.Load(); r != nil && time.Since(r.received) < maxMetadataWait {
-		_, _ = a.cfg.View.Wait(ctx, func(s *cluster.Snapshot) bool { // at the limit, the client gets what there is
-			p, known := s.Partition(r.partition)
-			return !known || p.LeaderEpoch >= r.epoch
-		})
+	_, _ = a.cfg.View.Wait(ctx, func(s *cluster.Snapshot) bool { return !a.hasNewerRole(s) }) // at the limit, the client gets what there is
+}
+
+// hasNewerRole reports whether this broker has just got a role that a snapshot does not show yet.
+func (a *Agent) hasNewerRole(s *cluster.Snapshot) bool {
+	r := a.newestRole.Load()
+	if r == nil || time.Since(r.received) >= maxMetadataWait {
+		return false
 	}
+	p, known := s.Partition(r.partition)
+	return known && p.LeaderEpoch < r.epoch
 }
 
 // roundFindsStale waits for a round of probes, and reports whether this broker or another one has stale metadata.
@@ -84,7 +120,7 @@ func (a *Agent) roundFindsStale(ctx context.Context) bool {
 	}
 }
 
-// leaderCache knows which brokers lead partitions. It reads a snapshot once for each broker that is in doubt.
+// leaderCache knows which brokers lead partitions that another broker can take. It reads a snapshot once for each broker that is in doubt.
 type leaderCache struct {
 	mu       sync.Mutex
 	snapshot <-chan struct{} // identifies the snapshot without keeping it in memory
@@ -111,7 +147,7 @@ func (c *leaderCache) anyLeads(s *cluster.Snapshot, brokers []int32) bool {
 func leads(s *cluster.Snapshot, broker int32) bool {
 	for t := range s.Topics() {
 		for i := range t.Partitions {
-			if t.Partitions[i].Leader == broker {
+			if p := &t.Partitions[i]; p.Leader == broker && len(p.ISR) > 1 {
 				return true
 			}
 		}

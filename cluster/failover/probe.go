@@ -28,7 +28,7 @@ func (a *Agent) Respond(probe []byte) []byte {
 		return nil
 	}
 	a.mu.Lock()
-	response := a.machine.Respond(zkmeta.MemberID{Broker: wire.Int32(sender), Epoch: wire.Int64(sender[4:])})
+	response := a.machine.Respond(a.now(), zkmeta.MemberID{Broker: wire.Int32(sender), Epoch: wire.Int64(sender[4:])})
 	doubtful := a.machine.InDoubt(a.now())
 	a.mu.Unlock()
 	if a.leaders.anyLeads(a.cfg.View.Snapshot(), doubtful) {

@@ -37,7 +37,7 @@ func TestClassify(t *testing.T) {
 
 // An address can pass to another broker or another cluster. Their responses must not fence the sender.
 func TestRespondsOnlyToItsOwnProbes(t *testing.T) {
-	a := New(Config{BrokerID: 2, ClusterID: "one", View: cluster.NewView()})
+	a := New(Config{BrokerID: 2, ClusterID: "one", ZooKeeper: zkmeta.New(nil), View: cluster.NewView()})
 	to := func(clusterID string, broker int32) []byte {
 		return encodeProbe(clusterID, machine.Probe{From: zkmeta.MemberID{Broker: 1, Epoch: 7}, To: zkmeta.MemberID{Broker: broker}})
 	}

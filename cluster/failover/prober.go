@@ -33,21 +33,23 @@ type prober struct {
 	due   chan struct{} // asks for a probe; closed when the broker is no peer any more
 }
 
-// probeAll starts and ends probers as the peers change, and asks each for a probe. The caller holds the lock.
+// probeAll starts and ends probers as the peers change, and asks for the probes that are due. The caller holds the lock.
 func (a *Agent) probeAll() {
 	peers := a.machine.Peers()
 	for id, p := range a.probers {
-		if !slices.Contains(peers, id) {
+		if _, isPeer := peers[id]; !isPeer {
 			close(p.due)
 			delete(a.probers, id)
 		}
 	}
-	for _, id := range peers {
+	for id, due := range peers {
 		if a.probers[id] == nil {
 			a.probers[id] = &prober{agent: a, to: id, due: make(chan struct{}, 1)}
 			a.running.Go(a.probers[id].run)
 		}
-		async.Signal(a.probers[id].due)
+		if due {
+			async.Signal(a.probers[id].due)
+		}
 	}
 }
 
@@ -61,7 +63,7 @@ func (p *prober) run(ctx context.Context) {
 		}
 		failure := classify(err)
 		if failure != 0 {
-			p.agent.input(func(now machine.Time) { p.agent.machine.Failed(now, p.to, failure) })
+			p.report(failure)
 		}
 		inconclusive++
 		if worked || failure != machine.Inconclusive {
@@ -77,6 +79,15 @@ func (p *prober) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// report gives a failure to the machine. A new one makes a tick, which may choose further peers.
+func (p *prober) report(failure machine.Failure) {
+	p.agent.input(func(now machine.Time) {
+		if p.agent.machine.Failed(now, p.to, failure) {
+			async.Signal(p.agent.wake)
+		}
+	})
 }
 
 // target returns the peer's current address and the timeout.

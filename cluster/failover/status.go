@@ -40,7 +40,7 @@ func (s Status) Fenced() error {
 	case s.state == machine.Starting || s.state == machine.Serving:
 		return nil
 	case s.state == machine.Isolated:
-		return errors.New("neither ZooKeeper nor a majority of the brokers responds")
+		return errors.New("ZooKeeper and at least half of the brokers do not respond; " + describe(s.Unreachable))
 	case s.state == machine.Registered && len(s.Unreachable) > 0:
 		return errors.New("this broker waits for its roles; " + describe(s.Unreachable))
 	case s.state == machine.Registered:
@@ -50,15 +50,20 @@ func (s Status) Fenced() error {
 	case len(s.Unreachable) > 0:
 		return fmt.Errorf("%s; %s", ended, describe(s.Unreachable))
 	case s.wait > 0:
-		return fmt.Errorf("%s; it registers again when it has ZooKeeper, and has reached all brokers for %v", ended, s.wait)
+		return fmt.Errorf("%s before the controller reached it; it tries again after %v", ended, s.wait)
 	}
-	return errors.New(ended + "; it registers again when it reaches ZooKeeper and all brokers")
+	return errors.New(ended + "; it registers again when it reaches ZooKeeper, and the controller or a majority of the brokers")
 }
 
+// describe lists the first of the votes.
 func describe(votes []zkmeta.Vote) string {
-	texts := make([]string, len(votes))
-	for i, v := range votes {
-		texts[i] = v.String()
+	const most = 6
+	var texts []string
+	for _, v := range votes[:min(len(votes), most)] {
+		texts = append(texts, v.String())
+	}
+	if len(votes) > most {
+		texts = append(texts, fmt.Sprintf("%d more links are broken", len(votes)-most))
 	}
 	return strings.Join(texts, "; ")
 }

@@ -22,11 +22,12 @@ const (
 // writer does the machine's writes to ZooKeeper, one at a time. After each write and each watch, it reads the
 // membership again.
 type writer struct {
-	agent  *Agent
-	zk     *zkmeta.Client
-	watch  *session.Watch
-	wake   chan struct{}
-	errors loglimit.Limit
+	agent    *Agent
+	zk       *zkmeta.Client
+	reader   *zkmeta.MembershipReader
+	wake     chan struct{}
+	errors   loglimit.Limit
+	observed *zkmeta.Membership // what the machine has got last
 
 	outdated  atomic.Bool               // the membership must be read
 	busySince atomic.Pointer[time.Time] // when the current read or write began; nil without one
@@ -36,7 +37,7 @@ type writer struct {
 func (w *writer) init(a *Agent) {
 	w.agent, w.zk, w.wake = a, a.cfg.ZooKeeper, make(chan struct{}, 1)
 	w.errors.Max = 1
-	w.watch = session.NewWatch(func(session.WatchEvent) { w.requestRead() })
+	w.reader = w.zk.Members.NewReader(w.requestRead)
 	w.requestRead()
 }
 
@@ -73,21 +74,18 @@ func (w *writer) run(ctx context.Context) {
 func (w *writer) step(ctx context.Context) error {
 	a, m := w.agent, w.agent.machine
 	if w.outdated.Swap(false) {
-		read, err := w.zk.Members.Read(ctx, w.watch)
-		if err != nil {
+		if err := w.read(ctx); err != nil {
 			return err
 		}
-		a.input(func(now machine.Time) { m.Observe(now, read) })
-		async.Signal(a.wake)
 	}
 	a.mu.Lock()
-	next, self, member, read, needsRead := m.Next(), m.Self(), m.IsMember(), m.Membership(), m.NeedsRead()
+	next, self, member, read := m.Next(), m.Self(), m.IsMember(), m.Membership()
 	a.mu.Unlock()
 	a.host.SetMember(member)
 	if _, registers := next.(machine.Register); registers && a.access.Load() != brokersOnly {
 		return nil // the broker must listen first
 	}
-	if next != nil || needsRead {
+	if next != nil {
 		w.requestRead()
 	}
 	switch next := next.(type) {
@@ -101,8 +99,57 @@ func (w *writer) step(ctx context.Context) error {
 		return w.zk.Members.Withdraw(ctx, read, zkmeta.Vote(next))
 	case machine.Evict:
 		return w.zk.Members.Evict(ctx, read, zkmeta.Eviction(next))
+	case machine.ReplaceController:
+		return w.replaceController(ctx, read, next.Votes)
 	case machine.Register:
 		return w.register(ctx, read.Session, self)
+	case machine.Confirm:
+		return w.confirm(ctx, next)
+	}
+	return nil
+}
+
+// read gives the membership to the machine, if it has changed.
+func (w *writer) read(ctx context.Context) error {
+	read, err := w.reader.Read(ctx)
+	if err != nil || read == w.observed {
+		return err
+	}
+	w.observed = read
+	w.agent.input(func(now machine.Time) { w.agent.machine.Observe(now, read) })
+	async.Signal(w.agent.wake)
+	return nil
+}
+
+func (w *writer) replaceController(ctx context.Context, read *zkmeta.Membership, votes []zkmeta.Vote) error {
+	if err := w.zk.Members.ReplaceController(ctx, read, votes); err != nil {
+		return err
+	}
+	if len(votes) == 0 {
+		w.agent.cfg.Logger.Warn("this broker has resigned as the controller, because another one has fewer broken links")
+		return nil
+	}
+	w.agent.cfg.Logger.Warn("this broker has ended the term of the controller", "controller", read.Controller, "evidence", describe(votes))
+	return nil
+}
+
+func (w *writer) confirm(ctx context.Context, c machine.Confirm) error {
+	a := w.agent
+	began := a.now()
+	if err := w.reader.CatchUp(ctx); err != nil {
+		return err
+	}
+	if err := w.read(ctx); err != nil {
+		return err
+	}
+	if c.Roles {
+		if err := a.host.CheckRoles(ctx); err != nil {
+			return err
+		}
+	}
+	a.input(func(now machine.Time) { a.machine.Confirmed(now, began, c) })
+	if !a.Unconfirmed() { // a produce may have begun to wait just after the last release
+		a.cfg.Replicas.ReleaseAcks()
 	}
 	return nil
 }
@@ -118,10 +165,16 @@ func (w *writer) register(ctx context.Context, id session.ID, old zkmeta.MemberI
 	return err
 }
 
-// isStuck reports whether the writer has waited for a silent ZooKeeper for the timeout.
-func (w *writer) isStuck(timeout time.Duration) bool {
-	since := w.busySince.Load()
-	return since != nil && time.Since(*since) >= timeout && w.zk.Session().SilentFor(timeout)
+// zooKeeperState returns the state of the connection. ZooKeeper counts as silent only while somebody waits for it.
+func (w *writer) zooKeeperState(timeout time.Duration) (state machine.ZooKeeperState) {
+	s := w.zk.Session()
+	lastContact, disconnected := s.DisconnectedSince()
+	busySince := w.busySince.Load()
+	waits := disconnected || busySince != nil && time.Since(*busySince) >= timeout
+	state.Disconnected = disconnected
+	state.Silent = waits && s.SilentFor(timeout)
+	state.Expiring = disconnected && time.Since(lastContact) >= s.SessionTimeout()-timeout
+	return state
 }
 
 // changeServer moves the session to another server. It does so once for each step, so a slow ensemble can still respond.

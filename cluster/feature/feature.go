@@ -8,7 +8,7 @@ import "slices"
 
 // The names of the features.
 const (
-	Failover    = "failover.version"    // level 1: brokers evict a broker that has failed
+	Failover    = "failover.version"    // level 2: brokers replace a broker that has failed; level 1 had other rules
 	Group       = "group.version"       // level 1: consumer groups (KIP-848)
 	Mirror      = "mirror.version"      // level 1: topics that follow another cluster; level 2: ACLs, fences and the way back
 	Queue       = "queue.version"       // level 1: large states of share-partitions
@@ -21,11 +21,14 @@ const (
 type Range struct {
 	Name     string
 	Min, Max int16
+	// Oldest is the lowest level that this release can share with other brokers. The registration has it as its minimum, so
+	// the feature is off beside a broker with a lower one.
+	Oldest int16
 }
 
 // table is sorted by name. Clients act on what it announces, so it has only what is built.
 var table = []Range{
-	{Name: Failover, Min: 0, Max: 1},
+	{Name: Failover, Min: 0, Max: 2, Oldest: 2},
 	{Name: Group, Min: 0, Max: 1},
 	{Name: Mirror, Min: 0, Max: 2},
 	{Name: Queue, Min: 0, Max: 1},

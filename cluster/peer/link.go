@@ -18,7 +18,7 @@ import (
 
 // link sends the requests to one broker for one purpose. It has a bounded queue and at most
 // one connection. One goroutine (run) takes calls from the queue in order, connects if
-// necessary, and writes. It owns all fields except queue and brokerGone.
+// necessary, and writes. It owns all fields except queue, brokerGone and silence.
 //
 // When the broker leaves the cluster, the connection is closed. It may be half open, and
 // would not work when the broker comes back.
@@ -30,6 +30,7 @@ type link struct {
 	key        linkKey
 	queue      chan *call
 	brokerGone chan struct{} // signals that the broker has left the cluster; capacity 1
+	silence    Silence
 
 	conn     *conn
 	epoch    int64     // Target.Epoch of the last call

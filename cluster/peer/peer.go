@@ -26,9 +26,9 @@ var (
 	// ErrDisconnected means that the connection failed after the request was written. It is
 	// unknown whether the broker has executed the request.
 	ErrDisconnected = errors.New("peer: connection was lost")
-	// ErrGone means that the broker left the cluster before it responded. It is unknown
+	// ErrGone means that the broker left the cluster, or its link broke, before it responded. It is unknown
 	// whether it has executed the request.
-	ErrGone = errors.New("peer: broker has left the cluster")
+	ErrGone = errors.New("peer: broker has left the cluster, or cannot be reached")
 	// ErrUnsupportedVersion means that the two brokers have no common version of the
 	// request.
 	ErrUnsupportedVersion = errors.New("peer: no common version of the request")

@@ -91,7 +91,8 @@ func (p *Pool) Stop(ctx context.Context) error {
 // the response. After an error req may still be in use, and must not be changed.
 //
 // Send gives up when the broker leaves the cluster. A machine that is down or a stopped
-// process does not respond, although its connections may stay open.
+// process does not respond, although its connections may stay open. While the link to the broker is broken, Send also gives
+// up at each change of the view, which may name another leader.
 func (p *Pool) Send(ctx context.Context, to Target, req kmsg.Request) (kmsg.Response, error) {
 	endpoint, err := p.resolve(to)
 	if err != nil {
@@ -109,20 +110,25 @@ func (p *Pool) Send(ctx context.Context, to Target, req kmsg.Request) (kmsg.Resp
 	default:
 		return nil, fmt.Errorf("%s to broker %d: %w", kmsg.NameForKey(req.Key()), to.Broker, ErrQueueFull)
 	}
-	for {
+	l.silence.Sent()
+	for broken := false; ; {
 		here, changed := p.brokerInView(to)
-		if !here {
+		if !here || broken {
 			async.Signal(l.brokerGone)
 			return nil, fmt.Errorf("%s to broker %d: %w", kmsg.NameForKey(req.Key()), to.Broker, ErrGone)
 		}
 		select {
 		case o := <-c.done:
+			if o.err == nil {
+				l.silence.Responded()
+			}
 			return o.resp, o.err
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-stopped:
 			return nil, ErrStopped
 		case <-changed:
+			broken = p.view.Snapshot().Links().IsBroken(p.cfg.BrokerID, to.Broker)
 		}
 	}
 }

@@ -75,7 +75,7 @@ func TestCreatePartitionsReadsTheBrokersOnce(t *testing.T) {
 		}
 		synctest.Wait()
 		list := l.meter.Measure(func() {
-			if _, _, err := l.zk.Brokers.List(l.ctx, nil, nil); err != nil {
+			if _, _, err := l.zk.Brokers.List(l.ctx, nil); err != nil {
 				t.Fatal(err)
 			}
 		})

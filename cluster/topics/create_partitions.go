@@ -37,7 +37,7 @@ func (m *Manager) CreatePartitions(ctx context.Context, requests []CreatePartiti
 }
 
 func (m *Manager) registeredBrokers(ctx context.Context) ([]brokerMetadata, error) {
-	live, _, err := m.zk.Brokers.List(ctx, nil, nil)
+	live, _, err := m.zk.Brokers.List(ctx, nil)
 	brokers := make([]brokerMetadata, len(live))
 	for i, b := range live {
 		brokers[i] = brokerMetadata{b.ID, b.Rack, b.EmptyRack}

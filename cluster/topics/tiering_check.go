@@ -95,7 +95,7 @@ func (c *tieringCheck) run(replicas []int32) error {
 
 // surveyTiering takes the brokers from ZooKeeper, because the view follows it a moment later.
 func (m *Manager) surveyTiering(ctx context.Context) (s tieringSurvey, err error) {
-	live, unreadable, err := m.zk.Brokers.List(ctx, nil, nil)
+	live, unreadable, err := m.zk.Brokers.List(ctx, nil)
 	if err != nil {
 		return s, err
 	}

@@ -126,7 +126,7 @@ func configValues(ops []ConfigOp) (map[string]string, error) {
 // checkFeature calls refuse unless every broker has a feature. It reads the registrations, and not /feature,
 // which follows them a moment later.
 func (m *Manager) checkFeature(ctx context.Context, name string, level int16, refuse func(string, ...any) error) error {
-	live, unreadable, err := m.zk.Brokers.List(ctx, nil, nil)
+	live, unreadable, err := m.zk.Brokers.List(ctx, nil)
 	if err != nil {
 		return err
 	}

@@ -164,7 +164,7 @@ func (o *outage) endureAndRepair(repair func()) {
 	repair()
 	o.cluster.settle()
 	if replaced != 0 && !isJVM(o.cluster.subject) {
-		o.cluster.restart(replaced) // otherwise it stays away longer after each further eviction
+		o.cluster.restart(replaced) // otherwise the next turn makes its links unreliable
 		o.cluster.settle()
 	}
 }

@@ -168,6 +168,72 @@ func TestNoEvictionBesideEarlierRelease(t *testing.T) {
 	checkNoEviction(t, 2*harness.SessionTimeout, func(m *harness.Member) { m.UseBinary(earlier) })
 }
 
+// TestFailoverRolls replaces the brokers of the earlier rules one by one, and then back. Fail-over is off while the rules differ.
+func TestFailoverRolls(t *testing.T) {
+	t.Parallel()
+	earlier := harness.Earlier(t, beforeLogComparison) // it has level 1 of the feature
+	w := startEvictionWorld(t, harness.ClusterOptions{Session: steadySession})
+	for _, binary := range []string{earlier, harness.Binary(t)} {
+		for i, m := range w.cluster.Members {
+			m.Terminate(time.Minute)
+			m.UseBinary(binary)
+			m.Start()
+			w.busy.awaitProgress()
+			eventually(t, time.Minute, "all replicas are in sync", w.busy.watch.allInSync)
+			if i == 0 {
+				awaitMembers(t, w.cluster, 0)
+			}
+		}
+		awaitMembers(t, w.cluster, 3)
+		victim := w.cluster.Member(2)
+		w.evict(victim, victim.Kill, refusal)
+		w.repairAll(0)
+		w.busy.awaitHealthy()
+	}
+	if f := w.cluster.Failover(); f.Count != 2 {
+		t.Errorf("the evictions are %+v, want those of the two crashes", f.Evictions)
+	}
+	w.finish()
+}
+
+// TestDemotion freezes and cuts off a broker that has the only replica of a partition. It must keep that partition, and lose the others.
+func TestDemotion(t *testing.T) {
+	t.Parallel()
+	w := startEvictionWorld(t, harness.ClusterOptions{Session: time.Minute, First: []int{1}, Properties: []string{"gracchus.failover.timeout.ms=2000"}})
+	victim, controller := w.cluster.Member(2), w.cluster.Member(1)
+	createAssigned(t, w.client, "alone", [][]int32{{2}})
+	produce(t, w.client, "alone", 1, 1)
+	awaitMoved := func(asked *harness.Member) {
+		t.Helper()
+		witness := client(t, []string{asked.Addr})
+		eventually(t, 30*time.Second, fmt.Sprint("broker ", asked.ID, " names other leaders"), func() bool {
+			resp, err := witness.Broker(asked.ID).Request(within(t, 5*time.Second), &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &w.topic}}})
+			return err == nil && !slices.ContainsFunc(resp.(*kmsg.MetadataResponse).Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+				return p.Leader == 2 || p.Leader < 0
+			})
+		})
+	}
+
+	victim.CutFromPeers()
+	awaitMoved(controller)
+	awaitMoved(victim) // only ZooKeeper can tell it
+	w.busy.awaitProgress()
+	produce(t, w.client, "alone", 1, 1)
+	victim.Heal()
+	w.busy.awaitHealthy()
+
+	victim.Pause()
+	awaitMoved(controller)
+	victim.Resume()
+	produce(t, w.client, "alone", 1, 1)
+	if f := w.cluster.Failover(); f.Count > 0 || strings.Contains(victim.Output(), "this broker serves no clients") {
+		t.Errorf("the broker was evicted or has fenced itself: %+v", f.Evictions)
+	}
+	victim.Terminate(time.Minute) // else its links count as unreliable for half a minute
+	victim.Start()
+	w.finish()
+}
+
 // checkNoEviction kills a broker while a guest without fail-over is registered. The guest is the fourth broker, so the
 // others would be enough for an eviction.
 func checkNoEviction(t *testing.T, session time.Duration, becomeGuest func(*harness.Member)) {

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -85,7 +84,6 @@ func (w *world) round(from, to, of int) {
 		synced := eventually(t, time.Minute, "all replicas are in sync again", busy.watch.allInSync)
 		t.Logf("  after its end leaders everywhere in %v, replicas in sync %v later", led.Round(time.Millisecond), synced.Round(time.Millisecond))
 		busy.awaitHealthy()
-		w.restartOftenEvicted(busy)
 	}
 	checkReplicas(t, w.cluster, w.topic, busy.end())
 }
@@ -112,7 +110,7 @@ func (w *world) suffer(f fault, busy *busyTopic, limit time.Duration) (led time.
 }
 
 // longestReturn is the longest wait of an evicted broker before it registers again.
-const longestReturn = time.Minute
+const longestReturn = 30 * time.Second
 
 // awaitLeaders waits until all brokers know a leader for each partition, after the end of a fault. If the fault has evicted
 // a broker, the limit holds only for the others, and that broker also gets the time for its way back.
@@ -133,19 +131,6 @@ func (w *world) awaitLeaders(limit time.Duration, ledWithout func(broker int) bo
 	}
 	eventually(w.t, more, what+", and all brokers know it", func() bool { return ledWithout(0) })
 	return took
-}
-
-// restartOftenEvicted restarts a broker that has come back three times. Each eviction doubles its wait, so a
-// long run would spend most of its time there.
-func (w *world) restartOftenEvicted(busy *busyTopic) {
-	for _, m := range w.cluster.Members {
-		if strings.Count(m.Output(), "this broker serves clients again") >= 3 {
-			w.t.Logf("  broker %d restarts", m.ID)
-			m.Terminate(30 * time.Second)
-			m.Start()
-			busy.awaitHealthy()
-		}
-	}
 }
 
 func text(s string) *string { return &s }

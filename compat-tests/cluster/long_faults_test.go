@@ -4,11 +4,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
 // longFaultLimit is the additional time for a long fault. After the delays of earlier faults, brokers bear five seconds of silence,
-// and a broken link four times as long. An ensemble may have to elect a leader.
+// and a broken link twice as long. An ensemble may have to elect a leader.
 const longFaultLimit = 30 * time.Second
 
 // longFaults returns the faults that involve a broker and a second party: a link, another broker or a ZooKeeper server.
@@ -38,9 +40,8 @@ func longFaults(whom string, find func(*world) *harness.Member) []fault {
 
 func (w *world) sleepUpTo(d time.Duration) { time.Sleep(time.Duration(w.random.Int64N(int64(d)))) }
 
-// cutOneWay cuts one direction between a broker and others, and waits for the eviction.
+// cutOneWay cuts one direction between a broker and others, and waits until a broker has lost a leadership.
 func (w *world) cutOneWay(m *harness.Member, others ...*harness.Member) {
-	before := w.cluster.Failover().Count
 	what, cut, outgoing := "connections", (*harness.Member).CutConnectionsTo, w.random.IntN(2) == 0
 	if w.random.IntN(2) == 0 {
 		what, cut = "data", (*harness.Member).CutDataTo
@@ -53,7 +54,13 @@ func (w *world) cutOneWay(m *harness.Member, others ...*harness.Member) {
 		w.t.Logf("  no %s from %d to %d", what, from.ID, to.ID)
 		cut(from, to)
 	}
-	awaitEviction(w.t, w.cluster, before)
+	hasMoved := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader != p.Replicas[0] }
+	witness := client(w.t, w.cluster.Addrs())
+	defer witness.Close()
+	eventually(w.t, longFaultLimit, "a leadership has moved", func() bool {
+		found := describe(within(w.t, time.Second), witness, w.topic)
+		return found != nil && slices.ContainsFunc(found.Topics[0].Partitions, hasMoved)
+	})
 }
 
 // flap cuts and heals the link to one peer, or to all, for times around the fail-over timeout.

@@ -4,6 +4,7 @@ package fence
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"slices"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -25,6 +27,8 @@ type Broker struct {
 	Topics       *zkmeta.Topics
 	View         *cluster.View
 	Received     *api.Received
+	Replicas     *replica.Replicas
+	Logger       *slog.Logger
 }
 
 // Fence makes the broker look like a dead process. It refuses connections before it resets the open ones: a client

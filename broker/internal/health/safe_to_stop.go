@@ -151,7 +151,7 @@ func (s *Safety) dependents(ctx context.Context) (ids []int32, err error) {
 	if !s.Embedded {
 		return nil, nil
 	}
-	live, _, err := s.Brokers.List(ctx, nil, nil)
+	live, _, err := s.Brokers.List(ctx, nil)
 	for _, b := range live {
 		if b.ID != s.BrokerID {
 			ids = append(ids, b.ID)

@@ -36,7 +36,7 @@ func (w Waiting) topicPartition() protocol.TopicPartition {
 
 // waiting returns the partitions of this broker that wait or may wait, in order.
 func (s *Safety) waiting(ctx context.Context, states []zkmeta.PartitionEntry) ([]Waiting, error) {
-	live, _, err := s.Brokers.List(ctx, nil, nil)
+	live, _, err := s.Brokers.List(ctx, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -29,9 +29,10 @@ type Features struct {
 	logger   *slog.Logger
 
 	finalized atomic.Pointer[feature.Finalized]
-	watch     *session.Watch // on /feature and on the list of brokers
-	dirty     chan struct{}  // has an element if they must be read again
-	updating  chan struct{}  // has an element during Update, so that the epoch does not go back
+	watch     *session.Watch     // on /feature
+	brokers   *zkmeta.BrokerList // belongs to Update
+	dirty     chan struct{}      // has an element if they must be read again
+	updating  chan struct{}      // has an element during Update, so that the epoch does not go back
 	running   async.Group
 }
 
@@ -45,6 +46,7 @@ func NewFeatures(c *Connection, brokerID int32) *Features {
 func newFeatures(zk *zkmeta.Client, brokerID int32, logger *slog.Logger) *Features {
 	f := &Features{brokerID: brokerID, zk: zk, logger: logger, dirty: make(chan struct{}, 1), updating: make(chan struct{}, 1)}
 	f.watch = session.NewWatch(func(session.WatchEvent) { f.changed() })
+	f.brokers = zk.Brokers.NewList(f.changed)
 	f.finalized.Store(&feature.Finalized{Epoch: -1})
 	return f
 }
@@ -53,7 +55,7 @@ func newFeatures(zk *zkmeta.Client, brokerID int32, logger *slog.Logger) *Featur
 func SupportedFeatures() map[string]zkmeta.FeatureRange {
 	ranges := map[string]zkmeta.FeatureRange{}
 	for _, r := range feature.Supported() {
-		ranges[r.Name] = zkmeta.FeatureRange{Min: r.Min, Max: r.Max}
+		ranges[r.Name] = zkmeta.FeatureRange{Min: r.Oldest, Max: r.Max}
 	}
 	return ranges
 }
@@ -110,7 +112,7 @@ func (f *Features) update(ctx context.Context) error {
 		f.finalized.Store(&feature.Finalized{Epoch: -1})
 		return nil
 	}
-	live, unreadable, err := f.zk.Brokers.List(ctx, f.watch, nil)
+	live, unreadable, err := f.brokers.Read(ctx, f.zk.Session().SessionID())
 	if err != nil {
 		return err
 	}
@@ -164,7 +166,7 @@ func (f *Features) leave(ctx context.Context) error {
 		if err != nil || len(stored.Gracchus) == 0 {
 			return err
 		}
-		live, _, err := f.zk.Brokers.List(ctx, nil, nil)
+		live, _, err := f.zk.Brokers.List(ctx, nil)
 		if err != nil || len(zkmeta.CommonLevels(live)) > 0 { // the others keep the levels right
 			return err
 		}

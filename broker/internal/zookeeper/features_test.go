@@ -145,7 +145,7 @@ func TestStopLeavesTheRegistrationOfAnotherProcess(t *testing.T) {
 		c.expect(1, map[string]int16{"a": 1}, b)
 		c.must(c.watch(c.connect(), 1).Stop(c.Context()))
 		c.expect(1, map[string]int16{"a": 1}, b)
-		if live, _, err := c.admin.Brokers.List(c.Context(), nil, nil); err != nil || len(live) != 1 {
+		if live, _, err := c.admin.Brokers.List(c.Context(), nil); err != nil || len(live) != 1 {
 			c.Errorf("the brokers are %v, and the error is %v", live, err)
 		}
 	})

@@ -106,7 +106,7 @@ func (r *Registration) checkAddresses(ctx context.Context) error {
 // Taken returns the first endpoint that another broker has registered, and that broker's id. It returns
 // nil if there is none.
 func (r *Registration) Taken(ctx context.Context, endpoints []zkmeta.Endpoint) (taken *zkmeta.Endpoint, by int32, err error) {
-	live, _, err := r.zk.List(ctx, nil, nil)
+	live, _, err := r.zk.List(ctx, nil)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -155,7 +155,7 @@ func (r *Registration) Start(ctx context.Context, node zkmeta.BrokerRegistration
 		}
 		gone := make(chan struct{}, 1)
 		watch := session.NewWatch(func(session.WatchEvent) { async.Signal(gone) })
-		others, unreadable, err := r.zk.List(ctx, watch, nil)
+		others, unreadable, err := r.zk.List(ctx, watch)
 		if err != nil {
 			return err
 		}

@@ -1,12 +1,9 @@
 package machine
 
 import (
-	"math"
-	"slices"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
-	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // State says whom the broker serves.
@@ -21,7 +18,7 @@ type State int
 const (
 	Starting   State = iota // the broker is not ready, and no member
 	Serving                 // it serves clients
-	Isolated                // most members and ZooKeeper are silent; it does not listen
+	Isolated                // ZooKeeper and at least half of the members are silent; it does not listen
 	Fenced                  // its registration has ended; it does not listen
 	Returning               // it listens for brokers, and registers again
 	Registered              // it listens for brokers, and waits for its roles
@@ -31,30 +28,28 @@ func (s State) String() string {
 	return [...]string{"starting", "serving", "isolated", "fenced", "returning", "registered"}[s]
 }
 
-const (
-	firstWait      = 2 * time.Second  // how long all links must work before an evicted broker returns
-	maxWait        = time.Minute      // each further eviction doubles the wait, up to this
-	evictionMemory = 10 * time.Minute // older evictions do not count
-	maxRolesWait   = 30 * time.Second // as at a start
-)
+// returnBackoff is the wait after returns in which the broker got no roles.
+var returnBackoff = backoff.Policy{First: 2 * time.Second, Max: 30 * time.Second}
 
-// abstainTimeouts is how long a broker does not vote after it was isolated. The whole network may have failed, and
-// the others need a moment to notice the repair.
-const abstainTimeouts = 3
+const (
+	// abstainTimeouts is how long a broker does not vote after it was isolated. The whole network may have failed, and
+	// the others need a moment to notice the repair.
+	abstainTimeouts = 3
+	// unprobedTimeouts is how long a broker without roles waits for a first probe before it considers itself cut off.
+	unprobedTimeouts = 3
+)
 
 // wayBack is the progress of a broker whose registration has ended.
 type wayBack struct {
-	waited    time.Duration   // how long all links have worked in this state
-	reads     int             // of ZooKeeper, since the broker was fenced
-	evicted   zkmeta.MemberID // the latest registration of this broker that was evicted
-	evictions []Time          // when this broker learned of its recent evictions
+	waited   time.Duration // since the broker was fenced
+	unprobed time.Duration // since it registered, or got a probe
+	hasRoles bool          // the controller has sent those of the present registration
+	failures int           // the number of registrations in a row that have ended before the broker served
 }
 
-func (w *wayBack) noteEviction(now Time, self zkmeta.MemberID, zk *zkmeta.Membership) {
-	if w.evicted != self && slices.ContainsFunc(zk.Evictions, func(e zkmeta.Eviction) bool { return e.Member == self }) {
-		w.evicted = self
-		w.evictions = append(slices.DeleteFunc(w.evictions, func(at Time) bool { return now-at > evictionMemory }), now)
-	}
+func (w *wayBack) wait(d time.Duration) {
+	w.waited += d
+	w.unprobed += d
 }
 
 // State returns the broker's state.
@@ -62,6 +57,7 @@ func (m *Machine) State() State { return m.state }
 
 // Ready records that the broker has started. If no controller has reached it, it knows no topic and keeps waiting.
 func (m *Machine) Ready(now Time, hasController bool) {
+	m.renewLease(now)
 	m.state = Serving
 	m.advance(now)
 	if m.member && !hasController {
@@ -71,25 +67,24 @@ func (m *Machine) Ready(now Time, hasController bool) {
 
 // Registered takes the result of a Register.
 func (m *Machine) Registered(epoch int64) {
-	m.self.Epoch, m.state, m.way.waited = epoch, Registered, 0
+	m.self.Epoch, m.state = epoch, Registered
+	m.way.unprobed, m.way.hasRoles = 0, false
 }
-
-// NeedsRead reports whether the machine waits for a read of ZooKeeper, even if no watch fires. The first read may have
-// begun before the eviction, and lack it.
-func (m *Machine) NeedsRead() bool { return m.state == Fenced && m.way.reads < 2 }
-
-// CutOff reports whether the broker has registered while it reaches no member. It would be a useless controller.
-func (m *Machine) CutOff() bool { return m.state != Serving && m.reachesNobody() }
 
 // fence handles the end of this broker's registration.
 func (m *Machine) fence() {
-	if m.member && m.state != Fenced && m.state != Returning {
-		m.state, m.way.waited, m.way.reads = Fenced, 0, 0
+	if !m.member || m.state == Fenced || m.state == Returning {
+		return
 	}
+	if m.state == Registered {
+		m.way.failures++
+	}
+	m.state, m.way.waited = Fenced, 0
 }
 
 // advance changes the state after any input.
 func (m *Machine) advance(now Time) {
+	m.renewLease(now)
 	switch m.state {
 	case Serving, Isolated:
 		if m.isRegistered() {
@@ -100,81 +95,51 @@ func (m *Machine) advance(now Time) {
 			m.state, m.abstainUntil = Isolated, now+abstainTimeouts*m.Timeout()
 		}
 	case Fenced:
-		if m.count(m.suspects) > 0 || m.reachesNobody() {
-			m.way.waited = 0
-		} else if m.mayReturn() {
+		if m.way.waited >= m.Wait() && m.canGetRoles(now) {
 			m.state = Returning
 		}
-	case Registered:
-		if len(m.Unreachable()) > 0 {
-			m.way.waited = 0
-		}
 	case Returning:
-		if m.zkState.Disconnected || m.count(m.suspects) > 0 {
+		if m.zkState.Disconnected {
 			m.state = Fenced
 		}
-	}
-	for id, at := range m.departed {
-		if now-at >= maxDoubt {
-			delete(m.departed, id)
+	case Registered:
+		if m.way.hasRoles && !m.lease.rolesDue {
+			m.state, m.way.failures = Serving, 0
 		}
 	}
 }
 
-// isIsolated reports whether the others can evict this broker, and nobody can tell it so.
+// isIsolated reports whether the others may have replaced this broker, and nobody can tell it so. A majority can do that at
+// once. Half of the members can do it when the session has expired.
 func (m *Machine) isIsolated() bool {
-	silent := m.count(func(p *peer) bool { return m.wasReached(p) && m.evidence(p) == zkmeta.Silent })
-	return m.member && m.zkState.Silent && silent >= m.majority() && m.count((*peer).hasZooKeeper) == 0
+	if !m.member || !m.zkState.Silent || m.peers.count((*peer).hasZooKeeper) > 0 {
+		return false
+	}
+	silent := m.peers.countSilent()
+	return silent >= m.peers.majority() || m.zkState.Expiring && 2*silent >= len(m.peers.ring)+1
 }
 
-func (m *Machine) mayReturn() bool {
-	uncertain := m.count(func(p *peer) bool {
-		return p.failure == 0 && m.evidence(p) == "" && !p.responds()
-	})
-	return !m.NeedsRead() && !m.zkState.Disconnected && uncertain == 0 && m.way.waited >= m.Wait()
+// isUnprobed reports whether this broker waits for its roles in vain, because the others cannot connect to it.
+func (m *Machine) isUnprobed() bool {
+	return m.state == Registered && len(m.peers.ring) > 0 && m.way.unprobed >= unprobedTimeouts*m.Timeout()
 }
 
-// Wait returns how long all links must work before this fenced broker registers again.
+// canGetRoles reports whether this fenced broker reaches the controller, or enough members to get another one.
+func (m *Machine) canGetRoles(now Time) bool {
+	if !m.hasZooKeeper() || m.isRegistered() { // it waits until ZooKeeper has told it too
+		return false
+	}
+	controller := m.peers.byBroker[m.zk.Controller]
+	return controller != nil && m.peers.reaches(now, controller) || m.peers.reachesMajority(now)
+}
+
+// Wait returns how long this fenced broker waits before it registers again.
 func (m *Machine) Wait() time.Duration {
 	switch {
-	case !m.On() || m.way.evicted != m.self:
+	case !m.On() || m.way.failures == 0:
 		return 0
-	case len(m.active) < m.majority(): // another broker is gone too, so the cluster needs this one
-		return firstWait
+	case len(m.ballot.votes) > 0 || len(m.ballot.active)+1 < len(m.zk.Members): // there is another fault, so it may be needed
+		return returnBackoff.First
 	}
-	return backoff.Policy{First: firstWait, Max: maxWait}.After(len(m.way.evictions))
-}
-
-// Forever is after all other times.
-const Forever Time = math.MaxInt64
-
-// ConfirmedUntil returns the time until which this broker does not expect to be replaced. Afterwards it must not
-// acknowledge a record that only it has.
-//
-// A peer votes only after a timeout of silence. So a peer that had no suspicion when it got a probe has none
-// half a timeout later either, unless only its own connection has failed.
-func (m *Machine) ConfirmedUntil() Time {
-	switch {
-	case !m.member:
-		return Forever
-	case m.state != Serving:
-		return never
-	case m.zkState.Disconnected && m.count((*peer).hasZooKeeper) > 0:
-		return never // ZooKeeper works, so the session may expire at any moment
-	case len(m.peers) < m.majority():
-		return Forever
-	case !m.zkState.Disconnected && len(m.selectVotes(m.threatens)) > 0:
-		return never
-	}
-	times := make([]Time, len(m.peers))
-	for i, p := range m.peers {
-		times[i] = p.confirmed
-	}
-	slices.Sort(times)
-	return times[m.majority()-1] + m.Timeout()/2
-}
-
-// threatens reports whether a vote can lead to this broker's eviction. The controller never evicts itself.
-func (m *Machine) threatens(v zkmeta.Vote) bool {
-	return v.Suspect == m.self || v.Voter == m.self && v.Suspect.Broker == m.zk.Controller
+	return returnBackoff.After(m.way.failures)
 }

@@ -1,28 +1,32 @@
-// Package machine decides whom a broker suspects and evicts, and whether the broker itself may serve clients.
+// Package machine decides whom a broker probes and suspects, what it reports to the controller, and whether the broker
+// itself may serve clients.
 //
 // It is pure: it has no goroutine, clock or I/O. Its inputs are ticks, the results of probes, and what was read from
-// ZooKeeper. Its outputs follow from its state: [Machine.State] says what the listeners must do, and [Machine.Next]
-// what to write to ZooKeeper. So a write that fails needs no handling. It is proposed again while it makes sense.
+// ZooKeeper. Its outputs follow from its state: [Machine.State] says what the listeners must do, [Machine.Next] what to do
+// in ZooKeeper, and [Machine.Report] what the controller must know. So a write that fails needs no handling. It is proposed
+// again while it makes sense.
 //
 // A wrong decision costs time and no committed record, because a registration may end at any moment anyway.
 package machine
 
 import (
+	"math"
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/zkmeta"
-	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
 // Time is a reading of a monotonic clock.
 type Time = time.Duration
 
 const (
-	probesPerTimeout = 10
-	// brokersPerTimeout bounds the probes that a broker sends in a second. A larger cluster has a longer timeout.
-	brokersPerTimeout = 20
+	// Forever is after all other times.
+	Forever Time = math.MaxInt64
+	// never is before all other times.
+	never Time = -1 << 62
 )
 
 // Machine is the fail-over state of one broker. It is not safe for concurrent use.
@@ -33,32 +37,32 @@ type Machine struct {
 	member bool
 	state  State
 	way    wayBack
+	lease  lease
 
-	configured   time.Duration // the timeout of the settings; 0 turns fail-over off
 	lastTick     Time
-	delays       delays
 	abstainUntil Time
 
 	zk        *zkmeta.Membership
 	zkState   ZooKeeperState
-	active    []zkmeta.Member // zk.Active()
-	supported bool            // there are other brokers, and all have the feature
+	supported bool // there are other brokers, and all have the feature
 
-	peers    []*peer                       // the other active members; none while fail-over is off
-	reached  map[int32]session.ID          // the latest session of each broker that has responded to a probe
-	votes    map[zkmeta.Vote]time.Duration // the votes between active members, and how long each has stood
-	departed map[int32]Time                // when the registrations of other brokers ended
+	peers     peers          // those whom this broker probes; none while fail-over is off
+	ballot    ballot         // the active members and their votes
+	departed  map[int32]Time // when the registrations of other brokers ended
+	links     cluster.Links
+	linksSeen Time // when votes last stood
 }
 
 // New returns the machine of a broker that starts.
 func New(broker int32) *Machine {
-	return &Machine{self: zkmeta.MemberID{Broker: broker}, zk: &zkmeta.Membership{}, reached: map[int32]session.ID{}, departed: map[int32]Time{}}
+	return &Machine{self: zkmeta.MemberID{Broker: broker}, zk: &zkmeta.Membership{}, departed: map[int32]Time{}}
 }
 
 // ZooKeeperState is the state of the connection to ZooKeeper.
 type ZooKeeperState struct {
 	Disconnected bool
-	Silent       bool // a request has waited for the timeout, and no connection was refused
+	Silent       bool // it has not responded for the timeout, and no connection was refused
+	Expiring     bool // the session may expire within the timeout, or has expired
 }
 
 // Tick is what the machine learns at each interval.
@@ -67,6 +71,8 @@ type Tick struct {
 	ZooKeeper ZooKeeperState
 	// RolesEpoch is the latest broker epoch for which the controller has sent the roles and the metadata.
 	RolesEpoch int64
+	// SilentBrokers have left a fetch or another request of this broker without a response.
+	SilentBrokers []int32
 }
 
 // Tick lets time pass. It must be called at each Interval, and may be called more often. If a call is late, this
@@ -74,25 +80,26 @@ type Tick struct {
 func (m *Machine) Tick(now Time, t Tick) {
 	elapsed := now - m.lastTick
 	ran := min(elapsed, m.Interval())
-	if len(m.peers) > 0 {
-		m.delays.add(now, elapsed-ran, m.Timeout())
-	}
 	m.lastTick, m.zkState = now, t.ZooKeeper
-	for _, p := range m.peers {
-		p.wait(now, ran, m.Interval())
+	m.peers.wait(now, ran, elapsed-ran)
+	if m.hasZooKeeper() { // else a vote may have been withdrawn
+		m.ballot.wait(ran)
 	}
-	for v := range m.votes {
-		if !m.zkState.Disconnected && !m.zkState.Silent { // else the vote may have been withdrawn
-			m.votes[v] += ran
+	if t.Timeout != m.peers.timeout {
+		m.peers.timeout = t.Timeout
+		m.updateRing(now)
+	}
+	m.way.wait(ran)
+	if m.state == Registered && t.RolesEpoch >= m.self.Epoch && !m.way.hasRoles {
+		m.way.hasRoles = true
+		m.lease.requireRoles(now)
+	}
+	m.choosePeers(now, t.SilentBrokers)
+	m.updateLinks(now)
+	for id, at := range m.departed {
+		if now-at >= maxDoubt {
+			delete(m.departed, id)
 		}
-	}
-	if t.Timeout != m.configured {
-		m.configured = t.Timeout
-		m.updatePeers()
-	}
-	m.way.waited += ran
-	if m.state == Registered && (t.RolesEpoch >= m.self.Epoch || m.way.waited >= maxRolesWait) {
-		m.state = Serving
 	}
 	m.advance(now)
 }
@@ -105,7 +112,7 @@ func (m *Machine) Observe(now Time, zk *zkmeta.Membership) {
 	for _, b := range m.zk.Brokers {
 		m.departed[b.ID] = now
 	}
-	m.zk, m.active, m.zkState = zk, zk.Active(), ZooKeeperState{}
+	m.zk, m.zkState = zk, ZooKeeperState{}
 	others := slices.ContainsFunc(zk.Members, func(o zkmeta.Member) bool { return o.Broker != m.self.Broker })
 	for _, b := range zk.Brokers {
 		delete(m.departed, b.ID)
@@ -115,35 +122,41 @@ func (m *Machine) Observe(now Time, zk *zkmeta.Membership) {
 		}
 	}
 	m.supported = others && !zk.Unreadable && zkmeta.CommonLevels(zk.Brokers)[feature.Failover] > 0
-	m.updatePeers()
-	votes := map[zkmeta.Vote]time.Duration{}
-	for _, v := range zk.Votes {
-		if m.isActive(v.Voter) && m.isActive(v.Suspect) {
-			votes[v] = m.votes[v]
-		}
-	}
-	m.votes = votes
+	m.ballot.update(zk)
 	if !m.isRegistered() {
 		m.fence()
 	}
-	m.way.reads++
-	m.way.noteEviction(now, m.self, zk)
+	m.updateRing(now)
+	m.choosePeers(now, nil)
 	m.advance(now)
 }
 
-// On reports whether fail-over is on.
-func (m *Machine) On() bool { return m.supported && m.configured > 0 }
-
-// Timeout returns how long a member may be silent in a cluster that runs smoothly.
-func (m *Machine) Timeout() time.Duration {
-	return m.configured * time.Duration(max(len(m.zk.Members), brokersPerTimeout)) / brokersPerTimeout
+func (m *Machine) updateRing(now Time) {
+	var ring []zkmeta.Member
+	if m.On() {
+		ring = ringFrom(m.self.Broker, m.zk)
+	}
+	m.peers.setRing(now, ring)
 }
 
-// Interval returns the time between two ticks, and between two probes. It is 0 if the machine needs no ticks.
+// choosePeers lets this broker probe all members while it may have to know whether it reaches a majority.
+func (m *Machine) choosePeers(now Time, silent []int32) {
+	isController := m.zk.Controller == m.self.Broker
+	concerned := slices.ContainsFunc(m.ballot.votes, func(v standingVote) bool { return isController || m.peers.isNeighbour(v.Suspect) })
+	m.peers.choose(now, silent, concerned || m.zkState.Silent || m.state == Fenced, m.ballot.hasVotesAgainst)
+}
+
+// On reports whether fail-over is on.
+func (m *Machine) On() bool { return m.supported && m.Timeout() > 0 }
+
+// Timeout returns how long a member may be silent in a cluster that runs smoothly.
+func (m *Machine) Timeout() time.Duration { return m.peers.timeout }
+
+// Interval returns the time between two ticks, and between two probes of a neighbour. It is 0 if the machine needs no ticks.
 func (m *Machine) Interval() time.Duration {
 	switch {
 	case m.On():
-		return m.Timeout() / probesPerTimeout
+		return m.peers.interval()
 	case m.member:
 		return 100 * time.Millisecond // the way back works while fail-over is off
 	}
@@ -159,9 +172,21 @@ func (m *Machine) IsMember() bool { return m.member }
 // Membership returns what the machine has observed last.
 func (m *Machine) Membership() *zkmeta.Membership { return m.zk }
 
-func (m *Machine) isActive(id zkmeta.MemberID) bool {
-	return slices.ContainsFunc(m.active, func(o zkmeta.Member) bool { return o.MemberID == id })
+// Links returns the links that are broken according to all votes.
+func (m *Machine) Links() cluster.Links { return m.links }
+
+// updateLinks keeps the last broken links for a moment after their repair. The controller must learn of it first, or it would
+// remove the followers again that the leaders admit.
+func (m *Machine) updateLinks(now Time) {
+	switch {
+	case m.On() && len(m.ballot.votes) > 0:
+		m.links, m.linksSeen = m.ballot.links(0), now
+	case !m.On() || now >= m.linksSeen+m.Timeout()/2:
+		m.links = cluster.Links{}
+	}
 }
+
+func (m *Machine) hasZooKeeper() bool { return !m.zkState.Disconnected && !m.zkState.Silent }
 
 func (m *Machine) isRegistered() bool {
 	b, ok := m.zk.Registration(m.self)
@@ -171,6 +196,3 @@ func (m *Machine) isRegistered() bool {
 func (m *Machine) hasMemberNode() bool {
 	return slices.ContainsFunc(m.zk.Members, func(o zkmeta.Member) bool { return o.Broker == m.self.Broker })
 }
-
-// majority is more than half of all members. The evicted ones count, so only a minority is ever evicted.
-func (m *Machine) majority() int { return len(m.zk.Members)/2 + 1 }

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,8 +12,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestScenarios replays testdata. "cluster N" starts a new cluster whose controller is broker 1. "run D" applies the
-// lines of its input, lets time pass, and prints what the brokers do. The lines are:
+// TestScenarios replays testdata. "cluster N" starts a new cluster whose controller is broker 1; with rack=N, so many
+// successive brokers share a rack. "run D" applies the lines of its input, lets time pass, and prints what the brokers do;
+// "quiet" leaves out the votes. "peers B" prints whom a broker probes. The lines are:
 //
 //	start B | kafka B          a broker starts, with or without the feature
 //	kill B | expire B          its process or its session ends
@@ -20,7 +22,9 @@ import (
 //	cut A B...                 the links between A and each B are silent
 //	drop A B | close A B       only A's probes to B get no response, or their connections are closed
 //	block A B                  A cannot connect to B
-//	zk-silent B... | zk-down B...
+//	zk-silent B... | zk-down B... | zk-expiring B...
+//	needed B...                partitions need these brokers
+//	stall A B...               each B leaves a request of A without a response
 //	mend                       all links work
 //	timeout MS
 func TestScenarios(t *testing.T) {
@@ -29,13 +33,22 @@ func TestScenarios(t *testing.T) {
 			var w *world
 			var out strings.Builder
 			var began Time
+			var quiet bool
 			note := func(format string, args ...any) {
-				fmt.Fprintf(&out, "%.1f %s\n", (w.now - began).Seconds(), fmt.Sprintf(format, args...))
+				line := fmt.Sprintf(format, args...)
+				if !quiet || !strings.Contains(line, " against ") {
+					fmt.Fprintf(&out, "%.1f %s\n", (w.now - began).Seconds(), line)
+				}
 			}
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				out.Reset()
+				quiet = d.HasArg("quiet")
+				if d.Cmd == "peers" {
+					return w.nodes[w.number(d.CmdArgs[0].Key)-1].describePeers()
+				}
 				if d.Cmd == "cluster" {
 					w = newWorld(t, note)
+					d.MaybeScanArgs(t, "rack", &w.rackSize)
 					for id := range w.number(d.CmdArgs[0].Key) {
 						w.start(id+1, false)
 					}
@@ -58,6 +71,15 @@ func TestScenarios(t *testing.T) {
 			})
 		})
 	})
+}
+
+func (n *node) describePeers() string {
+	var ids []int32
+	for id := range n.Peers() {
+		ids = append(ids, id.Broker)
+	}
+	slices.Sort(ids)
+	return fmt.Sprint(ids, " every ", n.Interval())
 }
 
 func (w *world) number(text string) int32 {
@@ -92,8 +114,12 @@ func (w *world) apply(words []string) {
 			w.links[[2]int32{first, id}] = Unreachable
 		case "close":
 			w.links[[2]int32{first, id}] = Inconclusive
-		case "zk-silent", "zk-down":
-			w.nodes[id-1].zooKeeper = ZooKeeperState{Disconnected: true, Silent: words[0] == "zk-silent"}
+		case "zk-silent", "zk-down", "zk-expiring":
+			w.nodes[id-1].zooKeeper = ZooKeeperState{Disconnected: true, Silent: words[0] != "zk-down", Expiring: words[0] == "zk-expiring"}
+		case "needed":
+			w.needed[id] = true
+		case "stall":
+			w.nodes[first-1].stalled = append(w.nodes[first-1].stalled, id)
 		case "timeout":
 			w.timeout = time.Duration(id) * time.Millisecond
 		default:

@@ -26,14 +26,14 @@ func TestWalk(t *testing.T) {
 					evictions++
 				}
 			})
-			for id := range 2 + int32(walk.Seed%4) {
+			for id := range 2 + int32(walk.Seed%6) {
 				w.start(id+1, false)
 			}
 			w.run(time.Second)
 			if !walk.Repeat(600, func() { w.randomStep(walk) }) {
 				return
 			}
-			w.run(maxWait + 10*time.Second)
+			w.run(interruptionMemory + returnBackoff.Max + 10*time.Second)
 			m := w.truth()
 			if len(m.Active()) != len(w.nodes) || len(m.Members) != len(w.nodes) || len(m.Votes) > 0 {
 				t.Errorf("after the faults, there are the members %v and the votes %v", m.Members, m.Votes)
@@ -54,13 +54,14 @@ func (w *world) randomStep(walk *randomwalk.Walk) {
 	n := w.nodes[walk.Rand.IntN(len(w.nodes))]
 	somePeer := func(do func(zkmeta.MemberID)) func() {
 		return func() {
-			if peers := n.Peers(); len(peers) > 0 {
+			if peers := n.due(); len(peers) > 0 {
 				do(peers[walk.Rand.IntN(len(peers))])
 			}
 		}
 	}
 	walk.Take(
 		randomwalk.Step(30, "write", func() { n.write() }),
+		randomwalk.Step(5, "control", func() { n.control() }),
 		randomwalk.Step(8, "read", func() {
 			n.read()
 			if n.IsMember() && !n.isRegistered() && n.State() == Serving {
@@ -83,7 +84,7 @@ func (w *world) randomStep(walk *randomwalk.Walk) {
 			for range walk.Rand.IntN(100) {
 				w.now += interval
 				n.tick()
-				for _, to := range n.Peers() {
+				for _, to := range n.due() {
 					if !silent {
 						n.probe(to)
 					}

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -21,14 +23,16 @@ const interval = 100 * time.Millisecond
 // world has the machines of a cluster. It simulates their clock and their probes. Their writes go to a ZooKeeper in
 // memory, so the tests also cover the checks of an eviction.
 type world struct {
-	t       *testing.T
-	server  *zkmetatest.Server
-	admin   *zkmeta.Client
-	now     Time
-	timeout time.Duration
-	nodes   []*node              // broker i+1
-	links   map[[2]int32]Failure // how the probes from one broker to another fail; 0 is silence
-	note    func(format string, args ...any)
+	t        *testing.T
+	server   *zkmetatest.Server
+	admin    *zkmeta.Client
+	now      Time
+	timeout  time.Duration
+	nodes    []*node              // broker i+1
+	links    map[[2]int32]Failure // how the probes from one broker to another fail; 0 is silence
+	needed   map[int32]bool       // partitions need these brokers
+	rackSize int32                // so many successive brokers share a rack; 0 if they have none
+	note     func(format string, args ...any)
 }
 
 // node is one process of a broker.
@@ -37,16 +41,18 @@ type node struct {
 	w            *world
 	id           int32
 	zk           *zkmeta.Client
-	watch        *session.Watch
+	reader       *zkmeta.MembershipReader
 	outdated     atomic.Bool
 	kafka        bool // it has no machine
 	dead, paused bool
 	zooKeeper    ZooKeeperState
+	stalled      []int32 // they leave its requests without a response
 	shown        State
+	reported     cluster.LinkReport
 }
 
 func newWorld(t *testing.T, note func(string, ...any)) *world {
-	w := &world{t: t, server: zkmetatest.Embedded(t), timeout: time.Second, links: map[[2]int32]Failure{}, note: note}
+	w := &world{t: t, server: zkmetatest.Embedded(t), timeout: time.Second, links: map[[2]int32]Failure{}, needed: map[int32]bool{}, note: note}
 	w.admin = w.connect()
 	w.must(w.admin.Cluster.EnsurePaths(t.Context()))
 	return w
@@ -73,9 +79,8 @@ func (w *world) connect() *zkmeta.Client {
 
 // start starts a new process of a broker.
 func (w *world) start(id int32, kafka bool) {
-	n := &node{Machine: New(id), w: w, id: id, zk: w.connect(), kafka: kafka, shown: Serving}
-	n.watch = session.NewWatch(func(session.WatchEvent) { n.outdated.Store(true) })
-	n.outdated.Store(true)
+	n := &node{Machine: New(id), w: w, id: id, kafka: kafka, shown: Serving}
+	n.connect()
 	if int(id) > len(w.nodes) {
 		w.nodes = append(w.nodes, n)
 	}
@@ -84,8 +89,14 @@ func (w *world) start(id int32, kafka bool) {
 	n.Ready(w.now, true)
 }
 
+func (n *node) connect() {
+	n.zk = n.w.connect()
+	n.reader = n.zk.Members.NewReader(func() { n.outdated.Store(true) })
+	n.outdated.Store(true)
+}
+
 func (w *world) truth() *zkmeta.Membership {
-	m, err := w.admin.Members.Read(w.t.Context(), nil)
+	m, err := w.admin.Members.NewReader(func() {}).Read(w.t.Context())
 	w.must(err)
 	return m
 }
@@ -97,7 +108,7 @@ func (w *world) run(d time.Duration) {
 		running := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.dead || n.paused || n.kafka })
 		for _, n := range running {
 			n.tick()
-			for _, to := range n.Peers() {
+			for _, to := range n.due() {
 				n.probe(to)
 			}
 		}
@@ -106,17 +117,72 @@ func (w *world) run(d time.Duration) {
 			for _, n := range running {
 				synctest.Wait() // for the watches
 				if n.zooKeeper == (ZooKeeperState{}) {
-					if n.outdated.Load() || n.NeedsRead() {
-						n.read()
-						n.elect()
-						busy = true
-					}
-					busy = n.write() || busy
+					busy = n.work() || busy
 				}
 				n.show()
 			}
 		}
 	}
+}
+
+// work does a broker's next step in ZooKeeper. It reports whether there was one.
+func (n *node) work() bool {
+	outdated := n.outdated.Load()
+	if outdated {
+		n.read()
+	}
+	n.elect()
+	return n.write() || n.control() || outdated
+}
+
+// due returns the peers whose next probe is due.
+func (n *node) due() []zkmeta.MemberID {
+	peers := n.Peers()
+	maps.DeleteFunc(peers, func(_ zkmeta.MemberID, due bool) bool { return !due })
+	return slices.SortedFunc(maps.Keys(peers), func(a, b zkmeta.MemberID) int { return int(a.Broker - b.Broker) })
+}
+
+// control acts as the controller does on a new report. It reports whether there was one.
+func (n *node) control() bool {
+	report, ok := n.Report()
+	if !ok || report.Equal(n.reported) {
+		return false
+	}
+	before := n.reported
+	n.reported = report
+	for _, e := range report.Evictions {
+		if !n.w.needed[e.Member.Broker] {
+			n.reported = cluster.LinkReport{}
+			n.finish(n.evict(e))
+			return true
+		}
+	}
+	if n.Membership().Controller == n.id && !report.SameFaults(before) {
+		n.w.note("%d %s", n.id, describeReport(report))
+	}
+	return true
+}
+
+func describeReport(r cluster.LinkReport) string {
+	if r.Links.AllWork() {
+		return "reports no fault"
+	}
+	text := "reports"
+	byEnds := func(a, b cluster.Link) int { return slices.Compare([]int32{a.Low, a.High}, []int32{b.Low, b.High}) }
+	for _, l := range slices.SortedFunc(maps.Keys(r.Links.Broken), byEnds) {
+		text += fmt.Sprintf(" link %d-%d", l.Low, l.High)
+	}
+	for _, id := range slices.Sorted(maps.Keys(r.Links.Faulty)) {
+		switch {
+		case r.Down[id]:
+			text += fmt.Sprintf(" %d down", id)
+		case r.Unreachable[id]:
+			text += fmt.Sprintf(" %d unreachable", id)
+		default:
+			text += fmt.Sprintf(" %d faulty", id)
+		}
+	}
+	return text
 }
 
 func (n *node) show() {
@@ -126,8 +192,14 @@ func (n *node) show() {
 	}
 }
 
+// tick gives the broker its roles if the controller can connect to it.
 func (n *node) tick() {
-	n.Tick(n.w.now, Tick{Timeout: n.w.timeout, ZooKeeper: n.zooKeeper, RolesEpoch: n.Self().Epoch})
+	t := Tick{Timeout: n.w.timeout, ZooKeeper: n.zooKeeper, SilentBrokers: n.stalled}
+	if _, broken := n.w.links[[2]int32{n.Membership().Controller, n.id}]; !broken || n.Membership().Controller == n.id {
+		t.RolesEpoch = n.Self().Epoch
+	}
+	n.stalled = nil
+	n.Tick(n.w.now, t)
 }
 
 func (n *node) probe(to zkmeta.MemberID) {
@@ -139,15 +211,18 @@ func (n *node) probe(to zkmeta.MemberID) {
 	case other.dead || other.State() == Fenced || other.State() == Isolated:
 		n.Failed(n.w.now, to, Refused)
 	default:
-		n.Responded(n.w.now, Probe{n.Self(), to, n.w.now}, other.Respond(n.Self()))
+		n.Responded(n.w.now, Probe{n.Self(), to, n.w.now}, other.Respond(n.w.now, n.Self()))
 	}
 	n.show()
 }
 
 func (n *node) register() int64 {
 	reg := zkmeta.BrokerRegistration{ID: n.id, JMXPort: -1, Endpoints: []zkmeta.Endpoint{{Listener: "L", SecurityProtocol: "PLAINTEXT", Host: "h", Port: n.id}}}
+	if n.w.rackSize > 0 {
+		reg.Rack = fmt.Sprint((n.id - 1) / n.w.rackSize)
+	}
 	if !n.kafka {
-		reg.Features = map[string]zkmeta.FeatureRange{feature.Failover: {Max: 1}}
+		reg.Features = map[string]zkmeta.FeatureRange{feature.Failover: {Min: 2, Max: 2}}
 	}
 	epoch, err := n.zk.Brokers.Register(n.w.t.Context(), n.zk.Session().SessionID(), reg)
 	n.w.must(err)
@@ -158,8 +233,7 @@ func (n *node) register() int64 {
 func (n *node) expire() {
 	n.w.must(n.zk.Session().Stop(n.w.t.Context()))
 	if !n.dead {
-		n.zk = n.w.connect()
-		n.outdated.Store(true)
+		n.connect()
 	}
 }
 
@@ -168,7 +242,7 @@ func (n *node) read() {
 		n.register()
 	}
 	n.outdated.Store(false)
-	m, err := n.zk.Members.Read(n.w.t.Context(), n.watch)
+	m, err := n.reader.Read(n.w.t.Context())
 	n.w.must(err)
 	n.Observe(n.w.now, m)
 	n.show()
@@ -176,7 +250,7 @@ func (n *node) read() {
 
 // elect tries to become the controller, also without a registration.
 func (n *node) elect() {
-	if n.Membership().Controller >= 0 {
+	if n.Membership().Controller >= 0 || n.Membership().Session == 0 || n.Yields() {
 		return
 	}
 	_, won, err := n.zk.Election.Claim(n.w.t.Context(), n.zk.Session().SessionID(), n.id)
@@ -190,44 +264,57 @@ func (n *node) elect() {
 // write does the machine's next write, however old its knowledge is. It reports whether there was one.
 func (n *node) write() bool {
 	ctx, members, m := n.w.t.Context(), n.zk.Members, n.Membership()
-	var what string
-	var err error
 	switch next := n.Next().(type) {
 	case nil:
 		return false
 	case Join:
-		what, err = "joins", members.Join(ctx, m, n.Self())
+		n.finish("joins", members.Join(ctx, m, n.Self()))
 	case Remove:
-		what, err = "leaves", members.Remove(ctx, m, n.id)
+		n.finish("leaves", members.Remove(ctx, m, n.id))
 	case Vote:
-		what, err = fmt.Sprintf("votes against %d: %s", next.Suspect.Broker, next.Evidence), members.Vote(ctx, m, zkmeta.Vote(next))
+		n.finish(fmt.Sprintf("votes against %d: %s", next.Suspect.Broker, next.Evidence), members.Vote(ctx, m, zkmeta.Vote(next)))
 	case Withdraw:
-		what, err = fmt.Sprint("withdraws its vote against ", next.Suspect.Broker), members.Withdraw(ctx, m, zkmeta.Vote(next))
+		n.finish(fmt.Sprint("withdraws its vote against ", next.Suspect.Broker), members.Withdraw(ctx, m, zkmeta.Vote(next)))
 	case Evict:
-		what = fmt.Sprintf("evicts %d with %d votes", next.Member.Broker, len(next.Votes))
-		if next.BrokenLink {
-			what += ", for a broken link"
-		}
-		before := n.w.truth()
-		if err = members.Evict(ctx, m, zkmeta.Eviction(next)); err == nil {
-			n.w.checkEviction(next, before, n.w.truth())
-		}
+		n.finish(n.evict(zkmeta.Eviction(next)))
+	case ReplaceController:
+		n.finish(fmt.Sprintf("ends the term of %d with %d votes", m.Controller, len(next.Votes)), members.ReplaceController(ctx, m, next.Votes))
 	case Register:
-		what, err = "registers", members.Leave(ctx, n.Self())
+		err := members.Leave(ctx, n.Self())
 		n.Registered(n.register())
+		n.finish("registers", err)
+	case Confirm:
+		n.read()
+		n.Confirmed(n.w.now, n.w.now, next)
 	}
+	return true
+}
+
+func (n *node) evict(e zkmeta.Eviction) (what string, err error) {
+	what = fmt.Sprintf("evicts %d with %d votes", e.Member.Broker, len(e.Votes))
+	if e.BrokenLink {
+		what += ", for a broken link"
+	}
+	before := n.w.truth()
+	err = n.zk.Members.Evict(n.w.t.Context(), n.Membership(), e)
+	if err == nil {
+		n.w.checkEviction(e, before, n.w.truth())
+	}
+	return what, err
+}
+
+// finish notes the result of a write, and reads ZooKeeper.
+func (n *node) finish(what string, err error) {
 	if err == nil {
 		n.w.note("%d %s", n.id, what)
 	} else if !errors.Is(err, zkmeta.ErrMembershipChanged) && !errors.Is(err, session.ErrExpired) {
 		n.w.t.Fatal(err)
 	}
 	n.read()
-	n.outdated.Store(true)
-	return true
 }
 
 // checkEviction compares ZooKeeper before and after an eviction.
-func (w *world) checkEviction(e Evict, before, after *zkmeta.Membership) {
+func (w *world) checkEviction(e zkmeta.Eviction, before, after *zkmeta.Membership) {
 	if _, registered := before.Registration(e.Member); !registered || len(after.Brokers) != len(before.Brokers)-1 {
 		w.t.Errorf("the eviction of %v has deleted another registration", e.Member)
 	}

@@ -6,30 +6,30 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// Write is a write to ZooKeeper. It is one of the types below.
+// Write is a step in ZooKeeper. It is one of the types below.
 type Write any
 
 // The writes.
 type (
-	Join     struct{} // create the member node of Self, and delete older ones
-	Remove   struct{} // delete all member nodes of this broker
-	Register struct{} // leave as Self, register again, and call Machine.Registered
-	Vote     zkmeta.Vote
-	Withdraw zkmeta.Vote
-	Evict    zkmeta.Eviction
+	Join              struct{} // create the member node of Self, and delete older ones
+	Remove            struct{} // delete all member nodes of this broker
+	Register          struct{} // leave as Self, register again, and call Machine.Registered
+	Vote              zkmeta.Vote
+	Withdraw          zkmeta.Vote
+	Evict             zkmeta.Eviction
+	ReplaceController struct{ Votes []zkmeta.Vote } // the controller needs no votes to resign
+	// Confirm writes nothing. The caller catches up with ZooKeeper, and calls Observe and then Confirmed. With Roles, it
+	// first gives up the leaderships that ZooKeeper shows to have moved.
+	Confirm struct{ Roles bool }
 )
-
-// brokenLinkTimeouts is how long a vote without a majority stands before the controller acts.
-const brokenLinkTimeouts = 3
 
 // Next returns the next write, or nil. Whatever its result, the caller then reads ZooKeeper and calls Observe.
 func (m *Machine) Next() Write {
-	voting := m.On() && m.isActive(m.self) && m.lastTick >= m.abstainUntil
+	wanted := m.wantedVotes()
 	for _, v := range m.zk.Votes {
-		if v.Voter.Broker != m.self.Broker || v.Voter.Epoch > m.self.Epoch {
-			continue
-		}
-		if p := m.peer(v.Suspect); !voting || v.Voter != m.self || p == nil || !m.suspects(p) {
+		isOwn := v.Voter.Broker == m.self.Broker && v.Voter.Epoch <= m.self.Epoch
+		sameLink := func(w zkmeta.Vote) bool { return w.Voter == v.Voter && w.Suspect == v.Suspect }
+		if isOwn && !slices.ContainsFunc(wanted, sameLink) {
 			return Withdraw(v)
 		}
 	}
@@ -40,80 +40,100 @@ func (m *Machine) Next() Write {
 		return nil
 	case !m.On() && m.hasMemberNode():
 		return Remove{}
-	case !m.On():
-		return nil
-	case !m.isActive(m.self):
+	case m.On() && !m.ballot.isActive(m.self):
 		return Join{}
-	case !voting:
-		return nil
-	case len(m.peers) < m.majority():
-		return nil // the others would be no majority after an eviction
 	}
-	if w := m.voteOrEvict(); w != nil {
+	for _, v := range wanted {
+		if !slices.Contains(m.zk.Votes, v) {
+			return Vote(v)
+		}
+	}
+	if w := m.actOnVotes(); w != nil {
 		return w
 	}
-	return m.evictForBrokenLink()
+	return m.nextConfirm()
 }
 
-// voteOrEvict acts on this broker's own suspicions.
-func (m *Machine) voteOrEvict() Write {
-	for _, p := range m.peers {
-		if !m.suspects(p) {
-			continue
-		}
-		against := m.selectVotes(func(v zkmeta.Vote) bool { return v.Suspect == p.MemberID })
-		if !slices.ContainsFunc(against, func(v zkmeta.Vote) bool { return v.Voter == m.self }) {
-			return Vote{Voter: m.self, Suspect: p.MemberID, Evidence: m.evidence(p)}
-		}
-		if len(against) >= m.majority() {
-			return Evict{Member: p.MemberID, By: m.self.Broker, Votes: against}
-		}
-	}
-	return nil
+// takesPart reports whether this broker votes, and acts on votes.
+func (m *Machine) takesPart() bool {
+	return m.On() && m.ballot.isActive(m.self) && m.lastTick >= m.abstainUntil
 }
 
-// evictForBrokenLink acts on votes that stand for long and get no majority. A broker that reaches no majority is
-// probably the cause itself, and does nothing.
-func (m *Machine) evictForBrokenLink() Write {
-	standing := m.selectVotes(func(v zkmeta.Vote) bool { return m.votes[v] >= max(brokenLinkTimeouts*m.Timeout(), m.patience()) })
-	if len(standing) == 0 || len(m.active) < len(m.zk.Members) || 1+m.count((*peer).responds) < m.majority() {
+// wantedVotes returns the votes that this broker should have in ZooKeeper.
+func (m *Machine) wantedVotes() (votes []zkmeta.Vote) {
+	if !m.takesPart() {
 		return nil
 	}
-	if m.zk.Controller == m.self.Broker {
-		return m.evictOneEnd()
+	// A broker that lacks most links is probably the cause itself, and must not accuse the others.
+	if m.peers.lacksMajority(m.lastTick) || m.isUnprobed() {
+		return []zkmeta.Vote{{Voter: m.self, Suspect: m.self, Evidence: zkmeta.CutOff}}
 	}
-	// A controller that reaches no majority cannot do its work, even if all others reach it.
-	own := slices.DeleteFunc(standing, func(v zkmeta.Vote) bool { return v.Voter.Broker != m.zk.Controller })
-	if len(m.active)-len(own) < m.majority() {
-		return Evict{Member: own[0].Voter, By: m.self.Broker, Votes: own, BrokenLink: true}
-	}
-	return nil
-}
-
-// evictOneEnd chooses the peer that is an end of the most broken links. Among equals, a suspect comes before a voter.
-func (m *Machine) evictOneEnd() Write {
-	var chosen Write
-	var highest []int
-	for _, p := range m.peers {
-		against := m.selectVotes(func(v zkmeta.Vote) bool { return v.Suspect == p.MemberID })
-		votes := append(against, m.selectVotes(func(v zkmeta.Vote) bool { return v.Voter == p.MemberID })...)
-		links := len(votes)
-		if m.evidence(p) != "" && !m.suspects(p) { // this link has never worked, and has no vote yet
-			links++
-		}
-		if rank := []int{links, len(against)}; len(votes) > 0 && slices.Compare(rank, highest) > 0 {
-			chosen, highest = Evict{Member: p.MemberID, By: m.self.Broker, Votes: votes, BrokenLink: true}, rank
-		}
-	}
-	return chosen
-}
-
-// selectVotes returns those votes between active members that fit.
-func (m *Machine) selectVotes(fits func(zkmeta.Vote) bool) (votes []zkmeta.Vote) {
-	for _, v := range m.zk.Votes {
-		if _, valid := m.votes[v]; valid && fits(v) {
-			votes = append(votes, v)
+	for _, p := range m.peers.probed {
+		if evidence := m.evidenceForVote(p); evidence != "" {
+			votes = append(votes, zkmeta.Vote{Voter: m.self, Suspect: p.MemberID, Evidence: evidence})
 		}
 	}
 	return votes
 }
+
+// evidenceForVote returns the evidence of this broker's vote against a peer, or "" for no vote.
+func (m *Machine) evidenceForVote(p *peer) zkmeta.Evidence {
+	suspected := m.peers.suspects(m.lastTick, p)
+	if !p.watched || !suspected && !p.unreliable(m.lastTick) {
+		return ""
+	}
+	own, hasVoted := m.ballot.find(m.self, p.MemberID)
+	switch {
+	case !suspected:
+		return zkmeta.Unreliable
+	case own.isOutage():
+		return own.Evidence // a firewall may refuse new connections after it has silenced the old ones
+	case !hasVoted && !p.neighbour && m.ballot.quorumAgainst(p.MemberID, standingVote.isOutage) != nil:
+		return "" // each vote costs all brokers a read
+	}
+	return m.peers.evidence(p)
+}
+
+// actOnVotes evicts a broker whose process has ended, and replaces a controller that cannot work. The controller does the rest.
+func (m *Machine) actOnVotes() Write {
+	if len(m.ballot.votes) == 0 || !m.takesPart() || !m.peers.reachesMajority(m.lastTick) {
+		return nil
+	}
+	for _, p := range m.peers.probed {
+		if votes := m.crashVotes(p); votes != nil {
+			return Evict{Member: p.MemberID, By: m.self.Broker, Votes: votes}
+		}
+	}
+	if m.zk.Controller == m.self.Broker && m.hasBetterCandidate(m.standing()) {
+		return ReplaceController{}
+	}
+	if controller := m.peers.byBroker[m.zk.Controller]; controller != nil {
+		if votes := m.outageVotes(controller); votes != nil {
+			return ReplaceController{votes}
+		}
+		if votes := m.ballot.cutOff(controller.MemberID, m.standing()); votes != nil {
+			return ReplaceController{votes}
+		}
+	}
+	return nil
+}
+
+// crashVotes returns the votes with which this broker may evict a peer whose process has ended, or nil. Such a broker serves
+// no partition, so its eviction cannot stop any.
+func (m *Machine) crashVotes(p *peer) []zkmeta.Vote {
+	if p.failure != Refused || !m.mayEvict() {
+		return nil
+	}
+	return m.ballot.quorumAgainst(p.MemberID, func(v standingVote) bool { return v.Evidence == zkmeta.Refused })
+}
+
+// outageVotes returns the votes of a quorum against a peer that this broker does not reach either, or nil.
+func (m *Machine) outageVotes(p *peer) []zkmeta.Vote {
+	if p.doubtSince == never {
+		return nil
+	}
+	return m.ballot.quorumAgainst(p.MemberID, standingVote.isOutage)
+}
+
+// mayEvict reports whether more than half of all members are active after another eviction. The evicted ones count.
+func (m *Machine) mayEvict() bool { return len(m.ballot.active)-1 > len(m.zk.Members)/2 }

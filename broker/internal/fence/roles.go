@@ -1,0 +1,60 @@
+package fence
+
+import (
+	"context"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// CheckRoles gives up the leaderships that the controller has moved, according to ZooKeeper. The view gets their new states, so
+// clients find the new leaders.
+func (b *Broker) CheckRoles(ctx context.Context) error {
+	var led []protocol.TopicPartition
+	var epochs []int32
+	for p := range b.Replicas.All() {
+		if epoch, leads := p.Leads(); leads {
+			led, epochs = append(led, p.TopicPartition()), append(epochs, epoch)
+		}
+	}
+	entries, err := b.Topics.PartitionStates(ctx, led)
+	if err != nil {
+		return err
+	}
+	view := b.View.Snapshot()
+	var changes []replica.RoleChange
+	var updates []cluster.TopicUpdate
+	indexes := map[string]int{}
+	for i, e := range entries {
+		known, inView := view.Partition(e.TopicPartition)
+		if e.Err != nil || !inView || e.State.Leader == b.ID || e.State.LeaderEpoch <= epochs[i] {
+			continue
+		}
+		topic, _ := view.Topic(e.Topic)
+		changes = append(changes, roleOf(e, topic.ID, known.Replicas))
+		update := protocol.TopicEntry(&updates, indexes, e.Topic, func() cluster.TopicUpdate { return cluster.TopicUpdate{Name: e.Topic, ID: topic.ID} })
+		update.Partitions = append(update.Partitions, withState(*known, e))
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	b.Logger.Warn("the controller has moved leaderships away from this broker, and could not tell it", "partitions", len(changes))
+	b.View.Refresh(updates)
+	b.Replicas.Roles.GiveUp(ctx, changes)
+	return nil
+}
+
+func roleOf(e zkmeta.PartitionEntry, id protocol.TopicID, replicas []int32) replica.RoleChange {
+	return replica.RoleChange{
+		Partition: e.TopicPartition, TopicID: id, Replicas: replicas, PartitionEpoch: e.ZkVersion,
+		Leader: e.State.Leader, LeaderEpoch: e.State.LeaderEpoch, ISR: e.State.ISR, ControllerEpoch: e.State.ControllerEpoch,
+	}
+}
+
+func withState(p cluster.Partition, e zkmeta.PartitionEntry) cluster.Partition {
+	p.Leader, p.LeaderEpoch, p.ISR, p.ELR = e.State.Leader, e.State.LeaderEpoch, e.State.ISR, e.State.ELR
+	p.ControllerEpoch, p.PartitionEpoch, p.AfterUnclean = e.State.ControllerEpoch, e.ZkVersion, e.State.AfterUnclean
+	return p
+}

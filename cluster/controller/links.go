@@ -1,0 +1,171 @@
+package controller
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/election"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// Fail-over finds the links that do not work, and the controller knows what the partitions need. So the controller decides
+// between an eviction and a demotion. docs/design/failover.md has the rules.
+
+// LinksChanged takes the latest report of fail-over. It returns at once.
+func (c *Controller) LinksChanged(report cluster.LinkReport) {
+	c.inbox.links.Store(&report)
+	c.inbox.put(func(e *events) { e.links = true })
+}
+
+// linkRepairer keeps partitions away from broken links. It belongs to the loop.
+type linkRepairer struct {
+	*shared
+	writer *stateWriter
+}
+
+// readLinks acts on the latest report.
+func (t *term) readLinks() error {
+	report := t.inbox.links.Load()
+	if report == nil {
+		return nil
+	}
+	changed := !t.st.links.SameFaults(*report)
+	t.st.links = *report
+	tried, err := t.repairer.evictUnneeded()
+	if err != nil {
+		return err
+	}
+	if tried {
+		if err := t.readBrokers(); err != nil {
+			return err
+		}
+	}
+	if changed {
+		t.repairer.demote()
+		t.elector.rebalanceSoon()
+	}
+	return nil
+}
+
+// evictUnneeded evicts the first broker of the report that no partition needs. The next report has the other ones. It
+// reports whether it has tried an eviction.
+func (r *linkRepairer) evictUnneeded() (tried bool, err error) {
+	for _, e := range r.st.links.Evictions {
+		id := e.Member.Broker
+		hosted := r.st.selectPartitions(func(p *partition) bool { return p.hostedBy(id) })
+		if err := r.readMinInSync(hosted); err != nil {
+			return false, err
+		}
+		if slices.ContainsFunc(hosted, func(p *partition) bool { return election.Needs(r.st.forElection(p), id) }) {
+			continue
+		}
+		err := r.zk.Members.Evict(r.ctx, r.st.links.Membership, e)
+		// A change of the membership or of the session leads to another report.
+		if err != nil && !errors.Is(err, zkmeta.ErrMembershipChanged) && !errors.Is(err, session.ErrExpired) {
+			r.logger.Warn("cannot evict a broker; it is demoted instead", "broker", id, "err", err)
+		}
+		return true, nil
+	}
+	return false, nil
+}
+
+// demote chooses the brokers that give up their leaderships, and has all partitions checked.
+func (r *linkRepairer) demote() {
+	before := r.st.demoted
+	r.st.demoted = chooseDemoted(r.st.links.Links, r.st.leaderships)
+	for _, id := range slices.Sorted(maps.Keys(r.st.demoted)) {
+		if !before[id] && r.st.brokers[id] != nil {
+			r.logger.Warn("a broker with broken links is demoted; it keeps the partitions that no other broker can take", "broker", id,
+				"reachable", !r.st.links.Unreachable[id])
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(before)) {
+		if !r.st.demoted[id] && r.st.brokers[id] != nil {
+			r.logger.Info("a broker is no longer demoted", "broker", id)
+		}
+	}
+	if !r.st.links.Links.AllWork() {
+		for _, p := range r.st.selectPartitions((*partition).inUse) {
+			r.st.checkLinksOf(p)
+		}
+	}
+}
+
+// leaderships counts the partitions that a broker leads, and those of them that have no other in-sync replica.
+func (s *state) leaderships(broker int32) (all, alone int) {
+	for _, t := range s.topics {
+		for _, p := range t.partitions {
+			if !p.inUse() || p.state.Leader != broker {
+				continue
+			}
+			all++
+			if len(p.state.ISR) < 2 {
+				alone++
+			}
+		}
+	}
+	return all, alone
+}
+
+// chooseDemoted returns the faulty brokers, and one end of each other broken link. Coordinators and leaders send each other
+// requests, so both ends must not lead. It prefers the end with more broken links, and then the one whose demotion changes less.
+func chooseDemoted(links cluster.Links, leaderships func(broker int32) (all, alone int)) map[int32]bool {
+	demoted := map[int32]bool{}
+	maps.Copy(demoted, links.Faulty)
+	costs := map[int32][]int{}
+	for link := range links.Broken {
+		for _, id := range []int32{link.Low, link.High} {
+			if costs[id] == nil {
+				all, alone := leaderships(id)
+				costs[id] = []int{alone, all, -int(id)}
+			}
+		}
+	}
+	left := cluster.Links{Broken: maps.Clone(links.Broken)}
+	rank := func(id int32) []int { return append([]int{-left.Count(id)}, costs[id]...) }
+	for len(left.Broken) > 0 {
+		next := slices.MinFunc(slices.Collect(maps.Keys(costs)), func(a, b int32) int { return slices.Compare(rank(a), rank(b)) })
+		demoted[next] = true
+		maps.DeleteFunc(left.Broken, func(link cluster.Link, _ bool) bool { return link.Low == next || link.High == next })
+	}
+	return demoted
+}
+
+// checkLinksOf has a partition checked at the end of this step, if it may depend on a broken link or an evicted broker.
+func (s *state) checkLinksOf(p *partition) {
+	isEvicted := func(id int32) bool {
+		_, evicted := s.evicted[id]
+		return evicted
+	}
+	if len(p.state.ISR) > 1 && (!s.links.Links.AllWork() || slices.ContainsFunc(p.state.ISR, isEvicted)) {
+		s.uncheckedLinks[p.TopicPartition] = p
+	}
+}
+
+// repair moves leaderships and shrinks ISRs, where that lets the unchecked partitions go on.
+func (r *linkRepairer) repair() error {
+	if len(r.st.uncheckedLinks) == 0 {
+		return nil
+	}
+	partitions := inOrder(r.st.uncheckedLinks)
+	leaders := map[*partition]int32{}
+	next := func(p *partition) (zkmeta.PartitionState, bool) {
+		if !p.inUse() || !r.st.isCurrent(p) {
+			return p.state, false
+		}
+		leaders[p] = p.state.Leader
+		return r.st.choose(p, election.Event{Kind: election.LinksBroken})
+	}
+	err := r.writer.update(partitions, next, func(b *brokerUpdates, p *partition) {
+		if p.state.Leader != leaders[p] {
+			r.st.noteElection(p)
+		}
+		b.addLeaderAndISR(r.st, p, p.assignment.Replicas, false)
+	})
+	r.st.uncheckedLinks = map[protocol.TopicPartition]*partition{}
+	return err
+}

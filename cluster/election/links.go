@@ -1,0 +1,120 @@
+package election
+
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// This file has the rules for broken links between registered brokers. docs/design/failover.md has their reasons.
+
+// EnoughReplicas reports whether so many in-sync replicas can do without one that fail-over suspects. The suspicion may be
+// a mistake, and must not make records less safe.
+func EnoughReplicas(inSync, minInSync int) bool {
+	return minInSync > 0 && inSync >= max(2, minInSync)
+}
+
+// Needs reports whether a partition cannot commit records without a broker.
+func Needs(p Partition, broker int32) bool {
+	others := lists.Filter(p.State.ISR, func(id int32) bool { return id != broker && p.available(id) && !p.Replica(id).Unreachable })
+	return p.inISR(broker) && !EnoughReplicas(len(others), p.MinInSync)
+}
+
+// avoidBrokenLinks lets a partition go on without the links that do not work, as far as that is safe.
+func (p *Partition) avoidBrokenLinks() Decision {
+	if !p.Replica(p.State.Leader).Online {
+		return Decision{}
+	}
+	leader := p.State.Leader
+	if successor := p.bestSuccessor(); successor != zkmeta.NoLeader && p.leadsBetter(successor) {
+		leader = successor
+	}
+	if p.Replica(leader).Unreachable {
+		return Decision{} // it would not learn of a new epoch, and would refuse the followers that do
+	}
+	isr := p.State.ISR
+	if p.canCommit(leader) && p.lacksNothing(leader) {
+		isr = p.workingISR(leader)
+	}
+	if leader == p.State.Leader && len(isr) == len(p.State.ISR) {
+		return Decision{}
+	}
+	return p.nextEpoch(leader, isr)
+}
+
+// workingISR returns the members of the ISR that can copy from a leader, and that leader.
+func (p *Partition) workingISR(leader int32) []int32 {
+	return lists.Filter(p.State.ISR, func(id int32) bool { return p.Replica(id).Online && !p.Links.IsBroken(leader, id) })
+}
+
+// canCommit reports whether a leader has enough followers with a working link.
+func (p *Partition) canCommit(leader int32) bool {
+	return EnoughReplicas(len(lists.Filter(p.workingISR(leader), p.available)), p.MinInSync)
+}
+
+// canRecover reports whether a leader has enough replicas with a working link, if they all catch up.
+func (p *Partition) canRecover(leader int32) bool {
+	linked := lists.Filter(p.Replicas, func(id int32) bool { return p.available(id) && !p.Links.IsBroken(leader, id) })
+	return EnoughReplicas(len(linked), p.MinInSync)
+}
+
+// bestSuccessor returns the follower that would lead best, or zkmeta.NoLeader.
+func (p *Partition) bestSuccessor() int32 {
+	best, highest := int32(zkmeta.NoLeader), []int(nil)
+	for _, id := range p.Replicas {
+		r := p.Replica(id)
+		if id == p.State.Leader || !p.availableInISR(id) || r.Unreachable {
+			continue
+		}
+		rank := []int{oneIf(p.canRecover(id)), oneIf(!r.Demoted), len(p.workingISR(id))}
+		if slices.Compare(rank, highest) > 0 {
+			best, highest = id, rank
+		}
+	}
+	return best
+}
+
+// leadsBetter reports whether a move of the leadership helps. A move over a broken link loses the records that the leader has
+// acknowledged with acks=1 since the link broke.
+func (p *Partition) leadsBetter(successor int32) bool {
+	leader := p.Replica(p.State.Leader)
+	switch {
+	case leader.Down:
+		return true
+	case !p.canRecover(successor):
+		return false
+	}
+	return !p.canRecover(p.State.Leader) || leader.Demoted && !p.Replica(successor).Demoted
+}
+
+// firstConnected returns the first of ids that fits. It passes over those with broken links, if it has a choice.
+func (p *Partition) firstConnected(ids []int32, fits func(int32) bool) int32 {
+	if p.Links.AllWork() {
+		return first(ids, fits)
+	}
+	candidates := lists.Filter(ids, fits)
+	leader := first(candidates, func(id int32) bool { return !p.Replica(id).Demoted })
+	if leader == zkmeta.NoLeader {
+		leader = first(candidates, func(id int32) bool { return !p.Replica(id).Unreachable })
+	}
+	if leader == zkmeta.NoLeader {
+		leader = first(candidates, fits)
+	}
+	return leader
+}
+
+// mayLeadAsPreferred reports whether the preferred replica is in sync, and has links as good as the leader's.
+func (p *Partition) mayLeadAsPreferred(id int32) bool {
+	if !p.availableInISR(id) || p.Replica(id).Demoted {
+		return false
+	}
+	return p.Links.AllWork() || len(p.workingISR(id)) >= len(p.workingISR(p.State.Leader))
+}
+
+func oneIf(condition bool) int {
+	if condition {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,124 @@
+package machine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// maxQuorum is the number of votes that make a broker faulty in a large cluster. It is a majority of its neighbours.
+const maxQuorum = neighboursPerSide + 1
+
+// ballot has the active members, and the votes between them.
+type ballot struct {
+	active map[int32]zkmeta.MemberID
+	votes  []standingVote
+}
+
+// standingVote is a vote with the time for which it has stood, with any evidence.
+type standingVote struct {
+	zkmeta.Vote
+	age time.Duration
+}
+
+// isOutage reports whether the link of a vote is down now.
+func (v standingVote) isOutage() bool {
+	return v.Evidence == zkmeta.Refused || v.Evidence == zkmeta.Silent
+}
+
+// hasStood reports whether a vote is old enough. One about an unreliable link sums up a longer time, and needs only a quarter.
+func (v standingVote) hasStood(minAge time.Duration) bool {
+	return v.age >= minAge || v.Evidence == zkmeta.Unreliable && v.age >= minAge/4
+}
+
+func (b *ballot) update(zk *zkmeta.Membership) {
+	b.active = make(map[int32]zkmeta.MemberID, len(zk.Members))
+	for _, m := range zk.Active() {
+		b.active[m.Broker] = m.MemberID
+	}
+	var votes []standingVote
+	for _, v := range zk.Votes {
+		if b.isActive(v.Voter) && b.isActive(v.Suspect) {
+			old, _ := b.find(v.Voter, v.Suspect)
+			votes = append(votes, standingVote{v, old.age})
+		}
+	}
+	b.votes = votes
+}
+
+func (b *ballot) wait(d time.Duration) {
+	for i := range b.votes {
+		b.votes[i].age += d
+	}
+}
+
+func (b *ballot) isActive(id zkmeta.MemberID) bool {
+	active, ok := b.active[id.Broker]
+	return ok && active == id
+}
+
+// quorum returns the number of votes that make a broker faulty.
+func (b *ballot) quorum() int { return min(len(b.active)/2+1, maxQuorum) }
+
+func (b *ballot) find(voter, suspect zkmeta.MemberID) (standingVote, bool) {
+	i := slices.IndexFunc(b.votes, func(v standingVote) bool { return v.Voter == voter && v.Suspect == suspect })
+	if i < 0 {
+		return standingVote{}, false
+	}
+	return b.votes[i], true
+}
+
+func (b *ballot) hasVotesAgainst(id zkmeta.MemberID) bool {
+	return slices.ContainsFunc(b.votes, func(v standingVote) bool { return v.Suspect == id })
+}
+
+// against returns those votes against a member that fit.
+func (b *ballot) against(id zkmeta.MemberID, fits func(standingVote) bool) (votes []zkmeta.Vote) {
+	for _, v := range b.votes {
+		if v.Suspect == id && fits(v) {
+			votes = append(votes, v.Vote)
+		}
+	}
+	return votes
+}
+
+// quorumAgainst returns those votes against a member that fit, or nil if they are no quorum.
+func (b *ballot) quorumAgainst(id zkmeta.MemberID, fits func(standingVote) bool) []zkmeta.Vote {
+	if votes := b.against(id, fits); len(votes) >= b.quorum() {
+		return votes
+	}
+	return nil
+}
+
+// cutOff returns a member's vote against itself, if that has stood for minAge.
+func (b *ballot) cutOff(id zkmeta.MemberID, minAge time.Duration) []zkmeta.Vote {
+	return b.against(id, func(v standingVote) bool { return v.Evidence == zkmeta.CutOff && v.age >= minAge })
+}
+
+// links returns the links that are broken according to the votes that have stood for minAge. Younger votes can only show that a
+// broker is the cause of its broken links.
+func (b *ballot) links(minAge time.Duration) cluster.Links {
+	if len(b.votes) == 0 {
+		return cluster.Links{}
+	}
+	isCause, counts := map[int32]bool{}, map[int32]int{}
+	for _, v := range b.votes {
+		counts[v.Suspect.Broker]++
+		if v.Evidence == zkmeta.CutOff || counts[v.Suspect.Broker] >= b.quorum() {
+			isCause[v.Suspect.Broker] = true
+		}
+	}
+	links := cluster.Links{Broken: map[cluster.Link]bool{}, Faulty: map[int32]bool{}}
+	for _, v := range b.votes {
+		switch {
+		case !v.hasStood(minAge):
+		case isCause[v.Suspect.Broker]:
+			links.Faulty[v.Suspect.Broker] = true
+		case !isCause[v.Voter.Broker]:
+			links.Broken[cluster.LinkBetween(v.Voter.Broker, v.Suspect.Broker)] = true
+		}
+	}
+	return links
+}

@@ -1,0 +1,93 @@
+package machine
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// This file decides which broker should be the controller, and what the controller is told.
+
+// standing returns how long a vote without a quorum stands before anybody acts on it. The other votes may be under way. In a
+// large cluster, the voter also needs a further timeout to find that it is cut off itself.
+func (m *Machine) standing() time.Duration {
+	patience := m.peers.lateTicks.patience(m.Timeout())
+	if m.WatchesAll() {
+		return patience
+	}
+	return patience + m.Timeout()
+}
+
+// Report returns what this broker must tell its controller. It returns false if the last report stays, because this broker
+// reaches no majority or is about to resign.
+func (m *Machine) Report() (cluster.LinkReport, bool) {
+	switch {
+	case !m.On() || m.zk.Controller != m.self.Broker || len(m.ballot.votes) == 0:
+		return cluster.LinkReport{}, true
+	case m.lastTick < m.abstainUntil || !m.peers.reachesMajority(m.lastTick) || m.hasBetterCandidate(m.standing()):
+		return cluster.LinkReport{}, false
+	}
+	report := cluster.LinkReport{Links: m.ballot.links(m.standing()), Unreachable: map[int32]bool{}, Down: map[int32]bool{}}
+	for _, p := range m.peers.probed {
+		if m.crashVotes(p) == nil { // else its eviction is under way
+			m.addFaults(&report, p)
+		}
+	}
+	maps.DeleteFunc(report.Links.Broken, func(l cluster.Link, _ bool) bool { return report.Links.Faulty[l.Low] || report.Links.Faulty[l.High] })
+	return report, true
+}
+
+// addFaults adds what the votes and the controller's own probes say about a peer.
+func (m *Machine) addFaults(report *cluster.LinkReport, p *peer) {
+	quorum, cutOff := m.outageVotes(p), m.ballot.cutOff(p.MemberID, m.standing())
+	own, _ := m.ballot.find(m.self, p.MemberID)
+	hasStood := report.Links.Faulty[p.Broker] // until then, its vote against itself may be under way
+	if quorum != nil && hasStood && m.ballot.cutOff(p.MemberID, 0) == nil {
+		report.Down[p.Broker] = true
+	}
+	if quorum != nil || cutOff != nil && p.doubtSince != never || own.isOutage() && own.hasStood(m.standing()) {
+		report.Links.Faulty[p.Broker], report.Unreachable[p.Broker] = true, true
+	}
+	// A broker that has lost only its link to the controller is not evicted. It would come back at once.
+	e := zkmeta.Eviction{Member: p.MemberID, By: m.self.Broker, Votes: quorum}
+	if quorum == nil {
+		e.Votes, e.BrokenLink = cutOff, true
+	}
+	if e.Votes != nil && m.mayEvict() {
+		report.Evictions, report.Membership = append(report.Evictions, e), m.zk
+	}
+}
+
+// hasBetterCandidate reports whether another member has fewer broken links than this broker. A controller must reach all
+// brokers to give them their roles. Only votes that have stood for minAge count.
+func (m *Machine) hasBetterCandidate(minAge time.Duration) bool {
+	links := m.ballot.links(minAge)
+	brokenLinks := func(id int32) int {
+		if links.Faulty[id] {
+			return math.MaxInt
+		}
+		return links.Count(id)
+	}
+	own := brokenLinks(m.self.Broker)
+	return own > 0 && slices.ContainsFunc(m.peers.ring, func(p *peer) bool {
+		return p.doubtSince == never && brokenLinks(p.Broker) < own
+	})
+}
+
+// Yields reports whether this broker should let others go first in a controller election.
+func (m *Machine) Yields() bool {
+	if !m.On() {
+		return false
+	}
+	accused := m.ballot.quorumAgainst(m.self, standingVote.isOutage) != nil
+	isConnected := func(p *peer) bool { return p.Broker != m.zk.Controller && m.ballot.cutOff(p.MemberID, 0) == nil }
+	if m.ballot.cutOff(m.self, 0) != nil && slices.ContainsFunc(m.peers.ring, isConnected) {
+		return true
+	}
+	// The other end of a resigned controller's link may have seen the vote a moment later.
+	return accused || m.state != Serving && m.peers.reachesNobody() || m.hasBetterCandidate(m.standing()/2)
+}

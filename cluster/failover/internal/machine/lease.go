@@ -1,0 +1,129 @@
+package machine
+
+import (
+	"slices"
+)
+
+// A leader may acknowledge a record that only it has while it is confirmed: nobody is about to replace it. Its neighbours
+// confirm that with their responses. Where they cannot, ZooKeeper does.
+
+// settleTimeouts is how long the others may need to replace a broker after its neighbours have stopped confirming it. If they
+// have not done so by then, they cannot.
+const settleTimeouts = 2
+
+// lease is what confirms this broker.
+type lease struct {
+	byProbes    Time // a neighbour's response confirms it for half a timeout
+	byZooKeeper Time
+	threatened  bool // the neighbours that do not confirm it are a quorum
+
+	suspicious bool // the others have had the time to move its leaderships
+	rolesDue   bool // it must compare its leaderships with ZooKeeper, in a read that begins after rolesSince
+	rolesSince Time
+	lastRead   Time // when the latest Confirm began
+}
+
+func (l *lease) requireRoles(now Time) { l.rolesDue, l.rolesSince = true, now }
+
+// renewLease takes the latest responses into account.
+//
+// A peer votes only after a timeout of silence. So a peer that had no suspicion when it got a probe has none half a timeout
+// later either, unless only its own connection has failed.
+func (m *Machine) renewLease(now Time) {
+	l, half := &m.lease, m.Timeout()/2
+	var room [2 * neighboursPerSide]Time
+	confirmed := room[:0]
+	for _, p := range m.peers.probed {
+		if p.neighbour {
+			confirmed = append(confirmed, p.confirmed)
+		}
+	}
+	slices.Sort(confirmed)
+	if len(confirmed) == 0 || m.state != Serving && m.state != Isolated {
+		l.byProbes, l.threatened, l.suspicious = now+half, false, false
+		return
+	}
+	// Half of the members can go on without this broker once its session has expired.
+	enough := min((len(m.peers.ring)+2)/2, maxQuorum)
+	l.byProbes = max(l.byProbes, confirmed[enough-1]+half)
+	quorum := m.ballot.quorum()
+	l.threatened = quorum <= len(confirmed) && confirmed[quorum-1]+half < now
+	suspicious := now > l.byProbes+half || m.isBeyondController()
+	if l.suspicious && !suspicious {
+		l.requireRoles(now)
+	}
+	l.suspicious = suspicious
+}
+
+// isBeyondController reports whether the controller may move this broker's leaderships, and be unable to tell it.
+func (m *Machine) isBeyondController() bool {
+	if len(m.ballot.votes) == 0 {
+		return false
+	}
+	controller := m.ballot.active[m.zk.Controller]
+	if m.ballot.cutOff(controller, 0) != nil && controller != m.self {
+		return false // it moves nothing
+	}
+	vote, _ := m.ballot.find(controller, m.self)
+	isCutOff := m.ballot.cutOff(m.self, 0) != nil && controller != m.self
+	return vote.isOutage() || isCutOff || m.ballot.quorumAgainst(m.self, standingVote.isOutage) != nil
+}
+
+// isSettling reports whether the others may be replacing this broker at this moment.
+func (m *Machine) isSettling(now Time) bool {
+	return m.lease.threatened && now < m.lease.byProbes+settleTimeouts*m.Timeout()
+}
+
+// nextConfirm returns a Confirm if one is due, or nil.
+func (m *Machine) nextConfirm() Write {
+	l, now := &m.lease, m.lastTick
+	if !m.member || m.zkState.Disconnected {
+		return nil
+	}
+	if l.rolesDue {
+		return Confirm{Roles: true}
+	}
+	pause := m.Timeout() / 2
+	if m.isSettling(now) || now > l.byZooKeeper {
+		pause = m.Interval() / 2 // at each tick
+	}
+	beyond := m.isBeyondController()
+	if now > l.byProbes && now >= l.lastRead+pause || beyond && now >= l.lastRead+m.Timeout()/2 {
+		return Confirm{Roles: beyond}
+	}
+	return nil
+}
+
+// Confirmed takes the result of a Confirm that began at began.
+func (m *Machine) Confirmed(now, began Time, c Confirm) {
+	l := &m.lease
+	l.lastRead = began
+	if c.Roles && began >= l.rolesSince {
+		l.rolesDue = false
+	}
+	if !m.isSettling(began) && (c.Roles || !m.isBeyondController()) {
+		l.byZooKeeper = began + m.Timeout()
+	}
+	m.advance(now)
+}
+
+// ConfirmedUntil returns the time until which this broker does not expect to be replaced. Afterwards it must not
+// acknowledge a record that only it has.
+func (m *Machine) ConfirmedUntil() Time {
+	switch {
+	case !m.member:
+		return Forever
+	case m.state != Serving:
+		return never
+	case len(m.peers.ring) == 0:
+		return Forever
+	}
+	othersHaveZooKeeper := m.peers.count((*peer).hasZooKeeper) > 0
+	switch {
+	case m.zkState.Expiring && othersHaveZooKeeper, m.lease.rolesDue && (othersHaveZooKeeper || m.hasZooKeeper()):
+		return never
+	case m.zkState.Disconnected && !m.zkState.Silent && !othersHaveZooKeeper:
+		return Forever // ZooKeeper is down, so nobody can be replaced
+	}
+	return max(m.lease.byProbes, m.lease.byZooKeeper)
+}

@@ -1,0 +1,202 @@
+package machine
+
+import (
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// probesPerTimeout is the number of probes that a broker sends to all its neighbours together, at most.
+const probesPerTimeout = 20
+
+// peers knows the other active members, and chooses those whom this broker probes.
+type peers struct {
+	timeout time.Duration // of the settings; 0 turns fail-over off
+
+	ring      []*peer // see ringFrom
+	byBroker  map[int32]*peer
+	probed    []*peer // the part of ring that is probed now
+	histories map[process]*history
+
+	lateTicks, lateResponses delays
+}
+
+// process names the process of a broker, as far as ZooKeeper shows it.
+type process struct {
+	broker  int32
+	session session.ID
+}
+
+// interval returns the time between two ticks.
+func (ps *peers) interval() time.Duration {
+	neighbours := neighboursPerSide
+	if len(ps.ring) > neighboursPerSide {
+		neighbours = 2 * neighboursPerSide
+	}
+	return ps.timeout * time.Duration(neighbours) / probesPerTimeout
+}
+
+// setRing replaces the members. It keeps what is known about those that stay.
+func (ps *peers) setRing(now Time, members []zkmeta.Member) {
+	ring, byBroker := make([]*peer, len(members)), make(map[int32]*peer, len(members))
+	histories := make(map[process]*history, len(members))
+	for key, h := range ps.histories {
+		if now-h.interrupted < firstContact { // an evicted process may come back
+			histories[key] = h
+		}
+	}
+	for i, member := range members {
+		key := process{member.Broker, member.Session}
+		p := ps.find(member.MemberID)
+		if p == nil {
+			p = &peer{Member: member, history: ps.histories[key], probing: newProbing(false)}
+		}
+		if p.history == nil {
+			p.history = &history{known: now, interrupted: never}
+		}
+		p.neighbour = i < neighboursPerSide || i >= len(members)-neighboursPerSide
+		ring[i], byBroker[member.Broker], histories[key] = p, p, p.history
+	}
+	ps.ring, ps.byBroker, ps.histories = ring, byBroker, histories
+	ps.probed = nil
+}
+
+// find returns the peer with this registration, or nil.
+func (ps *peers) find(id zkmeta.MemberID) *peer {
+	if p := ps.byBroker[id.Broker]; p != nil && p.MemberID == id {
+		return p
+	}
+	return nil
+}
+
+func (ps *peers) isNeighbour(id zkmeta.MemberID) bool {
+	p := ps.find(id)
+	return p != nil && p.neighbour
+}
+
+// choose decides whom this broker watches and probes. It probes all members if all is set, or if it suspects one.
+func (ps *peers) choose(now Time, silent []int32, all bool, accused func(zkmeta.MemberID) bool) {
+	for _, id := range silent {
+		if p := ps.byBroker[id]; p != nil {
+			p.stalled = true
+		}
+	}
+	for _, p := range ps.ring {
+		p.accused = accused(p.MemberID)
+		p.watched = p.stalled || p.watched && p.doubtSince != never || p.unreliable(now)
+	}
+	ps.watchNearest(now, slices.All(ps.ring))
+	ps.watchNearest(now, slices.Backward(ps.ring))
+	all = all || slices.ContainsFunc(ps.ring, func(p *peer) bool { return p.watched && ps.suspects(now, p) })
+	ps.probed = ps.probed[:0]
+	for _, p := range ps.ring {
+		if wanted := p.watched || all; wanted != p.probed {
+			p.probing = newProbing(wanted)
+		}
+		if p.watched {
+			p.rest = 0
+		}
+		if p.probed {
+			ps.probed = append(ps.probed, p)
+		}
+	}
+}
+
+// watchNearest watches the neighbours on one side of the ring. A suspected one cannot watch those behind it, so this broker
+// looks further.
+func (ps *peers) watchNearest(now Time, side iter.Seq2[int, *peer]) {
+	working := 0
+	for _, p := range side {
+		p.watched = true
+		if !ps.suspects(now, p) {
+			working++
+		}
+		if working == neighboursPerSide {
+			return
+		}
+	}
+}
+
+// wait lets time pass. This broker has run for d, and was late by late.
+func (ps *peers) wait(now Time, d, late time.Duration) {
+	if len(ps.probed) > 0 {
+		ps.lateTicks.add(now, late, ps.timeout)
+		ps.lateResponses.add(now, 0, ps.timeout)
+	}
+	doubtAfter := ps.timeout * 3 / 10
+	for _, p := range ps.probed {
+		p.wait(now, d, doubtAfter)
+	}
+	if ps.count((*peer).responds) == 0 {
+		return // this broker is the cause
+	}
+	limit := ps.lateTicks.patience(ps.timeout) - doubtAfter
+	for _, p := range ps.probed {
+		if p.watched && p.reached && p.failure != Inconclusive {
+			p.weighSilence(now, d, limit)
+		}
+	}
+}
+
+// responded takes the response to a probe that was sent at sent.
+func (ps *peers) responded(p *peer, sent Time, r Response) {
+	p.reached, p.stalled = true, false
+	p.silence, p.failure, p.doubtSince, p.counted = 0, 0, never, false
+	p.response, p.sent = r, sent
+	if !p.watched {
+		p.rest = ps.timeout
+	}
+}
+
+// evidence returns why this broker cannot reach a peer, or "".
+func (ps *peers) evidence(p *peer) zkmeta.Evidence {
+	patience := max(ps.lateTicks.patience(ps.timeout), ps.lateResponses.patience(ps.timeout))
+	switch {
+	case p.failure == Refused:
+		return zkmeta.Refused
+	case p.failure != Inconclusive && p.silence >= patience:
+		return zkmeta.Silent
+	}
+	return ""
+}
+
+func (ps *peers) suspects(now Time, p *peer) bool { return ps.evidence(p) != "" && p.shouldWork(now) }
+
+// count counts the probed peers that fit.
+func (ps *peers) count(fits func(*peer) bool) (n int) {
+	for _, p := range ps.probed {
+		if fits(p) {
+			n++
+		}
+	}
+	return n
+}
+
+func (ps *peers) countSilent() int {
+	return ps.count(func(p *peer) bool { return ps.evidence(p) == zkmeta.Silent })
+}
+
+// majority is more than half of the peers and this broker.
+func (ps *peers) majority() int { return (len(ps.ring)+1)/2 + 1 }
+
+// reaches reports whether a peer responds, and has done so since this broker last paused.
+func (ps *peers) reaches(now Time, p *peer) bool { return p.responds() && now-p.sent < 2*ps.timeout }
+
+// reachesMajority reports whether this broker and the peers that respond are a majority. Only then does it act on votes.
+func (ps *peers) reachesMajority(now Time) bool {
+	return 1+ps.count(func(p *peer) bool { return ps.reaches(now, p) }) >= ps.majority()
+}
+
+// lacksMajority reports whether this broker suspects so many peers that it cannot reach a majority.
+func (ps *peers) lacksMajority(now Time) bool {
+	suspected := ps.count(func(p *peer) bool { return ps.suspects(now, p) })
+	return 1+len(ps.ring)-suspected < ps.majority()
+}
+
+// reachesNobody reports whether there are peers, and the links to all of them fail.
+func (ps *peers) reachesNobody() bool {
+	return len(ps.ring) > 0 && ps.count(func(p *peer) bool { return ps.evidence(p) != "" }) == len(ps.ring)
+}

@@ -1,0 +1,102 @@
+package machine
+
+import "github.com/gracchus-mq/gracchus/zkmeta"
+
+// Probe is a probe that this broker has sent.
+type Probe struct {
+	From, To zkmeta.MemberID
+	Sent     Time
+}
+
+// Response is what a broker responds to a probe.
+type Response uint8
+
+// The flags of a response.
+const (
+	Replaced     Response = 1 << iota // the sender's registration has ended
+	Suspected                         // the receiver cannot reach the sender
+	HasZooKeeper                      // the receiver is connected to ZooKeeper
+	StaleView                         // the receiver's metadata names a leader that may be gone
+)
+
+// Failure is the reason why a probe got no response.
+type Failure int
+
+// The failures of probes.
+const (
+	// Inconclusive is no evidence: the connection was closed, or authentication failed. The
+	// silence of the next connection is none either, because it may wait at a connection limit.
+	Inconclusive Failure = iota + 1
+	Refused              // nothing listens at the address
+	Unreachable          // the address does not respond
+)
+
+// Peers returns the members that this broker probes, and whether the next probe of each is due.
+func (m *Machine) Peers() map[zkmeta.MemberID]bool {
+	due := make(map[zkmeta.MemberID]bool, len(m.peers.probed))
+	for _, p := range m.peers.probed {
+		due[p.MemberID] = p.rest <= 0
+	}
+	return due
+}
+
+// Responded takes the response to a probe.
+func (m *Machine) Responded(now Time, probe Probe, r Response) {
+	p := m.peers.find(probe.To)
+	if p == nil || !p.probed {
+		return
+	}
+	if m.state == Serving && p.neighbour && p.failure == 0 && p.sent != never {
+		m.peers.lateResponses.add(now, p.silence, m.Timeout())
+	}
+	m.peers.responded(p, probe.Sent, r)
+	switch {
+	case probe.From != m.self: // the response is about an earlier registration
+	case r&Replaced != 0:
+		m.fence()
+	case r&Suspected == 0:
+		p.confirmed = probe.Sent
+	}
+	m.advance(now)
+}
+
+// Failed takes the failure of a probe or of its connection. It reports whether that is news.
+func (m *Machine) Failed(now Time, to zkmeta.MemberID, f Failure) bool {
+	p := m.peers.find(to)
+	if p == nil || !p.probed || p.failure == f {
+		return false
+	}
+	p.failure, p.rest = f, 0
+	p.doubt(now)
+	m.advance(now)
+	return true
+}
+
+// Respond returns the response to another broker's probe, without StaleView.
+func (m *Machine) Respond(now Time, from zkmeta.MemberID) (r Response) {
+	m.way.unprobed = 0
+	if m.hasZooKeeper() {
+		r |= HasZooKeeper
+		if m.zk.HasEnded(from) {
+			r |= Replaced
+		}
+	}
+	if p := m.peers.find(from); p != nil && m.peers.suspects(now, p) {
+		r |= Suspected
+	}
+	return r
+}
+
+// Unreachable returns the links from this broker that do not work, whether or not it may vote.
+func (m *Machine) Unreachable() (links []zkmeta.Vote) {
+	for _, p := range m.peers.probed {
+		evidence := m.peers.evidence(p)
+		if evidence == "" && p.unreliable(m.lastTick) {
+			evidence = zkmeta.Unreliable
+		}
+		if evidence != "" {
+			links = append(links, zkmeta.Vote{Voter: m.self, Suspect: p.MemberID, Evidence: evidence})
+		}
+	}
+	return links
+}

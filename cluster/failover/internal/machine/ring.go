@@ -1,0 +1,40 @@
+package machine
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// neighboursPerSide is the number of members on each side of the ring that watch a broker.
+const neighboursPerSide = 2
+
+// ringFrom returns the other active members in the order of the ring, from the one after self to the one before it.
+//
+// The members of each rack are spread evenly over the ring. So a broker's neighbours are in other racks where that is
+// possible, and outlive a failure of its rack.
+func ringFrom(self int32, zk *zkmeta.Membership) []zkmeta.Member {
+	members := slices.DeleteFunc(zk.Active(), func(m zkmeta.Member) bool { return m.Broker == self })
+	members = append(members, zkmeta.Member{MemberID: zkmeta.MemberID{Broker: self}})
+	slices.SortFunc(members, func(a, b zkmeta.Member) int { return cmp.Compare(a.Broker, b.Broker) })
+
+	rackOf := make(map[int32]string, len(zk.Brokers))
+	for _, b := range zk.Brokers {
+		rackOf[b.ID] = b.Rack
+	}
+	rackSize, indexInRack := map[string]int{}, make(map[int32]int, len(members))
+	for _, m := range members {
+		rack := rackOf[m.Broker]
+		indexInRack[m.Broker] = rackSize[rack]
+		rackSize[rack]++
+	}
+	position := func(m zkmeta.Member) float64 {
+		return (float64(indexInRack[m.Broker]) + 0.5) / float64(rackSize[rackOf[m.Broker]])
+	}
+	slices.SortFunc(members, func(a, b zkmeta.Member) int {
+		return cmp.Or(cmp.Compare(position(a), position(b)), cmp.Compare(rackOf[a.Broker], rackOf[b.Broker]))
+	})
+	i := slices.IndexFunc(members, func(m zkmeta.Member) bool { return m.Broker == self })
+	return slices.Concat(members[i+1:], members[:i])
+}

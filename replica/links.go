@@ -1,0 +1,77 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/election"
+)
+
+// This file has what replicas do for fail-over, while links between registered brokers are broken. See docs/design/failover.md.
+
+// admits reports whether a follower may join a leader's ISR once it has caught up. A follower behind a broken link would
+// stop the partition at the next interruption, so it joins only an ISR that needs it.
+func (s *shared) admits(r *role, id int32) bool {
+	if s.connected(id) {
+		return true
+	}
+	working := 0
+	for _, member := range r.isr {
+		if s.connected(member) {
+			working++
+		}
+	}
+	return s.alive(id) && !election.EnoughReplicas(working, r.minInSync())
+}
+
+// connected reports whether a broker is registered, and its link to this one works.
+func (s *shared) connected(id int32) bool {
+	return s.alive(id) && !s.view.Snapshot().Links().IsBroken(s.broker, id)
+}
+
+// SilentLeaders returns the leaders that have not responded to a fetch since the last call.
+func (r *Replicas) SilentLeaders() (leaders []int32) {
+	fs := r.fetchers
+	if fs == nil {
+		return nil
+	}
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	for _, f := range fs.all {
+		if f.silence.Check() && f.assigned > 0 {
+			leaders = append(leaders, f.leader)
+		}
+	}
+	return leaders
+}
+
+// GiveUp ends leaderships that the controller has moved while it could not tell this broker. The changes have the states
+// from ZooKeeper. Only the controller makes a leader, so each of them must name another one, or none.
+func (r *Roles) GiveUp(ctx context.Context, changes []RoleChange) {
+	r.mu.Lock()
+	controllerEpoch := r.controllerEpoch
+	r.mu.Unlock()
+	_, _ = r.Apply(ctx, controllerEpoch, changes) // whatever it leaves undone is done below
+	for _, c := range changes {
+		p := r.table.get(c.Partition)
+		if p == nil {
+			continue
+		}
+		if epoch, leads := p.Leads(); leads && epoch < c.LeaderEpoch { // it cannot follow a leader that it does not know
+			p.resign(epoch)
+		}
+	}
+}
+
+// interruptRepaired interrupts the fetches over links that work again. TCP retransmits ever more rarely, so an old
+// connection would show the repair late.
+func (fs *fetchers) interruptRepaired(before cluster.Links, now *cluster.Snapshot) {
+	if fs == nil {
+		return
+	}
+	for _, b := range now.Brokers() {
+		if before.IsBroken(fs.broker, b.ID) && !now.Links().IsBroken(fs.broker, b.ID) {
+			fs.interruptFrom(b.ID)
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package zkmeta
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// BrokerList follows the registrations. Each read fetches only those that have changed, so its cost does not grow with
+// the cluster. One goroutine at a time may call Read.
+type BrokerList struct {
+	zk    *session.Client
+	watch *session.Watch
+
+	session session.ID
+	known   map[int32]registrationNode
+	asOf    int64 // the list reflects all transactions up to this one
+
+	mu      sync.Mutex
+	changed map[string]bool // the names of the nodes whose watch has fired
+}
+
+// registrationNode is a registration, or the reason why it cannot be parsed.
+type registrationNode struct {
+	broker LiveBroker
+	err    error
+}
+
+// NewList returns a list that has read nothing. It calls notify after each change, which must return at once.
+func (s *Brokers) NewList(notify func()) *BrokerList {
+	l := &BrokerList{zk: s.zk, changed: map[string]bool{}}
+	l.watch = session.NewWatch(func(e session.WatchEvent) {
+		l.mu.Lock()
+		l.changed[path.Base(e.Path)] = true
+		l.mu.Unlock()
+		notify()
+	})
+	return l
+}
+
+// Read returns what [Brokers.List] would return in a session.
+func (l *BrokerList) Read(ctx context.Context, id session.ID) (live []LiveBroker, malformed []error, err error) {
+	if id == 0 {
+		return nil, nil, fmt.Errorf("list the brokers: %w", session.ErrExpired)
+	}
+	if id != l.session { // the watches have ended with the old session
+		l.session, l.known = id, map[int32]registrationNode{}
+	}
+	z := tree{l.zk, id}
+	list, err := z.do1(ctx, session.Children(BrokerIDsPath, l.watch))
+	if err != nil && !errors.Is(err, session.ErrNoNode) {
+		return nil, nil, fmt.Errorf("list the brokers: %w", err)
+	}
+	l.forgetChanged()
+	ids, malformed := parseBrokerIDs(list.Children)
+	missing := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {
+		_, known := l.known[id]
+		return known
+	})
+	read, err := z.readRegistrations(ctx, missing, l.watch)
+	if err != nil {
+		return nil, nil, err
+	}
+	maps.Copy(l.known, read)
+	l.asOf = list.Stat.Pzxid
+	live, unreadable := splitRegistrations(ids, l.known)
+	return live, append(malformed, unreadable...), nil
+}
+
+// forgetChanged drops the registrations whose watch has fired. A watch fires before the response to a later read, so
+// the others are at least as new as the list that was just read.
+func (l *BrokerList) forgetChanged() {
+	l.mu.Lock()
+	names := slices.Collect(maps.Keys(l.changed))
+	clear(l.changed)
+	l.mu.Unlock()
+	ids, _ := parseBrokerIDs(names) // the list itself is among the names
+	for _, id := range ids {
+		delete(l.known, id)
+	}
+}

@@ -1,0 +1,153 @@
+package zkmeta
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// MembershipReader follows the membership. Each read fetches only the parts that have changed, so a vote costs each broker
+// one request. One goroutine at a time may call Read.
+type MembershipReader struct {
+	zk      *session.Client
+	brokers *BrokerList
+	last    *Membership // nil if the next read must fetch all parts
+
+	controller, evictions, children, registrations watchedPart
+}
+
+// watchedPart is a part of the membership with its own watch.
+type watchedPart struct {
+	watch   *session.Watch
+	changed atomic.Bool
+}
+
+// NewReader returns a reader that has read nothing. It calls notify after each change, which must return at once.
+func (s *Members) NewReader(notify func()) *MembershipReader {
+	r := &MembershipReader{zk: s.zk}
+	mark := func(p *watchedPart) {
+		p.changed.Store(true)
+		notify()
+	}
+	for _, p := range []*watchedPart{&r.controller, &r.evictions, &r.children} {
+		p.watch = session.NewWatch(func(session.WatchEvent) { mark(p) })
+	}
+	r.brokers = (&Brokers{tree: s.tree}).NewList(func() { mark(&r.registrations) })
+	return r
+}
+
+// Read returns the membership in the current session. It includes all writes of this session that have ended. If nothing has
+// changed, it returns the same pointer as before.
+func (r *MembershipReader) Read(ctx context.Context) (*Membership, error) {
+	z := tree{r.zk, r.zk.SessionID()}
+	if z.session == 0 {
+		return nil, fmt.Errorf("read the members: %w", session.ErrExpired)
+	}
+	isNew := r.last == nil || r.last.Session != z.session
+	m := Membership{Session: z.session}
+	if !isNew {
+		m = *r.last
+	}
+	// The members are read before the registrations, so a new member's registration is never missing.
+	for _, step := range []struct {
+		part *watchedPart
+		read func(context.Context, tree, *Membership) error
+	}{
+		{&r.controller, r.readController},
+		{&r.evictions, r.readEvictions},
+		{&r.children, r.readChildren},
+		{&r.registrations, r.readRegistrations},
+	} {
+		changed := step.part.changed.Swap(false)
+		if !changed && !isNew {
+			continue
+		}
+		if err := step.read(ctx, z, &m); err != nil {
+			r.last = nil
+			return nil, fmt.Errorf("read the members: %w", err)
+		}
+		r.last = &m
+	}
+	return r.last, nil
+}
+
+// CatchUp returns when this session's server has all that was written before the call. Its watches have fired by then.
+func (r *MembershipReader) CatchUp(ctx context.Context) error {
+	_, err := r.zk.Do1(ctx, 0, session.Sync(BrokerIDsPath))
+	if err != nil {
+		return fmt.Errorf("catch up with ZooKeeper: %w", err)
+	}
+	return nil
+}
+
+// readController reads the epoch before the controller. So if the epoch is still the same later, no other broker was elected.
+func (r *MembershipReader) readController(ctx context.Context, z tree, m *Membership) error {
+	results := z.zk.Do(ctx, z.session, session.Exists(ControllerEpochPath, r.controller.watch), session.Get(ControllerPath, r.controller.watch))
+	for _, result := range results {
+		if result.Err != nil && !errors.Is(result.Err, session.ErrNoNode) {
+			return result.Err
+		}
+	}
+	m.controllerEpochVersion, m.Controller = results[0].Stat.Version, -1
+	registration, err := DecodeController(results[1].Data)
+	if err == nil {
+		m.Controller = registration.BrokerID
+	}
+	return nil
+}
+
+func (r *MembershipReader) readEvictions(ctx context.Context, z tree, m *Membership) error {
+	result, _, err := z.getOrWatch(ctx, FailoverPath, r.evictions.watch)
+	if err != nil {
+		return err
+	}
+	var node failoverNode
+	if json.Unmarshal(result.Data, &node) != nil {
+		node = failoverNode{} // there was no eviction yet
+	}
+	m.version, m.Evictions = result.Stat.Version, node.Evictions
+	r.children.changed.Store(true) // a member's node has changed, or the parent is new and its list has no watch yet
+	return nil
+}
+
+// readChildren reads the votes and the members. A name says all about a vote. A member's node changes only in its eviction.
+func (r *MembershipReader) readChildren(ctx context.Context, z tree, m *Membership) error {
+	names, err := z.children(ctx, FailoverPath, r.children.watch)
+	if err != nil {
+		return err
+	}
+	known := make(map[MemberID]Member, len(m.Members))
+	for _, member := range m.Members {
+		known[member.MemberID] = member
+	}
+	for _, e := range m.Evictions {
+		if !known[e.Member].Evicted {
+			delete(known, e.Member)
+		}
+	}
+	var ids, missing []MemberID
+	ids, m.Votes = parseFailoverChildren(names)
+	m.Members = make([]Member, 0, len(ids))
+	for _, id := range ids {
+		if member, ok := known[id]; ok {
+			m.Members = append(m.Members, member)
+		} else {
+			missing = append(missing, id)
+		}
+	}
+	read, err := z.readMembers(ctx, missing)
+	m.Members = append(m.Members, read...)
+	slices.SortFunc(m.Members, func(a, b Member) int { return a.compare(b.MemberID) })
+	return err
+}
+
+func (r *MembershipReader) readRegistrations(ctx context.Context, z tree, m *Membership) error {
+	live, unreadable, err := r.brokers.Read(ctx, z.session)
+	m.Brokers, m.Unreadable, m.AsOf = live, len(unreadable) > 0, r.brokers.asOf
+	return err
+}
