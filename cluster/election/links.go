@@ -61,18 +61,15 @@ func (p *Partition) canRecover(leader int32) bool {
 
 // bestSuccessor returns the follower that would lead best, or zkmeta.NoLeader.
 func (p *Partition) bestSuccessor() int32 {
-	best, highest := int32(zkmeta.NoLeader), []int(nil)
-	for _, id := range p.Replicas {
-		r := p.Replica(id)
-		if id == p.State.Leader || !p.availableInISR(id) || r.Unreachable {
-			continue
-		}
-		rank := []int{oneIf(p.canRecover(id)), oneIf(!r.Demoted), len(p.workingISR(id))}
-		if slices.Compare(rank, highest) > 0 {
-			best, highest = id, rank
-		}
+	candidates := lists.Filter(p.Replicas, func(id int32) bool {
+		return id != p.State.Leader && p.availableInISR(id) && !p.Replica(id).Unreachable
+	})
+	candidates = prefer(candidates, p.canRecover)
+	candidates = prefer(candidates, p.isNotDemoted)
+	if len(candidates) == 0 {
+		return zkmeta.NoLeader
 	}
-	return best
+	return slices.MaxFunc(candidates, func(a, b int32) int { return len(p.workingISR(a)) - len(p.workingISR(b)) })
 }
 
 // leadsBetter reports whether a move of the leadership helps. A move over a broken link loses the records that the leader has
@@ -94,14 +91,8 @@ func (p *Partition) firstConnected(ids []int32, fits func(int32) bool) int32 {
 		return first(ids, fits)
 	}
 	candidates := lists.Filter(ids, fits)
-	leader := first(candidates, func(id int32) bool { return !p.Replica(id).Demoted })
-	if leader == zkmeta.NoLeader {
-		leader = first(candidates, func(id int32) bool { return !p.Replica(id).Unreachable })
-	}
-	if leader == zkmeta.NoLeader {
-		leader = first(candidates, fits)
-	}
-	return leader
+	candidates = prefer(candidates, func(id int32) bool { return !p.Replica(id).Unreachable })
+	return first(prefer(candidates, p.isNotDemoted), fits)
 }
 
 // mayLeadAsPreferred reports whether the preferred replica is in sync, and has links as good as the leader's.
@@ -112,9 +103,12 @@ func (p *Partition) mayLeadAsPreferred(id int32) bool {
 	return p.Links.AllWork() || len(p.workingISR(id)) >= len(p.workingISR(p.State.Leader))
 }
 
-func oneIf(condition bool) int {
-	if condition {
-		return 1
+func (p *Partition) isNotDemoted(id int32) bool { return !p.Replica(id).Demoted }
+
+// prefer returns those of ids that fit, or all if none does.
+func prefer(ids []int32, fits func(int32) bool) []int32 {
+	if !slices.ContainsFunc(ids, fits) {
+		return ids
 	}
-	return 0
+	return lists.Filter(ids, fits)
 }

@@ -111,7 +111,8 @@ func (p *Pool) Send(ctx context.Context, to Target, req kmsg.Request) (kmsg.Resp
 		return nil, fmt.Errorf("%s to broker %d: %w", kmsg.NameForKey(req.Key()), to.Broker, ErrQueueFull)
 	}
 	l.silence.Sent()
-	for broken := false; ; {
+	broken := false
+	for {
 		here, changed := p.brokerInView(to)
 		if !here || broken {
 			async.Signal(l.brokerGone)

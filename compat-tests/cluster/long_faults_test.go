@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
@@ -55,12 +56,16 @@ func (w *world) cutOneWay(m *harness.Member, others ...*harness.Member) {
 		cut(from, to)
 	}
 	hasMoved := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader != p.Replicas[0] }
-	witness := client(w.t, w.cluster.Addrs())
-	defer witness.Close()
+	witnesses := each(w.t, w.cluster)
 	eventually(w.t, longFaultLimit, "a leadership has moved", func() bool {
-		found := describe(within(w.t, time.Second), witness, w.topic)
-		return found != nil && slices.ContainsFunc(found.Topics[0].Partitions, hasMoved)
+		return slices.ContainsFunc(witnesses, func(witness *kgo.Client) bool {
+			found := describe(w.t.Context(), witness, w.topic)
+			return found != nil && slices.ContainsFunc(found.Topics[0].Partitions, hasMoved)
+		})
 	})
+	for _, witness := range witnesses {
+		witness.Close()
+	}
 }
 
 // flap cuts and heals the link to one peer, or to all, for times around the fail-over timeout.
