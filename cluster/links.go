@@ -15,9 +15,11 @@ type Links struct {
 	Broken map[Link]bool
 	// Faulty has the brokers that have lost so many links that all of them count as broken.
 	Faulty map[int32]bool
+	// Silent has the brokers that do not respond to this broker's own probes at this moment. It needs no vote.
+	Silent map[int32]bool
 }
 
-// AllWork reports whether no link is broken.
+// AllWork reports whether no link is broken according to the votes.
 func (l Links) AllWork() bool { return len(l.Broken)+len(l.Faulty) == 0 }
 
 // IsBroken reports whether the link between two brokers does not work.
@@ -37,5 +39,5 @@ func (l Links) Count(broker int32) (n int) {
 
 // Equal reports whether both say the same.
 func (l Links) Equal(other Links) bool {
-	return maps.Equal(l.Broken, other.Broken) && maps.Equal(l.Faulty, other.Faulty)
+	return maps.Equal(l.Broken, other.Broken) && maps.Equal(l.Faulty, other.Faulty) && maps.Equal(l.Silent, other.Silent)
 }

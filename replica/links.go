@@ -65,13 +65,10 @@ func (r *Roles) GiveUp(ctx context.Context, changes []RoleChange) {
 
 // interruptRepaired interrupts the fetches over links that work again. TCP retransmits ever more rarely, so an old
 // connection would show the repair late.
-func (fs *fetchers) interruptRepaired(before cluster.Links, now *cluster.Snapshot) {
-	if fs == nil {
-		return
-	}
-	for _, b := range now.Brokers() {
-		if before.IsBroken(fs.broker, b.ID) && !now.Links().IsBroken(fs.broker, b.ID) {
-			fs.interruptFrom(b.ID)
+func (fs *fetchers) interruptRepaired(before, now cluster.Links) {
+	for id := range before.Silent {
+		if !now.Silent[id] {
+			fs.interruptFrom(id)
 		}
 	}
 }

@@ -186,7 +186,7 @@ func (r *Replicas) watchBrokers(ctx context.Context) {
 				r.store.SaveHighWatermarksSoon()
 			}
 		}
-		r.fetchers.interruptRepaired(links, s)
+		r.fetchers.interruptRepaired(links, s.Links())
 		r.elections.wake()
 		mayAdmit := !links.AllWork() // followers may have waited for a link
 		known, links = s.Brokers(), s.Links()

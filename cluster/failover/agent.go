@@ -81,7 +81,7 @@ type Agent struct {
 
 	// These belong to the ticks.
 	reported         cluster.LinkReport
-	lastSilenceCheck machine.Time
+	lastTrafficCheck machine.Time
 
 	access         atomic.Int32 // what the host does now; only the ticks change it
 	confirmedUntil atomic.Int64
@@ -219,7 +219,7 @@ func (a *Agent) run(ctx context.Context) {
 func (a *Agent) tick(ctx context.Context) (interval time.Duration) {
 	t := machine.Tick{Timeout: a.cfg.Settings.Broker().FailoverTimeout}
 	t.ZooKeeper = a.writer.zooKeeperState(t.Timeout)
-	t.SilentBrokers = a.silentBrokers(t.Timeout)
+	a.addTraffic(&t)
 	if a.access.Load() == brokersOnly {
 		t.RolesEpoch = a.host.RolesEpoch()
 	}
@@ -249,14 +249,19 @@ func (a *Agent) tick(ctx context.Context) (interval time.Duration) {
 	return interval
 }
 
-// silentBrokers returns the brokers that have left a request without a response for longer than a fetch may wait.
-func (a *Agent) silentBrokers(timeout time.Duration) []int32 {
+// addTraffic adds the brokers that have let other requests down. It leaves a fetch the time for which it may wait.
+func (a *Agent) addTraffic(t *machine.Tick) {
 	now := a.now()
-	if now < a.lastSilenceCheck+timeout+a.cfg.Settings.Broker().Replication.FetchWait {
-		return nil
+	if now < a.lastTrafficCheck+t.Timeout+a.cfg.Settings.Broker().Replication.FetchWait {
+		return
 	}
-	a.lastSilenceCheck = now
-	return append(a.cfg.Replicas.SilentLeaders(), a.cfg.Peers.SilentBrokers()...)
+	a.lastTrafficCheck = now
+	t.SilentBrokers = append(a.cfg.Replicas.SilentLeaders(), a.cfg.Peers.SilentBrokers()...)
+	for broker, err := range a.cfg.Peers.DialErrors() {
+		if classify(err) == machine.Inconclusive {
+			t.Rejecting = append(t.Rejecting, broker)
+		}
+	}
 }
 
 // apply makes the host serve those whom the state allows. After an error, the next tick tries again.

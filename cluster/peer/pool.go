@@ -18,7 +18,7 @@ import (
 )
 
 // Pool keeps one connection per broker and purpose. It is safe for concurrent use. mu
-// guards the map of links and whether the pool is started; it is held only for map
+// guards the maps and whether the pool is started; it is held only for map
 // accesses. Each link has one goroutine, and each connection another one. Stop ends them
 // all.
 type Pool struct {
@@ -30,6 +30,8 @@ type Pool struct {
 	ctx    context.Context // of all links; nil until Start
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
+
+	dialErrors map[int32]error // see DialErrors
 }
 
 // New validates the configuration. The view provides the endpoints of targets that have
@@ -50,7 +52,7 @@ func New(cfg Config, view *cluster.View) (*Pool, error) {
 	cfg.MaxQueued = cmp.Or(cfg.MaxQueued, 1024)
 	cfg.MaxResponse = cmp.Or(cfg.MaxResponse, 100<<20)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Pool{cfg: cfg, view: view, links: map[linkKey]*link{}}, nil
+	return &Pool{cfg: cfg, view: view, links: map[linkKey]*link{}, dialErrors: map[int32]error{}}, nil
 }
 
 // Start makes the pool ready to send. The context limits only the start.
@@ -90,9 +92,9 @@ func (p *Pool) Stop(ctx context.Context) error {
 // ErrQueueFull, ErrUnknownBroker and errors of dialing. The caller checks error codes in
 // the response. After an error req may still be in use, and must not be changed.
 //
-// Send gives up when the broker leaves the cluster. A machine that is down or a stopped
-// process does not respond, although its connections may stay open. While the link to the broker is broken, Send also gives
-// up at each change of the view, which may name another leader.
+// Send gives up when the broker leaves the cluster, or leaves the probes without a response. A machine that is down or a
+// stopped process does not respond, although its connections may stay open. While others report the link as broken, Send
+// also gives up at each change of the view, which may name another leader.
 func (p *Pool) Send(ctx context.Context, to Target, req kmsg.Request) (kmsg.Response, error) {
 	endpoint, err := p.resolve(to)
 	if err != nil {
@@ -129,21 +131,21 @@ func (p *Pool) Send(ctx context.Context, to Target, req kmsg.Request) (kmsg.Resp
 		case <-stopped:
 			return nil, ErrStopped
 		case <-changed:
-			broken = p.view.Snapshot().Links().IsBroken(p.cfg.BrokerID, to.Broker)
+			broken = to.Endpoint == (cluster.Endpoint{}) && p.view.Snapshot().Links().IsBroken(p.cfg.BrokerID, to.Broker)
 		}
 	}
 }
 
-// brokerInView reports whether a target is in the cluster, and returns a channel that is
-// closed when that may have changed. The channel is nil for this broker, and if the caller
-// has set the endpoint.
+// brokerInView reports whether a target is in the cluster and is not silent, and returns a channel that is closed when that
+// may have changed. The channel is nil for this broker. A target with an endpoint counts as in the cluster.
 func (p *Pool) brokerInView(to Target) (here bool, changed <-chan struct{}) {
-	if to.Broker == p.cfg.BrokerID || to.Endpoint != (cluster.Endpoint{}) {
+	if to.Broker == p.cfg.BrokerID {
 		return true, nil
 	}
 	s := p.view.Snapshot()
-	_, here = s.Broker(to.Broker)
-	return here, s.Replaced()
+	_, registered := s.Broker(to.Broker)
+	here = registered || to.Endpoint != (cluster.Endpoint{})
+	return here && !s.Links().Silent[to.Broker], s.Replaced()
 }
 
 // Connect opens a connection that belongs to the caller. It is for callers that send so
@@ -207,5 +209,11 @@ func (p *Pool) dial(ctx context.Context, broker int32, e cluster.Endpoint) (net.
 	if broker == p.cfg.BrokerID {
 		return p.cfg.DialSelf(ctx)
 	}
-	return p.cfg.Dial(ctx, e)
+	nc, err := p.cfg.Dial(ctx, e)
+	if err != nil && ctx.Err() == nil {
+		p.mu.Lock()
+		p.dialErrors[broker] = err
+		p.mu.Unlock()
+	}
+	return nc, err
 }

@@ -1,6 +1,9 @@
 package peer
 
-import "sync/atomic"
+import (
+	"maps"
+	"sync/atomic"
+)
 
 // Silence notices that a broker leaves requests without a response. It reads no clock, so it costs a request nearly
 // nothing. It is safe for concurrent use.
@@ -37,4 +40,13 @@ func (p *Pool) SilentBrokers() (brokers []int32) {
 		}
 	}
 	return brokers
+}
+
+// DialErrors returns the last error of each broker to which a new connection has failed since the last call.
+func (p *Pool) DialErrors() map[int32]error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	errs := maps.Clone(p.dialErrors)
+	clear(p.dialErrors)
+	return errs
 }

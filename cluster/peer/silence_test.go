@@ -43,5 +43,12 @@ func TestSilentBroker(t *testing.T) {
 		if err := <-errs; !errors.Is(err, peer.ErrGone) {
 			t.Errorf("error %v, want ErrGone", err)
 		}
+
+		// The controller's requests name their endpoint. They give up too while the probes get no response.
+		view.SetLinks(cluster.Links{Silent: map[int32]bool{2: true}})
+		to := peer.Target{Broker: 2, Purpose: peer.FromController, Endpoint: cluster.Endpoint{Listener: "B", Host: "h", Port: 2}}
+		if _, err := p.Send(t.Context(), to, kmsg.NewPtrUpdateMetadataRequest()); !errors.Is(err, peer.ErrGone) {
+			t.Errorf("error %v, want ErrGone", err)
+		}
 	})
 }

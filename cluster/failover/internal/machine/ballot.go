@@ -15,6 +15,7 @@ const maxQuorum = neighboursPerSide + 1
 type ballot struct {
 	active map[int32]zkmeta.MemberID
 	votes  []standingVote
+	all    cluster.Links // according to all votes, however young
 }
 
 // standingVote is a vote with the time for which it has stood, with any evidence.
@@ -46,6 +47,7 @@ func (b *ballot) update(zk *zkmeta.Membership) {
 		}
 	}
 	b.votes = votes
+	b.all = b.links(0)
 }
 
 func (b *ballot) wait(d time.Duration) {

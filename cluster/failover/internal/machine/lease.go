@@ -60,13 +60,11 @@ func (m *Machine) isBeyondController() bool {
 	if len(m.ballot.votes) == 0 {
 		return false
 	}
-	controller := m.ballot.active[m.zk.Controller]
-	if m.ballot.cutOff(controller, 0) != nil && controller != m.self {
-		return false // it moves nothing
+	if m.zk.Controller == m.self.Broker {
+		return m.ballot.quorumAgainst(m.self, standingVote.isOutage) != nil // it is about to be replaced
 	}
-	vote, _ := m.ballot.find(controller, m.self)
-	isCutOff := m.ballot.cutOff(m.self, 0) != nil && controller != m.self
-	return vote.isOutage() || isCutOff || m.ballot.quorumAgainst(m.self, standingVote.isOutage) != nil
+	movesNothing := m.ballot.cutOff(m.ballot.active[m.zk.Controller], 0) != nil
+	return !movesNothing && m.ballot.all.IsBroken(m.zk.Controller, m.self.Broker)
 }
 
 // isSettling reports whether the others may be replacing this broker at this moment.

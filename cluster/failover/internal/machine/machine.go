@@ -73,6 +73,9 @@ type Tick struct {
 	RolesEpoch int64
 	// SilentBrokers have left a fetch or another request of this broker without a response.
 	SilentBrokers []int32
+	// Rejecting has the brokers to which a connection for such a request has failed after it was accepted, as with an expired
+	// certificate. The probes may still work on their old connection.
+	Rejecting []int32
 }
 
 // Tick lets time pass. It must be called at each Interval, and may be called more often. If a call is late, this
@@ -82,6 +85,7 @@ func (m *Machine) Tick(now Time, t Tick) {
 	ran := min(elapsed, m.Interval())
 	m.lastTick, m.zkState = now, t.ZooKeeper
 	m.peers.wait(now, ran, elapsed-ran)
+	m.peers.noteRejections(now, t.Rejecting)
 	if m.hasZooKeeper() { // else a vote may have been withdrawn
 		m.ballot.wait(ran)
 	}
@@ -172,7 +176,7 @@ func (m *Machine) IsMember() bool { return m.member }
 // Membership returns what the machine has observed last.
 func (m *Machine) Membership() *zkmeta.Membership { return m.zk }
 
-// Links returns the links that are broken according to all votes.
+// Links returns the links that are broken according to all votes, and to this broker's own probes.
 func (m *Machine) Links() cluster.Links { return m.links }
 
 // updateLinks keeps the last broken links for a moment after their repair. The controller must learn of it first, or it would
@@ -180,10 +184,11 @@ func (m *Machine) Links() cluster.Links { return m.links }
 func (m *Machine) updateLinks(now Time) {
 	switch {
 	case m.On() && len(m.ballot.votes) > 0:
-		m.links, m.linksSeen = m.ballot.links(0), now
+		m.links, m.linksSeen = m.ballot.all, now
 	case !m.On() || now >= m.linksSeen+m.Timeout()/2:
 		m.links = cluster.Links{}
 	}
+	m.links.Silent = m.peers.silent(now)
 }
 
 func (m *Machine) hasZooKeeper() bool { return !m.zkState.Disconnected && !m.zkState.Silent }

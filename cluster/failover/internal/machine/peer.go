@@ -56,6 +56,11 @@ func (h *history) unreliable(now Time) bool {
 	return h.repeated && now-h.interrupted < interruptionMemory
 }
 
+func (h *history) interrupt(now Time) {
+	h.repeated = now-h.interrupted < interruptionMemory
+	h.interrupted = now
+}
+
 // weighSilence adds a time to the link's record. The link is interrupted when it has lost limit, in one silence or in many.
 func (p *peer) weighSilence(now Time, d, limit time.Duration) {
 	switch {
@@ -67,8 +72,7 @@ func (p *peer) weighSilence(now Time, d, limit time.Duration) {
 		p.lost += d
 	default:
 		p.lost, p.counted = 0, true
-		p.repeated = now-p.interrupted < interruptionMemory
-		p.interrupted = now
+		p.interrupt(now)
 	}
 }
 

@@ -141,6 +141,15 @@ func (ps *peers) wait(now Time, d, late time.Duration) {
 	}
 }
 
+// noteRejections counts a failed connection as an interruption of its link.
+func (ps *peers) noteRejections(now Time, brokers []int32) {
+	for _, id := range brokers {
+		if p := ps.byBroker[id]; p != nil {
+			p.interrupt(now)
+		}
+	}
+}
+
 // responded takes the response to a probe that was sent at sent.
 func (ps *peers) responded(p *peer, sent Time, r Response) {
 	p.reached, p.stalled = true, false
@@ -173,6 +182,20 @@ func (ps *peers) count(fits func(*peer) bool) (n int) {
 		}
 	}
 	return n
+}
+
+// silent returns the suspected peers that do not respond, or nil.
+func (ps *peers) silent(now Time) (brokers map[int32]bool) {
+	for _, p := range ps.probed {
+		if ps.evidence(p) != zkmeta.Silent || !p.shouldWork(now) {
+			continue
+		}
+		if brokers == nil {
+			brokers = map[int32]bool{}
+		}
+		brokers[p.Broker] = true
+	}
+	return brokers
 }
 
 func (ps *peers) countSilent() int {

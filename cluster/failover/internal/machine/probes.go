@@ -66,6 +66,9 @@ func (m *Machine) Failed(now Time, to zkmeta.MemberID, f Failure) bool {
 	if p == nil || !p.probed || p.failure == f {
 		return false
 	}
+	if f == Inconclusive && m.peers.evidence(p) == zkmeta.Silent {
+		return false // only a response ends a suspicion
+	}
 	p.failure, p.rest = f, 0
 	p.doubt(now)
 	m.advance(now)

@@ -25,6 +25,7 @@ import (
 //	zk-silent B... | zk-down B... | zk-expiring B...
 //	needed B...                partitions need these brokers
 //	stall A B...               each B leaves a request of A without a response
+//	reject A B...              a new connection from A to each B fails
 //	mend                       all links work
 //	timeout MS
 func TestScenarios(t *testing.T) {
@@ -120,6 +121,8 @@ func (w *world) apply(words []string) {
 			w.needed[id] = true
 		case "stall":
 			w.nodes[first-1].stalled = append(w.nodes[first-1].stalled, id)
+		case "reject":
+			w.nodes[first-1].rejecting = append(w.nodes[first-1].rejecting, id)
 		case "timeout":
 			w.timeout = time.Duration(id) * time.Millisecond
 		default:

@@ -47,6 +47,7 @@ type node struct {
 	dead, paused bool
 	zooKeeper    ZooKeeperState
 	stalled      []int32 // they leave its requests without a response
+	rejecting    []int32 // its new connections to them fail
 	shown        State
 	reported     cluster.LinkReport
 }
@@ -194,11 +195,11 @@ func (n *node) show() {
 
 // tick gives the broker its roles if the controller can connect to it.
 func (n *node) tick() {
-	t := Tick{Timeout: n.w.timeout, ZooKeeper: n.zooKeeper, SilentBrokers: n.stalled}
+	t := Tick{Timeout: n.w.timeout, ZooKeeper: n.zooKeeper, SilentBrokers: n.stalled, Rejecting: n.rejecting}
 	if _, broken := n.w.links[[2]int32{n.Membership().Controller, n.id}]; !broken || n.Membership().Controller == n.id {
 		t.RolesEpoch = n.Self().Epoch
 	}
-	n.stalled = nil
+	n.stalled, n.rejecting = nil, nil
 	n.Tick(n.w.now, t)
 }
 
