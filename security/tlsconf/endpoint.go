@@ -137,6 +137,9 @@ func (e *Endpoint) next(settings config.TLS) (*state, error) {
 	if err := checkRenewal(old.keys, s.keys, wanted.AllowDNChanges, wanted.AllowSANChanges); err != nil {
 		return nil, fmt.Errorf("%s: %w", wanted.KeyStore.Properties, err)
 	}
+	if e.betweenBrokers && connect(old, old) != nil {
+		old = s // the old certificate has expired, so the new stores need to work only with each other
+	}
 	if e.betweenBrokers {
 		if err := errors.Join(connect(old, s), connect(s, old)); err != nil {
 			return nil, fmt.Errorf("brokers with the old stores and brokers with the new ones could not connect to each other: %w", err)

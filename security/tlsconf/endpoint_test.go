@@ -269,6 +269,26 @@ func TestWarningAboutCertificateThatExpiresLater(t *testing.T) {
 	})
 }
 
+// No broker can connect with the old stores any more, so they must not keep the new ones out.
+func TestRenewalAfterExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca := tlsconftest.NewCA(t, "ca")
+		short := ca.Issue(t, "broker", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(time.Minute) })
+		e, err := tlsconf.New(settings(short, ca.TrustStore()), true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Minute)
+		other := tlsconftest.NewCA(t, "other")
+		if _, err := e.Reload(settings(other.Issue(t, "broker", nil), ca.TrustStore())); err == nil {
+			t.Error("a certificate that the trust store refuses was accepted")
+		}
+		if changed, err := e.Reload(settings(ca.Issue(t, "broker", nil), ca.TrustStore())); !changed || err != nil {
+			t.Errorf("changed %v and error %v, want the new certificate", changed, err)
+		}
+	})
+}
+
 func TestUnusableFiles(t *testing.T) {
 	dir := t.TempDir()
 	for location, want := range map[string]string{filepath.Join(dir, "none"): "no such file", dir: "it is not a file"} {
