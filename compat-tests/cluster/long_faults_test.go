@@ -41,7 +41,8 @@ func longFaults(whom string, find func(*world) *harness.Member) []fault {
 
 func (w *world) sleepUpTo(d time.Duration) { time.Sleep(time.Duration(w.random.Int64N(int64(d)))) }
 
-// cutOneWay cuts one direction between a broker and others, and waits until a broker has lost a leadership.
+// cutOneWay cuts one direction between a broker and others, and waits until a broker has lost a leadership. On an overloaded
+// machine, replica.lag.time.max.ms can pass before the votes come. A controller then has its ISRs to itself, and nothing can move.
 func (w *world) cutOneWay(m *harness.Member, others ...*harness.Member) {
 	what, cut, outgoing := "connections", (*harness.Member).CutConnectionsTo, w.random.IntN(2) == 0
 	if w.random.IntN(2) == 0 {
@@ -56,11 +57,16 @@ func (w *world) cutOneWay(m *harness.Member, others ...*harness.Member) {
 		cut(from, to)
 	}
 	hasMoved := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader != p.Replicas[0] }
+	canMove := func(p kmsg.MetadataResponseTopicPartition) bool { return int(p.Leader) == m.ID && len(p.ISR) > 1 }
 	witnesses := each(w.t, w.cluster)
 	eventually(w.t, longFaultLimit, "a leadership has moved", func() bool {
 		return slices.ContainsFunc(witnesses, func(witness *kgo.Client) bool {
 			found := describe(w.t.Context(), witness, w.topic)
-			return found != nil && slices.ContainsFunc(found.Topics[0].Partitions, hasMoved)
+			if found == nil {
+				return false
+			}
+			partitions := found.Topics[0].Partitions
+			return slices.ContainsFunc(partitions, hasMoved) || !slices.ContainsFunc(partitions, canMove)
 		})
 	})
 	for _, witness := range witnesses {
