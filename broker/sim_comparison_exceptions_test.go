@@ -20,6 +20,7 @@ var comparisonExceptions = []comparisonException{
 		applies: func(plan faultPlan, p planPartition, _ int16) bool {
 			return slices.ContainsFunc(plan.faults, func(f planFault) bool {
 				loses := f.kind == faultZooKeeper || f.kind == faultIsolated || f.kind == faultHalfIsolated
+				loses = loses || f.kind == faultPause && f.length >= plan.session
 				return loses && slices.ContainsFunc(f.side(), p.isOn)
 			})
 		},

@@ -95,12 +95,15 @@ func (p *Partition) firstConnected(ids []int32, fits func(int32) bool) int32 {
 	return first(prefer(candidates, p.isNotDemoted), fits)
 }
 
-// mayLeadAsPreferred reports whether the preferred replica is in sync, and has links as good as the leader's.
+// mayLeadAsPreferred reports whether the preferred replica is in sync, and would keep the leadership despite broken links.
 func (p *Partition) mayLeadAsPreferred(id int32) bool {
-	if !p.availableInISR(id) || p.Replica(id).Demoted {
+	if !p.availableInISR(id) || p.Replica(id).Unreachable {
 		return false
 	}
-	return p.Links.AllWork() || len(p.workingISR(id)) >= len(p.workingISR(p.State.Leader))
+	if p.Links.AllWork() || !p.canRecover(p.State.Leader) {
+		return true
+	}
+	return p.isNotDemoted(id) && len(p.workingISR(id)) >= len(p.workingISR(p.State.Leader))
 }
 
 func (p *Partition) isNotDemoted(id int32) bool { return !p.Replica(id).Demoted }

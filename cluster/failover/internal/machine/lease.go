@@ -2,6 +2,7 @@ package machine
 
 import (
 	"slices"
+	"time"
 )
 
 // A leader may acknowledge a record that only it has while it is confirmed: nobody is about to replace it. Its neighbours
@@ -10,6 +11,9 @@ import (
 // settleTimeouts is how long the others may need to replace a broker after its neighbours have stopped confirming it. If they
 // have not done so by then, they cannot.
 const settleTimeouts = 2
+
+// readSpacing bounds the load on ZooKeeper. A broker with many leaderships reads them for a quarter of the time at most.
+const readSpacing = 4
 
 // lease is what confirms this broker.
 type lease struct {
@@ -21,6 +25,7 @@ type lease struct {
 	rolesDue   bool // it must compare its leaderships with ZooKeeper, in a read that begins after rolesSince
 	rolesSince Time
 	lastRead   Time // when the latest Confirm began
+	readTook   time.Duration
 }
 
 func (l *lease) requireRoles(now Time) { l.rolesDue, l.rolesSince = true, now }
@@ -48,23 +53,24 @@ func (m *Machine) renewLease(now Time) {
 	l.byProbes = max(l.byProbes, confirmed[enough-1]+half)
 	quorum := m.ballot.quorum()
 	l.threatened = quorum <= len(confirmed) && confirmed[quorum-1]+half < now
-	suspicious := now > l.byProbes+half || m.isBeyondController()
+	suspicious := now > l.byProbes+half || m.mayBeDemoted()
 	if l.suspicious && !suspicious {
 		l.requireRoles(now)
 	}
 	l.suspicious = suspicious
 }
 
-// isBeyondController reports whether the controller may move this broker's leaderships, and be unable to tell it.
-func (m *Machine) isBeyondController() bool {
-	if len(m.ballot.votes) == 0 {
+// mayBeDemoted reports whether the controller may move this broker's leaderships because of its links. Such a broker cannot
+// rely on being told.
+func (m *Machine) mayBeDemoted() bool {
+	links := m.ballot.all
+	if !links.Faulty[m.self.Broker] && links.Count(m.self.Broker) == 0 {
 		return false
 	}
-	if m.zk.Controller == m.self.Broker {
-		return m.ballot.quorumAgainst(m.self, standingVote.isOutage) != nil // it is about to be replaced
+	if m.zk.Controller == m.self.Broker && m.ballot.quorumAgainst(m.self, standingVote.isOutage) != nil {
+		return true // it is about to be replaced
 	}
-	movesNothing := m.ballot.cutOff(m.ballot.active[m.zk.Controller], 0) != nil
-	return !movesNothing && m.ballot.all.IsBroken(m.zk.Controller, m.self.Broker)
+	return m.ballot.cutOff(m.ballot.active[m.zk.Controller], 0) == nil // else the controller moves nothing
 }
 
 // isSettling reports whether the others may be replacing this broker at this moment.
@@ -85,9 +91,11 @@ func (m *Machine) nextConfirm() Write {
 	if m.isSettling(now) || now > l.byZooKeeper {
 		pause = m.Interval() / 2 // at each tick
 	}
-	beyond := m.isBeyondController()
-	if now > l.byProbes && now >= l.lastRead+pause || beyond && now >= l.lastRead+m.Timeout()/2 {
-		return Confirm{Roles: beyond}
+	mayBeDemoted := m.mayBeDemoted()
+	needsLease := now > l.byProbes && now >= l.lastRead+pause
+	needsRoles := mayBeDemoted && now >= l.lastRead+max(m.Timeout()/2, readSpacing*l.readTook)
+	if needsLease || needsRoles {
+		return Confirm{Roles: mayBeDemoted}
 	}
 	return nil
 }
@@ -95,11 +103,11 @@ func (m *Machine) nextConfirm() Write {
 // Confirmed takes the result of a Confirm that began at began.
 func (m *Machine) Confirmed(now, began Time, c Confirm) {
 	l := &m.lease
-	l.lastRead = began
+	l.lastRead, l.readTook = began, now-began
 	if c.Roles && began >= l.rolesSince {
 		l.rolesDue = false
 	}
-	if !m.isSettling(began) && (c.Roles || !m.isBeyondController()) {
+	if !m.isSettling(began) && (c.Roles || !m.mayBeDemoted()) {
 		l.byZooKeeper = began + m.Timeout()
 	}
 	m.advance(now)

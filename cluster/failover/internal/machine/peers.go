@@ -198,8 +198,11 @@ func (ps *peers) silent(now Time) (brokers map[int32]bool) {
 	return brokers
 }
 
+// countSilent counts the silent peers. Other peers' late responses do not extend this wait, because the brokers that would
+// replace this one have not seen them.
 func (ps *peers) countSilent() int {
-	return ps.count(func(p *peer) bool { return ps.evidence(p) == zkmeta.Silent })
+	patience := ps.lateTicks.patience(ps.timeout)
+	return ps.count(func(p *peer) bool { return p.failure != Refused && p.failure != Inconclusive && p.silence >= patience })
 }
 
 // majority is more than half of the peers and this broker.
