@@ -128,6 +128,7 @@ func (f *fetcher) fetchUntilDone(ctx context.Context) {
 		}
 		if err != nil {
 			f.failures++
+			f.lastFailure.Store(new(time.Now()))
 			f.logger.Debug("a fetch has failed", "err", err, "times", f.failures)
 			f.conn.Close()
 			f.restartSession()

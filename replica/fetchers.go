@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -38,6 +40,7 @@ type fetchers struct {
 	throttles     Throttles
 	remoteStarter *remoteStarter
 	tasks         async.Group
+	lastFailure   atomic.Pointer[time.Time] // of a connection or a whole request
 
 	mu      sync.Mutex
 	all     map[fetcherKey]*fetcher

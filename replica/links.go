@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"cmp"
 	"context"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/election"
@@ -43,6 +45,14 @@ func (r *Replicas) SilentLeaders() (leaders []int32) {
 		}
 	}
 	return leaders
+}
+
+// LastFetchFailure returns when a fetch from any leader has last failed as a whole. It is zero before the first time.
+func (r *Replicas) LastFetchFailure() time.Time {
+	if r.fetchers == nil {
+		return time.Time{}
+	}
+	return *cmp.Or(r.fetchers.lastFailure.Load(), &time.Time{})
 }
 
 // GiveUp ends leaderships that the controller has moved while it could not tell this broker. The changes have the states

@@ -46,6 +46,8 @@ type Host interface {
 type Replicas interface {
 	// SilentLeaders returns the leaders that have not responded to a fetch since the last call.
 	SilentLeaders() []int32
+	// LastFetchFailure returns when a fetch from any leader has last failed.
+	LastFetchFailure() time.Time
 	// ReleaseAcks completes the produces that have waited only because the broker was unconfirmed.
 	ReleaseAcks()
 }

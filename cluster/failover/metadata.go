@@ -17,11 +17,12 @@ import (
 const (
 	maxMetadataWait = 2 * time.Second
 	roundPause      = 20 * time.Millisecond // between two rounds of probes, while metadata is stale
-	// A client can notice a crash a moment before the brokers do. So a request also looks for a crash, unless another one has
-	// done so within checkSpacing. That bounds the cost, however many requests come.
+	// A client can notice a crash a moment before the brokers do. So in a small cluster, a request first waits for a round of
+	// probes, unless there was one within checkSpacing. Requests that come within checkSharing share it.
 	checkSpacing = 200 * time.Millisecond
-	// voteDelay is the time in which the first vote about a crash reaches the brokers that do not watch the crashed one.
-	voteDelay = 20 * time.Millisecond
+	checkSharing = 5 * time.Millisecond
+	// voteDelay is the time from a crash until the first vote reaches the brokers that do not watch the crashed one.
+	voteDelay = 50 * time.Millisecond
 )
 
 // role is a leader epoch that the controller has given this broker.
@@ -41,32 +42,26 @@ func (a *Agent) MetadataWait() func(context.Context) {
 	a.mu.Lock()
 	now := a.now()
 	on, inDoubt := len(a.probers) > 0, len(a.machine.InDoubt(now)) > 0
-	checks := on && now >= a.lastCheck+checkSpacing
-	if checks {
+	watchesAll := a.machine.WatchesAll()
+	if now >= a.lastCheck+checkSpacing {
 		a.lastCheck = now
 	}
-	watchesAll := a.machine.WatchesAll()
+	checks := watchesAll && now < a.lastCheck+checkSharing
 	a.mu.Unlock()
 	switch {
-	case inDoubt || checks && watchesAll:
+	case !on:
+		return nil
+	case inDoubt || checks || a.hasNewerRole(a.cfg.View.Snapshot()):
 		return a.awaitMetadata
-	case checks:
+	case !watchesAll && time.Since(a.cfg.Replicas.LastFetchFailure()) < voteDelay:
 		return a.awaitVotes
-	case on && a.hasNewerRole(a.cfg.View.Snapshot()):
-		return a.awaitMetadata
 	}
 	return nil
 }
 
-// awaitVotes is the look for a crash in a large cluster.
+// awaitVotes waits for the neighbours of a leader whose connection to this broker has just failed.
 func (a *Agent) awaitVotes(ctx context.Context) {
-	if async.Sleep(ctx, voteDelay) != nil {
-		return
-	}
-	a.mu.Lock()
-	inDoubt := len(a.machine.InDoubt(a.now())) > 0
-	a.mu.Unlock()
-	if inDoubt || a.hasNewerRole(a.cfg.View.Snapshot()) {
+	if async.Sleep(ctx, voteDelay) == nil {
 		a.awaitMetadata(ctx)
 	}
 }
