@@ -29,7 +29,7 @@ func (z *simZooKeeper) up() {
 		return
 	}
 	z.process = z.s.net.Process(zooKeeperMachine)
-	server, err := zkserver.New(zkserver.Config{MinSessionTimeout: time.Second, Logger: z.s.logger.With("on", "zookeeper")}, z.store)
+	server, err := zkserver.New(zkserver.Config{MinSessionTimeout: time.Second, MaxConnections: 1000, Logger: z.s.logger.With("on", "zookeeper")}, z.store)
 	if err == nil {
 		err = server.Start(context.Background())
 	}
