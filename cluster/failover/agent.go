@@ -87,7 +87,7 @@ type Agent struct {
 
 	access         atomic.Int32 // what the host does now; only the ticks change it
 	confirmedUntil atomic.Int64
-	release        atomic.Bool // produces may wait that need not
+	release        atomic.Bool // the next tick must call ReleaseAcks
 	newestRole     atomic.Pointer[role]
 
 	mu        sync.Mutex // never held while waiting
@@ -184,7 +184,8 @@ func (a *Agent) input(give func(now machine.Time)) {
 	state, member, now := m.State(), m.IsMember(), a.now()
 	give(now)
 	until := m.ConfirmedUntil()
-	if before := machine.Time(a.confirmedUntil.Swap(int64(until))); before < now && until >= now {
+	before := machine.Time(a.confirmedUntil.Swap(int64(until)))
+	if before < now && until >= now { // the broker is confirmed again
 		a.release.Store(true)
 		async.Signal(a.wake)
 	}
@@ -240,7 +241,8 @@ func (a *Agent) tick(ctx context.Context) (interval time.Duration) {
 		a.reported = report
 		a.cfg.Report(report)
 	}
-	if a.release.Swap(false) && !a.Unconfirmed() {
+	release := a.release.Swap(false)
+	if release && !a.Unconfirmed() {
 		a.cfg.Replicas.ReleaseAcks()
 	}
 	if t.ZooKeeper.Silent && len(status.Unreachable) > 0 {
@@ -251,7 +253,8 @@ func (a *Agent) tick(ctx context.Context) (interval time.Duration) {
 	return interval
 }
 
-// addTraffic adds the brokers that have let other requests down. It leaves a fetch the time for which it may wait.
+// addTraffic adds the brokers to which fetches and other requests have stalled or could not connect. It checks only after
+// the time for which a fetch may wait.
 func (a *Agent) addTraffic(t *machine.Tick) {
 	now := a.now()
 	if now < a.lastTrafficCheck+t.Timeout+a.cfg.Settings.Broker().Replication.FetchWait {
