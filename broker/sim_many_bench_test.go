@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"os"
@@ -25,14 +26,11 @@ const (
 	manyLimit          = 2 * time.Minute // of each wait
 )
 
-// TestFailoverAmongMany logs the simulated time until the partitions of a failed broker have new leaders.
+// TestFailoverAmongMany checks and logs the simulated time until the partitions of a failed broker have new leaders.
 // GRACCHUS_SIMULATED_BROKERS names the sizes of the clusters, such as "60,200". scripts/bench reads the
 // lines with "figure:". This is no benchmark, because a bubble needs a test.
 func TestFailoverAmongMany(t *testing.T) {
-	sizes := os.Getenv("GRACCHUS_SIMULATED_BROKERS")
-	if sizes == "" {
-		t.Skip("it only measures; scripts/bench brokers-simulated runs it")
-	}
+	sizes := cmp.Or(os.Getenv("GRACCHUS_SIMULATED_BROKERS"), "9")
 	for size := range strings.SplitSeq(sizes, ",") {
 		n, err := strconv.Atoi(size)
 		if err != nil || n < manyRacks {
@@ -55,11 +53,12 @@ func measureAmongMany(t *testing.T, n int) {
 		name   string
 		victim func() *simBroker
 		fault  func(*simBroker)
+		limit  time.Duration
 	}{
-		{"kill -9", c.ordinary, (*simBroker).kill},
-		{"power off", c.ordinary, powerOff},
-		{"kill -9 of the controller", c.controller, (*simBroker).kill},
-		{"power off of the controller", c.controller, powerOff},
+		{"kill -9", c.ordinary, (*simBroker).kill, time.Second},
+		{"power off", c.ordinary, powerOff, 2 * time.Second},
+		{"kill -9 of the controller", c.controller, (*simBroker).kill, time.Second},
+		{"power off of the controller", c.controller, powerOff, 2 * time.Second},
 	} {
 		for _, b := range c.brokers {
 			b.start() // only the last victim does not run
@@ -74,7 +73,11 @@ func measureAmongMany(t *testing.T, n int) {
 		c.await("others lead after "+event.name, func() bool {
 			return c.others(victim, func(p *cluster.Partition) bool { return p.Leader > 0 && p.Leader != victim.id })
 		})
-		t.Logf("figure: %d brokers: %s: %.3f s", n, event.name, time.Since(began).Seconds())
+		took := time.Since(began)
+		t.Logf("figure: %d brokers: %s: %.3f s", n, event.name, took.Seconds())
+		if took > event.limit {
+			t.Errorf("%s: the new leaders took %v of simulated time, want at most %v", event.name, took, event.limit)
+		}
 	}
 }
 
