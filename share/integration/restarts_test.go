@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -61,27 +62,41 @@ func (c *restarts) run(job *kgo.Record) (healthy bool) {
 
 func isBad(job *kgo.Record) bool { return strings.HasPrefix(string(job.Value), "bad") }
 
+// workerConn is a connection of a worker. A process that ends sends nothing more, even while it closes its other connections.
+type workerConn struct {
+	net.Conn
+	crashed *atomic.Bool
+}
+
+func (c workerConn) Write(b []byte) (int, error) {
+	if c.crashed.Load() {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(b)
+}
+
 // worker returns a new worker. crash closes its connections as the end of its process does.
 func (c *restarts) worker() (client *kgo.Client, crash func()) {
 	var mu sync.Mutex
 	var conns []net.Conn
-	var crashed bool
+	var crashed atomic.Bool
 	client = c.newClient(kgo.ShareGroup("g"), kgo.ConsumeTopics("jobs"), kgo.RequestRetries(0), kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		if crashed {
+		if crashed.Load() {
 			return nil, errors.New("the worker has crashed")
 		}
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-		if err == nil {
-			conns = append(conns, conn)
+		if err != nil {
+			return nil, err
 		}
-		return conn, err
+		conns = append(conns, conn)
+		return workerConn{conn, &crashed}, nil
 	}))
 	return client, func() {
 		mu.Lock()
 		defer mu.Unlock()
-		crashed = true
+		crashed.Store(true)
 		for _, conn := range conns {
 			conn.Close()
 		}
