@@ -60,25 +60,21 @@ func (s *Election) Epoch(ctx context.Context) (epoch, zkVersion int32, ok bool, 
 func (s *Election) Claim(ctx context.Context, id session.ID, brokerID int32) (claim Claim, won bool, err error) {
 	s = &Election{s.inSession(id)}
 	for {
-		r, taken, err := s.getOrWatch(ctx, ControllerPath, nil)
-		if taken && session.ID(r.Stat.EphemeralOwner) == id {
-			_, err = s.do1(ctx, session.Delete(ControllerPath, session.AnyVersion))
-			if taken = false; errors.Is(err, session.ErrNoNode) {
-				err = nil
-			}
-		}
-		if err != nil || taken {
-			return Claim{}, false, err
-		}
-		epoch, zkVersion, err := s.epochOrZero(ctx)
+		epoch, zkVersion, taken, err := s.prepareClaim(ctx, id)
 		if err != nil {
 			return Claim{}, false, fmt.Errorf("become the controller: %w", err)
 		}
+		if taken {
+			return Claim{}, false, nil
+		}
 		claim = Claim{Session: id, BrokerID: brokerID, Epoch: epoch + 1}
-		claim.EpochZkVersion, err = s.tryClaim(ctx, claim, zkVersion)
+		r, err := s.tryClaim(ctx, claim, zkVersion)
 		switch {
 		case err == nil:
+			claim.EpochZkVersion = r.Multi[1].Stat.Version
 			return claim, true, nil
+		case errors.Is(err, session.ErrNodeExists) && !r.Resent:
+			return Claim{}, false, nil
 		case errors.Is(err, session.ErrNodeExists), errors.Is(err, session.ErrBadVersion):
 		default:
 			return Claim{}, false, fmt.Errorf("become the controller: %w", err)
@@ -91,21 +87,40 @@ func (s *Election) Claim(ctx context.Context, id session.ID, brokerID int32) (cl
 	}
 }
 
-// tryClaim sends the multi of an election. It returns the new version of the epoch's node.
-func (s *Election) tryClaim(ctx context.Context, claim Claim, zkVersion int32) (int32, error) {
+// prepareClaim returns the epoch and the version of its node, unless another session has /controller. It deletes a
+// /controller of this session. All brokers do this at once, so it reads both nodes with one request.
+func (s *Election) prepareClaim(ctx context.Context, id session.ID) (epoch, zkVersion int32, taken bool, err error) {
+	results := s.getAll(ctx, []string{ControllerPath, ControllerEpochPath}, nil)
+	controller, stored := results[0], results[1]
+	err = controller.Err
+	if err == nil {
+		if session.ID(controller.Stat.EphemeralOwner) != id {
+			return 0, 0, true, nil
+		}
+		_, err = s.do1(ctx, session.Delete(ControllerPath, session.AnyVersion))
+	}
+	if err != nil && !errors.Is(err, session.ErrNoNode) {
+		return 0, 0, false, err
+	}
+	if stored.Err != nil {
+		epoch, zkVersion, err = s.epochOrZero(ctx)
+		return epoch, zkVersion, false, err
+	}
+	epoch, err = DecodeControllerEpoch(stored.Data)
+	return epoch, stored.Stat.Version, false, err
+}
+
+// tryClaim sends the multi of an election.
+func (s *Election) tryClaim(ctx context.Context, claim Claim, zkVersion int32) (session.Result, error) {
 	data, err := ControllerRegistration{BrokerID: claim.BrokerID, TimestampMS: nowMS(), KRaftEpoch: -1}.Encode()
 	if err != nil {
-		return 0, err
+		return session.Result{}, err
 	}
-	r, err := s.do1(ctx, session.Multi(
+	return s.do1(ctx, session.Multi(
 		session.Create(ControllerPath, data, session.Ephemeral),
 		session.Set(ControllerEpochPath, EncodeControllerEpoch(claim.Epoch), zkVersion),
 		session.Check(BrokerIDPath(claim.BrokerID), session.AnyVersion),
 	))
-	if err != nil {
-		return 0, err
-	}
-	return r.Multi[1].Stat.Version, nil
 }
 
 // verifyClaim reads both nodes of an election whose result is unclear.

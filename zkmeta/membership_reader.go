@@ -18,7 +18,7 @@ type MembershipReader struct {
 	brokers *BrokerList
 	last    *Membership // nil if the next read must fetch all parts
 
-	controller, evictions, children, registrations watchedPart
+	epoch, controller, evictions, children, registrations watchedPart
 }
 
 // watchedPart is a part of the membership with its own watch.
@@ -34,7 +34,7 @@ func (s *Members) NewReader(notify func()) *MembershipReader {
 		p.changed.Store(true)
 		notify()
 	}
-	for _, p := range []*watchedPart{&r.controller, &r.evictions, &r.children} {
+	for _, p := range []*watchedPart{&r.epoch, &r.controller, &r.evictions, &r.children} {
 		p.watch = session.NewWatch(func(session.WatchEvent) { mark(p) })
 	}
 	r.brokers = (&Brokers{tree: s.tree}).NewList(func() { mark(&r.registrations) })
@@ -58,6 +58,7 @@ func (r *MembershipReader) Read(ctx context.Context) (*Membership, error) {
 		part *watchedPart
 		read func(context.Context, tree, *Membership) error
 	}{
+		{&r.epoch, r.readEpoch},
 		{&r.controller, r.readController},
 		{&r.evictions, r.readEvictions},
 		{&r.children, r.readChildren},
@@ -85,16 +86,24 @@ func (r *MembershipReader) CatchUp(ctx context.Context) error {
 	return nil
 }
 
-// readController reads the epoch before the controller. So if the epoch is still the same later, no other broker was elected.
-func (r *MembershipReader) readController(ctx context.Context, z tree, m *Membership) error {
-	results := z.zk.Do(ctx, z.session, session.Exists(ControllerEpochPath, r.controller.watch), session.Get(ControllerPath, r.controller.watch))
-	for _, result := range results {
-		if result.Err != nil && !errors.Is(result.Err, session.ErrNoNode) {
-			return result.Err
-		}
+// readEpoch runs before readController. So if the epoch is still the same later, no other broker was elected.
+func (r *MembershipReader) readEpoch(ctx context.Context, z tree, m *Membership) error {
+	result, err := z.do1(ctx, session.Exists(ControllerEpochPath, r.epoch.watch))
+	if err != nil && !errors.Is(err, session.ErrNoNode) {
+		return err
 	}
-	m.controllerEpochVersion, m.Controller = results[0].Stat.Version, -1
-	registration, err := DecodeController(results[1].Data)
+	m.controllerEpochVersion = result.Stat.Version
+	r.controller.changed.Store(true) // a missing /controller has no watch
+	return nil
+}
+
+func (r *MembershipReader) readController(ctx context.Context, z tree, m *Membership) error {
+	result, err := z.do1(ctx, session.Get(ControllerPath, r.controller.watch))
+	if err != nil && !errors.Is(err, session.ErrNoNode) {
+		return err
+	}
+	m.Controller = -1
+	registration, err := DecodeController(result.Data)
 	if err == nil {
 		m.Controller = registration.BrokerID
 	}
@@ -126,8 +135,9 @@ func (r *MembershipReader) readChildren(ctx context.Context, z tree, m *Membersh
 		known[member.MemberID] = member
 	}
 	for _, e := range m.Evictions {
-		if !known[e.Member].Evicted {
-			delete(known, e.Member)
+		if member, ok := known[e.Member]; ok {
+			member.Evicted = true
+			known[e.Member] = member
 		}
 	}
 	var ids, missing []MemberID

@@ -57,7 +57,7 @@ func TestMembershipReaderFollows(t *testing.T) {
 			changed.Rack = "elsewhere"
 			f.ok(f.admin.Brokers.Update(f.ctx, session, changed))
 		}, 2},
-		{"an eviction", func() { f.ok(f.admin.Members.Evict(f.ctx, current(), Eviction{Member: ids[2]})) }, 6},
+		{"an eviction", func() { f.ok(f.admin.Members.Evict(f.ctx, current(), Eviction{Member: ids[2]})) }, 4},
 		{"a return", func() { join(3) }, 4},
 	} {
 		step.change()
