@@ -8,18 +8,16 @@ type Link struct{ Low, High int32 }
 // LinkBetween returns the link between two brokers.
 func LinkBetween(a, b int32) Link { return Link{min(a, b), max(a, b)} }
 
-// Links says which links between registered brokers do not work, as fail-over has found. It is immutable. In its zero
+// Links says which links between registered brokers do not work, according to the votes. It is immutable. In its zero
 // value all links work.
 type Links struct {
 	// Broken has the single links that do not work. None of them ends at a faulty broker.
 	Broken map[Link]bool
 	// Faulty has the brokers that have lost so many links that all of them count as broken.
 	Faulty map[int32]bool
-	// Silent has the brokers that do not respond to this broker's own probes at this moment. It needs no vote.
-	Silent map[int32]bool
 }
 
-// AllWork reports whether no link is broken according to the votes.
+// AllWork reports whether no link is broken.
 func (l Links) AllWork() bool { return len(l.Broken)+len(l.Faulty) == 0 }
 
 // IsBroken reports whether the link between two brokers does not work.
@@ -39,5 +37,5 @@ func (l Links) Count(broker int32) (n int) {
 
 // Equal reports whether both say the same.
 func (l Links) Equal(other Links) bool {
-	return maps.Equal(l.Broken, other.Broken) && maps.Equal(l.Faulty, other.Faulty) && maps.Equal(l.Silent, other.Silent)
+	return maps.Equal(l.Broken, other.Broken) && maps.Equal(l.Faulty, other.Faulty)
 }

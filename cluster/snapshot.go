@@ -19,6 +19,7 @@ type Snapshot struct {
 	controllerEpoch int32
 	brokers         []Broker // sorted by id
 	links           Links
+	silent          []int32
 	topics          [shards]map[string]*Topic
 	topicsByID      [shards]map[protocol.TopicID]*Topic
 	topicCount      int
@@ -41,6 +42,9 @@ func (s *Snapshot) Brokers() []Broker { return s.brokers }
 
 // Links returns the links between brokers that fail-over reports as broken.
 func (s *Snapshot) Links() Links { return s.links }
+
+// SilentBrokers returns the brokers that do not respond to this broker's own probes. The slice is shared; do not modify it.
+func (s *Snapshot) SilentBrokers() []int32 { return s.silent }
 
 // Broker returns a live broker by id.
 func (s *Snapshot) Broker(id int32) (Broker, bool) {

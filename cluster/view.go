@@ -94,11 +94,13 @@ func (v *View) Refresh(topics []TopicUpdate) {
 	})
 }
 
-// SetLinks replaces the broken links.
-func (v *View) SetLinks(links Links) {
-	if !v.Snapshot().links.Equal(links) {
-		v.replace(func(m *merger) { m.next.links = links })
+// SetLinks replaces the broken links, and the brokers that do not respond to this broker's probes.
+func (v *View) SetLinks(links Links, silent []int32) {
+	s := v.Snapshot()
+	if s.links.Equal(links) && slices.Equal(s.silent, silent) {
+		return
 	}
+	v.replace(func(m *merger) { m.next.links, m.next.silent = links, silent })
 }
 
 // replace publishes a changed copy of the current snapshot.

@@ -1,11 +1,10 @@
 package replica
 
 import (
-	"cmp"
 	"context"
+	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/election"
 )
 
@@ -31,8 +30,8 @@ func (s *shared) connected(id int32) bool {
 	return s.alive(id) && !s.view.Snapshot().Links().IsBroken(s.broker, id)
 }
 
-// SilentLeaders returns the leaders that have not responded to a fetch since the last call.
-func (r *Replicas) SilentLeaders() (leaders []int32) {
+// TakeSilentLeaders returns the leaders that have not responded to a fetch since the last call.
+func (r *Replicas) TakeSilentLeaders() (leaders []int32) {
 	fs := r.fetchers
 	if fs == nil {
 		return nil
@@ -40,7 +39,7 @@ func (r *Replicas) SilentLeaders() (leaders []int32) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	for _, f := range fs.all {
-		if f.silence.Check() && f.assigned > 0 {
+		if f.silence.Take() && f.assigned > 0 {
 			leaders = append(leaders, f.leader)
 		}
 	}
@@ -52,7 +51,11 @@ func (r *Replicas) LastFetchFailure() time.Time {
 	if r.fetchers == nil {
 		return time.Time{}
 	}
-	return *cmp.Or(r.fetchers.lastFailure.Load(), &time.Time{})
+	last := r.fetchers.lastFailure.Load()
+	if last == nil {
+		return time.Time{}
+	}
+	return *last
 }
 
 // GiveUp ends leaderships that the controller has moved while it could not tell this broker. The changes have the states
@@ -75,9 +78,9 @@ func (r *Roles) GiveUp(ctx context.Context, changes []RoleChange) {
 
 // interruptRepaired interrupts the fetches over links that work again. TCP retransmits ever more rarely, so an old
 // connection would show the repair late.
-func (fs *fetchers) interruptRepaired(before, now cluster.Links) {
-	for id := range before.Silent {
-		if !now.Silent[id] {
+func (fs *fetchers) interruptRepaired(wereSilent, areSilent []int32) {
+	for _, id := range wereSilent {
+		if !slices.Contains(areSilent, id) {
 			fs.interruptFrom(id)
 		}
 	}

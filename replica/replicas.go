@@ -175,8 +175,12 @@ func (r *Replicas) checkISRs(ctx context.Context) {
 // they prove that such a broker may have more.
 func (r *Replicas) watchBrokers(ctx context.Context) {
 	known, links := r.shared.view.Snapshot().Brokers(), cluster.Links{}
+	var silent []int32
+	changed := func(s *cluster.Snapshot) bool {
+		return !sameBrokers(s.Brokers(), known) || !s.Links().Equal(links) || !slices.Equal(s.SilentBrokers(), silent)
+	}
 	for {
-		s, err := r.shared.view.Wait(ctx, func(s *cluster.Snapshot) bool { return !sameBrokers(s.Brokers(), known) || !s.Links().Equal(links) })
+		s, err := r.shared.view.Wait(ctx, changed)
 		if err != nil {
 			return
 		}
@@ -186,10 +190,10 @@ func (r *Replicas) watchBrokers(ctx context.Context) {
 				r.store.SaveHighWatermarksSoon()
 			}
 		}
-		r.fetchers.interruptRepaired(links, s.Links())
+		r.fetchers.interruptRepaired(silent, s.SilentBrokers())
 		r.elections.wake()
 		mayAdmit := !links.AllWork() // followers may have waited for a link
-		known, links = s.Brokers(), s.Links()
+		known, links, silent = s.Brokers(), s.Links(), s.SilentBrokers()
 		for p := range r.table.all() {
 			if mayAdmit {
 				p.tracker.maybeExpandISR()

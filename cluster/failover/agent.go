@@ -44,8 +44,8 @@ type Host interface {
 
 // Replicas are the partitions of the broker.
 type Replicas interface {
-	// SilentLeaders returns the leaders that have not responded to a fetch since the last call.
-	SilentLeaders() []int32
+	// TakeSilentLeaders returns the leaders that have not responded to a fetch since the last call.
+	TakeSilentLeaders() []int32
 	// LastFetchFailure returns when a fetch from any leader has last failed.
 	LastFetchFailure() time.Time
 	// ReleaseAcks completes the produces that have waited only because the broker was unconfirmed.
@@ -228,15 +228,17 @@ func (a *Agent) tick(ctx context.Context) (interval time.Duration) {
 	}
 	var status Status
 	var links cluster.Links
+	var silent []int32
 	var report cluster.LinkReport
 	var hasReport bool
 	a.input(func(now machine.Time) {
 		a.machine.Tick(now, t)
-		interval, status, links = a.machine.Interval(), a.status(), a.machine.Links()
+		interval, status = a.machine.Interval(), a.status()
+		links, silent = a.machine.Links(), a.machine.SilentBrokers()
 		report, hasReport = a.machine.Report()
 		a.probeAll()
 	})
-	a.cfg.View.SetLinks(links)
+	a.cfg.View.SetLinks(links, silent)
 	if hasReport && !report.Equal(a.reported) {
 		a.reported = report
 		a.cfg.Report(report)
@@ -261,8 +263,8 @@ func (a *Agent) addTraffic(t *machine.Tick) {
 		return
 	}
 	a.lastTrafficCheck = now
-	t.SilentBrokers = append(a.cfg.Replicas.SilentLeaders(), a.cfg.Peers.SilentBrokers()...)
-	for broker, err := range a.cfg.Peers.DialErrors() {
+	t.SilentBrokers = append(a.cfg.Replicas.TakeSilentLeaders(), a.cfg.Peers.TakeSilentBrokers()...)
+	for broker, err := range a.cfg.Peers.TakeDialErrors() {
 		if classify(err) == machine.Inconclusive {
 			t.Rejecting = append(t.Rejecting, broker)
 		}

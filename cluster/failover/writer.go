@@ -148,9 +148,7 @@ func (w *writer) confirm(ctx context.Context, c machine.Confirm) error {
 		}
 	}
 	a.input(func(now machine.Time) { a.machine.Confirmed(now, began, c) })
-	if !a.Unconfirmed() { // a produce may have begun to wait just after the last release
-		a.cfg.Replicas.ReleaseAcks()
-	}
+	a.release.Store(true) // a produce may have begun to wait just after the last release
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -31,7 +32,7 @@ type Pool struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	dialErrors map[int32]error // see DialErrors
+	dialErrors map[int32]error // see TakeDialErrors
 }
 
 // New validates the configuration. The view provides the endpoints of targets that have
@@ -145,7 +146,7 @@ func (p *Pool) brokerInView(to Target) (here bool, changed <-chan struct{}) {
 	s := p.view.Snapshot()
 	_, registered := s.Broker(to.Broker)
 	here = registered || to.Endpoint != (cluster.Endpoint{})
-	return here && !s.Links().Silent[to.Broker], s.Replaced()
+	return here && !slices.Contains(s.SilentBrokers(), to.Broker), s.Replaced()
 }
 
 // Connect opens a connection that belongs to the caller. It is for callers that send so

@@ -12,7 +12,7 @@ type Silence struct{ state atomic.Int32 }
 const (
 	responded int32 = iota
 	waiting         // a request has no response yet
-	checked         // it had none at the last check either
+	overdue         // it had none at the last call of Take either
 )
 
 // Sent records that a request begins.
@@ -21,29 +21,29 @@ func (s *Silence) Sent() { s.state.CompareAndSwap(responded, waiting) }
 // Responded records a response.
 func (s *Silence) Responded() { s.state.Store(responded) }
 
-// Check reports whether a request from before the last check has had no response. It reports each silence once.
-func (s *Silence) Check() bool {
-	if s.state.CompareAndSwap(checked, responded) {
+// Take reports whether a request from before the last call has had no response, and then forgets that request.
+func (s *Silence) Take() bool {
+	if s.state.CompareAndSwap(overdue, responded) {
 		return true
 	}
-	s.state.CompareAndSwap(waiting, checked)
+	s.state.CompareAndSwap(waiting, overdue)
 	return false
 }
 
-// SilentBrokers returns the brokers that have not responded to a request since the last call.
-func (p *Pool) SilentBrokers() (brokers []int32) {
+// TakeSilentBrokers returns the brokers that have not responded to a request since the last call.
+func (p *Pool) TakeSilentBrokers() (brokers []int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for key, l := range p.links {
-		if l.silence.Check() {
+		if l.silence.Take() {
 			brokers = append(brokers, key.broker)
 		}
 	}
 	return brokers
 }
 
-// DialErrors returns the last error of each broker to which a new connection has failed since the last call.
-func (p *Pool) DialErrors() map[int32]error {
+// TakeDialErrors returns the last error of each broker to which a new connection has failed since the last call.
+func (p *Pool) TakeDialErrors() map[int32]error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	errs := maps.Clone(p.dialErrors)

@@ -30,22 +30,22 @@ func TestSilentBroker(t *testing.T) {
 		}()
 		synctest.Wait()
 		for i, want := range [][]int32{nil, {2}, nil} {
-			if got := p.SilentBrokers(); !slices.Equal(got, want) {
+			if got := p.TakeSilentBrokers(); !slices.Equal(got, want) {
 				t.Errorf("check %d: the silent brokers are %v, want %v", i+1, got, want)
 			}
 		}
-		view.SetLinks(cluster.Links{Broken: map[cluster.Link]bool{cluster.LinkBetween(2, 3): true}})
+		view.SetLinks(cluster.Links{Broken: map[cluster.Link]bool{cluster.LinkBetween(2, 3): true}}, nil)
 		synctest.Wait()
 		if len(errs) > 0 {
 			t.Fatalf("the request has ended for another link: %v", <-errs)
 		}
-		view.SetLinks(cluster.Links{Broken: map[cluster.Link]bool{cluster.LinkBetween(2, 1): true}})
+		view.SetLinks(cluster.Links{Broken: map[cluster.Link]bool{cluster.LinkBetween(2, 1): true}}, nil)
 		if err := <-errs; !errors.Is(err, peer.ErrGone) {
 			t.Errorf("error %v, want ErrGone", err)
 		}
 
 		// The controller's requests name their endpoint. They give up too while the probes get no response.
-		view.SetLinks(cluster.Links{Silent: map[int32]bool{2: true}})
+		view.SetLinks(cluster.Links{}, []int32{2})
 		to := peer.Target{Broker: 2, Purpose: peer.FromController, Endpoint: cluster.Endpoint{Listener: "B", Host: "h", Port: 2}}
 		if _, err := p.Send(t.Context(), to, kmsg.NewPtrUpdateMetadataRequest()); !errors.Is(err, peer.ErrGone) {
 			t.Errorf("error %v, want ErrGone", err)

@@ -176,8 +176,11 @@ func (m *Machine) IsMember() bool { return m.member }
 // Membership returns what the machine has observed last.
 func (m *Machine) Membership() *zkmeta.Membership { return m.zk }
 
-// Links returns the links that are broken according to all votes, and to this broker's own probes.
+// Links returns the links that are broken according to all votes.
 func (m *Machine) Links() cluster.Links { return m.links }
+
+// SilentBrokers returns the brokers that do not respond to this broker's own probes.
+func (m *Machine) SilentBrokers() []int32 { return m.peers.silent(m.lastTick) }
 
 // updateLinks keeps the last broken links for a moment after their repair. The controller must learn of it first, or it would
 // remove the followers again that the leaders admit.
@@ -188,7 +191,6 @@ func (m *Machine) updateLinks(now Time) {
 	case !m.On() || now >= m.linksSeen+m.Timeout()/2:
 		m.links = cluster.Links{}
 	}
-	m.links.Silent = m.peers.silent(now)
 }
 
 func (m *Machine) hasZooKeeper() bool { return !m.zkState.Disconnected && !m.zkState.Silent }

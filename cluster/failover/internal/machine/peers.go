@@ -184,16 +184,12 @@ func (ps *peers) count(fits func(*peer) bool) (n int) {
 	return n
 }
 
-// silent returns the suspected peers that do not respond, or nil.
-func (ps *peers) silent(now Time) (brokers map[int32]bool) {
+// silent returns the suspected peers that do not respond.
+func (ps *peers) silent(now Time) (brokers []int32) {
 	for _, p := range ps.probed {
-		if ps.evidence(p) != zkmeta.Silent || !p.shouldWork(now) {
-			continue
+		if ps.evidence(p) == zkmeta.Silent && p.shouldWork(now) {
+			brokers = append(brokers, p.Broker)
 		}
-		if brokers == nil {
-			brokers = map[int32]bool{}
-		}
-		brokers[p.Broker] = true
 	}
 	return brokers
 }
