@@ -14,6 +14,7 @@ type brokerResponse struct {
 	brokerEpoch     int64 // of the registration that the batch was sent to
 	controllerEpoch int32 // in which the batch was sent
 	errorCode       int16 // of the whole response
+	afterFailure    bool  // the request before has had no response
 	roles           map[protocol.TopicPartition]int16
 	leaders         map[protocol.TopicPartition]leaderResponse // for partitions that this broker was elected for
 	stops           map[protocol.TopicPartition]int16          // results of deletions only
@@ -104,6 +105,9 @@ func (t *term) handleResponses(responses []brokerResponse) error {
 			continue // the registration or the term has ended
 		}
 		b.hasResponded = true
+		if r.afterFailure {
+			t.elector.rebalanceSoon()
+		}
 		for tp, code := range r.roles {
 			p, known := t.st.partition(tp)
 			if !known || p.status == statusDeleting {

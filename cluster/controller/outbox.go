@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,6 +31,7 @@ type outbox struct {
 	logger  *slog.Logger
 	wake    chan struct{} // capacity 1
 	cancel  context.CancelFunc
+	failing atomic.Bool // the last request has had no response
 
 	mu       sync.Mutex
 	updates  pendingUpdates
@@ -65,7 +67,6 @@ func (o *outbox) setBrokers(set *brokerSet, endpoint cluster.Endpoint) {
 }
 
 func (o *outbox) run(ctx context.Context) {
-	failing := false
 	for {
 		o.mu.Lock()
 		b := o.updates.take()
@@ -82,11 +83,11 @@ func (o *outbox) run(ctx context.Context) {
 		begin := time.Now()
 		resp, err := o.sender.Send(ctx, to, req)
 		if err == nil {
-			failing = false
 			o.mu.Lock()
 			o.updates.delivered(b, begin)
 			o.mu.Unlock()
 			r := b.readResponse(o.broker, o.epoch, o.from.controllerEpoch, resp)
+			r.afterFailure = o.failing.Swap(false)
 			if r.errorCode != 0 {
 				o.logger.Warn("a broker rejected the controller's request", "broker", o.broker,
 					"request", requestName(b.kind), "err", kerr.ErrorForCode(r.errorCode))
@@ -100,8 +101,8 @@ func (o *outbox) run(ctx context.Context) {
 		if ctx.Err() != nil || errors.Is(err, peer.ErrStopped) {
 			return
 		}
-		if !failing {
-			failing = true
+		if !o.failing.Load() {
+			o.failing.Store(true)
 			o.logger.Warn("cannot reach a broker; retrying until it responds or its registration ends", "broker", o.broker, "err", err)
 		}
 		o.mu.Lock()

@@ -109,10 +109,20 @@ func (s *state) imbalanced(percentage int32) []*partition {
 	for _, p := range elsewhere {
 		count := counts[p.preferred()]
 		tooMany := int64(count.elsewhere)*100 > int64(count.all)*int64(percentage)
-		canLead := s.online(p.preferred(), p.TopicPartition) && slices.Contains(p.state.ISR, p.preferred()) && !s.demoted[p.preferred()]
-		if canLead && (tooMany || s.brokers[p.preferred()].returning) {
+		if s.mayReturnLeadership(p) && (tooMany || s.brokers[p.preferred()].returning) {
 			moving = append(moving, p)
 		}
 	}
 	return moving
+}
+
+// mayReturnLeadership reports whether the preferred replica could lead a partition. A broker that the controller cannot reach
+// would not learn that it leads, even if it still follows.
+func (s *state) mayReturnLeadership(p *partition) bool {
+	id := p.preferred()
+	if !s.online(id, p.TopicPartition) || !slices.Contains(p.state.ISR, id) || s.demoted[id] {
+		return false
+	}
+	o := s.brokers[id].outbox
+	return o == nil || !o.failing.Load()
 }
