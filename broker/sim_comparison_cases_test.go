@@ -32,6 +32,8 @@ func TestFailoverComparisonCases(t *testing.T) {
 			planFault{kind: faultBlock, victim: 3, others: []int32{2}, length: 30 * second})},
 		{"two and two with ZooKeeper", plan(4, 0, three,
 			planFault{kind: faultSplit, victim: 3, others: []int32{4}, length: 20 * second})},
+		{"three and four with ZooKeeper", faultPlan{seed: 434, brokers: 7, empty: 6, successor: 7, factors: mixed, minISR: 1, session: 6 * second,
+			faults: []planFault{{kind: faultSplit, victim: 7, others: []int32{6, 4}, at: planLead, length: 25 * second}}}},
 		{"expired certificate and a pause", plan(3, 0, three,
 			planFault{kind: faultCertificate, victim: 2, length: 45 * second},
 			planFault{kind: faultPause, victim: 2, at: second, length: 3 * second})},

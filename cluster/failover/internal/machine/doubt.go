@@ -24,6 +24,9 @@ func (m *Machine) InDoubt(now Time) (brokers []int32) {
 	if len(m.peers.ring) < m.ballot.quorum() {
 		return brokers // nobody can be replaced
 	}
+	if m.peers.lacksMajority(now) {
+		return brokers // this broker is the cause, so the silent ones keep their partitions
+	}
 	limit := min(maxDoubt, settleTimeouts*m.Timeout()) // a broker that is not replaced by then keeps its partitions
 	for _, p := range m.peers.probed {
 		if p.watched && p.reached && now-p.doubtSince < limit {
