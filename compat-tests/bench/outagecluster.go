@@ -225,6 +225,21 @@ func (c *outageCluster) keyOnEach(kind int8, prefix string) []string {
 	return keys
 }
 
+// transactionalIDs returns an id for each partition of a topic. Its coordinator is the broker after the partition's leader.
+// With both on one broker, librdkafka waits for two time-outs, so chance must not decide that.
+func (c *outageCluster) transactionalIDs(topic, prefix string) []string {
+	byBroker := c.keyOnEach(transactionCoordinator, prefix)
+	response, err := c.ask(1, metadataRequest(topic))
+	if err != nil {
+		c.b.Fatal(err)
+	}
+	ids := make([]string, clusterSize)
+	for _, p := range response.(*kmsg.MetadataResponse).Topics[0].Partitions {
+		ids[p.Partition] = byBroker[p.Replicas[0]%clusterSize]
+	}
+	return ids
+}
+
 // byCoordinator returns the groups or transactional ids that each broker coordinates. Each must have some.
 func (c *outageCluster) byCoordinator(kind int8, all []string) (keys [][]string) {
 	c.insist("coordinators are missing", func() error {

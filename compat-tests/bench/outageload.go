@@ -81,7 +81,8 @@ func (l *outageLoad) start(client, transactions string) {
 	l.book.expect(client, opProduce)
 	if slices.Contains(libraries, client) {
 		l.book.expect(client, opConsume, opCommit, opTransaction)
-		task.groups, task.transactionalIDs = c.keyOnEach(groupCoordinator, topic), c.keyOnEach(transactionCoordinator, topic)
+		task.groups = c.keyOnEach(groupCoordinator, topic)
+		task.transactionalIDs = c.transactionalIDs(transactions, topic)
 		task.jobs = client != saramaClient && c.subject != kafka
 	}
 	if task.jobs {
