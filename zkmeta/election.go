@@ -88,23 +88,31 @@ func (s *Election) Claim(ctx context.Context, id session.ID, brokerID int32) (cl
 }
 
 // prepareClaim returns the epoch and the version of its node, unless another session has /controller. It deletes a
-// /controller of this session. All brokers do this at once, so it reads both nodes with one request.
+// /controller of this session, and creates a missing epoch as 0. All brokers do this at once, so one request reads both nodes.
 func (s *Election) prepareClaim(ctx context.Context, id session.ID) (epoch, zkVersion int32, taken bool, err error) {
 	results := s.getAll(ctx, []string{ControllerPath, ControllerEpochPath}, nil)
 	controller, stored := results[0], results[1]
-	err = controller.Err
-	if err == nil {
-		if session.ID(controller.Stat.EphemeralOwner) != id {
-			return 0, 0, true, nil
-		}
+	switch {
+	case errors.Is(controller.Err, session.ErrNoNode):
+	case controller.Err != nil:
+		return 0, 0, false, controller.Err
+	case session.ID(controller.Stat.EphemeralOwner) != id:
+		return 0, 0, true, nil
+	default:
 		_, err = s.do1(ctx, session.Delete(ControllerPath, session.AnyVersion))
+		if err != nil && !errors.Is(err, session.ErrNoNode) {
+			return 0, 0, false, err
+		}
 	}
-	if err != nil && !errors.Is(err, session.ErrNoNode) {
-		return 0, 0, false, err
+	if errors.Is(stored.Err, session.ErrNoNode) {
+		_, err = s.do1(ctx, session.Create(ControllerEpochPath, EncodeControllerEpoch(0), session.Persistent))
+		if err != nil && !errors.Is(err, session.ErrNodeExists) {
+			return 0, 0, false, err
+		}
+		return s.prepareClaim(ctx, id) // another broker may have created it
 	}
 	if stored.Err != nil {
-		epoch, zkVersion, err = s.epochOrZero(ctx)
-		return epoch, zkVersion, false, err
+		return 0, 0, false, stored.Err
 	}
 	epoch, err = DecodeControllerEpoch(stored.Data)
 	return epoch, stored.Stat.Version, false, err
@@ -137,20 +145,6 @@ func (s *Election) verifyClaim(ctx context.Context, claim Claim) (zkVersion int3
 	}
 	epoch, zkVersion, _, err := s.Epoch(ctx)
 	return zkVersion, err == nil && epoch == claim.Epoch, true, err
-}
-
-// epochOrZero reads the epoch. It creates a missing one as 0.
-func (s *Election) epochOrZero(ctx context.Context) (epoch, zkVersion int32, err error) {
-	for {
-		epoch, zkVersion, ok, err := s.Epoch(ctx)
-		if err != nil || ok {
-			return epoch, zkVersion, err
-		}
-		_, err = s.do1(ctx, session.Create(ControllerEpochPath, EncodeControllerEpoch(0), session.Persistent))
-		if err != nil && !errors.Is(err, session.ErrNodeExists) {
-			return 0, 0, err
-		}
-	}
 }
 
 // Resign deletes /controller, so that another broker can be elected at once. It
