@@ -263,7 +263,7 @@ func (a *Agent) addTraffic(t *machine.Tick) {
 		return
 	}
 	a.lastTrafficCheck = now
-	t.SilentBrokers = append(a.cfg.Replicas.TakeSilentLeaders(), a.cfg.Peers.TakeSilentBrokers()...)
+	t.Stalled = append(a.cfg.Replicas.TakeSilentLeaders(), a.cfg.Peers.TakeSilentBrokers()...)
 	for broker, err := range a.cfg.Peers.TakeDialErrors() {
 		if classify(err) == machine.Inconclusive {
 			t.Rejecting = append(t.Rejecting, broker)

@@ -71,8 +71,8 @@ type Tick struct {
 	ZooKeeper ZooKeeperState
 	// RolesEpoch is the latest broker epoch for which the controller has sent the roles and the metadata.
 	RolesEpoch int64
-	// SilentBrokers have left a fetch or another request of this broker without a response.
-	SilentBrokers []int32
+	// Stalled has the brokers that have left a fetch or another request of this broker without a response.
+	Stalled []int32
 	// Rejecting has the brokers to which a connection for such a request has failed after it was accepted, as with an expired
 	// certificate. The probes may still work on their old connection.
 	Rejecting []int32
@@ -98,7 +98,7 @@ func (m *Machine) Tick(now Time, t Tick) {
 		m.way.hasRoles = true
 		m.lease.requireRoles(now)
 	}
-	m.choosePeers(now, t.SilentBrokers)
+	m.choosePeers(now, t.Stalled)
 	m.updateLinks(now)
 	for id, at := range m.departed {
 		if now-at >= maxDoubt {
@@ -144,10 +144,10 @@ func (m *Machine) updateRing(now Time) {
 }
 
 // choosePeers lets this broker probe all members while it may have to know whether it reaches a majority.
-func (m *Machine) choosePeers(now Time, silent []int32) {
+func (m *Machine) choosePeers(now Time, stalled []int32) {
 	isController := m.zk.Controller == m.self.Broker
 	concerned := slices.ContainsFunc(m.ballot.votes, func(v standingVote) bool { return isController || m.peers.isNeighbour(v.Suspect) })
-	m.peers.choose(now, silent, concerned || m.zkState.Silent || m.state == Fenced, m.ballot.hasVotesAgainst)
+	m.peers.choose(now, stalled, concerned || m.zkState.Silent || m.state == Fenced, m.ballot.hasVotesAgainst)
 }
 
 // On reports whether fail-over is on.

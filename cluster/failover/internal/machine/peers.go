@@ -78,8 +78,8 @@ func (ps *peers) isNeighbour(id zkmeta.MemberID) bool {
 }
 
 // choose decides whom this broker watches and probes. It probes all members if all is set, or if it suspects one.
-func (ps *peers) choose(now Time, silent []int32, all bool, accused func(zkmeta.MemberID) bool) {
-	for _, id := range silent {
+func (ps *peers) choose(now Time, stalled []int32, all bool, accused func(zkmeta.MemberID) bool) {
+	for _, id := range stalled {
 		if p := ps.byBroker[id]; p != nil {
 			p.stalled = true
 		}

@@ -195,7 +195,7 @@ func (n *node) show() {
 
 // tick gives the broker its roles if the controller can connect to it.
 func (n *node) tick() {
-	t := Tick{Timeout: n.w.timeout, ZooKeeper: n.zooKeeper, SilentBrokers: n.stalled, Rejecting: n.rejecting}
+	t := Tick{Timeout: n.w.timeout, ZooKeeper: n.zooKeeper, Stalled: n.stalled, Rejecting: n.rejecting}
 	if _, broken := n.w.links[[2]int32{n.Membership().Controller, n.id}]; !broken || n.Membership().Controller == n.id {
 		t.RolesEpoch = n.Self().Epoch
 	}
