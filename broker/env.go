@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
@@ -42,15 +41,6 @@ type Env struct {
 
 // HostEnv returns the environment of this machine: its file system and network.
 func HostEnv(logger *slog.Logger) Env { return Env(machine.HostEnv(logger)) }
-
-// heapShare returns the heap limit divided by parts. Without a limit, it assumes 1 GiB.
-func (e Env) heapShare(parts int64) int64 {
-	const unlimited = 1 << 30
-	if e.HeapBytes <= 0 || e.HeapBytes == math.MaxInt64 {
-		return unlimited / parts
-	}
-	return e.HeapBytes / parts
-}
 
 func (e Env) validate() error {
 	if e.FS == nil || e.Listen == nil || e.Dial == nil || e.Hostname == nil || e.OpenZooKeeperStore == nil || e.Logger == nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/listener"
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/broker/internal/tiered"
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/broker/server"
@@ -31,6 +32,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
+	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/lag"
@@ -48,6 +50,7 @@ type parts struct {
 	settings *config.Settings
 	cfg      *config.Broker // the configuration at start; after startConfigs with the one in ZooKeeper
 	env      Env
+	sizes    sizing.Machine
 	levels   *loglevel.Levels // the loggers of all parts
 	logger   *slog.Logger     // for what has no logger of its own
 
@@ -111,6 +114,7 @@ func newParts(settings *config.Settings, env Env) *parts {
 	env.Logger = levels.Logger(serverLogger)
 	p := &parts{
 		settings: settings, cfg: settings.Broker(), env: env, levels: levels, logger: env.Logger,
+		sizes:          sizing.Of(env.HeapBytes, sysmon.Processors()),
 		health:         health.New(),
 		certificates:   listener.NewCertificates(settings, env.Logger),
 		authentication: listener.NewAuthentication(machine.Env(env)),

@@ -19,7 +19,7 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 		Config:         p.cfg,
 		GroupLimits:    p.configs.Groups().Limits,
 		GroupSettings:  p.configs.Groups().Watcher.Settings,
-		HeapBytes:      p.env.heapShare(1),
+		HeapBytes:      p.sizes.HeapBytes,
 		Features:       p.features.Finalized,
 		Replicas:       p.replicas,
 		View:           p.view,

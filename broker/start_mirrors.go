@@ -17,7 +17,7 @@ func newMirrors(p *parts) *mirror.Manager {
 		store = p.authorizer.acls
 	}
 	m := mirror.New(mirror.Config{
-		BrokerID: p.id, ClusterID: p.clusterID, Settings: p.settings, MemoryBytes: min(p.env.heapShare(8), maxMirrorMemory),
+		BrokerID: p.id, ClusterID: p.clusterID, Settings: p.settings, MemoryBytes: min(p.sizes.HeapBytes/8, maxMirrorMemory),
 		Dial: p.env.Dial, Producers: &p.producers, Features: p.features.Finalized, Reload: p.configs.Watcher().Reload,
 		ZooKeeper: p.zk, View: p.view, Peers: p.peers, Controller: p.controller, Topics: p.topics, Replicas: p.replicas,
 		Groups: p.coordinators.Groups, ShareState: p.coordinators.ShareState, Logger: p.levels.Logger(mirrorLogger),

@@ -12,7 +12,7 @@ func (p *parts) startRelay(ctx context.Context) (err error) {
 	p.relay, err = relay.New(relay.Config{
 		BrokerID:         p.id,
 		MaxRequestBytes:  p.cfg.Network.MaxRequestBytes,
-		MemoryBytes:      cmp.Or(p.cfg.RelayMemoryBytes, p.env.heapShare(8)),
+		MemoryBytes:      cmp.Or(p.cfg.RelayMemoryBytes, p.sizes.HeapBytes/8),
 		View:             p.view,
 		Replicas:         p.replicas,
 		Peers:            p.peers,

@@ -35,7 +35,7 @@ func (p *parts) startServer(ctx context.Context) error {
 	}
 	cfg := server.Config{
 		MaxFrameBytes:   p.cfg.Network.MaxRequestBytes,
-		MaxWorkBytes:    p.env.heapShare(2), // for one request, until its response is sent
+		MaxWorkBytes:    p.sizes.HeapBytes / 2, // for one request, until its response is sent
 		MaxIdle:         p.cfg.Network.MaxIdle,
 		FailedAuthDelay: p.cfg.Network.FailedLoginDelay,
 		Limits:          initialLimits,

@@ -18,7 +18,7 @@ func (p *parts) buildShares(context.Context) (err error) {
 	p.shares, err = share.New(share.Config{
 		BrokerID:       p.id,
 		MaxSessions:    int(groups.Limits.Share.MaxSessions),
-		MemoryBytes:    cmp.Or(groups.Limits.Share.MemoryBytes, p.env.heapShare(16)),
+		MemoryBytes:    cmp.Or(groups.Limits.Share.MemoryBytes, p.sizes.HeapBytes/16),
 		Settings:       groups.Watcher.Settings,
 		View:           p.view,
 		Replicas:       p.replicas,
