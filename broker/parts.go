@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/console"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
 	"github.com/gracchus-mq/gracchus/broker/cruisecontrol"
+	"github.com/gracchus-mq/gracchus/broker/internal/budgets"
 	"github.com/gracchus-mq/gracchus/broker/internal/configs"
 	"github.com/gracchus-mq/gracchus/broker/internal/control"
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
@@ -57,6 +58,7 @@ type parts struct {
 	// Monitoring and administration.
 	health        *health.Monitor
 	metrics       *metrics.Registry
+	budgets       budgets.Monitor
 	web           *web.Server             // nil if the HTTP port is off
 	console       *console.Console        // nil if the HTTP port is off
 	history       *history.History        // nil if the HTTP port is off

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/cluster/failover"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
@@ -33,6 +34,7 @@ func TestReferencePage(t *testing.T) {
 	var exposed string
 	synctest.Test(t, func(t *testing.T) { exposed = exposeAllMetrics(t) })
 	checkSourceIsExposed(t, exposed)
+	checkBudgetsAreDescribed(t, exposed)
 
 	left := parseFamilies(t, exposed)
 	table := func(patterns ...string) string {
@@ -65,6 +67,23 @@ func TestReferencePage(t *testing.T) {
 	}
 	if !t.Failed() {
 		reference.Check(t, "metrics.md", page.String())
+	}
+}
+
+// checkBudgetsAreDescribed compares the budgets that the parts report with those for which doctor has advice.
+func checkBudgetsAreDescribed(t *testing.T, exposed string) {
+	reported := map[string]bool{}
+	for _, match := range regexp.MustCompile(`gracchus_budget_limit\{budget="(.*)"\}`).FindAllStringSubmatch(exposed, -1) {
+		reported[match[1]] = true
+	}
+	for _, b := range sizing.Budgets {
+		if b.Name != "" && !reported[b.Name] {
+			t.Errorf("no part reports the budget %s: add the part to parts.budgets", b.Name)
+		}
+		delete(reported, b.Name)
+	}
+	for name := range reported {
+		t.Errorf("the budget %s has no advice: describe it in sizing.Budgets", name)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 func (p *parts) addMetrics(context.Context) error {
 	lags, queues := &lag.Metrics{Reporter: p.lags}, &lag.QueueMetrics{Reporter: p.queues}
 	p.queueLosses = lag.WatchQueueLosses(p.queues, p.levels.Logger(shareLogger))
+	p.metrics.Add(p.budgets.WriteMetrics)
 	p.metrics.Add(func(w *metrics.Writer) {
 		p.store.WriteMetrics(w)
 		p.zk.Session().WriteMetrics(w)

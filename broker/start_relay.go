@@ -12,7 +12,7 @@ func (p *parts) startRelay(ctx context.Context) (err error) {
 	p.relay, err = relay.New(relay.Config{
 		BrokerID:         p.id,
 		MaxRequestBytes:  p.cfg.Network.MaxRequestBytes,
-		MemoryBytes:      cmp.Or(p.cfg.RelayMemoryBytes, p.sizes.HeapBytes/8),
+		MemoryBytes:      cmp.Or(p.cfg.RelayMemoryBytes, p.sizes.RelayBytes()),
 		View:             p.view,
 		Replicas:         p.replicas,
 		Peers:            p.peers,
@@ -23,6 +23,7 @@ func (p *parts) startRelay(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	p.budgets.Add(p.relay.Budgets)
 	p.configs.OnTopicChange(p.relay.TopicChanged)
 	return p.relay.Start(ctx)
 }

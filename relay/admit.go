@@ -66,6 +66,9 @@ func (r *Relay) admit(p *replica.Partition, cfg *config.Topic, b record.Batch) e
 	if err != nil && isRepeated(log, b) {
 		return nil
 	}
+	if full {
+		r.memory.shortages.Refused()
+	}
 	if full && r.refusals.note(nowMS()) {
 		w.logger.Warn("relay topics refuse records, because pending records and remembered ids have reached gracchus.relay.memory.bytes; "+
 			"raise it, or lower "+relayconfig.DedupWindowMS, "limit", r.cfg.MemoryBytes, "used", r.memory.pending.Used())

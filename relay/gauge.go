@@ -9,7 +9,15 @@ import (
 )
 
 // memory is the sum of the bytes that all workers of a broker use.
-type memory struct{ pending, cached budget.Counter }
+type memory struct {
+	pending, cached budget.Counter
+	shortages       budget.Shortages // of pending
+}
+
+// Budgets returns the usage of the memory for pending records and remembered ids.
+func (r *Relay) Budgets() []budget.Usage {
+	return []budget.Usage{r.memory.shortages.Usage("relay", r.memory.pending.Limit, r.memory.pending.Used())}
+}
 
 func (m *memory) change(from, to *machine.Counts) {
 	m.pending.Add(to.Memory - from.Memory)

@@ -1,9 +1,35 @@
 package budget
 
+import (
+	"sync/atomic"
+	"time"
+)
+
 // Usage describes one budget at one moment. Metrics and doctor show it.
 type Usage struct {
 	Name  string // the value of the metrics' label, such as "client_requests"
 	Limit int64
 	Used  int64
 	Full  int64 // how often work has waited or was refused since the start, because the budget was full
+	// Waited is the sum of these waits. With it, doctor tells a shortage from the short waits of a busy broker.
+	Waited time.Duration
+}
+
+// Shortages counts how often a budget was full. The zero value is ready, and safe for concurrent use.
+type Shortages struct {
+	count, waited atomic.Int64
+}
+
+// Refused counts work that did not get its part of the budget.
+func (s *Shortages) Refused() { s.count.Add(1) }
+
+// Waited counts work that has waited for its part of the budget, whether it then got it or not.
+func (s *Shortages) Waited(d time.Duration) {
+	s.waited.Add(int64(d))
+	s.count.Add(1)
+}
+
+// Usage returns the usage of the budget that had these shortages.
+func (s *Shortages) Usage(name string, limit, used int64) Usage {
+	return Usage{Name: name, Limit: limit, Used: used, Full: s.count.Load(), Waited: time.Duration(s.waited.Load())}
 }

@@ -1,0 +1,70 @@
+// Package budgets collects the usage of a broker's budgets from its parts, for the metrics and for doctor.
+// Package sizing derives their limits.
+package budgets
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+)
+
+// Monitor knows the parts that have budgets. The zero value is ready, and safe for concurrent use.
+type Monitor struct {
+	mu      sync.Mutex
+	sources []func() []budget.Usage
+}
+
+// Add adds the budgets of a part. Several goroutines may call the function at once, also after the part has stopped. It must
+// not wait. Usages with one name are added up. Each name needs a description in sizing.Budgets.
+func (m *Monitor) Add(source func() []budget.Usage) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sources = append(m.sources, source)
+}
+
+// usages returns one usage for each name, sorted by name.
+func (m *Monitor) usages() []budget.Usage {
+	m.mu.Lock()
+	sources := m.sources
+	m.mu.Unlock()
+
+	var sums []budget.Usage
+	for _, source := range sources {
+		for _, u := range source() {
+			i, found := slices.BinarySearchFunc(sums, u.Name, func(sum budget.Usage, name string) int { return cmp.Compare(sum.Name, name) })
+			if !found {
+				sums = slices.Insert(sums, i, u)
+				continue
+			}
+			sums[i].Limit += u.Limit
+			sums[i].Used += u.Used
+			sums[i].Full += u.Full
+			sums[i].Waited += u.Waited
+		}
+	}
+	return sums
+}
+
+// WriteMetrics writes the metrics of all budgets.
+func (m *Monitor) WriteMetrics(w *metrics.Writer) {
+	usages := m.usages()
+	w.Family("gracchus_budget_limit", metrics.GaugeKind, "The size of a budget, in bytes or as a count.")
+	for _, u := range usages {
+		w.Int(u.Limit, "budget", u.Name)
+	}
+	w.Family("gracchus_budget_used", metrics.GaugeKind, "The part of a budget that is in use, in the unit of its limit.")
+	for _, u := range usages {
+		w.Int(u.Used, "budget", u.Name)
+	}
+	w.Family("gracchus_budget_full_total", metrics.CounterKind, "How often work has waited or was refused, because a budget was full.")
+	for _, u := range usages {
+		w.Int(u.Full, "budget", u.Name)
+	}
+	w.Family("gracchus_budget_wait_seconds_total", metrics.CounterKind, "The sum of the times that work has waited for a budget.")
+	for _, u := range usages {
+		w.Float(u.Waited.Seconds(), "budget", u.Name)
+	}
+}

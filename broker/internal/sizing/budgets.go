@@ -1,0 +1,52 @@
+package sizing
+
+import "slices"
+
+// Budget describes a budget, pool, count or pace that follows the machine. The table in docs/reference/limits.md and the
+// advice of doctor come from these descriptions. The texts are plain, but the table shows names of settings and errors as code.
+type Budget struct {
+	// Name is the Name of its budget.Usage, and the label in the metrics. It is empty if nothing reports a usage, as for a pace.
+	Name    string
+	What    string // such as "memory for transactional ids"
+	Follows string // such as "a sixteenth of the heap"
+	Unit    Unit
+	Value   func(Machine) int64
+	Setting string // replaces the value; empty if there is none
+	// Waits is true if work waits while the budget is full, and false if it is refused. doctor ignores short waits.
+	Waits    bool
+	WhenFull string // what clients notice, in whole sentences
+	Advice   string // what to do, in one sentence; only with a Name
+}
+
+// Unit is the unit of a budget's limit and use.
+type Unit int
+
+// The units.
+const (
+	Bytes Unit = iota
+	Count
+	BytesPerSecond
+)
+
+// Budgets lists all budgets in the order of the table. The file that derives a budget also describes it.
+var Budgets = slices.Concat(
+	// Connections, requests and responses.
+
+	// Fetches.
+
+	// Replication and storage.
+
+	// The controller.
+
+	// Coordinators and features.
+	stateBudgets,
+)
+
+// Named returns the budget with a name.
+func Named(name string) (Budget, bool) {
+	i := slices.IndexFunc(Budgets, func(b Budget) bool { return b.Name == name })
+	if i < 0 {
+		return Budget{}, false
+	}
+	return Budgets[i], true
+}
