@@ -117,6 +117,9 @@ func (p *parts) routes() ([]server.Route, error) {
 		Logger:           p.levels.Logger(apiLogger),
 		Levels:           p.levels,
 	}
+	deps.WaitingFetchBytes = p.sizes.WaitingFetchBytes()
+	deps.RemoteSearchBytes = p.sizes.RemoteSearchBytes()
+	deps.AddBudgets = p.budgets.Add
 	if p.authorizer != nil {
 		deps.ACLs = p.authorizer.acls
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -28,6 +29,7 @@ type fetchRecords struct {
 	settings   *config.Settings
 	replicas   *replica.Replicas
 	sessions   *fetch.Manager
+	waiting    budget.Counter
 	conversion conversionSlots
 	codes      codes
 }
@@ -50,8 +52,13 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 		r.FromFollower()
 	}
 	cost := fetchCost * q.allPartitions
-	noWait := !r.TryReserveForWait(cost)
+	held := int64(cost)
+	if mayFollow {
+		held = 0
+	}
+	noWait := held > 0 && !h.waiting.TryAdd(held)
 	if noWait {
+		held = 0
 		if err := r.Reserve(ctx, cost); err != nil {
 			return err
 		}
@@ -84,6 +91,7 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 	fetchPartitions.Put(few)
 	encoder := fetchEncoder{h, q.version, req.Reader.IsFollower(), r.Listener.Name}
 	if delayed == nil {
+		h.waiting.Add(-held)
 		if !req.Reader.IsFollower() {
 			h.confirmEnds(ctx, resp.Results)
 		}
@@ -96,7 +104,10 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 	}
 	r.ReleaseBody()
 	later := r.Delay(func() { delayed.End(ctx.Err() != nil) })
-	delayed.Start(func(resp fetch.Response) { encoder.send(later, resp) }, later.Protect)
+	delayed.Start(func(resp fetch.Response) {
+		h.waiting.Add(-held)
+		encoder.send(later, resp)
+	}, later.Protect)
 	return nil
 }
 

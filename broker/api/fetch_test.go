@@ -228,7 +228,7 @@ func TestProducedTogetherIsFetchedTogether(t *testing.T) {
 func TestFetchesThatMayNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const each = 3
-		w := newWorldWithin(t, server.Config{WorkBytes: 2*each*fetchCost - 1})
+		w := newWorldWith(t, server.Config{}, func(d *Deps) { d.WaitingFetchBytes = 2*each*fetchCost - 1 })
 		w.lead("t", each, 0)
 		req := fetchOne("t", 0, 0)
 		req.MaxWaitMillis = 10_000

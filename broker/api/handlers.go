@@ -85,6 +85,7 @@ type controllerHandlers struct {
 type replicaHandlers struct {
 	replicas *replica.Replicas
 	store    *storage.Store
+	searches searchMemory
 	codes    codes
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
@@ -28,12 +29,25 @@ type remoteSearch struct {
 	out       *kmsg.ListOffsetsResponseTopicPartition
 }
 
+// searchMemory counts the memory of the requests that wait for their searches.
+type searchMemory struct {
+	budget.Counter
+	budget.Shortages
+}
+
+func (m *searchMemory) budgets() []budget.Usage {
+	return []budget.Usage{m.Usage("remote_searches", m.Limit, m.Used())}
+}
+
 // searchRemote runs searches, and waits for them. Meanwhile the request does not count for the route's MaxConcurrent.
 // If there is no memory for the wait, the partitions keep their retriable error.
 func (h *replicaHandlers) searchRemote(ctx context.Context, r *server.Request, req *kmsg.ListOffsetsRequest, searches []remoteSearch) {
-	if !r.TryReserveForWait(len(r.Body) * bodyCost) {
+	cost := int64(len(r.Body) * bodyCost)
+	if !h.searches.TryAdd(cost) {
+		h.searches.Refused()
 		return
 	}
+	defer h.searches.Add(-cost)
 	r.ReleaseBody()
 	r.ReleaseReserved()
 	timeout := maxSearchTime

@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/tokens"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -75,9 +76,15 @@ type Deps struct {
 	// RestoreProblems returns what waits for the operator after a restore. Optional.
 	RestoreProblems func() []diagnose.Problem
 	Reporter        Reporter // nil: DescribeConfigs has no reports on the broker
-	Metrics         *metrics.Registry
-	Logger          *slog.Logger
-	Levels          *loglevel.Levels // the loggers whose levels clients can change; nil: none
+	// WaitingFetchBytes is the memory for fetches that wait for records.
+	WaitingFetchBytes int64
+	// RemoteSearchBytes is the memory for ListOffsets requests that wait for tiered storage.
+	RemoteSearchBytes int64
+	// AddBudgets gets the functions that report the handlers' budgets. Optional.
+	AddBudgets func(func() []budget.Usage)
+	Metrics    *metrics.Registry
+	Logger     *slog.Logger
+	Levels     *loglevel.Levels // the loggers whose levels clients can change; nil: none
 }
 
 func (d *Deps) validate() error {
@@ -131,6 +138,11 @@ func Routes(d Deps) ([]server.Route, error) {
 	findHandler := &findCoordinator{view: d.View, coordinators: d.Coordinators, creator: creator, log: d.Logger}
 	metadata := &metadata{clusterID: d.ClusterID, view: d.View, settings: d.Settings, creator: creator, maxPartitions: maxPagePartitions(d.Settings), codes: codes}
 	replicas := &replicaHandlers{replicas: d.Replicas, store: d.Store, codes: codes}
+	replicas.searches.Limit = d.RemoteSearchBytes
+	fetchHandler.waiting.Limit = d.WaitingFetchBytes
+	if d.AddBudgets != nil {
+		d.AddBudgets(replicas.searches.budgets)
+	}
 	controller := &controllerHandlers{controller: d.Controller, view: d.View, codes: codes}
 	from := &fromController{brokerEpoch: d.BrokerEpoch, view: d.View, replicas: d.Replicas, coordinators: d.Coordinators, codes: codes,
 		received: cmp.Or(d.Received, new(Received)), busy: make(chan struct{}, 1), roleRefusals: refusalLog{log: d.Logger}, stopRefusals: refusalLog{log: d.Logger}}

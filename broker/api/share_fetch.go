@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,13 @@ import (
 
 // maxShareMemberID is the length of the longest member id: that of a UUID.
 const maxShareMemberID = 36
+
+// maxWaitingAcks is how many partitions a fetch with acknowledgements may name if it waits for records. It keeps their
+// results meanwhile. A larger one gets its response when they are stored, and the member's next fetch waits. All other
+// memory of a waiting fetch follows the size of its session, which package share bounds.
+const maxWaitingAcks = 64
+
+func hasAcks(p share.PartitionRequest) bool { return len(p.Acks) > 0 }
 
 // shareRecords handles ShareFetch and ShareAcknowledge. Version 2 of both adds renewing locks, and that
 // of ShareFetch an exact limit of records. Package share has the sessions and the records' states.
@@ -118,7 +126,7 @@ func (h *shareRecords) check(r *server.Request, q *shareRequest) error {
 func (h *shareRecords) limit(r *server.Request, q *shareRequest) {
 	l := &q.Limits
 	l.MaxBytes = min(l.MaxBytes, h.settings.Broker().Fetch.MaxBytes)
-	if !r.TryReserveForWait(shareElementCost * (1 + len(q.Partitions))) {
+	if len(q.Partitions) > maxWaitingAcks && slices.ContainsFunc(q.Partitions, hasAcks) {
 		l.MaxWait = 0
 	}
 	client := r.Quota()

@@ -62,16 +62,16 @@ type conn struct {
 	single            [1]*Response
 	closeReason       atomic.Pointer[string] // why the server has closed the connection
 
-	holds             bool        // the kernel holds back the last response; see mayHold
-	broker            bool        // see Request.FromBroker
-	follower          bool        // see FromFollower
-	produced          atomic.Bool // a Produce request has been read; any goroutine may read it
-	quotaClient       *quota.Client
-	transfer          transferTime
-	budgets           *budgets        // used by the current request
-	reserved, waiting int64           // bytes taken by Reserve and TryReserveForWait
-	countedRoute      *Route          // the route whose MaxConcurrent counts the current request
-	responseBudget    *responseBudget // counts the response while the handler makes it
+	holds          bool        // the kernel holds back the last response; see mayHold
+	broker         bool        // see Request.FromBroker
+	follower       bool        // see FromFollower
+	produced       atomic.Bool // a Produce request has been read; any goroutine may read it
+	quotaClient    *quota.Client
+	transfer       transferTime
+	budgets        *budgets        // used by the current request
+	reserved       int64           // bytes taken by Reserve
+	countedRoute   *Route          // the route whose MaxConcurrent counts the current request
+	responseBudget *responseBudget // counts the response while the handler makes it
 }
 
 func newConn(s *Server, l *Listener, nc net.Conn) *conn {

@@ -34,15 +34,13 @@ func (r *Request) responseHeader() responseHeader {
 type DelayedResponse struct {
 	usage
 
-	header  responseHeader
-	conn    *conn
-	slot    *QueuedResponse
-	budgets *budgets
-	waiting int64 // bytes taken by TryReserveForWait
+	header responseHeader
+	conn   *conn
+	slot   *QueuedResponse
 }
 
-// Delay reserves a place in the response queue for a response that does not exist yet. The response keeps
-// the bytes of TryReserveForWait until it is sent.
+// Delay reserves a place in the response queue for a response that does not exist yet. The handler has to bound
+// the memory that it keeps meanwhile.
 //
 // end is called when the wait should end: the client has closed its side, the broker drains, or the
 // connection is closed. It may be called several times, and before Delay returns. Send or Drop must
@@ -50,8 +48,7 @@ type DelayedResponse struct {
 func (r *Request) Delay(end func()) *DelayedResponse {
 	c := r.conn
 	r.Pause()
-	l := &DelayedResponse{usage: r.usage, header: r.responseHeader(), conn: c, budgets: c.budgets, waiting: c.waiting}
-	c.waiting = 0
+	l := &DelayedResponse{usage: r.usage, header: r.responseHeader(), conn: c}
 	r.outcome = queued
 	l.slot = c.responses.push(nil, 0, end, r.end())
 	if c.srv.isDraining() || c.listener.isRemoved() || c.ctx.Err() != nil {
@@ -69,22 +66,13 @@ func (l *DelayedResponse) NewResponse() *Response { return l.header.newResponse(
 // Send sends a response. It does not block: it may write as much as the socket takes at once. Either
 // Send or Drop is called, once.
 func (l *DelayedResponse) Send(p *Response) {
-	l.release()
 	l.conn.throttle(&l.usage, p)
 	l.slot.timing.throttled = l.throttled
 	l.slot.send(p)
 }
 
 // Drop gives up the response. The connection must be closed.
-func (l *DelayedResponse) Drop() {
-	l.release()
-	l.slot.abandon()
-}
-
-func (l *DelayedResponse) release() {
-	l.budgets.waiting.release(l.waiting)
-	l.waiting = 0
-}
+func (l *DelayedResponse) Drop() { l.slot.abandon() }
 
 // Protect wraps a function that works on the response, possibly in a goroutine of another connection.
 // A panic in it ends only this connection.

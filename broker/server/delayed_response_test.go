@@ -24,10 +24,6 @@ type waiter struct {
 func laterRoute() (Route, *waiter) {
 	w := &waiter{delayed: make(chan *DelayedResponse, 100)}
 	return Route{Key: protocol.Fetch, Max: 4, Handle: func(_ context.Context, r *Request) error {
-		if !r.TryReserveForWait(len(r.Body)) {
-			r.NoResponse()
-			return nil
-		}
 		r.ReleaseBody()
 		w.delayed <- r.Delay(func() { w.ends.Add(1) })
 		return nil
@@ -43,9 +39,9 @@ func deliver(l *DelayedResponse, body string) {
 func TestDelayedResponse(t *testing.T) {
 	onEach(t, func(t *testing.T, network string) {
 		route, w := laterRoute()
-		h := start(t, network, Config{WorkBytes: 10}, Listener{}, route, echoRoute())
+		h := start(t, network, Config{}, Listener{}, route, echoRoute())
 		c := h.dial()
-		for i := range int32(3) { // and what TryReserveForWait has allowed is given back
+		for i := range int32(3) {
 			write(t, c, frame(protocol.Fetch, 4, i, "8 bytes."))
 			deliver(<-w.delayed, "now")
 			expect(t, c, i, "now")

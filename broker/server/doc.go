@@ -36,8 +36,7 @@
 //   - all frames together: InFlightBytes. While others wait for memory, connections whose
 //     frames arrive too slowly are closed;
 //   - outstanding responses of one connection: ConnectionInFlightBytes;
-//   - memory that handlers need for large requests: WorkBytes, see [Request.Reserve]. Requests
-//     that wait have a second budget of the same size, see [Request.TryReserveForWait]. A
+//   - memory that handlers need for large requests: WorkBytes, see [Request.Reserve]. A
 //     request that needs more than WorkBytes is handled alone, up to MaxWorkBytes;
 //   - requests of brokers: they have separate budgets of the same sizes. Otherwise clients could
 //     stop the whole cluster;

@@ -9,13 +9,12 @@ import (
 // budgets are the memory budgets of all clients, of all brokers, or of all connections that are not
 // authenticated.
 type budgets struct {
-	frames  *budget // for frames that do not fit a chunk
-	work    *budget // for requests that are being handled
-	waiting *budget // for requests that wait for data
+	frames *budget // for frames that do not fit a chunk
+	work   *budget // for requests that are being handled
 }
 
 func newBudgets(cfg *Config) budgets {
-	return budgets{newBudget(cfg.InFlightBytes), newBudget(cfg.WorkBytes), newBudget(cfg.WorkBytes)}
+	return budgets{newBudget(cfg.InFlightBytes), newBudget(cfg.WorkBytes)}
 }
 
 // budgetsFor returns the budgets for a request with this key. Requests of brokers must not wait for

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net"
 	"runtime"
@@ -233,29 +232,5 @@ func TestSlots(t *testing.T) {
 		expect(t, b, 2, "b")
 		close(gate)
 		expect(t, c, 3, "c")
-	})
-}
-
-// TryReserveForWait refuses at once if there is no memory. Otherwise the request keeps its bytes
-// until the response.
-func TestMayWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		gate := make(chan struct{})
-		h := start(t, "pipe", Config{WorkBytes: 100}, Listener{}, Route{Key: protocol.Metadata, Max: 4, Handle: func(ctx context.Context, r *Request) error {
-			if r.TryReserveForWait(60) {
-				<-gate
-				return echo(ctx, r)
-			}
-			return errors.New("may not wait")
-		}})
-		a, b := h.dial(), h.dial()
-		write(t, a, frame(protocol.Metadata, 1, 1, "a"))
-		synctest.Wait()
-		write(t, b, frame(protocol.Metadata, 1, 2, "b"))
-		expectClosed(t, b)
-		close(gate)
-		expect(t, a, 1, "a")
-		write(t, a, frame(protocol.Metadata, 1, 3, "a"))
-		expect(t, a, 3, "a")
 	})
 }

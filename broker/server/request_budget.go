@@ -47,20 +47,6 @@ func (r *Request) ReleaseReserved() {
 	r.conn.reserved = 0
 }
 
-// TryReserveForWait reports whether the handler may use n bytes while it waits for data, which can
-// take long. If not, it must respond with the data that there is, as after a time-out. The bytes are
-// released when the response has been encoded.
-func (r *Request) TryReserveForWait(n int) bool {
-	if r.Listener.Internal {
-		return true
-	}
-	if !r.conn.budgets.waiting.tryAcquire(int64(n)) {
-		return false
-	}
-	r.conn.waiting += int64(n)
-	return true
-}
-
 // acquireSlot waits until the route's MaxConcurrent allows another request.
 func (c *conn) acquireSlot(route *Route) error {
 	if route.handling == nil {
@@ -112,6 +98,5 @@ func (c *conn) releaseBudgets() {
 		return // no request has been handled
 	}
 	c.budgets.work.release(c.reserved)
-	c.budgets.waiting.release(c.waiting)
-	c.reserved, c.waiting = 0, 0
+	c.reserved = 0
 }

@@ -27,7 +27,7 @@ type Config struct {
 	MaxFrameBytes           int32         // socket.request.max.bytes; default 100 MiB
 	InFlightBytes           int64         // for all frames larger than 8 KiB; default 112 MiB
 	ConnectionInFlightBytes int64         // for requests of one connection that wait for their response; default 64 MiB
-	WorkBytes               int64         // for Request.Reserve, and as much again for TryReserveForWait; default 64 MiB
+	WorkBytes               int64         // for Request.Reserve; default 64 MiB
 	MaxWorkBytes            int64         // for one request, which is handled alone if it needs more than WorkBytes; default 1 GiB
 	ResponseBytes           int64         // for responses that are being sent: for each key with OwnResponseBudget, and for all others together; default 64 MiB
 	MaxIdle                 time.Duration // connections.max.idle.ms; ≤ 0 means no limit

@@ -33,6 +33,7 @@ var Budgets = slices.Concat(
 	// Connections, requests and responses.
 
 	// Fetches.
+	fetchBudgets,
 
 	// Replication and storage.
 
