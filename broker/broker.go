@@ -27,6 +27,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
 	"github.com/gracchus-mq/gracchus/lag"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
@@ -34,7 +35,7 @@ import (
 // stop. An error means that the broker could not start, could not stop cleanly, or had to stop
 // because of a failure.
 //
-// The broker is the main task of the process: Run changes the settings of the garbage collector.
+// The broker is the main task of the process: Run changes the settings of the garbage collector, and the memory for decompression.
 // Use New to run a broker beside something else.
 func Run(ctx context.Context, settings *config.Settings, report config.Report, logger *slog.Logger) error {
 	return RunWith(ctx, settings, report, logger, RunOptions{})
@@ -57,6 +58,7 @@ func RunWith(ctx context.Context, settings *config.Settings, report config.Repor
 	if err != nil {
 		return err
 	}
+	record.SetDecompressedBytes(b.parts.sizes.DecompressedBytes())
 	b.parts.refusedSecrets = diagnose.RefusedSecretsOf(ctx)
 	if options.Starting != nil {
 		options.Starting(b)

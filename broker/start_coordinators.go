@@ -19,7 +19,7 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 		Config:         p.cfg,
 		GroupLimits:    p.configs.Groups().Limits,
 		GroupSettings:  p.configs.Groups().Watcher.Settings,
-		HeapBytes:      p.sizes.HeapBytes,
+		Sizes:          p.sizes,
 		Features:       p.features.Finalized,
 		Replicas:       p.replicas,
 		View:           p.view,
@@ -31,7 +31,11 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 		NextProducerID: p.producerIDs.Next,
 		Logger:         p.levels.Logger,
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	p.budgets.Add(p.coordinators.Budgets)
+	return nil
 }
 
 // existingTopicIDs reads the ids of all topics from ZooKeeper. It fails while a restore may bring further ones back.

@@ -9,12 +9,15 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/health"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/lag"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // addMetrics adds the metrics of the parts. The handlers of requests add their own.
 func (p *parts) addMetrics(context.Context) error {
 	lags, queues := &lag.Metrics{Reporter: p.lags}, &lag.QueueMetrics{Reporter: p.queues}
 	p.queueLosses = lag.WatchQueueLosses(p.queues, p.levels.Logger(shareLogger))
+	p.budgets.Add(record.Budgets)
+	p.budgets.Add(p.configs.Quotas().Clients.Budgets)
 	p.metrics.Add(p.budgets.WriteMetrics)
 	p.metrics.Add(func(w *metrics.Writer) {
 		p.store.WriteMetrics(w)

@@ -7,9 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/mirror"
 )
 
-// maxMirrorMemory is enough for four fetchers at full speed.
-const maxMirrorMemory = 64 << 20
-
 // newMirrors builds the manager of mirrors. From then on it learns which partitions this broker leads.
 func newMirrors(p *parts) *mirror.Manager {
 	var store *acls.Store
@@ -17,7 +14,7 @@ func newMirrors(p *parts) *mirror.Manager {
 		store = p.authorizer.acls
 	}
 	m := mirror.New(mirror.Config{
-		BrokerID: p.id, ClusterID: p.clusterID, Settings: p.settings, MemoryBytes: min(p.sizes.HeapBytes/8, maxMirrorMemory),
+		BrokerID: p.id, ClusterID: p.clusterID, Settings: p.settings, MemoryBytes: p.sizes.MirrorBytes(),
 		Dial: p.env.Dial, Producers: &p.producers, Features: p.features.Finalized, Reload: p.configs.Watcher().Reload,
 		ZooKeeper: p.zk, View: p.view, Peers: p.peers, Controller: p.controller, Topics: p.topics, Replicas: p.replicas,
 		Groups: p.coordinators.Groups, ShareState: p.coordinators.ShareState, Logger: p.levels.Logger(mirrorLogger),

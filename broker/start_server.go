@@ -84,6 +84,7 @@ func (p *parts) routes() ([]server.Route, error) {
 	deps := api.Deps{
 		BrokerID:         p.id,
 		ClusterID:        p.clusterID,
+		Sizes:            p.sizes,
 		BrokerEpoch:      p.registration.Epoch,
 		Features:         p.features.Finalized,
 		Settings:         p.settings,

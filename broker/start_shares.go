@@ -15,10 +15,17 @@ import (
 func (p *parts) buildShares(context.Context) (err error) {
 	groups := p.configs.Groups()
 	sender := &batches.Sender{BrokerID: p.id, View: p.view, Replicas: p.replicas, Peers: p.peers, MaxRequestBytes: p.cfg.Network.MaxRequestBytes}
+	sessions := p.sizes.ShareSessions()
+	if p.cfg.GroupProperties["group.share.max.share.sessions"] != "" {
+		sessions = int(groups.Limits.Share.MaxSessions)
+	}
 	p.shares, err = share.New(share.Config{
 		BrokerID:       p.id,
-		MaxSessions:    int(groups.Limits.Share.MaxSessions),
-		MemoryBytes:    cmp.Or(groups.Limits.Share.MemoryBytes, p.sizes.HeapBytes/16),
+		MaxSessions:    sessions,
+		MaxClaims:      p.sizes.ShareClaims(),
+		Decoders:       p.sizes.Decoders(),
+		LetterWriters:  p.sizes.DeadLetterWriters(),
+		MemoryBytes:    cmp.Or(groups.Limits.Share.MemoryBytes, p.sizes.ShareBytes()),
 		Settings:       groups.Watcher.Settings,
 		View:           p.view,
 		Replicas:       p.replicas,
@@ -38,8 +45,10 @@ func (p *parts) buildShares(context.Context) (err error) {
 		},
 		Logger: p.levels.Logger(shareLogger),
 	})
-	if err == nil {
-		p.coordinators.ShareClient.OnReset(p.shares.Reset)
+	if err != nil {
+		return err
 	}
-	return err
+	p.coordinators.ShareClient.OnReset(p.shares.Reset)
+	p.budgets.Add(p.shares.Budgets)
+	return nil
 }

@@ -17,7 +17,8 @@ import (
 )
 
 func (p *parts) openDirectories(context.Context) (err error) {
-	files := commitlog.NewSharedFileCache(openfiles.Budget(openfiles.Limit(), p.cfg.Storage.MaxOpenFiles))
+	files := commitlog.NewSharedFileCache(openfiles.Budget(openfiles.Limit(), p.cfg.Storage.MaxOpenFiles, p.sizes))
+	p.budgets.Add(files.Budgets)
 	p.store, err = storage.Open(storage.Config{
 		Storage:                 p.cfg.Storage,
 		ProducerExpiration:      func() time.Duration { return p.settings.Broker().Producers.Expiration },
@@ -27,7 +28,7 @@ func (p *parts) openDirectories(context.Context) (err error) {
 			return config.Milliseconds(p.settings.Broker().Log.FileDeleteDelayMS)
 		},
 		FileID:     p.env.FileID,
-		Compaction: func() config.Cleaner { return p.settings.Broker().Cleaner },
+		Compaction: func() config.Cleaner { return p.sizes.Cleaner(p.settings.Broker().Cleaner) },
 	}, p.env.FS, files, p.levels.Logger(storageLogger))
 	if err != nil {
 		return err

@@ -12,9 +12,14 @@ func (p *parts) buildTiering(context.Context) (err error) {
 		return nil
 	}
 	p.tiering, err = tiered.New(tiered.Config{
-		BrokerID: p.id, ClusterID: p.clusterID, Settings: p.settings, Env: bucket.Env{FS: p.env.FS, Dial: p.env.Dial},
+		BrokerID: p.id, ClusterID: p.clusterID, Settings: p.settings, Sizes: p.sizes,
+		Env:       bucket.Env{FS: p.env.FS, Dial: p.env.Dial, IdleConnections: p.sizes.Downloads()},
 		ZooKeeper: p.zk, Configs: p.configs, Logs: p.store, View: p.view, Peers: p.peers, Metrics: p.metrics, Logger: p.levels.Logger(tieringLogger),
 		Producers: &p.producers,
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	p.budgets.Add(p.tiering.Budgets)
+	return nil
 }

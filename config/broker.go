@@ -134,6 +134,9 @@ type Cleaner struct {
 	IOBytes          int           // log.cleaner.io.buffer.size
 	BytesPerSecond   float64       // log.cleaner.io.max.bytes.per.second, read and written
 	Backoff          time.Duration // log.cleaner.backoff.ms: the pause when there is nothing to do
+
+	// These are false if the setting has its default. A broker on a large machine then chooses a larger value.
+	ThreadsGiven, DedupeBytesGiven bool
 }
 
 // Topics has the settings for creating and deleting topics.

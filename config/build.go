@@ -20,7 +20,7 @@ func build(given map[string]string, java JVM) (*Broker, error) {
 		ID: v.int32("broker.id"), IDGeneration: v.bool("broker.id.generation.enable"), ReservedMaxID: v.int32("reserved.broker.max.id"),
 		Rack: v.string("broker.rack"), ProtocolVersion: v.string("inter.broker.protocol.version"),
 		RequestTimeout: v.millis("request.timeout.ms"), FailoverTimeout: v.millis("gracchus.failover.timeout.ms"),
-		Storage: storageOf(v), Cleaner: cleanerOf(v), Topics: topicsOf(v), Leaders: leadersOf(v, given),
+		Storage: storageOf(v), Cleaner: cleanerOf(v, given), Topics: topicsOf(v), Leaders: leadersOf(v, given),
 		Fetch:            Fetch{MaxBytes: v.int32("fetch.max.bytes"), MaxSessions: v.int32("max.incremental.fetch.session.cache.slots")},
 		Replication:      replicationOf(v),
 		Producers:        Producers{Expiration: v.millis("producer.id.expiration.ms"), ExpirationCheck: v.millis("producer.id.expiration.check.interval.ms")},
@@ -227,8 +227,11 @@ func storageOf(v values) Storage {
 	}
 }
 
-func cleanerOf(v values) Cleaner {
+func cleanerOf(v values, given map[string]string) Cleaner {
+	_, threadsGiven := given["log.cleaner.threads"]
+	_, dedupeBytesGiven := given["log.cleaner.dedupe.buffer.size"]
 	return Cleaner{
+		ThreadsGiven: threadsGiven, DedupeBytesGiven: dedupeBytesGiven,
 		Enable: v.bool("log.cleaner.enable"), Threads: int(v.int32("log.cleaner.threads")),
 		DedupeBytes: v.int64("log.cleaner.dedupe.buffer.size"), DedupeLoadFactor: v.float64("log.cleaner.io.buffer.load.factor"),
 		IOBytes: int(v.int32("log.cleaner.io.buffer.size")), BytesPerSecond: v.float64("log.cleaner.io.max.bytes.per.second"),

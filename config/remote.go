@@ -39,6 +39,8 @@ func remoteOf(v values, given map[string]string) (*remoteconfig.Config, error) {
 		CopyQuota: remoteconfig.Quota{BytesPerSecond: v.int64("remote.log.manager.copy.max.bytes.per.second")}, FetchQuota: fetchQuotaOf(v),
 		FetchWait: v.millis("remote.fetch.max.wait.ms"), MemoryBytes: v.int64(remoteMemory), UploadAfter: v.millis(remoteUpload),
 	}
+	_, poolGiven := given["remote.log.manager.thread.pool.size"]
+	c.CopiersGiven = poolGiven || v.int32(remoteCopiers) != -1
 	if c.Store, err = remoteStoreOf(rsm); err != nil {
 		return nil, err
 	}

@@ -67,7 +67,7 @@ func TestRemoteOfPlugin(t *testing.T) {
 			KeyPairID: "a.1", KeyPairs: map[string]remoteconfig.KeyPair{"a.1": {PublicKeyFile: "/pub", PrivateKeyFile: "/priv"}}, UploadBytesPerSecond: 2 << 20,
 		},
 		Metadata:     remoteconfig.Metadata{Partitions: 50, Replicas: 2, RetentionMS: -1, Wait: 2 * time.Minute},
-		TaskInterval: 30 * time.Second, Copiers: 2, Expirers: 4, FetchWait: 500 * time.Millisecond, MemoryBytes: 32 << 20, UploadAfter: time.Minute,
+		TaskInterval: 30 * time.Second, Copiers: 2, CopiersGiven: true, Expirers: 4, FetchWait: 500 * time.Millisecond, MemoryBytes: 32 << 20, UploadAfter: time.Minute,
 		CopyQuota:  remoteconfig.Quota{BytesPerSecond: 7},
 		FetchQuota: remoteconfig.Quota{BytesPerSecond: math.MaxInt64, Samples: 11, SampleTime: time.Second},
 	}

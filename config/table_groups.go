@@ -70,7 +70,7 @@ var groupProperties = []property{
 	{name: "group.share.max.size", kind: kindInt, value: "200", valid: between(1, 1000),
 		doc: "A share group can have at most this many members."},
 	{name: "group.share.max.share.sessions", kind: kindInt, value: "2000", valid: atLeast(1),
-		doc: "The broker keeps at most this many share sessions. Each member of a share group needs one at each broker that it reads from."},
+		doc: "The broker keeps at most this many share sessions. Each member of a share group needs one at each broker that it reads from. If it is not set, the broker keeps 2000 for each 768 MiB of the heap's limit."},
 	{name: "group.share.assignors", kind: kindList, value: "simple", status: noEffect,
 		doc: "This is the assignor of share groups. Gracchus always uses simple."},
 	{name: "group.share.initialize.retry.interval.ms", kind: kindInt, value: "30000", valid: atLeast(1), internal: true,

@@ -13,12 +13,18 @@ import (
 // requests that are already being handled, and states that are loaded from the log, because they
 // must be served. Safe for concurrent use.
 type limit struct {
-	property string // the name of the setting for the limit of bytes
-	keys     string // what the keys are, for the log; see Config.Keys
-	bytes    budget.Counter
-	requests budget.Counter
-	logger   *slog.Logger
-	refusals loglimit.Limit // lines about refused requests
+	property  string // the name of the setting for the limit of bytes
+	keys      string // what the keys are, for the log; see Config.Keys
+	bytes     budget.Counter
+	requests  budget.Counter
+	shortages budget.Shortages // of bytes
+	logger    *slog.Logger
+	refusals  loglimit.Limit // lines about refused requests
+}
+
+// MemoryBudget returns the usage of the memory of all keys, with this name.
+func (r *Runtime[M, A]) MemoryBudget(name string) budget.Usage {
+	return r.limit.shortages.Usage(name, r.limit.bytes.Limit, r.limit.bytes.Used())
 }
 
 // room returns by how much the states may grow. It is negative if they exceed the limit.
@@ -36,9 +42,10 @@ func (l *limit) charge(before, now Usage) {
 	}
 }
 
-// refused logs that a request was refused. It does not log the key, because clients may
+// refused counts and logs that a request was refused. It does not log the key, because clients may
 // choose very long ones.
 func (l *limit) refused() {
+	l.shortages.Refused()
 	if l.refusals.Allow() {
 		l.logger.Warn(fmt.Sprintf("refused a request because the %s use all the memory that is allowed for them", l.keys), "bytes", l.bytes.Used(), l.property, l.bytes.Limit)
 	}

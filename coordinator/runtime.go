@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,6 +47,7 @@ type Config[M StateMachine[A], A any] struct {
 	Acks            int16         // that writes wait for: −1 (all in-sync replicas), 0 or 1
 	AppendTimeout   time.Duration // how long a write waits for its acknowledgement
 	LoadBufferBytes int32         // how much of the log is read at a time
+	Loads           int           // how many partitions are loaded at a time; at least one is
 	Codec           record.Codec  // of the batches
 	CompressLarge   bool          // compress batches that would be larger than the topic accepts
 	Max             Usage         // what all keys may use together
@@ -62,7 +62,7 @@ type Runtime[M StateMachine[A], A any] struct {
 	logger         *slog.Logger
 	limit          limit
 	appendFailures loglimit.Limit // log lines about batches that were not written
-	loadSlots      chan struct{}  // limits the concurrent loads, so that one processor stays free
+	loadSlots      chan struct{}  // limits the concurrent loads
 	loaded         atomic.Uint64  // how many loads have succeeded
 	background     sync.WaitGroup
 	effects        sync.Pool // of *Effects[A], for steps that follow a write
@@ -83,7 +83,7 @@ func New[M StateMachine[A], A any](cfg Config[M, A]) *Runtime[M, A] {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	r := &Runtime[M, A]{cfg: cfg, logger: cfg.Logger, epochs: map[int32]int32{}, loadSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1))}
+	r := &Runtime[M, A]{cfg: cfg, logger: cfg.Logger, epochs: map[int32]int32{}, loadSlots: make(chan struct{}, max(1, cfg.Loads))}
 	r.limit = limit{property: cfg.MaxBytesSetting, keys: cfg.Keys, logger: cfg.Logger}
 	r.limit.bytes.Limit = int64(cfg.Max.Bytes)
 	r.limit.requests.Limit = int64(cfg.Max.Requests)

@@ -1,6 +1,10 @@
 package coordinator
 
-import "context"
+import (
+	"context"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+)
 
 // Service is what a broker needs of every coordinator, whatever its keys and requests are. Runtime
 // implements it, and a coordinator embeds its runtime as a Service.
@@ -16,4 +20,6 @@ type Service interface {
 	// FindCoordinator needs these.
 	PartitionFor(ctx context.Context, key string) (int32, error)
 	AwaitLoaded(ctx context.Context)
+
+	MemoryBudget(name string) budget.Usage
 }

@@ -14,6 +14,7 @@ import (
 // Config is what a Coordinator needs.
 type Config struct {
 	Settings
+	Loads int // how many partitions are loaded at a time
 	// Partitions reads how many partitions __consumer_offsets has, 0 if it does not exist. It
 	// may block. A number that it has returned is kept until the topic is deleted, because the
 	// partition of a group must not change.
@@ -90,6 +91,7 @@ func New(cfg Config, log coordinator.Log) (*Coordinator, error) {
 		Acks:            cfg.RequiredAcks,
 		AppendTimeout:   cfg.CommitTimeout,
 		LoadBufferBytes: cfg.LoadBufferBytes,
+		Loads:           cfg.Loads,
 		Codec:           cfg.Codec,
 		CompressLarge:   true,
 		Max:             coordinator.Usage{Bytes: int(cfg.MemoryBytes)},

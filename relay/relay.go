@@ -18,6 +18,9 @@ import (
 type Config struct {
 	BrokerID        int32
 	MemoryBytes     int64 // limits the memory of all pending records and remembered ids
+	CacheBytes      int64 // limits the payloads that all workers keep between their steps
+	Turns           int   // how many workers may hold decompressed or large records at a time
+	LargeTurns      int   // how many of them may hold more than machine.LargePayload
 	MaxRequestBytes int32 // socket.request.max.bytes
 	View            *cluster.View
 	Replicas        *replica.Replicas
@@ -49,12 +52,12 @@ type Relay struct {
 // New returns a Relay that checks appends to relay topics, and follows the roles of partitions.
 func New(cfg Config) (*Relay, error) {
 	if cfg.View == nil || cfg.Replicas == nil || cfg.Peers == nil || cfg.NextProducerID == nil || cfg.StoredPartitions == nil ||
-		cfg.Logger == nil || cfg.MemoryBytes <= 0 {
+		cfg.Logger == nil || cfg.MemoryBytes <= 0 || cfg.Turns <= 0 || cfg.LargeTurns <= 0 {
 		return nil, errors.New("relay: the configuration is not complete")
 	}
-	r := &Relay{cfg: cfg, sender: newSender(cfg), turns: newTurns(), workers: map[protocol.TopicPartition]*worker{}}
+	r := &Relay{cfg: cfg, sender: newSender(cfg), turns: newTurns(cfg), workers: map[protocol.TopicPartition]*worker{}}
 	r.memory.pending.Limit = cfg.MemoryBytes
-	r.memory.cached.Limit = maxCachedBytes
+	r.memory.cached.Limit = cfg.CacheBytes
 	cfg.Replicas.AddAppendCheck(r.admit)
 	cfg.Replicas.Subscribe(func(e replica.RoleEvent) { r.update(e.Partition) })
 	return r, nil
@@ -128,9 +131,6 @@ func (r *Relay) worker(tp protocol.TopicPartition) *worker {
 	defer r.mu.RUnlock()
 	return r.workers[tp]
 }
-
-// maxCachedBytes limits the payloads that all workers keep between their steps.
-const maxCachedBytes = 64 << 20
 
 // pressure returns the pressure if the cached payloads grow by so many bytes.
 func (r *Relay) pressure(growth int64) machine.Pressure {

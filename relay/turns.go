@@ -7,9 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 )
 
-// maxTurns is the number of workers that may hold decompressed or large records at a time.
-const maxTurns = 4
-
 // turns limits the records that the steps of all workers hold. Each decompression counts towards the limit
 // of package record, but a step keeps the result while it reads and appends. It must not hold that limit
 // meanwhile, because producers wait for it, and other readers do so with a partition's lock.
@@ -20,7 +17,9 @@ type turns struct {
 	large chan struct{} // for more than machine.LargePayload
 }
 
-func newTurns() turns { return turns{make(chan struct{}, maxTurns), make(chan struct{}, 1)} }
+func newTurns(cfg Config) turns {
+	return turns{make(chan struct{}, cfg.Turns), make(chan struct{}, cfg.LargeTurns)}
+}
 
 // turn is what one run holds. Only the worker's goroutine uses it.
 type turn struct {

@@ -12,16 +12,13 @@ import (
 
 // This file answers the claims of other brokers. alone.go has those of this broker.
 
-const (
-	// claimLease is how long a claim holds unless its broker repeats it.
-	claimLease = 5 * time.Second
-	// maxClaims limits the members that other brokers have claimed.
-	maxClaims = 10_000
-)
+// claimLease is how long a claim holds unless its broker repeats it.
+const claimLease = 5 * time.Second
 
 // foreignClaims has the members that get no records here, because other brokers have claimed them. They need no session.
 type foreignClaims struct {
-	last atomic.Int64 // the time at which the last lease ends; most fetches look no further
+	limit int          // of members
+	last  atomic.Int64 // the time at which the last lease ends; most fetches look no further
 
 	mu     sync.Mutex
 	leases map[sessionKey]map[uint64]time.Duration // the end of each claim, by its id
@@ -44,7 +41,7 @@ func (t *foreignClaims) put(key sessionKey, c sharestatus.Claim, now time.Durati
 		return true
 	}
 	if t.leases[key] == nil {
-		if len(t.leases) >= maxClaims {
+		if len(t.leases) >= t.limit {
 			return false
 		}
 		t.leases[key] = map[uint64]time.Duration{}

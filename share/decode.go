@@ -13,8 +13,8 @@ import (
 type batchCache = batchcache.Cache[*source]
 
 // newBatchCache returns the cache of a broker that has this much memory for share groups.
-func newBatchCache(memoryBytes int64) *batchCache {
-	return batchcache.New[*source](memoryBytes / 2)
+func newBatchCache(memoryBytes int64, decoders int) *batchCache {
+	return batchcache.New[*source](memoryBytes/2, decoders)
 }
 
 // decodeWarningInterval limits the warnings of a share-partition about batches that cannot be decoded.

@@ -81,7 +81,8 @@ func newFixtureOn(t testing.TB, tier *readertest.Tier) *fixture {
 	overrides := map[string]string{"segment.bytes": "65536"}
 	var remoteReader replica.RemoteReader
 	if tier != nil {
-		r := reader.New(reader.Config{Store: tier.Store, Catalog: tier, Settings: readertest.Settings})
+		r := reader.New(reader.Config{Store: tier.Store, Catalog: tier, Settings: readertest.Settings,
+			Limits: reader.Limits{MemoryBytes: 64 << 20, Downloads: 128, Processors: 1}})
 		t.Cleanup(func() { r.Stop(context.Background()) })
 		overrides, remoteReader = readertest.Topic(65536), r
 		overrides["local.retention.bytes"] = "0"
@@ -103,6 +104,7 @@ func newFixtureOn(t testing.TB, tier *readertest.Tier) *fixture {
 	f.must(err)
 	f.must(errors.Join(logs.Start(ctx), f.replicas.Start(ctx)))
 	f.m, err = New(Config{
+		MaxClaims: 10_000, Decoders: 4, LetterWriters: 8,
 		MaxSessions: 2000, MemoryBytes: 16 << 20, View: f.view, Replicas: f.replicas, Store: f.store,
 		BrokerID: 1, GroupsWith: f.groupsWith, DescribeGroups: f.describeGroups, SendClaim: f.peer.send,
 		Settings:       f.groupSettings,

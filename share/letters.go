@@ -20,8 +20,6 @@ import (
 )
 
 const (
-	// maxLetterWriters limits the share-partitions that hold dead letters in memory at the same time.
-	maxLetterWriters = 8
 	// One round writes at most this many letters, and ends with the record that reaches this size.
 	lettersPerRound = 500
 	roundBytes      = 512 << 10

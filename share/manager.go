@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
@@ -26,13 +27,16 @@ import (
 
 // Config has the settings and dependencies of a Manager.
 type Config struct {
-	BrokerID    int32
-	MaxSessions int
-	MemoryBytes int64 // limits the memory of sessions and share-partitions
-	Settings    groupconfig.Lookup
-	View        *cluster.View
-	Replicas    *replica.Replicas
-	Store       Store
+	BrokerID      int32
+	MaxSessions   int
+	MemoryBytes   int64 // limits the memory of sessions and share-partitions
+	MaxClaims     int   // limits the members that other brokers have claimed
+	Decoders      int   // how many batches are read and decoded at a time
+	LetterWriters int   // how many share-partitions hold dead letters in memory at a time
+	Settings      groupconfig.Lookup
+	View          *cluster.View
+	Replicas      *replica.Replicas
+	Store         Store
 	// GroupsWith returns the groups whose own settings meet a condition.
 	GroupsWith func(func(*groupconfig.Queue) bool) []string
 	// DescribeGroups asks the coordinators of groups: [GroupClient.Describe].
@@ -66,9 +70,11 @@ type Manager struct {
 	began    time.Time
 	memory   memory
 	sessions sessions
-	claims   foreignClaims
-	silences silences
-	batches  *batchCache
+	// refusedSessions counts those beyond MaxSessions.
+	refusedSessions budget.Shortages
+	claims          foreignClaims
+	silences        silences
+	batches         *batchCache
 	// letterSlots has an element for each share-partition that holds dead letters in memory.
 	letterSlots chan struct{}
 	// These limit the log lines about refused sessions, and about errors of DescribeGroups and SendClaim.
@@ -86,17 +92,19 @@ type Manager struct {
 // New returns a Manager that is ready for requests. The caller must stop it.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Settings == nil || cfg.View == nil || cfg.Replicas == nil || cfg.Store == nil || cfg.PrepareLetters == nil ||
-		cfg.GroupsWith == nil || cfg.DescribeGroups == nil || cfg.SendClaim == nil || cfg.Produce == nil || cfg.Logger == nil || cfg.MemoryBytes <= 0 {
+		cfg.GroupsWith == nil || cfg.DescribeGroups == nil || cfg.SendClaim == nil || cfg.Produce == nil || cfg.Logger == nil ||
+		cfg.MemoryBytes <= 0 || cfg.Decoders <= 0 || cfg.LetterWriters <= 0 {
 		return nil, errors.New("share: the configuration is not complete")
 	}
-	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[state.Key]*partition{}, letterSlots: make(chan struct{}, maxLetterWriters)}
+	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[state.Key]*partition{}, letterSlots: make(chan struct{}, cfg.LetterWriters)}
 	m.memory.Limit = cfg.MemoryBytes
 	m.refusals.Max = 1
 	m.groupFailures.Max = 1
 	m.claimFailures.Max = 1
+	m.claims.limit = cfg.MaxClaims
 	m.claims.leases = map[sessionKey]map[uint64]time.Duration{}
 	m.silences.byBroker = map[int32]silence{}
-	m.batches = newBatchCache(cfg.MemoryBytes)
+	m.batches = newBatchCache(cfg.MemoryBytes, cfg.Decoders)
 	m.sessions.byKey = map[sessionKey]*session{}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.every(unattendedInterval, m.checkUnattended)

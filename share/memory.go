@@ -20,14 +20,27 @@ const (
 
 // memory counts the bytes of sessions and share-partitions. It is safe for concurrent use.
 type memory struct {
-	budget.Counter                // the fixed parts, and the states of the records
-	fixed          budget.Counter // only the fixed parts
+	budget.Counter                  // the fixed parts, and the states of the records
+	fixed          budget.Counter   // only the fixed parts
+	shortages      budget.Shortages // fixed parts that were refused
+}
+
+// Budgets returns the usage of the sessions and of the memory.
+func (m *Manager) Budgets() []budget.Usage {
+	m.sessions.mu.Lock()
+	sessions := len(m.sessions.byKey)
+	m.sessions.mu.Unlock()
+	return []budget.Usage{
+		m.refusedSessions.Usage("share_sessions", int64(m.cfg.MaxSessions), int64(sessions)),
+		m.memory.shortages.Usage("shares", m.memory.Limit, m.memory.Used()),
+	}
 }
 
 // reserve takes the memory of a fixed part, and reports whether there was room.
 func (m *memory) reserve(bytes int64) bool {
 	if !m.TryAdd(bytes) {
 		if m.fixed.Used()+bytes > m.Limit/fixedShare {
+			m.shortages.Refused()
 			return false
 		}
 		m.Add(bytes)

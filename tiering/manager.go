@@ -24,6 +24,7 @@ import (
 type Config struct {
 	BrokerID  int32
 	Settings  func() *remoteconfig.Config // the current ones
+	Uploads   int                         // how many segments are uploaded at a time
 	Store     *objects.Store
 	Catalog   *catalog.Catalog
 	View      *cluster.View

@@ -39,7 +39,7 @@ func newSegmentStore(cfg Config) *segmentStore {
 	settings := cfg.Settings()
 	return &segmentStore{
 		brokerID: cfg.BrokerID, settings: cfg.Settings, objects: cfg.Store, catalog: cfg.Catalog, logger: cfg.Logger,
-		copiers: newPool(settings.Copiers), expirers: newPool(settings.Expirers),
+		copiers: newPool(cfg.Uploads), expirers: newPool(settings.Expirers),
 		searches: newPool(4), // each one reads many manifests at a time
 		quota:    newCopyQuota(cfg.Settings), producers: cfg.Producers, stats: newStats(),
 	}

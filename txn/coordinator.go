@@ -16,6 +16,7 @@ import (
 // Config is what a Coordinator needs.
 type Config struct {
 	Settings
+	Loads int // how many partitions are loaded at a time
 	// PartitionsOf reads from ZooKeeper how many partitions a topic has, 0 if it does not
 	// exist. It is asked about __transaction_state, and about topics that this broker does not
 	// know, to find out whether they still need markers. It may block.
@@ -79,6 +80,7 @@ func New(cfg Config, log coordinator.Log, view *cluster.View, sender peer.Sender
 		Acks:            -1,
 		AppendTimeout:   cfg.RequestTimeout,
 		LoadBufferBytes: cfg.LoadBufferBytes,
+		Loads:           cfg.Loads,
 		Max:             coordinator.Usage{Bytes: int(cfg.MemoryBytes), Requests: maxWaitingAll},
 		MaxBytesSetting: "gracchus.transaction.memory.bytes",
 		Logger:          cfg.Logger,

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"runtime"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -74,8 +73,6 @@ func (h *fetchRecords) refused(p *fetch.Result, err error) fetchResult {
 // conversionSlots bounds how many batches are converted at the same time. Each may need as much
 // memory as record.MaxDecompressed allows, whatever its own size is.
 type conversionSlots chan struct{}
-
-func newConversionSlots() conversionSlots { return make(conversionSlots, runtime.GOMAXPROCS(0)) }
 
 // convert converts the records of a result to the format magic or older. It releases the range
 // stored.

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"runtime"
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/fetch"
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/failover"
@@ -33,6 +33,7 @@ import (
 type Deps struct {
 	BrokerID  int32
 	ClusterID string
+	Sizes     sizing.Machine
 	// BrokerEpoch returns the epoch of the broker's current registration.
 	BrokerEpoch func() int64
 	// Features returns the features that are on in the cluster.
@@ -121,11 +122,8 @@ func Routes(d Deps) ([]server.Route, error) {
 	if d.Metrics != nil {
 		d.Metrics.Add(sessions.WriteMetrics)
 	}
-	// Requests that only compute leave one processor to produce and fetch requests. Otherwise these
-	// wait for the time slices of the others: 100 ms with two processors, instead of 15 to 30.
-	// Requests in the second group may wait for ZooKeeper, for new topics (Metadata can create them)
-	// or for other replicas.
-	computing, waiting := max(runtime.GOMAXPROCS(0)-1, 1), 16
+	// The first is for requests that only compute. The second is for those that may wait, such as Metadata for a new topic.
+	computing, waiting := d.Sizes.SpareCores(), d.Sizes.WaitingHandlers()
 
 	addRetry := txn.AddRetry{Backoff: d.GroupLimits.AddPartitionsBackoff, Max: d.GroupLimits.AddPartitionsBackoffMax}
 	guard := &txnGuard{verifier: txn.NewVerifier(d.BrokerID, d.Coordinators.Transactions, addRetry), features: d.Features}
@@ -133,7 +131,7 @@ func Routes(d Deps) ([]server.Route, error) {
 
 	versions := &apiVersions{features: d.Features}
 	produceHandler := &produce{view: d.View, replicas: d.Replicas, guard: guard, codes: codes, unconfirmed: d.Unconfirmed}
-	fetchHandler := &fetchRecords{view: d.View, settings: d.Settings, replicas: d.Replicas, sessions: sessions, conversion: newConversionSlots(), codes: codes}
+	fetchHandler := &fetchRecords{view: d.View, settings: d.Settings, replicas: d.Replicas, sessions: sessions, conversion: make(conversionSlots, d.Sizes.Conversions()), codes: codes}
 	shareHandler := &shareRecords{broker: d.BrokerID, shares: d.Shares, replicas: d.Replicas, view: d.View, settings: d.Settings, codes: codes}
 	findHandler := &findCoordinator{view: d.View, coordinators: d.Coordinators, creator: creator, log: d.Logger}
 	metadata := &metadata{clusterID: d.ClusterID, view: d.View, settings: d.Settings, creator: creator, maxPartitions: maxPagePartitions(d.Settings), codes: codes}

@@ -28,7 +28,8 @@ func withTier(t *testing.T, partitions int32, test func(*testing.T, *world, *rea
 	synctest.Test(t, func(t *testing.T) {
 		tier := readertest.New(t, remoteconfig.Objects{})
 		tier.Bucket.Set(storeDelay, nil)
-		r := reader.New(reader.Config{Store: tier.Store, Catalog: tier, Settings: readertest.Settings})
+		r := reader.New(reader.Config{Store: tier.Store, Catalog: tier, Settings: readertest.Settings,
+			Limits: reader.Limits{MemoryBytes: 64 << 20, Downloads: 128, Processors: 1}})
 		t.Cleanup(func() { r.Stop(context.Background()) })
 		w := newWorldOn(t, r, server.Config{}, func(*Deps) {})
 		w.offload(tier, partitions)

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
@@ -179,7 +180,7 @@ func newWorldOn(t testing.TB, tier replica.RemoteReader, limits server.Config, e
 func newCoordinators(t testing.TB, settings *config.Settings, replicas *replica.Replicas, view *cluster.View, peers *peer.Pool, ids *fakeIDs, log io.Writer) *coordinators.Set {
 	t.Helper()
 	set, err := coordinators.New(coordinators.Deps{
-		Config: settings.Broker(), HeapBytes: 4 << 30, Replicas: replicas, View: view, Peers: peers, NextProducerID: ids.Next,
+		Config: settings.Broker(), Sizes: sizing.Of(4<<30, 2), Replicas: replicas, View: view, Peers: peers, NextProducerID: ids.Next,
 		Features: func() feature.Finalized {
 			return feature.Finalized{Levels: map[string]int16{feature.Group: 1, feature.Share: 1}}
 		},

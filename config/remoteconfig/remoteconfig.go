@@ -26,6 +26,7 @@ type Config struct {
 
 	TaskInterval time.Duration // remote.log.manager.task.interval.ms
 	Copiers      int           // how many segments are uploaded at a time
+	CopiersGiven bool          // false if Copiers is the default, which a large machine raises
 	Expirers     int           // how many partitions delete remote segments at a time
 	CopyQuota    Quota
 	FetchQuota   Quota

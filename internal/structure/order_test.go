@@ -50,7 +50,8 @@ var layers = []string{
 	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown broker/internal/tiered",
 	"broker/api broker/backup broker/console broker/internal/budgets broker/internal/configs broker/internal/reporter broker/internal/zookeeper broker/web",
 	"broker/backup/review broker/console/history broker/console/search broker/cruisecontrol broker/fetch broker/internal/coordinators broker/server",
-	"broker/internal/authlimit broker/internal/fanout broker/internal/heap broker/internal/machine broker/internal/openfiles broker/internal/sizing",
+	"broker/internal/authlimit broker/internal/fanout broker/internal/heap broker/internal/machine broker/internal/openfiles",
+	"broker/internal/sizing",
 
 	"admin/integration admin/peek",
 	"admin/deadletters admin/declared admin/mirrors admin/offsetreset admin/records",

@@ -90,7 +90,7 @@ func BenchmarkOpenPayload(b *testing.B) {
 				b.SetBytes(int64(size))
 				b.ReportAllocs()
 				for b.Loop() {
-					if err := openPayload(buf, src, codec, largePayload, func([]byte) error { return nil }); err != nil {
+					if err := openPayload(buf, src, codec, LargePayload, func([]byte) error { return nil }); err != nil {
 						b.Fatal(err)
 					}
 				}

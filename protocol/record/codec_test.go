@@ -157,7 +157,7 @@ func TestGzipAgreesWithStandardLibrary(t *testing.T) {
 		if wantErr == nil {
 			want, wantErr = io.ReadAll(r)
 		}
-		got, err := Decompress(src, Gzip, largePayload)
+		got, err := Decompress(src, Gzip, LargePayload)
 		if errors.Is(err, kerr.CorruptMessage) != (wantErr != nil) || wantErr == nil && !bytes.Equal(got, want) {
 			t.Errorf("%x: %d bytes, error %v; want %d, error %v", src, len(got), err, len(want), wantErr)
 		}

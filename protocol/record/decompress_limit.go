@@ -6,8 +6,12 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // A compressed batch can become a hundred times as large. Many clients together could fill the
@@ -23,27 +27,67 @@ const (
 	// mediumPayload is the size that is tried next. Ordinary batches of a MiB seldom
 	// decompress to more.
 	mediumPayload = 8 << 20
-	// largePayload is the lowest value of [MaxDecompressed].
-	largePayload = 32 << 20
-	// allPayloads is the limit of all payloads together that are not small.
-	allPayloads = largePayload
+	// LargePayload is the lowest value of [MaxDecompressed].
+	LargePayload = 32 << 20
 )
 
 // MaxDecompressed returns the largest size that a batch may decompress to, for a topic whose batches
 // have at most maxMessageBytes.
 func MaxDecompressed(maxMessageBytes int32) int {
-	return max(largePayload, 2*int(maxMessageBytes))
+	return max(LargePayload, 2*int(maxMessageBytes))
 }
 
 var (
 	// decompressors limits how many goroutines decompress at a time. It is a channel, because the waiters
 	// of a semaphore must belong to one synctest bubble, and tests run brokers in several.
 	decompressors = make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))
-	openBytes     = semaphore.NewWeighted(allPayloads) // of those that are not small
+	// openBytes limits the payloads that are not small.
+	openBytes atomic.Pointer[payloadMemory]
+	// These count the waits for the two limits.
+	processorWaits, memoryWaits budget.Shortages
 	// There are two pools, so that payloads of medium size do not use the largest buffers.
 	mediumScratch = sync.Pool{New: func() any { return new([]byte) }}
 	largeScratch  = sync.Pool{New: func() any { return new([]byte) }}
 )
+
+// payloadMemory is the memory for open payloads.
+type payloadMemory struct {
+	limit int64
+	free  *semaphore.Weighted
+	used  atomic.Int64
+}
+
+func init() { SetDecompressedBytes(LargePayload) }
+
+// SetDecompressedBytes sets the memory for all large payloads of this process. Without a call, it is LargePayload.
+// Payloads that are open already count for the earlier limit.
+func SetDecompressedBytes(limit int64) {
+	openBytes.Store(&payloadMemory{limit: limit, free: semaphore.NewWeighted(limit)})
+}
+
+// Budgets returns the usage of the processors and the memory for decompression. All brokers of a process share them.
+func Budgets() []budget.Usage {
+	memory := openBytes.Load()
+	return []budget.Usage{
+		processorWaits.Usage("decompressions", int64(cap(decompressors)), int64(len(decompressors))),
+		memoryWaits.Usage("decompressed_batches", memory.limit, memory.used.Load()),
+	}
+}
+
+// acquire waits for n bytes, which must be within the limit.
+func (m *payloadMemory) acquire(n int64) {
+	if !m.free.TryAcquire(n) {
+		began := time.Now()
+		_ = m.free.Acquire(context.Background(), n) // it fails only when the context ends
+		memoryWaits.Waited(time.Since(began))
+	}
+	m.used.Add(n)
+}
+
+func (m *payloadMemory) release(n int64) {
+	m.used.Add(-n)
+	m.free.Release(n)
+}
 
 // openPayload decompresses src and calls use with the result, which is valid until use returns. buf
 // is the buffer for small payloads. use must not open another payload or wait for anything. The
@@ -64,7 +108,7 @@ func openPayload(buf *[]byte, src []byte, codec Codec, limit int, use func(paylo
 			size = min(limit, mediumPayload)
 		} else {
 			// Zstd may allocate all of size, so a high limit is reached in steps.
-			size, scratch = min(limit, max(largePayload, 2*size)), &largeScratch
+			size, scratch = min(limit, max(LargePayload, 2*size)), &largeScratch
 		}
 		if hint <= size {
 			err = openLarge(scratch, src, codec, size, hint, use)
@@ -76,11 +120,10 @@ func openPayload(buf *[]byte, src []byte, codec Codec, limit int, use func(paylo
 // openLarge waits until the payload fits the common limit. Then it calls openWithin with a buffer
 // from the pool.
 func openLarge(scratch *sync.Pool, src []byte, codec Codec, size, hint int, use func(payload []byte) error) error {
-	share := min(int64(size), allPayloads)
-	if err := openBytes.Acquire(context.Background(), share); err != nil {
-		return err // cannot happen: the share fits, and the context does not end
-	}
-	defer openBytes.Release(share)
+	memory := openBytes.Load()
+	share := min(int64(size), memory.limit)
+	memory.acquire(share)
+	defer memory.release(share)
 	large := scratch.Get().(*[]byte)
 	defer scratch.Put(large)
 	return openWithin(large, src, codec, size, hint, use)
@@ -104,7 +147,13 @@ func openWithin(buf *[]byte, src []byte, codec Codec, size, hint int, use func(p
 
 // withProcessor waits for a processor and calls use with the payload. use must not wait for anything.
 func withProcessor(payload []byte, use func(payload []byte) error) error {
-	decompressors <- struct{}{}
+	select {
+	case decompressors <- struct{}{}:
+	default:
+		began := time.Now()
+		decompressors <- struct{}{}
+		processorWaits.Waited(time.Since(began))
+	}
 	defer func() { <-decompressors }()
 	return use(payload)
 }

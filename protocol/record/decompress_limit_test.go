@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -66,8 +67,8 @@ func TestDecompressedSizeIsBounded(t *testing.T) {
 }
 
 func TestBoundOfDecompressed(t *testing.T) {
-	if a, b := MaxDecompressed(1<<20), MaxDecompressed(100<<20); a != largePayload || b != 200<<20 {
-		t.Errorf("limits %d and %d, want %d and %d", a, b, largePayload, 200<<20)
+	if a, b := MaxDecompressed(1<<20), MaxDecompressed(100<<20); a != LargePayload || b != 200<<20 {
+		t.Errorf("limits %d and %d, want %d and %d", a, b, LargePayload, 200<<20)
 	}
 }
 
@@ -76,8 +77,8 @@ func TestBoundOfDecompressed(t *testing.T) {
 func TestFewBatchesAreOpenAtOnce(t *testing.T) {
 	processors := max(runtime.GOMAXPROCS(0)-1, 1)
 	for name, c := range map[string]struct{ size, most int }{
-		"large":    {mediumPayload + 1, min(processors, allPayloads/largePayload)},
-		"middling": {smallPayload + 1, min(processors, allPayloads/mediumPayload)},
+		"large":    {mediumPayload + 1, 1},
+		"middling": {smallPayload + 1, min(processors, LargePayload/mediumPayload)},
 		"small":    {1000, processors},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -88,7 +89,7 @@ func TestFewBatchesAreOpenAtOnce(t *testing.T) {
 			var once sync.Once
 			for range 4 * c.most {
 				wg.Go(func() {
-					err := openPayload(new([]byte), src, LZ4, largePayload, func([]byte) error {
+					err := openPayload(new([]byte), src, LZ4, LargePayload, func([]byte) error {
 						now := open.Add(1)
 						defer open.Add(-1)
 						for seen := most.Load(); now > seen && !most.CompareAndSwap(seen, now); seen = most.Load() {
@@ -162,8 +163,24 @@ func TestLargePayloadLeavesNoBuffers(t *testing.T) {
 		t.Errorf("a batch of %d bytes keeps %d; error %v", len(batch), cap(batch), err)
 	}
 	var c Compactor
-	_, _, err = c.Retain(nil, batch, largePayload, Horizon{}, func(r Outline) bool { return r.Offset == 1 })
+	_, _, err = c.Retain(nil, batch, LargePayload, Horizon{}, func(r Outline) bool { return r.Offset == 1 })
 	if err != nil || cap(c.kept) > maxScratch {
 		t.Errorf("the compactor keeps %d bytes; error %v", cap(c.kept), err)
 	}
+}
+
+func TestMoreMemoryOpensMoreLargePayloads(t *testing.T) {
+	defer SetDecompressedBytes(LargePayload)
+	synctest.Test(t, func(t *testing.T) {
+		SetDecompressedBytes(3 * LargePayload)
+		memory, before := openBytes.Load(), Budgets()[1]
+		for range 3 {
+			memory.acquire(LargePayload)
+		}
+		time.AfterFunc(time.Second, func() { memory.release(LargePayload) })
+		memory.acquire(LargePayload)
+		if got := Budgets()[1]; got.Used != 3*LargePayload || got.Full != before.Full+1 || got.Waited != before.Waited+time.Second {
+			t.Errorf("the usage is %+v after %+v, want three payloads and one wait of a second", got, before)
+		}
+	})
 }

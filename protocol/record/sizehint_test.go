@@ -50,7 +50,7 @@ func TestMediumPayloadSkipsTheSmallBuffer(t *testing.T) {
 	in := events(smallPayload + 100_000)
 	for _, codec := range []Codec{Gzip, Snappy, LZ4, Zstd} {
 		small := make([]byte, 2*smallPayload)
-		err := openPayload(&small, streamed(t, in, codec), codec, largePayload, func(payload []byte) error {
+		err := openPayload(&small, streamed(t, in, codec), codec, LargePayload, func(payload []byte) error {
 			if !bytes.Equal(payload, in) {
 				t.Errorf("%v: the payload differs from the input", codec)
 			}
@@ -67,7 +67,7 @@ func TestSizeHintIsClose(t *testing.T) {
 	const size = 300_000
 	for _, codec := range []Codec{Gzip, LZ4, Zstd} {
 		src := streamed(t, events(size), codec)
-		if got := sizeHint(src, codec, largePayload); got < size*0.97 || got > size*1.03 {
+		if got := sizeHint(src, codec, LargePayload); got < size*0.97 || got > size*1.03 {
 			t.Errorf("%v: hint %d, want about %d", codec, got, size)
 		}
 		for n := range src {
@@ -81,15 +81,15 @@ func TestSizeHintIsClose(t *testing.T) {
 // A producer that flushes often writes blocks that are not full.
 func TestWrongSizeHintRefusesNothing(t *testing.T) {
 	in := events(400_000)
-	if got := sizeHint(flushedZstd(in, 5000), Zstd, largePayload); got != 0 {
+	if got := sizeHint(flushedZstd(in, 5000), Zstd, LargePayload); got != 0 {
 		t.Errorf("hint %d for very small blocks, want none", got)
 	}
 	src := flushedZstd(in, 40_000)
-	hint := sizeHint(src, Zstd, largePayload)
+	hint := sizeHint(src, Zstd, LargePayload)
 	if hint <= smallPayload {
 		t.Fatalf("hint %d, but this test needs one that is much too high", hint)
 	}
-	for _, limit := range []int{len(in), hint - 1, hint, largePayload} {
+	for _, limit := range []int{len(in), hint - 1, hint, LargePayload} {
 		if got, err := Decompress(src, Zstd, limit); err != nil || !bytes.Equal(got, in) {
 			t.Errorf("limit %d: got %d bytes, error %v; want %d", limit, len(got), err, len(in))
 		}

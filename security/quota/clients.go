@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // Config has the windows over which rates are measured. Windows that are zero are Kafka's: 11 samples
@@ -78,6 +80,13 @@ func (q *Clients) Any() bool { return q.entities.Load() > 0 }
 
 // Limited reports whether any client has a quota of this kind.
 func (q *Clients) Limited(kind Kind) bool { return q.limited[kind].Load() > 0 }
+
+// Budgets returns the usage of the counters.
+func (q *Clients) Budgets() []budget.Usage {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return []budget.Usage{q.counters.shared.Usage("quota_counters", MaxCounters, int64(len(q.counters.all)))}
+}
 
 // counter returns the counter for a user with a client id, or nil if no quota applies.
 func (q *Clients) counter(kind Kind, user, clientID string) *counter {

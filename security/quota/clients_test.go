@@ -199,11 +199,11 @@ func TestCountersAreBounded(t *testing.T) {
 		kept := client(q, "u", "kept")
 		kept.Count(Produce, 2000)
 		c := q.NewClient()
-		for i := range maxCounters + 1000 {
+		for i := range MaxCounters + 1000 {
 			c.Identify("u", fmt.Sprint(i))
 			c.Count(Produce, 1)
 		}
-		if n := len(q.counters.all); n > maxCounters+1 {
+		if n := len(q.counters.all); n > MaxCounters+1 {
 			t.Errorf("%d counters", n)
 		}
 		time.Sleep(20 * time.Second)

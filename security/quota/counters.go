@@ -3,6 +3,8 @@ package quota
 import (
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // counter counts what the clients that share a quota use.
@@ -34,17 +36,18 @@ type counterKey struct {
 // counters has the counters in use. Its owner's lock guards it.
 type counters struct {
 	all     map[counterKey]*counter
-	sweepAt int   // number of counters at which idle ones are dropped
-	swept   int64 // when they were dropped last
+	sweepAt int              // number of counters at which idle ones are dropped
+	swept   int64            // when they were dropped last
+	shared  budget.Shortages // counts the clients that got the common counter
 }
 
 const (
 	// minSweep is the number of counters up to which idle ones are kept.
 	minSweep = 1000
-	// maxCounters bounds the memory for counters, because a client can invent any number of client
+	// MaxCounters bounds the memory for counters, because a client can invent any number of client
 	// ids. Further ones share a counter.
-	maxCounters = 50_000
-	// sweepEveryMS is how often idle counters are looked for when there are maxCounters.
+	MaxCounters = 50_000
+	// sweepEveryMS is how often idle counters are looked for when there are MaxCounters.
 	sweepEveryMS = 1000
 )
 
@@ -52,10 +55,11 @@ const (
 func (c *counters) get(key counterKey, window Window, limit float64, now int64) *counter {
 	k := c.all[key]
 	if k == nil && len(c.all) >= max(c.sweepAt, minSweep) {
-		if len(c.all) < maxCounters || now-c.swept >= sweepEveryMS {
+		if len(c.all) < MaxCounters || now-c.swept >= sweepEveryMS {
 			c.dropIdle(now)
 		}
-		if len(c.all) >= maxCounters {
+		if len(c.all) >= MaxCounters {
+			c.shared.Refused()
 			key.who = Entity{}
 			k = c.all[key]
 		}
@@ -82,7 +86,7 @@ func (c *counters) dropIdle(now int64) {
 		}
 		k.mu.Unlock()
 	}
-	c.swept, c.sweepAt = now, min(2*len(c.all), maxCounters)
+	c.swept, c.sweepAt = now, min(2*len(c.all), MaxCounters)
 }
 
 // clock counts milliseconds from its start. It does not go back.

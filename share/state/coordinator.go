@@ -33,6 +33,7 @@ func SettingsOf(s Settings, memoryBytes int64) Settings {
 // Config is what a Coordinator needs. LargeStates and Logger are optional.
 type Config struct {
 	Settings
+	Loads int // how many partitions are loaded at a time
 	// PartitionsOf reads from ZooKeeper how many partitions a topic has, 0 if it does not exist.
 	PartitionsOf func(ctx context.Context, topic string) (int32, error)
 	// TopicIDs reads the ids of all topics from ZooKeeper.
@@ -91,6 +92,7 @@ func New(cfg Config, log coordinator.Log, view *cluster.View) (*Coordinator, err
 		Acks:            -1,
 		AppendTimeout:   cfg.WriteTimeout,
 		LoadBufferBytes: cfg.LoadBufferBytes,
+		Loads:           cfg.Loads,
 		Codec:           record.Codec(cfg.Codec),
 		CompressLarge:   true,
 		Max:             coordinator.Usage{Bytes: int(cfg.MemoryBytes), Requests: maxWaitingAll},

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -28,6 +29,8 @@ type FileCache struct {
 	// excess is by how much open and lent exceed budget.Shared, or 0. It is above 0 only if all
 	// files were in use when another one was opened. It changes with mu held.
 	excess atomic.Int64
+	// reopened counts the files that were needed again after the cache had closed them.
+	reopened budget.Shortages
 
 	mu      sync.Mutex
 	ring    []*cachedFile
@@ -61,6 +64,13 @@ func NewSharedFileCache(b FileBudget) *FileCache { return &FileCache{budget: b} 
 
 // Budget returns the limits of the cache.
 func (c *FileCache) Budget() FileBudget { return c.budget }
+
+// Budgets returns the usage of the open log files.
+func (c *FileCache) Budgets() []budget.Usage {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return []budget.Usage{c.reopened.Usage("log_files", int64(c.budget.MaxFiles), int64(c.open))}
+}
 
 // Borrow takes a descriptor for a connection, and closes an idle file if necessary. It returns
 // false if connections have their whole share, or all other descriptors belong to files in use.
@@ -175,6 +185,9 @@ func closeAll(files []vfs.File) {
 	}
 }
 
+// evicted is the slot of a file that the cache has closed.
+const evicted = -1
+
 // evict removes one unused file from the ring, or returns nil if there is none.
 func (c *FileCache) evict() vfs.File {
 	for range 2 * len(c.ring) {
@@ -191,6 +204,7 @@ func (c *FileCache) evict() vfs.File {
 			continue
 		}
 		c.unlink(f)
+		f.slot = evicted
 		return file
 	}
 	return nil
@@ -198,6 +212,9 @@ func (c *FileCache) evict() vfs.File {
 
 func (c *FileCache) add(f *cachedFile) {
 	c.mu.Lock()
+	if f.slot == evicted {
+		c.reopened.Refused()
+	}
 	f.slot = int32(len(c.ring))
 	c.ring = append(c.ring, f)
 	c.mu.Unlock()

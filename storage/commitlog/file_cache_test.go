@@ -139,3 +139,15 @@ func TestLogOutlastsLackOfDescriptors(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyReopenedFilesCountAsShortages(t *testing.T) {
+	_, c, files := cacheFiles(t, 10, 30)
+	for _, want := range []int64{0, 30} {
+		for _, f := range files {
+			holdFiles(t, []*cachedFile{f})()
+		}
+		if got := c.Budgets()[0]; got.Full > want || got.Full < want-10 || got.Used != 10 {
+			t.Errorf("the usage is %+v, want up to %d shortages, and 10 open files", got, want)
+		}
+	}
+}

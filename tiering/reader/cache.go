@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
@@ -45,7 +46,10 @@ type cache struct {
 	isListed func(s *remote.Segment, offset int64) bool
 	turns    *turns
 	maxRuns  int
+	maxLoads int
 	tasks    async.Group
+
+	memoryWaits, loadWaits budget.Shortages // of consumers
 
 	mu         sync.Mutex
 	partitions map[remote.Partition]*partition
@@ -60,6 +64,8 @@ type cache struct {
 	consumers  int       // runs that were read lately
 	missedAt   time.Time // when a consumer last had to wait
 	ticking    bool
+	stalls     int               // how often the loads could not go on for lack of a budget
+	lacking    *budget.Shortages // of the budget that was lacking last
 }
 
 // partition has the runs of a partition, and knows who waits for them.

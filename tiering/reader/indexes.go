@@ -25,9 +25,10 @@ const (
 
 // indexes downloads manifests and indexes, and keeps what reads need of them. It is safe for concurrent use.
 type indexes struct {
-	store   *objects.Store
-	limit   int64               // of the entries, and again of scratch
-	scratch *semaphore.Weighted // the memory of downloads. Nobody waits for other memory while holding it.
+	store      *objects.Store
+	limit      int64               // of the entries, and again of scratch
+	scratch    *semaphore.Weighted // the memory of downloads. Nobody waits for other memory while holding it.
+	minScratch int64               // what a download counts for at least, which limits their number
 
 	mu      sync.Mutex
 	entries map[indexKey]*list.Element
@@ -57,13 +58,16 @@ type indexEntry struct {
 	bytes int64
 }
 
-func newIndexes(store *objects.Store, limit int64) *indexes {
-	return &indexes{store: store, limit: limit, scratch: semaphore.NewWeighted(limit), entries: map[indexKey]*list.Element{}}
+func newIndexes(store *objects.Store, limit int64, maxLoads int) *indexes {
+	return &indexes{
+		store: store, limit: limit, minScratch: limit / int64(maxLoads),
+		scratch: semaphore.NewWeighted(limit), entries: map[indexKey]*list.Element{},
+	}
 }
 
 // withScratch calls f when there is memory for n bytes. If they exceed the limit, f runs alone.
 func (x *indexes) withScratch(ctx context.Context, n int64, f func() error) error {
-	n = min(max(n, x.limit/maxLoads), x.limit)
+	n = min(max(n, x.minScratch), x.limit)
 	if err := x.scratch.Acquire(ctx, n); err != nil {
 		return err
 	}

@@ -21,8 +21,8 @@ const (
 	// maxRequest bytes. Several loads read the response, so that only the first waits for the store.
 	requestGrowth = 8
 	maxRequest    = 256 << 20
-	// maxBodies limits such responses, because the kernel has a buffer for each.
-	maxBodies = 64
+	// The kernel has a buffer for each such response, so there is at most one for loadsPerBody downloads.
+	loadsPerBody = 2
 	// maxBadIndexes is how often the index may mislead a run. Then the run reads its segment from the beginning.
 	maxBadIndexes = 2
 )
@@ -95,7 +95,7 @@ func (c *cache) startLoad(r *run, p plan) {
 		body:    r.body, reused: r.body != nil, keepsBody: r.body != nil, requestEnd: p.to,
 	}
 	r.body = nil
-	if l.reused || p.scratch == 0 && !p.onlyLength && c.bodies < maxBodies {
+	if l.reused || p.scratch == 0 && !p.onlyLength && c.bodies < c.maxLoads/loadsPerBody {
 		l.requestEnd = min(max(p.to, r.filled+min(requestGrowth*r.consumed, maxRequest, c.throttle.limit())), r.size())
 		if !l.reused {
 			l.keepsBody = true

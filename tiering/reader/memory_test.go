@@ -175,10 +175,7 @@ func TestQuotaChangesAtRunTime(t *testing.T) {
 
 func TestLoadsPauseOnlyWhileThereAreProducers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := newTurns(new(pacing.Producers))
-		for len(turns.free) > 1 {
-			<-turns.free
-		}
+		turns := newTurns(1, new(pacing.Producers))
 		turns.producers.Note()
 		pauseEvery := int64(pacing.Transfer.StepBytes)
 		for _, want := range []time.Duration{2 * pacing.Transfer.MinPause, 0} {
@@ -238,5 +235,29 @@ func (w *world) consumeAtRandom(random *rand.Rand, log replica.RemoteLog, c cont
 			offset = read.Next
 		}
 		read.Range.Release()
+	}
+}
+
+func TestWaitsCountForTheBudgetThatLacks(t *testing.T) {
+	for _, c := range []struct {
+		memory    int64
+		downloads int
+		want      string
+	}{{64 * mib, 128, ""}, {2 * mib, 128, "remote_reads"}, {64 * mib, 2, "downloads"}} {
+		bubble(t, plain, c.memory, func(w *world) {
+			w.reader.cache.maxLoads = c.downloads
+			content := newContent(1, 500*kib)
+			var all sync.WaitGroup
+			for p := range 8 {
+				log := w.upload(p, content, 1)
+				all.Go(func() { w.mustConsume(log, content, 0, content.end()) })
+			}
+			all.Wait()
+			for _, u := range w.reader.Budgets() {
+				if lacks := u.Name == c.want; (u.Full > 0) != lacks || (u.Waited > 0) != lacks {
+					w.Errorf("%+v: the usage is %+v", c, u)
+				}
+			}
+		})
 	}
 }

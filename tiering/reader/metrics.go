@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
@@ -84,11 +85,23 @@ func (r *Reader) WriteMetrics(w *metrics.Writer) {
 		"Downloads that a consumer waits for, and that wait for memory or for the quota.", int64(waiting))
 	w.Family("org_apache_kafka_storage_internals_log_remotestoragethreadpool_remotelogreaderavgidlepercent", metrics.GaugeKind,
 		"Unused part of the downloads that may run at a time, from 0 to 1.")
-	w.Float(max(1-s.busyRate.PerSecond(time.Now(), time.Duration(s.busy.Value()).Seconds())/maxLoads, 0))
+	w.Float(max(1-s.busyRate.PerSecond(time.Now(), time.Duration(s.busy.Value()).Seconds())/float64(r.cache.maxLoads), 0))
 
 	pauses := s.throttled.Recent()
 	w.Family("kafka_server_remotelogmanager_remote_fetch_throttle_time_avg", metrics.GaugeKind, "Mean pause of downloads for the quota, in ms.")
 	w.Float(pauses.Mean() / float64(time.Millisecond))
 	w.Family("kafka_server_remotelogmanager_remote_fetch_throttle_time_max", metrics.GaugeKind, "Longest pause of downloads for the quota, in ms.")
 	w.Float(pauses.Quantile(1) / float64(time.Millisecond))
+}
+
+// Budgets returns the usage of the memory and of the downloads.
+func (r *Reader) Budgets() []budget.Usage {
+	c := r.cache
+	c.mu.Lock()
+	used, loads := c.memory.used, c.loads
+	c.mu.Unlock()
+	return []budget.Usage{
+		c.memoryWaits.Usage("remote_reads", r.budget, used+r.indexes.used()),
+		c.loadWaits.Usage("downloads", int64(c.maxLoads), int64(loads)),
+	}
 }

@@ -18,9 +18,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
 
-// DefaultMemoryBytes is the budget unless Config has one.
-const DefaultMemoryBytes = 64 << 20
-
 const (
 	minMemoryBytes = 1 << 20
 	// catalogTimeout is how long fetches wait for the list of segments before they get an error.
@@ -35,19 +32,27 @@ type Catalog interface {
 	Sync(context.Context, remote.Partition) (*remote.Table, error)
 }
 
+// Limits are the budgets of a Reader. All are positive.
+type Limits struct {
+	MemoryBytes int64
+	Downloads   int // of batches that run at a time
+	Processors  int // that downloads may use
+}
+
 // Config holds the dependencies and settings of a Reader.
 type Config struct {
-	Store       *objects.Store
-	Catalog     Catalog
-	MemoryBytes int64                       // 0 takes DefaultMemoryBytes
-	Settings    func() *remoteconfig.Config // the current ones
-	Producers   *pacing.Producers           // nil: loads run at full speed
-	Logger      *slog.Logger                // nil discards all messages
+	Store     *objects.Store
+	Catalog   Catalog
+	Limits    Limits
+	Settings  func() *remoteconfig.Config // the current ones
+	Producers *pacing.Producers           // nil: loads run at full speed
+	Logger    *slog.Logger                // nil discards all messages
 }
 
 // Reader implements replica.RemoteReader. It is safe for concurrent use. It has goroutines and memory only while
 // somebody reads.
 type Reader struct {
+	budget   int64 // of memory
 	catalog  Catalog
 	settings func() *remoteconfig.Config
 	noWait   context.Context // has ended
@@ -60,18 +65,18 @@ type Reader struct {
 
 // New returns a Reader. It needs no start.
 func New(cfg Config) *Reader {
-	budget := max(cmp.Or(cfg.MemoryBytes, DefaultMemoryBytes), minMemoryBytes)
+	budget := max(cfg.Limits.MemoryBytes, minMemoryBytes)
 	noWait, cancel := context.WithCancel(context.Background())
 	cancel()
 	r := &Reader{
-		catalog: cfg.Catalog, settings: cfg.Settings, noWait: noWait, decoding: make(chan struct{}, 1),
-		indexes:  newIndexes(cfg.Store, budget/8),
+		budget: budget, catalog: cfg.Catalog, settings: cfg.Settings, noWait: noWait, decoding: make(chan struct{}, 1),
+		indexes:  newIndexes(cfg.Store, budget/8, cfg.Limits.Downloads),
 		failures: newFailures(cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))),
 		stats:    &stats{topics: map[string]topicStats{}},
 	}
 	r.cache = &cache{
 		store: cfg.Store, indexes: r.indexes, failures: r.failures, stats: r.stats, isListed: r.isListed,
-		turns: newTurns(cfg.Producers), maxRuns: max(int(budget/budgetPerRun), minRuns),
+		turns: newTurns(cfg.Limits.Processors, cfg.Producers), maxLoads: cfg.Limits.Downloads, maxRuns: max(int(budget/budgetPerRun), minRuns),
 		partitions: map[remote.Partition]*partition{},
 		memory:     memory{limit: budget - 2*(budget/8)},
 		throttle:   throttle{settings: cfg.Settings},

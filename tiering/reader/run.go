@@ -72,6 +72,10 @@ type run struct {
 	element *list.Element // in cache.runs; nil after the removal
 	queue   *list.List    // where it waits for a load, or nil
 	place   *list.Element // in queue
+
+	// When it entered the queue, and the stalls of the cache at that time.
+	queuedAt time.Time
+	stalls   int
 }
 
 // layout is what a run knows from the manifest and the index.

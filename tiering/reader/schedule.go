@@ -3,10 +3,9 @@ package reader
 import (
 	"cmp"
 	"time"
-)
 
-// maxLoads limits the downloads of batches that run at a time.
-const maxLoads = 128
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+)
 
 // share returns how many bytes one load may have. A consumer has about two loads in memory.
 func (c *cache) share() int64 {
@@ -46,6 +45,7 @@ func (c *cache) enqueue(r *run) {
 	if r.queue != queue {
 		r.leaveQueue()
 		r.queue, r.place = queue, queue.PushBack(r)
+		r.queuedAt, r.stalls = time.Now(), c.stalls
 		r.load.retrying = r.load.err != nil
 	}
 }
@@ -78,21 +78,43 @@ func (c *cache) plan(r *run) plan {
 // schedule starts the loads for which there is memory. With force, it may evict batches that nobody has read yet.
 // Only a tick does so: in the middle of a slow consumer's fetch, its other partitions still look idle.
 func (c *cache) schedule(force bool) {
-	for c.loads < maxLoads && !c.tasks.Stopped() {
+	for !c.tasks.Stopped() {
 		first := cmp.Or(c.awaited.Front(), c.ahead.Front())
-		if first == nil || c.throttle.exceeded(c.stats) {
+		if first == nil {
+			return
+		}
+		if c.loads >= c.maxLoads {
+			c.stall(&c.loadWaits)
+			return
+		}
+		if c.throttle.exceeded(c.stats) {
 			return
 		}
 		r := first.Value.(*run)
 		switch {
 		case c.makeRoom(r, force):
+			c.countWait(r)
 			r.leaveQueue()
 			c.startLoad(r, c.plan(r))
 		case r.queue == &c.ahead && c.plan(r).bytes() > c.memory.limit/2:
 			r.leaveQueue() // it may never fit, and must not hold up the others
 		default:
+			c.stall(&c.memoryWaits)
 			return
 		}
+	}
+}
+
+// stall notes that the runs in the queues wait for a budget.
+func (c *cache) stall(lacking *budget.Shortages) {
+	c.stalls++
+	c.lacking = lacking
+}
+
+// countWait counts the time in the queue if a consumer waits for the run, and a budget has held it up.
+func (c *cache) countWait(r *run) {
+	if r.queue == &c.awaited && r.stalls != c.stalls {
+		c.lacking.Waited(time.Since(r.queuedAt))
 	}
 }
 

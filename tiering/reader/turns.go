@@ -2,7 +2,6 @@ package reader
 
 import (
 	"context"
-	"runtime"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
@@ -11,15 +10,15 @@ import (
 // maxTurn ends the turn of a load that waits for the network.
 const maxTurn = time.Millisecond
 
-// turns let loads use half of the processors. Go looks for new requests mainly when a processor has nothing to run. So
+// turns let loads use only some of the processors. Go looks for new requests mainly when a processor has nothing to run. So
 // a producer would wait until all loads have emptied their sockets. It is safe for concurrent use.
 type turns struct {
 	free      chan *pacing.Pacer // a turn stays unused while its pacer pauses
 	producers *pacing.Producers
 }
 
-func newTurns(producers *pacing.Producers) *turns {
-	t := &turns{free: make(chan *pacing.Pacer, max(runtime.GOMAXPROCS(0)/2, 1)), producers: producers}
+func newTurns(processors int, producers *pacing.Producers) *turns {
+	t := &turns{free: make(chan *pacing.Pacer, processors), producers: producers}
 	for range cap(t.free) {
 		t.free <- new(pacing.Pacer)
 	}

@@ -2,6 +2,7 @@ package reader
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -53,7 +54,8 @@ func bubble(t *testing.T, format remoteconfig.Objects, budget int64, test func(*
 		w := &world{T: t, Tier: readertest.New(t, format)}
 		w.settings.Store(readertest.Settings())
 		w.Bucket.Set(delay, nil)
-		w.reader = New(Config{Store: w.Store, Catalog: w.Tier, MemoryBytes: budget, Settings: w.settings.Load, Logger: slog.New(slog.NewTextHandler(&w.lines, nil))})
+		limits := Limits{MemoryBytes: cmp.Or(budget, 64<<20), Downloads: 128, Processors: 1}
+		w.reader = New(Config{Store: w.Store, Catalog: w.Tier, Limits: limits, Settings: w.settings.Load, Logger: slog.New(slog.NewTextHandler(&w.lines, nil))})
 		defer w.reader.Stop(context.Background())
 		test(w)
 		w.wantIdle()

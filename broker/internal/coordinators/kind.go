@@ -19,6 +19,7 @@ type Kind struct {
 	// acl.Cluster, only brokers may ask: it needs ClusterAction.
 	KeyResource acl.ResourceType
 
+	budget string                                   // the name of its memory in the metrics
 	logger string                                   // the name of Kafka's logger for it
 	topic  func(cfg *config.Broker) topics.Internal // how Topic is created
 	// build builds the coordinator, and stores it in its field of the set.

@@ -34,7 +34,7 @@ type Set struct {
 // kinds lists the coordinators in the order of their start.
 var kinds = []Kind{{
 	Topic: protocol.ConsumerOffsetsTopic, KeyType: 0, KeyResource: acl.Group,
-	logger: "kafka.coordinator.group.GroupCoordinator",
+	budget: "groups", logger: "kafka.coordinator.group.GroupCoordinator",
 	topic: func(cfg *config.Broker) topics.Internal {
 		return topics.Internal{Partitions: cfg.Offsets.Partitions, ReplicationFactor: cfg.Offsets.ReplicationFactor, Configs: map[string]string{
 			"cleanup.policy":   "compact",
@@ -43,10 +43,11 @@ var kinds = []Kind{{
 		}}
 	},
 	build: func(s *Set, d Deps, log coordinator.Log, logger *slog.Logger) (_ coordinator.Service, err error) {
-		settings := group.SettingsOf(d.Config, d.HeapBytes/4)
+		settings := group.SettingsOf(d.Config, d.Sizes.GroupBytes())
 		settings.Env = &group.Environment{Cluster: d.View.Snapshot, Features: d.Features, Broker: d.GroupLimits, Group: d.GroupSettings, MayReturn: d.MayReturn}
 		s.Groups, err = group.New(group.Config{
 			Settings:   settings,
+			Loads:      d.Sizes.SpareCores(),
 			Partitions: func(ctx context.Context) (int32, error) { return d.PartitionsOf(ctx, protocol.ConsumerOffsetsTopic) },
 			Logger:     logger,
 		}, log)
@@ -54,7 +55,7 @@ var kinds = []Kind{{
 	},
 }, {
 	Topic: protocol.TransactionStateTopic, KeyType: 1, KeyResource: acl.TransactionalID,
-	logger: "kafka.coordinator.transaction.TransactionCoordinator", endsTransaction: txn.EndsTransaction,
+	budget: "transactions", logger: "kafka.coordinator.transaction.TransactionCoordinator", endsTransaction: txn.EndsTransaction,
 	topic: func(cfg *config.Broker) topics.Internal {
 		return topics.Internal{Partitions: cfg.Transactions.Partitions, ReplicationFactor: cfg.Transactions.ReplicationFactor, Configs: map[string]string{
 			"cleanup.policy":                 "compact",
@@ -66,7 +67,8 @@ var kinds = []Kind{{
 	},
 	build: func(s *Set, d Deps, log coordinator.Log, logger *slog.Logger) (_ coordinator.Service, err error) {
 		s.Transactions, err = txn.New(txn.Config{
-			Settings:       txn.SettingsOf(d.Config, d.HeapBytes/16), // with 1 GiB, enough for 130,000 ids
+			Settings:       txn.SettingsOf(d.Config, d.Sizes.TransactionBytes()),
+			Loads:          d.Sizes.SpareCores(),
 			PartitionsOf:   d.PartitionsOf,
 			NextProducerID: d.NextProducerID,
 			Logger:         logger,
@@ -75,7 +77,7 @@ var kinds = []Kind{{
 	},
 }, {
 	Topic: protocol.ShareGroupStateTopic, KeyType: 2, KeyResource: acl.Cluster,
-	logger: "org.apache.kafka.coordinator.share.ShareCoordinatorService",
+	budget: "share_state", logger: "org.apache.kafka.coordinator.share.ShareCoordinatorService",
 	topic: func(cfg *config.Broker) topics.Internal {
 		s := groupconfig.NewBroker(cfg.GroupProperties).State
 		return topics.Internal{Partitions: s.Partitions, ReplicationFactor: s.ReplicationFactor, Configs: map[string]string{
@@ -91,7 +93,8 @@ var kinds = []Kind{{
 	},
 	build: func(s *Set, d Deps, log coordinator.Log, logger *slog.Logger) (_ coordinator.Service, err error) {
 		s.ShareState, err = state.New(state.Config{
-			Settings:     state.SettingsOf(d.GroupLimits.State, d.HeapBytes/16),
+			Settings:     state.SettingsOf(d.GroupLimits.State, d.Sizes.ShareStateBytes()),
+			Loads:        d.Sizes.SpareCores(),
 			LargeStates:  func() bool { return d.Features().Levels[feature.Queue] >= 1 },
 			PartitionsOf: d.PartitionsOf,
 			TopicIDs:     d.TopicIDs,

@@ -6,12 +6,14 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 )
@@ -26,11 +28,10 @@ type Deps struct {
 	GroupSettings groupconfig.Lookup
 	// Features returns the features that are on in the cluster. nil means that none is.
 	Features func() feature.Finalized
-	// HeapBytes is the limit of the heap. By default each coordinator may use a fixed share.
-	HeapBytes int64
-	Replicas  *replica.Replicas
-	View      *cluster.View
-	Peers     peer.Sender
+	Sizes    sizing.Machine
+	Replicas *replica.Replicas
+	View     *cluster.View
+	Peers    peer.Sender
 	// PartitionsOf reads from ZooKeeper how many partitions a topic has, 0 if it does not exist.
 	PartitionsOf func(ctx context.Context, topic string) (int32, error)
 	// TopicIDs reads the ids of all topics from ZooKeeper.
@@ -98,6 +99,14 @@ func stop(started []Coordinator) {
 	for _, c := range slices.Backward(started) {
 		c.Stop()
 	}
+}
+
+// Budgets returns the usage of each coordinator's memory.
+func (s *Set) Budgets() (usages []budget.Usage) {
+	for _, c := range s.all {
+		usages = append(usages, c.MemoryBudget(c.budget))
+	}
+	return usages
 }
 
 // ByKeyType returns the coordinator that FindCoordinator means with a key type.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
@@ -81,7 +82,7 @@ func withThird(t *testing.T, c *third) *Set {
 		build: func(*Set, Deps, coordinator.Log, *slog.Logger) (coordinator.Service, error) { return c, nil },
 	})
 	s, err := New(Deps{
-		Config: settings(t), HeapBytes: 1 << 30, Replicas: &replica.Replicas{}, View: cluster.NewView(), Peers: &peer.Pool{},
+		Config: settings(t), Sizes: sizing.Of(1<<30, 2), Replicas: &replica.Replicas{}, View: cluster.NewView(), Peers: &peer.Pool{},
 		PartitionsOf:   func(context.Context, string) (int32, error) { return 0, nil },
 		TopicIDs:       func(context.Context) (map[protocol.TopicID]bool, error) { return nil, nil },
 		NextProducerID: func(context.Context) (int64, error) { return 0, nil },

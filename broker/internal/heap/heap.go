@@ -9,16 +9,15 @@ import (
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
+	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
 )
 
 const (
 	// minHeapGoal is the heap size in bytes, garbage included, below which the heap may always
 	// grow.
 	minHeapGoal = 32 << 20
-	// minGarbage is how much garbage a heap over minHeapGoal may always have. With thousands of partitions,
-	// a third of the live heap is soon full, and the collector would use a third of the processor while
-	// many partitions change.
-	minGarbage = 12 << 20
 	// heapShare is the part of the available memory that the heap may use. The rest is for the page
 	// cache, without which a broker is slow.
 	heapShare = 0.75
@@ -51,7 +50,8 @@ func Limit(logger *slog.Logger, memory memlimit.Provider) (most int64, started f
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return most, func() {}
 	}
-	t := &tuner{sizer: sizer{max: most, starting: true}, apply: settings.apply}
+	garbage := sizing.Of(most, sysmon.Processors()).GarbageBytes()
+	t := &tuner{sizer: sizer{max: most, minGarbage: garbage, starting: true}, apply: settings.apply}
 	adapt := func() { t.adapt(memoryUse()) }
 	adapt()
 	afterCollection(adapt)
@@ -70,6 +70,10 @@ func Limit(logger *slog.Logger, memory memlimit.Provider) (most int64, started f
 // does not count memory that a collection cannot free, and leaves some headroom.
 type sizer struct {
 	max int64 // limit for the available memory
+	// minGarbage is how much garbage a heap over minHeapGoal may always have. With thousands of partitions,
+	// a third of the live heap is soon full, and the collector would use a third of the processor while
+	// many partitions change.
+	minGarbage int64
 
 	// starting is set until the broker is ready. Its heap grows fast meanwhile, and no client sends large
 	// requests. A limit that follows late would cause a collection for every few megabytes.
@@ -105,18 +109,18 @@ func (l *lasting) follow(needed int64, now time.Time) int64 {
 // heapGoal returns the heap size for a live heap of this size: a third more, or minGarbage if that is
 // larger. A small heap may have three times as much garbage as live objects. This takes a few megabytes and
 // avoids most collections.
-func heapGoal(live int64) int64 {
-	return max(live*4/3, min(live*4, max(minHeapGoal, live+minGarbage)))
+func (h *sizer) heapGoal(live int64) int64 {
+	return max(live*4/3, min(live*4, max(minHeapGoal, live+h.minGarbage)))
 }
 
 // adapt returns the new values for GOGC and the memory limit.
 func (h *sizer) adapt(use memory, now time.Time) (percent int, limit int64) {
 	live := max(use.live, 1)
-	percent = int(heapGoal(live)*100/live) - 100
+	percent = int(h.heapGoal(live)*100/live) - 100
 	if h.starting {
 		return percent, h.max
 	}
-	goal := h.goal.follow(max(heapGoal(use.live), minHeapGoal), now)
+	goal := h.goal.follow(max(h.heapGoal(use.live), minHeapGoal), now)
 	stacks := h.stacks.follow(use.stacks, now)
 	// A collection takes longer the larger the heap is. With a fixed headroom, a heap that keeps growing would
 	// cost the square of its size.
@@ -129,7 +133,7 @@ func (h *sizer) adapt(use memory, now time.Time) (percent int, limit int64) {
 func (h *sizer) burst(use memory, usual settings) settings {
 	goal := h.goal.size
 	if h.starting {
-		goal = heapGoal(use.live)
+		goal = h.heapGoal(use.live)
 	}
 	if goal <= largeHeap {
 		return usual

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 )
 
 const mib = 1 << 20
@@ -48,8 +50,9 @@ func TestLimit(t *testing.T) {
 }
 
 func TestRoom(t *testing.T) {
+	h := &sizer{minGarbage: 12 * mib}
 	for _, c := range []struct{ live, want int64 }{{1, 4}, {8, 32}, {16, 32}, {30, 42}, {1000, 1333}} {
-		if got := heapGoal(c.live*mib) / mib; got != c.want {
+		if got := h.heapGoal(c.live*mib) / mib; got != c.want {
 			t.Errorf("of %d MiB that live: %d MiB, want %d", c.live, got, c.want)
 		}
 	}
@@ -58,7 +61,7 @@ func TestRoom(t *testing.T) {
 func TestCollected(t *testing.T) {
 	const usual = minHeapGoal / mib
 	now := time.Unix(1, 0)
-	h := &sizer{max: 1000 * mib}
+	h := &sizer{max: 1000 * mib, minGarbage: 12 * mib}
 	for i, c := range []struct {
 		after          time.Duration
 		live, overhead int64 // MiB
@@ -91,7 +94,7 @@ func TestCollected(t *testing.T) {
 
 // A start loads thousands of logs. The limit does not hold it up, and then fits what it has loaded.
 func TestStart(t *testing.T) {
-	h, now := &sizer{max: 1000 * mib, starting: true}, time.Unix(1, 0)
+	h, now := &sizer{max: 1000 * mib, minGarbage: 12 * mib, starting: true}, time.Unix(1, 0)
 	if percent, _ := h.adapt(memory{live: 5 * mib}, now); percent != 300 {
 		t.Errorf("a small heap may grow by %d %%, want 300", percent)
 	}
@@ -153,9 +156,9 @@ func TestAfterCollection(t *testing.T) {
 
 // Stacks that a collection has shrunk can grow again without causing the next one.
 func TestRoomForStacks(t *testing.T) {
-	h := &sizer{max: 1000 * mib}
+	h := &sizer{max: 1000 * mib, minGarbage: 12 * mib}
 	use := memory{live: 60 * mib, overhead: 50 * mib, stacks: 40 * mib}
-	if _, limit := h.adapt(use, time.Unix(1, 0)); limit < heapGoal(use.live)+use.overhead+use.stacks {
+	if _, limit := h.adapt(use, time.Unix(1, 0)); limit < h.heapGoal(use.live)+use.overhead+use.stacks {
 		t.Errorf("the limit is %d MiB, want room for garbage and for stacks of twice the size", limit/mib)
 	}
 	if now := memoryUse(); now.stacks <= 0 || now.stacks > now.overhead {
@@ -165,7 +168,7 @@ func TestRoomForStacks(t *testing.T) {
 
 // A burst of new connections gets no room for their stacks, because garbage would fill it.
 func TestRoomForStacksFollowsLate(t *testing.T) {
-	h, begin := &sizer{max: 1000 * mib}, time.Unix(1, 0)
+	h, begin := &sizer{max: 1000 * mib, minGarbage: 12 * mib}, time.Unix(1, 0)
 	h.adapt(memory{live: mib, overhead: 50 * mib, stacks: mib}, begin)
 	burst := memory{live: mib, overhead: 50 * mib, stacks: 40 * mib}
 	_, first := h.adapt(burst, begin)
@@ -189,7 +192,7 @@ func TestLastingSizeOfAGrowingHeap(t *testing.T) {
 // The creation of 10,000 partitions adds about 2 MiB to the live heap between two collections.
 func TestGrowingHeapHasTheSameLimitAtAnySpeed(t *testing.T) {
 	for _, between := range []time.Duration{growDelay / 100, growDelay / 3, growDelay, 10 * growDelay} {
-		h, now := &sizer{max: 1000 * mib}, time.Unix(1, 0)
+		h, now := &sizer{max: 1000 * mib, minGarbage: 12 * mib}, time.Unix(1, 0)
 		var limit int64
 		for live := int64(4 * mib); live <= 44*mib; live += 2 * mib {
 			now = now.Add(between)
@@ -209,5 +212,20 @@ func TestUnsteadyHeapGetsRoom(t *testing.T) {
 	}
 	if l.size < 50*mib {
 		t.Errorf("after two seconds of 50 to 55 MiB, the lasting size is %d MiB", l.size/mib)
+	}
+}
+
+func TestManyCoresCollectLessOften(t *testing.T) {
+	for _, c := range []struct {
+		heap  int64
+		cores int
+		want  int64 // collections while 10 GiB are allocated beside 100 MiB of live data
+	}{{768 * mib, 2, 307}, {768 * mib, 64, 307}, {192 << 30, 2, 307}, {192 << 30, 64, 34}} {
+		h := &sizer{max: c.heap, minGarbage: sizing.Of(c.heap, c.cores).GarbageBytes()}
+		percent, limit := h.adapt(memory{live: 100 * mib}, time.Unix(1, 0))
+		garbage := min(int64(percent)*mib, limit-100*mib)
+		if got := 10 << 30 / garbage; got < c.want || got > c.want+5 {
+			t.Errorf("a heap of %d bytes and %d cores: %d collections, want about %d", c.heap, c.cores, got, c.want)
+		}
 	}
 }

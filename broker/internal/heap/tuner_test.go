@@ -10,7 +10,7 @@ import (
 func TestBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var applied atomic.Pointer[settings]
-		tuner := &tuner{sizer: sizer{max: 1000 * mib, starting: true}, apply: func(s settings) { applied.Store(&s) }}
+		tuner := &tuner{sizer: sizer{max: 1000 * mib, minGarbage: 12 * mib, starting: true}, apply: func(s settings) { applied.Store(&s) }}
 		expect := func(when string, percent int, limitMiB int64) {
 			t.Helper()
 			synctest.Wait()

@@ -7,6 +7,7 @@ import (
 	"math"
 	"syscall"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -23,16 +24,12 @@ func Limit() int {
 // Budget divides limit descriptors. maxFiles is gracchus.log.max.open.files.
 //
 // Log files and the connections of the listeners share all but a reserve. The reserve is for what
-// nobody counts: the files of rolls and checkpoints, ZooKeeper, connections to other brokers, and the
-// HTTP port.
-func Budget(limit, maxFiles int) commitlog.FileBudget {
-	const (
-		maxReserve  = 1024
-		enoughFiles = 100_000
-	)
-	reserve := min(limit/4, maxReserve)
+// nobody counts: the files of rolls and checkpoints, ZooKeeper, connections to other brokers and to
+// tiered storage, and the HTTP port.
+func Budget(limit, maxFiles int, m sizing.Machine) commitlog.FileBudget {
+	reserve := sizing.ReservedFiles(limit)
 	return commitlog.FileBudget{
-		MaxFiles:  cmp.Or(maxFiles, min(limit/2, enoughFiles)),
+		MaxFiles:  cmp.Or(maxFiles, min(limit/2, m.LogFiles())),
 		Shared:    limit - reserve,
 		MinFiles:  reserve / 4,
 		MaxExcess: reserve / 4,

@@ -10,19 +10,21 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
 // These are the figures of docs/reference/limits.md.
 func TestBudget(t *testing.T) {
-	for _, c := range []struct{ limit, configured, files, connections int }{
-		{1024, 0, 512, 704},
-		{20_000, 0, 10_000, 18_720},
-		{20_000, 300, 300, 18_720},
-		{524_288, 0, 100_000, 523_008},
+	for _, c := range []struct{ limit, heapMiB, configured, files, connections int }{
+		{1024, 768, 0, 512, 704},
+		{20_000, 768, 0, 10_000, 18_720},
+		{20_000, 768, 300, 300, 18_720},
+		{524_288, 768, 0, 100_000, 491_521},
+		{524_288, 3072, 0, 262_144, 491_521},
 	} {
-		b := Budget(c.limit, c.configured)
+		b := Budget(c.limit, c.configured, sizing.Of(int64(c.heapMiB)<<20, 2))
 		cache, connections := commitlog.NewSharedFileCache(b), 0
 		for cache.Borrow() {
 			connections++

@@ -1,6 +1,11 @@
 package sizing
 
-import "slices"
+import (
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
 
 // Budget describes a budget, pool, count or pace that follows the machine. The table in docs/reference/limits.md and the
 // advice of doctor come from these descriptions. The texts are plain, but the table shows names of settings and errors as code.
@@ -16,6 +21,10 @@ type Budget struct {
 	Waits    bool
 	WhenFull string // what clients notice, in whole sentences
 	Advice   string // what to do, in one sentence; only with a Name
+	// Check names the check of doctor that already reports this budget, and has the advice.
+	Check string
+	// HarmlessRate is how many refusals a second doctor ignores, because each costs little.
+	HarmlessRate int64
 }
 
 // Unit is the unit of a budget's limit and use.
@@ -27,6 +36,18 @@ const (
 	Count
 	BytesPerSecond
 )
+
+// Format returns a value in this unit for people, such as "64 MiB" or "2,000".
+func (u Unit) Format(value int64) string {
+	size := strings.NewReplacer(".0\u00a0", " ", "\u00a0", " ").Replace(text.Bytes(value, text.Binary))
+	switch u {
+	case Bytes:
+		return size
+	case BytesPerSecond:
+		return size + "/s"
+	}
+	return text.Thousands(value)
+}
 
 // Budgets lists all budgets in the order of the table. The file that derives a budget also describes it.
 var Budgets = slices.Concat(
@@ -40,7 +61,7 @@ var Budgets = slices.Concat(
 	// The controller.
 
 	// Coordinators and features.
-	stateBudgets,
+	stateBudgets, handlerBudgets, workBudgets, logBudgets, remoteBudgets,
 )
 
 // Named returns the budget with a name.

@@ -2,6 +2,7 @@
 package tiered
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,11 +10,13 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/configs"
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -34,6 +37,7 @@ type Config struct {
 	BrokerID  int32
 	ClusterID string
 	Settings  *config.Settings
+	Sizes     sizing.Machine
 	Env       bucket.Env
 	ZooKeeper *zkmeta.Client
 	Configs   *configs.Applier
@@ -78,14 +82,26 @@ func New(cfg Config) (_ *Storage, err error) {
 		ReadTimeout: max(settings.Metadata.Wait, time.Second), Logger: cfg.Logger,
 	})
 	s.reader = reader.New(reader.Config{
-		Store: store, Catalog: s.catalog, MemoryBytes: settings.MemoryBytes, Settings: s.settings, Producers: cfg.Producers, Logger: cfg.Logger,
+		Store: store, Catalog: s.catalog, Settings: s.settings, Producers: cfg.Producers, Logger: cfg.Logger,
+		Limits: reader.Limits{
+			MemoryBytes: cmp.Or(settings.MemoryBytes, cfg.Sizes.RemoteReadBytes()),
+			Downloads:   cfg.Sizes.Downloads(),
+			Processors:  cfg.Sizes.DownloadCores(),
+		},
 	})
+	uploads := cfg.Sizes.Uploads()
+	if settings.CopiersGiven {
+		uploads = settings.Copiers
+	}
 	s.Manager = tiering.New(tiering.Config{
 		BrokerID: cfg.BrokerID, Settings: s.settings, Store: store, Catalog: s.catalog, View: cfg.View, Producers: cfg.Producers,
-		Topics: cfg.ZooKeeper.Topics, Deletions: cfg.ZooKeeper.RemoteDeletions, ReadFailure: s.reader.Failure, Logger: cfg.Logger,
+		Topics: cfg.ZooKeeper.Topics, Deletions: cfg.ZooKeeper.RemoteDeletions, ReadFailure: s.reader.Failure, Uploads: uploads, Logger: cfg.Logger,
 	})
 	return s, nil
 }
+
+// Budgets returns the usage of the budgets for reads.
+func (s *Storage) Budgets() []budget.Usage { return s.reader.Budgets() }
 
 // AddTo adds tiered storage to the configuration of the replicas.
 func (s *Storage) AddTo(cfg replica.Config) replica.Config {

@@ -12,8 +12,6 @@ const (
 	IdleTime = 10 * time.Second
 	// reuseAfter is the time after which an unused batch gives its memory to the next one of its owner.
 	reuseAfter = 250 * time.Millisecond
-	// maxLoads limits the batches that are read and decoded at the same time.
-	maxLoads = 4
 	// entryBytes is the memory of an entry without its records.
 	entryBytes = 512
 )
@@ -47,8 +45,8 @@ type Cache[O comparable] struct {
 }
 
 // New returns a cache of at most limit bytes. A single batch may exceed the limit: otherwise each fetch
-// would decode it again.
-func New[O comparable](limit int64) *Cache[O] {
+// would decode it again. maxLoads limits the batches that are read and decoded at the same time.
+func New[O comparable](limit int64, maxLoads int) *Cache[O] {
 	return &Cache[O]{limit: limit, loads: make(chan struct{}, maxLoads), entries: map[Key[O]]*entry[O]{}, own: map[O]*list.List{}}
 }
 

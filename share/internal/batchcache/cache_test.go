@@ -37,7 +37,7 @@ func get(t *testing.T, c *Cache[int], owner int, offset, start int64, codec reco
 
 func TestOwnerReusesOnlyBatchesThatItNoLongerNeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := New[int](1 << 20)
+		c := New[int](1<<20, 4)
 		first := get(t, c, 1, 0, 0, record.None, 10)
 		second := get(t, c, 1, 1, 0, record.None, 10)
 		if second == first || get(t, c, 2, 5, 5, record.None, 10) == first {
@@ -58,7 +58,7 @@ func TestReusedMemoryDamagesNoOtherBatch(t *testing.T) {
 	codecs := []record.Codec{record.None, record.Gzip, record.Snappy, record.LZ4, record.Zstd}
 	sizes := []int{1, 5000, 300, 1100 << 10, 70_000, 20, 9000}
 	random := rand.New(rand.NewPCG(1, 2))
-	c := New[int](limit)
+	c := New[int](limit, 4)
 	for step := range 200 {
 		start := step / 4
 		offset := start + random.IntN(4)

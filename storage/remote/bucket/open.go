@@ -14,6 +14,8 @@ type Env struct {
 	FS vfs.FS
 	// Dial opens all connections: to the store, to proxies and to the services that give out credentials.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// IdleConnections is how many connections stay open for later transfers. 0 keeps enough for a command.
+	IdleConnections int
 	// MustExist makes a missing folder an error. Without it, Open creates the folder.
 	MustExist bool
 }

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -17,7 +18,7 @@ import (
 
 const (
 	connectTimeout  = 10 * time.Second
-	idleConnections = 128
+	idleConnections = 128     // unless Env has a number
 	maxFileBytes    = 4 << 20 // of files with certificates or credentials
 )
 
@@ -40,7 +41,7 @@ func newTransport(env Env) (*http.Transport, error) {
 		},
 		TLSClientConfig:        &tls.Config{RootCAs: roots},
 		TLSHandshakeTimeout:    connectTimeout,
-		MaxIdleConnsPerHost:    idleConnections,
+		MaxIdleConnsPerHost:    cmp.Or(env.IdleConnections, idleConnections),
 		IdleConnTimeout:        time.Minute,
 		MaxResponseHeaderBytes: 64 << 10,
 		DisableCompression:     true,

@@ -1,0 +1,47 @@
+package sizing
+
+import "github.com/gracchus-mq/gracchus/config"
+
+// keyBytes is Kafka's memory for the keys of all compactions, and the least that a further thread needs to be of use.
+const keyBytes = 128 << 20
+
+// Cleaner replaces the defaults in the settings of compaction. What the user has set stays.
+func (m Machine) Cleaner(c config.Cleaner) config.Cleaner {
+	if !c.DedupeBytesGiven {
+		c.DedupeBytes = max(keyBytes, m.HeapBytes/32)
+	}
+	if !c.ThreadsGiven {
+		c.Threads = max(min(m.Cores/8, int(c.DedupeBytes/keyBytes)), 1)
+	}
+	return c
+}
+
+// LogFiles is how many log files may stay open if the process has the descriptors. Each takes memory of the kernel.
+func (m Machine) LogFiles() int { return 100_000 * m.heapSteps() }
+
+// ReservedFiles is the part of the limit of open files that neither log files nor clients get. It grows with the limit,
+// because a broker of a large cluster opens thousands of connections to the others.
+func ReservedFiles(limit int) int { return min(limit/4, max(1024, limit/20)) }
+
+var logBudgets = []Budget{
+	{
+		Name: "log_files", What: "open log files", Unit: Count,
+		Follows: "100,000 for each 768 MiB of heap, and at most half of the limit of open files",
+		Value:   asInt64(Machine.LogFiles), Setting: "gracchus.log.max.open.files", HarmlessRate: 1000,
+		WhenFull: "The broker closes idle files and opens them again on use, which costs processor time.",
+		Advice: "Raise the limit of open files (ulimit -n, or LimitNOFILE of the service) to six for each replica, " +
+			"and raise gracchus.log.max.open.files above three for each.",
+	},
+	{
+		What: "logs that are compacted at a time", Unit: Count,
+		Follows: "1 for each 8 cores and 128 MiB of memory for keys", Setting: "log.cleaner.threads",
+		Value:    func(m Machine) int64 { return int64(m.Cleaner(config.Cleaner{}).Threads) },
+		WhenFull: "The others wait, and kafka_log_logcleanermanager_max_dirty_percent grows.",
+	},
+	{
+		What:    "memory for the keys of all compactions",
+		Follows: "1/32 of the heap, at least 128 MiB", Setting: "log.cleaner.dedupe.buffer.size",
+		Value:    func(m Machine) int64 { return m.Cleaner(config.Cleaner{}).DedupeBytes },
+		WhenFull: "A log needs several compactions.",
+	},
+}

@@ -1,0 +1,18 @@
+package sizing
+
+// smallHeapBytes is the heap of a machine with 1 GiB. Up to this size, the budgets that use steps have their least values.
+const smallHeapBytes = 768 << 20
+
+// heapSteps returns how many small heaps fit into the heap, and at least 1.
+func (m Machine) heapSteps() int { return int(max(m.HeapBytes/smallHeapBytes, 1)) }
+
+// workSteps returns the factor for work that needs both a processor and memory. It grows by one with so many cores, as far as
+// the heap allows. A container often sees all cores of its host, and has little memory.
+func (m Machine) workSteps(coresPerStep int) int {
+	return min(max(m.Cores/coresPerStep, 1), m.heapSteps())
+}
+
+// asInt64 turns a method that returns a count into the Value of a Budget.
+func asInt64(count func(Machine) int) func(Machine) int64 {
+	return func(m Machine) int64 { return int64(count(m)) }
+}
