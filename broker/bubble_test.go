@@ -202,6 +202,16 @@ func (h *host) copy(t *testing.T, disk *vfstest.Mem) *host {
 // start runs a broker with these properties and the usual ones.
 func (h *host) start(t testing.TB, properties map[string]string) *Broker {
 	t.Helper()
+	b := h.build(t, properties)
+	if err := b.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// build is start without the start.
+func (h *host) build(t testing.TB, properties map[string]string) *Broker {
+	t.Helper()
 	all := map[string]string{
 		"broker.id":         "1",
 		"listeners":         "PLAINTEXT://" + clientAddress,
@@ -218,9 +228,6 @@ func (h *host) start(t testing.TB, properties map[string]string) *Broker {
 	}
 	b, err := New(settings, h.env())
 	if err != nil {
-		t.Fatal(err)
-	}
-	if err := b.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return b

@@ -23,6 +23,7 @@ func (p *parts) diagnosis() diagnose.Local {
 		l.Disks = append(l.Disks, diagnose.Disk{Broker: p.id, Path: d.Path, Total: d.Total, Free: d.Free, Err: d.Err, Hangs: d.Hangs, Longest: d.Longest})
 	}
 	l.SetAside = reporter.SetAsideOf(p.store.Directories.AsideFiles())
+	l.Budgets = p.budgets.Recent()
 	l.Failover = reporter.FailoverOf(p.failover.Status())
 	l.Store = reporter.StoreOf(p.settings.Broker().Remote)
 	endpoints := p.certificates.All()

@@ -162,6 +162,7 @@ func (p *parts) phases() []phase {
 		{name: "copies to tiered storage", start: func(context.Context) error { p.tiering.Start(p.replicas, p.topics); return nil },
 			drain: func(ctx context.Context) error { return p.tiering.Drain(ctx) }},
 		{name: "metrics", start: p.addMetrics, stop: closeOf(&p.queueLosses, (*lag.QueueLosses).Stop)},
+		{name: "budgets", start: p.budgets.Start, stop: p.budgets.Stop},
 		// The coordinators stop after the server has drained, so no commit is under way. The next transaction
 		// coordinator writes the markers that are missing.
 		{name: "coordination", start: startOf(&p.coordinators), stop: stopOf(&p.coordinators)},

@@ -76,6 +76,10 @@ var (
 	CheckOpenFiles = brokerChecks.add("open-files", onlyWarning,
 		"A broker has 80 % of the files open that it may open, or its limit is below 10,000.",
 		"Raise the limit with `ulimit -n` or the service's `LimitNOFILE`, then restart the broker.")
+	CheckFullBudget = brokerChecks.add("full-budget", onlyWarning,
+		"A [budget](limits.md#budgets) of a broker has refused work in the last ten minutes, or has made it wait. "+
+			"Waits count if those of half a minute have a mean of 100 ms, and a sum of 5 s.",
+		"Raise the setting, give the broker more memory or cores, or change the clients. The message says which.")
 	CheckCertificate = brokerChecks.add("certificate", eitherLevel,
 		"A certificate expires within 21 days. It is a failure if it has expired, or is not valid yet.",
 		"Renew it, and put it into the key store. If it is not valid yet, check the clock.")

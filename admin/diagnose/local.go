@@ -14,6 +14,7 @@ type Local struct {
 	Failover     Failover
 	Certificates []Certificate
 	Secrets      []RefusedSecret
+	Budgets      []FullBudget
 	Restore      []Problem    // the result of Restore, for the whole cluster
 	OpenFiles    int64        // negative if unknown
 	MaxOpenFiles int64        // 0 if unknown
@@ -28,6 +29,9 @@ func (l *Local) Problems(now time.Time) []Problem {
 	problems = append(problems, Certificates(now, l.Certificates)...)
 	for _, s := range l.Secrets {
 		problems = append(problems, s.problem())
+	}
+	for _, b := range l.Budgets {
+		problems = append(problems, b.problem(l.Broker))
 	}
 	name := fmt.Sprintf("Broker %d", l.Broker)
 	return append(problems, openFiles(name, name, "", l.OpenFiles, l.MaxOpenFiles)...)

@@ -7,14 +7,19 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
 // Monitor knows the parts that have budgets. The zero value is ready, and safe for concurrent use.
 type Monitor struct {
+	sampler async.Group
+
 	mu      sync.Mutex
 	sources []func() []budget.Usage
+	samples [][]budget.Usage // one for the beginning of each recent interval, the oldest first
 }
 
 // Add adds the budgets of a part. Several goroutines may call the function at once, also after the part has stopped. It must
@@ -34,7 +39,7 @@ func (m *Monitor) usages() []budget.Usage {
 	var sums []budget.Usage
 	for _, source := range sources {
 		for _, u := range source() {
-			i, found := slices.BinarySearchFunc(sums, u.Name, func(sum budget.Usage, name string) int { return cmp.Compare(sum.Name, name) })
+			i, found := search(sums, u.Name)
 			if !found {
 				sums = slices.Insert(sums, i, u)
 				continue
@@ -46,6 +51,10 @@ func (m *Monitor) usages() []budget.Usage {
 		}
 	}
 	return sums
+}
+
+func search(sorted []budget.Usage, name string) (i int, found bool) {
+	return slices.BinarySearchFunc(sorted, name, func(u budget.Usage, name string) int { return cmp.Compare(u.Name, name) })
 }
 
 // WriteMetrics writes the metrics of all budgets.
@@ -63,8 +72,11 @@ func (m *Monitor) WriteMetrics(w *metrics.Writer) {
 	for _, u := range usages {
 		w.Int(u.Full, "budget", u.Name)
 	}
-	w.Family("gracchus_budget_wait_seconds_total", metrics.CounterKind, "The sum of the times that work has waited for a budget.")
+	w.Family("gracchus_budget_wait_seconds_total", metrics.CounterKind, "The sum of the times that work has waited for a budget. A budget that refuses work lacks this series.")
 	for _, u := range usages {
-		w.Float(u.Waited.Seconds(), "budget", u.Name)
+		b, _ := sizing.Named(u.Name)
+		if b.Waits {
+			w.Float(u.Waited.Seconds(), "budget", u.Name)
+		}
 	}
 }

@@ -1,0 +1,115 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
+)
+
+// startOn starts a broker with tiered storage that believes to run on this machine.
+func startOn(t *testing.T, m sizing.Machine, properties map[string]string) *Broker {
+	h := newHost()
+	if err := h.disk.MkdirAll("/remote", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	properties["gracchus.remote.url"] = "file:///remote"
+	b := h.build(t, properties)
+	b.parts.sizes = m
+	if err := b.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func limitOf(name string) string { return fmt.Sprintf("gracchus_budget_limit{budget=%q}", name) }
+
+// The table in limits.md has the values of package sizing. This test shows that the parts have them too.
+func TestPartsGetTheBudgetsOfTheMachine(t *testing.T) {
+	ofProcess := []string{"decompressions", "decompressed_batches", "log_files"}
+	for _, m := range []sizing.Machine{sizing.Of(768<<20, 2), sizing.Of(192<<30, 64)} {
+		synctest.Test(t, func(t *testing.T) {
+			b := startOn(t, m, map[string]string{})
+			defer stop(t, b)
+			values := scrape(t, b).values
+			for _, budget := range sizing.Budgets {
+				if budget.Name == "" || slices.Contains(ofProcess, budget.Name) {
+					continue
+				}
+				if got, want := int64(values[limitOf(budget.Name)]), budget.Value(m); got != want {
+					t.Errorf("%+v: the limit of %s is %d, want %d", m, budget.Name, got, want)
+				}
+			}
+		})
+	}
+}
+
+func TestSettingsWinOverTheMachine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		properties, want := map[string]string{}, map[string]int64{}
+		for i, budget := range sizing.Budgets {
+			if budget.Name == "" || budget.Setting == "" {
+				continue
+			}
+			value := int64(300 + i)
+			if budget.Unit == sizing.Bytes {
+				value <<= 20
+			}
+			properties[budget.Setting], want[budget.Name] = fmt.Sprint(value), value
+		}
+		b := startOn(t, sizing.Of(192<<30, 64), properties)
+		defer stop(t, b)
+		values := scrape(t, b).values
+		for name, limit := range want {
+			if got := int64(values[limitOf(name)]); got != limit {
+				t.Errorf("the limit of %s is %d, but its setting is %d", name, got, limit)
+			}
+		}
+	})
+}
+
+func TestDoctorNamesAFullBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost()
+		b := h.start(t, map[string]string{"gracchus.group.memory.bytes": "10000", "offsets.topic.num.partitions": "1"})
+		defer stop(t, b)
+		c := h.client(t)
+		defer c.Close()
+		createTopic(t, c, "t", 1, nil)
+		problems := func() []diagnose.Problem {
+			findings := admin.BrokerFindings(t.Context(), c, []int32{1})
+			return slices.DeleteFunc(findings.Problems(), func(p diagnose.Problem) bool { return p.Check != diagnose.CheckFullBudget })
+		}
+		if found := problems(); len(found) > 0 {
+			t.Fatalf("an idle broker has %v", found)
+		}
+
+		var offsets kadm.Offsets
+		offsets.AddOffset("t", 0, 0, -1)
+		for i := 0; scrape(t, b).values[`gracchus_budget_full_total{budget="groups"}`] == 0; i++ {
+			if i == 100 {
+				t.Fatal("the memory of groups does not become full")
+			}
+			_ = kadm.NewClient(c).CommitAllOffsets(t.Context(), fmt.Sprint("group-", i), offsets) // the last one is refused
+		}
+		found := problems()
+		if len(found) != 1 || !strings.HasPrefix(found[0].What, "The budget groups of broker 1 was full") ||
+			!strings.Contains(found[0].What, "COORDINATOR_NOT_AVAILABLE") || !strings.Contains(found[0].Do, "gracchus.group.memory.bytes") {
+			t.Fatalf("the problems are %v", found)
+		}
+		t.Log(found)
+
+		time.Sleep(diagnose.BudgetPeriod + time.Minute)
+		if found := problems(); len(found) > 0 {
+			t.Errorf("long after the last refusal, the problems are %v", found)
+		}
+	})
+}

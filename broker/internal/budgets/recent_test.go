@@ -1,0 +1,84 @@
+package budgets
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+)
+
+// watch starts a monitor for one budget. It must run in a bubble.
+func watch(t *testing.T, name string) (*Monitor, *budget.Shortages) {
+	m, s := new(Monitor), new(budget.Shortages)
+	m.Add(func() []budget.Usage { return []budget.Usage{s.Usage(name, 64<<20, 0)} })
+	if err := m.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(m.sampler.Stop)
+	time.Sleep(time.Second) // the test never runs at the moment of a sample
+	return m, s
+}
+
+func TestWhichShortagesAreProblems(t *testing.T) {
+	for _, c := range []struct {
+		name, budget string
+		times        int
+		wait         time.Duration
+		want         bool
+	}{
+		{"never full", "groups", 0, 0, false},
+		{"one refusal", "groups", 1, 0, true},
+		{"another check reports it", "relay", 1, 0, false},
+		{"a few cheap refusals", "log_files", 30_000, 0, false},
+		{"many cheap refusals", "log_files", 30_001, 0, true},
+		{"short waits under full load", "remote_reads", 100_000, 20 * time.Millisecond, false},
+		{"one long wait", "remote_reads", 1, time.Second, false},
+		{"many long waits", "remote_reads", 50, 100 * time.Millisecond, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, s := watch(t, c.budget)
+			for range c.times {
+				s.Waited(c.wait)
+			}
+			for _, after := range []time.Duration{0, diagnose.BudgetPeriod} {
+				time.Sleep(after)
+				if full := m.Recent(); (len(full) > 0) != c.want {
+					t.Errorf("%s: after %v, the full budgets are %v", c.name, after, full)
+				}
+			}
+			time.Sleep(interval)
+			if full := m.Recent(); len(full) > 0 {
+				t.Errorf("%s: after the period, the full budgets are %v", c.name, full)
+			}
+		})
+	}
+}
+
+func TestShortWaitsDoNotHideABadInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, s := watch(t, "remote_reads")
+		for range 10 {
+			s.Waited(time.Second)
+		}
+		time.Sleep(interval)
+		for range 100_000 {
+			s.Waited(time.Millisecond)
+		}
+		if full := m.Recent(); len(full) != 1 || full[0].Times != 10 || full[0].Waited != 10*time.Second || full[0].Limit != "64 MiB" {
+			t.Errorf("the full budgets are %+v", full)
+		}
+	})
+}
+
+func TestUsagesWithOneNameAreAddedUp(t *testing.T) {
+	var m Monitor
+	for _, name := range []string{"b", "a", "b"} {
+		m.Add(func() []budget.Usage { return []budget.Usage{{Name: name, Limit: 4, Used: 3, Full: 2, Waited: 1}} })
+	}
+	want := budget.Usage{Name: "b", Limit: 8, Used: 6, Full: 4, Waited: 2}
+	if got := m.usages(); len(got) != 2 || got[1] != want {
+		t.Errorf("the usages are %v", got)
+	}
+}
