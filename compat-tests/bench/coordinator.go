@@ -19,7 +19,10 @@ func offsetsPartition(group string) int {
 	for _, c := range []byte(group) {
 		hash = 31*hash + int32(c)
 	}
-	return int(hash&0x7fffffff) % offsetsPartitions
+	if hash < 0 {
+		hash = max(-hash, 0) // the lowest number has no opposite, and counts as 0
+	}
+	return int(hash) % offsetsPartitions
 }
 
 // oneOfEach returns one of the groups for each partition of __consumer_offsets that stores any

@@ -2,10 +2,10 @@ package main
 
 import "testing"
 
-// The expected hashes come from Java.
+// These are the absolute values of Java's hashes. The last two are negative, and the very last is the lowest number.
 func TestOffsetsPartition(t *testing.T) {
-	for group, hash := range map[string]int32{"test": 3556498, "commits-7": -1491145530, "polygenelubricants": -1 << 31} {
-		if got, want := offsetsPartition(group), int(hash&0x7fffffff)%offsetsPartitions; got != want {
+	for group, hash := range map[string]int32{"test": 3556498, "commits-7": 1491145530, "polygenelubricants": 0} {
+		if got, want := offsetsPartition(group), int(hash)%offsetsPartitions; got != want {
 			t.Errorf("group %q is in partition %d, not %d", group, got, want)
 		}
 	}
