@@ -100,12 +100,12 @@ func (c *cleanups) add(f func()) {
 	c.funcs = append(c.funcs, f)
 }
 
-// run calls the functions in reverse order. The caller must hold mu.
-func (c *cleanups) run() {
-	for _, f := range slices.Backward(c.funcs) {
+// run calls the functions in reverse order, except for the first keep. The caller must hold mu.
+func (c *cleanups) run(keep int) {
+	for _, f := range slices.Backward(c.funcs[keep:]) {
 		f()
 	}
-	c.funcs = nil
+	c.funcs = c.funcs[:keep]
 }
 
 func (b *bench) Failed() bool                 { return false } // do reports the brokers' output
@@ -119,18 +119,35 @@ func (b *bench) Fatalf(s string, args ...any) { panic(failure{fmt.Errorf(s, args
 func (b *bench) do(s scenario) (cells []Cell, err error) {
 	b.cells, b.warmUps = nil, nil
 	b.running = map[string]cluster{}
-	b.failed = false
 	b.rough = 0
 	b.inMemory = false
 	b.heapGiB = 0
+	if err := b.scoped(func() error { return s.run(b) }); err != nil {
+		return nil, err
+	}
+	return b.cells, nil
+}
+
+// scoped is attempt, followed by the cleanups that do has registered.
+func (b *bench) scoped(do func() error) (err error) {
+	b.cleanups.mu.Lock()
+	before := len(b.cleanups.funcs)
+	b.cleanups.mu.Unlock()
 	defer func() {
 		b.cleanups.mu.Lock()
 		defer b.cleanups.mu.Unlock()
 		if err != nil {
 			b.showLogs()
 		}
-		b.cleanups.run()
+		b.cleanups.run(before)
+		clear(b.running)
 	}()
+	return b.attempt(do)
+}
+
+// attempt calls a function, and also returns an error if that has called Errorf or Fatalf.
+func (b *bench) attempt(do func() error) (err error) {
+	b.failed = false
 	defer func() {
 		switch stopped := recover().(type) {
 		case nil:
@@ -142,11 +159,9 @@ func (b *bench) do(s scenario) (cells []Cell, err error) {
 		if err == nil && b.failed {
 			err = errors.New("see above")
 		}
+		b.failed = false
 	}()
-	if err := s.run(b); err != nil {
-		return nil, err
-	}
-	return b.cells, nil
+	return do()
 }
 
 // endOnSignal makes SIGINT and SIGTERM end the run at once, together with all processes that it
@@ -159,7 +174,7 @@ func (b *bench) endOnSignal() (undo func()) {
 		if _, sent := <-signals; sent {
 			b.cleanups.mu.Lock() // never unlocked: nothing is started or shown any more
 			b.progress.print("interrupted")
-			b.cleanups.run()
+			b.cleanups.run(0)
 			harness.StopShared()
 			os.RemoveAll(b.dir)
 			os.Exit(130)

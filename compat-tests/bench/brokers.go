@@ -97,6 +97,14 @@ func (b *bench) options(more ...string) harness.Options {
 	return harness.Options{Properties: slices.Concat(properties, more), Measured: true}
 }
 
+// binary returns the program of a build of Gracchus.
+func (b *bench) binary(subject string) string {
+	if subject == earlier {
+		return b.against
+	}
+	return harness.Binary(b)
+}
+
 // start starts a broker with an empty directory.
 func (b *bench) start(subject string, more ...string) *harness.Broker {
 	o := b.options(more...)

@@ -89,7 +89,8 @@ func parse(args []string) (command, error) {
 		c.scale.manyBrokers = int(*brokers)
 		c.scale.simulated = []int{int(*brokers)}
 	}
-	if c.save && (c.against != "" || !inParts && (c.withoutKafka || *only != "")) {
+	incomplete := c.against != "" || !inParts && (c.withoutKafka || *only != "")
+	if c.save && incomplete && !c.hasOnly(atScale) { // its table has a column for the other build
 		return command{}, errors.New("only complete runs with Kafka can be saved into docs: leave out --without-kafka, --against and --only")
 	}
 	if c.scale.only, err = regexp.Compile(*only); err != nil {

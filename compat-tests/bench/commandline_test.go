@@ -30,6 +30,7 @@ func TestParse(t *testing.T) {
 		{"--without-kafka produce", "run", "quick", []string{"produce"}, false, true},
 		{"produce --without-kafka", "run", "quick", []string{"produce"}, false, true},
 		{"full outages --only kill --rounds 1 --without-kafka", "run", "full", []string{"outages"}, true, true},
+		{"full scale --only controller --against b", "run", "full", []string{"scale"}, true, false},
 		{"brokers brokers-simulated --brokers 6 --rounds 1", "run", "quick", []string{"brokers", "brokers-simulated"}, false, false},
 		{"list", "list", "quick", nil, false, false},
 		{"report", "report", "quick", nil, false, false},

@@ -11,8 +11,8 @@ import (
 // figure names one measured value.
 type figure struct{ scenario, cell, value string }
 
-// comparison sets a figure of Gracchus beside that of another subject. All tables but that of outages are made of
-// comparisons, so none of them can show a JVM without the evidence that it was warm.
+// comparison sets a figure of Gracchus beside that of another subject. All tables but those of outages and scale are made
+// of comparisons, so none of them can show a JVM without the evidence that it was warm.
 type comparison struct {
 	figure
 	notes        []string  // how the work differs
@@ -43,7 +43,7 @@ func withSetting(cell, setting string) string { return cell + ", " + setting }
 func comparisons(r *Results, chosen []scenario) (all []comparison) {
 	for _, s := range chosen {
 		for _, c := range r.of(s.name).Cells {
-			if c.Kind != clientWaits {
+			if c.Kind != clientWaits && s.name != atScale {
 				all = append(all, c.comparisons(s.name)...)
 			}
 		}

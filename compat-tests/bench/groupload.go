@@ -93,16 +93,7 @@ func commitAll(addr, topic string, groups []string) error {
 			return err
 		}
 		defer w.close()
-		request := kmsg.NewPtrOffsetCommitRequest()
-		request.Generation = -1
-		t := kmsg.NewOffsetCommitRequestTopic()
-		t.Topic = topic
-		for p := range loadPartitions {
-			partition := kmsg.NewOffsetCommitRequestTopicPartition()
-			partition.Partition, partition.Offset = int32(p), int64(p)
-			t.Partitions = append(t.Partitions, partition)
-		}
-		request.Topics = append(request.Topics, t)
+		request := commitRequest(topic, loadPartitions)
 		for i := client; i < len(groups); i += loadClients {
 			request.Group = groups[i]
 			if err := w.commit(request); err != nil {
@@ -111,4 +102,19 @@ func commitAll(addr, topic string, groups []string) error {
 		}
 		return nil
 	})
+}
+
+// commitRequest has an offset for each partition of a topic, and no group or member.
+func commitRequest(topic string, partitions int) *kmsg.OffsetCommitRequest {
+	request := kmsg.NewPtrOffsetCommitRequest()
+	request.Generation = -1
+	t := kmsg.NewOffsetCommitRequestTopic()
+	t.Topic = topic
+	for p := range partitions {
+		partition := kmsg.NewOffsetCommitRequestTopicPartition()
+		partition.Partition, partition.Offset = int32(p), int64(p)
+		t.Partitions = append(t.Partitions, partition)
+	}
+	request.Topics = append(request.Topics, t)
+	return request
 }

@@ -89,9 +89,9 @@ func (p *probe) attempt(conn *redialer, partition int32, value []byte) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go p.cancelIfReplaced(ctx, cancel, partition, conn.addr)
-	response, err := conn.ask(ctx, &kmsg.ProduceRequest{Acks: p.acks, TimeoutMillis: 30000, Topics: []kmsg.ProduceRequestTopic{
-		{Topic: p.task.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batchOfOne(value)}}},
-	}})
+	request := produceRequest(p.task.topic, partition, batchOfOne(value))
+	request.Acks = p.acks
+	response, err := conn.ask(ctx, request)
 	if err != nil {
 		return err
 	}

@@ -11,8 +11,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
 // outages names the scenario that measures how long clients wait when a broker stops or the network breaks.
@@ -44,10 +42,7 @@ func outagesScenario(b *bench) (err error) {
 	}
 	for i, subject := range subjects {
 		for _, events := range eventsByCluster(b, subject) {
-			order := outageOrder{Subject: subject, Binary: harness.Binary(b), Scale: b.scale.name, Dir: b.TempDir(), Events: events, Rounds: b.scale.rounds}
-			if subject == earlier {
-				order.Binary = b.against
-			}
+			order := outageOrder{Subject: subject, Binary: b.binary(subject), Scale: b.scale.name, Dir: b.TempDir(), Events: events, Rounds: b.scale.rounds}
 			b.progress.at(i, len(subjects), brokerNames[subject])
 			err = errors.Join(err, order.delegate(b))
 		}

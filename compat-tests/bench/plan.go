@@ -68,6 +68,8 @@ type scale struct {
 	rackedSession time.Duration // their ZooKeeper session timeout
 	simulated     []int         // the sizes of simulated clusters
 
+	large largeSizes // of the scenario scale
+
 	spare       int64 // bytes of free memory that a turn needs besides its files, because the client and Kafka grow, too
 	busyMachine bool  // other programs may leave no processor idle
 }
@@ -87,6 +89,10 @@ func scales() map[string]scale {
 			backlog: 400e6, grownTopics: 10, longIdle: 30 * time.Second, remoteSegments: 1e5, tieredRounds: 7,
 			restartEvery: 15 * time.Second, rest: 10 * time.Second, periodic: 15 * time.Second, spare: 256 << 20,
 			manyBrokers: 60, rackedSession: 18 * time.Second, simulated: []int{60, 200},
+			large: largeSizes{
+				light: lightSize{10_000, 40}, replicated: 5000, groups: 5000, acls: 5000, backedUp: 3500, fewer: 5, varied: true,
+				limit: time.Minute, idle: 10 * time.Second, warmUp: 30 * time.Second, zooKeeperOptions: []string{"-Xmx1g"},
+			},
 		},
 		"full": {
 			name: "full", rounds: 5, warmUp: 20 * time.Minute, every: 1, heat: 200e6, smallBatches: 150e6, largeBatches: 600e6, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
@@ -100,6 +106,10 @@ func scales() map[string]scale {
 			backlog: 1e9, grownTopics: 10, longIdle: time.Minute, remoteSegments: 1e5, tieredRounds: 7, mirrorMakerInAll: true,
 			restartEvery: 15 * time.Second, rest: 10 * time.Second, periodic: 15 * time.Second, spare: 256 << 20,
 			manyBrokers: 60, rackedSession: 18 * time.Second, simulated: []int{60, 200},
+			large: largeSizes{
+				light: lightSize{200_000, 200}, replicated: 100_000, groups: 50_000, acls: 50_000, backedUp: 35_000, fewer: 1, varied: true,
+				limit: 3 * time.Minute, idle: 30 * time.Second, warmUp: 80 * time.Second, zooKeeperOptions: fastZooKeeper,
+			},
 		},
 		"tiny": {
 			name: "tiny", rounds: 1, every: 5, heat: 1e6, smallBatches: 1e6, largeBatches: 3e6, short: 1, latency: 200 * time.Millisecond, idle: 100 * time.Millisecond,
@@ -113,6 +123,10 @@ func scales() map[string]scale {
 			backlog: 3e6, grownTopics: 1, longIdle: 10 * time.Millisecond, remoteSegments: 100, tieredRounds: 1,
 			periodic: 100 * time.Millisecond, busyMachine: true, fewClients: true,
 			manyBrokers: 4, rackedSession: 2 * time.Second,
+			large: largeSizes{
+				light: lightSize{200, 4}, replicated: 10, groups: 10, acls: 10, backedUp: 70, fewer: 100,
+				limit: 3 * time.Minute, idle: 100 * time.Millisecond,
+			},
 		},
 	}
 }
@@ -329,6 +343,10 @@ func scenarios() []scenario {
 		{
 			name: simulatedBrokers, about: "60 and 200 simulated brokers: new leaders after a crash or a loss of power",
 			quick: 10 * time.Minute, full: 10 * time.Minute, run: simulatedScenario,
+		},
+		{
+			name: atScale, about: "a million partitions on 200 light brokers, 100,000 on three real ones, slow and idle clients, groups, the tools",
+			quick: 10 * time.Minute, full: 25 * time.Minute, run: scaleScenario,
 		},
 		{
 			name: outages, about: "three brokers: how long four clients wait in restarts, crashes and broken networks; also beside Kafka 4.3.1",

@@ -218,7 +218,7 @@ func liveHeap(broker *harness.Broker) (float64, error) {
 	for i := range 2000 {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: new(fmt.Sprintf("%0200d", i))})
 	}
-	url := broker.WaitFor(`msg=ready.*(http://[\d.:]+)`, loadLimit)[1] + "/metrics"
+	url := metricsURL(broker)
 	const collections, heap = "go_gc_duration_seconds_count", "go_memstats_heap_alloc_bytes"
 	before, err := scrape(url)
 	if err != nil {
@@ -240,6 +240,10 @@ func liveHeap(broker *harness.Broker) (float64, error) {
 		}
 	}
 	return 0, fmt.Errorf("the broker has not collected garbage within %v", loadLimit)
+}
+
+func metricsURL(broker *harness.Broker) string {
+	return broker.WaitFor(`msg=ready.*(http://[\d.:]+)`, loadLimit)[1] + "/metrics"
 }
 
 // scrape returns a broker's metrics without labels.

@@ -9,7 +9,7 @@ import (
 )
 
 // The pages with generated parts, relative to the root of the repository.
-const performancePage, readme = "docs/reference/performance.md", "README.md"
+const performancePage, sizingPage, readme = "docs/reference/performance.md", "docs/reference/sizing.md", "README.md"
 
 func resultsFile(root string) string {
 	return filepath.Join(root, "docs", "performance", "results.json")
@@ -24,6 +24,7 @@ func writeReport(root string, r *Results) error {
 		{performancePage, "outages", outageTable(r.of(outages))},
 		{performancePage, "mirrors", mirrorTable(r)},
 		{performancePage, "range", rangeOf(all)},
+		{sizingPage, "scale", scaleTables(r.of(atScale), scales()["full"])},
 		{readme, "reasons", reasons(all)},
 		{readme, "losses", tallyAgainstKafka(all).losses() + "\n"},
 	} {

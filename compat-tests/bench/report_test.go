@@ -165,7 +165,7 @@ func readPage(t *testing.T, root, page string) string {
 func reportOf(t *testing.T, r *Results) string {
 	t.Helper()
 	root, pages := t.TempDir(), fstest.MapFS{}
-	for _, page := range []string{performancePage, readme} {
+	for _, page := range []string{performancePage, sizingPage, readme} {
 		pages[page] = &fstest.MapFile{Data: []byte(readPage(t, harness.Repository(), page))}
 	}
 	if err := errors.Join(os.CopyFS(root, pages), writeReport(root, r)); err != nil {
@@ -229,7 +229,7 @@ func TestRangeCountsClearLosses(t *testing.T) {
 // TestPagesAreWhatReportWrites fails if somebody edited a generated part by hand, or did not generate it again.
 func TestPagesAreWhatReportWrites(t *testing.T) {
 	root := reportOf(t, storedResults(t))
-	for _, page := range []string{performancePage, readme} {
+	for _, page := range []string{performancePage, sizingPage, readme} {
 		if readPage(t, root, page) != readPage(t, harness.Repository(), page) {
 			t.Errorf("%s differs from the output of scripts/bench report", page)
 		}

@@ -53,6 +53,7 @@ type Cell struct {
 	Rounds  []Round
 	WarmUps []WarmUp `json:",omitempty"` // of the JVMs, before the rounds
 	Run     *Run     `json:",omitempty"` // only in a scenario that can be measured in parts
+	Failed  string   `json:",omitempty"` // why its only subject has no values
 }
 
 // A Round has the values of each subject, measured one after the other.

@@ -15,6 +15,8 @@ func summary(r *Results, chosen []scenario) string {
 		case len(m.Cells) == 0:
 		case s.name == outages:
 			fmt.Fprintf(&out, "%s: %s\n\n%s\n", s.name, s.about, outageTable(m))
+		case s.name == atScale:
+			fmt.Fprintf(&out, "%s: %s\n\n%s\n", s.name, s.about, scaleSummary(m))
 		default:
 			fmt.Fprintf(&out, "%s: %s\n\n%s\n%s", s.name, s.about, comparisonTable(comparisons(r, []scenario{s})), warmUpsOf(m))
 		}

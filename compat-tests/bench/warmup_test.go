@@ -53,7 +53,7 @@ func measureScripted(t *testing.T, script func(turn int) (cost float64, compilin
 		progress: newProgress(io.Discard, time.Now), stolen: func() time.Duration { return 0 },
 		jvmTimes: func(cluster) ([]jvmTime, error) { return slices.Clone(times), nil },
 	}
-	defer b.cleanups.run()
+	defer b.cleanups.run(0)
 	err := b.measureLoad("load", cpuPerGB, 1, []turn{{kafka, func() (Values, error) {
 		cost, compiling := script(n)
 		n++

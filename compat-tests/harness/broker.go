@@ -20,6 +20,7 @@ type Options struct {
 	Dirs       []string // data directories; none means a new directory
 	Properties []string // additional name=value pairs
 	JavaOpts   string   // KAFKA_OPTS: options of Kafka's JVM, of which Gracchus reads those about security
+	Env        []string // more variables for Gracchus, as NAME=VALUE
 	OpenFiles  int      // limit of open files for Gracchus (ulimit -n); 0 means the test's own limit
 	Binary     string   // the binary of another build of Gracchus; "" means Binary(t)
 	Release    string   // of Kafka: "" means 3.9.2, see scripts/kafka for others
@@ -139,6 +140,7 @@ func LaunchGracchus(t TB, o Options) *Broker {
 		cmd = exec.Command("bash", append([]string{"-c", limit, binary}, args...)...)
 	}
 	cmd.Env = append(os.Environ(), "KAFKA_OPTS="+o.JavaOpts, noInstanceMetadata)
+	cmd.Env = append(cmd.Env, o.Env...)
 	return &Broker{Process: start(t, "gracchus", cmd), Options: o}
 }
 

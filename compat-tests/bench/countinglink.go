@@ -1,0 +1,54 @@
+package main
+
+import (
+	"io"
+	"net"
+	"sync/atomic"
+)
+
+// countingLink passes connections on to a server, and counts the bytes that the server gets.
+type countingLink struct {
+	net.Listener
+	bytes atomic.Int64
+}
+
+func startCountingLink(to string) (*countingLink, error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	l := &countingLink{Listener: listener}
+	go acceptAll(listener, func(client net.Conn) { l.pass(client, to) })
+	return l, nil
+}
+
+// pass ends when either side closes its connection.
+func (l *countingLink) pass(client net.Conn, to string) {
+	defer client.Close()
+	server, err := net.Dial("tcp", to)
+	if err != nil {
+		return
+	}
+	defer server.Close()
+	go func() {
+		_, _ = io.Copy(client, server)
+		client.Close()
+	}()
+	_, _ = io.Copy(server, io.TeeReader(client, l))
+}
+
+func (l *countingLink) Write(p []byte) (int, error) {
+	l.bytes.Add(int64(len(p)))
+	return len(p), nil
+}
+
+// acceptAll serves each connection in a goroutine, until the listener is closed.
+func acceptAll(listener net.Listener, serve func(net.Conn)) {
+	for {
+		conn, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		go serve(conn)
+	}
+}

@@ -1,0 +1,247 @@
+package main
+
+import (
+	"fmt"
+	"math/bits"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The versions in which a controller sends its requests with the inter-broker protocol of Kafka 3.9.
+const updateMetadataVersion, leaderAndISRVersion = 8, 7
+
+// A controller sends a large state to Gracchus in steps. The first byte of a tagged field of UpdateMetadata names the step.
+const (
+	transferTag  = 10000
+	stepCompare  = 2 // has a checksum for each bucket of topics; the response has a byte for each, which is 0 if the broker has it
+	stepLast     = 4
+	checksumSize = 8
+)
+
+// lightView is what one light broker has learned from the controller. It compares each state with the plan, and keeps
+// only one bit: whether the last state of the partition was right.
+type lightView struct {
+	plan   *lightPlan
+	id     int32
+	kind   lightKind
+	hosted int   // replicas of this broker
+	dead   int32 // the light broker that has crashed, or 0
+
+	controller    int32 // the last one that has completed the whole state
+	brokers       int   // light brokers in the last UpdateMetadata
+	states, roles bitSet
+}
+
+func newLightView(plan *lightPlan, id int32, kind lightKind) *lightView {
+	n := len(plan.replicas)
+	return &lightView{plan: plan, id: id, kind: kind, hosted: len(plan.hostedBy(id)), states: newBitSet(n), roles: newBitSet(n)}
+}
+
+// lacks returns nil if a controller has told this broker everything.
+func (v *lightView) lacks(controller int32) error {
+	live := v.plan.brokers
+	if v.dead != 0 {
+		live--
+	}
+	states, roles := v.states.count(), v.roles.count()
+	switch {
+	case states != len(v.plan.replicas):
+		return fmt.Errorf("light broker %d has the right states of %d of %d partitions", v.id, states, len(v.plan.replicas))
+	case roles != v.hosted:
+		return fmt.Errorf("light broker %d has the right roles of %d of %d replicas", v.id, roles, v.hosted)
+	case v.controller != controller:
+		return fmt.Errorf("light broker %d has not got the whole state from the controller", v.id)
+	case v.brokers != live:
+		return fmt.Errorf("light broker %d knows %d light brokers instead of %d", v.id, v.brokers, live)
+	}
+	return nil
+}
+
+// expectCrash outdates the states of the partitions that a broker hosts.
+func (v *lightView) expectCrash(broker int32, hosted []int) {
+	v.dead = broker
+	for _, number := range hosted {
+		v.states.set(number, false)
+		v.roles.set(number, false)
+	}
+}
+
+// expectNewController outdates the roles. The states stay, because a new controller may leave out those that a broker has.
+func (v *lightView) expectNewController() { clear(v.roles) }
+
+// scannedState has the fields that both requests of the controller have for a partition.
+type scannedState struct {
+	partition, leader, leaderEpoch int32
+	isr, replicas                  []int32
+}
+
+func (p *scannedState) read(s *scanner) {
+	p.partition = s.Int32()
+	s.Int32() // controller epoch
+	p.leader, p.leaderEpoch = s.Int32(), s.Int32()
+	p.isr = s.ids(p.isr[:0])
+	s.Int32() // version of the znode
+	p.replicas = s.ids(p.replicas[:0])
+}
+
+// isRight reports whether all live replicas are in sync, and the first of them leads.
+func (v *lightView) isRight(number int, p *scannedState) bool {
+	replicas := v.plan.replicas[number][:]
+	leader, live := int32(0), 0
+	for _, id := range replicas {
+		if id == v.dead {
+			continue
+		}
+		if !slices.Contains(p.isr, id) {
+			return false
+		}
+		if live == 0 {
+			leader = id
+		}
+		live++
+	}
+	if p.leader != leader || len(p.isr) != live || !slices.Equal(p.replicas, replicas) {
+		return false
+	}
+	first := v.plan.leaderEpoch(number)
+	if leader != replicas[0] {
+		return p.leaderEpoch > first
+	}
+	return p.leaderEpoch >= first
+}
+
+// number returns the number of a partition, and fails the request if the plan lacks it.
+func (v *lightView) number(s *scanner, topic int, partition int32) int {
+	if partition < 0 || int(partition) >= v.plan.each {
+		s.Fail()
+		return 0
+	}
+	return topic*v.plan.each + int(partition)
+}
+
+// readTopic reads a name and an id, and fails the request if the plan lacks that topic.
+func (v *lightView) readTopic(s *scanner) int {
+	topic, known := v.plan.topicOf(s.String(), s.UUID())
+	if !known {
+		s.Fail()
+		return 0
+	}
+	return topic
+}
+
+// readSender reads the beginning of both requests, and returns the controller's id.
+func readSender(s *scanner) int32 {
+	controller := s.Int32()
+	s.Take(1 + 4 + 8) // whether it is a KRaft controller, its epoch, and the broker's epoch
+	return controller
+}
+
+func (v *lightView) updateMetadata(s *scanner) kmsg.Response {
+	controller := readSender(s)
+	entries := 0
+	var p scannedState
+	for topics := s.elements(); topics > 0 && s.advance(); topics-- {
+		topic := v.readTopic(s)
+		for partitions := s.elements(); partitions > 0 && s.advance(); partitions-- {
+			p.read(s)
+			s.skipIDs() // offline replicas
+			s.Tags(nil)
+			number := v.number(s, topic, p.partition)
+			v.states.set(number, v.isRight(number, &p))
+			entries++
+		}
+		s.Tags(nil)
+	}
+	v.brokers = countLightBrokers(s)
+	step := v.readStep(s)
+	response := &kmsg.UpdateMetadataResponse{Version: updateMetadataVersion}
+	switch {
+	case entries >= len(v.plan.replicas), len(step) > 0 && step[0] == stepLast:
+		v.controller = controller
+	case len(step) > 0 && step[0] == stepCompare && v.states.count() == len(v.plan.replicas):
+		response.UnknownTags.Set(transferTag, make([]byte, (len(step)-1)/checksumSize))
+	}
+	return response
+}
+
+// readStep reads the tagged fields at the end of UpdateMetadata. Kafka would not understand a step, so that fails the request.
+func (v *lightView) readStep(s *scanner) (step []byte) {
+	s.refill() // the checksums may be longer than lookAhead
+	s.Tags(func(tag int, field []byte) bool {
+		if tag == transferTag {
+			step = field
+		}
+		return step == nil || v.kind == likeGracchus
+	})
+	return step
+}
+
+// countLightBrokers reads the live brokers of an UpdateMetadata request.
+func countLightBrokers(s *scanner) (light int) {
+	for brokers := s.elements(); brokers > 0 && s.advance(); brokers-- {
+		if s.Int32() >= firstLightID {
+			light++
+		}
+		for range s.ArrayLen(1) {
+			s.Int32()      // port
+			_ = s.String() // host
+			_ = s.String() // listener
+			s.Int16()      // security protocol
+			s.Tags(nil)
+		}
+		s.NullableString() // rack
+		s.Tags(nil)
+	}
+	return light
+}
+
+func (v *lightView) leaderAndISR(s *scanner) kmsg.Response {
+	readSender(s)
+	s.Int8() // type
+	response := &kmsg.LeaderAndISRResponse{Version: leaderAndISRVersion}
+	var p scannedState
+	for topics := s.elements(); topics > 0 && s.advance(); topics-- {
+		topic := v.readTopic(s)
+		accepted := kmsg.LeaderAndISRResponseTopic{TopicID: v.plan.topicID(topic)}
+		for partitions := s.elements(); partitions > 0 && s.advance(); partitions-- {
+			p.read(s)
+			s.skipIDs() // adding replicas
+			s.skipIDs() // removing replicas
+			s.Take(2)   // whether it is new, and whether the leader recovers
+			s.Tags(nil)
+			number := v.number(s, topic, p.partition)
+			v.roles.set(number, v.isRight(number, &p) && slices.Contains(p.replicas, v.id))
+			accepted.Partitions = append(accepted.Partitions, kmsg.LeaderAndISRResponseTopicPartition{Partition: p.partition})
+		}
+		s.Tags(nil)
+		response.Topics = append(response.Topics, accepted)
+	}
+	for leaders := s.elements(); leaders > 0 && s.advance(); leaders-- {
+		s.Int32()      // id
+		_ = s.String() // host
+		s.Int32()      // port
+		s.Tags(nil)
+	}
+	s.Tags(nil)
+	return response
+}
+
+type bitSet []uint64
+
+func newBitSet(n int) bitSet { return make(bitSet, (n+63)/64) }
+
+func (b bitSet) set(i int, on bool) {
+	if on {
+		b[i/64] |= 1 << (i % 64)
+	} else {
+		b[i/64] &^= 1 << (i % 64)
+	}
+}
+
+func (b bitSet) count() (n int) {
+	for _, word := range b {
+		n += bits.OnesCount64(word)
+	}
+	return n
+}

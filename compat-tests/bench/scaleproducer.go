@@ -1,0 +1,245 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	responsesOfClient = "responses/s of a client"
+	brokenConnections = "broken connections"
+)
+
+const (
+	nearRate    = 100 // records a second of the measured producer
+	sideHeapGiB = 2   // of each Kafka broker
+)
+
+// sideCase is a load with a number of clients.
+type sideCase struct {
+	sideLoad
+	n int
+}
+
+func (s largeSizes) sideCases(subject string) (cases []sideCase) {
+	for _, l := range s.sideLoads() {
+		if l.scrapes && subject == kafka {
+			continue
+		}
+		cases = append(cases, sideCase{l, l.clients})
+		if s.varied && !l.scrapes && subject != kafka {
+			cases = append(cases, sideCase{l, 10 * l.clients})
+		}
+	}
+	return cases
+}
+
+// measureProducers measures a producer beside each load. The loads of a subject share a cluster.
+func measureProducers(r *scaleRun) {
+	r.heapGiB = sideHeapGiB
+	for _, subject := range r.brokers {
+		cases := r.sizes.sideCases(subject)
+		var names []string
+		for _, next := range cases {
+			names = append(names, next.caseName(next.n))
+		}
+		r.share(subject, names, func() error {
+			c, err := startSideCluster(r.bench, subject)
+			if err != nil {
+				return err
+			}
+			for i, next := range cases {
+				r.measureCase(names[i], subject, func() (Values, error) { return c.measure(next) })
+			}
+			return nil
+		})
+		r.warmUps = nil
+	}
+}
+
+// sideCluster has three brokers. The first leads the partition of the measured producer, and gets all loads.
+type sideCluster struct {
+	cluster
+	b       *bench
+	subject string
+	leader  *wire
+	near    ledTopic // of the measured producer
+	wide    ledTopic // empty, with three replicas
+	quiet   float64  // p99
+}
+
+type ledTopic struct {
+	name string
+	id   [16]byte
+}
+
+func startSideCluster(b *bench, subject string) (*sideCluster, error) {
+	brokers, err := startThree(b, subject)
+	if err != nil {
+		return nil, err
+	}
+	if err := warmForEvent(b, subject); err != nil {
+		return nil, err
+	}
+	c := &sideCluster{cluster: brokers, b: b, subject: subject}
+	if c.leader, err = dial(c.addr()); err != nil {
+		return nil, err
+	}
+	b.Cleanup(func() { c.leader.close() })
+	if c.near, err = c.createLed(1, clusterSize); err != nil {
+		return nil, err
+	}
+	if c.wide, err = c.createLed(sessionPartitions/b.scale.large.fewer, clusterSize); err != nil {
+		return nil, err
+	}
+	if err := c.leadIn(); err != nil {
+		return nil, err
+	}
+	c.quiet, err = c.produceFor(b.scale.latency)
+	return c, err
+}
+
+// createLed creates a topic whose partitions the first broker leads.
+func (c *sideCluster) createLed(partitions, replicas int) (ledTopic, error) {
+	t := kmsg.CreateTopicsRequestTopic{Topic: c.b.topic(), NumPartitions: -1, ReplicationFactor: -1}
+	for i := range partitions {
+		t.ReplicaAssignment = append(t.ReplicaAssignment,
+			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: []int32{1, 2, 3}[:replicas]})
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.addr()))
+	if err != nil {
+		return ledTopic{}, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), adminLimit)
+	defer cancel()
+	request := &kmsg.CreateTopicsRequest{TimeoutMillis: int32(adminLimit.Milliseconds()), Topics: []kmsg.CreateTopicsRequestTopic{t}}
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return ledTopic{}, err
+	}
+	if err := kerr.ErrorForCode(response.Topics[0].ErrorCode); err != nil {
+		return ledTopic{}, fmt.Errorf("create %s: %w", t.Topic, err)
+	}
+	if err := c.untilLed(t.Topic); err != nil {
+		return ledTopic{}, err
+	}
+	described, err := c.leader.ask(metadataRequest(t.Topic))
+	if err != nil {
+		return ledTopic{}, err
+	}
+	return ledTopic{t.Topic, described.(*kmsg.MetadataResponse).Topics[0].TopicID}, nil
+}
+
+func (c *sideCluster) untilInSync(topics ...string) error {
+	return c.untilAll(c.b.scale.large.limit, topics, func(_ string, p kmsg.MetadataResponseTopicPartition) bool {
+		return len(p.ISR) == clusterSize
+	})
+}
+
+// leadIn lets a load reach its steady state. A JVM gets longer, to compile what the load adds to its warm-up.
+func (c *sideCluster) leadIn() error {
+	length := c.b.scale.latency / 5
+	if isJVM(c.subject) {
+		length = c.b.scale.latency
+	}
+	_, err := c.produceFor(length)
+	return err
+}
+
+func (c *sideCluster) measure(l sideCase) (Values, error) {
+	if err := c.untilInSync(c.near.name); err != nil {
+		return nil, err
+	}
+	clients := newSideClients(c.addr())
+	defer clients.stop()
+	finish, err := l.start(c, clients, l.n)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.leadIn(); err != nil {
+		return nil, err
+	}
+	values := Values{quietP99: c.quiet}
+	begin, before := time.Now(), clients.responses.Load()
+	cpu, err := c.cluster[:1].spent(func() (err error) {
+		values[p99], err = c.produceFor(c.b.scale.latency)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	took := time.Since(begin).Seconds()
+	values[coreShare] = 100 * cpu.Seconds() / took
+	values[responsesOfClient] = float64(clients.responses.Load()-before) / float64(l.n) / took
+	values[brokenConnections] = float64(clients.broken.Load())
+	m, err := memoryOf(c.cluster[0].Pid())
+	if err != nil {
+		return nil, err
+	}
+	values[resident] = float64(m.resident) / 1e6
+	if err := c.allInSync(c.near.name); err != nil {
+		return nil, err
+	}
+	clients.stop()
+	if finish != nil {
+		err = finish(values)
+	}
+	return values, err
+}
+
+// produceFor returns the p99 in ms of a producer with acks=all and one request in flight. A record's latency counts from
+// when it is due. Each request stands for all records that are due when it is sent.
+func (c *sideCluster) produceFor(length time.Duration) (_ float64, err error) {
+	w, err := dial(c.addr())
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, w.close()) }()
+	defer holdGarbage()()
+	exact := exactTimer()
+	defer exact.stop()
+	batch := batchOfOne(make([]byte, latencyValue))
+	n := max(1, int(length.Seconds()*nearRate))
+	begin := time.Now()
+	due := func(i int) time.Time { return begin.Add(time.Duration(i) * time.Second / nearRate) }
+	var latencies []float64
+	for len(latencies) < n {
+		exact.sleep(time.Until(due(len(latencies))))
+		sent := time.Now()
+		if err := w.produce(c.near.name, 0, batch); err != nil {
+			return 0, err
+		}
+		acknowledged := time.Now()
+		for len(latencies) < n && !due(len(latencies)).After(sent) {
+			latencies = append(latencies, acknowledged.Sub(due(len(latencies))).Seconds()*1e3)
+		}
+	}
+	slices.Sort(latencies)
+	return percentile(latencies, 0.99), nil
+}
+
+// produceRequest has acks=all.
+func produceRequest(topic string, partition int32, batch []byte) *kmsg.ProduceRequest {
+	return &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}},
+	}}
+}
+
+func (w *wire) produce(topic string, partition int32, batch []byte) error {
+	response, err := w.ask(produceRequest(topic, partition, batch))
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(response.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode); err != nil {
+		return fmt.Errorf("produce to %s-%d: %w", topic, partition, err)
+	}
+	return nil
+}
