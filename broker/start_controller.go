@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/shutdown"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
@@ -18,7 +19,7 @@ func (p *parts) buildController(context.Context) (err error) {
 		Settings:    p.settings,
 		Logger:      p.levels.Logger(controllerLogger),
 		Restore:     p.review,
-		Yields:      p.failover.Yields,
+		Yields:      p.yieldsElection,
 	}, p.zk, p.peers)
 	if err != nil {
 		return err
@@ -29,6 +30,18 @@ func (p *parts) buildController(context.Context) (err error) {
 	p.configs.OnTopicChange(p.controller.ConfigChanged)
 	p.configs.OnBrokerChange(func() { p.controller.ConfigChanged("") })
 	return nil
+}
+
+// yieldsElection returns why another broker would be a better controller, or "".
+func (p *parts) yieldsElection() string {
+	partitions, most := p.view.Snapshot().PartitionCount(), p.sizes.ControllerPartitions()
+	switch {
+	case p.failover.Yields():
+		return "it has broken links"
+	case partitions > most:
+		return fmt.Sprintf("its memory is enough to control %d partitions, and the cluster has %d", most, partitions)
+	}
+	return ""
 }
 
 // handOverLeaderships runs before any component stops.

@@ -98,6 +98,6 @@ func (p *parts) register(ctx context.Context) error {
 	_, endpoints := p.listeners.Current()
 	return p.registration.Start(ctx, zkmeta.BrokerRegistration{
 		ID: p.id, Endpoints: listener.Registered(endpoints), Rack: p.cfg.Rack, EmptyRack: p.cfg.EmptyRack, JMXPort: -1,
-		Features: zookeeper.SupportedFeatures(),
+		Features: zookeeper.SupportedFeatures(), MetadataInParts: true,
 	})
 }

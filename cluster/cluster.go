@@ -53,13 +53,13 @@ type Partition struct {
 	ID              int32
 	Leader          int32 // NoLeader if there is none
 	LeaderEpoch     int32
+	ControllerEpoch int32
+	PartitionEpoch  int32 // data version of the partition's state znode
+	AfterUnclean    bool  // an unclean election has given up records, and not all replicas have caught up since
 	ISR             []int32
 	ELR             []int32 // eligible leader replicas; only a controller of Gracchus sends them
 	Replicas        []int32 // in assignment order: the first is the preferred leader
 	OfflineReplicas []int32
-	ControllerEpoch int32
-	PartitionEpoch  int32 // data version of the partition's state znode
-	AfterUnclean    bool  // an unclean election has given up records, and not all replicas have caught up since
 }
 
 // Topic is a topic with its partitions. It is immutable.

@@ -33,6 +33,8 @@ type BrokerRegistration struct {
 	// Features are the ranges of finalized features that the broker supports. Kafka's
 	// brokers write none.
 	Features map[string]FeatureRange
+	// MetadataInParts is set if the broker takes the controller's whole state in several requests. Kafka ignores it.
+	MetadataInParts bool
 }
 
 // Endpoint is one address of a broker.
@@ -114,6 +116,7 @@ func (r BrokerRegistration) Encode() ([]byte, error) {
 		Protocols map[string]string       `json:"listener_security_protocol_map"`
 		Rack      *string                 `json:"rack,omitempty"`
 		Features  map[string]featureRange `json:"features"`
+		InParts   bool                    `json:"gracchus_metadata_parts,omitempty"`
 	}{
 		Version:   registrationVersion,
 		Port:      -1,
@@ -121,6 +124,7 @@ func (r BrokerRegistration) Encode() ([]byte, error) {
 		Timestamp: strconv.FormatInt(r.TimestampMS, 10),
 		Protocols: map[string]string{},
 		Features:  map[string]featureRange{},
+		InParts:   r.MetadataInParts,
 	}
 	if r.Rack != "" || r.EmptyRack {
 		node.Rack = &r.Rack
@@ -151,6 +155,7 @@ func DecodeBrokerRegistration(id int32, data []byte) (BrokerRegistration, error)
 		b.Rack = fieldOr(r, "rack", "")
 		b.EmptyRack = b.Rack == "" && r.has("rack")
 		b.Features = readFeatureRanges(r)
+		b.MetadataInParts = fieldOr(r, "gracchus_metadata_parts", false)
 		if version == 1 {
 			b.Endpoints = []Endpoint{{Listener: "PLAINTEXT", SecurityProtocol: "PLAINTEXT", Host: field[string](r, "host"), Port: field[int32](r, "port")}}
 		} else {

@@ -42,8 +42,8 @@ type fromController struct {
 // Received has the broker epochs of the controller's latest requests. They show whether a broker that has registered
 // again is up to date.
 type Received struct {
-	Brokers    atomic.Int64 // of any UpdateMetadata request
-	Partitions atomic.Int64 // of one with partitions
+	Brokers    atomic.Int64 // of an UpdateMetadata request; of a state in parts, only the last counts
+	Partitions atomic.Int64 // of such a request with partitions
 	Roles      atomic.Int64 // of a LeaderAndIsr request
 }
 

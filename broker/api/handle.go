@@ -59,8 +59,10 @@ func decoded[Q kmsg.Request, S kmsg.Response](handle func(context.Context, *serv
 // decodedFromController is decoded for requests of the controller. They can have every partition of
 // the cluster, and may have as many more elements as fit their bytes in reality.
 func decodedFromController[Q kmsg.Request, S kmsg.Response](handle func(context.Context, *server.Request, Q, S) error) server.Handler {
-	return decodedWithin(func(body int) int { return maxElements + body/minControllerElementBytes }, handle)
+	return decodedWithin(maxControllerElementsIn, handle)
 }
+
+func maxControllerElementsIn(body int) int { return maxElements + body/minControllerElementBytes }
 
 // decodedWithin is decoded with another limit: elements returns how many elements a request may
 // have whose body has this many bytes.

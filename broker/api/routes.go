@@ -318,7 +318,7 @@ func Routes(d Deps) ([]server.Route, error) {
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.ClusterAction)}},
 		{Key: protocol.StopReplica, Min: 0, Max: 4, InterBroker: true, Handle: decodedFromController(from.stopReplica),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.ClusterAction)}},
-		{Key: protocol.UpdateMetadata, Min: 0, Max: 8, InterBroker: true, Handle: decodedFromController(from.updateMetadata),
+		{Key: protocol.UpdateMetadata, Min: 0, Max: 8, InterBroker: true, Handle: from.updateMetadata,
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.ClusterAction)}},
 		{Key: protocol.ControlledShutdown, Min: 0, Max: 3, InterBroker: true, Handle: decoded(controller.controlledShutdown),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.ClusterAction)}},

@@ -7,38 +7,61 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// updateMetadata updates this broker's view of the cluster.
-func (h *fromController) updateMetadata(_ context.Context, r *server.Request, req *kmsg.UpdateMetadataRequest, resp *kmsg.UpdateMetadataResponse) error {
+// updateMetadata updates this broker's view of the cluster. It decodes straight into the types of the view. So it reserves
+// only the memory that the view takes anyway.
+func (h *fromController) updateMetadata(ctx context.Context, r *server.Request) error {
+	has, err := protocol.CheckRequest(r.Header, r.Body, maxControllerElementsIn(len(r.Body)))
+	if err != nil {
+		return err
+	}
+	if len(r.Body) > smallBody {
+		if err := r.Reserve(ctx, has.Elements*updatemetadata.ElementBytes+has.Numbers*updatemetadata.NumberBytes); err != nil {
+			return err
+		}
+	}
+	req, err := updatemetadata.Decode(r.Header.Version, r.Body)
+	if err != nil {
+		return err
+	}
+	resp := kmsg.NewPtrUpdateMetadataResponse()
+	resp.SetVersion(r.Header.Version)
+	err = h.applyMetadata(r, req)
+	resp.ErrorCode = h.codes.of(err)
+	if err == nil && req.Step == updatemetadata.StepCompare {
+		req.Checksums.Compare(h.view.Snapshot(), resp)
+	}
+	r.Respond(resp)
+	return nil
+}
+
+func (h *fromController) applyMetadata(r *server.Request, req updatemetadata.Request) error {
 	h.lock()
 	defer h.unlock()
-	err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch)
-	if err == nil {
-		err = h.replicas.Roles.ObserveController(req.ControllerEpoch)
+	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
+		return err
 	}
-	if err != nil {
-		resp.ErrorCode = h.codes.of(err)
-		return nil
+	if err := h.replicas.Roles.ObserveController(req.ControllerEpoch); err != nil {
+		return err
 	}
-	topics := topicUpdates(req)
 	before := h.view.Snapshot()
-	gone := h.view.Apply(cluster.Update{
-		ControllerID:    req.ControllerID,
-		ControllerEpoch: req.ControllerEpoch,
-		Brokers:         liveBrokers(r.Header.Version, req.LiveBrokers),
-		Topics:          topics,
-	})
+	update := req.Update(before)
+	topics := update.Topics
+	gone := h.view.Apply(update)
 	// Delete the offsets before the next request, which may create a topic of the same name.
 	after := h.view.Snapshot()
-	change := coordinator.MetadataChange{Snapshot: after, Created: createdTopics(before, after, topics), Deleted: append(gone, h.unknownDeleted(topics)...)}
+	change := coordinator.MetadataChange{Snapshot: after, Created: createdTopics(before, after, topics), Deleted: append(gone, unknownDeleted(after, topics)...)}
 	if len(change.Created)+len(change.Deleted) > 0 {
 		h.coordinators.MetadataChanged(change)
 	}
-	h.received.Brokers.Store(req.BrokerEpoch)
-	if len(topics) > 0 {
+	if req.Step == updatemetadata.NoStep || req.Step == updatemetadata.StepLast {
+		h.received.Brokers.Store(req.BrokerEpoch)
+	}
+	if req.Step == updatemetadata.NoStep && len(topics) > 0 || req.Step == updatemetadata.StepLast {
 		h.received.Partitions.Store(req.BrokerEpoch)
 	}
 	return nil
@@ -58,8 +81,7 @@ func createdTopics(before, after *cluster.Snapshot, topics []cluster.TopicUpdate
 
 // unknownDeleted returns deleted partitions that this broker has not known, as after a start during the
 // deletion. It leaves out partitions of a newer topic of the same name.
-func (h *fromController) unknownDeleted(topics []cluster.TopicUpdate) (gone []protocol.TopicPartition) {
-	s := h.view.Snapshot()
+func unknownDeleted(s *cluster.Snapshot, topics []cluster.TopicUpdate) (gone []protocol.TopicPartition) {
 	for _, t := range topics {
 		if _, later := s.Topic(t.Name); later {
 			continue
@@ -71,64 +93,4 @@ func (h *fromController) unknownDeleted(topics []cluster.TopicUpdate) (gone []pr
 		}
 	}
 	return gone
-}
-
-// securityProtocols are indexed by Kafka's numbers.
-var securityProtocols = [...]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
-
-func protocolName(n int16) string {
-	if n < 0 || int(n) >= len(securityProtocols) {
-		return securityProtocols[0]
-	}
-	return securityProtocols[n]
-}
-
-func liveBrokers(version int16, in []kmsg.UpdateMetadataRequestLiveBroker) []cluster.Broker {
-	out := make([]cluster.Broker, 0, len(in))
-	for _, b := range in {
-		broker := cluster.Broker{ID: b.ID}
-		if b.Rack != nil {
-			broker.Rack, broker.EmptyRack = *b.Rack, *b.Rack == ""
-		}
-		if version == 0 {
-			broker.Endpoints = []cluster.Endpoint{{Listener: "PLAINTEXT", Host: b.Host, Port: b.Port, SecurityProtocol: "PLAINTEXT"}}
-		}
-		for _, e := range b.Endpoints {
-			name := e.ListenerName
-			if version < 3 { // listeners were named after their protocols
-				name = protocolName(e.SecurityProtocol)
-			}
-			broker.Endpoints = append(broker.Endpoints, cluster.Endpoint{Listener: name, Host: e.Host, Port: e.Port, SecurityProtocol: protocolName(e.SecurityProtocol)})
-		}
-		out = append(out, broker)
-	}
-	return out
-}
-
-func topicUpdates(req *kmsg.UpdateMetadataRequest) []cluster.TopicUpdate {
-	var out []cluster.TopicUpdate
-	for _, p := range req.PartitionStates { // before version 5
-		if n := len(out); n == 0 || out[n-1].Name != p.Topic {
-			out = append(out, cluster.TopicUpdate{Name: p.Topic})
-		}
-		t := &out[len(out)-1]
-		t.Partitions = append(t.Partitions, partitionUpdate(&p))
-	}
-	for _, t := range req.TopicStates { // since version 5
-		u := cluster.TopicUpdate{Name: t.Topic, ID: protocol.TopicID(t.TopicID), Partitions: make([]cluster.Partition, len(t.PartitionStates))}
-		for i := range t.PartitionStates {
-			u.Partitions[i] = partitionUpdate(&t.PartitionStates[i])
-		}
-		out = append(out, u)
-	}
-	return out
-}
-
-func partitionUpdate(p *kmsg.UpdateMetadataRequestTopicPartition) cluster.Partition {
-	elr, afterUnclean := cluster.ReadTags(&p.UnknownTags)
-	return cluster.Partition{
-		ID: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
-		ISR: p.ISR, ELR: elr, Replicas: p.Replicas, OfflineReplicas: p.OfflineReplicas,
-		ControllerEpoch: p.ControllerEpoch, PartitionEpoch: p.ZKVersion, AfterUnclean: afterUnclean,
-	}
 }

@@ -215,7 +215,7 @@ func (x *isrChanger) writeISRs(w *isrWrites) error {
 			continue
 		}
 		x.st.setState(p, r.State, r.ZkVersion)
-		b.addState(x.st, p)
+		b.addState(p)
 	}
 	b.enqueue(x.st)
 	return nil

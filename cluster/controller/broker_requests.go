@@ -1,141 +1,123 @@
 package controller
 
 import (
-	"slices"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
 	"github.com/gracchus-mq/gracchus/zkmeta"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// identity is the controller's part of the header of each request.
-type identity struct {
-	controllerID    int32
-	controllerEpoch int32
-}
+// leaderAndISRVersion is the version that leaderAndISR encodes. It is that of Kafka 3.9.
+const leaderAndISRVersion = 7
 
-// brokerSet holds the live brokers in the form that requests need. It is immutable and
-// shared by all outboxes.
+// brokerSet holds the live brokers, encoded for requests. It is immutable and shared by all outboxes.
 type brokerSet struct {
-	live    []kmsg.UpdateMetadataRequestLiveBroker
-	leaders map[int32]kmsg.LeaderAndISRRequestLiveLeader // inter-broker endpoints by broker id
+	live    []byte           // for UpdateMetadata
+	leaders map[int32][]byte // for LeaderAndIsr: inter-broker endpoints by broker id
 }
 
-// newBrokerSet converts brokers with all their endpoints. A broker without the inter-broker
+// newBrokerSet encodes brokers with all their endpoints. A broker without the inter-broker
 // listener is not among the live leaders, because followers cannot reach it.
 func newBrokerSet(brokers []zkmeta.LiveBroker, interBroker string) *brokerSet {
-	set := &brokerSet{leaders: make(map[int32]kmsg.LeaderAndISRRequestLiveLeader, len(brokers))}
-	for _, b := range brokers {
-		live := kmsg.NewUpdateMetadataRequestLiveBroker()
-		live.ID = b.ID
-		if b.Rack != "" || b.EmptyRack {
-			live.Rack = &b.Rack
-		}
+	set := &brokerSet{leaders: make(map[int32][]byte, len(brokers))}
+	live := make([]cluster.Broker, len(brokers))
+	for i, b := range brokers {
+		live[i] = cluster.Broker{ID: b.ID, Rack: b.Rack, EmptyRack: b.EmptyRack}
 		for _, e := range b.Endpoints {
-			endpoint := kmsg.NewUpdateMetadataRequestLiveBrokerEndpoint()
-			endpoint.Host, endpoint.Port, endpoint.ListenerName = e.Host, e.Port, e.Listener
-			endpoint.SecurityProtocol = securityProtocolID(e.SecurityProtocol)
-			live.Endpoints = append(live.Endpoints, endpoint)
-			if e.Listener == interBroker {
-				leader := kmsg.NewLeaderAndISRRequestLiveLeader()
-				leader.BrokerID, leader.Host, leader.Port = b.ID, e.Host, e.Port
-				set.leaders[b.ID] = leader
-			}
+			live[i].Endpoints = append(live[i].Endpoints, clusterEndpoint(e))
 		}
-		set.live = append(set.live, live)
+		if e, ok := endpointOf(b, interBroker); ok {
+			leader := wire.AppendInt32(nil, b.ID)
+			leader = wire.AppendString(leader, e.Host, true)
+			leader = wire.AppendInt32(leader, e.Port)
+			set.leaders[b.ID] = wire.AppendNoTags(leader, true)
+		}
 	}
+	set.live = updatemetadata.EncodeBrokers(live)
 	return set
 }
 
-// securityProtocolID returns the id of a security protocol in requests.
-func securityProtocolID(name string) int16 {
-	return int16(max(0, slices.Index([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, name)))
+// endpointOf returns a broker's endpoint at a listener, or false if the broker does not have that listener.
+func endpointOf(b zkmeta.LiveBroker, listener string) (cluster.Endpoint, bool) {
+	for _, e := range b.Endpoints {
+		if e.Listener == listener {
+			return clusterEndpoint(e), true
+		}
+	}
+	return cluster.Endpoint{}, false
+}
+
+func clusterEndpoint(e zkmeta.Endpoint) cluster.Endpoint {
+	return cluster.Endpoint{Listener: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.SecurityProtocol}
 }
 
 // request creates the request that delivers a batch to a broker.
-func (b updateBatch) request(from identity, brokerEpoch int64, brokers *brokerSet) kmsg.Request {
+func (b updateBatch) request(header updatemetadata.Header, brokers *brokerSet) kmsg.Request {
 	switch b.kind {
 	case kindLeaderAndISR:
-		return b.leaderAndISR(from, brokerEpoch, brokers)
+		return b.leaderAndISR(header, brokers)
 	case kindStopReplica:
-		return b.stopReplica(from, brokerEpoch)
+		return b.stopReplica(header)
 	default:
-		return b.updateMetadata(from, brokerEpoch, brokers)
+		return b.updateMetadata(header, brokers)
 	}
 }
 
-// leaderAndISR creates a LeaderAndIsr request. Type stays 0, because only KRaft
-// distinguishes full and incremental requests.
-func (b updateBatch) leaderAndISR(from identity, brokerEpoch int64, brokers *brokerSet) kmsg.Request {
-	req := kmsg.NewPtrLeaderAndISRRequest()
-	req.ControllerID, req.ControllerEpoch, req.BrokerEpoch = from.controllerID, from.controllerEpoch, brokerEpoch
-	topics, sizes := map[string]int{}, map[string]int{}
-	for _, e := range b.roles {
-		sizes[e.key.Topic]++
-	}
-	for _, e := range b.roles {
-		r := e.value
-		topic := protocol.TopicEntry(&req.TopicStates, topics, r.Topic, func() kmsg.LeaderAndISRRequestTopicState {
-			states := make([]kmsg.LeaderAndISRRequestTopicPartition, 0, sizes[r.Topic])
-			return kmsg.LeaderAndISRRequestTopicState{Topic: r.Topic, TopicID: r.topicID, PartitionStates: states}
-		})
-		state := kmsg.NewLeaderAndISRRequestTopicPartition()
-		state.Partition = r.Partition
-		state.ControllerEpoch = r.state.ControllerEpoch
-		state.Leader, state.LeaderEpoch, state.ISR = r.state.Leader, r.state.LeaderEpoch, r.state.ISR
-		state.ZKVersion = r.zkVersion
-		state.Replicas = r.assignment.Replicas
-		state.AddingReplicas, state.RemovingReplicas = r.assignment.Adding, r.assignment.Removing
-		state.IsNew = r.isNew
-		if r.state.Recovering {
-			state.LeaderRecoveryState = 1
+// leaderAndISR creates a LeaderAndIsr request.
+func (b updateBatch) leaderAndISR(header updatemetadata.Header, brokers *brokerSet) kmsg.Request {
+	const headerBytes, topicBytes = 24, 24
+	var topics []*topic
+	byTopic := map[*topic][]role{}
+	var leaders [][]byte
+	named := map[int32]bool{}
+	size := headerBytes
+	for _, r := range b.roles {
+		if byTopic[r.topic] == nil {
+			topics = append(topics, r.topic)
+			size += topicBytes + len(r.topic.name)
 		}
-		topic.PartitionStates = append(topic.PartitionStates, state)
-		if leader, live := brokers.leaders[r.state.Leader]; live && !hasLeader(req.LiveLeaders, leader.BrokerID) {
-			req.LiveLeaders = append(req.LiveLeaders, leader)
+		byTopic[r.topic] = append(byTopic[r.topic], r)
+		size += roleBytes + len(r.encoded)
+		if leader := brokers.leaders[r.leader]; leader != nil && !named[r.leader] {
+			named[r.leader] = true
+			leaders = append(leaders, leader)
 		}
 	}
-	return req
-}
-
-func hasLeader(leaders []kmsg.LeaderAndISRRequestLiveLeader, id int32) bool {
-	return slices.ContainsFunc(leaders, func(l kmsg.LeaderAndISRRequestLiveLeader) bool { return l.BrokerID == id })
-}
-
-// updateMetadata creates an UpdateMetadata request with the live brokers and the batch's
-// partitions.
-func (b updateBatch) updateMetadata(from identity, brokerEpoch int64, brokers *brokerSet) kmsg.Request {
-	req := kmsg.NewPtrUpdateMetadataRequest()
-	req.ControllerID, req.ControllerEpoch, req.BrokerEpoch = from.controllerID, from.controllerEpoch, brokerEpoch
-	req.LiveBrokers = brokers.live
-	topics, sizes := map[topicKey]int{}, map[string]int{}
-	for _, u := range b.states {
-		sizes[u.Topic]++
-	}
-	for _, u := range b.states {
-		topic := protocol.TopicEntry(&req.TopicStates, topics, u.topic(), func() kmsg.UpdateMetadataRequestTopicState {
-			states := make([]kmsg.UpdateMetadataRequestTopicPartition, 0, sizes[u.Topic])
-			return kmsg.UpdateMetadataRequestTopicState{Topic: u.Topic, TopicID: u.topicID, PartitionStates: states}
-		})
-		state := kmsg.NewUpdateMetadataRequestTopicPartition()
-		state.Partition = u.Partition
-		state.ControllerEpoch = u.state.ControllerEpoch
-		state.ISR, state.Replicas, state.OfflineReplicas = u.state.ISR, u.assignment.Replicas, u.offline
-		cluster.WriteTags(&state.UnknownTags, u.state.ELR, u.state.AfterUnclean)
-		if u.deleting {
-			state.Leader = cluster.LeaderDuringDelete
-		} else {
-			state.Leader, state.LeaderEpoch, state.ZKVersion = u.state.Leader, u.state.LeaderEpoch, u.zkVersion
+	body := header.Append(make([]byte, 0, size))
+	body = append(body, 0) // the type: only KRaft distinguishes full and incremental requests
+	body = wire.AppendArrayLen(body, len(topics), true)
+	for _, t := range topics {
+		body = wire.AppendString(body, t.name, true)
+		body = append(body, t.id[:]...)
+		body = wire.AppendArrayLen(body, len(byTopic[t]), true)
+		for _, r := range byTopic[t] {
+			body = r.append(body)
 		}
-		topic.PartitionStates = append(topic.PartitionStates, state)
+		body = wire.AppendNoTags(body, true)
 	}
-	return req
+	pieces := [][]byte{body, wire.AppendArrayLen(nil, len(leaders), true)}
+	pieces = append(pieces, leaders...)
+	pieces = append(pieces, wire.AppendNoTags(nil, true))
+	return &peer.Encoded{Request: &kmsg.LeaderAndISRRequest{Version: leaderAndISRVersion}, Body: pieces}
 }
 
-func (b updateBatch) stopReplica(from identity, brokerEpoch int64) kmsg.Request {
+// updateMetadata creates an UpdateMetadata request with the live brokers and the batch's partitions.
+func (b updateBatch) updateMetadata(header updatemetadata.Header, brokers *brokerSet) kmsg.Request {
+	req := b.part
+	if b.kind != kindWholeState {
+		req.Topics = []updatemetadata.Topics{encodeChanges(b.changes)}
+	}
+	req.Header, req.Brokers = header, brokers.live
+	return &peer.Encoded{Request: &kmsg.UpdateMetadataRequest{Version: updatemetadata.Version}, Body: req.Body()}
+}
+
+func (b updateBatch) stopReplica(header updatemetadata.Header) kmsg.Request {
 	req := kmsg.NewPtrStopReplicaRequest()
-	req.ControllerID, req.ControllerEpoch, req.BrokerEpoch = from.controllerID, from.controllerEpoch, brokerEpoch
+	req.ControllerID, req.ControllerEpoch, req.BrokerEpoch = header.ControllerID, header.ControllerEpoch, header.BrokerEpoch
 	topics := map[string]int{}
 	for _, e := range b.stops {
 		topic := protocol.TopicEntry(&req.Topics, topics, e.key.Topic, func() kmsg.StopReplicaRequestTopic {

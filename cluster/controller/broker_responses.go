@@ -2,7 +2,9 @@ package controller
 
 import (
 	"cmp"
+	"slices"
 
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,9 +17,14 @@ type brokerResponse struct {
 	controllerEpoch int32 // in which the batch was sent
 	errorCode       int16 // of the whole response
 	afterFailure    bool  // the request before has had no response
-	roles           map[protocol.TopicPartition]int16
-	leaders         map[protocol.TopicPartition]leaderResponse // for partitions that this broker was elected for
-	stops           map[protocol.TopicPartition]int16          // results of deletions only
+	roles           []roleResponse
+	stops           map[protocol.TopicPartition]int16 // results of deletions only
+}
+
+// roleResponse is a broker's response to one role.
+type roleResponse struct {
+	*roleUpdate
+	errorCode int16
 }
 
 // failedPartitions counts the partitions for which the broker returned an error. It also
@@ -25,54 +32,33 @@ type brokerResponse struct {
 // StaleControllerEpoch means that the broker already had this state, and LeaderNotAvailable
 // that the new leader first asks other replicas for their log end offsets.
 func (r brokerResponse) failedPartitions() (first protocol.TopicPartition, code int16, n int) {
-	for _, responses := range []map[protocol.TopicPartition]int16{r.roles, r.stops} {
-		for tp, c := range responses {
-			if c == 0 || c == kerr.StaleControllerEpoch.Code || c == kerr.LeaderNotAvailable.Code {
-				continue
-			}
-			n++
-			if n == 1 || tp.Compare(first) < 0 {
-				first, code = tp, c
-			}
+	count := func(tp protocol.TopicPartition, c int16) {
+		if c == 0 || c == kerr.StaleControllerEpoch.Code || c == kerr.LeaderNotAvailable.Code {
+			return
 		}
+		n++
+		if n == 1 || tp.Compare(first) < 0 {
+			first, code = tp, c
+		}
+	}
+	for _, role := range r.roles {
+		count(role.key(), role.errorCode)
+	}
+	for tp, c := range r.stops {
+		count(tp, c)
 	}
 	return first, code, n
 }
 
-// leaderResponse is a broker's response to its election as leader.
-type leaderResponse struct {
-	leaderEpoch int32
-	errorCode   int16
-}
-
 // readResponse extracts the results for the batch's partitions from a response.
-func (b updateBatch) readResponse(broker int32, brokerEpoch int64, controllerEpoch int32, resp kmsg.Response) brokerResponse {
-	result := brokerResponse{broker: broker, brokerEpoch: brokerEpoch, controllerEpoch: controllerEpoch}
+func (b updateBatch) readResponse(broker int32, header updatemetadata.Header, resp kmsg.Response) brokerResponse {
+	result := brokerResponse{broker: broker, brokerEpoch: header.BrokerEpoch, controllerEpoch: header.ControllerEpoch}
 	switch resp := resp.(type) {
 	case *kmsg.UpdateMetadataResponse:
 		result.errorCode = resp.ErrorCode
 	case *kmsg.LeaderAndISRResponse:
 		result.errorCode = resp.ErrorCode
-		names := make(map[protocol.TopicID]string)
-		for _, e := range b.roles {
-			names[e.value.topicID] = e.key.Topic
-		}
-		result.roles = make(map[protocol.TopicPartition]int16, len(b.roles))
-		result.leaders = map[protocol.TopicPartition]leaderResponse{}
-		for _, topic := range resp.Topics {
-			name, known := names[topic.TopicID]
-			if !known {
-				continue
-			}
-			for _, part := range topic.Partitions {
-				result.roles[protocol.TopicPartition{Topic: name, Partition: part.Partition}] = part.ErrorCode
-			}
-		}
-		for _, e := range b.roles {
-			if code, responded := result.roles[e.key]; responded && e.value.state.Leader == broker {
-				result.leaders[e.key] = leaderResponse{e.value.state.LeaderEpoch, code}
-			}
-		}
+		result.roles = readRoles(b.roles, resp)
 	case *kmsg.StopReplicaResponse:
 		result.errorCode = resp.ErrorCode
 		responses := make(map[protocol.TopicPartition]int16, len(resp.Partitions))
@@ -93,10 +79,32 @@ func (b updateBatch) readResponse(broker int32, brokerEpoch int64, controllerEpo
 	return result
 }
 
+// readRoles returns the roles that a response names, with their error codes.
+func readRoles(roles []role, resp *kmsg.LeaderAndISRResponse) []roleResponse {
+	type key struct {
+		topic     protocol.TopicID
+		partition int32
+	}
+	codes := make(map[key]int16, len(roles))
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			codes[key{topic.TopicID, p.Partition}] = p.ErrorCode
+		}
+	}
+	responses := make([]roleResponse, 0, len(codes))
+	for _, r := range roles {
+		if code, responded := codes[key{r.topic.id, r.partition}]; responded {
+			responses = append(responses, roleResponse{r.roleUpdate, code})
+		}
+	}
+	return responses
+}
+
 // handleResponses processes the brokers' responses: replicas that went offline or came
 // back, leaders that confirmed their election, and replicas that were deleted.
 func (t *term) handleResponses(responses []brokerResponse) error {
-	failed := map[int32]map[protocol.TopicPartition]bool{}
+	failed := map[replicaID]bool{}
+	var affected []*partition // by those replicas
 	recovered := false
 	var confirmed []*partition
 	for _, r := range responses {
@@ -108,29 +116,27 @@ func (t *term) handleResponses(responses []brokerResponse) error {
 		if r.afterFailure {
 			t.elector.rebalanceSoon()
 		}
-		for tp, code := range r.roles {
+		for _, role := range r.roles {
+			tp := role.key()
 			p, known := t.st.partition(tp)
 			if !known || p.status == statusDeleting {
 				continue
 			}
 			switch {
-			case code == kerr.KafkaStorageError.Code && !b.offline[tp]:
+			case role.errorCode == kerr.KafkaStorageError.Code && !b.offline[tp]:
 				b.offline[tp] = true
-				if failed[r.broker] == nil {
-					failed[r.broker] = map[protocol.TopicPartition]bool{}
+				failed[replicaID{tp, r.broker}] = true
+				if p.stored && slices.Contains(p.assignment.Replicas, r.broker) {
+					affected = append(affected, p)
 				}
-				failed[r.broker][tp] = true
-			case code == 0 && b.offline[tp]:
+			case role.errorCode == 0 && b.offline[tp]:
 				delete(b.offline, tp)
 				recovered = true
 			}
-		}
-		for tp, leader := range r.leaders {
-			p, known := t.st.partition(tp)
-			if !known || p.status == statusDeleting {
+			if role.leader != r.broker {
 				continue
 			}
-			if t.st.handleLeaderResponse(p, r.broker, leader) {
+			if t.st.handleLeaderResponse(p, role) {
 				confirmed = append(confirmed, p)
 			}
 			if p.move != nil {
@@ -143,7 +149,8 @@ func (t *term) handleResponses(responses []brokerResponse) error {
 		return err
 	}
 	if len(failed) > 0 {
-		err := t.onReplicasOffline(func(id int32, tp protocol.TopicPartition) bool { return failed[id][tp] })
+		sortPartitions(affected)
+		err := t.onReplicasOffline(slices.Compact(affected), func(id int32, tp protocol.TopicPartition) bool { return failed[replicaID{tp, id}] })
 		if err != nil {
 			return err
 		}

@@ -7,27 +7,30 @@ import "github.com/gracchus-mq/gracchus/protocol"
 type brokerUpdates struct {
 	roles  map[int32][]role
 	stops  map[int32][]entry[protocol.TopicPartition, stop]
-	states []*partitionUpdate
+	states []*partition
 }
 
 // addLeaderAndISR adds a LeaderAndIsr update for the replicas in to, and an UpdateMetadata
-// update for all brokers. If isNew is set, those replicas may create the log, in any log
+// update for all brokers.
+func (b *brokerUpdates) addLeaderAndISR(p *partition, to []int32, isNew bool) {
+	b.addRoles(p, to, isNew)
+	b.addState(p)
+}
+
+// addRoles adds a LeaderAndIsr update for the replicas in to. If isNew is set, those replicas may create the log, in any log
 // directory. Replicas that a reassignment adds may do so in any case.
-func (b *brokerUpdates) addLeaderAndISR(st *state, p *partition, to []int32, isNew bool) {
-	u := st.updateFor(p)
+func (b *brokerUpdates) addRoles(p *partition, to []int32, isNew bool) {
 	if b.roles == nil {
 		b.roles = map[int32][]role{}
 	}
+	u := newRoleUpdate(p)
 	for _, id := range to {
-		b.roles[id] = append(b.roles[id], role{u, isNew || p.isNewOn(id)})
+		b.roles[id] = append(b.roles[id], role{roleUpdate: u, isNew: isNew || p.isNewOn(id)})
 	}
-	b.states = append(b.states, u)
 }
 
-// addState adds an UpdateMetadata update for all brokers.
-func (b *brokerUpdates) addState(st *state, p *partition) {
-	b.states = append(b.states, st.updateFor(p))
-}
+// addState adds an UpdateMetadata update for all brokers. They get the state that the partition has at enqueue.
+func (b *brokerUpdates) addState(p *partition) { b.states = append(b.states, p) }
 
 // addStop adds a StopReplica update for one replica.
 func (b *brokerUpdates) addStop(id int32, tp protocol.TopicPartition, s stop) {
@@ -43,17 +46,41 @@ func (b *brokerUpdates) enqueue(st *state) {
 	if len(b.roles)+len(b.stops)+len(b.states) == 0 {
 		return
 	}
+	st.updates++
+	changed, deleted := st.changesOf(b.states)
+	partitions := 0
+	for _, c := range changed {
+		partitions += c.partitions.Count
+	}
 	for id, to := range st.brokers {
 		to.send(func(updates *pendingUpdates) {
+			if !updates.begun {
+				return
+			}
 			for _, r := range b.roles[id] {
-				updates.addRole(r.partitionUpdate, r.isNew)
+				r.since = st.updates
+				updates.addRole(r)
 			}
-			for _, u := range b.states {
-				updates.addState(u)
-			}
+			updates.states.add(changed, partitions)
+			updates.states.deleted = append(updates.states.deleted, deleted...)
 			for _, s := range b.stops[id] {
 				updates.addStop(s.key, s.value)
 			}
 		})
 	}
+}
+
+// replaceBacklogs gives a whole state to the brokers that do not respond, if that is smaller than their pending changes.
+func (t *term) replaceBacklogs() error {
+	var whole *wholeState
+	for _, b := range t.st.brokers {
+		if b.outbox == nil || !b.outbox.failing.Load() || b.outbox.pendingPartitions() <= t.st.partitions+t.cfg.batchPartitions {
+			continue
+		}
+		if whole == nil {
+			whole = t.encodeWholeState(t.creator.deferredSet(), noneChanged)
+		}
+		b.send(func(updates *pendingUpdates) { updates.replaceStates(whole) })
+	}
+	return nil
 }

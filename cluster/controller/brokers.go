@@ -1,9 +1,11 @@
 package controller
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -18,9 +20,8 @@ func (t *term) listBrokers() ([]zkmeta.LiveBroker, error) {
 	return live, err
 }
 
-// startOutbox starts the outbox of a broker. Before sendInitialUpdates is called, the
-// outbox sends at most the live brokers. If the broker has just registered, it sends
-// nothing.
+// startOutbox starts the outbox of a broker. Before its first updates, the outbox sends at most the live brokers. If the
+// broker has just registered, it sends nothing.
 func (t *term) startOutbox(b *broker, justRegistered bool) {
 	if _, ok := endpointOf(b.LiveBroker, t.cfg.Listener); !ok {
 		t.logger.Error("a broker does not have the controller's listener, so the controller cannot send it requests; add the listener to the broker's configuration", "broker", b.ID, "listener", t.cfg.Listener)
@@ -28,13 +29,12 @@ func (t *term) startOutbox(b *broker, justRegistered bool) {
 	}
 	b.outbox = &outbox{
 		broker:  b.ID,
-		epoch:   b.Epoch,
-		from:    identity{t.claim.BrokerID, t.claim.Epoch},
+		header:  updatemetadata.Header{ControllerID: t.claim.BrokerID, ControllerEpoch: t.claim.Epoch, BrokerEpoch: b.Epoch},
 		sender:  t.sender,
 		backoff: t.cfg.ResendBackoff,
 		logger:  t.logger,
 		brokers: newBrokerSet(nil, ""),
-		updates: pendingUpdates{incomplete: true, justRegistered: justRegistered, fullLeaderAndISR: true},
+		updates: pendingUpdates{broker: b.ID, inParts: b.MetadataInParts, batchPartitions: t.cfg.batchPartitions, justRegistered: justRegistered},
 		report: func(r brokerResponse) {
 			if len(r.roles)+len(r.stops) > 0 {
 				t.inbox.put(func(e *events) { e.responses = append(e.responses, r) })
@@ -49,12 +49,6 @@ func (b *broker) send(change func(updates *pendingUpdates)) {
 	if b.outbox != nil {
 		b.outbox.add(change)
 	}
-}
-
-// sendInitialUpdates lets the outbox send its updates. All updates that the broker needs at
-// first must have been added.
-func (b *broker) sendInitialUpdates() {
-	b.send(func(updates *pendingUpdates) { updates.incomplete = false })
 }
 
 // updateLiveBrokers sends the set of live brokers to all brokers.
@@ -136,7 +130,13 @@ func (t *term) onBrokerFailure(ids map[int32]bool) error {
 		t.st.brokerGone(id)
 	}
 	t.updateLiveBrokers()
-	return t.onReplicasOffline(func(id int32, _ protocol.TopicPartition) bool { return ids[id] })
+	return t.onBrokersOffline(ids)
+}
+
+// onBrokersOffline handles all replicas of these brokers as offline.
+func (t *term) onBrokersOffline(ids map[int32]bool) error {
+	affected := t.st.hostedBy(slices.Collect(maps.Keys(ids))...)
+	return t.onReplicasOffline(affected, func(id int32, _ protocol.TopicPartition) bool { return ids[id] })
 }
 
 // onBrokerStartup sends the whole state to new brokers and the new brokers to all others.
@@ -151,32 +151,33 @@ func (t *term) onBrokerStartup(started []zkmeta.LiveBroker) error {
 		t.startOutbox(t.st.brokers[b.ID], true)
 	}
 	t.updateLiveBrokers()
-	var all []*partitionUpdate // for the new brokers
-	var hosted brokerUpdates   // for all brokers, because these partitions have fewer offline replicas now
-	for _, p := range t.st.selectPartitions(func(p *partition) bool { return p.stored }) {
-		all = append(all, t.st.updateFor(p))
-		if hosts := lists.Filter(ids, p.hostedBy); len(hosts) > 0 {
-			hosted.addLeaderAndISR(t.st, p, hosts, false)
-		}
-	}
-	deferred := t.creator.isDeferred()
-	all = slices.DeleteFunc(all, deferred)
-	hosted.states = slices.DeleteFunc(hosted.states, deferred)
-	for _, id := range ids {
-		t.st.brokers[id].send(func(updates *pendingUpdates) {
-			for _, u := range all {
-				updates.addState(u)
-			}
-		})
-	}
-	t.mover.deleteLeftReplicas(&hosted, ids)
-	hosted.enqueue(t.st)
-	for _, b := range started {
-		t.st.brokers[b.ID].sendInitialUpdates()
-	}
+	t.informStarted(ids)
 	t.st.noteMoves()
 	if err := t.electLeaderless(); err != nil {
 		return err
 	}
 	return t.deleter.retry(ids)
+}
+
+// informStarted gives brokers that have registered their first updates. It tells the others that the partitions of these
+// brokers have fewer offline replicas now.
+func (t *term) informStarted(ids []int32) {
+	hosted := t.st.hostedBy(ids...)
+	var first brokerUpdates
+	for _, p := range hosted {
+		first.addRoles(p, lists.Filter(ids, func(id int32) bool { return slices.Contains(p.assignment.Replicas, id) }), false)
+	}
+	others := brokerUpdates{states: t.creator.withoutDeferred(hosted)}
+	others.enqueue(t.st)
+	_, deleted := t.st.changesOf(t.deleter.storedPartitions())
+	whole := t.encodeWholeState(t.creator.deferredSet(), noneChanged)
+	var left brokerUpdates
+	t.mover.deleteLeftReplicas(&left, ids)
+	for _, id := range ids {
+		t.st.brokers[id].send(func(updates *pendingUpdates) {
+			updates.states.deleted = slices.Clone(deleted)
+			updates.begin(whole, first.roles[id])
+		})
+	}
+	left.enqueue(t.st)
 }

@@ -67,11 +67,12 @@ func (t *term) beginShutdown(id int32, epoch int64) error {
 // from ISRs. It returns the partitions that the broker still leads.
 func (t *term) moveLeaderships(id int32) ([]protocol.TopicPartition, error) {
 	var led, followed []*partition
-	replicated := func(p *partition) bool { return p.hostedBy(id) && len(p.assignment.Replicas) > 1 }
-	for _, p := range t.st.selectPartitions(replicated) {
-		if p.state.Leader == id {
+	for _, p := range t.st.hostedBy(id) {
+		switch {
+		case len(p.assignment.Replicas) == 1:
+		case p.state.Leader == id:
 			led = append(led, p)
-		} else {
+		default:
 			followed = append(followed, p)
 		}
 	}
@@ -101,6 +102,6 @@ func (t *term) stopFollowing(id int32, followed []*partition) error {
 		return t.st.choose(p, election.Event{Kind: election.ReplicasStopped, Leaves: func(other int32) bool { return other == id }})
 	}
 	return t.writer.update(followed, next, func(b *brokerUpdates, p *partition) {
-		b.addLeaderAndISR(t.st, p, lists.Filter(p.assignment.Replicas, func(other int32) bool { return other != id }), false)
+		b.addLeaderAndISR(p, lists.Filter(p.assignment.Replicas, func(other int32) bool { return other != id }), false)
 	})
 }

@@ -7,8 +7,8 @@
 //
 // One goroutine, the loop, owns all of this state (see loop). ZooKeeper watches, broker
 // responses and API handlers add events to the loop's inbox. Each broker has an outbox with
-// its pending updates. The outbox keeps only the newest update for each partition, and
-// sends without blocking the loop. Each write to ZooKeeper checks that the election it
+// its pending updates, and sends them without blocking the loop. The loop encodes each change
+// once, and the outboxes share it (docs/design/scale.md). Each write to ZooKeeper checks that the election it
 // belongs to is still the latest.
 package controller
 
@@ -43,8 +43,10 @@ type Config struct {
 	Settings      *config.Settings
 	Logger        *slog.Logger
 	Restore       RestoreGuard // optional
-	// Yields reports whether other brokers have better links than this one. It then lets them go first in an election. Optional.
-	Yields func() bool
+	// Yields returns why this broker should let others go first in an election, or "". Optional.
+	Yields func() string
+
+	batchPartitions int // tests set it; see maxBatchPartitions
 }
 
 // Controller takes part in controller elections. While it is elected, it controls the
@@ -85,6 +87,10 @@ func New(cfg Config, zk *zkmeta.Client, sender peer.Sender) (*Controller, error)
 	if cfg.RetryBackoff == 0 {
 		cfg.RetryBackoff = time.Second
 	}
+	if cfg.Yields == nil {
+		cfg.Yields = func() string { return "" }
+	}
+	cfg.batchPartitions = cmp.Or(cfg.batchPartitions, maxBatchPartitions)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	root, cancel := context.WithCancel(context.Background())
 	c := &Controller{cfg: cfg, zk: zk, sender: sender, inbox: newInbox(root), cancel: cancel}

@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -40,24 +41,33 @@ type deletion struct {
 	topic    *topic
 	begun    bool // partitions have no leader any more, and brokers know of the deletion
 	replicas map[replicaID]removal
+	waiting  []replicaID // may have replicas that no longer wait
+	left     int         // replicas that are not deleted
 }
 
 func newDeletion(t *topic) *deletion {
 	d := &deletion{topic: t, replicas: map[replicaID]removal{}}
 	for _, p := range t.partitions {
 		for _, id := range p.assignment.Replicas {
-			d.replicas[replicaID{p.TopicPartition, id}] = removalWaiting
+			d.wait(replicaID{p.TopicPartition, id})
 		}
 	}
+	d.left = len(d.replicas)
 	return d
+}
+
+// wait lets the next call of start handle a replica.
+func (d *deletion) wait(r replicaID) {
+	d.replicas[r] = removalWaiting
+	d.waiting = append(d.waiting, r)
 }
 
 // start handles all waiting replicas. It returns the online ones, whose brokers must now
 // delete them. The others become ineligible.
 func (d *deletion) start(online func(id int32, tp protocol.TopicPartition) bool) []replicaID {
 	var remove []replicaID
-	for r, at := range d.replicas {
-		if at != removalWaiting {
+	for _, r := range d.waiting {
+		if d.replicas[r] != removalWaiting {
 			continue
 		}
 		if online(r.broker, r.TopicPartition) {
@@ -67,6 +77,7 @@ func (d *deletion) start(online func(id int32, tp protocol.TopicPartition) bool)
 			d.replicas[r] = removalIneligible
 		}
 	}
+	d.waiting = nil
 	slices.SortFunc(remove, func(a, b replicaID) int { return cmp.Or(a.Compare(b.TopicPartition), cmp.Compare(a.broker, b.broker)) })
 	return remove
 }
@@ -77,8 +88,9 @@ func (d *deletion) replicaRemoved(r replicaID, ok bool) {
 	case at != removalStarted && at != removalRepeated: // the response belongs to an earlier attempt
 	case ok:
 		d.replicas[r] = removalDone
+		d.left--
 	case at == removalRepeated:
-		d.replicas[r] = removalWaiting
+		d.wait(r)
 	default:
 		d.replicas[r] = removalIneligible
 	}
@@ -99,7 +111,7 @@ func (d *deletion) brokerOnline(broker int32) {
 		switch {
 		case r.broker != broker:
 		case at == removalIneligible:
-			d.replicas[r] = removalWaiting
+			d.wait(r)
 		case at == removalStarted:
 			d.replicas[r] = removalRepeated
 		}
@@ -107,13 +119,11 @@ func (d *deletion) brokerOnline(broker int32) {
 }
 
 // done reports whether all replicas are deleted.
-func (d *deletion) done() bool {
-	for _, at := range d.replicas {
-		if at != removalDone {
-			return false
-		}
-	}
-	return true
+func (d *deletion) done() bool { return d.left == 0 }
+
+// storedPartitions returns the partitions that brokers may know, in order.
+func (d *deletion) storedPartitions() []*partition {
+	return slices.DeleteFunc(inOrder(d.topic.partitions), func(p *partition) bool { return !p.stored })
 }
 
 // blockedBy returns the brokers that block the deletion, in order.
@@ -135,6 +145,8 @@ type deleter struct {
 	writer *stateWriter
 	mover  *mover
 	topics *topicReader
+
+	due map[*deletion]bool // these have changed since resume was called. Thousands of others may wait for a broker.
 }
 
 // read reads new requests for deletions and starts them.
@@ -170,7 +182,9 @@ func (x *deleter) list() error {
 		return err
 	}
 	for _, topic := range deleted {
-		x.st.deletions[topic.name] = newDeletion(topic)
+		d := newDeletion(topic)
+		x.st.deletions[topic.name] = d
+		x.due[d] = true
 		for _, p := range topic.partitions {
 			x.st.excludeFromElections(p, statusDeleting)
 		}
@@ -182,23 +196,27 @@ func (x *deleter) list() error {
 	return x.fenced.DropDeletionRequests(x.ctx, drop)
 }
 
-// resume advances every deletion as far as possible.
+// resume advances the deletions that have changed as far as possible.
 func (x *deleter) resume() error {
+	if len(x.due) == 0 {
+		return nil
+	}
+	due := slices.SortedFunc(maps.Keys(x.due), compareNames)
+	due = slices.DeleteFunc(due, func(d *deletion) bool { return x.st.deletions[d.topic.name] != d })
+	x.due = map[*deletion]bool{}
 	var done, begin []*deletion
-	for _, d := range x.st.deletions {
+	for _, d := range due {
 		if d.done() {
 			done = append(done, d)
 		} else if !d.begun {
 			begin = append(begin, d)
 		}
 	}
-	slices.SortFunc(begin, compareNames)
-	slices.SortFunc(done, compareNames)
 	if err := x.begin(begin); err != nil {
 		return err
 	}
 	var b brokerUpdates
-	for _, d := range x.st.deletions {
+	for _, d := range due {
 		for _, r := range d.start(x.st.online) {
 			b.addStop(r.broker, r.TopicPartition, stop{leaderEpoch: deletionEpoch, remove: true})
 		}
@@ -209,21 +227,24 @@ func (x *deleter) resume() error {
 
 func compareNames(a, b *deletion) int { return strings.Compare(a.topic.name, b.topic.name) }
 
+// storedPartitions returns the partitions of all deletions that brokers may know, in order.
+func (x *deleter) storedPartitions() (all []*partition) {
+	for _, d := range slices.SortedFunc(maps.Values(x.st.deletions), compareNames) {
+		all = append(all, d.storedPartitions()...)
+	}
+	return all
+}
+
 // begin removes the leaders of the topics' partitions, in ZooKeeper and on all
 // brokers.
 func (x *deleter) begin(begin []*deletion) error {
 	var all []*partition
-	var b brokerUpdates
 	for _, d := range begin {
 		d.begun = true
 		x.logger.Debug("deleting a topic", "topic", d.topic.name)
-		for _, p := range inOrder(d.topic.partitions) {
-			if p.stored {
-				b.addState(x.st, p)
-				all = append(all, p)
-			}
-		}
+		all = append(all, d.storedPartitions()...)
 	}
+	b := brokerUpdates{states: all}
 	b.enqueue(x.st)
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
 		online := func(id int32) bool { return x.st.onlineOrShuttingDown(id, p.TopicPartition) }
@@ -266,6 +287,7 @@ func (x *deleter) handleResponse(r brokerResponse) {
 			continue
 		}
 		d.replicaRemoved(replicaID{tp, r.broker}, code == 0)
+		x.due[d] = true
 		if code != 0 {
 			x.logger.Warn("a broker could not delete a replica; trying again when the broker restarts or its log directory works again", "partition", tp, "broker", r.broker, "code", code)
 		}
@@ -289,10 +311,14 @@ func (x *deleter) block(offline func(id int32, tp protocol.TopicPartition) bool)
 // retry resumes deletions that these brokers have blocked. Replicas in log directories
 // that were offline are tried, too: the broker's response tells whether they are online again.
 func (x *deleter) retry(ids []int32) error {
+	if len(ids) == 0 {
+		return nil
+	}
 	for _, d := range x.st.deletions {
 		for _, id := range ids {
 			d.brokerOnline(id)
 		}
+		x.due[d] = true
 		for r := range d.replicas {
 			if b := x.st.brokers[r.broker]; b != nil && slices.Contains(ids, r.broker) {
 				delete(b.offline, r.TopicPartition)

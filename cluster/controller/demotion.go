@@ -11,15 +11,13 @@ import (
 
 // leaderships counts the partitions that a broker leads, and those of them that have no other in-sync replica.
 func (s *state) leaderships(broker int32) (all, alone int) {
-	for _, t := range s.topics {
-		for _, p := range t.partitions {
-			if !p.inUse() || p.state.Leader != broker {
-				continue
-			}
-			all++
-			if len(p.state.ISR) < 2 {
-				alone++
-			}
+	for p := range s.assigned[broker] {
+		if !p.inUse() || p.state.Leader != broker {
+			continue
+		}
+		all++
+		if len(p.state.ISR) < 2 {
+			alone++
 		}
 	}
 	return all, alone

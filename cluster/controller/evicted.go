@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -55,5 +54,5 @@ func (t *term) onEvictedGone(ids map[int32]bool) error {
 		return nil
 	}
 	t.logger.Info("the sessions of evicted brokers have ended", "brokers", slices.Sorted(maps.Keys(ids)))
-	return t.onReplicasOffline(func(id int32, _ protocol.TopicPartition) bool { return ids[id] })
+	return t.onBrokersOffline(ids)
 }

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,8 +42,9 @@ type fakeBrokers struct {
 	epochs      map[int32]int64            // of the latest registrations
 	gone        map[int32]bool             // brokers whose registration has ended
 	requests    int
-	knowledge   map[int32]*brokerKnowledge // what each broker's process knows
-	leaders     map[leaderEpoch]int32      // every leader that a request has named
+	steps       map[updatemetadata.Step]int // UpdateMetadata requests
+	knowledge   map[int32]*brokerKnowledge  // what each broker's process knows
+	leaders     map[leaderEpoch]int32       // every leader that a request has named
 }
 
 // leaderEpoch identifies one leader epoch of one partition.
@@ -56,10 +60,11 @@ type brokerKnowledge struct {
 	states map[string]string
 	ids    map[string]protocol.TopicID
 	live   []int32
+	view   *cluster.View
 }
 
 func newKnowledge() *brokerKnowledge {
-	return &brokerKnowledge{roles: map[string]string{}, epochs: map[string]int32{}, states: map[string]string{}, ids: map[string]protocol.TopicID{}}
+	return &brokerKnowledge{roles: map[string]string{}, epochs: map[string]int32{}, states: map[string]string{}, ids: map[string]protocol.TopicID{}, view: cluster.NewView()}
 }
 
 // registered records a new registration. The controller's first request with that epoch may
@@ -87,7 +92,23 @@ func (f *fakeBrokers) begin(id int32, epoch int64) {
 	}
 }
 
+// decoded returns a request as kmsg decodes it.
+func decoded(t testing.TB, req kmsg.Request) kmsg.Request {
+	encoded, ok := req.(*peer.Encoded)
+	if !ok {
+		return req
+	}
+	req = kmsg.RequestForKey(encoded.Key())
+	req.SetVersion(encoded.GetVersion())
+	body := encoded.AppendTo(nil)
+	if err := req.ReadFrom(body); err != nil || !bytes.Equal(req.AppendTo(nil), body) {
+		t.Errorf("kmsg encodes %T in another way; error %v", req, err)
+	}
+	return req
+}
+
 func (f *fakeBrokers) Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error) {
+	req = decoded(f.t, req)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if ctx.Err() != nil {
@@ -237,7 +258,11 @@ func (f *fakeBrokers) updateMetadata(id int32, b *received, r *kmsg.UpdateMetada
 	}
 	f.knowledge[id].live = live
 	b.brokers = fmt.Sprintf("brokers %s controller epoch %d", joinIDs(live), r.ControllerEpoch)
+	applied := f.applyToView(f.knowledge[id].view, r, resp)
 	for _, topic := range r.TopicStates {
+		if !applied[topic.Topic] {
+			continue
+		}
 		f.knowledge[id].replace(topic.Topic, topic.TopicID)
 		for _, p := range topic.PartitionStates {
 			text := fmt.Sprintf("leader=%d epoch=%d isr=%s zv=%d", p.Leader, p.LeaderEpoch, joinIDs(p.ISR), p.ZKVersion)
@@ -255,6 +280,23 @@ func (f *fakeBrokers) updateMetadata(id int32, b *received, r *kmsg.UpdateMetada
 		}
 	}
 	return resp
+}
+
+// applyToView handles a request as a broker does, and returns the topics that it has not ignored.
+func (f *fakeBrokers) applyToView(view *cluster.View, r *kmsg.UpdateMetadataRequest, resp *kmsg.UpdateMetadataResponse) map[string]bool {
+	req, err := updatemetadata.Decode(r.Version, r.AppendTo(nil))
+	if err != nil {
+		f.t.Error(err)
+	}
+	f.steps[req.Step]++
+	update := req.Update(view.Snapshot())
+	applied := map[string]bool{}
+	for _, t := range update.Topics {
+		applied[t.Name] = true
+	}
+	view.Apply(update)
+	req.Checksums.Compare(view.Snapshot(), resp)
+	return applied
 }
 
 func (f *fakeBrokers) stopReplica(id int32, b *received, r *kmsg.StopReplicaRequest) kmsg.Response {

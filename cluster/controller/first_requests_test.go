@@ -25,7 +25,7 @@ func (r *recorder) Send(ctx context.Context, to peer.Target, req kmsg.Request) (
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil {
-		r.requests[to.Broker] = append(r.requests[to.Broker], req)
+		r.requests[to.Broker] = append(r.requests[to.Broker], decoded(r.t, req))
 	}
 	return resp, err
 }
@@ -57,20 +57,20 @@ func (r *recorder) take(broker int32) (roles []int, states []map[string]int) {
 
 // The first LeaderAndIsr after a broker's restart, or from a new controller, must name all
 // partitions of the broker, because Kafka's brokers drop the high watermarks of all others.
-// A broker never receives only a part of a new topic. A restarted broker receives all
-// topics at once.
+// A broker never receives only a part of a new topic. A restarted broker of Kafka receives
+// all topics at once.
 func TestFirstRequestsAreComplete(t *testing.T) {
 	race.Skip(t, "it is about many partitions, which the race detector makes slow")
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestCluster(t, nil)
 		defer tc.close()
 		r := &recorder{fakeBrokers: tc.fakes, requests: map[int32][]kmsg.Request{}}
-		tc.sender = r
+		tc.sender, tc.batchPartitions = r, 1000
 		tc.startController()
 		tc.brokerUp(2)
 		tc.brokerUp(3)
 		synctest.Wait()
-		all := map[string]int{"a": 700, "b": 2 * maxBatchPartitions, "c": 700}
+		all := map[string]int{"a": 700, "b": 2000, "c": 700}
 		partitions := 0
 		for _, topic := range []string{"a", "b", "c"} {
 			tc.must(tc.createTopic(topic, slices.Repeat([][]int32{{2, 3}}, all[topic]), nil))
@@ -98,14 +98,18 @@ func TestFirstRequestsAreComplete(t *testing.T) {
 		}
 		tc.bounce(2)
 		synctest.Wait()
+		check("after its restart", 2, partitions)
+		r.take(kafkaBroker)
+		tc.bounce(kafkaBroker)
+		synctest.Wait()
 		r.mu.Lock()
-		first, _ := r.requests[2][0].(*kmsg.UpdateMetadataRequest)
+		first, _ := r.requests[kafkaBroker][0].(*kmsg.UpdateMetadataRequest)
 		r.mu.Unlock()
 		if first == nil || len(first.TopicStates) != len(all) || len(first.LiveBrokers) == 0 {
 			t.Errorf("the first request to a restarted broker does not contain all topics and brokers")
 		}
-		check("after its restart", 2, partitions)
-		r.take(3)
+		check("after its restart", kafkaBroker, partitions)
+		r.take(2)
 		tc.endSelf()
 		time.Sleep(2 * sessionTimeout)
 		synctest.Wait()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -51,6 +52,8 @@ type testCluster struct {
 	fault          *fault     // affects conns if not nil
 	// latency delays what broker 1 reads from ZooKeeper (see faultyConn).
 	latency time.Duration
+	// batchPartitions is that of the controller's Config.
+	batchPartitions int
 }
 
 const sessionTimeout = 6 * time.Second
@@ -74,7 +77,7 @@ func (tc *testCluster) prepare(settings map[string]string) {
 	tc.must(err)
 	tc.admin = zkmeta.New(tc.connect(tc.dial, nil))
 	tc.must(tc.admin.Cluster.EnsurePaths(tc.ctx))
-	tc.fakes = &fakeBrokers{t: tc.t, self: 1, received: map[int32]*received{}, unreachable: map[int32]bool{}, failing: map[int32]map[string]int16{}, ends: map[int32]map[string]int64{}, epochs: map[int32]int64{}, knowledge: map[int32]*brokerKnowledge{}, gone: map[int32]bool{}, leaders: map[leaderEpoch]int32{}}
+	tc.fakes = &fakeBrokers{t: tc.t, self: 1, received: map[int32]*received{}, unreachable: map[int32]bool{}, failing: map[int32]map[string]int16{}, ends: map[int32]map[string]int64{}, epochs: map[int32]int64{}, knowledge: map[int32]*brokerKnowledge{}, gone: map[int32]bool{}, leaders: map[leaderEpoch]int32{}, steps: map[updatemetadata.Step]int{}}
 }
 
 func (tc *testCluster) must(err error) {
@@ -152,7 +155,7 @@ func (tc *testCluster) startController() {
 	}
 	c, err := New(Config{
 		BrokerID: 1, Listener: "INTERNAL", InterBroker: "INTERNAL",
-		Settings: tc.settings, Logger: cmp.Or(tc.logger, testLogger(tc.t)),
+		Settings: tc.settings, Logger: cmp.Or(tc.logger, testLogger(tc.t)), batchPartitions: tc.batchPartitions,
 	}, zk, sender)
 	tc.must(err)
 	mu.Lock()
@@ -310,8 +313,11 @@ func (tc *testCluster) brokerDown(id int32) {
 	tc.fakes.mu.Unlock()
 }
 
+// kafkaBroker is the broker that needs a whole state in one request.
+const kafkaBroker = 3
+
 func registrationOf(id int32) zkmeta.BrokerRegistration {
-	return zkmeta.BrokerRegistration{ID: id, JMXPort: -1, Endpoints: []zkmeta.Endpoint{
+	return zkmeta.BrokerRegistration{ID: id, JMXPort: -1, MetadataInParts: id != kafkaBroker, Endpoints: []zkmeta.Endpoint{
 		{Listener: "CLIENTS", SecurityProtocol: "SASL_SSL", Host: fmt.Sprint("b", id), Port: 9092},
 		{Listener: "INTERNAL", SecurityProtocol: "PLAINTEXT", Host: fmt.Sprint("b", id), Port: 9093},
 	}}

@@ -25,8 +25,8 @@ func (s *state) noteElection(p *partition) {
 
 // handleLeaderResponse processes a leader's response to LeaderAndIsr. It returns true if
 // the leader has now confirmed that it leads, and offline members can leave the ISR.
-func (s *state) handleLeaderResponse(p *partition, broker int32, response leaderResponse) bool {
-	if p.state.Leader != broker || p.state.LeaderEpoch != response.leaderEpoch {
+func (s *state) handleLeaderResponse(p *partition, response roleResponse) bool {
+	if p.state.Leader != response.leader || p.state.LeaderEpoch != response.leaderEpoch {
 		return false
 	}
 	switch response.errorCode {

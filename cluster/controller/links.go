@@ -56,7 +56,7 @@ func (t *term) readLinks() error {
 func (r *linkRepairer) evictUnneeded() (tried bool, err error) {
 	for _, e := range r.st.links.Evictions {
 		id := e.Member.Broker
-		hosted := r.st.selectPartitions(func(p *partition) bool { return p.hostedBy(id) })
+		hosted := r.st.hostedBy(id)
 		if err := r.readMinInSync(hosted); err != nil {
 			return false, err
 		}
@@ -73,7 +73,7 @@ func (r *linkRepairer) evictUnneeded() (tried bool, err error) {
 	return false, nil
 }
 
-// demote chooses the brokers that give up their leaderships, and has all partitions checked.
+// demote chooses the brokers that give up their leaderships, and has the partitions on broken links checked.
 func (r *linkRepairer) demote() {
 	before := r.st.demoted
 	r.st.demoted = chooseDemoted(r.st.links.Links, r.st.leaderships)
@@ -89,10 +89,20 @@ func (r *linkRepairer) demote() {
 		}
 	}
 	if !r.st.links.Links.AllWork() {
-		for _, p := range r.st.selectPartitions((*partition).inUse) {
+		for _, p := range r.st.hostedBy(r.st.doubtfulBrokers()...) {
 			r.st.checkLinksOf(p)
 		}
 	}
+}
+
+// doubtfulBrokers returns the brokers that are evicted or have a broken link. Some may appear twice.
+func (s *state) doubtfulBrokers() []int32 {
+	ids := slices.Collect(maps.Keys(s.evicted))
+	ids = slices.AppendSeq(ids, maps.Keys(s.links.Links.Faulty))
+	for link := range s.links.Links.Broken {
+		ids = append(ids, link.Low, link.High)
+	}
+	return ids
 }
 
 // checkLinksOf has a partition checked at the end of this step, if it may depend on a broken link or an evicted broker.
@@ -124,7 +134,7 @@ func (r *linkRepairer) repair() error {
 		if p.state.Leader != leaders[p] {
 			r.st.noteElection(p)
 		}
-		b.addLeaderAndISR(r.st, p, p.assignment.Replicas, false)
+		b.addLeaderAndISR(p, p.assignment.Replicas, false)
 	})
 	r.st.uncheckedLinks = map[protocol.TopicPartition]*partition{}
 	return err

@@ -32,7 +32,7 @@ type loop struct {
 	yielded       bool          // the last attempt has left the election to other brokers
 }
 
-// yieldTime is how long a broker with broken links waits for another one to be elected.
+// yieldTime is how long a broker with broken links or too little memory waits for another one to be elected.
 const yieldTime = 2 * time.Second
 
 // watches are created once. Each read arms its watch again.
@@ -169,8 +169,8 @@ func (l *loop) tryElection() {
 	if !registered {
 		return // the watch reports the registration
 	}
-	if !yielded && l.cfg.Yields != nil && l.cfg.Yields() {
-		l.logger.Info("this broker has broken links, and lets others go first in the controller election", "for", yieldTime)
+	if reason := l.cfg.Yields(); reason != "" && !yielded {
+		l.logger.Info("this broker lets others go first in the controller election", "reason", reason, "for", yieldTime)
 		l.yielded, l.retry = true, time.NewTimer(yieldTime)
 		return
 	}

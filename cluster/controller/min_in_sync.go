@@ -60,7 +60,7 @@ func (w *stateWriter) checkELRs(partitions []*partition) error {
 		return w.st.choose(p, election.Event{Kind: election.MinInSyncChanged})
 	}
 	return w.update(partitions, next, func(b *brokerUpdates, p *partition) {
-		b.addLeaderAndISR(w.st, p, p.assignment.Replicas, false)
+		b.addLeaderAndISR(p, p.assignment.Replicas, false)
 	})
 }
 

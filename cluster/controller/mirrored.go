@@ -33,5 +33,5 @@ func (e *elector) raiseEpochs(names []protocol.TopicPartition, epochs map[protoc
 		next := p.state
 		next.LeaderEpoch = epochs[p.TopicPartition]
 		return next, next.LeaderEpoch > p.state.LeaderEpoch
-	}, func(b *brokerUpdates, p *partition) { b.addLeaderAndISR(e.st, p, p.assignment.Replicas, false) })
+	}, func(b *brokerUpdates, p *partition) { b.addLeaderAndISR(p, p.assignment.Replicas, false) })
 }

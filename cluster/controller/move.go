@@ -123,9 +123,10 @@ func (s *state) moveTo(p *partition, next zkmeta.ReplicaAssignment, early []int3
 	}
 	for _, id := range next.Replicas {
 		delete(m.leaving, id)
-		delete(s.undeleted, replicaID{p.TopicPartition, id})
+		delete(s.undeleted[p.Topic], replicaID{p.TopicPartition, id})
 	}
-	p.assignment, p.move = next, m
+	s.setAssignment(p, next)
+	p.move = m
 	if !p.stored {
 		p.move = nil
 	}
@@ -166,7 +167,7 @@ func withoutLeft(a zkmeta.ReplicaAssignment, left []int32) zkmeta.ReplicaAssignm
 // replicasLeft updates a move whose replicas have left the ISR. Live brokers have to delete them
 // now, and the others when they are back.
 func (s *state) replicasLeft(p *partition, left []int32) {
-	p.assignment = withoutLeft(p.assignment, left)
+	s.setAssignment(p, withoutLeft(p.assignment, left))
 	if len(p.assignment.Removing) == 0 && !slices.ContainsFunc(p.assignment.Replicas, func(id int32) bool { return !slices.Contains(p.state.ISR, id) }) {
 		p.assignment.Adding = nil
 	}
@@ -176,7 +177,10 @@ func (s *state) replicasLeft(p *partition, left []int32) {
 			delete(b.offline, p.TopicPartition)
 			p.move.leaving[id] = b.outbox != nil
 		}
-		s.undeleted[replicaID{p.TopicPartition, id}] = true
+		if s.undeleted[p.Topic] == nil {
+			s.undeleted[p.Topic] = map[replicaID]bool{}
+		}
+		s.undeleted[p.Topic][replicaID{p.TopicPartition, id}] = true
 	}
 	maps.DeleteFunc(p.move.leaving, func(_ int32, reachable bool) bool { return !reachable })
 }
@@ -184,7 +188,10 @@ func (s *state) replicasLeft(p *partition, left []int32) {
 // replicaDeleted handles a broker's response to the deletion of a replica that has left.
 func (s *state) replicaDeleted(r replicaID, ok bool) {
 	if ok {
-		delete(s.undeleted, r)
+		delete(s.undeleted[r.Topic], r)
+	}
+	if len(s.undeleted[r.Topic]) == 0 {
+		delete(s.undeleted, r.Topic)
 	}
 	if p, known := s.partition(r.TopicPartition); known && p.move != nil && p.move.leaving[r.broker] {
 		delete(p.move.leaving, r.broker)
@@ -230,8 +237,9 @@ func (s *state) adoptMove(p *partition) {
 	if len(outside) == 0 && !znode.Reassigning() {
 		return
 	}
-	p.assignment.Replicas = slices.Concat(znode.Replicas, outside)
-	p.assignment.Removing = slices.Concat(znode.Removing, outside)
+	s.setAssignment(p, zkmeta.ReplicaAssignment{
+		Replicas: slices.Concat(znode.Replicas, outside), Adding: znode.Adding, Removing: slices.Concat(znode.Removing, outside),
+	})
 	p.move = &move{znode: znode, early: outside, since: p.state.LeaderEpoch}
 	s.noteMove(p)
 }

@@ -56,7 +56,7 @@ func (m *mover) continueMoves() error {
 		}
 		m.logger.Debug("a partition moves", "partition", p.TopicPartition, "step", plans[p].step, "replicas", p.assignment.Replicas,
 			"adding", p.assignment.Adding, "removing", p.assignment.Removing, "leader", p.state.Leader, "isr", p.state.ISR, "leader epoch", p.state.LeaderEpoch)
-		b.addLeaderAndISR(m.st, p, p.assignment.Replicas, false)
+		b.addLeaderAndISR(p, p.assignment.Replicas, false)
 	})
 	if err != nil {
 		return err
@@ -232,7 +232,8 @@ func (m *mover) endMovesOfDeleted(topics []*topic) error {
 	for topic, partitions := range assignments {
 		for number, a := range partitions {
 			p := topic.partitions[number]
-			p.assignment, p.move = a, nil
+			m.st.setAssignment(p, a)
+			p.move = nil
 			m.st.noteMove(p)
 		}
 	}
@@ -242,9 +243,11 @@ func (m *mover) endMovesOfDeleted(topics []*topic) error {
 // deleteLeftReplicas asks brokers that have registered again to delete replicas that left their
 // partitions while the brokers were offline.
 func (m *mover) deleteLeftReplicas(b *brokerUpdates, brokers []int32) {
-	for r := range m.st.undeleted {
-		if p, known := m.st.partition(r.TopicPartition); known && slices.Contains(brokers, r.broker) {
-			b.addStop(r.broker, r.TopicPartition, stop{leaderEpoch: p.state.LeaderEpoch, remove: true})
+	for _, replicas := range m.st.undeleted {
+		for r := range replicas {
+			if p, known := m.st.partition(r.TopicPartition); known && slices.Contains(brokers, r.broker) {
+				b.addStop(r.broker, r.TopicPartition, stop{leaderEpoch: p.state.LeaderEpoch, remove: true})
+			}
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -65,11 +64,11 @@ func (c *creator) createPartitionStates() error {
 		switch {
 		case r.Err == nil:
 			c.st.setState(p, r.State, r.ZkVersion)
-			b.addLeaderAndISR(c.st, p, r.State.ISR, true)
+			b.addLeaderAndISR(p, r.State.ISR, true)
 		case errors.Is(r.Err, session.ErrNodeExists):
 			// An earlier controller wrote this state just before its term ended.
 			c.st.setState(p, r.State, r.ZkVersion)
-			b.addLeaderAndISR(c.st, p, p.assignment.Replicas, false)
+			b.addLeaderAndISR(p, p.assignment.Replicas, false)
 			if p.status == statusOffline {
 				existing = append(existing, p)
 			}
@@ -95,27 +94,30 @@ func (c *creator) deferPartialTopic(b *brokerUpdates) {
 	if len(c.deferred) > 0 && c.deferred[0].Topic != nextTopic {
 		for _, p := range c.deferred {
 			if c.st.isCurrent(p) && p.status != statusDeleting {
-				b.addState(c.st, p) // the current state
+				b.addState(p) // the current state
 			}
 		}
 		c.deferred = nil
 	}
-	b.states = slices.DeleteFunc(b.states, func(u *partitionUpdate) bool {
-		if u.Topic != nextTopic {
+	b.states = slices.DeleteFunc(b.states, func(p *partition) bool {
+		if p.Topic != nextTopic {
 			return false
 		}
-		p, _ := c.st.partition(u.TopicPartition)
 		c.deferred = append(c.deferred, p)
 		return true
 	})
 }
 
-// isDeferred returns a function that reports whether a partition's state waits for the rest
-// of its topic.
-func (c *creator) isDeferred() func(*partitionUpdate) bool {
-	deferred := make(map[protocol.TopicPartition]bool, len(c.deferred))
+// withoutDeferred removes the partitions whose state waits for the rest of their topic.
+func (c *creator) withoutDeferred(partitions []*partition) []*partition {
+	deferred := c.deferredSet()
+	return slices.DeleteFunc(partitions, func(p *partition) bool { return deferred[p] })
+}
+
+func (c *creator) deferredSet() map[*partition]bool {
+	deferred := make(map[*partition]bool, len(c.deferred))
 	for _, p := range c.deferred {
-		deferred[p.TopicPartition] = true
+		deferred[p] = true
 	}
-	return func(u *partitionUpdate) bool { return deferred[u.TopicPartition] }
+	return deferred
 }

@@ -14,12 +14,11 @@ func (t *term) readLogDirEvents() error {
 			continue
 		}
 		t.logger.Warn("a broker reports a change of its replicas: it has compared logs for an election, or a log directory failed, hangs, or works again; asking it for their state", "broker", id)
-		hosted := t.st.selectPartitions(func(p *partition) bool { return p.hostedBy(id) })
-		b.outbox.add(func(updates *pendingUpdates) {
-			for _, p := range hosted {
-				updates.addRole(t.st.updateFor(p), false)
-			}
-		})
+		var updates brokerUpdates
+		for _, p := range t.st.hostedBy(id) {
+			updates.addRoles(p, []int32{id}, false)
+		}
+		updates.enqueue(t.st)
 	}
 	if err := t.fenced.DeleteLogDirEvents(t.ctx, names); err != nil {
 		return err
@@ -43,7 +42,7 @@ func (x *isrChanger) readISRChanges() error {
 	for _, e := range entries {
 		if p, known := x.st.partition(e.TopicPartition); known && e.Err == nil && p.inUse() {
 			x.st.setState(p, e.State, e.ZkVersion)
-			b.addState(x.st, p)
+			b.addState(p)
 		}
 	}
 	b.enqueue(x.st)

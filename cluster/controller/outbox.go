@@ -12,19 +12,18 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // outbox sends the pending updates to one registration of one broker. It is the counterpart
-// of Kafka's RequestSendThread. The loop adds updates and never blocks: mu is held only for
-// map operations. One goroutine sends one request at a time and waits for the response. If
+// of Kafka's RequestSendThread. The loop adds updates and never blocks: mu is held only while
+// updates are added or taken. One goroutine sends one request at a time and waits for the response. If
 // a request fails, its updates go back, except where newer ones exist. A broker that
 // restarts gets a new outbox, because it needs the whole state again.
 type outbox struct {
 	broker  int32
-	epoch   int64 // broker epoch of the registration
-	from    identity
+	header  updatemetadata.Header // with the broker epoch of the registration
 	sender  peer.Sender
 	backoff time.Duration
 	report  func(brokerResponse)
@@ -66,6 +65,13 @@ func (o *outbox) setBrokers(set *brokerSet, endpoint cluster.Endpoint) {
 	})
 }
 
+// pendingPartitions returns the number of partitions in the changes that the broker has not received.
+func (o *outbox) pendingPartitions() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.updates.states.partitions
+}
+
 func (o *outbox) run(ctx context.Context) {
 	for {
 		o.mu.Lock()
@@ -78,15 +84,15 @@ func (o *outbox) run(ctx context.Context) {
 			}
 			continue
 		}
-		to := peer.Target{Broker: o.broker, Purpose: peer.FromController, Endpoint: endpoint, Epoch: o.epoch}
-		req := b.request(o.from, o.epoch, brokers)
+		to := peer.Target{Broker: o.broker, Purpose: peer.FromController, Endpoint: endpoint, Epoch: o.header.BrokerEpoch}
+		req := b.request(o.header, brokers)
 		begin := time.Now()
 		resp, err := o.sender.Send(ctx, to, req)
 		if err == nil {
 			o.mu.Lock()
-			o.updates.delivered(b, begin)
+			o.updates.delivered(b, resp, begin)
 			o.mu.Unlock()
-			r := b.readResponse(o.broker, o.epoch, o.from.controllerEpoch, resp)
+			r := b.readResponse(o.broker, o.header, resp)
 			r.afterFailure = o.failing.Swap(false)
 			if r.errorCode != 0 {
 				o.logger.Warn("a broker rejected the controller's request", "broker", o.broker,
@@ -112,17 +118,6 @@ func (o *outbox) run(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// endpointOf returns a broker's endpoint for the controller's requests, or false if the
-// broker does not have that listener.
-func endpointOf(b zkmeta.LiveBroker, listener string) (cluster.Endpoint, bool) {
-	for _, e := range b.Endpoints {
-		if e.Listener == listener {
-			return cluster.Endpoint{Listener: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.SecurityProtocol}, true
-		}
-	}
-	return cluster.Endpoint{}, false
 }
 
 // failureMessage returns the log message for partitions in which a broker has not done what the controller has requested.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -96,7 +97,7 @@ func (e *elector) electAll(why election.Kind, partitions []*partition, logs part
 		}
 		e.logger.Debug("elected", "partition", p.TopicPartition, "why", why, "leader", p.state.Leader, "isr", p.state.ISR, "leader epoch", p.state.LeaderEpoch)
 		e.st.noteElection(p)
-		b.addLeaderAndISR(e.st, p, p.assignment.Replicas, false)
+		b.addLeaderAndISR(p, p.assignment.Replicas, false)
 	})
 	if err != nil {
 		return err
@@ -167,52 +168,55 @@ func (w *stateWriter) update(partitions []*partition, next func(*partition) (zkm
 	return nil
 }
 
-// onReplicasOffline handles replicas that went offline because a broker or a log directory
-// failed. It first elects new leaders for the partitions that they led. Then it removes the
-// replicas from all ISRs, except the last member of each.
-func (t *term) onReplicasOffline(offline func(id int32, tp protocol.TopicPartition) bool) error {
-	affected, err := t.replaceOfflineLeaders(offline)
-	if err != nil {
+// onReplicasOffline handles replicas that went offline because a broker or a log directory failed. affected are their
+// partitions, in order. It first elects new leaders for the partitions that they led. Then it removes the replicas from all
+// ISRs, except the last member of each.
+func (t *term) onReplicasOffline(affected []*partition, offline func(id int32, tp protocol.TopicPartition) bool) error {
+	if err := t.replaceOfflineLeaders(affected); err != nil {
 		return err
 	}
-	return t.removeFromISRs(affected, offline)
+	if err := t.removeFromISRs(affected, offline); err != nil {
+		return err
+	}
+	t.deleter.block(offline)
+	return nil
 }
 
-// replaceOfflineLeaders elects leaders for partitions whose leader is offline, and for all
-// others without a leader. It returns all partitions with an offline replica.
-func (t *term) replaceOfflineLeaders(offline func(id int32, tp protocol.TopicPartition) bool) ([]*partition, error) {
-	affected := t.st.selectPartitions(func(p *partition) bool {
-		return p.inUse() && slices.ContainsFunc(p.assignment.Replicas, func(id int32) bool { return offline(id, p.TopicPartition) })
-	})
+// replaceOfflineLeaders elects leaders for the affected partitions whose leader is offline, and for all others without a leader.
+func (t *term) replaceOfflineLeaders(affected []*partition) error {
 	for _, p := range affected {
 		if p.state.Leader != zkmeta.NoLeader && t.st.offline(p.state.Leader, p.TopicPartition) {
 			t.st.setOffline(p)
 		}
 	}
 	if err := t.readMinInSync(affected); err != nil { // one read for the elections and the ISRs
-		return nil, err
+		return err
 	}
-	return affected, t.electLeaderless()
+	return t.electLeaderless()
 }
 
-// removeFromISRs removes offline replicas from the ISRs of partitions.
+// removeFromISRs removes offline replicas from the ISRs of partitions. Brokers get the states of all of them: they need the new
+// lists of offline replicas even if no state was written.
 func (t *term) removeFromISRs(affected []*partition, offline func(id int32, tp protocol.TopicPartition) bool) error {
+	written, err := t.shrinkISRs(affected, offline)
+	if err != nil {
+		return err
+	}
+	unwritten := brokerUpdates{states: lists.WithoutFunc(affected, func(p *partition) bool { return written[p] })}
+	unwritten.enqueue(t.st)
+	return nil
+}
+
+// shrinkISRs removes offline replicas from the ISRs of partitions, and returns the partitions whose states it has written.
+func (t *term) shrinkISRs(affected []*partition, offline func(id int32, tp protocol.TopicPartition) bool) (map[*partition]bool, error) {
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
 		failed := func(id int32) bool { return offline(id, p.TopicPartition) }
 		return t.st.choose(p, election.Event{Kind: election.ReplicasOffline, Leaves: failed})
 	}
+	written := map[*partition]bool{}
 	err := t.writer.update(affected, next, func(b *brokerUpdates, p *partition) {
-		b.addLeaderAndISR(t.st, p, p.assignment.Replicas, false)
+		written[p] = true
+		b.addLeaderAndISR(p, p.assignment.Replicas, false)
 	})
-	if err != nil {
-		return err
-	}
-	// Brokers need the new list of offline replicas even if no state was written.
-	var b brokerUpdates
-	for _, p := range affected {
-		b.addState(t.st, p)
-	}
-	b.enqueue(t.st)
-	t.deleter.block(offline)
-	return nil
+	return written, err
 }

@@ -2,15 +2,126 @@ package controller
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/datadriven"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
+
+// testBatchPartitions is the size of UpdateMetadata requests in these tests.
+const testBatchPartitions = 1000
+
+// oneOutbox is a controller's state with one broker, which has a replica of each partition. The test takes its requests.
+type oneOutbox struct {
+	*pendingUpdates
+	t      *testing.T
+	st     *state
+	topics map[string]*topic // by name and id
+}
+
+func newOneOutbox(t *testing.T) *oneOutbox {
+	o := &outbox{updates: pendingUpdates{broker: 1, batchPartitions: testBatchPartitions, begun: true}}
+	st := newState()
+	st.brokers[1] = &broker{outbox: o}
+	return &oneOutbox{pendingUpdates: &o.updates, t: t, st: st, topics: map[string]*topic{}}
+}
+
+// partition returns a partition in a leader epoch. id is the first letter of its topic's id.
+func (o *oneOutbox) partition(tp protocol.TopicPartition, id byte, epoch int32) *partition {
+	key := tp.Topic + string(rune(id))
+	if o.topics[key] == nil {
+		o.topics[key] = &topic{name: tp.Topic, id: protocol.TopicID{id}, partitions: map[int32]*partition{}}
+	}
+	p := &partition{
+		TopicPartition: tp, topic: o.topics[key], stored: true, status: statusOnline,
+		assignment: zkmeta.ReplicaAssignment{Replicas: []int32{1}}, state: zkmeta.PartitionState{Leader: 1, LeaderEpoch: epoch},
+	}
+	p.topic.partitions[tp.Partition] = p
+	o.st.topics[tp.Topic] = p.topic
+	return p
+}
+
+// partitions returns the first n partitions of a topic in a leader epoch.
+func (o *oneOutbox) partitions(topic string, n int, epoch int32) (all []*partition) {
+	for i := range int32(n) {
+		all = append(all, o.partition(protocol.TopicPartition{Topic: topic, Partition: i}, 0, epoch))
+	}
+	return all
+}
+
+// elect adds the roles and the states of partitions, as one step of the controller.
+func (o *oneOutbox) elect(partitions ...*partition) {
+	var b brokerUpdates
+	for _, p := range partitions {
+		b.addLeaderAndISR(p, []int32{1}, p.state.LeaderEpoch == 0)
+	}
+	b.enqueue(o.st)
+}
+
+func (o *oneOutbox) change(partitions ...*partition) {
+	b := brokerUpdates{states: partitions}
+	b.enqueue(o.st)
+}
+
+func (o *oneOutbox) wholeState() *wholeState {
+	s := shared{st: o.st, cfg: Config{batchPartitions: testBatchPartitions}}
+	return s.encodeWholeState(nil, noneChanged)
+}
+
+// sentState is one partition of an UpdateMetadata request.
+type sentState struct {
+	protocol.TopicPartition
+	id    byte
+	epoch int32
+	gone  bool
+}
+
+// statesOf decodes the states in the request for a batch.
+func (o *oneOutbox) statesOf(b updateBatch) (states []sentState) {
+	if b.kind == kindNone {
+		return nil
+	}
+	req, _ := decoded(o.t, b.request(updatemetadata.Header{}, newBrokerSet(nil, ""))).(*kmsg.UpdateMetadataRequest)
+	if req == nil {
+		return nil
+	}
+	for _, t := range req.TopicStates {
+		for _, p := range t.PartitionStates {
+			states = append(states, sentState{protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}, t.TopicID[0], p.LeaderEpoch, p.Leader == -2})
+		}
+	}
+	return states
+}
+
+// deliver takes the next request, and lets it succeed.
+func (o *oneOutbox) deliver() updateBatch {
+	b := o.take()
+	if b.kind == kindWholeState {
+		o.delivered(b, &kmsg.UpdateMetadataResponse{}, time.Now())
+	}
+	return b
+}
+
+// nextTopics returns the topics of the next UpdateMetadata request.
+func (o *oneOutbox) nextTopics() (topics []string) {
+	b := o.deliver()
+	for b.kind == kindLeaderAndISR {
+		b = o.deliver()
+	}
+	for _, s := range o.statesOf(b) {
+		topics = append(topics, s.Topic)
+	}
+	return slices.Compact(topics)
+}
 
 // TestPendingUpdates replays testdata/pending_updates: updates for one broker, and the
 // requests that result.
@@ -20,10 +131,12 @@ import (
 //	gone P [id=X]                 add UpdateMetadata for a deleted partition
 //	stop P [delete]               add StopReplica
 //	brokers                       the live brokers have changed
+//	whole                         a whole state replaces the pending states
 //	take                          the content of the next request
+//	done                          the last request was delivered
 //	lost                          the last request was not delivered
 func TestPendingUpdates(t *testing.T) {
-	var updates pendingUpdates
+	o := newOneOutbox(t)
 	var last updateBatch
 	datadriven.RunTest(t, "testdata/pending_updates", func(t *testing.T, d *datadriven.TestData) string {
 		for line := range strings.Lines(d.Cmd + " " + strings.Join(argTexts(d), " ") + "\n" + d.Input) {
@@ -31,7 +144,7 @@ func TestPendingUpdates(t *testing.T) {
 			if len(words) == 0 {
 				continue
 			}
-			if out := updateStep(t, &updates, &last, words); out != "" {
+			if out := o.step(&last, words); out != "" {
 				return out
 			}
 		}
@@ -51,63 +164,72 @@ func argTexts(d *datadriven.TestData) []string {
 	return texts
 }
 
-func updateStep(t *testing.T, updates *pendingUpdates, last *updateBatch, words []string) string {
-	u := &partitionUpdate{}
+func (o *oneOutbox) step(last *updateBatch, words []string) string {
+	var p *partition
 	if len(words) > 1 {
-		u.TopicPartition, _ = protocol.ParseTopicPartitionDir(words[1])
-	}
-	for _, w := range words[min(2, len(words)):] {
-		if text, ok := strings.CutPrefix(w, "id="); ok {
-			u.topicID[0] = text[0]
+		tp, _ := protocol.ParseTopicPartitionDir(words[1])
+		var id byte
+		var epoch int32
+		for _, w := range words[2:] {
+			fmt.Sscanf(w, "id=%c", &id)
+			fmt.Sscanf(w, "epoch=%d", &epoch)
 		}
-		fmt.Sscanf(w, "epoch=%d", &u.state.LeaderEpoch)
+		p = o.partition(tp, id, epoch)
 	}
+	var b brokerUpdates
+	defer clear(o.st.deletions)
 	switch words[0] {
 	case "role":
-		updates.addRole(u, slices.Contains(words, "new"))
+		b.addRoles(p, []int32{1}, slices.Contains(words, "new"))
 	case "state":
-		updates.addState(u)
+		b.addState(p)
 	case "gone":
-		u.deleting = true
-		updates.addState(u)
+		o.st.deletions[p.Topic] = &deletion{}
+		delete(o.st.topics, p.Topic)
+		b.addState(p)
 	case "stop":
 		s := stop{leaderEpoch: 1, remove: slices.Contains(words, "delete")}
 		if s.remove {
 			s.leaderEpoch = deletionEpoch
 		}
-		updates.addStop(u.TopicPartition, s)
+		b.addStop(1, p.TopicPartition, s)
 	case "brokers":
-		updates.brokers = true
+		o.brokers = true
+	case "whole":
+		o.replaceStates(o.wholeState())
 	case "take":
-		*last = updates.take()
-		return describeBatch(*last)
+		*last = o.take()
+		return o.describe(*last)
+	case "done":
+		o.delivered(*last, &kmsg.UpdateMetadataResponse{}, time.Now())
 	case "lost":
-		updates.putBack(*last)
+		o.putBack(*last)
 	default:
-		t.Fatalf("unknown command %q", words[0])
+		o.t.Fatalf("unknown command %q", words[0])
 	}
+	b.enqueue(o.st)
 	return ""
 }
 
-func describeBatch(b updateBatch) string {
+func (o *oneOutbox) describe(b updateBatch) string {
 	if b.kind == kindNone {
 		return "nothing"
 	}
 	out := []string{requestName(b.kind)}
-	for _, e := range b.roles {
-		text := fmt.Sprintf("  role %v epoch=%d", e.key, e.value.state.LeaderEpoch)
-		if e.value.isNew {
+	for _, r := range b.roles {
+		text := fmt.Sprintf("  role %v epoch=%d", r.key(), r.leaderEpoch)
+		if r.isNew {
 			text += " new"
 		}
 		out = append(out, text)
 	}
-	for _, u := range b.states {
-		text := fmt.Sprintf("  state %v epoch=%d", u.TopicPartition, u.state.LeaderEpoch)
-		if u.deleting {
-			text = fmt.Sprintf("  gone %v", u.TopicPartition)
+	for _, s := range o.statesOf(b) {
+		text := fmt.Sprintf("  state %v epoch=%d", s.TopicPartition, s.epoch)
+		if s.gone {
+			text = fmt.Sprintf("  gone %v", s.TopicPartition)
 		}
-		if id := u.topicID[0]; id != 0 {
-			text += " id=" + string(rune(id))
+		if s.id != 0 {
+			text += " id=" + string(rune(s.id))
 		}
 		out = append(out, text)
 	}
@@ -121,28 +243,25 @@ func describeBatch(b updateBatch) string {
 // limited size. LeaderAndIsr must precede UpdateMetadata, and UpdateMetadata must not split
 // a topic.
 func TestUpdateBatches(t *testing.T) {
-	var updates pendingUpdates
-	const large = 2*maxBatchPartitions + 7
+	o := newOneOutbox(t)
+	const large = 2*testBatchPartitions + 7
 	sizes := []int{300, 300, 300, 300, 1, large, 300, 300}
 	for topic, size := range sizes {
-		for i := range size {
-			u := &partitionUpdate{TopicPartition: protocol.TopicPartition{Topic: fmt.Sprint(topic), Partition: int32(i)}, state: zkmeta.PartitionState{Leader: 1}}
-			updates.addRole(u, true)
-			updates.addState(u)
-		}
+		o.elect(o.partitions(fmt.Sprint(topic), size, 0)...)
 	}
 	var roles, states []protocol.TopicPartition
-	for b := updates.take(); b.kind != kindNone; b = updates.take() {
-		if len(b.roles) > maxBatchPartitions || len(b.states) > maxBatchPartitions && len(b.states) != large {
-			t.Fatalf("%d roles and %d states in one request, want at most %d", len(b.roles), len(b.states), maxBatchPartitions)
+	for b := o.take(); b.kind != kindNone; b = o.take() {
+		sent := o.statesOf(b)
+		if len(b.roles) > fastestPace || len(sent) > testBatchPartitions && len(sent) != large {
+			t.Fatalf("%d roles and %d states in one request, want at most %d", len(b.roles), len(sent), testBatchPartitions)
 		}
-		for _, e := range b.roles {
-			roles = append(roles, e.key)
+		for _, r := range b.roles {
+			roles = append(roles, r.key())
 		}
 		count := map[string]int{}
-		for _, u := range b.states {
-			states = append(states, u.TopicPartition)
-			count[u.Topic]++
+		for _, s := range sent {
+			states = append(states, s.TopicPartition)
+			count[s.Topic]++
 		}
 		for topic, n := range count {
 			if i, _ := strconv.Atoi(topic); n != sizes[i] {
@@ -156,21 +275,20 @@ func TestUpdateBatches(t *testing.T) {
 	if !slices.Equal(roles, states) || len(roles) != 4*300+1+large+2*300 {
 		t.Errorf("%d roles, %d states; want %d of both in one order", len(roles), len(states), 4*300+1+large+2*300)
 	}
+	if o.states.partitions != 0 || o.states.waitingTopics != nil {
+		t.Errorf("%d partitions and %d topics are left", o.states.partitions, len(o.states.waitingTopics))
+	}
 }
 
-// An election does not delay the states of other partitions of the topic.
+// A later election delays neither the states of other partitions of the topic, nor earlier states of the same partition.
 func TestStatesOfKnownTopics(t *testing.T) {
-	var updates pendingUpdates
-	add := func(partition int32) {
-		u := &partitionUpdate{TopicPartition: protocol.TopicPartition{Topic: "t", Partition: partition}}
-		updates.addRole(u, false)
-		updates.addState(u)
-	}
-	add(0)
-	updates.take() // removes the role
-	add(1)
-	if b := updates.take(); b.kind != kindUpdateMetadata || len(b.states) != 1 || b.states[0].Partition != 0 {
-		t.Errorf("got %+v, want the state of partition 0", b)
+	o := newOneOutbox(t)
+	o.elect(o.partitions("t", 1, 1)...)
+	o.take() // removes the role
+	o.elect(o.partitions("t", 2, 2)...)
+	want := []sentState{{TopicPartition: protocol.TopicPartition{Topic: "t"}, epoch: 1}}
+	if got := o.statesOf(o.take()); !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
@@ -178,71 +296,54 @@ func TestStatesOfKnownTopics(t *testing.T) {
 // sent before its role. Otherwise clients would use a leader that does not know the
 // partition yet.
 func TestUpdateMetadataFollowsLeaderAndISR(t *testing.T) {
-	var updates pendingUpdates
-	add := func(topic string) {
-		u := &partitionUpdate{TopicPartition: protocol.TopicPartition{Topic: topic}}
-		updates.addRole(u, true)
-		updates.addState(u)
-	}
-	expect := func(k requestKind, topic string) {
+	o := newOneOutbox(t)
+	expect := func(want string) {
 		t.Helper()
-		b := updates.take()
-		var got string
-		if len(b.roles) == 1 {
-			got = b.roles[0].key.Topic
-		} else if len(b.states) == 1 {
-			got = b.states[0].Topic
-		}
-		if b.kind != k || len(b.roles)+len(b.states) != 1 || got != topic {
-			t.Errorf("got %d roles, %d states of kind %v (%s), want one of kind %v, %s", len(b.roles), len(b.states), b.kind, got, k, topic)
+		if got := o.describe(o.take()); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	add("a")
-	expect(kindLeaderAndISR, "a")
-	add("b")
-	expect(kindUpdateMetadata, "a")
-	expect(kindLeaderAndISR, "b")
-	expect(kindUpdateMetadata, "b")
-	if b := updates.take(); b.kind != kindNone {
-		t.Errorf("unexpected updates: %+v", b)
-	}
+	o.elect(o.partitions("a", 1, 0)...)
+	expect("LeaderAndIsr\n  role a-0 epoch=0 new")
+	o.elect(o.partitions("b", 1, 0)...)
+	expect("UpdateMetadata\n  state a-0 epoch=0")
+	expect("LeaderAndIsr\n  role b-0 epoch=0 new")
+	expect("UpdateMetadata\n  state b-0 epoch=0")
+	expect("nothing")
 }
 
 // A new controller first elects leaders, and then shrinks the ISRs. Clients learn the new leaders before
 // the broker has received its roles for the second step, also if a request is lost.
 func TestFullStatesFollowFullRoles(t *testing.T) {
-	const partitions = 3 * maxBatchPartitions
-	for _, lost := range []requestKind{kindNone, kindLeaderAndISR, kindUpdateMetadata} {
+	const partitions = 3 * testBatchPartitions
+	for _, lost := range []requestKind{kindNone, kindLeaderAndISR, kindWholeState} {
 		t.Run(fmt.Sprint("lost kind ", lost), func(t *testing.T) {
-			updates := pendingUpdates{fullLeaderAndISR: true}
-			add := func(epoch int32) {
-				for i := range partitions {
-					u := &partitionUpdate{TopicPartition: protocol.TopicPartition{Topic: fmt.Sprint("t", i)}, state: zkmeta.PartitionState{LeaderEpoch: epoch}}
-					updates.addRole(u, false)
-					updates.addState(u)
-				}
-			}
+			o := newOneOutbox(t)
 			expect := func(kind requestKind) {
 				t.Helper()
-				b := updates.take()
 				if kind == lost {
-					updates.putBack(b)
-					b = updates.take()
+					o.putBack(o.take())
 				}
-				if n := len(b.roles) + len(b.states); b.kind != kind || n != partitions {
+				b := o.deliver()
+				states := o.statesOf(b)
+				if n := len(b.roles) + len(states); b.kind != kind || n != partitions {
 					t.Fatalf("got %s with %d partitions, want %s with %d", requestName(b.kind), n, requestName(kind), partitions)
 				}
-				if len(b.states) > 0 && b.states[0].state.LeaderEpoch != 1 {
-					t.Fatalf("the states have leader epoch %d, but the roles had 1", b.states[0].state.LeaderEpoch)
+				if len(states) > 0 && states[0].epoch != 1 {
+					t.Fatalf("the states have leader epoch %d, but the roles had 1", states[0].epoch)
 				}
 			}
-			add(1)
+			var first brokerUpdates
+			for _, p := range o.partitions("t", partitions, 1) {
+				first.addRoles(p, []int32{1}, false)
+			}
+			o.begin(o.wholeState(), first.roles[1])
 			expect(kindLeaderAndISR)
-			add(2)
-			expect(kindUpdateMetadata)
+			o.elect(o.partitions("t", partitions, 2)...)
+			expect(kindWholeState)
 			newer := 0
-			for b := updates.take(); b.kind != kindNone; b = updates.take() {
-				newer += len(b.states)
+			for b := o.take(); b.kind != kindNone; b = o.take() {
+				newer += len(o.statesOf(b))
 			}
 			if newer != partitions {
 				t.Errorf("%d newer states follow, want %d", newer, partitions)
@@ -253,104 +354,71 @@ func TestFullStatesFollowFullRoles(t *testing.T) {
 
 // A new topic does not wait until thousands of replicas have moved.
 func TestNewPartitionsComeFirst(t *testing.T) {
-	var updates pendingUpdates
-	add := func(topic string, partitions int, epoch int32) {
-		for i := range partitions {
-			updates.addRole(&partitionUpdate{
-				TopicPartition: protocol.TopicPartition{Topic: topic, Partition: int32(i)}, state: zkmeta.PartitionState{Leader: 1, LeaderEpoch: epoch},
-			}, true)
-		}
-	}
-	add("moving", 5*slowestPace, 3)
-	updates.putBack(updates.take())
-	add("new", 2, 0)
-	add("deleted", 1, 0)
-	updates.addStop(protocol.TopicPartition{Topic: "deleted"}, stop{remove: true, leaderEpoch: deletionEpoch})
+	o := newOneOutbox(t)
+	o.elect(o.partitions("moving", 5*slowestPace, 3)...)
+	o.putBack(o.take())
+	o.elect(o.partitions("new", 2, 0)...)
+	o.elect(o.partitions("deleted", 1, 0)...)
+	o.addStop(protocol.TopicPartition{Topic: "deleted"}, stop{remove: true, leaderEpoch: deletionEpoch})
 	var order []string
-	for b := updates.take(); b.kind != kindNone; b = updates.take() {
+	for b := o.take(); b.kind != kindNone; b = o.take() {
 		if len(b.roles) > slowestPace {
 			t.Errorf("%d roles in one request, want at most %d", len(b.roles), slowestPace)
 		}
-		for _, e := range b.roles {
-			order = append(order, e.key.String())
+		for _, r := range b.roles {
+			order = append(order, r.key().String())
 		}
 	}
-	if len(order) != 5*slowestPace+2 || !slices.Equal(order[:4], []string{"new-0", "new-1", "moving-0", "moving-1"}) || updates.created.len() > 0 {
-		t.Errorf("%d roles, the first ones are %v, and %d new partitions are left", len(order), order[:4], updates.created.len())
+	if len(order) != 5*slowestPace+2 || !slices.Equal(order[:4], []string{"new-0", "new-1", "moving-0", "moving-1"}) || o.created.len() > 0 {
+		t.Errorf("%d roles, the first ones are %v, and %d new partitions are left", len(order), order[:4], o.created.len())
 	}
 }
 
-// Clients wait for the state of a new topic. It does not wait for thousands of others, nor for a topic of which
-// some replicas move.
+// Clients wait for the state of a new topic. It does not wait for a topic whose replicas move, and neither do the changes
+// of other topics. The changes of one topic stay in order, whatever their leader epochs are.
 func TestNewTopicsComeFirst(t *testing.T) {
-	var updates pendingUpdates
-	add := func(topic string, partitions int, epoch int32) {
-		for i := range partitions {
-			updates.addState(&partitionUpdate{
-				TopicPartition: protocol.TopicPartition{Topic: topic, Partition: int32(i)}, state: zkmeta.PartitionState{Leader: 1, LeaderEpoch: epoch},
-			})
-		}
+	o := newOneOutbox(t)
+	o.elect(o.partitions("moving", 10*slowestPace, 3)...)
+	o.change(o.partitions("others", 10, 3)...)
+	if got := o.nextTopics(); !slices.Equal(got, []string{"others"}) {
+		t.Errorf("first the states of %v, want others", got)
 	}
-	topics := func() []string {
-		b := updates.take()
-		if b.kind == kindLeaderAndISR {
-			b = updates.take()
-		}
-		var all []string
-		for _, u := range b.states {
-			all = append(all, u.Topic)
-		}
-		return slices.Compact(all)
+	o.take() // the next roles
+	o.elect(o.partitions("new", 2, 0)...)
+	grown := o.partition(protocol.TopicPartition{Topic: "moving", Partition: 10 * slowestPace}, 0, 0)
+	o.elect(grown)
+	if got := o.nextTopics(); !slices.Equal(got, []string{"new"}) || o.roles.len() == 0 {
+		t.Errorf("then the states of %v while %d roles wait, want new before the last role", got, o.roles.len())
 	}
-	add("moving", 2, 3)
-	updates.addRole(&partitionUpdate{TopicPartition: protocol.TopicPartition{Topic: "moving"}, state: zkmeta.PartitionState{LeaderEpoch: 3}}, false)
-	updates.putBack(updates.take()) // the role waits
-	add("others", 10, 3)
-	add("new", 2, 0)
-	updates.lastKind = kindLeaderAndISR // UpdateMetadata is next
-	if got := topics(); !slices.Equal(got, []string{"new", "moving"}) {
-		t.Errorf("first the states of %v, want new, and the partition of moving that does not wait", got)
+	var states []sentState
+	for b := o.take(); b.kind != kindNone; b = o.take() {
+		states = append(states, o.statesOf(b)...)
 	}
-	// A topic stays together, whatever its partitions' leader epochs are.
-	add("grows", 1, 2)
-	add("grows", 2, 0)
-	add("fails over", 2, 0)
-	add("fails over", 1, 1)
-	if n, others := updates.newTopics.len(), updates.states.len(); n != 1 || others != 3 {
-		t.Errorf("%d new topics and %d others wait, want 1 and 3", n, others)
-	}
-	lost := updates.take()
-	for lost.kind != kindUpdateMetadata {
-		lost = updates.take()
-	}
-	add("fails over", 1, 2)
-	updates.putBack(lost)
-	again := map[string]int32{}
-	for b := updates.take(); b.kind != kindNone; b = updates.take() {
-		for _, u := range b.states {
-			if _, twice := again[u.TopicPartition.String()]; twice {
-				t.Errorf("%v is sent twice", u.TopicPartition)
-			}
-			again[u.TopicPartition.String()] = u.state.LeaderEpoch
-		}
-	}
-	if len(again) != 2+10+2+2-1 || again["fails over-0"] != 2 {
-		t.Errorf("%d states after a lost request, fails over-0 in epoch %d; want 15, and epoch 2", len(again), again["fails over-0"])
+	if len(states) != 10*slowestPace+1 || states[len(states)-1].TopicPartition != grown.TopicPartition {
+		t.Errorf("%d states follow, want %d with the new partition at the end", len(states), 10*slowestPace+1)
 	}
 }
 
-// States that could not be delivered go first again, in the same order.
+// States that could not be delivered go first again, in the same order. A later state of a partition comes after them.
 func TestLostStatesKeepTheirOrder(t *testing.T) {
-	var updates pendingUpdates
-	for _, epoch := range []int32{0, 3} {
-		for i := range 10 {
-			updates.addState(&partitionUpdate{TopicPartition: protocol.TopicPartition{Topic: fmt.Sprintf("%d-%d", epoch, i)}, state: zkmeta.PartitionState{LeaderEpoch: epoch}})
-		}
+	o := newOneOutbox(t)
+	for i := range 20 {
+		o.change(o.partitions(fmt.Sprint("t", i), 1, int32(i%2))...)
 	}
-	lost := updates.take()
-	want := slices.Clone(lost.states)
-	updates.putBack(lost)
-	if got := updates.take().states; len(want) != 20 || !slices.Equal(got, want) {
-		t.Errorf("%d states, then %d in another order", len(want), len(got))
+	lost := o.take()
+	o.change(o.partitions("t0", 1, 7)...)
+	o.putBack(lost)
+	epochs := func(b updateBatch) (order []string, last map[string]int32) {
+		last = map[string]int32{}
+		for _, s := range o.statesOf(b) {
+			order = append(order, s.Topic)
+			last[s.Topic] = s.epoch
+		}
+		return slices.Compact(order), last
+	}
+	wantOrder, want := epochs(lost)
+	want["t0"] = 7
+	if order, got := epochs(o.take()); len(want) != 20 || !slices.Equal(order, wantOrder) || !maps.Equal(got, want) {
+		t.Errorf("topics %v with the epochs %v, want %v with %v", order, got, wantOrder, want)
 	}
 }

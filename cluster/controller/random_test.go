@@ -26,6 +26,7 @@ func TestRandomHistories(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &history{testCluster: newTestCluster(t, nil), rnd: rand.New(rand.NewPCG(seed, 1)), topics: map[string]bool{}}
 				defer h.close()
+				h.batchPartitions = int(seed % 3) // small ones make whole states go in parts, and replace backlogs
 				h.startController()
 				for range 80 {
 					h.step()

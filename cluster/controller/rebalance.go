@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster/election"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -48,13 +49,19 @@ func (s *state) noteReturning(moving []*partition) {
 	for _, p := range moving {
 		s.brokers[p.preferred()].returning = true
 	}
-	behind := map[int32]bool{}
-	for _, p := range s.selectPartitions(func(p *partition) bool { return p.inUse() && !slices.Contains(p.state.ISR, p.preferred()) }) {
-		behind[p.preferred()] = true
-	}
 	for id, b := range s.brokers {
-		b.returning = b.returning && behind[id]
+		b.returning = b.returning && s.isBehind(id)
 	}
+}
+
+// isBehind reports whether a broker is outside the ISR of a partition that prefers it as leader.
+func (s *state) isBehind(id int32) bool {
+	for p := range s.assigned[id] {
+		if p.inUse() && p.preferred() == id && !slices.Contains(p.state.ISR, id) {
+			return true
+		}
+	}
+	return false
 }
 
 // rebalance finds brokers that have lost too many leaderships. Then continueRebalance makes preferred
@@ -87,33 +94,35 @@ func (e *elector) continueRebalance() error {
 // not. It includes only partitions of brokers over the limit: other brokers lead more than
 // percentage percent of the partitions that prefer this broker. A returning broker counts as over the limit.
 func (s *state) imbalanced(percentage int32) []*partition {
-	type leaderCount struct{ all, elsewhere int }
-	counts := map[int32]*leaderCount{} // by preferred leader
-	elsewhere := s.selectPartitions(func(p *partition) bool {
-		if p.status == statusDeleting {
-			return false
-		}
-		count := counts[p.preferred()]
-		if count == nil {
-			count = &leaderCount{}
-			counts[p.preferred()] = count
-		}
-		count.all++
-		if !p.stored || p.state.Leader == p.preferred() {
-			return false
-		}
-		count.elsewhere++
-		return true
-	})
-	var moving []*partition
-	for _, p := range elsewhere {
-		count := counts[p.preferred()]
-		tooMany := int64(count.elsewhere)*100 > int64(count.all)*int64(percentage)
-		if s.mayReturnLeadership(p) && (tooMany || s.brokers[p.preferred()].returning) {
-			moving = append(moving, p)
+	elsewhere := map[int32][]*partition{} // by preferred leader
+	for p := range s.notPreferred {
+		if p.status != statusDeleting {
+			elsewhere[p.preferred()] = append(elsewhere[p.preferred()], p)
 		}
 	}
+	var moving []*partition
+	for id, partitions := range elsewhere {
+		b := s.brokers[id]
+		if b == nil {
+			continue
+		}
+		tooMany := int64(len(partitions))*100 > int64(s.countPreferring(id))*int64(percentage)
+		if tooMany || b.returning {
+			moving = append(moving, lists.Filter(partitions, s.mayReturnLeadership)...)
+		}
+	}
+	sortPartitions(moving)
 	return moving
+}
+
+// countPreferring counts the partitions that prefer a broker as their leader.
+func (s *state) countPreferring(id int32) (n int) {
+	for p := range s.assigned[id] {
+		if p.status != statusDeleting && p.preferred() == id {
+			n++
+		}
+	}
+	return n
 }
 
 // mayReturnLeadership reports whether the preferred replica could lead a partition. A broker that the controller cannot reach

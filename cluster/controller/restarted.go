@@ -12,10 +12,15 @@ import (
 // again, the old copies would count as copies of the new records. It sends nothing: the first updates of the term have
 // all states.
 func (e *elector) renewEpochs() error {
-	restarted := e.st.selectPartitions(func(p *partition) bool {
-		leader := e.st.brokers[p.state.Leader]
-		return p.status == statusOnline && leader != nil && leader.Epoch > p.mzxid
-	})
+	var restarted []*partition
+	for id, b := range e.st.brokers {
+		for p := range e.st.assigned[id] {
+			if p.status == statusOnline && p.state.Leader == id && b.Epoch > p.mzxid {
+				restarted = append(restarted, p)
+			}
+		}
+	}
+	sortPartitions(restarted)
 	if len(restarted) == 0 {
 		return nil
 	}

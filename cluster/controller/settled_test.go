@@ -19,6 +19,11 @@ func (tc *testCluster) checkSettled(fail func(format string, args ...any)) map[s
 	if _, active := tc.controller.Active(); !active {
 		fail("the controller is not active")
 	}
+	_, err := runInLoop(tc.ctx, tc.controller, func(t *term) (bool, error) {
+		t.st.checkIndexes(fail)
+		return true, nil
+	})
+	tc.must(err)
 	if left, err := tc.admin.Topics.DeletionRequests(tc.ctx, nil); err != nil || len(left) > 0 {
 		fail("pending deletions: %v, error %v", left, err)
 	}
@@ -102,4 +107,26 @@ func describeMap(m map[string]string) string {
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "\n")
+}
+
+// checkIndexes compares the state's indexes and counts with its partitions.
+func (s *state) checkIndexes(fail func(format string, args ...any)) {
+	assigned, notPreferred, partitions := map[int32]partitionSet{}, partitionSet{}, 0
+	for _, t := range s.topics {
+		partitions += len(t.partitions)
+		for _, p := range t.partitions {
+			for _, id := range p.assignment.Replicas {
+				if assigned[id] == nil {
+					assigned[id] = partitionSet{}
+				}
+				assigned[id][p] = struct{}{}
+			}
+			if p.stored && p.state.Leader != p.preferred() {
+				notPreferred[p] = struct{}{}
+			}
+		}
+	}
+	if !maps.EqualFunc(assigned, s.assigned, maps.Equal) || !maps.Equal(notPreferred, s.notPreferred) || partitions != s.partitions {
+		fail("the controller's indexes differ from its partitions")
+	}
 }

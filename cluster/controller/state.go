@@ -1,13 +1,14 @@
 package controller
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/election"
-	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -51,9 +52,11 @@ func (p *partition) preferred() int32 {
 	return p.assignment.Replicas[0]
 }
 
+// topic is what the controller knows about one topic. Outboxes read name, id and gone.
 type topic struct {
 	name       string
 	id         protocol.TopicID
+	gone       atomic.Bool // brokers must get no more states of it, only its deletion
 	partitions map[int32]*partition
 	// znode has the version of the topic's znode if the partitions have the assignments that it
 	// names. Otherwise its Mzxid is 0, and the znode must be read before it is changed.
@@ -132,9 +135,15 @@ type broker struct {
 // state is what the controller knows about the cluster, like Kafka's ControllerContext. It
 // belongs to the loop. Its methods do no I/O and do not read the clock.
 type state struct {
-	brokers map[int32]*broker
-	topics  map[string]*topic
-	byID    map[protocol.TopicID]*topic
+	brokers    map[int32]*broker
+	topics     map[string]*topic
+	byID       map[protocol.TopicID]*topic
+	partitions int   // in all topics
+	updates    int64 // the number of the last brokerUpdates
+	// assigned holds the partitions by the ids of their replicas, also those of brokers that are not live. notPreferred holds
+	// those with a state that the preferred replica does not lead.
+	assigned     map[int32]partitionSet
+	notPreferred partitionSet
 	// leaderless holds the new and the offline partitions. When a broker starts, the
 	// controller checks only these for elections.
 	leaderless map[protocol.TopicPartition]*partition
@@ -145,8 +154,8 @@ type state struct {
 	moving   map[protocol.TopicPartition]*partition
 	dueMoves topicQueue[*topic, *partition]
 	// undeleted holds replicas that have left their partitions, and whose brokers have not
-	// deleted them yet.
-	undeleted map[replicaID]bool
+	// deleted them yet, by topic.
+	undeleted map[string]map[replicaID]bool
 	// evicted holds the brokers that have lost their registration, but not their session.
 	evicted map[int32]session.ID
 	// links is the latest report of fail-over, and demoted holds the brokers that were chosen for it. uncheckedLinks holds the
@@ -168,8 +177,10 @@ func newState() *state {
 		deletions:  map[string]*deletion{},
 		moving:     map[protocol.TopicPartition]*partition{},
 		evicted:    map[int32]session.ID{},
-		undeleted:  map[replicaID]bool{},
+		undeleted:  map[string]map[replicaID]bool{},
 
+		assigned:       map[int32]partitionSet{},
+		notPreferred:   partitionSet{},
 		uncheckedLinks: map[protocol.TopicPartition]*partition{},
 	}
 }
@@ -228,11 +239,9 @@ func (s *state) addPartitions(name string, a zkmeta.TopicAssignment) []*partitio
 		if _, known := t.partitions[number]; known {
 			continue
 		}
-		p := &partition{
-			TopicPartition: protocol.TopicPartition{Topic: name, Partition: number},
-			topic:          t,
-			assignment:     assignment,
-		}
+		p := &partition{TopicPartition: protocol.TopicPartition{Topic: t.name, Partition: number}, topic: t}
+		s.setAssignment(p, assignment)
+		s.partitions++
 		t.partitions[number] = p
 		s.leaderless[p.TopicPartition] = p
 		added = append(added, p)
@@ -258,6 +267,7 @@ func (s *state) setState(p *partition, ps zkmeta.PartitionState, zkVersion int32
 	p.state = ps
 	p.zkVersion = zkVersion
 	p.stored = true
+	s.notePreferred(p)
 	if len(ps.ELR) > 0 {
 		s.withELR[p.TopicPartition] = p
 	} else {
@@ -297,7 +307,10 @@ func (s *state) removeTopic(name string) {
 	if !known {
 		return
 	}
+	t.gone.Store(true)
+	s.partitions -= len(t.partitions)
 	for _, p := range t.partitions {
+		s.removeFromIndexes(p)
 		p.move = nil
 		s.noteMove(p)
 		s.removeLeaderless(p)
@@ -311,7 +324,7 @@ func (s *state) removeTopic(name string) {
 	delete(s.topics, name)
 	delete(s.byID, t.id)
 	delete(s.deletions, name)
-	maps.DeleteFunc(s.undeleted, func(r replicaID, _ bool) bool { return r.Topic == name })
+	delete(s.undeleted, name)
 }
 
 func (s *state) partition(tp protocol.TopicPartition) (*partition, bool) {
@@ -332,26 +345,6 @@ func (s *state) isCurrent(p *partition) bool {
 // inUse reports whether the partition has a state, and is not being deleted.
 func (p *partition) inUse() bool { return p.stored && p.status != statusDeleting }
 
-// hostedBy reports whether a broker has a replica of the partition that is in use.
-func (p *partition) hostedBy(id int32) bool {
-	return p.inUse() && slices.Contains(p.assignment.Replicas, id)
-}
-
-// selectPartitions returns the partitions for which fit returns true, ordered by topic and
-// number.
-func (s *state) selectPartitions(fit func(*partition) bool) []*partition {
-	var all []*partition
-	for _, t := range s.topics {
-		for _, p := range t.partitions {
-			if fit(p) {
-				all = append(all, p)
-			}
-		}
-	}
-	sortPartitions(all)
-	return all
-}
-
 // inOrder returns the partitions in a map, by topic and number.
 func inOrder[K comparable](partitions map[K]*partition) []*partition {
 	all := slices.Collect(maps.Values(partitions))
@@ -360,20 +353,12 @@ func inOrder[K comparable](partitions map[K]*partition) []*partition {
 }
 
 func sortPartitions(all []*partition) {
-	slices.SortFunc(all, func(a, b *partition) int { return a.TopicPartition.Compare(b.TopicPartition) })
-}
-
-// updateFor returns the current state of a partition in the form that brokers receive.
-func (s *state) updateFor(p *partition) *partitionUpdate {
-	return &partitionUpdate{
-		TopicPartition: p.TopicPartition,
-		topicID:        p.topic.id,
-		state:          p.state,
-		zkVersion:      p.zkVersion,
-		assignment:     p.assignment,
-		offline:        lists.Filter(p.assignment.Replicas, func(id int32) bool { return !s.online(id, p.TopicPartition) }),
-		deleting:       s.deletions[p.Topic] != nil,
-	}
+	slices.SortFunc(all, func(a, b *partition) int {
+		if a.topic == b.topic {
+			return cmp.Compare(a.Partition, b.Partition)
+		}
+		return a.TopicPartition.Compare(b.TopicPartition)
+	})
 }
 
 // liveBrokers returns the registrations, by broker id.

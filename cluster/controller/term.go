@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,7 +74,7 @@ func newTerm(l *loop, claim zkmeta.Claim) *term {
 	t.isrs = isrChanger{shared: s}
 	t.mover = mover{shared: s, writer: &t.writer, creator: &t.creator, continued: make(chan struct{})}
 	t.topics = topicReader{shared: s, creator: &t.creator, list: s.zk.Topics.NewList(), unreadable: map[string]bool{}}
-	t.deleter = deleter{shared: s, writer: &t.writer, mover: &t.mover, topics: &t.topics}
+	t.deleter = deleter{shared: s, writer: &t.writer, mover: &t.mover, topics: &t.topics, due: map[*deletion]bool{}}
 	t.repairer = linkRepairer{shared: s, writer: &t.writer}
 	t.tasks = scheduler{inbox: s.inbox, creator: &t.creator, oldTools: &t.mover.oldTools, tasks: []task{
 		{func() bool { return len(t.isrs.waiting) > 0 }, t.isrs.changeISRs},
@@ -148,6 +149,7 @@ func (t *term) handle(e events) error {
 		{len(e.ending) > 0, func() error { t.mover.resumeEnding(e.ending); return nil }},
 		{true, func() error { return t.tasks.next(begin) }},
 		{true, t.repairer.repair},
+		{true, t.replaceBacklogs},
 	} {
 		if step.due {
 			if err := step.do(); err != nil {
@@ -197,10 +199,28 @@ func (t *term) load() error {
 	if err != nil {
 		return err
 	}
-	added, err := t.topics.addTopics(all.Created)
-	if err != nil {
-		return err
+	for names := range slices.Chunk(all.Created, loadTopics) {
+		added, err := t.topics.addTopics(names)
+		if err != nil {
+			return err
+		}
+		for partitions := range slices.Chunk(added, loadPartitions) {
+			if err := t.loadStates(partitions); err != nil {
+				return err
+			}
+		}
 	}
+	return nil
+}
+
+// A new controller reads so many znodes at a time. That fills the pipeline to ZooKeeper, and the responses need little memory.
+const (
+	loadTopics     = 500
+	loadPartitions = 20_000
+)
+
+// loadStates reads the states of partitions that were just added.
+func (t *term) loadStates(added []*partition) error {
 	tps := make([]protocol.TopicPartition, len(added))
 	for i, p := range added {
 		tps[i] = p.TopicPartition
@@ -238,22 +258,48 @@ func (t *term) startOutboxes() error {
 // partitions. Then it removes offline replicas from the ISRs.
 //
 // The elections come first, so that the first updates already contain their results. The
-// outboxes send nothing before they have all partitions. A broker that has just started may
-// not have received its partitions yet, and needs all of them in one request.
+// outboxes send no partition before they have all. A broker that has just started may
+// not have received its partitions yet, and needs all of them together.
 func (t *term) startReplicas() error {
-	affected, err := t.replaceOfflineLeaders(t.st.offline)
-	if err != nil {
+	var absent []int32
+	for id := range t.st.assigned {
+		if t.st.brokers[id] == nil {
+			absent = append(absent, id)
+		}
+	}
+	affected := t.st.hostedBy(absent...)
+	if err := t.replaceOfflineLeaders(affected); err != nil {
 		return err
 	}
-	var b brokerUpdates
-	for _, p := range t.st.selectPartitions((*partition).inUse) {
-		b.addLeaderAndISR(t.st, p, p.assignment.Replicas, false)
+	t.informAll()
+	if _, err := t.shrinkISRs(affected, t.st.offline); err != nil {
+		return err
 	}
-	b.enqueue(t.st)
-	for _, b := range t.st.brokers {
-		b.sendInitialUpdates()
+	t.deleter.block(t.st.offline)
+	return nil
+}
+
+// informAll gives all brokers the first updates of the term.
+func (t *term) informAll() {
+	var first brokerUpdates
+	for _, topic := range t.st.topicsInOrder() {
+		for _, p := range inOrder(topic.partitions) {
+			if p.inUse() {
+				first.addRoles(p, p.assignment.Replicas, false)
+			}
+		}
 	}
-	return t.removeFromISRs(affected, t.st.offline)
+	// The last controller has most often ended with its broker. That broker is still in its ISRs, and others do not know
+	// that its replicas are offline.
+	changed := func(p *partition) bool {
+		absent := func(id int32) bool { return t.st.brokers[id] == nil }
+		written := p.state.ControllerEpoch == t.claim.Epoch
+		return written || p.state.Leader != zkmeta.NoLeader && slices.ContainsFunc(p.state.ISR, absent)
+	}
+	whole := t.encodeWholeState(nil, changed)
+	for id, b := range t.st.brokers {
+		b.send(func(updates *pendingUpdates) { updates.begin(whole, first.roles[id]) })
+	}
 }
 
 // publish updates what other goroutines can read of this term.

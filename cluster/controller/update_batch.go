@@ -4,6 +4,9 @@ import (
 	"math"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -11,31 +14,34 @@ import (
 type requestKind int
 
 const (
-	kindNone    requestKind = iota
-	kindBrokers             // UpdateMetadata with live brokers and deleted partitions, sent before all others
+	kindNone       requestKind = iota
+	kindBrokers                // UpdateMetadata with live brokers and deleted partitions, sent before all others
+	kindWholeState             // UpdateMetadata with a whole state, or a part of it
 	kindLeaderAndISR
 	kindUpdateMetadata
 	kindStopReplica
 )
 
-// maxBatchPartitions is the maximum number of partitions in one UpdateMetadata request: as many of
-// new topics, and of others. LeaderAndIsr and StopReplica have a pace instead: a broker creates or
-// deletes a log for each partition, and new topics wait meanwhile.
+// maxBatchPartitions is the number of partitions after which an UpdateMetadata request ends. They take half a megabyte, and a
+// broker needs a few milliseconds for them. LeaderAndIsr and StopReplica have a pace instead: a broker creates or deletes a
+// log for each partition, and new topics wait meanwhile.
 //
-// Two kinds of requests may be larger: the first requests to a broker, and UpdateMetadata for a
-// topic with more partitions. They need about as much memory as the pending updates themselves.
-const maxBatchPartitions = 1000
+// Two kinds of requests may be larger: the first LeaderAndIsr request, and the whole state for Kafka's brokers. A topic is
+// not divided either.
+const maxBatchPartitions = 10_000
 
 // updateBatch is the content of one request to a broker.
 type updateBatch struct {
-	kind   requestKind
-	roles  []entry[protocol.TopicPartition, role]
-	states []*partitionUpdate
-	stops  []entry[protocol.TopicPartition, stop]
-	full   bool // the batch holds every partition that the broker must know at first
-	// matchesRoles is set if states is pendingUpdates.fullStates.
-	matchesRoles bool
+	kind    requestKind
+	roles   []role
+	full    bool // roles has every partition that the broker must know at first
+	changes []*stateChange
+	stops   []entry[protocol.TopicPartition, stop]
+	whole   *transfer
+	part    updatemetadata.Encoded // of whole
 }
+
+func (b updateBatch) isEmpty() bool { return len(b.roles)+len(b.changes)+len(b.stops) == 0 }
 
 // take removes and returns the content of the next request. Its kind is kindNone if there
 // is nothing to send.
@@ -45,25 +51,14 @@ type updateBatch struct {
 // StopReplica take turns. In this order a broker becomes leader before clients learn of it,
 // and many updates of one kind do not delay the others.
 func (p *pendingUpdates) take() updateBatch {
-	if b := p.takeFullStates(); len(b.states) > 0 {
-		p.lastKind = b.kind
+	if b, due := p.takeBrokers(); due {
 		return b
 	}
-	if p.incomplete && (p.justRegistered || !p.brokers) {
+	if !p.begun {
 		return updateBatch{}
 	}
-	if p.incomplete {
-		p.brokers = false
-		return updateBatch{kind: kindBrokers}
-	}
-	if p.deletedStates.len() > 0 || p.brokers && !p.justRegistered {
-		p.brokers = false
-		return updateBatch{kind: kindBrokers, states: p.deletedStates.take(maxBatchPartitions, neverDelay)}
-	}
-	if p.justRegistered {
-		p.brokers, p.justRegistered = false, false
-		p.lastKind = kindStopReplica // LeaderAndIsr is next
-		return updateBatch{kind: kindUpdateMetadata, full: true, states: p.takeStates(math.MaxInt, neverDelay)}
+	if p.whole != nil {
+		return p.takeWhole()
 	}
 	for range 3 {
 		p.lastKind++
@@ -73,131 +68,140 @@ func (p *pendingUpdates) take() updateBatch {
 		b := updateBatch{kind: p.lastKind}
 		switch p.lastKind {
 		case kindLeaderAndISR:
-			b.roles = p.takeRoles()
-			if b.full = p.fullLeaderAndISR; b.full && len(b.roles) > 0 {
-				p.fullLeaderAndISR, p.fullStates = false, p.takeStates(math.MaxInt, neverDelay)
-			}
+			b = p.takeRoles()
 		case kindUpdateMetadata:
-			b.states = p.takeStates(maxBatchPartitions, p.delayForRole)
+			b.changes = p.states.take(p.batchPartitions, p.waitsForRole)
 		case kindStopReplica:
 			b.stops = p.stops.take(p.logs.next())
 		}
-		if len(b.roles)+len(b.states)+len(b.stops) > 0 {
+		if !b.isEmpty() {
 			return b
 		}
 	}
 	return updateBatch{}
 }
 
-// takeFullStates removes and returns the request that follows the full LeaderAndIsr request.
-func (p *pendingUpdates) takeFullStates() updateBatch {
-	b := updateBatch{kind: kindUpdateMetadata, states: p.fullStates, matchesRoles: true}
-	p.fullStates = nil
-	return b
+// takeBrokers takes the live brokers and the deletions. A whole state that is older than a deletion has to go before it.
+func (p *pendingUpdates) takeBrokers() (b updateBatch, due bool) {
+	upTo := int64(math.MaxInt64)
+	if p.whole != nil {
+		upTo = p.whole.state.number
+	}
+	b = updateBatch{kind: kindBrokers, changes: p.states.takeDeleted(p.batchPartitions, upTo)}
+	due = !b.isEmpty() || p.brokers && !p.justRegistered
+	if due {
+		p.brokers = false
+	}
+	return b, due
+}
+
+// takeWhole takes the next request while the broker lacks a whole state. A broker that knows topics gets its roles first. The
+// state follows at once, so clients learn the new leaders without waiting for later roles.
+func (p *pendingUpdates) takeWhole() updateBatch {
+	if p.fullLeaderAndISR && !p.justRegistered {
+		if b := p.takeRoles(); !b.isEmpty() {
+			return b
+		}
+	}
+	p.brokers = false
+	p.lastKind = kindStopReplica // LeaderAndIsr is next
+	return updateBatch{kind: kindWholeState, whole: p.whole, part: p.whole.next()}
 }
 
 // takeRoles takes new partitions before others: a client waits for their leaders.
-func (p *pendingUpdates) takeRoles() []entry[protocol.TopicPartition, role] {
+func (p *pendingUpdates) takeRoles() updateBatch {
 	if p.fullLeaderAndISR {
-		p.created = orderedMap[protocol.TopicPartition, struct{}]{}
-		return p.roles.take(math.MaxInt)
+		return p.takeAllRoles()
 	}
-	var roles []entry[protocol.TopicPartition, role]
+	b := updateBatch{kind: kindLeaderAndISR}
 	n := p.logs.next()
 	for _, e := range p.created.take(n) {
 		if r, waiting := p.roles.get(e.key); waiting {
 			p.roles.remove(e.key)
-			roles = append(roles, entry[protocol.TopicPartition, role]{e.key, r})
+			b.roles = append(b.roles, r)
 		}
 	}
-	return append(roles, p.roles.take(n-len(roles))...)
+	for _, e := range p.roles.take(n - len(b.roles)) {
+		b.roles = append(b.roles, e.value)
+	}
+	return b
 }
 
-// delivered learns from a request that began at begin how many logs the next one may have.
-func (p *pendingUpdates) delivered(b updateBatch, begin time.Time) {
+func (p *pendingUpdates) takeAllRoles() updateBatch {
+	b := updateBatch{kind: kindLeaderAndISR, full: true, roles: p.firstRoles}
+	p.firstRoles = nil
+	if p.roles.len()+p.stops.len() > 0 { // later updates replace some of the first ones
+		p.putBackRoles(b.roles)
+		b.roles = make([]role, 0, p.roles.len())
+		for _, e := range p.roles.take(math.MaxInt) {
+			b.roles = append(b.roles, e.value)
+		}
+	}
+	p.created = orderedMap[protocol.TopicPartition, struct{}]{}
+	p.fullLeaderAndISR = len(b.roles) == 0
+	return b
+}
+
+// delivered takes the response to a request that began at begin.
+func (p *pendingUpdates) delivered(b updateBatch, resp kmsg.Response, begin time.Time) {
 	if logs := len(b.roles) + len(b.stops); logs > 0 && !b.full {
 		p.logs.took(logs, begin)
 	}
-}
-
-// takeStates takes up to n states of new topics, and as many others. So neither waits for the other.
-func (p *pendingUpdates) takeStates(n int, delayOf func(*partitionUpdate) delay) []*partitionUpdate {
-	return append(p.newTopics.take(n, delayOf), p.states.take(n, delayOf)...)
-}
-
-// delayForRole delays the state of a partition while the broker's own LeaderAndIsr update
-// for it is pending. That update may have been added while an earlier LeaderAndIsr request
-// was in flight. The state of a new topic is delayed as a whole.
-func (p *pendingUpdates) delayForRole(u *partitionUpdate) delay {
-	switch r, waiting := p.roles.get(u.TopicPartition); {
-	case !waiting:
-		return noDelay
-	case r.isNew:
-		return delayTopic
+	if b.kind != kindWholeState || b.whole != p.whole {
+		return
 	}
-	return delayPartition
+	done := p.whole.delivered(b.part, resp.(*kmsg.UpdateMetadataResponse))
+	if done {
+		p.whole, p.justRegistered = nil, false
+	}
 }
 
 // putBack returns a batch that could not be delivered. Updates added in the meantime are
-// newer and take precedence.
+// newer and take precedence. A part of a whole state is still pending.
 func (p *pendingUpdates) putBack(b updateBatch) {
 	switch b.kind {
 	case kindBrokers:
 		p.brokers = true
-		p.deletedStates.putFront(b.states)
+		p.states.putBackDeleted(b.changes)
 	case kindLeaderAndISR:
-		p.putBackStates(p.takeFullStates().states) // they must not overtake their roles
-		kept := b.roles[:0]
-		for _, e := range b.roles {
-			if s, waiting := p.stops.get(e.key); waiting {
-				s.wasNew = s.wasNew || e.value.isNew
-				p.stops.put(e.key, s)
-				continue
-			}
-			kept = append(kept, e)
-		}
-		p.roles.putFront(kept, newerRole)
+		p.putBackRoles(b.roles)
 		p.lastKind = kindStopReplica // send the same kind again
 		p.fullLeaderAndISR = p.fullLeaderAndISR || b.full
 	case kindUpdateMetadata:
-		if b.matchesRoles {
-			p.fullStates = b.states
-			return
-		}
-		p.putBackStates(b.states)
-		p.justRegistered = p.justRegistered || b.full
+		p.states.putBack(b.changes)
 		p.lastKind = kindLeaderAndISR
 	case kindStopReplica:
-		kept := b.stops[:0]
-		for _, e := range b.stops {
-			r, superseded := p.roles.get(e.key)
-			if superseded && !e.value.isFinal() {
-				r.isNew = r.isNew || e.value.wasNew
-				p.roles.put(e.key, r)
-				continue
-			}
-			p.roles.remove(e.key)
-			kept = append(kept, e)
-		}
-		p.stops.putFront(kept, newerStop)
+		p.putBackStops(b.stops)
 		p.lastKind = kindUpdateMetadata
 	}
 }
 
-// putBackStates returns states to the front of their queues, unless their partitions have been deleted.
-func (p *pendingUpdates) putBackStates(states []*partitionUpdate) {
-	kept := map[*topicStates][]*partitionUpdate{}
-	var to *topicStates // for all states of one topic
-	for i, u := range states {
-		if i == 0 || u.topic() != states[i-1].topic() {
-			to = p.statesWith(u)
+func (p *pendingUpdates) putBackRoles(roles []role) {
+	kept := make([]entry[protocol.TopicPartition, role], 0, len(roles))
+	for _, r := range roles {
+		if s, waiting := p.stops.get(r.key()); waiting {
+			s.wasNew = s.wasNew || r.isNew
+			p.stops.put(r.key(), s)
+			continue
 		}
-		if !p.deletedStates.has(u) {
-			kept[to] = append(kept[to], u)
-		}
+		kept = append(kept, entry[protocol.TopicPartition, role]{r.key(), r})
 	}
-	p.newTopics.putFront(kept[&p.newTopics])
-	p.states.putFront(kept[&p.states])
+	p.roles.putFront(kept, newerRole)
+}
+
+func (p *pendingUpdates) putBackStops(stops []entry[protocol.TopicPartition, stop]) {
+	kept := stops[:0]
+	for _, e := range stops {
+		r, superseded := p.roles.get(e.key)
+		if superseded && !e.value.isFinal() {
+			r.isNew = r.isNew || e.value.wasNew
+			p.roles.put(e.key, r)
+			continue
+		}
+		p.roles.remove(e.key)
+		kept = append(kept, e)
+	}
+	p.stops.putFront(kept, newerStop)
 }
 
 func requestName(k requestKind) string {

@@ -86,11 +86,38 @@ func (c *conn) write(cl *call, clientID string) {
 	}
 	c.mu.Unlock()
 
-	frame := protocol.EncodeRequest(make([]byte, 0, expectedSize(cl.req)), f.id, clientID, cl.req)
-	c.nc.SetWriteDeadline(f.deadline)
-	if _, err := c.nc.Write(frame); err != nil {
+	if err := c.writeFrame(f, clientID); err != nil {
 		c.fail(err)
 	}
+}
+
+func (c *conn) writeFrame(f inFlightCall, clientID string) error {
+	if encoded, ok := f.req.(*Encoded); ok {
+		return encoded.writeTo(longWrite{c, f.id}, f.id, clientID)
+	}
+	c.nc.SetWriteDeadline(f.deadline)
+	_, err := c.nc.Write(protocol.EncodeRequest(nil, f.id, clientID, f.req))
+	return err
+}
+
+// longWrite writes a request in pieces. The timeout begins again with each piece. A new controller sends gigabytes to Kafka's
+// brokers, and requests that share a link would otherwise time out together, again and again.
+type longWrite struct {
+	conn *conn
+	id   int32
+}
+
+func (w longWrite) Write(piece []byte) (int, error) {
+	c := w.conn
+	deadline := time.Now().Add(c.timeout)
+	c.mu.Lock()
+	if n := len(c.inFlight); n > 0 && c.inFlight[n-1].id == w.id {
+		c.inFlight[n-1].deadline = deadline
+		c.nc.SetReadDeadline(c.inFlight[0].deadline)
+	}
+	c.mu.Unlock()
+	c.nc.SetWriteDeadline(deadline)
+	return c.nc.Write(piece)
 }
 
 // read reads responses until the connection is dead. It always has a read pending, so it

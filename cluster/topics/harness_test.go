@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -165,9 +166,13 @@ func (b *listeningBrokers) Send(ctx context.Context, to peer.Target, req kmsg.Re
 	}
 	resp := req.ResponseKind()
 	switch r := req.(type) {
-	case *kmsg.UpdateMetadataRequest:
-		if to.Broker == 1 {
-			b.view.Apply(updateOf(r))
+	case *peer.Encoded:
+		if to.Broker == 1 && r.Key() == kmsg.UpdateMetadata.Int16() {
+			decoded, err := updatemetadata.Decode(r.GetVersion(), r.AppendTo(nil))
+			if err != nil {
+				return nil, err
+			}
+			b.view.Apply(decoded.Update(b.view.Snapshot()))
 		}
 	case *kmsg.StopReplicaRequest:
 		answer := resp.(*kmsg.StopReplicaResponse)
@@ -184,25 +189,4 @@ func (b *listeningBrokers) setDeaf(deaf bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.deaf = deaf
-}
-
-func updateOf(r *kmsg.UpdateMetadataRequest) cluster.Update {
-	u := cluster.Update{ControllerID: r.ControllerID, ControllerEpoch: r.ControllerEpoch}
-	for _, b := range r.LiveBrokers {
-		broker := cluster.Broker{ID: b.ID}
-		if b.Rack != nil {
-			broker.Rack = *b.Rack
-		}
-		u.Brokers = append(u.Brokers, broker)
-	}
-	for _, t := range r.TopicStates {
-		topic := cluster.TopicUpdate{Name: t.Topic, ID: t.TopicID}
-		for _, p := range t.PartitionStates {
-			topic.Partitions = append(topic.Partitions, cluster.Partition{
-				ID: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, ISR: p.ISR, Replicas: p.Replicas,
-			})
-		}
-		u.Topics = append(u.Topics, topic)
-	}
-	return u
 }

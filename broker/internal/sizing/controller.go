@@ -1,0 +1,9 @@
+package sizing
+
+// controllerPartitionBytes is the memory that a new controller needs for a partition with three replicas, until all brokers have
+// their first requests. It includes this broker's own view.
+const controllerPartitionBytes = 1200
+
+// ControllerPartitions is the number of partitions that the broker can control. In a larger cluster, it lets other brokers go
+// first in the controller election.
+func (m Machine) ControllerPartitions() int { return int(m.HeapBytes / controllerPartitionBytes) }

@@ -1,0 +1,65 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// An event of one broker concerns a small part of a large cluster. This file keeps the indexes that find that part.
+
+// partitionSet is a set of partitions.
+type partitionSet map[*partition]struct{}
+
+// setAssignment changes the replicas of a partition.
+func (s *state) setAssignment(p *partition, a zkmeta.ReplicaAssignment) {
+	s.removeFromIndexes(p)
+	p.assignment = a
+	for _, id := range a.Replicas {
+		if s.assigned[id] == nil {
+			s.assigned[id] = partitionSet{}
+		}
+		s.assigned[id][p] = struct{}{}
+	}
+	s.notePreferred(p)
+}
+
+func (s *state) removeFromIndexes(p *partition) {
+	for _, id := range p.assignment.Replicas {
+		delete(s.assigned[id], p)
+		if len(s.assigned[id]) == 0 {
+			delete(s.assigned, id)
+		}
+	}
+	delete(s.notPreferred, p)
+}
+
+// notePreferred follows a change of a partition's leader or replicas.
+func (s *state) notePreferred(p *partition) {
+	if p.stored && p.state.Leader != p.preferred() {
+		s.notPreferred[p] = struct{}{}
+	} else {
+		delete(s.notPreferred, p)
+	}
+}
+
+// hostedBy returns the partitions in use that have a replica on one of these brokers, by topic and number.
+func (s *state) hostedBy(brokers ...int32) []*partition {
+	var hosted []*partition
+	for _, id := range brokers {
+		for p := range s.assigned[id] {
+			if p.inUse() {
+				hosted = append(hosted, p)
+			}
+		}
+	}
+	sortPartitions(hosted)
+	return slices.Compact(hosted)
+}
+
+// topicsInOrder returns all topics, by name.
+func (s *state) topicsInOrder() []*topic {
+	return slices.SortedFunc(maps.Values(s.topics), func(a, b *topic) int { return strings.Compare(a.name, b.name) })
+}

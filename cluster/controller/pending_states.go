@@ -1,0 +1,165 @@
+package controller
+
+import "slices"
+
+// pendingStates holds the changes that one broker has not received yet. It holds only references, so a change costs each
+// broker a few bytes for each topic.
+//
+// The changes of a topic leave in order. A change waits until the broker has its own roles in it, or clients would use a
+// leader that does not know that it leads. The changes of other topics pass it.
+type pendingStates struct {
+	deleted changeQueue
+	lost    changeQueue      // of a request that has failed
+	unread  [][]*stateChange // all outboxes share the inner lists
+	// These wait for roles, or behind an earlier change of their topic. The roles of new partitions go first, so their
+	// states have a queue of their own.
+	waitingNew, waitingOthers changeQueue
+	waitingTopics             map[*topic]waitingTopic
+
+	replaced   int64 // a whole state has replaced the changes up to this number
+	partitions int   // in all changes except deletions
+}
+
+// waitingTopic says where the waiting changes of a topic are.
+type waitingTopic struct {
+	isNew   bool
+	changes int
+}
+
+// changeQueue is a queue of changes, oldest first.
+type changeQueue []*stateChange
+
+func (q *changeQueue) pop() *stateChange {
+	first := (*q)[0]
+	*q = (*q)[1:]
+	if len(*q) == 0 {
+		*q = nil // frees the array
+	}
+	return first
+}
+
+// changeBatch collects the changes for one request.
+type changeBatch struct {
+	changes []*stateChange
+	room    int // for so many partitions; the first change always fits
+}
+
+func (b *changeBatch) fits(c *stateChange) bool {
+	return len(b.changes) == 0 || c.partitions.Count <= b.room
+}
+
+func (b *changeBatch) add(c *stateChange) {
+	b.changes = append(b.changes, c)
+	b.room -= c.partitions.Count
+}
+
+// add adds changes that have so many partitions together.
+func (s *pendingStates) add(changes []*stateChange, partitions int) {
+	if len(changes) > 0 {
+		s.unread = append(s.unread, changes)
+		s.partitions += partitions
+	}
+}
+
+// dropUpTo drops all changes except deletions. A whole state with this number replaces them.
+func (s *pendingStates) dropUpTo(number int64) {
+	*s = pendingStates{deleted: s.deleted, replaced: number}
+}
+
+// takeDeleted removes and returns deletions with at most this number. They have at most n partitions, or are one.
+func (s *pendingStates) takeDeleted(n int, upTo int64) []*stateChange {
+	b := changeBatch{room: n}
+	for len(s.deleted) > 0 && s.deleted[0].number <= upTo && b.fits(s.deleted[0]) {
+		b.add(s.deleted.pop())
+	}
+	return b.changes
+}
+
+// take removes and returns changes that need not wait. They have at most n partitions, or are one.
+func (s *pendingStates) take(n int, waitsForRole func(*stateChange) bool) []*stateChange {
+	b := changeBatch{room: n}
+	for len(s.lost) > 0 {
+		s.release(s.lost.pop(), &b) // they have fitted before
+	}
+	s.takeWaiting(&s.waitingNew, &b, waitsForRole)
+	s.takeWaiting(&s.waitingOthers, &b, waitsForRole)
+	s.takeUnread(&b, waitsForRole)
+	return b.changes
+}
+
+// takeWaiting stops at the first change that has to wait. Roles leave in the same order.
+func (s *pendingStates) takeWaiting(q *changeQueue, b *changeBatch, waitsForRole func(*stateChange) bool) {
+	for len(*q) > 0 && b.fits((*q)[0]) && !waitsForRole((*q)[0]) {
+		c := q.pop()
+		s.release(c, b)
+		w := s.waitingTopics[c.topic]
+		w.changes--
+		s.waitingTopics[c.topic] = w
+		if w.changes == 0 {
+			delete(s.waitingTopics, c.topic)
+		}
+	}
+	if len(s.waitingTopics) == 0 {
+		s.waitingTopics = nil // an empty map would keep its memory
+	}
+}
+
+func (s *pendingStates) takeUnread(b *changeBatch, waitsForRole func(*stateChange) bool) {
+	for len(s.unread) > 0 {
+		for len(s.unread[0]) > 0 {
+			c := s.unread[0][0]
+			switch {
+			case s.waitingTopics[c.topic].changes > 0, waitsForRole(c):
+				s.wait(c)
+			case b.fits(c):
+				s.release(c, b)
+			default:
+				return
+			}
+			s.unread[0] = s.unread[0][1:]
+		}
+		s.unread[0] = nil
+		s.unread = s.unread[1:]
+	}
+}
+
+// wait puts a change behind the waiting ones of its topic.
+func (s *pendingStates) wait(c *stateChange) {
+	w := s.waitingTopics[c.topic]
+	if w.changes == 0 {
+		w.isNew = c.creates
+	}
+	w.changes++
+	if s.waitingTopics == nil {
+		s.waitingTopics = map[*topic]waitingTopic{}
+	}
+	s.waitingTopics[c.topic] = w
+	if w.isNew {
+		s.waitingNew = append(s.waitingNew, c)
+	} else {
+		s.waitingOthers = append(s.waitingOthers, c)
+	}
+}
+
+// release adds a change to a batch, unless its topic is gone. Deletions go first, and the change would bring the topic back.
+func (s *pendingStates) release(c *stateChange, b *changeBatch) {
+	s.partitions -= c.partitions.Count
+	if !c.topic.gone.Load() {
+		b.add(c)
+	}
+}
+
+// putBack returns changes that could not be delivered.
+func (s *pendingStates) putBack(changes []*stateChange) {
+	for _, c := range changes {
+		if c.number > s.replaced {
+			s.lost = append(s.lost, c)
+			s.partitions += c.partitions.Count
+		}
+	}
+}
+
+// putBackDeleted returns deletions that could not be delivered.
+func (s *pendingStates) putBackDeleted(changes []*stateChange) {
+	s.deleted = slices.Concat(changes, s.deleted)
+}

@@ -1,0 +1,89 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
+	"github.com/gracchus-mq/gracchus/internal/lists"
+)
+
+// stateChange has new states of partitions of one topic, for UpdateMetadata. The controller encodes them once. A change is
+// immutable, and all outboxes share it. It is never divided: a broker that knows only some partitions of a new topic would
+// tell clients that the others do not exist.
+type stateChange struct {
+	number     int64 // of the brokerUpdates that has made it
+	topic      *topic
+	partitions updatemetadata.Partitions
+	replicas   []hostedPartition // of these partitions
+	creates    bool              // it has a new partition, which clients wait for
+}
+
+// hostedPartition is a replica in a known topic.
+type hostedPartition struct{ broker, partition int32 }
+
+// changesOf encodes the current states of partitions, topic by topic. It returns those of topics that are being deleted apart.
+func (s *state) changesOf(partitions []*partition) (changed, deleted []*stateChange) {
+	byTopic := map[*topic]*stateChange{}
+	for _, p := range partitions {
+		deleting := s.deletions[p.Topic] != nil
+		c := byTopic[p.topic]
+		if c == nil {
+			c = &stateChange{number: s.updates, topic: p.topic}
+			byTopic[p.topic] = c
+			if deleting {
+				p.topic.gone.Store(true)
+				deleted = append(deleted, c)
+			} else {
+				changed = append(changed, c)
+			}
+		}
+		c.add(s.describe(p), deleting)
+	}
+	return changed, deleted
+}
+
+func (c *stateChange) add(p cluster.Partition, deleting bool) {
+	if deleting {
+		p.Leader, p.LeaderEpoch, p.PartitionEpoch = cluster.LeaderDuringDelete, 0, 0
+	}
+	c.partitions.Add(&p)
+	c.creates = c.creates || p.LeaderEpoch == 0
+	for _, id := range p.Replicas {
+		c.replicas = append(c.replicas, hostedPartition{id, p.ID})
+	}
+}
+
+// describe returns the current state of a partition in the form that brokers receive.
+func (s *state) describe(p *partition) cluster.Partition {
+	offline := func(id int32) bool { return !s.online(id, p.TopicPartition) }
+	described := cluster.Partition{
+		ID: p.Partition, Leader: p.state.Leader, LeaderEpoch: p.state.LeaderEpoch, PartitionEpoch: p.zkVersion, ControllerEpoch: p.state.ControllerEpoch,
+		Replicas: p.assignment.Replicas, ISR: p.state.ISR, ELR: p.state.ELR, AfterUnclean: p.state.AfterUnclean,
+	}
+	if slices.ContainsFunc(p.assignment.Replicas, offline) {
+		described.OfflineReplicas = lists.Filter(p.assignment.Replicas, offline)
+	}
+	return described
+}
+
+// encodeChanges joins changes for one request, in which each topic appears once.
+func encodeChanges(changes []*stateChange) updatemetadata.Topics {
+	const topicBytes = 24 // without the name and the partitions
+	var topics []*topic
+	byTopic := make(map[*topic][]updatemetadata.Partitions, len(changes))
+	size := 0
+	for _, c := range changes {
+		if byTopic[c.topic] == nil {
+			topics = append(topics, c.topic)
+			size += topicBytes + len(c.topic.name)
+		}
+		byTopic[c.topic] = append(byTopic[c.topic], c.partitions)
+		size += len(c.partitions.Bytes)
+	}
+	encoded := updatemetadata.Topics{Bytes: make([]byte, 0, size)}
+	for _, t := range topics {
+		encoded.Add(t.name, t.id, byTopic[t]...)
+	}
+	return encoded
+}

@@ -1,0 +1,158 @@
+package controller
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
+)
+
+// maxBuckets is the most checksums that a broker compares. They take 32 KiB.
+const maxBuckets = 4096
+
+// wholeState has the states of all partitions at one moment, encoded once. It is immutable. The outboxes that need it share
+// it, and it is freed when the last has sent it.
+type wholeState struct {
+	number     int64 // it includes the changes up to this number
+	partitions int
+	buckets    []updatemetadata.Topics
+	checksums  updatemetadata.Checksums // of the buckets
+	changes    []updatemetadata.Topics  // the partitions that brokers have probably not heard of, for one request each
+}
+
+// encodeWholeState encodes the partitions in use, except those in deferred. changed selects wholeState.changes.
+func (s *shared) encodeWholeState(deferred map[*partition]bool, changed func(*partition) bool) *wholeState {
+	buckets := 1
+	if s.st.partitions > s.cfg.batchPartitions {
+		buckets = min(len(s.st.topics), maxBuckets)
+	}
+	e := wholeStateEncoder{st: s.st, batchPartitions: s.cfg.batchPartitions, changed: changed, deferred: deferred}
+	e.whole = &wholeState{number: s.st.updates, checksums: make(updatemetadata.Checksums, buckets)}
+	topics := make([][]*topic, buckets)
+	for _, t := range s.st.topicsInOrder() {
+		i := e.whole.checksums.Bucket(t.name)
+		topics[i] = append(topics[i], t)
+	}
+	for _, inBucket := range topics {
+		e.addBucket(inBucket)
+	}
+	return e.whole
+}
+
+// wholeStateEncoder builds a wholeState.
+type wholeStateEncoder struct {
+	st              *state
+	batchPartitions int
+	changed         func(*partition) bool
+	deferred        map[*partition]bool
+	whole           *wholeState
+
+	// These buffers are used again and again.
+	bucket          updatemetadata.Topics
+	all, changeOnly updatemetadata.Partitions
+}
+
+func (e *wholeStateEncoder) addBucket(topics []*topic) {
+	e.bucket.Reset()
+	for _, t := range topics {
+		e.addTopic(t)
+	}
+	bucket := e.bucket
+	bucket.Bytes = bytes.Clone(bucket.Bytes)
+	e.whole.buckets = append(e.whole.buckets, bucket)
+	e.whole.partitions += bucket.Partitions
+}
+
+func (e *wholeStateEncoder) addTopic(t *topic) {
+	e.all.Reset()
+	e.changeOnly.Reset()
+	for _, p := range inOrder(t.partitions) {
+		if !p.inUse() || e.deferred[p] {
+			continue
+		}
+		described := e.st.describe(p)
+		e.all.Add(&described)
+		if e.changed(p) {
+			e.changeOnly.Add(&described)
+		}
+	}
+	if e.all.Count == 0 {
+		return
+	}
+	start := len(e.bucket.Bytes)
+	e.bucket.Add(t.name, t.id, e.all)
+	e.whole.checksums.Add(t.name, e.bucket.Bytes[start:])
+	if e.changeOnly.Count == 0 {
+		return
+	}
+	w := e.whole
+	if len(w.changes) == 0 || w.changes[len(w.changes)-1].Partitions >= e.batchPartitions {
+		w.changes = append(w.changes, updatemetadata.Topics{})
+	}
+	w.changes[len(w.changes)-1].Add(t.name, t.id, e.changeOnly)
+}
+
+// noneChanged selects no partition for wholeState.changes.
+func noneChanged(*partition) bool { return false }
+
+// transfer is the progress of sending a whole state to one broker. The broker's pendingUpdates owns it.
+type transfer struct {
+	state           *wholeState
+	batchPartitions int
+	step            updatemetadata.Step     // of the next request; StepPart also stands for StepLast
+	left            []updatemetadata.Topics // of this step
+}
+
+// newTransfer begins a transfer. Kafka's brokers need the state in one request, and a small one is not worth more.
+func newTransfer(w *wholeState, inParts bool, batchPartitions int) *transfer {
+	t := &transfer{state: w, batchPartitions: batchPartitions}
+	switch {
+	case !inParts || w.partitions <= batchPartitions:
+		t.step, t.left = updatemetadata.NoStep, w.buckets
+	case len(w.changes) > 0:
+		t.step, t.left = updatemetadata.StepChanges, w.changes
+	default:
+		t.step = updatemetadata.StepCompare
+	}
+	return t
+}
+
+// next returns the step and the topics of the next request. It returns the same until delivered is called.
+func (t *transfer) next() updatemetadata.Encoded {
+	switch t.step {
+	case updatemetadata.NoStep:
+		return updatemetadata.Encoded{Topics: t.left}
+	case updatemetadata.StepCompare:
+		return updatemetadata.Encoded{Step: t.step, Checksums: t.state.checksums}
+	}
+	n, partitions := 0, 0
+	for n < len(t.left) && partitions < t.batchPartitions {
+		partitions += t.left[n].Partitions
+		n++
+	}
+	if t.step == updatemetadata.StepPart && n == len(t.left) {
+		return updatemetadata.Encoded{Step: updatemetadata.StepLast, Topics: t.left}
+	}
+	return updatemetadata.Encoded{Step: t.step, Topics: slices.Clip(t.left[:n])}
+}
+
+// delivered takes the response to a request of next, and reports whether the broker has the whole state now.
+func (t *transfer) delivered(req updatemetadata.Encoded, resp *kmsg.UpdateMetadataResponse) (done bool) {
+	t.left = t.left[len(req.Topics):]
+	switch req.Step {
+	case updatemetadata.NoStep, updatemetadata.StepLast:
+		return true
+	case updatemetadata.StepChanges:
+		if len(t.left) == 0 {
+			t.step = updatemetadata.StepCompare
+		}
+	case updatemetadata.StepCompare:
+		t.step, t.left = updatemetadata.StepPart, nil
+		for _, i := range t.state.checksums.Lacking(resp) {
+			t.left = append(t.left, t.state.buckets[i])
+		}
+	}
+	return false
+}

@@ -1,0 +1,86 @@
+package updatemetadata
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"hash/crc32"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+)
+
+// A Step says which part of the whole state a request has. A broker needs the whole state after its registration, and from
+// a new controller. It often has most of it already. So the controller divides the topics into buckets, and sends only the
+// buckets whose checksums differ from the broker's. The steps come in the order of their numbers.
+type Step byte
+
+const (
+	// NoStep is an ordinary request.
+	NoStep Step = iota
+	// StepChanges has partitions that have probably changed. Without it, the failure of one broker would change nearly all
+	// checksums. The receiver ignores topics that it does not know, because it would get only a part of them.
+	StepChanges
+	// StepCompare has the checksums. The response names the buckets that the broker lacks.
+	StepCompare
+	// StepPart has some of those buckets.
+	StepPart
+	// StepLast has the rest of them. After it, the broker has the whole state.
+	StepLast
+)
+
+// Checksums has a checksum for each bucket of topics. It covers all that UpdateMetadata says about them.
+type Checksums []uint64
+
+// Bucket returns the bucket of a topic.
+func (c Checksums) Bucket(topic string) int {
+	return int(crc32.ChecksumIEEE([]byte(topic)) % uint32(len(c)))
+}
+
+// Add adds a topic to its bucket. encoded is the topic alone, with its partitions in order. The order of topics does not matter.
+func (c Checksums) Add(topic string, encoded []byte) {
+	sum := sha256.Sum256(encoded)
+	c[c.Bucket(topic)] += binary.BigEndian.Uint64(sum[:])
+}
+
+// Compare compares the controller's checksums with a broker's view, and adds the result to the response.
+func (c Checksums) Compare(s *cluster.Snapshot, resp *kmsg.UpdateMetadataResponse) {
+	if len(c) == 0 {
+		return
+	}
+	own := make(Checksums, len(c))
+	var partitions Partitions
+	var topic Topics
+	for t := range s.Topics() {
+		partitions.Reset()
+		for i := range t.Partitions {
+			partitions.Add(&t.Partitions[i])
+		}
+		topic.Reset()
+		topic.Add(t.Name, t.ID, partitions)
+		own.Add(t.Name, topic.Bytes)
+	}
+	lacking := make([]byte, len(c))
+	for i := range c {
+		if own[i] != c[i] {
+			lacking[i] = 1
+		}
+	}
+	resp.UnknownTags.Set(lackingTag, lacking)
+}
+
+// Lacking returns the buckets that the response to StepCompare names. If it has no valid result, the broker lacks all.
+func (c Checksums) Lacking(resp *kmsg.UpdateMetadataResponse) (buckets []int) {
+	var lacking []byte
+	resp.UnknownTags.Each(func(tag uint32, field []byte) {
+		if tag == lackingTag && len(field) == len(c) {
+			lacking = field
+		}
+	})
+	for i := range c {
+		if lacking == nil || lacking[i] != 0 {
+			buckets = append(buckets, i)
+		}
+	}
+	return buckets
+}
