@@ -24,7 +24,14 @@ type Snapshot struct {
 	topicsByID      [shards]map[protocol.TopicID]*Topic
 	topicCount      int
 	partitionCount  int
-	replaced        chan struct{} // closed when there is a newer snapshot
+	counts          map[int32]brokerCounts // by broker id; only for brokers with replicas or leaderships
+	replaced        chan struct{}          // closed when there is a newer snapshot
+}
+
+// brokerCounts counts the partitions of one broker.
+type brokerCounts struct {
+	replicas int
+	movable  int // partitions that it leads, and that have another in-sync replica
 }
 
 // Replaced returns a channel that is closed when there is a newer snapshot.
@@ -96,16 +103,21 @@ func (s *Snapshot) Topics() iter.Seq[*Topic] {
 }
 
 // HasReplica reports whether a broker is a replica of any partition.
-func (s *Snapshot) HasReplica(id int32) bool {
-	for t := range s.Topics() {
-		for i := range t.Partitions {
-			if slices.Contains(t.Partitions[i].Replicas, id) {
-				return true
+func (s *Snapshot) HasReplica(id int32) bool { return s.counts[id].replicas > 0 }
+
+// ReplicaCounts returns each broker that has replicas, live or not, with their number.
+func (s *Snapshot) ReplicaCounts() iter.Seq2[int32, int] {
+	return func(yield func(int32, int) bool) {
+		for id, c := range s.counts {
+			if c.replicas > 0 && !yield(id, c.replicas) {
+				return
 			}
 		}
 	}
-	return false
 }
+
+// HasMovableLeadership reports whether a broker leads a partition that another in-sync replica could take.
+func (s *Snapshot) HasMovableLeadership(id int32) bool { return s.counts[id].movable > 0 }
 
 // TopicCount returns the number of topics.
 func (s *Snapshot) TopicCount() int { return s.topicCount }

@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -77,6 +76,7 @@ func (v *View) Remove(topics []*Topic) {
 	v.replace(func(m *merger) {
 		for _, t := range topics {
 			if now, known := m.next.Topic(t.Name); known && now.ID == t.ID {
+				m.uncount(now)
 				m.drop(now)
 			}
 		}
@@ -127,136 +127,4 @@ func sortedBrokers(in []Broker) []Broker {
 		out = append(out, b)
 	}
 	return out
-}
-
-// merger builds a snapshot from the previous one. It copies each shard before the first
-// change.
-type merger struct {
-	next        *Snapshot
-	ownedTopics [shards]bool
-	ownedIDs    [shards]bool
-	removed     []protocol.TopicPartition
-}
-
-func (m *merger) merge(u TopicUpdate) {
-	old, existed := m.next.Topic(u.Name)
-	id := u.ID
-	var known []Partition
-	switch {
-	case !existed:
-	case id.IsZero() || id == old.ID:
-		id = old.ID
-		known = old.Partitions
-	case old.ID.IsZero():
-		known = old.Partitions
-	case onlyDeletions(u.Partitions):
-		return // an old deletion; the topic has been created again since
-	default:
-		// A different id means a different topic. Keep nothing of the old one.
-		for _, p := range old.Partitions {
-			m.removed = append(m.removed, protocol.TopicPartition{Topic: u.Name, Partition: p.ID})
-		}
-	}
-	before := len(known)
-	ordered := existed && !u.ID.IsZero() && u.ID == old.ID
-	partitions := m.mergePartitions(u.Name, known, u.Partitions, ordered)
-	if existed && (old.ID != id || len(partitions) == 0) {
-		m.drop(old)
-		before = 0
-	}
-	if len(partitions) == 0 {
-		return
-	}
-	m.put(&Topic{Name: u.Name, ID: id, Partitions: partitions}, before)
-}
-
-func onlyDeletions(partitions []Partition) bool {
-	return !slices.ContainsFunc(partitions, func(p Partition) bool { return p.Leader != LeaderDuringDelete })
-}
-
-// mergePartitions merges two lists into a new one, sorted by partition. changes may be in
-// any order (Kafka's controller uses hash order). Of two entries for the same partition the
-// later one wins.
-//
-// If ordered is set, a state with a lower partition epoch does not replace a newer one. An
-// older state can arrive later: the controller may have sent it on a connection that broke,
-// and a newer one on the next connection.
-func (m *merger) mergePartitions(topic string, old, changes []Partition, ordered bool) []Partition {
-	slices.SortStableFunc(changes, func(a, b Partition) int { return cmp.Compare(a.ID, b.ID) })
-	out := make([]Partition, 0, len(old)+countNew(old, changes))
-	for i, p := range changes {
-		if i+1 < len(changes) && changes[i+1].ID == p.ID {
-			continue
-		}
-		n, known := searchPartition(old, p.ID)
-		out = append(out, old[:n]...)
-		old = old[n:]
-		if known {
-			if ordered && p.Leader != LeaderDuringDelete && p.PartitionEpoch < old[0].PartitionEpoch {
-				p = old[0]
-			}
-			old = old[1:]
-		}
-		switch {
-		case p.Leader != LeaderDuringDelete:
-			out = append(out, p)
-		case known:
-			m.removed = append(m.removed, protocol.TopicPartition{Topic: topic, Partition: p.ID})
-		}
-	}
-	return append(out, old...)
-}
-
-// countNew returns the number of changes about partitions that are not in old. A fail-over changes all partitions of a topic,
-// and adds none.
-func countNew(old, changes []Partition) (n int) {
-	for i := range changes {
-		if _, known := searchPartition(old, changes[i].ID); !known {
-			n++
-		}
-	}
-	return n
-}
-
-// put stores a topic. before is the number of partitions of the topic that it replaces in
-// the snapshot, or 0.
-func (m *merger) put(t *Topic, before int) {
-	shard := m.topicShard(t.Name)
-	if _, replaced := shard[t.Name]; !replaced {
-		m.next.topicCount++
-	}
-	shard[t.Name] = t
-	m.next.partitionCount += len(t.Partitions) - before
-	if !t.ID.IsZero() {
-		m.idShard(t.ID)[t.ID] = t
-	}
-}
-
-func (m *merger) drop(t *Topic) {
-	delete(m.topicShard(t.Name), t.Name)
-	m.next.topicCount--
-	m.next.partitionCount -= len(t.Partitions)
-	if !t.ID.IsZero() {
-		delete(m.idShard(t.ID), t.ID)
-	}
-}
-
-func (m *merger) topicShard(name string) map[string]*Topic {
-	return ownShard(&m.next.topics, &m.ownedTopics, nameShard(name))
-}
-
-func (m *merger) idShard(id protocol.TopicID) map[protocol.TopicID]*Topic {
-	return ownShard(&m.next.topicsByID, &m.ownedIDs, idShard(id))
-}
-
-// ownShard returns shard i for a change. The first call replaces the shard by a copy.
-func ownShard[K comparable](all *[shards]map[K]*Topic, owned *[shards]bool, i int) map[K]*Topic {
-	if !owned[i] {
-		owned[i] = true
-		all[i] = maps.Clone(all[i])
-	}
-	if all[i] == nil {
-		all[i] = map[K]*Topic{}
-	}
-	return all[i]
 }

@@ -23,10 +23,8 @@ func (h *controllerHandlers) alterPartitionElements(body int) int {
 	}
 	s := h.view.Snapshot()
 	n := maxElements + s.TopicCount() + s.PartitionCount()
-	for t := range s.Topics() {
-		for i := range t.Partitions {
-			n += len(t.Partitions[i].Replicas)
-		}
+	for _, replicas := range s.ReplicaCounts() {
+		n += replicas
 	}
 	return n
 }

@@ -78,7 +78,6 @@ type Agent struct {
 	running async.Group
 	wake    chan struct{} // makes a tick at once
 	writer  writer
-	leaders leaderCache
 	events  eventLog
 
 	// These belong to the ticks.

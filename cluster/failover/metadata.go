@@ -3,7 +3,6 @@ package failover
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
@@ -108,44 +107,9 @@ func (a *Agent) roundFindsStale(ctx context.Context) bool {
 		case a.running.Stopped():
 			return false
 		case len(pending) == 0:
-			return stale || a.leaders.anyLeads(a.cfg.View.Snapshot(), doubtful)
+			return stale || slices.ContainsFunc(doubtful, a.cfg.View.Snapshot().HasMovableLeadership)
 		case async.Wait(ctx, changed) != nil:
 			return false
 		}
 	}
-}
-
-// leaderCache knows which brokers lead partitions that another broker can take. It reads a snapshot once for each broker that is in doubt.
-type leaderCache struct {
-	mu       sync.Mutex
-	snapshot <-chan struct{} // identifies the snapshot without keeping it in memory
-	leaders  map[int32]bool
-}
-
-func (c *leaderCache) anyLeads(s *cluster.Snapshot, brokers []int32) bool {
-	if len(brokers) == 0 {
-		return false
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.snapshot != s.Replaced() {
-		c.snapshot, c.leaders = s.Replaced(), map[int32]bool{}
-	}
-	return slices.ContainsFunc(brokers, func(id int32) bool {
-		if _, known := c.leaders[id]; !known {
-			c.leaders[id] = leads(s, id)
-		}
-		return c.leaders[id]
-	})
-}
-
-func leads(s *cluster.Snapshot, broker int32) bool {
-	for t := range s.Topics() {
-		for i := range t.Partitions {
-			if p := &t.Partitions[i]; p.Leader == broker && len(p.ISR) > 1 {
-				return true
-			}
-		}
-	}
-	return false
 }

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/gracchus-mq/gracchus/cluster/failover/internal/machine"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
@@ -31,7 +32,7 @@ func (a *Agent) Respond(probe []byte) []byte {
 	response := a.machine.Respond(a.now(), zkmeta.MemberID{Broker: wire.Int32(sender), Epoch: wire.Int64(sender[4:])})
 	doubtful := a.machine.InDoubt(a.now())
 	a.mu.Unlock()
-	if a.leaders.anyLeads(a.cfg.View.Snapshot(), doubtful) {
+	if slices.ContainsFunc(doubtful, a.cfg.View.Snapshot().HasMovableLeadership) {
 		response |= machine.StaleView
 	}
 	return []byte{byte(response)}

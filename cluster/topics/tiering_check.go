@@ -119,13 +119,9 @@ func (m *Manager) surveyTiering(ctx context.Context) (s tieringSurvey, err error
 // stoppedBrokers returns tieringSurvey.stopped.
 func (m *Manager) stoppedBrokers(ctx context.Context, registered map[int32]error) ([]int32, error) {
 	view, stopped := m.view.Snapshot(), map[int32]bool{}
-	for t := range view.Topics() {
-		for i := range t.Partitions {
-			for _, id := range t.Partitions[i].Replicas {
-				if _, runs := registered[id]; !runs {
-					stopped[id] = true
-				}
-			}
+	for id := range view.ReplicaCounts() {
+		if _, runs := registered[id]; !runs {
+			stopped[id] = true
 		}
 	}
 	if len(stopped) == 0 {

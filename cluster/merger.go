@@ -1,0 +1,181 @@
+package cluster
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// merger builds a snapshot from the previous one. It copies each shard before the first
+// change.
+type merger struct {
+	next        *Snapshot
+	ownedTopics [shards]bool
+	ownedIDs    [shards]bool
+	ownedCounts bool
+	removed     []protocol.TopicPartition
+}
+
+func (m *merger) merge(u TopicUpdate) {
+	old, existed := m.next.Topic(u.Name)
+	id := u.ID
+	var known []Partition
+	switch {
+	case !existed:
+	case id.IsZero() || id == old.ID:
+		id = old.ID
+		known = old.Partitions
+	case old.ID.IsZero():
+		known = old.Partitions
+	case onlyDeletions(u.Partitions):
+		return // an old deletion; the topic has been created again since
+	default:
+		// A different id means a different topic. Keep nothing of the old one.
+		m.uncount(old)
+		for _, p := range old.Partitions {
+			m.removed = append(m.removed, protocol.TopicPartition{Topic: u.Name, Partition: p.ID})
+		}
+	}
+	before := len(known)
+	ordered := existed && !u.ID.IsZero() && u.ID == old.ID
+	partitions := m.mergePartitions(u.Name, known, u.Partitions, ordered)
+	if existed && (old.ID != id || len(partitions) == 0) {
+		m.drop(old)
+		before = 0
+	}
+	if len(partitions) == 0 {
+		return
+	}
+	m.put(&Topic{Name: u.Name, ID: id, Partitions: partitions}, before)
+}
+
+func onlyDeletions(partitions []Partition) bool {
+	return !slices.ContainsFunc(partitions, func(p Partition) bool { return p.Leader != LeaderDuringDelete })
+}
+
+// mergePartitions merges two lists into a new one, sorted by partition. changes may be in
+// any order (Kafka's controller uses hash order). Of two entries for the same partition the
+// later one wins.
+//
+// If ordered is set, a state with a lower partition epoch does not replace a newer one. An
+// older state can arrive later: the controller may have sent it on a connection that broke,
+// and a newer one on the next connection.
+func (m *merger) mergePartitions(topic string, old, changes []Partition, ordered bool) []Partition {
+	slices.SortStableFunc(changes, func(a, b Partition) int { return cmp.Compare(a.ID, b.ID) })
+	out := changes[:0] // a new topic needs no copy
+	if len(old) > 0 {
+		out = make([]Partition, 0, len(old)+countNew(old, changes))
+	}
+	for i, p := range changes {
+		if i+1 < len(changes) && changes[i+1].ID == p.ID {
+			continue
+		}
+		n, known := searchPartition(old, p.ID)
+		out = append(out, old[:n]...)
+		old = old[n:]
+		if known {
+			if ordered && p.Leader != LeaderDuringDelete && p.PartitionEpoch < old[0].PartitionEpoch {
+				p = old[0]
+			}
+			m.count(&old[0], -1)
+			old = old[1:]
+		}
+		switch {
+		case p.Leader != LeaderDuringDelete:
+			m.count(&p, 1)
+			out = append(out, p)
+		case known:
+			m.removed = append(m.removed, protocol.TopicPartition{Topic: topic, Partition: p.ID})
+		}
+	}
+	return append(out, old...)
+}
+
+// countNew returns the number of changes about partitions that are not in old. A fail-over changes all partitions of a topic,
+// and adds none.
+func countNew(old, changes []Partition) (n int) {
+	for i := range changes {
+		if _, known := searchPartition(old, changes[i].ID); !known {
+			n++
+		}
+	}
+	return n
+}
+
+// count adds a partition to the counts of its brokers, or removes it if n is −1.
+func (m *merger) count(p *Partition, n int) {
+	if !m.ownedCounts {
+		m.ownedCounts = true
+		shared := m.next.counts
+		m.next.counts = make(map[int32]brokerCounts, len(shared))
+		maps.Copy(m.next.counts, shared)
+	}
+	for _, id := range p.Replicas {
+		m.addCounts(id, brokerCounts{replicas: n})
+	}
+	if p.Leader != NoLeader && len(p.ISR) > 1 {
+		m.addCounts(p.Leader, brokerCounts{movable: n})
+	}
+}
+
+func (m *merger) addCounts(id int32, change brokerCounts) {
+	c := m.next.counts[id]
+	c.replicas += change.replicas
+	c.movable += change.movable
+	if c == (brokerCounts{}) {
+		delete(m.next.counts, id)
+		return
+	}
+	m.next.counts[id] = c
+}
+
+func (m *merger) uncount(t *Topic) {
+	for i := range t.Partitions {
+		m.count(&t.Partitions[i], -1)
+	}
+}
+
+// put stores a topic. before is the number of partitions of the topic that it replaces in
+// the snapshot, or 0.
+func (m *merger) put(t *Topic, before int) {
+	shard := m.topicShard(t.Name)
+	if _, replaced := shard[t.Name]; !replaced {
+		m.next.topicCount++
+	}
+	shard[t.Name] = t
+	m.next.partitionCount += len(t.Partitions) - before
+	if !t.ID.IsZero() {
+		m.idShard(t.ID)[t.ID] = t
+	}
+}
+
+func (m *merger) drop(t *Topic) {
+	delete(m.topicShard(t.Name), t.Name)
+	m.next.topicCount--
+	m.next.partitionCount -= len(t.Partitions)
+	if !t.ID.IsZero() {
+		delete(m.idShard(t.ID), t.ID)
+	}
+}
+
+func (m *merger) topicShard(name string) map[string]*Topic {
+	return ownShard(&m.next.topics, &m.ownedTopics, nameShard(name))
+}
+
+func (m *merger) idShard(id protocol.TopicID) map[protocol.TopicID]*Topic {
+	return ownShard(&m.next.topicsByID, &m.ownedIDs, idShard(id))
+}
+
+// ownShard returns shard i for a change. The first call replaces the shard by a copy.
+func ownShard[K comparable](all *[shards]map[K]*Topic, owned *[shards]bool, i int) map[K]*Topic {
+	if !owned[i] {
+		owned[i] = true
+		all[i] = maps.Clone(all[i])
+	}
+	if all[i] == nil {
+		all[i] = map[K]*Topic{}
+	}
+	return all[i]
+}
