@@ -138,10 +138,14 @@ func (p *parts) createTopics(ctx context.Context) error {
 
 // openForClients starts to serve clients when this broker knows every partition and its own roles.
 func (p *parts) openForClients(ctx context.Context) error {
-	waiter := startup.MetadataWaiter{BrokerID: p.id, ZooKeeper: p.zk.Topics, View: p.view, RolesReceived: p.replicas.Roles.Received(), Logger: p.logger}
+	waiter := &startup.MetadataWaiter{
+		BrokerID: p.id, ZooKeeper: p.zk.Topics, View: p.view, RolesReceived: p.replicas.Roles.Received(), Logger: p.logger,
+		HasPartitions: func() bool { return p.received.Partitions.Load() != 0 },
+	}
 	if err := waiter.Wait(ctx); err != nil {
 		return err
 	}
+	p.health.Checks = append(p.health.Checks, waiter.Check)
 	p.features.Update(ctx) // a controller has sent the metadata, so /feature exists
 	p.server.Open()
 	p.failover.Ready()

@@ -2,7 +2,9 @@ package startup
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,9 +14,15 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// maxTopicWait is how long clients wait for topics of which the controller has not told this
-// broker. Then the broker serves the other topics.
-const maxTopicWait = 30 * time.Second
+// Clients wait for topics of which the controller has not told this broker: for maxTopicWait, and as long again for each
+// partitionsPerWait, because a new controller has to read them all first. Then the broker serves the other topics.
+const (
+	maxTopicWait      = 30 * time.Second
+	partitionsPerWait = 100_000
+)
+
+// topicsPerRead bounds the memory for the assignments that are read at a time.
+const topicsPerRead = 500
 
 // MetadataWaiter waits for the first metadata from the controller.
 type MetadataWaiter struct {
@@ -22,17 +30,38 @@ type MetadataWaiter struct {
 	ZooKeeper     *zkmeta.Topics
 	View          *cluster.View
 	RolesReceived <-chan struct{} // closed when the controller has sent this broker its roles
+	HasPartitions func() bool     // reports whether the controller has sent the states of all partitions
 	Logger        *slog.Logger
+
+	lacksTopics bool // Wait has ended without topics that the controller must send
 }
 
-// Wait returns when this broker knows every partition and its own roles, or after maxTopicWait.
+// expectedTopic is a topic that the controller will send.
+type expectedTopic struct {
+	name       string
+	partitions []int32 // in order; at least one
+}
+
+// errNoMetadata is the result of Check.
+var errNoMetadata = errors.New("the controller has not told this broker the topics; " +
+	"see the controller's log, and check that it can reach this broker's advertised listener for brokers")
+
+// Check returns an error while the broker lacks the topics of the cluster. It may be called after Wait.
+func (w *MetadataWaiter) Check() error {
+	if w.lacksTopics && !w.HasPartitions() {
+		return errNoMetadata
+	}
+	return nil
+}
+
+// Wait returns when this broker knows every partition and its own roles, or when it has waited too long.
 // Earlier clients would be told that topics do not exist, or have fewer partitions.
 func (w *MetadataWaiter) Wait(ctx context.Context) error {
-	expected, err := w.expectedTopics(ctx)
+	expected, partitions, err := w.expectedTopics(ctx)
 	if err != nil {
 		return err
 	}
-	bounded, cancel := context.WithTimeout(ctx, maxTopicWait)
+	bounded, cancel := context.WithTimeout(ctx, maxTopicWait*time.Duration(1+partitions/partitionsPerWait))
 	defer cancel()
 	missing, err := w.awaitTopics(bounded, expected)
 	if err == nil {
@@ -41,39 +70,69 @@ func (w *MetadataWaiter) Wait(ctx context.Context) error {
 	if err == nil && w.View.Snapshot().HasReplica(w.BrokerID) {
 		err = async.Wait(bounded, w.RolesReceived)
 	}
-	switch {
-	case ctx.Err() != nil:
+	if ctx.Err() != nil {
 		return ctx.Err()
-	case err != nil:
-		w.Logger.Warn("the start goes on, although the controller has not sent all topics or all roles of this broker", "missing", missing, "reason", err)
 	}
-	return nil
+	if err == nil {
+		return nil
+	}
+	w.Logger.Warn("the start goes on, although the controller has not sent all topics or all roles of this broker", "missing", missing, "reason", err)
+	w.lacksTopics, err = w.lacksAny(ctx, expected)
+	return err
 }
 
-// expectedTopics returns the topics that the controller will send.
-func (w *MetadataWaiter) expectedTopics(ctx context.Context) ([]zkmeta.TopicEntry, error) {
+// expectedTopics returns the topics that the controller will send, and the number of their partitions.
+func (w *MetadataWaiter) expectedTopics(ctx context.Context) (expected []expectedTopic, partitions int, err error) {
 	names, err := w.ZooKeeper.List(ctx, nil)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	// Leave out topics that are being deleted. They may be gone at any time.
 	deleting, err := w.ZooKeeper.DeletionRequests(ctx, nil)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	names = slices.DeleteFunc(names, func(topic string) bool { return slices.Contains(deleting, topic) })
-	// The controller does not send topics that it cannot read or that have no partition.
-	found, err := w.ZooKeeper.Assignments(ctx, names, nil)
-	return slices.DeleteFunc(found, func(t zkmeta.TopicEntry) bool { return t.Err != nil || len(t.Partitions) == 0 }), err
+	slices.Sort(deleting)
+	names = slices.DeleteFunc(names, func(topic string) bool {
+		_, found := slices.BinarySearch(deleting, topic)
+		return found
+	})
+	for some := range slices.Chunk(names, topicsPerRead) {
+		found, err := w.ZooKeeper.Assignments(ctx, some, nil)
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, t := range found {
+			// The controller does not send topics that it cannot read or that have no partition.
+			if t.Err == nil && len(t.Partitions) > 0 {
+				expected = append(expected, expectedTopic{t.Name, slices.Sorted(maps.Keys(t.Partitions))})
+				partitions += len(t.Partitions)
+			}
+		}
+	}
+	return expected, partitions, nil
+}
+
+// lacksAny reports whether the view lacks one of the topics, although its first partition has had a leader.
+func (w *MetadataWaiter) lacksAny(ctx context.Context, expected []expectedTopic) (bool, error) {
+	s := w.View.Snapshot()
+	var missing []protocol.TopicPartition
+	for _, t := range expected {
+		if _, known := s.Topic(t.name); !known {
+			missing = append(missing, protocol.TopicPartition{Topic: t.name, Partition: t.partitions[0]})
+		}
+	}
+	states, err := w.ZooKeeper.PartitionStates(ctx, missing)
+	return slices.ContainsFunc(states, func(e zkmeta.PartitionEntry) bool { return e.Err == nil }), err
 }
 
 // awaitTopics waits until the cluster view has the topics and a controller. It returns the number
 // of missing topics.
-func (w *MetadataWaiter) awaitTopics(ctx context.Context, expected []zkmeta.TopicEntry) (missing int, err error) {
+func (w *MetadataWaiter) awaitTopics(ctx context.Context, expected []expectedTopic) (missing int, err error) {
 	_, err = w.View.Wait(ctx, func(s *cluster.Snapshot) bool {
 		// Topics that were found once are not checked again.
 		for len(expected) > 0 {
-			if _, known := s.Topic(expected[0].Name); !known {
+			if _, known := s.Topic(expected[0].name); !known {
 				return false
 			}
 			expected = expected[1:]
@@ -86,12 +145,12 @@ func (w *MetadataWaiter) awaitTopics(ctx context.Context, expected []zkmeta.Topi
 // awaitPartitions waits until the cluster view has all partitions of the topics. Controllers of the
 // first release send a large topic in several parts. It does not wait for partitions that never had
 // a leader. It returns the number of missing partitions.
-func (w *MetadataWaiter) awaitPartitions(ctx context.Context, expected []zkmeta.TopicEntry) (int, error) {
+func (w *MetadataWaiter) awaitPartitions(ctx context.Context, expected []expectedTopic) (int, error) {
 	s := w.View.Snapshot()
 	var missing []protocol.TopicPartition
 	for _, topic := range expected {
-		for number := range topic.Partitions {
-			tp := protocol.TopicPartition{Topic: topic.Name, Partition: number}
+		for _, number := range topic.partitions {
+			tp := protocol.TopicPartition{Topic: topic.name, Partition: number}
 			if _, known := s.Partition(tp); !known {
 				missing = append(missing, tp)
 			}
