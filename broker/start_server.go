@@ -118,7 +118,8 @@ func (p *parts) routes() ([]server.Route, error) {
 		Logger:           p.levels.Logger(apiLogger),
 		Levels:           p.levels,
 	}
-	deps.WaitingFetchBytes = p.sizes.WaitingFetchBytes()
+	deps.Fetch = fetchLimits(p.cfg.Fetch, p.sizes)
+	deps.FetchWorkBytes = p.sizes.FetchWorkBytes()
 	deps.RemoteSearchBytes = p.sizes.RemoteSearchBytes()
 	deps.AddBudgets = p.budgets.Add
 	if p.authorizer != nil {

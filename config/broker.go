@@ -167,6 +167,8 @@ type Leaders struct {
 type Fetch struct {
 	MaxBytes    int32 // fetch.max.bytes
 	MaxSessions int32 // max.incremental.fetch.session.cache.slots
+	// MaxSessionsGiven is false if MaxSessions is only Kafka's default. The memory alone limits the sessions then.
+	MaxSessionsGiven bool
 	// NearestReplica (replica.selector.class): leaders tell consumers to read from a replica in
 	// their own rack.
 	NearestReplica bool

@@ -21,7 +21,7 @@ func build(given map[string]string, java JVM) (*Broker, error) {
 		Rack: v.string("broker.rack"), ProtocolVersion: v.string("inter.broker.protocol.version"),
 		RequestTimeout: v.millis("request.timeout.ms"), FailoverTimeout: v.millis("gracchus.failover.timeout.ms"),
 		Storage: storageOf(v), Cleaner: cleanerOf(v, given), Topics: topicsOf(v), Leaders: leadersOf(v, given),
-		Fetch:            Fetch{MaxBytes: v.int32("fetch.max.bytes"), MaxSessions: v.int32("max.incremental.fetch.session.cache.slots")},
+		Fetch:            fetchOf(v, given),
 		Replication:      replicationOf(v),
 		Producers:        Producers{Expiration: v.millis("producer.id.expiration.ms"), ExpirationCheck: v.millis("producer.id.expiration.check.interval.ms")},
 		Offsets:          offsetsOf(v),
@@ -257,6 +257,12 @@ func topicsOf(v values) Topics {
 		AutoCreate: v.bool("auto.create.topics.enable"), DeleteEnable: v.bool("delete.topic.enable"),
 		NumPartitions: v.int32("num.partitions"), DefaultReplicationFactor: v.int16("default.replication.factor"),
 	}
+}
+
+func fetchOf(v values, given map[string]string) Fetch {
+	const slots = "max.incremental.fetch.session.cache.slots"
+	_, slotsGiven := given[slots]
+	return Fetch{MaxBytes: v.int32("fetch.max.bytes"), MaxSessions: v.int32(slots), MaxSessionsGiven: slotsGiven}
 }
 
 func leadersOf(v values, given map[string]string) Leaders {

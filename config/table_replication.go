@@ -53,7 +53,7 @@ var requestProperties = []property{
 	{name: "fetch.max.bytes", kind: kindInt, value: "57671680", valid: atLeast(1024), status: effective,
 		doc: "A response to Fetch has at most about this many bytes of records. A larger batch is returned whole."},
 	{name: "max.incremental.fetch.session.cache.slots", kind: kindInt, value: "1000", valid: atLeast(0), status: effective,
-		doc: "The broker keeps at most this many incremental fetch sessions."},
+		doc: "If it is set, the broker keeps at most this many fetch sessions of clients. Otherwise only its memory limits them. Followers do not count."},
 	{name: "fetch.purgatory.purge.interval.requests", kind: kindInt, value: "1000", status: noEffect,
 		doc: "Kafka removes completed fetches from memory after this many requests."},
 	{name: "producer.purgatory.purge.interval.requests", kind: kindInt, value: "1000", status: noEffect,

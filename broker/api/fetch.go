@@ -29,10 +29,15 @@ type fetchRecords struct {
 	settings   *config.Settings
 	replicas   *replica.Replicas
 	sessions   *fetch.Manager
-	waiting    budget.Counter
 	conversion conversionSlots
 	codes      codes
+	// These count the memory of large fetches while their handlers run. Only beyond it does a fetch need Request.Reserve,
+	// where it would wait behind large requests of other kinds.
+	clientWork, followerWork budget.Counter
 }
+
+// smallFetch is the number of partitions for whose handling no memory is counted.
+const smallFetch = 32
 
 // These pools have empty buffers for fetches of few partitions.
 var (
@@ -51,17 +56,21 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 	if mayFollow && r.FromBroker() {
 		r.FromFollower()
 	}
-	cost := fetchCost * q.allPartitions
-	held := int64(cost)
-	if mayFollow {
-		held = 0
+	fromBroker := mayFollow && h.isRegistered(q.replicaID)
+	work, cost := &h.clientWork, int64(0)
+	if fromBroker {
+		work = &h.followerWork
 	}
-	noWait := held > 0 && !h.waiting.TryAdd(held)
-	if noWait {
-		held = 0
-		if err := r.Reserve(ctx, cost); err != nil {
+	if q.allPartitions > smallFetch {
+		cost = int64(fetchCost * q.allPartitions)
+	}
+	short := cost > 0 && !work.TryAdd(cost)
+	if short {
+		if err := r.Reserve(ctx, int(cost)); err != nil {
 			return err
 		}
+	} else if cost > 0 {
+		defer work.Add(-cost)
 	}
 	few := fetchPartitions.Get().(*[fetch.FewResults]fetch.PartitionRequest)
 	req := h.request(r, &q, few[:0])
@@ -71,8 +80,8 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 			req.Refuse = kerr.TopicAuthorizationFailed // as Kafka does
 		}
 	}
-	req.NoWait = noWait
-	if !noWait && !req.Reader.IsFollower() {
+	req.FromBroker = fromBroker
+	if !short && !req.Reader.IsFollower() {
 		h.awaitRoles(ctx, r, req)
 	}
 	limitFetch(r.Quota(), req)
@@ -87,11 +96,10 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 		auditFetch(r, req, &resp)
 	}
 	clear(req.Partitions)
-	req.Partitions = nil
+	req.Partitions, req.Forgotten = nil, nil
 	fetchPartitions.Put(few)
 	encoder := fetchEncoder{h, q.version, req.Reader.IsFollower(), r.Listener.Name}
 	if delayed == nil {
-		h.waiting.Add(-held)
 		if !req.Reader.IsFollower() {
 			h.confirmEnds(ctx, resp.Results)
 		}
@@ -104,11 +112,13 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 	}
 	r.ReleaseBody()
 	later := r.Delay(func() { delayed.End(ctx.Err() != nil) })
-	delayed.Start(func(resp fetch.Response) {
-		h.waiting.Add(-held)
-		encoder.send(later, resp)
-	}, later.Protect)
+	delayed.Start(func(resp fetch.Response) { encoder.send(later, resp) }, later.Protect)
 	return nil
+}
+
+func (h *fetchRecords) isRegistered(broker int32) bool {
+	_, ok := h.view.Snapshot().Broker(broker)
+	return ok
 }
 
 // awaitRoles waits for the leader epochs that a consumer names. That time is part of the request's MaxWait.

@@ -40,7 +40,7 @@ const (
 	// in StopReplica, and larger in the others. Without names a topic takes 3 bytes. With an
 	// unknown tagged field it takes 5, and needs 400 bytes of memory.
 	minControllerElementBytes = 4
-	// fetchCost is the memory for a partition of a Fetch request until the response is sent.
+	// fetchCost is the memory for a partition of a Fetch request while its handler runs.
 	fetchCost = 700
 )
 

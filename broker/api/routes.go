@@ -77,8 +77,10 @@ type Deps struct {
 	// RestoreProblems returns what waits for the operator after a restore. Optional.
 	RestoreProblems func() []diagnose.Problem
 	Reporter        Reporter // nil: DescribeConfigs has no reports on the broker
-	// WaitingFetchBytes is the memory for fetches that wait for records.
-	WaitingFetchBytes int64
+	// Fetch has the limits of fetch sessions and of fetches that wait.
+	Fetch fetch.Config
+	// FetchWorkBytes is the memory for large fetches while their handlers run. Clients and followers each have this much.
+	FetchWorkBytes int64
 	// RemoteSearchBytes is the memory for ListOffsets requests that wait for tiered storage.
 	RemoteSearchBytes int64
 	// AddBudgets gets the functions that report the handlers' budgets. Optional.
@@ -115,7 +117,7 @@ func Routes(d Deps) ([]server.Route, error) {
 		d.GroupLimits = groupconfig.NewBroker(d.Settings.Broker().GroupProperties)
 	}
 	codes := codes{log: d.Logger}
-	sessions, err := fetch.New(int(d.Settings.Broker().Fetch.MaxSessions), d.Replicas)
+	sessions, err := fetch.New(d.Fetch, d.Replicas)
 	if err != nil {
 		return nil, err
 	}
@@ -137,8 +139,10 @@ func Routes(d Deps) ([]server.Route, error) {
 	metadata := &metadata{clusterID: d.ClusterID, view: d.View, settings: d.Settings, creator: creator, maxPartitions: maxPagePartitions(d.Settings), codes: codes}
 	replicas := &replicaHandlers{replicas: d.Replicas, store: d.Store, codes: codes}
 	replicas.searches.Limit = d.RemoteSearchBytes
-	fetchHandler.waiting.Limit = d.WaitingFetchBytes
+	fetchHandler.clientWork.Limit = d.FetchWorkBytes
+	fetchHandler.followerWork.Limit = d.FetchWorkBytes
 	if d.AddBudgets != nil {
+		d.AddBudgets(sessions.Budgets)
 		d.AddBudgets(replicas.searches.budgets)
 	}
 	controller := &controllerHandlers{controller: d.Controller, view: d.View, codes: codes}

@@ -148,7 +148,7 @@ func newWorldOn(t testing.TB, tier replica.RemoteReader, limits server.Config, e
 		Settings: w.settings, View: w.view, Store: w.store, Replicas: w.replicas,
 		Topics: w.topics, Controller: w.control, ProducerIDs: ids, Coordinators: set, ZooKeeperOffsets: w.old,
 		Users: &w.users, BrokerConfigs: fakeBrokerConfigs{}, ClientQuotas: fakeQuotas{}, GroupConfigs: fakeGroupConfigs{}, Logger: log,
-		WaitingFetchBytes: 64 << 20, RemoteSearchBytes: 16 << 20,
+		Fetch: fetchLimits, FetchWorkBytes: 16 << 20, RemoteSearchBytes: 16 << 20,
 		Levels: loglevel.New(log.Handler()), CatchUp: func(context.Context) { w.catchUps.Add(1) },
 	}
 	edit(&deps)

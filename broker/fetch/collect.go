@@ -19,8 +19,8 @@ type collector struct {
 	// full responses have every partition of the set. Others have only partitions with records,
 	// errors or changed offsets.
 	full bool
-	// lazy collectors watch partitions only when the fetch has to wait. They are for new sets
-	// without a session.
+	// lazy collectors watch no partition before startWatching. They are for new sets that will probably
+	// get no session.
 	lazy bool
 
 	maxBytes, minBytes int64
@@ -43,22 +43,19 @@ func (c *collector) run() (done bool) {
 	}
 	c.maxBytes = int64(max(c.req.MaxBytes, 0))
 	c.minBytes = min(int64(c.req.MinBytes), c.maxBytes)
-	if c.full { // growing to this size would allocate several times as much
-		c.results, c.resultTokens = newResults(c.set.size()), make([]uint32, 0, c.set.size())
-		c.readAll(c.set.takeAll(c.tokens))
-	} else {
-		c.readAll(c.set.takeQueue(c.tokens))
+	c.readAgain()
+	return c.done() || c.req.MaxWait <= 0 && !c.awaitsStore() || c.set.size() == 0
+}
+
+// startWatching prepares a lazy collector for a wait. It reports whether the fetch can get its response after all.
+func (c *collector) startWatching() (done bool) {
+	if !c.lazy {
+		return false
 	}
-	if c.done() || c.req.NoWait || c.req.MaxWait <= 0 && !c.awaitsStore() || c.set.size() == 0 {
-		return true
-	}
-	if c.lazy {
-		c.lazy = false
-		c.postpone()
-		c.readAgain()
-		return c.done()
-	}
-	return false
+	c.lazy = false
+	c.postpone()
+	c.readAgain()
+	return c.done()
 }
 
 // readChanged reads the partitions that have changed. It reports whether the fetch can get its response.
@@ -71,9 +68,13 @@ func (c *collector) readChanged() (done bool) {
 	if c.bytes == 0 && !c.urgent {
 		return false
 	}
-	if c.full || len(c.postponed) > 0 {
+	enough := c.full && c.done() // its response reads everything anyway
+	if !enough && len(c.postponed) > 0 {
 		c.postpone()
-		c.readAgain() // together with the earlier results
+		c.readPostponed() // together with the earlier results
+	}
+	if c.full && c.done() {
+		c.readAgain()
 	}
 	return c.done()
 }
@@ -133,27 +134,39 @@ const manyResults = 64
 // readAgain reads the postponed partitions, for full responses all partitions, and those that have
 // changed since.
 func (c *collector) readAgain() {
-	c.release()
-	if c.full {
-		c.readAll(c.set.takeAll(c.tokens))
+	if !c.full {
+		c.readPostponed()
 		return
 	}
-	c.set.enqueue(c.postponed...)
+	c.release()
 	c.postponed = c.postponed[:0]
+	// Growing to this size would allocate several times as much.
+	c.results, c.resultTokens = newResults(c.set.size()), slices.Grow(c.resultTokens, c.set.size())
+	c.readAll(c.set.takeAll(c.tokens))
+}
+
+// readPostponed reads the postponed partitions, and those that have changed since.
+func (c *collector) readPostponed() {
+	c.release()
+	if len(c.postponed) > 0 {
+		c.set.enqueue(c.postponed...)
+		c.postponed = c.postponed[:0]
+	}
 	c.readAll(c.set.takeQueue(c.tokens))
 }
 
 // postpone drops the results, which are not enough yet, and remembers their partitions. They are
-// read again for the response.
+// read again for the response. A full response reads all partitions anyway, so only those with records matter.
 func (c *collector) postpone() {
-	for _, t := range c.resultTokens {
+	for i, t := range c.resultTokens {
 		if c.set.entries[t].partition != nil && c.set.watch(t) {
 			c.set.Changed(t, true) // it may have changed between the read and the watch
 		}
+		if !c.full || c.results[i].hasRecords() {
+			c.postponed = append(c.postponed, t)
+		}
 	}
-	if !c.full {
-		c.postponed = append(append(c.postponed, c.resultTokens...), c.throttled...)
-	}
+	c.postponed = append(c.postponed, c.throttled...)
 	if len(c.postponed) > 2*len(c.set.entries) { // a long wait has read the same partitions often
 		slices.Sort(c.postponed)
 		c.postponed = slices.Compact(c.postponed)
@@ -173,7 +186,8 @@ func (c *collector) release() {
 	for i := range c.results {
 		c.results[i].Range.Release()
 	}
-	c.results, c.resultTokens = recycle(c.results), c.resultTokens[:0]
+	recycle(c.results)
+	c.results, c.resultTokens = nil, c.resultTokens[:0]
 	c.bytes, c.openFiles, c.urgent = 0, 0, false
 }
 

@@ -11,7 +11,8 @@ type Delayed struct {
 	deliver   func(Response)
 	resume    func() // continues the fetch
 	timer     *time.Timer
-	followers *delayedFollowers // nil unless it has this fetch
+	follower  *delayedFollower // nil unless it has this fetch
+	turns     chan struct{}    // of light waits, else nil
 
 	extended bool // the fetch waits beyond its MaxWait for tiered storage
 
@@ -32,10 +33,19 @@ func (d *Delayed) Start(deliver func(Response), protect func(func()) func()) {
 		run = protect(run)
 	}
 	d.deliver, d.resume = deliver, run
-	if d.collector.full && d.collector.set.size() > fewPartitions {
+	switch {
+	case d.turns != nil:
+		d.resume = func() { go d.inTurn(run) }
+	case d.collector.full && d.collector.set.size() > fewPartitions:
 		d.resume = func() { go run() } // a full response reads every partition
 	}
 	d.collector.req.Wakeups = nil // the caller runs them now, and no later ones
+	run()
+}
+
+func (d *Delayed) inTurn(run func()) {
+	d.turns <- struct{}{}
+	defer func() { <-d.turns }()
 	run()
 }
 
@@ -83,7 +93,7 @@ func (d *Delayed) next() step {
 	switch {
 	case d.disconnected:
 		return stepDrop
-	case d.ended:
+	case d.ended || s.interrupted:
 		return stepRespond
 	case d.expired:
 		d.expired = false
@@ -147,8 +157,8 @@ func (d *Delayed) extend() bool {
 
 func (d *Delayed) finish(resp Response) {
 	d.timer.Stop()
-	if d.followers != nil {
-		d.followers.remove(d)
+	if d.follower != nil {
+		d.follower.remove(d)
 	}
 	d.deliver(resp)
 }

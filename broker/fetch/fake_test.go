@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -179,12 +180,63 @@ func (c *fakeCluster) lookup(k Key, byID bool) (string, partition, error) {
 	return name, ps[k.Partition], nil
 }
 
-func (c *fakeCluster) manager(t testing.TB, slots int) *Manager {
-	m, err := newManager(slots, c.lookup)
+// manager returns a Manager with plenty of memory, unless edits take it.
+func (c *fakeCluster) manager(t testing.TB, slots int, edits ...func(*Config)) *Manager {
+	const plenty = 1 << 30
+	cfg := Config{
+		ClientSessions: slots, ClientSessionBytes: plenty, FollowerSessionBytes: plenty, WaitingBytes: plenty, LightWaitBytes: plenty, Cores: 2,
+	}
+	for _, edit := range edits {
+		edit(&cfg)
+	}
+	m, err := newManager(cfg, c.lookup)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return m
+}
+
+// counts returns the number of reads so far, and of watches.
+func (c *fakeCluster) counts() (reads, watches int) {
+	for _, partitions := range c.partitions {
+		for _, p := range partitions {
+			p.mu.Lock()
+			reads, watches = reads+p.reads, watches+len(p.watches)
+			p.mu.Unlock()
+		}
+	}
+	return reads, watches
+}
+
+// expectNothingLeft checks that no watch is left, and no budget is in use.
+func (c *fakeCluster) expectNothingLeft(t *testing.T, m *Manager) {
+	t.Helper()
+	if _, watches := c.counts(); watches != 0 {
+		t.Errorf("%d watches are left, want none", watches)
+	}
+	for _, u := range m.Budgets() {
+		if u.Used != 0 {
+			t.Errorf("%d bytes of %s are in use, want none", u.Used, u.Name)
+		}
+	}
+}
+
+// costOf returns the cost of a set of so many partitions of the topic t.
+func costOf(partitions int) int64 {
+	return setBytes + topicCost("t") + int64(partitions)*partitionBytes
+}
+
+// connect returns the context of a new connection, which ends with the test.
+func connect(t testing.TB) context.Context {
+	ctx, disconnect := context.WithCancel(context.Background())
+	t.Cleanup(disconnect)
+	return ctx
+}
+
+// fromBroker makes a request one of a registered follower.
+func fromBroker(req *Request, id int32, epoch int64) *Request {
+	req.Reader.ReplicaID, req.Reader.BrokerEpoch, req.FromBroker = id, epoch, true
+	return req
 }
 
 // all returns a request for each partition of a topic, at an offset.

@@ -9,8 +9,16 @@
 // of 10,000 partitions without changes therefore costs as much as in one of ten. Partitions with
 // records go to the end of the queue, so that all get their turn under a byte limit.
 //
-// A fetch without a session reads all its partitions. If the last fetch of the connection has named the
-// same ones, it takes over their look-ups and watches; see spareSets.
+// A fetch without a session reads all its partitions when it begins, and for its response. It takes over the
+// look-ups and watches of the connection's last fetch; see connection.
+//
+// A fetch in a session, or with the set of its connection, takes no lock that all fetches share.
+//
+// # Memory
+//
+// Clients and followers each have one budget for sessions, and one for the sets of fetches without a session.
+// If the first is full, a new session evicts less valuable ones (see room), or the client fetches without one.
+// If the second is full, a fetch still waits, because clients ask again at once; see lightWaits.
 //
 // # Delayed fetches
 //
@@ -64,17 +72,17 @@ type Request struct {
 	ByID                    bool // the request names topics by id
 
 	Partitions []PartitionRequest // not used after Manager.Fetch has returned
-	Forgotten  []Key
+	Forgotten  []Key              // likewise
 
-	MaxWait  time.Duration
-	MinBytes int32 // at most MaxBytes counts
+	MaxWait  time.Duration // with 0, a fetch still waits for tiered storage
+	MinBytes int32         // at most MaxBytes counts
 	MaxBytes int32
-	// NoWait forbids any wait. With a MaxWait of 0, a fetch still waits for tiered storage.
-	NoWait bool
 	// HardLimits apply the byte limits to the first batch, too. Before Fetch 3 a client gets
 	// nothing that is larger than it asked for (KIP-74).
 	HardLimits bool
 	Reader     Reader
+	// FromBroker is true if the reader is an authorized follower, and a registered broker. It uses the memory of followers.
+	FromBroker bool
 	// Subject decides which topics the client may read.
 	Subject acl.Subject
 	// Refuse, if not nil, is the error for every partition: the client is not authorized.

@@ -1,11 +1,26 @@
 package fetch
 
-import "github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+import (
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+)
 
 // WriteMetrics writes the metrics of the fetch sessions.
 func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	sessions, partitions := m.Count()
 	w.Gauge("kafka_server_fetchsessioncache_numincrementalfetchsessions", "Fetch sessions.", int64(sessions))
 	w.Gauge("kafka_server_fetchsessioncache_numincrementalfetchpartitionscached", "Partitions in all fetch sessions.", int64(partitions))
-	w.Counter("kafka_server_fetchsessioncache_incrementalfetchsessionevictions_total", "Fetch sessions that ended because others needed the room.", m.evictions.Value())
+	w.Counter("kafka_server_fetchsessioncache_incrementalfetchsessionevictions_total", "Fetch sessions that ended because others needed the room.",
+		m.clients.sessions.evictions.Value())
+}
+
+// Budgets returns the usage of the memory for sessions and for fetches that wait.
+func (m *Manager) Budgets() []budget.Usage {
+	return []budget.Usage{
+		m.clients.sessions.usage("client_fetch_sessions"),
+		m.followers.sessions.usage("follower_fetch_sessions"),
+		m.clients.waiting.usage("client_waiting_fetches"),
+		m.followers.waiting.usage("follower_waiting_fetches"),
+		m.light.memory.usage("light_fetch_waits"),
+	}
 }

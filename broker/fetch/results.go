@@ -8,24 +8,49 @@ const FewResults = 8
 // resultBuffers has empty buffers. New ones would be most of the garbage of a small fetch.
 var resultBuffers = sync.Pool{New: func() any { return new([FewResults]Result) }}
 
+// largeResultBuffers has empty slices for manyResults or more. A fetch gives up its results while it waits, because they
+// would double its memory.
+var largeResultBuffers sync.Pool
+
 // newResults returns an empty slice with room for n results.
 func newResults(n int) []Result {
-	if n > FewResults {
-		return make([]Result, 0, n)
+	if n <= FewResults {
+		return resultBuffers.Get().(*[FewResults]Result)[:0]
 	}
-	return resultBuffers.Get().(*[FewResults]Result)[:0]
+	if n >= manyResults {
+		pooled, _ := largeResultBuffers.Get().(*[]Result)
+		if pooled != nil && cap(*pooled) >= n {
+			return *pooled
+		}
+	}
+	return make([]Result, 0, n)
 }
 
-// recycle empties results. It returns nil if their buffer has gone back to the pool.
-func recycle(results []Result) []Result {
+// recycle lets other fetches use the memory of results.
+func recycle(results []Result) {
 	clear(results)
-	if cap(results) != FewResults {
-		return results[:0]
+	switch {
+	case cap(results) == FewResults:
+		resultBuffers.Put((*[FewResults]Result)(results[:FewResults]))
+	case cap(results) >= manyResults:
+		largeResultBuffers.Put(new(results[:0]))
 	}
-	resultBuffers.Put((*[FewResults]Result)(results[:FewResults]))
-	return nil
 }
+
+func hasRecords(results []Result) bool {
+	for i := range results {
+		if results[i].hasRecords() {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *Result) hasRecords() bool { return r.Range.Len > 0 || len(r.Loaded) > 0 }
 
 // Recycle lets other fetches use the memory of Results, into which nothing may point any more. It releases
 // no range. The call is optional.
-func (r *Response) Recycle() { r.Results = recycle(r.Results) }
+func (r *Response) Recycle() {
+	recycle(r.Results)
+	r.Results = nil
+}

@@ -230,10 +230,9 @@ func TestRefused(t *testing.T) {
 		expect(t, fetch(m, t.Context(), request(id, 2)), "t-0:3 t-1:0 ")
 		expect(t, refused(id, 3), both)
 		expect(t, fetch(m, t.Context(), request(id, 4)), "t-0:3 t-1:0 ")
-		// A follower's session could not be evicted.
+		// It has not taken the room of a follower.
 		time.Sleep(time.Minute)
-		follower := request(0, InitialEpoch, all("t", 2, 0)...)
-		follower.Reader.ReplicaID = 3
+		follower := fromBroker(request(0, InitialEpoch, all("t", 2, 0)...), 3, 1)
 		if fetch(m, t.Context(), follower).SessionID == 0 {
 			t.Error("a follower got no session")
 		}

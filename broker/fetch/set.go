@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -13,24 +14,27 @@ import (
 type topic struct {
 	name       string
 	id         protocol.TopicID
-	partitions int  // in the set
-	denied     bool // the client may not read it
+	partitions int    // in the set
+	cost       int64  // see topicCost
+	serial     uint32 // identifies it within the set
+	denied     bool   // the client may not read it
 }
 
 // partitionID identifies a partition within its set.
 type partitionID struct {
-	topic  *topic
+	topic  uint32 // its serial
 	number int32
 }
 
 // entry is one partition of a set. Its index in the set is its token.
 type entry struct {
-	partitionID // topic is nil while the token is unused
-	data        PartitionData
-	fresh       bool      // data is from the current request and has not been used for a read yet
-	commits     bool      // the reader is a follower that awaits commits, too
-	pending     bool      // the last read has found that its records are still in tiered storage
-	partition   partition // from the last lookup, nil if that failed
+	topic     *topic // nil while the token is unused
+	number    int32
+	fresh     bool // data is from the current request and has not been used for a read yet
+	commits   bool // the reader is a follower that awaits commits, too
+	pending   bool // the last read has found that its records are still in tiered storage
+	data      PartitionData
+	partition partition // from the last lookup, nil if that failed
 
 	// What the last response said. The next response of the session leaves out the partition if
 	// nothing has changed. −1 before the first response and after an error.
@@ -55,16 +59,23 @@ type set struct {
 	topics  map[Key]*topic         // by topicKey
 	index   map[partitionID]uint32 // tokens
 	unused  []uint32               // tokens
+	order   []uint32               // the tokens in the order of a full request; empty: in ascending order
+	serial  uint32                 // of the newest topic
 	// pending is that of one of the pendingEntries, or nil if there are none.
 	pending        *replica.Pending
 	pendingEntries int
 
-	mu      sync.Mutex
-	queued  []queued    // by token
-	watched []partition // by token, nil if the partition is not watched
-	queue   []uint32    // tokens of the partitions to read, in this order
-	changed bool        // an awaited change has come since the queue was taken
-	delayed *Delayed    // the fetch that waits for a change, nil if there is none or it continues
+	topicsCost int64
+	budget     *budget.Counter // counts the charged bytes
+	charged    int64
+
+	mu          sync.Mutex
+	queued      []queued    // by token
+	watched     []partition // by token, nil if the partition is not watched
+	queue       []uint32    // tokens of the partitions to read, in this order
+	changed     bool        // an awaited change has come since the queue was taken
+	delayed     *Delayed    // the fetch that waits for a change, nil if there is none or it continues
+	interrupted bool        // no fetch may wait any more
 }
 
 // queued says whether a partition is in the queue, and why.
@@ -128,22 +139,29 @@ func (s *set) use(client acl.Subject) {
 
 // put adds or updates a partition, and queues it.
 func (s *set) put(p *PartitionRequest) {
-	k := s.topicKey(p.Key)
-	t := s.topics[k]
+	token := s.tokenFor(p.Key)
+	s.entries[token].data, s.entries[token].fresh = p.PartitionData, true
+	s.enqueue(token)
+}
+
+// tokenFor returns the token of a partition. It adds a partition that the set lacks.
+func (s *set) tokenFor(k Key) uint32 {
+	t := s.topics[s.topicKey(k)]
 	if t == nil {
-		t = &topic{name: p.Topic, id: p.ID, denied: !s.mayRead(p.Topic)}
-		s.topics[k] = t
+		s.serial++
+		t = &topic{name: k.Topic, id: k.ID, cost: topicCost(k.Topic), serial: s.serial, denied: !s.mayRead(k.Topic)}
+		s.topics[s.topicKey(k)] = t
+		s.topicsCost += t.cost
 	}
-	id := partitionID{t, p.Partition}
+	id := partitionID{t.serial, k.Partition}
 	token, known := s.index[id]
 	if !known {
 		token = s.newToken()
 		s.index[id] = token
 		t.partitions++
-		s.entries[token] = entry{partitionID: id, highWatermark: -1, logStart: -1}
+		s.entries[token] = entry{topic: t, number: k.Partition, highWatermark: -1, logStart: -1}
 	}
-	s.entries[token].data, s.entries[token].fresh = p.PartitionData, true
-	s.enqueue(token)
+	return token
 }
 
 // newToken returns an unused token.
@@ -164,7 +182,10 @@ func (s *set) newToken() uint32 {
 // remove removes a partition.
 func (s *set) remove(k Key) {
 	t := s.topics[s.topicKey(k)]
-	id := partitionID{t, k.Partition}
+	if t == nil {
+		return
+	}
+	id := partitionID{t.serial, k.Partition}
 	token, known := s.index[id]
 	if !known {
 		return
@@ -172,6 +193,7 @@ func (s *set) remove(k Key) {
 	delete(s.index, id)
 	if t.partitions--; t.partitions == 0 {
 		delete(s.topics, s.topicKey(k))
+		s.topicsCost -= t.cost
 	}
 	s.unwatch(token)
 	s.setPending(token, nil)
@@ -195,12 +217,24 @@ func (s *set) setPending(token uint32, pending *replica.Pending) {
 
 func (s *set) size() int { return len(s.index) }
 
-// close ends all watches.
+// close ends all watches, and gives back the memory.
 func (s *set) close() {
+	s.discharge()
 	for token := range s.entries {
 		if s.entries[token].used() {
 			s.unwatch(uint32(token))
 		}
+	}
+}
+
+// interrupt ends the wait of the fetch that uses the set. Any goroutine may call it.
+func (s *set) interrupt() {
+	s.mu.Lock()
+	d := s.delayed
+	s.delayed, s.interrupted = nil, true
+	s.mu.Unlock()
+	if d != nil {
+		d.resume()
 	}
 }
 
@@ -240,9 +274,12 @@ func (s *set) takeQueue(into []uint32) []uint32 {
 	return into
 }
 
-// takeAll empties the queue, and returns all tokens in ascending order.
+// takeAll empties the queue, and returns all tokens in the order of the full request.
 func (s *set) takeAll(into []uint32) []uint32 {
 	into = s.takeQueue(slices.Grow(into[:0], len(s.entries)))[:0]
+	if len(s.order) > 0 {
+		return append(into, s.order...)
+	}
 	for t := range s.entries {
 		into = append(into, uint32(t))
 	}

@@ -1,15 +1,65 @@
 package sizing
 
-// minFetchBytes is the least memory of each budget for fetches.
+// minFetchBytes is the least memory of a budget for fetches.
 const minFetchBytes = 16 << 20
+
+// ClientSessionBytes is the memory for the fetch sessions of clients.
+func (m Machine) ClientSessionBytes() int64 { return max(m.HeapBytes/12, minFetchBytes) }
+
+// FollowerSessionBytes is the memory for the fetch sessions of followers. A partition takes about a thirtieth of its replica's
+// memory in each of them. So a heap that is full of replicas leaves room for several followers of each.
+func (m Machine) FollowerSessionBytes() int64 { return max(m.HeapBytes/8, minFetchBytes) }
 
 // WaitingFetchBytes is the memory for the partitions of fetches without a session. Clients and followers each have this much.
 func (m Machine) WaitingFetchBytes() int64 { return max(m.HeapBytes/16, minFetchBytes) }
 
+// LightWaitBytes is the memory for the fetches that wait although WaitingFetchBytes are used up.
+func (m Machine) LightWaitBytes() int64 { return m.WaitingFetchBytes() / 4 }
+
+// FetchWorkBytes is the memory for large fetches while their handlers run. Clients and followers each have this much.
+func (m Machine) FetchWorkBytes() int64 { return max(m.HeapBytes/48, minFetchBytes) }
+
 // RemoteSearchBytes is the memory for ListOffsets requests that wait for tiered storage.
 func (m Machine) RemoteSearchBytes() int64 { return max(m.HeapBytes/48, minFetchBytes) }
 
+const lightWaitNote = "A further fetch waits lightly: a record ends its wait with an empty response, and comes with the next fetch."
+
 var fetchBudgets = []Budget{
+	{
+		Name: "client_fetch_sessions", What: "memory for the fetch sessions of clients",
+		Follows: "a twelfth of the heap, at least 16 MiB", Value: Machine.ClientSessionBytes,
+		WhenFull: "A further consumer fetches without a session, so each of its fetches names all its partitions.",
+		Advice:   "Raise or remove max.incremental.fetch.session.cache.slots if it is set, or give the broker more memory.",
+	},
+	{
+		Name: "follower_fetch_sessions", What: "memory for the fetch sessions of followers",
+		Follows: "an eighth of the heap, at least 16 MiB", Value: Machine.FollowerSessionBytes,
+		WhenFull: "A further fetcher copies without a session, and writes with acks=all take longer.",
+		Advice:   "Give the broker more memory, or let it lead fewer partitions.",
+	},
+	{
+		Name: "client_waiting_fetches", What: "memory for the partitions of consumers without a fetch session",
+		Follows: "a sixteenth of the heap, at least 16 MiB", Value: Machine.WaitingFetchBytes,
+		WhenFull: lightWaitNote,
+		Advice:   "Give the broker more memory, or let each consumer read fewer partitions.",
+	},
+	{
+		Name: "follower_waiting_fetches", What: "memory for the partitions of followers without a fetch session",
+		Follows: "a sixteenth of the heap, at least 16 MiB", Value: Machine.WaitingFetchBytes,
+		WhenFull: lightWaitNote,
+		Advice:   "Give the broker more memory, or let it lead fewer partitions.",
+	},
+	{
+		Name: "light_fetch_waits", What: "memory for fetches that wait lightly",
+		Follows: "a 64th of the heap, at least 4 MiB", Value: Machine.LightWaitBytes,
+		WhenFull: "A further fetch waits for up to 500 ms, and no record ends that wait.",
+		Advice:   "Give the broker more memory, or spread the consumers over more brokers.",
+	},
+	{
+		What:    "memory for fetches of more than 32 partitions while they are read, for clients and for followers each",
+		Follows: "a 48th of the heap, at least 16 MiB", Value: Machine.FetchWorkBytes,
+		WhenFull: "A further fetch shares the memory of other large requests.",
+	},
 	{
 		Name: "remote_searches", What: "memory for ListOffsets requests that wait for tiered storage",
 		Follows: "a 48th of the heap, at least 16 MiB", Value: Machine.RemoteSearchBytes,

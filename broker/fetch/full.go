@@ -1,0 +1,113 @@
+package fetch
+
+import (
+	"context"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+// fullFetch is a fetch that names all its partitions. Afterwards its set becomes a session, stays with the connection
+// for the next such fetch, or is closed.
+type fullFetch struct {
+	Delayed
+	m          *Manager
+	connection *connection
+	session    *session // nil unless the fetch has opened one
+}
+
+// full serves a request that names all its partitions. If it asks for a session, it gets one if there is room.
+func (m *Manager) full(ctx context.Context, req *Request) (Response, *Delayed) {
+	f := &fullFetch{m: m, connection: m.connectionOf(ctx)}
+	set, reused := f.setFor(req)
+	side := m.sideOf(req)
+	staysWatched := reused || req.SessionEpoch == InitialEpoch && side.sessions.Left() >= set.cost()
+	f.collector = collector{set: set, lookup: m.lookup, req: req, full: true, lazy: !staysWatched}
+	f.respond = f.finishSet
+	c := &f.collector
+	if c.run() {
+		return f.response(), nil
+	}
+	f.openSession(c.bytes > 0) // its room then has the memory for the wait
+	if f.session == nil && !set.charge(&side.waiting.Counter) {
+		side.waiting.Refused()
+		return f.waitLightly()
+	}
+	if c.startWatching() {
+		return f.response(), nil
+	}
+	return Response{}, m.delay(&f.Delayed)
+}
+
+// setFor returns a set with the partitions of a request. reused means that an earlier fetch has left it.
+func (f *fullFetch) setFor(req *Request) (s *set, reused bool) {
+	awaited := replica.Commits
+	if req.Reader.IsFollower() {
+		awaited = replica.Appends
+	} else if s = f.connection.takeSpare(req); s != nil {
+		return s, true
+	}
+	s = newSet(req.ByID, len(req.Partitions))
+	s.subject, s.awaited = req.Subject, awaited
+	for i := range req.Partitions {
+		s.put(&req.Partitions[i])
+	}
+	return s, false
+}
+
+// openSession opens a session, if the request asks for one and there is room. active means that the fetch has records.
+func (f *fullFetch) openSession(active bool) {
+	c, ctx := &f.collector, f.connection.ctx
+	if f.session != nil || c.req.SessionEpoch != InitialEpoch || ctx.Err() != nil {
+		return
+	}
+	f.session = f.m.sessions.open(ctx, &f.m.sideOf(c.req).sessions, c.set, c.req, active)
+	if f.session == nil {
+		return
+	}
+	c.set.discharge()
+	f.m.sessions.endIfNeverUsed(f.connection.opened(f.session.id))
+}
+
+// waitLightly lets the fetch wait without its set.
+func (f *fullFetch) waitLightly() (Response, *Delayed) {
+	d := f.m.light.begin(&f.collector)
+	if d == nil {
+		return f.response(), nil
+	}
+	f.collector.release()
+	f.collector.set.close()
+	return Response{}, f.m.delay(d)
+}
+
+// finishSet hands the set to its next owner, and returns the response.
+func (f *fullFetch) finishSet(results []Result, throttled time.Duration) Response {
+	c := &f.collector
+	resp := Response{Results: results, Throttled: throttled}
+	active := hasRecords(results)
+	if throttled == 0 {
+		f.openSession(active)
+	}
+	switch {
+	case f.session == nil:
+		f.keepOrClose()
+	case throttled > 0: // the client asks for a session again
+		f.session.abort()
+	default:
+		if c.lazy { // the next fetch reads all partitions, and so begins to watch them
+			c.set.enqueue(c.set.takeAll(nil)...)
+		}
+		resp.SessionID = f.session.id
+		f.session.release(active)
+	}
+	return resp
+}
+
+// keepOrClose leaves a consumer's set with its connection, if there is memory for it.
+func (f *fullFetch) keepOrClose() {
+	s := f.collector.set
+	wanted := !f.collector.req.Reader.IsFollower() && s.reusable()
+	if !wanted || !s.charge(&f.m.clients.waiting.Counter) || !f.connection.keepSpare(s) {
+		s.close()
+	}
+}

@@ -1,0 +1,184 @@
+package fetch
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func noMemoryForSets(cfg *Config) { cfg.WaitingBytes = 0 }
+
+func waiting(list ...PartitionRequest) *Request {
+	req := request(0, FinalEpoch, list...)
+	req.MaxWait = 10 * time.Second
+	return req
+}
+
+// A light wait ends with a record of one of its own partitions, or when its time is up.
+func TestLightWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const n = 100
+		c := newCluster(map[string]int{"a": n, "b": n})
+		c.partitions["a"][0].append(4)
+		m := c.manager(t, 0, noMemoryForSets)
+		var even, odd []PartitionRequest // they share the blocks of the table
+		for i := range n {
+			pair := []PartitionRequest{all("a", n, 4)[i], all("b", n, 0)[i]}
+			if i%2 == 0 {
+				even = append(even, pair...)
+			} else {
+				odd = append(odd, pair...)
+			}
+		}
+		both, disconnect := context.WithCancel(t.Context())
+		waits(m, both, waiting(slices.Concat(even, odd)...))
+		synctest.Wait()
+		committed := waiting(even...)
+		committed.Reader.ReadCommitted = true
+		evenResult, oddResult := waits(m, connect(t), committed), waits(m, connect(t), waiting(odd...))
+		time.Sleep(time.Second)
+		if _, watches := c.counts(); watches != 2*n {
+			t.Errorf("%d watches, want one for each partition", watches)
+		}
+		disconnect()
+		c.partitions["b"][71].append(3)
+
+		got, took := oddResult()
+		if took != time.Second || len(got.Results) != n || hasRecords(got.Results) {
+			t.Errorf("after %v: %s; want %d partitions without records after 1s", took, show(got), n)
+		}
+		if got = fetch(m, connect(t), waiting(odd...)); !strings.Contains(show(got), "b-71:3 ") {
+			t.Errorf("the next fetch got %s, want the records", show(got))
+		}
+		got, took = evenResult()
+		if took != 10*time.Second || len(got.Results) != n || got.Throttled != 0 {
+			t.Fatalf("after %v: %s; want %d partitions after 10s", took, show(got), n)
+		}
+		if !slices.IsSortedFunc(got.Results, func(a, b Result) int { return strings.Compare(a.Topic, b.Topic) }) {
+			t.Errorf("got %s, want each topic in one piece", show(got))
+		}
+		for _, r := range got.Results {
+			end := c.partitions[r.Topic][r.Partition].hw
+			if r.Partition%2 != 0 || r.Err != nil || r.HighWatermark != end || r.LastStableOffset != end || r.LogStart != 0 || r.Aborted == nil {
+				t.Errorf("got %+v, want an even partition with its offsets, and a list of aborted transactions", r)
+			}
+		}
+		time.Sleep(2 * spareFor)
+		c.expectNothingLeft(t, m)
+	})
+}
+
+func TestLightWaitMissesNoRecordAtItsStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(map[string]int{"t": 20})
+		m, p := c.manager(t, 0, noMemoryForSets), c.partitions["t"][3]
+		p.onWatch = func() { p.append(2) }
+		got, took := waits(m, t.Context(), waiting(all("t", 20, 0)...))()
+		if took != 0 || got.Results[3].Range.Len != 2 {
+			t.Errorf("after %v: %s; want the records at once", took, show(got))
+		}
+		c.expectNothingLeft(t, m)
+	})
+}
+
+// Appends race with light waits that begin and end. A missed record would let the clock of the test run.
+func TestLightWaitsMissNoRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const n, records = 20, 200
+		c := newCluster(map[string]int{"t": n})
+		m := c.manager(t, 0, noMemoryForSets)
+		var lookups sync.Mutex
+		m.lookup = func(k Key, byID bool) (string, partition, error) {
+			lookups.Lock()
+			defer lookups.Unlock()
+			return c.lookup(k, byID)
+		}
+		begin, arrived := time.Now(), make(chan struct{})
+		const consumers = 3
+		for range consumers {
+			go func() {
+				list := all("t", n, 0)
+				for seen := 0; seen < records; {
+					for _, r := range fetch(m, t.Context(), waiting(list...)).Results {
+						if r.hasRecords() {
+							list[r.Partition].Offset++
+							seen++
+							arrived <- struct{}{}
+						}
+					}
+				}
+			}()
+		}
+		for i := range records {
+			c.partitions["t"][i%n].append(1)
+			for range consumers {
+				<-arrived
+			}
+		}
+		if took := time.Since(begin); took != 0 {
+			t.Errorf("the records took %v, want no time", took)
+		}
+	})
+}
+
+// A table is replaced although it always has users. Otherwise it would keep deleted partitions.
+func TestSharedWatchesAreRenewed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(map[string]int{"old": 20, "t": 20})
+		m := c.manager(t, 0, noMemoryForSets)
+		for _, topic := range []string{"old", "t", "t", "t", "t"} {
+			req := waiting(all(topic, 20, 0)...)
+			req.MaxWait = time.Hour
+			waits(m, t.Context(), req)
+			time.Sleep(maxLightWait * 2 / 3)
+		}
+		if n := len(c.partitions["old"][0].watches); n != 0 {
+			t.Errorf("%d watches of a partition that nobody fetches, want none", n)
+		}
+	})
+}
+
+// Without any memory, a fetch still waits. A small one waits as usual.
+func TestBlindWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(map[string]int{"t": 20})
+		m := c.manager(t, 0, noMemoryForSets, func(cfg *Config) { cfg.LightWaitBytes = 0 })
+		got, took := waits(m, t.Context(), waiting(all("t", 20, 0)...))()
+		if took != maxBlindWait || len(got.Results) != 0 || got.Throttled == 0 {
+			t.Errorf("after %v: %+v; want a throttled response without partitions after %v", took, got, maxBlindWait)
+		}
+		c.expectNothingLeft(t, m)
+
+		result := waits(m, t.Context(), waiting(all("t", 2, 0)...))
+		time.Sleep(time.Second)
+		c.partitions["t"][1].append(1)
+		got, _ = result()
+		expect(t, got, "t-0:0 t-1:1 ")
+	})
+}
+
+// The memory for waits is neither that of sessions nor that of followers.
+func TestWaitsBesideFullMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const n = 20
+		c := newCluster(map[string]int{"t": n})
+		m := c.manager(t, 10, func(cfg *Config) { cfg.WaitingBytes = costOf(n) })
+		first := waiting(all("t", n, 0)...)
+		first.SessionEpoch = InitialEpoch
+		var results []func() (Response, time.Duration)
+		for _, req := range []*Request{waiting(all("t", n, 0)...), fromBroker(waiting(all("t", n, 0)...), 2, 1), first} {
+			results = append(results, waits(m, connect(t), req))
+			synctest.Wait()
+		}
+		c.partitions["t"][1].append(1)
+		for i, result := range results {
+			if got, _ := result(); !hasRecords(got.Results) {
+				t.Errorf("fetch %d got %s, want the record", i, show(got))
+			}
+		}
+	})
+}

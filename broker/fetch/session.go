@@ -1,0 +1,185 @@
+package fetch
+
+import (
+	"context"
+	"math"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// sessions finds the sessions by their id, without a lock. It is safe for concurrent use.
+type sessions struct {
+	byID sync.Map // of *session
+}
+
+// session is a fetch session. Its set belongs to the fetch that has set busy. mu may be taken while the room's lock is held.
+type session struct {
+	id        int32
+	all       *sessions
+	room      *room
+	follower  bool
+	replicaID int32
+	created   time.Time
+	set       *set
+
+	// The fetch that has set busy changes these under the room's lock.
+	size int // number of partitions
+	cost int64
+
+	mu          sync.Mutex
+	epoch       int32 // expected in the next request
+	brokerEpoch int64 // the follower's in its last request, or −1
+	lastUsed    time.Time
+	lastRecords time.Time       // when a response last had records; at first when the session was created
+	continued   bool            // an incremental request has come
+	busy        bool            // a fetch uses the session
+	ended       bool            // the fetch that uses the session frees it
+	connection  context.Context // the connection of the last request
+	unbind      func() bool     // the end of connection no longer ends the session
+}
+
+func (all *sessions) get(id int32) *session {
+	s, _ := all.byID.Load(id)
+	found, _ := s.(*session)
+	return found
+}
+
+// find returns the session that a request names, or nil. Only its follower finds the session of a follower.
+func (all *sessions) find(req *Request) *session {
+	s := all.get(req.SessionID)
+	if s != nil && s.follower && (req.Reader.ReplicaID != s.replicaID || req.Refuse != nil) {
+		return nil
+	}
+	return s
+}
+
+// open makes a busy session of a set. It returns nil if there is no room. active means that the fetch has records.
+func (all *sessions) open(ctx context.Context, room *room, set *set, req *Request, active bool) *session {
+	now := time.Now()
+	s := &session{
+		all: all, room: room, follower: req.FromBroker, replicaID: req.Reader.ReplicaID, created: now, set: set,
+		size: set.size(), cost: set.cost(),
+		epoch: 1, brokerEpoch: req.Reader.BrokerEpoch, lastUsed: now, lastRecords: now, busy: true,
+	}
+	all.add(s)
+	evicted, admitted := room.admit(s, active)
+	for _, victim := range evicted {
+		victim.end()
+		victim.set.interrupt() // the room no longer counts its memory
+	}
+	if !admitted {
+		all.byID.Delete(s.id)
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bind(ctx)
+	return s
+}
+
+// add gives a session an unused id.
+func (all *sessions) add(s *session) {
+	for taken := true; taken; {
+		s.id = rand.Int32N(math.MaxInt32-1) + 1
+		_, taken = all.byID.LoadOrStore(s.id, s)
+	}
+}
+
+// endIfNeverUsed ends the session with this id, unless it has had an incremental request.
+func (all *sessions) endIfNeverUsed(id int32) {
+	s := all.get(id)
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	continued := s.continued
+	s.mu.Unlock()
+	if !continued {
+		s.end()
+	}
+}
+
+// claim marks the session as busy with an incremental request.
+func (s *session) claim(ctx context.Context, req *Request) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.ended:
+		return kerr.FetchSessionIDNotFound
+	case s.epoch != req.SessionEpoch || s.busy:
+		return kerr.InvalidFetchSessionEpoch
+	case s.set.byID != req.ByID:
+		return kerr.FetchSessionTopicIDError
+	}
+	if s.connection != ctx {
+		s.unbind()
+		s.bind(ctx)
+	}
+	s.epoch = nextEpoch(s.epoch)
+	s.brokerEpoch = req.Reader.BrokerEpoch
+	s.busy, s.continued = true, true
+	return nil
+}
+
+func nextEpoch(epoch int32) int32 {
+	if epoch == math.MaxInt32 {
+		return 1
+	}
+	return epoch + 1
+}
+
+// bind ends the session when the connection ends, unless another connection uses it by then. The caller holds mu.
+func (s *session) bind(connection context.Context) {
+	s.connection = connection
+	s.unbind = context.AfterFunc(connection, func() {
+		s.mu.Lock()
+		bound := s.connection == connection
+		s.mu.Unlock()
+		if bound {
+			s.end()
+		}
+	})
+}
+
+// release ends a fetch's use of the session. active means that its response has records.
+func (s *session) release(active bool) {
+	now := time.Now()
+	s.mu.Lock()
+	s.busy, s.lastUsed = false, now
+	if active {
+		s.lastRecords = now
+	}
+	ended := s.ended
+	s.mu.Unlock()
+	if ended {
+		s.free()
+	}
+}
+
+// abort ends the session, and the caller's use of it.
+func (s *session) abort() {
+	s.end()
+	s.release(false)
+}
+
+// end ends the session. If a fetch uses it, its memory counts until that fetch has its response.
+func (s *session) end() {
+	s.mu.Lock()
+	unused := !s.ended && !s.busy
+	s.ended = true
+	s.mu.Unlock()
+	if unused {
+		s.free()
+	}
+}
+
+// free runs once, when the session has ended and no fetch uses it.
+func (s *session) free() {
+	s.unbind()
+	s.room.leave(s)
+	s.all.byID.Delete(s.id)
+	s.set.close()
+}

@@ -1,0 +1,191 @@
+package fetch
+
+import (
+	"math/bits"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+// watchTables provides the table of watches for light waits. A table only grows, and is closed when its last user has left.
+// New users get a new table after maxLightWait. So there are at most two, and deleted partitions do not stay.
+//
+// A table has only partitions that this broker hosts. Its size therefore does not depend on the number of clients.
+type watchTables struct {
+	awaited replica.Changes
+
+	mu      sync.Mutex
+	current *watchTable // nil without users
+}
+
+// watchTable watches partitions for many fetches. It is safe for concurrent use.
+type watchTable struct {
+	tables  *watchTables
+	created time.Time
+	users   int // guarded by tables.mu
+
+	mu      sync.RWMutex
+	watches map[watchKey]*sharedWatch
+	last    *watchBlock // gets the next watch unless it is full
+}
+
+type watchKey struct {
+	partition partition
+	byID      bool // how responses name it
+}
+
+// blockSize is the number of bits in which a fetch notes its partitions of a block.
+const blockSize = 64
+
+// watchBlock watches some partitions. Their tokens are their indexes.
+type watchBlock struct {
+	watches [blockSize]sharedWatch
+
+	mu      sync.Mutex
+	fetches map[*Delayed]uint64 // with the bits of their partitions
+	// awaited has at least the bits of all fetches. With it, a record for which no fetch waits costs no walk.
+	awaited uint64
+}
+
+// sharedWatch is one partition of a table.
+type sharedWatch struct {
+	block *watchBlock
+	bit   uint64
+	key   Key
+	// The offsets that a fetch has read last, or −1.
+	highWatermark, lastStable, logStart atomic.Int64
+}
+
+// enter returns the table for a fetch, which has to leave it.
+func (ts *watchTables) enter() *watchTable {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if ts.current == nil || time.Since(ts.current.created) > maxLightWait {
+		ts.current = &watchTable{tables: ts, created: time.Now(), watches: map[watchKey]*sharedWatch{}}
+	}
+	ts.current.users++
+	return ts.current
+}
+
+func (t *watchTable) leave() {
+	ts := t.tables
+	ts.mu.Lock()
+	t.users--
+	unused := t.users == 0
+	if unused && ts.current == t {
+		ts.current = nil
+	}
+	ts.mu.Unlock()
+	if !unused {
+		return
+	}
+	for k, w := range t.watches {
+		k.partition.Unwatch(w.block, w.token())
+	}
+}
+
+// watchesOf watches the partitions of a set, all of which have been looked up. It returns their watches by token.
+func (t *watchTable) watchesOf(s *set) []*sharedWatch {
+	watches := make([]*sharedWatch, len(s.entries))
+	t.mu.RLock()
+	for token := range s.entries {
+		watches[token] = t.watches[watchKey{s.entries[token].partition, s.byID}]
+	}
+	t.mu.RUnlock()
+	for token := range s.entries {
+		if e := &s.entries[token]; e.used() && watches[token] == nil {
+			watches[token] = t.add(watchKey{e.partition, s.byID}, e.key())
+		}
+	}
+	return watches
+}
+
+// add watches a partition, unless another fetch has just done so.
+func (t *watchTable) add(k watchKey, name Key) *sharedWatch {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if w := t.watches[k]; w != nil {
+		return w
+	}
+	token := uint32(len(t.watches) % blockSize)
+	if token == 0 {
+		t.last = &watchBlock{fetches: map[*Delayed]uint64{}}
+	}
+	w := &t.last.watches[token]
+	w.block, w.bit, w.key = t.last, 1<<token, name
+	w.store(&noResult)
+	t.watches[k] = w
+	k.partition.Watch(w.block, token, t.tables.awaited)
+	return w
+}
+
+func (b *watchBlock) add(d *Delayed, bits uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.fetches[d] = bits
+	b.awaited |= bits
+}
+
+func (b *watchBlock) remove(d *Delayed) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.fetches, d)
+}
+
+// Changed implements replica.Watcher.
+func (b *watchBlock) Changed(token uint32, awaited bool) (resume func()) {
+	bit := uint64(1) << token
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !awaited || b.awaited&bit == 0 {
+		return nil
+	}
+	b.awaited = 0
+	var woken []*Delayed
+	for d, bits := range b.fetches {
+		if bits&bit == 0 {
+			b.awaited |= bits
+			continue
+		}
+		woken = append(woken, d)
+		delete(b.fetches, d)
+	}
+	if len(woken) == 0 {
+		return nil
+	}
+	return func() { go endAll(woken) } // the producer must not wait for so many
+}
+
+func endAll(fetches []*Delayed) {
+	for _, d := range fetches {
+		d.End(false)
+	}
+}
+
+func (w *sharedWatch) token() uint32 { return uint32(bits.TrailingZeros64(w.bit)) }
+
+// note keeps the offsets of a result. It writes only if they have changed, so that idle fetches share no written memory.
+func (w *sharedWatch) note(r *Result) {
+	same := r.HighWatermark == w.highWatermark.Load() && r.LastStableOffset == w.lastStable.Load() && r.LogStart == w.logStart.Load()
+	if r.Err == nil && !same {
+		w.store(&r.ReadResult)
+	}
+}
+
+func (w *sharedWatch) store(r *replica.ReadResult) {
+	w.highWatermark.Store(r.HighWatermark)
+	w.lastStable.Store(r.LastStableOffset)
+	w.logStart.Store(r.LogStart)
+}
+
+// result returns a result without records. It reads in the opposite order of store, so that the high watermark is not
+// older than the other offsets.
+func (w *sharedWatch) result() Result {
+	r := Result{Key: w.key, ReadResult: noResult}
+	r.LogStart = w.logStart.Load()
+	r.LastStableOffset = w.lastStable.Load()
+	r.HighWatermark = w.highWatermark.Load()
+	return r
+}
