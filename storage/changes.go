@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -10,16 +11,14 @@ import (
 // changes collects what the logs of one directory report, so that its periodic work can skip idle ones. It
 // implements commitlog.Observer. Any goroutine may call its methods.
 type changes struct {
-	// deletedFiles is set while some log may have files that wait for their removal.
-	deletedFiles atomic.Bool
 	// offsetsMoved is set if some log may have new entries for the checkpoint files.
 	offsetsMoved atomic.Bool
 
-	mu   sync.Mutex // no other lock is taken while it is held
-	logs []protocol.TopicPartition
+	logs         partitionList // for the flusher. The table adds the logs that come, go or get another configuration.
+	deletedFiles partitionList // these logs may have files that wait for their removal
 }
 
-func (c *changes) FilesDeleted() { c.deletedFiles.Store(true) }
+func (c *changes) FilesDeleted(tp protocol.TopicPartition) { c.deletedFiles.add(tp) }
 
 func (c *changes) OffsetsMoved() {
 	if !c.offsetsMoved.Load() { // all appends come here, and a write would be slower
@@ -27,16 +26,27 @@ func (c *changes) OffsetsMoved() {
 	}
 }
 
-func (c *changes) LogChanged(tp protocol.TopicPartition) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.logs = append(c.logs, tp)
+func (c *changes) LogChanged(tp protocol.TopicPartition) { c.logs.add(tp) }
+
+// partitionList collects partitions. It may have one several times.
+type partitionList struct {
+	mu         sync.Mutex // no other lock is taken while it is held
+	partitions []protocol.TopicPartition
 }
 
-// takeLogs returns the partitions that were reported since the last call.
-func (c *changes) takeLogs() (changed []protocol.TopicPartition) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	changed, c.logs = c.logs, nil
-	return changed
+func (l *partitionList) add(tp protocol.TopicPartition) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.partitions) == cap(l.partitions) {
+		l.partitions = slices.Grow(l.partitions, len(l.partitions)) // append takes smaller steps, and leaves more garbage
+	}
+	l.partitions = append(l.partitions, tp)
+}
+
+// take returns the partitions that were added since the last call.
+func (l *partitionList) take() (partitions []protocol.TopicPartition) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	partitions, l.partitions = l.partitions, nil
+	return partitions
 }

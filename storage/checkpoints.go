@@ -152,6 +152,15 @@ func (c *checkpoints) removeStale(tp protocol.TopicPartition) error {
 	return nil
 }
 
+// survivesTruncation reports whether the entries of a log are still safe. A recovery point may be too low.
+func (c *checkpoints) survivesTruncation(h *partitionLog) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return h.savedOffsets[recoveryPoints] <= h.checkpointOffset(recoveryPoints) &&
+		h.savedOffsets[logStarts] == h.checkpointOffset(logStarts) &&
+		h.savedOffsets[cleanerOffsets] == h.checkpointOffset(cleanerOffsets)
+}
+
 // updateAll updates all files.
 func (c *checkpoints) updateAll() error {
 	return c.update(recoveryPoints, logStarts, highWatermarks, cleanerOffsets)

@@ -191,7 +191,8 @@ func (r *removals) pop(now time.Time, delay time.Duration) (path string, ok bool
 	}
 	r.mu.Lock()
 	log := r.waiting[0].log
-	r.waiting = slices.Delete(r.waiting, 0, 1)
+	r.waiting[0] = removal{}
+	r.waiting = r.waiting[1:]
 	r.mu.Unlock()
 	if log != nil {
 		log.Abandon()

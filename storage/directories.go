@@ -83,6 +83,9 @@ func (ds Directories) named(path string) (*directory, error) {
 // Hangs reports whether any log directory hangs.
 func (ds Directories) Hangs() bool { return slices.ContainsFunc(ds, (*directory).Hangs) }
 
+// Stalled reports whether any log directory has hung for so long that other brokers should lead.
+func (ds Directories) Stalled() bool { return slices.ContainsFunc(ds, (*directory).Stalled) }
+
 // LockFiles returns the lock files that this process holds in online directories.
 func (ds Directories) LockFiles() []string {
 	var files []string

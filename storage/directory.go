@@ -30,9 +30,11 @@ type directory struct {
 	path   string     // absolute
 	fs     *watchedFS // all access to the directory goes through it
 	logger *slog.Logger
+	table  *logTable // of the store
 	space  diskSpace
 	// writes detects a disk that hangs.
-	writes writeMonitor
+	writes  writeMonitor
+	appends appendBudget
 
 	writeTimes, syncTimes metrics.Histogram // of files, in nanoseconds
 
@@ -68,7 +70,7 @@ type directory struct {
 func newDirectory(path string, fsys vfs.FS, reserve int64, failed chan<- *directory, logger *slog.Logger) *directory {
 	d := &directory{path: path, logger: logger, failed: failed, checkpointRequest: make(chan struct{}, 1), flushRequest: make(chan struct{}, 1)}
 	d.urgentRequest = make(chan struct{}, 1)
-	d.writes.pending = make(chan struct{}, maxPendingWrites)
+	d.appends.limit = smallAppendBytes
 	d.fs = &watchedFS{fs: fsys, dir: d}
 	d.space = diskSpace{dir: d, fs: fsys, reserveSize: reserve, becameFull: make(chan struct{}, 1)}
 	d.checkpoints.dir = d

@@ -54,14 +54,16 @@ type flusher struct {
 	onFlush         *subscribers[func(protocol.TopicPartition)]
 
 	// logs are the logs to check. A log leaves the list when only a change can give the flusher work,
-	// and returns when it reports one. When logs come, go or get another configuration, all return.
-	logs     []*partitionLog
-	version  int64         // the table's version when all logs were listed; −1 at first
-	interval time.Duration // between two checks; short enough for the smallest flush.ms
+	// and returns when it or the table reports one.
+	logs []*partitionLog
+	// hurried has the intervals between two checks that logs with a small flush.ms need.
+	hurried  map[protocol.TopicPartition]time.Duration
+	interval time.Duration // the shortest of them
 }
 
 func (s *Store) newFlusher(d *directory) *flusher {
-	return &flusher{dir: d, table: s.table, checkpointEvery: s.cfg.RecoveryCheckpointInterval, onFlush: &s.onFlush, version: -1}
+	return &flusher{dir: d, table: s.table, checkpointEvery: s.cfg.RecoveryCheckpointInterval, onFlush: &s.onFlush,
+		hurried: map[protocol.TopicPartition]time.Duration{}, interval: sealInterval}
 }
 
 // run works until ctx ends or the directory fails.
@@ -146,29 +148,34 @@ func (f *flusher) flushLog(h *partitionLog, last, now time.Time) error {
 	return nil
 }
 
-// addChanged adds the logs that have changed since the last call.
+// addChanged adds the logs that have changed since the last call, and removes those that are no longer in use.
 func (f *flusher) addChanged() {
-	changed := f.dir.changes.takeLogs()
-	if version := f.table.version.Load(); version != f.version {
-		f.version = version
-		f.addAll()
-		return
-	}
-	for _, tp := range changed {
-		if h := f.table.get(tp); h != nil && h.dir == f.dir && !h.listed {
+	relaxed := false // a log that needed the shortest interval needs it no more
+	for _, tp := range f.dir.changes.logs.take() {
+		h := f.table.in(f.dir, tp)
+		needs := sealInterval
+		if h != nil {
+			needs = min(max(flushEvery(h)/4, minFlushTick), sealInterval)
+		}
+		relaxed = relaxed || f.hurried[tp] == f.interval && needs > f.interval
+		f.interval = min(f.interval, needs)
+		if needs < sealInterval {
+			f.hurried[tp] = needs
+		} else {
+			delete(f.hurried, tp)
+		}
+		if h != nil && !h.listed {
 			h.listed = true
 			f.logs = append(f.logs, h)
 		}
 	}
-}
-
-func (f *flusher) addAll() {
-	f.logs = f.table.snapshot(f.dir)
-	f.interval = sealInterval
-	for _, h := range f.logs {
-		h.listed = true
-		f.interval = min(f.interval, max(flushEvery(h)/4, minFlushTick))
+	if relaxed {
+		f.interval = sealInterval
+		for _, needs := range f.hurried {
+			f.interval = min(f.interval, needs)
+		}
 	}
+	f.logs = slices.DeleteFunc(f.logs, func(h *partitionLog) bool { return !h.inUse.Load() })
 }
 
 // removeIdle removes the logs for which the flusher has no work until they change.

@@ -40,7 +40,7 @@ func TestFlusherChecksOnlyChangedLogs(t *testing.T) {
 	cfg := smallTopic()
 	cfg.FlushMS = time.Hour.Milliseconds()
 	s.SetTopicConfig("b", cfg)
-	checks("after a new configuration", a, b)
+	checks("after a new configuration", b)
 	checks("while records wait for flush.ms", b)
 	if err := log.Flusher.Sync(log.EndOffset()); err != nil {
 		t.Fatal(err)
@@ -78,7 +78,7 @@ func TestIdleLogIsMaintainedAfterChange(t *testing.T) {
 		if waiting, err := log.Retention.PurgeDeleted(time.Time{}, false); waiting != 0 || err != nil {
 			t.Errorf("%d deleted files are left, error %v; want none", waiting, err)
 		}
-		if s.Directories[0].changes.deletedFiles.Load() {
+		if len(s.Directories[0].changes.deletedFiles.take()) > 0 {
 			t.Error("the directory still looks for deleted files")
 		}
 	})
@@ -89,12 +89,11 @@ func TestCompactedLogsFollowThePolicy(t *testing.T) {
 	defer stop(t, s)
 	mustCreate(t, s, tp("other", 0))
 	log := mustCreate(t, s, tp("t", 0))
-	compacted := compactedLogs{table: s.table}
 	for _, compact := range []bool{false, true, false} {
 		cfg := smallTopic()
 		cfg.Compact = compact
 		s.SetTopicConfig("t", cfg)
-		if got := slices.Collect(compacted.all()); len(got) > 1 || slices.Contains(got, log) != compact {
+		if got := slices.Collect(s.table.compactedLogs()); len(got) > 1 || slices.Contains(got, log) != compact {
 			t.Errorf("compact=%v: the cleaner gets %d logs, want the log only if it is compacted", compact, len(got))
 		}
 	}
@@ -136,4 +135,63 @@ func TestIdleLogIsCheckpointedAfterChange(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A new or deleted log brings no other log back to the flusher, and the flusher's interval follows the smallest flush.ms.
+func TestFlusherFollowsTheTable(t *testing.T) {
+	s := loaded(t, vfstest.NewMem(), "/a")
+	defer stop(t, s)
+	mustCreate(t, s, tp("idle", 0))
+	f := s.newFlusher(s.Directories[0])
+	expect := func(when string, logs int, interval time.Duration) {
+		t.Helper()
+		f.addChanged()
+		if len(f.logs) != logs || f.interval != interval {
+			t.Errorf("%s the flusher checks %d logs every %v, want %d every %v", when, len(f.logs), f.interval, logs, interval)
+		}
+		for _, h := range f.logs {
+			must(t, f.flushLog(h, time.Now(), time.Now()))
+		}
+		f.removeIdle()
+	}
+	flushAfter := func(topic string, ms int64) {
+		cfg := smallTopic()
+		cfg.FlushMS = ms
+		s.SetTopicConfig(topic, cfg)
+	}
+	expect("at first", 1, sealInterval)
+	mustCreate(t, s, tp("a", 0))
+	mustCreate(t, s, tp("b", 0))
+	flushAfter("a", 40)
+	flushAfter("b", 400)
+	expect("after two creations", 2, 10*time.Millisecond)
+	must(t, s.Delete(tp("a", 0)))
+	expect("after a deletion", 0, 100*time.Millisecond)
+	flushAfter("b", time.Hour.Milliseconds())
+	expect("with a long flush.ms", 1, sealInterval)
+}
+
+// A truncation writes the checkpoints only if the log's own entries are in the way.
+func TestTruncationAboveCheckpointsWritesNone(t *testing.T) {
+	fsys := vfstest.NewMem()
+	s := loaded(t, fsys, "/a")
+	defer stop(t, s)
+	name, other := tp("t", 0), tp("other", 0)
+	log, otherLog := mustCreate(t, s, name), mustCreate(t, s, other)
+	fill(t, log, 2)
+	must(t, log.Flusher.Checkpoint())
+	saved := log.EndOffset()
+	must(t, s.Directories[0].checkpoints.updateAll())
+	fill(t, log, 1)
+	fill(t, otherLog, 1)
+	must(t, otherLog.Flusher.Checkpoint())
+
+	must(t, log.TruncateTo(saved))
+	if got := checkpoint(t, fsys, "/a", recoveryPoints); got[name] != saved || got[other] != 0 {
+		t.Errorf("the recovery points are %v, want the file unchanged", got)
+	}
+	must(t, log.TruncateTo(0))
+	if got := checkpoint(t, fsys, "/a", recoveryPoints); got[name] != 0 {
+		t.Errorf("the recovery points are %v, want 0 for %v", got, name)
+	}
 }

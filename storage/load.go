@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -316,8 +315,6 @@ func (l *loader) openAll(ctx context.Context, open func(*foundDir) error) error 
 }
 
 func (l *loader) workers() int {
-	if n := l.opener.cfg.LoadWorkers; n > 0 {
-		return n
-	}
-	return 2 * runtime.GOMAXPROCS(0)
+	const small = 4
+	return cmp.Or(l.opener.cfg.LoadWorkers, l.opener.cfg.Workers, small)
 }

@@ -21,13 +21,13 @@ var errStopped = errors.New("the log directories have been closed")
 // Any goroutine may call its methods. mu may be taken while the lock of a log, of the checkpoints
 // or of the Placement is held. Nothing waits for these locks while it holds mu.
 type logTable struct {
-	version atomic.Int64 // changes after logs or their configurations
-	stopped atomic.Bool  // Stop has begun, so claim fails
+	stopped atomic.Bool // Stop has begun, so claim fails
 
-	mu     sync.RWMutex
-	logs   map[string]map[int32]*partitionLog // by topic and partition
-	moves  map[protocol.TopicPartition]*Move  // partitions with a future log
-	claims map[protocol.TopicPartition]chan struct{}
+	mu        sync.RWMutex
+	logs      map[string]map[int32]*partitionLog // by topic and partition
+	moves     map[protocol.TopicPartition]*Move  // partitions with a future log
+	claims    map[protocol.TopicPartition]chan struct{}
+	compacted map[*partitionLog]struct{} // the logs in use with cleanup.policy=compact
 	// changedWhileLoading has the configurations that setConfig received while logs were
 	// being loaded; nil outside Load.
 	changedWhileLoading map[string]*config.Topic
@@ -35,9 +35,10 @@ type logTable struct {
 
 func newLogTable() *logTable {
 	return &logTable{
-		logs:   map[string]map[int32]*partitionLog{},
-		moves:  map[protocol.TopicPartition]*Move{},
-		claims: map[protocol.TopicPartition]chan struct{}{},
+		logs:      map[string]map[int32]*partitionLog{},
+		moves:     map[protocol.TopicPartition]*Move{},
+		claims:    map[protocol.TopicPartition]chan struct{}{},
+		compacted: map[*partitionLog]struct{}{},
 	}
 }
 
@@ -46,6 +47,24 @@ func (t *logTable) get(tp protocol.TopicPartition) *partitionLog {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.logs[tp.Topic][tp.Partition]
+}
+
+// in returns the log that a partition uses if it is in d, or else nil.
+func (t *logTable) in(d *directory, tp protocol.TopicPartition) *partitionLog {
+	h := t.get(tp)
+	if h == nil || h.dir != d {
+		return nil
+	}
+	return h
+}
+
+func (t *logTable) partitionsOf(topic string) (partitions []protocol.TopicPartition) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for _, h := range t.logs[topic] {
+		partitions = append(partitions, h.tp)
+	}
+	return partitions
 }
 
 // isCurrent reports whether h is still the log of its partition.
@@ -94,8 +113,26 @@ func (t *logTable) addLocked(h *partitionLog) {
 		t.logs[h.tp.Topic] = partitions
 	}
 	partitions[h.tp.Partition] = h
-	h.dir.changes.FilesDeleted() // purge has not seen what the log has reported so far
-	t.version.Add(1)
+	h.inUse.Store(true)
+	h.dir.changes.FilesDeleted(h.tp) // purge has not seen what the log has reported so far
+	t.noteChange(h)
+}
+
+// noteChange updates what depends on the configuration of a log, and on whether it is in use. The caller holds mu.
+func (t *logTable) noteChange(h *partitionLog) {
+	if h.inUse.Load() && h.log.Config().Compact {
+		t.compacted[h] = struct{}{}
+	} else {
+		delete(t.compacted, h)
+	}
+	h.dir.changes.LogChanged(h.tp)
+}
+
+// compactedLogs yields the logs that may need compaction, including future logs.
+func (t *logTable) compactedLogs() iter.Seq[*commitlog.Log] {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.withFutures(slices.Collect(maps.Keys(t.compacted)))
 }
 
 // addLoaded adds a log that Load has opened. A future log waits until the Mover attaches it.
@@ -124,7 +161,8 @@ func (t *logTable) removeLocked(h *partitionLog) {
 	if partitions[h.tp.Partition] != h {
 		return
 	}
-	t.version.Add(1)
+	h.inUse.Store(false)
+	t.noteChange(h)
 	delete(partitions, h.tp.Partition)
 	if len(partitions) == 0 {
 		delete(t.logs, h.tp.Topic)
@@ -168,6 +206,7 @@ func (t *logTable) switchLogs(m *Move) {
 // setConfig gives all logs of a topic a new configuration, and returns them.
 func (t *logTable) setConfig(topic string, cfg *config.Topic) []*partitionLog {
 	t.mu.Lock()
+	defer t.mu.Unlock()
 	if t.changedWhileLoading != nil {
 		t.changedWhileLoading[topic] = cfg
 	}
@@ -177,11 +216,10 @@ func (t *logTable) setConfig(topic string, cfg *config.Topic) []*partitionLog {
 			logs = append(logs, m.to)
 		}
 	}
-	t.mu.Unlock()
 	for _, h := range logs {
 		h.log.SetConfig(cfg)
+		t.noteChange(h)
 	}
-	t.version.Add(1)
 	return logs
 }
 
@@ -264,5 +302,6 @@ func (t *logTable) removeAllLogs() map[*directory][]*partitionLog {
 	}
 	t.logs = nil
 	t.moves = nil
+	clear(t.compacted)
 	return logs
 }

@@ -208,19 +208,23 @@ func (m maintenance) retryWhileFull(time.Time) error {
 // purge removes the files of deleted segments whose delay is over, or all of them if force is
 // set.
 func (m maintenance) purge(now time.Time, force bool) error {
-	if !m.dir.changes.deletedFiles.Swap(false) {
-		return nil
-	}
-	for _, h := range m.table.snapshot(m.dir) {
+	var failed error
+	seen := map[*partitionLog]bool{}
+	for _, tp := range m.dir.changes.deletedFiles.take() {
+		h := m.table.in(m.dir, tp)
+		if h == nil || seen[h] {
+			continue
+		}
+		seen[h] = true
 		waiting, err := h.log.Retention.PurgeDeleted(now, force)
 		if waiting > 0 || err != nil {
-			m.dir.changes.FilesDeleted()
+			m.dir.changes.FilesDeleted(tp)
 		}
-		if err != nil && m.table.isCurrent(h) {
-			return fmt.Errorf("remove dropped segments of %v: %w", h.tp, err)
+		if err != nil && failed == nil && m.table.isCurrent(h) {
+			failed = fmt.Errorf("remove dropped segments of %v: %w", tp, err)
 		}
 	}
-	return nil
+	return failed
 }
 
 func (m maintenance) expireProducers(now time.Time) error {

@@ -85,7 +85,8 @@ func (m *Monitor) checkWrites(now time.Time) {
 		hung := d.Hangs()
 		changed := d.writes.update(now, m.stallTimeout)
 		if !hung && d.Hangs() {
-			d.logger.Warn("log directory hangs: its partitions wait until a write completes", "dir", d.path, "writes", len(d.writes.pending))
+			pending, _ := d.writes.places.count()
+			d.logger.Warn("log directory hangs: its partitions wait until a write completes", "dir", d.path, "writes", pending)
 		}
 		d.writes.logSlow(now, d.logger, d.path)
 		if changed {

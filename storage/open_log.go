@@ -72,8 +72,14 @@ func (l logOpener) create(d *directory, name string, tp protocol.TopicPartition,
 // lowerOffsets writes the recovery points, log start offsets and cleaned offsets after one of
 // them has decreased. During loading this can wait until all logs are loaded, because nothing
 // is appended before.
-func (d *directory) lowerOffsets() error {
+//
+// After a crash, thousands of followers may truncate records that no checkpoint knows. These need no look at the other logs.
+func (d *directory) lowerOffsets(tp protocol.TopicPartition) error {
 	if !d.loaded.Load() {
+		return nil
+	}
+	h := d.table.in(d, tp) // nil for a future log
+	if h != nil && d.online() && d.checkpoints.survivesTruncation(h) {
 		return nil
 	}
 	return d.checkpoints.update(recoveryPoints, logStarts, cleanerOffsets)

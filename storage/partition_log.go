@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -16,6 +17,8 @@ type partitionLog struct {
 	// Guarded by dir.checkpoints.mu.
 	savedOffsets [checkpointKinds]int64 // the entries in the checkpoint files, or noEntry
 	removed      bool
+
+	inUse atomic.Bool // it is the log of its partition in the table
 
 	// Only the flusher of dir uses these.
 	listed         bool      // it is in the flusher's list

@@ -42,7 +42,12 @@ type Config struct {
 	// as a reboot (see Doubts).
 	FileID func(path string) (string, error)
 
-	// LoadWorkers is how many logs are opened or closed at a time. 0 means twice GOMAXPROCS for
+	// AppendBytes is how many bytes of clients' records may wait for one log directory. 0 fits a small machine.
+	AppendBytes int64
+
+	// Workers is how many logs are opened at a time. 0 fits a small machine.
+	Workers int
+	// LoadWorkers is how many logs are opened or closed at a time. 0 means Workers for
 	// opening, recoveryWorkers for short recoveries, and closeWorkers for closing.
 	LoadWorkers int
 }
@@ -98,6 +103,7 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 		cfg.FileDeleteDelay = func() time.Duration { return defaultDeleteDelay }
 	}
 	var dirs Directories
+	table := newLogTable()
 	failed := make(chan *directory, len(cfg.Dirs))
 	seen := map[string]bool{}
 	for _, name := range cfg.Dirs {
@@ -109,13 +115,15 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 			return nil, fmt.Errorf("log.dirs names %s twice", path)
 		}
 		seen[path] = true
-		dirs = append(dirs, newDirectory(path, files.Retrying(fsys), cfg.ReserveBytes, failed, logger))
+		d := newDirectory(path, files.Retrying(fsys), cfg.ReserveBytes, failed, logger)
+		d.table = table
+		d.appends.limit = cmp.Or(cfg.AppendBytes, d.appends.limit)
+		dirs = append(dirs, d)
 	}
 	if err := dirs.prepare(); err != nil {
 		dirs.releaseAll()
 		return nil, err
 	}
-	table := newLogTable()
 	s := &Store{Directories: dirs, table: table, cfg: cfg, logger: logger, hungTimeout: defaultHungTimeout}
 	s.opener = logOpener{cfg: &s.cfg, files: files}
 	s.Placement = Placement{dirs: dirs, table: table, preferred: map[protocol.TopicPartition]string{}}
@@ -127,7 +135,7 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 		InitialDelay:  cfg.InitialTaskDelay,
 		CheckInterval: cfg.RetentionCheck,
 		Compaction:    cfg.Compaction,
-		Compacted:     (&compactedLogs{table: table}).all,
+		Compacted:     table.compactedLogs,
 		Begin:         func(log *commitlog.Log) error { return s.checkpoint(log, recoveryPoints) },
 		Cleaned:       func(log *commitlog.Log) error { return s.checkpoint(log, cleanerOffsets) },
 	}, allLogs, logger)
@@ -165,6 +173,11 @@ func (s *Store) Logs() iter.Seq2[protocol.TopicPartition, *commitlog.Log] {
 			}
 		}
 	}
+}
+
+// PartitionsOf returns the partitions of a topic that have a log here, in no order.
+func (s *Store) PartitionsOf(topic string) []protocol.TopicPartition {
+	return s.table.partitionsOf(topic)
 }
 
 // SetTopicConfig gives all logs of a topic a new configuration, including those that Load has

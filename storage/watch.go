@@ -274,10 +274,10 @@ func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.fs.dir.err(); err != nil {
 		return 0, err
 	}
-	begun := f.fs.dir.writes.begin()
+	write := f.fs.dir.writes.begin()
 	n, err := f.File.WriteAt(p, off)
 	f.wrote(int64(n))
-	f.fs.dir.writeTimes.Observe(int64(f.fs.dir.writes.end(begun)))
+	f.fs.dir.writeTimes.Observe(int64(f.fs.dir.writes.end(write)))
 	if vfs.IsNoSpace(err) {
 		floor, mayUse := f.reserveFloor()
 		if !mayUse {
@@ -310,8 +310,8 @@ func (f *watchedFile) CopyRange(off int64, src vfs.File, from, n int64) int64 {
 	if !ok || f.fs.dir.err() != nil {
 		return 0
 	}
-	begun := f.fs.dir.writes.begin()
-	defer f.fs.dir.writes.end(begun)
+	write := f.fs.dir.writes.begin()
+	defer f.fs.dir.writes.end(write)
 	f.wrote(n)
 	return kernel.CopyRange(off, src, from, n)
 }
@@ -351,14 +351,14 @@ func (f *watchedFile) Sync() error {
 	if err := f.fs.dir.err(); err != nil {
 		return err
 	}
-	begun := f.fs.dir.writes.begin()
+	write := f.fs.dir.writes.begin()
 	var err error
 	if f.records && f.untilLarge.Swap(maxSmallSync) > 0 {
 		err = f.fs.rounds.sync(f.File)
 	} else {
 		err = f.File.Sync()
 	}
-	f.fs.dir.syncTimes.Observe(int64(f.fs.dir.writes.end(begun)))
+	f.fs.dir.syncTimes.Observe(int64(f.fs.dir.writes.end(write)))
 	if err != nil {
 		return f.fs.check(err, fs.ErrClosed)
 	}

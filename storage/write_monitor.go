@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 const (
@@ -18,12 +20,8 @@ const (
 	slowLogInterval = 10 * time.Second
 	// recoveryTime is how long a stalled directory must not hang before it is used again.
 	recoveryTime = 5 * time.Second
-	// maxPendingWrites is how many operations of one directory may wait for the disk. Each of
-	// them blocks a thread, and a Go program may have 10,000.
-	maxPendingWrites = 256
-	// maxWaitingBytes is how many bytes of clients' records may wait for one disk: a quarter of
-	// the memory that the server allows for all frames.
-	maxWaitingBytes = 28 << 20
+	// smallAppendBytes is Config.AppendBytes on a small machine.
+	smallAppendBytes = 28 << 20
 	// waitingBytesRetryDelay is how long an append waits before it checks this limit again.
 	waitingBytesRetryDelay = 5 * time.Millisecond
 )
@@ -37,32 +35,35 @@ const (
 //
 // Concurrency: any goroutine may call begin and end. One goroutine calls update.
 type writeMonitor struct {
-	pending      chan struct{} // has an element for each pending operation
-	ended        atomic.Int64
-	slow         atomic.Int64 // number of slow operations since the last log message
-	longest      atomic.Int64 // the longest of them, in nanoseconds
-	waitingBytes atomic.Int64 // bytes of clients' records in appends that have not ended
+	places  writePlaces
+	slow    atomic.Int64 // number of slow operations since the last log message
+	longest atomic.Int64 // the longest of them, in nanoseconds
 
 	hanging atomic.Bool
 	stalled atomic.Bool
 
 	// Used by update only.
-	lastEnded   int64     // the value of ended at the previous call
+	lastEnded   int64     // the number of ended operations at the previous call
 	stuckSince  time.Time // since when operations are pending and none has ended; zero: none is pending
 	lastHung    time.Time // when the directory last hung
 	lastSlowLog time.Time
 }
 
-func (p *writeMonitor) begin() time.Time {
-	p.pending <- struct{}{}
-	return time.Now()
+// pendingWrite is an operation between begin and end.
+type pendingWrite struct {
+	place *writePlace
+	begun time.Time
+}
+
+func (p *writeMonitor) begin() pendingWrite {
+	place := p.places.take()
+	return pendingWrite{place, time.Now()}
 }
 
 // end returns how long the operation has taken.
-func (p *writeMonitor) end(begun time.Time) (took time.Duration) {
-	<-p.pending
-	p.ended.Add(1)
-	if took = time.Since(begun); took >= slowWrite {
+func (p *writeMonitor) end(w pendingWrite) (took time.Duration) {
+	p.places.release(w.place)
+	if took = time.Since(w.begun); took >= slowWrite {
 		p.slow.Add(1)
 		for longest := p.longest.Load(); int64(took) > longest && !p.longest.CompareAndSwap(longest, int64(took)); {
 			longest = p.longest.Load()
@@ -74,9 +75,9 @@ func (p *writeMonitor) end(begun time.Time) (took time.Duration) {
 // update is called regularly. It returns true if the directory has just stalled or recovered.
 // timeout is the time after which it is stalled; 0 means never.
 func (p *writeMonitor) update(now time.Time, timeout time.Duration) (changed bool) {
-	ended := p.ended.Load()
+	pending, ended := p.places.count()
 	switch {
-	case len(p.pending) == 0:
+	case pending == 0:
 		p.stuckSince = time.Time{}
 	case ended != p.lastEnded || p.stuckSince.IsZero():
 		p.stuckSince = now // the pending operations may have begun just now
@@ -120,17 +121,54 @@ func (d *directory) Stalled() bool { return d.writes.stalled.Load() }
 // BeginAppend and EndAppend implement commitlog.Disk. While the disk works, every append gets
 // its turn.
 func (d *directory) BeginAppend(bytes int) error {
-	n := int64(bytes)
-	for {
-		if entered := d.writes.waitingBytes.Add(n); entered <= maxWaitingBytes || entered == n {
+	a := &d.appends
+	if a.enter(int64(bytes)) {
+		return nil
+	}
+	begun := time.Now()
+	defer func() { a.shortages.Waited(time.Since(begun)) }()
+	for !d.Hangs() {
+		time.Sleep(waitingBytesRetryDelay)
+		if a.enter(int64(bytes)) {
 			return nil
 		}
-		d.writes.waitingBytes.Add(-n)
-		if d.Hangs() {
-			return fmt.Errorf("log directory %s completes no writes, and %d MiB of records already wait for it: %w", d.path, maxWaitingBytes>>20, kerr.KafkaStorageError)
-		}
-		time.Sleep(waitingBytesRetryDelay)
 	}
+	return fmt.Errorf("log directory %s completes no writes, and %d MiB of records already wait for it: %w", d.path, a.limit>>20, kerr.KafkaStorageError)
 }
 
-func (d *directory) EndAppend(bytes int) { d.writes.waitingBytes.Add(-int64(bytes)) }
+func (d *directory) EndAppend(bytes int) { d.appends.bytes.Add(-int64(bytes)) }
+
+// appendBudget bounds the bytes of clients' records in the appends to one directory.
+type appendBudget struct {
+	limit     int64
+	shortages budget.Shortages
+	// Each append changes bytes. The gaps keep it off the cache lines of the fields that each operation reads.
+	_     [64]byte
+	bytes atomic.Int64
+	_     [64]byte
+}
+
+// enter counts an append if it fits or is the only one, and reports whether it did.
+func (a *appendBudget) enter(n int64) bool {
+	entered := a.bytes.Add(n)
+	if entered <= a.limit || entered == n {
+		return true
+	}
+	a.bytes.Add(-n)
+	return false
+}
+
+// Budgets returns the use of Config.AppendBytes in the fullest log directory, and the shortages of all. A wait for one of
+// the places for pending writes counts, too: it has the same cause.
+func (s *Store) Budgets() []budget.Usage {
+	all := budget.Usage{Name: "directory_appends"}
+	for _, d := range s.Directories {
+		appends := d.appends.shortages.Usage(all.Name, d.appends.limit, d.appends.bytes.Load())
+		writes := d.writes.places.shortages.Usage(all.Name, 0, 0)
+		all.Limit = appends.Limit
+		all.Used = max(all.Used, appends.Used)
+		all.Full += appends.Full + writes.Full
+		all.Waited += appends.Waited + writes.Waited
+	}
+	return []budget.Usage{all}
+}

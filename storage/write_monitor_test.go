@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,7 +17,7 @@ import (
 )
 
 func TestProgress(t *testing.T) {
-	p := writeMonitor{pending: make(chan struct{}, maxPendingWrites)}
+	var p writeMonitor
 	const timeout = 30 * time.Second
 	now := time.Now()
 	expect := func(after time.Duration, changed, hangs, stalled bool) {
@@ -169,7 +170,7 @@ func TestStopDoesNotWaitForHungDirectory(t *testing.T) {
 // Records that wait for a disk take memory that all clients share.
 func TestWaitingRecordsAreBounded(t *testing.T) {
 	d := newDirectory("/a", vfstest.NewMem(), 0, nil, nil)
-	if err := d.BeginAppend(2 * maxWaitingBytes); err != nil {
+	if err := d.BeginAppend(2 * smallAppendBytes); err != nil {
 		t.Errorf("one that is large, alone: %v", err)
 	}
 	waited := make(chan error)
@@ -179,11 +180,11 @@ func TestWaitingRecordsAreBounded(t *testing.T) {
 		t.Errorf("an append above the limit did not wait, error %v", err)
 	case <-time.After(4 * waitingBytesRetryDelay):
 	}
-	d.EndAppend(2 * maxWaitingBytes)
+	d.EndAppend(2 * smallAppendBytes)
 	if err := <-waited; err != nil {
 		t.Error(err)
 	}
-	if err := d.BeginAppend(maxWaitingBytes - 1); err != nil {
+	if err := d.BeginAppend(smallAppendBytes - 1); err != nil {
 		t.Error(err)
 	}
 	d.writes.hanging.Store(true)
@@ -194,4 +195,33 @@ func TestWaitingRecordsAreBounded(t *testing.T) {
 	if err := d.BeginAppend(1); err != nil {
 		t.Error(err)
 	}
+}
+
+// No more than maxPendingWrites operations wait for a disk, and each of the others gets its turn.
+func TestPendingWritesAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const writes = 3*maxPendingWrites + 1
+		s := mustOpen(t, vfstest.NewMem(), "/a")
+		defer stop(t, s)
+		p := &s.Directories[0].writes
+		_, before := p.places.count()
+		for range writes {
+			go func() {
+				w := p.begin()
+				time.Sleep(time.Millisecond)
+				p.end(w)
+			}()
+		}
+		for round, want := range []int64{maxPendingWrites, maxPendingWrites, maxPendingWrites, 1, 0} {
+			synctest.Wait()
+			if pending, _ := p.places.count(); pending != want {
+				t.Errorf("round %d has %d pending writes, want %d", round, pending, want)
+			}
+			time.Sleep(time.Millisecond)
+		}
+		_, ended := p.places.count()
+		if usage := s.Budgets()[0]; ended-before != writes || usage.Full < writes-maxPendingWrites {
+			t.Errorf("%d writes have ended, and the budget is %+v; want %d, most of them after a wait", ended-before, usage, writes)
+		}
+	})
 }

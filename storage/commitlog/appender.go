@@ -3,10 +3,8 @@ package commitlog
 import (
 	"errors"
 	"math"
-	"sync/atomic"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -15,12 +13,7 @@ import (
 // of the log about both. It trusts that the batches continue the log. Except for appendCopy, its
 // methods need a caller that holds mu.
 type appender struct {
-	mu        *appenderMutex
-	cfg       *atomic.Pointer[config.Topic]
-	status    *status
-	dir       *logDir
-	offsets   *logOffsets
-	segments  *segmentList
+	*core
 	tail      *tail
 	metadata  *Metadata
 	producers *Producers

@@ -66,7 +66,7 @@ func (f *Flusher) dropCheckpointed(end int64) error {
 	if i := floor(list, old); old == 0 || old >= end || i >= 0 && list[i].base == old {
 		return nil
 	}
-	if err := f.snapshots.drop(old); err != nil {
+	if err := f.producers.snapshots.drop(old); err != nil {
 		return f.status.fail("removing a producer snapshot", err)
 	}
 	return nil

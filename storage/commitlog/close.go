@@ -22,13 +22,13 @@ func (l *Log) Close(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if _, err := l.Finish(); err != nil || l.closedCleanly {
+	if _, err := l.Finish(); err != nil || l.status.closedCleanly {
 		return err
 	}
 	if err := l.Flusher.syncRound(); err != nil {
 		return err
 	}
-	l.closedCleanly = true
+	l.status.closedCleanly = true
 	l.segments.discard()
 	return nil
 }
@@ -85,7 +85,7 @@ func (l *Log) Abandon() {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	l.mu.Lock()
-	l.status.abandoned = !l.closedCleanly
+	l.status.abandoned = !l.status.closedCleanly
 	l.status.closed = true
 	l.mu.Unlock()
 	l.dir.abandon()

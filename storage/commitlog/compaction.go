@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 
-	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
@@ -27,18 +25,10 @@ var ErrReplaced = errors.New("the log has changed during its compaction")
 // Compactor is the part of a log that replaces sealed segments with compacted ones, and knows how
 // far the log is compacted.
 type Compactor struct {
-	syncMu    *sync.Mutex
-	mu        *appenderMutex
-	cfg       *atomic.Pointer[config.Topic]
-	status    *status
-	dir       *logDir
-	offsets   *logOffsets
-	segments  *segmentList
+	*core
 	producers *Producers
-	snapshots *snapshots
 	flusher   *Flusher
 	deleted   *deletedFiles
-	tier      *tierState
 
 	cleaned     atomic.Int64 // notCleaned, or at most the end offset; changed with mu held
 	paused      atomic.Bool  // set with syncMu held
@@ -71,7 +61,7 @@ func (c *Compactor) Resume() { c.paused.Store(false) }
 // that has stopped: a record that may be discarded must not replace an older one.
 func (c *Compactor) Paused() bool {
 	cfg := c.cfg.Load()
-	return c.paused.Load() || c.tier.enabled() || mirrorconfig.IsCopy(cfg.MirrorState) && cfg.MirrorStopped[c.status.partition.Partition] != ""
+	return c.paused.Load() || c.tierState.enabled() || mirrorconfig.IsCopy(cfg.MirrorState) && cfg.MirrorStopped[c.status.partition.Partition] != ""
 }
 
 // Compaction is one compaction of a log. Only one goroutine may use it.
@@ -143,7 +133,7 @@ func (c *Compaction) swap(s *segment, old []*segment) error {
 	cp := c.compactor
 	cp.syncMu.Lock()
 	defer cp.syncMu.Unlock()
-	if cp.tier.enabled() {
+	if cp.tierState.enabled() {
 		return fmt.Errorf("%s is tiered: %w", cp.status.partition, ErrReplaced)
 	}
 	cp.mu.Lock()
@@ -153,7 +143,7 @@ func (c *Compaction) swap(s *segment, old []*segment) error {
 		return err
 	}
 	next := list[floor(list, s.base)+1].base
-	if err := cp.snapshots.dropBefore(next); err != nil {
+	if err := cp.producers.snapshots.dropBefore(next); err != nil {
 		return cp.status.failUnlessFull("removing producer snapshots", err)
 	}
 	if err := setStates(s, swapSuffix); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
@@ -194,7 +195,7 @@ func TestTruncationEndsACompaction(t *testing.T) {
 		t.Errorf("cleaned offset %d, want %d", got, sealed[2].BaseOffset)
 	}
 	told := 0
-	l.Metadata.onTruncate = func() error { told++; return nil }
+	l.Metadata.onTruncate = func(protocol.TopicPartition) error { told++; return nil }
 	must(t, l.TruncateTo(sealed[1].BaseOffset))
 	if got := l.Compactor.CleanedOffset(); got != sealed[1].BaseOffset || told != 1 {
 		t.Errorf("cleaned offset %d after a truncation to %d, reported %d times; want %d, once", got, l.EndOffset(), told, sealed[1].BaseOffset)

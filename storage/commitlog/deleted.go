@@ -21,9 +21,8 @@ type deletedFile struct {
 // deletedFiles removes the files of segments in two steps: it renames them at once, and removes
 // them later.
 type deletedFiles struct {
-	dir       *logDir
+	*core
 	snapshots *snapshots
-	tier      *tierState
 
 	files []deletedFile // oldest first; guarded by the log's mu
 }
@@ -57,7 +56,7 @@ func (df *deletedFiles) keepAndDropAll(segments iter.Seq2[int, *segment], keep k
 // longer belong to the log, even after a crash. Ranges that are held stay readable.
 func (df *deletedFiles) drop(s *segment) error {
 	files := append(s.files(), df.snapshots.file(s.base))
-	if df.tier.mayHaveRemote() {
+	if df.tierState.mayHaveRemote() {
 		// The batches go first. A power loss must not bring them back without their aborted transactions
 		// and producers, because consumers still read these offsets.
 		if err := df.dropFiles(files[:1]); err != nil {
@@ -100,7 +99,7 @@ func (df *deletedFiles) rename(files []*cachedFile) (set []deletedFile, err erro
 // add remembers renamed files. The caller holds mu.
 func (df *deletedFiles) add(files []deletedFile) {
 	df.files = append(df.files, files...)
-	df.dir.status.observer.FilesDeleted()
+	df.dir.status.observer.FilesDeleted(df.dir.status.partition)
 }
 
 // take forgets the oldest files as long as due returns true. It returns them, and the number of

@@ -17,13 +17,14 @@ type logDir struct {
 	fs     vfs.FS
 	cache  *FileCache
 	status *status
-	// changed means that names in the directory may not be durable. Whoever creates, renames or
-	// removes a file sets it, and the next Sync clears it. It is guarded by the log's mu.
-	changed bool
 
 	mu        sync.RWMutex
 	path      string
 	abandoned bool // the log may not use the directory any more
+
+	// changed means that names in the directory may not be durable. Whoever creates, renames or
+	// removes a file sets it, and the next Sync clears it. It is guarded by the log's mu.
+	changed bool
 }
 
 // remove removes a file if it exists, unless the directory is abandoned.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -99,7 +100,7 @@ func newFaultScript(t *testing.T, name string) *faultScript {
 	s.o = testOptions(s.faults)
 	s.o.Config.SegmentBytes = 700
 	s.o.Config.IndexIntervalBytes = 0
-	s.o.OnTruncate = func() error { s.point = min(s.point, s.log.Flusher.RecoveryPoint()); return nil }
+	s.o.OnTruncate = func(protocol.TopicPartition) error { s.point = min(s.point, s.log.Flusher.RecoveryPoint()); return nil }
 	return s
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // Log is one partition's log. Its own methods append, truncate, close and report offsets. Its
-// parts do the rest. Each part has its own state, and lists in its fields what it depends on.
+// parts do the rest. Each part has its own state, and lists in its fields the other parts that it depends on.
 //
 // Concurrency: all methods of a log and its parts may be called by any goroutine. Two
 // mutexes serialise changes. They are taken in this order:
@@ -40,7 +40,15 @@ type Log struct {
 	Compactor Compactor // replaces segments with compacted ones
 	appender  appender
 
-	// The parts share these.
+	core
+	disk    Disk
+	aside   Aside                // may be nil
+	copying atomic.Pointer[Copy] // the running Copy of this log, or nil
+}
+
+// core is what the parts of a log share. Each part has one pointer to it. A pointer to each field would
+// make a log a third larger, and a broker may have 100,000 logs.
+type core struct {
 	syncMu    sync.Mutex
 	mu        appenderMutex
 	cfg       atomic.Pointer[config.Topic]
@@ -49,57 +57,35 @@ type Log struct {
 	offsets   logOffsets
 	segments  segmentList
 	tierState tierState
-
-	disk          Disk
-	aside         Aside                // may be nil
-	copying       atomic.Pointer[Copy] // the running Copy of this log, or nil
-	closedCleanly bool                 // Close has succeeded; guarded by syncMu
 }
 
 // newLog returns a log without segments. It connects the parts, each only to those before it.
 func newLog(o Options) *Log {
 	l := &Log{disk: cmp.Or[Disk](o.Disk, unknownDisk{}), aside: o.Aside}
-	mu, syncMu, cfg := &l.mu, &l.syncMu, &l.cfg
-	st, dir, offsets, segments := &l.status, &l.dir, &l.offsets, &l.segments
-	metadata, producers, flusher := &l.Metadata, &l.Producers, &l.Flusher
-	snaps, deleted := &l.Producers.snapshots, &l.Retention.deleted
+	c, metadata, producers, flusher := &l.core, &l.Metadata, &l.Producers, &l.Flusher
 
 	l.status = status{partition: o.Partition, baseLogger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), observer: cmp.Or[Observer](o.Observer, noObserver{})}
 	// After a crash it is unknown which names are durable.
-	l.dir = logDir{fs: o.FS, cache: o.Files, status: st, path: o.Dir, changed: !o.Clean}
-	l.segments = segmentList{cfg: cfg, dir: dir}
-	l.tierState = tierState{cfg: cfg, dir: dir, offsets: offsets}
-	l.Reader = Reader{mu: mu, status: st, offsets: offsets, segments: segments}
-	l.Metadata = Metadata{mu: mu, status: st, dir: dir, offsets: offsets, onTruncate: o.OnTruncate, epochs: epochs{dir: dir}}
-	l.Producers = Producers{
-		mu: mu, status: st, dir: dir, offsets: offsets, segments: segments,
-		state: *producerstate.New(o.ProducerIDExpiration), snapshots: snapshots{dir: dir, segments: segments},
-	}
-	l.Flusher = Flusher{
-		syncMu: syncMu, mu: mu, status: st, dir: dir, offsets: offsets, segments: segments,
-		metadata: metadata, producers: producers, snapshots: snaps,
-	}
+	l.dir = logDir{fs: o.FS, cache: o.Files, status: &l.status, path: o.Dir, changed: !o.Clean}
+	l.segments = segmentList{cfg: &l.cfg, dir: &l.dir}
+	l.tierState = tierState{core: c}
+	l.Reader = Reader{core: c}
+	l.Metadata = Metadata{core: c, onTruncate: o.OnTruncate, epochs: epochs{dir: &l.dir}}
+	l.Producers = Producers{core: c, state: *producerstate.New(o.ProducerIDExpiration), snapshots: snapshots{core: c}}
+	l.Flusher = Flusher{core: c, metadata: metadata, producers: producers}
 	l.appender = appender{
-		mu: mu, cfg: cfg, status: st, dir: dir, offsets: offsets, segments: segments,
-		tail: &l.Reader.tail, metadata: metadata, producers: producers, flusher: flusher, space: cmp.Or[Space](o.Space, unknownSpace{}),
+		core: c, tail: &l.Reader.tail, metadata: metadata, producers: producers, flusher: flusher, space: cmp.Or[Space](o.Space, unknownSpace{}),
 	}
-	l.Tier = Tier{
-		syncMu: syncMu, mu: mu, status: st, dir: dir, offsets: offsets, segments: segments, state: &l.tierState,
-		metadata: metadata, producers: producers, flusher: flusher, appender: &l.appender,
-	}
+	l.Tier = Tier{core: c, metadata: metadata, producers: producers, flusher: flusher, appender: &l.appender}
 	l.Retention = Retention{
-		syncMu: syncMu, mu: mu, cfg: cfg, status: st, dir: dir, offsets: offsets, segments: segments,
-		metadata: metadata, producers: producers, appender: &l.appender, tier: &l.Tier,
-		deleted: deletedFiles{dir: dir, snapshots: snaps, tier: &l.tierState},
+		core: c, metadata: metadata, producers: producers, appender: &l.appender, tier: &l.Tier,
+		deleted: deletedFiles{core: c, snapshots: &producers.snapshots},
 	}
-	l.Compactor = Compactor{
-		syncMu: syncMu, mu: mu, cfg: cfg, status: st, dir: dir, offsets: offsets, segments: segments,
-		producers: producers, snapshots: snaps, flusher: flusher, deleted: deleted, tier: &l.tierState,
-	}
+	l.Compactor = Compactor{core: c, producers: producers, flusher: flusher, deleted: &l.Retention.deleted}
 
-	mu.producers = producers
-	cfg.Store(o.Config)
-	segments.publish(nil)
+	l.mu.producers = producers
+	l.cfg.Store(o.Config)
+	l.segments.publish(nil)
 	producers.state.RequireVerification(o.VerifyTransactions)
 	producers.reset(0)
 	l.Compactor.cleaned.Store(o.CleanedOffset)

@@ -17,11 +17,8 @@ import (
 // files as late as it can: before records are appended or count as durable. Reading them never
 // waits for the disk.
 type Metadata struct {
-	mu         *appenderMutex
-	status     *status
-	dir        *logDir
-	offsets    *logOffsets
-	onTruncate func() error // see Options
+	*core
+	onTruncate func(protocol.TopicPartition) error // see Options
 
 	topicID atomic.Pointer[protocol.TopicID] // changed with mu held; nil: unknown
 	epochs  epochs                           // no epoch begins above the end offset
@@ -64,7 +61,7 @@ func (m *Metadata) SetTopicID(id protocol.TopicID) error {
 // appended or called durable. After an error the next call tries again. The caller holds mu.
 func (m *Metadata) write() error {
 	if m.truncateUnreported {
-		if err := m.onTruncate(); err != nil {
+		if err := m.onTruncate(m.status.partition); err != nil {
 			return err
 		}
 		m.truncateUnreported = false
@@ -245,7 +242,7 @@ func (m *Metadata) reportTruncation() error {
 	if m.onTruncate == nil {
 		return nil
 	}
-	err := m.onTruncate()
+	err := m.onTruncate(m.status.partition)
 	if m.truncateUnreported = vfs.IsNoSpace(err); m.truncateUnreported {
 		return nil
 	}

@@ -3,6 +3,8 @@ package commitlog
 import (
 	"context"
 	"testing"
+
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // TestModelCopied is TestModel while the log is copied to another directory, again and again. When a
@@ -38,7 +40,7 @@ func (c *modelCopy) open(clean bool) {
 	o := c.o
 	o.FS, o.Dir, o.Clean = c.mem, copyDir, clean
 	o.RecoveryPoint, o.StartOffset, o.HighWatermark = c.point, c.pointStart, c.pointHW
-	o.OnTruncate = func() error {
+	o.OnTruncate = func(protocol.TopicPartition) error {
 		c.point, c.pointStart = min(c.point, c.to.Flusher.RecoveryPoint()), c.savedStart(c.pointStart, c.to)
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -18,12 +19,12 @@ func TestModelOnFullDisk(t *testing.T) {
 		m := newModel(t, seed)
 		m.scarce = true
 		lowered := m.o.OnTruncate
-		m.log.Metadata.onTruncate = func() error {
+		m.log.Metadata.onTruncate = func(protocol.TopicPartition) error {
 			// A log that ends below its checkpointed start offset counts as lost.
 			if m.pointStart <= m.log.EndOffset() && m.rng.IntN(3) == 0 {
 				return vfs.ErrNoSpace
 			}
-			return lowered()
+			return lowered(m.o.Partition)
 		}
 		m.o.OnTruncate = m.log.Metadata.onTruncate
 		for m.refused == 0 {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
@@ -92,7 +93,7 @@ func newModel(t *testing.T, seed uint64) *model {
 	if m.rng.IntN(4) == 0 {
 		m.o.Config.SegmentIndexBytes = 50
 	}
-	m.o.OnTruncate = func() error {
+	m.o.OnTruncate = func(protocol.TopicPartition) error {
 		m.point, m.pointStart = min(m.point, m.log.Flusher.RecoveryPoint()), m.savedStart(m.pointStart, m.log)
 		return nil
 	}

@@ -11,7 +11,7 @@ type Observer interface {
 	// offset. It is also called without a change, and must be cheap.
 	OffsetsMoved()
 	// FilesDeleted is called when a log has new files for PurgeDeleted.
-	FilesDeleted()
+	FilesDeleted(protocol.TopicPartition)
 }
 
 // ObserveNextChange has the observer called after the next change of the log's end, its segments or its synced
@@ -29,6 +29,6 @@ func (st *status) mayHaveChanged() {
 // noObserver is used if nobody observes the log.
 type noObserver struct{}
 
-func (noObserver) LogChanged(protocol.TopicPartition) {}
-func (noObserver) OffsetsMoved()                      {}
-func (noObserver) FilesDeleted()                      {}
+func (noObserver) LogChanged(protocol.TopicPartition)   {}
+func (noObserver) OffsetsMoved()                        {}
+func (noObserver) FilesDeleted(protocol.TopicPartition) {}

@@ -46,7 +46,7 @@ type Options struct {
 	// durable, or a log that ends below its start offset would be taken for lost. It is called
 	// with the log's locks held, and may only read the log's offsets. A tiered log also calls it
 	// when its first segment no longer shows the start offset.
-	OnTruncate func() error
+	OnTruncate func(protocol.TopicPartition) error
 	// Space decides which appends go on when the disk is full. Optional.
 	Space Space
 	// Aside takes the committed records that [Log.SetAsideAndTruncateTo] removes. Optional.

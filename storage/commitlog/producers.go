@@ -20,11 +20,7 @@ const noOpenTransaction int64 = math.MaxInt64
 // their state in step with the batches, stores it in snapshots, and finds the first offset that
 // an unfinished transaction holds back.
 type Producers struct {
-	mu       *appenderMutex
-	status   *status
-	dir      *logDir
-	offsets  *logOffsets
-	segments *segmentList
+	*core
 
 	// Guarded by mu.
 	state      producerstate.State

@@ -12,10 +12,7 @@ import (
 // Reader is the part of a log that finds batches by offset and by timestamp. It does not make
 // appends wait.
 type Reader struct {
-	mu       *appenderMutex // only to wait for the end of an append, see MaxTimestampOffset
-	status   *status
-	offsets  *logOffsets
-	segments *segmentList
+	*core
 
 	tail tail
 }

@@ -3,8 +3,6 @@ package commitlog
 import (
 	"fmt"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,13 +14,7 @@ import (
 // Retention is the part of a log that removes its beginning. It moves the start offset, deletes
 // expired segments, and removes the files of all deleted segments after a delay.
 type Retention struct {
-	syncMu    *sync.Mutex
-	mu        *appenderMutex
-	cfg       *atomic.Pointer[config.Topic]
-	status    *status
-	dir       *logDir
-	offsets   *logOffsets
-	segments  *segmentList
+	*core
 	metadata  *Metadata
 	producers *Producers
 	appender  *appender
@@ -124,7 +116,7 @@ func (r *Retention) beginAt(base int64, local bool) (err error) {
 	if local {
 		err = r.tier.prepareDeletion(base)
 	} else {
-		err = r.tier.state.unmark()
+		err = r.tier.tierState.unmark()
 	}
 	if err != nil {
 		return r.status.fail("applying retention", err)
@@ -149,7 +141,7 @@ type retentionLimits struct {
 
 func (r *Retention) limits() retentionLimits {
 	cfg := r.cfg.Load()
-	switch tiered := r.tier.state.enabledWith(cfg); {
+	switch tiered := r.tier.tierState.enabledWith(cfg); {
 	case !cfg.Delete:
 		return retentionLimits{-1, -1, tiered}
 	case tiered:

@@ -17,8 +17,7 @@ const maxSnapshotBytes = math.MaxInt32
 // snapshots manages the files with the producers' state. Each is named after the offset before
 // which it has that state.
 type snapshots struct {
-	dir      *logDir
-	segments *segmentList
+	*core
 
 	exist atomic.Bool // false: the directory has no snapshot, and need not be listed
 	// Guarded by the log's mu.
@@ -67,7 +66,7 @@ func (sn *snapshots) takeUnsynced() (offsets []int64) {
 }
 
 func (sn *snapshots) file(offset int64) *cachedFile {
-	return newCachedFile(sn.dir, offset, snapshotSuffix)
+	return newCachedFile(&sn.dir, offset, snapshotSuffix)
 }
 
 func (sn *snapshots) sync(offset int64) error {

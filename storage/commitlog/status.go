@@ -28,6 +28,8 @@ type status struct {
 	// Guarded by the log's mu.
 	closed    bool // by Finish, Close or Abandon
 	abandoned bool // closed without making everything durable
+
+	closedCleanly bool // Close has succeeded; guarded by the log's syncMu
 }
 
 // logger returns a logger that adds the partition's name. It is created for each message,

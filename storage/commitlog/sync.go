@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"sync"
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -9,15 +8,9 @@ import (
 
 // Flusher is the part of a log that makes records durable, and knows which ones are.
 type Flusher struct {
-	syncMu    *sync.Mutex
-	mu        *appenderMutex
-	status    *status
-	dir       *logDir
-	offsets   *logOffsets
-	segments  *segmentList
+	*core
 	metadata  *Metadata
 	producers *Producers
-	snapshots *snapshots
 
 	// synced is at most the end offset. It changes with mu held.
 	synced atomic.Int64
@@ -121,7 +114,7 @@ func (f *Flusher) syncFiles() (target int64, sealed []*segment, err error) {
 			jobs = append(jobs, job{s, s.sealed})
 		}
 	}
-	snapshots, dirChanged := f.snapshots.takeUnsynced(), f.dir.changed
+	snapshots, dirChanged := f.producers.snapshots.takeUnsynced(), f.dir.changed
 	f.dir.changed = false
 	f.mu.Unlock()
 
@@ -134,7 +127,7 @@ func (f *Flusher) syncFiles() (target int64, sealed []*segment, err error) {
 		}
 	}
 	for _, at := range snapshots {
-		if err := f.snapshots.sync(at); err != nil {
+		if err := f.producers.snapshots.sync(at); err != nil {
 			return 0, nil, err
 		}
 	}

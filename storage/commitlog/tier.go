@@ -15,13 +15,7 @@ var ErrRemote = errors.New("the offset is in remote storage")
 // Tier is the part of a log that tiered storage (KIP-405) uses. It hands out sealed segments, and learns
 // which ones have been copied. It never accesses remote storage.
 type Tier struct {
-	syncMu    *sync.Mutex
-	mu        *appenderMutex
-	status    *status
-	dir       *logDir
-	offsets   *logOffsets
-	segments  *segmentList
-	state     *tierState
+	*core
 	metadata  *Metadata
 	producers *Producers
 	flusher   *Flusher
@@ -33,7 +27,7 @@ type Tier struct {
 
 // Enabled reports whether the log is tiered. That is so with remote.storage.enable, and without it for as
 // long as some records are only in remote storage.
-func (t *Tier) Enabled() bool { return t.state.enabled() }
+func (t *Tier) Enabled() bool { return t.tierState.enabled() }
 
 // Lineage returns the leader epochs and the end offset. It never waits for the disk.
 func (t *Tier) Lineage() remote.Lineage {
@@ -49,7 +43,7 @@ func (t *Tier) Copied() int64 { return t.offsets.copiedEnd.Load() - 1 }
 // segments. epoch is the leader epoch of that record. The call is ignored if the log does not have the
 // record, because it was truncated meanwhile.
 func (t *Tier) SetCopied(offset int64, epoch int32) {
-	o := t.offsets
+	o := &t.offsets
 	o.hwMu.Lock()
 	defer o.hwMu.Unlock()
 	if offset < o.localStart() || offset < o.end.Load() && t.metadata.EpochAt(offset) == epoch {

@@ -68,7 +68,7 @@ func (t *Tier) candidate(from int64) (s Sealed, base int64, ok bool) {
 	list, stable := t.segments.list(), t.producers.lastStableOffset()
 	first := max(0, floor(list, max(from, t.offsets.start.Load())))
 	for i := first; i+1 < len(list) && list[i+1].base <= stable; i++ {
-		if s := sealedAt(t.dir, list, i); s.Size > 0 {
+		if s := sealedAt(&t.dir, list, i); s.Size > 0 {
 			return s, list[first].base, true
 		}
 	}

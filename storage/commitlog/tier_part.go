@@ -28,7 +28,7 @@ func (t *Tier) OpenStablePart(from int64, now time.Time) (*SealedFiles, error) {
 	if i < 0 {
 		return nil, nil
 	}
-	s := Sealed{BaseOffset: list[first+i].base, Size: list[first+i].size.Load(), dir: t.dir, segment: list[first+i]}
+	s := Sealed{BaseOffset: list[first+i].base, Size: list[first+i].size.Load(), dir: &t.dir, segment: list[first+i]}
 	oldest, err := s.FirstTimestamp()
 	keepMS := t.appender.cfg.Load().LocalRetentionMS
 	if age := now.UnixMilli() - oldest; err != nil || keepMS < 0 || age >= 0 && age <= keepMS {

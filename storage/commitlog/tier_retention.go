@@ -43,7 +43,7 @@ func (t *Tier) prepareDeletion(base int64) error {
 			return err
 		}
 	}
-	if err := t.state.mark(); err != nil {
+	if err := t.tierState.mark(); err != nil {
 		return err
 	}
 	list := t.segments.list()

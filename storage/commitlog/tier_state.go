@@ -14,9 +14,7 @@ import (
 // an ordinary log has one after a crash. So a log gets the empty file tieredFile before its first records
 // leave the disk.
 type tierState struct {
-	cfg     *atomic.Pointer[config.Topic]
-	dir     *logDir
-	offsets *logOffsets
+	*core
 
 	marked     bool        // tieredFile exists; guarded by the log's mu
 	endUnknown atomic.Bool // unknownEndFile exists

@@ -8,7 +8,7 @@ import "github.com/gracchus-mq/gracchus/protocol/record"
 
 // EndUnknown reports whether the log was created for an existing partition, and has been compared neither with a leader
 // nor with remote storage. Such a log has no local records, except for transaction markers.
-func (t *Tier) EndUnknown() bool { return t.state.endUnknown.Load() }
+func (t *Tier) EndUnknown() bool { return t.tierState.endUnknown.Load() }
 
 // ConfirmEnd durably ends that state. Errors wrap kerr.KafkaStorageError.
 func (t *Tier) ConfirmEnd() error {
@@ -26,7 +26,7 @@ func (t *Tier) ConfirmEnd() error {
 	if err := t.dir.syncOrFail(); err != nil {
 		return err
 	}
-	t.state.endUnknown.Store(false)
+	t.tierState.endUnknown.Store(false)
 	return nil
 }
 

@@ -73,9 +73,10 @@ type Faults struct {
 	mu      sync.Mutex
 	n       int64
 	inject  func(Call) error
-	hangs   func(Call) bool // nil: no operation hangs
-	resumed chan struct{}   // closed by Resume
-	hung    int             // number of operations that hang now
+	delay   func(Call) time.Duration // nil: no operation is delayed
+	hangs   func(Call) bool          // nil: no operation hangs
+	resumed chan struct{}            // closed by Resume
+	hung    int                      // number of operations that hang now
 }
 
 // NewFaults returns a file system that passes everything on to inner until Inject or Hang is
@@ -88,6 +89,14 @@ func (f *Faults) Inject(inject func(Call) error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.inject = inject
+}
+
+// Delay makes each operation wait for the time that delay returns. Operations wait independently of each other. delay is
+// called with a mutex held, like an injector.
+func (f *Faults) Delay(delay func(Call) time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.delay = delay
 }
 
 // Hang makes all operations hang for which hangs returns true, until Resume is called. hangs is
@@ -175,6 +184,12 @@ func (f *Faults) checkCall(c Call) error {
 	defer f.mu.Unlock()
 	f.n++
 	c.N = f.n
+	if f.delay != nil {
+		delay := f.delay(c)
+		f.mu.Unlock()
+		time.Sleep(delay)
+		f.mu.Lock()
+	}
 	if f.hangs != nil && f.hangs(c) {
 		goOn := f.resumed
 		f.hung++
