@@ -24,7 +24,9 @@ type Config struct {
 	// NextProducerID returns a producer id that was never used. It may block. Its error is
 	// given to the client.
 	NextProducerID func(ctx context.Context) (int64, error)
-	Logger         *slog.Logger // nil discards
+	// MarkerConnections is the number of connections for markers to each broker [1].
+	MarkerConnections int
+	Logger            *slog.Logger // nil discards
 }
 
 // Coordinator coordinates the transactional ids whose partitions of __transaction_state this

@@ -36,7 +36,7 @@ type brokers struct {
 	down     map[int32]bool
 	hung     map[int32]chan struct{} // answers when it is closed
 	requests map[int32]int
-	inFlight map[int32]int
+	inFlight map[peer.Target]int
 	// written is asked whether a marker may be written: a broker that is not to write it
 	// never answers.
 	written func(tp protocol.TopicPartition, marker string) bool
@@ -47,7 +47,7 @@ func newBrokers() *brokers {
 		view:    cluster.NewView(),
 		leaders: map[protocol.TopicPartition]int32{}, markers: map[protocol.TopicPartition][]string{},
 		fenced: map[protocol.TopicPartition]int32{}, refuse: map[protocol.TopicPartition]error{},
-		down: map[int32]bool{}, hung: map[int32]chan struct{}{}, requests: map[int32]int{}, inFlight: map[int32]int{},
+		down: map[int32]bool{}, hung: map[int32]chan struct{}{}, requests: map[int32]int{}, inFlight: map[peer.Target]int{},
 	}
 }
 
@@ -112,14 +112,14 @@ func (b *brokers) Send(ctx context.Context, to peer.Target, req kmsg.Request) (k
 	}
 	hung := b.hung[to.Broker]
 	b.requests[to.Broker]++
-	b.inFlight[to.Broker]++
-	if b.inFlight[to.Broker] > 1 {
-		panic("two requests are on their way to a broker")
+	b.inFlight[to]++
+	if b.inFlight[to] > 1 {
+		panic("two requests are on their way on a connection")
 	}
 	b.mu.Unlock()
 	defer func() {
 		b.mu.Lock()
-		b.inFlight[to.Broker]--
+		b.inFlight[to]--
 		b.mu.Unlock()
 	}()
 	if hung != nil {

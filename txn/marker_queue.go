@@ -49,12 +49,10 @@ func takeMarkers(waiting []marker) (batch, rest []marker) {
 }
 
 // byTransaction groups markers, and leaves out the transactions that are done.
-func (m *markerSender) byTransaction(batch []marker) (list []queuedMarkers) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func byTransaction(batch []marker) (list []queuedMarkers) {
 	index := map[*pendingCompleteTxn]int{}
 	for _, k := range batch {
-		if k.txn.done {
+		if k.txn.done.Load() {
 			continue
 		}
 		i, known := index[k.txn]
@@ -71,7 +69,7 @@ func (m *markerSender) byTransaction(batch []marker) (list []queuedMarkers) {
 // send sends markers to a broker, and completes the transactions that then have all of theirs.
 func (m *markerSender) send(ctx context.Context, to peer.Target, batch []marker) {
 	growstack.ForAppend()
-	list := m.byTransaction(batch)
+	list := byTransaction(batch)
 	if len(list) == 0 || ctx.Err() != nil {
 		return
 	}
@@ -79,16 +77,12 @@ func (m *markerSender) send(ctx context.Context, to peer.Target, batch []marker)
 	if err != nil {
 		m.warn("cannot send transaction markers; trying again", "broker", to.Broker, "transactions", len(list), "err", err)
 	}
-	for _, t := range m.handleResponse(to.Broker, list, codes) {
-		markersWritten(t.entry)
-	}
+	m.handleResponse(to.Broker, list, codes)
 }
 
 // handleResponse handles the response to a request. Markers without a code are tried again, which
-// are all of them if there was no response. It returns the transactions that are now complete.
-func (m *markerSender) handleResponse(broker int32, list []queuedMarkers, codes markerCodes) (done []*pendingCompleteTxn) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+// are all of them if there was no response.
+func (m *markerSender) handleResponse(broker int32, list []queuedMarkers, codes markerCodes) {
 	for _, k := range list {
 		for _, tp := range k.partitions {
 			code, ok := codes[markerKey{k.producerID, tp}]
@@ -98,27 +92,23 @@ func (m *markerSender) handleResponse(broker int32, list []queuedMarkers, codes 
 			}
 			m.handleResult(broker, k.pendingCompleteTxn, tp, kerr.ErrorForCode(code))
 		}
-		if m.finishIfDone(k.pendingCompleteTxn) {
-			done = append(done, k.pendingCompleteTxn)
-		}
 	}
-	return done
 }
 
-// handleResult handles the result of one marker. mu is held.
+// handleResult handles the result of one marker.
 func (m *markerSender) handleResult(broker int32, t *pendingCompleteTxn, tp protocol.TopicPartition, err error) {
 	switch {
-	case t.done:
+	case t.done.Load():
 	case err == nil, errors.Is(err, kerr.UnsupportedForMessageFormat), errors.Is(err, kerr.UnsupportedVersion):
-		t.partitionsLeft-- // a partition that cannot store transactions has no records of this one
+		m.partitionDone(t) // a partition that cannot store transactions has no records of this one
 	case errors.Is(err, kerr.PolicyViolation):
-		t.partitionsLeft-- // a mirror has closed it, so it has refused the records, too
+		m.partitionDone(t) // a mirror has closed it, so it has refused the records, too
 	case errors.Is(err, kerr.InvalidProducerEpoch):
 		// The partition has seen a later epoch of the producer. A producer gets a later epoch
 		// only when all markers are written, so the transaction log must have lost something. The
 		// partition will never accept the marker. In Kafka the transaction stays incomplete.
 		m.logger.Error("a partition refuses a transaction marker, because it knows a later epoch of the producer than the coordinator does", "partition", tp, "producer", t.producerID, "epoch", t.epoch, "err", err)
-		t.partitionsLeft--
+		m.partitionDone(t)
 	case errors.Is(err, kerr.TransactionCoordinatorFenced):
 		m.logger.Warn("another broker has become the coordinator of a transaction", "partition", tp, "producer", t.producerID, "epoch", t.coordinatorEpoch)
 		m.finish(t)

@@ -3,7 +3,9 @@ package txn
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
@@ -22,8 +24,11 @@ const markerRetry = 100 * time.Millisecond
 // Until its marker is written, each partition of a transaction is in one of three places: in the
 // queue of a broker, in the request that is being sent to that broker, or in retries.
 //
-// Concurrency: mu guards the fields below it. It comes before the batcher's lock. No callback runs
-// while mu is held. One goroutine runs while there are retries.
+// A request waits until its slowest partition has replicated its marker. So a large broker has several connections to
+// each leader.
+//
+// Concurrency: whoever holds a marker may count it in its transaction. mu guards the fields below it, so only markers
+// that fail need it. No callback runs while mu is held. One goroutine runs while there are retries.
 type markerSender struct {
 	view         *cluster.View
 	sender       peer.Sender
@@ -34,9 +39,9 @@ type markerSender struct {
 
 	tasks   async.Group
 	batcher peer.Batcher[marker]
+	pending sync.Map // its keys are the *pendingCompleteTxn that are not done
 
 	mu       sync.Mutex
-	pending  map[*pendingCompleteTxn]struct{}
 	retries  []marker
 	retrying bool
 }
@@ -46,34 +51,37 @@ type pendingCompleteTxn struct {
 	entry *txnEntry
 	*logValue
 	coordinatorEpoch int32
-	partitionsLeft   int  // the number of partitions without a marker
-	done             bool // removed: complete, or no longer coordinated here
+	partitionsLeft   atomic.Int64 // the number of partitions without a marker
+	done             atomic.Bool  // removed: complete, or no longer coordinated here
 }
 
 func newMarkerSender(cfg Config, view *cluster.View, sender peer.Sender) *markerSender {
 	m := &markerSender{
 		view: view, sender: sender, partitionsOf: cfg.PartitionsOf, timeout: cfg.RequestTimeout, logger: cfg.Logger,
-		pending: map[*pendingCompleteTxn]struct{}{},
 	}
-	m.batcher = peer.Batcher[marker]{Tasks: &m.tasks, Purpose: peer.ForTransactions, Take: takeMarkers, Send: m.send}
+	m.batcher = peer.Batcher[marker]{Tasks: &m.tasks, Purpose: peer.ForMarkers, Connections: cfg.MarkerConnections, Take: takeMarkers, Send: m.send}
 	return m
 }
 
 // add begins to write the markers of a transaction, unless the leadership has ended.
 func (m *markerSender) add(e *txnEntry, d *logValue) {
-	t := &pendingCompleteTxn{entry: e, logValue: d, coordinatorEpoch: e.Partition.Epoch, partitionsLeft: len(d.partitions)}
-	markers := make([]marker, len(d.partitions))
-	for i, tp := range d.partitions {
-		markers[i] = marker{t, tp}
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	t := &pendingCompleteTxn{entry: e, logValue: d, coordinatorEpoch: e.Partition.Epoch}
 	if e.Partition.Resigned() || m.tasks.Stopped() {
 		return
 	}
-	m.pending[t] = struct{}{}
-	if m.finishIfDone(t) {
+	if len(d.partitions) == 0 {
 		m.tasks.Go(func(context.Context) { markersWritten(e) }) // this may be a callback of the log
+		return
+	}
+	t.partitionsLeft.Store(int64(len(d.partitions)))
+	m.pending.Store(t, nil)
+	if e.Partition.Resigned() { // drop may have missed it
+		m.finish(t)
+		return
+	}
+	markers := make([]marker, len(d.partitions))
+	for i, tp := range d.partitions {
+		markers[i] = marker{t, tp}
 	}
 	m.route(markers)
 }
@@ -81,32 +89,33 @@ func (m *markerSender) add(e *txnEntry, d *logValue) {
 // drop forgets the transactions of a leadership that has ended. The next coordinator writes their
 // markers again.
 func (m *markerSender) drop(p *partition) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for t := range m.pending {
+	for key := range m.pending.Range {
+		t := key.(*pendingCompleteTxn)
 		if t.entry.Partition == p {
 			m.finish(t)
 		}
 	}
 }
 
-// finish removes a transaction. mu is held.
-func (m *markerSender) finish(t *pendingCompleteTxn) {
-	t.done = true
-	delete(m.pending, t)
+// finish removes a transaction. It returns false if that had been done before.
+func (m *markerSender) finish(t *pendingCompleteTxn) bool {
+	m.pending.Delete(t)
+	return !t.done.Swap(true)
 }
 
-// finishIfDone removes a transaction if all its markers are written, and reports whether it did.
-// mu is held.
-func (m *markerSender) finishIfDone(t *pendingCompleteTxn) bool {
-	if t.done || t.partitionsLeft > 0 {
-		return false
+// partitionDone counts a partition that needs no marker any more. After the last one, it takes the transaction's next step.
+func (m *markerSender) partitionDone(t *pendingCompleteTxn) {
+	left := t.partitionsLeft.Add(-1)
+	if left > 0 {
+		return
 	}
-	m.finish(t)
-	return true
+	first := m.finish(t)
+	if first {
+		markersWritten(t.entry)
+	}
 }
 
-// route adds markers to the queues of their partitions' leaders. mu is held.
+// route adds markers to the queues of their partitions' leaders.
 func (m *markerSender) route(markers []marker) {
 	view := m.view.Snapshot()
 	byLeader := map[int32][]marker{}
@@ -122,11 +131,10 @@ func (m *markerSender) route(markers []marker) {
 	}
 }
 
-// retry tries a partition again later. mu is held.
+// retry tries a partition again later.
 func (m *markerSender) retry(t *pendingCompleteTxn, tp protocol.TopicPartition) {
-	if t.done {
-		return
-	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	m.retries = append(m.retries, marker{t, tp})
 	if !m.retrying {
 		m.retrying = m.tasks.Go(m.retryLoop)
@@ -142,47 +150,39 @@ func (m *markerSender) retryLoop(ctx context.Context) {
 // retryAll adds all retries to the queues of the partitions' current leaders. It returns false if
 // there were no retries.
 func (m *markerSender) retryAll(ctx context.Context) bool {
-	gone := m.countUnknownTopics(ctx)
 	m.mu.Lock()
-	if len(m.retries) == 0 {
-		m.retrying = false
-		m.mu.Unlock()
+	retries := m.retries
+	m.retries = nil
+	m.retrying = len(retries) > 0
+	m.mu.Unlock()
+	if len(retries) == 0 {
 		return false
 	}
+	retries = slices.DeleteFunc(retries, func(k marker) bool { return k.txn.done.Load() })
+	gone := m.countUnknownTopics(ctx, retries)
 	var again []marker
-	var done []*pendingCompleteTxn
-	for _, k := range m.retries {
+	for _, k := range retries {
 		if n, asked := gone[k.tp.Topic]; asked && k.tp.Partition >= n {
-			k.txn.partitionsLeft--
-		} else if !k.txn.done {
+			m.partitionDone(k.txn)
+		} else {
 			again = append(again, k)
 		}
-		if m.finishIfDone(k.txn) {
-			done = append(done, k.txn)
-		}
 	}
-	m.retries = nil
 	m.route(again)
-	m.mu.Unlock()
-	for _, t := range done {
-		markersWritten(t.entry)
-	}
 	return true
 }
 
 // countUnknownTopics reads the number of partitions of topics that the view does not know. Such a
 // topic was deleted, or this broker has just started and was not told of it yet. In the second
 // case the marker is still needed: without it, read_committed consumers would wait for ever.
-func (m *markerSender) countUnknownTopics(ctx context.Context) map[string]int32 {
+func (m *markerSender) countUnknownTopics(ctx context.Context, markers []marker) map[string]int32 {
 	unknown := map[string]int32{}
 	view := m.view.Snapshot()
-	m.mu.Lock()
-	for _, k := range m.retries {
-		if _, known := view.Partition(k.tp); !known && !k.txn.done {
+	for _, k := range markers {
+		if _, known := view.Partition(k.tp); !known {
 			unknown[k.tp.Topic] = 0
 		}
 	}
-	m.mu.Unlock()
 	for topic := range unknown {
 		n, err := m.partitionsOf(ctx, topic)
 		if err != nil {

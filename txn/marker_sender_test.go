@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 func idPartition(id string) int32 { return coordinator.PartitionFor(id, 2) }
@@ -362,5 +363,22 @@ func TestMarkersBehindDroppedOnesAreSent(t *testing.T) {
 		synctest.Wait()
 		l.expect(x, "CompleteCommit 1000/0")
 		l.expect(x+"x", "CompleteCommit 1001/0")
+	})
+}
+
+// With several connections, a request that waits for a slow partition holds up no later transaction.
+func TestSlowRequestHoldsOneConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, x := newLeader(t, func(c *Config) { c.MarkerConnections = 2 })
+		defer l.stop()
+		l.brokers.set(func() {
+			l.brokers.written = func(tp protocol.TopicPartition, _ string) bool { return tp.Topic != "t" }
+		})
+		l.decided(x, "t-0")
+		synctest.Wait()
+		l.decided(x+"x", "u-0")
+		synctest.Wait()
+		l.expect(x, "PrepareCommit 1000/0 [t-0]")
+		l.expectIn("u-0", "commit 1001/0")
 	})
 }

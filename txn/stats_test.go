@@ -18,8 +18,9 @@ func (c *Coordinator) Stats() Stats {
 	return s
 }
 
-func (m *markerSender) count() int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return len(m.pending)
+func (m *markerSender) count() (n int) {
+	for range m.pending.Range {
+		n++
+	}
+	return n
 }
