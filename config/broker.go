@@ -184,6 +184,7 @@ type Replication struct {
 	FetchBackoff     time.Duration // replica.fetch.backoff.ms
 	SocketTimeout    time.Duration // replica.socket.timeout.ms
 	ElectionWait     time.Duration // gracchus.leader.election.wait.ms
+	Fetchers         int           // num.replica.fetchers; 0 if it is not set, and then follows the cores
 
 	Samples        int           // replication.quota.window.num
 	SampleTime     time.Duration // replication.quota.window.size.seconds

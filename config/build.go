@@ -22,7 +22,7 @@ func build(given map[string]string, java JVM) (*Broker, error) {
 		RequestTimeout: v.millis("request.timeout.ms"), FailoverTimeout: v.millis("gracchus.failover.timeout.ms"),
 		Storage: storageOf(v), Cleaner: cleanerOf(v, given), Topics: topicsOf(v), Leaders: leadersOf(v, given),
 		Fetch:            fetchOf(v, given),
-		Replication:      replicationOf(v),
+		Replication:      replicationOf(v, given),
 		Producers:        Producers{Expiration: v.millis("producer.id.expiration.ms"), ExpirationCheck: v.millis("producer.id.expiration.check.interval.ms")},
 		Offsets:          offsetsOf(v),
 		Groups:           groupsOf(v),
@@ -239,14 +239,18 @@ func cleanerOf(v values, given map[string]string) Cleaner {
 	}
 }
 
-func replicationOf(v values) Replication {
+func replicationOf(v values, given map[string]string) Replication {
+	fetchers := 0
+	if _, set := given["num.replica.fetchers"]; set {
+		fetchers = max(int(v.int32("num.replica.fetchers")), 1)
+	}
 	return Replication{
 		LagTimeMax: v.millis("replica.lag.time.max.ms"), FetchWait: v.millis("replica.fetch.wait.max.ms"),
 		FetchMinBytes: v.int32("replica.fetch.min.bytes"), FetchMaxBytes: v.int32("replica.fetch.max.bytes"),
 		ResponseMaxBytes: v.int32("replica.fetch.response.max.bytes"),
 		FetchBackoff:     v.millis("replica.fetch.backoff.ms"), SocketTimeout: v.millis("replica.socket.timeout.ms"),
-		ElectionWait: v.millis("gracchus.leader.election.wait.ms"),
-		Samples:      int(v.int32("replication.quota.window.num")), SampleTime: v.seconds("replication.quota.window.size.seconds"),
+		ElectionWait: v.millis("gracchus.leader.election.wait.ms"), Fetchers: fetchers,
+		Samples: int(v.int32("replication.quota.window.num")), SampleTime: v.seconds("replication.quota.window.size.seconds"),
 		MoveSamples:    int(v.int32("alter.log.dirs.replication.quota.window.num")),
 		MoveSampleTime: v.seconds("alter.log.dirs.replication.quota.window.size.seconds"),
 	}

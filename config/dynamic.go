@@ -56,7 +56,7 @@ var listenerLimits = []string{maxConnections, maxConnectionRate, "num.network.th
 // ofListeners are the properties that Kafka applies by setting up the listeners anew.
 var ofListeners = []string{"listeners", "advertised.listeners", "listener.security.protocol.map", maxConnections, maxConnectionRate, "num.network.threads"}
 
-// threads are numbers of Kafka's threads. They change without effect: goroutines need no such number.
+// threads are numbers of Kafka's threads. Only that of the fetchers has an effect: goroutines need no such number.
 var threads = []string{"background.threads", "num.io.threads", "num.network.threads", "num.recovery.threads.per.data.dir", "num.replica.fetchers"}
 
 // checkDynamic returns an error if a property cannot have this value in a dynamic layer. before is the

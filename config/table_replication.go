@@ -21,8 +21,9 @@ var replicationProperties = []property{
 		doc: "A follower's fetch fails if there is no response after this many milliseconds."},
 	{name: "replica.socket.receive.buffer.bytes", kind: kindInt, value: "65536", status: noEffect,
 		doc: "This is the receive buffer (SO_RCVBUF) of a follower's connection, in bytes."},
-	{name: "num.replica.fetchers", kind: kindInt, value: "1", mode: clusterWide, status: noEffect,
-		doc: "This is the number of connections on which a broker fetches from one other broker."},
+	{name: "num.replica.fetchers", kind: kindInt, value: "1", mode: clusterWide, status: effective,
+		doc: "This is the number of connections on which a broker fetches from one other broker. Each log directory gets an equal part, and at least one. " +
+			"Unless you set it, there is one for every four cores, and fewer in a large cluster."},
 	{name: "num.replica.alter.log.dirs.threads", kind: kindInt, value: null, status: noEffect,
 		doc: "This is the number of threads that move partitions between log directories."},
 	{name: "replica.selector.class", kind: kindString, value: null, status: effective,

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -241,4 +242,26 @@ func BenchmarkAppend(b *testing.B) {
 			}
 		})
 	}
+}
+
+// BenchmarkParallelAppends appends to one partition for each processor, all in one log directory. With -cpu 64 and
+// -mutexprofile it shows what the partitions share.
+func BenchmarkParallelAppends(b *testing.B) {
+	w := newWorldOn(b, vfs.OS(), b.TempDir())
+	partitions := make(chan *Partition, runtime.GOMAXPROCS(0))
+	for n := range cap(partitions) {
+		partitions <- w.leads(protocol.TopicPartition{Topic: "t", Partition: int32(n)}, 5)
+	}
+	b.ReportAllocs()
+	b.ResetTimer()
+	b.RunParallel(func(pb *testing.PB) {
+		p, data := <-partitions, batch(b, 1, 1)
+		for pb.Next() {
+			record.Batch(data).SetBaseOffset(0)
+			if _, err := p.Append(data, produceAll()); err != nil {
+				b.Error(err)
+				return
+			}
+		}
+	})
 }

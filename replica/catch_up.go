@@ -31,13 +31,14 @@ type backlogs struct {
 	queued      []*fetchedPartition            // some may have left the fetcher, or are delayed
 	active      map[*fetchedPartition]struct{} // all of them are in the session, except during a pause
 	pacer       pacing.Pacer
+	steps       int       // Sizes.CopySteps
 	gotRecords  bool      // the last response had records for the active ones
 	otherBytes  int       // of partitions in sync, in the last response
 	quiet       bool      // no producers waited for this broker at the last response
 	hurried     bool      // their leader got records so fast that the last chunk had no pause
 	pausedUntil time.Time // zero without a pause
 
-	producers pacing.Producers // only those that wait for this fetcher's connection, coordinators included
+	producers *pacing.Producers // of the fetcher's group
 }
 
 // checkLag is called for a partition outside of backlogs that got bytes. behind is how many records it lacked
@@ -56,12 +57,20 @@ func (f *fetcher) checkLag(c *fetchedPartition, bytes int, behind int64) {
 	}
 }
 
-// chunkSize returns about how many bytes are copied between two pauses. A produce may have to wait for them.
+// chunkSize returns about how many bytes are copied in one step. A produce may have to wait for them.
 func (r *backlogs) chunkSize() int32 {
 	if r.producers.Active() {
 		return chunkBytes / 2
 	}
 	return chunkBytes
+}
+
+// responseSize returns how many bytes of backlogs a response may have. Without producers, it has all steps up to the pause.
+func (r *backlogs) responseSize() int64 {
+	if r.producers.Active() {
+		return int64(r.chunkSize())
+	}
+	return int64(r.steps) * chunkBytes
 }
 
 // allow reports whether the partition may be in the session now.
@@ -127,7 +136,7 @@ func (f *fetcher) limitForCatchUp(req *kmsg.FetchRequest, now time.Time) {
 	}
 	if len(r.active) > 0 && !r.hurried && !f.throttles.Follower.Limited() {
 		// The partitions in sync share the response. If it is too small for them, the next one is larger.
-		req.MaxBytes = int32(min(int64(req.MaxBytes), int64(r.chunkSize())+2*int64(others)))
+		req.MaxBytes = int32(min(int64(req.MaxBytes), r.responseSize()+2*int64(others)))
 	}
 }
 
@@ -146,7 +155,7 @@ func (f *fetcher) pauseCatchUp(begun time.Time) {
 	}
 	now := time.Now()
 	r.pacer.Add(pacing.Work{Took: now.Sub(begun)})
-	rule := copyRule(r.chunkSize())
+	rule := copyRule(r.chunkSize(), r.steps)
 	if r.quiet && !r.hurried {
 		rule.StepTime = minQuietPause
 	}

@@ -21,7 +21,7 @@ func reassignedFetcher(w *world, n int) (*fetcher, []*fetchedPartition) {
 	settings := config.Replication{FetchWait: 500 * time.Millisecond, FetchMaxBytes: 1 << 20, ResponseMaxBytes: 10 << 20, FetchBackoff: time.Second}
 	fs := newFetchers(self, func() int64 { return 70 }, settings, nil, slog.New(slog.DiscardHandler))
 	fs.throttles = Throttles{}.orUnlimited()
-	f := newFetcher(2, 0, fs)
+	f := newFetcher(&fetcherGroup{groupKey: groupKey{leader: 2}}, 0, fs)
 	for i := range n + 1 {
 		tp := protocol.TopicPartition{Topic: "t", Partition: int32(i)}
 		c := RoleChange{Partition: tp, TopicID: tID, Leader: 2, Replicas: []int32{self, 2}, ISR: []int32{2}, Adding: []int32{self}, IsNew: true}
@@ -33,7 +33,7 @@ func reassignedFetcher(w *world, n int) (*fetcher, []*fetchedPartition) {
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		f.add(p, p.role.Load())
+		f.add(p, assignment{role: p.role.Load()})
 	}
 	all := make([]*fetchedPartition, n+1)
 	for p, c := range f.partitions {
@@ -182,7 +182,7 @@ func TestRestAfterChunk(t *testing.T) {
 	} {
 		var p pacing.Pacer
 		p.Add(c.chunk)
-		if got, _ := p.Next(copyRule(chunkBytes)); got != c.want {
+		if got, _ := p.Next(copyRule(chunkBytes, 1)); got != c.want {
 			t.Errorf("%s: pauses %v, want %v", name, got, c.want)
 		}
 	}

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"runtime"
 	"sync"
 	"time"
 )
@@ -17,8 +16,9 @@ const usualChangeTime = 100 * time.Millisecond
 
 // partitionChanges are changes of n partitions, numbered from 0. Each can hang.
 type partitionChanges struct {
-	n  int
-	do func(i int) error
+	n       int
+	workers int // Sizes.Workers
+	do      func(i int) error
 	// hangs reports whether a change will hang or, if it has begun and not ended in time, does
 	// hang.
 	hangs        func(i int, begun bool) bool
@@ -33,7 +33,7 @@ func (c partitionChanges) run() []error {
 		return nil
 	}
 	r := &changeRun{partitionChanges: c, errs: make([]error, c.n), done: make(chan struct{}), running: map[int]runningChange{}}
-	for range min(c.n, 2*runtime.GOMAXPROCS(0)) {
+	for range min(c.n, c.workers) {
 		go r.work()
 	}
 	ticker := time.NewTicker(usualChangeTime / 4)
@@ -157,10 +157,10 @@ func (r *changeRun) giveUpIfHanging(i int) {
 }
 
 // forEach calls f for 0 to n−1, several at a time, since most of the work waits for a disk.
-func forEach(n int, f func(i int)) {
+func forEach(n, workers int, f func(i int)) {
 	var group sync.WaitGroup
 	next := make(chan int)
-	for range min(n, 2*runtime.GOMAXPROCS(0)) {
+	for range min(n, workers) {
 		group.Go(func() {
 			for i := range next {
 				f(i)

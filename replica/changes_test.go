@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -20,13 +19,14 @@ func TestSlowAndHangingChanges(t *testing.T) {
 			quick
 			kinds
 		)
-		n := kinds * 2 * runtime.GOMAXPROCS(0)
+		n := kinds * 4
 		errHangs := errors.New("hangs")
 		disk := make(chan struct{})
 		calls, late := make([]atomic.Int32, n), make([]atomic.Int32, n)
 		begin := time.Now()
 		errs := partitionChanges{
-			n: n,
+			workers: 4,
+			n:       n,
 			do: func(i int) error {
 				calls[i].Add(1)
 				switch i % kinds {
@@ -61,10 +61,11 @@ func TestSlowAndHangingChanges(t *testing.T) {
 // A worker that was replaced ends after its slow change, so the limit holds again.
 func TestConcurrentChangesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		limit := 2 * runtime.GOMAXPROCS(0)
+		limit := 4
 		var running atomic.Int32
 		partitionChanges{
-			n: 100 * limit,
+			workers: 4,
+			n:       100 * limit,
 			do: func(i int) error {
 				if i == 0 {
 					time.Sleep(2 * usualChangeTime)

@@ -21,8 +21,8 @@
 //
 // # How a follower follows
 //
-// There is one fetcher for each leader and each log directory, with a connection, a fetch
-// session and buffers of its own, and one request at a time. The next request tells the
+// Each leader has up to num.replica.fetchers fetchers, and at least one for each log directory. A fetcher has a
+// connection, a fetch session and buffers of its own, and one request at a time. The next request tells the
 // leader that the last response is in the log, so the fetcher sends it at once. A thousand
 // idle partitions cost two requests a second.
 //

@@ -75,6 +75,7 @@ func (f *fetcher) applyData(c *fetchedPartition, q *kmsg.FetchResponseTopicParti
 		records: q.RecordBatches, highWatermark: q.HighWatermark, logStart: q.LogStartOffset,
 		stalled: c.stall.holdsUp(c.position.offset, q.HighWatermark, c.p.shared.lagMax, now),
 	})
+	f.noteLag(c)
 	if len(q.RecordBatches) > 0 {
 		c.stall.note(err, now)
 		err = c.checkProgress(err)
@@ -203,7 +204,7 @@ func (f *fetcher) sync() {
 		return
 	}
 	errs := make([]error, len(f.unsynced))
-	forEach(len(f.unsynced), func(i int) {
+	forEach(len(f.unsynced), f.sizes.Workers, func(i int) {
 		log := f.unsynced[i].role.log
 		errs[i] = log.Flusher.Sync(log.EndOffset())
 	})

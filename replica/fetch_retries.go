@@ -23,7 +23,7 @@ func (f *fetcher) delayBy(c *fetchedPartition, pause time.Duration) {
 	c.failures++
 	spaced := time.Duration(len(f.delayed)) * retrySpacing
 	pause = max(pause, spaced.Truncate(firstBackoff)) // in steps, so that the retries share few requests
-	f.delayed[c] = time.Now().Add(min(pause, f.settings.FetchBackoff))
+	f.delayUntil(c, time.Now().Add(min(pause, f.settings.FetchBackoff)))
 }
 
 // roleBackoff is what each attempt adds to the pause of a partition whose leader lacks its role. The controller's
@@ -37,10 +37,8 @@ func (f *fetcher) delayForRole(c *fetchedPartition) {
 
 // limitForRetries lets the leader respond when the next failed partition is due.
 func (f *fetcher) limitForRetries(req *kmsg.FetchRequest, now time.Time) {
-	for c, at := range f.delayed {
-		if c.failures > 0 {
-			req.MaxWaitMillis = int32(min(int64(req.MaxWaitMillis), max(at.Sub(now).Milliseconds(), 0)+1))
-		}
+	if d, ok := f.retries.first(f.delayed); ok {
+		req.MaxWaitMillis = int32(min(int64(req.MaxWaitMillis), max(d.until.Sub(now).Milliseconds(), 0)+1))
 	}
 }
 
@@ -53,13 +51,15 @@ func (f *fetcher) backoff(failures int) time.Duration {
 }
 
 func (f *fetcher) retryDelayed(now time.Time) {
-	for c, at := range f.delayed {
-		if at.After(now) {
-			continue
+	for {
+		d, ok := f.nextDelay()
+		if !ok || d.until.After(now) {
+			return
 		}
+		c := d.partition
 		if c.starting != nil {
 			if wait := f.pollRemoteStart(c); wait > 0 {
-				f.delayed[c] = now.Add(wait)
+				f.delayUntil(c, now.Add(wait))
 				continue
 			}
 		}

@@ -37,10 +37,10 @@ func TestRetryForMissingRole(t *testing.T) {
 
 func TestOnlyNewRoleEndsPause(t *testing.T) {
 	f, all := reassignedFetcher(newWorld(t), 0)
-	if f.change(all[0].p, nil); len(f.changed) > 0 {
+	if f.change(all[0].p, assignment{}); len(f.changed) > 0 {
 		t.Error("the fetcher dials again because it has lost a partition")
 	}
-	if f.change(all[0].p, all[0].role); len(f.changed) == 0 {
+	if f.change(all[0].p, assignment{role: all[0].role}); len(f.changed) == 0 {
 		t.Error("a new role does not wake the fetcher")
 	}
 }

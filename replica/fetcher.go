@@ -23,19 +23,21 @@ import (
 // which advances the leader's high watermark. So the fetcher sends it as soon as the last
 // response is in the logs.
 //
-// Concurrency: one goroutine, run, owns all fields but those that changing guards, and those for
-// metrics.
+// Concurrency: one goroutine, run, owns all fields but those that changing guards, and those whose
+// comments say otherwise.
 type fetcher struct {
 	*fetchers
-	leader int32
+	group *fetcherGroup
+	fetcherID
 	logger *slog.Logger
 
 	changing sync.Mutex
-	changes  map[*Partition]*role // new roles; nil: stop fetching the partition
-	changed  chan struct{}        // holds at most one signal
-	cancel   context.CancelFunc   // interrupts run; nil before it has started
+	changes  map[*Partition]assignment
+	changed  chan struct{}      // holds at most one signal
+	cancel   context.CancelFunc // interrupts run; nil before it has started
 
-	assigned int // number of partitions; guarded by fetchers.mu
+	share  share       // guarded by fetchers.mu
+	uneven atomic.Bool // the number of fetchers has changed; any goroutine may set it
 
 	silence peer.Silence // of the leader; any goroutine may check it
 
@@ -44,11 +46,12 @@ type fetcher struct {
 	requests metrics.Counter
 	rate     metrics.Rate // of requests
 
+	delays
 	session        fetchSession
 	epoch          int64 // the broker epoch that the session's requests carry
 	partitions     map[*Partition]*fetchedPartition
 	byTarget       map[fetchTarget]*fetchedPartition
-	delayed        map[*fetchedPartition]time.Time   // partitions that have failed or wait, and when to try them again
+	lagging        map[*fetchedPartition]struct{}    // partitions that lacked committed records after their last response
 	inDoubt        map[*fetchedPartition]*doubtCheck // partitions whose logs may have lost records
 	withoutTopicID int                               // number of partitions whose topic has no id
 	conn           peer.FetchConn
@@ -60,30 +63,39 @@ type fetcher struct {
 	backlogs       backlogs
 }
 
-func newFetcher(leader int32, number int, fs *fetchers) *fetcher {
+// assignment gives a fetcher a partition, or takes it away.
+type assignment struct {
+	role  *role // nil: stop fetching the partition
+	begun bool  // another fetcher has fetched in this role
+}
+
+func newFetcher(g *fetcherGroup, number int, fs *fetchers) *fetcher {
 	return &fetcher{
 		fetchers:   fs,
-		leader:     leader,
-		logger:     fs.logger.With("leader", leader),
-		changes:    map[*Partition]*role{},
+		group:      g,
+		fetcherID:  fetcherID{g.leader, number},
+		logger:     fs.logger.With("leader", g.leader),
+		share:      share{byTopic: map[string]int32{}},
+		changes:    map[*Partition]assignment{},
 		changed:    make(chan struct{}, 1),
 		session:    newFetchSession(),
 		partitions: map[*Partition]*fetchedPartition{},
 		byTarget:   map[fetchTarget]*fetchedPartition{},
-		delayed:    map[*fetchedPartition]time.Time{},
+		delays:     delays{delayed: map[*fetchedPartition]time.Time{}},
+		lagging:    map[*fetchedPartition]struct{}{},
 		inDoubt:    map[*fetchedPartition]*doubtCheck{},
-		backlogs:   backlogs{active: map[*fetchedPartition]struct{}{}},
+		backlogs:   backlogs{active: map[*fetchedPartition]struct{}{}, steps: fs.sizes.CopySteps, producers: &g.producers},
 		conn:       peer.FetchConn{ClientID: "broker-" + strconv.Itoa(int(fs.broker)) + "-fetcher-" + strconv.Itoa(number), Timeout: fs.settings.SocketTimeout},
 	}
 }
 
-// change gives a partition another role; nil stops fetching it from this leader. A new role ends the pause after a
+// change gives a partition another role, or takes it away. A new role ends the pause after a
 // failure. The leader ends a request that waits there (see Replicas.ExpectsFollower).
-func (f *fetcher) change(p *Partition, r *role) {
+func (f *fetcher) change(p *Partition, a assignment) {
 	f.changing.Lock()
-	f.changes[p] = r
+	f.changes[p] = a
 	f.changing.Unlock()
-	if r != nil { // else each partition of a dead leader would cause another dial
+	if a.role != nil { // else each partition of a dead leader would cause another dial
 		async.Signal(f.changed)
 	}
 }
@@ -98,6 +110,7 @@ func (f *fetcher) interrupt() {
 	}
 }
 
+// run fetches until ctx ends or the fetcher has no partitions.
 func (f *fetcher) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		untilInterrupt, cancel := context.WithCancel(ctx)
@@ -105,15 +118,27 @@ func (f *fetcher) run(ctx context.Context) {
 		f.cancel = cancel
 		f.changing.Unlock()
 		f.fetchUntilDone(untilInterrupt)
+		cancel()
+		if f.retire(f) {
+			f.applyRoleChanges() // this cancels what still runs for its former partitions
+			return
+		}
 		f.failures = 0
 		f.restartSession()
 	}
 }
 
+// fetchUntilDone returns when ctx ends or nothing is left to fetch.
 func (f *fetcher) fetchUntilDone(ctx context.Context) {
 	defer f.conn.Close()
 	for ctx.Err() == nil {
+		if f.uneven.Load() {
+			f.redistribute()
+		}
 		f.applyRoleChanges()
+		if len(f.partitions) == 0 {
+			return
+		}
 		now := time.Now()
 		f.retryDelayed(now)
 		f.throttle(now)
@@ -146,18 +171,18 @@ func (f *fetcher) fetchUntilDone(ctx context.Context) {
 
 // applyRoleChanges updates the fetched partitions to their new roles.
 func (f *fetcher) applyRoleChanges() {
-	var changes map[*Partition]*role
+	var changes map[*Partition]assignment
 	f.changing.Lock()
 	if len(f.changes) > 0 {
-		changes, f.changes = f.changes, map[*Partition]*role{}
+		changes, f.changes = f.changes, map[*Partition]assignment{}
 	}
 	f.changing.Unlock()
-	for p, r := range changes {
+	for p, a := range changes {
 		if old := f.partitions[p]; old != nil {
 			f.drop(old)
 		}
-		if r != nil {
-			f.add(p, r)
+		if a.role != nil {
+			f.add(p, a)
 		}
 	}
 	f.copied.Store(int64(len(f.partitions)))
@@ -172,7 +197,8 @@ func (f *fetcher) applyRoleChanges() {
 	}
 }
 
-func (f *fetcher) add(p *Partition, r *role) {
+func (f *fetcher) add(p *Partition, a assignment) {
+	r := a.role
 	c := &fetchedPartition{p: p, role: r, id: r.log.Metadata.TopicID(), catchingUp: r.adding}
 	c.target = f.targetOf(c)
 	f.partitions[p] = c
@@ -181,9 +207,11 @@ func (f *fetcher) add(p *Partition, r *role) {
 		f.withoutTopicID++
 	}
 	f.watchDoubt(c)
-	if err := p.copier.beginFollowing(r); err != nil {
-		f.applied(c, err)
-		return
+	if !a.begun { // otherwise the leader may rely on the records that it would truncate
+		if err := p.copier.beginFollowing(r); err != nil {
+			f.applied(c, err)
+			return
+		}
 	}
 	f.begin(c)
 }
@@ -204,6 +232,7 @@ func (f *fetcher) drop(c *fetchedPartition) {
 	f.leaveOut(c)
 	delete(f.partitions, c.p)
 	delete(f.delayed, c)
+	delete(f.lagging, c)
 	delete(f.inDoubt, c)
 	if f.byTarget[c.target] == c {
 		delete(f.byTarget, c.target)
@@ -240,19 +269,14 @@ func (f *fetcher) restartSession() {
 	})
 }
 
-// idle waits until there is something to fetch. Without partitions it closes the connection.
+// idle waits until there is something to fetch.
 func (f *fetcher) idle(ctx context.Context) {
-	var due <-chan time.Time
-	if len(f.partitions) == 0 {
-		f.conn.Close()
-		f.restartSession()
+	first := f.backlogs.pausedUntil
+	if d, ok := f.nextDelay(); ok && (first.IsZero() || d.until.Before(first)) {
+		first = d.until
 	}
-	if first := f.backlogs.pausedUntil; len(f.delayed) > 0 || !first.IsZero() {
-		for _, at := range f.delayed {
-			if first.IsZero() || at.Before(first) {
-				first = at
-			}
-		}
+	var due <-chan time.Time
+	if !first.IsZero() {
 		timer := time.NewTimer(time.Until(first))
 		defer timer.Stop()
 		due = timer.C
@@ -282,6 +306,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	}
 	req := f.session.request(f.broker, f.epoch, &f.settings)
 	begun := time.Now()
+	f.limitForMemory(req)
 	f.limitForCatchUp(req, begun)
 	f.limitForRetries(req, begun)
 	f.response.Version = req.Version

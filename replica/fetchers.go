@@ -1,9 +1,12 @@
 package replica
 
 import (
+	"cmp"
 	"context"
+	"iter"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -24,15 +28,17 @@ type Peers interface {
 	SendToController(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
 }
 
-// fetchers copy partitions from their leaders. There is one fetcher for each pair of leader and
-// log directory: a fetcher waits for its disk, and partitions on other disks must not fall
-// behind.
+// fetchers copy partitions from their leaders. Each pair of leader and log directory has its own group of them: a
+// fetcher waits for its disk, and partitions on other disks must not fall behind. A fetcher exists only while it has
+// partitions.
 //
-// Concurrency: mu guards the fields below it. It is never held while a fetcher waits.
+// Concurrency: mu guards the fields below it, the groups, each fetcher's share and each partition's fetcher. It is never
+// held while a fetcher waits.
 type fetchers struct {
 	broker      int32
 	brokerEpoch func() int64
 	settings    config.Replication
+	sizes       Sizes
 	peers       Peers
 	logger      *slog.Logger
 
@@ -41,29 +47,80 @@ type fetchers struct {
 	remoteStarter *remoteStarter
 	tasks         async.Group
 	lastFailure   atomic.Pointer[time.Time] // of a connection or a whole request
+	total         atomic.Int64              // the number of fetchers
 
-	mu      sync.Mutex
-	all     map[fetcherKey]*fetcher
-	of      map[*Partition]*fetcher
-	started bool
+	mu     sync.Mutex
+	groups map[groupKey]*fetcherGroup
+	// sessions has the session ids of retired fetchers. Kafka keeps a session after its connection has closed. The next
+	// fetcher with that number names the id in its first request, which ends the old session.
+	sessions map[fetcherID]int32
+	count    fetcherCount
+	limit    int // fetchers in a group that get partitions; follows from count
+	started  bool
 }
 
-// fetcherKey identifies a fetcher.
-type fetcherKey struct {
+// fetcherID identifies a fetcher.
+type fetcherID struct {
+	leader int32
+	number int // in its client id
+}
+
+// groupKey identifies a fetcherGroup.
+type groupKey struct {
 	leader int32
 	dir    string
 }
 
+// fetcherGroup has the fetchers from one leader to one log directory.
+type fetcherGroup struct {
+	groupKey
+	fetchers []*fetcher // those beyond fetchers.limit are about to pass their partitions on
+	// producers are those that wait for these fetchers, coordinators included. Any goroutine may use it.
+	producers pacing.Producers
+}
+
+// share counts the partitions of a fetcher.
+type share struct {
+	partitions int
+	byTopic    map[string]int32
+}
+
+func (s *share) add(topic string) {
+	s.partitions++
+	s.byTopic[topic]++
+}
+
+func (s *share) remove(topic string) {
+	s.partitions--
+	s.byTopic[topic]--
+	if s.byTopic[topic] == 0 {
+		delete(s.byTopic, topic)
+	}
+}
+
 func newFetchers(broker int32, brokerEpoch func() int64, settings config.Replication, peers Peers, logger *slog.Logger) *fetchers {
-	return &fetchers{broker: broker, brokerEpoch: brokerEpoch, settings: settings, peers: peers, logger: logger,
-		all: map[fetcherKey]*fetcher{}, of: map[*Partition]*fetcher{}}
+	return &fetchers{broker: broker, brokerEpoch: brokerEpoch, settings: settings, sizes: Sizes{}.orSmall(), peers: peers, logger: logger,
+		groups: map[groupKey]*fetcherGroup{}, sessions: map[fetcherID]int32{}, limit: 1}
+}
+
+// all yields the fetchers. The caller holds mu.
+func (fs *fetchers) all() iter.Seq[*fetcher] {
+	return func(yield func(*fetcher) bool) {
+		for _, g := range fs.groups {
+			for _, f := range g.fetchers {
+				if !yield(f) {
+					return
+				}
+			}
+		}
+	}
 }
 
 func (fs *fetchers) start() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.started = true
-	for _, f := range fs.all {
+	for f := range fs.all() {
 		fs.tasks.Go(f.run)
 	}
 }
@@ -76,44 +133,96 @@ func (fs *fetchers) assign(p *Partition, r *role) {
 	}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	before := fs.of[p]
 	if !r.following() {
-		if before != nil {
-			delete(fs.of, p)
-			before.unassign(p)
-		}
+		unassign(p)
 		return
 	}
-	key := fetcherKey{r.leader, r.log.Disk().Path()}
-	f := fs.all[key]
-	if f == nil {
-		number := 0 // number of fetchers for the same leader
-		for other := range fs.all {
-			if other.leader == r.leader {
-				number++
-			}
+	key := groupKey{r.leader, r.log.Disk().Path()}
+	if p.fetcher == nil || p.fetcher.group.groupKey != key {
+		unassign(p)
+		if fs.groups[key] == nil {
+			fs.groups[key] = &fetcherGroup{groupKey: key}
 		}
-		f = newFetcher(r.leader, number, fs)
-		fs.all[key] = f
-		if fs.started {
-			fs.tasks.Go(f.run)
-		}
+		p.fetcher = fs.choose(fs.groups[key], p.tp.Topic)
+		p.fetcher.share.add(p.tp.Topic)
 	}
-	if before != nil && before != f {
-		before.unassign(p)
-	}
-	if before != f {
-		f.assigned++
-	}
-	fs.of[p] = f
-	f.change(p, r)
+	p.fetcher.change(p, assignment{role: r})
 }
 
-// unassign takes a partition from a fetcher. The caller holds fetchers.mu.
-func (f *fetcher) unassign(p *Partition) {
-	f.change(p, nil)
-	if f.assigned--; f.assigned == 0 {
+// unassign takes a partition from its fetcher, if it has one. The caller holds fetchers.mu.
+func unassign(p *Partition) {
+	f := p.fetcher
+	if f == nil {
+		return
+	}
+	p.fetcher = nil
+	f.change(p, assignment{})
+	f.share.remove(p.tp.Topic)
+	if f.share.partitions == 0 {
 		f.interrupt()
+	}
+}
+
+// choose returns the fetcher for another partition of a topic: a new one, or else the one with the fewest partitions of the
+// topic. A hash of the partition's number could give a busy topic to one fetcher, because a leader often has every nth
+// partition. The caller holds mu.
+func (fs *fetchers) choose(g *fetcherGroup, topic string) *fetcher {
+	unused := func(f *fetcher) bool { return f.share.partitions == 0 }
+	if len(g.fetchers) < fs.limit && !slices.ContainsFunc(g.fetchers, unused) {
+		return fs.addFetcher(g)
+	}
+	return slices.MinFunc(g.fetchers[:min(len(g.fetchers), fs.limit)], func(a, b *fetcher) int {
+		return cmp.Or(cmp.Compare(a.share.byTopic[topic], b.share.byTopic[topic]), cmp.Compare(a.share.partitions, b.share.partitions))
+	})
+}
+
+// addFetcher adds a fetcher to a group. It gets the lowest number that is free among those of its leader. The caller holds mu.
+func (fs *fetchers) addFetcher(g *fetcherGroup) *fetcher {
+	taken := map[int]bool{}
+	for f := range fs.all() {
+		if f.leader == g.leader {
+			taken[f.number] = true
+		}
+	}
+	number := 0
+	for taken[number] {
+		number++
+	}
+	f := newFetcher(g, number, fs)
+	f.session.id = fs.sessions[f.fetcherID]
+	g.fetchers = append(g.fetchers, f)
+	fs.total.Add(1)
+	if fs.started {
+		fs.tasks.Go(f.run)
+	}
+	return f
+}
+
+// retire removes a fetcher unless it has partitions, and reports whether it did. Then its goroutine must end.
+func (fs *fetchers) retire(f *fetcher) bool {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if f.share.partitions > 0 {
+		return false
+	}
+	fs.sessions[f.fetcherID] = f.session.id
+	g := f.group
+	g.fetchers = slices.DeleteFunc(g.fetchers, func(other *fetcher) bool { return other == f })
+	if len(g.fetchers) == 0 {
+		delete(fs.groups, g.groupKey)
+	}
+	fs.total.Add(-1)
+	return true
+}
+
+// minResponseBytes is the smallest share of Sizes.ResponseBytes.
+const minResponseBytes = 64 << 10
+
+// limitForMemory bounds a response by an equal share of the memory for all of them. Each fetcher keeps the buffer of its response.
+func (fs *fetchers) limitForMemory(req *kmsg.FetchRequest) {
+	if fs.sizes.ResponseBytes > 0 {
+		each := max(fs.sizes.ResponseBytes/max(fs.total.Load(), 1), minResponseBytes)
+		req.MaxBytes = int32(min(int64(req.MaxBytes), each))
 	}
 }
 
@@ -124,8 +233,8 @@ func (fs *fetchers) interruptFrom(leader int32) {
 	}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	for key, f := range fs.all {
-		if key.leader == leader {
+	for f := range fs.all() {
+		if f.leader == leader {
 			f.interrupt()
 		}
 	}

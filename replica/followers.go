@@ -79,7 +79,7 @@ type followers struct {
 // newFollowers returns followers of which only the ISR is known: its members were in sync until
 // now.
 func newFollowers(replicas, isr []int32, self int32, now time.Time) *followers {
-	var all []follower
+	all := make([]follower, 0, max(len(replicas)-1, 0))
 	for _, ids := range [][]int32{isr, replicas} {
 		for _, id := range ids {
 			if id == self || slices.ContainsFunc(all, func(f follower) bool { return f.id == id }) {
@@ -92,7 +92,7 @@ func newFollowers(replicas, isr []int32, self int32, now time.Time) *followers {
 			all = append(all, f)
 		}
 	}
-	if all == nil {
+	if len(all) == 0 {
 		return nil
 	}
 	return &followers{all: all}

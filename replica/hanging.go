@@ -99,9 +99,17 @@ func (r *Roles) stallChanged(_ string, _ bool, partitions []protocol.TopicPartit
 	}
 }
 
-// canHandOver reports whether this broker leads the partition on a stalled disk and another
+// canHandOver reports whether this broker leads a partition on a stalled disk and another
 // live replica is in sync.
-func (r *Roles) canHandOver(p *Partition) bool {
-	role := p.role.Load()
-	return role.leads() && role.log.Disk().Stalled() && r.othersInSync(role.isr)
+func (r *Roles) canHandOver() bool {
+	if !r.store.Directories.Stalled() {
+		return false
+	}
+	for p := range r.table.all() {
+		role := p.role.Load()
+		if role.leads() && role.log.Disk().Stalled() && r.othersInSync(role.isr) {
+			return true
+		}
+	}
+	return false
 }

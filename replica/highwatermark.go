@@ -22,6 +22,7 @@ type Committer struct {
 	acks                 leaderAcks
 	syncRequests         atomic.Int32 // requests that no finished sync covers; used by syncer
 	awaitingStableOffset atomic.Bool  // a goroutine of awaitStableOffset runs
+	unsettled            bool         // it is in shared.unsettled; guarded by role.swapMu
 }
 
 // minInSync returns min.insync.replicas, or the number of replicas if that is lower.
@@ -32,11 +33,6 @@ func (r *role) minInSync() int {
 // enoughInSync reports whether the ISR satisfies min.insync.replicas.
 func (r *role) enoughInSync() bool {
 	return enoughInSync(len(r.isr), len(r.replicas), r.log.Config().MinInsyncReplicas)
-}
-
-// idleWithoutFollowers reports whether a partition has one replica, and all its records are committed.
-func (r *role) idleWithoutFollowers() bool {
-	return r.log != nil && len(r.replicas) == 1 && r.followers == nil && r.log.HighWatermark() == r.log.EndOffset()
 }
 
 // advance advances a leader's high watermark as far as possible. It returns the
@@ -51,7 +47,9 @@ func (c *Committer) advance() (r *role, moved bool) {
 // advanceLocked does the same for the current role. The caller holds role.swapMu,
 // because only the leader of the current epoch may move the high watermark.
 func (c *Committer) advanceLocked(r *role) (moved bool) {
-	if !r.leads() || !r.enoughInSync() {
+	leads := r.leads()
+	c.setUnsettled(leads)
+	if !leads || !r.enoughInSync() {
 		return false
 	}
 	hw := r.localEnd()
@@ -173,4 +171,11 @@ func (c *Committer) completeWaiters(r *role) {
 func (c *Committer) failWaiters(err error) {
 	c.waiters.failAll(err)
 	c.acks.waiters.failAll(err)
+}
+
+// failWaitersOf is failWaiters for a role that does not serve as leader. Most partitions have no waiters, and need no error.
+func (c *Committer) failWaitersOf(r *role) {
+	if !c.waiters.empty() || !c.acks.waiters.empty() {
+		c.failWaiters(r.checkRequest(c.role.tp, true, NoEpoch))
+	}
 }

@@ -51,11 +51,10 @@ func (c *Committer) completeCopied() {
 
 // ReleaseAcks completes the produces with acks=1 that have waited for the followers only because this broker was unconfirmed.
 func (r *Replicas) ReleaseAcks() {
-	for p := range r.table.all() {
-		c := &p.Committer
+	for _, c := range r.shared.unsettled.list() {
 		mayAcknowledge := func(w *waiter) bool {
-			epoch, leads := p.Leads()
-			return leads && c.AcknowledgeNow(&AppendResult{LeaderEpoch: epoch, LastOffset: w.offset - 1})
+			now := c.role.Load()
+			return now.leads() && c.AcknowledgeNow(&AppendResult{LeaderEpoch: now.leaderEpoch, LastOffset: w.offset - 1})
 		}
 		for _, w := range c.acks.waiters.remove(mayAcknowledge) {
 			w.notify(nil)

@@ -38,8 +38,8 @@ func (r *Replicas) TakeSilentLeaders() (leaders []int32) {
 	}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	for _, f := range fs.all {
-		if f.silence.Take() && f.assigned > 0 {
+	for f := range fs.all() {
+		if f.silence.Take() && f.share.partitions > 0 {
 			leaders = append(leaders, f.leader)
 		}
 	}

@@ -73,7 +73,7 @@ type row struct {
 	labels metrics.Labels // of its series, if somebody wants them
 }
 
-// rows returns the partitions in order, with those in failed directories.
+// rows returns the partitions, with those in failed directories. With labels, they are in order.
 func (r *Replicas) rows(withLabels bool) []row {
 	rows := make([]row, 0, r.table.len())
 	for p := range r.table.all() {
@@ -82,8 +82,8 @@ func (r *Replicas) rows(withLabels bool) []row {
 			rows = append(rows, row{Partition: p, role: role, leads: role.leads()})
 		}
 	}
-	slices.SortFunc(rows, func(a, b row) int { return a.tp.Compare(b.tp) })
 	if withLabels {
+		slices.SortFunc(rows, func(a, b row) int { return a.tp.Compare(b.tp) })
 		for i := range rows {
 			tp := &rows[i].tp
 			rows[i].labels = metrics.NewLabels("partition", strconv.Itoa(int(tp.Partition)), "topic", tp.Topic)
@@ -156,7 +156,7 @@ func (fs *fetchers) slowest(now time.Time) (rate float64) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	first := true
-	for _, f := range fs.all {
+	for f := range fs.all() {
 		own := f.rate.PerSecond(now, float64(f.requests.Value()))
 		if f.copied.Load() > 0 && (first || own < rate) {
 			rate, first = own, false

@@ -32,6 +32,7 @@ const (
 type mover struct {
 	logger   *slog.Logger
 	rate     *quota.Replication // replica.alter.log.dirs.io.max.bytes.per.second, for all directories together
+	steps    int                // Sizes.CopySteps
 	table    *table
 	shared   *shared
 	fetchers *fetchers // may be nil
@@ -148,7 +149,7 @@ func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 func (m *mover) copyChunks(ctx context.Context, move *storage.Move, syncs *backgroundSync) error {
 	target := move.From().EndOffset()
 	var pacer pacing.Pacer
-	rule := copyRule(chunkBytes)
+	rule := copyRule(chunkBytes, m.steps)
 	rule.MinPause = time.Millisecond // a chunk from the page cache takes less, but the disk still has to write it
 	for ctx.Err() == nil {
 		pauses := !m.rate.Limited() && m.shared.producers.Active()

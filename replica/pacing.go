@@ -7,14 +7,15 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 )
 
-// chunkBytes is about how many bytes a copy of a backlog takes between two pauses.
+// chunkBytes is about how many bytes one step of the copy of a backlog has.
 const chunkBytes = 1 << 20
 
-// copyRule returns the rule for a copy that asks for so many bytes at a time. It may get fewer, because batches stay whole.
+// copyRule returns the rule for a copy that takes so many steps for one pause. A step may get less than a chunk, because
+// batches stay whole.
 // MaxPause is for disks and leaders that do not respond for a while. A copy with a throttle does not pause, because then
 // only the administrator decides about the speed.
-func copyRule(chunk int32) *pacing.Rule {
-	return &pacing.Rule{StepBytes: int(chunk) / 2, MaxPause: 100 * time.Millisecond}
+func copyRule(chunk int32, steps int) *pacing.Rule {
+	return &pacing.Rule{StepBytes: int(chunk) / 2, Steps: steps, MaxPause: 100 * time.Millisecond}
 }
 
 // noteProducer is called when a leader or a follower in sync gets records. The broker's own topics do not count. Otherwise

@@ -38,6 +38,7 @@ type Partition struct {
 	tracker   followerTracker // knows a leader's followers, and changes the ISR
 	copier    copier          // changes a follower's log
 
+	fetcher     *fetcher  // nil unless it follows; guarded by fetchers.mu
 	limitedWait stopwatch // of an election; see elections.waitFor
 }
 
@@ -50,6 +51,7 @@ type shared struct {
 	syncer           *syncer
 	doubts           doubts
 	expected         expectedFollowers
+	unsettled        unsettled
 	isrProposals     *isrProposals
 	throttles        Throttles
 	guards           guards
@@ -144,8 +146,8 @@ func (p *Partition) setRole(change func(current *role) (*role, error)) (next *ro
 	if next == nil {
 		return nil, err
 	}
-	if lost := next.checkRequest(p.tp, true, NoEpoch); lost != nil {
-		p.Committer.failWaiters(lost)
+	if !next.servesAsLeader() {
+		p.Committer.failWaitersOf(next)
 	} else {
 		p.Committer.completeWaiters(next)
 		p.Committer.completeCopied()

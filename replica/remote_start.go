@@ -40,7 +40,7 @@ func (f *fetcher) beginRemoteStart(ctx context.Context, c *fetchedPartition) {
 	attempt := &remoteStartAttempt{cancel, make(chan error, 1)}
 	c.starting = attempt
 	f.leaveOut(c)
-	f.delayed[c] = time.Now().Add(remoteStartPoll)
+	f.delayUntil(c, time.Now().Add(remoteStartPoll))
 	f.tasks.Go(func(context.Context) { attempt.result <- f.remoteStarter.run(ctx, c.p, c.role) })
 }
 

@@ -43,6 +43,7 @@ type Config struct {
 	// together with Peers.
 	BrokerEpoch func() int64
 	Replication config.Replication
+	Sizes       Sizes
 	Throttles   Throttles // optional
 	// MoveRate limits the copying between log directories. Optional.
 	MoveRate *quota.Replication
@@ -92,6 +93,7 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 		return nil, errors.New("replica: with Peers, Config needs BrokerEpoch and Replication")
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Sizes = cfg.Sizes.orSmall()
 	if cfg.MoveRate == nil {
 		cfg.MoveRate = unlimited()
 	}
@@ -117,13 +119,16 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 		r.fetchers = newFetchers(cfg.BrokerID, cfg.BrokerEpoch, cfg.Replication, cfg.Peers, cfg.Logger)
 		r.fetchers.saveLogStarts, r.fetchers.throttles = store.SaveStartOffsets, s.throttles
 		r.fetchers.remoteStarter = newRemoteStarter(cfg)
+		r.fetchers.sizes, r.fetchers.count.dirs = cfg.Sizes, len(store.Directories)
+		r.SetFetchers(cfg.Replication.Fetchers)
 	}
-	r.mover = &mover{logger: cfg.Logger, rate: cfg.MoveRate, table: r.table, shared: s, fetchers: r.fetchers, queues: map[string][]*storage.Move{}}
+	r.mover = &mover{logger: cfg.Logger, rate: cfg.MoveRate, steps: cfg.Sizes.CopySteps, table: r.table, shared: s, fetchers: r.fetchers,
+		queues: map[string][]*storage.Move{}}
 	r.Roles = Roles{
 		shared: s, store: store, table: r.table, events: &r.events, fetchers: r.fetchers, elections: r.elections, mover: r.mover,
-		handOvers: handOvers{shared: s, table: r.table, peers: cfg.Peers},
-		logs:      logOpener{store: store, readConfig: cfg.TopicConfig, refreshConfig: cfg.RefreshTopicConfig, topicExisted: cfg.TopicExisted},
-		resend:    cfg.ResendRoles, beforeTopicDeletion: cfg.BeforeTopicDeletion, logger: cfg.Logger, received: make(chan struct{}),
+		handOvers: handOvers{shared: s, table: r.table, peers: cfg.Peers}, workers: cfg.Sizes.Workers,
+		logs:   logOpener{store: store, readConfig: cfg.TopicConfig, refreshConfig: cfg.RefreshTopicConfig, topicExisted: cfg.TopicExisted},
+		resend: cfg.ResendRoles, beforeTopicDeletion: cfg.BeforeTopicDeletion, logger: cfg.Logger, received: make(chan struct{}),
 	}
 	store.Monitor.OnDirFailure(r.Roles.dirFailed)
 	store.Monitor.OnStall(r.Roles.stallChanged)
@@ -150,17 +155,12 @@ func (r *Replicas) Start(context.Context) error {
 func (r *Replicas) checkISRs(ctx context.Context) {
 	async.Every(ctx, max(r.shared.lagMax/2, time.Millisecond), func(now time.Time) {
 		r.shared.isrLog.flush()
-		handOver := false
-		for p := range r.table.all() {
-			if p.role.Load().idleWithoutFollowers() {
-				continue
-			}
+		for _, p := range r.unsettledLeaders() {
 			p.tracker.maybeShrinkISR(now)
 			p.tracker.maybeExpandISR()
 			p.Committer.updateHighWatermark() // a follower that lags and is not in sync no longer holds back the high watermark
-			handOver = handOver || r.Roles.canHandOver(p)
 		}
-		if handOver {
+		if r.Roles.canHandOver() {
 			r.Roles.resend()
 		}
 	})
@@ -175,6 +175,7 @@ func (r *Replicas) checkISRs(ctx context.Context) {
 // they prove that such a broker may have more.
 func (r *Replicas) watchBrokers(ctx context.Context) {
 	known, links := r.shared.view.Snapshot().Brokers(), cluster.Links{}
+	r.fetchers.noteBrokers(len(known))
 	var silent []int32
 	changed := func(s *cluster.Snapshot) bool {
 		return !sameBrokers(s.Brokers(), known) || !s.Links().Equal(links) || !slices.Equal(s.SilentBrokers(), silent)
@@ -191,10 +192,11 @@ func (r *Replicas) watchBrokers(ctx context.Context) {
 			}
 		}
 		r.fetchers.interruptRepaired(silent, s.SilentBrokers())
+		r.fetchers.noteBrokers(len(s.Brokers()))
 		r.elections.wake()
 		mayAdmit := !links.AllWork() // followers may have waited for a link
 		known, links, silent = s.Brokers(), s.Links(), s.SilentBrokers()
-		for p := range r.table.all() {
+		for _, p := range r.unsettledLeaders() {
 			if mayAdmit {
 				p.tracker.maybeExpandISR()
 			}
@@ -290,8 +292,8 @@ func (r *Replicas) OfTopic(topic string) iter.Seq[protocol.TopicPartition] {
 			}
 			return
 		}
-		for p := range r.All() { // the roles can arrive before the metadata
-			if p.tp.Topic == topic && !yield(p.tp) {
+		for _, tp := range r.store.PartitionsOf(topic) { // the roles can arrive before the metadata
+			if !yield(tp) {
 				return
 			}
 		}

@@ -109,6 +109,9 @@ func (r *role) leads() bool {
 	return r.gone == nil && r.leading && (r.resignedEpoch == nil || r.leaderEpoch > r.resignedEpoch.Load())
 }
 
+// servesAsLeader reports whether checkRequest accepts a request that needs the leader.
+func (r *role) servesAsLeader() bool { return r.leads() && !r.log.Tier.EndUnknown() }
+
 // following reports whether this broker has to copy the partition from its leader.
 func (r *role) following() bool {
 	return r.gone == nil && r.log != nil && !r.leading && r.pendingElection == nil && r.leader >= 0 && !r.stopped

@@ -45,6 +45,7 @@ type Roles struct {
 	mover     *mover
 	handOvers handOvers
 	logs      logOpener
+	workers   int    // Sizes.Workers
 	resend    func() // Config.ResendRoles
 	logger    *slog.Logger
 
@@ -91,6 +92,7 @@ func (r *Roles) Apply(ctx context.Context, controllerEpoch int32, changes []Role
 	r.logs.noteMissing(changes)
 	errs = partitionChanges{
 		n:            len(changes),
+		workers:      r.workers,
 		do:           func(i int) error { return r.applyRole(&changes[i], configs) },
 		hangs:        func(i int, begun bool) bool { return r.changeHangs(changes[i].Partition, begun) },
 		timedOut:     func(i int) error { return r.deferRole(&changes[i]) },

@@ -85,6 +85,7 @@ func (r *Roles) StopReplicas(ctx context.Context, controllerEpoch int32, changes
 func (r *Roles) stop(changes []StopChange) []error {
 	return partitionChanges{
 		n:            len(changes),
+		workers:      r.workers,
 		do:           func(i int) error { return r.stopReplica(changes[i]) },
 		hangs:        func(i int, begun bool) bool { return r.changeHangs(changes[i].Partition, begun) },
 		timedOut:     func(int) error { return nil },
@@ -109,7 +110,8 @@ type deletion struct {
 func (r *Roles) deleteIn(deletions []*deletion, errs []error) {
 	outcomes := make([][]error, len(deletions))
 	late := partitionChanges{
-		n: len(deletions),
+		n:       len(deletions),
+		workers: r.workers,
 		do: func(i int) error {
 			outcomes[i] = r.delete(deletions[i])
 			return nil
@@ -149,7 +151,7 @@ func (r *Roles) delete(d *deletion) []error {
 		}
 	}()
 	errs := make([]error, len(d.changes))
-	forEach(len(errs), func(i int) { errs[i] = r.stopReplica(d.changes[i]) })
+	forEach(len(errs), r.workers, func(i int) { errs[i] = r.stopReplica(d.changes[i]) })
 	var ended []protocol.TopicPartition
 	for i, c := range d.changes {
 		if errs[i] == nil {
@@ -212,9 +214,10 @@ func (r *Roles) dirFailed(_ string, partitions []protocol.TopicPartition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	partitionChanges{
-		n:     len(partitions),
-		do:    func(i int) error { r.fail(partitions[i]); return nil },
-		hangs: func(_ int, begun bool) bool { return begun }, // an operation that began before the failure may hang
+		n:       len(partitions),
+		workers: r.workers,
+		do:      func(i int) error { r.fail(partitions[i]); return nil },
+		hangs:   func(_ int, begun bool) bool { return begun }, // an operation that began before the failure may hang
 		timedOut: func(i int) error {
 			if p := r.table.get(partitions[i]); p != nil {
 				p.resign(p.role.Load().leaderEpoch)

@@ -82,10 +82,19 @@ func (f *fetcher) throttle(now time.Time) {
 	if !f.throttles.Follower.Exceeded(now) {
 		return
 	}
-	for p, c := range f.partitions {
-		if _, waits := f.delayed[c]; !waits && p.copier.behind.Load() > 0 && p.copier.throttled(c.role) {
+	for c := range f.lagging {
+		if _, waits := f.delayed[c]; !waits && c.p.copier.throttled(c.role) {
 			f.leaveOut(c)
-			f.delayed[c] = now.Add(throttleRetryDelay)
+			f.delayUntil(c, now.Add(throttleRetryDelay))
 		}
+	}
+}
+
+// noteLag keeps the set of partitions that the throttle may stop. It is called after each response for a partition.
+func (f *fetcher) noteLag(c *fetchedPartition) {
+	if c.p.copier.behind.Load() > 0 {
+		f.lagging[c] = struct{}{}
+	} else {
+		delete(f.lagging, c)
 	}
 }

@@ -31,6 +31,12 @@ func (w *waiters) cancel(entry *waiter) bool {
 	return true
 }
 
+func (w *waiters) empty() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.queue) == 0
+}
+
 // failAll completes all waiters with an error.
 func (w *waiters) failAll(err error) {
 	for _, entry := range w.remove(func(*waiter) bool { return true }) {

@@ -21,6 +21,8 @@ type Rule struct {
 	// A step ends when it has reached both of these.
 	StepBytes int
 	StepTime  time.Duration
+	// Steps is how many steps share one pause [1]. It lasts as long as the pause after their mean.
+	Steps int
 
 	MinPause, MaxPause time.Duration
 	MinRate, MaxRate   int64 // bytes a second, over a step and its pause
@@ -84,7 +86,9 @@ func (p *Pacer) Add(w Work) {
 
 // Next ends the step if it is complete, and returns its pause. An urgent step needs no StepTime, and has no pause.
 func (p *Pacer) Next(r *Rule) (pause time.Duration, ended bool) {
-	step := p.step
+	step, steps := p.step, max(r.Steps, 1)
+	step.Bytes /= steps
+	step.Took /= time.Duration(steps)
 	if step.Bytes < r.StepBytes || step.Took < r.StepTime && !step.Urgent() {
 		return 0, false
 	}

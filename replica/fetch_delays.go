@@ -1,0 +1,68 @@
+package replica
+
+import (
+	"container/heap"
+	"time"
+)
+
+// delays has the partitions of a fetcher that have failed or wait.
+type delays struct {
+	delayed        map[*fetchedPartition]time.Time // when to try them again
+	retries, waits delayQueue                      // the entries of delayed with failures, and those without
+}
+
+// delayUntil keeps a partition out of the session until a time. The caller has removed it from there.
+func (ds *delays) delayUntil(c *fetchedPartition, at time.Time) {
+	ds.delayed[c] = at
+	queue := &ds.waits
+	if c.failures > 0 {
+		queue = &ds.retries
+	}
+	heap.Push(queue, delay{c, at})
+}
+
+// delay says when a fetcher tries a partition again.
+type delay struct {
+	partition *fetchedPartition
+	until     time.Time
+}
+
+// delayQueue is a heap with the delay first that ends first. A fetcher looks at it for each request, and a fail-over
+// delays thousands of partitions. A delay that was ended or replaced stays in the heap until it is the first one.
+type delayQueue []delay
+
+// first returns the first delay that is still in current. ok is false if there is none.
+func (q *delayQueue) first(current map[*fetchedPartition]time.Time) (_ delay, ok bool) {
+	for len(*q) > 0 {
+		d := (*q)[0]
+		if current[d.partition].Equal(d.until) {
+			return d, true
+		}
+		heap.Pop(q)
+	}
+	*q = nil
+	return delay{}, false
+}
+
+func (q delayQueue) Len() int           { return len(q) }
+func (q delayQueue) Less(i, j int) bool { return q[i].until.Before(q[j].until) }
+func (q delayQueue) Swap(i, j int)      { q[i], q[j] = q[j], q[i] }
+func (q *delayQueue) Push(x any)        { *q = append(*q, x.(delay)) }
+
+// Pop removes the last delay. No caller needs it.
+func (q *delayQueue) Pop() any {
+	last := len(*q) - 1
+	(*q)[last] = delay{}
+	*q = (*q)[:last]
+	return nil
+}
+
+// nextDelay returns the delay that ends first. ok is false if there is none.
+func (ds *delays) nextDelay() (_ delay, ok bool) {
+	retry, retries := ds.retries.first(ds.delayed)
+	wait, waits := ds.waits.first(ds.delayed)
+	if !retries || waits && wait.until.Before(retry.until) {
+		return wait, waits
+	}
+	return retry, true
+}

@@ -1,0 +1,99 @@
+package replica
+
+import "github.com/gracchus-mq/gracchus/internal/sys/async"
+
+// This file decides how many fetchers copy from a leader, and moves partitions when that number changes.
+//
+// A partition keeps its role when it moves, so nothing fences a request or a response of its old fetcher. A late
+// request would show the leader an old offset, and a late response could truncate records that the new fetcher has
+// reported. So the old fetcher passes its partitions on itself, between two requests.
+
+// fetcherCount has what decides the number of fetchers. fetchers.mu guards it.
+type fetcherCount struct {
+	setting int // num.replica.fetchers; 0 if it is not set
+	dirs    int // log directories
+	// others is the highest number of other brokers that this one has seen. It never falls, so that no partition
+	// changes its fetcher in the middle of a fail-over.
+	others int
+}
+
+// perDirectory returns how many fetchers may copy from one leader to one log directory.
+func (c fetcherCount) perDirectory(sizes Sizes) int {
+	perLeader := c.setting
+	if perLeader == 0 {
+		perLeader = sizes.Fetchers(c.others)
+	}
+	return (perLeader-1)/max(c.dirs, 1) + 1
+}
+
+// SetFetchers applies num.replica.fetchers. With 0, the number follows the machine.
+func (r *Replicas) SetFetchers(n int) {
+	r.fetchers.recount(func(c *fetcherCount) { c.setting = n })
+}
+
+// noteBrokers tells the fetchers how many brokers the cluster has.
+func (fs *fetchers) noteBrokers(n int) {
+	fs.recount(func(c *fetcherCount) { c.others = max(c.others, n-1) })
+}
+
+// recount makes a change of the count. If another number results, each fetcher will pass its partitions on.
+func (fs *fetchers) recount(change func(*fetcherCount)) {
+	if fs == nil {
+		return
+	}
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	change(&fs.count)
+	limit := fs.count.perDirectory(fs.sizes)
+	if limit == fs.limit {
+		return
+	}
+	fs.limit = limit
+	for f := range fs.all() {
+		f.uneven.Store(true)
+		async.Signal(f.changed)
+	}
+}
+
+// redistribute assigns the partitions of a fetcher anew. Its own goroutine calls it, while no request is under way.
+func (f *fetcher) redistribute() {
+	for c := range f.delayed {
+		if c.starting != nil {
+			return // another goroutine may still change its log
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.uneven.Store(false)
+	own := f.assignments()
+	for p := range own {
+		f.share.remove(p.tp.Topic)
+	}
+	for p, a := range own {
+		to := f.choose(f.group, p.tp.Topic)
+		to.share.add(p.tp.Topic)
+		p.fetcher = to
+		if to != f {
+			f.change(p, assignment{})
+			to.change(p, a)
+		}
+	}
+}
+
+// assignments returns the partitions of a fetcher, as they are after the changes that it has not applied yet.
+func (f *fetcher) assignments() map[*Partition]assignment {
+	own := make(map[*Partition]assignment, len(f.partitions))
+	for p, c := range f.partitions {
+		own[p] = assignment{role: c.role, begun: true}
+	}
+	f.changing.Lock()
+	defer f.changing.Unlock()
+	for p, a := range f.changes {
+		if a.role == nil {
+			delete(own, p)
+		} else {
+			own[p] = a
+		}
+	}
+	return own
+}

@@ -1,0 +1,93 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+	"sync"
+)
+
+// unsettled has the leaders that time or a change of the cluster may give work. The checks of ISRs and high
+// watermarks look only at these, so idle partitions cost nothing.
+//
+// A leader enters the set before each attempt to advance its high watermark. Each append, each fetch of a follower
+// and each change of the role or the ISR causes such an attempt. The leader leaves when a check finds it settled.
+//
+// Concurrency: a partition enters and leaves under its role.swapMu. No other lock is taken while mu is held.
+type unsettled struct {
+	mu      sync.Mutex
+	leaders map[*Committer]struct{}
+}
+
+// setUnsettled adds the partition to the set, or removes it. The caller holds role.swapMu.
+func (c *Committer) setUnsettled(is bool) {
+	if c.unsettled == is {
+		return
+	}
+	c.unsettled = is
+	u := &c.shared.unsettled
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.leaders == nil {
+		u.leaders = map[*Committer]struct{}{}
+	}
+	if is {
+		u.leaders[c] = struct{}{}
+	} else {
+		delete(u.leaders, c)
+	}
+	if len(u.leaders) == 0 {
+		u.leaders = nil // a walk through a map takes as long as if it had never shrunk
+	}
+}
+
+func (u *unsettled) list() []*Committer {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return slices.AppendSeq(make([]*Committer, 0, len(u.leaders)), maps.Keys(u.leaders))
+}
+
+// settle removes the partition from the set if it is settled, and reports whether it is.
+func (c *Committer) settle() bool {
+	c.role.swapMu.Lock()
+	defer c.role.swapMu.Unlock()
+	settled := c.role.Load().settled()
+	c.setUnsettled(!settled)
+	return settled
+}
+
+// settled reports whether only an append, a fetch or the controller can change the ISR or the high watermark. All records
+// are committed then, and the ISR has exactly the followers that have them all.
+func (r *role) settled() bool {
+	if !r.leads() {
+		return true
+	}
+	end := r.log.EndOffset()
+	if r.pending != nil || r.log.HighWatermark() != end {
+		return false
+	}
+	if r.followers == nil {
+		return true
+	}
+	r.followers.mu.Lock()
+	defer r.followers.mu.Unlock()
+	for i := range r.followers.all {
+		f := &r.followers.all[i]
+		if slices.Contains(r.isr, f.id) != (f.end == end) {
+			return false
+		}
+	}
+	return true
+}
+
+// unsettledLeaders returns the partitions that are not settled, and removes the others from the set.
+func (r *Replicas) unsettledLeaders() (partitions []*Partition) {
+	for _, c := range r.shared.unsettled.list() {
+		if c.settle() {
+			continue
+		}
+		if p := r.table.get(c.role.tp); p != nil {
+			partitions = append(partitions, p)
+		}
+	}
+	return partitions
+}
