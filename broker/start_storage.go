@@ -27,12 +27,15 @@ func (p *parts) openDirectories(context.Context) (err error) {
 		FileDeleteDelay: func() time.Duration {
 			return config.Milliseconds(p.settings.Broker().Log.FileDeleteDelayMS)
 		},
-		FileID:     p.env.FileID,
-		Compaction: func() config.Cleaner { return p.sizes.Cleaner(p.settings.Broker().Cleaner) },
+		AppendBytes: p.sizes.DirectoryAppendBytes(),
+		Workers:     p.sizes.LogWorkers(),
+		FileID:      p.env.FileID,
+		Compaction:  func() config.Cleaner { return p.sizes.Cleaner(p.settings.Broker().Cleaner) },
 	}, p.env.FS, files, p.levels.Logger(storageLogger))
 	if err != nil {
 		return err
 	}
+	p.budgets.Add(p.store.Budgets)
 	p.store.Monitor.OnAllFailed(p.health.Fail)
 	return nil
 }
@@ -68,6 +71,9 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 	}
 	p.configs.OnBrokerChange(throttle)
 	throttle()
+	sizes := replica.Sizes{
+		Fetchers: p.sizes.ReplicaFetchers, ResponseBytes: p.sizes.ReplicaResponseBytes(), CopySteps: p.sizes.CopySteps(), Workers: p.sizes.LogWorkers(),
+	}
 	p.replicas, err = replica.New(p.tiering.AddTo(replica.Config{
 		BrokerID:           p.id,
 		TopicConfig:        p.configs.TopicConfig,
@@ -80,6 +86,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 		Producers:          &p.producers,
 		BrokerEpoch:        p.registration.Epoch,
 		Replication:        p.cfg.Replication,
+		Sizes:              sizes,
 		Throttles:          replica.Throttles{Leader: leader, Follower: follower},
 		OldProducers:       oldProducers(p.settings),
 		MoveRate:           moves,
@@ -89,6 +96,9 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	setFetchers := func() { p.replicas.SetFetchers(p.settings.Broker().Replication.Fetchers) }
+	p.configs.OnBrokerChange(setFetchers)
+	setFetchers()
 	p.health.Safety = &health.Safety{BrokerID: p.id, Replicas: p.replicas, View: p.view, Topics: p.zk.Topics, Peers: p.peers, Brokers: p.zk.Brokers, Embedded: p.cfg.ZooKeeper.Embedded}
 	p.replicas.Subscribe(p.configs.RoleChanged)
 	p.configs.OnTieringChange(func(topic string) {

@@ -57,6 +57,7 @@ type txnHandlers struct {
 	settings      *config.Settings
 	ids           ProducerIDs
 	markerTimeout time.Duration
+	markerWriters int // Deps.MarkerWriters
 	codes         codes
 
 	// idSlots has one element for each InitProducerId that waits for the controller. MaxConcurrent of the route

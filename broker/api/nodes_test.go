@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
@@ -46,6 +47,9 @@ type nodes struct {
 	// real is a directory on disk. If it is set, the brokers use it, and sockets. This does not
 	// work in a synctest bubble.
 	real string
+	// sizes and slowDisks apply to the brokers that start later. Both are optional.
+	sizes     replica.Sizes
+	slowDisks func(vfstest.Call) time.Duration
 
 	mu         sync.Mutex
 	partitions map[protocol.TopicPartition]*decided
@@ -70,26 +74,28 @@ type decided struct {
 
 // node is one broker.
 type node struct {
-	id       int32
-	epoch    atomic.Int64 // broker epoch
-	store    *storage.Store
-	view     *cluster.View
-	replicas *replica.Replicas
-	groups   *group.Coordinator
-	pool     *peer.Pool
-	server   *server.Server
-	listener net.Listener
-	dial     func(context.Context) (net.Conn, error)
+	id           int32
+	epoch        atomic.Int64 // broker epoch
+	store        *storage.Store
+	view         *cluster.View
+	replicas     *replica.Replicas
+	groups       *group.Coordinator
+	coordinators *coordinators.Set
+	pool         *peer.Pool
+	server       *server.Server
+	listener     net.Listener
+	dial         func(context.Context) (net.Conn, error)
 }
 
 // faultyNetwork causes network faults between brokers.
 type faultyNetwork struct {
-	mu    sync.Mutex
-	rng   *rand.Rand
-	delay time.Duration // upper limit for each write
-	cut   int           // one of this many writes breaks its connection; 0 means none
-	apart map[[2]int32]bool
-	conns map[*faultyConn]struct{}
+	mu     sync.Mutex
+	rng    *rand.Rand
+	delay  time.Duration                 // upper limit for each write
+	steady func(bytes int) time.Duration // is added to each write; optional
+	cut    int                           // one of this many writes breaks its connection; 0 means none
+	apart  map[[2]int32]bool
+	conns  map[*faultyConn]struct{}
 }
 
 // next returns how long a write takes, and whether it breaks the connection.
@@ -138,6 +144,9 @@ type faultyConn struct {
 
 func (c *faultyConn) Write(b []byte) (int, error) {
 	delay, broken := c.network.next(c.from, c.to)
+	if c.network.steady != nil {
+		delay += c.network.steady(len(b))
+	}
 	if delay > 0 {
 		time.Sleep(delay)
 	}
@@ -194,6 +203,11 @@ func (ns *nodes) listen(id int32) (net.Listener, func(context.Context) (net.Conn
 
 // disk returns a broker's file system and its log directory.
 func (ns *nodes) disk(id int32) (vfs.FS, string) {
+	if ns.slowDisks != nil {
+		slow := vfstest.NewFaults(ns.disks[id])
+		slow.Delay(ns.slowDisks)
+		return slow, "/data"
+	}
 	if ns.real == "" {
 		return ns.disks[id], "/data"
 	}
@@ -256,6 +270,7 @@ func (ns *nodes) start(id int32) *node {
 		Peers:       peers{n.pool, ns},
 		BrokerEpoch: n.epoch.Load,
 		Replication: ns.settings.Broker().Replication,
+		Sizes:       ns.sizes,
 		ResendRoles: func() {
 			if ns.onLookAgain != nil {
 				ns.onLookAgain(id)
@@ -266,7 +281,7 @@ func (ns *nodes) start(id int32) *node {
 	check("replicas")
 	ctx := context.Background()
 	set := newCoordinators(ns.t, ns.settings, n.replicas, n.view, n.pool, &fakeIDs{}, io.Discard)
-	n.groups = set.Groups
+	n.groups, n.coordinators = set.Groups, set
 	err = errors.Join(n.pool.Start(ctx), n.store.Start(ctx), n.replicas.Start(ctx), n.groups.Start(ctx))
 	check("start")
 	routes, err := Routes(Deps{

@@ -72,6 +72,8 @@ type Deps struct {
 	// Unconfirmed reports whether other brokers may have replaced this one without its knowledge. A produce with
 	// acks=1 then waits for the in-sync replicas. Each such produce calls it, so it must be cheap. Optional.
 	Unconfirmed func() bool
+	// MarkerWriters is how many goroutines may write the transaction markers of one request [1].
+	MarkerWriters int
 	// RestoredTopics says why topics wait after a restore. Optional.
 	RestoredTopics func(ctx context.Context, topics []string) map[string]diagnose.RestoredTopic
 	// RestoreProblems returns what waits for the operator after a restore. Optional.
@@ -154,7 +156,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	shares := &shareGroupHandlers{groups: d.Coordinators.ShareGroups, states: d.Coordinators.ShareClient, view: d.View, endOffsets: d.EndOffsets, codes: codes}
 	txns := &txnHandlers{txns: d.Coordinators.Transactions, groups: d.Coordinators.Groups, coordinators: d.Coordinators, find: findHandler, guard: guard, settings: d.Settings,
 		view: d.View, replicas: d.Replicas, features: d.Features, ids: d.ProducerIDs, idSlots: make(chan struct{}, waiting), markerTimeout: d.Settings.Broker().RequestTimeout, codes: codes,
-		stalled: newStalledProducers(d.View, d.Settings.Broker().Transactions.MaxTimeout, d.Logger)}
+		stalled: newStalledProducers(d.View, d.Settings.Broker().Transactions.MaxTimeout, d.Logger), markerWriters: d.MarkerWriters}
 	security := &securityHandlers{acls: d.ACLs, tokens: d.Tokens, users: d.Users, controller: d.Controller, catchUp: d.CatchUp, codes: codes}
 	configs := &configHandlers{brokerID: d.BrokerID, view: d.View, topics: d.Topics, brokers: d.BrokerConfigs, groups: d.GroupConfigs, quotas: d.ClientQuotas,
 		shares: d.Coordinators.ShareGroups, catchUp: d.CatchUp, levels: d.Levels, codes: codes}

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"hash/maphash"
 	"sync"
 	"time"
 
@@ -32,15 +33,27 @@ func (h *txnHandlers) writeTxnMarkers(ctx context.Context, r *server.Request, re
 			return nil
 		}
 	}
-	go h.writeMarkers(req, w) // a disk may hang, and the response must still have the other partitions
+	h.startMarkerWriters(req, w)
 	resp.Markers = h.markerResults(req, w.wait(ctx, h.markerTimeout))
 	return ctx.Err()
 }
 
-// writeMarkers writes all markers of a request.
-func (h *txnHandlers) writeMarkers(req *kmsg.WriteTxnMarkersRequest, w *markersWait) {
+// minMarkersPerWriter is how many markers are worth another goroutine.
+const minMarkersPerWriter = 16
+
+// startMarkerWriters writes all markers of a request in the background. A disk may hang, and the response must still have
+// the other partitions.
+func (h *txnHandlers) startMarkerWriters(req *kmsg.WriteTxnMarkersRequest, w *markersWait) {
+	writers := max(min(h.markerWriters, len(w.outcomes)/minMarkersPerWriter), 1)
+	for writer := range writers {
+		go h.writeMarkers(req, w, writer, writers)
+	}
+}
+
+// writeMarkers writes one writer's part of a request. The markers of a partition have one writer, and keep their order.
+func (h *txnHandlers) writeMarkers(req *kmsg.WriteTxnMarkersRequest, w *markersWait, writer, writers int) {
 	growstack.ForAppend()
-	i := 0
+	next := 0
 	for j := range req.Markers {
 		m := &req.Markers[j]
 		marker := replica.TxnMarker{
@@ -49,18 +62,24 @@ func (h *txnHandlers) writeMarkers(req *kmsg.WriteTxnMarkersRequest, w *markersW
 		}
 		for _, topic := range m.Topics {
 			for _, n := range topic.Partitions {
-				at, tp := i, protocol.TopicPartition{Topic: topic.Topic, Partition: n}
+				at, tp := next, protocol.TopicPartition{Topic: topic.Topic, Partition: n}
+				next++
+				if writers > 1 && maphash.Comparable(markerSeed, tp)%uint64(writers) != uint64(writer) {
+					continue
+				}
 				write := func() { h.writeMarker(tp, marker, func(err error) { w.complete(at, err) }) }
 				if h.replicas.Hangs(tp) {
 					go write()
 				} else {
 					write()
 				}
-				i++
 			}
 		}
 	}
 }
+
+// markerSeed spreads partitions over the writers.
+var markerSeed = maphash.MakeSeed()
 
 // writeMarker writes one marker. Offsets that were committed in the transaction become valid, or are
 // dropped, before done is called. This happens even after the request has timed out.

@@ -16,8 +16,10 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -121,7 +123,8 @@ var errNoStore = errors.New("there is no data of an embedded ZooKeeper")
 func (a *access) openDirs(cfg *config.Broker, env machine.Env) (err error) {
 	const openFiles = 128
 	expiration := func() time.Duration { return cfg.Producers.Expiration }
-	a.store, err = storage.Open(storage.Config{Storage: cfg.Storage, ProducerExpiration: expiration}, env.FS, commitlog.NewFileCache(openFiles), env.Logger)
+	settings := storage.Config{Storage: cfg.Storage, ProducerExpiration: expiration, Workers: sizing.Of(0, sysmon.Processors()).LogWorkers()}
+	a.store, err = storage.Open(settings, env.FS, commitlog.NewFileCache(openFiles), env.Logger)
 	if err != nil {
 		return err
 	}

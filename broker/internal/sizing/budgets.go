@@ -57,6 +57,7 @@ var Budgets = slices.Concat(
 	fetchBudgets,
 
 	// Replication and storage.
+	replicationBudgets,
 
 	// The controller.
 

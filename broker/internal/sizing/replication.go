@@ -1,0 +1,73 @@
+package sizing
+
+// ReplicaFetchers is the default of num.replica.fetchers in a cluster with so many other brokers. One leader gets a fetcher
+// for every four cores. All leaders together get one for each core, as far as the memory has room for their responses.
+// Each leader gets at least one.
+func (m Machine) ReplicaFetchers(others int) int {
+	const (
+		usualResponse = 10 << 20 // the default of replica.fetch.response.max.bytes
+		mostFetchers  = 256      // their connections take reserved file descriptors
+	)
+	all := min(m.Cores, int(m.ReplicaResponseBytes()/usualResponse), mostFetchers)
+	return max(min(m.Cores/4, all/max(others, 1)), 1)
+}
+
+// ReplicaResponseBytes is the memory for the responses that followers get from all their leaders together.
+func (m Machine) ReplicaResponseBytes() int64 { return max(m.HeapBytes/4, 64<<20) }
+
+// CopySteps is how many steps a follower that catches up, or a move between disks, takes for one pause. The pause leaves
+// a core to producers, which matters less with many cores. Some pause stays for the disks and the network.
+func (m Machine) CopySteps() int { return min(max(m.Cores/2, 1), 8) }
+
+// DirectoryAppendBytes is how many bytes of clients' records may wait for one log directory. It is a small part of the memory
+// for requests, so that a disk that hangs leaves room for the others.
+func (m Machine) DirectoryAppendBytes() int64 { return max(m.HeapBytes/32, 28<<20) }
+
+// LogWorkers is how many logs are loaded at a time, and how many partitions change their role. Both partly wait for a disk.
+func (m Machine) LogWorkers() int { return 2 * m.Cores }
+
+// MarkerConnections is the number of connections on which a coordinator sends transaction markers to one broker.
+func (m Machine) MarkerConnections() int { return min(max(m.Cores/8, 1), 4) }
+
+// MarkerWriters is how many goroutines may write the transaction markers of one request.
+func (m Machine) MarkerWriters() int { return max(m.Cores/2, 1) }
+
+var replicationBudgets = []Budget{
+	{
+		What: "fetchers for each leader, among three brokers", Unit: Count, Setting: "num.replica.fetchers",
+		Follows:  "a quarter of the cores; one for each core over all leaders; at least one",
+		Value:    func(m Machine) int64 { return int64(m.ReplicaFetchers(2)) },
+		WhenFull: "Followers fall behind.",
+	},
+	{
+		What: "memory for the responses of all leaders to this broker", Follows: "a quarter of the heap, at least 64 MiB",
+		Value:    Machine.ReplicaResponseBytes,
+		WhenFull: "Each fetcher asks for an equal part. A larger batch is fetched whole.",
+	},
+	{
+		What: "steps for one pause, when a replica catches up or moves", Unit: Count, Follows: "half of the cores, from 1 to 8",
+		Value:    asInt64(Machine.CopySteps),
+		WhenFull: "The copy pauses.",
+	},
+	{
+		Name: "directory_appends", What: "records that wait for one log directory", Follows: "a 32nd of the heap, at least 28 MiB",
+		Value: Machine.DirectoryAppendBytes, Waits: true,
+		WhenFull: "Producers wait. If the disk hangs, they get KAFKA_STORAGE_ERROR.",
+		Advice:   "Check the disks with gracchus_log_directory_write_seconds, and add log directories or use faster disks.",
+	},
+	{
+		What: "logs that load, or partitions that change their role, at a time", Unit: Count, Follows: "twice the cores",
+		Value:    asInt64(Machine.LogWorkers),
+		WhenFull: "Further ones wait.",
+	},
+	{
+		What: "connections for transaction markers to one broker", Unit: Count, Follows: "an eighth of the cores, from 1 to 4",
+		Value:    asInt64(Machine.MarkerConnections),
+		WhenFull: "Markers share the next request.",
+	},
+	{
+		What: "goroutines that write the markers of one request", Unit: Count, Follows: "half of the cores",
+		Value:    asInt64(Machine.MarkerWriters),
+		WhenFull: "Each writes several markers in turn.",
+	},
+}
