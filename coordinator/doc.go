@@ -11,8 +11,10 @@
 //
 // [Config] has the optional parts that not every coordinator needs:
 //
-//   - Scans take a step with all keys at an interval, for expiry.
-//   - OnMetadata takes a step with all keys when topics or partitions are created or deleted.
+//   - Index finds keys by labels, such as their topics.
+//   - Scans take a step with all keys, or with those that have a label, at an interval, for expiry.
+//   - OnMetadata takes a step with the keys of topics whose partitions are created or deleted.
+//   - ReportRevision lets a report follow the keys that have changed.
 //   - Transactions take a step with the keys that have written in a transaction, when it ends.
 //   - LogStart deletes the records that no key needs any more.
 //
@@ -22,7 +24,7 @@
 // # Locks
 //
 // An entry's mutex comes first. Under it the appender's mutex is taken, to queue writes in
-// the order of the steps. A partition's mutex guards its map of entries and is never held
+// the order of the steps, and those of the index and of the changes. A partition's mutex guards its map of entries and is never held
 // while an entry's mutex is taken. No lock is held while the log appends, while a client gets
 // a response, or while a callback of the log runs.
 package coordinator

@@ -23,6 +23,10 @@ type Entry[M StateMachine[A], A any] struct {
 	charged Usage // what the limit has counted
 	timer   *time.Timer
 	timerAt time.Time // when the timer fires; zero if it is not set
+
+	labelRevision uint64                    // of the labels in links
+	links         []labelLink[*Entry[M, A]] // its places in the partition's index, whose mutex guards their content
+	report        reportState
 }
 
 // Lock returns the state machine, to be read until Unlock is called.
@@ -57,6 +61,8 @@ func (e *Entry[M, A]) end(fx *Effects[A], inCallback bool) {
 	dead := e.machine.Dead()
 	e.charge(dead)
 	e.setTimer(dead)
+	e.relabel(dead)
+	e.noteChange(dead)
 	e.mu.Unlock()
 	if dead {
 		p.remove(e)

@@ -18,10 +18,23 @@ type MetadataChange struct {
 	Deleted []protocol.TopicPartition
 }
 
+// EveryTopic is the label of a key that takes the step for every MetadataChange. No topic can have this name.
+const EveryTopic = "every topic"
+
+// labels returns the labels of the keys that the change concerns.
+func (c MetadataChange) labels() []string {
+	labels := append([]string{EveryTopic}, c.Created...)
+	for _, tp := range c.Deleted {
+		labels = append(labels, tp.Topic)
+	}
+	slices.Sort(labels)
+	return slices.Compact(labels)
+}
+
 // MetadataStep is what a state machine does about a MetadataChange.
 type MetadataStep[M, A any] func(m M, now time.Time, fx *Effects[A])
 
-// MetadataChanged takes the step of Config.OnMetadata with every state machine. It must be called
+// MetadataChanged takes the step of Config.OnMetadata with the keys that it concerns. It must be called
 // on every broker, in the order of the changes. It does not wait for a partition that is loading:
 // the state machines of that one take the step before they serve requests.
 func (r *Runtime[M, A]) MetadataChanged(change MetadataChange) {
@@ -32,12 +45,10 @@ func (r *Runtime[M, A]) MetadataChanged(change MetadataChange) {
 		return
 	}
 	step := r.cfg.OnMetadata(change)
-	if step == nil {
-		return
-	}
+	labels := change.labels()
 	for _, p := range r.Partitions() {
 		p.afterLoaded(func() {
-			for _, e := range p.Entries() {
+			for _, e := range p.index.find(labels) {
 				e.step(step)
 			}
 		})

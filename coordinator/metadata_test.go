@@ -9,16 +9,17 @@ import (
 	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
 )
 
-// Every key takes the step for a change. The keys of a partition that is loading take it before they
+// The keys with a label of a change take its step. The keys of a partition that is loading take it before they
 // are served, in the order of the changes.
 func TestMetadataStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var steps []string
 		l := start(t, coordinatortest.New(), func(cfg *counterConfig) {
+			cfg.Index = &Index[*counter]{
+				Labels:   func(*counter) []string { return []string{"a", "b", "a"} },
+				Revision: func(*counter) uint64 { return 1 },
+			}
 			cfg.OnMetadata = func(change MetadataChange) MetadataStep[*counter, func()] {
-				if change.Created[0] == "ignored" {
-					return nil
-				}
 				return func(c *counter, now time.Time, fx *Effects[func()]) {
 					steps = append(steps, c.key+" "+change.Created[0])
 					c.add(now, &addition{n: 10}, fx)

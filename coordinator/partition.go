@@ -18,6 +18,7 @@ type Partition[M StateMachine[A], A any] struct {
 	runtime      *Runtime[M, A]
 	appender     *appender
 	transactions openTransactions
+	index        labelIndex[*Entry[M, A]]
 	ctx          context.Context // ends with the leadership
 	cancel       context.CancelFunc
 	served       chan struct{} // closed when the phase becomes serving

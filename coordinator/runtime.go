@@ -31,11 +31,15 @@ type Config[M StateMachine[A], A any] struct {
 	// resigned. Optional.
 	Resigned func(p *Partition[M, A])
 	Scans    []Scan[M, A]
-	// OnMetadata returns the step that every state machine takes for a change, or nil if the change
-	// concerns none of them. Optional.
-	OnMetadata   func(MetadataChange) MetadataStep[M, A]
-	Transactions *Transactions[M, A] // nil if no write is part of a transaction
-	LogStart     *LogStart[M]        // nil if the topic is compacted
+	Index    *Index[M] // nil if keys have no labels
+	// OnMetadata returns the step for a change. The keys take it that have one of the change's topics as a
+	// label, or EveryTopic. Optional.
+	OnMetadata func(MetadataChange) MetadataStep[M, A]
+	// ReportRevision returns a number that changes whenever a state changes in a way that a report shows. It is 0
+	// while there is nothing to show. Only TakeChanges needs it.
+	ReportRevision func(m M) uint64
+	Transactions   *Transactions[M, A] // nil if no write is part of a transaction
+	LogStart       *LogStart[M]        // nil if the topic is compacted
 	// LogSuppressed is called once in each loglimit.Window, to log how many of the coordinator's own
 	// lines were left out. Optional.
 	LogSuppressed func()
@@ -66,6 +70,7 @@ type Runtime[M StateMachine[A], A any] struct {
 	loaded         atomic.Uint64  // how many loads have succeeded
 	background     sync.WaitGroup
 	effects        sync.Pool // of *Effects[A], for steps that follow a write
+	changes        changeSet[*Entry[M, A]]
 	stop           context.CancelFunc
 
 	count   atomic.Int32                               // of partitions; 0 while it is not known
@@ -106,7 +111,7 @@ func (r *Runtime[M, A]) Start(ctx context.Context) error {
 		r.background.Go(func() { r.load(p) })
 	}
 	for _, s := range r.cfg.Scans {
-		r.background.Go(func() { async.Every(ctx, s.Interval, func(time.Time) { s.Done(r.Each(s.Step)) }) })
+		r.background.Go(func() { async.Every(ctx, s.Interval, func(time.Time) { r.scan(s) }) })
 	}
 	if s := r.cfg.LogStart; s != nil {
 		r.background.Go(func() { async.Every(ctx, s.Interval, r.advanceLogStarts) })

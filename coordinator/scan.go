@@ -5,22 +5,28 @@ import (
 	"time"
 )
 
-// Scan is a step that the runtime takes with every state machine at an interval, to find
+// Scan is a step that the runtime takes with state machines at an interval, to find
 // what has expired.
 type Scan[M StateMachine[A], A any] struct {
 	Interval time.Duration
+	// Label selects the keys that take the step, see Index. Without it, all keys do.
+	Label string
 	// Step returns how many things have expired.
 	Step func(m M, now time.Time, fx *Effects[A]) int
 	// Done is called after each scan with the sum of what Step returned.
 	Done func(expired int)
 }
 
-// Each takes a step with every state machine, and returns the sum of what they return.
-func (r *Runtime[M, A]) Each(step func(m M, now time.Time, fx *Effects[A]) int) (sum int) {
-	for e := range r.Entries() {
-		e.step(func(m M, now time.Time, fx *Effects[A]) { sum += step(m, now, fx) })
+func (r *Runtime[M, A]) scan(s Scan[M, A]) {
+	entries := r.Entries()
+	if s.Label != "" {
+		entries = r.Labeled(s.Label)
 	}
-	return sum
+	expired := 0
+	for e := range entries {
+		e.step(func(m M, now time.Time, fx *Effects[A]) { expired += s.Step(m, now, fx) })
+	}
+	s.Done(expired)
 }
 
 // logSuppressed logs how many lines were left out since the last call, because there were

@@ -1,0 +1,122 @@
+package coordinator
+
+import (
+	"iter"
+	"sync"
+)
+
+// Index makes the runtime find keys by labels, such as the topics that a group reads. Work that concerns
+// a few keys then takes no step with the others.
+type Index[M any] struct {
+	// Labels returns the labels of a state. It may return a label more than once. The runtime does not change the slice.
+	Labels func(m M) []string
+	// Revision returns a number that changes whenever the labels may have changed. It is 0 for a state that
+	// has never had a label. It is called after each step, so it must be cheap.
+	Revision func(m M) uint64
+}
+
+// labelIndex has a list of entries for each label in a partition. Safe for concurrent use.
+type labelIndex[E comparable] struct {
+	mu    sync.Mutex
+	first map[string]*labelLink[E]
+}
+
+// labelLink is the place of an entry in the list of one label.
+type labelLink[E comparable] struct {
+	label          string
+	entry          E
+	previous, next *labelLink[E]
+}
+
+// replace takes an entry out of the lists of its old links, and puts it into those of labels. It returns the
+// new links, which may reuse the memory of the old ones.
+func (x *labelIndex[E]) replace(entry E, old []labelLink[E], labels []string) []labelLink[E] {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for i := range old {
+		x.unlink(&old[i])
+	}
+	clear(old) // their pointers would keep other entries in memory
+	links := old[:0]
+	if len(labels) > cap(old) || cap(old) > 2*len(labels)+1 {
+		links = make([]labelLink[E], 0, len(labels))
+	}
+	for i, label := range labels {
+		links = append(links, labelLink[E]{label: label, entry: entry})
+		x.link(&links[i])
+	}
+	return links
+}
+
+func (x *labelIndex[E]) link(l *labelLink[E]) {
+	if x.first == nil {
+		x.first = map[string]*labelLink[E]{}
+	}
+	l.next = x.first[l.label]
+	if l.next != nil {
+		l.next.previous = l
+	}
+	x.first[l.label] = l
+}
+
+func (x *labelIndex[E]) unlink(l *labelLink[E]) {
+	if l.next != nil {
+		l.next.previous = l.previous
+	}
+	switch {
+	case l.previous != nil:
+		l.previous.next = l.next
+	case l.next != nil:
+		x.first[l.label] = l.next
+	default:
+		delete(x.first, l.label)
+	}
+}
+
+// find returns the entries that have one of the labels, each once.
+func (x *labelIndex[E]) find(labels []string) (entries []E) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	found := map[E]bool{}
+	for _, label := range labels {
+		for l := x.first[label]; l != nil; l = l.next {
+			if !found[l.entry] {
+				found[l.entry] = true
+				entries = append(entries, l.entry)
+			}
+		}
+	}
+	return entries
+}
+
+// relabel brings the entry's places in the index up to date. The entry's mutex is held.
+func (e *Entry[M, A]) relabel(dead bool) {
+	index := e.Partition.runtime.cfg.Index
+	if index == nil {
+		return
+	}
+	var labels []string
+	if !dead {
+		revision := index.Revision(e.machine)
+		if revision == e.labelRevision {
+			return
+		}
+		e.labelRevision = revision
+		labels = index.Labels(e.machine)
+	}
+	e.links = e.Partition.index.replace(e, e.links, labels)
+}
+
+// Labeled iterates over the keys that have one of the labels, in all partitions that this broker leads. A key
+// may have lost its label by the time it is locked.
+func (r *Runtime[M, A]) Labeled(labels ...string) iter.Seq[*Entry[M, A]] {
+	return func(yield func(*Entry[M, A]) bool) {
+		for _, p := range r.Partitions() {
+			for _, e := range p.index.find(labels) {
+				if !yield(e) {
+					return
+				}
+			}
+		}
+	}
+}
