@@ -75,6 +75,7 @@ func New(cfg Config, log coordinator.Log, view *cluster.View, sender peer.Sender
 		NewLoader:       func() coordinator.Loader[*transaction] { return newLoader(&c.settings.Limits) },
 		Do:              c.do,
 		Resigned:        c.markers.drop,
+		Index:           &coordinator.Index[*transaction]{Labels: (*transaction).labels, Revision: (*transaction).labelRevision},
 		Scans:           c.scans(cfg.Logger),
 		LogSuppressed:   c.logSuppressed,
 		PartitionCount:  func(ctx context.Context) (int32, error) { return cfg.PartitionsOf(ctx, protocol.TransactionStateTopic) },
@@ -96,6 +97,7 @@ func New(cfg Config, log coordinator.Log, view *cluster.View, sender peer.Sender
 func (c *Coordinator) scans(logger *slog.Logger) []scan {
 	return []scan{{
 		Interval: c.settings.AbortInterval,
+		Label:    ongoingLabel,
 		Step:     (*transaction).abortIfTimedOut,
 		Done:     func(aborted int) { c.timedOut.Add(uint64(aborted)) },
 	}, {

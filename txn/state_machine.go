@@ -49,6 +49,27 @@ func (t *transaction) NextTick() time.Time { return t.nextTick }
 
 func (t *transaction) Dead() bool { return t.state == Dead }
 
+// ongoingLabel is the label of the ids whose transaction can time out.
+const ongoingLabel = "ongoing"
+
+var ongoingLabels = []string{ongoingLabel}
+
+// labels and labelRevision are the coordinator.Index of transactional ids.
+
+func (t *transaction) labels() []string {
+	if t.state == Ongoing {
+		return ongoingLabels
+	}
+	return nil
+}
+
+func (t *transaction) labelRevision() uint64 {
+	if t.state == Ongoing {
+		return 1
+	}
+	return 0
+}
+
 func (t *transaction) Usage() coordinator.Usage {
 	return coordinator.Usage{Bytes: t.memory(), Requests: len(t.waiting)}
 }
