@@ -86,7 +86,7 @@ type Manager struct {
 	watchHolders sync.Once // the first session starts the calls of checkHolders
 
 	mu         sync.RWMutex
-	partitions map[state.Key]*partition
+	partitions map[string]map[PartitionID]*partition // by group
 }
 
 // New returns a Manager that is ready for requests. The caller must stop it.
@@ -96,7 +96,7 @@ func New(cfg Config) (*Manager, error) {
 		cfg.MemoryBytes <= 0 || cfg.Decoders <= 0 || cfg.LetterWriters <= 0 {
 		return nil, errors.New("share: the configuration is not complete")
 	}
-	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[state.Key]*partition{}, letterSlots: make(chan struct{}, cfg.LetterWriters)}
+	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[string]map[PartitionID]*partition{}, letterSlots: make(chan struct{}, cfg.LetterWriters)}
 	m.memory.Limit = cfg.MemoryBytes
 	m.refusals.Max = 1
 	m.groupFailures.Max = 1
@@ -144,16 +144,29 @@ func (m *Manager) origin() time.Time {
 	return now.Round(0).Add(-now.Sub(m.began))
 }
 
-func (m *Manager) all() []*partition {
+func (m *Manager) all() (all []*partition) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return slices.Collect(maps.Values(m.partitions))
+	for _, ofGroup := range m.partitions {
+		all = slices.AppendSeq(all, maps.Values(ofGroup))
+	}
+	return all
+}
+
+func (m *Manager) ofGroup(group string) []*partition {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.Collect(maps.Values(m.partitions[group]))
+}
+
+func partitionOf(key state.Key) PartitionID {
+	return PartitionID{Topic: key.TopicID, Partition: key.Partition}
 }
 
 func (m *Manager) loaded(key state.Key) *partition {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.partitions[key]
+	return m.partitions[key.Group][partitionOf(key)]
 }
 
 // leadership returns the leadership of a partition, or the error for a client if this broker has none.
@@ -199,7 +212,7 @@ func (m *Manager) attach(group string, id PartitionID) (*partition, error) {
 func (m *Manager) loadedOrNew(key state.Key, l replica.Leadership) (p *partition, created bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if p = m.partitions[key]; p != nil && p.failure() == nil {
+	if p = m.partitions[key.Group][partitionOf(key)]; p != nil && p.failure() == nil {
 		return p, false, nil
 	}
 	if m.ctx.Err() != nil {
@@ -209,7 +222,10 @@ func (m *Manager) loadedOrNew(key state.Key, l replica.Leadership) (p *partition
 		return nil, false, apierror.New(kerr.KafkaStorageError, "The broker has no memory for another share-partition. Raise gracchus.share.memory.bytes, or use fewer share groups.")
 	}
 	p = newPartition(m, key, l)
-	m.partitions[key] = p
+	if m.partitions[key.Group] == nil {
+		m.partitions[key.Group] = map[PartitionID]*partition{}
+	}
+	m.partitions[key.Group][partitionOf(key)] = p
 	return p, true, nil
 }
 
@@ -218,8 +234,12 @@ func (m *Manager) forget(p *partition) {
 	m.batches.Drop(&p.source)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.partitions[p.key] == p {
-		delete(m.partitions, p.key)
+	ofGroup := m.partitions[p.key.Group]
+	if ofGroup[partitionOf(p.key)] == p {
+		delete(ofGroup, partitionOf(p.key))
+	}
+	if len(ofGroup) == 0 {
+		delete(m.partitions, p.key.Group)
 	}
 	m.memory.release(partitionBytes + int64(len(p.key.Group)))
 }

@@ -2,6 +2,7 @@ package share
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -17,12 +18,9 @@ type report struct {
 	machine.Report
 }
 
-// reports returns the reports of the groups that keep accepts, in order.
-func (m *Manager) reports(keep func(group string) bool) (all []report) {
-	for _, p := range m.all() {
-		if !keep(p.key.Group) {
-			continue
-		}
+// reports returns the reports of share-partitions, in order.
+func reports(partitions []*partition) (all []report) {
+	for _, p := range partitions {
 		if r, ok := p.report(); ok {
 			r.Topic = p.name.Topic
 			r.Partition.Partition = p.name.Partition
@@ -38,19 +36,17 @@ func (m *Manager) reports(keep func(group string) bool) (all []report) {
 // Status reports on the share-partitions of a group that this broker has loaded.
 func (m *Manager) Status(group string) []sharestatus.Partition {
 	partitions := []sharestatus.Partition{}
-	for _, r := range m.reports(func(g string) bool { return g == group }) {
+	for _, r := range reports(m.ofGroup(group)) {
 		partitions = append(partitions, r.Partition)
 	}
 	return partitions
 }
 
 // Groups returns the groups of which this broker has share-partitions, in order.
-func (m *Manager) Groups() (groups []string) {
-	for _, p := range m.all() {
-		groups = append(groups, p.key.Group)
-	}
-	slices.Sort(groups)
-	return slices.Compact(groups)
+func (m *Manager) Groups() []string {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.Sorted(maps.Keys(m.partitions))
 }
 
 // WriteMetrics writes the metrics of sessions and share-partitions, if there are any.
@@ -59,7 +55,10 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	if memory == 0 {
 		return
 	}
-	all := m.reports(func(string) bool { return w.WantsPartitions() })
+	var all []report
+	if w.WantsPartitions() {
+		all = reports(m.all())
+	}
 	w.Gauge("gracchus_share_sessions", "Share sessions on this broker.", int64(sessions))
 	w.Gauge("gracchus_share_memory_bytes", "Memory of share sessions and share-partitions.", memory)
 	each := func(name string, kind metrics.Kind, help string, write func(r *report, labels ...string)) {
