@@ -23,9 +23,13 @@ func (s *Snapshot) Deciding(principal security.Principal) []Pattern {
 	switch {
 	case s.supers[principal]:
 	case s.policy.AllowUnlisted: // the ACLs of others close a resource
-		patterns = slices.Collect(maps.Keys(s.rules))
+		for p := range s.rules.all() {
+			patterns = append(patterns, p)
+		}
 	default:
-		patterns = slices.Concat(s.listed()[principal], s.listed()[Everyone])
+		for _, t := range ResourceTypes {
+			patterns = slices.AppendSeq(patterns, s.naming(principal, t))
+		}
 	}
 	for _, t := range ResourceTypes {
 		patterns = append(patterns, Pattern{t, Literal, Any})

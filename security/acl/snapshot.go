@@ -2,10 +2,9 @@ package acl
 
 import (
 	"cmp"
-	"maps"
+	"iter"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/gracchus-mq/gracchus/security"
 )
@@ -15,12 +14,21 @@ type Snapshot struct {
 	id     *identity
 	policy Policy
 	supers map[security.Principal]bool
-	rules  map[Pattern]*rules // every pattern that has ACLs
+	rules  trie[Pattern, *rules] // every pattern that has ACLs
 	// prefixes has the lengths of the prefixes of each type, each once. A name is looked up with
 	// each of these lengths.
-	prefixes map[ResourceType][]int
-	// listed returns the patterns whose ACLs name a principal. Only [Subject.AllowsSome] needs it.
-	listed func() map[security.Principal][]Pattern
+	prefixes map[ResourceType][]prefixLength
+	// listed has the patterns whose ACLs name a principal.
+	listed trie[listing, trie[Pattern, struct{}]]
+}
+
+// prefixLength is a length of prefixes, and the number of patterns with it.
+type prefixLength struct{ length, patterns int }
+
+// listing selects the patterns of one type whose ACLs name a principal.
+type listing struct {
+	principal security.Principal
+	of        ResourceType
 }
 
 // identity tells snapshots apart, without their memory.
@@ -32,56 +40,115 @@ func NewSnapshot(policy Policy) *Snapshot {
 	for _, p := range policy.SuperUsers {
 		s.supers[p] = true
 	}
-	return s.With(nil)
+	return s
 }
 
 // With returns a snapshot in which the ACLs of some patterns are replaced. A pattern without ACLs
-// is removed.
+// is removed. The two snapshots share the other patterns, so the cost follows the change.
 func (s *Snapshot) With(changed map[Pattern][]Entry) *Snapshot {
-	next := &Snapshot{id: new(identity), policy: s.policy, supers: s.supers, rules: maps.Clone(s.rules), prefixes: map[ResourceType][]int{}}
-	if next.rules == nil {
-		next.rules = make(map[Pattern]*rules, len(changed))
+	next := *s
+	next.id = new(identity)
+	next.prefixes = make(map[ResourceType][]prefixLength, len(s.prefixes))
+	for t, lengths := range s.prefixes {
+		next.prefixes[t] = slices.Clone(lengths)
 	}
 	for p, entries := range changed {
-		if len(entries) == 0 {
-			delete(next.rules, p)
-		} else {
-			next.rules[p] = newRules(entries)
-		}
+		next.replace(p, entries)
 	}
-	for p := range next.rules {
-		if lengths := next.prefixes[p.Type]; p.Kind == Prefixed && !slices.Contains(lengths, len(p.Name)) {
-			next.prefixes[p.Type] = append(lengths, len(p.Name))
-		}
-	}
-	next.listed = sync.OnceValue(next.list)
-	return next
+	return &next
 }
 
-func (s *Snapshot) list() map[security.Principal][]Pattern {
-	listed := map[security.Principal][]Pattern{}
-	for p, r := range s.rules {
-		for i := range r.entries {
-			principal := r.entries[i].Principal
-			if its := listed[principal]; len(its) == 0 || its[len(its)-1] != p { // each pattern once
-				listed[principal] = append(its, p)
+// replace replaces the ACLs of a pattern in a snapshot that nobody else has yet.
+func (s *Snapshot) replace(p Pattern, entries []Entry) {
+	var old []Entry
+	if r := s.rules.get(p); r != nil {
+		old = r.entries
+	}
+	if slices.Equal(old, entries) {
+		return
+	}
+	if len(entries) == 0 {
+		s.rules = s.rules.without(p)
+		s.countPrefix(p, -1)
+	} else {
+		s.rules = s.rules.with(p, newRules(entries))
+	}
+	if len(old) == 0 {
+		s.countPrefix(p, 1)
+	}
+	before, after := principalsOf(old), principalsOf(entries)
+	for principal := range before {
+		if !after[principal] {
+			s.unlist(principal, p)
+		}
+	}
+	for principal := range after {
+		if !before[principal] {
+			key := listing{principal, p.Type}
+			s.listed = s.listed.with(key, s.listed.get(key).with(p, struct{}{}))
+		}
+	}
+}
+
+func principalsOf(entries []Entry) map[security.Principal]bool {
+	principals := map[security.Principal]bool{}
+	for i := range entries {
+		principals[entries[i].Principal] = true
+	}
+	return principals
+}
+
+func (s *Snapshot) unlist(principal security.Principal, p Pattern) {
+	key := listing{principal, p.Type}
+	left := s.listed.get(key).without(p)
+	if left.empty() {
+		s.listed = s.listed.without(key)
+	} else {
+		s.listed = s.listed.with(key, left)
+	}
+}
+
+// countPrefix counts a pattern that comes (1) or goes (-1).
+func (s *Snapshot) countPrefix(p Pattern, n int) {
+	if p.Kind != Prefixed {
+		return
+	}
+	lengths := s.prefixes[p.Type]
+	i := slices.IndexFunc(lengths, func(l prefixLength) bool { return l.length == len(p.Name) })
+	switch {
+	case i < 0:
+		s.prefixes[p.Type] = append(lengths, prefixLength{len(p.Name), n})
+	case lengths[i].patterns+n == 0:
+		s.prefixes[p.Type] = slices.Delete(lengths, i, i+1)
+	default:
+		lengths[i].patterns += n
+	}
+}
+
+// naming iterates over the patterns of a type whose ACLs name a principal or everyone. It may return a pattern twice.
+func (s *Snapshot) naming(principal security.Principal, t ResourceType) iter.Seq[Pattern] {
+	return func(yield func(Pattern) bool) {
+		for _, who := range [...]security.Principal{principal, Everyone} {
+			for p := range s.listed.get(listing{who, t}).all() {
+				if !yield(p) {
+					return
+				}
 			}
 		}
 	}
-	return listed
 }
 
 // matching calls do with the rules of each pattern that a resource belongs to.
 func (s *Snapshot) matching(t ResourceType, name string, do func(*rules)) {
-	if r := s.rules[Pattern{t, Literal, name}]; r != nil {
+	if r := s.rules.get(Pattern{t, Literal, name}); r != nil {
 		do(r)
 	}
-	if r := s.rules[Pattern{t, Literal, Any}]; r != nil {
+	if r := s.rules.get(Pattern{t, Literal, Any}); r != nil {
 		do(r)
 	}
-	for _, length := range s.prefixes[t] {
-		if length <= len(name) {
-			if r := s.rules[Pattern{t, Prefixed, name[:length]}]; r != nil {
+	for _, prefix := range s.prefixes[t] {
+		if prefix.length <= len(name) {
+			if r := s.rules.get(Pattern{t, Prefixed, name[:prefix.length]}); r != nil {
 				do(r)
 			}
 		}
@@ -97,10 +164,8 @@ type PatternEntries struct {
 // Find returns the ACLs that a filter matches, in the order of their patterns.
 func (s *Snapshot) Find(f *Filter) []PatternEntries {
 	var found []PatternEntries
-	for p, r := range s.rules {
-		if !f.MatchesPattern(p) {
-			continue
-		}
+	for _, p := range s.Patterns(f) {
+		r := s.rules.get(p)
 		var entries []Entry
 		for i := range r.entries {
 			if f.MatchesEntry(&r.entries[i]) {
@@ -111,14 +176,16 @@ func (s *Snapshot) Find(f *Filter) []PatternEntries {
 			found = append(found, PatternEntries{p, entries})
 		}
 	}
-	slices.SortFunc(found, func(a, b PatternEntries) int { return a.compare(b.Pattern) })
 	return found
 }
 
 // Patterns returns the patterns with ACLs that a filter matches, in a fixed order.
 func (s *Snapshot) Patterns(f *Filter) []Pattern {
+	if named := f.Named(); named != nil {
+		return slices.DeleteFunc(named, func(p Pattern) bool { return s.rules.get(p) == nil })
+	}
 	var found []Pattern
-	for p := range s.rules {
+	for p := range s.rules.all() {
 		if f.MatchesPattern(p) {
 			found = append(found, p)
 		}

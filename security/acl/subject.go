@@ -1,10 +1,6 @@
 package acl
 
-import (
-	"slices"
-
-	"github.com/gracchus-mq/gracchus/security"
-)
+import "github.com/gracchus-mq/gracchus/security"
 
 // Subject is a client as the ACLs of one snapshot see it. Subjects are equal if the same decisions
 // apply to them. The zero Subject may do nothing. Any goroutine may use a Subject.
@@ -89,9 +85,12 @@ func (s Subject) AllowsAll(o Operation, t ResourceType) bool {
 
 // hasPattern reports whether accept is true for a pattern of the type whose ACLs name the subject or everyone.
 func (s Subject) hasPattern(t ResourceType, accept func(Pattern) bool) bool {
-	listed := s.snapshot.listed()
-	matches := func(p Pattern) bool { return p.Type == t && accept(p) }
-	return slices.ContainsFunc(listed[s.principal], matches) || slices.ContainsFunc(listed[Everyone], matches)
+	for p := range s.snapshot.naming(s.principal, t) {
+		if accept(p) {
+			return true
+		}
+	}
+	return false
 }
 
 // covered reports whether the operation is denied for all resources of a pattern.
@@ -104,8 +103,8 @@ func (s Subject) covered(o Operation, p Pattern) bool {
 			return true
 		}
 	}
-	for _, length := range s.snapshot.prefixes[p.Type] {
-		if length <= len(p.Name) && s.denies(o, Pattern{p.Type, Prefixed, p.Name[:length]}) {
+	for _, prefix := range s.snapshot.prefixes[p.Type] {
+		if prefix.length <= len(p.Name) && s.denies(o, Pattern{p.Type, Prefixed, p.Name[:prefix.length]}) {
 			return true
 		}
 	}
@@ -116,7 +115,7 @@ func (s Subject) denies(o Operation, p Pattern) bool { return s.on(p).denied.Has
 
 // on returns what the ACLs of one pattern say about the subject.
 func (s Subject) on(p Pattern) effect {
-	if r := s.snapshot.rules[p]; r != nil {
+	if r := s.snapshot.rules.get(p); r != nil {
 		return r.on(s.principal, s.host)
 	}
 	return effect{}

@@ -1,0 +1,124 @@
+package acl
+
+import (
+	"hash/maphash"
+	"iter"
+	"slices"
+)
+
+// trie is an immutable map. A change copies only the nodes on the way to its key, and shares the others with the
+// old map. So a new snapshot of the ACLs costs about the same with ten ACLs and with a million. The zero value is empty.
+type trie[K comparable, V any] struct{ root *trieNode[K, V] }
+
+// trieNode is a leaf with items, or has children. Each level uses the next trieBits of the hash.
+type trieNode[K comparable, V any] struct {
+	children *[1 << trieBits]*trieNode[K, V] // nil in a leaf
+	items    []trieItem[K, V]
+}
+
+type trieItem[K comparable, V any] struct {
+	hash  uint64
+	key   K
+	value V
+}
+
+const (
+	trieBits = 4
+	trieMask = 1<<trieBits - 1
+	// maxLeaf is the number of items above which a leaf is divided, if the hash has bits left.
+	maxLeaf = 16
+)
+
+// trieSeed is random, so nobody can choose names with the same hash.
+var trieSeed = maphash.MakeSeed()
+
+// get returns the value of a key, or the zero value.
+func (t trie[K, V]) get(key K) (value V) {
+	if t.root == nil {
+		return value
+	}
+	hash := maphash.Comparable(trieSeed, key)
+	n := t.root
+	for bits := hash; n.children != nil; bits >>= trieBits {
+		n = n.children[bits&trieMask]
+		if n == nil {
+			return value
+		}
+	}
+	for i := range n.items {
+		if item := &n.items[i]; item.hash == hash && item.key == key {
+			return item.value
+		}
+	}
+	return value
+}
+
+func (t trie[K, V]) empty() bool { return t.root == nil }
+
+// with returns a map in which key has this value.
+func (t trie[K, V]) with(key K, value V) trie[K, V] {
+	return trie[K, V]{t.root.change(trieItem[K, V]{maphash.Comparable(trieSeed, key), key, value}, 0, true)}
+}
+
+// without returns a map without key.
+func (t trie[K, V]) without(key K) trie[K, V] {
+	return trie[K, V]{t.root.change(trieItem[K, V]{hash: maphash.Comparable(trieSeed, key), key: key}, 0, false)}
+}
+
+// change returns a copy of a node without the item's key, and with the item if add is true. The levels above have
+// used shift bits of the hash. A node without items is nil.
+func (n *trieNode[K, V]) change(item trieItem[K, V], shift int, add bool) *trieNode[K, V] {
+	if n != nil && n.children != nil {
+		children := *n.children
+		i := item.hash >> shift & trieMask
+		children[i] = children[i].change(item, shift+trieBits, add)
+		if children == [1 << trieBits]*trieNode[K, V]{} {
+			return nil
+		}
+		return &trieNode[K, V]{children: &children}
+	}
+	var items []trieItem[K, V]
+	if n != nil {
+		items = append(make([]trieItem[K, V], 0, len(n.items)+1), n.items...)
+		items = slices.DeleteFunc(items, func(old trieItem[K, V]) bool { return old.hash == item.hash && old.key == item.key })
+	}
+	if add {
+		items = append(items, item)
+	}
+	switch {
+	case len(items) == 0:
+		return nil
+	case len(items) <= maxLeaf || shift >= 64:
+		return &trieNode[K, V]{items: items}
+	}
+	divided := &trieNode[K, V]{children: new([1 << trieBits]*trieNode[K, V])}
+	for _, one := range items {
+		i := one.hash >> shift & trieMask
+		divided.children[i] = divided.children[i].change(one, shift+trieBits, true)
+	}
+	return divided
+}
+
+// all iterates over the map, in no order.
+func (t trie[K, V]) all() iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) { t.root.walk(yield) }
+}
+
+func (n *trieNode[K, V]) walk(yield func(K, V) bool) (more bool) {
+	if n == nil {
+		return true
+	}
+	for i := range n.items {
+		if !yield(n.items[i].key, n.items[i].value) {
+			return false
+		}
+	}
+	if n.children != nil {
+		for _, child := range n.children {
+			if !child.walk(yield) {
+				return false
+			}
+		}
+	}
+	return true
+}
