@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/coordinator"
-	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 const (
@@ -34,10 +33,11 @@ type consumerMembership struct {
 	limits  *Limits
 
 	epoch         int32
-	topicsHash    int64 // of the subscribed topics at that epoch
-	partitions    int   // of the subscribed topics
-	reserved      int   // partitions for which memory is counted
-	assignedMS    int64 // when the targets were computed, in ms since 1970; 0 if never
+	topicsHash    int64  // of the subscribed topics at that epoch
+	topicChanges  uint64 // the count of the last topicChanges that it has read
+	partitions    int    // of the subscribed topics
+	reserved      int    // partitions for which memory is counted
+	assignedMS    int64  // when the targets were computed, in ms since 1970; 0 if never
 	members       consumerMembers
 	subscriptions subscriptions
 	resolution    patternResolution
@@ -124,6 +124,7 @@ func earlier(a, b time.Time) time.Time {
 
 // measureTopics brings the hash of the subscribed topics up to date, and reports whether it has changed.
 func (c *consumerMembership) measureTopics() (changed bool) {
+	c.noteTopicChanges()
 	if !c.subscriptions.changed || c.resolution.awaited {
 		return false
 	}
@@ -186,12 +187,12 @@ func (c *consumerMembership) state() State {
 	return Stable
 }
 
-// topicsChanged notes what the next heartbeat has to look at.
-func (c *consumerMembership) topicsChanged(_ time.Time, change *coordinator.MetadataChange, _ *effects) {
-	s := &c.subscriptions
-	c.resolution.outdated = true
-	s.changed = s.changed || slices.ContainsFunc(change.Created, func(topic string) bool { return s.topics[topic] > 0 }) ||
-		slices.ContainsFunc(change.Deleted, func(tp protocol.TopicPartition) bool { return s.topics[tp.Topic] > 0 })
+// noteTopicChanges finds out whether a subscribed topic has changed since the last call.
+func (c *consumerMembership) noteTopicChanges() {
+	s, changes := &c.subscriptions, c.limits.Env.topicChanges()
+	names, complete := changes.since(c.topicChanges)
+	c.topicChanges = changes.count
+	s.changed = s.changed || !complete || slices.ContainsFunc(names, func(topic string) bool { return s.topics[topic] > 0 })
 }
 
 // The following methods make it a membership, with checkCommit and recordKeys.

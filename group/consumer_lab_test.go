@@ -207,9 +207,8 @@ func (l *consumerLab) wait(d time.Duration) {
 }
 
 func (l *consumerLab) changeTopic(name string, partitions int) {
-	if step := l.c.metadataStep(l.setTopic(name, partitions)); step != nil {
-		l.step(func(fx *effects) { step(l.g, l.now, fx) })
-	}
+	step := l.c.metadataStep(l.setTopic(name, partitions))
+	l.step(func(fx *effects) { step(l.g, l.now, fx) })
 }
 
 // compacted returns the newest record of each key, without tombstones.

@@ -36,25 +36,32 @@ func checkPattern(text string) error {
 
 // patternResolution says when the patterns of a group have to be matched against the topics.
 type patternResolution struct {
-	running  bool
-	outdated bool  // topics were created or deleted since the last resolution began
-	lastMS   int64 // when the last one ended, in ms since 1970
-	refused  bool  // its result did not fit into the memory
+	running      bool
+	outdated     bool   // the next resolution must match all topics
+	topicChanges uint64 // the count of topicChanges when the last resolution began
+	lastMS       int64  // when the last one ended, in ms since 1970
+	wholeMS      int64  // when the last one ended that matched all topics
+	refused      bool   // its result did not fit into the memory
 	// awaited says that the log did not have the topics of a pattern. The targets stay as they are until
 	// the pattern is resolved, because they may be based on those topics.
 	awaited bool
 }
 
 // due reports whether a resolution should begin.
-func (r *patternResolution) due(now time.Time, s *subscriptions, refresh time.Duration) bool {
-	since := now.Sub(time.UnixMilli(r.lastMS)).Abs()
+func (r *patternResolution) due(now time.Time, s *subscriptions, refresh time.Duration, changes topicChanges) bool {
 	switch {
 	case r.running:
 		return false
 	case s.unresolved == len(s.patterns) && !r.refused, r.awaited:
 		return true
 	}
-	return since > patternInterval && (s.unresolved > 0 || r.outdated || since > refresh)
+	return now.Sub(time.UnixMilli(r.lastMS)).Abs() > patternInterval && (r.needsAll(now, s, refresh) || changes.count != r.topicChanges)
+}
+
+// needsAll reports whether it is not enough to match the topics that have changed. The refresh finds the topics that
+// ACLs have opened or closed.
+func (r *patternResolution) needsAll(now time.Time, s *subscriptions, refresh time.Duration) bool {
+	return s.unresolved > 0 || r.outdated || now.Sub(time.UnixMilli(r.wholeMS)).Abs() > refresh
 }
 
 // patternJob matches all patterns of a group against the topics that one member may describe.
@@ -64,6 +71,10 @@ type patternJob struct {
 	subject  acl.Subject
 	patterns []string
 	budget   memorySize // for all results
+	// before is nil if the job matches all topics. Otherwise it has the last result of each pattern, and the job
+	// matches only the topics in changed, which is sorted.
+	before  [][]string
+	changed []string
 
 	results [][]string // of the first patterns; the others exceed the budget
 
@@ -75,11 +86,19 @@ type patternJob struct {
 
 // resolvePatterns starts a resolution if one is due.
 func (c *consumerMembership) resolvePatterns(now time.Time, subject acl.Subject, left room, fx *effects) {
-	if !c.resolution.due(now, &c.subscriptions, c.limits.Env.Broker.Consumer.RegexRefresh) {
+	r, refresh, changes := &c.resolution, c.limits.Env.Broker.Consumer.RegexRefresh, c.limits.Env.topicChanges()
+	if !r.due(now, &c.subscriptions, refresh, changes) {
 		return
 	}
-	c.resolution.running, c.resolution.outdated = true, false
 	job := &patternJob{owner: c, subject: subject, patterns: slices.Sorted(maps.Keys(c.subscriptions.patterns))}
+	changed, complete := changes.since(r.topicChanges)
+	if complete && !r.needsAll(now, &c.subscriptions, refresh) {
+		job.changed = slices.Compact(slices.Sorted(slices.Values(changed)))
+		for _, text := range job.patterns {
+			job.before = append(job.before, c.subscriptions.patterns[text].topics)
+		}
+	}
+	r.running, r.outdated, r.topicChanges = true, false, changes.count
 	job.budget = max(min(memorySize(left), c.ownRoom()), 0) + c.subscriptions.memory
 	job.snapshot, _ = c.limits.Env.topics()
 	fx.Do(backgroundAction{job})
@@ -121,22 +140,43 @@ func (j *patternJob) match(turn time.Duration) {
 			return
 		}
 	}
+	if j.before != nil {
+		j.matched = append(j.matched, j.unchanged(j.before[len(j.results)])...)
+	}
+	slices.Sort(j.matched)
 	if j.budget -= namesSize(j.matched); j.budget >= 0 {
 		j.results = append(j.results, j.matched)
 	}
 	j.expr, j.matched, j.next = nil, nil, 0
 }
 
-// describable returns the sorted names of the topics that the subject may describe. It is not nil.
+// describable returns the names to match: those of the topics that the subject may describe. It is not nil.
 func (j *patternJob) describable() []string {
 	names := []string{}
-	for t := range j.snapshot.Topics() {
+	add := func(t *cluster.Topic) {
 		if j.subject.Allowed(acl.Topic, t.Name).Has(acl.Describe) {
 			names = append(names, t.Name)
 		}
 	}
-	slices.Sort(names)
+	if j.before == nil {
+		for t := range j.snapshot.Topics() {
+			add(t)
+		}
+	}
+	for _, name := range j.changed {
+		if t, exists := j.snapshot.Topic(name); exists {
+			add(t)
+		}
+	}
 	return names
+}
+
+// unchanged returns those of the topics that the job does not match again.
+func (j *patternJob) unchanged(topics []string) []string {
+	return slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
+		_, changed := slices.BinarySearch(j.changed, name)
+		return changed
+	})
 }
 
 // finish stores the results. One that differs from the last raises the group epoch.
@@ -161,7 +201,12 @@ func (j *patternJob) finish(g *group, now time.Time, fx *effects) {
 		c.journal.writePattern(now, p, c.limits.Env.recordLimit(c.groupID))
 	}
 	fx.NoRoom = fx.NoRoom || refused
-	c.resolution = patternResolution{outdated: c.resolution.outdated || refused, lastMS: now.UnixMilli(), refused: refused}
+	r := &c.resolution
+	r.running, r.awaited, r.refused, r.lastMS = false, false, refused, now.UnixMilli()
+	r.outdated = r.outdated || refused
+	if j.before == nil {
+		r.wholeMS = r.lastMS
+	}
 	if changed {
 		c.raiseEpoch(cause{reason: reasonPatternChanged}, fx)
 	}

@@ -123,3 +123,21 @@ func TestPatternIsCompiledOnce(t *testing.T) {
 		t.Errorf("after three turns the results are %v, and the pattern is %v", j.results, j.expr)
 	}
 }
+
+// Between two refreshes, a group matches only the topics that have changed.
+func TestPatternMatchesOnlyChangedTopics(t *testing.T) {
+	l := newConsumerLab(t)
+	l.settings.Consumer.SessionTimeout = time.Hour
+	l.changeTopic("d", 1)
+	l.ask(joining("x").matching("[b-z]"))
+	l.changeTopic("c", 1)
+	l.changeTopic("d", 0)
+	l.changeTopic("other", 1)
+	l.wait(patternInterval + time.Millisecond)
+	var fx effects
+	l.consumers().resolvePatterns(l.now, acl.Unrestricted, 1<<20, &fx)
+	job := fx.Actions[0].(backgroundAction).work.(*patternJob)
+	job.compute(t.Context(), l.c)
+	l.same("matched topics", job.names, "[c other]")
+	l.same("results", job.results, "[[b c]]")
+}

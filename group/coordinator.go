@@ -69,13 +69,15 @@ func New(cfg Config, log coordinator.Log) (*Coordinator, error) {
 		}
 	}
 	c.groups = coordinator.New(coordinator.Config[*group, action]{
-		Topic:        protocol.ConsumerOffsetsTopic,
-		Keys:         "groups",
-		New:          func(id string) *group { return newGroup(id, &c.settings.Limits) },
-		NewLoader:    func() coordinator.Loader[*group] { return newLoader(&c.settings.Limits) },
-		Do:           func(e *groupEntry, a action) { a.run(c, e) },
-		OnMetadata:   c.metadataStep,
-		Transactions: &coordinator.Transactions[*group, action]{Open: (*group).openTransactions, End: (*group).endTransaction},
+		Topic:          protocol.ConsumerOffsetsTopic,
+		Keys:           "groups",
+		New:            func(id string) *group { return newGroup(id, &c.settings.Limits) },
+		NewLoader:      func() coordinator.Loader[*group] { return newLoader(&c.settings.Limits) },
+		Do:             func(e *groupEntry, a action) { a.run(c, e) },
+		Index:          &coordinator.Index[*group]{Labels: (*group).labels, Revision: (*group).labelRevision},
+		OnMetadata:     c.metadataStep,
+		ReportRevision: func(g *group) uint64 { return g.offsets.committed.revision },
+		Transactions:   &coordinator.Transactions[*group, action]{Open: (*group).openTransactions, End: (*group).endTransaction},
 		Scans: []coordinator.Scan[*group, action]{{
 			Interval: cfg.RetentionCheckInterval,
 			Step:     (*group).expireOffsets,

@@ -2,12 +2,10 @@ package group
 
 import (
 	"sync/atomic"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
-	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -21,7 +19,7 @@ type Environment struct {
 	// MayReturn reports whether a restore may bring back a topic that does not exist. It may be nil.
 	MayReturn func(topic string) bool
 
-	watched atomic.Bool // a membership has read the topics, so groups must learn of new ones
+	changes atomic.Pointer[topicChanges] // nil before the first one
 	// maxBatchBytes returns the largest batch that the partition of a group accepts. New sets it.
 	maxBatchBytes    func(group string) (n int, known bool)
 	memory           memorySize // of all groups; New sets it
@@ -31,12 +29,16 @@ type Environment struct {
 // topics returns the cluster with its topics. It returns false until the controller has sent them. A
 // broker may lead a partition before that, and its groups must not take all topics for deleted.
 func (e *Environment) topics() (*cluster.Snapshot, bool) {
-	if !e.watched.Load() {
-		e.watched.Store(true)
-	}
 	s := e.Cluster()
 	_, known := s.Topic(protocol.ConsumerOffsetsTopic)
 	return s, known
+}
+
+func (e *Environment) topicChanges() topicChanges {
+	if t := e.changes.Load(); t != nil {
+		return *t
+	}
+	return topicChanges{}
 }
 
 // recordLimit returns how many bytes a group's record may have beside the group's id. A larger one could
@@ -54,25 +56,3 @@ func (e *Environment) recordLimit(group string) int {
 
 // enabled reports whether all brokers have a feature.
 func (e *Environment) enabled(name string) bool { return e.Features().Levels[name] > 0 }
-
-// topicWatcher is a membership whose assignments depend on the topics.
-type topicWatcher interface {
-	// topicsChanged is the step after topics or partitions were created or deleted.
-	topicsChanged(now time.Time, change *coordinator.MetadataChange, fx *effects)
-}
-
-// metadataStep returns the step that removes the offsets of deleted partitions, and tells a
-// topicWatcher of the change. New topics cost nothing on a broker that has only classic groups.
-func (c *Coordinator) metadataStep(change coordinator.MetadataChange) coordinator.MetadataStep[*group, action] {
-	if env := c.settings.Env; len(change.Deleted) == 0 && (env == nil || !env.watched.Load()) {
-		return nil
-	}
-	return func(g *group, now time.Time, fx *effects) {
-		if w, ok := g.membership.(topicWatcher); ok {
-			w.topicsChanged(now, &change, fx)
-		}
-		if known := g.offsets.among(change.Deleted); len(known) > 0 {
-			g.removeOffsets(now, known, fx)
-		}
-	}
-}

@@ -69,6 +69,7 @@ func (g *group) status() status {
 // The following methods make group a coordinator.StateMachine.
 
 func (g *group) Loaded(now time.Time, fx *effects) {
+	g.offsets.topicRevision++
 	if len(g.leftovers) > 0 {
 		fx.Write(&tombstones{groupID: g.id, membership: g.leftovers, timeMS: now.UnixMilli()})
 		g.leftovers = nil

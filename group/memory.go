@@ -8,7 +8,7 @@ const (
 	memberBytes         = 450
 	protocolBytes       = 56
 	pendingMemberBytes  = 110
-	topicBytes          = 150 // a topic with offsets
+	topicBytes          = 190 // a topic with offsets, and the group's place in the index of its readers
 	offsetBytes         = 42
 	optionalFieldsBytes = 30  // of an offset that has them
 	openOffsetBytes     = 150 // an offset in an open transaction

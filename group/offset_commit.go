@@ -134,6 +134,9 @@ func (s *offsets) beginCommit(c *Commit) {
 			f.n++
 			s.pendingCommits[o.TopicPartition()] = f
 		}
+		if (i == 0 || c.Offsets[i-1].Topic != c.Offsets[i].Topic) && !s.committed.has(c.Offsets[i].Topic) {
+			s.topicRevision++
+		}
 	}
 	if c.Producer != nil {
 		s.transaction(c.Producer.ID).pendingCommits++

@@ -1,8 +1,6 @@
 package group
 
 import (
-	"iter"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -125,22 +123,4 @@ func (g *group) appendOffsets(dst []CommittedOffset) []CommittedOffset {
 		dst = append(dst, CommittedOffset{tp, o.OffsetValue, g.offsets.unstable(tp)})
 	}
 	return dst
-}
-
-// AllOffsets iterates over the committed offsets of all groups that this broker coordinates,
-// in no order, together with the ids of the groups. No group is locked while the loop's body
-// runs.
-func (c *Coordinator) AllOffsets() iter.Seq2[string, CommittedOffset] {
-	return func(yield func(string, CommittedOffset) bool) {
-		var offsets []CommittedOffset
-		for e := range c.groups.Entries() {
-			offsets = e.Lock().appendOffsets(offsets[:0])
-			e.Unlock()
-			for _, o := range offsets {
-				if !yield(e.Key, o) {
-					return
-				}
-			}
-		}
-	}
 }

@@ -16,6 +16,9 @@ type offsetTable struct {
 	topics map[string]*topicOffsets
 	n      int
 	memory memorySize
+	// revision grows when a partition gets another offset, or loses its offset. Idle consumers commit the same
+	// offsets again and again, which leaves it as it is.
+	revision uint64
 }
 
 // topicOffsets are the offsets of one topic. There is at least one.
@@ -118,6 +121,9 @@ func (t *offsetTable) put(tp protocol.TopicPartition, o storedOffset) (added boo
 	if found && of.entries[i].batchOffset > o.batchOffset {
 		return false
 	}
+	if !found || of.entries[i].offset != o.Offset {
+		t.revision++
+	}
 	e := offsetEntry{tp.Partition, o.LeaderEpoch, o.Offset, o.CommitMS, o.batchOffset}
 	if found {
 		t.memory -= of.size(i)
@@ -152,6 +158,7 @@ func (t *offsetTable) remove(tp protocol.TopicPartition) bool {
 		return false
 	}
 	t.n--
+	t.revision++
 	t.memory -= of.size(i)
 	if len(of.entries) == 1 {
 		t.memory -= topicSize(tp.Topic)

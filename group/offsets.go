@@ -18,6 +18,8 @@ type offsets struct {
 	// producer id.
 	transactions      map[int64]*openTransaction
 	transactionMemory memorySize // what the offsets in transactions take
+	// topicRevision grows when topics may return a new name, and when the last offset of a topic may be removed.
+	topicRevision uint32
 }
 
 // storedOffset is an offset that is in the log.
@@ -58,6 +60,21 @@ func (s *offsets) among(partitions []protocol.TopicPartition) (list []protocol.T
 	return list
 }
 
+// topics returns the topics that have an offset of any kind, sorted.
+func (s *offsets) topics() []string {
+	names := slices.Collect(maps.Keys(s.committed.topics))
+	for tp := range s.pendingCommits {
+		names = append(names, tp.Topic)
+	}
+	for _, t := range s.transactions {
+		for tp := range t.offsets {
+			names = append(names, tp.Topic)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // partitions returns all partitions that have an offset of any kind, sorted.
 func (s *offsets) partitions() []protocol.TopicPartition {
 	all := map[protocol.TopicPartition]struct{}{}
@@ -80,6 +97,9 @@ func (s *offsets) partitions() []protocol.TopicPartition {
 // tombstone for those, and so they come back with the next load.
 func (s *offsets) remove(tp protocol.TopicPartition) bool {
 	found := s.committed.remove(tp)
+	if !s.committed.has(tp.Topic) {
+		s.topicRevision++
+	}
 	if f := s.pendingCommits[tp]; f.n > 0 {
 		f.firstValid = s.commits
 		s.pendingCommits[tp] = f

@@ -62,6 +62,9 @@ func (s *shareMembership) heartbeat(now time.Time, r *ShareHeartbeat, response *
 	if m != nil {
 		s.touch(now, m)
 	}
+	if count := s.env.topicChanges().count; count != s.topicChanges {
+		s.topicChanges, s.topicsStale = count, true
+	}
 	view, ready := s.env.topics()
 	switch {
 	case s.journal.failure != nil:

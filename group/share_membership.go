@@ -43,8 +43,9 @@ type shareMembership struct {
 	jobQueue   bool      // the group was a job queue when hash was computed
 	limited    bool      // the job queue was too large for each member to get all partitions
 	// topicsStale says that hash may be out of date, and that partitions may have to be initialized.
-	topicsStale bool
-	nextExpiry  time.Time // no session ends before; zero without members
+	topicsStale  bool
+	topicChanges uint64    // the count of topicChanges at the last heartbeat
+	nextExpiry   time.Time // no session ends before; zero without members
 
 	states    shareStates
 	heldUntil time.Time // when the held heartbeats get their responses; zero if there are none
@@ -178,9 +179,23 @@ func (s *shareMembership) expire(now time.Time, fx *effects) {
 	}
 }
 
-// topicsChanged implements topicWatcher. The next heartbeat does the rest.
+// labels returns the topics that the group has stored, and shareLabel. A group that has kept a deleted topic looks
+// at every change again, because no further change names that topic.
+func (s *shareMembership) labels() []string {
+	labels := append([]string{shareLabel}, s.states.missing...)
+	view, _ := s.env.topics()
+	for id, t := range s.states.partitions {
+		labels = append(labels, t.name)
+		if _, exists := view.TopicByID(id); !exists {
+			labels = append(labels, coordinator.EveryTopic)
+		}
+	}
+	return labels
+}
+
+// topicsChanged is the step after a change of a topic among the labels. The next heartbeat does the rest.
 func (s *shareMembership) topicsChanged(now time.Time, change *coordinator.MetadataChange, fx *effects) {
-	s.topicsStale = true
+	s.states.revision++
 	if len(change.Deleted) > 0 && s.journal.failure == nil {
 		s.forgetDeletedTopics()
 		s.journal.flush(now, fx)
@@ -228,7 +243,6 @@ func (s *shareMembership) loaded(now time.Time, fx *effects) {
 	for _, m := range s.members {
 		s.touch(now, m)
 	}
-	s.env.watched.Store(true)
 	s.states.verify = true
 	s.resumeDeletion(now, fx)
 	s.initializeAdded(now, fx)

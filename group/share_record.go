@@ -242,7 +242,7 @@ func (s *storedShare) restore(groupID string, limits *Limits, _ time.Time) membe
 	m.epoch = max(m.epoch, m.targetEpoch)
 	maps.Copy(m.states.partitions, s.partitions)
 	m.states.missing = s.missing
-	m.states.resize()
+	m.states.recount()
 	for _, member := range m.members {
 		m.memory += member.size()
 	}

@@ -21,7 +21,7 @@ type ShareOverview struct {
 
 // ShareGroups returns the share groups that this broker coordinates, by name.
 func (c *Coordinator) ShareGroups() (groups []ShareOverview) {
-	for e := range c.groups.Entries() {
+	for e := range c.groups.Labeled(shareLabel) {
 		g := e.Lock()
 		if m, isShare := g.membership.(*shareMembership); isShare && !g.dead {
 			o := ShareOverview{ID: g.id, Members: g.status().members}

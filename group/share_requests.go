@@ -195,13 +195,11 @@ func (s *Shares) Describe(id string) (d DescribedShareGroup, err error) {
 // WriteMetrics writes the metrics of the share groups that this broker coordinates, once it has had one.
 func (s *Shares) WriteMetrics(w *metrics.Writer) {
 	var groups [Dead + 1]int64
-	if s.coordinator.settings.Env.watched.Load() {
-		for e := range s.coordinator.groups.Entries() {
-			if st := e.Lock().status(); st.kind == Share {
-				groups[st.state]++
-			}
-			e.Unlock()
+	for e := range s.coordinator.groups.Labeled(shareLabel) {
+		if st := e.Lock().status(); st.kind == Share {
+			groups[st.state]++
 		}
+		e.Unlock()
 	}
 	rebalances := s.coordinator.rebalances.started[Share].Load()
 	if groups[Empty]+groups[Stable] == 0 && rebalances == 0 {

@@ -22,8 +22,9 @@ type shareStates struct {
 	partitions sharePartitions
 	// missing has the names of topics that the group wants, and that did not exist: they were deleted, or a
 	// member has subscribed before they were created. The newest name is the last.
-	missing []string
-	memory  memorySize
+	missing  []string
+	memory   memorySize
+	revision uint32 // grows when the labels of the group may have changed
 	// verify says that the next job initializes all subscribed partitions. That changes no state that
 	// exists, and replaces those that were lost with __share_group_state.
 	verify bool
@@ -33,7 +34,9 @@ type shareStates struct {
 	wait    time.Duration
 }
 
-func (s *shareStates) resize() {
+// recount follows each change of partitions or missing.
+func (s *shareStates) recount() {
+	s.revision++
 	s.memory = memorySize(s.recordBytes() + len(s.partitions)*shareStateBytes)
 }
 
@@ -100,7 +103,7 @@ func (s *shareMembership) start(now time.Time, job *shareJob, fx *effects) {
 }
 
 func (s *shareMembership) writePartitions() {
-	s.states.resize()
+	s.states.recount()
 	s.journal.add(groupKey(keySharePartitions, s.groupID), sharePartitionsValue(s.states.partitions, s.states.missing...))
 }
 

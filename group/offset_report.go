@@ -1,0 +1,60 @@
+package group
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+)
+
+// AllOffsets iterates over the committed offsets of all groups that this broker coordinates, together with the
+// ids of the groups. They are sorted by group and partition. No group is locked while the loop's body runs.
+func (c *Coordinator) AllOffsets() iter.Seq2[string, CommittedOffset] {
+	return func(yield func(string, CommittedOffset) bool) {
+		var offsets []CommittedOffset
+		for _, e := range slices.SortedFunc(c.groups.Entries(), func(a, b *groupEntry) int { return cmp.Compare(a.Key, b.Key) }) {
+			offsets = e.Lock().appendOffsets(offsets[:0])
+			e.Unlock()
+			slices.SortFunc(offsets, func(a, b CommittedOffset) int { return a.TopicPartition.Compare(b.TopicPartition) })
+			for _, o := range offsets {
+				if !yield(e.Key, o) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// ChangedOffsets calls changed with all committed offsets of each group in which one has changed since the last call.
+// A group without offsets has gone, or has moved to another broker. A group may come twice; the later call counts.
+// The first call names all groups.
+//
+// It serves one reader. changed may run under the group's lock, and must not keep the slice.
+func (c *Coordinator) ChangedOffsets(changed func(group string, offsets []CommittedOffset)) {
+	changes := c.groups.TakeChanges()
+	for _, id := range changes.Gone {
+		changed(id, nil)
+	}
+	var offsets []CommittedOffset
+	for id, g := range changes.Changed {
+		offsets = g.appendOffsets(offsets[:0])
+		changed(id, offsets)
+	}
+}
+
+// TopicsRead returns the topics in which a group has offsets, or a position as a share group. Errors are
+// those of FetchOffsets.
+func (c *Coordinator) TopicsRead(group string) ([]string, error) {
+	e, err := c.groups.Get(group)
+	if e == nil {
+		return nil, err
+	}
+	g := e.Lock()
+	defer e.Unlock()
+	topics := g.offsets.topics()
+	if s, isShare := g.membership.(*shareMembership); isShare {
+		for _, t := range s.states.partitions {
+			topics = append(topics, t.name)
+		}
+	}
+	return topics, nil
+}

@@ -1,0 +1,75 @@
+package group
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// The deletion of a topic takes a step only with its readers. A step with another group would wait for the test's lock.
+func TestDeletionFindsItsReaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, l, _ := newLeader(t)
+		defer l.stop()
+		l.leads(0, 5)
+		synctest.Wait()
+		commit := func(id, topic string) <-chan struct{} {
+			c := commitOf(id, 1)
+			c.Offsets[0].Topic = topic
+			return l.commit(c)
+		}
+		for _, id := range []string{"other", "loaded", "late"} {
+			<-commit(id, "stays")
+		}
+		<-commit("loaded", "t")
+		for n := range int32(2) {
+			l.follows(n, 6)
+			l.leads(n, 7)
+		}
+		synctest.Wait()
+		<-commit("new", "t")
+		log.Hold(true)
+		written := commit("late", "t")
+
+		other, _ := l.c.groups.Get("other")
+		other.Lock()
+		done := make(chan struct{})
+		go func() {
+			l.c.MetadataChanged(coordinator.MetadataChange{Deleted: []protocol.TopicPartition{{Topic: "t"}}})
+			close(done)
+		}()
+		<-done
+		other.Unlock()
+		log.Acknowledge(nil, false)
+		<-written
+		synctest.Wait()
+		l.expect("loaded", "stays-0=1")
+		l.expect("late", "stays-0=1")
+		l.expect("new", "")
+		for e := range l.c.groups.Labeled("t") {
+			if e.Key != "late" { // its commit was still being written
+				t.Errorf("group %s is still a reader of the deleted topic", e.Key)
+			}
+		}
+	})
+}
+
+func TestTopicChangesForgetOldNames(t *testing.T) {
+	changes := &topicChanges{}
+	for i := range maxTopicChanges {
+		changes = changes.with([]string{fmt.Sprint("a", i), fmt.Sprint("b", i)})
+	}
+	last := fmt.Sprint(maxTopicChanges - 1)
+	if names, complete := changes.since(changes.count - 2); !complete || !slices.Equal(names, []string{"a" + last, "b" + last}) {
+		t.Errorf("the last change has the names %v, complete: %v", names, complete)
+	}
+	for missed, want := range map[uint64]bool{0: true, maxTopicChanges: true, maxTopicChanges + 1: false} {
+		if _, complete := changes.since(changes.count - missed); complete != want {
+			t.Errorf("after %d names: complete is %v", missed, complete)
+		}
+	}
+}
