@@ -59,11 +59,10 @@ func (e ends) written(offset int64) time.Time {
 // history has the ends of all partitions with a lag.
 type history map[protocol.TopicPartition]*ends
 
-// complete remembers the ends in lags. If the leader of a partition has not responded, its latest known
-// end counts. It returns for how long the next record of each lag has waited for the group.
-func (h history) complete(now time.Time, lags []Lag) (delays []time.Duration) {
-	delays = make([]time.Duration, len(lags))
-	oldest := make(map[protocol.TopicPartition]int64, len(lags)) // committed offsets
+// delays remembers the ends of partitions, and forgets other partitions. It returns for how long the next record
+// of each lag has waited for the group. The lags have these ends.
+func (h history) delays(now time.Time, lags []Lag, latest map[protocol.TopicPartition]answer[int64]) []time.Duration {
+	oldest := make(map[protocol.TopicPartition]int64, len(latest)) // committed offsets
 	for i := range lags {
 		l := &lags[i]
 		if committed, ok := oldest[l.TopicPartition]; !ok || l.Committed < committed {
@@ -71,27 +70,20 @@ func (h history) complete(now time.Time, lags []Lag) (delays []time.Duration) {
 		}
 	}
 	for tp := range h {
-		if _, ok := oldest[tp]; !ok {
+		if _, ok := latest[tp]; !ok {
 			delete(h, tp)
 		}
 	}
-	for i := range lags {
-		l := &lags[i]
-		e := h[l.TopicPartition]
-		switch {
-		case l.End == Unknown && e == nil:
-			continue
-		case l.End == Unknown:
-			l.setEnd((*e)[len(*e)-1].offset)
-		case e == nil:
-			e = &ends{}
-			h[l.TopicPartition] = e
-			fallthrough
-		default:
-			e.add(now, l.End, oldest[l.TopicPartition])
+	for tp, end := range latest {
+		if h[tp] == nil {
+			h[tp] = &ends{}
 		}
-		if l.Lag > 0 {
-			delays[i] = now.Sub(e.written(l.Committed))
+		h[tp].add(end.at, end.value, oldest[tp])
+	}
+	delays := make([]time.Duration, len(lags))
+	for i := range lags {
+		if l := &lags[i]; l.Lag > 0 {
+			delays[i] = now.Sub(h[l.TopicPartition].written(l.Committed))
 		}
 	}
 	return delays

@@ -7,6 +7,11 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
+// delay is delays for one lag whose end has just been reported.
+func (h history) delay(now time.Time, l Lag) time.Duration {
+	return h.delays(now, []Lag{l}, map[protocol.TopicPartition]answer[int64]{l.TopicPartition: {value: l.End, at: now}})[0]
+}
+
 // A partition gets 10 records a second. A group is behind, and the scrapes are 15 seconds apart.
 func TestDelay(t *testing.T) {
 	const rate, scrape = 10, 15
@@ -26,7 +31,7 @@ func TestDelay(t *testing.T) {
 			for s := int64(0); s <= 3*3600; s += scrape {
 				one := Lag{TopicPartition: protocol.TopicPartition{Topic: "t"}, Committed: max((4*3600+s-c.behind)*rate, 0)}
 				one.setEnd((4*3600 + s) * rate)
-				got = h.complete(begun.Add(time.Duration(s)*time.Second), []Lag{one})[0]
+				got = h.delay(begun.Add(time.Duration(s)*time.Second), one)
 			}
 			want := min(time.Duration(c.behind)*time.Second, 3*time.Hour)
 			if off := (got - want).Abs(); off > c.off+100*time.Millisecond {
@@ -57,11 +62,11 @@ func TestDelayAfterPause(t *testing.T) {
 	} {
 		one := Lag{TopicPartition: tp, Committed: c.committed}
 		one.setEnd(c.end)
-		if got := h.complete(begun.Add(c.at), []Lag{one})[0]; got != c.want {
+		if got := h.delay(begun.Add(c.at), one); got != c.want {
 			t.Errorf("after %v the delay is %v, want %v", c.at, got, c.want)
 		}
 	}
-	h.complete(begun, nil)
+	h.delays(begun, nil, nil)
 	if len(h) > 0 {
 		t.Error("partitions without groups are remembered")
 	}

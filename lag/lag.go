@@ -2,7 +2,6 @@
 package lag
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -44,15 +43,10 @@ type Reporter struct {
 }
 
 // Report returns the lag of every group in every partition with a committed offset, sorted
-// by group and partition. It sends one ListOffsets request to each other leader. If a leader does
+// by group and partition. It sends ListOffsets requests to the other leaders. If a leader does
 // not respond before ctx ends, the values for its partitions are Unknown.
 func (r *Reporter) Report(ctx context.Context) []Lag {
-	var lags []Lag
-	ends := map[protocol.TopicPartition]int64{}
-	for id, o := range r.Groups.AllOffsets() {
-		lags = append(lags, Lag{Group: id, TopicPartition: o.TopicPartition, Committed: o.Offset, End: Unknown, Lag: Unknown})
-		ends[o.TopicPartition] = Unknown
-	}
+	lags, ends := r.committed()
 	r.FetchEnds(ctx, ends)
 	for i := range lags {
 		l := &lags[i]
@@ -60,10 +54,20 @@ func (r *Reporter) Report(ctx context.Context) []Lag {
 			l.setEnd(end)
 		}
 	}
-	slices.SortFunc(lags, func(a, b Lag) int {
-		return cmp.Or(cmp.Compare(a.Group, b.Group), a.TopicPartition.Compare(b.TopicPartition))
-	})
 	return lags
+}
+
+// committed returns the committed offsets in the order of Report, and their partitions. All ends are Unknown.
+func (r *Reporter) committed() (lags []Lag, ends map[protocol.TopicPartition]int64) {
+	ends = map[protocol.TopicPartition]int64{}
+	for id, o := range r.Groups.AllOffsets() {
+		if len(lags) == cap(lags) {
+			lags = slices.Grow(lags, len(lags)) // append would grow a long list by only a quarter, and copy it often
+		}
+		lags = append(lags, Lag{Group: id, TopicPartition: o.TopicPartition, Committed: o.Offset, End: Unknown, Lag: Unknown})
+		ends[o.TopicPartition] = Unknown
+	}
+	return lags, ends
 }
 
 // FetchEnds gets the high watermarks of the partitions in ends from their leaders. It leaves the value
@@ -73,29 +77,49 @@ func (r *Reporter) FetchEnds(ctx context.Context, ends map[protocol.TopicPartiti
 }
 
 // fetchOffsets is like FetchEnds, for the offsets at replica.Latest or replica.Earliest.
-func (r *Reporter) fetchOffsets(ctx context.Context, at int64, ends map[protocol.TopicPartition]int64) {
+func (r *Reporter) fetchOffsets(ctx context.Context, at int64, offsets map[protocol.TopicPartition]int64) {
+	var mu sync.Mutex // guards offsets
+	wait := r.ask(ctx, at, slices.Collect(maps.Keys(offsets)), func(tp protocol.TopicPartition, offset int64, ok bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		if ok {
+			offsets[tp] = offset
+		}
+	})
+	wait()
+}
+
+// maxAsked is how many partitions one ListOffsets request names. It bounds the memory and the time that the
+// leader needs for a request, so that the responses of a leader with many partitions keep coming.
+const maxAsked = 5000
+
+// ask begins to ask the leaders for an offset of each partition. It calls respond once for each of them, on several
+// goroutines. wait returns after the last call, which comes at the latest when ctx ends.
+func (r *Reporter) ask(ctx context.Context, at int64, partitions []protocol.TopicPartition, respond func(tp protocol.TopicPartition, offset int64, ok bool)) (wait func()) {
 	led := map[int32][]protocol.TopicPartition{}
 	snapshot := r.View.Snapshot()
-	for tp := range ends {
-		if end, here := r.ownOffset(tp, at); here {
-			ends[tp] = end
-			continue
-		}
-		if p, known := snapshot.Partition(tp); known && p.Leader >= 0 {
+	for _, tp := range partitions {
+		offset, here := r.ownOffset(tp, at)
+		p, known := snapshot.Partition(tp)
+		if here || !known || p.Leader < 0 {
+			respond(tp, offset, here)
+		} else {
 			led[p.Leader] = append(led[p.Leader], tp)
 		}
 	}
 	var asking sync.WaitGroup
-	var mu sync.Mutex // guards ends
 	for leader, partitions := range led {
 		asking.Go(func() {
-			found := r.listOffsets(ctx, leader, at, partitions)
-			mu.Lock()
-			defer mu.Unlock()
-			maps.Copy(ends, found)
+			for asked := range slices.Chunk(partitions, maxAsked) {
+				found := r.listOffsets(ctx, leader, at, asked)
+				for _, tp := range asked {
+					offset, ok := found[tp]
+					respond(tp, offset, ok)
+				}
+			}
 		})
 	}
-	asking.Wait()
+	return asking.Wait
 }
 
 // ownOffset returns the start or the high watermark of a partition that this broker leads.

@@ -2,20 +2,23 @@ package lag
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// patience is how long the metrics wait for the leaders of other partitions.
-const patience = 100 * time.Millisecond
-
 // Metrics writes the lag of the groups that this broker coordinates, with the names of the program
-// kafka_exporter.
+// kafka_exporter. If a leader does not respond in time, its latest response counts.
 type Metrics struct {
 	Reporter *Reporter
+
+	ends poll[protocol.TopicPartition, int64]
 
 	mu      sync.Mutex
 	history history
@@ -24,69 +27,104 @@ type Metrics struct {
 // Begin asks the leaders for the ends of their partitions. It does not wait for them. The caller writes
 // other metrics meanwhile, and then calls write once.
 func (m *Metrics) Begin() (write func(*metrics.Writer)) {
-	var lags []Lag
-	var delays []time.Duration
+	var s scrape
 	found := make(chan struct{})
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		lags = m.Reporter.Report(ctx)
-		delays = m.complete(lags)
+		lags, partitions := m.Reporter.committed()
+		s = m.complete(lags, m.ends.ask(slices.Collect(maps.Keys(partitions)), m.Reporter.askEnds))
 		close(found)
 	}()
 	return func(w *metrics.Writer) {
 		<-found
-		writeMetrics(w, lags, delays)
+		s.write(w)
 	}
 }
 
-// complete adds to the lags what earlier calls have seen, see [history.complete].
-func (m *Metrics) complete(lags []Lag) []time.Duration {
+// askEnds is the sender of a poll for the high watermarks of partitions.
+func (r *Reporter) askEnds(partitions []protocol.TopicPartition, respond func(protocol.TopicPartition, int64, bool)) {
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	wait := r.ask(ctx, replica.Latest, partitions, respond)
+	go func() { // it ends with the connections to other brokers at the latest
+		wait()
+		cancel()
+	}()
+}
+
+// scrape is the lags of consumer groups at one scrape.
+type scrape struct {
+	lags   []Lag
+	delays []time.Duration // of each lag
+	gaps   gaps
+}
+
+// complete adds the ends of their partitions to the lags.
+func (m *Metrics) complete(lags []Lag, ends map[protocol.TopicPartition]answer[int64]) scrape {
+	s := scrape{lags: lags}
+	for i := range lags {
+		end, known := ends[lags[i].TopicPartition]
+		s.gaps.count(known, end.stale)
+		if known {
+			lags[i].setEnd(end.value)
+		}
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.history == nil {
 		m.history = history{}
 	}
-	return m.history.complete(time.Now(), lags)
+	s.delays = m.history.delays(time.Now(), lags, ends)
+	return s
 }
 
-func writeMetrics(w *metrics.Writer, lags []Lag, delays []time.Duration) {
-	var labels []metrics.Labels // of the series of partitions
-	if w.WantsPartitions() {
-		labels = make([]metrics.Labels, len(lags))
-		for i := range lags {
-			l := &lags[i]
-			labels[i] = metrics.NewLabels("consumergroup", l.Group, "partition", strconv.Itoa(int(l.Partition)), "topic", l.Topic)
-		}
+// gaps counts the lags that a scrape could not bring up to date.
+type gaps struct{ missing, stale int64 }
+
+func (g *gaps) count(known, stale bool) {
+	switch {
+	case !known:
+		g.missing++
+	case stale:
+		g.stale++
 	}
+}
+
+func (s *scrape) write(w *metrics.Writer) {
+	w.Gauge("gracchus_consumergroup_lags_missing", "Committed offsets without a lag, because no leader has ever reported the end of their partition.", s.gaps.missing)
+	w.Gauge("gracchus_consumergroup_lags_stale", "Lags from an earlier end of their partition, because no leader has responded in time.", s.gaps.stale)
 	type series struct {
 		name, help string
 		value      func(*Lag) int64
 	}
-	for _, s := range []series{
+	for _, one := range []series{
 		{"kafka_consumergroup_current_offset", "Committed offset of the group.", func(l *Lag) int64 { return l.Committed }},
 		{"kafka_consumergroup_lag", "Records between the committed offset of the group and the end of the partition.", func(l *Lag) int64 { return l.Lag }},
 	} {
 		if w.WantsPartitions() {
-			w.Family(s.name, metrics.GaugeKind, s.help)
-			for i := range lags {
-				if l := &lags[i]; s.value(l) != Unknown {
-					w.IntOf(s.value(l), labels[i])
+			w.Family(one.name, metrics.GaugeKind, one.help)
+			for i := range s.lags {
+				if l := &s.lags[i]; one.value(l) != Unknown {
+					l.write(w, one.value(l))
 				}
 			}
 		}
-		w.Family(s.name+"_sum", metrics.GaugeKind, s.help+" The sum of all partitions of the topic.")
-		writeSums(w, "consumergroup", lags, s.value)
+		w.Family(one.name+"_sum", metrics.GaugeKind, one.help+" The sum of all partitions of the topic.")
+		writeSums(w, "consumergroup", s.lags, one.value)
 	}
 	if !w.WantsPartitions() {
 		return
 	}
 	w.Family("kafka_consumer_lag_millis", metrics.GaugeKind, "About how long the next record has waited for the group. It is 0 if the group has read all.")
-	for i := range lags {
-		if l := &lags[i]; l.Lag != Unknown {
-			w.IntOf(delays[i].Milliseconds(), labels[i])
+	for i := range s.lags {
+		if l := &s.lags[i]; l.Lag != Unknown {
+			l.write(w, s.delays[i].Milliseconds())
 		}
 	}
+}
+
+// write writes a sample of the group and partition. To keep the labels for all families would take three times the
+// memory of the lags.
+func (l *Lag) write(w *metrics.Writer, value int64) {
+	w.Int(value, "consumergroup", l.Group, "partition", strconv.Itoa(int(l.Partition)), "topic", l.Topic)
 }
 
 // writeSums writes the sum of the known values for each group and topic. lags is sorted by these.

@@ -29,6 +29,11 @@ type QueueLosses struct {
 	found    atomic.Pointer[[]Lag] // by the latest check, with the lost records as Lag; only run stores it
 }
 
+type queuePartition struct {
+	group string
+	protocol.TopicPartition
+}
+
 // WatchQueueLosses checks the share groups once a minute, until Stop.
 func WatchQueueLosses(r *QueueReporter, logger *slog.Logger) *QueueLosses {
 	l := &QueueLosses{reporter: r, logger: logger}

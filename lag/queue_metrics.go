@@ -1,63 +1,63 @@
 package lag
 
 import (
-	"context"
+	"maps"
+	"slices"
 	"strconv"
-	"sync"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// QueueMetrics writes the lag of the share groups that this broker coordinates.
+// QueueMetrics writes the lag of the share groups that this broker coordinates. If a broker does not respond in
+// time, its latest response counts, so that a slow broker does not lower a sum.
 type QueueMetrics struct {
 	Reporter *QueueReporter
 
-	mu   sync.Mutex
-	last map[queuePartition]int64 // the lags that are known
-}
-
-type queuePartition struct {
-	group string
-	protocol.TopicPartition
+	ends      poll[protocol.TopicPartition, int64]
+	summaries poll[state.Key, state.Summary]
 }
 
 // Begin is like [Metrics.Begin].
 func (m *QueueMetrics) Begin() (write func(*metrics.Writer)) {
-	found := make(chan []Queue, 1)
+	var queues []Queue
+	var missed gaps
+	found := make(chan struct{})
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		found <- m.complete(m.Reporter.Queues(ctx))
+		var partitions map[protocol.TopicPartition]int64
+		var lags map[state.Key]*Lag
+		queues, lags, partitions = m.Reporter.list()
+		ends := make(chan map[protocol.TopicPartition]answer[int64], 1)
+		go func() { ends <- m.ends.ask(slices.Collect(maps.Keys(partitions)), m.Reporter.askEnds) }()
+		summaries := m.summaries.ask(slices.Collect(maps.Keys(lags)), m.Reporter.askSummaries)
+		missed = completeQueues(lags, <-ends, summaries)
+		close(found)
 	}()
-	return func(w *metrics.Writer) { writeQueueMetrics(w, <-found) }
+	return func(w *metrics.Writer) {
+		<-found
+		writeQueueMetrics(w, queues, missed)
+	}
 }
 
-// complete replaces unknown lags by the latest known ones, so that a slow broker does not lower a sum.
-func (m *QueueMetrics) complete(queues []Queue) []Queue {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	known := map[queuePartition]int64{}
-	for _, q := range queues {
-		for i := range q.Lags {
-			l := &q.Lags[i]
-			key := queuePartition{q.Group, l.TopicPartition}
-			if last, seen := m.last[key]; seen && l.Lag == Unknown {
-				l.Lag = last
-			}
-			if l.Lag != Unknown {
-				known[key] = l.Lag
-			}
+func completeQueues(lags map[state.Key]*Lag, ends map[protocol.TopicPartition]answer[int64], summaries map[state.Key]answer[state.Summary]) (missed gaps) {
+	for key, l := range lags {
+		end, hasEnd := ends[l.TopicPartition]
+		summary, hasSummary := summaries[key]
+		missed.count(hasEnd && hasSummary, end.stale || summary.stale)
+		if hasEnd && hasSummary {
+			l.setQueue(end.value, summary.value)
 		}
 	}
-	m.last = known
-	return queues
+	return missed
 }
 
-func writeQueueMetrics(w *metrics.Writer, queues []Queue) {
+func writeQueueMetrics(w *metrics.Writer, queues []Queue, missed gaps) {
 	if len(queues) == 0 {
 		return
 	}
+	w.Gauge("gracchus_share_lags_missing", "Share-partitions without a lag, because their leader or share coordinator has never responded.", missed.missing)
+	w.Gauge("gracchus_share_lags_stale", "Lags of share-partitions from earlier responses, because a broker has not responded in time.", missed.stale)
 	w.Family("gracchus_share_workers", metrics.GaugeKind, "Members of the share group.")
 	for _, q := range queues {
 		w.Int(int64(q.Workers), "group", q.Group)

@@ -2,6 +2,7 @@ package lag
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,55 +35,65 @@ type Queue struct {
 // Queues returns the share groups, sorted by name. If a broker does not respond before ctx ends, the lag of
 // its partitions is Unknown.
 func (r *QueueReporter) Queues(ctx context.Context) []Queue {
-	groups := r.Groups.ShareGroups()
-	if len(groups) == 0 {
-		return nil
-	}
+	queues, lags, ends := r.list()
 	type result struct {
-		queue, partition int
+		lag *Lag
 		state.Summary
-		err error
+		ok bool
 	}
-	total := 0
-	for _, g := range groups {
-		total += len(g.Partitions)
-	}
-	results := make(chan result, total) // late results must not block
-	queues := make([]Queue, len(groups))
-	ends := map[protocol.TopicPartition]int64{}
-	asked := 0
-	snapshot := r.View.Snapshot()
-	for i, g := range groups {
-		q := &queues[i]
-		q.Group, q.Workers = g.ID, g.Members
-		for _, key := range g.Partitions {
-			topic, exists := snapshot.TopicByID(key.TopicID)
-			if !exists {
-				continue
-			}
-			tp, j := protocol.TopicPartition{Topic: topic.Name, Partition: key.Partition}, len(q.Lags)
-			q.Lags = append(q.Lags, Lag{Group: g.ID, TopicPartition: tp, Committed: Unknown, End: Unknown, Lag: Unknown})
-			ends[tp], asked = Unknown, asked+1
-			r.States.ReadSummary(key, func(s state.Summary, err error) { results <- result{i, j, s, err} })
-		}
-	}
+	results := make(chan result, len(lags)) // late results must not block
+	r.askSummaries(slices.Collect(maps.Keys(lags)), func(key state.Key, s state.Summary, ok bool) { results <- result{lags[key], s, ok} })
 	r.FetchEnds(ctx, ends)
-	for ; asked > 0 && (len(results) > 0 || ctx.Err() == nil); asked-- {
+	for left := len(lags); left > 0 && (len(results) > 0 || ctx.Err() == nil); { // those that are there still count
 		select {
 		case got := <-results:
-			l := &queues[got.queue].Lags[got.partition]
-			l.End = ends[l.TopicPartition]
-			if got.err == nil && got.StartOffset >= 0 && l.End != Unknown {
-				l.Committed, l.Lag = got.StartOffset, max(l.End-got.StartOffset-int64(max(got.Complete, 0)), 0)
+			left--
+			if end := ends[got.lag.TopicPartition]; got.ok && end != Unknown {
+				got.lag.setQueue(end, got.Summary)
 			}
 		case <-ctx.Done():
-			asked++ // those that are there still count
 		}
 	}
-	for _, q := range queues {
-		slices.SortFunc(q.Lags, func(a, b Lag) int { return a.TopicPartition.Compare(b.TopicPartition) })
-	}
 	return queues
+}
+
+// list returns the share groups in the order of Queues, their lags by share-partition, and their partitions. All
+// lags and ends are Unknown.
+func (r *QueueReporter) list() (queues []Queue, lags map[state.Key]*Lag, ends map[protocol.TopicPartition]int64) {
+	lags, ends = map[state.Key]*Lag{}, map[protocol.TopicPartition]int64{}
+	snapshot := r.View.Snapshot()
+	for _, g := range r.Groups.ShareGroups() {
+		q := Queue{Group: g.ID, Workers: g.Members}
+		keys := map[protocol.TopicPartition]state.Key{}
+		for _, key := range g.Partitions {
+			if topic, exists := snapshot.TopicByID(key.TopicID); exists {
+				tp := protocol.TopicPartition{Topic: topic.Name, Partition: key.Partition}
+				q.Lags = append(q.Lags, Lag{Group: g.ID, TopicPartition: tp, Committed: Unknown, End: Unknown, Lag: Unknown})
+				keys[tp], ends[tp] = key, Unknown
+			}
+		}
+		slices.SortFunc(q.Lags, func(a, b Lag) int { return a.TopicPartition.Compare(b.TopicPartition) })
+		for i := range q.Lags {
+			lags[keys[q.Lags[i].TopicPartition]] = &q.Lags[i]
+		}
+		queues = append(queues, q)
+	}
+	return queues, lags, ends
+}
+
+// askSummaries asks the share coordinators. It does not wait, and calls respond once for each key.
+func (r *QueueReporter) askSummaries(keys []state.Key, respond func(state.Key, state.Summary, bool)) {
+	for _, key := range keys {
+		r.States.ReadSummary(key, func(s state.Summary, err error) { respond(key, s, err == nil) })
+	}
+}
+
+// setQueue sets the lag of a share-partition, unless its group has never fetched.
+func (l *Lag) setQueue(end int64, s state.Summary) {
+	l.End = end
+	if s.StartOffset >= 0 {
+		l.Committed, l.Lag = s.StartOffset, max(end-s.StartOffset-int64(max(s.Complete, 0)), 0)
+	}
 }
 
 // Totals returns the sums of the leaders' reports for each share group. A group is nil if one of its leaders
@@ -103,8 +114,9 @@ func (r *QueueReporter) Totals(ctx context.Context) map[string]*sharestatus.Part
 	led := map[int32][]string{}
 	for _, q := range queues {
 		for _, l := range q.Lags {
-			if leader := leaderOf(l); leader >= 0 {
-				led[leader] = slices.Compact(append(led[leader], q.Group))
+			leader := leaderOf(l)
+			if named := led[leader]; leader >= 0 && (len(named) == 0 || named[len(named)-1] != q.Group) {
+				led[leader] = append(named, q.Group)
 			}
 		}
 	}

@@ -2,7 +2,8 @@
 //
 // A sample every ten seconds reads counters that exist anyway. Older samples are summed up, so that a
 // series has a fixed size: 120 points each for the last 20 minutes, 2 hours and 24 hours, with 2 bytes per
-// point. Topics without traffic have no series. 10,000 busy topics take about 15 MB.
+// point. Topics without traffic have no series. 10,000 busy topics take about 15 MB. A group
+// gets its series when its lag first changes, and a sample costs it nothing while the lag stays the same.
 package history
 
 import (
@@ -42,9 +43,9 @@ type Source struct {
 	// Topics calls yield with the bytes that clients have sent to each topic and fetched from it, since
 	// any moment in the past. It returns the number of records that they have sent to all topics.
 	Topics func(yield func(topic string, in, out int64)) (records int64)
-	// Groups calls yield with the lag of each group that this broker coordinates, negative if unknown. It
-	// ends with ctx.
-	Groups func(ctx context.Context, yield func(group string, lag int64))
+	// Groups returns what has changed since its last call: the lags of groups that this broker coordinates, negative
+	// if unknown, and the groups that it no longer coordinates. It ends with ctx.
+	Groups func(ctx context.Context) (lags map[string]int64, gone []string)
 	// Queues returns the sums of each share group that this broker coordinates, nil if they are unknown. It
 	// ends with ctx. It is optional.
 	Queues func(ctx context.Context) map[string]*sharestatus.Partition
@@ -91,12 +92,6 @@ type topic struct {
 	*series       // nil if there was no traffic for a day
 }
 
-type group struct {
-	lag  int64
-	seen int
-	*series
-}
-
 // New returns a history without samples.
 func New(source Source) *History {
 	return &History{source: source, broker: newSeries(unknownPoint, mean, mean, mean, highest, highest, highest), topics: map[string]*topic{}, groups: map[string]*group{}, queues: map[string]*queue{}}
@@ -118,9 +113,9 @@ func (h *History) run(ctx context.Context) {
 // Sample takes one sample. The first one only reads the counters.
 func (h *History) Sample(ctx context.Context, now time.Time) {
 	var lags map[string]int64
+	var gone []string
 	if h.groupsDue() {
-		lags = map[string]int64{}
-		h.source.Groups(ctx, func(name string, lag int64) { lags[name] = lag })
+		lags, gone = h.source.Groups(ctx)
 	}
 	var queues map[string]*sharestatus.Partition
 	if h.source.Queues != nil {
@@ -128,6 +123,7 @@ func (h *History) Sample(ctx context.Context, now time.Time) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.changeGroups(lags, gone)
 	elapsed := now.Sub(h.last).Seconds()
 	first := h.last.IsZero()
 	if !first && elapsed <= 0 {
@@ -140,7 +136,6 @@ func (h *History) Sample(ctx context.Context, now time.Time) {
 		h.broker.add(h.taken, in, out, float64(max(records-h.sent, 0))/elapsed, produceP50.Seconds(), produceP99.Seconds(), fetchP99.Seconds())
 	}
 	h.sent = records
-	h.sampleGroups(lags, first)
 	h.sampleQueues(queues, elapsed, first)
 	if first {
 		return
@@ -196,23 +191,4 @@ func (h *History) sampleTopics(elapsed float64, first bool) (allIn, allOut float
 		}
 	}
 	return allIn, allOut, records
-}
-
-// sampleGroups adds the lag of all groups. lags is nil if it was not read this time.
-func (h *History) sampleGroups(lags map[string]int64, first bool) {
-	for name, lag := range lags {
-		g := h.groups[name]
-		if g == nil {
-			g = &group{series: newSeries(unknownPoint, highest)}
-			h.groups[name] = g
-		}
-		g.lag, g.seen = lag, h.taken
-	}
-	for name, g := range h.groups {
-		if lags != nil && g.seen != h.taken {
-			delete(h.groups, name) // it has gone, or another broker coordinates it
-		} else if !first {
-			g.series.add(h.taken, float64(g.lag))
-		}
-	}
 }

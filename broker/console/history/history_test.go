@@ -32,11 +32,14 @@ func newFake() *fake {
 			}
 			return f.records
 		},
-		Groups: func(_ context.Context, yield func(string, int64)) {
+		Groups: func(context.Context) (lags map[string]int64, gone []string) {
 			f.reads++
-			for name, n := range f.lags {
-				yield(name, n)
+			for name := range f.groups {
+				if _, exists := f.lags[name]; !exists {
+					gone = append(gone, name)
+				}
 			}
+			return f.lags, gone
 		},
 		Latency: func() (a, b, c time.Duration) { return f.produce, 2 * f.produce, -1 },
 	})

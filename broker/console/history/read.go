@@ -31,17 +31,6 @@ func (h *History) Topic(name string, span Span) Samples {
 	return h.read(s, 2, span)
 }
 
-// Group returns the lag of a group. known is false if this broker does not coordinate the group.
-func (h *History) Group(name string, span Span) (s Samples, known bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	g := h.groups[name]
-	if g == nil {
-		return Samples{}, false
-	}
-	return h.read(g.series, 1, span), true
-}
-
 // read returns the points of a series. Without a series they are 0.
 func (h *History) read(s *series, quantities int, span Span) Samples {
 	step := steps[span]
@@ -80,19 +69,4 @@ func (h *History) Busiest() []report.Traffic {
 	}
 	slices.SortFunc(busy, report.BusiestFirst)
 	return busy
-}
-
-// Lags calls yield with the lag of each group in the last samples, at most n, the oldest first.
-func (h *History) Lags(n int, yield func(group string, lags []int64)) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for name, g := range h.groups {
-		var lags []int64
-		for sample := max(h.taken-min(n, points), 0); sample < h.taken; sample++ {
-			if p := g.ring(0, Minutes)[sample%points]; p != unknownPoint {
-				lags = append(lags, int64(p.value()))
-			}
-		}
-		yield(name, lags)
-	}
 }

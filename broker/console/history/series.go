@@ -40,6 +40,24 @@ func (s *series) add(sample int, values ...float64) {
 	}
 }
 
+// repeatHighest adds the same point as the samples from first up to end, to a series with one quantity whose sum is
+// highest. It writes each slot at most once. It may be called again with the same first sample and a later end.
+func (s *series) repeatHighest(first, end int, p point) {
+	if first >= end {
+		return
+	}
+	for span, step := range steps {
+		ring, last := s.ring(0, Span(span)), (end-1)/step
+		for slot := max(first/step, last-points+1); slot <= last; slot++ {
+			if slot*step < first { // the step has earlier samples
+				ring[slot%points] = highest([]point{ring[slot%points], p})
+			} else {
+				ring[slot%points] = p
+			}
+		}
+	}
+}
+
 // slots returns the points from slot first to last. They are in one piece, because the length of a ring
 // is a multiple of the number of shorter steps in a longer one.
 func slots(ring []point, first, last int) []point {

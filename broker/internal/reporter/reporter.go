@@ -10,7 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -28,7 +27,6 @@ type Reporter struct {
 	Local   func() diagnose.Local
 	Waits   func() Waits
 	Groups  *group.Coordinator
-	View    *cluster.View
 	History atomic.Pointer[history.History] // nil if the broker keeps none
 }
 
@@ -60,10 +58,15 @@ func (r *Reporter) Report(q report.Query, may describes) any {
 	case report.Queue:
 		samples, known = past.Queue(q.Name, span)
 	}
+	var topics []string
+	var err error
+	if q.Kind != report.Topic {
+		topics, err = r.Groups.TopicsRead(q.Name)
+	}
 	switch {
-	case !known:
+	case !known, err != nil: // after an error, the group has moved to another coordinator
 		return report.History{}
-	case q.Kind != report.Topic && r.withHiddenTopics(may, func(id string) bool { return id == q.Name })[q.Name]:
+	case anyHidden(topics, may):
 		return report.History{Hidden: true}
 	}
 	return report.History{Series: samples.Series(time.Now())}
@@ -106,9 +109,13 @@ func (r *Reporter) findings(may describes) report.Findings {
 		f.Unwatched = len(members) > 0
 		return f
 	}
-	for id := range r.withHiddenTopics(may, func(id string) bool { _, visible := members[id]; return visible }) {
-		delete(members, id)
-		f.HiddenGroups = true
+	for id := range members {
+		topics, err := r.Groups.TopicsRead(id)
+		hidden := anyHidden(topics, may)
+		if hidden || err != nil {
+			delete(members, id)
+		}
+		f.HiddenGroups = f.HiddenGroups || hidden
 	}
 	past.Lags(int(lagPeriod/history.Interval), func(id string, lags []int64) {
 		over := time.Duration(len(lags)) * history.Interval
@@ -119,33 +126,8 @@ func (r *Reporter) findings(may describes) report.Findings {
 	return f
 }
 
-// withHiddenTopics returns those of the wanted groups that read a topic which the user may not describe. Their
-// sums would tell how much is written to it.
-func (r *Reporter) withHiddenTopics(may describes, wanted func(id string) bool) map[string]bool {
-	hidden, allowed := map[string]bool{}, map[string]bool{}
-	check := func(id, topic string) {
-		if _, asked := allowed[topic]; !asked {
-			allowed[topic] = may(acl.Topic, topic)
-		}
-		if !allowed[topic] {
-			hidden[id] = true
-		}
-	}
-	for id, offset := range r.Groups.AllOffsets() {
-		if wanted(id) {
-			check(id, offset.Topic)
-		}
-	}
-	snapshot := r.View.Snapshot()
-	for _, g := range r.Groups.ShareGroups() {
-		if !wanted(g.ID) {
-			continue
-		}
-		for _, key := range g.Partitions {
-			if topic, exists := snapshot.TopicByID(key.TopicID); exists {
-				check(g.ID, topic.Name)
-			}
-		}
-	}
-	return hidden
+// anyHidden reports whether the user may not describe one of a group's topics. The group's sums would tell how much is
+// written to that topic.
+func anyHidden(topics []string, may describes) bool {
+	return slices.ContainsFunc(topics, func(topic string) bool { return !may(acl.Topic, topic) })
 }

@@ -1,0 +1,68 @@
+package history
+
+// group is the lag of a group. Most groups of a large cluster rest, so a sample writes nothing for a lag that stays
+// the same. The series gets these samples when the lag changes.
+type group struct {
+	lag   point
+	since int     // the first sample with this lag
+	past  *series // the samples before; nil if the group has never had another lag
+}
+
+// changeGroups sets the lags from the next sample on, and forgets the groups that have gone.
+func (h *History) changeGroups(lags map[string]int64, gone []string) {
+	for _, name := range gone {
+		delete(h.groups, name)
+	}
+	for name, lag := range lags {
+		next := pointOf(float64(lag))
+		switch g := h.groups[name]; {
+		case g == nil:
+			h.groups[name] = &group{lag: next, since: h.taken}
+		case g.lag != next:
+			g.past = g.upTo(h.taken)
+			g.lag, g.since = next, h.taken
+		}
+	}
+}
+
+// upTo returns the series of the samples before end.
+func (g *group) upTo(end int) *series {
+	s := g.past
+	if s == nil {
+		s = newSeries(unknownPoint, highest)
+	}
+	s.repeatHighest(g.since, end, g.lag)
+	return s
+}
+
+// Group returns the lag of a group. known is false if this broker does not coordinate the group.
+func (h *History) Group(name string, span Span) (s Samples, known bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	g := h.groups[name]
+	if g == nil {
+		return Samples{}, false
+	}
+	return h.read(g.upTo(h.taken), 1, span), true
+}
+
+// Lags calls yield with the lags in the last samples, at most n, the oldest first. It leaves out the groups whose lag
+// has not changed in these samples.
+func (h *History) Lags(n int, yield func(group string, lags []int64)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	first := max(h.taken-min(n, points), 0)
+	for name, g := range h.groups {
+		if g.past == nil || g.since <= first {
+			continue
+		}
+		var lags []int64
+		ring := g.upTo(h.taken).ring(0, Minutes)
+		for sample := first; sample < h.taken; sample++ {
+			if p := ring[sample%points]; p != unknownPoint {
+				lags = append(lags, int64(p.value()))
+			}
+		}
+		yield(name, lags)
+	}
+}

@@ -1,0 +1,151 @@
+package lag
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+)
+
+// How long a scrape waits for other brokers. The times begin when it has sent its requests.
+const (
+	// patience is the wait for the next response. It begins again with each one.
+	patience = time.Second
+	// shortPatience replaces patience if all that is missing was also late at an earlier scrape. So a silent
+	// broker holds up only one scrape for long.
+	shortPatience = 100 * time.Millisecond
+	// maxWait ends the wait although responses keep coming. Prometheus gives a scrape 10 seconds.
+	maxWait = 5 * time.Second
+	// requestTimeout is how long requests go on, also after the scrape.
+	requestTimeout = 10 * time.Second
+)
+
+// poll asks other brokers for a value of each key at each scrape, and remembers their latest responses. A response
+// that comes too late for its scrape counts for the next one. So a key that has had a value keeps one, however slow a
+// broker is. The zero value is ready. It is safe for concurrent use.
+type poll[K comparable, V any] struct {
+	mu     sync.Mutex
+	keys   map[K]*polled[V] // those of the latest scrape
+	rounds uint64           // the number of the latest scrape
+}
+
+// answer is the latest response for a key.
+type answer[V any] struct {
+	value V
+	at    time.Time // when it came
+	stale bool      // it is the response to an earlier scrape
+}
+
+// polled is what a poll knows of a key.
+type polled[V any] struct {
+	value    V
+	at       time.Time
+	answered uint64 // the round that has got the value; 0 without a value
+	wanted   uint64 // the latest round with this key
+	pending  int    // requests under way
+	late     bool   // a scrape has ended without a response, and no value has come since
+}
+
+// round is the requests of one scrape. The poll's mutex guards it.
+type round[K comparable, V any] struct {
+	number   uint64
+	open     map[K]openKey[V] // without a response
+	punctual int              // how many of those were not late before
+	progress chan struct{}    // signalled by each response
+}
+
+type openKey[V any] struct {
+	*polled[V]
+	wasLate bool
+}
+
+// ask calls send with keys, waits for the responses, and returns the keys that have a value. It forgets all other
+// keys. send must not wait, and must call respond once for each key, at any time. ok is false after an error.
+func (p *poll[K, V]) ask(keys []K, send func(keys []K, respond func(key K, value V, ok bool))) map[K]answer[V] {
+	r, states, asked := p.begin(keys)
+	send(asked, func(key K, value V, ok bool) { p.respond(r, key, value, ok) })
+	p.wait(r)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, k := range r.open {
+		k.late = k.answered < r.number
+	}
+	answers := make(map[K]answer[V], len(keys))
+	for i, k := range states {
+		if k.answered > 0 {
+			answers[keys[i]] = answer[V]{k.value, k.at, k.answered < r.number}
+		}
+	}
+	return answers
+}
+
+// begin begins a round. It returns the state of each key, and the keys to ask for. A late key is not asked for again
+// while its request is under way, so that the requests for a silent broker do not pile up.
+func (p *poll[K, V]) begin(keys []K) (r *round[K, V], states []*polled[V], asked []K) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.rounds++
+	r = &round[K, V]{number: p.rounds, open: make(map[K]openKey[V], len(keys)), progress: make(chan struct{}, 1)}
+	if p.keys == nil {
+		p.keys = map[K]*polled[V]{}
+	}
+	for _, key := range keys {
+		k := p.keys[key]
+		if k == nil {
+			k = &polled[V]{}
+			p.keys[key] = k
+		}
+		k.wanted = r.number
+		states = append(states, k)
+		if k.late && k.pending > 0 {
+			continue
+		}
+		k.pending++
+		asked = append(asked, key)
+		r.open[key] = openKey[V]{k, k.late}
+		if !k.late {
+			r.punctual++
+		}
+	}
+	maps.DeleteFunc(p.keys, func(_ K, k *polled[V]) bool { return k.wanted != r.number })
+	return r, states, asked
+}
+
+func (p *poll[K, V]) respond(r *round[K, V], key K, value V, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	k := r.open[key]
+	delete(r.open, key)
+	k.pending--
+	if !k.wasLate {
+		r.punctual--
+	}
+	if ok && r.number > k.answered {
+		k.value, k.at, k.answered, k.late = value, time.Now(), r.number, false
+	}
+	async.Signal(r.progress)
+}
+
+// wait returns when a round has all responses, or when it has waited long enough.
+func (p *poll[K, V]) wait(r *round[K, V]) {
+	deadline := time.Now().Add(maxWait)
+	for {
+		p.mu.Lock()
+		open, limit := len(r.open), patience
+		if r.punctual == 0 {
+			limit = shortPatience
+		}
+		p.mu.Unlock()
+		limit = min(limit, time.Until(deadline))
+		if open == 0 || limit <= 0 {
+			return
+		}
+		select {
+		case <-r.progress:
+		case <-time.After(limit):
+			return
+		}
+	}
+}

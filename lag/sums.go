@@ -1,0 +1,161 @@
+package lag
+
+import (
+	"context"
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+// Sums keeps the lag of each group in all its partitions together. An update reads only the groups that have
+// committed another offset, and adds up only those and the readers of topics with new records. It has to ask the
+// leaders for the end of each partition that a group reads, because they tell nobody of new records.
+//
+// One goroutine owns it. A coordinator can have only one Sums.
+type Sums struct {
+	reporter *Reporter
+	groups   map[string]*summedGroup
+	topics   map[string]*summedTopic
+}
+
+type summedGroup struct {
+	id      string
+	offsets []summedOffset
+	lag     int64
+	known   bool // an update has returned the lag
+}
+
+type summedOffset struct {
+	partition *summedPartition
+	committed int64
+}
+
+type summedTopic struct {
+	name       string
+	partitions map[int32]*summedPartition
+	readers    map[*summedGroup]struct{}
+}
+
+type summedPartition struct {
+	topic   *summedTopic
+	number  int32
+	readers int32
+	end     int64 // Unknown if the leader has not responded to the last update
+}
+
+// NewSums returns the sums of the reporter's groups. It reads nothing before the first update.
+func NewSums(r *Reporter) *Sums {
+	return &Sums{reporter: r, groups: map[string]*summedGroup{}, topics: map[string]*summedTopic{}}
+}
+
+// Update returns the lags that are new or have changed since the last update, and the groups that have lost their
+// last offset or have moved to another broker. A lag leaves out the partitions whose leaders do not respond before
+// ctx ends. It is Unknown if none does.
+func (s *Sums) Update(ctx context.Context) (lags map[string]int64, gone []string) {
+	touched := map[*summedGroup]struct{}{}
+	s.reporter.Groups.ChangedOffsets(func(id string, offsets []group.CommittedOffset) {
+		g := s.groups[id]
+		if g == nil && len(offsets) == 0 {
+			return
+		}
+		if g == nil {
+			g = &summedGroup{id: id}
+			s.groups[id] = g
+		}
+		s.setOffsets(g, offsets)
+		touched[g] = struct{}{}
+	})
+	for t := range s.fetchEnds(ctx) {
+		for g := range t.readers {
+			touched[g] = struct{}{}
+		}
+	}
+	lags = map[string]int64{}
+	for g := range touched {
+		switch lag := g.sum(); {
+		case len(g.offsets) == 0:
+			delete(s.groups, g.id)
+			gone = append(gone, g.id)
+		case lag != g.lag || !g.known:
+			g.lag, g.known = lag, true
+			lags[g.id] = lag
+		}
+	}
+	return lags, gone
+}
+
+// setOffsets replaces the offsets of a group, and forgets the partitions and topics that no group reads any more.
+func (s *Sums) setOffsets(g *summedGroup, offsets []group.CommittedOffset) {
+	old := g.offsets
+	for _, o := range old {
+		delete(o.partition.topic.readers, g)
+	}
+	g.offsets = make([]summedOffset, len(offsets))
+	for i := range offsets {
+		p := s.partition(offsets[i].TopicPartition)
+		p.readers++
+		p.topic.readers[g] = struct{}{}
+		g.offsets[i] = summedOffset{p, offsets[i].Offset}
+	}
+	for _, o := range old {
+		p := o.partition
+		p.readers--
+		if p.readers == 0 {
+			delete(p.topic.partitions, p.number)
+		}
+		if len(p.topic.partitions) == 0 {
+			delete(s.topics, p.topic.name)
+		}
+	}
+}
+
+func (s *Sums) partition(tp protocol.TopicPartition) *summedPartition {
+	t := s.topics[tp.Topic]
+	if t == nil {
+		t = &summedTopic{name: tp.Topic, partitions: map[int32]*summedPartition{}, readers: map[*summedGroup]struct{}{}}
+		s.topics[tp.Topic] = t
+	}
+	p := t.partitions[tp.Partition]
+	if p == nil {
+		p = &summedPartition{topic: t, number: tp.Partition, end: Unknown}
+		t.partitions[tp.Partition] = p
+	}
+	return p
+}
+
+// fetchEnds brings the ends of all partitions up to date, and returns the topics in which one has changed.
+func (s *Sums) fetchEnds(ctx context.Context) (changed map[*summedTopic]struct{}) {
+	var partitions []protocol.TopicPartition
+	for _, t := range s.topics {
+		for number := range t.partitions {
+			partitions = append(partitions, protocol.TopicPartition{Topic: t.name, Partition: number})
+		}
+	}
+	changed = map[*summedTopic]struct{}{}
+	var mu sync.Mutex // guards changed and the ends
+	wait := s.reporter.ask(ctx, replica.Latest, partitions, func(tp protocol.TopicPartition, end int64, ok bool) {
+		if !ok {
+			end = Unknown
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if p := s.partition(tp); p.end != end {
+			p.end = end
+			changed[p.topic] = struct{}{}
+		}
+	})
+	wait()
+	return changed
+}
+
+func (g *summedGroup) sum() int64 {
+	sum := int64(Unknown)
+	for _, o := range g.offsets {
+		if end := o.partition.end; end != Unknown {
+			sum = max(sum, 0) + max(end-o.committed, 0)
+		}
+	}
+	return sum
+}
