@@ -80,7 +80,9 @@ func (p *parts) routes() ([]server.Route, error) {
 	p.lags = &lag.Reporter{Groups: p.coordinators.Groups, View: p.view, Peers: p.peers, Replicas: p.replicas}
 	p.queues = &lag.QueueReporter{Reporter: p.lags, States: p.coordinators.ShareClient, BrokerID: p.id, Status: p.shares.Status}
 	waits := func() reporter.Waits { return reporter.WaitsOf(p.id, p.replicas.Waits(), p.view.Snapshot()) }
-	p.reporter = &reporter.Reporter{Local: p.diagnosis, Waits: waits, Groups: p.coordinators.Groups, View: p.view}
+	p.reporter = &reporter.Reporter{Local: p.diagnosis, Waits: waits, Groups: p.coordinators.Groups}
+	metadata := api.NewMetadataCache(p.view, p.sizes.MetadataCacheBytes())
+	p.budgets.Add(metadata.Budgets)
 	deps := api.Deps{
 		BrokerID:         p.id,
 		ClusterID:        p.clusterID,
@@ -89,6 +91,7 @@ func (p *parts) routes() ([]server.Route, error) {
 		Features:         p.features.Finalized,
 		Settings:         p.settings,
 		View:             p.view,
+		MetadataCache:    metadata,
 		Store:            p.store,
 		Replicas:         p.replicas,
 		Topics:           p.topics,

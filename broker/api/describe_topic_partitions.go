@@ -39,8 +39,14 @@ func (h *metadata) describeTopicPartitions(_ context.Context, r *server.Request,
 		}
 	}
 	snapshot := h.view.Snapshot()
-	names, denied := topicsFrom(r, snapshot, req.Topics, cursor.Topic)
 	room := int(max(min(req.ResponsePartitionLimit, h.maxPartitions), 1))
+	var names, denied []string
+	if len(req.Topics) == 0 {
+		// Each topic takes room, except perhaps that of the cursor. The next cursor needs one more name.
+		names = firstTopics(r, snapshot, cursor.Topic, room+2)
+	} else {
+		names, denied = topicsFrom(r, req.Topics, cursor.Topic)
+	}
 	for _, name := range names {
 		if room == 0 {
 			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name}
@@ -69,19 +75,28 @@ func (h *metadata) describeTopicPartitions(_ context.Context, r *server.Request,
 	return nil
 }
 
-// topicsFrom returns the topics from the name first on that the sender may describe, sorted. denied has the
-// others that the request names. A request without topics means all.
-func topicsFrom(r *server.Request, s *cluster.Snapshot, topics []kmsg.DescribeTopicPartitionsRequestTopic, first string) (allowed, denied []string) {
-	var names []string
-	if len(topics) == 0 {
-		for t := range s.Topics() {
-			if t.Name >= first && r.Allows(acl.Describe, acl.Topic, t.Name) {
-				names = append(names, t.Name)
-			}
+// firstTopics returns the first n topics from the name first on that the sender may describe, sorted. It does not
+// sort all topics, because a client asks for hundreds of pages of a large cluster.
+func firstTopics(r *server.Request, s *cluster.Snapshot, first string, n int) (names []string) {
+	last := "" // no later name is among the first n; empty until n are found
+	for t := range s.Topics() {
+		if t.Name < first || last != "" && t.Name > last || !r.Allows(acl.Describe, acl.Topic, t.Name) {
+			continue
 		}
-		slices.Sort(names)
-		return names, nil
+		names = append(names, t.Name)
+		if len(names) == 2*n {
+			slices.Sort(names)
+			names, last = names[:n], names[n-1]
+		}
 	}
+	slices.Sort(names)
+	return names[:min(len(names), n)]
+}
+
+// topicsFrom returns the topics of a request from the name first on that the sender may describe, sorted. denied has
+// the others.
+func topicsFrom(r *server.Request, topics []kmsg.DescribeTopicPartitionsRequestTopic, first string) (allowed, denied []string) {
+	var names []string
 	for i := range topics {
 		if topics[i].Topic >= first {
 			names = append(names, topics[i].Topic)

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -26,7 +25,7 @@ type metadata struct {
 	settings  *config.Settings
 	creator   *autoCreator
 	codes     codes
-	bodies    metadataCache
+	cache     *MetadataCache
 
 	maxPartitions int32 // of a page of DescribeTopicPartitions
 }
@@ -59,14 +58,7 @@ func (h *metadata) handle(ctx context.Context, r *server.Request) error {
 	}
 	switch {
 	case req.Topics == nil || w.version == 0 && len(req.Topics) == 0:
-		if r.Subject().AllowsAll(acl.Describe, acl.Topic) && !w.topicOperations {
-			w.sender = nil // the response is the same for others
-		}
-		if w.sender != nil {
-			response.Buf = w.visible(w.head(response.Buf, h.clusterID))
-			break
-		}
-		err = appendShared(response, h.bodies.all(&w, h.clusterID))
+		err = h.all(r, &w, response)
 	case slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} }):
 		response.Buf = w.byID(r, w.head(response.Buf, h.clusterID), req.Topics)
 	default:
@@ -81,11 +73,6 @@ func (h *metadata) handle(ctx context.Context, r *server.Request) error {
 	response.ErrorCode = w.failed
 	r.Send(response)
 	return nil
-}
-
-// appendShared appends bytes to the response that other responses share.
-func appendShared(response *server.Response, b []byte) error {
-	return response.AppendRange(server.Range{File: bytes.NewReader(b), Len: len(b)})
 }
 
 // checkMetadataTopics refuses topic ids and topics without names in versions 10 and 11. These

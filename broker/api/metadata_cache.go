@@ -1,41 +1,236 @@
 package api
 
 import (
+	"cmp"
+	"hash/maphash"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/protocol/wire"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// maxCachedMetadata bounds the number of cached responses. The clients of a cluster use few
-// different versions and options.
-const maxCachedMetadata = 16
+// topicBlocks is the number of blocks into which the cache divides the topics.
+const topicBlocks = 256
 
-// metadataCache caches the responses about all topics as long as the cluster snapshot is the same.
-// All clients share the encoded response and its memory.
-type metadataCache struct {
-	mu       sync.Mutex // also held while a response is encoded, because concurrent requests need the same one
+// What an old state of the cluster takes in memory, in bytes, beyond what it shares with the current one.
+const (
+	oldPartitionBytes = 128
+	oldBlockBytes     = 64 << 10 // with the maps of its snapshot
+)
+
+// MetadataCache has the encoded topics for the responses about all topics. All clients share them, whatever their
+// rights are, and a response is copied from here while it is sent (metadata_all.go). So a client takes almost no
+// memory, however large the cluster is.
+//
+// The topics are divided into blocks by their names, and a change of a partition encodes only its block again. The
+// cache drops the blocks that were used least recently when it is full, and encodes them again if a response still
+// needs them. It is safe for concurrent use.
+type MetadataCache struct {
+	view  *cluster.View
+	limit int64
+	seed  maphash.Seed
+	full  budget.Shortages
+
+	mu       sync.Mutex // also held while a block is encoded, because concurrent requests need the same one
 	snapshot *cluster.Snapshot
-	bodies   map[metadataWriter][]byte
+	blocks   *[topicBlocks]*topicBlock   // of that snapshot; replaced, never changed
+	listed   map[*cluster.Topic]struct{} // the topics in blocks
+	encoded  map[blockFormat]*encodedBlock
+	bytes    int64  // of encoded
+	uses     uint64 // counts the calls of encode
+	scratch  []byte
+	// outdated adds up the memory of the topics that were replaced. A response that is being sent keeps them.
+	outdated int64
+	sending  map[*allTopics]struct{}
 }
 
-// all returns the response about all topics without its throttle time. The caller must not change
-// it.
-func (m *metadataCache) all(w *metadataWriter, clusterID string) []byte {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.snapshot != w.snapshot || len(m.bodies) >= maxCachedMetadata {
-		m.snapshot, m.bodies = w.snapshot, map[metadataWriter][]byte{}
+// topicBlock is the topics of one block, sorted by name. It is immutable, and all snapshots that have it have the
+// same brokers.
+type topicBlock struct{ topics []*cluster.Topic }
+
+// blockFormat is all that the bytes of a block depend on.
+type blockFormat struct {
+	block      *topicBlock
+	listener   string
+	version    int16
+	operations bool
+}
+
+type encodedBlock struct {
+	bytes   []byte
+	ends    []int32 // of each topic in bytes
+	lastUse uint64  // the cache's mutex guards it; the rest is immutable
+}
+
+func (e *encodedBlock) size() int64 { return int64(len(e.bytes) + 4*len(e.ends)) }
+
+// NewMetadataCache returns a cache of the topics in a view, with at most limit bytes.
+func NewMetadataCache(view *cluster.View, limit int64) *MetadataCache {
+	return &MetadataCache{
+		view: view, limit: limit, seed: maphash.MakeSeed(), blocks: new([topicBlocks]*topicBlock),
+		listed: map[*cluster.Topic]struct{}{}, encoded: map[blockFormat]*encodedBlock{}, sending: map[*allTopics]struct{}{},
 	}
-	if b, ok := m.bodies[*w]; ok {
-		return b
+}
+
+// Budgets returns the use of the cache. It counts as full when it drops a block.
+func (c *MetadataCache) Budgets() []budget.Usage {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return []budget.Usage{c.full.Usage("metadata_cache", c.limit, c.bytes)}
+}
+
+// begin gives a response the newest snapshot with its blocks. The response must call end.
+func (c *MetadataCache) begin(a *allTopics, w metadataWriter) *topicsToSend {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.view.Snapshot(); s != c.snapshot {
+		c.follow(s)
+		c.endLateResponses()
 	}
-	b := w.head(nil, clusterID)
-	b = wire.AppendArrayLen(b, w.snapshot.TopicCount(), w.flexible)
-	for t := range w.snapshot.Topics() {
+	w.snapshot = c.snapshot
+	topics := &topicsToSend{writer: w, blocks: c.blocks, outdated: c.outdated}
+	a.topics.Store(topics)
+	c.sending[a] = struct{}{}
+	return topics
+}
+
+func (c *MetadataCache) end(a *allTopics) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.sending, a)
+}
+
+// follow replaces the blocks that a new snapshot has changed, and drops their bytes.
+func (c *MetadataCache) follow(s *cluster.Snapshot) {
+	changed := c.changedBlocks(s)
+	sameBrokers := c.snapshot != nil && slices.EqualFunc(c.snapshot.Brokers(), s.Brokers(), isSameBroker)
+	next := *c.blocks
+	for i, old := range c.blocks {
+		topics, isChanged := changed[i]
+		switch {
+		case isChanged:
+			next[i] = c.replaceBlock(old, topics, s)
+		case old != nil && !sameBrokers: // a partition has a leader only if the client can reach it
+			next[i] = &topicBlock{old.topics}
+		}
+	}
+	current := map[*topicBlock]bool{}
+	for _, block := range next {
+		current[block] = true
+	}
+	for format := range c.encoded {
+		if !current[format.block] {
+			c.drop(format)
+		}
+	}
+	c.snapshot, c.blocks = s, &next
+}
+
+func isSameBroker(a, b cluster.Broker) bool {
+	return a.ID == b.ID && slices.Equal(a.Endpoints, b.Endpoints)
+}
+
+// changedBlocks returns the topics of each block in which a topic is new, changed or gone.
+func (c *MetadataCache) changedBlocks(s *cluster.Snapshot) map[int][]*cluster.Topic {
+	var topics [topicBlocks][]*cluster.Topic
+	var hasNew [topicBlocks]bool
+	for t := range s.Topics() {
+		i := maphash.String(c.seed, t.Name) % topicBlocks
+		topics[i] = append(topics[i], t)
+		if _, listed := c.listed[t]; !listed {
+			hasNew[i] = true
+		}
+	}
+	changed := map[int][]*cluster.Topic{}
+	for i, old := range c.blocks {
+		if hasNew[i] || old != nil && len(old.topics) != len(topics[i]) {
+			changed[i] = topics[i]
+		}
+	}
+	return changed
+}
+
+// replaceBlock returns the block that follows old, which may be nil. It is nil without topics.
+func (c *MetadataCache) replaceBlock(old *topicBlock, topics []*cluster.Topic, s *cluster.Snapshot) *topicBlock {
+	if old != nil {
+		c.outdated += oldBlockBytes
+		for _, t := range old.topics {
+			if now, _ := s.Topic(t.Name); now != t {
+				delete(c.listed, t)
+				c.outdated += oldPartitionBytes * int64(len(t.Partitions))
+			}
+		}
+	}
+	if len(topics) == 0 {
+		return nil
+	}
+	for _, t := range topics {
+		c.listed[t] = struct{}{}
+	}
+	slices.SortFunc(topics, func(a, b *cluster.Topic) int { return cmp.Compare(a.Name, b.Name) })
+	return &topicBlock{topics}
+}
+
+// endLateResponses bounds the memory of old snapshots. It takes them from the responses during which more has changed
+// than all metadata and the limit together. The connections of these slow clients are closed when they read on.
+func (c *MetadataCache) endLateResponses() {
+	allowed := c.limit + oldPartitionBytes*int64(c.snapshot.PartitionCount())
+	maps.DeleteFunc(c.sending, func(a *allTopics, _ struct{}) bool {
+		late := c.outdated-a.topics.Load().outdated > allowed
+		if late {
+			a.topics.Store(nil)
+		}
+		return late
+	})
+}
+
+// encode returns a block as w writes it for a client that may do everything.
+func (c *MetadataCache) encode(w metadataWriter, block *topicBlock) *encodedBlock {
+	const lastFormat = 10 // later versions have the same topics
+	format := blockFormat{block, w.listener, min(w.version, lastFormat), w.topicOperations}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.encoded[format]
+	if e == nil {
+		e = c.encodeNew(w, block)
+		c.makeRoom(e.size())
+		c.encoded[format] = e
+		c.bytes += e.size()
+	}
+	c.uses++
+	e.lastUse = c.uses
+	return e
+}
+
+func (c *MetadataCache) encodeNew(w metadataWriter, block *topicBlock) *encodedBlock {
+	w.sender = nil
+	b, ends := c.scratch[:0], make([]int32, len(block.topics))
+	for i, t := range block.topics {
 		b = w.topic(b, t)
+		ends[i] = int32(len(b))
 	}
-	b = w.end(b)
-	m.bodies[*w] = b
-	return b
+	c.scratch = b
+	return &encodedBlock{bytes: slices.Clone(b), ends: ends}
+}
+
+// makeRoom drops the blocks that were used least recently, until n more bytes fit or none is left.
+func (c *MetadataCache) makeRoom(n int64) {
+	for c.bytes+n > c.limit && len(c.encoded) > 0 {
+		var oldest blockFormat
+		lastUse := c.uses + 1
+		for format, e := range c.encoded {
+			if e.lastUse < lastUse {
+				oldest, lastUse = format, e.lastUse
+			}
+		}
+		c.drop(oldest)
+		c.full.Refused()
+	}
+}
+
+func (c *MetadataCache) drop(format blockFormat) {
+	c.bytes -= c.encoded[format].size()
+	delete(c.encoded, format)
 }

@@ -90,21 +90,6 @@ func (w *metadataWriter) operations(topic string) int32 {
 	return w.sender.Operations(acl.Topic, topic)
 }
 
-// visible describes the topics that the sender may describe.
-func (w *metadataWriter) visible(b []byte) []byte {
-	var list []*cluster.Topic
-	for t := range w.snapshot.Topics() {
-		if w.sender.Allows(acl.Describe, acl.Topic, t.Name) {
-			list = append(list, t)
-		}
-	}
-	b = wire.AppendArrayLen(b, len(list), w.flexible)
-	for _, t := range list {
-		b = w.topic(b, t)
-	}
-	return w.end(b)
-}
-
 // refusal responds to a request that is refused as a whole. The response has the topics of the request
 // and no brokers.
 func (w *metadataWriter) refusal(b []byte, topics []kmsg.MetadataRequestTopic, code int16) []byte {

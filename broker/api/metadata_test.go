@@ -8,8 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/gracchus-mq/gracchus/cluster"
 )
 
 func metadataFor(names ...string) *kmsg.MetadataRequest {
@@ -229,61 +227,5 @@ func TestMetadataOfAllTopics(t *testing.T) {
 		if len(got.Topics) != 2 || len(got.Topics[0].Partitions)+len(got.Topics[1].Partitions) != 5003 {
 			t.Fatalf("after a change: %d topics, want 2 with 5003 partitions together", len(got.Topics))
 		}
-	}
-}
-
-// tenThousand returns a cluster of 1,000 topics with 10 partitions each.
-func tenThousand() *cluster.View {
-	u := cluster.Update{Brokers: []cluster.Broker{{ID: 1, Endpoints: []cluster.Endpoint{{Listener: "PLAINTEXT", Host: "host", Port: 9092}}}}}
-	for i := range 1000 {
-		name := fmt.Sprintf("topic-%d", i)
-		t := cluster.TopicUpdate{Name: name, ID: topicID(name)}
-		for j := range int32(10) {
-			t.Partitions = append(t.Partitions, cluster.Partition{ID: j, Leader: 1, Replicas: []int32{1}, ISR: []int32{1}})
-		}
-		u.Topics = append(u.Topics, t)
-	}
-	v := cluster.NewView()
-	v.Apply(u)
-	return v
-}
-
-func BenchmarkMetadata10k(b *testing.B) {
-	view := tenThousand()
-	w := metadataWriter{snapshot: view.Snapshot(), listener: "PLAINTEXT", version: 12, flexible: true}
-	var bodies metadataCache
-	size := len(bodies.all(&w, clusterID))
-	b.Run("all, kept", func(b *testing.B) {
-		b.SetBytes(int64(size))
-		b.ReportAllocs()
-		for b.Loop() {
-			bodies.all(&w, clusterID)
-		}
-	})
-	b.Run("all, after a change", func(b *testing.B) {
-		b.SetBytes(int64(size))
-		b.ReportAllocs()
-		for b.Loop() {
-			bodies = metadataCache{}
-			bodies.all(&w, clusterID)
-		}
-	})
-	b.Run("one topic", func(b *testing.B) {
-		topic, _ := w.snapshot.Topic("topic-7")
-		var buf []byte
-		b.ReportAllocs()
-		for b.Loop() {
-			buf = w.end(w.topic(w.head(buf[:0], clusterID), topic))
-		}
-	})
-}
-
-// If many clients request all topics, the response is encoded once.
-func TestMetadataBodiesAreShared(t *testing.T) {
-	w := metadataWriter{snapshot: tenThousand().Snapshot(), listener: "PLAINTEXT", version: 12, flexible: true}
-	var bodies metadataCache
-	bodies.all(&w, clusterID)
-	if n := testing.AllocsPerRun(10, func() { bodies.all(&w, clusterID) }); n > 0 {
-		t.Errorf("%.0f allocations, want none", n)
 	}
 }

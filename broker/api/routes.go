@@ -43,6 +43,7 @@ type Deps struct {
 
 	Settings         *config.Settings
 	View             *cluster.View
+	MetadataCache    *MetadataCache
 	Store            *storage.Store
 	Replicas         *replica.Replicas
 	Topics           Topics
@@ -138,7 +139,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	fetchHandler := &fetchRecords{view: d.View, settings: d.Settings, replicas: d.Replicas, sessions: sessions, conversion: make(conversionSlots, d.Sizes.Conversions()), codes: codes}
 	shareHandler := &shareRecords{broker: d.BrokerID, shares: d.Shares, replicas: d.Replicas, view: d.View, settings: d.Settings, codes: codes}
 	findHandler := &findCoordinator{view: d.View, coordinators: d.Coordinators, creator: creator, log: d.Logger}
-	metadata := &metadata{clusterID: d.ClusterID, view: d.View, settings: d.Settings, creator: creator, maxPartitions: maxPagePartitions(d.Settings), codes: codes}
+	metadata := &metadata{clusterID: d.ClusterID, view: d.View, cache: d.MetadataCache, settings: d.Settings, creator: creator, maxPartitions: maxPagePartitions(d.Settings), codes: codes}
 	replicas := &replicaHandlers{replicas: d.Replicas, store: d.Store, codes: codes}
 	replicas.searches.Limit = d.RemoteSearchBytes
 	fetchHandler.clientWork.Limit = d.FetchWorkBytes

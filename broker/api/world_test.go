@@ -145,7 +145,7 @@ func newWorldOn(t testing.TB, tier replica.RemoteReader, limits server.Config, e
 	deps := Deps{
 		BrokerID: self, ClusterID: clusterID,
 		BrokerEpoch: func() int64 { return 30 }, Features: w.features,
-		Settings: w.settings, View: w.view, Store: w.store, Replicas: w.replicas,
+		Settings: w.settings, View: w.view, MetadataCache: NewMetadataCache(w.view, 1<<20), Store: w.store, Replicas: w.replicas,
 		Topics: w.topics, Controller: w.control, ProducerIDs: ids, Coordinators: set, ZooKeeperOffsets: w.old,
 		Users: &w.users, BrokerConfigs: fakeBrokerConfigs{}, ClientQuotas: fakeQuotas{}, GroupConfigs: fakeGroupConfigs{}, Logger: log,
 		Fetch: fetchLimits, FetchWorkBytes: 16 << 20, RemoteSearchBytes: 16 << 20,

@@ -63,6 +63,7 @@ var Budgets = slices.Concat(
 
 	// Coordinators and features.
 	stateBudgets, handlerBudgets, workBudgets, logBudgets, remoteBudgets,
+	metadataBudgets,
 )
 
 // Named returns the budget with a name.

@@ -1,0 +1,167 @@
+package api
+
+import (
+	"errors"
+	"io"
+	"sort"
+	"sync/atomic"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// allTopics is the topics in a response about all topics. The server reads it like a file while it sends the
+// response, and it copies the bytes from the MetadataCache.
+type allTopics struct {
+	cache  *MetadataCache
+	topics atomic.Pointer[topicsToSend] // nil if the client is too slow
+
+	subject acl.Subject
+	count   int // of the topics that the client may describe
+	parts   [topicBlocks]topicsPart
+}
+
+// topicsToSend is the state of the cluster that a response describes.
+type topicsToSend struct {
+	writer   metadataWriter
+	blocks   *[topicBlocks]*topicBlock
+	outdated int64 // of the cache, when the response began
+}
+
+// topicsPart is the part of a response that comes from one block.
+type topicsPart struct {
+	end    int    // its position in the response
+	hidden []byte // has a bit for each topic that the client may not describe; nil if there is none
+}
+
+func (p *topicsPart) hides(topic int) bool {
+	return p.hidden != nil && p.hidden[topic/8]&(1<<(topic%8)) != 0
+}
+
+// all appends the body of a response about all topics that the sender may describe.
+func (h *metadata) all(r *server.Request, w *metadataWriter, response *server.Response) error {
+	topics, size := h.cache.open(w, r.Subject())
+	response.Buf = wire.AppendArrayLen(w.head(response.Buf, h.clusterID), topics.count, w.flexible)
+	if err := response.AppendRange(server.Range{File: topics, Len: size, Owner: topics}); err != nil {
+		return err
+	}
+	response.Buf = w.end(response.Buf)
+	return nil
+}
+
+// open returns the topics that a subject may describe, and their size in bytes. It gives w their snapshot. The caller
+// must release the topics.
+func (c *MetadataCache) open(w *metadataWriter, subject acl.Subject) (a *allTopics, size int) {
+	a = &allTopics{cache: c, subject: subject}
+	w.sender = nil // the request ends before the response is sent
+	topics := c.begin(a, *w)
+	w.snapshot = topics.writer.snapshot
+	describesAll := subject.AllowsAll(acl.Describe, acl.Topic)
+	for i, block := range topics.blocks {
+		part := &a.parts[i]
+		if block != nil {
+			visible := len(block.topics)
+			if !describesAll {
+				part.hidden, visible = hiddenTopics(block, subject)
+			}
+			if visible > 0 {
+				size += part.size(c.encode(topics.writer, block))
+			}
+			a.count += visible
+		}
+		part.end = size
+	}
+	return a, size
+}
+
+// hiddenTopics returns topicsPart.hidden, and the number of the other topics.
+func hiddenTopics(block *topicBlock, subject acl.Subject) (hidden []byte, visible int) {
+	for i, t := range block.topics {
+		if subject.Allowed(acl.Topic, t.Name).Has(acl.Describe) {
+			visible++
+			continue
+		}
+		if hidden == nil {
+			hidden = make([]byte, (len(block.topics)+7)/8)
+		}
+		hidden[i/8] |= 1 << (i % 8)
+	}
+	return hidden, visible
+}
+
+func (p *topicsPart) size(e *encodedBlock) int {
+	size := len(e.bytes)
+	if p.hidden == nil {
+		return size
+	}
+	for i := range e.ends {
+		if p.hides(i) {
+			size -= len(e.topic(i))
+		}
+	}
+	return size
+}
+
+// topic returns the bytes of the i-th topic.
+func (e *encodedBlock) topic(i int) []byte {
+	if i == 0 {
+		return e.bytes[:e.ends[0]]
+	}
+	return e.bytes[e.ends[i-1]:e.ends[i]]
+}
+
+var errMetadataOutdated = errors.New("the client reads a Metadata response so slowly that the broker has dropped its old state of the cluster")
+
+// ReadAt implements io.ReaderAt.
+func (a *allTopics) ReadAt(dst []byte, offset int64) (n int, err error) {
+	topics := a.topics.Load()
+	if topics == nil {
+		return 0, errMetadataOutdated
+	}
+	for n < len(dst) {
+		at := int(offset) + n
+		i := sort.Search(topicBlocks, func(i int) bool { return a.parts[i].end > at })
+		if i == topicBlocks {
+			return n, io.EOF
+		}
+		if i > 0 {
+			at -= a.parts[i-1].end
+		}
+		n += a.readPart(dst[n:], topics, i, at)
+	}
+	return n, nil
+}
+
+// readPart copies from the i-th part without its first skip bytes, until the part ends or dst is full.
+func (a *allTopics) readPart(dst []byte, topics *topicsToSend, i, skip int) (n int) {
+	w, block, part := &topics.writer, topics.blocks[i], &a.parts[i]
+	e := a.cache.encode(*w, block)
+	ownOperations := w.topicOperations && !a.subject.Unrestricted()
+	if part.hidden == nil && !ownOperations {
+		return copy(dst, e.bytes[skip:])
+	}
+	add := func(b []byte) {
+		skipped := min(skip, len(b))
+		skip -= skipped
+		n += copy(dst[n:], b[skipped:])
+	}
+	for j := 0; j < len(block.topics) && n < len(dst); j++ {
+		if part.hides(j) {
+			continue
+		}
+		topic := e.topic(j)
+		if !ownOperations || skip >= len(topic) {
+			add(topic)
+			continue
+		}
+		var buf [8]byte
+		end := w.topicEnd(buf[:0], int32(a.subject.Allowed(acl.Topic, block.topics[j].Name).Supported(acl.Topic)))
+		add(topic[:len(topic)-len(end)])
+		add(end)
+	}
+	return n
+}
+
+// Release ends the response.
+func (a *allTopics) Release() { a.cache.end(a) }
