@@ -8,6 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/internal/listener"
 	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/broker/internal/startup"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
@@ -34,20 +35,29 @@ func (p *parts) startServer(ctx context.Context) error {
 		return err
 	}
 	cfg := server.Config{
-		MaxFrameBytes:   p.cfg.Network.MaxRequestBytes,
-		MaxWorkBytes:    p.sizes.HeapBytes / 2, // for one request, until its response is sent
-		MaxIdle:         p.cfg.Network.MaxIdle,
-		FailedAuthDelay: p.cfg.Network.FailedLoginDelay,
-		Limits:          initialLimits,
-		Descriptors:     p.store.Files(),
-		Producers:       &p.producers,
-		BrokersOnly:     true,
-		FromBroker:      listener.FromBroker(p.id, p.zk.Brokers, p.logger),
-		Probe:           p.failover.Respond,
-		Quotas:          p.configs.Quotas().Clients,
-		ConnectionRates: p.configs.Quotas().Connections,
-		Log:             p.levels.Logger(networkLogger),
-		RequestLog:      p.levels.Logger(requestLogger),
+		MaxFrameBytes:      p.cfg.Network.MaxRequestBytes,
+		InFlightBytes:      p.sizes.RequestBytes(),
+		WorkBytes:          p.sizes.WorkBytes(),
+		MaxWorkBytes:       p.sizes.MaxWorkBytes(),
+		ResponseBytes:      p.sizes.ResponseBytes(),
+		FetchResponseBytes: p.sizes.FetchResponseBytes(),
+		FetchResponseFiles: sizing.FetchResponseFiles(p.store.Files().Budget().MaxFiles),
+		FetchesAtOnce:      p.sizes.FetchesAtOnce(),
+		LoginBytes:         p.sizes.LoginBytes(),
+		PendingHandshakes:  p.sizes.PendingHandshakes(),
+		HandshakesAtOnce:   p.sizes.HandshakesAtOnce(),
+		MaxIdle:            p.cfg.Network.MaxIdle,
+		FailedAuthDelay:    p.cfg.Network.FailedLoginDelay,
+		Limits:             initialLimits,
+		Descriptors:        p.store.Files(),
+		Producers:          &p.producers,
+		BrokersOnly:        true,
+		FromBroker:         listener.FromBroker(p.id, p.zk.Brokers, p.logger),
+		Probe:              p.failover.Respond,
+		Quotas:             p.configs.Quotas().Clients,
+		ConnectionRates:    p.configs.Quotas().Connections,
+		Log:                p.levels.Logger(networkLogger),
+		RequestLog:         p.levels.Logger(requestLogger),
 	}
 	if p.authorizer != nil {
 		cfg.ACLs, cfg.Audit = p.authorizer.acls.Snapshot, p.authorizer.audit
@@ -59,6 +69,7 @@ func (p *parts) startServer(ctx context.Context) error {
 		return err
 	}
 	p.metrics.Add(p.server.WriteMetrics)
+	p.budgets.Add(p.server.Budgets)
 	p.configs.OnBrokerChange(func() { limits.Update(p.server) })
 	if p.settings.Broker() != settings {
 		limits.Update(p.server)

@@ -172,11 +172,11 @@ func Routes(d Deps) ([]server.Route, error) {
 	}
 	routes := []server.Route{
 		// Records.
-		{Key: protocol.Produce, Min: 0, Max: 13, Overlap: true, OwnResponseBudget: true, Handle: produceHandler.handle,
+		{Key: protocol.Produce, Min: 0, Max: 13, Overlap: true, Handle: produceHandler.handle,
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Write), acl.TransactionalID: acl.SetOf(acl.Write), acl.Cluster: acl.SetOf(acl.ClusterAction)}},
-		{Key: protocol.Fetch, Min: 0, Max: 18, OwnResponseBudget: true, LargeResponses: true, Handle: fetchHandler.handle,
+		{Key: protocol.Fetch, Min: 0, Max: 18, Records: true, Handle: withinResponseRoom(fetchHandler.handle),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Read), acl.Cluster: acl.SetOf(acl.ClusterAction)}},
-		{Key: protocol.ShareFetch, Min: 1, Max: 2, OwnResponseBudget: true, LargeResponses: true, Handle: shareHandler.handle,
+		{Key: protocol.ShareFetch, Min: 1, Max: 2, Records: true, Handle: shareHandler.handle,
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Read)}},
 		{Key: protocol.ShareAcknowledge, Min: 1, Max: 2, Handle: shareHandler.handle,
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Read)}},

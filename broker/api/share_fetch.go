@@ -125,7 +125,7 @@ func (h *shareRecords) check(r *server.Request, q *shareRequest) error {
 // no records, but its acknowledgements count.
 func (h *shareRecords) limit(r *server.Request, q *shareRequest) {
 	l := &q.Limits
-	l.MaxBytes = min(l.MaxBytes, h.settings.Broker().Fetch.MaxBytes)
+	l.MaxBytes = r.ResponseRoom(min(l.MaxBytes, h.settings.Broker().Fetch.MaxBytes))
 	if len(q.Partitions) > maxWaitingAcks && slices.ContainsFunc(q.Partitions, hasAcks) {
 		l.MaxWait = 0
 	}

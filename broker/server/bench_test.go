@@ -40,6 +40,32 @@ func BenchmarkRequest(b *testing.B) {
 	}
 }
 
+// BenchmarkManyConnections sends requests and responses that use the budgets from many connections at once. It shows
+// the locks that all connections share:
+//
+//	go test -run '^$' -bench ManyConnections -cpu 64 -mutexprofile mutex.out ./broker/server
+func BenchmarkManyConnections(b *testing.B) {
+	for _, size := range []int{16 << 10, 64 << 10} {
+		b.Run(byteName(size), func(b *testing.B) {
+			address := benchConn(b, Route{Key: protocol.Produce, Max: 8, Handle: echo}).RemoteAddr().String()
+			request := frame(protocol.Produce, 3, 1, strings.Repeat("x", size))
+			b.SetParallelism(4)
+			b.RunParallel(func(pb *testing.PB) {
+				c, err := net.Dial("tcp", address)
+				if err != nil {
+					b.Error(err)
+					return
+				}
+				defer c.Close()
+				response := make([]byte, 8+size)
+				for pb.Next() {
+					ask(b, c, request, response)
+				}
+			})
+		})
+	}
+}
+
 func byteName(n int) string {
 	switch {
 	case n >= 1<<20:

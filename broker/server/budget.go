@@ -4,17 +4,25 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // budget is a number of bytes that all connections share. If there are too few, callers wait in
-// order, so that small requests do not starve a large one. It is safe for concurrent use.
+// order, so that small requests do not starve a large one. It is safe for concurrent use, and takes
+// no lock while nobody waits.
 type budget struct {
+	size      int64
+	free      atomic.Int64
+	shortages sysbudget.Shortages
+
+	// queued is len(waiters). A waiter raises it and then looks at free, and release does the opposite.
+	// So one of them sees what the other has done.
+	queued  atomic.Int64
 	mu      sync.Mutex
-	size    int64
-	free    int64
 	waiters []*budgetWaiter // oldest first
 }
 
@@ -24,22 +32,28 @@ type budgetWaiter struct {
 	ready chan struct{} // closed with mu held, after n bytes were taken
 }
 
-func newBudget(size int64) *budget { return &budget{size: size, free: size} }
+func newBudget(size int64) *budget {
+	b := &budget{size: size}
+	b.free.Store(size)
+	return b
+}
 
 // acquire takes n bytes, but at most the whole budget. It returns how many it took, and the caller
 // releases as many. It fails only if ctx ends first.
 func (b *budget) acquire(ctx context.Context, n int64) (int64, error) {
 	n = min(n, b.size)
-	b.mu.Lock()
-	if len(b.waiters) == 0 && b.free >= n {
-		b.free -= n
-		b.mu.Unlock()
+	if b.tryAcquire(n) {
 		return n, nil
 	}
 	w := &budgetWaiter{n: n, since: time.Now(), ready: make(chan struct{})}
+	b.mu.Lock()
 	b.waiters = append(b.waiters, w)
+	b.queued.Add(1)
+	b.serve()
 	b.mu.Unlock()
-	if err := async.Wait(ctx, w.ready); err != nil {
+	err := async.Wait(ctx, w.ready)
+	b.shortages.Waited(time.Since(w.since))
+	if err != nil {
 		b.forget(w)
 		return 0, err
 	}
@@ -47,14 +61,19 @@ func (b *budget) acquire(ctx context.Context, n int64) (int64, error) {
 }
 
 // tryAcquire takes n bytes if they are free and no caller of acquire waits.
-func (b *budget) tryAcquire(n int64) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.waiters) > 0 || b.free < n {
-		return false
+func (b *budget) tryAcquire(n int64) bool { return b.queued.Load() == 0 && b.take(n) }
+
+// take takes n bytes if they are free.
+func (b *budget) take(n int64) bool {
+	for {
+		free := b.free.Load()
+		if free < n {
+			return false
+		}
+		if b.free.CompareAndSwap(free, free-n) {
+			return true
+		}
 	}
-	b.free -= n
-	return true
 }
 
 // forget removes a waiter. If the waiter has just received its bytes, forget releases them.
@@ -63,8 +82,9 @@ func (b *budget) forget(w *budgetWaiter) {
 	defer b.mu.Unlock()
 	if i := slices.Index(b.waiters, w); i >= 0 {
 		b.waiters = slices.Delete(b.waiters, i, i+1)
+		b.queued.Add(-1)
 	} else {
-		b.free += w.n
+		b.free.Add(w.n)
 	}
 	b.serve()
 }
@@ -73,19 +93,22 @@ func (b *budget) release(n int64) {
 	if n == 0 {
 		return
 	}
+	b.free.Add(n)
+	if b.queued.Load() == 0 {
+		return
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.free += n
 	b.serve()
 }
 
+// serve gives the free bytes to the waiters. The caller holds mu.
 func (b *budget) serve() {
-	for len(b.waiters) > 0 && b.free >= b.waiters[0].n {
-		w := b.waiters[0]
+	for len(b.waiters) > 0 && b.take(b.waiters[0].n) {
+		close(b.waiters[0].ready)
 		b.waiters[0] = nil
 		b.waiters = b.waiters[1:]
-		b.free -= w.n
-		close(w.ready)
+		b.queued.Add(-1)
 	}
 }
 
@@ -97,5 +120,11 @@ func (b *budget) needed(waited time.Duration) int64 {
 	if len(b.waiters) == 0 || time.Since(b.waiters[0].since) < waited {
 		return 0
 	}
-	return b.waiters[0].n - b.free
+	return b.waiters[0].n - b.free.Load()
+}
+
+func (b *budget) inUse() int64 { return b.size - b.free.Load() }
+
+func (b *budget) usage(name string) sysbudget.Usage {
+	return b.shortages.Usage(name, b.size, b.inUse())
 }

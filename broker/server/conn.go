@@ -62,16 +62,17 @@ type conn struct {
 	single            [1]*Response
 	closeReason       atomic.Pointer[string] // why the server has closed the connection
 
-	holds          bool        // the kernel holds back the last response; see mayHold
-	broker         bool        // see Request.FromBroker
-	follower       bool        // see FromFollower
-	produced       atomic.Bool // a Produce request has been read; any goroutine may read it
-	quotaClient    *quota.Client
-	transfer       transferTime
-	budgets        *budgets        // used by the current request
-	reserved       int64           // bytes taken by Reserve
-	countedRoute   *Route          // the route whose MaxConcurrent counts the current request
-	responseBudget *responseBudget // counts the response while the handler makes it
+	holds           bool        // the kernel holds back the last response; see mayHold
+	broker          bool        // see Request.FromBroker
+	follower        bool        // see FromFollower
+	hasSlot, making bool        // the lane counts the request, and the making of its response
+	produced        atomic.Bool // a Produce request has been read; any goroutine may read it
+	promised        int32       // bytes from ResponseRoom
+	quotaClient     *quota.Client
+	transfer        transferTime
+	budgets         *budgets // used by the current request
+	reserved        int64    // bytes taken by Reserve
+	lane            *lane    // of the current request, nil on an Internal listener
 }
 
 func newConn(s *Server, l *Listener, nc net.Conn) *conn {
@@ -85,8 +86,8 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	c.frames.transfer, c.frames.mayReadOn = &c.transfer, c.mayReadOn
 	c.sender = sender{conn: nc, pool: s.pool, touch: c.frames.touch, transfer: &c.transfer, producers: s.cfg.Producers}
 	if !l.Internal {
-		c.frames.budgets = c.budgetsFor
-		c.frames.wideChunks = s.clients.frames
+		c.frames.budgets = c.frameBudgetsFor
+		c.frames.wideChunks = s.clients.frames.early
 	}
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
@@ -326,16 +327,10 @@ func (c *conn) handleFrame(frame []byte) error {
 	if err := c.waitThrottled(); err != nil { // again: responses sent since the read may have started a pause
 		return err
 	}
-	if !c.listener.Internal {
-		if err := c.acquireSlot(route); err != nil {
-			return err
-		}
-		if err := route.budget.waitRoom(c); err != nil {
-			return err
-		}
-		c.responseBudget = route.budget
+	c.budgets = c.budgetsFor(&h)
+	if err := c.enter(route); err != nil {
+		return err
 	}
-	c.budgets = c.budgetsFor(int16(h.Key))
 	c.request = Request{Header: h, Body: body, Listener: c.listener, ClientHost: c.host, Principal: c.principal, conn: c, route: route, size: len(frame)}
 	c.updateRights() // first, because the rights decide whether a relay's copy counts against a quota
 	c.request.usage = c.usageOf(&c.request)
@@ -403,8 +398,8 @@ func (c *conn) respond(r *Request, alone bool) error {
 		return nil
 	}
 	c.single[0] = p
-	budget := p.budget
-	counts := budget.begin(c, c.single[:])
+	lane := p.lane
+	counts := lane.begin(c, c.single[:])
 	c.releaseBudgets()
 	c.frames.release()
 	var err error
@@ -417,7 +412,7 @@ func (c *conn) respond(r *Request, alone bool) error {
 	t.count(t.handled, c.lastActive.Load(), p.ErrorCode)
 	p.recycle()
 	if counts {
-		budget.end(c)
+		lane.end(c)
 	}
 	return err
 }

@@ -11,7 +11,7 @@ import (
 // responseHeader has what responses to one request need.
 type responseHeader struct {
 	pool        *bufferPool
-	budget      *responseBudget
+	lane        *lane
 	key         protocol.APIKey
 	version     int16
 	correlation int32
@@ -20,13 +20,13 @@ type responseHeader struct {
 // newResponse returns a response that has its header already.
 func (h *responseHeader) newResponse() *Response {
 	p := newResponse(h.pool)
-	p.budget = h.budget
+	p.lane = h.lane
 	p.Buf = protocol.AppendResponseHeader(p.Buf, h.key, h.version, h.correlation)
 	return p
 }
 
 func (r *Request) responseHeader() responseHeader {
-	return responseHeader{r.conn.srv.pool, r.route.budget, r.Header.Key, r.Header.Version, r.Header.CorrelationID}
+	return responseHeader{r.conn.srv.pool, r.conn.lane, r.Header.Key, r.Header.Version, r.Header.CorrelationID}
 }
 
 // DelayedResponse is a place in the response queue for a response that does not exist yet. It outlives the

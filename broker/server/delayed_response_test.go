@@ -150,10 +150,9 @@ func TestLargeFrameWaitsForItsTurn(t *testing.T) {
 		}()
 		l := <-w.delayed
 		synctest.Wait()
-		if !h.srv.clients.frames.tryAcquire(budget) {
+		if h.srv.clients.frames.inUse() != 0 {
 			t.Error("a frame that waits for memory already holds some")
 		}
-		h.srv.clients.frames.release(budget)
 		deliver(l, "now")
 		expect(t, c, 1, "now")
 		expect(t, c, 2, large)

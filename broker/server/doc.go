@@ -33,16 +33,18 @@
 //   - a frame: MaxFrameBytes;
 //   - a frame that is announced but not sent: its buffer grows with the bytes that arrive.
 //     It starts with the size of the largest frame that the connection has sent so far;
-//   - all frames together: InFlightBytes. While others wait for memory, connections whose
-//     frames arrive too slowly are closed;
+//   - all frames together: InFlightBytes. Frames that arrive slowly cannot take all of it, and
+//     frames that have arrived do not wait for them, see frameBudgets;
 //   - outstanding responses of one connection: ConnectionInFlightBytes;
 //   - memory that handlers need for large requests: WorkBytes, see [Request.Reserve]. A
 //     request that needs more than WorkBytes is handled alone, up to MaxWorkBytes;
-//   - requests of brokers: they have separate budgets of the same sizes. Otherwise clients could
-//     stop the whole cluster;
-//   - all packets of connections that are not authenticated: unauthenticatedBytes;
+//   - all packets of connections that are not authenticated: LoginBytes;
 //   - responses that are being sent: ResponseBytes. Above it, connections of clients that do not
-//     read their responses are closed.
+//     read their responses are closed;
+//   - responses with records: FetchResponseBytes and FetchResponseFiles. They get smaller as these
+//     fill, see [Request.ResponseRoom];
+//   - requests of brokers: they have separate budgets of the same sizes, and their own turns for
+//     Route.MaxConcurrent and for TLS handshakes. Otherwise clients could stop the whole cluster.
 //
 // A decoded request can need a hundred times as much memory as its frame. Requests are therefore
 // checked and counted before they are decoded. When a limit is reached, the reader stops reading, and TCP slows

@@ -1,7 +1,15 @@
 package server
 
-func (b *budget) inUse() int64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.size - b.free
+import (
+	"slices"
+
+	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+)
+
+func (b *frameBudgets) inUse() int64 { return b.early.inUse() + b.arrived.inUse() + b.whole.inUse() }
+
+// usage returns the usage of a budget.
+func (h *harness) usage(name string) sysbudget.Usage {
+	all := h.srv.Budgets()
+	return all[slices.IndexFunc(all, func(u sysbudget.Usage) bool { return u.Name == name })]
 }

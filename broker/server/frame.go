@@ -26,22 +26,9 @@ const (
 	wideChunk = 32 << 10
 	// maxFirstBody is the largest first buffer size, whatever the connection has sent before.
 	maxFirstBody = 1100 << 10
-	// growWait bounds how long an incomplete frame may wait for more memory while it has some.
-	// Otherwise several such frames could wait for each other for ever.
-	growWait = 10 * time.Second
+	// headBytes is how much of a large frame is read before it takes memory. That is enough for the header of a broker.
+	headBytes = 64
 )
-
-// largeFrame describes the large frame that a connection reads, for closeSlowFrames.
-type largeFrame struct {
-	budgets atomic.Pointer[budgets] // used by the frame, nil if there is no large frame
-	have    atomic.Int64            // bytes received
-	number  atomic.Int32            // of large frames so far; it may wrap around
-	waits   atomic.Bool             // the frame waits for memory and not for the client
-
-	// The values at the last check. Only closeSlowFrames uses them.
-	seenNumber int32
-	seen       int64
-}
 
 // frameError is a protocol violation. It closes the connection.
 type frameError struct{ msg string }
@@ -56,21 +43,21 @@ type frameReader struct {
 	conn         net.Conn
 	raw          syscall.RawConn // nil if conn is not a TCP socket
 	pool         *bufferPool
-	budgets      func(key int16) *budgets                   // the budgets for a large frame, nil if frames are not counted
+	budgets      func(head []byte) *frameBudgets            // the budgets for a large frame, nil if frames are not counted
 	limit        func(key, version int16) (maxBytes int32)  // size limit by key, at most max
 	mayRead      func(ctx context.Context, key int16) error // waits until requests of the key may be read, nil if they all may
 	waitPipeline func(key int16) error                      // waits before a large frame is read
 	mayReadOn    func() bool                                // is asked when the wait for the socket was interrupted
 	touch        func()                                     // called after each read
 	deadline     *atomic.Int64                              // for the current large frame, in Unix nanoseconds
-	largeFrame   *largeFrame                                // the current large frame, for closeSlowFrames
+	largeFrame   *largeFrame                                // the current large frame
 
 	transfer   *transferTime
 	wideChunks *budget // for chunks larger than chunkSize, nil if there are none
 
 	// read reads from the socket without waiting, like nowait.Read. With TLS, it decrypts.
-	read  func(socket uintptr, p []byte) (int, error)
-	ahead int // how many bytes of a body the TLS layer may have read already
+	read      func(socket uintptr, p []byte) (int, error)
+	readAhead *tlsReadAhead // nil without TLS
 
 	// idle makes next return errIdle, once, where it would wait for the first byte of a frame.
 	idle          bool
@@ -82,9 +69,7 @@ type frameReader struct {
 	wide    int64   // bytes taken from wideChunks
 	r, w    int     // chunk[r:w] has been read from the socket and is not used yet
 	body    *buffer // the current frame if it does not fit the chunk
-	budget  *budget // that charged was taken from, nil if frames are not counted
-	charged int64
-	largest int // size of the largest complete frame so far, at most maxFirstBody
+	largest int     // size of the largest complete frame so far, at most maxFirstBody
 
 	// State of raw.Read, and its callbacks. They are created once, to save allocations.
 	into      []byte // the rest of body
@@ -126,7 +111,7 @@ func (f *frameReader) init() {
 			f.readErr = io.EOF
 		}
 		if f.readErr == syscall.EAGAIN {
-			f.lowWater.Await(fd, max(0, len(f.into)-f.ahead))
+			f.lowWater.Await(fd, max(0, len(f.into)-f.readAhead.bytes()))
 			return false
 		}
 		if f.got == len(f.into) {
@@ -268,8 +253,11 @@ func (f *frameReader) next(ctx context.Context) ([]byte, error) {
 		if err := f.waitPipeline(key); err != nil {
 			return nil, err
 		}
+		if err := f.need(headBytes); err != nil {
+			return nil, err
+		}
 		f.r += 4
-		return f.large(ctx, key, size)
+		return f.large(ctx, size)
 	}
 	if err := f.need(4 + size); err != nil {
 		return nil, err
@@ -304,7 +292,7 @@ func (f *frameReader) packet(ctx context.Context, limit int) ([]byte, error) {
 	}
 	if 4+size > len(f.chunk.b) {
 		f.r += 4
-		packet, err := f.large(ctx, 0, size)
+		packet, err := f.large(ctx, size)
 		f.largest = 0 // only clients that are authenticated get larger chunks
 		return packet, err
 	}
@@ -317,31 +305,30 @@ func (f *frameReader) packet(ctx context.Context, limit int) ([]byte, error) {
 }
 
 // large reads a frame that does not fit the chunk.
-func (f *frameReader) large(ctx context.Context, key int16, size int) ([]byte, error) {
+func (f *frameReader) large(ctx context.Context, size int) ([]byte, error) {
+	head := f.chunk.b[f.r:f.w]
 	if f.budgets != nil {
-		m := f.budgets(key)
-		f.budget = m.frames
+		f.largeFrame.budgets = f.budgets(head)
 		f.largeFrame.number.Add(1)
 		f.largeFrame.have.Store(0)
-		f.largeFrame.budgets.Store(m)
-		defer f.largeFrame.budgets.Store(nil)
+		defer f.largeFrame.blocks.Store(nil)
 	}
 	f.deadline.Store(time.Now().Add(frameGrace + time.Duration(size/minFrameRate)*time.Second).UnixNano())
 	defer f.deadline.Store(0)
-	room := min(size, max(minFirstBody, f.largest))
-	if err := f.charge(ctx, room); err != nil {
+	room, err := f.charge(ctx, len(head), min(size, max(minFirstBody, f.largest)), size)
+	if err != nil {
 		return nil, err
 	}
 	f.body = f.pool.get(room)
-	have := copy(f.body.b[:room], f.chunk.b[f.r:min(f.w, f.r+room)])
+	have := copy(f.body.b[:room], head)
 	f.r += have
 	f.dropChunk()
 	for have < size {
 		if have == room {
-			if err := f.grow(ctx, have, size); err != nil {
+			room, err = f.grow(ctx, have, size)
+			if err != nil {
 				return nil, err
 			}
-			room = min(size, 4*room)
 		}
 		n, err := f.readBody(f.body.b[have:room])
 		have += n
@@ -358,39 +345,17 @@ func (f *frameReader) large(ctx context.Context, key int16, size int) ([]byte, e
 	return f.body.b[:size], nil
 }
 
-// grow replaces the full body by one that is four times as large.
-func (f *frameReader) grow(ctx context.Context, have, size int) error {
-	room := min(size, 4*have)
-	bounded, cancel := context.WithTimeout(ctx, growWait)
-	defer cancel()
-	if err := f.charge(bounded, room-have); err != nil {
-		if errors.Is(err, context.DeadlineExceeded) {
-			return &frameError{fmt.Sprintf("no memory for a frame of %d bytes: other requests use all of the broker's request memory", size)}
-		}
-		return err
+// grow replaces the full body by one that is four times as large, or has room for all bytes that have arrived.
+func (f *frameReader) grow(ctx context.Context, have, size int) (room int, err error) {
+	room, err = f.charge(ctx, have, min(size, 4*have), size)
+	if err != nil {
+		return 0, err
 	}
 	larger := f.pool.get(room)
 	copy(larger.b, f.body.b[:have])
 	f.pool.put(f.body)
 	f.body = larger
-	return nil
-}
-
-// charge takes n more bytes of the budget, but never more than the whole budget for one frame.
-// Otherwise the end of a very large frame would wait for its beginning.
-func (f *frameReader) charge(ctx context.Context, n int) error {
-	if f.budget == nil {
-		return nil
-	}
-	more := min(int64(n), f.budget.size-f.charged)
-	if more <= 0 {
-		return nil
-	}
-	f.largeFrame.waits.Store(true)
-	got, err := f.budget.acquire(ctx, more)
-	f.largeFrame.waits.Store(false)
-	f.charged += got
-	return err
+	return room, nil
 }
 
 // more reports whether bytes of the next frame have been read already.
@@ -412,10 +377,7 @@ func (f *frameReader) release() {
 		f.pool.put(f.body)
 		f.body = nil
 	}
-	if f.charged > 0 {
-		f.budget.release(f.charged)
-		f.charged = 0
-	}
+	f.largeFrame.release()
 	f.dropChunk()
 }
 

@@ -112,12 +112,17 @@ func (h *harness) stop() {
 
 // frame returns a request with the given key and version, client id "c" and body.
 func frame(key protocol.APIKey, version int16, correlation int32, body string) []byte {
+	return frameFrom("c", key, version, correlation, body)
+}
+
+// frameFrom is frame with another client id.
+func frameFrom(clientID string, key protocol.APIKey, version int16, correlation int32, body string) []byte {
 	b := make([]byte, 4)
 	b = binary.BigEndian.AppendUint16(b, uint16(key))
 	b = binary.BigEndian.AppendUint16(b, uint16(version))
 	b = binary.BigEndian.AppendUint32(b, uint32(correlation))
-	b = binary.BigEndian.AppendUint16(b, 1)
-	b = append(b, 'c')
+	b = binary.BigEndian.AppendUint16(b, uint16(len(clientID)))
+	b = append(b, clientID...)
 	b = append(b, body...)
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
 	return b

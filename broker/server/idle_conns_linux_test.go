@@ -86,9 +86,7 @@ func TestManyIdleConnectionsNeedNoGoroutines(t *testing.T) {
 	h.until("the new connection is idle at once", func() bool { return h.idleCount() >= 1 })
 	h.until("only the acceptor, the sweep and the poller run", func() bool {
 		h.passIdleTime()
-		h.srv.mu.Lock()
-		defer h.srv.mu.Unlock()
-		return h.srv.running == 3
+		return h.srv.running.Load() == 3+1 // one more counts until Stop
 	})
 	for _, c := range conns { // more than the poller takes at once
 		write(t, c, frame(protocol.Metadata, 1, 2, "again"))

@@ -67,11 +67,7 @@ func (s *Server) Add(l Listener) error {
 		return errors.New("server: a listener can be added only while the server runs")
 	}
 	s.setListeners(append(slices.Clip(s.listeners), &l))
-	s.running++
-	go func() {
-		defer s.exited()
-		s.accept(&l)
-	}()
+	s.spawn(func() { s.accept(&l) })
 	return nil
 }
 
@@ -87,7 +83,7 @@ func (s *Server) Remove(socket net.Listener) {
 	l := s.listeners[i]
 	close(l.removed)
 	s.setListeners(slices.Concat(s.listeners[:i], s.listeners[i+1:]))
-	s.running++ // for the goroutine below
+	s.running.Add(1) // for the goroutine below
 	s.mu.Unlock()
 	l.Close()
 	s.conns.wake()

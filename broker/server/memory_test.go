@@ -25,7 +25,7 @@ func TestUnreadResponsesAreShed(t *testing.T) {
 	}}
 	synctest.Test(t, func(t *testing.T) {
 		own := large
-		own.Key, own.OwnResponseBudget = protocol.ListOffsets, true
+		own.Key = protocol.ListOffsets
 		h := start(t, "pipe", Config{ResponseBytes: 300 << 10}, Listener{}, large, own)
 		expectResponse := func(c net.Conn) {
 			t.Helper()
@@ -86,7 +86,7 @@ func TestSlowResponsesAreNotShed(t *testing.T) {
 	h := start(t, "tcp", Config{ResponseBytes: 3 * size}, Listener{}, large)
 	slow, stopped, other := h.dial(), h.dial(), h.dial()
 	write(t, slow, frame(protocol.Metadata, 1, 1, ""))
-	budget := h.srv.routes.find(int16(protocol.Metadata)).budget
+	budget := h.srv.clients.responses
 	for budget.number() < 1 {
 		runtime.Gosched()
 	}
@@ -120,10 +120,9 @@ func TestSlowResponsesAreNotShed(t *testing.T) {
 // time. If that takes long, others do not wait for it.
 func TestLargeResponsesAreMadeInTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const room = 8 * largeResponseCost // for new connections, which have half of it
-		const atOnce, all = room/largeResponseCost + 1, 3 * room / largeResponseCost
+		const atOnce, all = 9, 24
 		begun, gate := make(chan struct{}, all), make(chan struct{})
-		h := start(t, "pipe", Config{ResponseBytes: 2 * room}, Listener{}, Route{Key: protocol.Metadata, Max: 4, OwnResponseBudget: true, LargeResponses: true,
+		h := start(t, "pipe", Config{FetchesAtOnce: atOnce}, Listener{}, Route{Key: protocol.Metadata, Max: 4, Records: true,
 			Handle: func(ctx context.Context, r *Request) error {
 				begun <- struct{}{}
 				<-gate
@@ -150,17 +149,21 @@ func TestLargeResponsesAreMadeInTurn(t *testing.T) {
 		for _, c := range conns {
 			expect(t, c, 1, "a")
 		}
-		if n := h.srv.routes.find(int16(protocol.Metadata)).budget.making.Load(); n != 0 {
-			t.Errorf("%d bytes are counted for responses in preparation, want none", n)
+		if n := h.srv.clients.fetchResponses.fetches.making.Load(); n != 0 {
+			t.Errorf("%d responses count as being made, want none", n)
 		}
 	})
 }
 
 // number returns how many connections are sending responses that count.
-func (u *responseBudget) number() int {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return len(u.conns)
+func (u *responseBudget) number() (n int) {
+	for i := range u.senders.shards {
+		shard := &u.senders.shards[i]
+		shard.mu.Lock()
+		n += len(shard.conns)
+		shard.mu.Unlock()
+	}
+	return n
 }
 
 // A request that needs more memory than is free waits for other requests. If these do not end, its
@@ -218,7 +221,7 @@ func TestSlots(t *testing.T) {
 		synctest.Wait()
 		write(t, c, frame(protocol.Metadata, 1, 3, "c"))
 		synctest.Wait()
-		if n := len(h.srv.routes.find(int16(protocol.Metadata)).handling); n != 2 {
+		if n := len(h.srv.routes.find(int16(protocol.Metadata)).clients.handling); n != 2 {
 			t.Errorf("%d requests are being handled, want 2", n)
 		}
 		if n := entered.Load(); n != 2 {

@@ -185,14 +185,10 @@ func writeMeasures(w *metrics.Writer, all []viewSnapshot) {
 // writeQueues writes how many requests and responses wait, and for what.
 func (s *Server) writeQueues(w *metrics.Writer) {
 	waiting := s.waiting.Load()
-	budgets := map[*responseBudget]bool{}
-	delayed := map[protocol.APIKey]int64{protocol.Produce: 0, protocol.Fetch: 0}
-	for _, route := range s.routes {
-		if route != nil && !budgets[route.budget] {
-			budgets[route.budget] = true
-			waiting += route.budget.waiting.Load()
-		}
+	for _, b := range []*budgets{&s.clients, &s.brokers} {
+		waiting += b.responses.waiting.Load() + b.fetchResponses.waiting.Load()
 	}
+	delayed := map[protocol.APIKey]int64{protocol.Produce: 0, protocol.Fetch: 0}
 	ready := int64(0)
 	for _, c := range s.conns.all(nil) {
 		ready += c.responses.count(delayed)

@@ -2,40 +2,71 @@ package server
 
 import (
 	"container/list"
-	"runtime"
+	"context"
 	"sync"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-const (
-	// handshakeTimeout is how long a client may take for the TLS handshake and authentication. Clients give up
-	// earlier.
-	handshakeTimeout = 30 * time.Second
-	// maxPendingHandshakes is how many connections may be in the middle of a handshake or SASL
-	// authentication and wait for their clients. Each takes some 30 KiB.
-	maxPendingHandshakes = 1000
-)
+// handshakeTimeout is how long a client may take for the TLS handshake and authentication. Clients give up
+// earlier.
+const handshakeTimeout = 30 * time.Second
 
 // pendingHandshakes bounds the cost of connections whose clients are not authenticated yet. Anybody can
 // open them. It is safe for concurrent use.
 //
-// Half of the processors serve handshakes, so that the others are left for requests when thousands
+// Only some of the processors serve handshakes, so that the others are left for requests when thousands
 // of clients come back after a failure. A connection that waits for its client uses no processor. If
 // too many wait, the one that has waited longest is closed: a client that is alive responds within
 // milliseconds.
 type pendingHandshakes struct {
 	processors chan struct{} // has an element for each handshake that computes
+	shortages  sysbudget.Shortages
 
 	mu      sync.Mutex
 	waiting list.List // connections that wait for their clients, the longest first
 	limit   int       // how many may wait
 }
 
-func (p *pendingHandshakes) init() {
-	p.processors = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
-	p.limit = maxPendingHandshakes
+func (p *pendingHandshakes) init(cfg *Config) {
+	p.processors = make(chan struct{}, cfg.HandshakesAtOnce)
+	p.limit = cfg.PendingHandshakes
+}
+
+// handshakes returns those among which the connection's handshake takes its turn. Brokers have their own, because
+// they need new connections just when thousands of clients do: after a failure. Before the handshake, only the listener
+// and the address can tell who connects.
+func (c *conn) handshakes() *pendingHandshakes {
+	s := c.srv
+	if s.conns.evictsFor(c.listener) || s.pendingHandshakes.isBusy() && s.isKnownBroker(c.host) {
+		return &s.brokerHandshakes
+	}
+	return &s.pendingHandshakes
+}
+
+// isKnownBroker is Config.FromBroker without a wait.
+func (s *Server) isKnownBroker(host string) bool {
+	if s.cfg.FromBroker == nil {
+		return false
+	}
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	return s.cfg.FromBroker(ended, host)
+}
+
+// isBusy reports whether another handshake would wait for a processor, or could be pushed out.
+func (p *pendingHandshakes) isBusy() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.processors) == cap(p.processors) || p.waiting.Len() >= p.limit/2
+}
+
+func (p *pendingHandshakes) usage(name string) sysbudget.Usage {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.shortages.Usage(name, int64(p.limit), int64(p.waiting.Len()))
 }
 
 // acquireProcessor waits for a processor. The caller calls releaseProcessor afterwards, unless there is an error.
@@ -58,6 +89,7 @@ func (p *pendingHandshakes) wait(c *conn) *list.Element {
 	}
 	p.mu.Unlock()
 	if victim != nil {
+		p.shortages.Refused()
 		victim.closeWithReason("its client did not continue the handshake, and too many others wait, too")
 	}
 	return e

@@ -48,21 +48,21 @@ func (r *Request) ReleaseReserved() {
 }
 
 // acquireSlot waits until the route's MaxConcurrent allows another request.
-func (c *conn) acquireSlot(route *Route) error {
-	if route.handling == nil {
+func (c *conn) acquireSlot() error {
+	if c.lane.handling == nil {
 		return nil
 	}
 	select {
-	case route.handling <- struct{}{}:
-		c.countedRoute = route
+	case c.lane.handling <- struct{}{}:
+		c.hasSlot = true
 		return nil
 	default:
 	}
 	c.srv.waiting.Add(1)
 	defer c.srv.waiting.Add(-1)
 	select {
-	case route.handling <- struct{}{}:
-		c.countedRoute = route
+	case c.lane.handling <- struct{}{}:
+		c.hasSlot = true
 		return nil
 	case <-c.srv.drainExpired:
 	case <-c.ctx.Done():
@@ -76,23 +76,26 @@ func (c *conn) acquireSlot(route *Route) error {
 func (r *Request) Yield(wait func()) {
 	r.Pause()
 	defer r.Resume()
-	if route := r.conn.countedRoute; route != nil {
-		<-route.handling
-		r.conn.countedRoute = nil
-		defer r.conn.acquireSlot(route) // if it fails, the connection is closing and gets no further request
+	if r.conn.hasSlot {
+		r.conn.releaseSlot()
+		defer r.conn.acquireSlot() // if it fails, the connection is closing and gets no further request
 	}
 	wait()
 }
 
+func (c *conn) releaseSlot() {
+	<-c.lane.handling
+	c.hasSlot = false
+}
+
 // releaseBudgets releases everything that was counted for the current request.
 func (c *conn) releaseBudgets() {
-	if c.countedRoute != nil {
-		<-c.countedRoute.handling
-		c.countedRoute = nil
+	if c.hasSlot {
+		c.releaseSlot()
 	}
-	if c.responseBudget != nil {
-		c.responseBudget.made()
-		c.responseBudget = nil
+	if c.making {
+		c.lane.responses.made(int64(c.promised))
+		c.making, c.promised = false, 0
 	}
 	if c.budgets == nil {
 		return // no request has been handled

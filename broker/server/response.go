@@ -66,7 +66,7 @@ type Response struct {
 	sent      int // bytes of Buf that have been written, if it has no files
 	backing   *buffer
 	pool      *bufferPool
-	budget    *responseBudget // counts the response while it is sent
+	lane      *lane // counts the response while it is sent, nil if nothing does
 }
 
 // emptyResponses has recycled responses. With it, a Produce request allocates nothing.
@@ -99,7 +99,7 @@ func (p *Response) Size() int64 { return int64(len(p.Buf)) + p.fileBytes }
 // AppendRange appends a file range. Small ranges are read at once. If the read fails, the response is
 // unchanged. The range is always released, now or after it was sent.
 func (p *Response) AppendRange(r Range) error {
-	if r.Len >= sendfileThreshold || p.copied+r.Len > maxCopied {
+	if r.Len >= sendfileThreshold || p.copied+r.Len > maxCopied || len(p.Buf)+r.Len > cap(p.Buf) && p.savesMemory() {
 		p.files = append(p.files, filePart{Range: r, at: len(p.Buf)})
 		p.fileBytes += int64(r.Len)
 		return nil

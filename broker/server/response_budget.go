@@ -1,22 +1,20 @@
 package server
 
 import (
-	"slices"
+	"bytes"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 const (
-	// openFileCost is what an open file of a response counts for in bytes: file descriptors are
-	// scarce.
-	openFileCost = 64 << 10
-	// largeResponseCost is what a response of a key with LargeResponses counts for while it is made: the
-	// bytes that it may copy from files, and 64 open files.
-	largeResponseCost = maxCopied + 64*openFileCost
-	// stalledAfter is how long a client must not have received any byte of a response before its
-	// connection may be closed because memory for responses is short.
-	stalledAfter = 500 * time.Millisecond
+	// rangeCost is what a range counts for in bytes if it is neither a file nor records in memory: a part of a download, a
+	// conversion, or bytes that responses share.
+	rangeCost = 64 << 10
+	// keyShare is the part of a budget below which a key's requests do not wait. They are not the cause of the shortage.
+	keyShare = 64
 	// responsePoll is the interval at which waiting requests look for stalled connections.
 	responsePoll = 100 * time.Millisecond
 	// admitEvery is the interval at which waiting requests continue if responses do not count while
@@ -24,68 +22,96 @@ const (
 	admitEvery = 5 * time.Millisecond
 )
 
-// responseBudget counts the responses of some keys while they are made and sent. Otherwise clients that
-// do not read their responses could fill the memory. When the limit is reached, further requests of
-// these keys wait, and stalled connections are closed to make room. Half of the budget is reserved
-// for connections that have already read a response, so that new connections that only send requests
-// cannot block them. It is safe for concurrent use.
+// responseBudget counts the responses of some keys while they are sent. Otherwise clients that do not read
+// their responses could fill the memory. When the limit is reached, further requests of the keys that use
+// the budget wait, and stalled connections are closed to make room. Responses with records get smaller
+// long before that; see response_room.go. It is safe for concurrent use.
 type responseBudget struct {
 	limit int64
-	each  int64 // what each response counts for while it is made, 0 if it does not count then
+	// newLimit is the limit for connections that have not read a response yet. It is lower, so that those
+	// which only send requests cannot block the others.
+	newLimit int64
+	fetches  *fetchLimits // nil if the responses have no records
 
-	total   atomic.Int64 // equals bytes. Most requests read only this field, without the lock
-	making  atomic.Int64 // bytes counted for responses that are being made
-	waiting atomic.Int64 // number of requests that wait for freed
+	bytes, files atomic.Int64
+	senders      senders
+	shortages    sysbudget.Shortages
 
-	mu      sync.Mutex
-	bytes   int64
-	conns   map[*conn]sending
-	checked time.Time
+	waiting atomic.Int64     // number of requests that wait for freed
 	turns   [2]chan struct{} // each has an element while a request waits for room: [0] on new connections, [1] on others
-	freed   chan struct{}    // closed and replaced when there is more room and a request waits
+	mu      sync.Mutex
+	freed   chan struct{} // closed and replaced when there is more room and a request waits
 }
 
-// sending describes the responses that one connection is sending.
-type sending struct {
-	bytes int64
-	begun time.Time
-	acked uint64    // bytes acknowledged by the client at the last check
-	since time.Time // when acked was first seen, zero before the first check
-}
-
-func newResponseBudget(limit, each int64) *responseBudget {
-	return &responseBudget{limit: limit, each: min(each, limit/8), conns: map[*conn]sending{}, freed: make(chan struct{}),
+func newResponseBudget(limit int64, fetches *fetchLimits) *responseBudget {
+	u := &responseBudget{limit: limit, newLimit: limit / 2, fetches: fetches, freed: make(chan struct{}),
 		turns: [2]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}}
+	if fetches != nil {
+		u.newLimit = limit / 4 * 3
+	}
+	return u
+}
+
+func (u *responseBudget) usage(name string) sysbudget.Usage {
+	return u.shortages.Usage(name, u.limit, u.bytes.Load())
+}
+
+// responseCost is what responses keep while they are sent.
+type responseCost struct{ bytes, files int64 }
+
+// costOf returns the cost of responses. The first file is free, because the limit of connections bounds these.
+func (u *responseBudget) costOf(c *conn, responses []*Response) (cost responseCost) {
+	size := int64(0)
+	for _, p := range responses {
+		size += p.Size()
+		cost.bytes += int64(cap(p.Buf))
+		for i := range p.files {
+			f := &p.files[i]
+			if _, loaded := f.File.(*bytes.Reader); loaded && u.fetches != nil {
+				cost.bytes += int64(f.Len)
+				continue
+			}
+			cost.files++
+			if f.osFile() == nil {
+				cost.bytes += rangeCost
+			}
+		}
+	}
+	if c.tls != nil && size > chunkSize {
+		cost.bytes += min(size, encryptSize) // a part is also in memory in encrypted form
+	}
+	cost.files = max(cost.files-1, 0)
+	return cost
 }
 
 // begin counts responses that are about to be written. It reports whether the caller has to call end:
-// small responses do not count. A connection writes one batch at a time.
-func (u *responseBudget) begin(c *conn, responses []*Response) bool {
-	n := int64(0)
-	for _, p := range responses {
-		n += int64(cap(p.Buf)) + openFileCost*int64(len(p.files))
-	}
-	if n <= chunkSize {
+// small responses do not count, nor do those without a lane. A connection writes one batch at a time.
+func (l *lane) begin(c *conn, responses []*Response) bool {
+	if l == nil {
 		return false
 	}
-	if c.tls != nil {
-		n += min(n, encryptSize) // a part of it is also in memory in encrypted form
+	u := l.responses
+	cost := u.costOf(c, responses)
+	if cost.bytes <= chunkSize && cost.files == 0 {
+		return false
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.conns[c] = sending{bytes: n, begun: time.Now()}
-	u.bytes += n
-	u.total.Store(u.bytes)
+	u.senders.add(c, cost)
+	l.count(cost.bytes, cost.files)
 	return true
 }
 
-func (u *responseBudget) end(c *conn) {
-	u.mu.Lock()
-	u.bytes -= u.conns[c].bytes
-	delete(u.conns, c)
-	u.total.Store(u.bytes)
-	u.mu.Unlock()
-	u.wake()
+func (l *lane) end(c *conn) {
+	cost := l.responses.senders.remove(c)
+	l.count(-cost.bytes, -cost.files)
+	l.responses.wake()
+}
+
+func (l *lane) count(bytes, files int64) {
+	l.sending.Add(bytes)
+	l.responses.bytes.Add(bytes)
+	if files != 0 {
+		l.responses.files.Add(files)
+	}
 }
 
 // wake wakes the waiting requests.
@@ -99,46 +125,55 @@ func (u *responseBudget) wake() {
 	u.freed = make(chan struct{})
 }
 
-// admit reports whether there is room for another response. The response counts from then on until made
-// is called.
-func (u *responseBudget) admit(room int64) bool {
-	if u.each == 0 {
-		return u.total.Load() <= room
-	}
-	if u.total.Load()+u.making.Add(u.each)-u.each <= room {
+// isFull reports whether requests of a lane have to wait for memory.
+func (u *responseBudget) isFull(l *lane, limit int64) bool {
+	return u.bytes.Load() > limit && l.sending.Load() > u.limit/keyShare
+}
+
+// beginMaking reports whether another response may be made now. Then made must be called.
+func (u *responseBudget) beginMaking() bool {
+	if u.fetches == nil || u.fetches.making.Add(1) <= u.fetches.atOnce {
 		return true
 	}
 	u.unmake()
 	return false
 }
 
-// made ends the count of admit: begin counts the response now, or the request waits for data and needs
-// little memory.
-func (u *responseBudget) made() {
-	if u.each > 0 {
-		u.unmake()
-		u.wake()
+// made is called when begin counts the response, or the request waits for data and needs little memory.
+// promised is the room that the response has got.
+func (u *responseBudget) made(promised int64) {
+	if u.fetches == nil {
+		return
 	}
+	u.fetches.promised.Add(-promised)
+	u.unmake()
+	u.wake()
 }
 
 func (u *responseBudget) unmake() {
 	for {
-		n := u.making.Load()
-		if u.making.CompareAndSwap(n, max(0, n-u.each)) { // waitRoom may have reset the count
+		n := u.fetches.making.Load()
+		if u.fetches.making.CompareAndSwap(n, max(0, n-1)) { // waitRoom may have reset the count
 			return
 		}
 	}
 }
 
-// waitRoom waits until there is room for a response of c. Then made must be called.
+// waitRoom waits until a response for c may be made. Then made must be called.
 func (u *responseBudget) waitRoom(c *conn) error {
-	room, turn := u.limit, u.turns[1]
+	limit, turn := u.limit, u.turns[1]
 	if !c.responded.Load() {
-		room, turn = room/2, u.turns[0]
+		limit, turn = u.newLimit, u.turns[0]
 	}
-	if u.admit(room) {
-		return nil
+	cause := &u.shortages
+	if !u.isFull(c.lane, limit) {
+		if u.beginMaking() {
+			return nil
+		}
+		cause = &u.fetches.busy
 	}
+	begun := time.Now()
+	defer func() { cause.Waited(time.Since(begun)) }()
 	select {
 	case turn <- struct{}{}:
 	case <-c.srv.drainExpired:
@@ -147,27 +182,31 @@ func (u *responseBudget) waitRoom(c *conn) error {
 		return errClosed
 	}
 	defer func() {
-		if u.each > 0 {
+		if u.fetches != nil {
 			<-turn
 		} else {
 			time.AfterFunc(admitEvery, func() { <-turn })
 		}
 	}()
+	return u.waitAsFirst(c, limit)
+}
+
+// waitAsFirst is waitRoom for the request whose turn it is.
+func (u *responseBudget) waitAsFirst(c *conn, limit int64) error {
 	u.waiting.Add(1)
 	defer u.waiting.Add(-1)
 	for begun := time.Now(); ; {
 		freed := u.nextFreed()
-		if u.admit(room) {
+		switch {
+		case u.isFull(c.lane, limit):
+			// Free half of the limit, because other clients that do not read their responses would fill a smaller gap at once.
+			u.senders.closeStalled(stalledAfter, u.bytes.Load()-limit/2)
+		case u.beginMaking():
 			return nil
-		}
-		if u.total.Load() > room {
-			for _, v := range u.stalled(room) {
-				v.closeWithReason("its responses are not read, and the broker needs the memory")
-			}
-		} else if time.Since(begun) >= stalledAfter {
+		case time.Since(begun) >= stalledAfter:
 			// Responses that take so long to make wait for a disk that hangs. Other requests must not
 			// wait for it, too.
-			u.making.Store(0)
+			u.fetches.making.Store(0)
 			continue
 		}
 		select {
@@ -185,37 +224,4 @@ func (u *responseBudget) nextFreed() <-chan struct{} {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.freed
-}
-
-// stalled returns the connections to close if the responses exceed the limit, oldest responses first.
-// They free half of the budget, because other clients that do not read their responses would fill a
-// smaller gap at once.
-func (u *responseBudget) stalled(room int64) []*conn {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	now := time.Now()
-	if u.bytes <= room || now.Sub(u.checked) < responsePoll/2 { // or another goroutine has just checked
-		return nil
-	}
-	u.checked = now
-	var victims []*conn
-	for c, s := range u.conns {
-		if c.listener.Internal {
-			continue
-		}
-		if acked := c.sender.acked(); s.since.IsZero() || acked != s.acked {
-			s.acked, s.since = acked, now
-			u.conns[c] = s
-		} else if now.Sub(s.since) >= stalledAfter {
-			victims = append(victims, c)
-		}
-	}
-	slices.SortFunc(victims, func(a, b *conn) int { return u.conns[a].begun.Compare(u.conns[b].begun) })
-	excess := u.bytes - room/2
-	for i, c := range victims {
-		if excess -= u.conns[c].bytes; excess <= 0 {
-			return victims[:i+1]
-		}
-	}
-	return victims
 }

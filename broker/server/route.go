@@ -36,25 +36,21 @@ type Route struct {
 
 	// MaxConcurrent is how many requests of this key, from all clients, are handled at the same
 	// time. 0 means any number. More than the processors can handle would take memory for nothing,
-	// and processors from produce and fetch requests.
+	// and processors from produce and fetch requests. Brokers may send as many again.
 	MaxConcurrent int
 
 	// Waits says that the handler mostly waits for ZooKeeper or other brokers. Its time does not count
 	// for the quota request_percentage.
 	Waits bool
 
-	// OwnResponseBudget gives the key a budget of its own for responses, see Config.ResponseBytes. Clients
-	// that do not read their responses to other requests then do not delay requests of this key.
-	OwnResponseBudget bool
-	// LargeResponses counts responses, with their largest possible size, already while they are made.
-	// Otherwise many large ones could be made before the first one counts. It needs OwnResponseBudget.
-	LargeResponses bool
+	// Records says that responses have records. They count for Config.FetchResponseBytes, and the handler
+	// keeps them within Request.ResponseRoom.
+	Records bool
 
 	Handle Handler
 
-	handling chan struct{}   // has one element for each request that is being handled
-	budget   *responseBudget // counts the responses
-	stats    *keyStats
+	clients, brokers *lane
+	stats            *keyStats
 }
 
 // routeTable is indexed by API key. Keys are small and dense.
@@ -63,9 +59,8 @@ type routeTable []*Route
 // maxAPIKey bounds the table. Kafka's keys are below 100.
 const maxAPIKey = 255
 
-func newRouteTable(routes []Route, responseBytes int64) (routeTable, error) {
+func newRouteTable(routes []Route, clients, brokers *budgets) (routeTable, error) {
 	var t routeTable
-	shared := newResponseBudget(responseBytes, 0)
 	for i := range routes {
 		r := &routes[i]
 		if r.Key < 0 || r.Key > maxAPIKey || r.Min < 0 || r.Max < r.Min || r.Handle == nil {
@@ -77,17 +72,8 @@ func newRouteTable(routes []Route, responseBytes int64) (routeTable, error) {
 		if t[r.Key] != nil {
 			return nil, fmt.Errorf("server: two routes for key %d", r.Key)
 		}
-		if r.MaxConcurrent > 0 {
-			r.handling = make(chan struct{}, r.MaxConcurrent)
-		}
+		r.clients, r.brokers = newLane(r, clients), newLane(r, brokers)
 		r.stats = &keyStats{versions: int(r.Max) + 1, views: viewsOf(r.Key)}
-		if r.budget = shared; r.OwnResponseBudget {
-			each := int64(0)
-			if r.LargeResponses {
-				each = largeResponseCost
-			}
-			r.budget = newResponseBudget(responseBytes, each)
-		}
 		t[r.Key] = r
 	}
 	return t, nil

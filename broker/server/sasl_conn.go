@@ -9,10 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// unauthenticatedBytes is the memory for the packets of all clients that are not authenticated, without
-// those that fit a chunk. Only large tokens of Kerberos and OAuth need it.
-const unauthenticatedBytes = 8 << 20
-
 // authenticate reads packets and responds until the client is authenticated. With a first packet, it is a
 // client that re-authenticates.
 func (c *conn) authenticate(first []byte) error {

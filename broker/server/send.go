@@ -6,8 +6,9 @@ import "time"
 // flusher does. They never call it at the same time. An error closes the connection.
 func (c *conn) write(responses []*Response) error {
 	// Responses in one write are always of the same key.
-	if budget := responses[0].budget; budget.begin(c, responses) {
-		defer budget.end(c)
+	lane := responses[0].lane
+	if lane.begin(c, responses) {
+		defer lane.end(c)
 	}
 	return c.writeResponses(responses)
 }

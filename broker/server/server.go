@@ -22,14 +22,21 @@ import (
 	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
-// Config configures a server. Byte limits of 0 stand for the defaults given here.
+// Config configures a server. Limits of 0 stand for the defaults given here. Clients and brokers each get budgets
+// of these sizes.
 type Config struct {
 	MaxFrameBytes           int32         // socket.request.max.bytes; default 100 MiB
 	InFlightBytes           int64         // for all frames larger than 8 KiB; default 112 MiB
 	ConnectionInFlightBytes int64         // for requests of one connection that wait for their response; default 64 MiB
 	WorkBytes               int64         // for Request.Reserve; default 64 MiB
 	MaxWorkBytes            int64         // for one request, which is handled alone if it needs more than WorkBytes; default 1 GiB
-	ResponseBytes           int64         // for responses that are being sent: for each key with OwnResponseBudget, and for all others together; default 64 MiB
+	ResponseBytes           int64         // for responses without records that are being sent; default 64 MiB
+	FetchResponseBytes      int64         // for responses with records; default 128 MiB
+	FetchResponseFiles      int           // that these keep open; default 1,024
+	FetchesAtOnce           int           // how many of them are made at the same time; default 32
+	LoginBytes              int64         // for large packets of connections that are not authenticated: tokens of Kerberos and OAuth; default 8 MiB
+	PendingHandshakes       int           // TLS handshakes that wait for their clients; default 1,000
+	HandshakesAtOnce        int           // TLS handshakes that compute; default 1
 	MaxIdle                 time.Duration // connections.max.idle.ms; ≤ 0 means no limit
 	FailedAuthDelay         time.Duration // connection.failed.authentication.delay.ms
 	Limits                  Limits
@@ -38,7 +45,7 @@ type Config struct {
 	// BrokersOnly serves only brokers until Open is called.
 	BrokersOnly bool
 	// FromBroker reports whether another broker runs at an address. Such brokers may send their requests
-	// to listeners for clients, too. nil means that there are none.
+	// to listeners for clients, too. nil means that there are none. If ctx has ended, it must not wait.
 	FromBroker func(ctx context.Context, host string) bool
 	Probe      ProbeHandler // nil treats probes as other requests
 
@@ -49,6 +56,21 @@ type Config struct {
 	Producers       *pacing.Producers    // nil: backlogs are sent at full speed
 	Log             *slog.Logger
 	RequestLog      *slog.Logger // gets each request if it wants level DEBUG; nil: none
+}
+
+func (cfg *Config) setDefaults() {
+	cfg.MaxFrameBytes = cmp.Or(cfg.MaxFrameBytes, 100<<20)
+	cfg.InFlightBytes = cmp.Or(cfg.InFlightBytes, 112<<20)
+	cfg.ConnectionInFlightBytes = cmp.Or(cfg.ConnectionInFlightBytes, 64<<20)
+	cfg.WorkBytes = cmp.Or(cfg.WorkBytes, 64<<20)
+	cfg.MaxWorkBytes = max(cmp.Or(cfg.MaxWorkBytes, 1<<30), cfg.WorkBytes)
+	cfg.ResponseBytes = cmp.Or(cfg.ResponseBytes, 64<<20)
+	cfg.FetchResponseBytes = cmp.Or(cfg.FetchResponseBytes, 128<<20)
+	cfg.FetchResponseFiles = cmp.Or(cfg.FetchResponseFiles, 1024)
+	cfg.FetchesAtOnce = cmp.Or(cfg.FetchesAtOnce, 32)
+	cfg.LoginBytes = cmp.Or(cfg.LoginBytes, 8<<20)
+	cfg.PendingHandshakes = cmp.Or(cfg.PendingHandshakes, 1000)
+	cfg.HandshakesAtOnce = cmp.Or(cfg.HandshakesAtOnce, 1)
 }
 
 // minFrameRate is the minimum speed of a large frame, in bytes per second, after frameGrace. Slower
@@ -74,6 +96,7 @@ type Server struct {
 	refused           refusedConns
 	failures          *failureLog
 	pendingHandshakes pendingHandshakes
+	brokerHandshakes  pendingHandshakes
 
 	descriptorLog loglimit.Limit // for connections that wait for a descriptor
 
@@ -84,9 +107,11 @@ type Server struct {
 	mu        sync.Mutex
 	listeners []*Listener
 	started   bool
-	running   int           // number of goroutines
-	ended     chan struct{} // closed when all goroutines have ended after Stop
 	stopping  bool
+
+	running atomic.Int64 // number of goroutines, and one more until Stop
+	endOnce sync.Once
+	ended   chan struct{} // closed when all goroutines have ended after Stop
 
 	opened           atomic.Pointer[chan struct{}] // Open closes the channel, and Fence replaces it; both hold mu
 	drainOnce        sync.Once
@@ -109,25 +134,25 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 			return nil, err
 		}
 	}
-	cfg.MaxFrameBytes = cmp.Or(cfg.MaxFrameBytes, 100<<20)
-	cfg.InFlightBytes = cmp.Or(cfg.InFlightBytes, 112<<20)
-	cfg.ConnectionInFlightBytes = cmp.Or(cfg.ConnectionInFlightBytes, 64<<20)
-	cfg.WorkBytes = cmp.Or(cfg.WorkBytes, 64<<20)
-	cfg.MaxWorkBytes = max(cmp.Or(cfg.MaxWorkBytes, 1<<30), cfg.WorkBytes)
-	cfg.ResponseBytes = cmp.Or(cfg.ResponseBytes, 64<<20)
-	table, err := newRouteTable(routes, cfg.ResponseBytes)
-	if err != nil {
-		return nil, err
-	}
+	cfg.setDefaults()
 	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	s := &Server{
 		descriptorLog: loglimit.Limit{Max: 1},
-		cfg:           cfg, log: log, routes: table, listeners: opened,
-		pool: new(bufferPool), clients: newBudgets(&cfg), brokers: newBudgets(&cfg), unauthenticated: newBudgets(&Config{InFlightBytes: unauthenticatedBytes, WorkBytes: unauthenticatedBytes}), conns: newConnSet(cfg.Limits, opened), failures: newFailureLog(log),
+		cfg:           cfg, log: log, listeners: opened, pool: new(bufferPool),
+		clients: newBudgets(&cfg), brokers: newBudgets(&cfg),
+		unauthenticated: newBudgets(&Config{InFlightBytes: cfg.LoginBytes, WorkBytes: cfg.LoginBytes}),
+		conns:           newConnSet(cfg.Limits, opened), failures: newFailureLog(log),
 		ended: make(chan struct{}), draining: make(chan struct{}), drainExpired: make(chan struct{}), stopped: make(chan struct{}),
 	}
+	var err error
+	s.routes, err = newRouteTable(routes, &s.clients, &s.brokers)
+	if err != nil {
+		return nil, err
+	}
 	s.opened.Store(new(make(chan struct{})))
-	s.pendingHandshakes.init()
+	s.running.Store(1)
+	s.pendingHandshakes.init(&cfg)
+	s.brokerHandshakes.init(&cfg)
 	s.idle.spawn = s.spawn
 	s.idle.above.Store(manyConns)
 	if !cfg.BrokersOnly {
@@ -158,9 +183,7 @@ func (s *Server) SetLimits(l Limits) { s.conns.setLimits(l) }
 
 // spawn runs f in a goroutine for which Stop waits.
 func (s *Server) spawn(f func()) {
-	s.mu.Lock()
-	s.running++
-	s.mu.Unlock()
+	s.running.Add(1)
 	go func() {
 		defer s.exited()
 		f()
@@ -168,11 +191,8 @@ func (s *Server) spawn(f func()) {
 }
 
 func (s *Server) exited() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.running--
-	if s.running == 0 && s.stopping {
-		close(s.ended)
+	if s.running.Add(-1) == 0 {
+		s.endOnce.Do(func() { close(s.ended) })
 	}
 }
 
@@ -235,8 +255,8 @@ func (s *Server) forget(c *conn) {
 	s.conns.remove(c)
 }
 
-// sweep closes connections that are idle, whose large frames arrive too slowly, or whose clients do
-// not complete the TLS handshake and authentication. It also ends the readers of idle connections.
+// sweep closes connections that are idle, whose large frames arrive too slowly, or whose clients do not read
+// their records or complete the TLS handshake and authentication. It also ends the readers of idle connections.
 func (s *Server) sweep() {
 	tick := time.NewTicker(sweepEvery)
 	defer tick.Stop()
@@ -250,13 +270,15 @@ func (s *Server) sweep() {
 		now := time.Now()
 		var readers []*conn // of large frames
 		overdue := s.conns.all(func(c *conn) bool {
-			if c.largeFrame.budgets.Load() != nil {
+			if c.largeFrame.blocks.Load() != nil {
 				readers = append(readers, c)
 			}
 			late, _ := c.overdue(now)
 			return late
 		})
-		s.closeSlowFrames(readers)
+		closeSlowFrames(readers)
+		s.clients.fetchResponses.closeAbandoned()
+		s.brokers.fetchResponses.closeAbandoned()
 		for _, c := range overdue {
 			switch late, reason := c.overdue(now); {
 			case !late: // the client has sent something meanwhile
@@ -348,15 +370,11 @@ func (s *Server) Stop(ctx context.Context) error {
 		s.failures.logCounts(true)
 		s.mu.Lock()
 		s.stopping = true
-		if s.running == 0 {
-			close(s.ended)
-		}
 		s.mu.Unlock()
+		s.exited()
 	})
 	if err := async.Wait(ctx, s.ended); err != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return fmt.Errorf("server: %d goroutines are still running: %w", s.running, err)
+		return fmt.Errorf("server: %d goroutines are still running: %w", s.running.Load(), err)
 	}
 	return nil
 }

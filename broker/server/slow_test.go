@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -19,8 +21,8 @@ func TestSlowFrameMakesRoom(t *testing.T) {
 		body := strings.Repeat("x", 90<<10)
 		go slow.Write(frame(protocol.Metadata, 1, 1, body)[:40<<10])
 		time.Sleep(20 * time.Second)
-		if used := h.srv.clients.frames.inUse(); used < 90<<10 {
-			t.Fatalf("the slow frame holds %d bytes, want at least %d", used, 90<<10)
+		if free := h.srv.clients.frames.whole.free.Load(); free != 0 {
+			t.Fatalf("the slow frame leaves %d bytes for frames that cannot wait in a socket, want none", free)
 		}
 		begin := time.Now()
 		go other.Write(frame(protocol.Metadata, 1, 2, body))
@@ -109,5 +111,33 @@ func TestReserveMoreThanAll(t *testing.T) {
 		write(t, c, frame(protocol.Metadata, 1, 2, strings.Repeat("x", 2048)))
 		expectClosed(t, c)
 		h.expectOneLine("takes about 2 MiB", "1 MiB for one request", "more memory")
+	})
+}
+
+// Frames that cannot wait in a socket have each taken a little memory. They all finish, and the memory stays bounded.
+func TestHalfReadFramesFinish(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit, piece = 2 << 20, 16 << 10
+		h := start(t, "pipe", Config{InFlightBytes: limit}, Listener{}, Route{Key: protocol.Produce, Max: 8, Handle: sink})
+		request := frame(protocol.Produce, 3, 1, strings.Repeat("x", 400<<10))
+		conns := make([]net.Conn, 50)
+		for i := range conns {
+			conns[i] = h.dial()
+			go func() {
+				for part := range slices.Chunk(request, piece) {
+					conns[i].Write(part) // expect fails after an error
+					time.Sleep(10 * time.Millisecond)
+				}
+			}()
+		}
+		for _, c := range conns {
+			go expect(t, c, 1, "\x00\x00\x00\x00")
+		}
+		time.Sleep(time.Second)
+		begun := h.srv.conns.all(func(c *conn) bool { return c.frameDeadline.Load() != 0 && c.largeFrame.have.Load() > 128<<10 })
+		if len(begun)*len(request) > limit {
+			t.Errorf("%d frames have their whole memory, which is more than the limit", len(begun))
+		}
+		time.Sleep(testWait + time.Second)
 	})
 }

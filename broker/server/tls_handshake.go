@@ -42,13 +42,14 @@ func (s *tlsSocket) handshake() (err error) {
 	if s.first[0] != recordTypeHandshake {
 		return &handshakeError{reason: "the client does not use TLS: set its security.protocol to " + c.listener.Protocol}
 	}
-	if err := c.srv.pendingHandshakes.acquireProcessor(c); err != nil {
+	s.handshakes = c.handshakes()
+	if err := s.handshakes.acquireProcessor(c); err != nil {
 		return err
 	}
 	s.hasProcessor = true
 	defer func() {
 		if s.hasProcessor {
-			c.srv.pendingHandshakes.releaseProcessor()
+			s.handshakes.releaseProcessor()
 		}
 	}()
 	s.layer = tls.Server(s, c.listener.TLS.Server())
@@ -58,8 +59,8 @@ func (s *tlsSocket) handshake() (err error) {
 	if err != nil {
 		return &handshakeError{reason: explain(err)}
 	}
-	s.receiver = tlsReceiver{layer: s.layer, readSocket: nowait.Read}
-	c.frames.read, c.frames.ahead, c.sender.tls = s.receiver.read, maxRecord, s
+	s.receiver.layer, s.receiver.readSocket = s.layer, nowait.Read
+	c.frames.read, c.frames.readAhead, c.sender.tls = s.receiver.read, &s.receiver.ahead, s
 	if c.frames.raw == nil {
 		c.frames.conn = s.layer
 	}
@@ -111,7 +112,7 @@ func (s *tlsSocket) wait(move func(p []byte) (int, error), p []byte) (int, error
 	if !s.hasProcessor {
 		return 0, errClosed
 	}
-	n := &s.conn.srv.pendingHandshakes
+	n := s.handshakes
 	n.releaseProcessor()
 	s.hasProcessor = false
 	waiting := n.wait(s.conn)

@@ -25,6 +25,7 @@ type tlsReceiver struct {
 	layer      io.Reader                                   // crypto/tls, which calls supply
 	readSocket func(socket uintptr, p []byte) (int, error) // nowait.Read
 	err        error                                       // why the layer has ended
+	ahead      tlsReadAhead
 
 	// State of the current read.
 	socket    uintptr
@@ -47,6 +48,7 @@ func (r *tlsReceiver) read(socket uintptr, p []byte) (n int, err error) {
 	for n < len(p) && r.err == nil {
 		got, err := r.layer.Read(p[n:]) // one record at most
 		n += got
+		r.ahead.returned(got)
 		if r.inBulk && errors.Is(err, errNoData{}) {
 			err = r.readBulk(p[n:])
 		}

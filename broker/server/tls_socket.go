@@ -43,7 +43,8 @@ type tlsSocket struct {
 	first        [1]byte // the client's first byte
 	hasFirst     bool    // first is to be read again
 	begun        bool    // more than first has been read
-	hasProcessor bool    // see pendingHandshakes
+	hasProcessor bool    // of handshakes
+	handshakes   *pendingHandshakes
 	receiver     tlsReceiver
 
 	mu        sync.Mutex
@@ -55,6 +56,12 @@ type tlsSocket struct {
 var errUnreadTLSResponses = errors.New("the client sends TLS messages and does not read the responses")
 
 func (s *tlsSocket) Read(p []byte) (int, error) {
+	n, err := s.read(p)
+	s.receiver.ahead.supplied(p[:n])
+	return n, err
+}
+
+func (s *tlsSocket) read(p []byte) (int, error) {
 	switch {
 	case s.hasFirst:
 		s.hasFirst = false

@@ -84,8 +84,7 @@ func (c *conn) usageOf(r *Request) (u usage) {
 
 // betweenBrokers reports whether only brokers send such requests.
 func betweenBrokers(r *Request) bool {
-	return r.Listener.Internal || r.route.InterBroker || r.Header.Key == protocol.WriteTxnMarkers ||
-		r.Header.Key == protocol.AddPartitionsToTxn && r.Header.Version >= 4 || r.IsRelayCopy()
+	return r.Listener.Internal || r.route.InterBroker || ofTransactionsBetweenBrokers(&r.Header) || r.IsRelayCopy()
 }
 
 // IsRelayCopy reports whether a broker produces the copies of a relay topic with this request.

@@ -44,10 +44,7 @@ func (m *Monitor) usages() []budget.Usage {
 				sums = slices.Insert(sums, i, u)
 				continue
 			}
-			sums[i].Limit += u.Limit
-			sums[i].Used += u.Used
-			sums[i].Full += u.Full
-			sums[i].Waited += u.Waited
+			sums[i].Add(u)
 		}
 	}
 	return sums

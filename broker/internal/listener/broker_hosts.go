@@ -56,7 +56,7 @@ func FromBroker(self int32, zk *zkmeta.Brokers, logger *slog.Logger) func(ctx co
 	}
 }
 
-// has reports whether another broker runs at an address.
+// has reports whether another broker runs at an address. If ctx ends first, the read goes on for later callers.
 func (h *brokerHosts) has(ctx context.Context, host string) (bool, error) {
 	address, err := netip.ParseAddr(host)
 	if err != nil {
@@ -67,7 +67,7 @@ func (h *brokerHosts) has(ctx context.Context, host string) (bool, error) {
 	if known.addresses[address] || time.Since(known.read) < refreshEvery {
 		return known.addresses[address], nil
 	}
-	_, err, _ = h.reading.Do("", func() (any, error) {
+	read := h.reading.DoChan("", func() (any, error) {
 		if time.Since(h.latest().read) < refreshEvery {
 			return nil, nil // another caller has just done it
 		}
@@ -75,7 +75,12 @@ func (h *brokerHosts) has(ctx context.Context, host string) (bool, error) {
 		defer cancel()
 		return nil, h.refresh(ctx)
 	})
-	return h.latest().addresses[address], err
+	select {
+	case result := <-read:
+		return h.latest().addresses[address], result.Err
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
 }
 
 func (h *brokerHosts) latest() *knownHosts {

@@ -52,6 +52,7 @@ func (u Unit) Format(value int64) string {
 // Budgets lists all budgets in the order of the table. The file that derives a budget also describes it.
 var Budgets = slices.Concat(
 	// Connections, requests and responses.
+	serverBudgets,
 
 	// Fetches.
 	fetchBudgets,

@@ -15,6 +15,14 @@ type Usage struct {
 	Waited time.Duration
 }
 
+// Add adds the numbers of another usage, for a budget that has several parts.
+func (u *Usage) Add(part Usage) {
+	u.Limit += part.Limit
+	u.Used += part.Used
+	u.Full += part.Full
+	u.Waited += part.Waited
+}
+
 // Shortages counts how often a budget was full. The zero value is ready, and safe for concurrent use.
 type Shortages struct {
 	count, waited atomic.Int64

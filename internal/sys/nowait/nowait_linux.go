@@ -27,13 +27,44 @@ func Read(socket uintptr, p []byte) (int, error) {
 }
 
 // setReceiveLowWater makes a TCP socket readable only when n bytes are available (n > 0) or the
-// connection has ended. The kernel enlarges the socket's buffer to twice this size.
+// connection has ended. The kernel enlarges the socket's buffer for as many.
 func setReceiveLowWater(socket uintptr, n int) error {
 	value := int32(n)
 	_, _, errno := syscall.RawSyscall6(syscall.SYS_SETSOCKOPT, socket, syscall.SOL_SOCKET, syscall.SO_RCVLOWAT,
 		uintptr(unsafe.Pointer(&value)), unsafe.Sizeof(value), 0)
 	_, err := result(0, errno)
 	return err
+}
+
+// unread returns how many bytes a TCP socket has for its reader.
+func unread(socket uintptr) (int, error) {
+	var n int32
+	_, _, errno := syscall.RawSyscall(syscall.SYS_IOCTL, socket, unix.SIOCINQ, uintptr(unsafe.Pointer(&n)))
+	return result(uintptr(n), errno)
+}
+
+// announceWindow tells the peer of a TCP socket that its buffer has grown. The kernel does that only after a read, so
+// this one peeks at a byte. Otherwise a peer that has filled the old buffer would ask again after 200 ms.
+func announceWindow(socket uintptr) {
+	var b byte
+	_, _, _ = syscall.RawSyscall6(syscall.SYS_RECVFROM, socket, uintptr(unsafe.Pointer(&b)), 1, unix.MSG_PEEK, 0, 0) // readable sees its errors
+}
+
+// readable reports whether a socket wants to be read. Below its low-water mark, it is full or has ended.
+func readable(socket uintptr) bool { return poll(socket, unix.POLLIN) }
+
+// hasEnded reports whether a socket gets no more bytes.
+func hasEnded(socket uintptr) bool { return poll(socket, unix.POLLRDHUP) }
+
+// poll reports whether a socket has one of the events, or an error.
+func poll(socket uintptr, events int16) bool {
+	fd, noWait := unix.PollFd{Fd: int32(socket), Events: events}, unix.Timespec{}
+	for {
+		_, _, errno := syscall.RawSyscall6(syscall.SYS_PPOLL, uintptr(unsafe.Pointer(&fd)), 1, uintptr(unsafe.Pointer(&noWait)), 0, 0, 0)
+		if errno != syscall.EINTR {
+			return errno != 0 || fd.Revents != 0
+		}
+	}
 }
 
 // Send writes the beginning of b, which must not be empty, to a non-blocking socket. The error

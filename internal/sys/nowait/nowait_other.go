@@ -21,6 +21,12 @@ func Read(socket uintptr, p []byte) (int, error) {
 // setReceiveLowWater always fails, because not every system supports it.
 func setReceiveLowWater(uintptr, int) error { return syscall.ENOTSUP }
 
+// unread always fails, so Collect needs none of the three functions after it.
+func unread(uintptr) (int, error) { return 0, syscall.ENOTSUP }
+func announceWindow(uintptr)      {}
+func readable(uintptr) bool       { return true }
+func hasEnded(uintptr) bool       { return false }
+
 // Send writes the beginning of b, which must not be empty, to a non-blocking socket. The error
 // is EAGAIN if its buffer is full.
 func Send(socket uintptr, b []byte, more bool) (int, error) {

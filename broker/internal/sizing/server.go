@@ -1,0 +1,114 @@
+package sizing
+
+// Clients and brokers each get the budgets of the server, so that brokers never wait behind clients.
+
+// serverBaseHeap is the heap up to which the budgets of the server have their smallest sizes.
+const serverBaseHeap = 768 << 20
+
+// furtherHeap returns by how much the heap exceeds serverBaseHeap.
+func (m Machine) furtherHeap() int64 { return max(m.HeapBytes-serverBaseHeap, 0) }
+
+// RequestBytes is the memory for requests above 8 KiB, while they arrive and are handled.
+func (m Machine) RequestBytes() int64 { return 112<<20 + m.furtherHeap()/12 }
+
+// WorkBytes is the memory that the handlers of large requests need beside the requests.
+func (m Machine) WorkBytes() int64 { return 64<<20 + m.furtherHeap()/32 }
+
+// MaxWorkBytes is the same for one request that is handled alone.
+func (m Machine) MaxWorkBytes() int64 { return m.HeapBytes / 2 }
+
+// ResponseBytes is the memory for responses without records, while they are sent.
+func (m Machine) ResponseBytes() int64 { return 64<<20 + m.furtherHeap()/32 }
+
+// FetchResponseBytes is the memory for responses with records. Records that are sent from files take none.
+func (m Machine) FetchResponseBytes() int64 { return 128<<20 + m.furtherHeap()/12 }
+
+// FetchResponseFiles is how many files the responses with records may keep open, if logs may have logFiles. With fewer
+// than 256, even the responses of an idle broker would be cut.
+func FetchResponseFiles(logFiles int) int { return max(logFiles/2, 256) }
+
+// FetchesAtOnce is how many responses with records are made at the same time. It is more than the cores can compute,
+// because a read from a cold disk only waits.
+func (m Machine) FetchesAtOnce() int { return 16 * max(m.Cores, 2) }
+
+// LoginBytes is the memory for packets above 8 KiB of clients that are not authenticated yet.
+func (m Machine) LoginBytes() int64 { return 8<<20 + m.furtherHeap()/256 }
+
+// PendingHandshakes is how many TLS handshakes may wait for their clients. Each takes some 30 KiB.
+func (m Machine) PendingHandshakes() int { return 1000 + int(m.furtherHeap()>>20) }
+
+// HandshakesAtOnce is how many TLS handshakes compute at the same time. The other cores are left for requests.
+func (m Machine) HandshakesAtOnce() int { return max(m.Cores/2, 1) }
+
+// usualLogFiles is how many files logs may keep open with a high limit of descriptors. The table of budgets assumes it.
+const usualLogFiles = 100_000
+
+var serverBudgets = append(append(serverBudgetsOf("client"), serverBudgetsOf("broker")...),
+	Budget{
+		What: "memory to handle one request", Follows: "half of the heap", Value: Machine.MaxWorkBytes,
+		WhenFull: "The connection is closed, and the log says how much the request needs.",
+	},
+	Budget{
+		Name: "login_packets", What: "memory for packets above 8 KiB before the authentication",
+		Follows: "8 MiB, and 1/256 of the heap above 768 MiB", Value: Machine.LoginBytes, Waits: true,
+		WhenFull: "Logins with large tokens wait.",
+		Advice:   "Look in the log for clients that do not complete their logins, or give the broker more memory.",
+	},
+	Budget{
+		Name: "handshakes", What: "TLS handshakes that wait for their clients; as many again for brokers",
+		Follows: "1,000, and one for each MiB of the heap above 768 MiB", Unit: Count,
+		Value:    func(m Machine) int64 { return int64(m.PendingHandshakes()) },
+		WhenFull: "The connection that has waited longest is closed.",
+		Advice:   "Look in the log for clients that do not complete their handshakes, or set max.connection.creation.rate.",
+	},
+	Budget{
+		What: "TLS handshakes that compute; as many again for brokers", Follows: "half of the cores", Unit: Count,
+		Value: func(m Machine) int64 { return int64(m.HandshakesAtOnce()) }, Waits: true,
+		WhenFull: "Further handshakes wait.",
+	},
+)
+
+// serverBudgetsOf describes the budgets of each "client" or "broker".
+func serverBudgetsOf(sender string) []Budget {
+	senders := sender + "s"
+	return []Budget{
+		{
+			Name: sender + "_requests", What: "memory for requests of " + senders + " above 8 KiB",
+			Follows: "112 MiB, and a twelfth of the heap above 768 MiB", Value: Machine.RequestBytes, Waits: true,
+			WhenFull: "Requests wait in their sockets. One of up to 1,100 KiB waits only for requests that have arrived.",
+			Advice:   "Look for a slow disk, and for " + senders + " that send requests above 1 MiB on slow links, or give the broker more memory.",
+		},
+		{
+			Name: sender + "_work", What: "memory to handle large requests of " + senders,
+			Follows: "64 MiB, and 1/32 of the heap above 768 MiB", Value: Machine.WorkBytes, Waits: true,
+			WhenFull: "Large requests wait. After 10 s the connection is closed.",
+			Advice:   "Give the broker more memory.",
+		},
+		{
+			Name: sender + "_responses", What: "memory for responses to " + senders + " without records",
+			Follows: "64 MiB, and 1/32 of the heap above 768 MiB", Value: Machine.ResponseBytes, Waits: true,
+			WhenFull: "Requests of the kinds that use this memory wait. Connections that read nothing for 500 ms are closed.",
+			Advice:   "Look in the log for " + senders + " that do not read their responses, or give the broker more memory.",
+		},
+		{
+			Name: sender + "_fetch_responses", What: "memory for responses to " + senders + " with records",
+			Follows: "128 MiB, and a twelfth of the heap above 768 MiB", Value: Machine.FetchResponseBytes,
+			WhenFull: "Responses get smaller, down to one batch. Connections that read nothing for 10 s are closed.",
+			Advice:   "Look for slow " + senders + " that fetch from many partitions, or give the broker more memory.",
+		},
+		{
+			Name: sender + "_fetch_files", What: "files that these responses keep open, beside the first of each",
+			Follows: "half of the open log files, at least 256", Unit: Count,
+			Value:    func(Machine) int64 { return int64(FetchResponseFiles(usualLogFiles)) },
+			WhenFull: "Responses get smaller, down to 64 KiB or one batch.",
+			Advice:   "Raise ulimit -n, or LimitNOFILE of the service, and gracchus.log.max.open.files if it is set.",
+		},
+		{
+			Name: sender + "_fetches_at_once", What: "responses to " + senders + " with records that are made at a time",
+			Follows: "16 for each core, at least 32", Unit: Count,
+			Value: func(m Machine) int64 { return int64(m.FetchesAtOnce()) }, Waits: true,
+			WhenFull: "Further fetches wait. After 500 ms, those that wait for a disk no longer count.",
+			Advice:   "Look for a slow disk, or give the broker more cores.",
+		},
+	}
+}

@@ -1,0 +1,84 @@
+package server
+
+import (
+	"sync/atomic"
+
+	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+)
+
+// A response keeps its memory and its files for as long as its client takes to read it. If fetches waited for them,
+// they would wait for the links of slow consumers. So responses with records get smaller instead. Each one may take a
+// part of what is free. The budget then does not run out, and consumers that keep asking end up with equal shares.
+//
+// The smallest response has one batch, and sends it from its file. It takes nothing that its connection does not have
+// anyway, apart from one descriptor.
+const (
+	// A response may take a quarter of what is free in the first half of the budget, and of the free files.
+	largeShare = 4
+	// It may also take this part of what is free in the first three quarters. A few slow consumers can use up the first
+	// half with their first responses, and the next ones should still be worth their round trips.
+	smallShare = 128
+	// minRoom is the room of the smallest response. It fits a chunk, with the rest of the response.
+	minRoom = chunkSize / 2
+	// manyFiles is how many files a response can keep open. Package fetch reads further partitions into memory.
+	manyFiles = 64
+	// scarceRoom is the room below which the budget counts as full.
+	scarceRoom = 1 << 20
+)
+
+// fetchLimits are the further limits of a responseBudget for responses with records.
+type fetchLimits struct {
+	files  int64 // that responses should keep open, beside the first of each
+	atOnce int64 // how many responses are made at the same time
+
+	promised       atomic.Int64 // the room of the responses that are being made
+	making         atomic.Int64 // their number
+	fewFiles, busy sysbudget.Shortages
+}
+
+// ResponseRoom returns how many bytes of records the response may have, at most wanted. The first batch may always be
+// larger. The route must have Records, and its handler calls this once.
+func (r *Request) ResponseRoom(wanted int32) int32 {
+	c := r.conn
+	if c.lane == nil || wanted <= 0 {
+		return wanted
+	}
+	u := c.lane.responses
+	memory, files := u.roomInMemory(), u.roomInFiles()
+	enough := min(int64(wanted), scarceRoom)
+	if memory < enough {
+		u.shortages.Refused()
+	}
+	if files < enough {
+		u.fetches.fewFiles.Refused()
+	}
+	room := min(int64(wanted), memory, files)
+	c.promised = int32(room)
+	u.fetches.promised.Add(room)
+	return int32(room)
+}
+
+// roomInMemory returns how many bytes of records the next response may have if it reads them all into memory.
+func (u *responseBudget) roomInMemory() int64 {
+	used := u.bytes.Load() + u.fetches.promised.Load()
+	return max((u.limit/2-used)/largeShare, (u.newLimit-used)/smallShare, minRoom)
+}
+
+// roomInFiles returns how many bytes of records the next response may have if it sends them all from files.
+func (u *responseBudget) roomInFiles() int64 {
+	files := (u.fetches.files - u.files.Load()) / largeShare
+	if files >= manyFiles {
+		return u.limit
+	}
+	return max(files, 1) * sendfileThreshold
+}
+
+// isScarce reports whether responses with records get much smaller than their clients want.
+func (u *responseBudget) isScarce() bool {
+	return u.fetches != nil && min(u.roomInMemory(), u.roomInFiles()) < scarceRoom
+}
+
+// savesMemory reports whether a response should rather keep its first file open than grow.
+func (p *Response) savesMemory() bool {
+	return p.lane != nil && len(p.files) == 0 && p.lane.responses.fetches != nil && p.lane.responses.bytes.Load() > p.lane.responses.limit/2
+}
