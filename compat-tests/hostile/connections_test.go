@@ -99,7 +99,7 @@ func floodOfConnections(v *target) func() {
 // Clients fetch much data from many files and never read the responses. Each response keeps files
 // open, and the number of open files is limited.
 func TestUnreadFetches(t *testing.T) {
-	v := start(t, fmt.Sprintf("gracchus.log.max.open.files=%d", cachedFiles))
+	v := startSmall(t, fmt.Sprintf("gracchus.log.max.open.files=%d", cachedFiles))
 	v.makeSegments()
 	v.while("unread fetches")
 	v.expectGrowth(manyClients)
@@ -112,8 +112,8 @@ const (
 	batchSize   = 60_000 // the largest size that is read into a response, up to a MiB in all; the rest is sent from files
 	cachedFiles = 300
 	// openFiles is the limit of open files. It is the sum of the cached files, the files held
-	// for responses in transit, and a reserve. Responses in transit count 64 KiB for each file, with
-	// a limit of 64 MiB. Without this limit, the broker would keep 1,720 more files open.
+	// for responses in transit, and a reserve. Responses get smaller when they keep 256 files open,
+	// and each of the 500 may keep one more. Without this limit, the broker would keep 1,720 more files open.
 	openFiles = cachedFiles + 1024 + 100
 )
 

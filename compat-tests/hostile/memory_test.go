@@ -104,7 +104,7 @@ func isClosed(err error) bool {
 
 // Fifty clients or more send the most expensive frames at the same time.
 func TestManyLargeFrames(t *testing.T) {
-	v := start(t)
+	v := startSmall(t)
 	v.create("attacked")
 	v.while("many large frames")
 	v.expectGrowth(manyClients)
@@ -139,7 +139,7 @@ func manyLargeFrames(v *target) func() {
 // Ten thousand connections announce frames of 100 MiB, send the beginning, and then send single
 // bytes slowly.
 func TestAnnouncedAndDripped(t *testing.T) {
-	v := start(t)
+	v := startSmall(t)
 	v.while("announced frames")
 	v.expectGrowth(manyClients)
 	v.expectStop()
@@ -304,7 +304,7 @@ func manyBombs(v *target) func() {
 // Clients send requests and never read the responses. The memory for responses must have a limit,
 // and the broker must stop without waiting for these clients.
 func TestUnreadResponses(t *testing.T) {
-	v := start(t)
+	v := startSmall(t)
 	v.while("unread responses")
 	v.expectGrowth(unreadLimit())
 	v.expectStop()

@@ -75,6 +75,11 @@ func TestKnownBrokersDoNotWait(t *testing.T) {
 		default:
 			t.Error("a known broker waits for ZooKeeper")
 		}
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		if known, err := h.has(ended, "10.0.0.9"); known || !errors.Is(err, context.Canceled) {
+			t.Errorf("without a wait: %v, error %v; want an unknown address", known, err)
+		}
 		close(gate)
 		if <-stranger {
 			t.Error("an address without a broker is taken for one")
