@@ -62,17 +62,13 @@ type conn struct {
 	single            [1]*Response
 	closeReason       atomic.Pointer[string] // why the server has closed the connection
 
-	holds           bool        // the kernel holds back the last response; see mayHold
-	broker          bool        // see Request.FromBroker
-	follower        bool        // see FromFollower
-	hasSlot, making bool        // the lane counts the request, and the making of its response
-	produced        atomic.Bool // a Produce request has been read; any goroutine may read it
-	promised        int32       // bytes from ResponseRoom
-	quotaClient     *quota.Client
-	transfer        transferTime
-	budgets         *budgets // used by the current request
-	reserved        int64    // bytes taken by Reserve
-	lane            *lane    // of the current request, nil on an Internal listener
+	holds       bool        // the kernel holds back the last response; see mayHold
+	broker      bool        // see Request.FromBroker
+	follower    bool        // see FromFollower
+	produced    atomic.Bool // a Produce request has been read; any goroutine may read it
+	quotaClient *quota.Client
+	transfer    transferTime
+	admission   admission // of the current request
 }
 
 func newConn(s *Server, l *Listener, nc net.Conn) *conn {
@@ -191,7 +187,7 @@ func (c *conn) finish(err error) {
 	c.close()
 	c.responses.waitDelayed()
 	c.frames.close()
-	c.releaseBudgets()
+	c.admission.release()
 	if why := c.closeReason.Load(); why != nil {
 		err = &frameError{*why}
 	}
@@ -327,8 +323,7 @@ func (c *conn) handleFrame(frame []byte) error {
 	if err := c.waitThrottled(); err != nil { // again: responses sent since the read may have started a pause
 		return err
 	}
-	c.budgets = c.budgetsFor(&h)
-	if err := c.enter(route); err != nil {
+	if err := c.admission.enter(c, route, c.budgetsFor(&h)); err != nil {
 		return err
 	}
 	c.request = Request{Header: h, Body: body, Listener: c.listener, ClientHost: c.host, Principal: c.principal, conn: c, route: route, size: len(frame)}
@@ -377,10 +372,10 @@ func (c *conn) respond(r *Request, alone bool) error {
 		c.throttle(&r.usage, nil)
 		t := r.end()
 		t.count(t.handled, t.handled, 0)
-		c.releaseBudgets()
+		c.admission.release()
 		return nil
 	case queued:
-		c.releaseBudgets()
+		c.admission.release()
 		return nil
 	case send:
 		p = r.encoded
@@ -393,14 +388,14 @@ func (c *conn) respond(r *Request, alone bool) error {
 	r.encoded, r.response = nil, nil
 	t := r.end()
 	if !alone {
-		c.releaseBudgets()
+		c.admission.release()
 		c.responses.push(p, int64(len(r.Body)), nil, t).Release()
 		return nil
 	}
 	c.single[0] = p
 	lane := p.lane
 	counts := lane.begin(c, c.single[:])
-	c.releaseBudgets()
+	c.admission.release()
 	c.frames.release()
 	var err error
 	if c.mayHold(r, p) {

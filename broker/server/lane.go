@@ -19,22 +19,3 @@ func newLane(route *Route, b *budgets) *lane {
 	}
 	return l
 }
-
-// enter waits until a request of the route may be handled. releaseBudgets ends what it counts.
-func (c *conn) enter(route *Route) error {
-	if c.listener.Internal {
-		return nil
-	}
-	c.lane = route.clients
-	if c.budgets == &c.srv.brokers {
-		c.lane = route.brokers
-	}
-	if err := c.acquireSlot(); err != nil {
-		return err
-	}
-	if err := c.lane.responses.waitRoom(c); err != nil {
-		return err
-	}
-	c.making = true
-	return nil
-}

@@ -35,11 +35,10 @@ func (p *pendingHandshakes) init(cfg *Config) {
 	p.limit = cfg.PendingHandshakes
 }
 
-// handshakes returns those among which the connection's handshake takes its turn. Brokers have their own, because
+// handshakesFor returns those among which the connection's handshake takes its turn. Brokers have their own, because
 // they need new connections just when thousands of clients do: after a failure. Before the handshake, only the listener
 // and the address can tell who connects.
-func (c *conn) handshakes() *pendingHandshakes {
-	s := c.srv
+func (s *Server) handshakesFor(c *conn) *pendingHandshakes {
 	if s.conns.evictsFor(c.listener) || s.pendingHandshakes.isBusy() && s.isKnownBroker(c.host) {
 		return &s.brokerHandshakes
 	}

@@ -32,43 +32,17 @@ func (r *Request) Reserve(ctx context.Context, n int) error {
 	}
 	bounded, cancel := context.WithTimeout(ctx, maxReserveWait)
 	defer cancel()
-	got, err := r.conn.budgets.work.acquire(bounded, int64(n))
+	got, err := r.conn.admission.budgets.work.acquire(bounded, int64(n))
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = errNoMemory
 	}
-	r.conn.reserved += got
+	r.conn.admission.reserved += got
 	return err
 }
 
 // ReleaseReserved releases the bytes of Reserve before the handler returns, for handlers that wait
 // for long and need little memory meanwhile.
-func (r *Request) ReleaseReserved() {
-	r.conn.budgets.work.release(r.conn.reserved)
-	r.conn.reserved = 0
-}
-
-// acquireSlot waits until the route's MaxConcurrent allows another request.
-func (c *conn) acquireSlot() error {
-	if c.lane.handling == nil {
-		return nil
-	}
-	select {
-	case c.lane.handling <- struct{}{}:
-		c.hasSlot = true
-		return nil
-	default:
-	}
-	c.srv.waiting.Add(1)
-	defer c.srv.waiting.Add(-1)
-	select {
-	case c.lane.handling <- struct{}{}:
-		c.hasSlot = true
-		return nil
-	case <-c.srv.drainExpired:
-	case <-c.ctx.Done():
-	}
-	return errClosed
-}
+func (r *Request) ReleaseReserved() { r.conn.admission.releaseReserved() }
 
 // Yield calls wait, which must end after a short time. Meanwhile the request does not count for the
 // route's MaxConcurrent, nor for the quota request_percentage. Afterwards it waits for a slot
@@ -76,30 +50,9 @@ func (c *conn) acquireSlot() error {
 func (r *Request) Yield(wait func()) {
 	r.Pause()
 	defer r.Resume()
-	if r.conn.hasSlot {
-		r.conn.releaseSlot()
-		defer r.conn.acquireSlot() // if it fails, the connection is closing and gets no further request
+	if a := &r.conn.admission; a.hasSlot {
+		a.releaseSlot()
+		defer a.acquireSlot(r.conn) // if it fails, the connection is closing and gets no further request
 	}
 	wait()
-}
-
-func (c *conn) releaseSlot() {
-	<-c.lane.handling
-	c.hasSlot = false
-}
-
-// releaseBudgets releases everything that was counted for the current request.
-func (c *conn) releaseBudgets() {
-	if c.hasSlot {
-		c.releaseSlot()
-	}
-	if c.making {
-		c.lane.responses.made(int64(c.promised))
-		c.making, c.promised = false, 0
-	}
-	if c.budgets == nil {
-		return // no request has been handled
-	}
-	c.budgets.work.release(c.reserved)
-	c.reserved = 0
 }

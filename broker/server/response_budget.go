@@ -125,9 +125,9 @@ func (u *responseBudget) wake() {
 	u.freed = make(chan struct{})
 }
 
-// isFull reports whether requests of a lane have to wait for memory.
-func (u *responseBudget) isFull(l *lane, limit int64) bool {
-	return u.bytes.Load() > limit && l.sending.Load() > u.limit/keyShare
+// isFull reports whether requests of the lane have to wait for memory.
+func (l *lane) isFull(limit int64) bool {
+	return l.responses.bytes.Load() > limit && l.sending.Load() > l.responses.limit/keyShare
 }
 
 // beginMaking reports whether another response may be made now. Then made must be called.
@@ -160,13 +160,14 @@ func (u *responseBudget) unmake() {
 }
 
 // waitRoom waits until a response for c may be made. Then made must be called.
-func (u *responseBudget) waitRoom(c *conn) error {
+func (l *lane) waitRoom(c *conn) error {
+	u := l.responses
 	limit, turn := u.limit, u.turns[1]
 	if !c.responded.Load() {
 		limit, turn = u.newLimit, u.turns[0]
 	}
 	cause := &u.shortages
-	if !u.isFull(c.lane, limit) {
+	if !l.isFull(limit) {
 		if u.beginMaking() {
 			return nil
 		}
@@ -188,17 +189,18 @@ func (u *responseBudget) waitRoom(c *conn) error {
 			time.AfterFunc(admitEvery, func() { <-turn })
 		}
 	}()
-	return u.waitAsFirst(c, limit)
+	return l.waitAsFirst(c, limit)
 }
 
 // waitAsFirst is waitRoom for the request whose turn it is.
-func (u *responseBudget) waitAsFirst(c *conn, limit int64) error {
+func (l *lane) waitAsFirst(c *conn, limit int64) error {
+	u := l.responses
 	u.waiting.Add(1)
 	defer u.waiting.Add(-1)
 	for begun := time.Now(); ; {
 		freed := u.nextFreed()
 		switch {
-		case u.isFull(c.lane, limit):
+		case l.isFull(limit):
 			// Free half of the limit, because other clients that do not read their responses would fill a smaller gap at once.
 			u.senders.closeStalled(stalledAfter, u.bytes.Load()-limit/2)
 		case u.beginMaking():

@@ -39,11 +39,11 @@ type fetchLimits struct {
 // ResponseRoom returns how many bytes of records the response may have, at most wanted. The first batch may always be
 // larger. The route must have Records, and its handler calls this once.
 func (r *Request) ResponseRoom(wanted int32) int32 {
-	c := r.conn
-	if c.lane == nil || wanted <= 0 {
+	a := &r.conn.admission
+	if a.lane == nil || wanted <= 0 {
 		return wanted
 	}
-	u := c.lane.responses
+	u := a.lane.responses
 	memory, files := u.roomInMemory(), u.roomInFiles()
 	enough := min(int64(wanted), scarceRoom)
 	if memory < enough {
@@ -53,7 +53,7 @@ func (r *Request) ResponseRoom(wanted int32) int32 {
 		u.fetches.fewFiles.Refused()
 	}
 	room := min(int64(wanted), memory, files)
-	c.promised = int32(room)
+	a.promised = int32(room)
 	u.fetches.promised.Add(room)
 	return int32(room)
 }

@@ -130,14 +130,14 @@ func TestHalfReadFramesFinish(t *testing.T) {
 				}
 			}()
 		}
-		for _, c := range conns {
-			go expect(t, c, 1, "\x00\x00\x00\x00")
-		}
 		time.Sleep(time.Second)
 		begun := h.srv.conns.all(func(c *conn) bool { return c.frameDeadline.Load() != 0 && c.largeFrame.have.Load() > 128<<10 })
 		if len(begun)*len(request) > limit {
 			t.Errorf("%d frames have their whole memory, which is more than the limit", len(begun))
 		}
-		time.Sleep(testWait + time.Second)
+		for _, c := range conns {
+			expect(t, c, 1, "\x00\x00\x00\x00")
+		}
+		time.Sleep(time.Second) // the writers end
 	})
 }

@@ -42,7 +42,7 @@ func (s *tlsSocket) handshake() (err error) {
 	if s.first[0] != recordTypeHandshake {
 		return &handshakeError{reason: "the client does not use TLS: set its security.protocol to " + c.listener.Protocol}
 	}
-	s.handshakes = c.handshakes()
+	s.handshakes = c.srv.handshakesFor(c)
 	if err := s.handshakes.acquireProcessor(c); err != nil {
 		return err
 	}

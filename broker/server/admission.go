@@ -1,0 +1,79 @@
+package server
+
+// admission is what the current request of a connection has of the things that requests share. Only the reader goroutine
+// of the connection uses it.
+type admission struct {
+	budgets  *budgets
+	lane     *lane // nil on an Internal listener
+	reserved int64 // bytes taken by Reserve
+	promised int32 // bytes from ResponseRoom
+	hasSlot  bool  // the request counts for Route.MaxConcurrent
+	making   bool  // its response counts as being made
+}
+
+// enter waits until a request of the route may be handled. release must follow, also after an error.
+func (a *admission) enter(c *conn, route *Route, b *budgets) error {
+	a.budgets = b
+	if c.listener.Internal {
+		return nil
+	}
+	a.lane = route.clients
+	if b == &c.srv.brokers {
+		a.lane = route.brokers
+	}
+	if err := a.acquireSlot(c); err != nil {
+		return err
+	}
+	if err := a.lane.waitRoom(c); err != nil {
+		return err
+	}
+	a.making = true
+	return nil
+}
+
+// acquireSlot waits until the route's MaxConcurrent allows another request.
+func (a *admission) acquireSlot(c *conn) error {
+	if a.lane.handling == nil {
+		return nil
+	}
+	select {
+	case a.lane.handling <- struct{}{}:
+		a.hasSlot = true
+		return nil
+	default:
+	}
+	c.srv.waiting.Add(1)
+	defer c.srv.waiting.Add(-1)
+	select {
+	case a.lane.handling <- struct{}{}:
+		a.hasSlot = true
+		return nil
+	case <-c.srv.drainExpired:
+	case <-c.ctx.Done():
+	}
+	return errClosed
+}
+
+func (a *admission) releaseSlot() {
+	if a.hasSlot {
+		<-a.lane.handling
+		a.hasSlot = false
+	}
+}
+
+func (a *admission) releaseReserved() {
+	if a.reserved > 0 {
+		a.budgets.work.release(a.reserved)
+		a.reserved = 0
+	}
+}
+
+// release releases everything that was counted for the request.
+func (a *admission) release() {
+	a.releaseSlot()
+	a.releaseReserved()
+	if a.making {
+		a.lane.responses.made(int64(a.promised))
+		a.making, a.promised = false, 0
+	}
+}
