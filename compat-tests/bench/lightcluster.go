@@ -72,14 +72,11 @@ func (c *lightCluster) start(realAddr string) error {
 func (c *lightCluster) register(l *lightBroker) error {
 	port := int32(l.listener.Addr().(*net.TCPAddr).Port)
 	data, err := zkmeta.BrokerRegistration{
-		ID: l.id, JMXPort: -1, TimestampMS: time.Now().UnixMilli(), Features: c.kind.features(),
+		ID: l.id, JMXPort: -1, TimestampMS: time.Now().UnixMilli(), Features: c.kind.features(), MetadataInParts: c.kind == likeGracchus,
 		Endpoints: []zkmeta.Endpoint{{Listener: "PLAINTEXT", SecurityProtocol: "PLAINTEXT", Host: "127.0.0.1", Port: port}},
 	}.Encode()
 	if err != nil {
 		return err
-	}
-	if c.kind == likeGracchus {
-		data = append([]byte(`{"gracchus_metadata_parts":true,`), data[1:]...)
 	}
 	_, err = c.zookeeper.conn.Set(zkmeta.BrokerIDPath(l.id), data, -1)
 	return err

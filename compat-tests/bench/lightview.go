@@ -6,18 +6,16 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 )
 
 // The versions in which a controller sends its requests with the inter-broker protocol of Kafka 3.9.
 const updateMetadataVersion, leaderAndISRVersion = 8, 7
 
-// A controller sends a large state to Gracchus in steps. The first byte of a tagged field of UpdateMetadata names the step.
-const (
-	transferTag  = 10000
-	stepCompare  = 2 // has a checksum for each bucket of topics; the response has a byte for each, which is 0 if the broker has it
-	stepLast     = 4
-	checksumSize = 8
-)
+// transferTag is the tagged field of UpdateMetadata that begins with the step. In StepCompare, a checksum for each bucket of
+// topics follows. The same field of the response has a byte for each, which is 0 if the broker has that bucket.
+const transferTag, checksumSize = 10000, 8
 
 // lightView is what one light broker has learned from the controller. It compares each state with the plan, and keeps
 // only one bit: whether the last state of the partition was right.
@@ -154,27 +152,31 @@ func (v *lightView) updateMetadata(s *scanner) kmsg.Response {
 		s.Tags(nil)
 	}
 	v.brokers = countLightBrokers(s)
-	step := v.readStep(s)
+	step, checksums := v.readStep(s)
 	response := &kmsg.UpdateMetadataResponse{Version: updateMetadataVersion}
 	switch {
-	case entries >= len(v.plan.replicas), len(step) > 0 && step[0] == stepLast:
+	case step == updatemetadata.StepLast, step == updatemetadata.NoStep && entries >= len(v.plan.replicas):
 		v.controller = controller
-	case len(step) > 0 && step[0] == stepCompare && v.states.count() == len(v.plan.replicas):
-		response.UnknownTags.Set(transferTag, make([]byte, (len(step)-1)/checksumSize))
+	case step == updatemetadata.StepCompare && v.states.count() == len(v.plan.replicas):
+		response.UnknownTags.Set(transferTag, make([]byte, checksums))
 	}
 	return response
 }
 
 // readStep reads the tagged fields at the end of UpdateMetadata. Kafka would not understand a step, so that fails the request.
-func (v *lightView) readStep(s *scanner) (step []byte) {
+func (v *lightView) readStep(s *scanner) (step updatemetadata.Step, checksums int) {
 	s.refill() // the checksums may be longer than lookAhead
 	s.Tags(func(tag int, field []byte) bool {
-		if tag == transferTag {
-			step = field
+		if tag != transferTag {
+			return true
 		}
-		return step == nil || v.kind == likeGracchus
+		if len(field) == 0 || v.kind == likeKafka {
+			return false
+		}
+		step, checksums = updatemetadata.Step(field[0]), len(field[1:])/checksumSize
+		return true
 	})
-	return step
+	return step, checksums
 }
 
 // countLightBrokers reads the live brokers of an UpdateMetadata request.

@@ -7,9 +7,13 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 )
 
 const testController = 7
+
+const stepCompare, stepPart, stepLast = byte(updatemetadata.StepCompare), byte(updatemetadata.StepPart), byte(updatemetadata.StepLast)
 
 // lightRig is a light broker without a socket, and the right requests for it. They are larger than the scanner's window.
 type lightRig struct {
@@ -146,8 +150,8 @@ func TestLightBrokerTakesTheStateInSteps(t *testing.T) {
 		t.Errorf("a broker without a state responds with %v, want no field", lacking)
 	}
 	r.send(r.roles)
-	step(testController, []byte{stepLast - 1}, r.metadata.TopicStates[:20])
-	step(testController, []byte{stepLast - 1}, r.metadata.TopicStates[20:])
+	step(testController, []byte{stepPart}, r.metadata.TopicStates[:20])
+	step(testController, []byte{stepPart}, r.metadata.TopicStates[20:])
 	r.want(t, testController, "has not got the whole state")
 	step(testController, []byte{stepLast}, nil)
 	r.want(t, testController, "")

@@ -40,11 +40,11 @@ func outageTable(m Measured) string {
 			text += fmt.Sprintf("- The busiest of three idle brokers of %s takes %.2f %% of a core.\n", brokerNames[subject], c.median(subject, idleShare))
 		}
 	}
-	return text + outageMachines(m)
+	return text + cellMachines(m)
 }
 
-// outageMachines names the builds and machines behind the cells, and the cells that other work may have disturbed.
-func outageMachines(m Measured) string {
+// cellMachines names the builds and machines behind the cells, and the cells that other work may have disturbed.
+func cellMachines(m Measured) string {
 	var lines, loaded []string
 	for _, c := range m.Cells {
 		run := cmp.Or(c.Run, &m.Run)
@@ -55,6 +55,10 @@ func outageMachines(m Measured) string {
 		if run.Load > busy {
 			loaded = append(loaded, "`"+c.Name+"`")
 		}
+	}
+	const mostNames = 20
+	if len(loaded) > mostNames {
+		loaded = append(loaded[:mostNames], fmt.Sprintf("and %d more", len(loaded)-mostNames))
 	}
 	if len(loaded) > 0 {
 		lines = append(lines, fmt.Sprintf("- The load average was above %d when the runs of these cases began: %s.\n", busy, strings.Join(loaded, ", ")))

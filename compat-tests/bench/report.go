@@ -84,6 +84,9 @@ func shortfalls(all []comparison) string {
 func disturbances(r *Results) (text string) {
 	var stolen, loaded []string
 	for _, s := range scenarios() {
+		if s.name == atScale { // it has its own page
+			continue
+		}
 		run := r.of(s.name).Run
 		if run.Stolen > 0 {
 			stolen = append(stolen, fmt.Sprintf("`%s` %d %%", s.name, run.Stolen))

@@ -130,6 +130,11 @@ func (r *scaleRun) store(name, subject string, values Values, err error) {
 		return
 	}
 	c := Cell{Name: scaleCell(name, subject), Kind: newProcess, Rounds: []Round{{subject: values}}, Run: &r.run}
+	if subject == earlier {
+		other := r.run
+		other.Gracchus = "(" + brokerNames[earlier] + ")"
+		c.Run = &other
+	}
 	if isJVM(subject) && len(r.warmUps) > 0 {
 		c.Kind, c.WarmUps = rareEvent, r.warmUps
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,9 +71,9 @@ type sideCluster struct {
 	b       *bench
 	subject string
 	leader  *wire
-	near    ledTopic // of the measured producer
-	wide    ledTopic // empty, with three replicas
-	quiet   float64  // p99
+	near    ledTopic        // of the measured producer
+	wide    ledTopic        // empty, with three replicas
+	quiet   map[int]float64 // the p99 without a load, by the size of the record
 }
 
 type ledTopic struct {
@@ -88,7 +89,7 @@ func startSideCluster(b *bench, subject string) (*sideCluster, error) {
 	if err := warmForEvent(b, subject); err != nil {
 		return nil, err
 	}
-	c := &sideCluster{cluster: brokers, b: b, subject: subject}
+	c := &sideCluster{cluster: brokers, b: b, subject: subject, quiet: map[int]float64{}}
 	if c.leader, err = dial(c.addr()); err != nil {
 		return nil, err
 	}
@@ -96,13 +97,7 @@ func startSideCluster(b *bench, subject string) (*sideCluster, error) {
 	if c.near, err = c.createLed(1, clusterSize); err != nil {
 		return nil, err
 	}
-	if c.wide, err = c.createLed(sessionPartitions/b.scale.large.fewer, clusterSize); err != nil {
-		return nil, err
-	}
-	if err := c.leadIn(); err != nil {
-		return nil, err
-	}
-	c.quiet, err = c.produceFor(b.scale.latency)
+	c.wide, err = c.createLed(sessionPartitions/b.scale.large.fewer, clusterSize)
 	return c, err
 }
 
@@ -145,17 +140,33 @@ func (c *sideCluster) untilInSync(topics ...string) error {
 }
 
 // leadIn lets a load reach its steady state. A JVM gets longer, to compile what the load adds to its warm-up.
-func (c *sideCluster) leadIn() error {
+func (c *sideCluster) leadIn(record int) error {
 	length := c.b.scale.latency / 5
 	if isJVM(c.subject) {
 		length = c.b.scale.latency
 	}
-	_, err := c.produceFor(length)
+	_, err := c.produceFor(length, record)
+	return err
+}
+
+// measureQuiet measures each size of records only once.
+func (c *sideCluster) measureQuiet(record int) (err error) {
+	if c.quiet[record] > 0 {
+		return nil
+	}
+	if err := c.leadIn(record); err != nil {
+		return err
+	}
+	c.quiet[record], err = c.produceFor(c.b.scale.latency, record)
 	return err
 }
 
 func (c *sideCluster) measure(l sideCase) (Values, error) {
 	if err := c.untilInSync(c.near.name); err != nil {
+		return nil, err
+	}
+	record := cmp.Or(l.batch, latencyValue)
+	if err := c.measureQuiet(record); err != nil {
 		return nil, err
 	}
 	clients := newSideClients(c.addr())
@@ -164,13 +175,13 @@ func (c *sideCluster) measure(l sideCase) (Values, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.leadIn(); err != nil {
+	if err := c.leadIn(record); err != nil {
 		return nil, err
 	}
-	values := Values{quietP99: c.quiet}
+	values := Values{quietP99: c.quiet[record]}
 	begin, before := time.Now(), clients.responses.Load()
 	cpu, err := c.cluster[:1].spent(func() (err error) {
-		values[p99], err = c.produceFor(c.b.scale.latency)
+		values[p99], err = c.produceFor(c.b.scale.latency, record)
 		return err
 	})
 	if err != nil {
@@ -197,7 +208,7 @@ func (c *sideCluster) measure(l sideCase) (Values, error) {
 
 // produceFor returns the p99 in ms of a producer with acks=all and one request in flight. A record's latency counts from
 // when it is due. Each request stands for all records that are due when it is sent.
-func (c *sideCluster) produceFor(length time.Duration) (_ float64, err error) {
+func (c *sideCluster) produceFor(length time.Duration, record int) (_ float64, err error) {
 	w, err := dial(c.addr())
 	if err != nil {
 		return 0, err
@@ -206,7 +217,7 @@ func (c *sideCluster) produceFor(length time.Duration) (_ float64, err error) {
 	defer holdGarbage()()
 	exact := exactTimer()
 	defer exact.stop()
-	batch := batchOfOne(make([]byte, latencyValue))
+	batch := batchOfOne(make([]byte, record))
 	n := max(1, int(length.Seconds()*nearRate))
 	begin := time.Now()
 	due := func(i int) time.Time { return begin.Add(time.Duration(i) * time.Second / nearRate) }

@@ -215,7 +215,7 @@ func scaleTables(m Measured, s scale) string {
 			text += "- " + scaleLine(c) + "\n"
 		}
 	}
-	return text + outageMachines(m)
+	return text + cellMachines(m)
 }
 
 // table leaves out the rows and the subjects without figures.

@@ -21,6 +21,7 @@ const (
 type sideLoad struct {
 	name    string
 	clients int
+	batch   int // bytes of the measured producer's record; 0 means latencyValue
 	// start prepares the load, and starts its clients. If finish is not nil, it adds figures after the clients have stopped.
 	start func(c *sideCluster, clients *sideClients, n int) (finish func(Values) error, err error)
 	// scrapes are left out for Kafka, which has no lags among its metrics. They have no case with ten times the clients.
@@ -35,13 +36,16 @@ const (
 	scrapedOffsets        = 400_000
 )
 
+// competingBatch is so large that a request needs memory from the same budget as those of the slow producers.
+const competingBatch = 64 << 10
+
 // sideLoads has the restart of a follower late, because that leaves a JVM cold.
 func (s largeSizes) sideLoads() []sideLoad {
 	of := func(partitions int) string { return " of " + counted(partitions/s.fewer) + " partitions" }
 	return []sideLoad{
 		{name: "slow consumers" + of(backlogPartitions), clients: 3, start: readBacklog},
 		{name: "idle consumers" + of(sessionlessPartitions) + " without sessions", clients: max(1, 150/s.fewer), start: idleWithoutSessions},
-		{name: "slow producers", clients: max(1, 170/s.fewer), start: produceSlowly},
+		{name: "slow producers", clients: max(1, 170/s.fewer), start: produceSlowly, batch: competingBatch},
 		{name: "idle consumers" + of(sessionPartitions) + " and a restarted follower", clients: max(1, 50/s.fewer), start: fillSessions},
 		{name: "scraper of " + counted(scrapedOffsets/s.fewer) + " offsets", clients: 1, start: scrapeLags, scrapes: true},
 	}
