@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"runtime"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -80,6 +81,7 @@ func TestIdleConsumersBeyondTheBudget(t *testing.T) {
 		w.lead("t", partitions, 0)
 		req := fetchFirst("t", partitions)
 		req.MaxWaitMillis = int32(maxWait.Milliseconds())
+		kind := &kmsg.FetchRequest{Version: 12}
 		var conns []net.Conn
 		for range consumers {
 			conns = append(conns, w.connect())
@@ -88,14 +90,22 @@ func TestIdleConsumersBeyondTheBudget(t *testing.T) {
 		round := func(conns []net.Conn, want time.Duration, meanwhile func()) (empty []net.Conn) {
 			t.Helper()
 			begin := time.Now()
-			for _, c := range conns {
+			responses, took := make([]*kmsg.FetchResponse, len(conns)), make([]time.Duration, len(conns))
+			var all sync.WaitGroup
+			for i, c := range conns {
 				w.send(c, req, 12)
+				synctest.Wait()
+				all.Go(func() {
+					responses[i] = w.receive(c, kind).(*kmsg.FetchResponse)
+					took[i] = time.Since(begin)
+				})
 			}
 			meanwhile()
-			for _, c := range conns {
-				n, withRecords := countFetched(w.receive(c, req).(*kmsg.FetchResponse))
-				if took := time.Since(begin); took != want || n != partitions {
-					t.Fatalf("%d partitions after %v, want %d after %v", n, took, partitions, want)
+			all.Wait()
+			for i, c := range conns {
+				n, withRecords := countFetched(responses[i])
+				if took[i] != want || n != partitions {
+					t.Fatalf("consumer %d: %d partitions after %v, want %d after %v", i, n, took[i], partitions, want)
 				}
 				if withRecords == 0 {
 					empty = append(empty, c)
