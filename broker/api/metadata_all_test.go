@@ -117,8 +117,8 @@ func TestAllTopicsFromTheCache(t *testing.T) {
 				expectTopics(t, w, topics, size)
 			}
 		}
-		if u := cache.Budgets()[0]; u.Used > limit || len(cache.sending) > 0 || len(cache.listed) != 600 {
-			t.Errorf("the cache has %d of %d bytes, %d responses and %d topics", u.Used, limit, len(cache.sending), len(cache.listed))
+		if u := cache.Budgets()[0]; u.Used > limit || len(cache.sending) > 0 {
+			t.Errorf("the cache has %d of %d bytes, and %d responses", u.Used, limit, len(cache.sending))
 		}
 	}
 }
@@ -149,7 +149,7 @@ func TestMetadataIsEncodedOnce(t *testing.T) {
 		}
 	}
 	c.lead(5, 6, 2)
-	if n := allocatedBy(func() { ask(acl.Unrestricted) }); n > size/5 {
+	if n := allocatedBy(func() { ask(acl.Unrestricted) }); n > size/10 {
 		t.Errorf("a response after one change allocates %d bytes, and all metadata has %d", n, size)
 	}
 }

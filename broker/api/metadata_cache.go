@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"hash/maphash"
 	"maps"
 	"slices"
@@ -35,8 +34,7 @@ type MetadataCache struct {
 
 	mu       sync.Mutex // also held while a block is encoded, because concurrent requests need the same one
 	snapshot *cluster.Snapshot
-	blocks   *[topicBlocks]*topicBlock   // of that snapshot; replaced, never changed
-	listed   map[*cluster.Topic]struct{} // the topics in blocks
+	blocks   *[topicBlocks]*topicBlock // of that snapshot; replaced, never changed
 	encoded  map[blockFormat]*encodedBlock
 	bytes    int64  // of encoded
 	uses     uint64 // counts the calls of encode
@@ -46,7 +44,7 @@ type MetadataCache struct {
 	sending  map[*allTopics]struct{}
 }
 
-// topicBlock is the topics of one block, sorted by name. It is immutable, and all snapshots that have it have the
+// topicBlock is the topics of one block. It is immutable, and all snapshots that have it have the
 // same brokers.
 type topicBlock struct{ topics []*cluster.Topic }
 
@@ -69,8 +67,8 @@ func (e *encodedBlock) size() int64 { return int64(len(e.bytes) + 4*len(e.ends))
 // NewMetadataCache returns a cache of the topics in a view, with at most limit bytes.
 func NewMetadataCache(view *cluster.View, limit int64) *MetadataCache {
 	return &MetadataCache{
-		view: view, limit: limit, seed: maphash.MakeSeed(), blocks: new([topicBlocks]*topicBlock),
-		listed: map[*cluster.Topic]struct{}{}, encoded: map[blockFormat]*encodedBlock{}, sending: map[*allTopics]struct{}{},
+		view: view, limit: limit, seed: maphash.MakeSeed(), snapshot: cluster.NewView().Snapshot(), blocks: new([topicBlocks]*topicBlock),
+		encoded: map[blockFormat]*encodedBlock{}, sending: map[*allTopics]struct{}{},
 	}
 }
 
@@ -104,14 +102,17 @@ func (c *MetadataCache) end(a *allTopics) {
 
 // follow replaces the blocks that a new snapshot has changed, and drops their bytes.
 func (c *MetadataCache) follow(s *cluster.Snapshot) {
-	changed := c.changedBlocks(s)
-	sameBrokers := c.snapshot != nil && slices.EqualFunc(c.snapshot.Brokers(), s.Brokers(), isSameBroker)
+	var changed [topicBlocks][]string
+	for _, name := range s.ChangedTopics(c.snapshot) {
+		i := maphash.String(c.seed, name) % topicBlocks
+		changed[i] = append(changed[i], name)
+	}
+	sameBrokers := slices.EqualFunc(c.snapshot.Brokers(), s.Brokers(), isSameBroker)
 	next := *c.blocks
 	for i, old := range c.blocks {
-		topics, isChanged := changed[i]
 		switch {
-		case isChanged:
-			next[i] = c.replaceBlock(old, topics, s)
+		case len(changed[i]) > 0:
+			next[i] = c.replaceBlock(old, changed[i], s)
 		case old != nil && !sameBrokers: // a partition has a leader only if the client can reach it
 			next[i] = &topicBlock{old.topics}
 		}
@@ -132,44 +133,29 @@ func isSameBroker(a, b cluster.Broker) bool {
 	return a.ID == b.ID && slices.Equal(a.Endpoints, b.Endpoints)
 }
 
-// changedBlocks returns the topics of each block in which a topic is new, changed or gone.
-func (c *MetadataCache) changedBlocks(s *cluster.Snapshot) map[int][]*cluster.Topic {
-	var topics [topicBlocks][]*cluster.Topic
-	var hasNew [topicBlocks]bool
-	for t := range s.Topics() {
-		i := maphash.String(c.seed, t.Name) % topicBlocks
-		topics[i] = append(topics[i], t)
-		if _, listed := c.listed[t]; !listed {
-			hasNew[i] = true
-		}
-	}
-	changed := map[int][]*cluster.Topic{}
-	for i, old := range c.blocks {
-		if hasNew[i] || old != nil && len(old.topics) != len(topics[i]) {
-			changed[i] = topics[i]
-		}
-	}
-	return changed
-}
-
-// replaceBlock returns the block that follows old, which may be nil. It is nil without topics.
-func (c *MetadataCache) replaceBlock(old *topicBlock, topics []*cluster.Topic, s *cluster.Snapshot) *topicBlock {
+// replaceBlock returns the block that follows old when these topics have changed. A block without topics is nil.
+func (c *MetadataCache) replaceBlock(old *topicBlock, changed []string, s *cluster.Snapshot) *topicBlock {
+	slices.Sort(changed)
+	var topics []*cluster.Topic
 	if old != nil {
 		c.outdated += oldBlockBytes
+		topics = make([]*cluster.Topic, 0, len(old.topics))
 		for _, t := range old.topics {
-			if now, _ := s.Topic(t.Name); now != t {
-				delete(c.listed, t)
+			if _, replaced := slices.BinarySearch(changed, t.Name); replaced {
 				c.outdated += oldPartitionBytes * int64(len(t.Partitions))
+			} else {
+				topics = append(topics, t)
 			}
+		}
+	}
+	for _, name := range changed {
+		if t, exists := s.Topic(name); exists {
+			topics = append(topics, t)
 		}
 	}
 	if len(topics) == 0 {
 		return nil
 	}
-	for _, t := range topics {
-		c.listed[t] = struct{}{}
-	}
-	slices.SortFunc(topics, func(a, b *cluster.Topic) int { return cmp.Compare(a.Name, b.Name) })
 	return &topicBlock{topics}
 }
 
