@@ -36,12 +36,15 @@ func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begu
 	if err != nil {
 		return nil, err
 	}
+	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
+	defer erase()
 	if err := cl.Confirm(ctx, begun); err != nil {
 		return nil, err
 	}
 	if err := cl.Elect(ctx, append(idsOfMoves(begun), ended...)); err != nil {
 		return nil, err
 	}
+	erase()
 	if len(begun) > 0 || len(ended) > 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), "All moves have ended.")
 	}
@@ -74,9 +77,6 @@ type moveView struct {
 	stalled    bool
 	printed    time.Time
 }
-
-// progressLineInterval is the time between two lines of progress in a pipe or a file.
-const progressLineInterval = 10 * time.Second
 
 func newMoveView(out io.Writer, begun []plan.Move) *moveView {
 	v := &moveView{screen: output.NewScreen(out, slog.LevelInfo), onTerminal: output.IsTerminal(out), moves: len(begun)}
@@ -114,7 +114,7 @@ func (v *moveView) show(now time.Time, p moves.Progress) {
 	}
 	if v.onTerminal {
 		v.screen.Progress(line)
-	} else if now.Sub(v.printed) >= progressLineInterval {
+	} else if now.Sub(v.printed) >= output.ProgressLineInterval {
 		v.screen.Print(line + "\n")
 		v.printed = now
 	}

@@ -53,7 +53,7 @@ var layers = []string{
 	"broker/internal/authlimit broker/internal/fanout broker/internal/heap broker/internal/machine broker/internal/openfiles",
 	"broker/internal/sizing",
 
-	"admin/integration admin/peek",
+	"admin/admintest admin/integration admin/peek",
 	"admin/deadletters admin/declared admin/mirrors admin/offsetreset admin/records",
 	"admin",
 	"admin/recordjson admin/report",
@@ -119,7 +119,7 @@ var layers = []string{
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
 	"internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/traffic",
-	"internal/java/jvm internal/java/properties internal/sys/nowait internal/sys/pacing internal/sys/service internal/telemetry/loglevel",
+	"internal/java/jvm internal/java/properties internal/sys/nowait internal/sys/pacing internal/sys/progress internal/sys/service internal/telemetry/loglevel",
 	"internal/release internal/telemetry/loglimit internal/telemetry/metrics internal/testkit/race",
 	"internal/sys/async internal/sys/backoff internal/sys/budget internal/sys/growstack internal/sys/inproc internal/sys/mounts internal/sys/sysmon internal/sys/yield",
 	"internal/lists internal/text internal/text/bom internal/text/timetext",

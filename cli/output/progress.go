@@ -1,0 +1,74 @@
+package output
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
+)
+
+const (
+	// progressPatience is how long work may take before a terminal shows its progress.
+	progressPatience = time.Second
+	redrawInterval   = 200 * time.Millisecond
+	// ProgressLineInterval is the time between two lines of progress in a pipe or a file.
+	ProgressLineInterval = 10 * time.Second
+)
+
+// ShowProgress returns a context whose reports (package progress) appear on out, which is the standard error. A terminal
+// gets one line that changes, and anything else a line now and then. Quick work shows nothing.
+//
+// Call erase before other output, and at the end. Later reports appear again.
+func ShowProgress(ctx context.Context, out io.Writer) (_ context.Context, erase func()) {
+	screen := NewScreen(out, slog.LevelInfo)
+	v := &progressView{screen: screen, draw: screen.Progress, first: progressPatience, interval: redrawInterval}
+	if !IsTerminal(out) {
+		v.draw = func(text string) { screen.Print(Printable(text) + "\n") }
+		v.first, v.interval = ProgressLineInterval, ProgressLineInterval
+	}
+	v.wait = v.first
+	return progress.Listen(ctx, v.report), v.erase
+}
+
+// progressView draws the latest report after a wait.
+type progressView struct {
+	screen          *Screen
+	draw            func(text string)
+	first, interval time.Duration
+
+	mu     sync.Mutex
+	latest progress.Step
+	wait   time.Duration
+	timer  *time.Timer // nil if no report waits
+}
+
+func (v *progressView) report(s progress.Step) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.latest = s
+	if v.timer == nil {
+		v.timer = time.AfterFunc(v.wait, v.show)
+	}
+}
+
+func (v *progressView) show() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.timer != nil { // otherwise erase has come first
+		v.draw(v.latest.String())
+		v.timer, v.wait = nil, v.interval
+	}
+}
+
+func (v *progressView) erase() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.timer != nil {
+		v.timer.Stop()
+	}
+	v.timer, v.wait = nil, v.first
+	v.screen.Print("")
+}

@@ -1,0 +1,68 @@
+package progress
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// WithTimeout is like [context.WithTimeout], but each report begins the time again. So it limits each step of work
+// that has many, and not their sum. The Deadline of the context moves accordingly.
+func WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	c := &movingDeadline{Context: parent, done: make(chan struct{}), deadline: time.Now().Add(timeout)}
+	timer := time.AfterFunc(timeout, func() { c.end(context.DeadlineExceeded) })
+	detach := context.AfterFunc(parent, func() { c.end(parent.Err()) })
+	if err := parent.Err(); err != nil {
+		c.end(err)
+	}
+	ctx := Listen(c, func(Step) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.err == nil {
+			c.deadline = time.Now().Add(timeout)
+			timer.Reset(timeout)
+		}
+	})
+	return ctx, func() {
+		c.end(context.Canceled)
+		detach()
+		timer.Stop()
+	}
+}
+
+// movingDeadline is a context of its own, because a cancelled one cannot return DeadlineExceeded from Err.
+type movingDeadline struct {
+	context.Context
+	done chan struct{}
+
+	mu       sync.Mutex
+	deadline time.Time
+	err      error
+}
+
+func (c *movingDeadline) Done() <-chan struct{} { return c.done }
+
+func (c *movingDeadline) Err() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.err
+}
+
+func (c *movingDeadline) Deadline() (time.Time, bool) {
+	outer, limited := c.Context.Deadline()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if limited && outer.Before(c.deadline) {
+		return outer, true
+	}
+	return c.deadline, true
+}
+
+func (c *movingDeadline) end(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err == nil {
+		c.err = err
+		close(c.done)
+	}
+}
