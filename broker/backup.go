@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"log/slog"
@@ -20,7 +21,7 @@ type BackupInfo struct {
 }
 
 // Backup writes the state of the cluster in ZooKeeper to out. Brokers may run. docs/design/stored-formats.md
-// describes the format.
+// describes the format. After an error, out may have a part of a backup, which no restore accepts.
 func Backup(ctx context.Context, settings *config.Settings, out io.Writer, logger *slog.Logger) (info BackupInfo, err error) {
 	saved, err := offline.Backup(ctx, settings, out, logger)
 	return BackupInfo(saved), err
@@ -36,7 +37,12 @@ type RestoreQuestion struct {
 // Restore writes the content of a backup to ZooKeeper. No broker of the cluster may run. If there is a
 // cluster already, Restore calls replace, and goes on if that returns nil. It refuses to replace another cluster.
 func Restore(ctx context.Context, settings *config.Settings, data []byte, replace func(RestoreQuestion) error, logger *slog.Logger) (info BackupInfo, err error) {
-	restored, err := offline.Restore(ctx, settings, data, func(q offline.RestoreQuestion) error {
+	return RestoreFrom(ctx, settings, bytes.NewReader(data), replace, logger)
+}
+
+// RestoreFrom is [Restore] for a backup that is too large to keep in memory. It reads in to its end before it changes anything.
+func RestoreFrom(ctx context.Context, settings *config.Settings, in io.Reader, replace func(RestoreQuestion) error, logger *slog.Logger) (info BackupInfo, err error) {
+	restored, err := offline.Restore(ctx, settings, in, func(q offline.RestoreQuestion) error {
 		return replace(RestoreQuestion{Backup: BackupInfo(q.Backup), Existing: q.Existing, Topics: q.Topics})
 	}, logger)
 	return BackupInfo(restored), err

@@ -11,6 +11,8 @@
 // The logs may also belong to topics, partitions and replicas that the backup does not know. Package
 // review protects them until a rebuild has added them (plan.go).
 //
-// Brokers must not run meanwhile. Until a restore has finished, /cluster/id cannot be read, so that
+// A backup and its restore pass the znodes on in parts (tree.go, file.go), and read and write many in each request (reader.go, writer.go).
+//
+// Brokers must not run during a restore. Until a restore has finished, /cluster/id cannot be read, so that
 // no broker starts on a part of the state (marker.go). An interrupted restore can be repeated.
 package backup

@@ -3,6 +3,7 @@ package backup
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -10,11 +11,15 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"strings"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
-	"github.com/gracchus-mq/gracchus/internal/java/properties"
+	"github.com/klauspost/compress/s2"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
+	"github.com/gracchus-mq/gracchus/internal/text/bom"
+	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
@@ -25,15 +30,33 @@ const Format = 1
 // kind is in the first line of each backup.
 const kind = "gracchus-backup"
 
-// Snapshot is the content of a backup.
-type Snapshot struct {
+// Summary describes a backup.
+type Summary struct {
 	Created time.Time
 	Program string // the release that wrote the backup
 	Cluster string // the cluster's id
 	// Owner is the ZooKeeper user to whom the nodes belong, such as sasl:kafka. "" means that everybody
 	// may change them.
-	Owner string
-	Nodes []Node // sorted by path. Of Stat, only Version is stored.
+	Owner         string
+	Topics, Nodes int
+}
+
+func (s *Summary) count(n Node) {
+	s.Nodes++
+	if _, ok := topicAt(n.Path); ok {
+		s.Topics++
+	}
+}
+
+// Snapshot is a backup that was read and checked.
+//
+// A restore must not begin before it has seen the checksum, and a pipe can be read only once. So a snapshot keeps
+// the file, compressed to about a tenth.
+type Snapshot struct {
+	Summary
+	highestEpoch int32
+	numbers      []Node // the znodes with the producer ids and the broker ids, sorted
+	compressed   []byte
 }
 
 // The lines of the file.
@@ -59,8 +82,9 @@ type (
 	}
 )
 
-// Write writes the backup in lines of JSON.
-func (s *Snapshot) Write(w io.Writer) error {
+// write writes a backup in lines of JSON, and counts its nodes. nodes calls add for each one, sorted by path.
+// Of Stat, only Version is stored.
+func (s *Summary) write(w io.Writer, nodes func(add func(Node) error) error) error {
 	buffered := bufio.NewWriterSize(w, 1<<16)
 	sum := sha256.New()
 	lines := json.NewEncoder(io.MultiWriter(buffered, sum))
@@ -68,25 +92,27 @@ func (s *Snapshot) Write(w io.Writer) error {
 	if err := lines.Encode(header{kind, Format, s.Created.UTC().Truncate(time.Second), s.Program, s.Cluster, s.Owner}); err != nil {
 		return err
 	}
-	for _, n := range s.Nodes {
+	s.Topics, s.Nodes = 0, 0
+	err := nodes(func(n Node) error {
+		s.count(n)
 		l := line{Path: n.Path, Version: n.Stat.Version}
 		if text := string(n.Data); n.Data != nil && (len(n.Data) == 0 || utf8.ValidString(text)) {
 			l.Data = &text
 		} else {
 			l.Base64 = n.Data
 		}
-		if err := lines.Encode(l); err != nil {
-			return err
-		}
+		return lines.Encode(l)
+	})
+	if err != nil {
+		return err
 	}
-	count := len(s.Nodes)
-	if err := lines.Encode(footer{&count, hex.EncodeToString(sum.Sum(nil))}); err != nil {
+	if err := lines.Encode(footer{&s.Nodes, hex.EncodeToString(sum.Sum(nil))}); err != nil {
 		return err
 	}
 	return buffered.Flush()
 }
 
-// The errors of Parse about the whole file.
+// The errors of Read about the whole file.
 var (
 	errNoBackup   = errors.New("this is no backup of gracchus backup")
 	errCompressed = errors.New("the file is compressed: unpack it with gunzip first")
@@ -103,100 +129,136 @@ const (
 	maxLineBytes   = 64 << 20 // far above the largest znode, also with JSON's escapes
 )
 
-// Read returns the bytes of a backup, for Parse. It refuses other input early: after maxHeaderBytes if that is no
-// backup, and at the first line that cannot belong to one.
-func Read(r io.Reader) ([]byte, error) {
-	in := bufio.NewReaderSize(r, maxHeaderBytes)
-	begin, err := in.Peek(maxHeaderBytes)
-	if err != nil && err != io.EOF {
+// Read reads and checks a backup. Editors may have added a byte order mark, stored it in UTF-16 or changed the ends of its
+// lines. Read refuses other input early: after maxHeaderBytes if that is no backup, and at the first line that cannot belong to one.
+func Read(ctx context.Context, r io.Reader) (*Snapshot, error) {
+	s := &Snapshot{}
+	var compressed bytes.Buffer
+	compressor := s2.NewWriter(&compressed, s2.WriterConcurrency(1))
+	var err error
+	s.Summary, err = scan(ctx, "checking znodes", 0, io.TeeReader(r, compressor), func(n Node) error {
+		s.highestEpoch = max(s.highestEpoch, epochIn(n))
+		if n.Path == zkmeta.BrokerSequencePath || n.Path == zkmeta.ProducerIDBlockPath {
+			s.numbers = append(s.numbers, n)
+		}
+		return nil
+	})
+	if err := errors.Join(err, compressor.Close()); err != nil {
 		return nil, err
 	}
-	// Without its zero bytes, ASCII in UTF-16 is ASCII again.
-	first, _, _ := bytes.Cut(bytes.ReplaceAll(begin, []byte{0}, nil), []byte("\n"))
-	if err == nil && !bytes.Contains(first, []byte(`"`+kind+`"`)) {
-		if isGzip(begin) {
-			return nil, errCompressed
-		}
-		return nil, errNoBackup
-	}
-	isUTF16 := bytes.IndexByte(begin[:min(len(begin), 4)], 0) >= 0
-	var data []byte
-	for number, start := 1, 0; ; {
-		part, err := in.ReadSlice('\n')
-		data = append(data, part...)
-		switch line := data[start:]; {
-		case len(line) > maxLineBytes:
-			return nil, fmt.Errorf("line %d of the backup is damaged: it has more than %d MiB", number, maxLineBytes>>20)
-		case err == bufio.ErrBufferFull:
-			continue
-		case err == io.EOF:
-			return data, nil
-		case err != nil:
-			return nil, err
-		case number > 1 && !isUTF16 && len(bytes.TrimSpace(line)) > 0 && !json.Valid(line):
-			_, err := Parse(append(data, '}')) // it names the first mistake; the added byte says that the file goes on
-			return nil, err
-		}
-		number, start = number+1, len(data)
-	}
+	s.compressed = compressed.Bytes()
+	return s, nil
 }
 
-func isGzip(begin []byte) bool { return bytes.HasPrefix(begin, []byte{0x1f, 0x8b}) }
+// each calls visit for each node, in the order of the file. what names the work in reports of progress.
+func (s *Snapshot) each(ctx context.Context, what string, visit func(Node) error) error {
+	_, err := scan(ctx, what, s.Nodes, s2.NewReader(bytes.NewReader(s.compressed)), visit)
+	return err
+}
 
-// Parse reads a backup. Editors may have added a byte order mark, stored it in UTF-16 or changed the
-// ends of its lines.
-func Parse(data []byte) (*Snapshot, error) {
-	if isGzip(data) {
-		return nil, errCompressed
-	}
-	text, err := properties.Text(data)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errNoBackup, err)
-	}
-	first, rest, _ := strings.Cut(text, "\n")
-	var h header
-	if err := json.Unmarshal([]byte(first), &h); err != nil || h.Kind != kind {
-		if len(text) < len(kind) {
-			return nil, fmt.Errorf("%w: it has only %d bytes", errNoBackup, len(data))
-		}
-		return nil, errNoBackup
-	}
-	if h.Format != Format {
-		return nil, fmt.Errorf("the backup has format %d, and this release reads format %d: use Gracchus %s, which wrote it, or a later one", h.Format, Format, h.Program)
-	}
-	s := &Snapshot{Created: h.Created, Program: h.Program, Cluster: h.Cluster, Owner: h.Owner}
+// scan calls visit for each node of a file. Only its result says whether the file is whole. what and total are for reports of progress.
+func scan(ctx context.Context, what string, total int, r io.Reader, visit func(Node) error) (Summary, error) {
+	const nodesPerReport = 10_000
+	in := bom.NewReader(r, maxHeaderBytes)
 	sum := sha256.New()
-	add(sum, first)
+	s, err := readHeader(in, sum)
+	if err != nil {
+		return s, err
+	}
+	var text []byte
 	for number := 2; ; number++ {
-		var text string
-		text, rest, _ = strings.Cut(rest, "\n")
+		text, err = readLine(in, text[:0], number)
+		if err != nil {
+			return s, err
+		}
 		var l line
-		if err := json.Unmarshal([]byte(text), &l); err != nil {
-			if rest == "" {
-				return nil, errCutOff
+		if err := json.Unmarshal(text, &l); err != nil {
+			if _, end := in.Peek(1); end == io.EOF {
+				return s, errCutOff
 			}
-			return nil, fmt.Errorf("line %d of the backup is damaged: %w", number, err)
+			return s, fmt.Errorf("line %d of the backup is damaged: %w", number, err)
 		}
 		if l.Path == "" {
-			switch {
-			case l.SHA256 != hex.EncodeToString(sum.Sum(nil)) || l.Nodes == nil || *l.Nodes != len(s.Nodes):
-				return nil, errChanged
-			case strings.TrimSpace(rest) != "":
-				return nil, errors.New("the backup goes on after its end: two files were probably joined")
+			if l.SHA256 != hex.EncodeToString(sum.Sum(nil)) || l.Nodes == nil || *l.Nodes != s.Nodes {
+				return s, errChanged
 			}
-			return s, nil
+			return s, checkEnd(in)
 		}
 		add(sum, text)
 		if err := zkproto.CheckPath(l.Path); err != nil {
-			return nil, fmt.Errorf("line %d of the backup: %w", number, err)
+			return s, fmt.Errorf("line %d of the backup: %w", number, err)
 		}
 		n := Node{Path: l.Path, Data: l.Base64, Stat: session.Stat{Version: l.Version}}
 		if l.Data != nil {
 			n.Data = []byte(*l.Data)
 		}
-		s.Nodes = append(s.Nodes, n)
+		if err := visit(n); err != nil {
+			return s, err
+		}
+		s.count(n)
+		if s.Nodes%nodesPerReport == 0 {
+			progress.Report(ctx, progress.Step{What: what, Done: s.Nodes, Total: total})
+		}
+	}
+}
+
+// readHeader reads the first line, and adds it to the checksum.
+func readHeader(in *bufio.Reader, sum hash.Hash) (Summary, error) {
+	if begin, _ := in.Peek(2); bytes.Equal(begin, []byte{0x1f, 0x8b}) {
+		return Summary{}, errCompressed
+	}
+	first, err := in.ReadSlice('\n')
+	switch {
+	case err == io.EOF && len(first) < len(kind):
+		return Summary{}, fmt.Errorf("%w: it has only %d bytes", errNoBackup, len(first))
+	case err != nil && err != io.EOF && err != bufio.ErrBufferFull:
+		return Summary{}, fmt.Errorf("read the backup: %w", err)
+	}
+	var h header
+	if err := json.Unmarshal(first, &h); err != nil || h.Kind != kind {
+		return Summary{}, errNoBackup
+	}
+	if h.Format != Format {
+		return Summary{}, fmt.Errorf("the backup has format %d, and this release reads format %d: use Gracchus %s, which wrote it, or a later one", h.Format, Format, h.Program)
+	}
+	add(sum, first)
+	return Summary{Created: h.Created, Program: h.Program, Cluster: h.Cluster, Owner: h.Owner}, nil
+}
+
+// readLine appends the next line to text. At the end of the file, that is nothing.
+func readLine(in *bufio.Reader, text []byte, number int) ([]byte, error) {
+	for {
+		part, err := in.ReadSlice('\n')
+		text = append(text, part...)
+		switch {
+		case len(text) > maxLineBytes:
+			return nil, fmt.Errorf("line %d of the backup is damaged: it has more than %d MiB", number, maxLineBytes>>20)
+		case err == nil || err == io.EOF:
+			return text, nil
+		case err != bufio.ErrBufferFull:
+			return nil, fmt.Errorf("read the backup: %w", err)
+		}
+	}
+}
+
+// checkEnd makes sure that only white space follows the last line.
+func checkEnd(in *bufio.Reader) error {
+	for {
+		r, _, err := in.ReadRune()
+		switch {
+		case err == io.EOF:
+			return nil
+		case err != nil:
+			return fmt.Errorf("read the backup: %w", err)
+		case !unicode.IsSpace(r):
+			return errors.New("the backup goes on after its end: two files were probably joined")
+		}
 	}
 }
 
 // add adds a line as it was written.
-func add(sum hash.Hash, text string) { io.WriteString(sum, strings.TrimSuffix(text, "\r")+"\n") }
+func add(sum hash.Hash, text []byte) {
+	text = bytes.TrimSuffix(text, []byte("\n"))
+	sum.Write(bytes.TrimSuffix(text, []byte("\r")))
+	sum.Write([]byte("\n"))
+}

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -16,19 +17,58 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-func written(t testing.TB) ([]byte, *Snapshot) {
+// content is a backup with its nodes in a list.
+type content struct {
+	Summary
+	nodes []Node
+}
+
+func (c content) file(t testing.TB) []byte {
 	t.Helper()
-	s := &Snapshot{Created: time.Unix(1_790_000_000, 0).UTC(), Program: "9.9", Cluster: "abc", Owner: "sasl:kafka", Nodes: []Node{
+	var out bytes.Buffer
+	err := c.write(&out, func(add func(Node) error) (err error) {
+		for _, n := range c.nodes {
+			err = errors.Join(err, add(n))
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out.Bytes()
+}
+
+func (c content) snapshot(t testing.TB) *Snapshot {
+	t.Helper()
+	s, err := Read(t.Context(), bytes.NewReader(c.file(t)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func parse(data []byte) (c content, err error) {
+	s, err := Read(context.Background(), bytes.NewReader(data))
+	if err != nil {
+		return c, err
+	}
+	c.Summary = s.Summary
+	err = s.each(context.Background(), "", func(n Node) error {
+		c.nodes = append(c.nodes, n)
+		return nil
+	})
+	return c, err
+}
+
+func written(t testing.TB) ([]byte, content) {
+	t.Helper()
+	s := content{Summary{Created: time.Unix(1_790_000_000, 0).UTC(), Program: "9.9", Cluster: "abc", Owner: "sasl:kafka", Nodes: 4}, []Node{
 		{Path: "/brokers"},
 		{Path: "/brokers/seqid", Data: []byte{}, Stat: session.Stat{Version: 3}},
 		{Path: "/config/users/<default>", Data: []byte(`{"version":1,"config":{"a":"ü & \u2028"}}`)},
 		{Path: "/consumers/x", Data: []byte{0xff, 0, '\n'}},
 	}}
-	var out bytes.Buffer
-	if err := s.Write(&out); err != nil {
-		t.Fatal(err)
-	}
-	return out.Bytes(), s
+	return s.file(t), s
 }
 
 // People open files in editors, which save them in their own way. The content is the same.
@@ -46,7 +86,7 @@ func TestBackupsAsPeopleSaveThem(t *testing.T) {
 		"without the last line end": bytes.TrimSuffix(data, []byte("\n")),
 		"with an empty line more":   append(bytes.Clone(data), '\n'),
 	} {
-		if got, err := Parse(saved); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := parse(saved); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
@@ -56,14 +96,14 @@ func TestBackupsAsPeopleSaveThem(t *testing.T) {
 func TestDamagedBackups(t *testing.T) {
 	data, _ := written(t)
 	for n := range len(data) - 1 {
-		if _, err := Parse(data[:n]); err == nil {
+		if _, err := parse(data[:n]); err == nil {
 			t.Fatalf("the first %d of %d bytes are accepted", n, len(data))
 		}
 	}
 	for i := range data {
 		changed := bytes.Clone(data)
 		changed[i] ^= 1
-		if got, err := Parse(changed); err == nil {
+		if got, err := parse(changed); err == nil {
 			t.Fatalf("a changed byte at %d is accepted: %+v", i, got)
 		}
 	}
@@ -77,7 +117,7 @@ func TestDamagedBackups(t *testing.T) {
 		"compressed":        {"\x1f\x8b\x08", "gunzip"},
 		"newer":             {strings.Replace(string(data), `"format":1`, `"format":2`, 1), "use Gracchus 9.9, which wrote it"},
 	} {
-		if _, err := Parse([]byte(test.content)); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := parse([]byte(test.content)); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v, want %q", name, err, test.want)
 		}
 	}
@@ -92,15 +132,11 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Add(real)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		s, err := Parse(data)
+		s, err := parse(data)
 		if err != nil {
 			return
 		}
-		var out bytes.Buffer
-		if err := s.Write(&out); err != nil {
-			t.Fatal(err)
-		}
-		if again, err := Parse(out.Bytes()); err != nil && !errors.Is(err, errNoBackup) || again == nil || len(again.Nodes) != len(s.Nodes) {
+		if again, err := parse(s.file(t)); err != nil || len(again.nodes) != len(s.nodes) {
 			t.Fatalf("%v after writing it again", err)
 		}
 	})
@@ -138,28 +174,20 @@ func TestReadRefusesOtherFilesEarly(t *testing.T) {
 		{header, "x", "line 2 of the backup is damaged: it has more than 64 MiB", maxLineBytes + 2*maxHeaderBytes},
 	} {
 		rest := &endless{text: c.rest}
-		if _, err := Read(io.MultiReader(strings.NewReader(c.begin), rest)); err == nil || !strings.Contains(err.Error(), c.want) || rest.read > c.most {
+		if _, err := Read(t.Context(), io.MultiReader(strings.NewReader(c.begin), rest)); err == nil || !strings.Contains(err.Error(), c.want) || rest.read > c.most {
 			t.Errorf("%q and %q: %v after %d bytes, want %q after at most %d", c.begin, c.rest, err, rest.read, c.want, c.most)
 		}
 	}
 }
 
 func TestReadAcceptsLargeBackups(t *testing.T) {
-	var file bytes.Buffer
-	s := &Snapshot{Cluster: "abc", Nodes: []Node{{Path: "/a", Data: bytes.Repeat([]byte("\u010a"), 3*maxHeaderBytes)}, {Path: "/b"}}}
-	if err := s.Write(&file); err != nil {
-		t.Fatal(err)
-	}
+	file := bytes.NewBuffer(content{nodes: []Node{{Path: "/a", Data: bytes.Repeat([]byte("\u010a"), 3*maxHeaderBytes)}, {Path: "/b"}}}.file(t))
 	wide := []byte{0xff, 0xfe}
 	for _, unit := range utf16.Encode([]rune(file.String())) {
 		wide = binary.LittleEndian.AppendUint16(wide, unit)
 	}
 	for name, content := range map[string][]byte{"UTF-8": file.Bytes(), "UTF-16": wide, "CRLF": bytes.ReplaceAll(file.Bytes(), []byte("\n"), []byte("\r\n"))} {
-		data, err := Read(bytes.NewReader(content))
-		if err == nil {
-			_, err = Parse(data)
-		}
-		if err != nil {
+		if _, err := parse(content); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -34,6 +34,9 @@ const (
 
 var errUnfinished = errors.New("a restore of this cluster has not finished: repeat it first")
 
+// holdsMarker reports whether a znode is that of the marker, or its parent.
+func holdsMarker(path string) bool { return path == zkmeta.ClusterIDPath || path == "/cluster" }
+
 func parseMarker(data []byte) (m marker, ok bool) {
 	err := json.Unmarshal(data, &m)
 	return m, err == nil && m.Source != ""

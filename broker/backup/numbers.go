@@ -22,22 +22,20 @@ func nextEpoch(known int32) (int32, error) {
 	return max(known, 0) + review.EpochMargin, nil
 }
 
-// highestEpoch returns the highest leader epoch and controller epoch in the znodes. It ignores data
+// epochIn returns the highest leader epoch or controller epoch in a znode, or 0. It ignores data
 // that cannot be read, as the controller does.
-func highestEpoch(all []Node) (highest int32) {
-	for _, n := range all {
-		if tp, ok := statePartition(n.Path); ok {
-			if s, err := zkmeta.DecodePartitionState(tp, n.Data); err == nil {
-				highest = max(highest, s.LeaderEpoch, s.ControllerEpoch)
-			}
+func epochIn(n Node) int32 {
+	if tp, ok := statePartition(n.Path); ok {
+		if s, err := zkmeta.DecodePartitionState(tp, n.Data); err == nil {
+			return max(s.LeaderEpoch, s.ControllerEpoch)
 		}
 	}
-	if n := find(all, zkmeta.ControllerEpochPath); n != nil {
+	if n.Path == zkmeta.ControllerEpochPath {
 		if epoch, err := zkmeta.DecodeControllerEpoch(n.Data); err == nil {
-			highest = max(highest, epoch)
+			return epoch
 		}
 	}
-	return highest
+	return 0
 }
 
 // highestLogEpoch returns the highest leader epoch in log directories.
@@ -86,8 +84,11 @@ func restoredState(epoch int32) ([]byte, error) {
 // znodes.
 func statePartition(path string) (tp protocol.TopicPartition, ok bool) {
 	below, ok := strings.CutPrefix(path, zkmeta.TopicsPath+"/")
+	if !ok || !strings.HasSuffix(below, "/state") {
+		return tp, false
+	}
 	parts := strings.Split(below, "/")
-	if !ok || len(parts) != 4 || parts[1] != "partitions" || parts[3] != "state" {
+	if len(parts) != 4 || parts[1] != "partitions" {
 		return tp, false
 	}
 	number, err := strconv.ParseInt(parts[2], 10, 32)

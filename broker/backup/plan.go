@@ -88,7 +88,7 @@ func PlanRebuild(dirs []storage.InspectedDir, e *Existing) (p *Plan, err error) 
 			topics[recovered] = append(topics[recovered], logs...)
 		}
 	}
-	p.epoch, err = nextEpoch(max(highestEpoch(e.nodes), highestLogEpoch(dirs), e.marker.Epoch))
+	p.epoch, err = nextEpoch(max(e.highestEpoch, highestLogEpoch(dirs), e.marker.Epoch))
 	return p, err
 }
 

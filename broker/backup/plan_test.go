@@ -71,9 +71,9 @@ func (s *site) lead(topic string, broker, epoch int32) {
 // restore restores a backup in which topic t has id A and one partition on broker 1.
 func (s *site) restore() {
 	s.t.Helper()
-	backup := &Snapshot{Cluster: "abc", Nodes: []Node{{Path: "/brokers"}, {Path: "/brokers/seqid"}, {Path: "/brokers/topics"},
+	backup := content{Summary{Cluster: "abc"}, []Node{{Path: "/brokers"}, {Path: "/brokers/seqid"}, {Path: "/brokers/topics"},
 		{Path: "/brokers/topics/t", Data: fmt.Appendf(nil, `{"version":3,"topic_id":"%v","partitions":{"0":[1]}}`, idA)}}}
-	if err := Restore(s.t.Context(), s.zk, backup, &Existing{}); err != nil {
+	if err := Restore(s.t.Context(), s.zk, backup.snapshot(s.t), &Existing{}); err != nil {
 		s.t.Fatal(err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -25,29 +26,43 @@ type Existing struct {
 	// or a restore of a backup was interrupted.
 	Empty bool
 
-	nodes  []Node
-	marker marker
+	nodes        []Node // sorted
+	highestEpoch int32
+	marker       marker
 }
 
 // Inspect reads what is in ZooKeeper. The error names the brokers that run. They must stop first,
 // because they would ignore the restored state.
 func Inspect(ctx context.Context, zk *session.Client) (*Existing, error) {
-	all, err := Tree(ctx, zk, "")
+	return inspect(ctx, zk, func(Node) bool { return true })
+}
+
+// Survey is like Inspect, but keeps only the znodes of the first levels. That is enough for [Restore], and not for a plan.
+func Survey(ctx context.Context, zk *session.Client) (*Existing, error) {
+	return inspect(ctx, zk, func(n Node) bool { return kindOf(n.Path).level <= trunkLevels })
+}
+
+func inspect(ctx context.Context, zk *session.Client, keep func(Node) bool) (*Existing, error) {
+	t, err := openStopped(ctx, zk)
 	if err != nil {
 		return nil, err
 	}
-	var running []string
-	e := &Existing{Topics: countTopics(all), Empty: true, nodes: all}
-	for _, n := range all {
-		if id, ok := strings.CutPrefix(n.Path, zkmeta.BrokerIDsPath+"/"); ok {
-			running = append(running, id)
+	e := &Existing{Empty: true}
+	err = t.inOrder(ctx, func(n Node) error {
+		if _, ok := topicAt(n.Path); ok {
+			e.Topics++
+		}
+		if keep(n) {
+			e.nodes = append(e.nodes, n)
 		}
 		e.Empty = e.Empty && len(n.Data) == 0
+		e.highestEpoch = max(e.highestEpoch, epochIn(n))
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	if len(running) > 0 {
-		return nil, fmt.Errorf("stop all brokers first: ZooKeeper has registrations of the brokers %s (a killed broker stays registered for zookeeper.session.timeout.ms)", strings.Join(running, ", "))
-	}
-	if n := find(all, zkmeta.ClusterIDPath); n != nil && len(n.Data) > 0 {
+	if n := find(e.nodes, zkmeta.ClusterIDPath); n != nil && len(n.Data) > 0 {
 		var restoring bool
 		if e.marker, restoring = parseMarker(n.Data); restoring {
 			e.Cluster, e.Empty = e.marker.Cluster, e.marker.Source == fromFile
@@ -58,10 +73,28 @@ func Inspect(ctx context.Context, zk *session.Client) (*Existing, error) {
 	return e, nil
 }
 
+// openStopped opens the tree of a cluster in which no broker runs. The error names those that do.
+func openStopped(ctx context.Context, zk *session.Client) (*treeReader, error) {
+	t, err := openTree(ctx, zk, "")
+	if err != nil {
+		return nil, err
+	}
+	var running []string
+	for _, path := range t.branches {
+		if id, ok := strings.CutPrefix(path, zkmeta.BrokerIDsPath+"/"); ok {
+			running = append(running, id)
+		}
+	}
+	if len(running) > 0 {
+		return nil, fmt.Errorf("stop all brokers first: ZooKeeper has registrations of the brokers %s (a killed broker stays registered for zookeeper.session.timeout.ms)", strings.Join(running, ", "))
+	}
+	return t, nil
+}
+
 // CheckCluster returns an error if the log directories or ZooKeeper belong to another cluster than the backup.
 // One other cluster may be replaced: a broker with empty log directories may have created it after ZooKeeper
 // lost its data. Then it has no topics, and dirs belong to the backup's cluster.
-func (s *Snapshot) CheckCluster(e *Existing, dirs []storage.InspectedDir) error {
+func (s Summary) CheckCluster(e *Existing, dirs []storage.InspectedDir) error {
 	ownDirs := false
 	for _, d := range dirs {
 		if d.ClusterID != "" && d.ClusterID != s.Cluster {
@@ -78,7 +111,7 @@ func (s *Snapshot) CheckCluster(e *Existing, dirs []storage.InspectedDir) error 
 
 // checkUnchanged returns an error if a broker or another restore has used ZooKeeper since Inspect.
 func (e *Existing) checkUnchanged(ctx context.Context, zk *session.Client) error {
-	now, err := Inspect(ctx, zk)
+	now, err := Survey(ctx, zk)
 	if err == nil && (now.Cluster != e.Cluster || now.marker.Epoch != e.marker.Epoch || !bytes.Equal(now.Data(zkmeta.ControllerEpochPath), e.Data(zkmeta.ControllerEpochPath))) {
 		return errors.New("a broker or another restore has changed ZooKeeper meanwhile: repeat the command")
 	}
@@ -115,14 +148,22 @@ func (e *Existing) review() (*review.State, error) {
 	return s, nil
 }
 
-// Restore replaces everything that Inspect has found with the content of a backup, and begins a review. dirs
+// Restore replaces the cluster in ZooKeeper with the content of a backup, and begins a review. dirs
 // are the log directories that the caller can see. They may have epochs from an earlier restore.
 func Restore(ctx context.Context, zk *session.Client, s *Snapshot, e *Existing, dirs ...storage.InspectedDir) error {
-	epoch, err := nextEpoch(max(highestEpoch(s.Nodes), highestEpoch(e.nodes), highestLogEpoch(dirs), e.marker.Epoch))
+	epoch, err := nextEpoch(max(s.highestEpoch, e.highestEpoch, highestLogEpoch(dirs), e.marker.Epoch))
 	if err != nil {
 		return err
 	}
-	nodes, err := s.continued(e, epoch, time.Now())
+	now := time.Now()
+	c := continuation{epoch: epoch, awaited: map[string][]byte{}}
+	if c.state, err = restoredState(epoch); err != nil {
+		return err
+	}
+	if c.producerIDs, err = nextProducerIDs(now, 0, s.numbers, e.nodes); err != nil {
+		return err
+	}
+	old, err := openStopped(ctx, zk) // a broker may have started since e was read
 	if err != nil {
 		return err
 	}
@@ -130,13 +171,13 @@ func Restore(ctx context.Context, zk *session.Client, s *Snapshot, e *Existing, 
 	if err := m.begin(ctx, zk); err != nil {
 		return err
 	}
-	if err := removeAll(ctx, zk, e.nodes); err != nil {
+	if err := old.remove(ctx); err != nil {
 		return err
 	}
-	if err := createAll(ctx, zk, nodes); err != nil {
+	if err := c.create(ctx, zk, s, now); err != nil {
 		return err
 	}
-	if n := find(s.Nodes, zkmeta.BrokerSequencePath); n != nil && n.Stat.Version > 0 {
+	if n := find(s.numbers, zkmeta.BrokerSequencePath); n != nil && n.Stat.Version > 0 {
 		if err := skipBrokerIDs(ctx, zk, n.Stat.Version); err != nil {
 			return err
 		}
@@ -147,48 +188,85 @@ func Restore(ctx context.Context, zk *session.Client, s *Snapshot, e *Existing, 
 	return m.finish(ctx, zk)
 }
 
-// continued returns the nodes of a backup with numbers above all that were used since.
-func (s *Snapshot) continued(e *Existing, epoch int32, now time.Time) ([]Node, error) {
-	state, err := restoredState(epoch)
+// remove deletes the znodes of the cluster, but for the marker.
+func (t *treeReader) remove(ctx context.Context) error {
+	err := t.eachPart(ctx, "deleting", func(part []Node, _ string) error { return removeAll(ctx, t.zk, part) })
 	if err != nil {
-		return nil, err
+		return err
 	}
-	ids, err := nextProducerIDs(now, 0, s.Nodes, e.nodes)
+	return removeAll(ctx, t.zk, t.trunk)
+}
+
+// continuation gives the nodes of a backup numbers above all that were used since.
+type continuation struct {
+	epoch       int32
+	state       []byte // of each partition
+	producerIDs []byte
+	// awaited has the data of the znodes that the topics so far need for their partitions, and that have not come yet.
+	// Partitions that were very new during the backup have none. The controller would take them for empty ones, and let any
+	// replica lead.
+	awaited map[string][]byte
+}
+
+// create creates the znodes of a backup, and those of its review.
+func (c continuation) create(ctx context.Context, zk *session.Client, s *Snapshot, now time.Time) error {
+	out := creator{zk: zk}
+	if err := out.add(ctx, reviewNodes(review.Root{Restored: now.UTC()})...); err != nil {
+		return err
+	}
+	err := s.each(ctx, "writing znodes", func(n Node) error {
+		nodes, err := c.nodesFor(n)
+		if err != nil {
+			return err
+		}
+		return out.add(ctx, nodes...)
+	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	nodes := make([]Node, 0, len(s.Nodes))
-	for _, n := range s.Nodes {
-		if _, ok := statePartition(n.Path); ok {
-			n.Data = state
+	for _, path := range slices.Sorted(maps.Keys(c.awaited)) {
+		if err := out.add(ctx, Node{Path: path, Data: c.awaited[path]}); err != nil {
+			return err
 		}
-		if n.Data, err = withoutCut(n); err != nil {
-			return nil, err
-		}
-		switch n.Path {
-		case zkmeta.ClusterIDPath, "/cluster": // see marker
-			continue
-		case zkmeta.ControllerEpochPath:
-			n.Data = zkmeta.EncodeControllerEpoch(epoch)
-		case zkmeta.ProducerIDBlockPath:
-			n.Data = ids
-		}
-		nodes = append(nodes, n)
 	}
-	nodes = append(nodes, reviewNodes(review.Root{Restored: now.UTC()})...)
-	for _, n := range s.Nodes {
-		name, ok := topicOf(n.Path)
-		if !ok || n.Path != zkmeta.TopicPath(name) {
-			continue
-		}
-		assignment, _ := zkmeta.DecodeTopicAssignment(name, n.Data) // the controller reports a damaged one
-		var restored review.Topic
-		if !assignment.ID.IsZero() {
-			restored.ID = assignment.ID.String()
-		}
-		nodes = append(append(nodes, Node{Path: review.TopicPath(name), Data: review.Encode(restored)}), s.missingStates(name, assignment, state)...)
+	return out.flush(ctx)
+}
+
+// nodesFor returns what a node of the backup becomes.
+func (c continuation) nodesFor(n Node) (nodes []Node, err error) {
+	delete(c.awaited, n.Path)
+	if name, ok := topicAt(n.Path); ok {
+		return []Node{n, c.beginTopic(name, n.Data)}, nil
 	}
-	return nodes, nil
+	switch _, isState := statePartition(n.Path); {
+	case holdsMarker(n.Path):
+		return nil, nil
+	case isState:
+		n.Data = c.state
+	case n.Path == zkmeta.ControllerEpochPath:
+		n.Data = zkmeta.EncodeControllerEpoch(c.epoch)
+	case n.Path == zkmeta.ProducerIDBlockPath:
+		n.Data = c.producerIDs
+	default:
+		n.Data, err = withoutCut(n)
+	}
+	return []Node{n}, err
+}
+
+// beginTopic notes the znodes of a topic's partitions as awaited. It returns the topic's znode in the review.
+func (c continuation) beginTopic(name string, data []byte) Node {
+	assignment, _ := zkmeta.DecodeTopicAssignment(name, data) // the controller reports a damaged one
+	c.awaited[zkmeta.TopicPartitionsPath(name)] = nil
+	for number := range assignment.Partitions {
+		tp := protocol.TopicPartition{Topic: name, Partition: number}
+		c.awaited[zkmeta.PartitionPath(tp)] = nil
+		c.awaited[zkmeta.PartitionStatePath(tp)] = c.state
+	}
+	var restored review.Topic
+	if !assignment.ID.IsZero() {
+		restored.ID = assignment.ID.String()
+	}
+	return Node{Path: review.TopicPath(name), Data: review.Encode(restored)}
 }
 
 // withoutCut returns a node's data. A mirror's topic that was discarding follows instead. Otherwise its leaders would cut all
@@ -207,52 +285,9 @@ func withoutCut(n Node) ([]byte, error) {
 	return zkmeta.EncodeConfig(values)
 }
 
-// missingStates returns the znodes of partitions that were so new during the backup that they had no state. The
-// controller would take them for empty ones, and let any replica lead.
-func (s *Snapshot) missingStates(topic string, assignment zkmeta.TopicAssignment, state []byte) []Node {
-	nodes := []Node{{Path: zkmeta.TopicPartitionsPath(topic)}}
-	for number := range assignment.Partitions {
-		tp := protocol.TopicPartition{Topic: topic, Partition: number}
-		nodes = append(nodes, Node{Path: zkmeta.PartitionPath(tp)}, Node{Path: zkmeta.PartitionStatePath(tp), Data: state})
-	}
-	return slices.DeleteFunc(nodes, func(n Node) bool { return find(s.Nodes, n.Path) != nil })
-}
-
 // reviewNodes returns the znodes of a review without topics.
 func reviewNodes(root review.Root) []Node {
 	return []Node{{Path: review.Path, Data: review.Encode(root)}, {Path: review.TopicsPath}, {Path: review.ReportsPath}, {Path: review.BrokersPath}}
-}
-
-// removeAll deletes nodes, children first. all is sorted. The cluster's id stays, see marker.
-func removeAll(ctx context.Context, zk *session.Client, all []Node) error {
-	var ops []session.Op
-	var paths []string
-	for _, n := range slices.Backward(all) {
-		if n.Path != zkmeta.ClusterIDPath && n.Path != "/cluster" {
-			ops, paths = append(ops, session.Delete(n.Path, session.AnyVersion)), append(paths, n.Path)
-		}
-	}
-	for i, r := range zk.Do(ctx, 0, ops...) {
-		if r.Err != nil && !errors.Is(r.Err, session.ErrNoNode) {
-			return fmt.Errorf("delete the znode %s: %w", paths[i], r.Err)
-		}
-	}
-	return nil
-}
-
-// createAll creates nodes. Parents come before their children in all.
-func createAll(ctx context.Context, zk *session.Client, all []Node) error {
-	ops := make([]session.Op, len(all))
-	for i, n := range all {
-		ops[i] = session.Create(n.Path, n.Data, session.Persistent)
-	}
-	for i, r := range zk.Do(ctx, 0, ops...) {
-		if r.Err == nil || r.Resent && errors.Is(r.Err, session.ErrNodeExists) {
-			continue
-		}
-		return fmt.Errorf("create the znode %s: %w", all[i].Path, r.Err)
-	}
-	return nil
 }
 
 // skipBrokerIDs makes sure that no new broker gets the id of another one. used is how many ids were

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -83,32 +84,36 @@ func text(all []Node) string {
 	return out.String()
 }
 
-func take(t *testing.T, zk *session.Client) *Snapshot {
+func take(t *testing.T, zk *session.Client) content {
 	t.Helper()
-	s, err := Take(t.Context(), zk, "")
+	var file bytes.Buffer
+	if _, err := Save(t.Context(), zk, "", &file); err != nil {
+		t.Fatal(err)
+	}
+	c, err := parse(file.Bytes())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s
+	return c
 }
 
 func TestRestoreOfKafkasTree(t *testing.T) {
 	from, to := connect(t, nil), connect(t, nil)
 	kafkaCluster(t, from)
 	s := take(t, from)
-	existing, err := Inspect(t.Context(), to)
+	existing, err := Survey(t.Context(), to)
 	if err != nil || !existing.Empty {
 		t.Fatalf("a new ZooKeeper has %+v, %v", existing, err)
 	}
-	if err := Restore(t.Context(), to, s, existing); err != nil {
+	if err := Restore(t.Context(), to, s.snapshot(t), existing); err != nil {
 		t.Fatal(err)
 	}
 	got := take(t, to)
-	if got.Cluster != s.Cluster || got.Topics() != s.Topics() || got.Topics() < 3 {
+	if got.Cluster != s.Cluster || got.Topics != s.Topics || got.Topics < 3 {
 		t.Errorf("restored %+v of %+v", got.Cluster, s.Cluster)
 	}
-	for _, n := range s.Nodes {
-		there := find(got.Nodes, n.Path)
+	for _, n := range s.nodes {
+		there := find(got.nodes, n.Path)
 		if there == nil {
 			t.Errorf("%s is missing", n.Path)
 			continue
@@ -119,27 +124,27 @@ func TestRestoreOfKafkasTree(t *testing.T) {
 			t.Errorf("%s was %q and is %q", n.Path, n.Data, there.Data)
 		}
 	}
-	if state := find(got.Nodes, "/brokers/topics/orders/partitions/1/state"); string(state.Data) != `{"version":1,"leader":-1,"leader_epoch":1000001,"isr":[],"controller_epoch":1000001}` {
+	if state := find(got.nodes, "/brokers/topics/orders/partitions/1/state"); string(state.Data) != `{"version":1,"leader":-1,"leader_epoch":1000001,"isr":[],"controller_epoch":1000001}` {
 		t.Errorf("the state is %s", state.Data)
 	}
 	for _, path := range []string{"/controller", "/brokers/ids/1", "/config/changes/config_change_0000000000", "/kafka-acl-changes/acl_changes_0000000000"} {
-		if find(got.Nodes, path) != nil {
+		if find(got.nodes, path) != nil {
 			t.Errorf("%s was restored", path)
 		}
 	}
 	// The next restore over this cluster continues all numbers once more.
-	before, _ := zkmeta.DecodeProducerIDBlock(find(got.Nodes, zkmeta.ProducerIDBlockPath).Data)
-	if existing, err = Inspect(t.Context(), to); err != nil || existing.Empty || existing.Cluster != s.Cluster || existing.Topics != s.Topics() {
+	before, _ := zkmeta.DecodeProducerIDBlock(find(got.nodes, zkmeta.ProducerIDBlockPath).Data)
+	if existing, err = Survey(t.Context(), to); err != nil || existing.Empty || existing.Cluster != s.Cluster || existing.Topics != s.Topics {
 		t.Fatalf("the restored cluster is %+v, %v", existing, err)
 	}
-	if err := Restore(t.Context(), to, s, existing); err != nil {
+	if err := Restore(t.Context(), to, s.snapshot(t), existing); err != nil {
 		t.Fatal(err)
 	}
 	got = take(t, to)
-	if after, _ := zkmeta.DecodeProducerIDBlock(find(got.Nodes, zkmeta.ProducerIDBlockPath).Data); after.First <= before.Last {
+	if after, _ := zkmeta.DecodeProducerIDBlock(find(got.nodes, zkmeta.ProducerIDBlockPath).Data); after.First <= before.Last {
 		t.Errorf("producer ids %+v follow on %+v", after, before)
 	}
-	if epoch := string(find(got.Nodes, zkmeta.ControllerEpochPath).Data); epoch != "2000001" {
+	if epoch := string(find(got.nodes, zkmeta.ControllerEpochPath).Data); epoch != "2000001" {
 		t.Errorf("the controller epoch is %s", epoch)
 	}
 }
@@ -147,7 +152,7 @@ func TestRestoreOfKafkasTree(t *testing.T) {
 func TestRestoreBesideRunningBrokers(t *testing.T) {
 	zk := connect(t, nil)
 	kafkaCluster(t, zk)
-	if _, err := Inspect(t.Context(), zk); err == nil || !strings.Contains(err.Error(), "registrations of the brokers 1") {
+	if _, err := Survey(t.Context(), zk); err == nil || !strings.Contains(err.Error(), "registrations of the brokers 1") {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -158,11 +163,11 @@ func TestInterruptedRestore(t *testing.T) {
 	kafkaCluster(t, from)
 	s := take(t, from)
 	whole := ""
-	for after := 1; ; after += 7 {
+	for after := 1; ; after++ {
 		server := zkmetatest.Embedded(t)
 		relay := zkmetatest.NewRelay(server.Dial)
 		zk, other := connect(t, relay.Dial), connect(t, server.Dial)
-		existing, err := Inspect(t.Context(), zk)
+		existing, err := Survey(t.Context(), zk)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -177,30 +182,30 @@ func TestInterruptedRestore(t *testing.T) {
 			}
 			return false
 		})
-		err = Restore(ctx, zk, s, existing)
+		err = Restore(ctx, zk, s.snapshot(t), existing)
 		kill()
 		if err != nil {
 			if id, err := zkmeta.New(other).Cluster.ID(t.Context(), false); id != "" && err == nil {
 				t.Fatalf("after %d writes a broker can start", after)
 			}
-			again, err := Inspect(t.Context(), other)
+			again, err := Survey(t.Context(), other)
 			if err != nil || !again.Empty {
 				t.Fatalf("after %d writes: %+v, %v", after, again, err)
 			}
-			if err := Restore(t.Context(), other, s, again); err != nil {
+			if err := Restore(t.Context(), other, s.snapshot(t), again); err != nil {
 				t.Fatalf("after %d writes: %v", after, err)
 			}
 		}
 		got := take(t, other)
 		names := ""
-		for _, n := range got.Nodes {
+		for _, n := range got.nodes {
 			names += n.Path + "\n"
 		}
 		if whole == "" {
 			whole = names
 		}
 		if names != whole || got.Cluster != s.Cluster {
-			t.Fatalf("after %d writes the restored tree is\n%s", after, text(got.Nodes))
+			t.Fatalf("after %d writes the restored tree is\n%s", after, text(got.nodes))
 		}
 		if err == nil {
 			break
@@ -243,13 +248,13 @@ func TestBackupWhileTopicsChange(t *testing.T) {
 	for range backups {
 		s := take(t, zk)
 		for _, name := range []string{"t0", "t1", "t2"} {
-			topic, config := find(s.Nodes, "/brokers/topics/"+name), find(s.Nodes, "/config/topics/"+name)
+			topic, config := find(s.nodes, "/brokers/topics/"+name), find(s.nodes, "/config/topics/"+name)
 			if topic == nil {
 				continue
 			}
 			seen++
-			if config == nil || find(s.Nodes, "/admin/delete_topics/"+name) != nil {
-				t.Fatalf("a part of topic %s is in the backup:\n%s", name, text(s.Nodes))
+			if config == nil || find(s.nodes, "/admin/delete_topics/"+name) != nil {
+				t.Fatalf("a part of topic %s is in the backup:\n%s", name, text(s.nodes))
 			}
 		}
 	}
@@ -264,13 +269,13 @@ func TestRestoreOfPartitionWithoutState(t *testing.T) {
 	kafkaCluster(t, from)
 	const path = "/brokers/topics/orders/partitions/1/state"
 	s := take(t, from)
-	s.Nodes = slices.DeleteFunc(s.Nodes, func(n Node) bool { return strings.HasPrefix(n.Path, "/brokers/topics/orders/") })
+	s.nodes = slices.DeleteFunc(s.nodes, func(n Node) bool { return strings.HasPrefix(n.Path, "/brokers/topics/orders/") })
 	// The log directories have epochs of an earlier restore.
 	logs := storage.InspectedDir{Partitions: []storage.InspectedPartition{{Epoch: 1_000_005}}}
-	if err := Restore(t.Context(), to, s, &Existing{}, logs); err != nil {
+	if err := Restore(t.Context(), to, s.snapshot(t), &Existing{}, logs); err != nil {
 		t.Fatal(err)
 	}
-	if state := find(take(t, to).Nodes, path); state == nil || !strings.Contains(string(state.Data), `"leader":-1,"leader_epoch":2000005,"isr":[]`) {
+	if state := find(take(t, to).nodes, path); state == nil || !strings.Contains(string(state.Data), `"leader":-1,"leader_epoch":2000005,"isr":[]`) {
 		t.Errorf("the state is %+v", state)
 	}
 }
@@ -292,7 +297,7 @@ func TestCheckCluster(t *testing.T) {
 		"wrong zookeeper.connect":             {Existing{Cluster: "other", Topics: 1}, "own", false},
 		"wrong file, and an empty ZooKeeper":  {Existing{Empty: true}, "other", false},
 	} {
-		if err := (&Snapshot{Cluster: "own"}).CheckCluster(&c.existing, dirs(c.dirs)); (err == nil) != c.allowed {
+		if err := (Summary{Cluster: "own"}).CheckCluster(&c.existing, dirs(c.dirs)); (err == nil) != c.allowed {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -343,17 +348,10 @@ func TestRestoreOfGroupSettings(t *testing.T) {
 	}
 	set(from, "jobs/eu")
 	set(to, "newer than the backup")
-	var file strings.Builder
-	if err := take(t, from).Write(&file); err != nil {
-		t.Fatal(err)
-	}
-	s, err := Parse([]byte(file.String()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	existing, err := Inspect(t.Context(), to)
+	s := take(t, from)
+	existing, err := Survey(t.Context(), to)
 	if err == nil {
-		err = Restore(t.Context(), to, s, existing)
+		err = Restore(t.Context(), to, s.snapshot(t), existing)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -369,9 +367,9 @@ func TestRestoreOfGroupSettings(t *testing.T) {
 
 func TestRestoreDoesNotRepeatACut(t *testing.T) {
 	s := newSite(t)
-	backup := &Snapshot{Cluster: "abc", Nodes: []Node{{Path: "/config"}, {Path: "/config/topics"},
+	backup := content{Summary{Cluster: "abc"}, []Node{{Path: "/config"}, {Path: "/config/topics"},
 		{Path: "/config/topics/t", Data: []byte(`{"version":1,"config":{"gracchus.mirror.forks":"0:7","gracchus.mirror.state":"discarding"}}`)}}}
-	if err := Restore(t.Context(), s.zk, backup, &Existing{}); err != nil {
+	if err := Restore(t.Context(), s.zk, backup.snapshot(t), &Existing{}); err != nil {
 		t.Fatal(err)
 	}
 	s.check("/config/topics/t", `{"gracchus.mirror.state":"following"}`)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -18,48 +19,54 @@ import (
 // ErrNoCluster is returned if ZooKeeper has no cluster in this place.
 var ErrNoCluster = errors.New("there is no cluster")
 
-// Take reads the state of a cluster. See Tree for root.
-func Take(ctx context.Context, zk *session.Client, root string) (*Snapshot, error) {
-	all, err := Tree(ctx, zk, root)
+// Save writes the state of a cluster to w, while it reads it. See Tree for root. After an error, w may have a part
+// of a backup, which no restore accepts.
+func Save(ctx context.Context, zk *session.Client, root string, w io.Writer) (Summary, error) {
+	t, err := openTree(ctx, zk, root)
 	if err != nil {
-		return nil, err
+		return Summary{}, err
 	}
-	id := find(all, zkmeta.ClusterIDPath)
+	id := find(t.trunk, zkmeta.ClusterIDPath)
 	if id == nil {
-		return nil, ErrNoCluster
+		return Summary{}, ErrNoCluster
 	}
 	if _, restoring := parseMarker(id.Data); restoring {
-		return nil, errUnfinished
+		return Summary{}, errUnfinished
 	}
-	s := &Snapshot{Created: time.Now(), Program: release.Version(), Nodes: lasting(all)}
+	s := Summary{Created: time.Now(), Program: release.Version()}
 	if s.Cluster, err = zkmeta.DecodeClusterID(id.Data); err != nil {
-		return nil, err
+		return s, err
 	}
-	s.Owner, err = owner(ctx, zk, root)
+	if s.Owner, err = owner(ctx, zk, root); err != nil {
+		return s, err
+	}
+	t.dropsDeleting = true
+	err = s.write(w, func(add func(Node) error) error {
+		return t.inOrder(ctx, func(n Node) error {
+			if !lasts(n) {
+				return nil
+			}
+			return add(n)
+		})
+	})
 	return s, err
 }
 
-// lasting returns the nodes that mean something after all brokers have stopped. It leaves out what
-// belongs to sessions, notifications and requests of tools, the takeover by a KRaft controller, the
-// review of an earlier restore, and topics that are being deleted.
-func lasting(all []Node) []Node {
-	const requests = zkmeta.DeleteTopicsPath + "/"
-	deleting := map[string]bool{}
-	for _, n := range all {
-		if topic, ok := strings.CutPrefix(n.Path, requests); ok {
-			deleting[topic] = true
-		}
+// passing has the znodes whose descendants are requests of tools, notifications, or the review of an earlier restore.
+var passing = []string{
+	"/admin", zkmeta.ConfigChangesPath, zkmeta.ISRChangesPath, zkmeta.LogDirEventsPath,
+	"/kafka-acl-changes", "/kafka-acl-extended-changes", "/delegation_token/token_changes", review.Path, zkmeta.RemoteDeletionsPath,
+}
+
+// lasts reports whether a node means something after all brokers have stopped. That is not so for what belongs to sessions,
+// for the takeover by a KRaft controller, and for what is passing.
+func lasts(n Node) bool {
+	if n.Stat.EphemeralOwner != 0 || n.Path == zkmeta.ControllerPath || n.Path == "/migration" || n.Path == review.Path || n.Path == zkmeta.RemoteDeletionsPath {
+		return false
 	}
-	return slices.DeleteFunc(withoutTopics(slices.Clone(all), deleting), func(n Node) bool {
-		if n.Stat.EphemeralOwner != 0 || n.Path == zkmeta.ControllerPath || n.Path == "/migration" || n.Path == review.Path || n.Path == zkmeta.RemoteDeletionsPath {
-			return true
-		}
-		return slices.ContainsFunc([]string{
-			zkmeta.DeleteTopicsPath, "/admin", zkmeta.ConfigChangesPath, zkmeta.ISRChangesPath, zkmeta.LogDirEventsPath,
-			"/kafka-acl-changes", "/kafka-acl-extended-changes", "/delegation_token/token_changes", review.Path, zkmeta.RemoteDeletionsPath,
-		}, func(parent string) bool {
-			return strings.HasPrefix(n.Path, parent+"/") && n.Path != zkmeta.DeleteTopicsPath
-		})
+	return n.Path == zkmeta.DeleteTopicsPath || !slices.ContainsFunc(passing, func(parent string) bool {
+		rest, below := strings.CutPrefix(n.Path, parent)
+		return below && strings.HasPrefix(rest, "/")
 	})
 }
 
@@ -90,16 +97,4 @@ func find(all []Node, path string) *Node {
 		return nil
 	}
 	return &all[at]
-}
-
-// Topics returns the number of topics.
-func (s *Snapshot) Topics() int { return countTopics(s.Nodes) }
-
-func countTopics(all []Node) (n int) {
-	for i := range all {
-		if name, ok := topicOf(all[i].Path); ok && all[i].Path == zkmeta.TopicPath(name) {
-			n++
-		}
-	}
-	return n
 }

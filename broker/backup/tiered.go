@@ -124,7 +124,7 @@ func (r *TieredRestore) Begin(ctx context.Context, zk *session.Client, broker in
 	if r.marker.Cluster == "" {
 		r.marker.Cluster = zkmeta.NewClusterID()
 	}
-	highest := max(highestEpoch(r.existing.nodes), highestLogEpoch(r.dirs))
+	highest := max(r.existing.highestEpoch, highestLogEpoch(r.dirs))
 	for _, t := range topics {
 		r.marker.Topics, highest = append(r.marker.Topics, t.ID.String()), max(highest, t.HighestEpoch)
 	}

@@ -66,7 +66,7 @@ func TestInterruptedTieredRestore(t *testing.T) {
 		s.check("/brokers/topics/t", idA.String())
 		s.check("/brokers/topics/t/partitions/1/state", `"isr":[5]`)
 		s.check(zkmeta.ProducerIDBlockPath, `"block_end":"400000000000000`)
-		if epoch := highestEpoch(s.tieredRestore().existing.nodes); epoch < 8_000_000 || t.Failed() {
+		if epoch := s.tieredRestore().existing.highestEpoch; epoch < 8_000_000 || t.Failed() {
 			t.Fatalf("after %d writes: epoch %d", after, epoch)
 		}
 	}

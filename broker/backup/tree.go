@@ -2,13 +2,13 @@ package backup
 
 import (
 	"cmp"
+	"container/heap"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -28,87 +28,209 @@ var top = []string{
 	zkmeta.ProducerIDBlockPath, "/log_dir_event_notification", "/migration", review.Path, zkmeta.RemoteDeletionsPath,
 }
 
-// Tree reads the znodes of a cluster, sorted by path. root is the path under which they are, "" for
-// the root of ZooKeeper.
-//
-// ZooKeeper has no snapshots, so brokers can change some znodes while others are read. Tree reads in
-// an order that yields a usable state: a topic before its configuration, which is written first, and
-// deletions after the topics.
+// Tree reads the znodes of a cluster into memory, sorted by path. root is the path under which they are, "" for
+// the root of ZooKeeper. See [treeReader] for changes that happen meanwhile.
 func Tree(ctx context.Context, zk *session.Client, root string) ([]Node, error) {
-	var all []Node
-	later := []string{"/config", "/admin"}
-	for _, begin := range [][]string{slices.DeleteFunc(slices.Clone(top), func(p string) bool { return slices.Contains(later, p) }), later[:1], later[1:]} {
-		for level := begin; len(level) > 0; {
-			found, below, err := readLevel(ctx, zk, root, level)
-			if err != nil {
-				return nil, err
-			}
-			all, level = append(all, found...), below
-		}
+	t, err := openTree(ctx, zk, root)
+	if err != nil {
+		return nil, err
 	}
-	all, err := withoutDeleted(ctx, zk, root, all)
-	slices.SortFunc(all, func(a, b Node) int { return cmp.Compare(a.Path, b.Path) })
+	var all []Node
+	err = t.inOrder(ctx, func(n Node) error {
+		all = append(all, n)
+		return nil
+	})
 	return all, err
 }
 
-// readLevel reads nodes and lists their children. It leaves out those that are gone.
-func readLevel(ctx context.Context, zk *session.Client, root string, paths []string) (found []Node, below []string, err error) {
-	ops := make([]session.Op, 0, 2*len(paths))
-	for _, path := range paths {
-		ops = append(ops, session.Get(root+path, nil), session.Children(root+path, nil))
+const (
+	// trunkLevels is how many levels of znodes are read at the beginning. They have few nodes, such as /brokers/topics.
+	trunkLevels = 2
+	// branchesPerRead is how many branches are begun together.
+	branchesPerRead = 1000
+	// partBytes limits the data of the branches whose descendants are read together. A topic's znode has about
+	// 15 bytes for each partition.
+	partBytes = 128 << 10
+)
+
+// treeReader reads the znodes of a cluster in parts. It keeps the trunk, and the paths of the branches. A branch is a child
+// of the trunk with all znodes below it, such as a topic.
+//
+// ZooKeeper has no snapshots, so brokers can change some znodes while others are read. The reader uses an order that yields
+// a usable state. It reads a topic, then its configuration, which is written first, and then the request to delete it. At last
+// it makes sure that the topic is still the same, because some of its partitions may be missing otherwise.
+type treeReader struct {
+	reader
+	trunk    []Node   // sorted
+	branches []string // sorted
+	// dropsDeleting leaves out the topics that somebody has asked to delete.
+	dropsDeleting bool
+}
+
+// openTree reads the trunk, and lists the branches.
+func openTree(ctx context.Context, zk *session.Client, root string) (*treeReader, error) {
+	t := &treeReader{reader: newReader(zk, root), branches: top}
+	for range trunkLevels {
+		level, err := t.get(ctx, t.branches)
+		if err != nil {
+			return nil, err
+		}
+		t.trunk = append(t.trunk, level...)
+		t.branches, err = t.children(ctx, level)
+		if err != nil {
+			return nil, err
+		}
 	}
-	results := zk.Do(ctx, 0, ops...)
-	for i, path := range paths {
-		data, children := results[2*i], results[2*i+1]
-		for _, r := range []session.Result{data, children} {
-			if r.Err != nil && !errors.Is(r.Err, session.ErrNoNode) {
-				return nil, nil, fmt.Errorf("read the znode %s: %w", path, r.Err)
+	slices.SortFunc(t.trunk, compareNodes)
+	slices.Sort(t.branches)
+	return t, nil
+}
+
+func compareNodes(a, b Node) int { return cmp.Compare(a.Path, b.Path) }
+
+// inOrder calls visit for each znode, sorted by path.
+//
+// A znode waits until no later part can have one before it. So the configurations of all topics wait for /config.
+// And the partitions of topic a wait for topic a-b, because - sorts before /.
+func (t *treeReader) inOrder(ctx context.Context, visit func(Node) error) error {
+	waiting := nodeHeap(slices.Clone(t.trunk))
+	flush := func(isDue func(path string) bool) error {
+		for len(waiting) > 0 && isDue(waiting[0].Path) {
+			if err := visit(heap.Pop(&waiting).(Node)); err != nil {
+				return err
 			}
 		}
-		if data.Err != nil {
-			continue
-		}
-		found = append(found, Node{Path: path, Data: data.Data, Stat: data.Stat})
-		for _, name := range children.Children {
-			below = append(below, path+"/"+name)
-		}
+		return nil
 	}
-	return found, below, nil
+	err := t.eachPart(ctx, "reading", func(part []Node, last string) error {
+		for _, n := range part {
+			heap.Push(&waiting, n)
+		}
+		return flush(func(path string) bool { return path <= last })
+	})
+	if err != nil {
+		return err
+	}
+	return flush(func(string) bool { return true })
 }
 
-// withoutDeleted removes topics that were deleted, or deleted and created again, while the tree was
-// read: some of their partitions may be missing.
-func withoutDeleted(ctx context.Context, zk *session.Client, root string, all []Node) ([]Node, error) {
-	var ops []session.Op
-	var topics []Node
-	for _, n := range all {
-		if name, ok := topicOf(n.Path); ok && n.Path == zkmeta.TopicPath(name) {
-			topics = append(topics, n)
-			ops = append(ops, session.Exists(root+n.Path, nil))
+// eachPart calls use with some whole branches at a time, and with the configurations of the topics among them. Parents come
+// before their children. last is the path of the last branch so far. verb names the work in reports of progress.
+func (t *treeReader) eachPart(ctx context.Context, verb string, use func(part []Node, last string) error) error {
+	paths := slices.DeleteFunc(slices.Clone(t.branches), t.comesWithTopic)
+	for some := range progress.Chunks(ctx, verb+" topics, ACLs and other entries", paths, branchesPerRead) {
+		found, err := t.get(ctx, some)
+		if err != nil {
+			return err
 		}
+		for branches := range batches(found, partBytes, func(n Node) int { return len(n.Data) }) {
+			part, err := t.readPart(ctx, branches)
+			if err != nil {
+				return err
+			}
+			if err := use(part, branches[len(branches)-1].Path); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// comesWithTopic reports whether a branch is the configuration of a topic that is read, or that is left out.
+func (t *treeReader) comesWithTopic(path string) bool {
+	name, ok := topicOf(path)
+	if !ok || path == zkmeta.TopicPath(name) {
+		return false
+	}
+	return t.hasBranch(zkmeta.TopicPath(name)) || t.dropsDeleting && t.hasBranch(zkmeta.DeleteTopicPath(name))
+}
+
+func (t *treeReader) hasBranch(path string) bool {
+	_, found := slices.BinarySearch(t.branches, path)
+	return found
+}
+
+// readPart reads the rest of some branches.
+func (t *treeReader) readPart(ctx context.Context, branches []Node) ([]Node, error) {
+	part, err := t.withDescendants(ctx, branches)
+	if err != nil {
+		return nil, err
+	}
+	topics := map[string]Node{}
+	for _, n := range branches {
+		if name, ok := topicAt(n.Path); ok {
+			topics[name] = n
+		}
+	}
+	configs, err := t.get(ctx, pathsOf(topics, func(name string) string { return zkmeta.TopicConfig(name).Path() }))
+	if err == nil {
+		configs, err = t.withDescendants(ctx, configs)
+	}
+	if err != nil {
+		return nil, err
+	}
+	gone, err := t.goneTopics(ctx, topics)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(append(part, configs...), func(n Node) bool {
+		name, ok := topicOf(n.Path)
+		return ok && gone[name]
+	}), nil
+}
+
+// goneTopics returns those of the topics that were deleted, or deleted and created again, since they were read.
+func (t *treeReader) goneTopics(ctx context.Context, topics map[string]Node) (map[string]bool, error) {
+	var requests []Node
+	if t.dropsDeleting { // first, because the controller deletes the request last
+		var err error
+		requests, err = t.get(ctx, pathsOf(topics, zkmeta.DeleteTopicPath))
+		if err != nil {
+			return nil, err
+		}
+	}
+	again, err := t.get(ctx, pathsOf(topics, zkmeta.TopicPath))
+	if err != nil {
+		return nil, err
 	}
 	gone := map[string]bool{}
-	for i, r := range zk.Do(ctx, 0, ops...) {
-		switch {
-		case errors.Is(r.Err, session.ErrNoNode), r.Err == nil && r.Stat.Czxid != topics[i].Stat.Czxid:
-			name, _ := topicOf(topics[i].Path)
-			gone[name] = true
-		case r.Err != nil:
-			return nil, fmt.Errorf("read the znode %s: %w", topics[i].Path, r.Err)
-		}
+	for name, before := range topics {
+		now := find(again, before.Path)
+		gone[name] = now == nil || now.Stat.Czxid != before.Stat.Czxid || find(requests, zkmeta.DeleteTopicPath(name)) != nil
 	}
-	return withoutTopics(all, gone), nil
+	return gone, nil
 }
 
-// withoutTopics removes the nodes and configurations of topics.
-func withoutTopics(all []Node, topics map[string]bool) []Node {
-	if len(topics) == 0 {
-		return all
+// pathsOf returns a path for each topic, sorted.
+func pathsOf(topics map[string]Node, path func(topic string) string) []string {
+	paths := make([]string, 0, len(topics))
+	for name := range topics {
+		paths = append(paths, path(name))
 	}
-	return slices.DeleteFunc(all, func(n Node) bool {
-		name, ok := topicOf(n.Path)
-		return ok && topics[name]
-	})
+	slices.Sort(paths)
+	return paths
+}
+
+// nodeHeap has the znode with the first path at index 0.
+type nodeHeap []Node
+
+func (h nodeHeap) Len() int           { return len(h) }
+func (h nodeHeap) Less(i, j int) bool { return h[i].Path < h[j].Path }
+func (h nodeHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *nodeHeap) Push(n any)        { *h = append(*h, n.(Node)) }
+
+func (h *nodeHeap) Pop() any {
+	last := len(*h) - 1
+	n := (*h)[last]
+	(*h)[last] = Node{}
+	*h = (*h)[:last]
+	return n
+}
+
+// topicAt returns the topic whose own znode has this path.
+func topicAt(path string) (string, bool) {
+	name, ok := strings.CutPrefix(path, zkmeta.TopicsPath+"/")
+	return name, ok && !strings.Contains(name, "/")
 }
 
 // topicOf returns the topic to which a node below /brokers/topics or /config/topics belongs.

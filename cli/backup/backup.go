@@ -2,7 +2,6 @@
 package backup
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -46,10 +46,12 @@ it. An earlier backup of this name is replaced when the new one is complete.
 			if err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
+			ctx, cancel := progress.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
 			defer cancel()
 			var info broker.BackupInfo
 			write := func(out io.Writer) (err error) {
+				ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
+				defer erase()
 				info, err = broker.Backup(ctx, settings, out, cmdline.ErrorLog())
 				return err
 			}

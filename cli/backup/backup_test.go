@@ -9,7 +9,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/broker/backup"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
@@ -18,7 +17,10 @@ import (
 func TestReplaceBackup(t *testing.T) {
 	dir := t.TempDir()
 	write := func(cluster string, err error) func(io.Writer) error {
-		return func(out io.Writer) error { return errors.Join((&backup.Snapshot{Cluster: cluster}).Write(out), err) }
+		return func(out io.Writer) error {
+			_, failure := io.WriteString(out, `{"kind":"gracchus-backup","format":1,"cluster":"`+cluster+`"}`)
+			return errors.Join(failure, err)
+		}
 	}
 	fsys, changes := vfstest.NewFaults(vfs.OS()), []vfstest.Op(nil)
 	fsys.Inject(func(c vfstest.Call) error { changes = append(changes, c.Op); return nil })

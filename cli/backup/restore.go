@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/broker"
-	"github.com/gracchus-mq/gracchus/broker/backup"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -112,7 +112,7 @@ An interrupted restore can be repeated. No broker starts before it is complete.`
 			if o.bucket.chosen { // without a time limit, because a bucket can be large
 				return restoreFromBucket(cmd, settings, o.bucket.Options)
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
+			ctx, cancel := progress.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
 			defer cancel()
 			switch {
 			case actions == 0:
@@ -134,11 +134,18 @@ An interrupted restore can be repeated. No broker starts before it is complete.`
 }
 
 func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Settings, name string) error {
-	data, err := readBackup(cmd, name)
-	if err != nil {
-		return fmt.Errorf("read the backup: %w", err)
+	in := cmd.InOrStdin()
+	if name != "-" {
+		file, err := os.Open(name)
+		if err != nil {
+			return fmt.Errorf("read the backup: %w", err)
+		}
+		defer file.Close()
+		in = file
 	}
+	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	replace := func(q broker.RestoreQuestion) error {
+		erase()
 		there := "the rest of a cluster"
 		if q.Existing != "" {
 			there = fmt.Sprintf("cluster %s with %s", q.Existing, text.Count(q.Topics, "topic"))
@@ -146,7 +153,8 @@ func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Set
 		return cmdline.Agree(cmd, "There is already %s in %s. Replace it with the backup of cluster %s from %s?",
 			there, q.Backup.Place, q.Backup.Cluster, q.Backup.Created.Format(time.RFC1123))
 	}
-	info, err := broker.Restore(ctx, settings, data, replace, cmdline.ErrorLog())
+	info, err := broker.RestoreFrom(ctx, settings, in, replace, cmdline.ErrorLog())
+	erase()
 	if err != nil {
 		return err
 	}
@@ -166,27 +174,18 @@ const afterRestore = `Next:
    retention, compaction, relay topics and queues wait until you confirm each topic.
 `
 
-func readBackup(cmd *cobra.Command, name string) ([]byte, error) {
-	if name == "-" {
-		return backup.Read(cmd.InOrStdin())
-	}
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	return backup.Read(file)
-}
-
 func rebuild(ctx context.Context, cmd *cobra.Command, settings *config.Settings, dirs []string) error {
 	var done broker.RebuildPlan
+	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	err := broker.RebuildFromLogs(ctx, settings, dirs, func(plan broker.RebuildPlan) error {
+		erase()
 		done = plan
 		if err := showPlan(cmd, plan); err != nil || len(plan.Topics) == 0 {
 			return err
 		}
 		return cmdline.Agree(cmd, "Write %s to %s?", text.Count(len(plan.Topics), "topic"), plan.Place)
 	}, cmdline.ErrorLog())
+	erase()
 	if err != nil || len(done.Topics) == 0 {
 		return err
 	}

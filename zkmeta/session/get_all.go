@@ -7,24 +7,39 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// readsPerRequest is how many nodes one request reads. Those that brokers read in great numbers have some hundred
+// ReadsPerRequest is how many nodes one request of GetAll reads. Those that brokers read in great numbers have some hundred
 // bytes, and a response may have a megabyte.
-const readsPerRequest = 200
+const ReadsPerRequest = 200
 
 // GetAll reads the data of many nodes. The results are in the order of paths. As the number of requests that
 // ZooKeeper has not responded to is limited, this is much faster than a Get for each node. See Do for session and ctx.
 func (c *Client) GetAll(ctx context.Context, session ID, paths []string) []Result {
-	if c.readsSingly.Load() || len(paths) < 2 {
-		return c.getEach(ctx, session, paths)
+	return c.GetInBatches(ctx, session, paths, ReadsPerRequest)
+}
+
+// GetInBatches is GetAll for nodes that may be large. One request reads at most perRequest of them.
+func (c *Client) GetInBatches(ctx context.Context, session ID, paths []string, perRequest int) []Result {
+	return c.readAll(ctx, session, reads(zkproto.OpGetData, paths), perRequest)
+}
+
+// ChildrenOfAll is like GetAll, but lists the children of the nodes. Its results have no Stat.
+func (c *Client) ChildrenOfAll(ctx context.Context, session ID, paths []string) []Result {
+	return c.readAll(ctx, session, reads(zkproto.OpGetChildren, paths), ReadsPerRequest)
+}
+
+// readAll does reads in multiRead requests. Each read has its own result.
+func (c *Client) readAll(ctx context.Context, session ID, all []Op, perRequest int) []Result {
+	if c.readsSingly.Load() || len(all) < 2 {
+		return c.Do(ctx, session, all...)
 	}
 	var ops []Op
-	for rest := paths; len(rest) > 0; {
-		n := readsInRequest(rest)
-		ops, rest = append(ops, multiRead(rest[:n])), rest[n:]
+	for rest := all; len(rest) > 0; {
+		n := readsInRequest(rest, perRequest)
+		ops, rest = append(ops, Op{kind: zkproto.OpMultiRead, multi: rest[:n]}), rest[n:]
 	}
-	results := make([]Result, 0, len(paths))
+	results := make([]Result, 0, len(all))
 	for i, r := range c.Do(ctx, session, ops...) {
-		part := paths[len(results):][:len(ops[i].multi)]
+		part := ops[i].multi
 		ended := errors.Is(r.Err, ErrExpired) || errors.Is(r.Err, ErrStopped) || ctx.Err() != nil
 		switch {
 		case r.Err == nil:
@@ -37,38 +52,29 @@ func (c *Client) GetAll(ctx context.Context, session ID, paths []string) []Resul
 			if errors.Is(r.Err, zkproto.ErrUnimplemented) { // ZooKeeper before 3.6
 				c.readsSingly.Store(true)
 			}
-			results = append(results, c.getEach(ctx, session, part)...)
+			results = append(results, c.Do(ctx, session, part...)...)
 		}
 	}
 	return results
 }
 
-// readsInRequest returns how many of paths the next request reads. It is at least one. Long paths
+// readsInRequest returns how many of the reads the next request has. It is at least one. Long paths
 // must not make the request so large that the server closes the connection.
-func readsInRequest(paths []string) int {
+func readsInRequest(all []Op, most int) int {
 	size := 0
-	for i, path := range paths {
-		if size += len(path); i == readsPerRequest || i > 0 && size > maxGroupBytes {
+	for i := range all {
+		size += len(all[i].path)
+		if i > 0 && (i >= most || size > maxGroupBytes) {
 			return i
 		}
 	}
-	return len(paths)
+	return len(all)
 }
 
-func (c *Client) getEach(ctx context.Context, session ID, paths []string) []Result {
-	if len(paths) == 0 {
-		return nil
-	}
-	return c.Do(ctx, session, gets(paths)...)
-}
-
-func gets(paths []string) []Op {
+func reads(kind zkproto.Op, paths []string) []Op {
 	ops := make([]Op, len(paths))
 	for i, path := range paths {
-		ops[i] = Get(path, nil)
+		ops[i] = Op{kind: kind, path: path}
 	}
 	return ops
 }
-
-// multiRead reads the data of several nodes with one request. Each node has its own result.
-func multiRead(paths []string) Op { return Op{kind: zkproto.OpMultiRead, multi: gets(paths)} }

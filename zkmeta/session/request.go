@@ -35,11 +35,12 @@ func (op *Op) record(cfg *Config) (zkproto.Record, error) {
 		for i := range op.multi {
 			part := &op.multi[i]
 			switch part.kind {
-			case zkproto.OpCreate, zkproto.OpSetData, zkproto.OpDelete, zkproto.OpCheck, zkproto.OpGetData:
+			case zkproto.OpCreate, zkproto.OpSetData, zkproto.OpDelete, zkproto.OpCheck, zkproto.OpGetData, zkproto.OpGetChildren:
 			default:
 				return nil, fmt.Errorf("%v is not allowed in a multi", part.kind)
 			}
-			if (part.kind == zkproto.OpGetData) != (op.kind == zkproto.OpMultiRead) {
+			isRead := part.kind == zkproto.OpGetData || part.kind == zkproto.OpGetChildren
+			if isRead != (op.kind == zkproto.OpMultiRead) {
 				return nil, fmt.Errorf("%v is not allowed in a %v", part.kind, op.kind)
 			}
 			body, err := part.record(cfg)
@@ -58,7 +59,7 @@ func (op *Op) record(cfg *Config) (zkproto.Record, error) {
 	}
 	path := op.absolutePath(cfg.Chroot)
 	switch op.kind {
-	case zkproto.OpGetData, zkproto.OpGetChildren2, zkproto.OpExists:
+	case zkproto.OpGetData, zkproto.OpGetChildren, zkproto.OpGetChildren2, zkproto.OpExists:
 		return &zkproto.PathWatchRequest{Path: path, Watch: op.watch != nil}, nil
 	case zkproto.OpAddWatch:
 		return &zkproto.AddWatchRequest{Path: path, Mode: zkproto.AddWatchPersistent}, nil
@@ -102,6 +103,8 @@ func (op *Op) copyResponse(chroot string, response zkproto.Record, r *Result) {
 	switch response := response.(type) {
 	case *zkproto.GetDataResponse:
 		r.Data, r.Stat = response.Data, response.Stat
+	case *zkproto.GetChildrenResponse:
+		r.Children = response.Children
 	case *zkproto.GetChildren2Response:
 		r.Children, r.Stat = response.Children, response.Stat
 	case *zkproto.GetACLResponse:

@@ -38,14 +38,14 @@ func Backup(ctx context.Context, settings *config.Settings, out io.Writer, logge
 	if err != nil {
 		return info, err
 	}
-	s, err := backup.Take(ctx, a.session, root)
+	s, err := backup.Save(ctx, a.session, root, out)
 	if errors.Is(err, backup.ErrNoCluster) {
 		return info, fmt.Errorf("%w in %s", err, a.place)
 	}
 	if err != nil {
 		return info, err
 	}
-	return BackupInfo{a.place, s.Cluster, s.Created, s.Topics()}, s.Write(out)
+	return BackupInfo{a.place, s.Cluster, s.Created, s.Topics}, nil
 }
 
 // RestoreQuestion is what a restore asks before it replaces what is there.
@@ -57,17 +57,17 @@ type RestoreQuestion struct {
 
 // Restore writes the content of a backup to ZooKeeper. No broker of the cluster may run. If there is a
 // cluster already, Restore calls replace, and goes on if that returns nil.
-func Restore(ctx context.Context, settings *config.Settings, data []byte, replace func(RestoreQuestion) error, logger *slog.Logger) (info BackupInfo, err error) {
-	s, err := backup.Parse(data)
+func Restore(ctx context.Context, settings *config.Settings, in io.Reader, replace func(RestoreQuestion) error, logger *slog.Logger) (info BackupInfo, err error) {
+	s, err := backup.Read(ctx, in)
 	if err != nil {
 		return info, err
 	}
-	info = BackupInfo{Cluster: s.Cluster, Created: s.Created, Topics: s.Topics()}
+	info = BackupInfo{Cluster: s.Cluster, Created: s.Created, Topics: s.Topics}
 	if z := settings.Broker().ZooKeeper; s.Owner != "" && !z.SetACL && (!z.Embedded || z.EmbeddedListen != "") {
 		return info, fmt.Errorf("in the backup only %s may change the znodes, and with zookeeper.set.acl=false everybody could read passwords and change ACLs: set zookeeper.set.acl=true", s.Owner)
 	}
 	dirs := inspectReadable(settings.Broker())
-	a, existing, err := openForRestore(ctx, settings, logger)
+	a, existing, err := openForRestore(ctx, settings, logger, backup.Survey)
 	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
 	if err != nil {
 		return info, err
@@ -84,8 +84,11 @@ func Restore(ctx context.Context, settings *config.Settings, data []byte, replac
 	return info, backup.Restore(ctx, a.session, s, existing, dirs...)
 }
 
+// inspector is [backup.Inspect] or [backup.Survey].
+type inspector func(context.Context, *session.Client) (*backup.Existing, error)
+
 // openForRestore connects to ZooKeeper and finds out what is there. The caller closes a, also after an error.
-func openForRestore(ctx context.Context, settings *config.Settings, logger *slog.Logger) (a *access, existing *backup.Existing, err error) {
+func openForRestore(ctx context.Context, settings *config.Settings, logger *slog.Logger, inspect inspector) (a *access, existing *backup.Existing, err error) {
 	a, err = openAccess(ctx, settings, accessLost, logger, func(c *session.Config) { c.MaxInFlight = max(c.MaxInFlight, commandsInFlight) })
 	if err != nil {
 		return a, nil, err
@@ -93,7 +96,7 @@ func openForRestore(ctx context.Context, settings *config.Settings, logger *slog
 	if a.running {
 		return a, nil, fmt.Errorf("stop the broker first: a restore cannot change %s", a.place)
 	}
-	existing, err = backup.Inspect(ctx, a.session)
+	existing, err = inspect(ctx, a.session)
 	return a, existing, err
 }
 
@@ -106,7 +109,7 @@ func RebuildFromLogs(ctx context.Context, settings *config.Settings, dirs []stri
 	if err != nil {
 		return err
 	}
-	a, existing, err := openForRestore(ctx, settings, logger)
+	a, existing, err := openForRestore(ctx, settings, logger, backup.Inspect)
 	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
 	if err != nil {
 		return err

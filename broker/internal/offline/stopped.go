@@ -32,7 +32,7 @@ func WithStopped(ctx context.Context, settings *config.Settings, logger *slog.Lo
 	if err != nil {
 		return err
 	}
-	a, existing, err := openForRestore(ctx, settings, logger)
+	a, existing, err := openForRestore(ctx, settings, logger, backup.Inspect)
 	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx)), owners.restoreAll()) }()
 	if err == nil && a.store == nil {
 		err = a.openDirs(cfg, machine.HostEnv(logger))

@@ -1,0 +1,146 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
+)
+
+const (
+	// firstReads is how many znodes of an unknown size one request reads. Each may have a megabyte, and Kafka's
+	// jute.maxbuffer is four.
+	firstReads = 4
+	// requestsPerRound is how many requests for data are sent before their responses show the size of the znodes.
+	requestsPerRound = 4
+	// childrenPerRound limits the names that are listed together, unless one znode has more. A topic's name has up to 249 bytes.
+	childrenPerRound = 4000
+)
+
+// reader reads many znodes with few requests.
+//
+// ZooKeeper does not limit a response, and tells the size of znodes only one by one. So the reader begins with few znodes
+// in a request, and takes more while those of the same kind are small.
+type reader struct {
+	zk         *session.Client
+	root       string
+	perRequest map[nodeKind]int
+}
+
+func newReader(zk *session.Client, root string) reader {
+	return reader{zk: zk, root: root, perRequest: map[nodeKind]int{}}
+}
+
+// nodeKind is the same for znodes of a similar size, such as the states of all partitions.
+type nodeKind struct {
+	trunk string // the first two names of the path; "" in the trunk itself
+	level int
+}
+
+func kindOf(path string) nodeKind {
+	kind := nodeKind{level: strings.Count(path, "/")}
+	if kind.level > trunkLevels {
+		kind.trunk = path
+		for range kind.level - trunkLevels {
+			kind.trunk = kind.trunk[:strings.LastIndexByte(kind.trunk, '/')]
+		}
+	}
+	return kind
+}
+
+// get reads znodes in the order of the paths. It leaves out those that are gone.
+func (r reader) get(ctx context.Context, paths []string) ([]Node, error) {
+	found := make([]Node, 0, len(paths))
+	for len(paths) > 0 {
+		kind := kindOf(paths[0])
+		perRequest, known := r.perRequest[kind]
+		if !known {
+			perRequest = firstReads
+		}
+		round := paths[:min(len(paths), perRequest*requestsPerRound)]
+		if other := slices.IndexFunc(round, func(path string) bool { return kindOf(path) != kind }); other >= 0 {
+			round = round[:other]
+		}
+		largest := 1
+		for i, result := range r.zk.GetInBatches(ctx, 0, r.absolute(round), perRequest) {
+			if errors.Is(result.Err, session.ErrNoNode) {
+				continue
+			}
+			if result.Err != nil {
+				return nil, fmt.Errorf("read the znode %s: %w", round[i], result.Err)
+			}
+			found = append(found, Node{Path: round[i], Data: result.Data, Stat: result.Stat})
+			largest = max(largest, len(result.Data))
+		}
+		grown := max(perRequest, len(round))
+		r.perRequest[kind] = max(min(grown, session.ReadsPerRequest, zkproto.DefaultMaxFrame/largest), 1)
+		paths = paths[len(round):]
+	}
+	return found, nil
+}
+
+// children returns the paths of the children of znodes. It asks only for those that had some when they were read.
+func (r reader) children(ctx context.Context, nodes []Node) (below []string, err error) {
+	parents := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Stat.NumChildren == 0 })
+	for round := range batches(parents, childrenPerRound, func(n Node) int { return int(n.Stat.NumChildren) }) {
+		paths := make([]string, len(round))
+		for i, n := range round {
+			paths[i] = n.Path
+		}
+		for i, result := range r.zk.ChildrenOfAll(ctx, 0, r.absolute(paths)) {
+			if result.Err != nil && !errors.Is(result.Err, session.ErrNoNode) {
+				return nil, fmt.Errorf("list the children of the znode %s: %w", paths[i], result.Err)
+			}
+			for _, name := range result.Children {
+				below = append(below, paths[i]+"/"+name)
+			}
+		}
+	}
+	return below, nil
+}
+
+// withDescendants returns znodes and all that are below them, level by level.
+func (r reader) withDescendants(ctx context.Context, level []Node) (all []Node, err error) {
+	for len(level) > 0 {
+		all = append(all, level...)
+		below, err := r.children(ctx, level)
+		if err != nil {
+			return nil, err
+		}
+		level, err = r.get(ctx, below)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+func (r reader) absolute(paths []string) []string {
+	all := make([]string, len(paths))
+	for i, path := range paths {
+		all[i] = r.root + path
+	}
+	return all
+}
+
+// batches cuts a list into parts whose weight stays within a limit. A heavier element is a part of its own.
+func batches[T any](all []T, limit int, weight func(T) int) iter.Seq[[]T] {
+	return func(yield func([]T) bool) {
+		for len(all) > 0 {
+			n, sum := 1, weight(all[0])
+			for n < len(all) && sum+weight(all[n]) <= limit {
+				sum += weight(all[n])
+				n++
+			}
+			if !yield(all[:n:n]) {
+				return
+			}
+			all = all[n:]
+		}
+	}
+}

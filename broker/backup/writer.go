@@ -1,0 +1,94 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// multiBytes limits a request that changes several znodes. ZooKeeper's transaction is larger than its request, and must stay
+// below jute.maxbuffer too.
+const multiBytes = 128 << 10
+
+// createAll creates nodes. Parents come before their children in all.
+func createAll(ctx context.Context, zk *session.Client, all []Node) error {
+	ops := make([]session.Op, len(all))
+	for i, n := range all {
+		ops[i] = session.Create(n.Path, n.Data, session.Persistent)
+	}
+	_, results := doInMultis(ctx, zk, ops)
+	for _, r := range results {
+		// A multi is done whole or not at all. So its first copy has created all of its znodes.
+		wasDone := r.Resent && errors.Is(r.Err, session.ErrNodeExists)
+		if r.Err != nil && !wasDone {
+			return fmt.Errorf("create znodes: %w", r.Err)
+		}
+	}
+	return nil
+}
+
+// removeAll deletes nodes, children first. Parents come before their children in all. The cluster's id stays, see marker.
+func removeAll(ctx context.Context, zk *session.Client, all []Node) error {
+	var ops []session.Op
+	for _, n := range slices.Backward(all) {
+		if !holdsMarker(n.Path) {
+			ops = append(ops, session.Delete(n.Path, session.AnyVersion))
+		}
+	}
+	multis, results := doInMultis(ctx, zk, ops)
+	var again []session.Op // one znode that is gone already fails its whole multi, and those with the parents
+	for i, r := range results {
+		if r.Err != nil {
+			again = append(again, multis[i]...)
+		}
+	}
+	for _, r := range zk.Do(ctx, 0, again...) {
+		if r.Err != nil && !errors.Is(r.Err, session.ErrNoNode) {
+			return fmt.Errorf("delete znodes: %w", r.Err)
+		}
+	}
+	return nil
+}
+
+// doInMultis does operations in their order, many in each request. It returns the operations and the result of each request.
+func doInMultis(ctx context.Context, zk *session.Client, ops []session.Op) (multis [][]session.Op, results []session.Result) {
+	multis = slices.Collect(batches(ops, multiBytes, func(op session.Op) int { return op.Size() }))
+	requests := make([]session.Op, len(multis))
+	for i, multi := range multis {
+		requests[i] = multi[0] // a znode of the largest size would not fit into a multi
+		if len(multi) > 1 {
+			requests[i] = session.Multi(multi...)
+		}
+	}
+	return multis, zk.Do(ctx, 0, requests...)
+}
+
+// creator collects znodes, and creates them some megabytes at a time.
+type creator struct {
+	zk      *session.Client
+	pending []Node
+	bytes   int
+}
+
+// add creates nodes now, or at a later call.
+func (c *creator) add(ctx context.Context, nodes ...Node) error {
+	const nodeBytes, flushBytes = 256, 16 * multiBytes
+	for _, n := range nodes {
+		c.pending = append(c.pending, n)
+		c.bytes += nodeBytes + len(n.Data)
+	}
+	if c.bytes < flushBytes {
+		return nil
+	}
+	return c.flush(ctx)
+}
+
+// flush creates the nodes that are left.
+func (c *creator) flush(ctx context.Context) error {
+	nodes := c.pending
+	c.pending, c.bytes = nil, 0
+	return createAll(ctx, c.zk, nodes)
+}
