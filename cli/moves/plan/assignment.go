@@ -24,7 +24,6 @@ type node struct {
 	weight     int64   // of all its replicas, also of those that the plan is not about
 	incoming   int64   // bytes that it has to copy
 	partitions []int32 // indexes of assignment.partitions, in order
-	has        []bool  // by the same index
 	leaders    int     // the partitions that have it as their preferred leader
 }
 
@@ -58,7 +57,7 @@ func newAssignment(c Cluster, named []int32, chosen func(ID) bool) (*assignment,
 		total += p.Bytes
 	}
 	for i := range c.Partitions {
-		p := &partition{Partition: &c.Partitions[i]}
+		p := &partition{Partition: &c.Partitions[i], assigned: make([]*node, 0, len(c.Partitions[i].Replicas))}
 		if p.Bytes >= total/int64(len(c.Partitions))/smallDivisor {
 			p.weight = p.Bytes
 		}
@@ -79,7 +78,6 @@ func newAssignment(c Cluster, named []int32, chosen func(ID) bool) (*assignment,
 		}
 	}
 	for _, n := range a.byID {
-		n.has = make([]bool, len(a.partitions))
 		a.nodes = append(a.nodes, n)
 	}
 	slices.SortFunc(a.nodes, func(x, y *node) int { return cmp.Compare(x.ID, y.ID) })
@@ -89,7 +87,6 @@ func newAssignment(c Cluster, named []int32, chosen func(ID) bool) (*assignment,
 		p.assigned[0].leaders++
 		for _, n := range p.assigned {
 			n.partitions = append(n.partitions, p.index)
-			n.has[i] = true
 		}
 	}
 	return a, nil
@@ -125,14 +122,12 @@ func (a *assignment) replace(p *partition, from, to *node) {
 	if from != nil {
 		at, _ := slices.BinarySearch(from.partitions, p.index)
 		from.partitions = slices.Delete(from.partitions, at, at+1)
-		from.has[p.index] = false
 		from.weight -= p.weight
 		from.incoming -= p.bytesFor(from)
 	}
 	if to != nil {
 		at, _ := slices.BinarySearch(to.partitions, p.index)
 		to.partitions = slices.Insert(to.partitions, at, p.index)
-		to.has[p.index] = true
 		to.weight += p.weight
 		to.incoming += p.bytesFor(to)
 	}
@@ -154,6 +149,8 @@ func (p *partition) bytesFor(n *node) int64 {
 	}
 	return p.Bytes
 }
+
+func (p *partition) isOn(n *node) bool { return slices.Contains(p.assigned, n) }
 
 func (p *partition) hasNewLeader() bool { return p.assigned[0].ID != p.Replicas[0] }
 
@@ -177,7 +174,7 @@ func (n *node) fitsOneDirectory(p *partition) bool { return n.Largest == 0 || p.
 
 // canMove reports whether a replica fits on another broker, and shares its rack with no more replicas than before.
 func (p *partition) canMove(from, to *node) bool {
-	return !p.pinned && !to.has[p.index] && p.inRack(to.Rack, from) <= p.inRack(from.Rack, from) && to.hasRoom(p)
+	return !p.pinned && !p.isOn(to) && p.inRack(to.Rack, from) <= p.inRack(from.Rack, from) && to.hasRoom(p)
 }
 
 // plan returns the difference from the cluster, or says why the moves would not be safe or would not end. With

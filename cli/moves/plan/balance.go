@@ -41,7 +41,7 @@ func (a *assignment) brokersWithoutRoom() (ids []int32) {
 	}
 	for _, n := range a.targets {
 		if n.weight < mean-mean/10 && slices.ContainsFunc(a.partitions, func(p *partition) bool {
-			return p.weight > 0 && !n.has[p.index] && !n.hasRoom(p) &&
+			return p.weight > 0 && !p.isOn(n) && !n.hasRoom(p) &&
 				slices.ContainsFunc(p.assigned, func(from *node) bool { return from.isTarget && p.weight < from.weight-n.weight })
 		}) {
 			ids = append(ids, n.ID)
@@ -110,10 +110,10 @@ func (r *balanceRound) moveOne(from, to *node) bool {
 	// first returns the nearest replica in one direction that can move.
 	first := func(i, direction int) *partition {
 		for ; i >= 0 && i < len(from.partitions); i += direction {
-			if to.has[from.partitions[i]] {
+			p := r.partitions[from.partitions[i]]
+			if p.isOn(to) {
 				continue
 			}
-			p := r.partitions[from.partitions[i]]
 			if p.weight == 0 || p.weight >= gap-gap/10 { // it would change little or nothing
 				return nil
 			}
@@ -194,22 +194,33 @@ func (a *assignment) balanceReplicas(eligible func(*partition) bool) {
 		for moved := true; moved; {
 			moved = false
 			for _, from := range a.targets {
-				for i := len(from.partitions) - 1; i >= 0 && eligible(a.partitions[from.partitions[i]]); i-- {
-					p := a.partitions[from.partitions[i]]
-					var best *node
-					for _, to := range a.targets {
-						if shouldMove(len(from.partitions), len(to.partitions)) && (best == nil || len(to.partitions) < len(best.partitions)) && p.canMove(from, to) {
-							best = to
-						}
-					}
-					if best != nil {
-						a.replace(p, from, best)
-						moved = true
-					}
+				if a.shedReplicas(from, eligible, shouldMove) {
+					moved = true
 				}
 			}
 		}
 	}
+}
+
+// shedReplicas moves the smallest eligible replicas of a broker to those with fewer. It reports whether it has moved one.
+func (a *assignment) shedReplicas(from *node, eligible func(*partition) bool, shouldMove func(from, to int) bool) (moved bool) {
+	isFull := func(to *node) bool { return !shouldMove(len(from.partitions), len(to.partitions)) }
+	takers := slices.DeleteFunc(slices.Clone(a.targets), isFull) // a move adds none
+	for i := len(from.partitions) - 1; i >= 0 && len(takers) > 0 && eligible(a.partitions[from.partitions[i]]); i-- {
+		p := a.partitions[from.partitions[i]]
+		var best *node
+		for _, to := range takers {
+			if (best == nil || len(to.partitions) < len(best.partitions)) && p.canMove(from, to) {
+				best = to
+			}
+		}
+		if best != nil {
+			a.replace(p, from, best)
+			takers = slices.DeleteFunc(takers, isFull)
+			moved = true
+		}
+	}
+	return moved
 }
 
 // balanceLeaders balances the preferred leaders. It only reorders replicas, which copies nothing.
@@ -242,45 +253,7 @@ func (a *assignment) balanceLeaders(eligible func(*partition) bool) {
 			}
 		}
 	}
-	for a.moveLeadersAlongPath(partitions) {
+	paths := newLeaderPaths(a, partitions)
+	for paths.move() {
 	}
-}
-
-// moveLeadersAlongPath searches for a path of brokers on which each can pass a leadership to the next, and the last
-// has at least two fewer than the first. It moves these leaderships, and reports whether it has found a path.
-func (a *assignment) moveLeadersAlongPath(partitions []*partition) bool {
-	led := map[*node][]*partition{}
-	for _, p := range partitions {
-		led[p.assigned[0]] = append(led[p.assigned[0]], p)
-	}
-	starts := slices.Clone(a.targets)
-	slices.SortStableFunc(starts, func(x, y *node) int { return cmp.Compare(y.leaders, x.leaders) })
-	via := map[*node]*partition{} // the partition over which the search has reached a broker
-	for _, start := range starts {
-		if _, seen := via[start]; seen {
-			continue
-		}
-		via[start] = nil
-		for queue := []*node{start}; len(queue) > 0; queue = queue[1:] {
-			for _, p := range led[queue[0]] {
-				for _, n := range p.assigned {
-					if _, seen := via[n]; seen || !n.isTarget {
-						continue
-					}
-					via[n] = p
-					queue = append(queue, n)
-					if start.leaders-n.leaders < 2 {
-						continue
-					}
-					for n != start {
-						previous := via[n].assigned[0]
-						a.setPreferredLeader(via[n], n)
-						n = previous
-					}
-					return true
-				}
-			}
-		}
-	}
-	return false
 }

@@ -49,7 +49,7 @@ func (a *assignment) choose(p *partition, replaced *node, factor int, better pre
 	var bestSameRack int
 	var bestFits bool
 	for _, n := range a.targets {
-		if n.has[p.index] {
+		if p.isOn(n) {
 			continue
 		}
 		sameRack, fits := p.inRack(n.Rack, replaced), n.hasRoom(p)
