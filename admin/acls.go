@@ -67,8 +67,15 @@ func FindACLs(ctx context.Context, cl kmsg.Requestor, filters []ACLFilter) ([]AC
 		if err := explain.Code(resp.ErrorCode, resp.ErrorMessage, "ACLs"); err != nil {
 			return nil, err
 		}
+		count := 0
 		for _, r := range resp.Resources {
-			for _, a := range r.ACLs {
+			count += len(r.ACLs)
+		}
+		found = slices.Grow(found, count)
+		for i := range resp.Resources {
+			r := &resp.Resources[i]
+			for j := range r.ACLs {
+				a := &r.ACLs[j]
 				found = append(found, NewACL(ACLFilter{
 					ResourceType: r.ResourceType, ResourceName: &r.ResourceName, ResourcePatternType: r.ResourcePatternType,
 					Principal: &a.Principal, Host: &a.Host, Operation: a.Operation, PermissionType: a.PermissionType,

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 )
@@ -101,13 +102,20 @@ func DescribeConfigs(ctx context.Context, from kmsg.Requestor, kind kmsg.ConfigR
 	return describeConfigs(ctx, from, kmsg.DescribeConfigsRequest{}, kind, names)
 }
 
-// DescribeDefaults is like [DescribeConfigs], but each value also has its default.
+// DescribeDefaults is like [DescribeConfigs], but each value also has its default. Resources with the same values share
+// them, so the caller must not change them.
 func DescribeDefaults(ctx context.Context, from kmsg.Requestor, kind kmsg.ConfigResourceType, names []string) (map[string]ConfigValues, error) {
+	return describeDefaults(ctx, from, kind, names, func(string, ConfigValue) bool { return true })
+}
+
+// describeDefaults leaves out the values that keep refuses. All values of a topic take about 10 KB.
+func describeDefaults(ctx context.Context, from kmsg.Requestor, kind kmsg.ConfigResourceType, names []string, keep func(resource string, v ConfigValue) bool) (map[string]ConfigValues, error) {
 	const perRequest = 500 // brokers limit the groups in a request
-	all := map[string]ConfigValues{}
-	for batch := range slices.Chunk(names, perRequest) {
-		found, err := describeConfigs(ctx, from, kmsg.DescribeConfigsRequest{IncludeSynonyms: true}, kind, batch)
-		maps.Copy(all, found)
+	all, shared := make(map[string]ConfigValues, len(names)), sharedValues{}
+	for batch := range progress.Chunks(ctx, "reading settings", names, perRequest) {
+		err := eachConfig(ctx, from, kmsg.DescribeConfigsRequest{IncludeSynonyms: true}, kind, batch, func(resource string, values configList) {
+			all[resource] = shared.of(slices.DeleteFunc(values, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return !keep(resource, ConfigValue(c)) }))
+		})
 		if err != nil {
 			return all, err
 		}
@@ -122,20 +130,28 @@ func (r Resource) DescribeDocumented(ctx context.Context, from kmsg.Requestor) (
 }
 
 func describeConfigs(ctx context.Context, from kmsg.Requestor, req kmsg.DescribeConfigsRequest, kind kmsg.ConfigResourceType, names []string) (map[string]ConfigValues, error) {
+	const perRequest = 1000
+	all := map[string]ConfigValues{}
+	var errs []error
+	for batch := range progress.Chunks(ctx, "reading settings", names, perRequest) {
+		err := eachConfig(ctx, from, req, kind, batch, func(resource string, values configList) { all[resource] = values.byName() })
+		errs = append(errs, err)
+	}
+	return all, errors.Join(errs...)
+}
+
+// eachConfig sends one request, and calls visit for each resource without an error.
+func eachConfig(ctx context.Context, from kmsg.Requestor, req kmsg.DescribeConfigsRequest, kind kmsg.ConfigResourceType, names []string, visit func(string, configList)) error {
 	for _, name := range names {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
 	}
 	resp, err := req.RequestWith(ctx, from)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	all := map[string]ConfigValues{}
-	return all, explain.Each(resp.Resources, func(r kmsg.DescribeConfigsResponseResource) error {
+	return explain.Each(resp.Resources, func(r kmsg.DescribeConfigsResponseResource) error {
 		if r.ErrorCode == 0 {
-			all[r.ResourceName] = ConfigValues{}
-			for _, c := range r.Configs {
-				all[r.ResourceName][c.Name] = ConfigValue(c)
-			}
+			visit(r.ResourceName, r.Configs)
 		}
 		return explain.Code(r.ErrorCode, r.ErrorMessage, "%s", Resource{kind, r.ResourceName})
 	})
@@ -241,6 +257,17 @@ func (r Resource) Replace(ctx context.Context, cl kmsg.Requestor, set []Property
 // returns what it has got so far.
 func describeTopics(ctx context.Context, broker kmsg.Requestor, topics []string, settings ...string) (map[string]kmsg.DescribeConfigsResponseResource, error) {
 	return configreport.Describe(ctx, broker.Request, kmsg.ConfigResourceTypeTopic, topics, settings)
+}
+
+// selectTopics is like describeTopics, but keeps only the topics that keep accepts, and those with an error.
+func selectTopics(ctx context.Context, broker kmsg.Requestor, topics []string, keep func(kmsg.DescribeConfigsResponseResource) bool, settings ...string) (map[string]kmsg.DescribeConfigsResponseResource, error) {
+	found := map[string]kmsg.DescribeConfigsResponseResource{}
+	err := configreport.Each(ctx, broker.Request, kmsg.ConfigResourceTypeTopic, topics, settings, func(r kmsg.DescribeConfigsResponseResource) {
+		if r.ErrorCode != 0 || keep(r) {
+			found[r.ResourceName] = r
+		}
+	})
+	return found, err
 }
 
 // valuesOf returns the settings of a resource by name. A hidden value is "".

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -35,10 +36,11 @@ func (q TopicQuery) ReplicaSettings(ctx context.Context, wanted func(topic strin
 			byBroker[id] = append(byBroker[id], name)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, q.patience())
+	ctx, cancel := progress.WithTimeout(ctx, q.patience())
 	defer cancel()
+	const valuesPerTopic = 40
 	ids := BrokerIDs(q.Metadata)
-	found, _ := AskAll(ids, func(id int32) (map[string]ConfigValues, error) {
+	found, _ := AskInTurns(ctx, "reading settings", ids, func(id int32) int { return valuesPerTopic * len(byBroker[id]) }, func(id int32) (map[string]ConfigValues, error) {
 		return DescribeDefaults(ctx, q.Client.Broker(int(id)), kmsg.ConfigResourceTypeTopic, byBroker[id])
 	})
 	for i, id := range ids {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -168,12 +169,15 @@ func DescribeQueues(ctx context.Context, client *kgo.Client, listed []Group) (qu
 	return queues, failed
 }
 
+// groupsPerDescription limits the groups whose members are in memory together.
+const groupsPerDescription = 1000
+
 // CountReaders returns how many members of the listed consumer groups have partitions of each topic, by topic and
 // group. The error says why some groups are missing.
 func CountReaders(ctx context.Context, client *kgo.Client, listed []Group) (byTopic map[string]map[string]int, err error) {
 	byTopic = map[string]map[string]int{}
 	active := slices.DeleteFunc(slices.Clone(listed), func(g Group) bool { return g.IsQueue() || g.State == "Empty" })
-	for part := range slices.Chunk(Names(active), groupsPerRequest) {
+	for part := range progress.Chunks(ctx, "reading the members of groups", Names(active), groupsPerDescription) {
 		for name, g := range DescribeGroups(ctx, client, part...) {
 			if !g.Missing() {
 				err = cmp.Or(err, g.Err)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
 // GroupLag says how far a consumer group is behind.
@@ -74,14 +76,17 @@ func Lags(ctx context.Context, client *kadm.Client, groups ...Group) (lags []Gro
 		}
 		lags = append(lags, lag)
 	}
-	logs := ListLogs(ctx, client, topics.Topics()...)
+	const topicsPerRequest = 5000
+	logs := newLagLogs()
+	for some := range progress.Chunks(ctx, "reading the ends of topics", topics.Topics(), topicsPerRequest) {
+		logs.add(ListLogs(ctx, client, some...))
+	}
 	for i := range lags {
 		lag := &lags[i]
 		lag.complete = lag.Err == nil && committed[groups[i].Name].Fetched.Ok()
-		lag.setEnds(logs.Ends)
 	}
-	addUncommitted(lags, logs)
-	return lags, logs.Err
+	logs.fillIn(lags)
+	return lags, logs.err
 }
 
 // partitionsOf returns the partitions that have committed offsets or are assigned to members, sorted.
@@ -110,16 +115,6 @@ type topicPartition struct {
 	partition int32
 }
 
-func (g *GroupLag) setEnds(ends kadm.ListedOffsets) {
-	for i := range g.Partitions {
-		p := &g.Partitions[i]
-		p.End = offsetIn(ends, p.Topic, p.Partition)
-		if p.Committed >= 0 && p.End < 0 && !isDeleted(ends[p.Topic][-1].Err) { // −1 has the error of the whole topic
-			g.complete = false
-		}
-	}
-}
-
 // isDeleted reports whether the error of an offset says that its topic does not exist any more.
 func isDeleted(err error) bool {
 	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
@@ -127,10 +122,23 @@ func isDeleted(err error) bool {
 
 // TotalLags returns the lag of groups of all types, by name. It leaves out a group if a part of its lag is unknown.
 // uncommitted counts the groups whose lag leaves out partitions without a committed offset.
-// The number of requests does not grow with the number of groups.
+// It asks for thousands of groups at a time.
 func TotalLags(ctx context.Context, client *kadm.Client, groups []Group) (totals map[string]int64, uncommitted int) {
-	consumers, queues := SplitGroups(groups)
 	totals = map[string]int64{}
+	for some := range GroupsInParts(ctx, groups) {
+		uncommitted += addTotalLags(ctx, client, some, totals)
+	}
+	return totals, uncommitted
+}
+
+// GroupsInParts cuts a list of groups into parts whose offsets fit into memory together, and reports the progress.
+func GroupsInParts(ctx context.Context, groups []Group) iter.Seq[[]Group] {
+	const groupsPerPart = 2500
+	return progress.Chunks(ctx, "reading the lag of groups", groups, groupsPerPart)
+}
+
+func addTotalLags(ctx context.Context, client *kadm.Client, groups []Group, totals map[string]int64) (uncommitted int) {
+	consumers, queues := SplitGroups(groups)
 	lags, _ := Lags(ctx, client, consumers...) // a group with a missing end is not complete
 	for i, lag := range lags {
 		if lag.complete {
@@ -141,7 +149,7 @@ func TotalLags(ctx context.Context, client *kadm.Client, groups []Group) (totals
 		}
 	}
 	if len(queues) == 0 {
-		return totals, uncommitted
+		return uncommitted
 	}
 	described, _ := client.DescribeShareGroupOffsets(ctx, Names(queues)...) // a missing group is left out
 	for name, g := range described {
@@ -158,5 +166,5 @@ func TotalLags(ctx context.Context, client *kadm.Client, groups []Group) (totals
 			totals[name] = total
 		}
 	}
-	return totals, uncommitted
+	return uncommitted
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -45,20 +46,19 @@ func LagsAt(ctx context.Context, client *kgo.Client, groups []Group, metadata fu
 			topics[p.Topic] = true
 		}
 	}
-	var logs Logs
+	logs := newLagLogs()
 	if len(topics) > 0 {
 		cluster, err := metadata(ctx)
 		if err != nil {
 			return lags, err
 		}
-		logs = listLogsAt(ctx, client, cluster, topics)
+		logs.listAt(ctx, client, cluster, topics)
 	}
 	for i := range lags {
 		lags[i].complete = lags[i].Err == nil
-		lags[i].setEnds(logs.Ends)
 	}
-	addUncommitted(lags, logs)
-	return lags, logs.Err
+	logs.fillIn(lags)
+	return lags, logs.err
 }
 
 // namedLag is the result for one group.
@@ -138,28 +138,40 @@ func failAll(groups []namedLag, err error) {
 	}
 }
 
-// listLogsAt is like [ListLogs], but asks the leaders in the metadata of all topics.
-func listLogsAt(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, topics map[string]bool) (l Logs) {
-	led := byLeader[int32]{}
-	deleted := maps.Clone(topics)
+// listAt adds the logs of topics. It asks the leaders in the metadata of all topics, for some topics at a time.
+func (l *lagLogs) listAt(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, topics map[string]bool) {
+	l.deleted = maps.Clone(topics)
+	led, waiting, done := byLeader[int32]{}, 0, 0
 	for _, t := range metadata.Topics {
 		topic := text.OrEmpty(t.Topic)
-		delete(deleted, topic)
+		if !topics[topic] {
+			continue
+		}
+		delete(l.deleted, topic)
 		for _, p := range t.Partitions {
-			if topics[topic] && p.Leader >= 0 {
+			if p.Leader >= 0 {
 				led.add(p.Leader, topic, p.Partition)
 			}
 		}
+		waiting += len(t.Partitions)
+		done++
+		if 2*waiting >= entriesInFlight { // two offsets for each partition
+			l.add(listLogsAt(ctx, client, led))
+			progress.Report(ctx, progress.Step{What: "reading the ends of topics", Done: done, Total: len(topics)})
+			led, waiting = byLeader[int32]{}, 0
+		}
 	}
+	l.add(listLogsAt(ctx, client, led))
+}
+
+// listLogsAt is like [ListLogs] for partitions whose leaders are known.
+func listLogsAt(ctx context.Context, client *kgo.Client, led byLeader[int32]) (l Logs) {
 	var startErr, endErr error
 	var asking sync.WaitGroup
 	asking.Go(func() { l.Starts, startErr = listAtLeaders(ctx, client, led, Earliest) })
 	asking.Go(func() { l.Ends, endErr = listAtLeaders(ctx, client, led, Latest) })
 	asking.Wait()
 	l.Err = cmp.Or(endErr, startErr)
-	for topic := range deleted {
-		l.Ends[topic] = map[int32]kadm.ListedOffset{-1: {Err: kerr.UnknownTopicOrPartition}}
-	}
 	return l
 }
 

@@ -38,7 +38,9 @@ func TestLagOfGroup(t *testing.T) {
 		{"deleted topic", []PartitionLag{at("deleted", 0, 3), at("orders", 1, 3)}, 1, true},
 	} {
 		g := GroupLag{Partitions: test.partitions, complete: true}
-		g.setEnds(ends)
+		logs := newLagLogs()
+		logs.add(Logs{Ends: ends})
+		g.setEnds(logs)
 		if g.Total() != test.total || g.complete != test.complete {
 			t.Errorf("%s: got %d, %t, want %d, %t", test.name, g.Total(), g.complete, test.total, test.complete)
 		}

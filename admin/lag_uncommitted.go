@@ -15,43 +15,32 @@ type Uncommitted struct {
 }
 
 // add adds a partition, or subtracts it if sign is −1. An empty one does not count.
-func (u *Uncommitted) add(logs Logs, topic string, partition int32, sign int) {
-	// Without its start offset, a partition may still have all records.
-	if records := logs.End(topic, partition) - max(logs.Start(topic, partition), 0); records > 0 {
+func (u *Uncommitted) add(b logBounds, sign int) {
+	if records := b.end - b.start; records > 0 {
 		u.Partitions += sign
 		u.Records += int64(sign) * records
 	}
 }
 
-// addUncommitted fills in GroupLag.Uncommitted. It subtracts each group's partitions from the whole topic, so many groups with
+// setUncommitted fills in Uncommitted. It subtracts the group's partitions from the whole topic, so many groups with
 // one offset each in a large topic take little time.
-func addUncommitted(lags []GroupLag, logs Logs) {
-	whole := map[string]Uncommitted{}
-	for topic, partitions := range logs.Ends {
-		var u Uncommitted
-		for partition := range partitions {
-			u.add(logs, topic, partition, 1)
-		}
-		whole[topic] = u
+func (g *GroupLag) setUncommitted(logs *lagLogs) {
+	if g.Err != nil { // the offsets are unknown, not absent
+		return
 	}
-	for i := range lags {
-		if lags[i].Err != nil { // the offsets are unknown, not absent
-			continue
+	rest := map[string]Uncommitted{}
+	for _, p := range g.Partitions {
+		u, seen := rest[p.Topic]
+		if !seen {
+			u = logs.whole[p.Topic]
 		}
-		rest := map[string]Uncommitted{}
-		for _, p := range lags[i].Partitions {
-			u, seen := rest[p.Topic]
-			if !seen {
-				u = whole[p.Topic]
-			}
-			if p.Committed >= 0 {
-				u.add(logs, p.Topic, p.Partition, -1)
-			}
-			rest[p.Topic] = u
+		if p.Committed >= 0 {
+			u.add(logs.bounds[topicPartition{p.Topic, p.Partition}], -1)
 		}
-		maps.DeleteFunc(rest, func(_ string, u Uncommitted) bool { return u.Partitions == 0 })
-		lags[i].Uncommitted = rest
+		rest[p.Topic] = u
 	}
+	maps.DeleteFunc(rest, func(_ string, u Uncommitted) bool { return u.Partitions == 0 })
+	g.Uncommitted = rest
 }
 
 // UncommittedText says what the lag leaves out. It is "" if the group has an offset for each partition with records.

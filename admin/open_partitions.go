@@ -32,9 +32,17 @@ type leaderReport struct {
 	err    error // why the producers of some partitions with an open transaction are unknown
 }
 
-// askLeaders calls ask for each leader at the same time, and joins the reports.
-func askLeaders(led byLeader[int32], ask func(leader int32) leaderReport) (all leaderReport) {
-	reports, _ := AskAll(slices.Sorted(maps.Keys(led)), func(leader int32) (leaderReport, error) { return ask(leader), nil })
+// askLeaders calls ask for each leader with its partitions by topic, and joins the reports.
+func askLeaders(ctx context.Context, led map[int32][]topicPartition, ask func(leader int32, partitions map[string][]int32) leaderReport) (all leaderReport) {
+	entries := func(leader int32) int { return 2 * len(led[leader]) } // two offsets for each partition
+	reports, errs := AskInTurns(ctx, "asking brokers for open transactions", slices.Sorted(maps.Keys(led)), entries, func(leader int32) (leaderReport, error) {
+		partitions := map[string][]int32{}
+		for _, p := range led[leader] {
+			partitions[p.topic] = append(partitions[p.topic], p.partition)
+		}
+		return ask(leader, partitions), nil
+	})
+	all.err = cmp.Or(errs...)
 	for _, one := range reports {
 		all.open = append(all.open, one.open...)
 		all.silent = cmp.Or(all.silent, one.silent)
@@ -49,7 +57,7 @@ func askLeaders(led byLeader[int32], ask func(leader int32) leaderReport) (all l
 // openPartitions finds the open transactions in all partitions of the metadata. It asks for the producers only
 // where the last stable offset is behind, because a partition can have thousands of them.
 func openPartitions(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse) leaderReport {
-	led := byLeader[int32]{}
+	led := map[int32][]topicPartition{}
 	var leaderless error
 	for _, t := range metadata.Topics {
 		for _, p := range t.Partitions {
@@ -57,11 +65,11 @@ func openPartitions(ctx context.Context, client *kgo.Client, metadata *kmsg.Meta
 				leaderless = fmt.Errorf("partition %s-%d has no leader", text.OrEmpty(t.Topic), p.Partition)
 				continue
 			}
-			led.add(p.Leader, text.OrEmpty(t.Topic), p.Partition)
+			led[p.Leader] = append(led[p.Leader], topicPartition{text.OrEmpty(t.Topic), p.Partition})
 		}
 	}
-	report := askLeaders(led, func(leader int32) leaderReport {
-		behind, ends, err := unstablePartitions(ctx, client.Broker(int(leader)), led[leader])
+	report := askLeaders(ctx, led, func(leader int32, partitions map[string][]int32) leaderReport {
+		behind, ends, err := unstablePartitions(ctx, client.Broker(int(leader)), partitions)
 		if err != nil && !errors.As(err, new(*PartitionError)) {
 			err = fmt.Errorf("broker %d: %w", leader, err)
 		}
@@ -132,14 +140,16 @@ func stillOpen(ctx context.Context, client *kgo.Client, before []openPartition) 
 		partition         int32
 		producerID, first int64
 	}
-	led := byLeader[int32]{}
+	led := map[int32][]topicPartition{}
 	ends := Offsets{}
 	known := map[key]bool{}
 	for _, o := range before {
-		led.add(o.leader, o.Topic, o.Partition)
+		led[o.leader] = append(led[o.leader], topicPartition{o.Topic, o.Partition})
 		ends.set(o.Topic, o.Partition, o.EndOffset)
 		known[key{o.Topic, o.Partition, o.producerID, o.FirstOffset}] = true
 	}
-	now := askLeaders(led, func(leader int32) leaderReport { return describeProducers(ctx, client, leader, led[leader], ends) })
+	now := askLeaders(ctx, led, func(leader int32, partitions map[string][]int32) leaderReport {
+		return describeProducers(ctx, client, leader, partitions, ends)
+	})
 	return slices.DeleteFunc(now.open, func(o openPartition) bool { return !known[key{o.Topic, o.Partition, o.producerID, o.FirstOffset}] }), now.err
 }

@@ -3,7 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,82 +14,110 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 )
 
-// Partitions returns the partitions of a Metadata response. It asks for min.insync.replicas of the
+// Partitions returns the partitions of a Metadata response, sorted. It asks for min.insync.replicas of the
 // topics. If a replica is not in sync, it also asks for reassignments, because the replicas that
 // they add are not missing. If the user may not see reassignments, such replicas count as missing.
 //
 // The error is the reason why min.insync.replicas is not known for all topics. The partitions are
-// returned all the same.
-func Partitions(ctx context.Context, client kmsg.Requestor, metadata *kmsg.MetadataResponse) ([]diagnose.Partition, error) {
-	var partitions []diagnose.Partition
-	var names []string
-	for _, t := range metadata.Topics {
-		if t.Topic == nil || t.ErrorCode != 0 {
-			continue
-		}
-		names = append(names, *t.Topic)
-		for _, p := range t.Partitions {
-			partitions = append(partitions, diagnose.Partition{Topic: *t.Topic, ID: p.Partition, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, Offline: p.OfflineReplicas})
+// returned all the same. The result makes them from the response each time, so a million of them need no memory.
+func Partitions(ctx context.Context, client kmsg.Requestor, metadata *kmsg.MetadataResponse) (iter.Seq[diagnose.Partition], error) {
+	var l partitionList
+	lacksReplicas := false
+	for i := range metadata.Topics {
+		if t := &metadata.Topics[i]; t.Topic != nil && t.ErrorCode == 0 {
+			l.topics = append(l.topics, t)
+			lacksReplicas = lacksReplicas || slices.ContainsFunc(t.Partitions, isUnderReplicated)
 		}
 	}
 	// Brokers list them in different orders, and a problem names only its first partitions.
-	slices.SortFunc(partitions, func(a, b diagnose.Partition) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))
-	})
+	slices.SortFunc(l.topics, func(a, b *kmsg.MetadataResponseTopic) int { return cmp.Compare(*a.Topic, *b.Topic) })
 	var asking sync.WaitGroup
-	var settings map[string]partitionSettings
-	var unknown error
-	var adding map[topicPartition][]int32
-	asking.Go(func() { settings, unknown = settingsOfPartitions(ctx, client, names) })
-	if slices.ContainsFunc(partitions, func(p diagnose.Partition) bool { return len(p.ISR) < len(p.Replicas) }) {
-		asking.Go(func() { adding, _ = reassignments(ctx, client) })
+	if lacksReplicas {
+		asking.Go(func() { l.adding, _ = reassignments(ctx, client) })
 	}
+	unknown := l.readSettings(ctx, client)
 	asking.Wait()
-	for i := range partitions {
-		p := &partitions[i]
-		p.MinISR, p.Tiered = settings[p.Topic].minISR, settings[p.Topic].tiered
-		p.Adding = adding[topicPartition{p.Topic, p.ID}]
-	}
-	findRefused(ctx, client, BrokerIDs(metadata), partitions)
-	return partitions, unknown
+	l.withoutTiering = BrokersWithoutTiering(ctx, client, l.suspects(BrokerIDs(metadata)))
+	return l.each, unknown
 }
 
-// partitionSettings are the settings of a topic that explain the state of its partitions.
+func isUnderReplicated(p kmsg.MetadataResponseTopicPartition) bool {
+	return len(p.ISR) < len(p.Replicas)
+}
+
+// partitionList has the topics of a Metadata response, and what explains the state of their partitions.
+type partitionList struct {
+	topics         []*kmsg.MetadataResponseTopic // sorted
+	settings       map[string]partitionSettings
+	adding         map[topicPartition][]int32
+	withoutTiering []int32
+}
+
 type partitionSettings struct {
 	minISR int // 0 means unknown
 	tiered bool
 }
 
-func settingsOfPartitions(ctx context.Context, client kmsg.Requestor, topics []string) (map[string]partitionSettings, error) {
-	const property = "min.insync.replicas"
-	found := map[string]partitionSettings{}
-	described, err := describeTopics(ctx, client, topics, property, remoteconfig.TopicEnable)
-	for _, name := range topics {
-		if err := kerr.ErrorForCode(described[name].ErrorCode); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return found, err
-		}
-		values := valuesOf(described[name])
-		minISR, _ := strconv.Atoi(values[property])
-		found[name] = partitionSettings{minISR, strings.EqualFold(values[remoteconfig.TopicEnable], "true")}
-	}
-	return found, err
-}
-
-// findRefused finds the replicas that are offline because their broker has no tiered storage. To the controller they look
-// like those on a failed disk.
-func findRefused(ctx context.Context, client kmsg.Requestor, running []int32, partitions []diagnose.Partition) {
-	suspects := slices.DeleteFunc(slices.Clone(running), func(id int32) bool {
-		return !slices.ContainsFunc(partitions, func(p diagnose.Partition) bool { return p.Tiered && slices.Contains(p.Offline, id) })
-	})
-	for _, id := range BrokersWithoutTiering(ctx, client, suspects) {
-		for i := range partitions {
-			if p := &partitions[i]; p.Tiered && slices.Contains(p.Replicas, id) {
-				p.Refused = append(p.Refused, id)
+func (l *partitionList) each(yield func(diagnose.Partition) bool) {
+	var sorted []kmsg.MetadataResponseTopicPartition // others read the response at the same time
+	for _, t := range l.topics {
+		sorted = append(sorted[:0], t.Partitions...)
+		slices.SortFunc(sorted, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+		settings := l.settings[*t.Topic]
+		for _, p := range sorted {
+			found := diagnose.Partition{
+				Topic: *t.Topic, ID: p.Partition, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, Offline: p.OfflineReplicas,
+				MinISR: settings.minISR, Tiered: settings.tiered, Adding: l.adding[topicPartition{*t.Topic, p.Partition}],
+			}
+			for _, id := range l.withoutTiering {
+				if settings.tiered && slices.Contains(p.Replicas, id) {
+					found.Refused = append(found.Refused, id)
+				}
+			}
+			if !yield(found) {
+				return
 			}
 		}
 	}
+}
+
+func (l *partitionList) readSettings(ctx context.Context, client kmsg.Requestor) error {
+	const property = "min.insync.replicas"
+	names := make([]string, len(l.topics))
+	for i, t := range l.topics {
+		names[i] = *t.Topic
+	}
+	l.settings = make(map[string]partitionSettings, len(names))
+	var refusal error
+	err := configreport.Each(ctx, client.Request, kmsg.ConfigResourceTypeTopic, names, []string{property, remoteconfig.TopicEnable}, func(r kmsg.DescribeConfigsResponseResource) {
+		if r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+			refusal = cmp.Or(refusal, kerr.ErrorForCode(r.ErrorCode))
+		}
+		values := valuesOf(r)
+		minISR, _ := strconv.Atoi(values[property])
+		l.settings[r.ResourceName] = partitionSettings{minISR, strings.EqualFold(values[remoteconfig.TopicEnable], "true")}
+	})
+	return cmp.Or(refusal, err)
+}
+
+// suspects returns those of the running brokers that have an offline replica of a tiered partition. They may have no tiered
+// storage. To the controller that looks like a failed disk.
+func (l *partitionList) suspects(running []int32) []int32 {
+	offline := map[int32]bool{}
+	for _, t := range l.topics {
+		if !l.settings[*t.Topic].tiered {
+			continue
+		}
+		for _, p := range t.Partitions {
+			for _, id := range p.OfflineReplicas {
+				offline[id] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(running, func(id int32) bool { return !offline[id] })
 }
 
 // reassignments returns the replicas that reassignments add. It has an entry for each partition that is moving.

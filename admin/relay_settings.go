@@ -28,11 +28,12 @@ func RelaySettings(ctx context.Context, q TopicQuery) ([]diagnose.RelayTopic, er
 		return topics, err
 	}
 	// Only relay topics have a failed topic. Kafka lists that name too, but hides the value.
-	marked, err := describeTopics(ctx, from, names, relayconfig.FailedTopic)
+	isMarked := func(r kmsg.DescribeConfigsResponseResource) bool {
+		return slices.ContainsFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Name == relayconfig.FailedTopic })
+	}
+	marked, err := selectTopics(ctx, from, names, isMarked, relayconfig.FailedTopic)
 	err = cmp.Or(err, firstError(marked))
-	names = slices.DeleteFunc(names, func(name string) bool {
-		return !slices.ContainsFunc(marked[name].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Name == relayconfig.FailedTopic })
-	})
+	names = slices.DeleteFunc(names, func(name string) bool { return !isMarked(marked[name]) })
 	described, failure := describeTopics(ctx, from, names)
 	for _, name := range slices.Sorted(maps.Keys(described)) {
 		if described[name].ErrorCode == 0 {

@@ -4,8 +4,12 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
 // AskAll calls ask for all keys at the same time. It returns the results and the errors in the order of the keys.
@@ -20,14 +24,65 @@ func AskAll[K, R any](keys []K, ask func(K) (R, error)) ([]R, []error) {
 	return results, errs
 }
 
+// entriesInFlight limits the partitions, or other entries, of the responses for which [AskInTurns] waits. Each takes
+// some hundred bytes while it is decoded.
+const entriesInFlight = 60_000
+
+// AskInTurns is like [AskAll] for responses that grow with the cluster. entries says how many partitions, or other entries, the
+// response for a key has. If they are many in all, it asks for some keys at a time, and reports its progress as what.
+// ask should return less than the response.
+func AskInTurns[K, R any](ctx context.Context, what string, keys []K, entries func(K) int, ask func(K) (R, error)) ([]R, []error) {
+	total := 0
+	for _, key := range keys {
+		total += entries(key)
+	}
+	if total <= entriesInFlight {
+		return AskAll(keys, ask)
+	}
+	room := semaphore.NewWeighted(entriesInFlight)
+	var done atomic.Int64
+	return AskAll(keys, func(key K) (result R, err error) {
+		weight := int64(min(entries(key), entriesInFlight))
+		if err := room.Acquire(ctx, weight); err != nil {
+			return result, err
+		}
+		defer room.Release(weight)
+		result, err = ask(key)
+		progress.Report(ctx, progress.Step{What: what, Done: int(done.Add(1)), Total: len(keys)})
+		return result, err
+	})
+}
+
+// ReplicaCounts returns the number of replicas on each broker.
+func ReplicaCounts(metadata *kmsg.MetadataResponse) map[int32]int {
+	counts := map[int32]int{}
+	for _, t := range metadata.Topics {
+		for _, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				counts[id]++
+			}
+		}
+	}
+	return counts
+}
+
 // Metadata asks for the brokers and the named topics. Without names it asks for all topics. It creates none.
 func Metadata(ctx context.Context, from kmsg.Requestor, topics ...string) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	return req.RequestWith(ctx, from)
+	const mostCached = 1000
+	if len(topics) > 0 && len(topics) <= mostCached {
+		return req.RequestWith(ctx, from)
+	}
+	resp, err := from.Request(ctx, uncached{req})
+	metadata, _ := resp.(*kmsg.MetadataResponse)
+	return metadata, err
 }
+
+// uncached hides the type of a request from kgo. It would keep two more copies of each partition in the response.
+type uncached struct{ *kmsg.MetadataRequest }
 
 // Brokers is like [Metadata], but it asks for no topic.
 func Brokers(ctx context.Context, from kmsg.Requestor) (*kmsg.MetadataResponse, error) {

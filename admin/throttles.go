@@ -74,10 +74,11 @@ func topicsWithThrottledReplicas(ctx context.Context, broker kmsg.Requestor) ([]
 		}
 	}
 	slices.Sort(names)
-	found, err := describeTopics(ctx, broker, names, "leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
-	return slices.DeleteFunc(names, func(name string) bool {
-		return !slices.ContainsFunc(found[name].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+	namesReplicas := func(r kmsg.DescribeConfigsResponseResource) bool {
+		return slices.ContainsFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
 			return c.Value != nil && strings.Contains(*c.Value, ":")
 		})
-	}), errors.Join(err, firstError(found))
+	}
+	found, err := selectTopics(ctx, broker, names, namesReplicas, "leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
+	return slices.DeleteFunc(names, func(name string) bool { return !namesReplicas(found[name]) }), errors.Join(err, firstError(found))
 }

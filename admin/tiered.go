@@ -57,7 +57,11 @@ func TieredSettings(ctx context.Context, q TopicQuery) ([]diagnose.TieredTopic, 
 	if err != nil {
 		return nil, err
 	}
-	described, err := describeTopics(ctx, from, names, tierSettings...)
+	isTiered := func(r kmsg.DescribeConfigsResponseResource) bool {
+		_, tiered := tierRetentionOf(r)
+		return tiered
+	}
+	described, err := selectTopics(ctx, from, names, isTiered, tierSettings...)
 	var topics []diagnose.TieredTopic
 	for _, found := range q.Metadata.Topics {
 		name := text.OrEmpty(found.Topic)

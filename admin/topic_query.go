@@ -52,11 +52,12 @@ func (q TopicQuery) settingsBroker(ctx context.Context) (kmsg.Requestor, error) 
 	return chooseBroker(ctx, q)
 }
 
-// Settings returns the settings of the ordinary topics by name, with their defaults.
-func (q TopicQuery) Settings(ctx context.Context) (map[string]ConfigValues, error) {
+// Settings returns the settings of the ordinary topics by name, with their defaults. It leaves out the values that keep refuses.
+// Topics with the same values share them.
+func (q TopicQuery) Settings(ctx context.Context, keep func(topic string, v ConfigValue) bool) (map[string]ConfigValues, error) {
 	from, err := q.settingsBroker(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return DescribeDefaults(ctx, from, kmsg.ConfigResourceTypeTopic, q.ordinaryTopics())
+	return describeDefaults(ctx, from, kmsg.ConfigResourceTypeTopic, q.ordinaryTopics(), keep)
 }

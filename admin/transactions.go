@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -42,7 +43,7 @@ func AllTransactions(ctx context.Context, client *kgo.Client, metadata *kmsg.Met
 }
 
 func transactions(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, patience time.Duration, all bool) Transactions {
-	step, cancel := context.WithTimeout(ctx, patience)
+	step, cancel := progress.WithTimeout(ctx, patience)
 	defer cancel()
 	leaders := openPartitions(step, client, metadata)
 	found := Transactions{Silent: leaders.silent, Err: leaders.err}

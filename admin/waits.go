@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -84,7 +85,7 @@ func (w Waits) Of(topic string, partition int32) *replicastatus.Wait {
 	if !found {
 		return nil
 	}
-	return &wait
+	return new(wait)
 }
 
 // Sorted returns the waits by topic and partition.
@@ -95,11 +96,15 @@ func (w Waits) Sorted() (all []replicastatus.Wait) {
 	return all
 }
 
-// AddTo sets the Wait of each partition.
-func (w Waits) AddTo(partitions []diagnose.Partition) {
-	for i := range partitions {
-		p := &partitions[i]
-		p.Wait = w.Of(p.Topic, p.ID)
+// AddTo returns the partitions, each with its Wait.
+func (w Waits) AddTo(partitions iter.Seq[diagnose.Partition]) iter.Seq[diagnose.Partition] {
+	return func(yield func(diagnose.Partition) bool) {
+		for p := range partitions {
+			p.Wait = w.Of(p.Topic, p.ID)
+			if !yield(p) {
+				return
+			}
+		}
 	}
 }
 
@@ -113,9 +118,15 @@ func (w Waits) WithoutLeaders(metadata *kmsg.MetadataResponse) *kmsg.MetadataRes
 	served.Topics = slices.Clone(metadata.Topics)
 	for i := range served.Topics {
 		t := &served.Topics[i]
+		waits := func(p kmsg.MetadataResponseTopicPartition) bool {
+			return w.Of(text.OrEmpty(t.Topic), p.Partition) != nil
+		}
+		if !slices.ContainsFunc(t.Partitions, waits) {
+			continue
+		}
 		t.Partitions = slices.Clone(t.Partitions)
 		for j, p := range t.Partitions {
-			if w.Of(text.OrEmpty(t.Topic), p.Partition) != nil {
+			if waits(p) {
 				t.Partitions[j].Leader = -1
 			}
 		}

@@ -34,6 +34,7 @@ func (p *parts) startConsole(context.Context) error {
 		}
 	}
 	p.console = console.New(cfg)
+	p.budgets.Add(p.console.Budgets)
 	p.web.SetConsole(p.console)
 	return nil
 }
@@ -45,6 +46,7 @@ func (p *parts) consoleConfig() console.Config {
 	cfg.Policy = acl.Policy{SuperUsers: p.cfg.Authorizer.SuperUsers, AllowUnlisted: p.cfg.Authorizer.AllowUnlisted}
 	cfg.TopicDefaults = func() []config.Entry { return p.settings.DescribeTopic(nil) }
 	cfg.HasMirrors = func() bool { return len(p.topics.Mirrors()) > 0 }
+	cfg.ReadingBytes, cfg.Partitions = p.sizes.ConsoleReadingBytes(), func() int { return p.view.Snapshot().PartitionCount() }
 	connector := &consoleclient.Connector{Settings: p.settings, Env: machine.Env(p.env), Listeners: p.listeners, Certificates: p.certificates, Authentication: p.authentication}
 	connector.Configure(&cfg)
 	return cfg

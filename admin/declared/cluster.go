@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,7 +17,11 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -89,7 +94,7 @@ func readTopics(ctx context.Context, client *kgo.Client, declared map[string]top
 	if err != nil {
 		return nil, err
 	}
-	configs, err := q.Settings(ctx)
+	configs, err := q.Settings(ctx, func(topic string, v admin.ConfigValue) bool { return matters(v, declared[topic]) })
 	if err != nil {
 		return nil, err
 	}
@@ -122,6 +127,16 @@ func readTopics(ctx context.Context, client *kgo.Client, declared map[string]top
 	}
 	return topics, nil
 }
+
+// matters reports whether a plan or an export looks at a value of a topic. t is empty if the file lacks the topic.
+func matters(v admin.ConfigValue, t topic) bool {
+	_, named := t.config[v.Name]
+	return named || v.Source == kmsg.ConfigSourceDynamicTopicConfig || v.Name == groupconfig.TopicEnable || v.Name == mirrorconfig.TopicState ||
+		strings.HasPrefix(v.Name, relayconfig.Prefix) || slices.Contains(inherited, v.Name)
+}
+
+// inherited has the settings that an implied topic gets from its sources.
+var inherited = copytopic.Names()
 
 // replicasAfterMoves returns how many replicas the moving partitions will have. Until then they have both the old and
 // the new ones. It returns nothing if the user may not see the moves.
@@ -171,6 +186,18 @@ func readQueues(ctx context.Context, client *kgo.Client, names []string) (map[st
 		return nil, err
 	}
 	queues := map[string]presentQueue{}
+	for some := range progress.Chunks(ctx, "reading queues", names, queuesPerStep) {
+		if err := addQueues(ctx, client, some, configs, queues); err != nil {
+			return nil, err
+		}
+	}
+	return queues, nil
+}
+
+// queuesPerStep is how many queues are read between two reports of progress. Each needs a request for its offsets.
+const queuesPerStep = 200
+
+func addQueues(ctx context.Context, client *kgo.Client, names []string, configs map[string]admin.ConfigValues, queues map[string]presentQueue) (err error) {
 	for name, g := range sorted(admin.DescribeGroups(ctx, client, names...)) {
 		q := presentQueue{config: configs[name]}
 		if !g.Missing() {
@@ -182,9 +209,9 @@ func readQueues(ctx context.Context, client *kgo.Client, names []string) (map[st
 			q.topics = slices.Sorted(maps.Keys(offsets))
 		}
 		if err != nil {
-			return nil, explain.For(err, g.ErrMessage, "queue %s", name)
+			return explain.For(err, g.ErrMessage, "queue %s", name)
 		}
 		queues[name] = q
 	}
-	return queues, nil
+	return nil
 }

@@ -1,9 +1,10 @@
 package declared
 
 import (
-	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"strconv"
 	"strings"
 
@@ -17,43 +18,55 @@ import (
 )
 
 // Export returns the file for the result of [ReadAll]. The warnings say what it lacks, or why it cannot be applied.
-func Export(c *Cluster) (data []byte, warnings []string, err error) {
-	var e exporter
-	topics, queues, relays := newMap(), newMap(), newMap()
-	for name, t := range sorted(c.topics) {
-		if t.isRelay() {
-			put(relays, name, e.topic(name, t))
-		} else {
-			put(topics, name, e.topic(name, t))
-		}
-	}
+//
+// It encodes and checks the file in parts, because a tree of YAML takes 300 times the memory of its text.
+func Export(ctx context.Context, c *Cluster) (data []byte, warnings []string, err error) {
+	e := exporter{partWriter: newPartWriter(ctx)}
+	e.addTopics("topics", c, false)
 	for name, q := range sorted(c.queues) {
 		if q.kind == admin.ShareGroup {
-			put(queues, name, e.queue(name, q))
+			e.addEntry("queues", name, e.queue(name, q))
 		}
 	}
-	root := newMap()
-	putUnlessEmpty(root, "topics", topics)
-	putUnlessEmpty(root, "queues", queues)
-	putUnlessEmpty(root, "relays", relays)
-	putUnlessEmpty(root, "acls", exportACLs(c.acls))
-	putUnlessEmpty(root, "quotas", exportQuotas(c.quotas))
-	var out bytes.Buffer
-	encoder := yaml.NewEncoder(&out)
-	encoder.SetIndent(2)
-	if err := errors.Join(encoder.Encode(root), encoder.Close()); err != nil {
+	e.addTopics("relays", c, true)
+	for principal, lines := range aclLines(c.acls) {
+		for _, line := range lines {
+			e.addItem(exportRule(line), "acls", principal)
+		}
+	}
+	for _, q := range c.quotas {
+		e.addItem(exportQuota(q), "quotas")
+	}
+	data, err = e.finish()
+	if err != nil {
 		return nil, nil, err
 	}
-	if f, err := Parse("the file", out.Bytes()); err != nil {
-		e.warnings = append(e.warnings, "correct this before you apply it: "+err.Error())
-	} else if NewPlan(f, c).Differs() {
+	if len(e.mistakes) > 0 {
+		e.warnings = append(e.warnings, "correct this before you apply it: "+errors.Join(e.mistakes...).Error())
+	} else if NewPlan(e.referring, c).Differs() {
 		e.warnings = append(e.warnings, "a queue or a relay topic names a topic that is missing or unusable; gracchus apply FILE shows which")
 	}
-	return out.Bytes(), e.warnings, nil
+	if len(data) > MaxFileBytes {
+		e.warnings = append(e.warnings, fmt.Sprintf("the file has more than the %d MiB that gracchus apply reads; "+
+			"split it between two topics or principals, and apply the parts in their order", MaxFileBytes>>20))
+	}
+	return data, e.warnings, nil
 }
 
-// exporter collects the warnings of an export.
-type exporter struct{ warnings []string }
+// exporter writes a file, and collects its warnings.
+type exporter struct {
+	*partWriter
+	warnings []string
+}
+
+// addTopics adds the relay topics, or the others.
+func (e *exporter) addTopics(section string, c *Cluster, relays bool) {
+	for name, t := range sorted(c.topics) {
+		if t.isRelay() == relays {
+			e.addEntry(section, name, e.topic(name, t))
+		}
+	}
+}
 
 // known returns the values of a resource that are meant to last, and that this release knows.
 func (e *exporter) known(resource string, present admin.ConfigValues, isSetting func(string) bool) map[string]string {
@@ -102,28 +115,31 @@ func (e *exporter) queue(name string, q presentQueue) *yaml.Node {
 	return n
 }
 
-// exportACLs writes one line for each principal, resource and host.
-func exportACLs(acls []admin.ACL) *yaml.Node {
-	lines := map[string]map[string][]admin.ACL{}
-	for _, a := range acls {
-		if lines[a.Principal] == nil {
-			lines[a.Principal] = map[string][]admin.ACL{}
-		}
-		key := describeResource(a) + " " + quoted(a.Host)
-		lines[a.Principal][key] = append(lines[a.Principal][key], a)
+// aclLines returns the ACLs by principal, and within that by line. A line is for one resource and host. Both are sorted.
+func aclLines(acls []admin.ACL) iter.Seq2[string, [][]*admin.ACL] {
+	byPrincipal := map[string][]*admin.ACL{}
+	for i := range acls {
+		byPrincipal[acls[i].Principal] = append(byPrincipal[acls[i].Principal], &acls[i])
 	}
-	n := newMap()
-	for principal, own := range sorted(lines) {
-		list := &yaml.Node{Kind: yaml.SequenceNode}
-		for _, line := range sorted(own) {
-			list.Content = append(list.Content, exportRule(line))
+	return func(yield func(string, [][]*admin.ACL) bool) {
+		for principal, own := range sorted(byPrincipal) {
+			byKey := map[string][]*admin.ACL{}
+			for _, a := range own {
+				key := describeResource(*a) + " " + quoted(a.Host)
+				byKey[key] = append(byKey[key], a)
+			}
+			var lines [][]*admin.ACL
+			for _, line := range sorted(byKey) {
+				lines = append(lines, line)
+			}
+			if !yield(principal, lines) {
+				return
+			}
 		}
-		put(n, principal, list)
 	}
-	return n
 }
 
-func exportRule(acls []admin.ACL) *yaml.Node {
+func exportRule(acls []*admin.ACL) *yaml.Node {
 	n, first := &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle}, acls[0].Filter()
 	name := newText(*first.ResourceName)
 	if first.ResourceType == kmsg.ACLResourceTypeCluster {
@@ -146,22 +162,18 @@ func exportRule(acls []admin.ACL) *yaml.Node {
 	return n
 }
 
-func exportQuotas(quotas []admin.Quotas) *yaml.Node {
-	list := &yaml.Node{Kind: yaml.SequenceNode}
-	for _, q := range quotas {
-		n, config := newMap(), newMap()
-		for _, keys := range entityKeys {
-			if name, has := q.Entity[keys.kind]; name != "" {
-				put(n, keys.named, newText(name))
-			} else if has {
-				put(n, keys.byDefault, newValue("true"))
-			}
+func exportQuota(q admin.Quotas) *yaml.Node {
+	n, config := newMap(), newMap()
+	for _, keys := range entityKeys {
+		if name, has := q.Entity[keys.kind]; name != "" {
+			put(n, keys.named, newText(name))
+		} else if has {
+			put(n, keys.byDefault, newValue("true"))
 		}
-		for name, value := range sorted(q.Values) {
-			put(config, name, newValue(admin.FormatQuota(value)))
-		}
-		put(n, "config", config)
-		list.Content = append(list.Content, n)
 	}
-	return list
+	for name, value := range sorted(q.Values) {
+		put(config, name, newValue(admin.FormatQuota(value)))
+	}
+	put(n, "config", config)
+	return n
 }

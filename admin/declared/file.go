@@ -24,11 +24,13 @@ import (
 
 // File is a parsed file. Its settings include the defaults of queues and relay topics.
 type File struct {
-	name   string
-	topics map[string]topic // with the relay topics
-	queues map[string]queue
-	acls   map[string][]rule // by principal
-	quotas map[string]quota  // by the text of the entity
+	name string
+	// linesBefore is added to the lines in errors. It is set for a part of a file.
+	linesBefore int
+	topics      map[string]topic // with the relay topics
+	queues      map[string]queue
+	acls        map[string][]rule // by principal
+	quotas      map[string]quota  // by the text of the entity
 }
 
 type topic struct {
@@ -54,9 +56,13 @@ type quota struct {
 	config map[string]string
 }
 
+func newFile(name string) *File {
+	return &File{name: name, topics: map[string]topic{}, queues: map[string]queue{}, acls: map[string][]rule{}, quotas: map[string]quota{}}
+}
+
 // errorf returns an error about a line of the file.
 func (f *File) errorf(line int, format string, args ...any) error {
-	return fmt.Errorf("%s:%d: %w", f.name, line, fmt.Errorf(format, args...))
+	return fmt.Errorf("%s:%d: %w", f.name, f.linesBefore+line, fmt.Errorf(format, args...))
 }
 
 // mentionedTopics returns the topics that the file declares or refers to.

@@ -23,10 +23,18 @@ import (
 // Parse reads a file in YAML or JSON, and makes the checks that need no cluster. It joins the errors. Each begins
 // with the name and the line.
 func Parse(name string, data []byte) (*File, error) {
-	f := &File{name: name, topics: map[string]topic{}, queues: map[string]queue{}, acls: map[string][]rule{}, quotas: map[string]quota{}}
+	f := newFile(name)
+	if err := f.parse(data); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// parse adds what data declares.
+func (f *File) parse(data []byte) error {
 	root, err := f.decode(data)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	r := &reader{file: f}
 	sections := r.fields(root, "the file", "topics", "queues", "relays", "acls", "quotas")
@@ -46,10 +54,7 @@ func Parse(name string, data []byte) (*File, error) {
 		f.acls[e.key.Value] = r.rules(e)
 	}
 	r.quotas(sections["quotas"])
-	if len(r.errs) > 0 {
-		return nil, errors.Join(r.errs...)
-	}
-	return f, nil
+	return errors.Join(r.errs...)
 }
 
 func (r *reader) topicName(n *yaml.Node) string {

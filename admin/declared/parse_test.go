@@ -79,7 +79,7 @@ func TestMistakesHaveTheirLine(t *testing.T) {
 		{"topics: &a {<<: *a}", "an alias contains itself"},
 		{bomb, "the aliases expand to more than 32 MiB"},
 		{"queues: {q: " + strings.Repeat("x", 1<<15) + "}", "f:1: this text has more than"},
-		{strings.Repeat("#", MaxFileBytes+1), "f has more than 8 MiB"},
+		{strings.Repeat("#", MaxFileBytes+1), "f has more than 64 MiB"},
 	} {
 		if _, err := Parse("f", []byte(c[0])); err == nil || !strings.Contains(err.Error(), c[1]) {
 			t.Errorf("%.100q: got %v, want %s", c[0], err, c[1])

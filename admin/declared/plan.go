@@ -26,6 +26,7 @@ type NewTopic struct {
 	Partitions, Replicas int    // 0 is the default
 	LeadersOf            string // the topic whose leaders it gets, if a queue's priority needs that
 	Settings             Settings
+	Names                []string // the topics that the settings of a relay topic name
 }
 
 // TopicChange changes a topic that exists.

@@ -50,6 +50,9 @@ func (p planner) warnOfLiteralNames(entity admin.QuotaEntity) {
 }
 
 func (p planner) planACLs() {
+	if len(p.file.acls) == 0 {
+		return
+	}
 	present, wanted := map[acl.Binding]bool{}, map[acl.Binding]bool{}
 	protected := map[string]bool{} // the resources that have an ACL afterwards
 	others := map[string]bool{}    // the principals that the file does not name

@@ -1,6 +1,7 @@
 package declared
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -32,7 +33,7 @@ func (p planner) planTopics() {
 		byMetricName[metricName] = name
 		created := NewTopic{
 			Name: name, Relay: relayconfig.Enabled(t.config), Partitions: t.partitions, Replicas: t.replicas,
-			LeadersOf: models[name], Settings: compare(nil, t.config, nil),
+			LeadersOf: models[name], Settings: compare(nil, t.config, nil), Names: slices.Sorted(maps.Values(t.named)),
 		}
 		switch {
 		case created.Relay:

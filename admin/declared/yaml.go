@@ -16,10 +16,11 @@ import (
 )
 
 const (
-	// MaxFileBytes limits the size of a file.
-	MaxFileBytes = 8 << 20
-	// maxExpandedBytes limits the size after each alias is replaced by its value.
-	maxExpandedBytes = 4 * MaxFileBytes
+	// MaxFileBytes limits the size of a file. The parser needs about 30 times as much memory.
+	MaxFileBytes = 64 << 20
+	// After each alias is replaced by its value, a file may have minExpandedBytes, or expansion times its size.
+	minExpandedBytes = 32 << 20
+	expansion        = 4
 	maxDepth         = 32
 	maxTextBytes     = 1<<15 - 1 // Kafka's limit for a string
 	maxErrors        = 20
@@ -47,7 +48,8 @@ func (f *File) decode(data []byte) (*yaml.Node, error) {
 		case errors.Is(err, io.EOF) && root == nil:
 			return nil, fmt.Errorf("%s is empty; gracchus apply --export prints a file to begin with", f.name)
 		case errors.Is(err, io.EOF):
-			return root, f.expand(root, 0, new(maxExpandedBytes))
+			limit := max(minExpandedBytes, expansion*len(data))
+			return root, f.expand(root, 0, &expanded{limit: limit})
 		case err != nil:
 			return nil, fmt.Errorf("%s is not valid YAML: %s", f.name, syntaxError(err))
 		case isNull(document.Content[0]):
@@ -68,12 +70,16 @@ func syntaxError(err error) string {
 	return text
 }
 
+// expanded counts the bytes of a file with its aliases replaced.
+type expanded struct{ bytes, limit int }
+
 // expand replaces the aliases below a node by their values. It limits the size and the depth of the result.
-func (f *File) expand(n *yaml.Node, depth int, budget *int) error {
+func (f *File) expand(n *yaml.Node, depth int, size *expanded) error {
 	const nodeBytes = 4
-	switch *budget -= nodeBytes + len(n.Value); {
-	case *budget < 0:
-		return f.errorf(n.Line, "the aliases expand to more than %d MiB; split the file", maxExpandedBytes>>20)
+	size.bytes += nodeBytes + len(n.Value)
+	switch {
+	case size.bytes > size.limit:
+		return f.errorf(n.Line, "the aliases expand to more than %d MiB; split the file", size.limit>>20)
 	case depth > maxDepth:
 		return f.errorf(n.Line, "the values are nested more than %d levels deep, or an alias contains itself", maxDepth)
 	case len(n.Value) > maxTextBytes:
@@ -85,7 +91,7 @@ func (f *File) expand(n *yaml.Node, depth int, budget *int) error {
 		if child.Kind == yaml.AliasNode {
 			n.Content[i] = child.Alias
 		}
-		if err := f.expand(n.Content[i], depth+1, budget); err != nil {
+		if err := f.expand(n.Content[i], depth+1, size); err != nil {
 			return err
 		}
 	}

@@ -2,8 +2,10 @@ package diagnose
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
@@ -56,27 +58,29 @@ const (
 // Partitions finds partitions that wait, without a leader, with fewer in-sync replicas than
 // min.insync.replicas, and with replicas that are not in sync. running has the ids of the brokers
 // that run. Partitions with the same cause are one problem.
-func Partitions(running []int32, partitions []Partition) []Problem {
+func Partitions(running []int32, partitions iter.Seq[Partition]) []Problem {
 	var found causes[partitionCause]
+	var sets brokerSets[partitionKind]
+	tiered := false
 	var waits []replicastatus.Wait
 	runs := map[int32]bool{}
 	for _, id := range running {
 		runs[id] = true
 	}
-	for i := range partitions {
-		p := &partitions[i]
+	for p := range partitions {
+		tiered = tiered || p.Tiered
 		add := func(kind partitionKind, brokers []int32) {
-			found.add(partitionCause{kind, listOf(brokers)}, p.name)
+			found.add(partitionCause{kind, sets.list(kind, brokers)}, p.name)
 		}
 		if p.Wait != nil {
 			waits = append(waits, *p.Wait)
 			continue
 		}
 		if p.Leader < 0 {
-			add(whyOffline(p, runs))
+			add(whyOffline(&p, runs))
 			continue
 		}
-		missing := slices.DeleteFunc(slices.Clone(p.Replicas), func(r int32) bool { return slices.Contains(p.ISR, r) })
+		missing := lists.Without(p.Replicas, p.ISR)
 		if len(p.Replicas) < p.MinISR {
 			add(tooFewReplicas, nil)
 		}
@@ -98,9 +102,11 @@ func Partitions(running []int32, partitions []Partition) []Problem {
 			}
 		}
 	}
-	tiered := slices.ContainsFunc(partitions, func(p Partition) bool { return p.Tiered })
 	problems := found.problems(func(c partitionCause, n int) Problem {
-		p := c.describe(n)
+		p := partitionCause{c.kind, sets.resolve(c.kind, c.brokers)}.describe(n)
+		if c.kind == leaderDown && c.brokers == otherSets { // one broker would not help all of them
+			p.Do = fmt.Sprintf("Start the %v.", sets.resolve(c.kind, c.brokers)) + ifDiskIsLost
+		}
 		if tiered && (c.kind == leaderDown || c.kind == replicaDown) {
 			p.Do += " The cluster has tiered topics, so a broker starts only with the settings for tiered storage, and in a release that has it."
 		}

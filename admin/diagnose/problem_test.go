@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -80,7 +81,7 @@ func TestPartitions(t *testing.T) {
 		}},
 		{name: "a reassignment copies", partitions: []Partition{{Topic: "a", Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}, Adding: []int32{2}}}},
 	} {
-		t.Run(test.name, func(t *testing.T) { expect(t, Partitions(running, test.partitions), test.want...) })
+		t.Run(test.name, func(t *testing.T) { expect(t, Partitions(running, slices.Values(test.partitions)), test.want...) })
 	}
 }
 
@@ -90,7 +91,7 @@ func TestManyPartitions(t *testing.T) {
 	for i := range partitions {
 		partitions[i] = Partition{Topic: "a", ID: int32(i), Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}}
 	}
-	got := Partitions([]int32{1}, partitions)
+	got := Partitions([]int32{1}, slices.Values(partitions))
 	if len(got) != 1 || got[0].Total != len(partitions) || len(got[0].Affected) != maxAffected || !strings.Contains(got[0].What, "12,345 partitions have") {
 		t.Errorf("got %+v", got)
 	}

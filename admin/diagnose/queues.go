@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -173,7 +174,7 @@ const shareStateTopic = "__share_group_state"
 
 // QueueState says what missing replicas of the topic __share_group_state mean for queues. [Partitions]
 // finds the causes. brokers is the number of brokers that run.
-func QueueState(brokers int, partitions []Partition) []Problem {
+func QueueState(brokers int, partitions iter.Seq[Partition]) []Problem {
 	type kind int
 	const (
 		stopped kind = iota
@@ -181,8 +182,8 @@ func QueueState(brokers int, partitions []Partition) []Problem {
 		single
 	)
 	var found causes[kind]
-	for i := range partitions {
-		switch p := &partitions[i]; {
+	for p := range partitions {
+		switch {
 		case p.Topic != shareStateTopic:
 		case p.Leader < 0 || p.Wait != nil || len(p.ISR) < min(p.MinISR, len(p.Replicas)):
 			found.add(stopped, p.name)

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -59,6 +60,6 @@ func TestQueueState(t *testing.T) {
 		"stopped":     {1, Partition{Replicas: all, ISR: one}, []string{"failure queue-state"}},
 	} {
 		test.partition.Topic, test.partition.MinISR = shareStateTopic, 2
-		wantProblems(t, name, QueueState(test.brokers, []Partition{test.partition, {Topic: "other", Leader: -1}}), test.want...)
+		wantProblems(t, name, QueueState(test.brokers, slices.Values([]Partition{test.partition, {Topic: "other", Leader: -1}})), test.want...)
 	}
 }

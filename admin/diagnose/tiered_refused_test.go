@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -15,7 +16,7 @@ func TestRefusedReplicasAreNoFailedDisk(t *testing.T) {
 		if p.Tiered, p.Offline = true, []int32{1, 2, 3}; p.Replicas == nil {
 			p.Replicas = []int32{1, 2}
 		}
-		if problems := Partitions([]int32{1, 2}, []Partition{p}); len(problems) != 1 || !strings.Contains(problems[0].Do, want) {
+		if problems := Partitions([]int32{1, 2}, slices.Values([]Partition{p})); len(problems) != 1 || !strings.Contains(problems[0].Do, want) {
 			t.Errorf("%+v: got %+v, want one problem with the advice %q", p, problems, want)
 		}
 	}

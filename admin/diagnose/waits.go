@@ -23,15 +23,21 @@ type waitCause struct {
 // Waits describes partitions that wait for replicas. Those that wait for the same brokers are one problem.
 func Waits(waits []replicastatus.Wait) []Problem {
 	var found causes[waitCause]
+	var sets brokerSets[waitCause] // by the cause without its brokers
 	firstEnd := map[waitCause]time.Time{}
 	for _, w := range SpreadOverTopics(waits) {
-		c := waitCause{listOf(w.For), w.Doubt == RestoredDoubt, !w.Until.IsZero()}
+		c := waitCause{restored: w.Doubt == RestoredDoubt, limited: !w.Until.IsZero()}
+		c.awaited = sets.list(c, w.For)
 		found.add(c, func() string { return fmt.Sprintf("%s-%d", w.Topic, w.Partition) })
 		if end, seen := firstEnd[c]; !seen || w.Until.Before(end) {
 			firstEnd[c] = w.Until
 		}
 	}
-	return found.problems(func(c waitCause, n int) Problem { return c.describe(n, firstEnd[c]) })
+	return found.problems(func(c waitCause, n int) Problem {
+		until := firstEnd[c]
+		c.awaited = sets.resolve(waitCause{restored: c.restored, limited: c.limited}, c.awaited)
+		return c.describe(n, until)
+	})
 }
 
 // SpreadOverTopics orders waits so that the first ones name many topics. It takes one partition of each topic in turn.

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,7 +18,7 @@ func TestAdviceAboutAStoppedBrokerWithoutZooKeeper(t *testing.T) {
 }
 
 func TestNoAdviceToDecommissionWithoutZooKeeper(t *testing.T) {
-	problems := Partitions([]int32{2}, []Partition{{Topic: "a", Leader: 2, Replicas: []int32{1, 2}, ISR: []int32{2}, Offline: []int32{1}}})
+	problems := Partitions([]int32{2}, slices.Values([]Partition{{Topic: "a", Leader: 2, Replicas: []int32{1, 2}, ISR: []int32{2}, Offline: []int32{1}}}))
 	problems = append(problems, ZooKeepers([]ZooKeeper{{Lost: time.Second}})...)
 	if BlameZooKeeper(problems); !strings.HasPrefix(problems[0].Do, "Bring ZooKeeper back first") {
 		t.Errorf("the advice is %q", problems[0].Do)
@@ -27,7 +28,7 @@ func TestNoAdviceToDecommissionWithoutZooKeeper(t *testing.T) {
 func TestStoppedBrokerHasNoFailedDiskWithoutZooKeeper(t *testing.T) {
 	for want, z := range map[string]ZooKeeper{"Broker 1 does not run": {Lost: time.Second}, "A log directory of broker 1 has failed": {}} {
 		running := Running([]int32{1, 2}, []int32{2}, ZooKeepers([]ZooKeeper{z}))
-		problems := Partitions(running, []Partition{{Topic: "a", Leader: 2, Replicas: []int32{1, 2}, ISR: []int32{2}, Offline: []int32{1}}})
+		problems := Partitions(running, slices.Values([]Partition{{Topic: "a", Leader: 2, Replicas: []int32{1, 2}, ISR: []int32{2}, Offline: []int32{1}}}))
 		if !strings.HasPrefix(problems[0].What, want) {
 			t.Errorf("with %+v: %q", z, problems[0].What)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,9 +47,11 @@ func TestStateOfCluster(t *testing.T) {
 		expect(t, "map[jobs:map[0:2]] partition jobs-7: "+kerr.UnknownTopicOrPartition.Error(), offsets, err)
 	})
 	t.Run("partitions", func(t *testing.T) {
-		partitions, err := admin.Partitions(ctx, c.client, metadata)
+		all, err := admin.Partitions(ctx, c.client, metadata)
+		partitions := slices.Collect(all)
 		expect(t, "4 dlq.workers 1 <nil>", len(partitions), partitions[0].Topic, partitions[0].MinISR, err)
-		partitions, err = admin.Partitions(ctx, guest, metadata)
+		all, err = admin.Partitions(ctx, guest, metadata)
+		partitions = slices.Collect(all)
 		expect(t, "4 0 true", len(partitions), partitions[0].MinISR, errors.Is(err, kerr.TopicAuthorizationFailed))
 	})
 	t.Run("broker", func(t *testing.T) {

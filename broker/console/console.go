@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"net/http"
 	"time"
 
@@ -58,6 +59,10 @@ type Config struct {
 	TopicDefaults func() []config.Entry
 	// HasMirrors reports whether the cluster has a mirror. It is optional.
 	HasMirrors func() bool
+	// ReadingBytes limits the memory in which the console reads the whole cluster, and Partitions says how large that is.
+	// Both are optional.
+	ReadingBytes int64
+	Partitions   func() int
 }
 
 // ErrLogin means that a user name or a password is wrong.
@@ -84,6 +89,7 @@ func ClientOptions() []kgo.Opt {
 const (
 	pageLimit       = 5 * time.Second         // for the requests of a page to the cluster
 	responseTimeout = 2500 * time.Millisecond // for one broker, beside the time that a request itself may wait
+	maxACLReads     = 2                       // at a time; 50,000 ACLs take 30 MB
 	maxRequests     = 16                      // at a time; others wait
 )
 
@@ -104,6 +110,8 @@ type Console struct {
 	fenced   func() error
 	mux      http.ServeMux
 	requests semaphore // limits all pages
+	aclReads semaphore // limits the pages that read all ACLs
+	memory   *readingMemory
 }
 
 var _ http.Handler = (*Console)(nil)
@@ -117,7 +125,11 @@ func New(cfg Config) *Console {
 	if cfg.Fenced == nil {
 		cfg.Fenced = func() error { return nil }
 	}
+	if cfg.Partitions == nil {
+		cfg.Partitions = func() int { return 0 }
+	}
 	c := &Console{fenced: cfg.Fenced, messages: newMessages(cfg.Schemas), requests: make(semaphore, maxRequests)}
+	c.aclReads, c.memory = make(semaphore, maxACLReads), newReadingMemory(cmp.Or(cfg.ReadingBytes, math.MaxInt64), cfg.Partitions)
 	c.layout = &layout{files: readFiles(), brokerID: cfg.BrokerID, version: cfg.Version, logins: cfg.Logins, actions: cfg.Actions, logger: cfg.Logger}
 	c.logins = &logins{
 		enabled: cfg.Logins, open: cfg.Open, trusts: cfg.Trusts, authenticate: cfg.Authenticate,
@@ -192,7 +204,15 @@ func (c *Console) page(rt route) http.Handler {
 			return
 		}
 		defer release()
-		r := &request{Request: hr.WithContext(ctx), response: w, layout: c.layout, local: c.local, visitor: v, session: s, client: client, admin: kadm.NewClient(client)}
+		if rt.readsACLs {
+			done, err := c.aclReads.acquire(ctx)
+			if err != nil {
+				c.layout.fail(w, v, asProblem(err))
+				return
+			}
+			defer done()
+		}
+		r := &request{Request: hr.WithContext(ctx), response: w, layout: c.layout, local: c.local, memory: c.memory, visitor: v, session: s, client: client, admin: kadm.NewClient(client)}
 		if err := rt.handle(r); err != nil {
 			c.layout.fail(w, v, asProblem(err))
 		}

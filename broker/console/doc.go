@@ -16,7 +16,7 @@
 // have to keep every exported method of the whole program, which is 6 MB.
 //
 // Memory is bounded: by the number of requests at a time, by the number of sessions and open clients,
-// and because what was read about the cluster is kept for some seconds only.
+// by a budget for readings of the whole cluster (reading_memory.go), and because what was read is kept for a short time only (cached.go).
 package console
 
 //go:generate go -C ../../scripts/tools tool templ generate -path ../../broker/console

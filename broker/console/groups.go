@@ -1,8 +1,13 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -10,14 +15,20 @@ import (
 
 // groupList is what the user can see of all consumer groups.
 type groupList struct {
-	Groups []groupSummary            // by name
-	Lags   map[string]map[int]lagSum // by topic and index of the group, if that has committed offsets there
+	Groups []groupSummary        // by name
+	Lags   map[string][]topicLag // by topic, of the groups with committed offsets there, in the order of Groups
 	Notes  []string
 }
 
 type groupSummary struct {
 	admin.Group
 	Lag lagSum
+}
+
+// topicLag is the lag of a group in one topic.
+type topicLag struct {
+	group int // its index in the list
+	lagSum
 }
 
 // lagSum is the lag of several partitions together.
@@ -37,7 +48,7 @@ func (s lagSum) String() string {
 
 // groups returns all consumer groups with their lag. It is at most some seconds old.
 func (r *request) groups() (*groupList, error) {
-	return r.session.groups.get(r.Context(), keepTime, r.readGroups)
+	return r.session.groups.getWithin(r.Context(), r.memory.admit, keepTime, r.readGroups)
 }
 
 // listGroups returns the groups of all types. After an error it returns those of the brokers that have responded.
@@ -48,7 +59,9 @@ func (r *request) listGroups(ctx context.Context) ([]admin.Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	return admin.ListGroupsAt(ctx, r.client, brokers)
+	groups, err := admin.ListGroupsAt(ctx, r.client, brokers)
+	r.memory.sawGroups(len(groups))
+	return groups, err
 }
 
 func (r *request) readGroups(ctx context.Context) (*groupList, error) {
@@ -56,39 +69,53 @@ func (r *request) readGroups(ctx context.Context) (*groupList, error) {
 	if err != nil && len(listed) == 0 {
 		return nil, err
 	}
-	g := &groupList{Lags: map[string]map[int]lagSum{}}
+	g := &groupList{Lags: map[string][]topicLag{}}
 	if err != nil {
 		g.Notes = append(g.Notes, "Some groups are missing: "+explain(err)+".")
 	}
 	consumers, _ := admin.SplitGroups(listed)
-	lags, err := admin.LagsAt(ctx, r.client, consumers, r.metadata)
+	metadata := sync.OnceValues(func() (*kmsg.MetadataResponse, error) { return r.metadata(ctx) })
 	var failures []error
-	for i, lag := range lags {
-		g.Groups = append(g.Groups, groupSummary{consumers[i], totalLag(lag)})
-		if lag.Err != nil {
-			failures = append(failures, lag.Err)
-		}
-		for _, p := range lag.Partitions {
-			if g.Lags[p.Topic] == nil {
-				g.Lags[p.Topic] = map[int]lagSum{}
+	var endsErr error
+	for some := range admin.GroupsInParts(ctx, consumers) {
+		lags, err := admin.LagsAt(ctx, r.client, some, func(context.Context) (*kmsg.MetadataResponse, error) { return metadata() })
+		endsErr = cmp.Or(endsErr, err)
+		for i, lag := range lags {
+			g.add(some[i], lag)
+			if lag.Err != nil {
+				failures = append(failures, lag.Err)
 			}
-			sum, _ := g.lagIn(p.Topic, i)
-			partial := sum.Partial || p.Lag() == unknown || lag.Uncommitted[p.Topic].Partitions > 0
-			g.Lags[p.Topic][i] = lagSum{diagnose.AddKnown(sum.Records, p.Lag()), partial}
 		}
 	}
 	if n := len(failures); n > 0 {
 		g.Notes = append(g.Notes, fmt.Sprintf("The lag of %s is missing: %s.", counted(n, "group"), explain(failures[n-1])))
-	} else if err != nil {
-		g.Notes = append(g.Notes, "The lag does not count all partitions: "+explain(err)+".")
+	} else if endsErr != nil {
+		g.Notes = append(g.Notes, "The lag does not count all partitions: "+explain(endsErr)+".")
 	}
 	return g, nil
 }
 
+// add adds a group at the end.
+func (g *groupList) add(group admin.Group, lag admin.GroupLag) {
+	index := len(g.Groups)
+	g.Groups = append(g.Groups, groupSummary{group, totalLag(lag)})
+	for _, p := range lag.Partitions {
+		readers := g.Lags[p.Topic]
+		if len(readers) == 0 || readers[len(readers)-1].group != index {
+			readers = append(readers, topicLag{index, lagSum{Records: unknown}})
+			g.Lags[p.Topic] = readers
+		}
+		sum := &readers[len(readers)-1]
+		sum.Records = diagnose.AddKnown(sum.Records, p.Lag())
+		sum.Partial = sum.Partial || p.Lag() == unknown || lag.Uncommitted[p.Topic].Partitions > 0
+	}
+}
+
 // lagIn returns the lag of a group in one topic, and whether the group has committed offsets there.
 func (g *groupList) lagIn(topic string, group int) (lag lagSum, committed bool) {
-	if lag, committed = g.Lags[topic][group]; !committed {
+	at, committed := slices.BinarySearchFunc(g.Lags[topic], group, func(l topicLag, group int) int { return cmp.Compare(l.group, group) })
+	if !committed {
 		return lagSum{Records: unknown}, false
 	}
-	return lag, true
+	return g.Lags[topic][at].lagSum, true
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,7 +20,7 @@ import (
 )
 
 const (
-	readLimit = 4 * time.Second // for one reading of the cluster; less than pageLimit, so that the page can say what is missing
+	readLimit = 4 * time.Second // for one step of a reading, and a small cluster needs only one; less than pageLimit, so that the page can say what is missing
 	keepTime  = 2 * time.Second // for what was read
 )
 
@@ -84,25 +85,87 @@ func (d logDir) Full() bool { return d.Percent() >= 90 }
 
 // overview returns what is known of the whole cluster. It is at most some seconds old.
 func (r *request) overview() (*overview, error) {
-	return r.session.overview.get(r.Context(), keepTime, r.readOverview)
+	return r.session.overview.getWithin(r.Context(), r.memory.admit, keepTime, r.readOverview)
 }
 
 // metadata returns what the cluster said of its partitions in the last second. Several parts of a page
-// need it, and with ten thousand topics each reading takes a tenth of a second.
+// need it, and with ten thousand topics each reading takes a tenth of a second. That of a large cluster is not kept, so
+// only readings that [readingMemory] has admitted have it.
 func (r *request) metadata(ctx context.Context) (*kmsg.MetadataResponse, error) {
-	return r.session.metadata.get(ctx, time.Second, func(ctx context.Context) (*kmsg.MetadataResponse, error) {
-		// The client would keep a copy of all topics if it knew of this request. So it goes directly to the
-		// broker that serves the console.
-		return admin.Metadata(ctx, r.client.SeedBrokers()[0])
-	})
+	own := r.client.SeedBrokers()[0]
+	if r.memory.isLarge() {
+		return admin.Metadata(ctx, patientBroker{own, r.memory.stepLimit()})
+	}
+	return r.session.metadata.get(ctx, time.Second, func(ctx context.Context) (*kmsg.MetadataResponse, error) { return admin.Metadata(ctx, own) })
 }
+
+// patientBroker waits longer for responses than the client's responseTimeout.
+type patientBroker struct {
+	broker *kgo.Broker
+	wait   time.Duration
+}
+
+func (b patientBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return b.broker.Request(ctx, slowRequest{req, int32(b.wait.Milliseconds())})
+}
+
+// slowRequest tells kgo how long the broker may take.
+type slowRequest struct {
+	kmsg.Request
+	millis int32
+}
+
+var _ kmsg.TimeoutRequest = slowRequest{}
+
+func (r slowRequest) Timeout() int32          { return r.millis }
 
 // brokerState is what one broker says for the overview.
 type brokerState struct {
-	id    int32
-	dirs  *kmsg.DescribeLogDirsResponse
-	lost  []string // see lostZooKeeper
-	waits admin.Waits
+	dirs    []logDir
+	refusal error    // of the request for dirs
+	lost    []string // see lostZooKeeper
+	waits   admin.Waits
+}
+
+// topicSizes sums up the logs of each topic, while brokers respond.
+type topicSizes struct {
+	mu      sync.Mutex
+	byTopic map[string]int64
+}
+
+// add adds the logs of a broker, and returns its log directories.
+func (s *topicSizes) add(broker int32, described []kmsg.DescribeLogDirsResponseDir) (dirs []logDir) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range described {
+		dir := logDir{Broker: broker, Path: d.Dir, Total: d.TotalBytes, Free: d.UsableBytes}
+		if err := kerr.ErrorForCode(d.ErrorCode); err != nil {
+			dir = logDir{Broker: broker, Path: d.Dir, Bytes: unknown, Total: unknown, Free: unknown, Error: explain(err)}
+		}
+		for _, t := range d.Topics {
+			for _, p := range t.Partitions {
+				s.byTopic[t.Topic] += p.Size
+				dir.Bytes += p.Size
+			}
+			dir.Replicas += len(t.Partitions)
+		}
+		dirs = append(dirs, dir)
+	}
+	return dirs
+}
+
+func (r *request) readBroker(ctx context.Context, id int32, sizes *topicSizes) (brokerState, error) {
+	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, r.client.Broker(int(id)))
+	if err != nil {
+		return brokerState{}, err
+	}
+	s := brokerState{refusal: kerr.ErrorForCode(resp.ErrorCode)}
+	if s.refusal == nil {
+		s.dirs = sizes.add(id, resp.Dirs)
+	}
+	s.waits, _ = admin.AskWaits(ctx, r.client, []int32{id}, admin.WaitsPatience) // the page Problems names a slow broker
+	s.lost = lostZooKeeper(ctx, r.client, id)
+	return s, nil
 }
 
 func (r *request) readOverview(ctx context.Context) (*overview, error) {
@@ -110,13 +173,9 @@ func (r *request) readOverview(ctx context.Context) (*overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	states, errs := admin.AskAll(m.Brokers, func(b kmsg.MetadataResponseBroker) (brokerState, error) {
-		dirs, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, r.client.Broker(int(b.NodeID)))
-		if err != nil {
-			return brokerState{id: b.NodeID}, err
-		}
-		waits, _ := admin.AskWaits(ctx, r.client, []int32{b.NodeID}, admin.WaitsPatience) // the page Problems names a slow broker
-		return brokerState{b.NodeID, dirs, lostZooKeeper(ctx, r.client, b.NodeID), waits}, nil
+	ids, replicas, sizes := admin.BrokerIDs(m), admin.ReplicaCounts(m), &topicSizes{byTopic: map[string]int64{}}
+	states, errs := admin.AskInTurns(ctx, "asking brokers for the sizes of logs", ids, func(id int32) int { return replicas[id] }, func(id int32) (brokerState, error) {
+		return r.readBroker(ctx, id, sizes)
 	})
 	o := &overview{}
 	unreachable := map[int32]bool{}
@@ -124,7 +183,7 @@ func (r *request) readOverview(ctx context.Context) (*overview, error) {
 	for i, s := range states {
 		maps.Copy(waits, s.waits)
 		o.Notes = append(o.Notes, s.lost...)
-		unreachable[s.id] = errs[i] != nil
+		unreachable[ids[i]] = errs[i] != nil
 	}
 	slices.Sort(o.Notes)
 	if len(o.Notes) > 0 {
@@ -133,9 +192,8 @@ func (r *request) readOverview(ctx context.Context) (*overview, error) {
 	if len(waits) > 0 {
 		o.Notes = append(o.Notes, "Some partitions have no leader because they wait for replicas. The page Problems says for which, and what to do.")
 	}
-	sizes := map[string]int64{}
-	o.addDirs(states, errs, sizes)
-	o.addMetadata(waits.WithoutLeaders(m), sizes, unreachable)
+	o.addDirs(ids, states, errs)
+	o.addMetadata(waits.WithoutLeaders(m), sizes.byTopic, unreachable)
 	return o, nil
 }
 
@@ -149,35 +207,19 @@ func lostZooKeeper(ctx context.Context, client *kgo.Client, broker int32) (notes
 	return notes
 }
 
-// addDirs adds the log directories of all brokers, and sums up the sizes of topics.
-func (o *overview) addDirs(states []brokerState, errs []error, sizes map[string]int64) {
+// addDirs adds the log directories of all brokers.
+func (o *overview) addDirs(ids []int32, states []brokerState, errs []error) {
 	for i, s := range states {
-		err := errs[i]
-		if err == nil {
-			err = kerr.ErrorForCode(s.dirs.ErrorCode)
-		}
+		err := cmp.Or(errs[i], s.refusal)
 		if err != nil {
 			if forbidden(err) {
 				o.Notes = append(o.Notes, "The sizes of logs and disks are hidden: this user has no DESCRIBE right on the cluster.")
 				return
 			}
-			o.Notes = append(o.Notes, "The sizes of logs on "+brokerName(s.id)+" are missing: "+explain(err)+".")
+			o.Notes = append(o.Notes, "The sizes of logs on "+brokerName(ids[i])+" are missing: "+explain(err)+".")
 			continue
 		}
-		for _, d := range s.dirs.Dirs {
-			dir := logDir{Broker: s.id, Path: d.Dir, Total: d.TotalBytes, Free: d.UsableBytes}
-			if err := kerr.ErrorForCode(d.ErrorCode); err != nil {
-				dir = logDir{Broker: s.id, Path: d.Dir, Bytes: unknown, Total: unknown, Free: unknown, Error: explain(err)}
-			}
-			for _, t := range d.Topics {
-				for _, p := range t.Partitions {
-					sizes[t.Topic] += p.Size
-					dir.Bytes += p.Size
-				}
-				dir.Replicas += len(t.Partitions)
-			}
-			o.Dirs = append(o.Dirs, dir)
-		}
+		o.Dirs = append(o.Dirs, s.dirs...)
 	}
 	slices.SortFunc(o.Dirs, func(a, b logDir) int {
 		return cmp.Or(cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Path, b.Path))

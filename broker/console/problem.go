@@ -16,9 +16,10 @@ import (
 
 // problem is a page that says why there is no other one. Handlers return it as an error.
 type problem struct {
-	status int
-	title  string
-	text   string
+	status  int
+	title   string
+	text    string
+	reloads bool // the browser asks again soon
 }
 
 func (p problem) Error() string { return p.title }

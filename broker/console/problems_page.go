@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"strings"
 	"sync"
@@ -45,8 +46,8 @@ const (
 )
 
 func showProblems(r *request) error {
-	d, err := r.session.diagnosis.get(r.Context(), diagnosisTime, func(ctx context.Context) (*diagnosis, error) {
-		return readDiagnosis(ctx, &request{Request: r.WithContext(ctx), visitor: r.visitor, session: r.session, client: r.client, admin: r.admin})
+	d, err := r.session.diagnosis.getWithin(r.Context(), r.memory.admit, diagnosisTime, func(ctx context.Context) (*diagnosis, error) {
+		return readDiagnosis(ctx, &request{Request: r.WithContext(ctx), memory: r.memory, visitor: r.visitor, session: r.session, client: r.client, admin: r.admin})
 	})
 	if err != nil {
 		return err
@@ -108,7 +109,7 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	case <-reported:
 	case <-time.After(headStart):
 	}
-	var partitions []diagnose.Partition
+	var partitions iter.Seq[diagnose.Partition]
 	checks.Go(func() {
 		var noMinimum error
 		if partitions, noMinimum = admin.Partitions(ctx, r.client, meta); noMinimum != nil {
@@ -121,7 +122,7 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	checks.Go(func() { add(checkQueues(r)) })
 	checks.Go(func() { add(checkTransactions(ctx, r.client, served())) })
 	checks.Wait()
-	waits.AddTo(partitions)
+	partitions = waits.AddTo(partitions)
 	running := diagnose.Running(admin.BrokerIDs(meta), responding, slices.Concat(found...))
 	add(append(diagnose.Partitions(running, partitions), diagnose.QueueState(len(running), partitions)...), nil)
 	// The order must not depend on which check ends first.
@@ -131,6 +132,9 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	diagnose.BlameZooKeeper(d.Problems)
 	failover.CorrectAdvice(d.Problems)
 	diagnose.Sort(d.Problems)
+	var omitted []string
+	d.Problems, omitted = diagnose.Shorten(d.Problems)
+	d.Notes = append(d.Notes, omitted...)
 	return d, nil
 }
 

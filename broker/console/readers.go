@@ -46,7 +46,7 @@ func (r *request) groupsReading(topic string) readers {
 	var membersErr error
 	var reading sync.WaitGroup
 	reading.Go(func() {
-		members, membersErr = r.session.assigned.get(r.Context(), keepTime, r.readAssignments)
+		members, membersErr = r.session.assigned.getWithin(r.Context(), r.memory.admit, keepTime, r.readAssignments)
 	})
 	list, err := r.groups()
 	reading.Wait()

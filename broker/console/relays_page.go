@@ -61,17 +61,31 @@ func formatOverdue(ms int64) string {
 	return formatDuration(time.Duration(max(ms, 0)/1000) * time.Second)
 }
 
+// relayList has the relay topics that the user can see.
+type relayList struct {
+	topics []diagnose.RelayTopic
+	err    error // why some may be missing
+}
+
+func (r *request) readRelays(ctx context.Context) (relayList, error) {
+	meta, err := r.metadata(ctx)
+	if err != nil {
+		return relayList{}, err
+	}
+	topics, err := r.relays(ctx, meta)
+	return relayList{topics, err}, nil
+}
+
 func showRelays(r *request) error {
-	meta, err := r.metadata(r.Context())
+	all, err := r.session.relays.getWithin(r.Context(), r.memory.admit, 0, r.readRelays) // only a large cluster's are kept
 	if err != nil {
 		return err
 	}
 	p := relaysPage{List: &list{Path: "/relays", query: r.URL.Query()}}
-	topics, err := r.relays(r.Context(), meta)
-	if err != nil {
-		p.Notes = []string{"The configuration of some topics is missing, so this list may be incomplete: " + explain(err) + "."}
+	if all.err != nil {
+		p.Notes = []string{"The configuration of some topics is missing, so this list may be incomplete: " + explain(all.err) + "."}
 	}
-	for _, t := range cut(p.List, topics) {
+	for _, t := range cut(p.List, all.topics) {
 		p.Rows = append(p.Rows, newRelayRow(t))
 	}
 	return r.show(page{title: relaysSection.Title, content: p.html()})

@@ -71,6 +71,9 @@ const minRefresh = 2 // seconds
 
 // fail responds with the page of a problem.
 func (l *layout) fail(w http.ResponseWriter, v visitor, p problem) {
+	if p.reloads {
+		w.Header().Set("Refresh", strconv.Itoa(minRefresh))
+	}
 	l.write(w, p.status, v, page{title: p.title, content: p.html()})
 }
 

@@ -31,11 +31,12 @@ var menu = []section{clusterSection, topicsSection, relaysSection, groupsSection
 
 // route is a page, or data for one.
 type route struct {
-	path    string        // a pattern of http.ServeMux without a method
-	method  string        // GET if it is empty
-	section section       // the entry of the menu to which the page belongs
-	limit   time.Duration // for the whole request; pageLimit if it is 0
-	handle  handler
+	path      string        // a pattern of http.ServeMux without a method
+	method    string        // GET if it is empty
+	section   section       // the entry of the menu to which the page belongs
+	limit     time.Duration // for the whole request; pageLimit if it is 0
+	handle    handler
+	readsACLs bool // the page holds all ACLs
 }
 
 // handler responds to a request, usually with [request.show]. If it returns an error, it has written
@@ -62,10 +63,10 @@ func pageRoutes(ms *messages) []route {
 		{path: "/mirrors", section: mirrorsSection, handle: showMirrors},
 		{path: "/activity", section: activitySection, handle: showActivity},
 		{path: "/problems", section: problemsSection, handle: showProblems},
-		{path: "/acls", section: securitySection, handle: showACLs},
+		{path: "/acls", section: securitySection, handle: showACLs, readsACLs: true},
 		{path: "/users", section: securitySection, handle: showUsers},
 		{path: "/quotas", section: securitySection, handle: showQuotas},
-		{path: "/rights", section: securitySection, handle: showRights},
+		{path: "/rights", section: securitySection, handle: showRights, readsACLs: true},
 		{path: "/configuration", section: configurationSection, handle: showConfiguration},
 	}
 }
@@ -77,6 +78,7 @@ type request struct {
 	response http.ResponseWriter
 	layout   *layout
 	local    localSettings
+	memory   *readingMemory
 	visitor  visitor
 	session  *session
 	client   *kgo.Client // of this user; valid until the handler returns

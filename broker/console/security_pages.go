@@ -30,13 +30,20 @@ func (p securityPage) show(r *request, add view, err error, needs string) error 
 		p.Missing = whyMissing(r, err, needs)
 		return r.show(page{title: securitySection.Title, content: p.html()})
 	}
-	unsorted := map[string]order[sheetRow]{"": {compare: func(_, _ sheetRow) int { return 0 }}}
-	p.Sheet.Rows, p.List = choose(r.URL.Path, r.URL.Query(), p.Sheet.Rows, func(row sheetRow) string { return strings.Join(row.Cells, " ") }, unsorted, "")
+	if p.List == nil {
+		p.Sheet.Rows, p.List = matching(r, p.Sheet.Rows, func(row sheetRow) []string { return row.Cells })
+	}
 	p.List.SearchLabel, p.Sheet.Empty = "Contains", "There are no "+p.Noun+"s."
 	if p.List.Search != "" {
 		p.Sheet.Empty = "Nothing matches."
 	}
 	return r.show(page{title: securitySection.Title, content: p.html(), actions: []view{add}})
+}
+
+// matching returns one page of the rows whose cells match the search, in their order.
+func matching[T any](r *request, all []T, cells func(T) []string) ([]T, *list) {
+	unsorted := map[string]order[T]{"": {compare: func(_, _ T) int { return 0 }}}
+	return choose(r.URL.Path, r.URL.Query(), all, func(row T) string { return strings.Join(cells(row), " ") }, unsorted, "")
 }
 
 func whyMissing(r *request, err error, needs string) string {
@@ -60,6 +67,7 @@ func offered(r *request, actions ...view) []view {
 func showACLs(r *request) error {
 	all, err := admin.AllACLs(r.Context(), r.ownBroker())
 	p := securityPage{Noun: "ACL", Sheet: newSheet(aclHeads...), Aside: "A Deny wins over every Allow. Super users need no ACLs."}
+	all, p.List = matching(r, all, aclCells) // first, because the links of 50,000 ACLs would take 100 MB
 	for _, a := range all {
 		links := append([]view{link("Rights", "/rights", "principal", a.Principal)}, offered(r, link("Remove", "/actions/remove-acl", "id", aclID(a)))...)
 		p.Sheet.Rows = append(p.Sheet.Rows, sheetRow{aclCells(a), links})

@@ -37,6 +37,7 @@ type session struct {
 	versions  cached[map[int32]string]
 	groups    cached[*groupList]
 	queues    cached[*queueList]
+	relays    cached[relayList]
 	assigned  cached[*assignments]
 	mirrors   cached[[]*mirrors.Mirror]
 	diagnosis cached[*diagnosis]
@@ -54,6 +55,7 @@ func (s *session) forget() {
 	s.overview.set(nil)
 	s.groups.set(nil)
 	s.queues.set(nil)
+	s.relays.set(nil)
 }
 
 var errEnded = errors.New("the session has ended")

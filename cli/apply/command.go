@@ -110,6 +110,8 @@ func load(cmd *cobra.Command, name string) (*declared.File, error) {
 }
 
 func export(ctx context.Context, cmd *cobra.Command, t target) error {
+	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
+	defer erase()
 	var cluster *declared.Cluster
 	err := connect.AwaitCoordinator(ctx, func() (err error) {
 		cluster, err = declared.ReadAll(ctx, t.Client.Client)
@@ -118,7 +120,8 @@ func export(ctx context.Context, cmd *cobra.Command, t target) error {
 	if err != nil {
 		return err
 	}
-	data, warnings, err := declared.Export(cluster)
+	data, warnings, err := declared.Export(ctx, cluster)
+	erase()
 	if err != nil {
 		return err
 	}
@@ -130,8 +133,11 @@ func export(ctx context.Context, cmd *cobra.Command, t target) error {
 
 // apply shows the plan, and carries it out if the options say so.
 func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error {
-	ctx, notes := cmd.Context(), cmd.ErrOrStderr()
+	notes := cmd.ErrOrStderr()
+	ctx, erase := output.ShowProgress(cmd.Context(), notes)
+	defer erase()
 	plan, err := t.plan(ctx, file)
+	erase()
 	if err != nil {
 		return err
 	}
@@ -154,7 +160,9 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 		return fmt.Errorf("nothing has changed, because the change of %s %w; correct the file, or add --allow-data-loss", text.List(losses, 5), ErrDataLoss)
 	}
 	steps := t.steps(plan)
-	if err := t.validate(ctx, steps); err != nil {
+	err = t.validate(ctx, steps)
+	erase()
+	if err != nil {
 		if o.execute || exit.CodeOf(err) != exit.Denied {
 			return fmt.Errorf("nothing has changed: %w", err)
 		}
@@ -172,7 +180,7 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 	if err := t.execute(ctx, steps); err != nil {
 		return fmt.Errorf("%w. Some changes may be made; repeat the command to see the rest", err)
 	}
-	if err := t.confirm(ctx, file, notes); err != nil {
+	if err := t.confirm(ctx, file, notes, erase); err != nil {
 		return err
 	}
 	fmt.Fprintf(notes, "Made %s. The cluster is as the file says.\n", changes)

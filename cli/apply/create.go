@@ -3,6 +3,8 @@ package apply
 import (
 	"cmp"
 	"context"
+	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,12 +19,11 @@ import (
 // topicsPerRequest keeps a creation well within the time of one step.
 const topicsPerRequest = 100
 
-// creationSteps validates all topics in one request, where a relay topic may name the topics before it.
-func (t target) creationSteps(topics []declared.NewTopic) []step {
-	if len(topics) == 0 {
-		return nil
+// creationSteps returns the steps that validate and create topics.
+func (t target) creationSteps(topics []declared.NewTopic) (steps []step) {
+	for batch := range validationBatches(topics) {
+		steps = append(steps, step{validate: func(ctx context.Context) error { return t.create(ctx, batch, true) }})
 	}
-	steps := []step{{validate: func(ctx context.Context) error { return t.create(ctx, topics, true) }}}
 	independent := slices.IndexFunc(topics, func(n declared.NewTopic) bool { return n.Relay || n.LeadersOf != "" })
 	if independent < 0 {
 		independent = len(topics)
@@ -32,6 +33,34 @@ func (t target) creationSteps(topics []declared.NewTopic) []step {
 		steps = append(steps, step{execute: func(ctx context.Context) error { return t.create(ctx, batch, false) }})
 	}
 	return steps
+}
+
+// validationBatches cuts topics into requests. A relay topic may name new topics, which must then come before it in its request.
+func validationBatches(topics []declared.NewTopic) iter.Seq[[]declared.NewTopic] {
+	ordinary := map[string]declared.NewTopic{}
+	for _, n := range topics {
+		if !n.Relay {
+			ordinary[n.Name] = n
+		}
+	}
+	return func(yield func([]declared.NewTopic) bool) {
+		for batch := range slices.Chunk(topics, topicsPerRequest) {
+			named := map[string]declared.NewTopic{}
+			for _, n := range batch {
+				for _, name := range n.Names {
+					if target, isNew := ordinary[name]; isNew {
+						named[name] = target
+					}
+				}
+			}
+			for _, n := range batch {
+				delete(named, n.Name)
+			}
+			if !yield(append(slices.Collect(maps.Values(named)), batch...)) {
+				return
+			}
+		}
+	}
 }
 
 // create creates topics, and waits until the brokers know them.

@@ -68,8 +68,9 @@ func splitACLs(all []admin.ACL) (guards, others []admin.ACL) {
 }
 
 func (t target) aclSteps(change func(context.Context, kmsg.Requestor, []admin.ACL) error, batches ...[]admin.ACL) (steps []step) {
-	for _, batch := range batches {
-		if len(batch) > 0 {
+	const aclsPerRequest = 1000 // brokers write them to ZooKeeper within the time of one step
+	for _, all := range batches {
+		for batch := range slices.Chunk(all, aclsPerRequest) {
 			steps = append(steps, step{t.checkMayChangeACLs, func(ctx context.Context) error { return change(ctx, t, batch) }})
 		}
 	}

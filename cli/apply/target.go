@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/declared"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
 // target is the cluster that a file is applied to.
@@ -61,20 +62,22 @@ func (t target) plan(ctx context.Context, file *declared.File) (*declared.Plan, 
 
 // validate asks the brokers whether they would accept the steps.
 func (t target) validate(ctx context.Context, steps []step) error {
-	for _, s := range steps {
+	for i, s := range steps {
 		if err := t.call(ctx, s.validate); err != nil {
 			return err
 		}
+		progress.Report(ctx, progress.Step{What: "checking steps", Done: i + 1, Total: len(steps)})
 	}
 	return nil
 }
 
 // execute stops at the first error, because a later step may need an earlier one.
 func (t target) execute(ctx context.Context, steps []step) error {
-	for _, s := range steps {
+	for i, s := range steps {
 		if err := t.call(ctx, s.execute); err != nil {
 			return err
 		}
+		progress.Report(ctx, progress.Step{What: "taking steps", Done: i + 1, Total: len(steps)})
 	}
 	return nil
 }
@@ -83,7 +86,7 @@ func (t target) call(ctx context.Context, action func(context.Context) error) er
 	if action == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, t.timeout)
+	ctx, cancel := progress.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	err := action(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -93,10 +96,11 @@ func (t target) call(ctx context.Context, action func(context.Context) error) er
 }
 
 // confirm compares the cluster with the file again. Brokers need a moment to show a change.
-func (t target) confirm(ctx context.Context, file *declared.File, notes io.Writer) error {
+func (t target) confirm(ctx context.Context, file *declared.File, notes io.Writer, eraseProgress func()) error {
 	for deadline := time.Now().Add(connect.CreationWait); ; {
 		isLast := time.Now().After(deadline)
 		plan, err := t.plan(ctx, file)
+		eraseProgress()
 		switch {
 		case err == nil && !plan.Differs():
 			return nil

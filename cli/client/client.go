@@ -32,6 +32,10 @@ func Load(servers, file string) (*Config, error) {
 	return &Config{*cfg}, nil
 }
 
+// maxResponseBytes is the highest limit that kgo takes. The metadata of a million partitions can exceed its default of 100 MiB.
+// It is still less than the first four bytes of a response of HTTP or SSH, read as a size.
+const maxResponseBytes = 1 << 30
+
 // Client is a client of a cluster.
 type Client struct {
 	*kgo.Client
@@ -44,7 +48,7 @@ type Client struct {
 // each server. It says what to change.
 func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) {
 	b := &brokers{cfg: c, failed: map[string]error{}, named: map[string]bool{}}
-	k, err := kgo.NewClient(slices.Concat(c.Options(b.dial), []kgo.Opt{kgo.WithHooks(b)}, opts)...)
+	k, err := kgo.NewClient(slices.Concat(c.Options(b.dial), []kgo.Opt{kgo.WithHooks(b), kgo.BrokerMaxReadBytes(maxResponseBytes)}, opts)...)
 	if err != nil {
 		return nil, err
 	}

@@ -74,7 +74,9 @@ type describedBroker struct {
 }
 
 func describeCluster(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) (Described, error) {
-	s, err := cl.Read(ctx)
+	reading, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
+	s, err := cl.Read(reading)
+	erase()
 	if err != nil {
 		return Described{}, err
 	}
@@ -89,8 +91,8 @@ func describeCluster(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) 
 			continue
 		}
 		d.Bytes = new(int64)
-		for _, bytes := range b.Replicas {
-			*d.Bytes += bytes
+		for _, log := range b.Logs {
+			*d.Bytes += log.Bytes
 		}
 		if b.Free >= 0 {
 			d.FreeBytes = &b.Free
@@ -245,7 +247,7 @@ func checkEmptied(cmd *cobra.Command, s *moves.State, ids []int32) error {
 			return fmt.Errorf("broker %d may still have logs, because it has not reported them: %w; run the command again", id, b.Err)
 		}
 		var hidden []string
-		for log := range b.Replicas {
+		for _, log := range b.Logs {
 			if _, visible := slices.BinarySearch(topics, log.Topic); !visible {
 				hidden = append(hidden, log.Topic)
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -102,7 +103,7 @@ func (f *PlanFlags) run(cmd *cobra.Command, c *connect.Flags, job moveJob) error
 		return err
 	}
 	return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
-		p, err := f.makePlan(ctx, cl, job)
+		p, err := f.makePlan(ctx, cmd, cl, job)
 		if err != nil {
 			return err
 		}
@@ -142,11 +143,14 @@ func (f *PlanFlags) fewerRacksText(partitions []plan.ID) string {
 		text.Count(len(partitions), "partition"), partitions[0], why)
 }
 
-func (f *PlanFlags) makePlan(ctx context.Context, cl moves.Cluster, job moveJob) (plan.Plan, error) {
+func (f *PlanFlags) makePlan(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, job moveJob) (plan.Plan, error) {
 	if err := cl.Idle(ctx); err != nil {
 		return plan.Plan{}, err
 	}
+	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
+	defer erase()
 	s, err := cl.Read(ctx)
+	erase()
 	if err == nil && job.prepare != nil {
 		err = job.prepare(ctx, cl, s)
 	}
@@ -158,6 +162,7 @@ func (f *PlanFlags) makePlan(ctx context.Context, cl moves.Cluster, job moveJob)
 		return plan.Plan{}, err
 	}
 	input.IgnoreRacks = f.ignoreRacks
+	progress.Report(ctx, progress.Step{What: "planning the moves of " + text.Count(len(input.Partitions), "partition")})
 	return job.plan(input)
 }
 
@@ -165,7 +170,9 @@ func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := cl.Start(ctx, result.Moves, result.Throttle); err != nil {
+	starting, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
+	defer erase()
+	if err := cl.Start(starting, result.Moves, result.Throttle); err != nil {
 		return err
 	}
 	result.Executed = true
@@ -176,9 +183,10 @@ func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 			reordered = append(reordered, m)
 		}
 	}
-	if len(reordered) > 0 && cl.Confirm(ctx, reordered) == nil {
-		_ = cl.Elect(ctx, idsOfMoves(reordered)) // the end of the moves tries again, and reports errors
+	if len(reordered) > 0 && cl.Confirm(starting, reordered) == nil {
+		_ = cl.Elect(starting, idsOfMoves(reordered)) // the end of the moves tries again, and reports errors
 	}
+	erase()
 	if f.noWait && len(result.Moves) > 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), "The moves have begun. Run gracchus cluster resume to follow them and to remove the throttle.")
 		return nil

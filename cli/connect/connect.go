@@ -21,6 +21,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/cluster/dialer"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -92,7 +93,8 @@ type Cluster struct {
 // NewCluster adds the admin client to a client.
 func NewCluster(cl *client.Client) Cluster { return Cluster{cl, kadm.NewClient(cl.Client)} }
 
-// Do connects to the cluster and calls action, which has the time of --timeout. The error has its exit code.
+// Do connects to the cluster and calls action, which has the time of --timeout, and has it again whenever it reports progress.
+// The error has its exit code.
 func (c *Flags) Do(cmd *cobra.Command, action func(ctx context.Context, cl Cluster) error) error {
 	// A broker that is gone should not take all the time: the error then names it.
 	cl, err := c.Connect(cmd, kgo.RetryTimeout(max(c.Timeout/2, time.Second)), kgo.MetadataMinAge(100*time.Millisecond))
@@ -100,7 +102,7 @@ func (c *Flags) Do(cmd *cobra.Command, action func(ctx context.Context, cl Clust
 		return err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(cmd.Context(), c.Timeout)
+	ctx, cancel := progress.WithTimeout(cmd.Context(), c.Timeout)
 	defer cancel()
 	admin := kadm.NewClient(cl.Client)
 	admin.SetTimeoutMillis(int32(min(c.Timeout, time.Hour).Milliseconds()))

@@ -16,12 +16,13 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // examineCluster looks at the cluster as its clients do. An error means that no client can start.
 func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
-	ctx, cancel := context.WithTimeout(ctx, 3*limit)
+	ctx, cancel := progress.WithTimeout(ctx, 3*limit)
 	defer cancel()
 	connected, cancelConnect := context.WithTimeout(ctx, limit)
 	defer cancelConnect()
@@ -175,15 +176,16 @@ func (r *Report) examinePartitions(ctx context.Context, cl kmsg.Requestor, metad
 	if err != nil {
 		r.skip("min.insync.replicas of the topics", err)
 	}
-	waits.AddTo(partitions)
-	topics := map[string]bool{}
-	for _, p := range partitions {
+	partitions = waits.AddTo(partitions)
+	count, topics := 0, map[string]bool{}
+	for p := range partitions {
+		count++
 		topics[p.Topic] = true
 	}
 	if len(topics) == 0 {
 		r.good("There are no topics yet.")
 		return
 	}
-	r.add(diagnose.Partitions(running, partitions), fmt.Sprintf("All replicas of %s in %s are in sync.", text.Count(len(partitions), "partition"), text.Count(len(topics), "topic")))
+	r.add(diagnose.Partitions(running, partitions), fmt.Sprintf("All replicas of %s in %s are in sync.", text.Count(count, "partition"), text.Count(len(topics), "topic")))
 	r.add(diagnose.QueueState(len(running), partitions), "")
 }

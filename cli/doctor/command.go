@@ -71,7 +71,9 @@ Exit codes:
 				asked.Servers = []string{own}
 			}
 		}
-		report, err := Examine(cmd.Context(), Config{Client: asked, Settings: settings})
+		ctx, erase := output.ShowProgress(cmd.Context(), cmd.ErrOrStderr())
+		report, err := Examine(ctx, Config{Client: asked, Settings: settings})
+		erase()
 		if err != nil {
 			return err
 		}
@@ -135,15 +137,23 @@ func ReportText(r Report) string {
 	for _, text := range r.Good {
 		fmt.Fprintf(&out, "ok       %s\n", output.Printable(text))
 	}
-	for _, text := range r.Skipped {
+	const maxSkipped = 50
+	for _, text := range r.Skipped[:min(len(r.Skipped), maxSkipped)] {
 		fmt.Fprintf(&out, "skipped  %s\n", output.Printable(text))
 	}
-	for _, p := range r.Problems {
+	if more := len(r.Skipped) - maxSkipped; more > 0 {
+		fmt.Fprintf(&out, "skipped  %d more, which --json lists\n", more)
+	}
+	problems, omitted := diagnose.Shorten(r.Problems)
+	for _, p := range problems {
 		fmt.Fprintf(&out, "\n%-8s %s\n", strings.ToUpper(string(p.Level)), output.Printable(p.What))
 		if len(p.Affected) > 0 {
 			fmt.Fprintf(&out, "         %s\n", output.Printable(p.AffectedText()))
 		}
 		fmt.Fprintf(&out, "         -> %s\n", output.Printable(p.Do))
+	}
+	for _, text := range omitted {
+		fmt.Fprintf(&out, "\n%s\n", output.Printable(text))
 	}
 	return out.String()
 }

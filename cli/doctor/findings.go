@@ -9,12 +9,13 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // examineBrokers asks the brokers what they know to be wrong, as the console does.
 func (r *Report) examineBrokers(ctx context.Context, cl *client.Client, brokers []int32) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := progress.WithTimeout(ctx, limit)
 	defer cancel()
 	f := admin.BrokerFindings(ctx, cl.Client, brokers)
 	r.reported, r.failover = f.Own, f.Failover

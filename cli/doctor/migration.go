@@ -276,7 +276,7 @@ func (m *migration) examineTopics() {
 		}
 	})
 	if len(running) > 0 {
-		m.add(diagnose.Partitions(running, partitions), fmt.Sprintf("All replicas of %s in %s are in sync.", text.Count(len(partitions), "partition"), text.Count(topics, "topic")))
+		m.add(diagnose.Partitions(running, slices.Values(partitions)), fmt.Sprintf("All replicas of %s in %s are in sync.", text.Count(len(partitions), "partition"), text.Count(topics, "topic")))
 	}
 }
 

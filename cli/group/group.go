@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -118,9 +119,11 @@ In a pipe there are three columns: group, state and protocol. --lag adds the lag
 
 // addLags sets the lag of each group for which all offsets are known. It warns of lags that are unknown or partial.
 func addLags(ctx context.Context, cl connect.Cluster, groups []admin.Group, listed []Listed, notes io.Writer) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // the list is useful without them
+	ctx, cancel := progress.WithTimeout(ctx, 10*time.Second) // the list is useful without them
 	defer cancel()
+	ctx, erase := output.ShowProgress(ctx, notes)
 	lags, uncommitted := admin.TotalLags(ctx, cl.Admin, groups)
+	erase()
 	for i := range listed {
 		if lag, known := lags[listed[i].Name]; known {
 			listed[i].Lag = &lag

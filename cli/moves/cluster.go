@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -50,14 +49,29 @@ type State struct {
 type Broker struct {
 	plan.Broker
 	Address string
-	// Replicas has the size of each log. If the broker has not reported them, Err says why.
-	Replicas map[plan.ID]int64
-	Err      error
+	// Logs are sorted by partition. If the broker has not reported them, Err says why.
+	Logs []Log
+	Err  error
+}
+
+// Log is the log of a replica.
+type Log struct {
+	plan.ID
+	Bytes int64
+}
+
+// size returns the bytes of a log, and whether the broker has it.
+func (b *Broker) size(id plan.ID) (bytes int64, has bool) {
+	i, has := slices.BinarySearchFunc(b.Logs, id, func(l Log, id plan.ID) int { return l.Compare(id) })
+	if !has {
+		return 0, false
+	}
+	return b.Logs[i].Bytes, true
 }
 
 // Broker returns a broker, or nil if it does not run.
 func (s *State) Broker(id int32) *Broker {
-	if i := slices.IndexFunc(s.Brokers, func(b *Broker) bool { return b.ID == id }); i >= 0 {
+	if i, runs := slices.BinarySearchFunc(s.Brokers, id, func(b *Broker, id int32) int { return cmp.Compare(b.ID, id) }); runs {
 		return s.Brokers[i]
 	}
 	return nil
@@ -67,9 +81,11 @@ func (s *State) Broker(id int32) *Broker {
 func (s *State) Topics() []string {
 	var names []string
 	for _, p := range s.Partitions {
-		names = append(names, p.Topic)
+		if len(names) == 0 || names[len(names)-1] != p.Topic {
+			names = append(names, p.Topic)
+		}
 	}
-	return slices.Compact(names)
+	return names
 }
 
 // partition returns a partition, or nil if it does not exist.
@@ -98,31 +114,40 @@ func (c Cluster) Read(ctx context.Context) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	var asking sync.WaitGroup
-	for _, b := range s.Brokers {
-		asking.Go(func() { b.Err = c.readSizes(ctx, b) })
+	replicas, names := map[int32]int{}, map[string]string{}
+	for _, p := range s.Partitions {
+		names[p.Topic] = p.Topic
+		for _, id := range p.Replicas {
+			replicas[id]++
+		}
 	}
-	asking.Wait()
+	_, errs := admin.AskInTurns(ctx, "asking brokers for the sizes of logs", s.Brokers, func(b *Broker) int { return replicas[b.ID] }, func(b *Broker) (*Broker, error) {
+		return b, c.readSizes(ctx, b, names)
+	})
+	for i, b := range s.Brokers {
+		b.Err = errs[i]
+	}
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
 		for _, id := range p.Replicas {
 			if b := s.Broker(id); b != nil {
-				if size, has := b.Replicas[p.ID]; has && id == p.Leader {
+				size, has := b.size(p.ID)
+				if has && id == p.Leader {
 					p.Bytes = size
 					break
 				}
-				p.Bytes = max(p.Bytes, b.Replicas[p.ID])
+				p.Bytes = max(p.Bytes, size)
 			}
 		}
 	}
 	return s, nil
 }
 
-// metadata returns the state without sizes, as one broker knows it.
-func (c Cluster) metadata(ctx context.Context, from kmsg.Requestor) (*State, error) {
+// metadata returns the state without sizes, as one broker knows it. It has the named topics, or all.
+func (c Cluster) metadata(ctx context.Context, from kmsg.Requestor, topics ...string) (*State, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	resp, err := admin.Metadata(ctx, from)
+	resp, err := admin.Metadata(ctx, from, topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -133,6 +158,11 @@ func (c Cluster) metadata(ctx context.Context, from kmsg.Requestor) (*State, err
 	if len(s.Brokers) == 0 { // a broker that has just started knows nothing yet
 		return nil, kerr.BrokerNotAvailable
 	}
+	count := 0
+	for _, t := range resp.Topics {
+		count += len(t.Partitions)
+	}
+	s.Partitions = make([]plan.Partition, 0, count)
 	for _, t := range resp.Topics {
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil && err != kerr.UnknownTopicOrPartition && len(t.Partitions) == 0 {
 			s.Incomplete = fmt.Errorf("the replicas of topic %s are unknown: %w", text.OrEmpty(t.Topic), err)
@@ -162,12 +192,14 @@ func (c Cluster) logDirs(ctx context.Context, broker int32) ([]kmsg.DescribeLogD
 	return resp.Dirs, nil
 }
 
-func (c Cluster) readSizes(ctx context.Context, b *Broker) error {
+// readSizes sets the logs and the free space of a broker. All brokers share the texts of the topics in names.
+func (c Cluster) readSizes(ctx context.Context, b *Broker, names map[string]string) error {
 	dirs, err := c.logDirs(ctx, b.ID)
 	if err != nil {
 		return err
 	}
-	b.Replicas, b.Free = map[plan.ID]int64{}, 0
+	var logs []Log
+	b.Free = 0
 	for _, d := range dirs {
 		if d.ErrorCode != 0 {
 			continue
@@ -178,13 +210,16 @@ func (c Cluster) readSizes(ctx context.Context, b *Broker) error {
 			b.Free, b.Largest = b.Free+d.UsableBytes, max(b.Largest, d.UsableBytes)
 		}
 		for _, t := range d.Topics {
+			name := cmp.Or(names[t.Topic], t.Topic)
 			for _, p := range t.Partitions {
 				if !p.IsFuture {
-					b.Replicas[plan.ID{Topic: t.Topic, Partition: p.Partition}] = p.Size
+					logs = append(logs, Log{plan.ID{Topic: name, Partition: p.Partition}, p.Size})
 				}
 			}
 		}
 	}
+	slices.SortFunc(logs, func(x, y Log) int { return x.Compare(y.ID) })
+	b.Logs = slices.Clone(logs) // without spare capacity
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -27,9 +28,21 @@ type configs map[string]kmsg.DescribeConfigsResponseResourceConfig
 // describe returns some values of topics or brokers, or all values. It leaves out topics that do not exist.
 func (c Cluster) describe(ctx context.Context, from kmsg.Requestor, kind kmsg.ConfigResourceType, resources []string, names ...string) (map[string]configs, error) {
 	all := map[string]configs{}
-	if len(resources) == 0 {
-		return all, nil
+	for some := range progress.Chunks(ctx, "reading settings", resources, maxDescribed) {
+		found, err := c.describeAtOnce(ctx, from, kind, some, names)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(all, found)
 	}
+	return all, nil
+}
+
+// maxDescribed is how many topics one request describes.
+const maxDescribed = 1000
+
+func (c Cluster) describeAtOnce(ctx context.Context, from kmsg.Requestor, kind kmsg.ConfigResourceType, resources, names []string) (map[string]configs, error) {
+	all := map[string]configs{}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -64,7 +77,7 @@ const maxAltered = 200
 
 // alter changes topics or brokers. It skips topics that do not exist.
 func (c Cluster) alter(ctx context.Context, kind kmsg.ConfigResourceType, changes map[string]edits) error {
-	for some := range slices.Chunk(slices.Sorted(maps.Keys(changes)), maxAltered) {
+	for some := range progress.Chunks(ctx, "changing throttles", slices.Sorted(maps.Keys(changes)), maxAltered) {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		for _, resource := range some {
 			r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: resource}

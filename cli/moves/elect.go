@@ -16,8 +16,16 @@ import (
 // Elect lets the preferred replicas of partitions lead, where they run and are in sync.
 func (c Cluster) Elect(ctx context.Context, ids []plan.ID) error {
 	ids = slices.Compact(slices.SortedFunc(slices.Values(ids), plan.ID.Compare))
+	if len(ids) == 0 {
+		return nil
+	}
+	topics := make([]string, len(ids))
+	for i, id := range ids {
+		topics[i] = id.Topic
+	}
+	topics = slices.Compact(topics)
 	err := c.awaitBrokers(ctx, func(broker int32) error {
-		s, err := c.metadata(ctx, c.broker(broker))
+		s, err := c.metadata(ctx, c.broker(broker), topics...)
 		if err != nil {
 			return err
 		}

@@ -49,7 +49,7 @@ func TestCancelKeepsTheMinimumISR(t *testing.T) {
 func TestProgress(t *testing.T) {
 	id := plan.ID{Topic: "a"}
 	s := &State{
-		Brokers:    []*Broker{{Broker: plan.Broker{ID: 1}}, {Broker: plan.Broker{ID: 2, Free: 69}, Replicas: map[plan.ID]int64{id: 30}}},
+		Brokers:    []*Broker{{Broker: plan.Broker{ID: 1}}, {Broker: plan.Broker{ID: 2, Free: 69}, Logs: []Log{{id, 30}}}},
 		Partitions: []plan.Partition{{ID: id, Leader: 1, ISR: []int32{1}, Bytes: 100}},
 	}
 	got := progressOf(s, []plan.Move{{ID: id, From: []int32{1}, To: []int32{2, 3}}})

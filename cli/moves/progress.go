@@ -48,8 +48,9 @@ func progressOf(s *State, running []plan.Move) Progress {
 			r.Bytes = p.Bytes * int64(len(m.Added()))
 			for _, id := range lists.Without(m.To, p.ISR) {
 				if b := s.Broker(id); b != nil {
-					r.BytesLeft += max(p.Bytes-b.Replicas[m.ID], 0)
-					lacks[b] += max(p.Bytes-b.Replicas[m.ID], 0)
+					copied, _ := b.size(m.ID)
+					r.BytesLeft += max(p.Bytes-copied, 0)
+					lacks[b] += max(p.Bytes-copied, 0)
 				} else if slices.Contains(m.Added(), id) {
 					r.BytesLeft += p.Bytes
 				}

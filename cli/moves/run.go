@@ -13,6 +13,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
 // Start sets the throttle, unless rate is 0, and gives all moves to the controller. They then end also without this
@@ -110,11 +111,29 @@ func cancellations(moves []plan.Move) []plan.Move {
 	return all
 }
 
+// topicsOf returns the topics of moves that are in order.
+func topicsOf(moves []plan.Move) []string {
+	topics := make([]string, len(moves))
+	for i, m := range moves {
+		topics[i] = m.Topic
+	}
+	return slices.Compact(topics)
+}
+
+// movesPerRequest keeps a request within the timeout. The controller writes the topic and the state of each partition to ZooKeeper.
+const movesPerRequest = 5000
+
 // assign sends moves, which are in order, to the controller. A move without To is cancelled.
 func (c Cluster) assign(ctx context.Context, moves []plan.Move) error {
-	if len(moves) == 0 {
-		return nil
+	for some := range progress.Chunks(ctx, "sending moves to the controller", moves, movesPerRequest) {
+		if err := c.assignAtOnce(ctx, some); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+func (c Cluster) assignAtOnce(ctx context.Context, moves []plan.Move) error {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.TimeoutMillis = c.timeoutMillis()
 	for i, m := range moves {
@@ -155,11 +174,7 @@ func (c Cluster) Cancel(ctx context.Context, force bool) (cancelled, kept []plan
 	if err != nil {
 		return nil, nil, err
 	}
-	var topics []string
-	for _, m := range running {
-		topics = append(topics, m.Topic)
-	}
-	if err := c.ReadMinISR(ctx, s, slices.Compact(topics)); err != nil {
+	if err := c.ReadMinISR(ctx, s, topicsOf(running)); err != nil {
 		return nil, nil, err
 	}
 	for _, m := range running {
@@ -217,11 +232,15 @@ const settleTime = 20 * time.Second
 
 // Confirm waits until all brokers know the new replicas of moves that have ended.
 func (c Cluster) Confirm(ctx context.Context, moves []plan.Move) error {
+	if len(moves) == 0 {
+		return nil
+	}
+	topics := topicsOf(moves)
 	c.Timeout = min(c.Timeout, settleTime)
 	var differs error
 	err := c.awaitBrokers(ctx, func(id int32) error {
 		differs = nil
-		s, err := c.metadata(ctx, c.broker(id))
+		s, err := c.metadata(ctx, c.broker(id), topics...)
 		if err != nil {
 			return err
 		}

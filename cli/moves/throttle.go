@@ -9,10 +9,13 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -298,18 +301,33 @@ func (c Cluster) editNotes(ctx context.Context, changed notes, value string) err
 func (c Cluster) awaitBrokers(ctx context.Context, check func(id int32) error) error {
 	passed := map[int32]bool{}
 	return c.retry(ctx, func() error {
-		s, err := c.metadata(ctx, c.Client)
+		ids, err := c.runningBrokers(ctx)
 		if err != nil {
 			return err
 		}
-		for _, id := range s.ids() {
+		for _, id := range ids {
 			if !passed[id] {
 				if err := check(id); err != nil {
 					return err
 				}
 				passed[id] = true
+				progress.Report(ctx, progress.Step{What: "waiting for brokers", Done: len(passed), Total: len(ids)})
 			}
 		}
 		return nil
 	})
+}
+
+// runningBrokers returns the ids of the brokers that run, sorted.
+func (c Cluster) runningBrokers(ctx context.Context) ([]int32, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	resp, err := admin.Brokers(ctx, c.Client)
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Brokers) == 0 { // a broker that has just started knows nothing yet
+		return nil, kerr.BrokerNotAvailable
+	}
+	return admin.BrokerIDs(resp), nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
@@ -49,6 +50,23 @@ type Listed struct {
 	Internal          bool   `json:"internal"`
 }
 
+// listTopics returns topics by name. The number of replicas is that of the first partition.
+func listTopics(topics []kmsg.MetadataResponseTopic, excludeInternal bool) []Listed {
+	listed := []Listed{}
+	for _, t := range topics {
+		name := text.OrEmpty(t.Topic)
+		one := Listed{name, len(t.Partitions), 0, t.IsInternal || admin.IsOwnTopic(name)}
+		if len(t.Partitions) > 0 {
+			one.ReplicationFactor = len(t.Partitions[0].Replicas)
+		}
+		if !one.Internal || !excludeInternal {
+			listed = append(listed, one)
+		}
+	}
+	slices.SortFunc(listed, func(a, b Listed) int { return strings.Compare(a.Name, b.Name) })
+	return listed
+}
+
 func listCommand(c *connect.Flags) *cobra.Command {
 	var quiet, excludeInternal bool
 	list := cmdline.WithJSON(&cobra.Command{
@@ -62,17 +80,11 @@ In a pipe there is no header, and tabs separate the columns.`,
   gracchus topic list --json | jq '.[] | select(.replicationFactor < 3) | .name'`,
 		Args: cmdline.Exactly(0, ""),
 		RunE: c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, _ []string) error {
-			topics, err := cl.Admin.ListTopicsWithInternal(ctx)
+			metadata, err := admin.Metadata(ctx, cl)
 			if err != nil {
 				return err
 			}
-			listed := []Listed{}
-			for _, name := range topics.Names() {
-				t := topics[name]
-				if internal := t.IsInternal || admin.IsOwnTopic(name); !internal || !excludeInternal {
-					listed = append(listed, Listed{t.Topic, len(t.Partitions), t.Partitions.NumReplicas(), internal})
-				}
-			}
+			listed := listTopics(metadata.Topics, excludeInternal)
 			table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITIONS", "REPLICAS")
 			if quiet {
 				table = output.NewTable(cmd.OutOrStdout(), "TOPIC")

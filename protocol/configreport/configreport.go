@@ -6,16 +6,16 @@
 package configreport
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
 // maxResources is how many resources one request names.
@@ -39,13 +39,18 @@ type Result[T any] struct {
 
 // Ask asks a broker for the report with this name. It returns a result for each of the resources.
 func Ask[T any](ctx context.Context, send Send, kind kmsg.ConfigResourceType, name string, resources ...string) map[string]Result[T] {
-	described, err := Describe(ctx, send, kind, resources, []string{name})
 	results := make(map[string]Result[T], len(resources))
 	for _, resource := range resources {
-		if r, found := described[resource]; found {
-			results[resource] = decode[T](&r, name)
-		} else {
-			results[resource] = Result[T]{Err: cmp.Or(err, ErrNotDescribed)}
+		results[resource] = Result[T]{Err: ErrNotDescribed}
+	}
+	err := Each(ctx, send, kind, resources, []string{name}, func(r kmsg.DescribeConfigsResponseResource) {
+		if _, asked := results[r.ResourceName]; asked {
+			results[r.ResourceName] = decode[T](&r, name)
+		}
+	})
+	for resource, result := range results {
+		if err != nil && errors.Is(result.Err, ErrNotDescribed) {
+			results[resource] = Result[T]{Err: err}
 		}
 	}
 	return results
@@ -72,20 +77,26 @@ func AskBrokers[T any](ctx context.Context, to func(broker int32) Send, kind kms
 // error, it returns what it has got so far.
 func Describe(ctx context.Context, send Send, kind kmsg.ConfigResourceType, resources, names []string) (map[string]kmsg.DescribeConfigsResponseResource, error) {
 	found := map[string]kmsg.DescribeConfigsResponseResource{}
-	for batch := range slices.Chunk(resources, maxResources) {
+	err := Each(ctx, send, kind, resources, names, func(r kmsg.DescribeConfigsResponseResource) { found[r.ResourceName] = r })
+	return found, err
+}
+
+// Each is like Describe, but calls visit for each resource and keeps none.
+func Each(ctx context.Context, send Send, kind kmsg.ConfigResourceType, resources, names []string, visit func(kmsg.DescribeConfigsResponseResource)) error {
+	for batch := range progress.Chunks(ctx, "reading settings", resources, maxResources) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, resource := range batch {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: resource, ConfigNames: names})
 		}
 		resp, err := send(ctx, req)
 		if err != nil {
-			return found, err
+			return err
 		}
 		for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
-			found[r.ResourceName] = r
+			visit(r)
 		}
 	}
-	return found, nil
+	return nil
 }
 
 func decode[T any](r *kmsg.DescribeConfigsResponseResource, name string) (result Result[T]) {

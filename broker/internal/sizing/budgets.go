@@ -65,6 +65,7 @@ var Budgets = slices.Concat(
 	// Coordinators and features.
 	stateBudgets, handlerBudgets, workBudgets, logBudgets, remoteBudgets,
 	metadataBudgets,
+	consoleBudgets,
 )
 
 // Named returns the budget with a name.

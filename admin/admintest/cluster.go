@@ -1,0 +1,114 @@
+// Package admintest has a mock of a large cluster, for the tests of commands and of the console. It computes each response
+// from the cluster's size, and stores nothing.
+package admintest
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Size describes a cluster. Each partition has three replicas, and ends at offset 100. Group g has committed offset 90 in each
+// partition of topic g.
+type Size struct {
+	Brokers, Topics, PartitionsPerTopic, Groups, ACLs int
+}
+
+// Cluster is a running mock.
+type Cluster struct {
+	Size
+	// Hook is called before each response, unless it is nil. Set it before Start.
+	Hook func(broker int, req kmsg.Request)
+
+	listeners []net.Listener
+	serving   sync.WaitGroup
+	requests  atomic.Int64
+}
+
+// Start opens a port of 127.0.0.1 for each broker. Call Stop also after an error.
+func (c *Cluster) Start() error {
+	for range c.Brokers {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return err
+		}
+		c.listeners = append(c.listeners, l)
+	}
+	for id, l := range c.listeners {
+		c.serving.Go(func() { c.accept(id, l) })
+	}
+	return nil
+}
+
+// Stop closes the ports, and waits until the clients have closed their connections.
+func (c *Cluster) Stop() {
+	for _, l := range c.listeners {
+		l.Close()
+	}
+	c.serving.Wait()
+}
+
+// Address returns the address of the first broker.
+func (c *Cluster) Address() string { return c.listeners[0].Addr().String() }
+
+// Requests returns the number of requests since its last call.
+func (c *Cluster) Requests() int { return int(c.requests.Swap(0)) }
+
+func (c *Cluster) accept(broker int, l net.Listener) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		c.serving.Go(func() {
+			defer conn.Close()
+			in := bufio.NewReader(conn)
+			for c.serve(broker, in, conn) == nil {
+			}
+		})
+	}
+}
+
+// serve responds to one request. It trusts its client.
+func (c *Cluster) serve(broker int, in io.Reader, out io.Writer) error {
+	var size int32
+	if err := binary.Read(in, binary.BigEndian, &size); err != nil {
+		return err
+	}
+	frame := make([]byte, size)
+	if _, err := io.ReadFull(in, frame); err != nil {
+		return err
+	}
+	req := kmsg.RequestForKey(int16(binary.BigEndian.Uint16(frame)))
+	req.SetVersion(int16(binary.BigEndian.Uint16(frame[2:])))
+	body := frame[10+max(int16(binary.BigEndian.Uint16(frame[8:])), 0):]
+	reply := append(make([]byte, 4), frame[4:8]...)
+	if req.IsFlexible() {
+		body = body[1:]
+		if req.Key() != kmsg.ApiVersions.Int16() {
+			reply = append(reply, 0)
+		}
+	}
+	if err := req.ReadFrom(body); err != nil {
+		return err
+	}
+	c.requests.Add(1)
+	if c.Hook != nil {
+		c.Hook(broker, req)
+	}
+	resp := c.respond(broker, req)
+	if resp == nil {
+		return errors.ErrUnsupported
+	}
+	resp.SetVersion(req.GetVersion())
+	reply = resp.AppendTo(reply)
+	binary.BigEndian.PutUint32(reply, uint32(len(reply)-4))
+	_, err := out.Write(reply)
+	return err
+}

@@ -1,0 +1,208 @@
+package admintest
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// versions has the highest version of each request that the mock knows.
+var versions = map[kmsg.Key]int16{
+	kmsg.ApiVersions: 4, kmsg.Metadata: 12, kmsg.DescribeConfigs: 4, kmsg.DescribeLogDirs: 4, kmsg.ListOffsets: 7, kmsg.ListGroups: 4,
+	kmsg.FindCoordinator: 4, kmsg.OffsetFetch: 8, kmsg.DescribeGroups: 5, kmsg.DescribeACLs: 3, kmsg.DescribeClientQuotas: 1,
+	kmsg.ListPartitionReassignments: 0,
+}
+
+// respond returns nil for a request that the mock does not know.
+func (c *Cluster) respond(broker int, req kmsg.Request) kmsg.Response {
+	switch req := req.(type) {
+	case *kmsg.ApiVersionsRequest:
+		resp := kmsg.NewPtrApiVersionsResponse()
+		for key, version := range versions {
+			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: version})
+		}
+		return resp
+	case *kmsg.MetadataRequest:
+		return c.metadata(req)
+	case *kmsg.DescribeConfigsRequest:
+		return describeConfigs(req)
+	case *kmsg.DescribeLogDirsRequest:
+		return c.logDirs(broker, req)
+	case *kmsg.ListOffsetsRequest:
+		return listOffsets(req)
+	case *kmsg.ListGroupsRequest:
+		return c.listGroups(broker)
+	case *kmsg.FindCoordinatorRequest:
+		return c.findCoordinators(req)
+	case *kmsg.OffsetFetchRequest:
+		return c.fetchOffsets(req)
+	case *kmsg.DescribeGroupsRequest:
+		resp := &kmsg.DescribeGroupsResponse{}
+		for _, name := range req.Groups {
+			resp.Groups = append(resp.Groups, kmsg.DescribeGroupsResponseGroup{Group: name, State: "Stable", ProtocolType: "consumer"})
+		}
+		return resp
+	case *kmsg.DescribeACLsRequest:
+		return c.acls()
+	case *kmsg.DescribeClientQuotasRequest, *kmsg.ListPartitionReassignmentsRequest:
+		return req.ResponseKind()
+	}
+	return nil
+}
+
+// TopicName returns the name of a topic.
+func TopicName(topic int) string { return fmt.Sprintf("team.service.events-%06d", topic) }
+
+// numberOf returns the number in the name of a topic or a group, or −1.
+func numberOf(name string) int {
+	n, err := strconv.Atoi(name[max(len(name)-6, 0):])
+	if err != nil {
+		return -1
+	}
+	return n
+}
+
+// replicas places a partition. The last tenth of the brokers is new, and has no replicas.
+func (c *Cluster) replicas(topic, partition int) []int32 {
+	used, n := c.Brokers-c.Brokers/10, topic*c.PartitionsPerTopic+partition
+	step := 1 + n/used%(used/3)
+	return []int32{int32(n % used), int32((n + step) % used), int32((n + 2*step) % used)}
+}
+
+func (c *Cluster) port(broker int) int32 {
+	return int32(c.listeners[broker].Addr().(*net.TCPAddr).Port)
+}
+
+func (c *Cluster) metadata(req *kmsg.MetadataRequest) kmsg.Response {
+	resp := &kmsg.MetadataResponse{ClusterID: new("large")}
+	for id := range c.Brokers {
+		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: int32(id), Host: "127.0.0.1", Port: c.port(id)})
+	}
+	add := func(topic int) {
+		t := kmsg.MetadataResponseTopic{Topic: new(TopicName(topic)), Partitions: make([]kmsg.MetadataResponseTopicPartition, c.PartitionsPerTopic)}
+		for p := range t.Partitions {
+			replicas := c.replicas(topic, p)
+			t.Partitions[p] = kmsg.MetadataResponseTopicPartition{Partition: int32(p), Leader: replicas[0], Replicas: replicas, ISR: replicas}
+		}
+		resp.Topics = append(resp.Topics, t)
+	}
+	for _, t := range req.Topics {
+		if topic := numberOf(*t.Topic); topic >= 0 {
+			add(topic)
+		}
+	}
+	if req.Topics == nil {
+		for topic := range c.Topics {
+			add(topic)
+		}
+	}
+	return resp
+}
+
+// describeConfigs gives each topic 35 values, as many as a broker does. Only retention.ms is its own.
+func describeConfigs(req *kmsg.DescribeConfigsRequest) kmsg.Response {
+	resp := &kmsg.DescribeConfigsResponse{}
+	for _, r := range req.Resources {
+		described := kmsg.DescribeConfigsResponseResource{ResourceType: r.ResourceType, ResourceName: r.ResourceName}
+		for _, c := range topicValues {
+			if r.ResourceType == kmsg.ConfigResourceTypeTopic && (r.ConfigNames == nil || slices.Contains(r.ConfigNames, c.Name)) {
+				if req.IncludeSynonyms {
+					c.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{{Name: c.Name, Value: c.Value, Source: c.Source}}
+				}
+				described.Configs = append(described.Configs, c)
+			}
+		}
+		resp.Resources = append(resp.Resources, described)
+	}
+	return resp
+}
+
+var topicValues = func() (all []kmsg.DescribeConfigsResponseResourceConfig) {
+	add := func(name, value string, source kmsg.ConfigSource) {
+		all = append(all, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value, Source: source, ConfigType: kmsg.ConfigTypeLong})
+	}
+	add("retention.ms", "86400000", kmsg.ConfigSourceDynamicTopicConfig)
+	add("min.insync.replicas", "1", kmsg.ConfigSourceDefaultConfig)
+	for len(all) < 35 {
+		add(fmt.Sprint("some.other.setting.", len(all)), "1000", kmsg.ConfigSourceDefaultConfig)
+	}
+	return all
+}()
+
+func (c *Cluster) logDirs(broker int, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
+	dir := kmsg.DescribeLogDirsResponseDir{Dir: "/logs", TotalBytes: 1 << 50, UsableBytes: 1 << 49}
+	for topic := 0; topic < c.Topics && req.Topics == nil; topic++ {
+		var logs []kmsg.DescribeLogDirsResponseDirTopicPartition
+		for p := range c.PartitionsPerTopic {
+			if slices.Contains(c.replicas(topic, p), int32(broker)) {
+				logs = append(logs, kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: int32(p), Size: int64(1+topic%100) << 20})
+			}
+		}
+		if logs != nil {
+			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{Topic: TopicName(topic), Partitions: logs})
+		}
+	}
+	return &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}
+}
+
+func listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
+	resp := &kmsg.ListOffsetsResponse{}
+	for _, t := range req.Topics {
+		listed := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			offset := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition}
+			if p.Timestamp == -1 {
+				offset.Offset = 100
+			}
+			listed.Partitions = append(listed.Partitions, offset)
+		}
+		resp.Topics = append(resp.Topics, listed)
+	}
+	return resp
+}
+
+func (c *Cluster) listGroups(broker int) kmsg.Response {
+	resp := &kmsg.ListGroupsResponse{}
+	for g := broker; g < c.Groups; g += c.Brokers {
+		resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: fmt.Sprintf("group-%06d", g), ProtocolType: "consumer", GroupState: "Stable"})
+	}
+	return resp
+}
+
+func (c *Cluster) findCoordinators(req *kmsg.FindCoordinatorRequest) kmsg.Response {
+	resp := &kmsg.FindCoordinatorResponse{}
+	for _, name := range req.CoordinatorKeys {
+		id := max(numberOf(name), 0) % c.Brokers
+		resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: name, NodeID: int32(id), Host: "127.0.0.1", Port: c.port(id)})
+	}
+	return resp
+}
+
+func (c *Cluster) fetchOffsets(req *kmsg.OffsetFetchRequest) kmsg.Response {
+	resp := &kmsg.OffsetFetchResponse{}
+	for _, g := range req.Groups {
+		t := kmsg.OffsetFetchResponseGroupTopic{Topic: TopicName(numberOf(g.Group) % c.Topics)}
+		for p := range c.PartitionsPerTopic {
+			t.Partitions = append(t.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{Partition: int32(p), Offset: 90})
+		}
+		resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, Topics: []kmsg.OffsetFetchResponseGroupTopic{t}})
+	}
+	return resp
+}
+
+func (c *Cluster) acls() kmsg.Response {
+	resp := &kmsg.DescribeACLsResponse{}
+	for i := range c.ACLs {
+		allowed := kmsg.DescribeACLsResponseResourceACL{
+			Principal: fmt.Sprint("User:service-", i/7), Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,
+		}
+		resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{
+			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: TopicName(i), ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			ACLs: []kmsg.DescribeACLsResponseResourceACL{allowed},
+		})
+	}
+	return resp
+}

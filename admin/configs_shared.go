@@ -1,0 +1,36 @@
+package admin
+
+import (
+	"crypto/sha256"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// configList has the values of one resource, as a response lists them.
+type configList []kmsg.DescribeConfigsResponseResourceConfig
+
+func (l configList) byName() ConfigValues {
+	values := make(ConfigValues, len(l))
+	for _, c := range l {
+		values[c.Name] = ConfigValue(c)
+	}
+	return values
+}
+
+// sharedValues has each configuration once, by its hash. Most topics of a large cluster have one of a few.
+type sharedValues map[[sha256.Size]byte]ConfigValues
+
+// of returns the values of a list by name. It sorts the list.
+func (s sharedValues) of(l configList) ConfigValues {
+	slices.SortFunc(l, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) })
+	encoded := kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{{Configs: l}}}
+	oldest := encoded.AppendTo(nil) // only version 0 has IsDefault
+	encoded.Version = encoded.MaxVersion()
+	key := sha256.Sum256(encoded.AppendTo(oldest))
+	if s[key] == nil {
+		s[key] = l.byName()
+	}
+	return s[key]
+}

@@ -1,0 +1,97 @@
+package console
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	weighted "golang.org/x/sync/semaphore"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
+)
+
+// What a reading of the whole cluster holds at its peak. Most of it is the metadata.
+const (
+	bytesPerPartition = 250
+	bytesPerGroup     = 1000
+)
+
+const (
+	// admitLimit is how long a reading waits for its memory.
+	admitLimit = time.Minute
+	// A cluster is large if a reading needs more than largeBytes. That is about 50,000 partitions.
+	largeBytes = 12 << 20
+	// timePerPartition is added to each step of reading a large cluster, because the metadata is one response. It leaves room for a busy broker.
+	timePerPartition = 20 * time.Microsecond
+)
+
+// admitFunc waits until a reading may begin. Each step of the reading may take stepLimit. It calls release at its end.
+type admitFunc func(context.Context) (stepLimit time.Duration, release func(), err error)
+
+// readingMemory limits the memory of all readings of the whole cluster. Each user has readings of their own, because each may see
+// other topics. A reading that needs more than the limit runs alone.
+type readingMemory struct {
+	limit      int64
+	free       *weighted.Weighted
+	used       atomic.Int64
+	shortages  budget.Shortages
+	partitions func() int
+	groups     atomic.Int64 // the most that a user has seen
+}
+
+func newReadingMemory(limit int64, partitions func() int) *readingMemory {
+	return &readingMemory{limit: limit, free: weighted.NewWeighted(limit), partitions: partitions}
+}
+
+// sawGroups notes how many groups a list had.
+func (m *readingMemory) sawGroups(n int) {
+	for most := m.groups.Load(); int64(n) > most; most = m.groups.Load() {
+		m.groups.CompareAndSwap(most, int64(n))
+	}
+}
+
+// needed returns the memory of one reading.
+func (m *readingMemory) needed() int64 {
+	return bytesPerPartition*int64(m.partitions()) + bytesPerGroup*m.groups.Load()
+}
+
+func (m *readingMemory) isLarge() bool { return m.needed() > largeBytes }
+
+// stepLimit returns how long one step of a reading may take.
+func (m *readingMemory) stepLimit() time.Duration {
+	if !m.isLarge() {
+		return readLimit
+	}
+	return readLimit + timePerPartition*time.Duration(m.partitions())
+}
+
+// admit is the admitFunc of readings of the whole cluster.
+func (m *readingMemory) admit(ctx context.Context) (stepLimit time.Duration, release func(), err error) {
+	bytes := min(m.needed(), m.limit)
+	if !m.free.TryAcquire(bytes) {
+		progress.Report(ctx, progress.Step{What: "waiting for other readings"})
+		ctx, cancel := context.WithTimeout(ctx, admitLimit)
+		defer cancel()
+		begun := time.Now()
+		err := m.free.Acquire(ctx, bytes)
+		m.shortages.Waited(time.Since(begun))
+		if err != nil {
+			return 0, nil, errBusy
+		}
+	}
+	if m.isLarge() {
+		progress.Report(ctx, progress.Step{What: "reading the partitions and groups"})
+	}
+	m.used.Add(bytes)
+	return m.stepLimit(), func() {
+		m.used.Add(-bytes)
+		m.free.Release(bytes)
+	}, nil
+}
+
+// Budgets returns the usage of the memory for readings.
+func (c *Console) Budgets() []budget.Usage {
+	m := c.memory
+	return []budget.Usage{m.shortages.Usage("console_readings", m.limit, m.used.Load())}
+}

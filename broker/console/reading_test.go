@@ -1,0 +1,108 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/admintest"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
+)
+
+// A reading of a large cluster takes longer than a page waits. It goes on, and a later page gets it.
+func TestLongReadingOutlastsItsPage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c cached[int]
+		readings := 0
+		page := func() (int, error) {
+			ctx, cancel := context.WithTimeout(t.Context(), pageLimit)
+			defer cancel()
+			return c.get(ctx, keepTime, func(ctx context.Context) (int, error) {
+				readings++
+				for range progress.Chunks(ctx, "reading topics", make([]int, 4), 1) {
+					time.Sleep(readLimit - time.Second)
+				}
+				return readings, ctx.Err()
+			})
+		}
+		_, err := page()
+		if p, _ := errors.AsType[problem](err); !p.reloads || !strings.HasPrefix(p.text, "Reading topics: 1 of 4.") {
+			t.Fatalf("the first page has %#v", err)
+		}
+		time.Sleep(30 * time.Second)
+		if n, err := page(); n != 1 || err != nil {
+			t.Errorf("a later page has reading %d, %v", n, err)
+		}
+		time.Sleep(time.Minute)
+		if c.kept != nil {
+			t.Error("the reading is kept for ever")
+		}
+	})
+}
+
+func TestUsersReadALargeClusterInTurns(t *testing.T) {
+	for partitions, turns := range map[int]time.Duration{1000: 1, 1_000_000: 8} {
+		synctest.Test(t, func(t *testing.T) {
+			memory, begun := newReadingMemory(192<<20, func() int { return partitions }), time.Now()
+			var users sync.WaitGroup
+			for range 8 {
+				r := &request{memory: memory, session: &session{}}
+				users.Go(func() {
+					_, err := r.session.overview.getWithin(t.Context(), r.memory.admit, 0, func(ctx context.Context) (*overview, error) {
+						time.Sleep(time.Second)
+						return nil, ctx.Err()
+					})
+					if err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			users.Wait()
+			if got := time.Since(begun) / time.Second; got != turns || memory.used.Load() != 0 {
+				t.Errorf("%d partitions: %d turns, and %d bytes are still used", partitions, got, memory.used.Load())
+			}
+		})
+	}
+}
+
+// The pages of a cluster with ten times the topics, groups and ACLs are no larger, and need few more requests.
+func TestPagesOfALargeCluster(t *testing.T) {
+	paths := []string{"/", "/topics", "/groups", "/problems", "/relays", "/acls"}
+	measure := func(n int) (bytes, requests []int) {
+		mock := &admintest.Cluster{Size: admintest.Size{Brokers: 3, Topics: n, PartitionsPerTopic: 1, Groups: n, ACLs: n}}
+		defer mock.Stop()
+		if err := mock.Start(); err != nil {
+			t.Fatal(err)
+		}
+		partitions := func() int { return 100 * n } // so that the second cluster counts as large
+		c := New(Config{Open: true, Partitions: partitions, Connect: func(_ context.Context, _, _ string, options ...kgo.Opt) (*kgo.Client, error) {
+			return kgo.NewClient(slices.Concat(ClientOptions(), options, []kgo.Opt{kgo.SeedBrokers(mock.Address())})...)
+		}})
+		defer c.Close()
+		for _, path := range paths {
+			page := httptest.NewRecorder()
+			c.ServeHTTP(page, httptest.NewRequest(http.MethodGet, path, nil))
+			if page.Code != http.StatusOK {
+				t.Fatalf("%s: %s", path, page.Body)
+			}
+			bytes, requests = append(bytes, page.Body.Len()), append(requests, mock.Requests())
+		}
+		return bytes, requests
+	}
+	smallBytes, smallRequests := measure(2 * rowsPerPage)
+	bytes, requests := measure(20 * rowsPerPage)
+	for i, path := range paths {
+		if bytes[i] > smallBytes[i]*11/10 || requests[i] > smallRequests[i]+30 {
+			t.Errorf("%s: %d bytes from %d requests, and for a tenth %d from %d", path, bytes[i], requests[i], smallBytes[i], smallRequests[i])
+		}
+	}
+}

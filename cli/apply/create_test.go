@@ -1,0 +1,26 @@
+package apply
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/gracchus-mq/gracchus/admin/declared"
+)
+
+func TestRelayTopicsAreValidatedWithTheirNewTargets(t *testing.T) {
+	var topics []declared.NewTopic
+	for i := range topicsPerRequest + 1 {
+		topics = append(topics, declared.NewTopic{Name: fmt.Sprint(i)})
+	}
+	last := topics[topicsPerRequest].Name
+	topics = append(topics, declared.NewTopic{Name: "relay", Relay: true, Names: []string{"7", last, "exists"}})
+	batches := slices.Collect(validationBatches(topics))
+	var names []string
+	for _, n := range batches[len(batches)-1] {
+		names = append(names, n.Name)
+	}
+	if len(batches) != 2 || !slices.Equal(names, []string{"7", last, "relay"}) {
+		t.Errorf("%d requests, the last with %q", len(batches), names)
+	}
+}
