@@ -117,7 +117,7 @@ type slowRequest struct {
 
 var _ kmsg.TimeoutRequest = slowRequest{}
 
-func (r slowRequest) Timeout() int32          { return r.millis }
+func (r slowRequest) Timeout() int32 { return r.millis }
 
 // brokerState is what one broker says for the overview.
 type brokerState struct {
