@@ -145,7 +145,9 @@ func (p *fakePartition) append(n int64) {
 type fakeCluster struct {
 	partitions map[string][]*fakePartition
 	ids        map[protocol.TopicID]string
-	lookups    int
+
+	mu      sync.Mutex // of lookup
+	lookups int
 }
 
 func newCluster(topics map[string]int) *fakeCluster {
@@ -165,6 +167,8 @@ func topicID(name string) (id protocol.TopicID) {
 }
 
 func (c *fakeCluster) lookup(k Key, byID bool) (string, partition, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.lookups++
 	name := k.Topic
 	if byID {

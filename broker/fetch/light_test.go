@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,12 +90,6 @@ func TestLightWaitsMissNoRecords(t *testing.T) {
 		const n, records = 20, 200
 		c := newCluster(map[string]int{"t": n})
 		m := c.manager(t, 0, noMemoryForSets)
-		var lookups sync.Mutex
-		m.lookup = func(k Key, byID bool) (string, partition, error) {
-			lookups.Lock()
-			defer lookups.Unlock()
-			return c.lookup(k, byID)
-		}
 		begin, arrived := time.Now(), make(chan struct{})
 		const consumers = 3
 		for range consumers {
@@ -136,6 +129,7 @@ func TestSharedWatchesAreRenewed(t *testing.T) {
 			waits(m, t.Context(), req)
 			time.Sleep(maxLightWait * 2 / 3)
 		}
+		synctest.Wait()
 		if n := len(c.partitions["old"][0].watches); n != 0 {
 			t.Errorf("%d watches of a partition that nobody fetches, want none", n)
 		}
