@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -247,7 +248,7 @@ func BenchmarkAppend(b *testing.B) {
 // BenchmarkParallelAppends appends to one partition for each processor, all in one log directory. With -cpu 64 and
 // -mutexprofile it shows what the partitions share.
 func BenchmarkParallelAppends(b *testing.B) {
-	w := newWorldOn(b, vfs.OS(), b.TempDir())
+	w := newWorldWithoutFaults(b, vfs.OS(), commitlog.NewFileCache(1000), b.TempDir()) // Faults has a lock of its own
 	partitions := make(chan *Partition, runtime.GOMAXPROCS(0))
 	for n := range cap(partitions) {
 		partitions <- w.leads(protocol.TopicPartition{Topic: "t", Partition: int32(n)}, 5)

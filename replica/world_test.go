@@ -60,10 +60,18 @@ func newWorld(t testing.TB, dirs ...string) *world {
 
 func newWorldOn(t testing.TB, fsys vfs.FS, dirs ...string) *world {
 	t.Helper()
-	w := &world{t: t, faults: vfstest.NewFaults(fsys), view: cluster.NewView(), topics: map[string]*config.Topic{}}
+	faults := vfstest.NewFaults(fsys)
+	w := newWorldWithoutFaults(t, faults, commitlog.NewFileCache(100), dirs...)
+	w.faults = faults
+	return w
+}
+
+func newWorldWithoutFaults(t testing.TB, fsys vfs.FS, files *commitlog.FileCache, dirs ...string) *world {
+	t.Helper()
+	w := &world{t: t, view: cluster.NewView(), topics: map[string]*config.Topic{}}
 	w.view.Apply(cluster.Update{ControllerID: self, Brokers: []cluster.Broker{{ID: self}, {ID: 2}}})
 	var err error
-	w.store, err = storage.Open(storage.Config{Storage: config.Storage{Dirs: dirs, StallTimeout: stallTimeout}}, w.faults, commitlog.NewFileCache(100), nil)
+	w.store, err = storage.Open(storage.Config{Storage: config.Storage{Dirs: dirs, StallTimeout: stallTimeout}}, fsys, files, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
