@@ -24,9 +24,9 @@ type Config struct {
 	// NextProducerID returns a producer id that was never used. It may block. Its error is
 	// given to the client.
 	NextProducerID func(ctx context.Context) (int64, error)
-	// MarkerConnections is the number of connections for markers to each broker [1].
-	MarkerConnections int
-	Logger            *slog.Logger // nil discards
+	// Connections is the number of connections to each broker for markers, and that for verifications [1].
+	Connections int
+	Logger      *slog.Logger // nil discards
 }
 
 // Coordinator coordinates the transactional ids whose partitions of __transaction_state this
@@ -39,6 +39,7 @@ type Coordinator struct {
 	coordinator.Service // ids, as the broker drives it
 
 	settings       Settings
+	connections    int // Config.Connections, at least 1
 	nextProducerID func(ctx context.Context) (int64, error)
 	ids            *coordinator.Runtime[*transaction, action]
 	markers        *markerSender
@@ -66,6 +67,7 @@ func New(cfg Config, log coordinator.Log, view *cluster.View, sender peer.Sender
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Coordinator{settings: cfg.Settings, nextProducerID: cfg.NextProducerID, markers: newMarkerSender(cfg, view, sender)}
+	c.connections = max(cfg.Connections, 1)
 	c.adds = newAddSender(sender, cfg.RequestTimeout)
 	c.timeouts.logger = cfg.Logger
 	c.ids = coordinator.New(coordinator.Config[*transaction, action]{

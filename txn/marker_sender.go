@@ -59,7 +59,7 @@ func newMarkerSender(cfg Config, view *cluster.View, sender peer.Sender) *marker
 	m := &markerSender{
 		view: view, sender: sender, partitionsOf: cfg.PartitionsOf, timeout: cfg.RequestTimeout, logger: cfg.Logger,
 	}
-	m.batcher = peer.Batcher[marker]{Tasks: &m.tasks, Purpose: peer.ForMarkers, Connections: cfg.MarkerConnections, Take: takeMarkers, Send: m.send}
+	m.batcher = peer.Batcher[marker]{Tasks: &m.tasks, Purpose: peer.ForMarkers, Connections: cfg.Connections, Take: takeMarkers, Send: m.send}
 	return m
 }
 

@@ -369,7 +369,7 @@ func TestMarkersBehindDroppedOnesAreSent(t *testing.T) {
 // With several connections, a request that waits for a slow partition holds up no later transaction.
 func TestSlowRequestHoldsOneConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, x := newLeader(t, func(c *Config) { c.MarkerConnections = 2 })
+		l, x := newLeader(t, func(c *Config) { c.Connections = 2 })
 		defer l.stop()
 		l.brokers.set(func() {
 			l.brokers.written = func(tp protocol.TopicPartition, _ string) bool { return tp.Topic != "t" }

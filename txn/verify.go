@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -94,7 +95,9 @@ func (v *Verifier) verify(ctx context.Context, id string, producerID int64, epoc
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	req.Transactions = append(req.Transactions, requestTransaction(id, producerID, epoch, partitions))
 	req.Transactions[0].VerifyOnly = true
-	resp, err := v.client.Send(ctx, id, req)
+	client := v.client
+	client.Purpose += peer.Purpose(rand.IntN(v.local.connections)) // each connection has one request at a time
+	resp, err := client.Send(ctx, id, req)
 	if err != nil {
 		return err
 	}

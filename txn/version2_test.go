@@ -251,3 +251,27 @@ func TestAddWaitsForMovingCoordinator(t *testing.T) {
 		})
 	}
 }
+
+// purposes is a sender that fails, and notes the connections of the requests.
+type purposes map[peer.Purpose]bool
+
+func (p purposes) Send(_ context.Context, to peer.Target, _ kmsg.Request) (kmsg.Response, error) {
+	p[to.Purpose] = true
+	return nil, errDown
+}
+
+func TestVerificationsUseAllConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, x := newLeader(t, func(c *Config) { c.Connections = 4 })
+		defer l.stop()
+		l.brokers.leads(2, protocol.TransactionStateTopic+"-0")
+		v, used := NewVerifier(1, l.c, AddRetry{}), purposes{}
+		v.client.Sender = used
+		for range 200 {
+			is(t, "verify", v.verify(t.Context(), x, 1, 0, []Verified{{TopicPartition: partitionsNamed("t-0")[0]}}), kerr.NetworkException)
+		}
+		if len(used) != 4 || !used[peer.ForTransactions] || !used[peer.ForTransactions+3] {
+			t.Errorf("the requests have used the connections %v, want four", used)
+		}
+	})
+}

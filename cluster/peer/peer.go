@@ -45,8 +45,6 @@ const (
 	// FromController is for requests of the controller: LeaderAndIsr, UpdateMetadata,
 	// StopReplica.
 	FromController
-	// ForTransactions is for the verification of transactions.
-	ForTransactions
 	// ForLeaderCheck is for requests with which a broker checks whether it is still the
 	// leader. Clients wait for the result.
 	ForLeaderCheck
@@ -75,9 +73,13 @@ const ForAddPartitions Purpose = 128
 // AddPartitionsConnections is the number of connections for ForAddPartitions to each broker.
 const AddPartitionsConnections = 4
 
-// ForMarkers is the first of the purposes with which a coordinator sends transaction markers. The broker's size decides
-// how many there are.
-const ForMarkers Purpose = 160
+// Each of these is the first of several purposes. The broker's size decides how many there are.
+const (
+	// ForMarkers is for transaction markers.
+	ForMarkers Purpose = 160
+	// ForTransactions is for the verification of transactions.
+	ForTransactions Purpose = 192
+)
 
 // Target is the broker that gets a request, and the connection to use.
 type Target struct {

@@ -67,12 +67,12 @@ var kinds = []Kind{{
 	},
 	build: func(s *Set, d Deps, log coordinator.Log, logger *slog.Logger) (_ coordinator.Service, err error) {
 		s.Transactions, err = txn.New(txn.Config{
-			Settings:          txn.SettingsOf(d.Config, d.Sizes.TransactionBytes()),
-			Loads:             d.Sizes.SpareCores(),
-			MarkerConnections: d.Sizes.MarkerConnections(),
-			PartitionsOf:      d.PartitionsOf,
-			NextProducerID:    d.NextProducerID,
-			Logger:            logger,
+			Settings:       txn.SettingsOf(d.Config, d.Sizes.TransactionBytes()),
+			Loads:          d.Sizes.SpareCores(),
+			Connections:    d.Sizes.TransactionConnections(),
+			PartitionsOf:   d.PartitionsOf,
+			NextProducerID: d.NextProducerID,
+			Logger:         logger,
 		}, log, d.View, d.Peers)
 		return s.Transactions, err
 	},

@@ -26,8 +26,9 @@ func (m Machine) DirectoryAppendBytes() int64 { return max(m.HeapBytes/32, 28<<2
 // LogWorkers is how many logs are loaded at a time, and how many partitions change their role. Both partly wait for a disk.
 func (m Machine) LogWorkers() int { return 2 * m.Cores }
 
-// MarkerConnections is the number of connections on which a coordinator sends transaction markers to one broker.
-func (m Machine) MarkerConnections() int { return min(max(m.Cores/8, 1), 4) }
+// TransactionConnections is the number of connections on which a coordinator sends transaction markers to one broker. A leader
+// has as many to verify transactions.
+func (m Machine) TransactionConnections() int { return min(max(m.Cores/8, 1), 4) }
 
 // MarkerWriters is how many goroutines may write the transaction markers of one request.
 func (m Machine) MarkerWriters() int { return max(m.Cores/2, 1) }
@@ -61,9 +62,9 @@ var replicationBudgets = []Budget{
 		WhenFull: "Further ones wait.",
 	},
 	{
-		What: "connections for transaction markers to one broker", Unit: Count, Follows: "an eighth of the cores, from 1 to 4",
-		Value:    asInt64(Machine.MarkerConnections),
-		WhenFull: "Markers share the next request.",
+		What: "connections to one broker for transaction markers, and as many for verifications", Unit: Count, Follows: "an eighth of the cores, from 1 to 4",
+		Value:    asInt64(Machine.TransactionConnections),
+		WhenFull: "Markers share the next request. Verifications wait.",
 	},
 	{
 		What: "goroutines that write the markers of one request", Unit: Count, Follows: "half of the cores",
