@@ -29,6 +29,7 @@ type bench struct {
 
 	// The state of the running scenario:
 	cells    []Cell
+	save     func() error       // stores the cells so far; nil unless the run is saved
 	warmUps  []WarmUp           // for the next cell
 	running  map[string]cluster // by subject
 	failed   bool               // Errorf was called
@@ -195,6 +196,19 @@ func (b *bench) showLogs() {
 				b.progress.print("  " + clip(strings.TrimSpace(line), 200))
 			}
 		}
+	}
+}
+
+// saveSoFar lets an interrupted run keep its cells. They must have their own Run. After a signal it blocks, because the
+// signal has spoiled the last cell.
+func (b *bench) saveSoFar() {
+	b.cleanups.mu.Lock()
+	defer b.cleanups.mu.Unlock()
+	if b.save == nil {
+		return
+	}
+	if err := b.save(); err != nil {
+		b.Logf("cannot save the results yet: %v", err)
 	}
 }
 

@@ -258,6 +258,13 @@ func measure(c command, r *Results, p *progress, keep func() error) error {
 	for i, s := range c.scenarios {
 		begin := time.Now()
 		p.enter(s.name, i == 0)
+		save := func(cells []Cell) error {
+			r.put(Measured{Scenario: s.name, Run: b.on(this), Seconds: int(time.Since(begin).Seconds()), Cells: cells})
+			return keep()
+		}
+		if c.save {
+			b.save = func() error { return save(b.cells) }
+		}
 		cells, err := b.do(s)
 		if err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", s.name, err))
@@ -267,10 +274,8 @@ func measure(c command, r *Results, p *progress, keep func() error) error {
 				continue
 			}
 		}
-		took := time.Since(begin)
-		p.print(fmt.Sprintf("%s took %s", s.name, minutes(took)))
-		r.put(Measured{Scenario: s.name, Run: b.on(this), Seconds: int(took.Seconds()), Cells: cells})
-		if err := keep(); err != nil {
+		p.print(fmt.Sprintf("%s took %s", s.name, minutes(time.Since(begin))))
+		if err := save(cells); err != nil {
 			return err
 		}
 	}

@@ -143,6 +143,7 @@ func (r *scaleRun) store(name, subject string, values Values, err error) {
 		c.Rounds[0][subject], c.Failed = Values{}, clip(reason, 300)
 	}
 	r.cells = append(r.cells, c)
+	r.saveSoFar()
 	r.progress.print(time.Now().Format(time.TimeOnly) + " " + scaleLine(c))
 }
 

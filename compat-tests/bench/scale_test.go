@@ -12,7 +12,8 @@ import (
 func TestScaleGoesOnAfterAFailure(t *testing.T) {
 	b := &bench{progress: newProgress(io.Discard, time.Now), scale: scale{only: regexp.MustCompile("^[^u]")}}
 	r := &scaleRun{bench: b}
-	cleaned := false
+	cleaned, saved := false, 0
+	b.save = func() error { saved++; return nil }
 	r.share(ours, []string{"fatal", "fine", "unwanted", "never reached"}, func() error {
 		b.Cleanup(func() { cleaned = true })
 		r.measureCase("fatal", ours, func() (Values, error) { b.Fatalf("no start\nits log"); return nil, nil })
@@ -24,8 +25,8 @@ func TestScaleGoesOnAfterAFailure(t *testing.T) {
 		lines = append(lines, scaleLine(c))
 	}
 	want := []string{"fatal: Gracchus failed: no start", "fine: Gracchus; 1.00 peak MB", "never reached: Gracchus failed: no ZooKeeper"}
-	if !slices.Equal(lines, want) || !cleaned {
-		t.Errorf("got %q, cleaned up %v; want %q", lines, cleaned, want)
+	if !slices.Equal(lines, want) || !cleaned || saved != len(want) {
+		t.Errorf("got %q, cleaned up %v, saved %d times; want %q", lines, cleaned, saved, want)
 	}
 }
 
