@@ -149,7 +149,7 @@ func startZooKeeperWith(b *bench, plan *lightPlan) (*largeZooKeeper, error) {
 // measureLight fails if the first controller does.
 func (r *scaleRun) measureLight(c *lightCluster, size lightSize, steps []string) error {
 	if err := r.measureAnyway(lightCase(newController, size, c.kind), c.subject, c.startController); err != nil {
-		return err
+		return fmt.Errorf("not tried, because the controller failed: %w", err)
 	}
 	if err := c.untilReady(c.controller); err != nil {
 		return err
