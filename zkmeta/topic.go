@@ -1,6 +1,7 @@
 package zkmeta
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -167,19 +168,56 @@ func readTopicAssignment(r reader) (t TopicAssignment) {
 		r.fail(err)
 		t.ID = parsed
 	}
-	partitions := r.nested(field[object](r, "partitions"))
 	adding := r.nested(fieldOr[object](r, "adding_replicas", nil))
 	removing := r.nested(fieldOr[object](r, "removing_replicas", nil))
-	t.Partitions = make(map[int32]ReplicaAssignment, len(partitions.object))
+	if len(adding.object)+len(removing.object) == 0 {
+		t.Partitions = plainPartitions(r.object["partitions"])
+	}
+	if t.Partitions == nil {
+		t.Partitions = readPartitions(r, adding, removing)
+	}
+	return t
+}
+
+func readPartitions(r, adding, removing reader) map[int32]ReplicaAssignment {
+	partitions := r.nested(field[object](r, "partitions"))
+	assignments := make(map[int32]ReplicaAssignment, len(partitions.object))
 	for key := range partitions.object {
 		p, err := strconv.ParseInt(key, 10, 32)
 		if err != nil || p < 0 {
 			r.failf("partition %q is not a number", key)
 		}
-		if _, twice := t.Partitions[int32(p)]; twice {
+		if _, twice := assignments[int32(p)]; twice {
 			r.failf("partition %d appears twice", p)
 		}
-		t.Partitions[int32(p)] = ReplicaAssignment{Replicas: partitions.ids(key), Adding: adding.optionalIDs(key), Removing: removing.optionalIDs(key)}
+		assignments[int32(p)] = ReplicaAssignment{Replicas: partitions.ids(key), Adding: adding.optionalIDs(key), Removing: removing.optionalIDs(key)}
 	}
-	return t
+	return assignments
+}
+
+// plainPartitions decodes valid JSON such as {"0":[1,2],"1":[2,1]}, which is how brokers write replicas. It returns nil for
+// everything else. Each broker reads all topics at its start, and readPartitions allocates far more.
+func plainPartitions(raw []byte) map[int32]ReplicaAssignment {
+	rest, ok := bytes.CutPrefix(raw, []byte(`{"`))
+	if !ok {
+		return nil
+	}
+	assignments := make(map[int32]ReplicaAssignment, bytes.Count(rest, []byte("[")))
+	for {
+		key, after, _ := bytes.Cut(rest, []byte(`":`))
+		end := bytes.IndexByte(after, ']') + 1
+		p, isNumber := plainInt32(key)
+		replicas, isList := plainInt32s(after[:end])
+		if _, twice := assignments[p]; !isNumber || p < 0 || !isList || twice {
+			return nil
+		}
+		assignments[p] = ReplicaAssignment{Replicas: replicas}
+		rest, ok = bytes.CutPrefix(after[end:], []byte(`,"`))
+		if string(rest) == "}" {
+			return assignments
+		}
+		if !ok {
+			return nil
+		}
+	}
 }

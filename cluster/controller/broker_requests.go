@@ -1,6 +1,9 @@
 package controller
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster"
@@ -70,39 +73,55 @@ func (b updateBatch) request(header updatemetadata.Header, brokers *brokerSet) k
 // leaderAndISR creates a LeaderAndIsr request.
 func (b updateBatch) leaderAndISR(header updatemetadata.Header, brokers *brokerSet) kmsg.Request {
 	const headerBytes, topicBytes = 24, 24
-	var topics []*topic
-	byTopic := map[*topic][]role{}
-	var leaders [][]byte
-	named := map[int32]bool{}
+	topics := byTopic(slices.Clone(b.roles))
 	size := headerBytes
-	for _, r := range b.roles {
-		if byTopic[r.topic] == nil {
-			topics = append(topics, r.topic)
-			size += topicBytes + len(r.topic.name)
-		}
-		byTopic[r.topic] = append(byTopic[r.topic], r)
-		size += roleBytes + len(r.encoded)
-		if leader := brokers.leaders[r.leader]; leader != nil && !named[r.leader] {
-			named[r.leader] = true
-			leaders = append(leaders, leader)
+	for _, roles := range topics {
+		size += topicBytes + len(roles[0].topic.name)
+		for _, r := range roles {
+			size += roleBytes + len(r.encoded)
 		}
 	}
 	body := header.Append(make([]byte, 0, size))
 	body = append(body, 0) // the type: only KRaft distinguishes full and incremental requests
 	body = wire.AppendArrayLen(body, len(topics), true)
-	for _, t := range topics {
-		body = wire.AppendString(body, t.name, true)
-		body = append(body, t.id[:]...)
-		body = wire.AppendArrayLen(body, len(byTopic[t]), true)
-		for _, r := range byTopic[t] {
+	for _, roles := range topics {
+		body = wire.AppendString(body, roles[0].topic.name, true)
+		body = append(body, roles[0].topic.id[:]...)
+		body = wire.AppendArrayLen(body, len(roles), true)
+		for _, r := range roles {
 			body = r.append(body)
 		}
 		body = wire.AppendNoTags(body, true)
 	}
-	pieces := [][]byte{body, wire.AppendArrayLen(nil, len(leaders), true)}
-	pieces = append(pieces, leaders...)
-	pieces = append(pieces, wire.AppendNoTags(nil, true))
+	pieces := [][]byte{body, brokers.encodeLeaders(b.roles), wire.AppendNoTags(nil, true)}
 	return &peer.Encoded{Request: &kmsg.LeaderAndISRRequest{Version: leaderAndISRVersion}, Body: pieces}
+}
+
+// byTopic sorts roles by their topics, and returns those of each topic.
+func byTopic(roles []role) (topics [][]role) {
+	slices.SortStableFunc(roles, func(a, b role) int { return strings.Compare(a.topic.name, b.topic.name) })
+	for len(roles) > 0 {
+		n := 1
+		for n < len(roles) && roles[n].topic == roles[0].topic {
+			n++
+		}
+		topics = append(topics, roles[:n])
+		roles = roles[n:]
+	}
+	return topics
+}
+
+// encodeLeaders encodes the live ones among the leaders of roles.
+func (s *brokerSet) encodeLeaders(roles []role) []byte {
+	named := map[int32]bool{}
+	var leaders []byte
+	for _, r := range roles {
+		if !named[r.leader] && s.leaders[r.leader] != nil {
+			named[r.leader] = true
+			leaders = append(leaders, s.leaders[r.leader]...)
+		}
+	}
+	return append(wire.AppendArrayLen(nil, len(named), true), leaders...)
 }
 
 // updateMetadata creates an UpdateMetadata request with the live brokers and the batch's partitions.

@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 )
 
-// maxBuckets is the most checksums that a broker compares. They take 32 KiB.
-const maxBuckets = 4096
+// maxBuckets is the most checksums that a broker compares. They take 8 KiB.
+const maxBuckets = 1024
 
 // wholeState has the states of all partitions at one moment, encoded once. It is immutable. The outboxes that need it share
 // it, and it is freed when the last has sent it.
@@ -149,8 +149,9 @@ func (t *transfer) delivered(req updatemetadata.Encoded, resp *kmsg.UpdateMetada
 			t.step = updatemetadata.StepCompare
 		}
 	case updatemetadata.StepCompare:
-		t.step, t.left = updatemetadata.StepPart, nil
-		for _, i := range t.state.checksums.Lacking(resp) {
+		lacking := t.state.checksums.Lacking(resp)
+		t.step, t.left = updatemetadata.StepPart, make([]updatemetadata.Topics, 0, len(lacking))
+		for _, i := range lacking {
 			t.left = append(t.left, t.state.buckets[i])
 		}
 	}

@@ -3,6 +3,7 @@ package peer
 import (
 	"bufio"
 	"io"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -27,6 +28,8 @@ func (e *Encoded) AppendTo(dst []byte) []byte {
 // writeBufferBytes is the most that writeTo copies at a time.
 const writeBufferBytes = 64 << 10
 
+var writeBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, writeBufferBytes) }}
+
 // writeTo writes the whole frame, without a copy of the whole body.
 func (e *Encoded) writeTo(w io.Writer, correlationID int32, clientID string) error {
 	header := protocol.EncodeRequest(nil, correlationID, clientID, &Encoded{Request: e.Request})
@@ -36,10 +39,14 @@ func (e *Encoded) writeTo(w io.Writer, correlationID int32, clientID string) err
 	}
 	const sizeField = 4
 	wire.PutInt32(header, int32(size-sizeField))
-	buffered := bufio.NewWriterSize(w, min(size, writeBufferBytes))
+	buffered := writeBuffers.Get().(*bufio.Writer)
+	buffered.Reset(w)
 	buffered.Write(header) // Flush returns the first error
 	for _, piece := range e.Body {
 		buffered.Write(piece)
 	}
-	return buffered.Flush()
+	err := buffered.Flush()
+	buffered.Reset(nil)
+	writeBuffers.Put(buffered)
+	return err
 }
