@@ -209,13 +209,15 @@ func (l *loop) noteKRaft(reg zkmeta.ControllerRegistration) {
 
 // becomeController starts a term after this broker has won an election.
 func (l *loop) becomeController(claim zkmeta.Claim) {
+	began := time.Now()
 	t := newTerm(l, claim)
 	l.term = t
 	if err := t.begin(); err != nil {
 		l.failTerm(err)
 		return
 	}
-	l.logger.Info("this broker is the controller", "epoch", claim.Epoch, "brokers", len(t.st.brokers), "topics", len(t.st.topics))
+	l.logger.Info("this broker is the controller", "epoch", claim.Epoch, "brokers", len(t.st.brokers), "topics", len(t.st.topics),
+		"partitions", t.st.partitions, "took", time.Since(began).Round(time.Millisecond))
 	l.markDecided()
 }
 

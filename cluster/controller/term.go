@@ -82,7 +82,7 @@ func newTerm(l *loop, claim zkmeta.Claim) *term {
 		{func() bool { return s.st.dueMoves.len() > 0 }, t.mover.continueMoves},
 		{func() bool { return len(t.mover.ending) > 0 }, t.mover.endMoves},
 		{func() bool { return len(t.elector.imbalanced) > 0 }, t.elector.continueRebalance},
-		{func() bool { return len(t.topics.own) > 0 }, t.topics.readOwnAssignments},
+		{func() bool { return t.topics.unwatched.len() > 0 }, t.topics.watchNext},
 	}}
 	return t
 }
@@ -199,12 +199,12 @@ func (t *term) load() error {
 	if err != nil {
 		return err
 	}
-	for names := range slices.Chunk(all.Created, loadTopics) {
-		added, err := t.topics.addTopics(names)
+	for names := range slices.Chunk(all.Created, topicsPerRead) {
+		added, err := t.topics.loadTopics(names, len(all.Created) > topicsPerRead)
 		if err != nil {
 			return err
 		}
-		for partitions := range slices.Chunk(added, loadPartitions) {
+		for partitions := range slices.Chunk(added, statesPerRead) {
 			if err := t.loadStates(partitions); err != nil {
 				return err
 			}
@@ -215,8 +215,8 @@ func (t *term) load() error {
 
 // A new controller reads so many znodes at a time. That fills the pipeline to ZooKeeper, and the responses need little memory.
 const (
-	loadTopics     = 500
-	loadPartitions = 20_000
+	topicsPerRead = 1000
+	statesPerRead = 20_000
 )
 
 // loadStates reads the states of partitions that were just added.

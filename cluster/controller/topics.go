@@ -4,9 +4,11 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -19,8 +21,9 @@ type topicReader struct {
 	// unreadable holds the topics whose znode cannot be parsed. They are ignored, and
 	// reported once.
 	unreadable map[string]bool
-	// own holds topics whose znodes are read later, because this controller has written them.
-	own map[string]bool
+	// unwatched holds topics whose znodes have probably not changed, but have no watch. A long task reads them to watch them.
+	unwatched orderedMap[string, struct{}]
+	pace      pace
 }
 
 // readTopics compares the list of topics with the known topics. It reads only the znodes of
@@ -44,7 +47,7 @@ func (r *topicReader) readTopics() error {
 		}
 	}
 	created := slices.DeleteFunc(changes.Created, func(name string) bool { return r.st.topics[name] != nil || r.unreadable[name] })
-	added, err := r.addTopics(created)
+	added, err := r.addTopics(created, r.watch.topicData)
 	if err != nil {
 		return err
 	}
@@ -52,10 +55,22 @@ func (r *topicReader) readTopics() error {
 	return nil
 }
 
+// loadTopics is addTopics for the start of a term. A read that sets a watch needs a request of its own. So with many topics, the
+// watches come later, and elections do not wait for them.
+func (r *topicReader) loadTopics(names []string, watchLater bool) (added []*partition, err error) {
+	if !watchLater {
+		return r.addTopics(names, r.watch.topicData)
+	}
+	for _, name := range names {
+		r.unwatched.put(name, struct{}{})
+	}
+	return r.addTopics(names, nil)
+}
+
 // addTopics reads the assignments of topics and adds their partitions. Topics from before
-// Kafka 2.8 have no id and get one here.
-func (r *topicReader) addTopics(names []string) (added []*partition, err error) {
-	entries, err := r.zk.Topics.Assignments(r.ctx, names, r.watch.topicData)
+// Kafka 2.8 have no id and get one here. w may be nil.
+func (r *topicReader) addTopics(names []string, w *session.Watch) (added []*partition, err error) {
+	entries, err := r.zk.Topics.Assignments(r.ctx, names, w)
 	if err != nil {
 		return nil, err
 	}
@@ -98,10 +113,7 @@ func (r *topicReader) addPartitions(e zkmeta.TopicEntry, missingID func() protoc
 func (r *topicReader) readForeignAssignments(changed map[string]bool) error {
 	for name := range changed {
 		if topic := r.st.topics[name]; topic != nil && topic.ownWrite {
-			if r.own == nil {
-				r.own = map[string]bool{}
-			}
-			r.own[name] = true
+			r.unwatched.put(name, struct{}{})
 			delete(changed, name)
 		}
 	}
@@ -111,15 +123,18 @@ func (r *topicReader) readForeignAssignments(changed map[string]bool) error {
 	return r.readAssignments(changed)
 }
 
-func (r *topicReader) readOwnAssignments() error {
-	changed := r.own
-	r.own = nil
-	for name := range changed {
-		if topic := r.st.topics[name]; topic != nil {
+// watchNext reads some of the topics that have no watch.
+func (r *topicReader) watchNext() error {
+	next := r.unwatched.take(r.pace.next())
+	defer r.pace.took(len(next), time.Now())
+	names := make(map[string]bool, len(next))
+	for _, e := range next {
+		names[e.key] = true
+		if topic := r.st.topics[e.key]; topic != nil {
 			topic.ownWrite = false
 		}
 	}
-	return r.readAssignments(changed)
+	return r.readAssignments(names)
 }
 
 // readAssignments reads topics whose znode has changed. A topic may have more partitions,
@@ -147,11 +162,11 @@ func (r *topicReader) readAssignments(changed map[string]bool) error {
 			r.logger.Error("cannot read a topic's changed znode; keeping the last known assignment", "topic", e.Name, "err", e.Err)
 		case known == nil:
 			delete(r.unreadable, e.Name) // the znode has been repaired
-			partitions, err = r.addTopics([]string{e.Name})
+			partitions, err = r.addTopics([]string{e.Name}, r.watch.topicData)
 		case !e.ID.IsZero() && e.ID != known.id:
 			r.logger.Warn("a topic's znode was replaced by another program; handling it as a new topic", "topic", e.Name, "id", e.ID, "previous id", known.id)
 			r.st.removeTopic(e.Name)
-			partitions, err = r.addTopics([]string{e.Name})
+			partitions, err = r.addTopics([]string{e.Name}, r.watch.topicData)
 		case r.st.deletions[e.Name] != nil:
 			err = r.revertExpansion(known, e.TopicAssignment)
 		default:

@@ -143,3 +143,36 @@ func TestChangeIsEncodedOnce(t *testing.T) {
 		t.Errorf("%v allocations for one broker, and %v for 101", one, many)
 	}
 }
+
+// A new controller of many topics sets their watches after its start. It misses no change, neither before nor after that.
+func TestWatchesOfManyTopicsComeLater(t *testing.T) {
+	race.Skip(t, "it is about many topics, which the race detector makes slow")
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestCluster(t, nil)
+		defer tc.close()
+		const topics, latency = topicsPerRead + 1, 10 * time.Millisecond
+		for i := range topics {
+			tc.must(tc.createTopic(fmt.Sprint("t", i), [][]int32{{1}}, nil))
+		}
+		expand := func(topic string) {
+			tc.must(tc.admin.Topics.Update(tc.ctx, topic, func(a *zkmeta.TopicAssignment) error {
+				a.Partitions[1] = a.Partitions[0]
+				return nil
+			}))
+		}
+		tc.setLatency(latency)
+		began := time.Now()
+		tc.startController()
+		const inFlight = 10
+		if roundTrips := int(time.Since(began) / latency); roundTrips >= topics/inFlight/2 {
+			t.Errorf("the start has taken %d round trips to ZooKeeper", roundTrips)
+		}
+		expand("t999")
+		time.Sleep(time.Minute)
+		expand("t0")
+		time.Sleep(time.Second)
+		if states := tc.checkSettled(t.Errorf); len(states) != topics+2 {
+			t.Errorf("%d partitions, want %d", len(states), topics+2)
+		}
+	})
+}
