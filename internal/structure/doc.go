@@ -1,3 +1,3 @@
 // Package structure tests the rules about this module that the compiler does not check: the import
-// order, and the number of methods of a type. It has only tests.
+// order, and which packages need the race detector. It has only tests.
 package structure
