@@ -179,20 +179,6 @@ func (s *shareMembership) expire(now time.Time, fx *effects) {
 	}
 }
 
-// labels returns the topics that the group has stored, and shareLabel. A group that has kept a deleted topic looks
-// at every change again, because no further change names that topic.
-func (s *shareMembership) labels() []string {
-	labels := append([]string{shareLabel}, s.states.missing...)
-	view, _ := s.env.topics()
-	for id, t := range s.states.partitions {
-		labels = append(labels, t.name)
-		if _, exists := view.TopicByID(id); !exists {
-			labels = append(labels, coordinator.EveryTopic)
-		}
-	}
-	return labels
-}
-
 // topicsChanged is the step after a change of a topic among the labels. The next heartbeat does the rest.
 func (s *shareMembership) topicsChanged(now time.Time, change *coordinator.MetadataChange, fx *effects) {
 	s.states.revision++

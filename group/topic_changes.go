@@ -21,7 +21,21 @@ const shareLabel = "share groups"
 func (g *group) labels() []string {
 	labels := g.offsets.topics()
 	if s, isShare := g.membership.(*shareMembership); isShare {
-		labels = append(labels, s.labels()...)
+		labels = append(labels, s.states.labels(s.env)...)
+	}
+	return labels
+}
+
+// labels returns the topics that a share group has stored, and shareLabel. A group that has kept a deleted topic looks
+// at every change again, because no further change names that topic.
+func (s *shareStates) labels(env *Environment) []string {
+	labels := append([]string{shareLabel}, s.missing...)
+	view, _ := env.topics()
+	for id, t := range s.partitions {
+		labels = append(labels, t.name)
+		if _, exists := view.TopicByID(id); !exists {
+			labels = append(labels, coordinator.EveryTopic)
+		}
 	}
 	return labels
 }

@@ -93,9 +93,12 @@ func (r *Reporter) fetchOffsets(ctx context.Context, at int64, offsets map[proto
 // leader needs for a request, so that the responses of a leader with many partitions keep coming.
 const maxAsked = 5000
 
+// offsetResponse gets the offset of one partition. ok is false if its leader has not reported one.
+type offsetResponse = func(tp protocol.TopicPartition, offset int64, ok bool)
+
 // ask begins to ask the leaders for an offset of each partition. It calls respond once for each of them, on several
 // goroutines. wait returns after the last call, which comes at the latest when ctx ends.
-func (r *Reporter) ask(ctx context.Context, at int64, partitions []protocol.TopicPartition, respond func(tp protocol.TopicPartition, offset int64, ok bool)) (wait func()) {
+func (r *Reporter) ask(ctx context.Context, at int64, partitions []protocol.TopicPartition, respond offsetResponse) (wait func()) {
 	led := map[int32][]protocol.TopicPartition{}
 	snapshot := r.View.Snapshot()
 	for _, tp := range partitions {

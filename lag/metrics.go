@@ -41,7 +41,7 @@ func (m *Metrics) Begin() (write func(*metrics.Writer)) {
 }
 
 // askEnds is the sender of a poll for the high watermarks of partitions.
-func (r *Reporter) askEnds(partitions []protocol.TopicPartition, respond func(protocol.TopicPartition, int64, bool)) {
+func (r *Reporter) askEnds(partitions []protocol.TopicPartition, respond offsetResponse) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	wait := r.ask(ctx, replica.Latest, partitions, respond)
 	go func() { // it ends with the connections to other brokers at the latest
@@ -89,8 +89,10 @@ func (g *gaps) count(known, stale bool) {
 }
 
 func (s *scrape) write(w *metrics.Writer) {
-	w.Gauge("gracchus_consumergroup_lags_missing", "Committed offsets without a lag, because no leader has ever reported the end of their partition.", s.gaps.missing)
-	w.Gauge("gracchus_consumergroup_lags_stale", "Lags from an earlier end of their partition, because no leader has responded in time.", s.gaps.stale)
+	w.Gauge("gracchus_consumergroup_lags_missing",
+		"Committed offsets without a lag, because no leader has ever reported the end of their partition.", s.gaps.missing)
+	w.Gauge("gracchus_consumergroup_lags_stale",
+		"Lags from an earlier end of their partition, because no leader has responded in time.", s.gaps.stale)
 	type series struct {
 		name, help string
 		value      func(*Lag) int64

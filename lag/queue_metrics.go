@@ -40,7 +40,9 @@ func (m *QueueMetrics) Begin() (write func(*metrics.Writer)) {
 	}
 }
 
-func completeQueues(lags map[state.Key]*Lag, ends map[protocol.TopicPartition]answer[int64], summaries map[state.Key]answer[state.Summary]) (missed gaps) {
+// completeQueues sets the lags for which both responses are known.
+func completeQueues(lags map[state.Key]*Lag, ends map[protocol.TopicPartition]answer[int64],
+	summaries map[state.Key]answer[state.Summary]) (missed gaps) {
 	for key, l := range lags {
 		end, hasEnd := ends[l.TopicPartition]
 		summary, hasSummary := summaries[key]
@@ -56,8 +58,10 @@ func writeQueueMetrics(w *metrics.Writer, queues []Queue, missed gaps) {
 	if len(queues) == 0 {
 		return
 	}
-	w.Gauge("gracchus_share_lags_missing", "Share-partitions without a lag, because their leader or share coordinator has never responded.", missed.missing)
-	w.Gauge("gracchus_share_lags_stale", "Lags of share-partitions from earlier responses, because a broker has not responded in time.", missed.stale)
+	w.Gauge("gracchus_share_lags_missing",
+		"Share-partitions without a lag, because their leader or share coordinator has never responded.", missed.missing)
+	w.Gauge("gracchus_share_lags_stale",
+		"Lags of share-partitions from earlier responses, because a broker has not responded in time.", missed.stale)
 	w.Family("gracchus_share_workers", metrics.GaugeKind, "Members of the share group.")
 	for _, q := range queues {
 		w.Int(int64(q.Workers), "group", q.Group)
