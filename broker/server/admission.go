@@ -7,8 +7,10 @@ type admission struct {
 	lane     *lane // nil on an Internal listener
 	reserved int64 // bytes taken by Reserve
 	promised int32 // bytes from ResponseRoom
-	hasSlot  bool  // the request counts for Route.MaxConcurrent
+	hasSlot  bool  // the request has a slot of the lane
 	making   bool  // its response counts as being made
+
+	fetchesAhead bool // the client has once sent a fetch before it had the response to its last one
 }
 
 // enter waits until a request of the route may be handled. release must follow, also after an error.
@@ -21,8 +23,10 @@ func (a *admission) enter(c *conn, route *Route, b *budgets) error {
 	if b == &c.srv.brokers {
 		a.lane = route.brokers
 	}
-	if err := a.acquireSlot(c); err != nil {
-		return err
+	if !route.Records || a.fetchesInTurn(c, route) {
+		if err := a.acquireSlot(c); err != nil {
+			return err
+		}
 	}
 	if err := a.lane.waitRoom(c); err != nil {
 		return err
@@ -31,7 +35,18 @@ func (a *admission) enter(c *conn, route *Route, b *budgets) error {
 	return nil
 }
 
-// acquireSlot waits until the route's MaxConcurrent allows another request.
+// fetchesInTurn reports whether a fetch needs a slot. Small responses fit into sockets, so they do not stop a client that
+// never reads. While responses are cut, such clients could take all processors. So those take turns that have no response
+// yet, or do not wait for it. Consumers ask for the versions first, and send one fetch at a time.
+func (a *admission) fetchesInTurn(c *conn, route *Route) bool {
+	if key, complete := c.frames.nextKey(); complete && key == int16(route.Key) {
+		a.fetchesAhead = true
+	}
+	mayNotRead := a.fetchesAhead || !c.responded.Load()
+	return mayNotRead && a.lane == route.clients && a.lane.responses.isScarce()
+}
+
+// acquireSlot waits until the lane has a slot for another request.
 func (a *admission) acquireSlot(c *conn) error {
 	if a.lane.handling == nil {
 		return nil

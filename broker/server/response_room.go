@@ -44,7 +44,7 @@ func (r *Request) ResponseRoom(wanted int32) int32 {
 		return wanted
 	}
 	u := a.lane.responses
-	memory, files := u.roomInMemory(), u.roomInFiles()
+	memory, files := u.roomInMemory(u.bytes.Load()+u.fetches.promised.Load()), u.roomInFiles()
 	enough := min(int64(wanted), scarceRoom)
 	if memory < enough {
 		u.shortages.Refused()
@@ -59,8 +59,7 @@ func (r *Request) ResponseRoom(wanted int32) int32 {
 }
 
 // roomInMemory returns how many bytes of records the next response may have if it reads them all into memory.
-func (u *responseBudget) roomInMemory() int64 {
-	used := u.bytes.Load() + u.fetches.promised.Load()
+func (u *responseBudget) roomInMemory(used int64) int64 {
 	return max((u.limit/2-used)/largeShare, (u.newLimit-used)/smallShare, minRoom)
 }
 
@@ -73,9 +72,9 @@ func (u *responseBudget) roomInFiles() int64 {
 	return max(files, 1) * sendfileThreshold
 }
 
-// isScarce reports whether responses with records get much smaller than their clients want.
+// isScarce reports whether the responses that are being sent leave little room for further ones with records.
 func (u *responseBudget) isScarce() bool {
-	return u.fetches != nil && min(u.roomInMemory(), u.roomInFiles()) < scarceRoom
+	return u.fetches != nil && min(u.roomInMemory(u.bytes.Load()), u.roomInFiles()) < scarceRoom
 }
 
 // savesMemory reports whether a response should rather keep its first file open than grow.
