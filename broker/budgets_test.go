@@ -37,7 +37,7 @@ func TestPartsGetTheBudgetsOfTheMachine(t *testing.T) {
 	ofProcess := []string{"decompressions", "decompressed_batches", "log_files"}
 	for _, m := range []sizing.Machine{sizing.Of(768<<20, 2), sizing.Of(192<<30, 64)} {
 		synctest.Test(t, func(t *testing.T) {
-			b := startOn(t, m, map[string]string{})
+			b := startOn(t, m, map[string]string{"metrics.listener": "127.0.0.1:9644"}) // with the console
 			defer stop(t, b)
 			values := scrape(t, b).values
 			for _, budget := range sizing.Budgets {

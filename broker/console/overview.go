@@ -154,8 +154,8 @@ func (s *topicSizes) add(broker int32, described []kmsg.DescribeLogDirsResponseD
 	return dirs
 }
 
-func (r *request) readBroker(ctx context.Context, id int32, sizes *topicSizes) (brokerState, error) {
-	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, r.client.Broker(int(id)))
+func readBroker(ctx context.Context, client *kgo.Client, id int32, sizes *topicSizes) (brokerState, error) {
+	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, client.Broker(int(id)))
 	if err != nil {
 		return brokerState{}, err
 	}
@@ -163,8 +163,8 @@ func (r *request) readBroker(ctx context.Context, id int32, sizes *topicSizes) (
 	if s.refusal == nil {
 		s.dirs = sizes.add(id, resp.Dirs)
 	}
-	s.waits, _ = admin.AskWaits(ctx, r.client, []int32{id}, admin.WaitsPatience) // the page Problems names a slow broker
-	s.lost = lostZooKeeper(ctx, r.client, id)
+	s.waits, _ = admin.AskWaits(ctx, client, []int32{id}, admin.WaitsPatience) // the page Problems names a slow broker
+	s.lost = lostZooKeeper(ctx, client, id)
 	return s, nil
 }
 
@@ -175,7 +175,7 @@ func (r *request) readOverview(ctx context.Context) (*overview, error) {
 	}
 	ids, replicas, sizes := admin.BrokerIDs(m), admin.ReplicaCounts(m), &topicSizes{byTopic: map[string]int64{}}
 	states, errs := admin.AskInTurns(ctx, "asking brokers for the sizes of logs", ids, func(id int32) int { return replicas[id] }, func(id int32) (brokerState, error) {
-		return r.readBroker(ctx, id, sizes)
+		return readBroker(ctx, r.client, id, sizes)
 	})
 	o := &overview{}
 	unreachable := map[int32]bool{}

@@ -67,7 +67,7 @@ type relayList struct {
 	err    error // why some may be missing
 }
 
-func (r *request) readRelays(ctx context.Context) (relayList, error) {
+func readRelays(ctx context.Context, r *request) (relayList, error) {
 	meta, err := r.metadata(ctx)
 	if err != nil {
 		return relayList{}, err
@@ -77,7 +77,8 @@ func (r *request) readRelays(ctx context.Context) (relayList, error) {
 }
 
 func showRelays(r *request) error {
-	all, err := r.session.relays.getWithin(r.Context(), r.memory.admit, 0, r.readRelays) // only a large cluster's are kept
+	read := func(ctx context.Context) (relayList, error) { return readRelays(ctx, r) }
+	all, err := r.session.relays.getWithin(r.Context(), r.memory.admit, 0, read) // only a large cluster's are kept
 	if err != nil {
 		return err
 	}
