@@ -174,7 +174,11 @@ func (n *node) fitsOneDirectory(p *partition) bool { return n.Largest == 0 || p.
 
 // canMove reports whether a replica fits on another broker, and shares its rack with no more replicas than before.
 func (p *partition) canMove(from, to *node) bool {
-	return !p.pinned && !p.isOn(to) && p.inRack(to.Rack, from) <= p.inRack(from.Rack, from) && to.hasRoom(p)
+	return !p.pinned && !p.isOn(to) && p.keepsRacks(from, to.Rack) && to.hasRoom(p)
+}
+
+func (p *partition) keepsRacks(from *node, rack string) bool {
+	return p.inRack(rack, from) <= p.inRack(from.Rack, from)
 }
 
 // plan returns the difference from the cluster, or says why the moves would not be safe or would not end. With

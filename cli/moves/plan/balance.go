@@ -24,7 +24,7 @@ func (a *assignment) balanceBytes() {
 		moved = false
 		round := balanceRound{
 			assignment: a, mean: mean, tolerance: mean / toleranceDivisor, count: count,
-			order: slices.Clone(a.targets), stuck: map[*node]bool{}, tried: map[[2]*node]bool{},
+			order: slices.Clone(a.targets), stuck: map[*node]bool{}, tried: map[[2]*node]bool{}, open: map[wayToRack]bool{},
 		}
 		for round.step() {
 			moved = true
@@ -58,6 +58,25 @@ type balanceRound struct {
 	order           []*node // the emptiest first
 	stuck           map[*node]bool
 	tried           map[[2]*node]bool
+	open            map[wayToRack]bool
+}
+
+// wayToRack leads from a broker to all brokers of a rack.
+type wayToRack struct {
+	from *node
+	rack string
+}
+
+// isOpen reports whether the racks let any replica with a weight take a way. With as many racks as replicas, none can leave its
+// rack. That takes a walk through all replicas of the broker, so a round finds it out once, and not for each broker of the rack.
+func (r *balanceRound) isOpen(way wayToRack) bool {
+	open, known := r.open[way]
+	if !known {
+		weighted := way.from.partitions[:r.weightedReplicas(way.from)]
+		open = slices.ContainsFunc(weighted, func(i int32) bool { return r.partitions[i].keepsRacks(way.from, way.rack) })
+		r.open[way] = open
+	}
+	return open
 }
 
 // step makes a move for the broker that is farthest from the average and has one. It reports whether it has moved.
@@ -82,7 +101,7 @@ func (r *balanceRound) step() bool {
 			if from.weight-to.weight <= r.tolerance {
 				break
 			}
-			if pair := [2]*node{from, to}; !r.tried[pair] {
+			if pair := [2]*node{from, to}; !r.tried[pair] && r.isOpen(wayToRack{from, to.Rack}) {
 				if r.moveOne(from, to) || r.swap(from, to) {
 					return true
 				}
