@@ -43,7 +43,8 @@ func (a *admission) fetchesInTurn(c *conn, route *Route) bool {
 		a.fetchesAhead = true
 	}
 	mayNotRead := a.fetchesAhead || !c.responded.Load()
-	return mayNotRead && a.lane == route.clients && a.lane.responses.isScarce()
+	u := a.lane.responses
+	return mayNotRead && a.lane == route.clients && u.isScarce(u.taken())
 }
 
 // acquireSlot waits until the lane has a slot for another request.

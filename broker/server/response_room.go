@@ -44,7 +44,7 @@ func (r *Request) ResponseRoom(wanted int32) int32 {
 		return wanted
 	}
 	u := a.lane.responses
-	memory, files := u.roomInMemory(u.bytes.Load()+u.fetches.promised.Load()), u.roomInFiles()
+	memory, files := u.roomInMemory(u.taken()), u.roomInFiles()
 	enough := min(int64(wanted), scarceRoom)
 	if memory < enough {
 		u.shortages.Refused()
@@ -72,9 +72,12 @@ func (u *responseBudget) roomInFiles() int64 {
 	return max(files, 1) * sendfileThreshold
 }
 
-// isScarce reports whether the responses that are being sent leave little room for further ones with records.
-func (u *responseBudget) isScarce() bool {
-	return u.fetches != nil && min(u.roomInMemory(u.bytes.Load()), u.roomInFiles()) < scarceRoom
+// taken returns the bytes of the responses that are being sent, and the room of those that are being made.
+func (u *responseBudget) taken() int64 { return u.bytes.Load() + u.fetches.promised.Load() }
+
+// isScarce reports whether there is little room for a response with records while this many bytes are in use.
+func (u *responseBudget) isScarce(used int64) bool {
+	return min(u.roomInMemory(used), u.roomInFiles()) < scarceRoom
 }
 
 // savesMemory reports whether a response should rather keep its first file open than grow.

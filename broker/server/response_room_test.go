@@ -100,7 +100,7 @@ func TestColdReadsAreParallel(t *testing.T) {
 	const consumers, delay = 512, 10 * time.Millisecond
 	for _, atOnce := range []int{32, 512} {
 		synctest.Test(t, func(t *testing.T) {
-			h := start(t, "pipe", Config{FetchesAtOnce: atOnce}, Listener{}, recordsRoute(func(int) []Range {
+			h := start(t, "pipe", Config{FetchesAtOnce: atOnce}, Listener{}, echoRoute(), recordsRoute(func(int) []Range {
 				return []Range{{File: coldDisk{delay}, Len: 1000}}
 			}))
 			conns := make([]net.Conn, consumers)
@@ -108,6 +108,8 @@ func TestColdReadsAreParallel(t *testing.T) {
 			var readers sync.WaitGroup
 			for i := range conns {
 				conns[i] = h.dial()
+				write(t, conns[i], frame(protocol.Metadata, 1, 1, "x")) // no consumer begins with a fetch
+				expect(t, conns[i], 1, "x")
 				write(t, conns[i], frame(protocol.Fetch, 4, 1, ""))
 				readers.Go(func() { read(t, conns[i]) })
 			}

@@ -102,7 +102,7 @@ func (s *senders) stalled(after time.Duration) (found []sending) {
 
 // closeAbandoned closes the connections that do not read their records, while others get small responses because of them.
 func (u *responseBudget) closeAbandoned() {
-	if u.isScarce() {
+	if u.isScarce(u.bytes.Load()) {
 		u.senders.closeStalled(abandonedAfter, math.MaxInt64)
 	}
 }
