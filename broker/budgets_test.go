@@ -15,13 +15,14 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 )
 
-// startOn starts a broker with tiered storage that believes to run on this machine.
+// startOn starts a broker with tiered storage and a console that believes to run on this machine.
 func startOn(t *testing.T, m sizing.Machine, properties map[string]string) *Broker {
 	h := newHost()
 	if err := h.disk.MkdirAll("/remote", 0o755); err != nil {
 		t.Fatal(err)
 	}
 	properties["gracchus.remote.url"] = "file:///remote"
+	properties["metrics.listener"] = "127.0.0.1:9644"
 	b := h.build(t, properties)
 	b.parts.sizes = m
 	if err := b.Start(t.Context()); err != nil {
@@ -34,7 +35,7 @@ func limitOf(name string) string { return fmt.Sprintf("gracchus_budget_limit{bud
 
 // The table in limits.md has the values of package sizing. This test shows that the parts have them too.
 func TestPartsGetTheBudgetsOfTheMachine(t *testing.T) {
-	ofProcess := []string{"decompressions", "decompressed_batches", "log_files"}
+	ofProcess := []string{"decompressions", "decompressed_batches", "log_files", "client_fetch_files", "broker_fetch_files"}
 	for _, m := range []sizing.Machine{sizing.Of(768<<20, 2), sizing.Of(192<<30, 64)} {
 		synctest.Test(t, func(t *testing.T) {
 			b := startOn(t, m, map[string]string{"metrics.listener": "127.0.0.1:9644"}) // with the console

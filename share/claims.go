@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/machine"
 )
@@ -17,8 +18,9 @@ const claimLease = 5 * time.Second
 
 // foreignClaims has the members that get no records here, because other brokers have claimed them. They need no session.
 type foreignClaims struct {
-	limit int          // of members
-	last  atomic.Int64 // the time at which the last lease ends; most fetches look no further
+	limit     int // of members
+	shortages budget.Shortages
+	last      atomic.Int64 // the time at which the last lease ends; most fetches look no further
 
 	mu     sync.Mutex
 	leases map[sessionKey]map[uint64]time.Duration // the end of each claim, by its id
@@ -42,6 +44,7 @@ func (t *foreignClaims) put(key sessionKey, c sharestatus.Claim, now time.Durati
 	}
 	if t.leases[key] == nil {
 		if len(t.leases) >= t.limit {
+			t.shortages.Refused()
 			return false
 		}
 		t.leases[key] = map[uint64]time.Duration{}
@@ -49,6 +52,12 @@ func (t *foreignClaims) put(key sessionKey, c sharestatus.Claim, now time.Durati
 	t.leases[key][c.ID] = now + claimLease
 	t.last.Store(max(t.last.Load(), int64(now+claimLease)))
 	return true
+}
+
+func (t *foreignClaims) usage() budget.Usage {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.shortages.Usage("share_claims", int64(t.limit), int64(len(t.leases)))
 }
 
 // has reports whether a broker has claimed a member.

@@ -25,13 +25,14 @@ type memory struct {
 	shortages      budget.Shortages // fixed parts that were refused
 }
 
-// Budgets returns the usage of the sessions and of the memory.
+// Budgets returns the usage of the sessions, the claims and the memory.
 func (m *Manager) Budgets() []budget.Usage {
 	m.sessions.mu.Lock()
 	sessions := len(m.sessions.byKey)
 	m.sessions.mu.Unlock()
 	return []budget.Usage{
 		m.refusedSessions.Usage("share_sessions", int64(m.cfg.MaxSessions), int64(sessions)),
+		m.claims.usage(),
 		m.memory.shortages.Usage("shares", m.memory.Limit, m.memory.Used()),
 	}
 }

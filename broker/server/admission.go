@@ -1,5 +1,7 @@
 package server
 
+import "time"
+
 // admission is what the current request of a connection has of the things that requests share. Only the reader goroutine
 // of the connection uses it.
 type admission struct {
@@ -60,6 +62,8 @@ func (a *admission) acquireSlot(c *conn) error {
 	}
 	c.srv.waiting.Add(1)
 	defer c.srv.waiting.Add(-1)
+	begun := time.Now()
+	defer func() { c.srv.slotWaits.Waited(time.Since(begun)) }()
 	select {
 	case a.lane.handling <- struct{}{}:
 		a.hasSlot = true

@@ -28,9 +28,21 @@ func newBudgets(cfg *Config) budgets {
 
 // Budgets returns the usage of the server's budgets.
 func (s *Server) Budgets() []sysbudget.Usage {
-	all := []sysbudget.Usage{s.unauthenticated.frames.usage("login_packets"), s.pendingHandshakes.usage("handshakes")}
+	all := []sysbudget.Usage{s.unauthenticated.frames.usage("login_packets"), s.pendingHandshakes.usage("handshakes"), s.slotUsage()}
 	all = append(all, s.clients.usages("client")...)
 	return append(all, s.brokers.usages("broker")...)
+}
+
+// slotUsage returns the largest Route.MaxConcurrent, the most requests that count for one, and the waits for all.
+func (s *Server) slotUsage() sysbudget.Usage {
+	limit, used := 0, 0
+	for _, r := range s.routes {
+		if r != nil {
+			limit = max(limit, r.MaxConcurrent)
+			used = max(used, len(r.clients.handling), len(r.brokers.handling))
+		}
+	}
+	return s.slotWaits.Usage("handlers", int64(limit), int64(used))
 }
 
 func (b *budgets) usages(of string) []sysbudget.Usage {

@@ -235,5 +235,8 @@ func TestSlots(t *testing.T) {
 		expect(t, b, 2, "b")
 		close(gate)
 		expect(t, c, 3, "c")
+		if u := h.srv.slotUsage(); u.Limit != 2 || u.Full != 1 {
+			t.Errorf("the usage is %+v, want a limit of 2 and one wait", u)
+		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -100,8 +101,9 @@ type Server struct {
 
 	descriptorLog loglimit.Limit // for connections that wait for a descriptor
 
-	connections atomic.Uint64 // number of connections so far
-	waiting     atomic.Int64  // number of requests that wait for their turn, see Route.MaxConcurrent
+	connections atomic.Uint64       // number of connections so far
+	waiting     atomic.Int64        // number of requests that wait for their turn, see Route.MaxConcurrent
+	slotWaits   sysbudget.Shortages // counts these waits
 	rates       rates
 
 	mu        sync.Mutex

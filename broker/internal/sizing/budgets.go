@@ -52,20 +52,19 @@ func (u Unit) Format(value int64) string {
 // Budgets lists all budgets in the order of the table. The file that derives a budget also describes it.
 var Budgets = slices.Concat(
 	// Connections, requests and responses.
-	serverBudgets,
+	serverBudgets, handlerBudgets,
 
 	// Fetches.
 	fetchBudgets,
 
 	// Replication and storage.
-	replicationBudgets,
+	replicationBudgets, logBudgets,
 
-	// The controller.
+	// The controller and metadata.
+	controllerBudgets, metadataBudgets,
 
 	// Coordinators and features.
-	stateBudgets, handlerBudgets, workBudgets, logBudgets, remoteBudgets,
-	metadataBudgets,
-	consoleBudgets,
+	stateBudgets, remoteBudgets, consoleBudgets, workBudgets,
 )
 
 // Named returns the budget with a name.

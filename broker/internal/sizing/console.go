@@ -5,7 +5,7 @@ package sizing
 func (m Machine) ConsoleReadingBytes() int64 { return m.HeapBytes / 4 }
 
 var consoleBudgets = []Budget{{
-	Name: "console_readings", What: "memory for the console's readings of the whole cluster", Follows: "a quarter of the heap",
+	Name: "console_readings", What: "memory for the console's readings of the whole cluster", Follows: "1/4 of the heap",
 	Unit: Bytes, Value: Machine.ConsoleReadingBytes, Waits: true,
 	WhenFull: "Pages of the console wait for each other. Clients notice nothing.",
 	Advice:   "Use the consoles of several brokers, or give this broker more memory.",

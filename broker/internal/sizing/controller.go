@@ -7,3 +7,11 @@ const controllerPartitionBytes = 1200
 // ControllerPartitions is the number of partitions that the broker can control. In a larger cluster, it lets other brokers go
 // first in the controller election.
 func (m Machine) ControllerPartitions() int { return int(m.HeapBytes / controllerPartitionBytes) }
+
+var controllerBudgets = []Budget{
+	{
+		What: "partitions of a cluster that the broker can control", Unit: Count,
+		Follows: "one for each 1,200 bytes of heap", Value: asInt64(Machine.ControllerPartitions),
+		WhenFull: "The broker lets others go first in the election of the controller.",
+	},
+}

@@ -7,7 +7,7 @@ func (m Machine) MetadataCacheBytes() int64 { return m.HeapBytes / 8 }
 var metadataBudgets = []Budget{
 	{
 		Name: "metadata_cache", What: "memory for the encoded metadata of all topics",
-		Follows: "an eighth of the heap", Value: Machine.MetadataCacheBytes,
+		Follows: "1/8 of the heap", Value: Machine.MetadataCacheBytes,
 		WhenFull: "Responses about all topics take more processor time, because the broker encodes parts of them again. None is refused.",
 		Advice:   "Give the broker more memory, or let clients ask only for the topics that they use.",
 	},

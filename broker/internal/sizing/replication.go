@@ -41,7 +41,7 @@ var replicationBudgets = []Budget{
 		WhenFull: "Followers fall behind.",
 	},
 	{
-		What: "memory for the responses of all leaders to this broker", Follows: "a quarter of the heap, at least 64 MiB",
+		What: "memory for the responses of all leaders to this broker", Follows: "1/4 of the heap, at least 64 MiB",
 		Value:    Machine.ReplicaResponseBytes,
 		WhenFull: "Each fetcher asks for an equal part. A larger batch is fetched whole.",
 	},
@@ -51,7 +51,7 @@ var replicationBudgets = []Budget{
 		WhenFull: "The copy pauses.",
 	},
 	{
-		Name: "directory_appends", What: "records that wait for one log directory", Follows: "a 32nd of the heap, at least 28 MiB",
+		Name: "directory_appends", What: "records that wait for one log directory", Follows: "1/32 of the heap, at least 28 MiB",
 		Value: Machine.DirectoryAppendBytes, Waits: true,
 		WhenFull: "Producers wait. If the disk hangs, they get KAFKA_STORAGE_ERROR.",
 		Advice:   "Check the disks with gracchus_log_directory_write_seconds, and add log directories or use faster disks.",

@@ -2,12 +2,6 @@ package sizing
 
 // Clients and brokers each get the budgets of the server, so that brokers never wait behind clients.
 
-// serverBaseHeap is the heap up to which the budgets of the server have their smallest sizes.
-const serverBaseHeap = 768 << 20
-
-// furtherHeap returns by how much the heap exceeds serverBaseHeap.
-func (m Machine) furtherHeap() int64 { return max(m.HeapBytes-serverBaseHeap, 0) }
-
 // RequestBytes is the memory for requests above 8 KiB, while they arrive and are handled.
 func (m Machine) RequestBytes() int64 { return 112<<20 + m.furtherHeap()/12 }
 
@@ -40,12 +34,9 @@ func (m Machine) PendingHandshakes() int { return 1000 + int(m.furtherHeap()>>20
 // HandshakesAtOnce is how many TLS handshakes compute at the same time. The other cores are left for requests.
 func (m Machine) HandshakesAtOnce() int { return max(m.Cores/2, 1) }
 
-// usualLogFiles is how many files logs may keep open with a high limit of descriptors. The table of budgets assumes it.
-const usualLogFiles = 100_000
-
 var serverBudgets = append(append(serverBudgetsOf("client"), serverBudgetsOf("broker")...),
 	Budget{
-		What: "memory to handle one request", Follows: "half of the heap", Value: Machine.MaxWorkBytes,
+		What: "memory to handle one request", Follows: "1/2 of the heap", Value: Machine.MaxWorkBytes,
 		WhenFull: "The connection is closed, and the log says how much the request needs.",
 	},
 	Budget{
@@ -74,7 +65,7 @@ func serverBudgetsOf(sender string) []Budget {
 	return []Budget{
 		{
 			Name: sender + "_requests", What: "memory for requests of " + senders + " above 8 KiB",
-			Follows: "112 MiB, and a twelfth of the heap above 768 MiB", Value: Machine.RequestBytes, Waits: true,
+			Follows: "112 MiB, and 1/12 of the heap above 768 MiB", Value: Machine.RequestBytes, Waits: true,
 			WhenFull: "Requests wait in their sockets. One of up to 1,100 KiB waits only for requests that have arrived.",
 			Advice:   "Look for a slow disk, and for " + senders + " that send requests above 1 MiB on slow links, or give the broker more memory.",
 		},
@@ -92,14 +83,14 @@ func serverBudgetsOf(sender string) []Budget {
 		},
 		{
 			Name: sender + "_fetch_responses", What: "memory for responses to " + senders + " with records",
-			Follows: "128 MiB, and a twelfth of the heap above 768 MiB", Value: Machine.FetchResponseBytes,
+			Follows: "128 MiB, and 1/12 of the heap above 768 MiB", Value: Machine.FetchResponseBytes,
 			WhenFull: "Responses get smaller, down to one batch. Connections that read nothing for 10 s are closed.",
 			Advice:   "Look for slow " + senders + " that fetch from many partitions, or give the broker more memory.",
 		},
 		{
-			Name: sender + "_fetch_files", What: "files that these responses keep open, beside the first of each",
+			Name: sender + "_fetch_files", What: "files that responses to " + senders + " keep open, beside the first of each",
 			Follows: "half of the open log files, at least 256", Unit: Count,
-			Value:    func(Machine) int64 { return int64(FetchResponseFiles(usualLogFiles)) },
+			Value:    func(m Machine) int64 { return int64(FetchResponseFiles(m.LogFiles())) },
 			WhenFull: "Responses get smaller, down to 64 KiB or one batch.",
 			Advice:   "Raise ulimit -n, or LimitNOFILE of the service, and gracchus.log.max.open.files if it is set.",
 		},

@@ -50,9 +50,10 @@ var stateBudgets = []Budget{
 		Advice:   "Raise group.share.max.share.sessions, give the broker more memory, or run fewer workers.",
 	},
 	{
-		What: "workers of queues that other brokers have claimed", Unit: Count,
+		Name: "share_claims", What: "workers that other brokers have claimed, to give them one job alone", Unit: Count,
 		Follows: "10,000 for each 768 MiB of heap", Value: asInt64(Machine.ShareClaims),
-		WhenFull: "The broker refuses further claims.",
+		WhenFull: "Further jobs that must be delivered alone wait.",
+		Advice:   "Find out why so many workers crash or stop, or give the broker more memory.",
 	},
 	{
 		Name: "shares", What: "memory for share sessions, and for the share-partitions that the broker leads",

@@ -1,7 +1,10 @@
 package sizing
 
-// smallHeapBytes is the heap of a machine with 1 GiB. Up to this size, the budgets that use steps have their least values.
+// smallHeapBytes is the heap of a machine with 1 GiB. Up to this size, the budgets that use the methods below have their least values.
 const smallHeapBytes = 768 << 20
+
+// furtherHeap returns by how much the heap exceeds a small one.
+func (m Machine) furtherHeap() int64 { return max(m.HeapBytes-smallHeapBytes, 0) }
 
 // heapSteps returns how many small heaps fit into the heap, and at least 1.
 func (m Machine) heapSteps() int { return int(max(m.HeapBytes/smallHeapBytes, 1)) }

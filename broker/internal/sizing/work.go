@@ -76,13 +76,16 @@ var workBudgets = []Budget{
 
 var handlerBudgets = []Budget{
 	{
-		What: "requests of one API that only compute, such as ListOffsets", Unit: Count,
-		Follows: "all cores but one", Value: asInt64(Machine.SpareCores),
-		WhenFull: "Further ones wait.",
+		Name: "handlers", What: "requests of one API, such as Metadata or CreateTopics, that are handled at a time", Unit: Count,
+		Follows: "16 for each 8 cores and 768 MiB of heap", Waits: true,
+		Value:    func(m Machine) int64 { return int64(max(m.WaitingHandlers(), m.SpareCores())) },
+		WhenFull: "Further requests of that API wait. Produce, Fetch and heartbeats have no such limit.",
+		Advice: "Find the API with the longest times in kafka_network_requestmetrics, and let the clients send it less often. " +
+			"Or check the speed of ZooKeeper, or give the broker more cores.",
 	},
 	{
-		What: "requests of one API that may wait, such as Metadata or CreateTopics", Unit: Count,
-		Follows: "16 for each 8 cores and 768 MiB of heap", Value: asInt64(Machine.WaitingHandlers),
-		WhenFull: "Further ones wait.",
+		What: "the same for an API that only computes, such as ListOffsets", Unit: Count,
+		Follows: "all cores but one", Value: asInt64(Machine.SpareCores),
+		WhenFull: "Further requests of that API wait, and count for the budget above.",
 	},
 }

@@ -11,12 +11,41 @@ import (
 // writeVariable makes Check write the page. scripts/reference sets it.
 const writeVariable = "GRACCHUS_WRITE_REFERENCE"
 
-const notice = "<!-- scripts/reference generates this page from the code. Do not edit it. -->\n\n"
+const (
+	notice    = "<!-- scripts/reference generates this page from the code. Do not edit it. -->\n\n"
+	partBegin = "<!-- scripts/reference generates this table from the code. Do not edit it. -->\n\n"
+	partEnd   = "\n<!-- End of the generated table. -->\n"
+)
 
 // Check fails the test if the page docs/reference/NAME does not have this text.
 func Check(t testing.TB, name, text string) {
 	t.Helper()
-	path, want := filepath.Join(repository(t), "docs", "reference", name), notice+text
+	compare(t, name, notice+text)
+}
+
+// CheckPart is Check for a page that is written by hand, except for the lines between partBegin and partEnd.
+func CheckPart(t testing.TB, name, text string) {
+	t.Helper()
+	page, err := os.ReadFile(pathOf(t, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, rest, _ := strings.Cut(string(page), partBegin)
+	_, after, found := strings.Cut(rest, partEnd)
+	if !found {
+		t.Fatalf("docs/reference/%s lacks %q or %q", name, partBegin, partEnd)
+	}
+	compare(t, name, before+partBegin+text+partEnd+after)
+}
+
+func pathOf(t testing.TB, name string) string {
+	return filepath.Join(repository(t), "docs", "reference", name)
+}
+
+// compare compares a page with its text, or writes it.
+func compare(t testing.TB, name, want string) {
+	t.Helper()
+	path := pathOf(t, name)
 	if os.Getenv(writeVariable) != "" {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
