@@ -43,6 +43,8 @@ func TestLongReadingOutlastsItsPage(t *testing.T) {
 			t.Errorf("a later page has reading %d, %v", n, err)
 		}
 		time.Sleep(time.Minute)
+		c.mu.Lock()
+		defer c.mu.Unlock()
 		if c.kept != nil {
 			t.Error("the reading is kept for ever")
 		}
