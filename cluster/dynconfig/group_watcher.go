@@ -49,7 +49,7 @@ type staleGroups struct {
 // NewGroupWatcher returns a watcher that has not started. The caller must pass session events to OnSession.
 func NewGroupWatcher(zk *zkmeta.Configs, limits *groupconfig.Broker, log *slog.Logger) *GroupWatcher {
 	w := &GroupWatcher{zk: zk, limits: limits, log: log, wake: make(chan struct{}, 1), reading: make(chan struct{}, 1)}
-	w.current.Store(new(map[string]*groupconfig.Settings))
+	w.current.Store(&map[string]*groupconfig.Settings{})
 	w.watch = session.NewWatch(func(e session.WatchEvent) {
 		if group, ok := zkmeta.GroupOfPath(e.Path); ok {
 			w.markStale(staleGroups{groups: map[string]bool{group: true}})
@@ -102,11 +102,19 @@ func (w *GroupWatcher) markStale(s staleGroups) {
 	maps.Copy(w.stale.groups, s.groups)
 }
 
+// takeStale returns what must be read again, and forgets it.
+func (w *GroupWatcher) takeStale() staleGroups {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	stale := w.stale
+	w.stale = staleGroups{}
+	return stale
+}
+
 // Start reads all settings, and then follows their changes. ctx limits only the start. If the error wraps
 // ErrUnusable, Start may be called again.
 func (w *GroupWatcher) Start(ctx context.Context) error {
-	w.markStale(staleGroups{all: true})
-	unusable, err := w.read(ctx)
+	unusable, err := w.read(ctx, staleGroups{all: true})
 	if err == nil && len(unusable) > 0 {
 		err = unusable[0]
 	}
@@ -135,14 +143,23 @@ func (w *GroupWatcher) run(ctx context.Context) {
 			return
 		}
 		retry = nil
-		if err := w.update(ctx); err != nil && ctx.Err() == nil {
+		stale := w.takeStale()
+		err := w.update(ctx, stale)
+		if err != nil && ctx.Err() == nil {
 			if !errors.Is(err, session.ErrExpired) {
 				w.log.Error("cannot follow the settings of groups", "err", err, "retry_in", retryAfter)
 			}
 			retry = time.After(retryAfter)
 		}
+		if pause := pauseAfterList(w.count()); stale.list && pause > 0 {
+			_ = async.Sleep(ctx, pause) // the loop ends with ctx
+		}
 	}
 }
+
+// pauseAfterList returns how long the watcher waits after it has listed so many groups: 200 ms for 10,000. ZooKeeper
+// does not say which group is new, so without the pause every broker would list all groups for each new one.
+func pauseAfterList(groups int) time.Duration { return time.Duration(groups/50) * time.Millisecond }
 
 // lags reports whether the watcher has not applied settings that were just read, and that it can apply.
 func (w *GroupWatcher) lags(group string, e zkmeta.ConfigEntry) bool {
@@ -159,39 +176,35 @@ func (w *GroupWatcher) catchUp(ctx context.Context, groups ...string) error {
 	for _, group := range groups {
 		stale.groups[group] = true
 	}
-	w.markStale(stale)
-	err := w.update(ctx)
+	err := w.update(ctx, stale)
 	if err != nil {
 		async.Signal(w.wake)
 	}
 	return err
 }
 
-func (w *GroupWatcher) update(ctx context.Context) error {
-	unusable, err := w.read(ctx)
+func (w *GroupWatcher) update(ctx context.Context, stale staleGroups) error {
+	unusable, err := w.read(ctx, stale)
 	for _, err := range unusable {
 		w.log.Error("the settings of a group are invalid; the previous ones stay in force", "err", err)
 	}
 	return err
 }
 
-// read reads what is stale. After an error it is still stale.
-func (w *GroupWatcher) read(ctx context.Context) (unusable []error, err error) {
-	if err := async.Acquire(ctx, w.reading); err != nil {
-		return nil, err
-	}
-	defer func() { <-w.reading }()
-	w.mu.Lock()
-	stale := w.stale
-	w.stale = staleGroups{}
-	w.mu.Unlock()
-	if unusable, err = w.apply(ctx, stale); err != nil {
+// read reads and applies what is stale. After an error it is still stale.
+func (w *GroupWatcher) read(ctx context.Context, stale staleGroups) (unusable []error, err error) {
+	unusable, err = w.apply(ctx, stale)
+	if err != nil {
 		w.markStale(stale)
 	}
 	return unusable, err
 }
 
 func (w *GroupWatcher) apply(ctx context.Context, stale staleGroups) (unusable []error, err error) {
+	if err := async.Acquire(ctx, w.reading); err != nil {
+		return nil, err
+	}
+	defer func() { <-w.reading }()
 	current := *w.current.Load()
 	groups := slices.Collect(maps.Keys(stale.groups))
 	if stale.all {
@@ -213,8 +226,7 @@ func (w *GroupWatcher) apply(ctx context.Context, stale staleGroups) (unusable [
 	if err != nil {
 		return nil, err
 	}
-	next := make(map[string]*groupconfig.Settings, len(current)+len(groups))
-	maps.Copy(next, current)
+	next := maps.Clone(current)
 	for i, e := range entries {
 		switch err := checkStored(e, groupconfig.CheckStored); {
 		case err != nil:

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,12 +29,29 @@ type groupBroker struct {
 	c       *testCluster
 	session *session.Client
 	log     strings.Builder
+	read    atomic.Int64 // bytes from ZooKeeper
+}
+
+type countedConn struct {
+	net.Conn
+	read *atomic.Int64
+}
+
+func (c countedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.read.Add(int64(n))
+	return n, err
 }
 
 func (c *testCluster) newGroupBroker() *groupBroker {
-	s, err := session.New(session.Config{Servers: []string{"zookeeper:2181"}, SessionTimeout: 10 * time.Second, MaxInFlight: 1000, Dial: c.dial})
+	b := &groupBroker{c: c}
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := c.dial(ctx, address)
+		return countedConn{conn, &b.read}, err
+	}
+	s, err := session.New(session.Config{Servers: []string{"zookeeper:2181"}, SessionTimeout: 10 * time.Second, MaxInFlight: 1000, Dial: dial})
 	c.ok(err)
-	b := &groupBroker{c: c, session: s}
+	b.session = s
 	zk, limits := zkmeta.New(b.session), groupconfig.DefaultBroker()
 	b.GroupConfigs = &dynconfig.GroupConfigs{ZooKeeper: zk, Limits: limits, Watcher: dynconfig.NewGroupWatcher(zk.Configs, limits, slog.New(slog.NewTextHandler(&b.log, nil)))}
 	s.OnSession(b.Watcher.OnSession)
@@ -161,17 +180,45 @@ func TestDeadLetterTarget(t *testing.T) {
 	})
 }
 
+// addGroups gives n groups settings. Their names are "first" and numbers.
+func (c *testCluster) addGroups(n int) {
+	c.ok(c.zk.Configs.Set(c.ctx, zkmeta.GroupConfig("first"), map[string]string{deliveryLimit: "3"}))
+	data := []byte(`{"version":1,"config":{"share.delivery.count.limit":"3"}}`)
+	var creations []session.Op
+	for i := range n - 1 {
+		creations = append(creations, session.Create(zkmeta.GroupConfig(strconv.Itoa(i)).Path(), data, session.Persistent))
+	}
+	for some := range slices.Chunk(creations, 1000) {
+		_, err := c.zk.Session().Do1(c.ctx, 0, session.Multi(some...))
+		c.ok(err)
+	}
+}
+
+// Brokers do not list all groups for each new one.
+func TestManyNewGroupsShareOneList(t *testing.T) {
+	withTestCluster(t, nil, func(c *testCluster) {
+		const listBytes = 7 * 1000
+		c.addGroups(1000)
+		writer, other := c.startGroupBroker(), c.startGroupBroker()
+		writer.read.Store(0)
+		other.read.Store(0)
+		for i := range 30 {
+			writer.setLimit("new"+strconv.Itoa(i), "4")
+			synctest.Wait()
+		}
+		time.Sleep(time.Second)
+		for _, b := range []*groupBroker{writer, other} {
+			b.hasLimit("new29", 4)
+			if n := b.read.Load(); n > 10*listBytes {
+				c.Errorf("a broker has read %d bytes for 30 new groups, and the list has %d", n, listBytes)
+			}
+		}
+	})
+}
+
 func TestLimitOfGroupsWithSettings(t *testing.T) {
 	withTestCluster(t, nil, func(c *testCluster) {
-		c.ok(c.zk.Configs.Set(c.ctx, zkmeta.GroupConfig("first"), map[string]string{deliveryLimit: "3"}))
-		var creations []session.Op
-		for i := range 9999 {
-			creations = append(creations, session.Create(zkmeta.GroupConfig(strconv.Itoa(i)).Path(), []byte(`{"version":1,"config":{"share.delivery.count.limit":"3"}}`), session.Persistent))
-		}
-		for some := range slices.Chunk(creations, 1000) {
-			_, err := c.zk.Session().Do1(c.ctx, 0, session.Multi(some...))
-			c.ok(err)
-		}
+		c.addGroups(10_000)
 		b := c.startGroupBroker()
 		if err := b.Alter(c.ctx, "another", []dynconfig.Op{{Name: deliveryLimit, Value: new("4")}}, nil, false); !errors.Is(err, kerr.PolicyViolation) {
 			c.Errorf("one more group: %v", err)
