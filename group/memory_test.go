@@ -33,6 +33,18 @@ func TestMemorySize(t *testing.T) {
 			}
 			return hosts
 		}},
+		{"groups that have committed", 10_000, func(hosts []host, n int) []host {
+			for i := range n {
+				g, c := newGroup(name(i), &limits), &Commit{}
+				for partition := range int32(10) {
+					c.Offsets = append(c.Offsets, CommitOffset{Topic: "t", Partition: partition, ExpireMS: NoExpiry})
+				}
+				g.offsets.beginCommit(c)
+				g.offsets.commitWritten(c, 0, nil)
+				hosts = append(hosts, newHost(g))
+			}
+			return hosts
+		}},
 		{"groups of one member", 10_000, func(hosts []host, n int) []host {
 			for i := range n {
 				g := newGroup(name(i), &limits)

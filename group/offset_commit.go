@@ -1,6 +1,7 @@
 package group
 
 import (
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -109,9 +110,9 @@ func (l *Limits) checkMetadata(metadata string) error {
 	return nil
 }
 
-// pendingCommitsKept is the largest commit, in partitions, after which a group keeps the memory
-// of pendingCommits.
-const pendingCommitsKept = 32
+// sparePendingCommits has empty maps for offsets.pendingCommits. A group has one only while a commit is written,
+// because the memory limit does not count it.
+var sparePendingCommits = sync.Pool{New: func() any { return map[protocol.TopicPartition]partitionCommits{} }}
 
 // partitionCommits are the commits of one partition that are being written to the log.
 type partitionCommits struct {
@@ -124,7 +125,7 @@ type partitionCommits struct {
 // beginCommit notes that the offsets of a commit are being written, except those with an error.
 func (s *offsets) beginCommit(c *Commit) {
 	if s.pendingCommits == nil {
-		s.pendingCommits = make(map[protocol.TopicPartition]partitionCommits, len(c.Offsets))
+		s.pendingCommits = sparePendingCommits.Get().(map[protocol.TopicPartition]partitionCommits)
 	}
 	c.number = s.commits
 	s.commits++
@@ -134,12 +135,19 @@ func (s *offsets) beginCommit(c *Commit) {
 			f.n++
 			s.pendingCommits[o.TopicPartition()] = f
 		}
-		if (i == 0 || c.Offsets[i-1].Topic != c.Offsets[i].Topic) && !s.committed.has(c.Offsets[i].Topic) {
-			s.topicRevision++
-		}
 	}
+	s.noteTopicsOf(c)
 	if c.Producer != nil {
 		s.transaction(c.Producer.ID).pendingCommits++
+	}
+}
+
+// noteTopicsOf calls noteTopic with the topics of a commit.
+func (s *offsets) noteTopicsOf(c *Commit) {
+	for i := range c.Offsets {
+		if i == 0 || c.Offsets[i-1].Topic != c.Offsets[i].Topic {
+			s.noteTopic(c.Offsets[i].Topic)
+		}
 	}
 }
 
@@ -166,8 +174,10 @@ func (s *offsets) commitWritten(c *Commit, base int64, err error) {
 	if c.Producer != nil {
 		s.endTransactionalCommit(c.Producer.ID)
 	}
-	if len(s.pendingCommits) == 0 && len(c.Offsets) > pendingCommitsKept {
-		s.pendingCommits = nil // it has the size of this commit
+	s.noteTopicsOf(c)
+	if len(s.pendingCommits) == 0 {
+		sparePendingCommits.Put(s.pendingCommits)
+		s.pendingCommits = nil
 	}
 }
 

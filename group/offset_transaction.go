@@ -92,6 +92,7 @@ func (s *offsets) endTransaction(e coordinator.Marker) (open bool) {
 		if e.Commit {
 			s.committed.put(tp, o)
 		}
+		s.noteTopic(tp.Topic)
 	}
 	if t.pendingCommits > 0 {
 		t.markers = append(t.markers, e)

@@ -12,13 +12,13 @@ import (
 // empty.
 type offsets struct {
 	committed      offsetTable
-	pendingCommits map[protocol.TopicPartition]partitionCommits // commits that are being written to the log; nil after a large one
+	pendingCommits map[protocol.TopicPartition]partitionCommits // commits that are being written to the log; nil without any
 	commits        uint64                                       // the number of commits so far
 	// transactions are offsets that become valid when their producer commits its transaction, by
 	// producer id.
 	transactions      map[int64]*openTransaction
 	transactionMemory memorySize // what the offsets in transactions take
-	// topicRevision grows when topics may return a new name, and when the last offset of a topic may be removed.
+	// topicRevision grows whenever the result of topics may have changed.
 	topicRevision uint32
 }
 
@@ -75,6 +75,14 @@ func (s *offsets) topics() []string {
 	return slices.Compact(names)
 }
 
+// noteTopic follows each step in which an offset of any kind comes or goes. A topic with a committed offset is among
+// the topics in any case.
+func (s *offsets) noteTopic(topic string) {
+	if !s.committed.has(topic) {
+		s.topicRevision++
+	}
+}
+
 // partitions returns all partitions that have an offset of any kind, sorted.
 func (s *offsets) partitions() []protocol.TopicPartition {
 	all := map[protocol.TopicPartition]struct{}{}
@@ -97,9 +105,7 @@ func (s *offsets) partitions() []protocol.TopicPartition {
 // tombstone for those, and so they come back with the next load.
 func (s *offsets) remove(tp protocol.TopicPartition) bool {
 	found := s.committed.remove(tp)
-	if !s.committed.has(tp.Topic) {
-		s.topicRevision++
-	}
+	s.noteTopic(tp.Topic)
 	if f := s.pendingCommits[tp]; f.n > 0 {
 		f.firstValid = s.commits
 		s.pendingCommits[tp] = f

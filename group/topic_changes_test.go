@@ -51,11 +51,29 @@ func TestDeletionFindsItsReaders(t *testing.T) {
 		l.expect("late", "stays-0=1")
 		l.expect("new", "")
 		for e := range l.c.groups.Labeled("t") {
-			if e.Key != "late" { // its commit was still being written
-				t.Errorf("group %s is still a reader of the deleted topic", e.Key)
-			}
+			t.Errorf("group %s is still a reader of the deleted topic", e.Key)
 		}
 	})
+}
+
+// A group gives up its place in the index when its offset does not become valid. The memory limit does not count that place.
+func TestOffsetsThatFailLeaveTheIndex(t *testing.T) {
+	for name, producer := range map[string]*Producer{"a failed write": nil, "an aborted transaction": {ID: 1}} {
+		var s offsets
+		c := &Commit{Producer: producer, Offsets: []CommitOffset{{Topic: "t"}}}
+		s.beginCommit(c)
+		before := s.topicRevision
+		if producer == nil {
+			s.commitWritten(c, -1, errNotAvailable)
+		} else {
+			s.commitWritten(c, 0, nil)
+			before = s.topicRevision
+			s.endTransaction(coordinator.Marker{ProducerID: producer.ID, Offset: 1})
+		}
+		if len(s.topics()) > 0 || s.topicRevision == before {
+			t.Errorf("after %s the topics are %v, and their revision went from %d to %d", name, s.topics(), before, s.topicRevision)
+		}
+	}
 }
 
 func TestTopicChangesForgetOldNames(t *testing.T) {
