@@ -37,11 +37,12 @@ func checkPattern(text string) error {
 // patternResolution says when the patterns of a group have to be matched against the topics.
 type patternResolution struct {
 	running      bool
-	outdated     bool   // the next resolution must match all topics
-	topicChanges uint64 // the count of topicChanges when the last resolution began
-	lastMS       int64  // when the last one ended, in ms since 1970
-	wholeMS      int64  // when the last one ended that matched all topics
-	refused      bool   // its result did not fit into the memory
+	outdated     bool        // the next resolution must match all topics
+	topicChanges uint64      // the count of topicChanges when the last resolution began
+	acls         acl.Version // with which the last resolution began
+	lastMS       int64       // when the last one ended, in ms since 1970
+	wholeMS      int64       // when the last one ended that matched all topics
+	refused      bool        // its result did not fit into the memory
 	// awaited says that the log did not have the topics of a pattern. The targets stay as they are until
 	// the pattern is resolved, because they may be based on those topics.
 	awaited bool
@@ -58,7 +59,7 @@ func (r *patternResolution) due(now time.Time, s *subscriptions, refresh time.Du
 	return now.Sub(time.UnixMilli(r.lastMS)).Abs() > patternInterval && (r.needsAll(now, s, refresh) || changes.count != r.topicChanges)
 }
 
-// needsAll reports whether it is not enough to match the topics that have changed. The refresh finds the topics that
+// needsAll reports whether all topics must be matched, even if none has changed. The refresh finds the topics that
 // ACLs have opened or closed.
 func (r *patternResolution) needsAll(now time.Time, s *subscriptions, refresh time.Duration) bool {
 	return s.unresolved > 0 || r.outdated || now.Sub(time.UnixMilli(r.wholeMS)).Abs() > refresh
@@ -92,13 +93,14 @@ func (c *consumerMembership) resolvePatterns(now time.Time, subject acl.Subject,
 	}
 	job := &patternJob{owner: c, subject: subject, patterns: slices.Sorted(maps.Keys(c.subscriptions.patterns))}
 	changed, complete := changes.since(r.topicChanges)
-	if complete && !r.needsAll(now, &c.subscriptions, refresh) {
+	if complete && subject.Version() == r.acls && !r.needsAll(now, &c.subscriptions, refresh) {
 		job.changed = slices.Compact(slices.Sorted(slices.Values(changed)))
 		for _, text := range job.patterns {
 			job.before = append(job.before, c.subscriptions.patterns[text].topics)
 		}
 	}
-	r.running, r.outdated, r.topicChanges = true, false, changes.count
+	r.running, r.outdated = true, false
+	r.topicChanges, r.acls = changes.count, subject.Version()
 	job.budget = max(min(memorySize(left), c.ownRoom()), 0) + c.subscriptions.memory
 	job.snapshot, _ = c.limits.Env.topics()
 	fx.Do(backgroundAction{job})
@@ -144,7 +146,8 @@ func (j *patternJob) match(turn time.Duration) {
 		j.matched = append(j.matched, j.unchanged(j.before[len(j.results)])...)
 	}
 	slices.Sort(j.matched)
-	if j.budget -= namesSize(j.matched); j.budget >= 0 {
+	j.budget -= namesSize(j.matched)
+	if j.budget >= 0 {
 		j.results = append(j.results, j.matched)
 	}
 	j.expr, j.matched, j.next = nil, nil, 0

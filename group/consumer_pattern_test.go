@@ -141,3 +141,17 @@ func TestPatternMatchesOnlyChangedTopics(t *testing.T) {
 	l.same("matched topics", job.names, "[c other]")
 	l.same("results", job.results, "[[b c]]")
 }
+
+// When a topic is created, a group also loses the topics that ACLs have closed since its last resolution.
+func TestPatternFollowsChangedACLs(t *testing.T) {
+	l := newConsumerLab(t)
+	l.settings.Consumer.SessionTimeout = time.Hour
+	l.ask(joining("x").matching("[b-z]"))
+	l.expect(beating("x", 1), "2 [b0 b1]")
+	l.changeTopic("other", 1)
+	l.wait(patternInterval + time.Millisecond)
+	denied := beating("x", 2)
+	denied.Subject = acl.NewSnapshot(acl.Policy{}).Subject(security.Anonymous, "h")
+	l.expect(denied, "2")
+	l.expect(denied, "2 []")
+}

@@ -23,6 +23,17 @@ func (s *Snapshot) Subject(principal security.Principal, host string) Subject {
 // Unrestricted reports whether the subject may do everything.
 func (s Subject) Unrestricted() bool { return s.unrestricted }
 
+// Version tells the ACLs of subjects apart, without keeping them in memory. Versions can be compared.
+type Version struct{ id *identity }
+
+// Version returns the version of the ACLs that apply to the subject. It is zero if none do.
+func (s Subject) Version() Version {
+	if s.unrestricted || s.snapshot == nil {
+		return Version{}
+	}
+	return Version{s.snapshot.id}
+}
+
 // Allowed returns the operations that the subject may do with a resource.
 func (s Subject) Allowed(t ResourceType, name string) Operations {
 	allowed, listed := s.listed(t, name)
