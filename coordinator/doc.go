@@ -24,7 +24,7 @@
 // # Locks
 //
 // An entry's mutex comes first. Under it the appender's mutex is taken, to queue writes in
-// the order of the steps, and those of the index and of the changes. A partition's mutex guards its map of entries and is never held
-// while an entry's mutex is taken. No lock is held while the log appends, while a client gets
-// a response, or while a callback of the log runs.
+// the order of the steps, and those of the index and of the changes. A partition's mutex guards its map
+// of entries and is never held while an entry's mutex is taken. No lock is held while the log appends,
+// while a client gets a response, or while a callback of the log runs.
 package coordinator

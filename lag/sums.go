@@ -74,7 +74,8 @@ func (s *Sums) Update(ctx context.Context) (lags map[string]int64, gone []string
 	}
 	lags = map[string]int64{}
 	for g := range touched {
-		switch lag := g.sum(); {
+		lag := g.sum()
+		switch {
 		case len(g.offsets) == 0:
 			delete(s.groups, g.id)
 			gone = append(gone, g.id)
@@ -141,7 +142,8 @@ func (s *Sums) fetchEnds(ctx context.Context) (changed map[*summedTopic]struct{}
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if p := s.partition(tp); p.end != end {
+		p := s.partition(tp)
+		if p.end != end {
 			p.end = end
 			changed[p.topic] = struct{}{}
 		}

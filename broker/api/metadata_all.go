@@ -43,7 +43,8 @@ func (p *topicsPart) hides(topic int) bool {
 func (h *metadata) all(r *server.Request, w *metadataWriter, response *server.Response) error {
 	topics, size := h.cache.open(w, r.Subject())
 	response.Buf = wire.AppendArrayLen(w.head(response.Buf, h.clusterID), topics.count, w.flexible)
-	if err := response.AppendRange(server.Range{File: topics, Len: size, Owner: topics}); err != nil {
+	err := response.AppendRange(server.Range{File: topics, Len: size, Owner: topics})
+	if err != nil {
 		return err
 	}
 	response.Buf = w.end(response.Buf)

@@ -83,7 +83,8 @@ func (c *MetadataCache) Budgets() []budget.Usage {
 func (c *MetadataCache) begin(a *allTopics, w metadataWriter) *topicsToSend {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s := c.view.Snapshot(); s != c.snapshot {
+	s := c.view.Snapshot()
+	if s != c.snapshot {
 		c.follow(s)
 		c.endLateResponses()
 	}
@@ -172,7 +173,7 @@ func (c *MetadataCache) endLateResponses() {
 	})
 }
 
-// encode returns a block as w writes it for a client that may do everything.
+// encode returns a block as w writes it for a client that may do everything. w has no sender.
 func (c *MetadataCache) encode(w metadataWriter, block *topicBlock) *encodedBlock {
 	const lastFormat = 10 // later versions have the same topics
 	format := blockFormat{block, w.listener, min(w.version, lastFormat), w.topicOperations}
@@ -191,7 +192,6 @@ func (c *MetadataCache) encode(w metadataWriter, block *topicBlock) *encodedBloc
 }
 
 func (c *MetadataCache) encodeNew(w metadataWriter, block *topicBlock) *encodedBlock {
-	w.sender = nil
 	b, ends := c.scratch[:0], make([]int32, len(block.topics))
 	for i, t := range block.topics {
 		b = w.topic(b, t)

@@ -155,5 +155,5 @@ func truncated(want, got int, err error) error {
 	if err == nil || err == io.EOF {
 		err = io.ErrUnexpectedEOF
 	}
-	return fmt.Errorf("log file ended after %d of %d bytes to send: %w", got, want, err)
+	return fmt.Errorf("a part of the response ended after %d of %d bytes: %w", got, want, err)
 }
