@@ -37,16 +37,18 @@ func (a *admission) enter(c *conn, route *Route, b *budgets) error {
 	return nil
 }
 
-// fetchesInTurn reports whether a fetch needs a slot. Small responses fit into sockets, so they do not stop a client that
-// never reads. While responses are cut, such clients could take all processors. So those take turns that have no response
-// yet, or do not wait for it. Consumers ask for the versions first, and send one fetch at a time.
+// fetchesInTurn reports whether a fetch needs a slot. Small responses fit into sockets, so they do not stop clients that
+// never read, and these could take all processors. So clients take turns if they do not wait for their responses. While
+// responses are cut, so do those that have none yet. Consumers ask for the versions first, and send one fetch at a time.
 func (a *admission) fetchesInTurn(c *conn, route *Route) bool {
+	if a.lane != route.clients {
+		return false
+	}
 	if key, complete := c.frames.nextKey(); complete && key == int16(route.Key) {
 		a.fetchesAhead = true
 	}
-	mayNotRead := a.fetchesAhead || !c.responded.Load()
 	u := a.lane.responses
-	return mayNotRead && a.lane == route.clients && u.isScarce(u.taken())
+	return a.fetchesAhead || !c.responded.Load() && u.isScarce(u.taken())
 }
 
 // acquireSlot waits until the lane has a slot for another request.
