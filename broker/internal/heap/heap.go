@@ -30,6 +30,9 @@ const (
 	headroom = 6 << 20
 	// largeHeap is the lasting heap goal above which the heap gets more room.
 	largeHeap = 96 << 20
+	// burstGarbage is how much garbage a burst may leave. Without a bound, some seconds of a fail-over would decide
+	// how much memory a large broker needs. A heap of three times this size always has as much room.
+	burstGarbage = 128 << 20
 	// stackRoom is how many times their size the stacks may grow between two collections. A collection shrinks
 	// the stacks of waiting connections, and their next requests enlarge them again. With thousands of
 	// connections, that alone would reach the memory limit and cause the next collection.
@@ -128,8 +131,8 @@ func (h *sizer) adapt(use memory, now time.Time) (percent int, limit int64) {
 	return percent, min(h.max, max(goal, use.live+room)+use.overhead+stackRoom*stacks)
 }
 
-// burst returns the settings for the first burstTime after a collection. They let a large heap double.
-// The caller passes the memory use and the result of the last adapt.
+// burst returns the settings for the first burstTime after a collection. They let a large heap double, up to
+// burstGarbage. The caller passes the memory use and the result of the last adapt.
 func (h *sizer) burst(use memory, usual settings) settings {
 	goal := h.goal.size
 	if h.starting {
@@ -138,7 +141,10 @@ func (h *sizer) burst(use memory, usual settings) settings {
 	if goal <= largeHeap {
 		return usual
 	}
-	return settings{percent: max(usual.percent, 100), limit: usual.limit + min(goal/2, h.max-usual.limit)}
+	live := goal * 3 / 4 // as far as it lasts
+	garbage := min(live, burstGarbage)
+	more := max(live+garbage-goal, 0)
+	return settings{percent: max(usual.percent, int(garbage*100/live)), limit: usual.limit + min(more, h.max-usual.limit)}
 }
 
 // memory is the memory usage of the process in bytes.

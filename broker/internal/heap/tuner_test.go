@@ -20,23 +20,31 @@ func TestBurst(t *testing.T) {
 		}
 		tuner.adapt(memory{live: 60 * mib})
 		expect("a small heap during the start", 33, 1000)
-		tuner.adapt(memory{live: 300 * mib})
+		tuner.adapt(memory{live: 120 * mib})
 		expect("a large heap during the start", 100, 1000)
 
 		tuner.started()
-		tuner.adapt(memory{live: 300 * mib})
+		tuner.adapt(memory{live: 120 * mib})
 		time.Sleep(burstTime - time.Nanosecond)
-		tuner.adapt(memory{live: 300 * mib})
+		tuner.adapt(memory{live: 120 * mib})
 		time.Sleep(burstTime - time.Nanosecond)
-		expect("soon after the second of two collections", 100, 600)
+		expect("soon after the second of two collections", 100, 240)
 		time.Sleep(time.Nanosecond)
-		expect("after the burst", 33, 400)
+		expect("after the burst", 33, 160)
 
 		tuner.adapt(memory{live: 30 * mib})
 		tuner.adapt(memory{live: 300 * mib})
 		expect("a heap that is large for a moment", 33, 306)
 		time.Sleep(growDelay)
-		tuner.adapt(memory{live: 700 * mib})
-		expect("near the available memory", 100, 1000)
+		tuner.adapt(memory{live: 300 * mib})
+		expect("a heap that is larger than the garbage of a burst", 42, 428)
+		tuner.adapt(memory{live: 600 * mib})
+		time.Sleep(growDelay)
+		tuner.adapt(memory{live: 600 * mib})
+		expect("a heap whose usual room is larger than that", 33, 800)
+
+		tuner.sizer.max = 200 * mib
+		tuner.adapt(memory{live: 120 * mib})
+		expect("near the available memory", 100, 200)
 	})
 }
