@@ -65,8 +65,8 @@ func (a *appender) rollForCopy(r *Range, next int64) error {
 	size, base := s.size.Load(), a.offsets.end.Load()
 	roll := !fits(s.base, next-1)
 	if size > 0 && !roll {
-		offsets, err := s.offsets.full()
-		times, err2 := s.times.full()
+		offsets, err := s.indexes().offsets.full()
+		times, err2 := s.indexes().times.full()
 		if err := errors.Join(err, err2); err != nil {
 			return a.status.fail("reading an index", err)
 		}

@@ -47,8 +47,8 @@ func (f *Flusher) prepareCheckpoint() (s *segment, end, size int64, err error) {
 		return nil, 0, 0, err
 	}
 	s, end = f.segments.active(), f.offsets.end.Load()
-	f.dir.changed = f.dir.changed || s.txns.hasUnwritten()
-	if err := errors.Join(s.offsets.flush(), s.times.flush(), s.txns.flush()); err != nil {
+	f.dir.changed = f.dir.changed || s.indexes().txns.hasUnwritten()
+	if err := errors.Join(s.indexes().offsets.flush(), s.indexes().times.flush(), s.indexes().txns.flush()); err != nil {
 		return nil, 0, 0, f.status.failUnlessFull("writing an index", err)
 	}
 	if err := f.producers.takeSnapshot(end); err != nil {

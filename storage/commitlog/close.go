@@ -54,7 +54,7 @@ func (l *Log) Finish() (unsynced bool, err error) {
 			s.sealed = false
 		}
 	}()
-	l.dir.changed = l.dir.changed || s.txns.hasUnwritten()
+	l.dir.changed = l.dir.changed || s.indexes().txns.hasUnwritten()
 	if l.offsets.end.Load() == 0 && !l.appender.unchangedEmpty {
 		s.synced = false // the last Close synced nothing, so a power loss may have undone its seal
 	}

@@ -213,7 +213,7 @@ func (c *Compaction) replaceInList(old []*segment, s *segment) ([]*segment, erro
 // setStates renames the files of a segment.
 func setStates(s *segment, state string) error {
 	for _, f := range s.files() {
-		if f == &s.txns.file && !s.txns.exists() {
+		if f == &s.indexes().txns.file && !s.indexes().txns.exists() {
 			continue
 		}
 		if err := f.setState(state); err != nil {

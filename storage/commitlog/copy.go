@@ -100,7 +100,7 @@ func (l *Log) lastBatchBelow(offset int64) (last header, found bool, err error) 
 	for i := floor(list, offset-1); i >= 0 && !found && err == nil; i-- {
 		s := list[i]
 		var position int64
-		if _, position, err = s.offsets.lookup(offset - 1); err != nil {
+		if _, position, err = s.indexes().offsets.lookup(offset - 1); err != nil {
 			break
 		}
 		_, _, err = s.file.findBatch(position, s.size.Load(), func(h header, _ []byte) bool {

@@ -43,7 +43,7 @@ var notFound = foundRecord{-1, -1, -1}
 
 // findTime finds the first record in [start, upTo) with timestamp ≥ ts.
 func (s *segment) findTime(ts, start, upTo int64) (foundRecord, error) {
-	from, err := s.times.lookup(ts)
+	from, err := s.indexes().times.lookup(ts)
 	if err != nil {
 		return notFound, err
 	}
@@ -101,7 +101,7 @@ func (rd *Reader) segmentWithMaxTimestamp() (best *segment, top timestampOffset,
 // batches that open accepts.
 func (s *segment) findRecord(from, upTo int64, open func(header) bool, match func(offset, timestamp int64) bool) (foundRecord, error) {
 	size := s.size.Load()
-	_, position, err := s.offsets.lookup(from)
+	_, position, err := s.indexes().offsets.lookup(from)
 	if err != nil {
 		return notFound, err
 	}

@@ -59,7 +59,7 @@ func (s *segment) isShort() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	newest, err := s.times.last()
+	newest, err := s.indexes().times.last()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
@@ -73,7 +73,7 @@ func (s *segment) findEnd() (end int64, whole bool, err error) {
 	if size == 0 {
 		return s.base, true, nil
 	}
-	_, from, err := s.offsets.lookup(math.MaxInt64)
+	_, from, err := s.indexes().offsets.lookup(math.MaxInt64)
 	if errors.Is(err, fs.ErrNotExist) {
 		from, err = 0, nil // the recovery rebuilds the index
 	}

@@ -169,8 +169,8 @@ func (p *Producers) update(s *segment, b record.Batch) error {
 	if ended == nil || !ended.Aborted {
 		return nil
 	}
-	p.dir.changed = p.dir.changed || !s.txns.exists()
-	return s.txns.add(ended)
+	p.dir.changed = p.dir.changed || !s.indexes().txns.exists()
+	return s.indexes().txns.add(ended)
 }
 
 // truncateStart forgets what is only needed for offsets below start. The caller holds mu.

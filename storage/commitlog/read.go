@@ -119,7 +119,7 @@ const largeBatch = 32 << 10 // bytes
 // before the incomplete batch, if that position can be found quickly.
 func (s *segment) withoutPartialBatch(first batchLocation, n int64) (int64, error) {
 	end, cycle := first.position+n, s.rangeEnds.currentGeneration()
-	at, err := s.offsets.positionAtOrBefore(end)
+	at, err := s.indexes().offsets.positionAtOrBefore(end)
 	if err != nil {
 		return 0, err
 	}
@@ -214,7 +214,7 @@ func (rd *Reader) nextRecords(from, upTo int64) (base int64, found bool, err err
 // findRecords finds the first batch with records whose last offset is ≥ offset.
 func (s *segment) findRecords(offset int64) (h header, found bool, err error) {
 	size := s.size.Load()
-	_, from, err := s.offsets.lookup(offset)
+	_, from, err := s.indexes().offsets.lookup(offset)
 	if err != nil || from >= size {
 		return header{}, false, err
 	}
@@ -230,7 +230,7 @@ func (rd *Reader) UpperBound(r Range) int64 {
 	if r.segment == nil {
 		return end
 	}
-	if offset, ok, err := r.segment.offsets.offsetAtOrAfter(r.Pos + int64(r.Len)); err == nil && ok {
+	if offset, ok, err := r.segment.indexes().offsets.offsetAtOrAfter(r.Pos + int64(r.Len)); err == nil && ok {
 		return offset
 	}
 	return rd.segments.nextBase(r.segment, end)
@@ -246,7 +246,7 @@ func (rd *Reader) AbortedTransactions(from, upper int64) ([]AbortedTxn, error) {
 		for i := max(0, floor(list, from)); i < len(list); i++ {
 			var done bool
 			var err error
-			if txns, done, err = list[i].txns.collect(txns, from, upper); err != nil || done {
+			if txns, done, err = list[i].indexes().txns.collect(txns, from, upper); err != nil || done {
 				return err
 			}
 		}

@@ -166,8 +166,8 @@ func (rc *recovery) recoverSegment(s *segment, point, trusted int64) (cut bool, 
 func (s *segment) recoverEmpty() {
 	s.synced = false
 	s.setMaxTimestamp(timestampOffset{record.NoTimestamp, s.base})
-	s.offsets.resetLater()
-	s.times.resetLater()
+	s.indexes().offsets.resetLater()
+	s.indexes().times.resetLater()
 }
 
 // replay reads a segment from a position on and repeats what the append of its batches did. It
@@ -221,7 +221,7 @@ func (rc *recovery) updateRecoveredState(s *segment, h header, b []byte) error {
 		return err
 	}
 	if ended := rc.producers.state.Append(b); ended != nil && ended.Aborted {
-		return s.txns.add(ended)
+		return s.indexes().txns.add(ended)
 	}
 	return nil
 }

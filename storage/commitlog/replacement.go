@@ -50,11 +50,11 @@ func (r *Replacement) create() (err error) {
 	if err := r.file.Truncate(0); err != nil {
 		return err
 	}
-	if err := errors.Join(s.offsets.reset(), s.times.reset()); err != nil {
+	if err := errors.Join(s.indexes().offsets.reset(), s.indexes().times.reset()); err != nil {
 		return err
 	}
 	s.setMaxTimestamp(timestampOffset{record.NoTimestamp, s.base})
-	return s.txns.file.remove()
+	return s.indexes().txns.file.remove()
 }
 
 // Size returns how many bytes have been appended.
@@ -93,8 +93,8 @@ func (r *Replacement) Append(batches []byte) error {
 // indexInterval returns the topic's index.interval.bytes until the indexes are full. An index
 // must not exceed segment.index.bytes.
 func (r *Replacement) indexInterval() int32 {
-	offsets, err := r.segment.offsets.full()
-	times, err2 := r.segment.times.full()
+	offsets, err := r.segment.indexes().offsets.full()
+	times, err2 := r.segment.indexes().times.full()
 	if offsets || times || err != nil || err2 != nil {
 		return math.MaxInt32
 	}
@@ -103,7 +103,7 @@ func (r *Replacement) indexInterval() int32 {
 
 // AddAborted adds an aborted transaction whose marker was appended.
 func (r *Replacement) AddAborted(t AbortedTxn) error {
-	if err := r.segment.txns.addTxn(t); err != nil {
+	if err := r.segment.indexes().txns.addTxn(t); err != nil {
 		return r.failed(err)
 	}
 	return nil

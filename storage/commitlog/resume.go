@@ -35,8 +35,8 @@ func (rc *recovery) resume(s *segment, point, trusted int64) (position int64, er
 	s.sinceIndex = 0
 	s.setMaxTimestamp(timestampOffset{record.NoTimestamp, s.base})
 	if trusted <= s.base {
-		err = s.offsets.reset()
-	} else if err = s.offsets.keepInMemory(); err == nil {
+		err = s.indexes().offsets.reset()
+	} else if err = s.indexes().offsets.keepInMemory(); err == nil {
 		// If this recovery is interrupted, the missing offset index is the only sign that the
 		// next one must repeat it.
 		err = rc.dir.fs.SyncDir(rc.dir.join(""))
@@ -44,7 +44,7 @@ func (rc *recovery) resume(s *segment, point, trusted int64) (position int64, er
 	if err != nil {
 		return 0, err
 	}
-	return 0, errors.Join(s.times.reset(), s.txns.truncateEntries(0))
+	return 0, errors.Join(s.indexes().times.reset(), s.indexes().txns.truncateEntries(0))
 }
 
 // resumeAt does the work of resume. Position 0 means that the indexes cannot be used.
@@ -121,8 +121,8 @@ type indexedBatch struct{ last, position int64 }
 // the last batch in the offset index; position 0 means that there is no plausible entry.
 func (s *segment) keepIndexes(point int64) (known indexedBatch, err error) {
 	known = indexedBatch{last: s.base - 1}
-	_, err = s.offsets.keepWhile(func(e []byte) bool {
-		last, position := s.offsets.parse(e)
+	_, err = s.indexes().offsets.keepWhile(func(e []byte) bool {
+		last, position := s.indexes().offsets.parse(e)
 		if last >= point || last <= known.last || position <= known.position {
 			return false
 		}
@@ -131,8 +131,8 @@ func (s *segment) keepIndexes(point int64) (known indexedBatch, err error) {
 	})
 	if err == nil {
 		newest := timestampOffset{record.NoTimestamp, s.base}
-		_, err = s.times.keepWhile(func(e []byte) bool {
-			t := s.times.parse(e)
+		_, err = s.indexes().times.keepWhile(func(e []byte) bool {
+			t := s.indexes().times.parse(e)
 			if t.offset >= point || t.offset < newest.offset || t.timestamp <= newest.timestamp {
 				return false
 			}
@@ -148,11 +148,11 @@ func (s *segment) keepIndexes(point int64) (known indexedBatch, err error) {
 // position of its batch; ok is false if there is none.
 func (s *segment) dropTornTimes() (newest timestampOffset, position int64, ok bool, err error) {
 	for {
-		n, err := s.times.len()
+		n, err := s.indexes().times.len()
 		if err != nil || n == 0 {
 			return timestampOffset{}, 0, false, err
 		}
-		newest, err := s.times.last()
+		newest, err := s.indexes().times.last()
 		if err != nil {
 			return timestampOffset{}, 0, false, err
 		}
@@ -160,7 +160,7 @@ func (s *segment) dropTornTimes() (newest timestampOffset, position int64, ok bo
 		if err != nil || found && h.last == newest.offset && h.maxTimestamp == newest.timestamp {
 			return newest, h.position, err == nil, err
 		}
-		if err := s.times.truncateEntries(n - 1); err != nil {
+		if err := s.indexes().times.truncateEntries(n - 1); err != nil {
 			return timestampOffset{}, 0, false, err
 		}
 	}
@@ -171,7 +171,7 @@ func (s *segment) dropTornTimes() (newest timestampOffset, position int64, ok bo
 func (s *segment) keepTxns(offset int64) error {
 	var kept []AbortedTxn
 	last := int64(-1)
-	err := s.txns.each(func(_ int, t AbortedTxn) bool {
+	err := s.indexes().txns.each(func(_ int, t AbortedTxn) bool {
 		if t.LastOffset >= offset || t.LastOffset <= last || t.FirstOffset >= t.LastOffset {
 			return false
 		}
@@ -189,16 +189,16 @@ func (s *segment) keepTxns(offset int64) error {
 			return err
 		}
 		if found && h.base == t.LastOffset && h.magic == 2 && b.IsControl() && b.ProducerID() == t.ProducerID {
-			return s.txns.truncateEntries(n)
+			return s.indexes().txns.truncateEntries(n)
 		}
 	}
-	return s.txns.truncateEntries(0)
+	return s.indexes().txns.truncateEntries(0)
 }
 
 // batchAt finds the batch that contains an offset, using the offset index. b has only its
 // header, and only for format 2. found is false if there is no valid batch.
 func (s *segment) batchAt(offset int64) (h header, b record.Batch, found bool, err error) {
-	_, from, err := s.offsets.lookup(offset)
+	_, from, err := s.indexes().offsets.lookup(offset)
 	if err != nil {
 		return header{}, nil, false, err
 	}

@@ -52,10 +52,10 @@ func (a *appender) shouldRoll(n int, x batchRange) (bool, error) {
 	if age > maxAge-s.jitterMS {
 		return true, nil
 	}
-	if full, err := s.offsets.full(); err != nil || full {
+	if full, err := s.indexes().offsets.full(); err != nil || full {
 		return full, err
 	}
-	return s.times.full()
+	return s.indexes().times.full()
 }
 
 // roll seals the active segment and begins a new one. The caller holds mu.

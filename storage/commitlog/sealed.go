@@ -38,10 +38,10 @@ func sealedAt(dir *logDir, list []*segment, i int) Sealed {
 
 // IndexBytes returns the sizes of the offset index and the time index.
 func (s Sealed) IndexBytes() (offsets, times int64, err error) {
-	n, err := s.segment.offsets.len()
+	n, err := s.segment.indexes().offsets.len()
 	if err == nil {
 		var m int
-		m, err = s.segment.times.len()
+		m, err = s.segment.indexes().times.len()
 		times = int64(m * timeEntrySize)
 	}
 	return int64(n * offsetEntrySize), times, s.failed(err)
@@ -105,7 +105,7 @@ func (s Sealed) Open(offset int64, chunk int, buf []byte) (*BatchReader, error) 
 		chunk: int64(chunk),
 		buf:   buf[:0],
 	}}
-	if _, r.in.pos, err = s.segment.offsets.lookup(offset); err != nil {
+	if _, r.in.pos, err = s.segment.indexes().offsets.lookup(offset); err != nil {
 		r.Close()
 		return nil, s.failed(err)
 	}

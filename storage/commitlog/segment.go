@@ -20,11 +20,9 @@ import (
 // the indexes, and size, which grows only after the bytes below it are written. Only the
 // appender uses the other fields.
 type segment struct {
-	base    int64 // no offset in it is lower
-	file    cachedFile
-	offsets offsetIndex
-	times   timeIndex
-	txns    txnIndex
+	base        int64 // no offset in it is lower
+	file        cachedFile
+	lazyIndexes atomic.Pointer[segmentIndexes] // see indexes
 
 	size      atomic.Int64 // size of the whole batches in bytes
 	rolledMS  atomic.Int64 // when it got a successor, or was loaded
@@ -42,10 +40,11 @@ type segment struct {
 	newest      timestampOffset
 	newestKnown bool
 
-	// The flags stand together, so that a segment fits a smaller size class of the allocator.
+	// The small fields stand together, so that a segment fits a smaller size class of the allocator.
 	firstKnown bool
 	sealed     bool // the indexes are complete and have their final size
 	synced     bool // all files are durable; never set for the active segment
+	origin     indexOrigin
 }
 
 func jitter(cfg *config.Topic) int64 {
@@ -71,19 +70,19 @@ func (s *segment) create(cfg *config.Topic) error {
 			return err
 		}
 	}
-	if err := s.offsets.create(); err != nil {
+	if err := s.indexes().offsets.create(); err != nil {
 		return err
 	}
-	if err := s.times.create(); err != nil {
+	if err := s.indexes().times.create(); err != nil {
 		return err
 	}
 	s.newest, s.newestKnown = timestampOffset{record.NoTimestamp, s.base}, true
-	return s.txns.truncateEntries(0)
+	return s.indexes().txns.truncateEntries(0)
 }
 
 // files returns the segment's files, whether they exist or not. The first one has the batches.
 func (s *segment) files() []*cachedFile {
-	return []*cachedFile{&s.file, &s.offsets.file, &s.times.file, &s.txns.file}
+	return append([]*cachedFile{&s.file}, s.indexes().files()...)
 }
 
 // discard closes the files for good. Ranges that are held stay readable.
@@ -100,7 +99,7 @@ func (s *segment) maxTimestampSoFar() (timestampOffset, error) {
 	s.newestMu.Lock()
 	defer s.newestMu.Unlock()
 	if !s.newestKnown {
-		last, err := s.times.last()
+		last, err := s.indexes().times.last()
 		if err == nil && last.timestamp < 0 {
 			err = s.file.eachHeader(0, s.size.Load(), func(h header) {
 				if h.maxTimestamp > last.timestamp {
@@ -143,10 +142,10 @@ func (s *segment) addToIndexes(h header, indexInterval int32) error {
 	}
 	newest = s.raiseMaxTimestamp(newest, h)
 	if s.sinceIndex > int64(indexInterval) {
-		if err := s.offsets.add(h.last, h.position); err != nil {
+		if err := s.indexes().offsets.add(h.last, h.position); err != nil {
 			return err
 		}
-		if err := s.times.add(newest); err != nil {
+		if err := s.indexes().times.add(newest); err != nil {
 			return err
 		}
 		s.sinceIndex = 0
@@ -179,7 +178,7 @@ func (s *segment) seek(offset, from, end int64) (h header, found bool, err error
 
 // find is seek from the position in the offset index.
 func (s *segment) find(offset, end int64) (h header, found bool, err error) {
-	_, from, err := s.offsets.lookup(offset)
+	_, from, err := s.indexes().offsets.lookup(offset)
 	if err != nil || from >= end {
 		return header{}, false, err
 	}
@@ -192,7 +191,7 @@ func (s *segment) seal() error {
 	if err := s.sealOtherIndexes(); err != nil {
 		return err
 	}
-	if err := s.offsets.seal(); err != nil {
+	if err := s.indexes().offsets.seal(); err != nil {
 		return err
 	}
 	if size, err := s.file.size(); err != nil {
@@ -215,18 +214,18 @@ func (s *segment) sealOtherIndexes() error {
 	if err != nil {
 		return err
 	}
-	if err := s.times.add(newest); err != nil {
+	if err := s.indexes().times.add(newest); err != nil {
 		return err
 	}
-	if err := s.times.seal(); err != nil {
+	if err := s.indexes().times.seal(); err != nil {
 		return err
 	}
-	return s.txns.flush()
+	return s.indexes().txns.flush()
 }
 
 // syncIndexes makes the indexes of a sealed segment durable.
 func (s *segment) syncIndexes() error {
-	if err := s.offsets.file.sync(); err != nil {
+	if err := s.indexes().offsets.file.sync(); err != nil {
 		return err
 	}
 	return s.syncOtherIndexes()
@@ -234,11 +233,11 @@ func (s *segment) syncIndexes() error {
 
 // syncOtherIndexes makes all indexes durable except the offset index.
 func (s *segment) syncOtherIndexes() error {
-	if err := s.times.file.sync(); err != nil {
+	if err := s.indexes().times.file.sync(); err != nil {
 		return err
 	}
-	if s.txns.exists() {
-		if err := s.txns.file.sync(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if s.indexes().txns.exists() {
+		if err := s.indexes().txns.file.sync(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -247,13 +246,13 @@ func (s *segment) syncOtherIndexes() error {
 
 // truncate truncates a segment's files. It becomes the active segment.
 func (s *segment) truncate(end, size int64) error {
-	if err := s.offsets.truncate(end); err != nil {
+	if err := s.indexes().offsets.truncate(end); err != nil {
 		return err
 	}
-	if err := s.times.truncate(end); err != nil {
+	if err := s.indexes().times.truncate(end); err != nil {
 		return err
 	}
-	if err := s.txns.truncate(end); err != nil {
+	if err := s.indexes().txns.truncate(end); err != nil {
 		return err
 	}
 	if err := s.file.truncate(size); err != nil {
@@ -273,11 +272,11 @@ func (s *segment) truncate(end, size int64) error {
 // findMaxTimestamp finds the greatest timestamp of a truncated segment: the last one in the
 // index, or a greater one after it.
 func (s *segment) findMaxTimestamp(size int64) error {
-	newest, err := s.times.last()
+	newest, err := s.indexes().times.last()
 	if err != nil {
 		return err
 	}
-	_, from, err := s.offsets.lookup(newest.offset)
+	_, from, err := s.indexes().offsets.lookup(newest.offset)
 	if err != nil {
 		return err
 	}

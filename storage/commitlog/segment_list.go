@@ -125,9 +125,7 @@ func (sl *segmentList) newSegment(base int64, hasTxns bool) *segment {
 	s.firstAppendMS = s.created.UnixMilli()
 	s.rolledMS.Store(s.firstAppendMS)
 	s.file.init(sl.dir, base, logSuffix)
-	s.offsets.init(sl.dir, base, cfg.SegmentIndexBytes)
-	s.times.init(sl.dir, base, cfg.SegmentIndexBytes)
-	s.txns.init(sl.dir, base, hasTxns)
+	s.origin = indexOrigin{maxBytes: cfg.SegmentIndexBytes, hasTxns: hasTxns}
 	return s
 }
 

@@ -81,13 +81,13 @@ func (t *Tier) open(s Sealed, base int64, part *firstBatches) (f *SealedFiles, e
 	if f.MaxTimestamp, err = s.NewestTimestamp(); err != nil {
 		return nil, err
 	}
-	if f.OffsetIndex, err = s.segment.offsets.bytes(); err != nil {
+	if f.OffsetIndex, err = s.segment.indexes().offsets.bytes(); err != nil {
 		return nil, err
 	}
-	if f.TimeIndex, err = s.segment.times.bytes(); err != nil {
+	if f.TimeIndex, err = s.segment.indexes().times.bytes(); err != nil {
 		return nil, err
 	}
-	if f.TxnIndex, err = s.segment.txns.bytes(); err != nil {
+	if f.TxnIndex, err = s.segment.indexes().txns.bytes(); err != nil {
 		return nil, err
 	}
 	if part == nil {

@@ -164,6 +164,7 @@ func (l *Log) startEmpty(offset int64) error {
 	if err != nil {
 		return err
 	}
+	s.releaseEmptyIndexes()
 	l.dir.changed = true
 	l.Producers.reset(offset)
 	l.segments.publish([]*segment{s})

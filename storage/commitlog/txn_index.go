@@ -31,7 +31,7 @@ type AbortedTxn struct {
 type txnIndex struct {
 	file cachedFile
 
-	mu    sync.RWMutex
+	mu    sync.Mutex
 	count int    // entries in the file; −1 until it is needed
 	tail  []byte // entries that are not in the file yet; replaced, never changed in place
 }
@@ -50,8 +50,8 @@ func (x *txnIndex) init(dir *logDir, base int64, exists bool) {
 }
 
 func (x *txnIndex) exists() bool {
-	x.mu.RLock()
-	defer x.mu.RUnlock()
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	return x.count != 0 || len(x.tail) > 0
 }
 
@@ -88,8 +88,8 @@ func (x *txnIndex) bytes() (data []byte, err error) {
 
 // hasUnwritten reports whether some entries are only in memory. The file may not exist then.
 func (x *txnIndex) hasUnwritten() bool {
-	x.mu.RLock()
-	defer x.mu.RUnlock()
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	return len(x.tail) > 0
 }
 
@@ -145,9 +145,9 @@ func ParseAbortedTxn(e []byte) AbortedTxn {
 
 // each calls yield for every entry until it returns false.
 func (x *txnIndex) each(yield func(i int, t AbortedTxn) bool) error {
-	x.mu.RLock()
+	x.mu.Lock()
 	count, tail := x.count, x.tail
-	x.mu.RUnlock()
+	x.mu.Unlock()
 	if count != 0 {
 		n, more, err := x.eachInFile(count, yield)
 		if err != nil || !more {

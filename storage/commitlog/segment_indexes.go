@@ -1,0 +1,50 @@
+package commitlog
+
+// segmentIndexes are the indexes of a segment. They take twice as much memory as the rest of it, so a segment gets them
+// when it first needs one. An empty log does not, and neither does an old segment that nobody reads after a start.
+type segmentIndexes struct {
+	offsets offsetIndex
+	times   timeIndex
+	txns    txnIndex
+}
+
+// indexOrigin is what a segment knows about its indexes before it has them. It does not change once the segment is in a log.
+type indexOrigin struct {
+	maxBytes int32 // segment.index.bytes
+	hasTxns  bool  // the file of the transaction index exists
+	empty    bool  // the files have no entries, so nobody needs to count them
+}
+
+// indexes returns the segment's indexes. Any goroutine may call it. It does not access any file.
+func (s *segment) indexes() *segmentIndexes {
+	if x := s.lazyIndexes.Load(); x != nil {
+		return x
+	}
+	return s.addIndexes()
+}
+
+func (s *segment) addIndexes() *segmentIndexes {
+	x := new(segmentIndexes)
+	x.offsets.init(s.file.dir, s.base, s.origin.maxBytes)
+	x.times.init(s.file.dir, s.base, s.origin.maxBytes)
+	x.txns.init(s.file.dir, s.base, s.origin.hasTxns)
+	if s.origin.empty {
+		x.offsets.count, x.times.count = 0, 0
+	}
+	s.lazyIndexes.CompareAndSwap(nil, x) // another goroutine may have been faster
+	return s.lazyIndexes.Load()
+}
+
+// releaseEmptyIndexes frees the memory and the descriptors of indexes that were just created. The caller is the only user
+// of the segment.
+func (s *segment) releaseEmptyIndexes() {
+	for _, f := range s.indexes().files() {
+		f.discard()
+	}
+	s.origin.empty = true
+	s.lazyIndexes.Store(nil)
+}
+
+func (x *segmentIndexes) files() []*cachedFile {
+	return []*cachedFile{&x.offsets.file, &x.times.file, &x.txns.file}
+}
