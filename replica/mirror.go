@@ -167,12 +167,9 @@ func (l Leadership) changeLog(lock sync.Locker, change func(*role) error) error 
 		err = change(r)
 	}
 	lock.Unlock()
-	if err != nil {
-		return p.role.logError(err)
-	}
-	p.Committer.updateHighWatermark()
+	p.Committer.updateHighWatermark() // also after an error, because a part of the records may be in the log
 	p.watchers.notify(allChanges, nil)
-	return nil
+	return p.role.logError(err)
 }
 
 // EndMirror begins this leader's epoch, and aborts the copied transactions that are open. It returns their producers.

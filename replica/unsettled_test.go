@@ -1,10 +1,13 @@
 package replica
 
 import (
+	"cmp"
+	"errors"
 	"slices"
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // The periodic checks see a leader only while a follower or the high watermark is behind.
@@ -35,4 +38,19 @@ func TestOnlyUnsettledLeadersAreChecked(t *testing.T) {
 	expect("until it has joined the ISR", p)
 	w.follows(2)
 	expect("as a follower")
+}
+
+// A mirror's change can fail after it has appended some records. No periodic check would commit them.
+func TestFailedChangeOfALogIsCommitted(t *testing.T) {
+	w := newWorld(t)
+	p := w.leads(t0, 0)
+	w.replicas.unsettledLeaders()
+	failure := errors.New("the second batch is refused")
+	err := Leadership{partition: p}.changeLog(&p.role.logMu, func(r *role) error {
+		_, err := r.log.AppendAsLeader(batch(t, 0, 2), r.leaderEpoch, record.Coordinator)
+		return cmp.Or(err, failure)
+	})
+	if hw := p.role.Load().log.HighWatermark(); !errors.Is(err, failure) || hw != 2 {
+		t.Errorf("the high watermark is %d after the error %v, want 2 after %v", hw, err, failure)
+	}
 }
