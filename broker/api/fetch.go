@@ -42,8 +42,11 @@ const smallFetch = 32
 // These pools have empty buffers for fetches of few partitions.
 var (
 	fetchPartitions = sync.Pool{New: func() any { return new([fetch.FewResults]fetch.PartitionRequest) }}
-	fetchResults    = sync.Pool{New: func() any { return new([fetch.FewResults]fetchResult) }}
+	fewFetchResults = sync.Pool{New: func() any { return new([]fetchResult) }}
 )
+
+// manyFetchResults has empty buffers for larger responses. It is apart, so that small ones keep no large buffer alive.
+var manyFetchResults = sync.Pool{New: func() any { return new([]fetchResult) }}
 
 func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 	var q fetchRequest
@@ -204,8 +207,12 @@ func (h *fetchEncoder) encodeAndSend(later *server.DelayedResponse, resp fetch.R
 // encode encodes the response, and releases its ranges when they have been sent. It recycles the results.
 func (h *fetchEncoder) encode(response *server.Response, resp *fetch.Response) {
 	hints := hints{snapshot: h.view.Snapshot(), listener: h.listener}
-	few := fetchResults.Get().(*[fetch.FewResults]fetchResult)
-	results := slices.Grow(few[:0], len(resp.Results))
+	pool := &fewFetchResults
+	if len(resp.Results) > fetch.FewResults {
+		pool = &manyFetchResults
+	}
+	buffer := pool.Get().(*[]fetchResult)
+	results := slices.Grow(*buffer, len(resp.Results))
 	for i := range resp.Results {
 		results = append(results, h.result(&resp.Results[i], &hints))
 	}
@@ -215,7 +222,8 @@ func (h *fetchEncoder) encode(response *server.Response, resp *fetch.Response) {
 			return h.code(h.version, kerr.KafkaStorageError)
 		})
 	clear(results)
-	fetchResults.Put(few)
+	*buffer = results[:0]
+	pool.Put(buffer)
 	resp.Recycle()
 }
 

@@ -112,6 +112,7 @@ func (c *collector) atSegmentEnd() bool {
 // readAll reads partitions in order. If the response is full, the rest goes back to the queue.
 func (c *collector) readAll(tokens []uint32) {
 	c.tokens = tokens
+	most := c.maxResults()
 	for i, t := range tokens {
 		if !c.set.entries[t].used() {
 			continue
@@ -120,11 +121,29 @@ func (c *collector) readAll(tokens []uint32) {
 			c.set.requeue(tokens[i:])
 			return
 		}
-		if n := len(c.results); n >= manyResults && n == cap(c.results) {
-			c.results = slices.Grow(c.results, len(tokens)-i)
+		n := len(c.results)
+		if n == most {
+			c.set.requeue(tokens[i:])
+			c.urgent = true
+			return
+		}
+		if n >= manyResults && n == cap(c.results) {
+			c.results = append(newResults(min(n+len(tokens)-i, most)), c.results...)
 		}
 		c.readPartition(t)
 	}
+}
+
+// maxFollowerResults is how many partitions an incremental response to a follower has at most. A fail-over changes all
+// partitions of its session, and each result takes about 700 bytes on the two brokers. The next fetch gets the rest at once.
+const maxFollowerResults = 4096
+
+// maxResults returns how many partitions the response may have.
+func (c *collector) maxResults() int {
+	if c.full || !c.req.Reader.IsFollower() {
+		return math.MaxInt
+	}
+	return maxFollowerResults
 }
 
 // manyResults is the number of results from which readAll expects one for each partition, as after a

@@ -34,3 +34,34 @@ func TestExpectedFollowers(t *testing.T) {
 		}
 	})
 }
+
+// When all partitions of a large session change, a follower gets them in parts, and waits for none.
+func TestFollowerGetsManyChangesInParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const partitions = 2*maxFollowerResults + 1
+		c := newCluster(map[string]int{"t": partitions})
+		m := c.manager(t, AnySessions)
+		follower := open(t, m, fromBroker(request(0, InitialEpoch, all("t", partitions, 1000)...), 2, 1))
+		for _, p := range c.partitions["t"] {
+			p.changeOf(replica.Appends|replica.Commits, func() { p.hw++ })
+		}
+		seen := map[int32]bool{}
+		for _, want := range []struct {
+			results int
+			wait    time.Duration
+		}{{maxFollowerResults, 0}, {maxFollowerResults, 0}, {1, time.Second}} {
+			req := follower.next()
+			req.MaxWait = time.Second
+			got, took := waits(m, follower.ctx, req)()
+			if len(got.Results) != want.results || took != want.wait {
+				t.Fatalf("%d results after %v, want %d after %v", len(got.Results), took, want.results, want.wait)
+			}
+			for _, r := range got.Results {
+				seen[r.Partition] = true
+			}
+		}
+		if len(seen) != partitions {
+			t.Errorf("the follower has heard of %d partitions, want %d", len(seen), partitions)
+		}
+	})
+}
