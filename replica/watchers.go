@@ -56,8 +56,8 @@ const (
 	allChanges = Appends | Commits
 )
 
-// watchers are the watchers of one partition. There are usually a few but can be thousands. The
-// cost of adding or removing one does not depend on their number.
+// watchers are the watchers of one partition. There are usually a few but can be thousands. A removal searches
+// the list, which costs less than one notification. An index would double the memory of a watch.
 type watchers struct {
 	notEmpty atomic.Bool // list is not empty
 
@@ -96,7 +96,7 @@ func (ws *watchers) add(w watch) {
 func (ws *watchers) remove(w Watcher, token uint32) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	i := slices.IndexFunc(ws.list, func(l watch) bool { return l.watcher == w && l.token == token })
+	i := slices.IndexFunc(ws.list, func(l watch) bool { return l.token == token && l.watcher == w })
 	if i < 0 {
 		return
 	}
