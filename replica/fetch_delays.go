@@ -7,12 +7,15 @@ import (
 
 // delays has the partitions of a fetcher that have failed or wait.
 type delays struct {
-	delayed        map[*fetchedPartition]time.Time // when to try them again
+	delayed        map[*fetchedPartition]time.Time // when to try them again; may be nil
 	retries, waits delayQueue                      // the entries of delayed with failures, and those without
 }
 
 // delayUntil keeps a partition out of the session until a time. The caller has removed it from there.
 func (ds *delays) delayUntil(c *fetchedPartition, at time.Time) {
+	if ds.delayed == nil {
+		ds.delayed = map[*fetchedPartition]time.Time{}
+	}
 	ds.delayed[c] = at
 	queue := &ds.waits
 	if c.failures > 0 {
@@ -61,6 +64,9 @@ func (q *delayQueue) Pop() any {
 func (ds *delays) nextDelay() (_ delay, ok bool) {
 	retry, retries := ds.retries.first(ds.delayed)
 	wait, waits := ds.waits.first(ds.delayed)
+	if len(ds.delayed) == 0 {
+		ds.delayed = nil // a map does not shrink by itself
+	}
 	if !retries || waits && wait.until.Before(retry.until) {
 		return wait, waits
 	}

@@ -39,8 +39,9 @@ type fetchSession struct {
 	size      int                      // partitions in the session
 	queued    int                      // partitions in changed that are still queued
 
-	req    kmsg.FetchRequest // reused
-	topics map[topicKey]int  // index of each topic in req
+	req     kmsg.FetchRequest // reused
+	topics  map[topicKey]int  // index of each topic in req
+	largest int               // the most partitions in a request since the last shrink
 }
 
 // fetchTarget identifies a partition in requests: by its topic's id or name.
@@ -128,6 +129,8 @@ func (s *fetchSession) request(broker int32, brokerEpoch int64, settings *config
 	req.MaxWaitMillis = int32(settings.FetchWait.Milliseconds())
 	req.MinBytes, req.MaxBytes = settings.FetchMinBytes, settings.ResponseMaxBytes
 	req.SessionID, req.SessionEpoch = s.id, s.epoch
+	s.largest = max(s.largest, s.queued+len(s.forgotten))
+	s.shrink()
 	s.addChanged(settings.FetchMaxBytes)
 	s.addForgotten()
 	return req
@@ -188,17 +191,38 @@ func (s *fetchSession) topicOf(c *fetchedPartition) *kmsg.FetchRequestTopic {
 // addForgotten adds the partitions to remove from the session. A new session has none.
 func (s *fetchSession) addForgotten() {
 	req := &s.req
-	req.ForgottenTopics = req.ForgottenTopics[:0]
+	req.ForgottenTopics = nil
+	if len(s.forgotten) == 0 {
+		return
+	}
 	if s.epoch != sessionInitial {
+		indexes := map[topicKey]int{}
 		for target := range s.forgotten {
-			t := kmsg.NewFetchRequestForgottenTopic()
-			t.Topic = target.topic
-			t.TopicID = target.id
-			t.Partitions = []int32{target.partition}
-			req.ForgottenTopics = append(req.ForgottenTopics, t)
+			i, known := indexes[target.topicKey]
+			if !known {
+				i = len(req.ForgottenTopics)
+				indexes[target.topicKey] = i
+				req.ForgottenTopics = append(req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{Topic: target.topic, TopicID: target.id})
+			}
+			t := &req.ForgottenTopics[i]
+			t.Partitions = append(t.Partitions, target.partition)
 		}
 	}
 	clear(s.forgotten)
+}
+
+// manyPartitions is the size of a request from which its buffers are not kept for an idle session.
+const manyPartitions = 1000
+
+// shrink frees the buffers of large requests, when a request has nothing to name. A start or a fail-over names all
+// partitions, and neither a map nor a slice shrinks by itself.
+func (s *fetchSession) shrink() {
+	if s.largest < manyPartitions || s.queued > 0 || len(s.forgotten) > 0 {
+		return
+	}
+	s.largest = 0
+	s.changed, s.req.Topics = nil, nil
+	s.forgotten, s.topics = map[fetchTarget]struct{}{}, map[topicKey]int{}
 }
 
 // responded notes the session id of a response; 0 means that the leader keeps no session.

@@ -143,3 +143,27 @@ func TestSessionRequest(t *testing.T) {
 		t.Errorf("request %+v, want version 12 with the topic's name", req)
 	}
 }
+
+// A large request names each forgotten topic once, and an idle session keeps none of its buffers.
+func TestIdleSessionFreesItsBuffers(t *testing.T) {
+	s, c := sessionOf(t)
+	var all []*fetchedPartition
+	for i := range int32(manyPartitions) {
+		all = append(all, &fetchedPartition{p: c[0].p, role: c[0].role, target: fetchTarget{topicKey{id: tID}, i}})
+		s.add(all[i])
+	}
+	named(&s)
+	s.responded(77)
+	for _, c := range all[1:] {
+		s.remove(c)
+	}
+	if _, forgotten := named(&s); len(forgotten) != manyPartitions-1 || len(s.req.ForgottenTopics) != 1 {
+		t.Errorf("the request forgets %d partitions in %d topics, want %d in one", len(forgotten), len(s.req.ForgottenTopics), manyPartitions-1)
+	}
+	expectNamed(t, &s, "idle", nil, nil)
+	if kept := cap(s.changed) + cap(s.req.Topics) + cap(s.req.ForgottenTopics); kept > 0 {
+		t.Errorf("the idle session keeps room for %d entries", kept)
+	}
+	s.add(all[0])
+	expectNamed(t, &s, "afterwards", []string{"t-0"}, nil)
+}

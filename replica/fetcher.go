@@ -81,7 +81,6 @@ func newFetcher(g *fetcherGroup, number int, fs *fetchers) *fetcher {
 		session:    newFetchSession(),
 		partitions: map[*Partition]*fetchedPartition{},
 		byTarget:   map[fetchTarget]*fetchedPartition{},
-		delays:     delays{delayed: map[*fetchedPartition]time.Time{}},
 		lagging:    map[*fetchedPartition]struct{}{},
 		inDoubt:    map[*fetchedPartition]*doubtCheck{},
 		backlogs:   backlogs{active: map[*fetchedPartition]struct{}{}, steps: fs.sizes.CopySteps, producers: &g.producers},
