@@ -16,6 +16,7 @@ const recoveringLeader = 1
 // leaderAndISR makes this broker the leader or a follower of partitions.
 func (h *fromController) leaderAndISR(ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest, resp *kmsg.LeaderAndISRResponse) error {
 	changes := roleChanges(r.Header.Version, req)
+	req.PartitionStates, req.TopicStates = nil, nil // they take more memory than changes, and a first request takes seconds
 	errs, err := h.applyRoles(ctx, r, req, changes)
 	if err == nil {
 		h.received.Roles.Store(req.BrokerEpoch)

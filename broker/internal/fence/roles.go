@@ -2,6 +2,7 @@ package fence
 
 import (
 	"context"
+	"slices"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -12,14 +13,7 @@ import (
 // CheckRoles gives up the leaderships that the controller has moved, according to ZooKeeper. The view gets their new states, so
 // clients find the new leaders.
 func (b *Broker) CheckRoles(ctx context.Context) error {
-	var led []protocol.TopicPartition
-	var epochs []int32
-	for p := range b.Replicas.All() {
-		if epoch, leads := p.Leads(); leads {
-			led, epochs = append(led, p.TopicPartition()), append(epochs, epoch)
-		}
-	}
-	entries, err := b.Topics.PartitionStates(ctx, led)
+	entries, err := b.movedAway(ctx)
 	if err != nil {
 		return err
 	}
@@ -27,9 +21,9 @@ func (b *Broker) CheckRoles(ctx context.Context) error {
 	var changes []replica.RoleChange
 	var updates []cluster.TopicUpdate
 	indexes := map[string]int{}
-	for i, e := range entries {
+	for _, e := range entries {
 		known, inView := view.Partition(e.TopicPartition)
-		if e.Err != nil || !inView || e.State.Leader == b.ID || e.State.LeaderEpoch <= epochs[i] {
+		if !inView {
 			continue
 		}
 		topic, _ := view.Topic(e.Topic)
@@ -44,6 +38,34 @@ func (b *Broker) CheckRoles(ctx context.Context) error {
 	b.View.Refresh(updates)
 	b.Replicas.Roles.GiveUp(ctx, changes)
 	return nil
+}
+
+// statesAtATime is how many states of partitions are read together. It fills the pipeline to ZooKeeper. A read takes
+// about 1 KB until all of them have ended.
+const statesAtATime = 4096
+
+// movedAway returns the states of the partitions that this broker leads, and that have a newer leader in ZooKeeper.
+func (b *Broker) movedAway(ctx context.Context) (moved []zkmeta.PartitionEntry, err error) {
+	var led []protocol.TopicPartition
+	var epochs []int32
+	for p := range b.Replicas.All() {
+		if epoch, leads := p.Leads(); leads {
+			led, epochs = append(led, p.TopicPartition()), append(epochs, epoch)
+		}
+	}
+	for part := range slices.Chunk(led, statesAtATime) {
+		entries, err := b.Topics.PartitionStates(ctx, part)
+		if err != nil {
+			return nil, err
+		}
+		for i, e := range entries {
+			if e.Err == nil && e.State.Leader != b.ID && e.State.LeaderEpoch > epochs[i] {
+				moved = append(moved, e)
+			}
+		}
+		epochs = epochs[len(part):]
+	}
+	return moved, nil
 }
 
 func roleOf(e zkmeta.PartitionEntry, id protocol.TopicID, replicas []int32) replica.RoleChange {
