@@ -29,7 +29,7 @@ func (m *merger) merge(u TopicUpdate) {
 		known = old.Partitions
 	case old.ID.IsZero():
 		known = old.Partitions
-	case onlyDeletions(u.Partitions):
+	case u.OnlyDeletes():
 		return // an old deletion; the topic has been created again since
 	default:
 		// A different id means a different topic. Keep nothing of the old one.
@@ -51,8 +51,9 @@ func (m *merger) merge(u TopicUpdate) {
 	m.put(&Topic{Name: u.Name, ID: id, Partitions: partitions}, before)
 }
 
-func onlyDeletions(partitions []Partition) bool {
-	return !slices.ContainsFunc(partitions, func(p Partition) bool { return p.Leader != LeaderDuringDelete })
+// OnlyDeletes reports whether all partitions of the update are being deleted.
+func (u TopicUpdate) OnlyDeletes() bool {
+	return !slices.ContainsFunc(u.Partitions, func(p Partition) bool { return p.Leader != LeaderDuringDelete })
 }
 
 // mergePartitions merges two lists into a new one, sorted by partition. changes may be in

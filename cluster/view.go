@@ -58,7 +58,7 @@ func (s *Snapshot) Sleep(ctx context.Context, d time.Duration) error {
 }
 
 // Apply merges an update and returns the partitions that it removed. The caller has checked
-// the controller epoch.
+// the controller epoch. The view may reorder and keep the lists of partitions in u.
 func (v *View) Apply(u Update) (removed []protocol.TopicPartition) {
 	v.replace(func(m *merger) {
 		m.next.controllerID, m.next.controllerEpoch = u.ControllerID, u.ControllerEpoch

@@ -43,7 +43,7 @@ type fromController struct {
 // again is up to date.
 type Received struct {
 	Brokers    atomic.Int64 // of an UpdateMetadata request; of a state in parts, only the last counts
-	Partitions atomic.Int64 // of such a request with partitions
+	Partitions atomic.Int64 // of such a request with states of partitions; deletions come before the whole state
 	Roles      atomic.Int64 // of a LeaderAndIsr request
 }
 

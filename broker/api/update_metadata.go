@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -51,6 +52,7 @@ func (h *fromController) applyMetadata(r *server.Request, req updatemetadata.Req
 	before := h.view.Snapshot()
 	update := req.Update(before)
 	topics := update.Topics
+	hasStates := slices.ContainsFunc(topics, func(t cluster.TopicUpdate) bool { return !t.OnlyDeletes() })
 	gone := h.view.Apply(update)
 	// Delete the offsets before the next request, which may create a topic of the same name.
 	after := h.view.Snapshot()
@@ -61,7 +63,7 @@ func (h *fromController) applyMetadata(r *server.Request, req updatemetadata.Req
 	if req.Step == updatemetadata.NoStep || req.Step == updatemetadata.StepLast {
 		h.received.Brokers.Store(req.BrokerEpoch)
 	}
-	if req.Step == updatemetadata.NoStep && len(topics) > 0 || req.Step == updatemetadata.StepLast {
+	if req.Step == updatemetadata.NoStep && hasStates || req.Step == updatemetadata.StepLast {
 		h.received.Partitions.Store(req.BrokerEpoch)
 	}
 	return nil
