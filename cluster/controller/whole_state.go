@@ -9,9 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 )
 
-// maxBuckets is the most checksums that a broker compares. They take 8 KiB.
-const maxBuckets = 1024
-
 // wholeState has the states of all partitions at one moment, encoded once. It is immutable. The outboxes that need it share
 // it, and it is freed when the last has sent it.
 type wholeState struct {
@@ -26,7 +23,7 @@ type wholeState struct {
 func (s *shared) encodeWholeState(deferred map[*partition]bool, changed func(*partition) bool) *wholeState {
 	buckets := 1
 	if s.st.partitions > s.cfg.batchPartitions {
-		buckets = min(len(s.st.topics), maxBuckets)
+		buckets = min(len(s.st.topics), updatemetadata.MaxBuckets)
 	}
 	e := wholeStateEncoder{st: s.st, batchPartitions: s.cfg.batchPartitions, changed: changed, deferred: deferred}
 	e.whole = &wholeState{number: s.st.updates, checksums: make(updatemetadata.Checksums, buckets)}
@@ -49,7 +46,7 @@ type wholeStateEncoder struct {
 	deferred        map[*partition]bool
 	whole           *wholeState
 
-	// These buffers are used again and again.
+	// These are buffers for the current bucket and topic.
 	bucket          updatemetadata.Topics
 	all, changeOnly updatemetadata.Partitions
 }

@@ -68,16 +68,21 @@ func Decode(version int16, body []byte) (Request, error) {
 	return req, nil
 }
 
-// decodeStep treats an unknown step as an ordinary request.
+// decodeStep treats an unknown step as an ordinary request. It drops checksums if they are too many, and the controller then
+// sends all buckets.
 func decodeStep(field []byte) (Step, Checksums) {
 	if len(field) == 0 || Step(field[0]) > StepLast {
 		return NoStep, nil
 	}
+	step, rest := Step(field[0]), field[1:]
+	if len(rest) > MaxBuckets*checksumSize {
+		return step, nil
+	}
 	var sums Checksums
-	for rest := field[1:]; len(rest) >= checksumSize; rest = rest[checksumSize:] {
+	for ; len(rest) >= checksumSize; rest = rest[checksumSize:] {
 		sums = append(sums, uint64(wire.Int64(rest)))
 	}
-	return Step(field[0]), sums
+	return step, sums
 }
 
 type decoder struct {

@@ -29,6 +29,9 @@ const (
 	StepLast
 )
 
+// MaxBuckets is the most checksums that a broker compares. They take 8 KiB.
+const MaxBuckets = 1024
+
 // Checksums has a checksum for each bucket of topics. It covers all that UpdateMetadata says about them.
 type Checksums []uint64
 

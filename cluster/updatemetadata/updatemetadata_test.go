@@ -210,3 +210,13 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+// Anybody can send a request, and the broker has reserved no memory for checksums.
+func TestTooManyChecksums(t *testing.T) {
+	for sent, want := range map[int]int{MaxBuckets: MaxBuckets, MaxBuckets + 1: 0} {
+		got, err := Decode(Version, encode(Request{Step: StepCompare, Checksums: make(Checksums, sent)}))
+		if err != nil || got.Step != StepCompare || len(got.Checksums) != want {
+			t.Errorf("%d checksums: step %d with %d checksums, error %v; want %d", sent, got.Step, len(got.Checksums), err, want)
+		}
+	}
+}
