@@ -67,13 +67,16 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 	if q.allPartitions > smallFetch {
 		cost = int64(fetchCost * q.allPartitions)
 	}
-	short := cost > 0 && !work.TryAdd(cost)
-	if short {
+	reserved := false // then the handler holds memory that other requests wait for
+	switch {
+	case cost == 0:
+	case work.TryAdd(cost):
+		defer work.Add(-cost)
+	default:
 		if err := r.Reserve(ctx, int(cost)); err != nil {
 			return err
 		}
-	} else if cost > 0 {
-		defer work.Add(-cost)
+		reserved = true
 	}
 	few := fetchPartitions.Get().(*[fetch.FewResults]fetch.PartitionRequest)
 	req := h.request(r, &q, few[:0])
@@ -84,7 +87,7 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 		}
 	}
 	req.FromBroker = fromBroker
-	if !short && !req.Reader.IsFollower() {
+	if !reserved && !req.Reader.IsFollower() {
 		h.awaitRoles(ctx, r, req)
 	}
 	limitFetch(r.Quota(), req)

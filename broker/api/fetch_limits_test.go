@@ -32,10 +32,12 @@ func newFetchWorld(t testing.TB, edit func(*fetch.Config)) *fetchWorld {
 	w := &fetchWorld{}
 	w.world = newWorldWith(t, server.Config{}, func(d *Deps) {
 		edit(&d.Fetch)
-		d.AddBudgets = func(source func() []budget.Usage) { w.sources = append(w.sources, source) }
+		d.AddBudgets = w.add
 	})
 	return w
 }
+
+func (w *fetchWorld) add(source func() []budget.Usage) { w.sources = append(w.sources, source) }
 
 func (w *fetchWorld) usage(name string) budget.Usage {
 	for _, source := range w.sources {

@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/tokens"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -86,7 +87,7 @@ type controllerHandlers struct {
 type replicaHandlers struct {
 	replicas *replica.Replicas
 	store    *storage.Store
-	searches searchMemory
+	searches budget.Memory // of the ListOffsets requests that wait for tiered storage
 	codes    codes
 }
 

@@ -29,22 +29,15 @@ type remoteSearch struct {
 	out       *kmsg.ListOffsetsResponseTopicPartition
 }
 
-// searchMemory counts the memory of the requests that wait for their searches.
-type searchMemory struct {
-	budget.Counter
-	budget.Shortages
-}
-
-func (m *searchMemory) budgets() []budget.Usage {
-	return []budget.Usage{m.Usage("remote_searches", m.Limit, m.Used())}
+func (h *replicaHandlers) budgets() []budget.Usage {
+	return []budget.Usage{h.searches.Usage("remote_searches")}
 }
 
 // searchRemote runs searches, and waits for them. Meanwhile the request does not count for the route's MaxConcurrent.
 // If there is no memory for the wait, the partitions keep their retriable error.
 func (h *replicaHandlers) searchRemote(ctx context.Context, r *server.Request, req *kmsg.ListOffsetsRequest, searches []remoteSearch) {
 	cost := int64(len(r.Body) * bodyCost)
-	if !h.searches.TryAdd(cost) {
-		h.searches.Refused()
+	if !h.searches.Take(cost) {
 		return
 	}
 	defer h.searches.Add(-cost)

@@ -146,7 +146,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	fetchHandler.followerWork.Limit = d.FetchWorkBytes
 	if d.AddBudgets != nil {
 		d.AddBudgets(sessions.Budgets)
-		d.AddBudgets(replicas.searches.budgets)
+		d.AddBudgets(replicas.budgets)
 	}
 	controller := &controllerHandlers{controller: d.Controller, view: d.View, codes: codes}
 	from := &fromController{brokerEpoch: d.BrokerEpoch, view: d.View, replicas: d.Replicas, coordinators: d.Coordinators, codes: codes,

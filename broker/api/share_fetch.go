@@ -22,9 +22,9 @@ import (
 // maxShareMemberID is the length of the longest member id: that of a UUID.
 const maxShareMemberID = 36
 
-// maxWaitingAcks is how many partitions a fetch with acknowledgements may name if it waits for records. It keeps their
-// results meanwhile. A larger one gets its response when they are stored, and the member's next fetch waits. All other
-// memory of a waiting fetch follows the size of its session, which package share bounds.
+// A fetch with acknowledgements keeps a result for each of its partitions. So it waits for records only if it names at most
+// maxWaitingAcks partitions. A larger fetch gets its response when the acknowledgements are stored, and the member's next
+// fetch waits. All other memory of a waiting fetch follows the size of its session, which package share bounds.
 const maxWaitingAcks = 64
 
 func hasAcks(p share.PartitionRequest) bool { return len(p.Acks) > 0 }

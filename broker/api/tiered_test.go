@@ -25,13 +25,18 @@ const storeDelay = 100 * time.Millisecond
 
 // withTier runs a test on the topic t. Each partition has the offsets 0 to 9 in the store, and 10 to 14 on the disk.
 func withTier(t *testing.T, partitions int32, test func(*testing.T, *world, *readertest.Bucket)) {
+	withTierAnd(t, partitions, func(*Deps) {}, test)
+}
+
+// withTierAnd is withTier with other dependencies of the handlers.
+func withTierAnd(t *testing.T, partitions int32, edit func(*Deps), test func(*testing.T, *world, *readertest.Bucket)) {
 	synctest.Test(t, func(t *testing.T) {
 		tier := readertest.New(t, remoteconfig.Objects{})
 		tier.Bucket.Set(storeDelay, nil)
 		r := reader.New(reader.Config{Store: tier.Store, Catalog: tier, Settings: readertest.Settings,
 			Limits: reader.Limits{MemoryBytes: 64 << 20, Downloads: 128, Processors: 1}})
 		t.Cleanup(func() { r.Stop(context.Background()) })
-		w := newWorldOn(t, r, server.Config{}, func(*Deps) {})
+		w := newWorldOn(t, r, server.Config{}, edit)
 		w.offload(tier, partitions)
 		test(t, w, tier.Bucket)
 	})
@@ -187,5 +192,36 @@ func TestListOffsetsOfATieredTopic(t *testing.T) {
 		want(replica.EarliestPendingUpload, "0s 0 10 4")
 		want(1800000000000, "0s 0 -1 -1")
 		want(1, "3s 7 -1 -1")
+	})
+}
+
+// A search that finds the budget full gets a retriable error at once. A search that has ended leaves its memory to the next.
+func TestSearchesInTieredStorageAreBounded(t *testing.T) {
+	req := &kmsg.ListOffsetsRequest{Version: 11, ReplicaID: -1, TimeoutMillis: 3000, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t",
+		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: 1700000000003, CurrentLeaderEpoch: 4}}}}}
+	cost := int64(len(req.AppendTo(nil)) * bodyCost)
+	var budgets fetchWorld
+	roomForOne := func(d *Deps) { d.RemoteSearchBytes, d.AddBudgets = 2*cost-1, budgets.add }
+	withTierAnd(t, 1, roomForOne, func(t *testing.T, w *world, _ *readertest.Bucket) {
+		budgets.world = w
+		first := w.connect()
+		w.send(first, req, 11)
+		synctest.Wait()
+		began := time.Now()
+		refused := call[*kmsg.ListOffsetsResponse](w, 11, req).Topics[0].Partitions[0]
+		if took := time.Since(began); took != 0 || !kerr.IsRetriable(kerr.ErrorForCode(refused.ErrorCode)) {
+			t.Errorf("the second search got %+v after %v, want a retriable error at once", refused, took)
+		}
+		if u := budgets.usage("remote_searches"); u.Used != cost || u.Full != 1 {
+			t.Errorf("the usage is %+v, want %d bytes and one refusal", u, cost)
+		}
+		for _, resp := range []kmsg.Response{w.receive(first, req), call[*kmsg.ListOffsetsResponse](w, 11, req)} {
+			if p := resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]; p.ErrorCode != 0 || p.Offset != 3 {
+				t.Errorf("got %+v, want offset 3", p)
+			}
+		}
+		if u := budgets.usage("remote_searches"); u.Used != 0 {
+			t.Errorf("%d bytes are still in use", u.Used)
+		}
 	})
 }

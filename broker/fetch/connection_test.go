@@ -142,3 +142,30 @@ func TestRecordsBelowMinBytes(t *testing.T) {
 		}
 	})
 }
+
+func TestRecordsOfSeveralPartitionsReachMinBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(map[string]int{"t": 20})
+		req := waiting(all("t", 20, 0)...)
+		req.MinBytes = 3
+		result := waits(c.manager(t, 10), t.Context(), req)
+		for _, p := range c.partitions["t"][:3] {
+			synctest.Wait()
+			p.append(1)
+		}
+		if got, took := result(); took != 0 {
+			t.Errorf("after %v: %s; want the records at once", took, show(got))
+		}
+	})
+}
+
+// A spare set that becomes a session no longer counts as a waiting fetch.
+func TestSpareSetBecomesASession(t *testing.T) {
+	c := newCluster(map[string]int{"t": 20})
+	m := c.manager(t, 10)
+	fetch(m, t.Context(), request(0, FinalEpoch, all("t", 20, 0)...))
+	got := fetch(m, t.Context(), request(0, InitialEpoch, all("t", 20, 0)...))
+	if used := m.clients.waiting.Used(); got.SessionID == 0 || used != 0 {
+		t.Errorf("session %d, and %d bytes of waiting fetches; want a session and none", got.SessionID, used)
+	}
+}

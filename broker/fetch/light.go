@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -19,7 +20,7 @@ const (
 	blindThrottle = time.Millisecond
 )
 
-// lightWaits lets fetches wait for whose sets there is no memory. It is safe for concurrent use.
+// lightWaits lets a fetch wait although there is no memory for its set. It is safe for concurrent use.
 //
 // Such a fetch has found no records. It forgets its offsets, and keeps one bit for each partition in a table of watches that
 // all light waits share. When a partition changes or the time is up, it gets the empty response that it would have got at once.
@@ -27,7 +28,7 @@ const (
 //
 // If there is no memory for the bits either, the fetch waits blindly, and its response has no partitions.
 type lightWaits struct {
-	memory    memory
+	memory    budget.Memory
 	consumers watchTables
 	followers watchTables
 	turns     chan struct{} // has an element for each response that is being made: one record can end thousands of waits
@@ -60,8 +61,7 @@ func (l *lightWaits) begin(c *collector) *Delayed {
 	table := tables.enter()
 	watches := table.watchesOf(c.set)
 	w := &lightWait{memory: &l.memory, table: table, delayed: d, blocks: blocksOf(watches), throttle: c.req.Throttle}
-	if !l.memory.TryAdd(w.cost()) {
-		l.memory.Refused()
+	if !l.memory.Take(w.cost()) {
 		table.leave()
 		req.MaxWait = min(req.MaxWait, maxBlindWait)
 		d.respond = func([]Result, time.Duration) Response { return Response{Throttled: blindThrottle} }
@@ -84,7 +84,7 @@ func (l *lightWaits) begin(c *collector) *Delayed {
 
 // lightWait is one fetch that waits lightly.
 type lightWait struct {
-	memory   *memory
+	memory   *budget.Memory
 	table    *watchTable
 	delayed  *Delayed
 	blocks   []blockBits

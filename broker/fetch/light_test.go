@@ -7,6 +7,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/replica"
 )
 
 func noMemoryForSets(cfg *Config) { cfg.WaitingBytes = 0 }
@@ -173,6 +177,43 @@ func TestWaitsBesideFullMemory(t *testing.T) {
 			if got, _ := result(); !hasRecords(got.Results) {
 				t.Errorf("fetch %d got %s, want the record", i, show(got))
 			}
+		}
+	})
+}
+
+// A record that ends one light wait does not make the block forget the others. A follower does not wait for the commit.
+func TestLightWaitsEndOneAfterAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(map[string]int{"t": 40})
+		m, list := c.manager(t, 0, noMemoryForSets), all("t", 40, 0)
+		first, second := waits(m, connect(t), waiting(list[:20]...)), waits(m, connect(t), waiting(list[20:]...))
+		follower := waits(m, connect(t), fromBroker(waiting(list...), 2, 1))
+		expectEnd := func(name string, result func() (Response, time.Duration), partition int, change replica.Changes) {
+			synctest.Wait()
+			c.partitions["t"][partition].changeOf(change, func() {})
+			if _, took := result(); took != 0 {
+				t.Errorf("the %s fetch took %v, want no time", name, took)
+			}
+		}
+		expectEnd("follower's", follower, 0, replica.Appends)
+		expectEnd("first", first, 0, replica.Commits)
+		expectEnd("second", second, 20, replica.Commits)
+	})
+}
+
+// A light wait ends with an empty response, which must not hide an error or a throttled client.
+func TestLightWaitHidesNoErrorAndNoThrottle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(map[string]int{"t": 20})
+		m, p := c.manager(t, 0, noMemoryForSets), c.partitions["t"][3]
+		req := waiting(all("t", 20, 0)...)
+		req.Throttle = func([]Result) time.Duration { return time.Second }
+		if got, _ := waits(m, t.Context(), req)(); got.Throttled != time.Second || len(got.Results) != 0 {
+			t.Errorf("got %+v, want a throttled response without partitions", got)
+		}
+		p.onWatch = func() { p.err = kerr.NotLeaderForPartition }
+		if got, took := waits(m, t.Context(), waiting(all("t", 20, 0)...))(); took != 0 || got.Results[3].Err == nil {
+			t.Errorf("after %v: %s; want the error at once", took, show(got))
 		}
 	})
 }

@@ -49,16 +49,8 @@ type Manager struct {
 // side is the memory of all clients, or of all followers. Neither can take that of the other.
 type side struct {
 	sessions room
-	waiting  memory
+	waiting  budget.Memory
 }
-
-// memory is a budget that refuses what does not fit.
-type memory struct {
-	budget.Counter
-	budget.Shortages
-}
-
-func (m *memory) usage(name string) budget.Usage { return m.Usage(name, m.Limit, m.Used()) }
 
 // New returns a Manager for the partitions of this broker.
 func New(cfg Config, replicas *replica.Replicas) (*Manager, error) {

@@ -17,10 +17,10 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 // Budgets returns the usage of the memory for sessions and for fetches that wait.
 func (m *Manager) Budgets() []budget.Usage {
 	return []budget.Usage{
-		m.clients.sessions.usage("client_fetch_sessions"),
-		m.followers.sessions.usage("follower_fetch_sessions"),
-		m.clients.waiting.usage("client_waiting_fetches"),
-		m.followers.waiting.usage("follower_waiting_fetches"),
-		m.light.memory.usage("light_fetch_waits"),
+		m.clients.sessions.Usage("client_fetch_sessions"),
+		m.followers.sessions.Usage("follower_fetch_sessions"),
+		m.clients.waiting.Usage("client_waiting_fetches"),
+		m.followers.waiting.Usage("follower_waiting_fetches"),
+		m.light.memory.Usage("light_fetch_waits"),
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
@@ -20,9 +21,9 @@ const (
 // room bounds the sessions of all clients, or of all followers. It is safe for concurrent use. A fetch takes its lock
 // only to open a session, or to change its size.
 type room struct {
-	memory    // its usage changes under mu
-	slots     int
-	evictions metrics.Counter
+	budget.Memory // its usage changes under mu
+	slots         int
+	evictions     metrics.Counter
 
 	mu         sync.Mutex
 	members    map[int32]*session
@@ -78,8 +79,7 @@ func (r *room) resize(s *session) bool {
 	if r.members[s.id] != s {
 		return false // it was evicted a moment ago
 	}
-	if !r.TryAdd(cost - s.cost) {
-		r.Refused()
+	if !r.Take(cost - s.cost) {
 		return false
 	}
 	r.partitions += size - s.size
@@ -139,7 +139,8 @@ func (r *room) victims(added *session, active bool) (found []*session) {
 		}
 		worth := s.worth(now)
 		savesMore := slots > 0 && worth != young && s.size < added.size // a slot is of more use to a larger session
-		if yields := worth == abandoned || worth == quiet && active || savesMore; !yields {
+		yields := worth == abandoned || worth == quiet && active || savesMore
+		if !yields {
 			return nil
 		}
 		found = append(found, s)

@@ -1,0 +1,19 @@
+package budget
+
+// Memory is a budget that refuses what does not fit, and counts these refusals. It is safe for concurrent use.
+type Memory struct {
+	Counter
+	Shortages
+}
+
+// Take counts n more bytes if they fit, and reports whether they do.
+func (m *Memory) Take(n int64) bool {
+	if !m.TryAdd(n) {
+		m.Refused()
+		return false
+	}
+	return true
+}
+
+// Usage returns the usage of the budget.
+func (m *Memory) Usage(name string) Usage { return m.Shortages.Usage(name, m.Limit, m.Used()) }
