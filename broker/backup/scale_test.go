@@ -2,9 +2,11 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -131,5 +133,79 @@ func TestRestoreSurvivesLostResponses(t *testing.T) {
 		if err := Restore(t.Context(), zk, s, &Existing{}); err != nil || take(t, zk).Topics != 3 {
 			t.Fatalf("after the loss of response %d: %v", round, err)
 		}
+	}
+}
+
+// A broker that tries to start creates some znodes, even during a restore. Then a multi that is sent again finds one of its
+// znodes, although its first copy has created nothing.
+func TestResentMultiCreatesWhatIsMissing(t *testing.T) {
+	relay := zkmetatest.NewRelay(zkmetatest.Embedded(t).Dial)
+	zk := connect(t, relay.Dial)
+	nodes := []Node{{Path: "/consumers"}, {Path: "/kafka-acl"}, {Path: "/kafka-acl/Topic"}, {Path: "/kafka-acl/Topic/t", Data: []byte("acls")}}
+	if err := createAll(t.Context(), zk, nodes[:1]); err != nil {
+		t.Fatal(err)
+	}
+	first, _ := zkmetatest.Nth(0)
+	relay.LoseRequest(first)
+	if err := createAll(t.Context(), zk, nodes); err != nil {
+		t.Fatal(err)
+	}
+	found, err := Tree(t.Context(), zk, "")
+	if err != nil || text(found) != text(nodes) {
+		t.Errorf("ZooKeeper has %q, %v", text(found), err)
+	}
+}
+
+// withoutMultiRead returns a server that acts like a ZooKeeper before 3.6. That refuses a multiRead, and closes the connection.
+func withoutMultiRead(dial zkmetatest.Dial, refusals *atomic.Int64) zkmetatest.Dial {
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		server, err := dial(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		near, far := net.Pipe()
+		go io.Copy(far, server)
+		go func() {
+			defer far.Close()
+			defer server.Close()
+			for {
+				frame, err := zkproto.ReadFrame(far, zkproto.DefaultMaxFrame, nil)
+				if err != nil {
+					return
+				}
+				if h, _, _ := zkproto.ParseRequest(frame); h.Op == zkproto.OpMultiRead {
+					refusals.Add(1)
+					far.Write(zkproto.AppendResponse(nil, zkproto.ReplyHeader{XID: h.XID, Err: zkproto.ErrUnimplemented}, nil))
+					return
+				}
+				server.Write(append(zkproto.AppendInt(nil, int32(len(frame))), frame...))
+			}
+		}()
+		return near, nil
+	}
+}
+
+func TestBackupAndRestoreWithoutMultiRead(t *testing.T) {
+	var refusals atomic.Int64
+	zk := connect(t, withoutMultiRead(zkmetatest.Embedded(t).Dial, &refusals))
+	cluster := manyTopics(10, 2)
+	if err := createAll(t.Context(), zk, cluster.nodes); err != nil {
+		t.Fatal(err)
+	}
+	saved := take(t, zk)
+	if text(saved.nodes) != text(cluster.nodes) {
+		t.Fatalf("the backup has\n%s", text(saved.nodes))
+	}
+	if err := Restore(t.Context(), zk, saved.snapshot(t), &Existing{}); err != nil {
+		t.Fatal(err)
+	}
+	restored := take(t, zk).nodes
+	for _, n := range cluster.nodes {
+		if find(restored, n.Path) == nil {
+			t.Errorf("%s is missing", n.Path)
+		}
+	}
+	if n := refusals.Load(); n == 0 || n > requestsPerRound {
+		t.Errorf("the server has refused %d requests", n)
 	}
 }

@@ -19,11 +19,21 @@ func createAll(ctx context.Context, zk *session.Client, all []Node) error {
 	for i, n := range all {
 		ops[i] = session.Create(n.Path, n.Data, session.Persistent)
 	}
-	_, results := doInMultis(ctx, zk, ops)
-	for _, r := range results {
-		// A multi is done whole or not at all. So its first copy has created all of its znodes.
-		wasDone := r.Resent && errors.Is(r.Err, session.ErrNodeExists)
-		if r.Err != nil && !wasDone {
+	multis, results := doInMultis(ctx, zk, ops)
+	// A multi that was sent again fails if its first copy was done. But it also fails if a starting broker has created one of
+	// its znodes, and then the others are missing.
+	var again []session.Op
+	for i, r := range results {
+		if r.Err == nil {
+			continue
+		}
+		if !r.Resent {
+			return fmt.Errorf("create znodes: %w", r.Err)
+		}
+		again = append(again, multis[i]...)
+	}
+	for _, r := range zk.Do(ctx, 0, again...) {
+		if r.Err != nil && !errors.Is(r.Err, session.ErrNodeExists) {
 			return fmt.Errorf("create znodes: %w", r.Err)
 		}
 	}
