@@ -118,16 +118,22 @@ func (c *Flags) Action(run func(ctx context.Context, cl Cluster, cmd *cobra.Comm
 
 // AwaitCoordinator calls ask again as long as a group has no coordinator. This is so for a moment after a change
 // of leaders, and when the first group of a cluster begins.
+//
+// It gives up at the deadline that ctx has after the first attempt. The progress of later ones would move that for ever.
 func AwaitCoordinator(ctx context.Context, ask func() error) error {
-	for {
-		err := ask()
-		if !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.NotCoordinator) {
-			return err
+	err := ask()
+	deadline, limited := ctx.Deadline()
+	for lacksCoordinator(err) {
+		if async.Sleep(ctx, 100*time.Millisecond) != nil || limited && time.Now().After(deadline) {
+			break
 		}
-		if async.Sleep(ctx, 100*time.Millisecond) != nil {
-			return err
-		}
+		err = ask()
 	}
+	return err
+}
+
+func lacksCoordinator(err error) bool {
+	return errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator)
 }
 
 // CreationWait is how long a new topic may take, if the brokers do not say whether they create topics.

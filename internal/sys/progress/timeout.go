@@ -8,6 +8,8 @@ import (
 
 // WithTimeout is like [context.WithTimeout], but each report begins the time again. So it limits each step of work
 // that has many, and not their sum. The Deadline of the context moves accordingly.
+//
+// A loop that repeats such work after an error needs a limit of its own, because each attempt begins the time again.
 func WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	c := &movingDeadline{Context: parent, done: make(chan struct{}), deadline: time.Now().Add(timeout)}
 	timer := time.AfterFunc(timeout, func() { c.end(context.DeadlineExceeded) })
