@@ -54,25 +54,34 @@ func (t target) steps(plan *declared.Plan) []step {
 	return append(steps, t.aclSteps(admin.DeleteACLs, removeEarlier, removeLast)...)
 }
 
-// splitACLs separates the ACLs that must exist while the others change. These are denials, which limit grants, and the
-// ACLs of the cluster, which let the user change ACLs.
-func splitACLs(all []admin.ACL) (guards, others []admin.ACL) {
+// aclsPerRequest is how many ACLs brokers write to ZooKeeper within the time of one step.
+const aclsPerRequest = 1000
+
+// splitACLs cuts ACLs into requests, and separates the guards, which must exist while the others change. These are denials, which
+// limit grants, and the ACLs of the cluster, which let the user change ACLs. Those of the cluster are the last request of the guards,
+// and are never cut, because a part of them could lock the user out.
+func splitACLs(all []admin.ACL) (guards, others [][]admin.ACL) {
+	var ofCluster, denials, grants []admin.ACL
 	for _, a := range all {
-		if f := a.Filter(); f.PermissionType == kmsg.ACLPermissionTypeDeny || f.ResourceType == kmsg.ACLResourceTypeCluster {
-			guards = append(guards, a)
-		} else {
-			others = append(others, a)
+		switch f := a.Filter(); {
+		case f.ResourceType == kmsg.ACLResourceTypeCluster:
+			ofCluster = append(ofCluster, a)
+		case f.PermissionType == kmsg.ACLPermissionTypeDeny:
+			denials = append(denials, a)
+		default:
+			grants = append(grants, a)
 		}
 	}
-	return guards, others
+	guards = slices.Collect(slices.Chunk(denials, aclsPerRequest))
+	if len(ofCluster) > 0 {
+		guards = append(guards, ofCluster)
+	}
+	return guards, slices.Collect(slices.Chunk(grants, aclsPerRequest))
 }
 
-func (t target) aclSteps(change func(context.Context, kmsg.Requestor, []admin.ACL) error, batches ...[]admin.ACL) (steps []step) {
-	const aclsPerRequest = 1000 // brokers write them to ZooKeeper within the time of one step
-	for _, all := range batches {
-		for batch := range slices.Chunk(all, aclsPerRequest) {
-			steps = append(steps, step{t.checkMayChangeACLs, func(ctx context.Context) error { return change(ctx, t, batch) }})
-		}
+func (t target) aclSteps(change func(context.Context, kmsg.Requestor, []admin.ACL) error, first, then [][]admin.ACL) (steps []step) {
+	for _, batch := range slices.Concat(first, then) {
+		steps = append(steps, step{t.checkMayChangeACLs, func(ctx context.Context) error { return change(ctx, t, batch) }})
 	}
 	return steps
 }
