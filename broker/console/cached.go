@@ -20,6 +20,8 @@ type cached[T any] struct {
 	mu   sync.Mutex
 	kept *reading[T]   // nil if there is none
 	step progress.Step // of the reading that runs; empty unless it has reported progress
+	// outdated says that forget was called since the latest reading began.
+	outdated bool
 }
 
 // reading is a value, or the reason why nothing could be read.
@@ -68,7 +70,7 @@ func (c *cached[T]) read(ctx context.Context, admit admitFunc, keep time.Duratio
 		return value, err
 	}
 	defer release()
-	begun := time.Now()
+	begun := c.begin()
 	ctx, cancel := progress.WithTimeout(ctx, stepLimit)
 	defer cancel()
 	value, err = read(ctx)
@@ -76,7 +78,7 @@ func (c *cached[T]) read(ctx context.Context, admit admitFunc, keep time.Duratio
 		keep = max(keep, keepFactor*time.Since(begun))
 	}
 	result := &reading[T]{value, err}
-	c.set(result)
+	c.keep(result)
 	expiring := weak.Make(result) // the timer must not keep what an action has dropped
 	time.AfterFunc(keep, func() { c.drop(expiring.Value()) })
 	return value, err
@@ -109,8 +111,26 @@ func (c *cached[T]) drop(r *reading[T]) {
 	}
 }
 
-func (c *cached[T]) set(r *reading[T]) {
+// begin notes that a reading begins, and returns the time.
+func (c *cached[T]) begin() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.kept = r
+	c.outdated = false
+	return time.Now()
+}
+
+// forget drops the value. If a reading runs, only those who wait for it get its value.
+func (c *cached[T]) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.kept = nil
+	c.outdated = true
+}
+
+func (c *cached[T]) keep(r *reading[T]) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.outdated {
+		c.kept = r
+	}
 }

@@ -108,3 +108,17 @@ func TestPagesOfALargeCluster(t *testing.T) {
 		}
 	}
 }
+
+// A long reading is kept for long, so it must not be one that began before an action.
+func TestReadingFromBeforeAnActionIsNotKept(t *testing.T) {
+	var s session
+	for want := 1; want <= 2; want++ {
+		got, err := s.groups.get(t.Context(), time.Hour, func(context.Context) (*groupList, error) {
+			s.forget()
+			return &groupList{Notes: make([]string, want)}, nil
+		})
+		if err != nil || len(got.Notes) != want {
+			t.Errorf("page %d has reading %d, %v", want, len(got.Notes), err)
+		}
+	}
+}

@@ -51,11 +51,11 @@ type session struct {
 
 // forget drops the lists that an action may have changed.
 func (s *session) forget() {
-	s.metadata.set(nil)
-	s.overview.set(nil)
-	s.groups.set(nil)
-	s.queues.set(nil)
-	s.relays.set(nil)
+	s.metadata.forget()
+	s.overview.forget()
+	s.groups.forget()
+	s.queues.forget()
+	s.relays.forget()
 }
 
 var errEnded = errors.New("the session has ended")
