@@ -20,20 +20,23 @@ type assignment struct {
 type node struct {
 	Broker
 	alive      bool
-	isTarget   bool    // it can get replicas
-	weight     int64   // of all its replicas, also of those that the plan is not about
-	incoming   int64   // bytes that it has to copy
-	partitions []int32 // indexes of assignment.partitions, in order
-	leaders    int     // the partitions that have it as their preferred leader
+	isTarget   bool     // it can get replicas
+	weight     int64    // of all its replicas, also of those that the plan is not about
+	incoming   int64    // bytes that it has to copy
+	partitions indexSet // of assignment.partitions
+	weighted   int      // how many of these have a weight
+	leaders    int      // the partitions that have it as their preferred leader
 }
 
 // partition is a partition of an assignment.
 type partition struct {
 	*Partition
-	index int32
+	index  int32
+	leader int32 // a copy of Leader, so that a walk through all partitions need not read Partition
 	// weight is the size, or 0 if the partition is too small to matter for the bytes of a broker. Such partitions
 	// are spread by their number.
 	weight   int64
+	before   []*node // the brokers of Replicas
 	assigned []*node // its replicas, the preferred leader first
 	pinned   bool    // it must stay as it is
 }
@@ -56,20 +59,19 @@ func newAssignment(c Cluster, named []int32, chosen func(ID) bool) (*assignment,
 	for _, p := range c.Partitions {
 		total += p.Bytes
 	}
-	for i := range c.Partitions {
-		p := &partition{Partition: &c.Partitions[i], assigned: make([]*node, 0, len(c.Partitions[i].Replicas))}
-		if p.Bytes >= total/int64(len(c.Partitions))/smallDivisor {
-			p.weight = p.Bytes
+	weightOf := func(p *Partition) int64 {
+		if p.Bytes < total/int64(len(c.Partitions))/smallDivisor {
+			return 0
 		}
+		return p.Bytes
+	}
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
 		for _, id := range p.Replicas {
 			if a.byID[id] == nil {
 				a.byID[id] = &node{Broker: Broker{ID: id}}
 			}
-			a.byID[id].weight += p.weight
-			p.assigned = append(p.assigned, a.byID[id])
-		}
-		if len(p.assigned) > 0 && chosen(p.ID) {
-			a.partitions = append(a.partitions, p)
+			a.byID[id].weight += weightOf(p)
 		}
 	}
 	for _, id := range named {
@@ -81,15 +83,63 @@ func newAssignment(c Cluster, named []int32, chosen func(ID) bool) (*assignment,
 		a.nodes = append(a.nodes, n)
 	}
 	slices.SortFunc(a.nodes, func(x, y *node) int { return cmp.Compare(x.ID, y.ID) })
-	slices.SortFunc(a.partitions, func(x, y *partition) int { return cmp.Or(cmp.Compare(y.Bytes, x.Bytes), x.Compare(y.ID)) })
-	for i, p := range a.partitions {
-		p.index = int32(i)
-		p.assigned[0].leaders++
-		for _, n := range p.assigned {
-			n.partitions = append(n.partitions, p.index)
-		}
+	// They are made in their order, so that a walk through them reads memory in its order.
+	sorted := largestFirst(c.Partitions, chosen)
+	a.partitions = make([]*partition, 0, len(sorted))
+	for _, sized := range sorted {
+		a.add(sized.partition, weightOf(sized.partition))
 	}
 	return a, nil
+}
+
+// sizedPartition repeats the size of a partition, so that a sort finds it in the list.
+type sizedPartition struct {
+	bytes     int64
+	partition *Partition
+}
+
+// largestFirst returns the chosen partitions that have replicas.
+func largestFirst(all []Partition, chosen func(ID) bool) []sizedPartition {
+	sorted := make([]sizedPartition, 0, len(all))
+	for i := range all {
+		if p := &all[i]; len(p.Replicas) > 0 && chosen(p.ID) {
+			sorted = append(sorted, sizedPartition{p.Bytes, p})
+		}
+	}
+	slices.SortFunc(sorted, func(x, y sizedPartition) int {
+		if x.bytes != y.bytes {
+			return cmp.Compare(y.bytes, x.bytes)
+		}
+		return x.partition.Compare(y.partition.ID)
+	})
+	return sorted
+}
+
+// add appends a partition to those that the plan is about. The weights of its brokers include it already.
+func (a *assignment) add(given *Partition, weight int64) {
+	p := &partition{Partition: given, index: int32(len(a.partitions)), leader: given.Leader, weight: weight}
+	p.before = make([]*node, len(p.Replicas))
+	for i, id := range p.Replicas {
+		p.before[i] = a.byID[id]
+		p.before[i].add(p)
+	}
+	p.assigned = slices.Clone(p.before)
+	p.assigned[0].leaders++
+	a.partitions = append(a.partitions, p)
+}
+
+func (n *node) add(p *partition) {
+	n.partitions.add(p.index)
+	if p.weight > 0 {
+		n.weighted++
+	}
+}
+
+func (n *node) remove(p *partition) {
+	n.partitions.remove(p.index)
+	if p.weight > 0 {
+		n.weighted--
+	}
 }
 
 // Compare orders partitions by topic and number.
@@ -120,14 +170,12 @@ func (a *assignment) replace(p *partition, from, to *node) {
 	}
 	p.assigned[0].leaders++
 	if from != nil {
-		at, _ := slices.BinarySearch(from.partitions, p.index)
-		from.partitions = slices.Delete(from.partitions, at, at+1)
+		from.remove(p)
 		from.weight -= p.weight
 		from.incoming -= p.bytesFor(from)
 	}
 	if to != nil {
-		at, _ := slices.BinarySearch(to.partitions, p.index)
-		to.partitions = slices.Insert(to.partitions, at, p.index)
+		to.add(p)
 		to.weight += p.weight
 		to.incoming += p.bytesFor(to)
 	}
@@ -144,7 +192,7 @@ func (a *assignment) setPreferredLeader(p *partition, n *node) {
 
 // bytesFor returns what a broker must copy to have a replica.
 func (p *partition) bytesFor(n *node) int64 {
-	if slices.Contains(p.Replicas, n.ID) {
+	if slices.Contains(p.before, n) {
 		return 0
 	}
 	return p.Bytes
@@ -152,7 +200,15 @@ func (p *partition) bytesFor(n *node) int64 {
 
 func (p *partition) isOn(n *node) bool { return slices.Contains(p.assigned, n) }
 
-func (p *partition) hasNewLeader() bool { return p.assigned[0].ID != p.Replicas[0] }
+func (p *partition) hasNewLeader() bool { return p.assigned[0] != p.before[0] }
+
+func (p *partition) hasChanged() bool { return !slices.Equal(p.assigned, p.before) }
+
+// needsElection reports whether the preferred leader does not lead, and could.
+func (p *partition) needsElection() bool {
+	preferred := p.assigned[0]
+	return !p.pinned && preferred.isTarget && p.leader != preferred.ID && slices.Contains(p.ISR, preferred.ID)
+}
 
 // inRack counts the replicas in a rack, without the one on a broker.
 func (p *partition) inRack(rack string, without *node) (count int) {
@@ -167,7 +223,7 @@ func (p *partition) inRack(rack string, without *node) (count int) {
 // hasRoom reports whether the broker keeps a tenth of its free space with this replica. Replicas that leave make no
 // room, because they may leave last.
 func (n *node) hasRoom(p *partition) bool {
-	return n.Free < 0 || slices.Contains(p.Replicas, n.ID) || n.Free > 0 && n.incoming+p.Bytes <= n.Free-n.Free/10 && n.fitsOneDirectory(p)
+	return n.Free < 0 || slices.Contains(p.before, n) || n.Free > 0 && n.incoming+p.Bytes <= n.Free-n.Free/10 && n.fitsOneDirectory(p)
 }
 
 func (n *node) fitsOneDirectory(p *partition) bool { return n.Largest == 0 || p.Bytes <= n.Largest }
@@ -185,27 +241,31 @@ func (p *partition) keepsRacks(from *node, rack string) bool {
 // elections, it includes partitions that only lack their preferred leader.
 func (a *assignment) plan(elections bool) (Plan, error) {
 	plan := Plan{Moves: []Move{}}
-	after := map[ID][]int32{}
+	changes := a.unchangedLoads()
 	for _, p := range a.partitions {
-		m := Move{ID: p.ID, From: p.Replicas, To: ids(p.assigned)}
-		if slices.Equal(m.From, m.To) && !(elections && !p.pinned && p.assigned[0].isTarget && p.Leader != m.To[0] && slices.Contains(p.ISR, m.To[0])) {
+		if !p.hasChanged() && !(elections && p.needsElection()) {
 			continue
 		}
-		if err := a.check(p); err != nil {
+		if err := p.check(); err != nil {
 			return Plan{}, err
 		}
+		m := Move{ID: p.ID, From: p.Replicas, To: ids(p.assigned)}
 		m.Bytes = p.Bytes * int64(len(m.Added()))
 		plan.Moves = append(plan.Moves, m)
 		plan.Bytes += m.Bytes
-		after[p.ID] = m.To
+		changes.move(p)
 	}
 	slices.SortFunc(plan.Moves, func(x, y Move) int { return x.Compare(y.ID) })
-	plan.Brokers, plan.FewerRacks = a.changes(after), a.cluster.fewerRacks(plan.Moves)
+	plan.Brokers = make([]Change, len(a.nodes))
+	for i, n := range a.nodes {
+		plan.Brokers[i] = *changes[n.ID]
+	}
+	plan.FewerRacks = a.cluster.fewerRacks(plan.Moves)
 	return plan, nil
 }
 
-func (a *assignment) check(p *partition) error {
-	if p.Leader < 0 {
+func (p *partition) check() error {
+	if p.leader < 0 {
 		return fmt.Errorf("partition %s has no leader to copy from: start one of its brokers (%s), or see gracchus topic elect --help", p.ID, List(p.Replicas))
 	}
 	for _, n := range p.assigned {
@@ -213,11 +273,7 @@ func (a *assignment) check(p *partition) error {
 			return fmt.Errorf("partition %s would keep its replica on broker %d, which does not run, so its move would not end: start or decommission that broker", p.ID, n.ID)
 		}
 	}
-	before := make([]*node, len(p.Replicas))
-	for i, id := range p.Replicas {
-		before[i] = a.byID[id]
-	}
-	if had, has := racks(before), racks(p.assigned); has < min(had, len(p.assigned)) {
+	if had, has := racks(p.before), racks(p.assigned); has < min(had, len(p.assigned)) {
 		return fmt.Errorf("too few racks: partition %s is in %d racks, and the brokers that can have it are in %d: add a broker in another rack, or add --ignore-racks", p.ID, had, has)
 	}
 	return nil
@@ -252,26 +308,42 @@ func (c Cluster) fewerRacks(moves []Move) (partitions []ID) {
 	return partitions
 }
 
-// changes returns the loads of all brokers. after has the replicas of the partitions that move.
-func (a *assignment) changes(after map[ID][]int32) []Change {
-	all := make([]Change, len(a.nodes))
-	byID := map[int32]*Change{}
-	for i, n := range a.nodes {
-		all[i].ID, byID[n.ID] = n.ID, &all[i]
+// loadChanges has the loads of all brokers by id.
+type loadChanges map[int32]*Change
+
+// unchangedLoads returns the loads for a plan without moves.
+func (a *assignment) unchangedLoads() loadChanges {
+	all := loadChanges{}
+	for _, n := range a.nodes {
+		all[n.ID] = &Change{ID: n.ID}
 	}
 	for _, p := range a.cluster.Partitions {
-		to, leader := p.Replicas, p.Leader
-		if moved, ok := after[p.ID]; ok {
-			to, leader = moved, moved[0]
-		}
 		for _, id := range p.Replicas {
-			byID[id].Before.Add(p.Bytes, id == p.Leader)
-		}
-		for _, id := range to {
-			byID[id].After.Add(p.Bytes, id == leader)
+			all[id].Before.Add(p.Bytes, id == p.Leader)
 		}
 	}
+	for _, c := range all {
+		c.After = c.Before
+	}
 	return all
+}
+
+// move counts a partition on its assigned brokers instead of its former ones.
+func (all loadChanges) move(p *partition) {
+	for _, n := range p.before {
+		all[n.ID].After.remove(p.Bytes, n.ID == p.leader)
+	}
+	for _, n := range p.assigned {
+		all[n.ID].After.Add(p.Bytes, n == p.assigned[0])
+	}
+}
+
+func (l *Load) remove(bytes int64, leads bool) {
+	l.Bytes -= bytes
+	l.Replicas--
+	if leads {
+		l.Leaders--
+	}
 }
 
 // Add counts a replica.

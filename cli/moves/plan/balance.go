@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"sort"
 )
@@ -19,12 +20,13 @@ func (a *assignment) balanceBytes() {
 	for _, n := range a.targets {
 		total += n.weight
 	}
-	mean, count := total/int64(len(a.targets)), a.evenBounds(a.weightedReplicas).low
+	mean, count := total/int64(len(a.targets)), a.evenBounds(func(n *node) int { return n.weighted }).low
+	barred := newBarredReplicas(a.partitions)
 	for moved := true; moved; {
 		moved = false
 		round := balanceRound{
 			assignment: a, mean: mean, tolerance: mean / toleranceDivisor, count: count,
-			order: slices.Clone(a.targets), stuck: map[*node]bool{}, tried: map[[2]*node]bool{}, open: map[wayToRack]bool{},
+			order: slices.Clone(a.targets), stuck: map[*node]bool{}, tried: map[[2]*node]bool{}, barred: barred,
 		}
 		for round.step() {
 			moved = true
@@ -58,25 +60,52 @@ type balanceRound struct {
 	order           []*node // the emptiest first
 	stuck           map[*node]bool
 	tried           map[[2]*node]bool
-	open            map[wayToRack]bool
+	barred          barredReplicas
 }
 
-// wayToRack leads from a broker to all brokers of a rack.
-type wayToRack struct {
+// barredReplicas counts the replicas with a weight that must not move from a broker to a rack. With as many racks as replicas, none
+// can leave its rack. The count shows that without a walk through all replicas of the broker.
+type barredReplicas map[brokerAndRack]int
+
+type brokerAndRack struct {
 	from *node
 	rack string
 }
 
-// isOpen reports whether the racks let any replica with a weight take a way. With as many racks as replicas, none can leave its
-// rack. That takes a walk through all replicas of the broker, so a round finds it out once, and not for each broker of the rack.
-func (r *balanceRound) isOpen(way wayToRack) bool {
-	open, known := r.open[way]
-	if !known {
-		weighted := way.from.partitions[:r.weightedReplicas(way.from)]
-		open = slices.ContainsFunc(weighted, func(i int32) bool { return r.partitions[i].keepsRacks(way.from, way.rack) })
-		r.open[way] = open
+func newBarredReplicas(partitions []*partition) barredReplicas {
+	barred := barredReplicas{}
+	for _, p := range partitions {
+		if p.weight > 0 {
+			barred.add(p, 1)
+		}
 	}
-	return open
+	return barred
+}
+
+// add counts the replicas of a partition, or subtracts them if sign is −1. Only the rack of another replica can be barred.
+func (b barredReplicas) add(p *partition, sign int) {
+	for i, other := range p.assigned {
+		if slices.ContainsFunc(p.assigned[:i], func(n *node) bool { return n.Rack == other.Rack }) {
+			continue
+		}
+		for _, from := range p.assigned {
+			if !p.keepsRacks(from, other.Rack) {
+				b[brokerAndRack{from, other.Rack}] += sign
+			}
+		}
+	}
+}
+
+// racksAllow reports whether the racks let any replica with a weight move between two brokers.
+func (r *balanceRound) racksAllow(from, to *node) bool {
+	return r.barred[brokerAndRack{from, to.Rack}] < from.weighted
+}
+
+// move moves a replica with a weight.
+func (r *balanceRound) move(p *partition, from, to *node) {
+	r.barred.add(p, -1)
+	r.replace(p, from, to)
+	r.barred.add(p, 1)
 }
 
 // step makes a move for the broker that is farthest from the average and has one. It reports whether it has moved.
@@ -101,8 +130,8 @@ func (r *balanceRound) step() bool {
 			if from.weight-to.weight <= r.tolerance {
 				break
 			}
-			if pair := [2]*node{from, to}; !r.tried[pair] && r.isOpen(wayToRack{from, to.Rack}) {
-				if r.moveOne(from, to) || r.swap(from, to) {
+			if pair := [2]*node{from, to}; !r.tried[pair] {
+				if r.racksAllow(from, to) && (r.moveOne(from, to) || r.swap(from, to)) {
 					return true
 				}
 				r.tried[pair] = true
@@ -112,24 +141,19 @@ func (r *balanceRound) step() bool {
 	}
 }
 
-// weightedReplicas counts the replicas of a broker that have a weight.
-func (a *assignment) weightedReplicas(n *node) int {
-	return sort.Search(len(n.partitions), func(i int) bool { return a.partitions[n.partitions[i]].weight == 0 })
-}
-
 // moveOne moves the replica that best brings one of two brokers to the average.
 func (r *balanceRound) moveOne(from, to *node) bool {
 	gap := from.weight - to.weight
 	ideal := min(max(min(from.weight-r.mean, r.mean-to.weight), r.tolerance), gap/2)
 	// A broker that got only the largest partitions would have too few to lead its share.
-	if missing := r.count - r.weightedReplicas(to); missing > 0 && to.weight < r.mean {
+	if missing := r.count - to.weighted; missing > 0 && to.weight < r.mean {
 		ideal = min(ideal, (r.mean-to.weight)/int64(missing))
 	}
-	at := sort.Search(len(from.partitions), func(i int) bool { return r.partitions[from.partitions[i]].weight <= ideal })
+	at := int32(sort.Search(len(r.partitions), func(i int) bool { return r.partitions[i].weight <= ideal }))
 	// first returns the nearest replica in one direction that can move.
-	first := func(i, direction int) *partition {
-		for ; i >= 0 && i < len(from.partitions); i += direction {
-			p := r.partitions[from.partitions[i]]
+	first := func(indexes iter.Seq[int32]) *partition {
+		for i := range indexes {
+			p := r.partitions[i]
 			if p.isOn(to) {
 				continue
 			}
@@ -142,12 +166,12 @@ func (r *balanceRound) moveOne(from, to *node) bool {
 		}
 		return nil
 	}
-	best := first(at, 1)
-	if larger := first(at-1, -1); best == nil || larger != nil && larger.weight-ideal < ideal-best.weight {
+	best := first(from.partitions.from(at))
+	if larger := first(from.partitions.below(at)); best == nil || larger != nil && larger.weight-ideal < ideal-best.weight {
 		best = larger
 	}
 	if best != nil {
-		r.replace(best, from, to)
+		r.move(best, from, to)
 	}
 	return best != nil
 }
@@ -159,9 +183,14 @@ const maxSwapCandidates = 32
 // swap exchanges a replica for a smaller one.
 func (r *balanceRound) swap(from, to *node) bool {
 	movable := func(from, to *node) (all []*partition) {
-		for _, i := range from.partitions[:min(len(from.partitions), maxSwapCandidates)] {
+		candidates := 0
+		for i := range from.partitions.from(0) {
 			if p := r.partitions[i]; p.weight > 0 && p.canMove(from, to) {
 				all = append(all, p)
+			}
+			candidates++
+			if candidates == maxSwapCandidates {
+				break
 			}
 		}
 		return all
@@ -181,8 +210,8 @@ func (r *balanceRound) swap(from, to *node) bool {
 	if large == nil {
 		return false
 	}
-	r.replace(large, from, to)
-	r.replace(small, to, from)
+	r.move(large, from, to)
+	r.move(small, to, from)
 	return true
 }
 
@@ -209,7 +238,7 @@ func (b bounds) rules() [2]func(from, to int) bool {
 
 // balanceReplicas balances the numbers of replicas. It moves the smallest eligible ones.
 func (a *assignment) balanceReplicas(eligible func(*partition) bool) {
-	for _, shouldMove := range a.evenBounds(func(n *node) int { return len(n.partitions) }).rules() {
+	for _, shouldMove := range a.evenBounds(func(n *node) int { return n.partitions.count }).rules() {
 		for moved := true; moved; {
 			moved = false
 			for _, from := range a.targets {
@@ -223,13 +252,16 @@ func (a *assignment) balanceReplicas(eligible func(*partition) bool) {
 
 // shedReplicas moves the smallest eligible replicas of a broker to those with fewer. It reports whether it has moved one.
 func (a *assignment) shedReplicas(from *node, eligible func(*partition) bool, shouldMove func(from, to int) bool) (moved bool) {
-	isFull := func(to *node) bool { return !shouldMove(len(from.partitions), len(to.partitions)) }
+	isFull := func(to *node) bool { return !shouldMove(from.partitions.count, to.partitions.count) }
 	takers := slices.DeleteFunc(slices.Clone(a.targets), isFull) // a move adds none
-	for i := len(from.partitions) - 1; i >= 0 && len(takers) > 0 && eligible(a.partitions[from.partitions[i]]); i-- {
-		p := a.partitions[from.partitions[i]]
+	for i := range from.partitions.below(int32(len(a.partitions))) {
+		p := a.partitions[i]
+		if len(takers) == 0 || !eligible(p) {
+			break
+		}
 		var best *node
 		for _, to := range takers {
-			if (best == nil || len(to.partitions) < len(best.partitions)) && p.canMove(from, to) {
+			if (best == nil || to.partitions.count < best.partitions.count) && p.canMove(from, to) {
 				best = to
 			}
 		}
@@ -244,11 +276,12 @@ func (a *assignment) shedReplicas(from *node, eligible func(*partition) bool, sh
 
 // balanceLeaders balances the preferred leaders. It only reorders replicas, which copies nothing.
 func (a *assignment) balanceLeaders(eligible func(*partition) bool) {
-	var moving, others []*partition
+	var others []*partition
+	moving := make([]*partition, 0, len(a.partitions)) // with room for the others
 	for _, p := range a.partitions {
 		switch {
 		case p.pinned || !p.assigned[0].isTarget || !eligible(p):
-		case slices.Equal(ids(p.assigned), p.Replicas):
+		case !p.hasChanged():
 			others = append(others, p)
 		default:
 			moving = append(moving, p)
@@ -272,7 +305,16 @@ func (a *assignment) balanceLeaders(eligible func(*partition) bool) {
 			}
 		}
 	}
+	if a.leadersAreEven() {
+		return
+	}
 	paths := newLeaderPaths(a, partitions)
 	for paths.move() {
 	}
+}
+
+// leadersAreEven reports whether no broker has two leaderships more than another.
+func (a *assignment) leadersAreEven() bool {
+	even := a.evenBounds(func(n *node) int { return n.leaders })
+	return !slices.ContainsFunc(a.targets, func(n *node) bool { return n.leaders < even.low || n.leaders > even.high })
 }

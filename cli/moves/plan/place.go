@@ -14,19 +14,19 @@ func lessLoaded(p *partition, a, b *node) int {
 	if p.weight == 0 {
 		return fewerReplicas(p, a, b)
 	}
-	return cmp.Or(cmp.Compare(a.weight, b.weight), cmp.Compare(len(a.partitions), len(b.partitions)))
+	return cmp.Or(cmp.Compare(a.weight, b.weight), cmp.Compare(a.partitions.count, b.partitions.count))
 }
 
 // fewerReplicas prefers the broker with fewer replicas of the partitions that the plan is about.
 func fewerReplicas(_ *partition, a, b *node) int {
-	return cmp.Or(cmp.Compare(len(a.partitions), len(b.partitions)), cmp.Compare(a.weight, b.weight))
+	return cmp.Or(cmp.Compare(a.partitions.count, b.partitions.count), cmp.Compare(a.weight, b.weight))
 }
 
 // drain moves all replicas away from the brokers for which leaves returns true.
 func (a *assignment) drain(leaves func(*node) bool, better preference) error {
 	for _, p := range a.partitions {
 		// Racks count only the replicas that stay.
-		staying := &partition{Partition: p.Partition, index: p.index, weight: p.weight, assigned: slices.DeleteFunc(slices.Clone(p.assigned), leaves)}
+		staying := &partition{Partition: p.Partition, weight: p.weight, before: p.before, assigned: slices.DeleteFunc(slices.Clone(p.assigned), leaves)}
 		for _, from := range p.assigned {
 			if !leaves(from) {
 				continue

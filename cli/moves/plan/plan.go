@@ -103,7 +103,7 @@ func Balance(c Cluster, excluded []int32) (Plan, error) {
 	}
 	a.setTargets(func(id int32) bool { return !slices.Contains(excluded, id) })
 	for _, p := range a.partitions {
-		p.pinned = p.Leader < 0 || slices.ContainsFunc(p.assigned, func(n *node) bool { return !n.alive })
+		p.pinned = p.leader < 0 || slices.ContainsFunc(p.assigned, func(n *node) bool { return !n.alive })
 	}
 	a.balanceRacks()
 	a.balanceBytes()
