@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -13,7 +14,7 @@ import (
 var versions = map[kmsg.Key]int16{
 	kmsg.ApiVersions: 4, kmsg.Metadata: 12, kmsg.DescribeConfigs: 4, kmsg.DescribeLogDirs: 4, kmsg.ListOffsets: 7, kmsg.ListGroups: 4,
 	kmsg.FindCoordinator: 4, kmsg.OffsetFetch: 8, kmsg.DescribeGroups: 5, kmsg.DescribeACLs: 3, kmsg.DescribeClientQuotas: 1,
-	kmsg.ListPartitionReassignments: 0,
+	kmsg.ListPartitionReassignments: 0, kmsg.AlterPartitionAssignments: 0,
 }
 
 // respond returns nil for a request that the mock does not know.
@@ -45,6 +46,8 @@ func (c *Cluster) respond(broker int, req kmsg.Request) kmsg.Response {
 			resp.Groups = append(resp.Groups, kmsg.DescribeGroupsResponseGroup{Group: name, State: "Stable", ProtocolType: "consumer"})
 		}
 		return resp
+	case *kmsg.AlterPartitionAssignmentsRequest: // the partitions of the mock cannot move
+		return &kmsg.AlterPartitionAssignmentsResponse{ErrorCode: kerr.InvalidReplicaAssignment.Code}
 	case *kmsg.DescribeACLsRequest:
 		return c.acls()
 	case *kmsg.DescribeClientQuotasRequest, *kmsg.ListPartitionReassignmentsRequest:

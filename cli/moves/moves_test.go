@@ -2,9 +2,14 @@ package moves
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/admintest"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 )
 
@@ -67,5 +72,29 @@ func TestSpeed(t *testing.T) {
 	}
 	if _, left, stalled := s.Add(start.Add(80*time.Second), 950); left != 0 || !stalled {
 		t.Errorf("after a minute without progress: %v left, stalled: %v", left, stalled)
+	}
+}
+
+// A cancellation that the controller refuses must not keep the moves of later requests running.
+func TestCancellationGoesOnAfterARefusal(t *testing.T) {
+	var sent atomic.Int64
+	mock := &admintest.Cluster{Size: admintest.Size{Brokers: 1}, Hook: func(_ int, req kmsg.Request) {
+		if req, ok := req.(*kmsg.AlterPartitionAssignmentsRequest); ok {
+			sent.Add(int64(len(req.Topics[0].Partitions)))
+		}
+	}}
+	defer mock.Stop()
+	if err := mock.Start(); err != nil {
+		t.Fatal(err)
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(mock.Address()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	moves := make([]plan.Move, movesPerRequest+1)
+	err = Cluster{Client: client, Timeout: time.Minute}.cancel(t.Context(), moves)
+	if !refused(err) || sent.Load() != int64(len(moves)) {
+		t.Errorf("%d of %d cancellations were sent: %v", sent.Load(), len(moves), err)
 	}
 }

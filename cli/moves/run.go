@@ -88,7 +88,7 @@ func (c Cluster) start(ctx context.Context, moves []plan.Move, rate int64) error
 	if err == nil {
 		return nil
 	}
-	left := c.assign(ctx, cancellations(slices.Concat(copies, others)))
+	left := c.cancel(ctx, slices.Concat(copies, others))
 	if left == nil && rate > 0 {
 		_, left = c.Unthrottle(ctx)
 	}
@@ -123,7 +123,7 @@ func topicsOf(moves []plan.Move) []string {
 // movesPerRequest keeps a request within the timeout. The controller writes the topic and the state of each partition to ZooKeeper.
 const movesPerRequest = 5000
 
-// assign sends moves, which are in order, to the controller. A move without To is cancelled.
+// assign sends moves, which are in order, to the controller. It stops at the first error.
 func (c Cluster) assign(ctx context.Context, moves []plan.Move) error {
 	for some := range progress.Chunks(ctx, "sending moves to the controller", moves, movesPerRequest) {
 		if err := c.assignAtOnce(ctx, some); err != nil {
@@ -133,6 +133,19 @@ func (c Cluster) assign(ctx context.Context, moves []plan.Move) error {
 	return nil
 }
 
+// cancel cancels moves. If the controller refuses that for one, it still cancels the others.
+func (c Cluster) cancel(ctx context.Context, moves []plan.Move) (refusal error) {
+	for some := range progress.Chunks(ctx, "cancelling moves", moves, movesPerRequest) {
+		err := c.assignAtOnce(ctx, cancellations(some))
+		if err != nil && !refused(err) {
+			return err
+		}
+		refusal = cmp.Or(refusal, err)
+	}
+	return refusal
+}
+
+// assignAtOnce sends moves in one request. A move without To is cancelled.
 func (c Cluster) assignAtOnce(ctx context.Context, moves []plan.Move) error {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.TimeoutMillis = c.timeoutMillis()
@@ -184,7 +197,7 @@ func (c Cluster) Cancel(ctx context.Context, force bool) (cancelled, kept []plan
 			cancelled = append(cancelled, m)
 		}
 	}
-	if err := c.assign(ctx, cancellations(cancelled)); err != nil {
+	if err := c.cancel(ctx, cancelled); err != nil {
 		return nil, nil, err
 	}
 	err = c.retry(ctx, func() error {
