@@ -70,11 +70,12 @@ func (b *brokerUpdates) enqueue(st *state) {
 	}
 }
 
-// replaceBacklogs gives a whole state to the brokers that do not respond, if that is smaller than their pending changes.
+// replaceBacklogs gives a whole state to the brokers whose pending changes are more than twice as large. They do not respond,
+// or too slowly.
 func (t *term) replaceBacklogs() error {
 	var whole *wholeState
 	for _, b := range t.st.brokers {
-		if b.outbox == nil || !b.outbox.failing.Load() || b.outbox.pendingPartitions() <= t.st.partitions+t.cfg.batchPartitions {
+		if b.outbox == nil || b.outbox.pendingPartitions() <= 2*t.st.partitions+t.cfg.batchPartitions {
 			continue
 		}
 		if whole == nil {

@@ -7,7 +7,7 @@ import (
 )
 
 // pendingUpdates holds the updates that one broker has not received yet. It has the newest role or stop for each of the
-// broker's own replicas, and references to the changes of all partitions. If a broker does not respond, a whole state
+// broker's own replicas, and references to the changes of all partitions. If a broker falls far behind, a whole state
 // replaces the changes from time to time. So the memory is bounded by the number of partitions, including those deleted in
 // the meantime.
 //

@@ -110,13 +110,13 @@ func TestBacklogIsBounded(t *testing.T) {
 			tc.fakes.unreachable[kafkaBroker] = unreachable
 		}
 		setUnreachable(true)
-		for range 30 {
+		for range 40 {
 			tc.bounce(4)
 			time.Sleep(time.Second)
 		}
 		setUnreachable(false)
 		time.Sleep(time.Second)
-		const most = 2*manyTopics*partitionsOfEach + smallBatch
+		const most = 3*manyTopics*partitionsOfEach + smallBatch
 		changes, _ := r.statesSent(2)
 		if all, _ := r.statesSent(kafkaBroker); all > most || changes < 2*most {
 			t.Errorf("the broker got %d states for %d changes, want at most %d", all, changes, most)
