@@ -77,8 +77,8 @@ func (w *MetadataWaiter) Wait(ctx context.Context) error {
 		return nil
 	}
 	w.Logger.Warn("the start goes on, although the controller has not sent all topics or all roles of this broker", "missing", missing, "reason", err)
-	w.lacksTopics, err = w.lacksAny(ctx, expected)
-	return err
+	w.lacksTopics = w.mayLackAny(ctx, expected)
+	return ctx.Err()
 }
 
 // expectedTopics returns the topics that the controller will send, and the number of their partitions.
@@ -113,8 +113,9 @@ func (w *MetadataWaiter) expectedTopics(ctx context.Context) (expected []expecte
 	return expected, partitions, nil
 }
 
-// lacksAny reports whether the view lacks one of the topics, although its first partition has had a leader.
-func (w *MetadataWaiter) lacksAny(ctx context.Context, expected []expectedTopic) (bool, error) {
+// mayLackAny reports whether the view lacks one of the topics, although its first partition has had a leader, or ZooKeeper
+// does not tell.
+func (w *MetadataWaiter) mayLackAny(ctx context.Context, expected []expectedTopic) bool {
 	s := w.View.Snapshot()
 	var missing []protocol.TopicPartition
 	for _, t := range expected {
@@ -123,7 +124,7 @@ func (w *MetadataWaiter) lacksAny(ctx context.Context, expected []expectedTopic)
 		}
 	}
 	states, err := w.ZooKeeper.PartitionStates(ctx, missing)
-	return slices.ContainsFunc(states, func(e zkmeta.PartitionEntry) bool { return e.Err == nil }), err
+	return err != nil || slices.ContainsFunc(states, func(e zkmeta.PartitionEntry) bool { return e.Err == nil })
 }
 
 // awaitTopics waits until the cluster view has the topics and a controller. It returns the number
