@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -30,11 +31,16 @@ type fetchRecords struct {
 	replicas   *replica.Replicas
 	sessions   *fetch.Manager
 	conversion conversionSlots
+	unlimited  chan struct{} // has an element for each fetch without max_bytes that is being handled
 	codes      codes
 	// These count the memory of large fetches while their handlers run. Only beyond it does a fetch need Request.Reserve,
 	// where it would wait behind large requests of other kinds.
 	clientWork, followerWork budget.Counter
 }
+
+// unlimitedFetchesAtOnce is how many fetches without max_bytes are handled at the same time. Only clients from before
+// Kafka 0.10.1 send them, and each can take as much memory as fetch.max.bytes.
+const unlimitedFetchesAtOnce = 12
 
 // smallFetch is the number of partitions for whose handling no memory is counted.
 const smallFetch = 32
@@ -53,6 +59,18 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 	if err := q.decode(r.Header.Version, r.Body); err != nil {
 		return err
 	}
+	if q.version >= 3 {
+		q.maxBytes = r.ResponseRoom(q.maxBytes) // clients and sessions take turns among the partitions that this leaves out
+		return h.fetch(ctx, r, &q)
+	}
+	if err := async.Acquire(ctx, h.unlimited); err != nil {
+		return err
+	}
+	defer func() { <-h.unlimited }()
+	return h.fetch(ctx, r, &q)
+}
+
+func (h *fetchRecords) fetch(ctx context.Context, r *server.Request, q *fetchRequest) error {
 	// A client that pretends to be a follower would read uncommitted records and advance the high
 	// watermark.
 	mayFollow := q.replicaID >= 0 && r.ServesBrokers() && r.AuthorizeCluster(acl.ClusterAction)
@@ -79,7 +97,7 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 		reserved = true
 	}
 	few := fetchPartitions.Get().(*[fetch.FewResults]fetch.PartitionRequest)
-	req := h.request(r, &q, few[:0])
+	req := h.request(r, q, few[:0])
 	if req.Reader.IsFollower() {
 		req.Subject = acl.Unrestricted // this right is for all topics
 		if !mayFollow {

@@ -136,7 +136,10 @@ func Routes(d Deps) ([]server.Route, error) {
 
 	versions := &apiVersions{features: d.Features}
 	produceHandler := &produce{view: d.View, replicas: d.Replicas, guard: guard, codes: codes, unconfirmed: d.Unconfirmed}
-	fetchHandler := &fetchRecords{view: d.View, settings: d.Settings, replicas: d.Replicas, sessions: sessions, conversion: make(conversionSlots, d.Sizes.Conversions()), codes: codes}
+	fetchHandler := &fetchRecords{
+		view: d.View, settings: d.Settings, replicas: d.Replicas, sessions: sessions, codes: codes,
+		conversion: make(conversionSlots, d.Sizes.Conversions()), unlimited: make(chan struct{}, unlimitedFetchesAtOnce),
+	}
 	shareHandler := &shareRecords{broker: d.BrokerID, shares: d.Shares, replicas: d.Replicas, view: d.View, settings: d.Settings, codes: codes}
 	findHandler := &findCoordinator{view: d.View, coordinators: d.Coordinators, creator: creator, log: d.Logger}
 	metadata := &metadata{clusterID: d.ClusterID, view: d.View, cache: d.MetadataCache, settings: d.Settings, creator: creator, maxPartitions: maxPagePartitions(d.Settings), codes: codes}
@@ -174,7 +177,7 @@ func Routes(d Deps) ([]server.Route, error) {
 		// Records.
 		{Key: protocol.Produce, Min: 0, Max: 13, Overlap: true, Handle: produceHandler.handle,
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Write), acl.TransactionalID: acl.SetOf(acl.Write), acl.Cluster: acl.SetOf(acl.ClusterAction)}},
-		{Key: protocol.Fetch, Min: 0, Max: 18, Records: true, Handle: withinResponseRoom(fetchHandler.handle),
+		{Key: protocol.Fetch, Min: 0, Max: 18, Records: true, Handle: fetchHandler.handle,
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Read), acl.Cluster: acl.SetOf(acl.ClusterAction)}},
 		{Key: protocol.ShareFetch, Min: 1, Max: 2, Records: true, Handle: shareHandler.handle,
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Read)}},

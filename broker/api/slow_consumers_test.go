@@ -107,20 +107,3 @@ func expectEveryPartition(w *world, c io.ReadWriter, partitions int32, batchSize
 		req.SessionID, req.SessionEpoch, req.Topics = resp.SessionID, req.SessionEpoch+1, nil
 	}
 }
-
-func TestMaxBytesField(t *testing.T) {
-	for version := range int16(19) {
-		req := fetchOne("t", 0, 0)
-		req.Version, req.MaxBytes = version, 0x01020304
-		want := "\x01\x02\x03\x04"
-		if version < 3 {
-			want = ""
-		}
-		if got := maxBytesField(version, req.AppendTo(nil)); string(got) != want {
-			t.Errorf("version %d: the field is %x, want %x", version, got, want)
-		}
-		if got := maxBytesField(version, make([]byte, 11)); got != nil {
-			t.Errorf("version %d: a body that is too short has the field %x", version, got)
-		}
-	}
-}
