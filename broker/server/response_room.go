@@ -46,7 +46,7 @@ func (r *Request) ResponseRoom(wanted int32) int32 {
 	u := a.lane.responses
 	memory, files := u.roomInMemory(u.taken()), u.roomInFiles()
 	enough := min(int64(wanted), scarceRoom)
-	if memory < enough {
+	if u.roomInMemory(u.bytes.Load()) < enough { // responses that are being made mostly use little of their room
 		u.shortages.Refused()
 	}
 	if files < enough {

@@ -117,6 +117,9 @@ func TestColdReadsAreParallel(t *testing.T) {
 			if rounds := int(time.Since(begin) / delay); rounds != consumers/atOnce {
 				t.Errorf("%d reads took %d rounds with %d at a time, want %d", consumers, rounds, atOnce, consumers/atOnce)
 			}
+			if u := h.usage("client_fetch_responses"); u.Full > 0 {
+				t.Errorf("small responses count as a full budget: %+v", u)
+			}
 		})
 	}
 }
