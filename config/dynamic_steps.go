@@ -52,7 +52,7 @@ func checkSteps(changed map[string]string, before, after *layers) error {
 				return refuse("%s, value should be at least 1", failed)
 			case is < was/2:
 				return refuse("%s, value should be at least half the current value %d", failed, was)
-			case is > was*2:
+			case is > max(was, 1)*2:
 				return refuse("%s, value should not be greater than double the current value %d", failed, was)
 			}
 		case name == "log.cleaner.threads":

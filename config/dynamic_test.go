@@ -203,3 +203,14 @@ func TestPasswordsAreNotDescribed(t *testing.T) {
 		t.Errorf("%d properties are hidden, and %d were given", hidden, len(given))
 	}
 }
+
+// A value of 0 in the file counts as 1, so it can be raised without a restart.
+func TestNoFetchersInTheFile(t *testing.T) {
+	s, _, err := Parse(map[string]string{"zookeeper.connect": "embedded", "num.replica.fetchers": "0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.ValidateDynamic(nil, map[string]string{"num.replica.fetchers": "2"}, true); err != nil {
+		t.Error(err)
+	}
+}

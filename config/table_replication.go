@@ -23,7 +23,7 @@ var replicationProperties = []property{
 		doc: "This is the receive buffer (SO_RCVBUF) of a follower's connection, in bytes."},
 	{name: "num.replica.fetchers", kind: kindInt, value: "1", mode: clusterWide, status: effective,
 		doc: "This is the number of connections on which a broker fetches from one other broker. Each log directory gets an equal part, and at least one. " +
-			"Unless you set it, there is one for every four cores, and fewer in a large cluster."},
+			"Unless you set it, there is one for every four cores, and fewer in a large cluster. A value below 1 counts as 1."},
 	{name: "num.replica.alter.log.dirs.threads", kind: kindInt, value: null, status: noEffect,
 		doc: "This is the number of threads that move partitions between log directories."},
 	{name: "replica.selector.class", kind: kindString, value: null, status: effective,
