@@ -250,11 +250,12 @@ func TestRestartWhileCutOff(t *testing.T) {
 		s.within(2*time.Second, "the broker is fenced", func() bool { return s.fenced() == 1 })
 		victim.terminate()
 		victim.restart()
-		s.within(time.Minute, "the broker has started", func() bool { return s.broker(victim.id) })
-		client := wire{process: s.clients}
+		// The start gives up its wait for metadata after 30 s. The others can evict the broker a second later, which ends the request.
+		time.Sleep(time.Second)
+		client := wire{process: s.clients, timeout: 29*time.Second + 900*time.Millisecond}
 		defer client.close()
-		if _, err := client.leaders(victim.id); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("metadata has the error %v, want no response", err)
+		if _, err := client.leaders(victim.id); !errors.Is(err, os.ErrDeadlineExceeded) || !s.broker(victim.id) {
+			t.Errorf("metadata has the error %v, want no response, also after the start", err)
 		}
 		// It must not win the next election either, although it is nearest to ZooKeeper.
 		s.net.SetQuality(brokers[2].name(), zooKeeperMachine, simnet.Quality{Delay: 50 * time.Millisecond})

@@ -163,7 +163,6 @@ func (p *parts) openForClients(ctx context.Context) error {
 	}
 	p.health.Checks = append(p.health.Checks, waiter.Check)
 	p.features.Update(ctx) // a controller has sent the metadata, so /feature exists
-	p.server.Open()
 	p.failover.Ready()
 	return nil
 }

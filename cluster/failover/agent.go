@@ -30,7 +30,7 @@ type Host interface {
 	Fence()
 	// Listen listens again after Fence, and serves only brokers.
 	Listen(context.Context) error
-	// Open serves clients again after Listen.
+	// Open serves clients: after the start, and after Listen.
 	Open()
 	// SetMember says who registers the broker in a new session: the agent of a member, or else the broker itself.
 	SetMember(bool)
@@ -121,10 +121,18 @@ func (a *Agent) Start(host Host) {
 	a.running.Go(a.writer.run)
 }
 
-// Ready makes the broker a member. It has started.
+// Ready makes the broker a member, and lets it serve clients. It has started. A member that no controller has reached knows no
+// topic, so it serves only brokers until it has its roles.
 func (a *Agent) Ready() {
 	hasController := a.cfg.View.Snapshot().ControllerID() >= 0
-	a.input(func(now machine.Time) { a.machine.Ready(now, hasController) })
+	a.input(func(now machine.Time) {
+		a.machine.Ready(now, hasController)
+		if a.machine.State() == machine.Registered {
+			a.access.Store(brokersOnly)
+			return
+		}
+		a.host.Open()
+	})
 }
 
 // leaveTimeout limits how long a stop waits for ZooKeeper.
@@ -274,6 +282,8 @@ func (a *Agent) addTraffic(t *machine.Tick) {
 func (a *Agent) apply(ctx context.Context, state machine.State) error {
 	wanted := everybody
 	switch state {
+	case machine.Starting:
+		return nil // Ready decides
 	case machine.Isolated, machine.Fenced:
 		wanted = nobody
 	case machine.Returning, machine.Registered:

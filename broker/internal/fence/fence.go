@@ -41,7 +41,7 @@ func (b *Broker) Fence() {
 // Listen serves brokers again.
 func (b *Broker) Listen(ctx context.Context) error { return b.Listeners.Resume(ctx) }
 
-// Open serves clients again.
+// Open serves clients.
 func (b *Broker) Open() { b.Server.Open() }
 
 // SetMember keeps a member from registering by itself.
