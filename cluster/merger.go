@@ -12,8 +12,8 @@ import (
 // change.
 type merger struct {
 	next        *Snapshot
-	ownedTopics [shards]bool
-	ownedIDs    [shards]bool
+	ownedTopics [Shards]bool
+	ownedIDs    [Shards]bool
 	ownedCounts bool
 	removed     []protocol.TopicPartition
 }
@@ -162,7 +162,7 @@ func (m *merger) drop(t *Topic) {
 }
 
 func (m *merger) topicShard(name string) map[string]*Topic {
-	return ownShard(&m.next.topics, &m.ownedTopics, nameShard(name))
+	return ownShard(&m.next.topics, &m.ownedTopics, NameShard(name))
 }
 
 func (m *merger) idShard(id protocol.TopicID) map[protocol.TopicID]*Topic {
@@ -170,7 +170,7 @@ func (m *merger) idShard(id protocol.TopicID) map[protocol.TopicID]*Topic {
 }
 
 // ownShard returns shard i for a change. The first call replaces the shard by a copy.
-func ownShard[K comparable](all *[shards]map[K]*Topic, owned *[shards]bool, i int) map[K]*Topic {
+func ownShard[K comparable](all *[Shards]map[K]*Topic, owned *[Shards]bool, i int) map[K]*Topic {
 	if !owned[i] {
 		owned[i] = true
 		all[i] = maps.Clone(all[i])

@@ -7,10 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// shards is the number of parts of each topic map. An update copies only the parts that it
+// Shards is the number of parts of each topic map. An update copies only the parts that it
 // changes and the pointers to all parts. So its cost does not depend on the number of
 // topics.
-const shards = 256
+const Shards = 256
 
 // Snapshot is the state of the cluster at one moment. It is immutable, so it can be read
 // without locks and kept for any time. View.Snapshot returns the newest one.
@@ -20,8 +20,8 @@ type Snapshot struct {
 	brokers         []Broker // sorted by id
 	links           Links
 	silent          []int32
-	topics          [shards]map[string]*Topic
-	topicsByID      [shards]map[protocol.TopicID]*Topic
+	topics          [Shards]map[string]*Topic
+	topicsByID      [Shards]map[protocol.TopicID]*Topic
 	topicCount      int
 	partitionCount  int
 	counts          map[int32]brokerCounts // by broker id; only for brokers with replicas or leaderships
@@ -64,7 +64,7 @@ func (s *Snapshot) Broker(id int32) (Broker, bool) {
 
 // Topic returns a topic by name.
 func (s *Snapshot) Topic(name string) (*Topic, bool) {
-	t, ok := s.topics[nameShard(name)][name]
+	t, ok := s.topics[NameShard(name)][name]
 	return t, ok
 }
 
@@ -125,16 +125,16 @@ func (s *Snapshot) TopicCount() int { return s.topicCount }
 // PartitionCount returns the number of partitions of all topics.
 func (s *Snapshot) PartitionCount() int { return s.partitionCount }
 
-// nameShard returns the shard of a topic name: 32-bit FNV-1a, folded. It distributes names
+// NameShard returns the shard of a topic name: 32-bit FNV-1a, folded. It distributes names
 // with a common prefix well.
-func nameShard(name string) int {
+func NameShard(name string) int {
 	h := uint32(2166136261)
 	for i := range len(name) {
 		h = (h ^ uint32(name[i])) * 16777619
 	}
-	return int((h ^ h>>8 ^ h>>16 ^ h>>24) % shards)
+	return int((h ^ h>>8 ^ h>>16 ^ h>>24) % Shards)
 }
 
 // idShard returns the shard of a topic id. It uses the last byte, which is random in all
 // versions of a UUID.
-func idShard(id protocol.TopicID) int { return int(id[len(id)-1]) % shards }
+func idShard(id protocol.TopicID) int { return int(id[len(id)-1]) % Shards }

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"hash/maphash"
 	"maps"
 	"slices"
 	"sync"
@@ -10,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// topicBlocks is the number of blocks into which the cache divides the topics.
-const topicBlocks = 256
+// topicBlocks is the number of blocks into which the cache divides the topics. They are the shards of the view.
+const topicBlocks = cluster.Shards
 
 // What an old state of the cluster takes in memory, in bytes, beyond what it shares with the current one.
 const (
@@ -29,7 +28,6 @@ const (
 type MetadataCache struct {
 	view  *cluster.View
 	limit int64
-	seed  maphash.Seed
 	full  budget.Shortages
 
 	mu       sync.Mutex // also held while a block is encoded, because concurrent requests need the same one
@@ -67,7 +65,7 @@ func (e *encodedBlock) size() int64 { return int64(len(e.bytes) + 4*len(e.ends))
 // NewMetadataCache returns a cache of the topics in a view, with at most limit bytes.
 func NewMetadataCache(view *cluster.View, limit int64) *MetadataCache {
 	return &MetadataCache{
-		view: view, limit: limit, seed: maphash.MakeSeed(), snapshot: cluster.NewView().Snapshot(), blocks: new([topicBlocks]*topicBlock),
+		view: view, limit: limit, snapshot: cluster.NewView().Snapshot(), blocks: new([topicBlocks]*topicBlock),
 		encoded: map[blockFormat]*encodedBlock{}, sending: map[*allTopics]struct{}{},
 	}
 }
@@ -105,7 +103,7 @@ func (c *MetadataCache) end(a *allTopics) {
 func (c *MetadataCache) follow(s *cluster.Snapshot) {
 	var changed [topicBlocks][]string
 	for _, name := range s.ChangedTopics(c.snapshot) {
-		i := maphash.String(c.seed, name) % topicBlocks
+		i := cluster.NameShard(name)
 		changed[i] = append(changed[i], name)
 	}
 	sameBrokers := slices.EqualFunc(c.snapshot.Brokers(), s.Brokers(), isSameBroker)
