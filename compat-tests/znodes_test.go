@@ -42,8 +42,8 @@ func compareZnodes(t *testing.T, o harness.Options) {
 	compareTrees(t, "after it has stopped", stopped, kafkaStopped)
 }
 
-// addFeatures adds the only intended difference to Kafka's znodes. Gracchus registers its features, turns
-// them on in /feature, and turns them off when it stops.
+// addFeatures adds the only intended differences to Kafka's znodes. Gracchus registers its features, turns
+// them on in /feature, and turns them off when it stops. It also registers that it takes metadata in parts.
 func addFeatures(t *testing.T, running, stopped map[string]znode) {
 	t.Helper()
 	registration, ok := running["/brokers/ids/1"].Data.(map[string]any)
@@ -58,6 +58,7 @@ func addFeatures(t *testing.T, running, stopped map[string]znode) {
 	}
 	ranges["failover.version"] = map[string]any{"min_version": 2.0, "max_version": 2.0} // it does not work beside level 1
 	registration["features"], features["gracchus"] = ranges, levels
+	registration["gracchus_metadata_parts"] = true
 	for i, znodes := range []map[string]znode{running, stopped} {
 		n := znodes["/feature"]
 		n.Version += int32(i + 1)

@@ -16,14 +16,15 @@ func TestPlainPartitions(t *testing.T) {
 
 // Whatever the fast decoder accepts, the general one must read in the same way.
 func FuzzPlainPartitions(f *testing.F) {
+	seed(f, func(path string) bool { return parent(path) == TopicsPath })
 	for _, partitions := range []string{
 		usualPartitions, `{}`, `null`, `{"0":[]}`, `{"0":null}`, `{"0":[1],"0":[2]}`, `{"0":[1],"00":[2]}`, `{"-1":[1]}`, `{"+1":[1]}`, `{"0":[[1]]}`,
 		`{"0":[1], "1":[2]}`, `{"0":[1],"}":[2]}`, `{"0":{"1":[2]}}`, `{"0":[1.0]}`, `{"4294967296":[1]}`, `{"\u0030":[1]}`,
 	} {
-		f.Add(partitions)
+		f.Add([]byte(`{"partitions":` + partitions + `}`))
 	}
-	f.Fuzz(func(t *testing.T, partitions string) {
-		o, err := decodeObject([]byte(`{"partitions":` + partitions + `}`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		o, err := decodeObject(data)
 		if err != nil {
 			return
 		}
@@ -31,7 +32,7 @@ func FuzzPlainPartitions(f *testing.F) {
 		r := reader{o, &err}
 		want := readPartitions(r, r.nested(nil), r.nested(nil))
 		if got != nil && (err != nil || !maps.EqualFunc(got, want, ReplicaAssignment.Equal)) {
-			t.Errorf("%s: %v, want %v and error %v", partitions, got, want, err)
+			t.Errorf("%s: %v, want %v and error %v", data, got, want, err)
 		}
 	})
 }

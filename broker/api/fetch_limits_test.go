@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/fetch"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // fetchLimits are those of a small broker.
@@ -171,6 +172,7 @@ func liveHeap() int64 {
 
 // The budgets count at least the memory that waiting fetches take, and at most about twice as much.
 func TestFetchCostIsTheMemory(t *testing.T) {
+	race.Skip(t, "it measures the heap")
 	for name, test := range map[string]struct {
 		budget             string
 		topics, partitions int32
@@ -210,7 +212,7 @@ func TestFetchCostIsTheMemory(t *testing.T) {
 				heap, counted = (heap-heapBefore)/consumers, (counted-countedBefore)/consumers
 				t.Logf("a fetch takes %d bytes, and counts %d", heap, counted)
 				const noise = 8 << 10 // a connection may or may not have a buffer
-				if counted < heap || counted > 2*heap+noise {
+				if counted < heap || counted > 2*max(heap, 0)+noise {
 					t.Fail()
 				}
 			})

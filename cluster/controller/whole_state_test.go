@@ -33,7 +33,9 @@ func startLargeCluster(tc *testCluster) *recorder {
 		tc.must(tc.createTopic(fmt.Sprint("t", i), assignment, nil))
 	}
 	time.Sleep(time.Second)
-	r.requests = map[int32][]kmsg.Request{}
+	for id := range int32(5) {
+		r.take(id)
+	}
 	return r
 }
 
@@ -77,12 +79,14 @@ func TestNewControllerSendsWhatBrokersLack(t *testing.T) {
 		tc.brokerDown(4)
 		// Broker 2 has missed a change.
 		missed := protocol.TopicPartition{Topic: "t7", Partition: 3}
+		tc.fakes.mu.Lock()
 		knowledge := tc.fakes.knowledge[2]
 		topic, _ := knowledge.view.Snapshot().Topic(missed.Topic)
 		outdated := topic.Partitions[missed.Partition]
 		outdated.Replicas = []int32{3, 2}
 		knowledge.view.Refresh([]cluster.TopicUpdate{{Name: topic.Name, ID: topic.ID, Partitions: []cluster.Partition{outdated}}})
 		knowledge.states[missed.String()] = "outdated"
+		tc.fakes.mu.Unlock()
 
 		tc.startController()
 		time.Sleep(time.Second)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -197,6 +198,13 @@ func TestCompareNoticesEveryDifference(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	for version := range int16(Version + 1) {
 		f.Add(uint8(version), inVersion(f, version))
+	}
+	for _, frame := range traffic.Requests(f, int16(protocol.UpdateMetadata)) {
+		header, body, err := protocol.ParseRequestHeader(frame.Bytes)
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(uint8(header.Version), body)
 	}
 	f.Fuzz(func(t *testing.T, version uint8, body []byte) {
 		got, err := Decode(int16(version%(Version+1)), body)

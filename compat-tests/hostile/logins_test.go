@@ -28,7 +28,7 @@ func TestUnfinishedLogins(t *testing.T) {
 		listeners += "," + name + "://" + addrs[name]
 		properties = append(properties, "listener.name."+strings.ToLower(name)+`.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b";`)
 	}
-	v := start(t, append(properties, listeners)...)
+	v := startSmall(t, append(properties, listeners)...)
 	shake := func(c net.Conn, version int16) {
 		req := kmsg.NewPtrSASLHandshakeRequest()
 		req.Mechanism = "PLAIN"
