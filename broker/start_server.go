@@ -43,6 +43,7 @@ func (p *parts) startServer(ctx context.Context) error {
 		FetchResponseBytes: p.sizes.FetchResponseBytes(),
 		FetchResponseFiles: sizing.FetchResponseFiles(p.store.Files().Budget().MaxFiles),
 		FetchesAtOnce:      p.sizes.FetchesAtOnce(),
+		LargeFetchesAtOnce: p.sizes.LargeFetchesAtOnce(),
 		LoginBytes:         p.sizes.LoginBytes(),
 		PendingHandshakes:  p.sizes.PendingHandshakes(),
 		HandshakesAtOnce:   p.sizes.HandshakesAtOnce(),

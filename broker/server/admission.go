@@ -1,6 +1,10 @@
 package server
 
-import "time"
+import (
+	"time"
+
+	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+)
 
 // admission is what the current request of a connection has of the things that requests share. Only the reader goroutine
 // of the connection uses it.
@@ -10,13 +14,14 @@ type admission struct {
 	reserved int64 // bytes taken by Reserve
 	promised int32 // bytes from ResponseRoom
 	hasSlot  bool  // the request has a slot of the lane
+	hasTurn  bool  // of a large fetch
 	making   bool  // its response counts as being made
 
 	fetchesAhead bool // the client has once sent a fetch before it had the response to its last one
 }
 
-// enter waits until a request of the route may be handled. release must follow, also after an error.
-func (a *admission) enter(c *conn, route *Route, b *budgets) error {
+// enter waits until a request of the route may be handled. Its frame has size bytes. release must follow, also after an error.
+func (a *admission) enter(c *conn, route *Route, b *budgets, size int) error {
 	a.budgets = b
 	if c.listener.Internal {
 		return nil
@@ -24,6 +29,12 @@ func (a *admission) enter(c *conn, route *Route, b *budgets) error {
 	a.lane = route.clients
 	if b == &c.srv.brokers {
 		a.lane = route.brokers
+	}
+	if route.Records && a.lane == route.clients && size >= largeFetchBytes {
+		if err := c.srv.largeFetches.await(c); err != nil {
+			return err
+		}
+		a.hasTurn = true
 	}
 	if !route.Records || a.fetchesInTurn(c, route) {
 		if err := a.acquireSlot(c); err != nil {
@@ -56,19 +67,24 @@ func (a *admission) acquireSlot(c *conn) error {
 	if a.lane.handling == nil {
 		return nil
 	}
+	err := c.acquire(a.lane.handling, &c.srv.slotWaits)
+	a.hasSlot = err == nil
+	return err
+}
+
+// acquire adds an element to a channel of slots, and counts the wait if there is one.
+func (c *conn) acquire(slots chan<- struct{}, waits *sysbudget.Shortages) error {
 	select {
-	case a.lane.handling <- struct{}{}:
-		a.hasSlot = true
+	case slots <- struct{}{}:
 		return nil
 	default:
 	}
 	c.srv.waiting.Add(1)
 	defer c.srv.waiting.Add(-1)
 	begun := time.Now()
-	defer func() { c.srv.slotWaits.Waited(time.Since(begun)) }()
+	defer func() { waits.Waited(time.Since(begun)) }()
 	select {
-	case a.lane.handling <- struct{}{}:
-		a.hasSlot = true
+	case slots <- struct{}{}:
 		return nil
 	case <-c.srv.drainExpired:
 	case <-c.ctx.Done():
@@ -91,7 +107,11 @@ func (a *admission) releaseReserved() {
 }
 
 // release releases everything that was counted for the request.
-func (a *admission) release() {
+func (a *admission) release(c *conn) {
+	if a.hasTurn {
+		c.srv.largeFetches.end(c)
+		a.hasTurn = false
+	}
 	a.releaseSlot()
 	a.releaseReserved()
 	if a.making {

@@ -187,7 +187,7 @@ func (c *conn) finish(err error) {
 	c.close()
 	c.responses.waitDelayed()
 	c.frames.close()
-	c.admission.release()
+	c.admission.release(c)
 	if why := c.closeReason.Load(); why != nil {
 		err = &frameError{*why}
 	}
@@ -323,7 +323,7 @@ func (c *conn) handleFrame(frame []byte) error {
 	if err := c.waitThrottled(); err != nil { // again: responses sent since the read may have started a pause
 		return err
 	}
-	if err := c.admission.enter(c, route, c.budgetsFor(&h)); err != nil {
+	if err := c.admission.enter(c, route, c.budgetsFor(&h), len(frame)); err != nil {
 		return err
 	}
 	c.request = Request{Header: h, Body: body, Listener: c.listener, ClientHost: c.host, Principal: c.principal, conn: c, route: route, size: len(frame)}
@@ -372,10 +372,10 @@ func (c *conn) respond(r *Request, alone bool) error {
 		c.throttle(&r.usage, nil)
 		t := r.end()
 		t.count(t.handled, t.handled, 0)
-		c.admission.release()
+		c.admission.release(c)
 		return nil
 	case queued:
-		c.admission.release()
+		c.admission.release(c)
 		return nil
 	case send:
 		p = r.encoded
@@ -388,14 +388,14 @@ func (c *conn) respond(r *Request, alone bool) error {
 	r.encoded, r.response = nil, nil
 	t := r.end()
 	if !alone {
-		c.admission.release()
+		c.admission.release(c)
 		c.responses.push(p, int64(len(r.Body)), nil, t).Release()
 		return nil
 	}
 	c.single[0] = p
 	lane := p.lane
 	counts := lane.begin(c, c.single[:])
-	c.admission.release()
+	c.admission.release(c)
 	c.frames.release()
 	var err error
 	if c.mayHold(r, p) {

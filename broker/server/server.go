@@ -35,6 +35,7 @@ type Config struct {
 	FetchResponseBytes      int64         // for responses with records; default 128 MiB
 	FetchResponseFiles      int           // that these keep open; default 1,024
 	FetchesAtOnce           int           // how many of them are made at the same time; default 32
+	LargeFetchesAtOnce      int           // how many fetches of clients with many partitions run at the same time; default 1
 	LoginBytes              int64         // for large packets of connections that are not authenticated: tokens of Kerberos and OAuth; default 8 MiB
 	PendingHandshakes       int           // TLS handshakes that wait for their clients; default 1,000
 	HandshakesAtOnce        int           // TLS handshakes that compute; default 1
@@ -92,6 +93,7 @@ type Server struct {
 	clients           budgets
 	brokers           budgets // separate, so that clients cannot use them up
 	unauthenticated   budgets // separate, so that only those who are authenticated can use up the others
+	largeFetches      *largeFetches
 	conns             *connSet
 	idle              idleConns
 	refused           refusedConns
@@ -151,6 +153,7 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.largeFetches = newLargeFetches(cfg.LargeFetchesAtOnce)
 	s.opened.Store(new(make(chan struct{})))
 	s.running.Store(1)
 	s.pendingHandshakes.init(&cfg)

@@ -19,6 +19,10 @@ func (m Machine) LightWaitBytes() int64 { return m.WaitingFetchBytes() / 4 }
 // FetchWorkBytes is the memory for large fetches while their handlers run. Clients and followers each have this much.
 func (m Machine) FetchWorkBytes() int64 { return max(m.HeapBytes/48, minFetchBytes) }
 
+// LargeFetchesAtOnce is how many fetches of clients that name many partitions run at the same time. The other cores are for
+// their responses, and for producers and brokers.
+func (m Machine) LargeFetchesAtOnce() int { return max(m.Cores/2, 1) }
+
 // RemoteSearchBytes is the memory for ListOffsets requests that wait for tiered storage.
 func (m Machine) RemoteSearchBytes() int64 { return max(m.HeapBytes/48, minFetchBytes) }
 
@@ -59,6 +63,12 @@ var fetchBudgets = []Budget{
 		What:    "memory for fetches of more than 32 partitions while they are read, for clients and for followers each",
 		Follows: "1/48 of the heap, at least 16 MiB", Value: Machine.FetchWorkBytes,
 		WhenFull: "A further fetch shares the memory of other large requests.",
+	},
+	{
+		Name: "large_fetches", What: "fetches of clients above 4 KiB, or about 250 partitions, that run at a time", Unit: Count,
+		Follows: "half of the cores", Value: asInt64(Machine.LargeFetchesAtOnce), Waits: true,
+		WhenFull: "Consumers of many partitions without a fetch session get their records later. After 20 ms, a fetch no longer counts.",
+		Advice:   "Let these consumers wait longer (fetch.wait.max.ms) or read fewer partitions each, or give the broker more cores.",
 	},
 	{
 		Name: "remote_searches", What: "memory for ListOffsets requests that wait for tiered storage",
