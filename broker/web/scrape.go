@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 )
 
 const (
@@ -33,7 +35,7 @@ func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 		write = s.cfg.Metrics.WriteTotals
 	}
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-	if err := write(&scrape{w, time.Now()}); err != nil {
+	if err := write(&scrape{to: w, begun: time.Now()}); err != nil {
 		panic(http.ErrAbortHandler) // closes the connection, so that nobody takes a part for the whole
 	}
 }
@@ -42,11 +44,13 @@ func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 type scrape struct {
 	to    io.Writer
 	begun time.Time
+	work  yield.Work // a large scrape computes for a second
 }
 
 func (s *scrape) Write(part []byte) (int, error) {
 	if time.Since(s.begun) > scrapeTime {
 		return 0, os.ErrDeadlineExceeded
 	}
+	s.work.Yield()
 	return s.to.Write(part)
 }
