@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// largeFetchBytes is the size of a fetch that names about 250 partitions, and takes half a millisecond even without records.
+	// largeFetchBytes is the size of a fetch that names 130 to 250 partitions, depending on its version.
 	largeFetchBytes = 4 << 10
 	// longestTurn is how long a fetch may keep its turn. A longer one probably waits for a disk, and needs no processor.
 	longestTurn = 20 * time.Millisecond

@@ -65,7 +65,7 @@ var fetchBudgets = []Budget{
 		WhenFull: "A further fetch shares the memory of other large requests.",
 	},
 	{
-		Name: "large_fetches", What: "fetches of clients above 4 KiB, or about 250 partitions, that run at a time", Unit: Count,
+		Name: "large_fetches", What: "fetches of clients above 4 KiB, or 130 to 250 partitions, that run at a time", Unit: Count,
 		Follows: "half of the cores", Value: asInt64(Machine.LargeFetchesAtOnce), Waits: true,
 		WhenFull: "Consumers of many partitions without a fetch session get their records later. After 20 ms, a fetch no longer counts.",
 		Advice:   "Let these consumers wait longer (fetch.wait.max.ms) or read fewer partitions each, or give the broker more cores.",
