@@ -21,7 +21,7 @@ func (p *parts) startWeb(ctx context.Context) error {
 	p.metrics.Add(web.WriteProcess)
 	port := web.New(web.Config{
 		Settings: p.cfg.Web, Identity: web.IdentityOf(p.cfg), Listen: p.env.Listen, Metrics: p.metrics, Health: p.health,
-		Login: p.authentication.CheckPassword, Logger: p.logger,
+		Login: p.authentication.CheckPassword, Producers: &p.producers, Logger: p.logger,
 	})
 	if err := port.Start(ctx); err != nil {
 		if !p.cfg.Web.AnyPort {

@@ -56,35 +56,35 @@ func (e ends) written(offset int64) time.Time {
 	return before.last.Add(time.Duration(part * float64(after.first.Sub(before.last))))
 }
 
-// history has the ends of all partitions with a lag.
-type history map[protocol.TopicPartition]*ends
-
-// delays remembers the ends of partitions, and forgets other partitions. It returns for how long the next record
-// of each lag has waited for the group. The lags have these ends.
-func (h history) delays(now time.Time, lags []Lag, latest map[protocol.TopicPartition]answer[int64]) []time.Duration {
-	oldest := make(map[protocol.TopicPartition]int64, len(latest)) // committed offsets
-	for i := range lags {
-		l := &lags[i]
-		if committed, ok := oldest[l.TopicPartition]; !ok || l.Committed < committed {
-			oldest[l.TopicPartition] = l.Committed
-		}
+// delay returns for how long the next record has waited for a group. The lag has the latest end.
+func (e ends) delay(now time.Time, l Lag) time.Duration {
+	if l.Lag == 0 {
+		return 0
 	}
+	return now.Sub(e.written(l.Committed))
+}
+
+// history has the ends of all partitions with a lag.
+type history map[protocol.TopicPartition]ends
+
+// update remembers the latest ends of partitions, and forgets other partitions. It returns a copy of the ends of each
+// partition, because a scrape uses them while the next one updates the history.
+func (h history) update(partitions []readPartition, latest map[protocol.TopicPartition]answer[int64]) []ends {
 	for tp := range h {
 		if _, ok := latest[tp]; !ok {
 			delete(h, tp)
 		}
 	}
-	for tp, end := range latest {
-		if h[tp] == nil {
-			h[tp] = &ends{}
+	copies := make([]ends, len(partitions))
+	for i, p := range partitions {
+		end, known := latest[p.TopicPartition]
+		if !known {
+			continue
 		}
-		h[tp].add(end.at, end.value, oldest[tp])
+		e := h[p.TopicPartition]
+		e.add(end.at, end.value, p.oldest)
+		h[p.TopicPartition] = e
+		copies[i] = slices.Clone(e)
 	}
-	delays := make([]time.Duration, len(lags))
-	for i := range lags {
-		if l := &lags[i]; l.Lag > 0 {
-			delays[i] = now.Sub(h[l.TopicPartition].written(l.Committed))
-		}
-	}
-	return delays
+	return copies
 }

@@ -7,9 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// delay is delays for one lag whose end has just been reported.
+// delay returns the delay of one lag whose end has just been reported.
 func (h history) delay(now time.Time, l Lag) time.Duration {
-	return h.delays(now, []Lag{l}, map[protocol.TopicPartition]answer[int64]{l.TopicPartition: {value: l.End, at: now}})[0]
+	partitions := []readPartition{{TopicPartition: l.TopicPartition, oldest: l.Committed}}
+	return h.update(partitions, map[protocol.TopicPartition]answer[int64]{l.TopicPartition: {value: l.End, at: now}})[0].delay(now, l)
 }
 
 // A partition gets 10 records a second. A group is behind, and the scrapes are 15 seconds apart.
@@ -37,7 +38,7 @@ func TestDelay(t *testing.T) {
 			if off := (got - want).Abs(); off > c.off+100*time.Millisecond {
 				t.Errorf("the delay is %v, want %v", got, want)
 			}
-			if n := len(*h[protocol.TopicPartition{Topic: "t"}]); n > maxEnds {
+			if n := len(h[protocol.TopicPartition{Topic: "t"}]); n > maxEnds {
 				t.Errorf("%d ends are remembered", n)
 			}
 		})
@@ -66,7 +67,7 @@ func TestDelayAfterPause(t *testing.T) {
 			t.Errorf("after %v the delay is %v, want %v", c.at, got, c.want)
 		}
 	}
-	h.delays(begun, nil, nil)
+	h.update(nil, nil)
 	if len(h) > 0 {
 		t.Error("partitions without groups are remembered")
 	}

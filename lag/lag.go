@@ -46,28 +46,22 @@ type Reporter struct {
 // by group and partition. It sends ListOffsets requests to the other leaders. If a leader does
 // not respond before ctx ends, the values for its partitions are Unknown.
 func (r *Reporter) Report(ctx context.Context) []Lag {
-	lags, ends := r.committed()
-	r.FetchEnds(ctx, ends)
-	for i := range lags {
-		l := &lags[i]
-		if end := ends[l.TopicPartition]; end != Unknown {
-			l.setEnd(end)
-		}
+	var c committed
+	c.read(r.Groups.AllOffsets())
+	found := make(map[protocol.TopicPartition]int64, len(c.partitions))
+	for _, p := range c.partitions {
+		found[p.TopicPartition] = Unknown
+	}
+	r.FetchEnds(ctx, found)
+	ends := make([]int64, len(c.partitions))
+	for i, p := range c.partitions {
+		ends[i] = found[p.TopicPartition]
+	}
+	var lags []Lag
+	for _, l := range c.lags(ends) {
+		lags = append(lags, l)
 	}
 	return lags
-}
-
-// committed returns the committed offsets in the order of Report, and their partitions. All ends are Unknown.
-func (r *Reporter) committed() (lags []Lag, ends map[protocol.TopicPartition]int64) {
-	ends = map[protocol.TopicPartition]int64{}
-	for id, o := range r.Groups.AllOffsets() {
-		if len(lags) == cap(lags) {
-			lags = slices.Grow(lags, len(lags)) // append would grow a long list by only a quarter, and copy it often
-		}
-		lags = append(lags, Lag{Group: id, TopicPartition: o.TopicPartition, Committed: o.Offset, End: Unknown, Lag: Unknown})
-		ends[o.TopicPartition] = Unknown
-	}
-	return lags, ends
 }
 
 // FetchEnds gets the high watermarks of the partitions in ends from their leaders. It leaves the value

@@ -2,9 +2,7 @@ package lag
 
 import (
 	"context"
-	"maps"
-	"slices"
-	"strconv"
+	"iter"
 	"sync"
 	"time"
 
@@ -19,6 +17,9 @@ type Metrics struct {
 	Reporter *Reporter
 
 	ends poll[protocol.TopicPartition, int64]
+	// unused has copies of the offsets from earlier scrapes. To allocate one for each scrape would start the garbage
+	// collector, which delays requests.
+	unused sync.Pool
 
 	mu      sync.Mutex
 	history history
@@ -27,16 +28,20 @@ type Metrics struct {
 // Begin asks the leaders for the ends of their partitions. It does not wait for them. The caller writes
 // other metrics meanwhile, and then calls write once.
 func (m *Metrics) Begin() (write func(*metrics.Writer)) {
-	var s scrape
-	found := make(chan struct{})
+	c, ok := m.unused.Get().(*committed)
+	if !ok {
+		c = &committed{}
+	}
+	found := make(chan *scrape, 1)
 	go func() {
-		lags, partitions := m.Reporter.committed()
-		s = m.complete(lags, m.ends.ask(slices.Collect(maps.Keys(partitions)), m.Reporter.askEnds))
-		close(found)
+		c.read(m.Reporter.Groups.AllOffsets())
+		ends := m.ends.ask(c.topicPartitions(), m.Reporter.askEnds)
+		found <- m.newScrape(c, ends)
 	}()
 	return func(w *metrics.Writer) {
-		<-found
+		s := <-found
 		s.write(w)
+		m.unused.Put(c)
 	}
 }
 
@@ -52,19 +57,23 @@ func (r *Reporter) askEnds(partitions []protocol.TopicPartition, respond offsetR
 
 // scrape is the lags of consumer groups at one scrape.
 type scrape struct {
-	lags   []Lag
-	delays []time.Duration // of each lag
-	gaps   gaps
+	committed *committed
+	gaps      gaps
+	at        time.Time
+	// These have an element for each partition of committed.
+	ends    []int64
+	history []ends
 }
 
-// complete adds the ends of their partitions to the lags.
-func (m *Metrics) complete(lags []Lag, ends map[protocol.TopicPartition]answer[int64]) scrape {
-	s := scrape{lags: lags}
-	for i := range lags {
-		end, known := ends[lags[i].TopicPartition]
-		s.gaps.count(known, end.stale)
+// newScrape adds the ends of their partitions to the offsets.
+func (m *Metrics) newScrape(c *committed, answers map[protocol.TopicPartition]answer[int64]) *scrape {
+	s := &scrape{committed: c, at: time.Now(), ends: make([]int64, len(c.partitions))}
+	for i, p := range c.partitions {
+		end, known := answers[p.TopicPartition]
+		s.gaps.count(p.readers, known, end.stale)
+		s.ends[i] = Unknown
 		if known {
-			lags[i].setEnd(end.value)
+			s.ends[i] = end.value
 		}
 	}
 	m.mu.Lock()
@@ -72,19 +81,19 @@ func (m *Metrics) complete(lags []Lag, ends map[protocol.TopicPartition]answer[i
 	if m.history == nil {
 		m.history = history{}
 	}
-	s.delays = m.history.delays(time.Now(), lags, ends)
+	s.history = m.history.update(c.partitions, answers)
 	return s
 }
 
 // gaps counts the lags that a scrape could not bring up to date.
 type gaps struct{ missing, stale int64 }
 
-func (g *gaps) count(known, stale bool) {
+func (g *gaps) count(lags int64, known, stale bool) {
 	switch {
 	case !known:
-		g.missing++
+		g.missing += lags
 	case stale:
-		g.stale++
+		g.stale += lags
 	}
 }
 
@@ -93,54 +102,62 @@ func (s *scrape) write(w *metrics.Writer) {
 		"Committed offsets without a lag, because no leader has ever reported the end of their partition.", s.gaps.missing)
 	w.Gauge("gracchus_consumergroup_lags_stale",
 		"Lags from an earlier end of their partition, because no leader has responded in time.", s.gaps.stale)
+	lags := s.committed.lags(s.ends)
 	type series struct {
 		name, help string
-		value      func(*Lag) int64
+		value      func(Lag) int64
 	}
 	for _, one := range []series{
-		{"kafka_consumergroup_current_offset", "Committed offset of the group.", func(l *Lag) int64 { return l.Committed }},
-		{"kafka_consumergroup_lag", "Records between the committed offset of the group and the end of the partition.", func(l *Lag) int64 { return l.Lag }},
+		{"kafka_consumergroup_current_offset", "Committed offset of the group.", func(l Lag) int64 { return l.Committed }},
+		{"kafka_consumergroup_lag", "Records between the committed offset of the group and the end of the partition.", func(l Lag) int64 { return l.Lag }},
 	} {
 		if w.WantsPartitions() {
 			w.Family(one.name, metrics.GaugeKind, one.help)
-			for i := range s.lags {
-				if l := &s.lags[i]; one.value(l) != Unknown {
-					l.write(w, one.value(l))
+			for partition, l := range lags {
+				if one.value(l) != Unknown {
+					s.writeSample(w, l.Group, partition, one.value(l))
 				}
 			}
 		}
 		w.Family(one.name+"_sum", metrics.GaugeKind, one.help+" The sum of all partitions of the topic.")
-		writeSums(w, "consumergroup", s.lags, one.value)
+		writeSums(w, "consumergroup", lags, one.value)
 	}
 	if !w.WantsPartitions() {
 		return
 	}
 	w.Family("kafka_consumer_lag_millis", metrics.GaugeKind, "About how long the next record has waited for the group. It is 0 if the group has read all.")
-	for i := range s.lags {
-		if l := &s.lags[i]; l.Lag != Unknown {
-			l.write(w, s.delays[i].Milliseconds())
+	for partition, l := range lags {
+		if l.Lag != Unknown {
+			s.writeSample(w, l.Group, partition, s.history[partition].delay(s.at, l).Milliseconds())
 		}
 	}
 }
 
-// write writes a sample of the group and partition. To keep the labels for all families would take three times the
-// memory of the lags.
-func (l *Lag) write(w *metrics.Writer, value int64) {
-	w.Int(value, "consumergroup", l.Group, "partition", strconv.Itoa(int(l.Partition)), "topic", l.Topic)
+// writeSample writes a sample of a group, and of the partition with that index.
+func (s *scrape) writeSample(w *metrics.Writer, group string, partition int, value int64) {
+	p := &s.committed.partitions[partition]
+	w.Int(value, "consumergroup", group, "partition", p.label, "topic", p.Topic)
 }
 
 // writeSums writes the sum of the known values for each group and topic. lags is sorted by these.
-func writeSums(w *metrics.Writer, groupLabel string, lags []Lag, value func(*Lag) int64) {
-	for i := 0; i < len(lags); {
-		first := &lags[i]
-		sum, known := int64(0), false
-		for ; i < len(lags) && lags[i].Group == first.Group && lags[i].Topic == first.Topic; i++ {
-			if n := value(&lags[i]); n != Unknown {
-				sum, known = sum+n, true
-			}
+func writeSums(w *metrics.Writer, groupLabel string, lags iter.Seq2[int, Lag], value func(Lag) int64) {
+	var first Lag // of the sum
+	var sum int64
+	begun := false
+	for _, l := range lags {
+		if value(l) == Unknown {
+			continue
 		}
-		if known {
+		if begun && (l.Group != first.Group || l.Topic != first.Topic) {
 			w.Int(sum, groupLabel, first.Group, "topic", first.Topic)
+			begun = false
 		}
+		if !begun {
+			first, sum, begun = l, 0, true
+		}
+		sum += value(l)
+	}
+	if begun {
+		w.Int(sum, groupLabel, first.Group, "topic", first.Topic)
 	}
 }

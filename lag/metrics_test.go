@@ -1,11 +1,17 @@
 package lag
 
 import (
+	"fmt"
+	"io"
+	"math"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
 func expectSamples(t *testing.T, got []string, want ...string) {
@@ -30,6 +36,31 @@ func TestLagsOfALargeCoordinator(t *testing.T) {
 		got := slices.DeleteFunc(samples(m.Begin()), func(line string) bool { return !strings.HasPrefix(line, "kafka_consumergroup_lag ") })
 		if len(got) != 16000 {
 			t.Errorf("%d lags, want 16000", len(got))
+		}
+	})
+}
+
+// Garbage would start the collector, which delays producers. So a scrape allocates nothing for each offset.
+func TestScrapesReuseTheirMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const groups, partitions = 100, 200
+		l := newLab(t)
+		l.create("t", partitions, 2, 10)
+		for g := range groups {
+			l.commit(fmt.Sprint("g", g), "t", partitions, 3)
+		}
+		m := Metrics{Reporter: l.Reporter}
+		w := metrics.NewWriter(io.Discard)
+		least := uint64(math.MaxUint64)
+		for range 12 { // under the race detector, a pool drops a quarter of its items
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			m.Begin()(w)
+			runtime.ReadMemStats(&after)
+			least = min(least, after.TotalAlloc-before.TotalAlloc)
+		}
+		if each := least / (groups * partitions); each > 12 {
+			t.Errorf("a scrape allocates %d bytes for each offset", each)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package lag
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -95,5 +96,5 @@ func (l *QueueLosses) WriteMetrics(w *metrics.Writer) {
 		return
 	}
 	w.Family("gracchus_share_lag_deleted", metrics.GaugeKind, "Records of the share group's lag that retention or DeleteRecords has removed.")
-	writeSums(w, "group", found, func(loss *Lag) int64 { return loss.Lag })
+	writeSums(w, "group", slices.All(found), func(loss Lag) int64 { return loss.Lag })
 }

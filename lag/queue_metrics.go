@@ -46,7 +46,7 @@ func completeQueues(lags map[state.Key]*Lag, ends map[protocol.TopicPartition]an
 	for key, l := range lags {
 		end, hasEnd := ends[l.TopicPartition]
 		summary, hasSummary := summaries[key]
-		missed.count(hasEnd && hasSummary, end.stale || summary.stale)
+		missed.count(1, hasEnd && hasSummary, end.stale || summary.stale)
 		if hasEnd && hasSummary {
 			l.setQueue(end.value, summary.value)
 		}
@@ -79,6 +79,6 @@ func writeQueueMetrics(w *metrics.Writer, queues []Queue, missed gaps) {
 	}
 	w.Family("gracchus_share_lag_sum", metrics.GaugeKind, help+" The sum of all partitions of the topic.")
 	for _, q := range queues {
-		writeSums(w, "group", q.Lags, func(l *Lag) int64 { return l.Lag })
+		writeSums(w, "group", slices.All(q.Lags), func(l Lag) int64 { return l.Lag })
 	}
 }

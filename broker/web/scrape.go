@@ -1,11 +1,13 @@
 package web
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"os"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 )
 
@@ -35,7 +37,7 @@ func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 		write = s.cfg.Metrics.WriteTotals
 	}
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-	if err := write(&scrape{to: w, begun: time.Now()}); err != nil {
+	if err := write(&scrape{to: w, begun: time.Now(), producers: s.cfg.Producers}); err != nil {
 		panic(http.ErrAbortHandler) // closes the connection, so that nobody takes a part for the whole
 	}
 }
@@ -44,7 +46,10 @@ func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 type scrape struct {
 	to    io.Writer
 	begun time.Time
-	work  yield.Work // a large scrape computes for a second
+	// A large scrape computes for a second, so it gives way to producers.
+	producers *pacing.Producers
+	pacer     pacing.Pacer
+	work      yield.Work
 }
 
 func (s *scrape) Write(part []byte) (int, error) {
@@ -52,5 +57,6 @@ func (s *scrape) Write(part []byte) (int, error) {
 		return 0, os.ErrDeadlineExceeded
 	}
 	s.work.Yield()
+	s.pacer.GiveWay(context.Background(), s.producers, &pacing.Transfer, pacing.Work{Bytes: len(part)})
 	return s.to.Write(part)
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
@@ -42,6 +43,8 @@ type Config struct {
 	Listen  func(ctx context.Context, address string) (net.Listener, error)
 	Metrics *metrics.Registry
 	Health  Health
+	// Producers are those to which large scrapes give way. With nil, scrapes run at full speed.
+	Producers *pacing.Producers
 	// Login checks the password of a user. It is used if metrics.listener.login is set.
 	Login  func(ctx context.Context, user, password string) error
 	Logger *slog.Logger

@@ -1,0 +1,96 @@
+package lag
+
+import (
+	"iter"
+	"strconv"
+
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/sys/yield"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// committed is a copy of the committed offsets of all groups, sorted by group and partition. The offsets have no
+// pointers, so the garbage collector does not read them. The zero value is empty.
+type committed struct {
+	groups     []committedGroup
+	offsets    []committedOffset
+	partitions []readPartition // each partition once
+	indexes    map[protocol.TopicPartition]int
+}
+
+type committedGroup struct {
+	id    string
+	count int // of its offsets
+}
+
+type committedOffset struct {
+	partition int // an index of partitions
+	offset    int64
+}
+
+// readPartition is a partition in which a group has an offset.
+type readPartition struct {
+	protocol.TopicPartition
+	label   string // its number
+	readers int64  // groups
+	oldest  int64  // the lowest committed offset
+}
+
+// read replaces the offsets, and uses their memory again.
+func (c *committed) read(all iter.Seq2[string, group.CommittedOffset]) {
+	c.groups, c.offsets, c.partitions = c.groups[:0], c.offsets[:0], c.partitions[:0]
+	if c.indexes == nil {
+		c.indexes = map[protocol.TopicPartition]int{}
+	}
+	clear(c.indexes)
+	var work yield.Work
+	for id, o := range all {
+		if len(c.groups) == 0 || c.groups[len(c.groups)-1].id != id {
+			c.groups = append(c.groups, committedGroup{id: id})
+			work.Yield()
+		}
+		c.groups[len(c.groups)-1].count++
+		c.add(o.TopicPartition, o.Offset)
+	}
+}
+
+func (c *committed) add(tp protocol.TopicPartition, offset int64) {
+	i, known := c.indexes[tp]
+	if !known {
+		i = len(c.partitions)
+		c.indexes[tp] = i
+		c.partitions = append(c.partitions, readPartition{TopicPartition: tp, label: strconv.Itoa(int(tp.Partition)), oldest: offset})
+	}
+	p := &c.partitions[i]
+	p.readers++
+	p.oldest = min(p.oldest, offset)
+	c.offsets = append(c.offsets, committedOffset{i, offset})
+}
+
+// topicPartitions returns the partitions in their order.
+func (c *committed) topicPartitions() []protocol.TopicPartition {
+	all := make([]protocol.TopicPartition, len(c.partitions))
+	for i := range c.partitions {
+		all[i] = c.partitions[i].TopicPartition
+	}
+	return all
+}
+
+// lags iterates over the lag of each offset, with the index of its partition. ends has the end of each partition, or Unknown.
+func (c *committed) lags(ends []int64) iter.Seq2[int, Lag] {
+	return func(yield func(int, Lag) bool) {
+		rest := c.offsets
+		for _, g := range c.groups {
+			for _, o := range rest[:g.count] {
+				l := Lag{Group: g.id, TopicPartition: c.partitions[o.partition].TopicPartition, Committed: o.offset, End: Unknown, Lag: Unknown}
+				if ends[o.partition] != Unknown {
+					l.setEnd(ends[o.partition])
+				}
+				if !yield(o.partition, l) {
+					return
+				}
+			}
+			rest = rest[g.count:]
+		}
+	}
+}
