@@ -11,6 +11,12 @@ const offsetsOfGroup = 10
 
 func groupsCase(groups int) string { return fmt.Sprintf("%s idle groups", counted(groups)) }
 
+// rareProbes lets brokers probe each other four times a second instead of twenty. With the default, the probes cost more
+// than everything else that an idle broker does.
+const rareProbes = "gracchus.failover.timeout.ms=5000"
+
+func rareProbesCase(groups int) string { return groupsCase(groups) + ", with a fail-over timeout of 5 s" }
+
 func connectionsCase(s scale) string {
 	return fmt.Sprintf("%s idle connections", counted(s.connections))
 }
@@ -20,6 +26,7 @@ func measureIdleClients(r *scaleRun) {
 		for _, groups := range r.sizes.andTenth(r.sizes.groups) {
 			r.alone(groupsCase(groups), subject, func() (Values, error) { return idleGroups(r.bench, subject, groups) })
 		}
+		r.alone(rareProbesCase(r.sizes.groups), subject, func() (Values, error) { return idleGroups(r.bench, subject, r.sizes.groups, rareProbes) })
 		r.alone(connectionsCase(r.scale), subject, func() (Values, error) {
 			broker := r.start(subject)
 			return connectionsOnce(r.bench, broker.Addr, broker.Pid())
@@ -27,8 +34,8 @@ func measureIdleClients(r *scaleRun) {
 	}
 }
 
-func idleGroups(b *bench, subject string, groups int) (Values, error) {
-	c, err := startThree(b, subject)
+func idleGroups(b *bench, subject string, groups int, settings ...string) (Values, error) {
+	c, err := startThree(b, subject, settings...)
 	if err != nil {
 		return nil, err
 	}

@@ -30,12 +30,12 @@ func measureReplicas(r *scaleRun) {
 }
 
 // startThree starts three brokers on their own ZooKeeper. The first one is the controller.
-func startThree(b *bench, subject string) (cluster, error) {
+func startThree(b *bench, subject string, settings ...string) (cluster, error) {
 	z, err := startLargeZooKeeper(b)
 	if err != nil {
 		return nil, err
 	}
-	return b.startClusterAt(z.addr, subject, 1)
+	return b.startClusterAt(z.addr, subject, 1, settings...)
 }
 
 // replicateAndCrash creates empty partitions, and kills the controller. The other brokers must notice that themselves.

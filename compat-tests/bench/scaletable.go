@@ -96,7 +96,7 @@ func brokerRows(s scale) (rows []scaleRow) {
 		shown(lightCase(takeOver, z.largest(), likeGracchus), smallGetsMB),
 		[]scaleRow{limited(replicated, resident, 600), limited(replicated, leadersMoved, 10)},
 		shown(replicated, peak, peakAfterCrash, coreShare, filesOfReplica),
-		[]scaleRow{limited(groups, coreShare, 0.5)},
+		[]scaleRow{limited(rareProbesCase(z.groups), coreShare, 0.5), limited(groups, coreShare, 0.5)},
 		shown(groups, resident, creationCPU),
 		shown(connectionsCase(s), grownPerConnection),
 	)
