@@ -35,13 +35,27 @@ func TestCountsFollowUpdates(t *testing.T) {
 	}
 	for i, s := range snapshots {
 		replicas, movable := map[int32]int{}, map[int32]bool{}
+		leaderless, notPreferred, listed := 0, 0, 0
 		for topic := range s.Topics() {
 			for _, p := range topic.Partitions {
+				if p.Leader == NoLeader {
+					leaderless++
+				}
+				if p.Leader != p.Replicas[0] {
+					notPreferred++
+				}
 				for _, id := range p.Replicas {
 					replicas[id]++
 				}
 				movable[p.Leader] = movable[p.Leader] || len(p.ISR) > 1
 			}
+		}
+		for range s.Leaderless() {
+			listed++
+		}
+		if s.LeaderlessCount() != leaderless || listed != leaderless || s.NotPreferredCount() != notPreferred {
+			t.Fatalf("snapshot %d counts %d and lists %d without a leader, and counts %d with another than the preferred one; want %d and %d",
+				i, s.LeaderlessCount(), listed, s.NotPreferredCount(), leaderless, notPreferred)
 		}
 		wrong := slices.ContainsFunc([]int32{0, 1, 2, 3}, func(id int32) bool {
 			return s.HasReplica(id) != (replicas[id] > 0) || s.HasMovableLeadership(id) != movable[id]

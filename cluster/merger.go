@@ -105,8 +105,14 @@ func countNew(old, changes []Partition) (n int) {
 	return n
 }
 
-// count adds a partition to the counts of its brokers, or removes it if n is −1.
+// count adds a partition to the counts of the cluster and of its brokers, or removes it if n is −1.
 func (m *merger) count(p *Partition, n int) {
+	if p.Leader < 0 {
+		m.next.leaderless += n
+	}
+	if len(p.Replicas) > 0 && p.Leader != p.Replicas[0] {
+		m.next.notPreferred += n
+	}
 	if !m.ownedCounts {
 		m.ownedCounts = true
 		shared := m.next.counts

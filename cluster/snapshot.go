@@ -24,6 +24,8 @@ type Snapshot struct {
 	topicsByID      [Shards]map[protocol.TopicID]*Topic
 	topicCount      int
 	partitionCount  int
+	leaderless      int
+	notPreferred    int
 	counts          map[int32]brokerCounts // by broker id; only for brokers with replicas or leaderships
 	replaced        chan struct{}          // closed when there is a newer snapshot
 }
@@ -124,6 +126,28 @@ func (s *Snapshot) TopicCount() int { return s.topicCount }
 
 // PartitionCount returns the number of partitions of all topics.
 func (s *Snapshot) PartitionCount() int { return s.partitionCount }
+
+// LeaderlessCount returns the number of partitions without a leader.
+func (s *Snapshot) LeaderlessCount() int { return s.leaderless }
+
+// NotPreferredCount returns the number of partitions that their preferred replica does not lead.
+func (s *Snapshot) NotPreferredCount() int { return s.notPreferred }
+
+// Leaderless returns the partitions without a leader, with their topics. It costs nothing if there is none.
+func (s *Snapshot) Leaderless() iter.Seq2[*Topic, *Partition] {
+	return func(yield func(*Topic, *Partition) bool) {
+		if s.leaderless == 0 {
+			return
+		}
+		for t := range s.Topics() {
+			for i := range t.Partitions {
+				if t.Partitions[i].Leader < 0 && !yield(t, &t.Partitions[i]) {
+					return
+				}
+			}
+		}
+	}
+}
 
 // NameShard returns the shard of a topic name: 32-bit FNV-1a, folded. It distributes names
 // with a common prefix well.

@@ -53,12 +53,8 @@ type leaderless struct {
 }
 
 func (r *Replicas) leaderless() (list []leaderless) {
-	for t := range r.shared.view.Snapshot().Topics() {
-		for i := range t.Partitions {
-			if p := &t.Partitions[i]; p.Leader < 0 {
-				list = append(list, leaderless{t.Name, strconv.Itoa(int(p.ID)), p})
-			}
-		}
+	for t, p := range r.shared.view.Snapshot().Leaderless() {
+		list = append(list, leaderless{t.Name, strconv.Itoa(int(p.ID)), p})
 	}
 	return list
 }

@@ -24,10 +24,6 @@ type counts struct {
 func (c *Controller) WriteMetrics(w *metrics.Writer, view *cluster.View) {
 	snapshot := view.Snapshot()
 	_, active := c.Active()
-	leaderless, elsewhere := 0, 0
-	if active {
-		leaderless, elsewhere = countLeaders(snapshot)
-	}
 	gauge := func(name string, value int, help string) {
 		w.Family("kafka_controller_"+name, metrics.GaugeKind, help)
 		if !active {
@@ -36,8 +32,8 @@ func (c *Controller) WriteMetrics(w *metrics.Writer, view *cluster.View) {
 		w.Int(int64(value))
 	}
 	gauge("kafkacontroller_activecontrollercount", 1, "1 if this broker is the controller.")
-	gauge("kafkacontroller_offlinepartitionscount", leaderless, "Partitions without a leader.")
-	gauge("kafkacontroller_preferredreplicaimbalancecount", elsewhere, "Partitions that another than the preferred replica leads.")
+	gauge("kafkacontroller_offlinepartitionscount", snapshot.LeaderlessCount(), "Partitions without a leader.")
+	gauge("kafkacontroller_preferredreplicaimbalancecount", snapshot.NotPreferredCount(), "Partitions that another than the preferred replica leads.")
 	gauge("kafkacontroller_globaltopiccount", snapshot.TopicCount(), "Topics in the cluster.")
 	gauge("kafkacontroller_globalpartitioncount", snapshot.PartitionCount(), "Partitions in the cluster.")
 	gauge("kafkacontroller_activebrokercount", len(snapshot.Brokers()), "Brokers that are alive.")
@@ -49,23 +45,6 @@ func (c *Controller) WriteMetrics(w *metrics.Writer, view *cluster.View) {
 	if active {
 		writeCluster(w, snapshot, c.cfg.InterBroker)
 	}
-}
-
-// countLeaders returns how many partitions have no leader, and how many are led by another than the
-// preferred replica.
-func countLeaders(snapshot *cluster.Snapshot) (leaderless, elsewhere int) {
-	for t := range snapshot.Topics() {
-		for i := range t.Partitions {
-			p := &t.Partitions[i]
-			if p.Leader < 0 {
-				leaderless++
-			}
-			if len(p.Replicas) > 0 && p.Leader != p.Replicas[0] {
-				elsewhere++
-			}
-		}
-	}
-	return leaderless, elsewhere
 }
 
 // writeCluster writes metrics with the names of the program kafka_exporter. It looks at the whole

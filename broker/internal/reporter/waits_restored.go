@@ -9,16 +9,13 @@ import (
 
 // RestoredWaits lists the partitions that have had no leader since gracchus restore, and wait for offline replicas.
 func RestoredWaits(view *cluster.Snapshot) (waits Waits) {
-	for t := range view.Topics() {
-		for i := range t.Partitions {
-			p := &t.Partitions[i]
-			if p.Leader != cluster.NoLeader || !replicastatus.IsRestored(p.ISR) {
-				continue
-			}
-			absent := lists.WithoutFunc(p.Replicas, func(id int32) bool { return view.IsOnline(p, id) })
-			if len(absent) > 0 {
-				waits = append(waits, replicastatus.Wait{Topic: t.Name, Partition: p.ID, Leader: p.Leader, Doubt: diagnose.RestoredDoubt, For: absent})
-			}
+	for t, p := range view.Leaderless() {
+		if !replicastatus.IsRestored(p.ISR) {
+			continue
+		}
+		absent := lists.WithoutFunc(p.Replicas, func(id int32) bool { return view.IsOnline(p, id) })
+		if len(absent) > 0 {
+			waits = append(waits, replicastatus.Wait{Topic: t.Name, Partition: p.ID, Leader: p.Leader, Doubt: diagnose.RestoredDoubt, For: absent})
 		}
 	}
 	return waits
