@@ -24,12 +24,16 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/internal/heap"
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
 	"github.com/gracchus-mq/gracchus/lag"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
 )
+
+// All brokers of a process share its processors, so they also share this limit.
+func init() { record.SetDecompressors(sizing.Of(0, sysmon.Processors()).SpareCores()) }
 
 // Run starts a broker on this machine, and stops it when ctx ends. It returns nil after a clean
 // stop. An error means that the broker could not start, could not stop cleanly, or had to stop

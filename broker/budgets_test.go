@@ -9,15 +9,15 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 )
 
-// startOn starts a broker with tiered storage and a console that believes to run on this machine.
-func startOn(t *testing.T, m sizing.Machine, properties map[string]string) *Broker {
-	h := newHost()
+// startOn starts a broker with tiered storage and a console. The broker believes that it runs on the machine m.
+func startOn(t *testing.T, h *host, m sizing.Machine, properties map[string]string) *Broker {
 	if err := h.disk.MkdirAll("/remote", 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestPartsGetTheBudgetsOfTheMachine(t *testing.T) {
 	ofProcess := []string{"decompressions", "decompressed_batches", "log_files", "client_fetch_files", "broker_fetch_files"}
 	for _, m := range []sizing.Machine{sizing.Of(768<<20, 2), sizing.Of(192<<30, 64)} {
 		synctest.Test(t, func(t *testing.T) {
-			b := startOn(t, m, map[string]string{"metrics.listener": "127.0.0.1:9644"}) // with the console
+			b := startOn(t, newHost(), m, map[string]string{})
 			defer stop(t, b)
 			values := scrape(t, b).values
 			for _, budget := range sizing.Budgets {
@@ -62,11 +62,11 @@ func TestSettingsWinOverTheMachine(t *testing.T) {
 			}
 			value := int64(300 + i)
 			if budget.Unit == sizing.Bytes {
-				value <<= 20
+				value <<= 21 // log.cleaner.threads need more than 1 MiB each
 			}
 			properties[budget.Setting], want[budget.Name] = fmt.Sprint(value), value
 		}
-		b := startOn(t, sizing.Of(192<<30, 64), properties)
+		b := startOn(t, newHost(), sizing.Of(192<<30, 64), properties)
 		defer stop(t, b)
 		values := scrape(t, b).values
 		for name, limit := range want {
@@ -111,6 +111,57 @@ func TestDoctorNamesAFullBudget(t *testing.T) {
 		time.Sleep(diagnose.BudgetPeriod + time.Minute)
 		if found := problems(); len(found) > 0 {
 			t.Errorf("long after the last refusal, the problems are %v", found)
+		}
+	})
+}
+
+func TestDescribeConfigsShowsTheValuesInForce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := sizing.Of(192<<30, 64)
+		h := newHost()
+		b := startOn(t, h, m, map[string]string{})
+		defer stop(t, b)
+		c := h.client(t)
+		defer c.Close()
+		want := func(name string, value any) {
+			t.Helper()
+			described, err := admin.DescribeConfigs(t.Context(), c, kmsg.ConfigResourceTypeBroker, []string{"1"})
+			if got := described["1"][name].Value; err != nil || got == nil || *got != fmt.Sprint(value) {
+				t.Errorf("%s is not %v: %+v, error %v", name, value, described["1"][name], err)
+			}
+		}
+		for _, budget := range sizing.Budgets {
+			if budget.Setting != "" && budget.Name != "log_files" { // that one depends on the process
+				want("gracchus.effective."+budget.Setting, budget.Value(m))
+			}
+		}
+		for _, name := range []string{"num.replica.fetchers", "log.cleaner.threads"} {
+			want(name, 1)
+			if refusal := alterBroker(t, c, "1", name, "2", kmsg.IncrementalAlterConfigOpSet); refusal != "" {
+				t.Fatal(refusal)
+			}
+			synctest.Wait()
+			want("gracchus.effective."+name, 2)
+		}
+	})
+}
+
+func TestDoctorNamesABrokerThatIsTooSmallToControl(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost()
+		b := h.start(t, nil)
+		defer stop(t, b)
+		c := h.client(t)
+		defer c.Close()
+		createTopic(t, c, "t", 3, nil)
+		synctest.Wait()
+		b.parts.sizes = sizing.Of(2400, 2) // for two partitions; no broker would start with it
+		if reason := b.parts.yieldsElection(); reason == "" || scrape(t, b).values[`gracchus_budget_full_total{budget="controller_partitions"}`] != 1 {
+			t.Errorf("the broker yields because %q, and the metric does not count that", reason)
+		}
+		findings := admin.BrokerFindings(t.Context(), c, []int32{1})
+		if found := fmt.Sprint(findings.Problems()); !strings.Contains(found, "The budget controller_partitions of broker 1 is too small for 3.") {
+			t.Errorf("the problems are %v", found)
 		}
 	})
 }

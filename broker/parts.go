@@ -31,6 +31,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/tokens"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
@@ -104,7 +105,8 @@ type parts struct {
 	queues       *lag.QueueReporter
 	queueLosses  *lag.QueueLosses
 	controller   *controller.Controller
-	received     api.Received // from the controller
+	tooSmall     budget.Shortages // counts the elections in which the broker lacked the memory to be the controller
+	received     api.Received     // from the controller
 	failover     *failover.Agent
 	topics       *topics.Manager
 	mirrors      *mirror.Manager

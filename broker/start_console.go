@@ -46,7 +46,8 @@ func (p *parts) consoleConfig() console.Config {
 	cfg.Policy = acl.Policy{SuperUsers: p.cfg.Authorizer.SuperUsers, AllowUnlisted: p.cfg.Authorizer.AllowUnlisted}
 	cfg.TopicDefaults = func() []config.Entry { return p.settings.DescribeTopic(nil) }
 	cfg.HasMirrors = func() bool { return len(p.topics.Mirrors()) > 0 }
-	cfg.ReadingBytes, cfg.Partitions = p.sizes.ConsoleReadingBytes(), func() int { return p.view.Snapshot().PartitionCount() }
+	cfg.ReadingBytes = p.sizes.ConsoleReadingBytes()
+	cfg.Partitions = func() int { return p.view.Snapshot().PartitionCount() }
 	connector := &consoleclient.Connector{Settings: p.settings, Env: machine.Env(p.env), Listeners: p.listeners, Certificates: p.certificates, Authentication: p.authentication}
 	connector.Configure(&cfg)
 	return cfg

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/internal/shutdown"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // buildController builds the controller, which request handlers need. It takes part in elections
@@ -25,11 +26,18 @@ func (p *parts) buildController(context.Context) (err error) {
 		return err
 	}
 	p.health.Checks = append(p.health.Checks, p.controller.CheckNoKRaft)
+	p.budgets.Add(p.controllerBudgets)
 	p.zookeeper.OnSession(p.controller.OnSession)
 	p.configs.OnUncleanElectionEnabled(p.controller.AllowUncleanElection)
 	p.configs.OnTopicChange(p.controller.ConfigChanged)
 	p.configs.OnBrokerChange(func() { p.controller.ConfigChanged("") })
 	return nil
+}
+
+// controllerBudgets compares the partitions of the cluster with those that this broker can control.
+func (p *parts) controllerBudgets() []budget.Usage {
+	partitions, most := p.view.Snapshot().PartitionCount(), p.sizes.ControllerPartitions()
+	return []budget.Usage{p.tooSmall.Usage("controller_partitions", int64(most), int64(partitions))}
 }
 
 // yieldsElection returns why another broker would be a better controller, or "".
@@ -39,6 +47,7 @@ func (p *parts) yieldsElection() string {
 	case p.failover.Yields():
 		return "it has broken links"
 	case partitions > most:
+		p.tooSmall.Refused()
 		return fmt.Sprintf("its memory is enough to control %d partitions, and the cluster has %d", most, partitions)
 	}
 	return ""

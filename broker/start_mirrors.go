@@ -20,6 +20,7 @@ func newMirrors(p *parts) *mirror.Manager {
 		Groups: p.coordinators.Groups, ShareState: p.coordinators.ShareState, Logger: p.levels.Logger(mirrorLogger),
 		ACLs: store, Queues: p.coordinators.ShareGroups, GroupConfigs: p.configs.Groups(), CreateInternalTopic: p.createInternalTopic,
 	})
+	p.budgets.Add(m.Budgets)
 	p.configs.OnTopicChange(m.TopicChanged)
 	return m
 }

@@ -138,6 +138,7 @@ func (p *parts) routes() ([]server.Route, error) {
 	deps.FetchWorkBytes = p.sizes.FetchWorkBytes()
 	deps.RemoteSearchBytes = p.sizes.RemoteSearchBytes()
 	deps.AddBudgets = p.budgets.Add
+	deps.EffectiveSettings = p.effectiveSettings
 	if p.authorizer != nil {
 		deps.ACLs = p.authorizer.acls
 	}
@@ -145,6 +146,14 @@ func (p *parts) routes() ([]server.Route, error) {
 		deps.Tiering = p.tiering.Manager
 	}
 	return api.Routes(deps)
+}
+
+// effectiveSettings returns the values in force of the settings whose defaults follow the machine.
+func (p *parts) effectiveSettings() map[string]int64 {
+	values := p.budgets.Settings()
+	values["num.replica.fetchers"] = int64(p.replicas.FetchersPerLeader())
+	values["max.incremental.fetch.session.cache.slots"] = int64(fetchLimits(p.cfg.Fetch, p.sizes).ClientSessions)
+	return values
 }
 
 // createTopics creates the topics of gracchus.create.topics.

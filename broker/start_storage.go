@@ -96,6 +96,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	p.budgets.Add(p.replicas.Budgets)
 	setFetchers := func() { p.replicas.SetFetchers(p.settings.Broker().Replication.Fetchers) }
 	p.configs.OnBrokerChange(setFetchers)
 	setFetchers()

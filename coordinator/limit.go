@@ -22,9 +22,9 @@ type limit struct {
 	refusals  loglimit.Limit // lines about refused requests
 }
 
-// MemoryBudget returns the usage of the memory of all keys, with this name.
-func (r *Runtime[M, A]) MemoryBudget(name string) budget.Usage {
-	return r.limit.shortages.Usage(name, r.limit.bytes.Limit, r.limit.bytes.Used())
+// Budgets returns the usage of the memory of all keys, with this name, and that of the slots for loads.
+func (r *Runtime[M, A]) Budgets(memoryName string) []budget.Usage {
+	return []budget.Usage{r.limit.shortages.Usage(memoryName, r.limit.bytes.Limit, r.limit.bytes.Used()), r.loadSlots.Usage("coordinator_loads")}
 }
 
 // room returns by how much the states may grow. It is negative if they exceed the limit.

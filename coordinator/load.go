@@ -142,10 +142,10 @@ func (r *Runtime[M, A]) awaitReplicas(p *Partition[M, A]) error {
 
 // tryLoad waits until the partition may be loaded, and loads it.
 func (r *Runtime[M, A]) tryLoad(p *Partition[M, A]) error {
-	if err := async.Acquire(p.ctx, r.loadSlots); err != nil {
+	if err := r.loadSlots.Acquire(p.ctx); err != nil {
 		return err
 	}
-	defer func() { <-r.loadSlots }()
+	defer r.loadSlots.Release()
 	began := time.Now()
 	if _, err := r.partitionCount(p.ctx); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -66,7 +67,7 @@ type Runtime[M StateMachine[A], A any] struct {
 	logger         *slog.Logger
 	limit          limit
 	appendFailures loglimit.Limit // log lines about batches that were not written
-	loadSlots      chan struct{}  // limits the concurrent loads
+	loadSlots      *budget.Slots  // limits the concurrent loads
 	loaded         atomic.Uint64  // how many loads have succeeded
 	background     sync.WaitGroup
 	effects        sync.Pool // of *Effects[A], for steps that follow a write
@@ -88,7 +89,7 @@ func New[M StateMachine[A], A any](cfg Config[M, A]) *Runtime[M, A] {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	r := &Runtime[M, A]{cfg: cfg, logger: cfg.Logger, epochs: map[int32]int32{}, loadSlots: make(chan struct{}, max(1, cfg.Loads))}
+	r := &Runtime[M, A]{cfg: cfg, logger: cfg.Logger, epochs: map[int32]int32{}, loadSlots: budget.NewSlots(cfg.Loads)}
 	r.limit = limit{property: cfg.MaxBytesSetting, keys: cfg.Keys, logger: cfg.Logger}
 	r.limit.bytes.Limit = int64(cfg.Max.Bytes)
 	r.limit.requests.Limit = int64(cfg.Max.Requests)

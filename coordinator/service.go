@@ -21,5 +21,5 @@ type Service interface {
 	PartitionFor(ctx context.Context, key string) (int32, error)
 	AwaitLoaded(ctx context.Context)
 
-	MemoryBudget(name string) budget.Usage
+	Budgets(memoryName string) []budget.Usage
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/mirror/internal/copier"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
@@ -216,3 +217,6 @@ func (m *Manager) update(tp protocol.TopicPartition) {
 		l.follow(active.copier)
 	}
 }
+
+// Budgets returns the usage of the memory for the responses of sources.
+func (m *Manager) Budgets() []budget.Usage { return []budget.Usage{m.limits.Usage("mirror_responses")} }

@@ -67,7 +67,7 @@ func (r *Relay) admit(p *replica.Partition, cfg *config.Topic, b record.Batch) e
 		return nil
 	}
 	if full {
-		r.memory.shortages.Refused()
+		r.memory.pending.Refused()
 	}
 	if full && r.refusals.note(nowMS()) {
 		w.logger.Warn("relay topics refuse records, because pending records and remembered ids have reached gracchus.relay.memory.bytes; "+

@@ -10,13 +10,15 @@ import (
 
 // memory is the sum of the bytes that all workers of a broker use.
 type memory struct {
-	pending, cached budget.Counter
-	shortages       budget.Shortages // of pending
+	pending, cached budget.Memory
 }
 
-// Budgets returns the usage of the memory for pending records and remembered ids.
+// Budgets returns the usage of the memory and of the turns.
 func (r *Relay) Budgets() []budget.Usage {
-	return []budget.Usage{r.memory.shortages.Usage("relay", r.memory.pending.Limit, r.memory.pending.Used())}
+	return []budget.Usage{
+		r.memory.pending.Usage("relay"), r.memory.cached.Usage("relay_cache"),
+		r.turns.any.Usage("relay_decoders"), r.turns.large.Usage("relay_large_batches"),
+	}
 }
 
 func (m *memory) change(from, to *machine.Counts) {

@@ -134,7 +134,11 @@ func (r *Relay) worker(tp protocol.TopicPartition) *worker {
 
 // pressure returns the pressure if the cached payloads grow by so many bytes.
 func (r *Relay) pressure(growth int64) machine.Pressure {
-	return machine.Pressure{Pending: r.memory.pending.Used()/2 > r.cfg.MemoryBytes, Cached: growth > r.memory.cached.Left()}
+	p := machine.Pressure{Pending: r.memory.pending.Used()/2 > r.cfg.MemoryBytes, Cached: growth > r.memory.cached.Left()}
+	if p.Cached && growth > 0 {
+		r.memory.cached.Refused()
+	}
+	return p
 }
 
 // partitions returns the number of partitions of a topic in the view, or 0 if it is not there.

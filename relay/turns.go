@@ -3,7 +3,7 @@ package relay
 import (
 	"context"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 )
 
@@ -13,12 +13,12 @@ import (
 //
 // A worker takes any, then large, then the limit of package record. It waits for no target while it has one.
 type turns struct {
-	any   chan struct{}
-	large chan struct{} // for more than machine.LargePayload
+	any   *budget.Slots
+	large *budget.Slots // for more than machine.LargePayload
 }
 
 func newTurns(cfg Config) turns {
-	return turns{make(chan struct{}, cfg.Turns), make(chan struct{}, cfg.LargeTurns)}
+	return turns{budget.NewSlots(cfg.Turns), budget.NewSlots(cfg.LargeTurns)}
 }
 
 // turn is what one run holds. Only the worker's goroutine uses it.
@@ -37,11 +37,11 @@ func (t *turn) reserve(bytes int) error {
 	return err
 }
 
-func (t *turn) take(slots chan struct{}, has *bool) error {
+func (t *turn) take(slots *budget.Slots, has *bool) error {
 	if *has {
 		return nil
 	}
-	if err := async.Acquire(t.ctx, slots); err != nil {
+	if err := slots.Acquire(t.ctx); err != nil {
 		return err
 	}
 	*has = true
@@ -51,10 +51,10 @@ func (t *turn) take(slots chan struct{}, has *bool) error {
 // end lets the next worker go on.
 func (t *turn) end() {
 	if t.hasLarge {
-		<-t.turns.large
+		t.turns.large.Release()
 	}
 	if t.hasAny {
-		<-t.turns.any
+		t.turns.any.Release()
 	}
 	t.hasAny, t.hasLarge = false, false
 }

@@ -306,6 +306,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	req := f.session.request(f.broker, f.epoch, &f.settings)
 	begun := time.Now()
 	f.limitForMemory(req)
+	memory := req.MaxBytes
 	f.limitForCatchUp(req, begun)
 	f.limitForRetries(req, begun)
 	f.response.Version = req.Version
@@ -314,6 +315,9 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	}
 	f.silence.Responded()
 	f.requests.Inc()
+	if memory < f.settings.ResponseMaxBytes && FillsShare(&f.response, int64(memory)) {
+		f.cuts.Refused()
+	}
 	switch err := kerr.ErrorForCode(f.response.ErrorCode); err {
 	case nil:
 	case kerr.FetchSessionIDNotFound, kerr.InvalidFetchSessionEpoch, kerr.FetchSessionTopicIDError:

@@ -17,18 +17,30 @@ type fetcherCount struct {
 	others int
 }
 
+// perLeader returns the value of num.replica.fetchers that is in force.
+func (c fetcherCount) perLeader(sizes Sizes) int {
+	if c.setting == 0 {
+		return sizes.Fetchers(c.others)
+	}
+	return c.setting
+}
+
 // perDirectory returns how many fetchers may copy from one leader to one log directory.
 func (c fetcherCount) perDirectory(sizes Sizes) int {
-	perLeader := c.setting
-	if perLeader == 0 {
-		perLeader = sizes.Fetchers(c.others)
-	}
-	return (perLeader-1)/max(c.dirs, 1) + 1
+	return (c.perLeader(sizes)-1)/max(c.dirs, 1) + 1
 }
 
 // SetFetchers applies num.replica.fetchers. With 0, the number follows the machine.
 func (r *Replicas) SetFetchers(n int) {
 	r.fetchers.recount(func(c *fetcherCount) { c.setting = n })
+}
+
+// FetchersPerLeader returns the value of num.replica.fetchers that is in force.
+func (r *Replicas) FetchersPerLeader() int {
+	fs := r.fetchers
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.count.perLeader(fs.sizes)
 }
 
 // noteBrokers tells the fetchers how many brokers the cluster has.

@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -48,6 +49,7 @@ type fetchers struct {
 	tasks         async.Group
 	lastFailure   atomic.Pointer[time.Time] // of a connection or a whole request
 	total         atomic.Int64              // the number of fetchers
+	cuts          budget.Shortages          // responses that Sizes.ResponseBytes has made smaller
 
 	mu     sync.Mutex
 	groups map[groupKey]*fetcherGroup
@@ -224,6 +226,25 @@ func (fs *fetchers) limitForMemory(req *kmsg.FetchRequest) {
 		each := max(fs.sizes.ResponseBytes/max(fs.total.Load(), 1), minResponseBytes)
 		req.MaxBytes = int32(min(int64(req.MaxBytes), each))
 	}
+}
+
+// FillsShare reports whether a response has used its share of the memory, so that a larger one would have helped. Responses
+// have whole batches, so half of the share counts as all of it.
+func FillsShare(resp *kmsg.FetchResponse, share int64) bool {
+	var bytes int64
+	for i := range resp.Topics {
+		for j := range resp.Topics[i].Partitions {
+			bytes += int64(len(resp.Topics[i].Partitions[j].RecordBatches))
+		}
+	}
+	return bytes >= share/2
+}
+
+// Budgets returns the usage of the memory for the responses of leaders. Its use is what the fetchers may ask for.
+func (r *Replicas) Budgets() []budget.Usage {
+	fs := r.fetchers
+	wanted := fs.total.Load() * int64(fs.settings.ResponseMaxBytes)
+	return []budget.Usage{fs.cuts.Usage("replica_responses", fs.sizes.ResponseBytes, min(wanted, fs.sizes.ResponseBytes))}
 }
 
 // interruptFrom interrupts the fetches from a broker.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica/produce"
@@ -49,7 +49,7 @@ type letterQueue interface {
 type letterWriter struct {
 	*source
 	queue   letterQueue
-	slots   chan struct{} // see Manager.letterSlots
+	slots   *budget.Slots // see Manager.letterSlots
 	checked *checkedTopic
 
 	generation machine.Generation // of the round
@@ -145,10 +145,10 @@ func (w *letterWriter) round(ctx context.Context, due []queue.Letter) error {
 	if err != nil {
 		return err
 	}
-	if err := async.Acquire(ctx, w.slots); err != nil {
+	if err := w.slots.Acquire(ctx); err != nil {
 		return err
 	}
-	defer func() { <-w.slots }()
+	defer w.slots.Release()
 	log, err := w.leadership.Log()
 	if err != nil {
 		return err

@@ -75,8 +75,8 @@ type Manager struct {
 	claims          foreignClaims
 	silences        silences
 	batches         *batchCache
-	// letterSlots has an element for each share-partition that holds dead letters in memory.
-	letterSlots chan struct{}
+	// letterSlots limits the share-partitions that hold dead letters in memory.
+	letterSlots *budget.Slots
 	// These limit the log lines about refused sessions, and about errors of DescribeGroups and SendClaim.
 	refusals, groupFailures, claimFailures loglimit.Limit
 
@@ -96,7 +96,7 @@ func New(cfg Config) (*Manager, error) {
 		cfg.MemoryBytes <= 0 || cfg.Decoders <= 0 || cfg.LetterWriters <= 0 {
 		return nil, errors.New("share: the configuration is not complete")
 	}
-	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[string]map[PartitionID]*partition{}, letterSlots: make(chan struct{}, cfg.LetterWriters)}
+	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[string]map[PartitionID]*partition{}, letterSlots: budget.NewSlots(cfg.LetterWriters)}
 	m.memory.Limit = cfg.MemoryBytes
 	m.refusals.Max = 1
 	m.groupFailures.Max = 1

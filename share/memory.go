@@ -25,7 +25,7 @@ type memory struct {
 	shortages      budget.Shortages // fixed parts that were refused
 }
 
-// Budgets returns the usage of the sessions, the claims and the memory.
+// Budgets returns the usage of the sessions, the claims, the memory and the slots for work.
 func (m *Manager) Budgets() []budget.Usage {
 	m.sessions.mu.Lock()
 	sessions := len(m.sessions.byKey)
@@ -34,6 +34,8 @@ func (m *Manager) Budgets() []budget.Usage {
 		m.refusedSessions.Usage("share_sessions", int64(m.cfg.MaxSessions), int64(sessions)),
 		m.claims.usage(),
 		m.memory.shortages.Usage("shares", m.memory.Limit, m.memory.Used()),
+		m.batches.Loads("share_decoders"),
+		m.letterSlots.Usage("dead_letter_writers"),
 	}
 }
 

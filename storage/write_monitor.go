@@ -159,16 +159,12 @@ func (a *appendBudget) enter(n int64) bool {
 }
 
 // Budgets returns the use of Config.AppendBytes in the fullest log directory, and the shortages of all. A wait for one of
-// the places for pending writes counts, too: it has the same cause.
+// the places for pending writes counts, too: it has the same cause. The budgets of compaction follow.
 func (s *Store) Budgets() []budget.Usage {
 	all := budget.Usage{Name: "directory_appends"}
 	for _, d := range s.Directories {
-		appends := d.appends.shortages.Usage(all.Name, d.appends.limit, d.appends.bytes.Load())
-		writes := d.writes.places.shortages.Usage(all.Name, 0, 0)
-		all.Limit = appends.Limit
-		all.Used = max(all.Used, appends.Used)
-		all.Full += appends.Full + writes.Full
-		all.Waited += appends.Waited + writes.Waited
+		all.Merge(d.appends.shortages.Usage(all.Name, d.appends.limit, d.appends.bytes.Load()))
+		all.Merge(d.writes.places.shortages.Usage(all.Name, 0, 0))
 	}
-	return []budget.Usage{all}
+	return append([]budget.Usage{all}, s.cleaner.Budgets()...)
 }

@@ -126,12 +126,11 @@ func (c *copier) noteFailure(s *remote.Segment) {
 
 // copyNext copies the first segment that has no copy, or else its stable part.
 func (c *copier) copyNext(ctx context.Context, r *round, whole bool) (copied bool, err error) {
-	var release func()
-	r.expireDuring(func() { release, err = r.segments.copiers.acquire(ctx) })
+	r.expireDuring(func() { err = r.segments.copiers.Acquire(ctx) })
 	if err != nil {
 		return false, err
 	}
-	defer release()
+	defer r.segments.copiers.Release()
 	var files *commitlog.SealedFiles
 	if from := r.log.Tier.Copied() + 1; whole {
 		files, err = r.log.Tier.Open(from)

@@ -67,11 +67,10 @@ func continuation(r *round, found *inventory.Log) *inventory.Log {
 }
 
 func findStoredLog(ctx context.Context, r *round) (*inventory.Log, error) {
-	release, err := r.segments.searches.acquire(ctx)
-	if err != nil {
+	if err := r.segments.searches.Acquire(ctx); err != nil {
 		return nil, err
 	}
-	defer release()
+	defer r.segments.searches.Release()
 	return inventory.FindLog(ctx, r.segments.objects, r.table.Partition(), func(u *inventory.Upload) bool {
 		known := r.table.Segment(u.ID)
 		return known != nil && known.State == remote.DeleteStarted

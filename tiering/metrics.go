@@ -132,7 +132,7 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 		w.Int(total[metric] / unit)
 	}
 	w.Family("kafka_log_remote_remotelogmanager_remotelogmanagertasksavgidlepercent", metrics.GaugeKind, "Unused part of the uploads that may run at a time, from 0 to 1.")
-	w.Float(m.segments.copiers.idle())
+	w.Float(1 - float64(m.segments.copiers.Used())/float64(m.segments.copiers.Size()))
 	pauses := m.segments.quota.pauses.Recent()
 	w.Family("kafka_server_remotelogmanager_remote_copy_throttle_time_avg", metrics.GaugeKind, "Mean pause of uploads for the quota, in ms.")
 	w.Float(pauses.Mean() / float64(time.Millisecond))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
@@ -14,12 +15,12 @@ var uploadRule = pacing.Rule{StepTime: 100 * time.Microsecond, MinPause: 700 * t
 //
 // The pauses must not let the disk fill up. So there are none while all copiers are busy, or once the partition has
 // grown by a quarter of the segment.
-func uploadPause(ctx context.Context, s *remote.Segment, endOffset func() int64, copiers *pool, producers *pacing.Producers) func() {
+func uploadPause(ctx context.Context, s *remote.Segment, endOffset func() int64, copiers *budget.Slots, producers *pacing.Producers) func() {
 	var pacer pacing.Pacer
 	hurryAt := endOffset() + (s.End+1-s.Start)/4
 	resumedAt := time.Now().Add(-uploadRule.StepTime) // the upload begins with a pause
 	return func() {
-		if copiers.idle() > 0 && endOffset() < hurryAt {
+		if copiers.Used() < copiers.Size() && endOffset() < hurryAt {
 			pacer.GiveWay(ctx, producers, &uploadRule, pacing.Work{Took: time.Since(resumedAt)})
 			resumedAt = time.Now()
 		}

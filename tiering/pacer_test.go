@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
@@ -23,8 +24,8 @@ func TestPacer(t *testing.T) {
 		{"the partition grows fast", true, 2, 25, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			end, copiers := int64(500), newPool(c.copiers)
-			copiers.slots <- struct{}{}
+			end, copiers := int64(500), budget.NewSlots(c.copiers)
+			copiers.Take()
 			var producers pacing.Producers
 			if c.producers {
 				producers.Note()

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
@@ -29,7 +30,7 @@ type segmentStore struct {
 	catalog  *catalog.Catalog
 	logger   *slog.Logger
 
-	copiers, expirers, searches *pool
+	copiers, expirers, searches *budget.Slots
 	quota                       *copyQuota
 	producers                   *pacing.Producers
 	stats                       *stats
@@ -39,8 +40,8 @@ func newSegmentStore(cfg Config) *segmentStore {
 	settings := cfg.Settings()
 	return &segmentStore{
 		brokerID: cfg.BrokerID, settings: cfg.Settings, objects: cfg.Store, catalog: cfg.Catalog, logger: cfg.Logger,
-		copiers: newPool(cfg.Uploads), expirers: newPool(settings.Expirers),
-		searches: newPool(4), // each one reads many manifests at a time
+		copiers: budget.NewSlots(cfg.Uploads), expirers: budget.NewSlots(settings.Expirers),
+		searches: budget.NewSlots(4), // each one reads many manifests at a time
 		quota:    newCopyQuota(cfg.Settings), producers: cfg.Producers, stats: newStats(),
 	}
 }
@@ -71,11 +72,10 @@ func (s *segmentStore) setState(ctx context.Context, state remote.State, segment
 // delete deletes up to catalog.MaxRecords segments of a table. It skips those that the table does not have. late is nil
 // if the caller finds late uploads in another way.
 func (s *segmentStore) delete(ctx context.Context, table *remote.Table, segments []*remote.Segment, late lateUploads) error {
-	release, err := s.expirers.acquire(ctx)
-	if err != nil {
+	if err := s.expirers.Acquire(ctx); err != nil {
 		return err
 	}
-	defer release()
+	defer s.expirers.Release()
 	var current []*remote.Segment
 	for _, segment := range segments {
 		if segment = table.Segment(segment.ID); segment != nil {
@@ -128,11 +128,10 @@ func (s *segmentStore) deleteObjects(ctx context.Context, segments []*remote.Seg
 
 // recordStored lists the complete segments of a partition in the store, and records the wanted ones as finished copies.
 func (s *segmentStore) recordStored(ctx context.Context, p *remote.Partition, wanted func(*remote.Segment) bool) error {
-	release, err := s.searches.acquire(ctx)
-	if err != nil {
+	if err := s.searches.Acquire(ctx); err != nil {
 		return err
 	}
-	defer release()
+	defer s.searches.Release()
 	found, err := inventory.Segments(ctx, s.objects, p)
 	if err != nil {
 		return err

@@ -16,15 +16,25 @@ type FullBudget struct {
 	Waits  bool   // work has waited, and was not refused
 	Times  int64
 	Waited time.Duration // all times together
-	Effect string        // what clients notice
+	// Needed replaces Times for a budget that is too small right now. It is the use, with its unit.
+	Needed string
+	Effect string // what clients notice
 	Advice string
 }
 
 func (b FullBudget) problem(broker int32) Problem {
-	often := fmt.Sprintf("%s in the last %.0f minutes", number(int(b.Times), "time", "times"), BudgetPeriod.Minutes())
-	if b.Waits {
+	return Problem{Level: Warning, Check: CheckFullBudget, Do: b.Advice,
+		What: fmt.Sprintf("The budget %s of broker %d %s. It limits %s to %s. %s", b.Name, broker, b.shortage(), b.What, b.Limit, b.Effect)}
+}
+
+// shortage returns the predicate of the sentence about the budget.
+func (b FullBudget) shortage() string {
+	if b.Needed != "" {
+		return "is too small for " + b.Needed
+	}
+	often := fmt.Sprintf("was full %s in the last %.0f minutes", number(int(b.Times), "time", "times"), BudgetPeriod.Minutes())
+	if b.Waits && b.Times > 0 {
 		often += fmt.Sprintf(", with a mean wait of %v", (b.Waited / time.Duration(b.Times)).Round(time.Millisecond))
 	}
-	return Problem{Level: Warning, Check: CheckFullBudget, Do: b.Advice,
-		What: fmt.Sprintf("The budget %s of broker %d was full %s. It limits %s to %s. %s", b.Name, broker, often, b.What, b.Limit, b.Effect)}
+	return often
 }

@@ -78,7 +78,9 @@ var (
 		"Raise the limit with `ulimit -n` or the service's `LimitNOFILE`, then restart the broker.")
 	CheckFullBudget = brokerChecks.add("full-budget", onlyWarning,
 		"A [budget](limits.md#budgets) of a broker has refused work in the last ten minutes, or has made it wait. "+
-			"Waits count if those of half a minute have a mean of 100 ms, and a sum of 5 s.",
+			"Waits count if those of half a minute have a mean of 100 ms, and a sum of 5 s. "+
+			"A budget that a start or a fail-over can fill counts only if it stays full for about two minutes, or eight for background work. "+
+			"A broker with too little memory to be the controller counts as long as that is so.",
 		"Raise the setting, give the broker more memory or cores, or change the clients. The message says which.")
 	CheckCertificate = brokerChecks.add("certificate", eitherLevel,
 		"A certificate expires within 21 days. It is a failure if it has expired, or is not valid yet.",

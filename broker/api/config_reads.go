@@ -7,7 +7,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -16,10 +16,10 @@ import (
 // ZooKeeper is missing. Meanwhile the server runs the requests that need no ZooKeeper, such as the report of that
 // problem.
 type configReads struct {
-	request   *server.Request
-	lost      func() bool   // the broker has no connection to ZooKeeper; may be nil
-	semaphore chan struct{} // limits how many requests keep settings in memory
-	acquired  bool
+	request  *server.Request
+	lost     func() bool   // the broker has no connection to ZooKeeper; may be nil
+	slots    *budget.Slots // limits how many requests keep settings in memory
+	acquired bool
 }
 
 // read returns the entries by name. It calls from, unless there are no names.
@@ -34,7 +34,7 @@ func (c *configReads) read(ctx context.Context, names []string, from func(contex
 	var found []zkmeta.ConfigEntry
 	c.request.Yield(func() {
 		if !c.acquired {
-			if err = async.Acquire(ctx, c.semaphore); err != nil {
+			if err = c.slots.Acquire(ctx); err != nil {
 				return
 			}
 			c.acquired = true
@@ -54,6 +54,6 @@ func (c *configReads) read(ctx context.Context, names []string, from func(contex
 // end lets the next request read.
 func (c *configReads) end() {
 	if c.acquired {
-		<-c.semaphore
+		c.slots.Release()
 	}
 }

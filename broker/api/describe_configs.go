@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -39,7 +41,8 @@ type describeConfigs struct {
 	codes       codes
 
 	zooKeeperLost func() bool // see configReads
-	semaphore     chan struct{}
+	readSlots     *budget.Slots
+	effective     func() map[string]int64 // Deps.EffectiveSettings
 
 	// The sources of the reports. Each may be nil.
 	relay           Relay
@@ -76,7 +79,7 @@ type describedResource struct {
 }
 
 func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse) error {
-	d := &describeRequest{describeConfigs: h, ctx: ctx, r: r, req: req, reads: configReads{request: r, lost: h.zooKeeperLost, semaphore: h.semaphore}}
+	d := &describeRequest{describeConfigs: h, ctx: ctx, r: r, req: req, reads: configReads{request: r, lost: h.zooKeeperLost, slots: h.readSlots}}
 	defer d.reads.end()
 	d.overrides = sync.OnceValues(d.readOverrides)
 	d.restored = sync.OnceValue(d.readRestored)
@@ -186,7 +189,7 @@ func (q *describedResource) entries() ([]config.Entry, error) {
 		if err := q.checkBrokerID(q.ResourceName); err != nil {
 			return nil, err
 		}
-		return q.settings.DescribeBroker(), nil
+		return append(q.settings.DescribeBroker(), q.effectiveEntries()...), nil
 	case kmsg.ConfigResourceTypeGroupConfig:
 		return q.groupEntries(q.ResourceName)
 	case kmsg.ConfigResourceTypeBrokerLogger:
@@ -195,6 +198,27 @@ func (q *describedResource) entries() ([]config.Entry, error) {
 		return nil, invalidRequest("Config type client-metrics is only supported on KRaft clusters")
 	}
 	return nil, apierror.New(kerr.InvalidRequest, "%s", malformed)
+}
+
+// effectivePrefix is followed by the name of a setting whose default follows the machine.
+const effectivePrefix = "gracchus.effective."
+
+// effectiveEntries returns read-only entries with the values that are in force for such settings. The settings themselves show
+// what Kafka shows, because Kafka's rules for a change at run time start from that.
+func (h *describeConfigs) effectiveEntries() []config.Entry {
+	if h.effective == nil {
+		return nil
+	}
+	values := h.effective()
+	var entries []config.Entry
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		entries = append(entries, config.Entry{
+			Name: effectivePrefix + name, Value: strconv.FormatInt(values[name], 10), Type: kmsg.ConfigTypeLong,
+			Source: kmsg.ConfigSourceDefaultConfig, IsDefault: true, ReadOnly: true,
+			Doc: "This is the value that the broker uses for " + name + ". Unless that is set, it follows the memory and the cores.",
+		})
+	}
+	return entries
 }
 
 // isTieringQuestion reports whether a broker asks only if this one has tiered storage. It does so before a topic becomes

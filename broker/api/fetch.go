@@ -15,7 +15,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -26,21 +25,23 @@ import (
 // fetchRecords handles Fetch requests of consumers and followers. It decodes requests and encodes
 // responses. Package fetch has the sessions, reads the partitions and waits for records.
 type fetchRecords struct {
-	view       *cluster.View
-	settings   *config.Settings
-	replicas   *replica.Replicas
-	sessions   *fetch.Manager
-	conversion conversionSlots
-	unlimited  chan struct{} // has an element for each fetch without max_bytes that is being handled
-	codes      codes
+	view        *cluster.View
+	settings    *config.Settings
+	replicas    *replica.Replicas
+	sessions    *fetch.Manager
+	conversions *budget.Slots // for convertRange
+	unlimited   *budget.Slots // for fetches without max_bytes
+	codes       codes
 	// These count the memory of large fetches while their handlers run. Only beyond it does a fetch need Request.Reserve,
 	// where it would wait behind large requests of other kinds.
-	clientWork, followerWork budget.Counter
+	clientWork, followerWork budget.Memory
 }
 
-// unlimitedFetchesAtOnce is how many fetches without max_bytes are handled at the same time. Only clients from before
-// Kafka 0.10.1 send them, and each can take as much memory as fetch.max.bytes.
-const unlimitedFetchesAtOnce = 12
+func (h *fetchRecords) budgets() []budget.Usage {
+	return []budget.Usage{
+		h.conversions.Usage("conversions"), h.unlimited.Usage("old_fetches"), h.clientWork.Usage("fetch_work"), h.followerWork.Usage("fetch_work"),
+	}
+}
 
 // smallFetch is the number of partitions for whose handling no memory is counted.
 const smallFetch = 32
@@ -63,10 +64,10 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 		q.maxBytes = r.ResponseRoom(q.maxBytes) // clients and sessions take turns among the partitions that this leaves out
 		return h.fetch(ctx, r, &q)
 	}
-	if err := async.Acquire(ctx, h.unlimited); err != nil {
+	if err := h.unlimited.Acquire(ctx); err != nil {
 		return err
 	}
-	defer func() { <-h.unlimited }()
+	defer h.unlimited.Release()
 	return h.fetch(ctx, r, &q)
 }
 
@@ -88,7 +89,7 @@ func (h *fetchRecords) fetch(ctx context.Context, r *server.Request, q *fetchReq
 	reserved := false // then the handler holds memory that other requests wait for
 	switch {
 	case cost == 0:
-	case work.TryAdd(cost):
+	case work.Take(cost):
 		defer work.Add(-cost)
 	default:
 		if err := r.Reserve(ctx, int(cost)); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/fetch"
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -70,11 +71,7 @@ func (h *fetchRecords) refused(p *fetch.Result, err error) fetchResult {
 	}
 }
 
-// conversionSlots bounds how many batches are converted at the same time. Each may need as much
-// memory as record.MaxDecompressed allows, whatever its own size is.
-type conversionSlots chan struct{}
-
-// convert converts the records of a result to the format magic or older. It releases the range
+// convertRange converts the records of a result to the format magic or older. It releases the range
 // stored.
 //
 // Old clients cannot use markers, batches that compaction has emptied, and records before the
@@ -90,7 +87,7 @@ func (h *fetchEncoder) convert(p *fetch.Result, stored server.Range, magic int8)
 		limit, minOne = int32(stored.Len), true // the response has a limit, too
 	}
 	for {
-		converted, next, err := h.conversion.convert(stored, magic, p.Offset, count)
+		converted, next, err := convertRange(h.conversions, stored, magic, p.Offset, count)
 		if err != nil || next < 0 || next >= p.End {
 			return converted, err
 		}
@@ -143,9 +140,10 @@ func (h *fetchEncoder) readFrom(p *fetch.Result, offset int64, limit int32, minO
 // is filled with the beginning of a larger message. Clients ignore such an incomplete message at
 // the end. A client that gets nothing else knows that it must request more bytes.
 //
+// Each batch takes one of the slots, because it may need as much memory as record.MaxDecompressed allows.
 // count, if not nil, gets the number of records in each batch that is converted.
-func (s conversionSlots) convert(r server.Range, magic int8, from int64, count func(records int)) (_ server.Range, next int64, err error) {
-	c := &conversion{slots: s, stored: r, end: r.Offset + int64(r.Len), magic: magic, from: from, count: count, counted: r.Offset}
+func convertRange(slots *budget.Slots, r server.Range, magic int8, from int64, count func(records int)) (_ server.Range, next int64, err error) {
+	c := &conversion{slots: slots, stored: r, end: r.Offset + int64(r.Len), magic: magic, from: from, count: count, counted: r.Offset}
 	first, err := c.first()
 	if err != nil {
 		c.Release()
@@ -168,7 +166,7 @@ func (s conversionSlots) convert(r server.Range, magic int8, from int64, count f
 
 // conversion reads stored batches as messages of an older format, from beginning to end.
 type conversion struct {
-	slots  conversionSlots
+	slots  *budget.Slots
 	stored server.Range // Offset is the start of the next batch to convert
 	end    int64        // end of the stored batches
 	magic  int8
@@ -212,8 +210,8 @@ func (c *conversion) next(most int) (more bool, err error) {
 	if b == nil || err != nil {
 		return false, err
 	}
-	c.slots <- struct{}{}
-	defer func() { <-c.slots }()
+	c.slots.Take()
+	defer c.slots.Release()
 	c.ready, err = record.DownConvert(c.ready[:0], b, c.magic, c.from, most, record.MaxDecompressed(int32(len(b))))
 	if err != nil {
 		return false, fmt.Errorf("convert a batch at offset %d to format %d: %w", b.BaseOffset(), c.magic, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -247,7 +248,7 @@ func TestConversionTakesLittleMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r, _, err := make(conversionSlots, 2).convert(server.Range{File: bytes.NewReader(stored), Len: len(stored)}, 1, 0, nil)
+	r, _, err := convertRange(budget.NewSlots(2), server.Range{File: bytes.NewReader(stored), Len: len(stored)}, 1, 0, nil)
 	if err != nil || r.Len != len(stored) {
 		t.Fatalf("%d bytes, %v; want %d", r.Len, err, len(stored))
 	}
@@ -281,7 +282,7 @@ func TestConversionTakesLittleMemory(t *testing.T) {
 func TestFilling(t *testing.T) {
 	for _, n := range []int64{1, 11, 12, 13, 100, 1000, 128<<10 - 1, 128 << 10, 128<<10 + 1, 300 << 10} {
 		end := make([]byte, entryHeader) // too small for a batch
-		c := &conversion{slots: make(conversionSlots, 2), stored: server.Range{File: bytes.NewReader(end), Len: len(end)}, end: int64(len(end)), size: n}
+		c := &conversion{slots: budget.NewSlots(2), stored: server.Range{File: bytes.NewReader(end), Len: len(end)}, end: int64(len(end)), size: n}
 		got, err := io.ReadAll(io.NewSectionReader(c, 0, n))
 		if err != nil || int64(len(got)) != n {
 			t.Fatalf("filling of %d bytes, error %v; want %d", len(got), err, n)

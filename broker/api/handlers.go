@@ -30,9 +30,9 @@ type groupHandlers struct {
 	zookeeper ZooKeeperOffsets
 	codes     codes
 
-	// fetchSlots has one element for each OffsetFetch that is being handled. It leaves one processor to produce and
+	// fetchSlots limits the OffsetFetch requests that are being handled. It leaves one processor to produce and
 	// fetch requests. MaxConcurrent of the route would also count requests that wait for ZooKeeper.
-	fetchSlots chan struct{}
+	fetchSlots *budget.Slots
 }
 
 // shareGroupHandlers serves share groups and the share coordinator.
@@ -61,9 +61,9 @@ type txnHandlers struct {
 	markerWriters int // Deps.MarkerWriters
 	codes         codes
 
-	// idSlots has one element for each InitProducerId that waits for the controller. MaxConcurrent of the route
+	// idSlots limits the InitProducerId requests that wait for the controller. MaxConcurrent of the route
 	// would also count requests that wait for the end of a transaction.
-	idSlots chan struct{}
+	idSlots *budget.Slots
 }
 
 // topicHandlers creates, expands and deletes topics.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/txn"
 )
@@ -53,10 +52,10 @@ func refuseProducer(r *server.Request, transactionalID *string) error {
 // initIdempotent returns a new id for a producer without transactions. A producer that sends its old id
 // (KIP-360) gets a new one, too: its sequence numbers start again, and there is nothing to fence.
 func (h *txnHandlers) initIdempotent(ctx context.Context) (txn.InitResult, error) {
-	if err := async.Acquire(ctx, h.idSlots); err != nil {
+	if err := h.idSlots.Acquire(ctx); err != nil {
 		return txn.InitResult{}, err
 	}
-	defer func() { <-h.idSlots }()
+	defer h.idSlots.Release()
 	id, err := h.ids.Next(ctx)
 	if err != nil {
 		return txn.InitResult{ProducerID: txn.NoProducerID, Epoch: txn.NoEpoch, Err: err}, nil

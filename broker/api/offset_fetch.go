@@ -9,7 +9,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/group"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -41,10 +40,10 @@ func (h *groupHandlers) offsetFetch(ctx context.Context, r *server.Request, req 
 		return nil
 	}
 	unconfirmed := h.groups.ConfirmLeader(ctx, described.Allowed(groups)...)
-	if err := async.Acquire(ctx, h.fetchSlots); err != nil {
+	if err := h.fetchSlots.Acquire(ctx); err != nil {
 		return err
 	}
-	defer func() { <-h.fetchSlots }()
+	defer h.fetchSlots.Release()
 	if r.Header.Version < 8 {
 		g := h.fetchOldGroup(r, onlyGroup(req), unconfirmed, req.RequireStable)
 		r.Expect(smallBody + offsetSize*countOffsets(&g))

@@ -204,3 +204,21 @@ func TestMarkersAreWrittenInParallel(t *testing.T) {
 		t.Errorf("the markers took %v, want at most a third with eight writers", took)
 	}
 }
+
+func TestSmallerResponsesOfLeadersAreCounted(t *testing.T) {
+	for _, c := range []struct {
+		memory  int64
+		batches int
+		want    bool
+	}{{1 << 20, 4, true}, {4 << 20, 1, false}, {64 << 20, 8, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			ns := newNodes(t, 0)
+			ns.sizes = replica.Sizes{ResponseBytes: c.memory}
+			ns.startAll(2)
+			ns.copyBacklog(4, c.batches, batch(1, 256<<10))
+			if u := ns.brokers[2].replicas.Budgets()[0]; (u.Full > 0) != c.want {
+				t.Errorf("%+v: the usage is %+v", c, u)
+			}
+		})
+	}
+}

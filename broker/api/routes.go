@@ -86,6 +86,8 @@ type Deps struct {
 	FetchWorkBytes int64
 	// RemoteSearchBytes is the memory for ListOffsets requests that wait for tiered storage.
 	RemoteSearchBytes int64
+	// EffectiveSettings returns the values in force of the settings whose defaults follow the machine, by name. Optional.
+	EffectiveSettings func() map[string]int64
 	// AddBudgets gets the functions that report the handlers' budgets. Optional.
 	AddBudgets func(func() []budget.Usage)
 	Metrics    *metrics.Registry
@@ -138,7 +140,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	produceHandler := &produce{view: d.View, replicas: d.Replicas, guard: guard, codes: codes, unconfirmed: d.Unconfirmed}
 	fetchHandler := &fetchRecords{
 		view: d.View, settings: d.Settings, replicas: d.Replicas, sessions: sessions, codes: codes,
-		conversion: make(conversionSlots, d.Sizes.Conversions()), unlimited: make(chan struct{}, unlimitedFetchesAtOnce),
+		conversions: budget.NewSlots(d.Sizes.Conversions()), unlimited: budget.NewSlots(sizing.OldFetchesAtOnce),
 	}
 	shareHandler := &shareRecords{broker: d.BrokerID, shares: d.Shares, replicas: d.Replicas, view: d.View, settings: d.Settings, codes: codes}
 	findHandler := &findCoordinator{view: d.View, coordinators: d.Coordinators, creator: creator, log: d.Logger}
@@ -147,27 +149,31 @@ func Routes(d Deps) ([]server.Route, error) {
 	replicas.searches.Limit = d.RemoteSearchBytes
 	fetchHandler.clientWork.Limit = d.FetchWorkBytes
 	fetchHandler.followerWork.Limit = d.FetchWorkBytes
-	if d.AddBudgets != nil {
-		d.AddBudgets(sessions.Budgets)
-		d.AddBudgets(replicas.budgets)
-	}
 	controller := &controllerHandlers{controller: d.Controller, view: d.View, codes: codes}
 	from := &fromController{brokerEpoch: d.BrokerEpoch, view: d.View, replicas: d.Replicas, coordinators: d.Coordinators, codes: codes,
 		received: cmp.Or(d.Received, new(Received)), busy: make(chan struct{}, 1), roleRefusals: refusalLog{log: d.Logger}, stopRefusals: refusalLog{log: d.Logger}}
 	topics := &topicHandlers{controller: d.Controller, topics: d.Topics, settings: d.Settings, view: d.View, from: from, codes: codes}
 	groups := &groupHandlers{groups: d.Coordinators.Groups, shares: d.Coordinators.ShareGroups, view: d.View, replicas: d.Replicas, zookeeper: d.ZooKeeperOffsets,
-		fetchSlots: make(chan struct{}, computing), codes: codes}
+		fetchSlots: budget.NewSlots(computing), codes: codes}
 	shares := &shareGroupHandlers{groups: d.Coordinators.ShareGroups, states: d.Coordinators.ShareClient, view: d.View, endOffsets: d.EndOffsets, codes: codes}
 	txns := &txnHandlers{txns: d.Coordinators.Transactions, groups: d.Coordinators.Groups, coordinators: d.Coordinators, find: findHandler, guard: guard, settings: d.Settings,
-		view: d.View, replicas: d.Replicas, features: d.Features, ids: d.ProducerIDs, idSlots: make(chan struct{}, waiting), markerTimeout: d.Settings.Broker().RequestTimeout, codes: codes,
+		view: d.View, replicas: d.Replicas, features: d.Features, ids: d.ProducerIDs, idSlots: budget.NewSlots(waiting), markerTimeout: d.Settings.Broker().RequestTimeout, codes: codes,
 		stalled: newStalledProducers(d.View, d.Settings.Broker().Transactions.MaxTimeout, d.Logger), markerWriters: d.MarkerWriters}
 	security := &securityHandlers{acls: d.ACLs, tokens: d.Tokens, users: d.Users, controller: d.Controller, catchUp: d.CatchUp, codes: codes}
 	configs := &configHandlers{brokerID: d.BrokerID, view: d.View, topics: d.Topics, brokers: d.BrokerConfigs, groups: d.GroupConfigs, quotas: d.ClientQuotas,
 		shares: d.Coordinators.ShareGroups, catchUp: d.CatchUp, levels: d.Levels, codes: codes}
 	describer := &describeConfigs{brokerID: d.BrokerID, view: d.View, settings: d.Settings, topics: d.Topics, groups: d.GroupConfigs, groupLimits: d.GroupLimits,
-		levels: d.Levels, codes: codes, zooKeeperLost: d.ZooKeeperLost, semaphore: make(chan struct{}, computing),
+		levels: d.Levels, codes: codes, zooKeeperLost: d.ZooKeeperLost, readSlots: budget.NewSlots(computing), effective: d.EffectiveSettings,
 		relay: d.Relay, tiering: d.Tiering, shares: d.Shares, shareGroups: d.Coordinators.ShareGroups, reporter: d.Reporter,
 		restoreProblems: d.RestoreProblems, restoredTopics: d.RestoredTopics, mirrors: d.Mirrors, mirrorSlots: make(chan struct{}, maxMirrorReports)}
+	if d.AddBudgets != nil {
+		d.AddBudgets(sessions.Budgets)
+		d.AddBudgets(replicas.budgets)
+		d.AddBudgets(fetchHandler.budgets)
+		d.AddBudgets(func() []budget.Usage { // these take the place of Route.MaxConcurrent
+			return []budget.Usage{groups.fetchSlots.Usage("handlers"), txns.idSlots.Usage("handlers"), describer.readSlots.Usage("handlers")}
+		})
+	}
 
 	stateRoute := func(key protocol.APIKey, maxVersion int16) server.Route {
 		return server.Route{Key: key, Min: 0, Max: maxVersion, InterBroker: true, Overlap: true, Handle: shares.shareState,

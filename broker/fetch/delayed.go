@@ -1,6 +1,10 @@
 package fetch
 
-import "time"
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+)
 
 // Delayed is a fetch that waits for more records, Kafka's DelayedFetch. It continues when a
 // partition changes, its time is up, or End is called, in the goroutine that causes this. Only one
@@ -12,7 +16,7 @@ type Delayed struct {
 	resume    func() // continues the fetch
 	timer     *time.Timer
 	follower  *delayedFollower // nil unless it has this fetch
-	turns     chan struct{}    // of light waits, else nil
+	turns     *budget.Slots    // of light waits, else nil
 
 	extended bool // the fetch waits beyond its MaxWait for tiered storage
 
@@ -44,8 +48,8 @@ func (d *Delayed) Start(deliver func(Response), protect func(func()) func()) {
 }
 
 func (d *Delayed) inTurn(run func()) {
-	d.turns <- struct{}{}
-	defer func() { <-d.turns }()
+	d.turns.Take()
+	defer d.turns.Release()
 	run()
 }
 

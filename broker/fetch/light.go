@@ -31,13 +31,13 @@ type lightWaits struct {
 	memory    budget.Memory
 	consumers watchTables
 	followers watchTables
-	turns     chan struct{} // has an element for each response that is being made: one record can end thousands of waits
+	turns     *budget.Slots // for the responses that are being made: one record can end thousands of waits
 }
 
 func (l *lightWaits) init(bytes int64, cores int) {
 	l.memory.Limit = bytes
 	l.consumers.awaited, l.followers.awaited = replica.Commits, replica.Appends
-	l.turns = make(chan struct{}, cores)
+	l.turns = budget.NewSlots(cores)
 }
 
 // begin returns a delayed fetch that does not need the set of c, which has read all its partitions. It returns nil if c

@@ -14,7 +14,7 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 		m.clients.sessions.evictions.Value())
 }
 
-// Budgets returns the usage of the memory for sessions and for fetches that wait.
+// Budgets returns the usage of the budgets for sessions and for fetches that wait.
 func (m *Manager) Budgets() []budget.Usage {
 	return []budget.Usage{
 		m.clients.sessions.Usage("client_fetch_sessions"),
@@ -22,5 +22,6 @@ func (m *Manager) Budgets() []budget.Usage {
 		m.clients.waiting.Usage("client_waiting_fetches"),
 		m.followers.waiting.Usage("follower_waiting_fetches"),
 		m.light.memory.Usage("light_fetch_waits"),
+		m.light.turns.Usage("light_fetch_responses"),
 	}
 }

@@ -78,7 +78,7 @@ func TestBrokersHaveTheirOwnHandshakes(t *testing.T) {
 				return isBroker
 			}
 			h := start(t, "pipe", Config{FromBroker: fromBroker}, Listener{Protocol: "SSL", TLS: endpoint}, echoRoute())
-			h.srv.pendingHandshakes.processors <- struct{}{}
+			h.srv.pendingHandshakes.processors.Take()
 			time.AfterFunc(time.Second, h.srv.pendingHandshakes.releaseProcessor)
 			begin := time.Now()
 			c := tls.Client(h.dial(), endpoint.Client("localhost"))
@@ -86,6 +86,9 @@ func TestBrokersHaveTheirOwnHandshakes(t *testing.T) {
 			expect(t, c, 1, "x")
 			if waited := time.Since(begin); (waited == 0) != isBroker {
 				t.Errorf("from a broker: %t; the handshake has waited %v", isBroker, waited)
+			}
+			if u := h.usage("handshake_cores"); u.Waited != time.Since(begin) {
+				t.Errorf("the usage is %+v after a wait of %v", u, time.Since(begin))
 			}
 			c.NetConn().Close()
 		})

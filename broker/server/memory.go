@@ -28,7 +28,10 @@ func newBudgets(cfg *Config) budgets {
 
 // Budgets returns the usage of the server's budgets.
 func (s *Server) Budgets() []sysbudget.Usage {
-	all := []sysbudget.Usage{s.unauthenticated.frames.usage("login_packets"), s.pendingHandshakes.usage("handshakes"), s.slotUsage()}
+	all := []sysbudget.Usage{s.unauthenticated.frames.usage("login_packets"), s.slotUsage()}
+	all = append(all, s.oversized.Usage("one_request", s.cfg.MaxWorkBytes, 0)) // no request keeps a part of it
+	all = append(all, s.pendingHandshakes.usages()...)
+	all = append(all, s.brokerHandshakes.usages()...)
 	all = append(all, s.largeFetches.usage("large_fetches"))
 	all = append(all, s.clients.usages("client")...)
 	return append(all, s.brokers.usages("broker")...)

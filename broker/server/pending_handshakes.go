@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
@@ -22,7 +21,7 @@ const handshakeTimeout = 30 * time.Second
 // too many wait, the one that has waited longest is closed: a client that is alive responds within
 // milliseconds.
 type pendingHandshakes struct {
-	processors chan struct{} // has an element for each handshake that computes
+	processors *sysbudget.Slots // for the handshakes that compute
 	shortages  sysbudget.Shortages
 
 	mu      sync.Mutex
@@ -31,7 +30,7 @@ type pendingHandshakes struct {
 }
 
 func (p *pendingHandshakes) init(cfg *Config) {
-	p.processors = make(chan struct{}, cfg.HandshakesAtOnce)
+	p.processors = sysbudget.NewSlots(cfg.HandshakesAtOnce)
 	p.limit = cfg.PendingHandshakes
 }
 
@@ -59,24 +58,24 @@ func (s *Server) isKnownBroker(host string) bool {
 func (p *pendingHandshakes) isBusy() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.processors) == cap(p.processors) || p.waiting.Len() >= p.limit/2
+	return p.processors.Used() == p.processors.Size() || p.waiting.Len() >= p.limit/2
 }
 
-func (p *pendingHandshakes) usage(name string) sysbudget.Usage {
+func (p *pendingHandshakes) usages() []sysbudget.Usage {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.shortages.Usage(name, int64(p.limit), int64(p.waiting.Len()))
+	return []sysbudget.Usage{p.shortages.Usage("handshakes", int64(p.limit), int64(p.waiting.Len())), p.processors.Usage("handshake_cores")}
 }
 
 // acquireProcessor waits for a processor. The caller calls releaseProcessor afterwards, unless there is an error.
 func (p *pendingHandshakes) acquireProcessor(c *conn) error {
-	if async.Acquire(c.ctx, p.processors) != nil {
+	if p.processors.Acquire(c.ctx) != nil {
 		return errClosed
 	}
 	return nil
 }
 
-func (p *pendingHandshakes) releaseProcessor() { <-p.processors }
+func (p *pendingHandshakes) releaseProcessor() { p.processors.Release() }
 
 // wait records that a connection waits for its client. The caller passes the result to resume.
 func (p *pendingHandshakes) wait(c *conn) *list.Element {

@@ -106,6 +106,7 @@ type Server struct {
 	connections atomic.Uint64       // number of connections so far
 	waiting     atomic.Int64        // number of requests that wait for their turn, see Route.MaxConcurrent
 	slotWaits   sysbudget.Shortages // counts these waits
+	oversized   sysbudget.Shortages // counts the requests above Config.MaxWorkBytes
 	rates       rates
 
 	mu        sync.Mutex

@@ -111,6 +111,9 @@ func TestReserveMoreThanAll(t *testing.T) {
 		write(t, c, frame(protocol.Metadata, 1, 2, strings.Repeat("x", 2048)))
 		expectClosed(t, c)
 		h.expectOneLine("takes about 2 MiB", "1 MiB for one request", "more memory")
+		if u := h.usage("one_request"); u.Full != 1 {
+			t.Errorf("the usage is %+v, want one refusal", u)
+		}
 	})
 }
 

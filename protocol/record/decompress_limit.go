@@ -3,7 +3,7 @@ package record
 import (
 	"context"
 	"errors"
-	"runtime"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,8 +18,8 @@ import (
 // memory with such batches, so all large payloads share one limit. Whoever makes another batch from
 // a payload also builds and compresses that batch while the payload is open.
 //
-// Decompression also leaves one processor free. Without a free one, a produce waits for the time
-// slices of the others: 100 ms on two cores, instead of 15 to 30.
+// A broker also lets decompression leave one processor free. Without a free one, a produce waits for
+// the time slices of the others: 100 ms on two cores, instead of 15 to 30.
 
 const (
 	// smallPayload is the size up to which payloads do not count towards the limit.
@@ -38,13 +38,12 @@ func MaxDecompressed(maxMessageBytes int32) int {
 }
 
 var (
-	// decompressors limits how many goroutines decompress at a time. It is a channel, because the waiters
-	// of a semaphore must belong to one synctest bubble, and tests run brokers in several.
-	decompressors = make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))
+	// decompressors limits how many goroutines decompress at a time.
+	decompressors = budget.NewSlots(math.MaxInt32)
 	// openBytes limits the payloads that are not small.
 	openBytes atomic.Pointer[payloadMemory]
-	// These count the waits for the two limits.
-	processorWaits, memoryWaits budget.Shortages
+	// memoryWaits counts the waits for openBytes.
+	memoryWaits budget.Shortages
 	// There are two pools, so that payloads of medium size do not use the largest buffers.
 	mediumScratch = sync.Pool{New: func() any { return new([]byte) }}
 	largeScratch  = sync.Pool{New: func() any { return new([]byte) }}
@@ -59,6 +58,10 @@ type payloadMemory struct {
 
 func init() { SetDecompressedBytes(LargePayload) }
 
+// SetDecompressors sets how many goroutines of this process decompress at a time. Without a call, there is no limit.
+// Only an init function may call it.
+func SetDecompressors(n int) { decompressors = budget.NewSlots(n) }
+
 // SetDecompressedBytes sets the memory for all large payloads of this process. Without a call, it is LargePayload.
 // Payloads that are open already count for the earlier limit.
 func SetDecompressedBytes(limit int64) {
@@ -69,7 +72,7 @@ func SetDecompressedBytes(limit int64) {
 func Budgets() []budget.Usage {
 	memory := openBytes.Load()
 	return []budget.Usage{
-		processorWaits.Usage("decompressions", int64(cap(decompressors)), int64(len(decompressors))),
+		decompressors.Usage("decompressions"),
 		memoryWaits.Usage("decompressed_batches", memory.limit, memory.used.Load()),
 	}
 }
@@ -147,13 +150,7 @@ func openWithin(buf *[]byte, src []byte, codec Codec, size, hint int, use func(p
 
 // withProcessor waits for a processor and calls use with the payload. use must not wait for anything.
 func withProcessor(payload []byte, use func(payload []byte) error) error {
-	select {
-	case decompressors <- struct{}{}:
-	default:
-		began := time.Now()
-		decompressors <- struct{}{}
-		processorWaits.Waited(time.Since(began))
-	}
-	defer func() { <-decompressors }()
+	decompressors.Take()
+	defer decompressors.Release()
 	return use(payload)
 }

@@ -144,7 +144,7 @@ func TestNewBatchIsCompressedWhileThePayloadIsOpen(t *testing.T) {
 	} {
 		open := false
 		gzipWriters[defaultGzipLevel] = sync.Pool{New: func() any {
-			open = len(decompressors) > 0
+			open = decompressors.Used() > 0
 			return nil
 		}}
 		if err := convert(); err != nil || !open {

@@ -21,6 +21,7 @@
 //
 //	cleaner.go       background work and retention
 //	compactor.go     choose the next log and handle the result
+//	budgets.go       how often threads and memory were short
 //	status.go        the status of compaction
 //	plan.go          how dirty a log is, where compaction must end, groups of segments
 //	pass.go          one compaction of one log: first find the newest record of each key …

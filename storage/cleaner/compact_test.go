@@ -459,6 +459,9 @@ func TestManyPasses(t *testing.T) {
 	if got := shown(t, log); got != "6:k0=6 7:k1=7 8:k2=8 9:k3=9 10:k4=10 11:k5=11" || passes < 6 {
 		t.Errorf("after %d passes the log has %s, want the last record of each key after at least 6 passes", passes, got)
 	}
+	if u := c.Budgets()[1]; u.Full != int64(passes-1) {
+		t.Errorf("the memory for keys has the usage %+v, want a shortage in all passes but the last", u)
+	}
 	if at := log.Sealed(); log.Compactor.CleanedOffset() != at[len(at)-1].NextOffset {
 		t.Errorf("cleaned offset %d, want %d", log.Compactor.CleanedOffset(), at[len(at)-1].NextOffset)
 	}

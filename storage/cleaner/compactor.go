@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -21,7 +22,11 @@ import (
 // Status must not wait for a disk.
 type compactor struct {
 	throttle throttle
+	// These count the logs that have waited for a thread, and the compactions whose keys did not fit.
+	threadWaits, fullKeys budget.Shortages
+
 	chooseMu sync.Mutex
+	waiting  map[*commitlog.Log]time.Time // logs that are due while all threads are busy, and since when; chooseMu guards it
 
 	mu      sync.Mutex
 	threads int // number of running threads, without the first one
@@ -111,6 +116,9 @@ func (c *Cleaner) CompactNext(ctx context.Context) bool {
 
 func (c *Cleaner) compact(ctx context.Context, next candidate, limits config.Cleaner) bool {
 	stats, err := newPass(next, limits, &c.compactor.throttle, time.Now()).run(ctx, c.cfg.Begin)
+	if stats.KeysFull {
+		c.compactor.fullKeys.Refused()
+	}
 	if err == nil && c.cfg.Cleaned != nil {
 		err = c.cfg.Cleaned(next.log)
 	}
@@ -131,6 +139,7 @@ func (c *Cleaner) choose(ctx context.Context, now time.Time) (best candidate, fo
 	defer k.chooseMu.Unlock()
 	k.beginScan()
 	ratio := 0.0
+	var due []*commitlog.Log
 	logs := c.cfg.Compacted
 	if logs == nil {
 		logs = c.logs
@@ -148,7 +157,11 @@ func (c *Cleaner) choose(ctx context.Context, now time.Time) (best candidate, fo
 			continue
 		}
 		ratio = max(ratio, next.ratio())
-		if next.shouldCompact(log.Config()) && (!found || next.ratio() > best.ratio()) {
+		if !next.shouldCompact(log.Config()) {
+			continue
+		}
+		due = append(due, log)
+		if !found || next.ratio() > best.ratio() {
 			best, found = next, true
 		}
 	}
@@ -156,6 +169,7 @@ func (c *Cleaner) choose(ctx context.Context, now time.Time) (best candidate, fo
 	if found {
 		k.update(best.log, func(s *state) { s.busy = true })
 	}
+	c.countWaits(best.log, due, now)
 	return best, found
 }
 

@@ -53,7 +53,8 @@ type Stats struct {
 	BytesRead, BytesRetained int64 // without indexes
 	RecordsRead              int64
 	RecordsRetained          int64
-	Segments, Replaced       int // number of segments read, and of segments replaced
+	Segments, Replaced       int  // number of segments read, and of segments replaced
+	KeysFull                 bool // it has ended early, because the memory for keys was full
 	Took                     time.Duration
 }
 
@@ -110,10 +111,13 @@ func (p *pass) run(ctx context.Context, begin func(*commitlog.Log) error) (Stats
 	return p.stats, nil
 }
 
+// keyShare returns the memory for the keys of one compaction.
+func keyShare(limits config.Cleaner) int64 { return limits.DedupeBytes / int64(max(limits.Threads, 1)) }
+
 // buildKeyMap adds the dirty part of the log to the map. It ends at the limit, or before the
 // first record that does not fit.
 func (p *pass) buildKeyMap(ctx context.Context) error {
-	p.keys = newKeyMap(p.limits.DedupeBytes/int64(max(p.limits.Threads, 1)), p.limits.DedupeLoadFactor, p.limit-p.firstDirty)
+	p.keys = newKeyMap(keyShare(p.limits), p.limits.DedupeLoadFactor, p.limit-p.firstDirty)
 	p.keys.extendTo(p.firstDirty - 1)
 	txns := newTransactions()
 	aborted, err := p.log.Reader.AbortedTransactions(p.firstDirty, p.limit)
@@ -131,6 +135,7 @@ func (p *pass) buildKeyMap(ctx context.Context) error {
 			return !full, err
 		})
 		if err != nil || full {
+			p.stats.KeysFull = full
 			return err
 		}
 		p.keys.extendTo(s.NextOffset - 1) // even if the segment's last records are missing

@@ -103,5 +103,6 @@ func (r *Reader) Budgets() []budget.Usage {
 	return []budget.Usage{
 		c.memoryWaits.Usage("remote_reads", r.budget, used+r.indexes.used()),
 		c.loadWaits.Usage("downloads", int64(c.maxLoads), int64(loads)),
+		c.turns.usage("download_cores"),
 	}
 }

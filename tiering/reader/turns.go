@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 )
 
@@ -15,6 +16,7 @@ const maxTurn = time.Millisecond
 type turns struct {
 	free      chan *pacing.Pacer // a turn stays unused while its pacer pauses
 	producers *pacing.Producers
+	waits     budget.Shortages
 }
 
 func newTurns(processors int, producers *pacing.Producers) *turns {
@@ -35,7 +37,7 @@ func (t *turns) size() int64 {
 
 // take waits for a turn in which to read n bytes, and returns the function that ends it. That function may pause.
 func (t *turns) take(n int64) (end func()) {
-	pacer := <-t.free
+	pacer := t.await()
 	timeout := time.AfterFunc(maxTurn, func() { t.free <- pacer })
 	return func() {
 		if timeout.Stop() {
@@ -43,4 +45,21 @@ func (t *turns) take(n int64) (end func()) {
 			t.free <- pacer
 		}
 	}
+}
+
+// await takes the pacer of a free turn, and counts the wait if there is one.
+func (t *turns) await() *pacing.Pacer {
+	select {
+	case pacer := <-t.free:
+		return pacer
+	default:
+	}
+	began := time.Now()
+	pacer := <-t.free
+	t.waits.Waited(time.Since(began))
+	return pacer
+}
+
+func (t *turns) usage(name string) budget.Usage {
+	return t.waits.Usage(name, int64(cap(t.free)), int64(cap(t.free)-len(t.free)))
 }

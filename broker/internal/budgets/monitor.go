@@ -23,7 +23,7 @@ type Monitor struct {
 }
 
 // Add adds the budgets of a part. Several goroutines may call the function at once, also after the part has stopped. It must
-// not wait. Usages with one name are added up. Each name needs a description in sizing.Budgets.
+// not wait. Usages with one name are merged. Each name needs a description in sizing.Budgets.
 func (m *Monitor) Add(source func() []budget.Usage) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -36,22 +36,34 @@ func (m *Monitor) usages() []budget.Usage {
 	sources := m.sources
 	m.mu.Unlock()
 
-	var sums []budget.Usage
+	var merged []budget.Usage
 	for _, source := range sources {
 		for _, u := range source() {
-			i, found := search(sums, u.Name)
+			i, found := search(merged, u.Name)
 			if !found {
-				sums = slices.Insert(sums, i, u)
+				merged = slices.Insert(merged, i, u)
 				continue
 			}
-			sums[i].Add(u)
+			merged[i].Merge(u)
 		}
 	}
-	return sums
+	return merged
 }
 
 func search(sorted []budget.Usage, name string) (i int, found bool) {
 	return slices.BinarySearchFunc(sorted, name, func(u budget.Usage, name string) int { return cmp.Compare(u.Name, name) })
+}
+
+// Settings returns the limit of each budget that has a setting, by the name of that setting.
+func (m *Monitor) Settings() map[string]int64 {
+	limits := map[string]int64{}
+	for _, u := range m.usages() {
+		b, _ := sizing.Named(u.Name)
+		if b.Setting != "" {
+			limits[b.Setting] = u.Limit
+		}
+	}
+	return limits
 }
 
 // WriteMetrics writes the metrics of all budgets.
@@ -65,11 +77,12 @@ func (m *Monitor) WriteMetrics(w *metrics.Writer) {
 	for _, u := range usages {
 		w.Int(u.Used, "budget", u.Name)
 	}
-	w.Family("gracchus_budget_full_total", metrics.CounterKind, "How often work has waited or was refused, because a budget was full.")
+	w.Family("gracchus_budget_full_total", metrics.CounterKind, "How often work has waited, was refused or got less, because a budget was full.")
 	for _, u := range usages {
 		w.Int(u.Full, "budget", u.Name)
 	}
-	w.Family("gracchus_budget_wait_seconds_total", metrics.CounterKind, "The sum of the times that work has waited for a budget. A budget that refuses work lacks this series.")
+	w.Family("gracchus_budget_wait_seconds_total", metrics.CounterKind,
+		"The sum of the times that work has waited for a budget. A budget for which no work waits lacks this series.")
 	for _, u := range usages {
 		b, _ := sizing.Named(u.Name)
 		if b.Waits {

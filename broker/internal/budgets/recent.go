@@ -40,7 +40,7 @@ func (m *Monitor) sample(time.Time) {
 // Recent returns the budgets that were so full in the last diagnose.BudgetPeriod that clients have noticed it.
 func (m *Monitor) Recent() []diagnose.FullBudget {
 	m.mu.Lock()
-	samples := m.samples // sample only appends
+	samples := m.samples // sample never changes an element
 	m.mu.Unlock()
 
 	var full []diagnose.FullBudget
@@ -52,29 +52,62 @@ func (m *Monitor) Recent() []diagnose.FullBudget {
 		found := diagnose.FullBudget{
 			Name: b.Name, What: b.What, Limit: b.Unit.Format(now.Limit), Waits: b.Waits, Effect: b.WhenFull, Advice: b.Advice,
 		}
-		end := now
-		for i := len(samples) - 1; i >= 0; i-- {
-			begin := named(samples[i], now.Name)
-			times, waited := end.Full-begin.Full, end.Waited-begin.Waited
-			if isNoticeable(b, times, waited) {
-				found.Times += times
-				found.Waited += waited
-			}
-			end = begin
+		switch {
+		case !b.ByUse:
+			found.Times, found.Waited = harmfulShortages(b, historyOf(now, samples))
+		case now.Used > now.Limit:
+			found.Needed = b.Unit.Format(now.Used)
 		}
-		if found.Times > 0 {
+		if found.Times > 0 || found.Needed != "" {
 			full = append(full, found)
 		}
 	}
 	return full
 }
 
-// isNoticeable reports whether clients notice the shortages that a budget had in one interval.
-func isNoticeable(b sizing.Budget, times int64, waited time.Duration) bool {
-	if b.Waits {
-		return waited >= max(leastTotalWait, time.Duration(times)*leastMeanWait)
+// historyOf returns the usages of one budget in the samples, and then its present one.
+func historyOf(now budget.Usage, samples [][]budget.Usage) []budget.Usage {
+	var history []budget.Usage
+	for _, sample := range samples {
+		history = append(history, named(sample, now.Name))
 	}
-	return times > b.HarmlessRate*int64(interval/time.Second)
+	return append(history, now)
+}
+
+// harmfulShortages adds up the noticeable shortages of the times in which a budget was full for longer than b.HarmlessFor.
+func harmfulShortages(b sizing.Budget, history []budget.Usage) (times int64, waited time.Duration) {
+	var (
+		lasted    time.Duration // how long the budget has been full without a break
+		uncounted budget.Usage  // the noticeable shortages of that time that are not in the result
+	)
+	for i := 1; i < len(history); i++ {
+		begin, end := history[i-1], history[i]
+		shortages := budget.Usage{Full: end.Full - begin.Full, Waited: end.Waited - begin.Waited}
+		switch {
+		case isNoticeable(b, shortages):
+			uncounted.Add(shortages)
+		case b.Waits && shortages.Full == 0 && end.Used >= end.Limit:
+			// Long work holds all of the budget. A wait for it is counted only when it ends.
+		default:
+			lasted, uncounted = 0, budget.Usage{}
+			continue
+		}
+		lasted += interval
+		if lasted > b.HarmlessFor {
+			times += uncounted.Full
+			waited += uncounted.Waited
+			uncounted = budget.Usage{}
+		}
+	}
+	return times, waited
+}
+
+// isNoticeable reports whether clients notice the shortages that a budget had in one interval.
+func isNoticeable(b sizing.Budget, shortages budget.Usage) bool {
+	if b.Waits {
+		return shortages.Waited >= max(leastTotalWait, time.Duration(shortages.Full)*leastMeanWait)
+	}
+	return shortages.Full > b.HarmlessRate*int64(interval/time.Second)
 }
 
 // named returns the usage with a name. A part that has started later had no shortages yet.

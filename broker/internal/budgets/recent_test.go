@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
@@ -72,13 +73,61 @@ func TestShortWaitsDoNotHideABadInterval(t *testing.T) {
 	})
 }
 
-func TestUsagesWithOneNameAreAddedUp(t *testing.T) {
+func TestUsagesWithOneNameAreMerged(t *testing.T) {
 	var m Monitor
 	for _, name := range []string{"b", "a", "b"} {
 		m.Add(func() []budget.Usage { return []budget.Usage{{Name: name, Limit: 4, Used: 3, Full: 2, Waited: 1}} })
 	}
-	want := budget.Usage{Name: "b", Limit: 8, Used: 6, Full: 4, Waited: 2}
+	want := budget.Usage{Name: "b", Limit: 4, Used: 3, Full: 4, Waited: 2}
 	if got := m.usages(); len(got) != 2 || got[1] != want {
 		t.Errorf("the usages are %v", got)
+	}
+}
+
+func TestOnlyALastingShortageOfABusyPoolIsAProblem(t *testing.T) {
+	for _, c := range []struct {
+		name, budget string
+		intervals    string // w: work waits; f: the pool is full, and no wait ends; -: it is idle
+		want         int64
+	}{
+		{"a fail-over", "coordinator_loads", "ww", 0},
+		{"a rolling restart", "coordinator_loads", "ww-www-w-wwww-ww", 0},
+		{"it lasts", "coordinator_loads", "w-wwwww--", 5},
+		{"long loads", "coordinator_loads", "wfffw", 2},
+		{"one long load", "coordinator_loads", "fffffff", 0},
+		{"a backlog", "compactions", "wwwwwwwwwwww", 0},
+		{"the backlog stays", "compactions", "wffffffffwffffffffw", 3},
+		{"few refusals", "fetch_work", "wffffff", 0},
+	} {
+		b, _ := sizing.Named(c.budget)
+		history := []budget.Usage{{Limit: 1}}
+		for i, event := range c.intervals {
+			u := history[i]
+			u.Used = 0
+			switch event {
+			case 'w':
+				u.Add(budget.Usage{Full: 1, Waited: time.Minute})
+			case 'f':
+				u.Used = 1
+			}
+			history = append(history, u)
+		}
+		if times, _ := harmfulShortages(b, history); times != c.want {
+			t.Errorf("%s: %d shortages count, want %d", c.name, times, c.want)
+		}
+	}
+}
+
+func TestABudgetThatIsJudgedByItsUse(t *testing.T) {
+	u := budget.Usage{Name: "controller_partitions", Limit: 1000, Used: 1001}
+	var m Monitor
+	m.Add(func() []budget.Usage { return []budget.Usage{u} })
+	m.sample(time.Time{})
+	if full := m.Recent(); len(full) != 1 || full[0].Needed != "1,001" {
+		t.Errorf("above the limit, the full budgets are %+v", full)
+	}
+	u.Used, u.Full = 1000, 1
+	if full := m.Recent(); len(full) > 0 {
+		t.Errorf("at the limit, the full budgets are %+v", full)
 	}
 }

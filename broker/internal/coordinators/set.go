@@ -101,10 +101,10 @@ func stop(started []Coordinator) {
 	}
 }
 
-// Budgets returns the usage of each coordinator's memory.
+// Budgets returns the usage of each coordinator's budgets.
 func (s *Set) Budgets() (usages []budget.Usage) {
 	for _, c := range s.all {
-		usages = append(usages, c.MemoryBudget(c.budget))
+		usages = append(usages, c.Budgets(c.budget)...)
 	}
 	return usages
 }

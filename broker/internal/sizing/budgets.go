@@ -3,6 +3,7 @@ package sizing
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
@@ -10,22 +11,40 @@ import (
 // Budget describes a budget, pool, count or pace that follows the machine. The table in docs/reference/limits.md and the
 // advice of doctor come from these descriptions. The texts are plain, but the table shows names of settings and errors as code.
 type Budget struct {
-	// Name is the Name of its budget.Usage, and the label in the metrics. It is empty if nothing reports a usage, as for a pace.
-	Name    string
-	What    string // such as "memory for transactional ids"
-	Follows string // such as "a sixteenth of the heap"
-	Unit    Unit
-	Value   func(Machine) int64
-	Setting string // replaces the value; empty if there is none
-	// Waits is true if work waits while the budget is full, and false if it is refused. doctor ignores short waits.
-	Waits    bool
+	// Name is the Name of its budget.Usage, and the label in the metrics. It is empty if this cannot be full, as for a pace.
+	Name string
+	// Metric is the metric that shows its effect, if it has no Name.
+	Metric string
+
+	What     string // such as "memory for transactional ids"; doctor says "It limits WHAT to 48 MiB"
+	Follows  string // such as "1/16 of the heap"
+	Unit     Unit
+	Value    func(Machine) int64
+	Setting  string // replaces the value; empty if there is none
 	WhenFull string // what clients notice, in whole sentences
-	Advice   string // what to do, in one sentence; only with a Name
-	// Check names the check of doctor that already reports this budget, and has the advice.
+
+	// The fields below are for doctor, and need a Name.
+
+	Advice string // what to do, in one sentence
+	// Check replaces Advice. It names the check of doctor that already reports this budget.
 	Check string
+	// Waits is true if work waits while the budget is full, and false if it is refused or gets less. doctor ignores short waits.
+	Waits bool
 	// HarmlessRate is how many refusals a second doctor ignores, because each costs little.
 	HarmlessRate int64
+	// HarmlessFor is how long the budget may be full without a break, before doctor reports it.
+	HarmlessFor time.Duration
+	// ByUse lets doctor report the budget as long as its use exceeds its limit, and not for its shortages.
+	ByUse bool
 }
+
+// The values of HarmlessFor.
+const (
+	// burst is for work that comes all at once, at a start or a fail-over.
+	burst = 2 * time.Minute
+	// backlog is for work that catches up afterwards, and for which no request waits.
+	backlog = 8 * time.Minute
+)
 
 // Unit is the unit of a budget's limit and use.
 type Unit int
@@ -34,19 +53,14 @@ type Unit int
 const (
 	Bytes Unit = iota
 	Count
-	BytesPerSecond
 )
 
 // Format returns a value in this unit for people, such as "64 MiB" or "2,000".
 func (u Unit) Format(value int64) string {
-	size := strings.NewReplacer(".0\u00a0", " ", "\u00a0", " ").Replace(text.Bytes(value, text.Binary))
-	switch u {
-	case Bytes:
-		return size
-	case BytesPerSecond:
-		return size + "/s"
+	if u == Count {
+		return text.Thousands(value)
 	}
-	return text.Thousands(value)
+	return strings.NewReplacer(".0\u00a0", " ", "\u00a0", " ").Replace(text.Bytes(value, text.Binary))
 }
 
 // Budgets lists all budgets in the order of the table. The file that derives a budget also describes it.

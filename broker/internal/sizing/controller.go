@@ -10,8 +10,9 @@ func (m Machine) ControllerPartitions() int { return int(m.HeapBytes / controlle
 
 var controllerBudgets = []Budget{
 	{
-		What: "partitions of a cluster that the broker can control", Unit: Count,
-		Follows: "one for each 1,200 bytes of heap", Value: asInt64(Machine.ControllerPartitions),
-		WhenFull: "The broker lets others go first in the election of the controller.",
+		Name: "controller_partitions", What: "partitions of a cluster that the broker can control", Unit: Count,
+		Follows: "one for each 1,200 bytes of heap", Value: asInt64(Machine.ControllerPartitions), ByUse: true,
+		WhenFull: "The broker lets others go first in the election of the controller. If it is elected anyway, it may run out of memory.",
+		Advice:   "Give the broker more memory, or make sure that a broker with enough memory is always running.",
 	},
 }

@@ -2,7 +2,7 @@ package sizing
 
 import "github.com/gracchus-mq/gracchus/config"
 
-// keyBytes is Kafka's memory for the keys of all compactions, and the least that a further thread needs to be of use.
+// keyBytes is Kafka's default memory for the keys of all compactions. Each thread of the default gets at least this much.
 const keyBytes = 128 << 20
 
 // Cleaner replaces the defaults in the settings of compaction. What the user has set stays.
@@ -33,15 +33,17 @@ var logBudgets = []Budget{
 			"and raise gracchus.log.max.open.files above three for each.",
 	},
 	{
-		What: "logs that are compacted at a time", Unit: Count,
+		Name: "compactions", What: "logs that are compacted at a time", Unit: Count,
 		Follows: "1 for each 8 cores and 128 MiB of memory for keys", Setting: "log.cleaner.threads",
-		Value:    func(m Machine) int64 { return int64(m.Cleaner(config.Cleaner{}).Threads) },
+		Value: func(m Machine) int64 { return int64(m.Cleaner(config.Cleaner{}).Threads) }, Waits: true, HarmlessFor: backlog,
 		WhenFull: "The others wait, and kafka_log_logcleanermanager_max_dirty_percent grows.",
+		Advice:   "Raise log.cleaner.threads, and log.cleaner.io.max.bytes.per.second if it is set, or use faster disks.",
 	},
 	{
-		What:    "memory for the keys of all compactions",
+		Name: "compaction_keys", What: "memory for the keys of all compactions",
 		Follows: "1/32 of the heap, at least 128 MiB", Setting: "log.cleaner.dedupe.buffer.size",
 		Value:    func(m Machine) int64 { return m.Cleaner(config.Cleaner{}).DedupeBytes },
-		WhenFull: "A log needs several compactions.",
+		WhenFull: "A log needs several compactions, and each reads it again.",
+		Advice:   "Raise log.cleaner.dedupe.buffer.size, or give the broker more memory.",
 	},
 }

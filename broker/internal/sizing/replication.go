@@ -38,17 +38,18 @@ var replicationBudgets = []Budget{
 		What: "fetchers for each leader, among three brokers", Unit: Count, Setting: "num.replica.fetchers",
 		Follows:  "a quarter of the cores; one for each core over all leaders; at least one",
 		Value:    func(m Machine) int64 { return int64(m.ReplicaFetchers(2)) },
-		WhenFull: "Followers fall behind.",
+		WhenFull: "Followers fall behind.", Metric: "kafka_server_replicafetchermanager_maxlag",
 	},
 	{
-		What: "memory for the responses of all leaders to this broker", Follows: "1/4 of the heap, at least 64 MiB",
-		Value:    Machine.ReplicaResponseBytes,
-		WhenFull: "Each fetcher asks for an equal part. A larger batch is fetched whole.",
+		Name: "replica_responses", What: "memory for the responses of all leaders",
+		Follows: "1/4 of the heap, at least 64 MiB", Value: Machine.ReplicaResponseBytes, HarmlessFor: backlog,
+		WhenFull: "Each fetcher gets an equal part, so followers need more requests. A larger batch is fetched whole.",
+		Advice:   "Give the broker more memory, or lower num.replica.fetchers if it is set.",
 	},
 	{
 		What: "steps for one pause, when a replica catches up or moves", Unit: Count, Follows: "half of the cores, from 1 to 8",
 		Value:    asInt64(Machine.CopySteps),
-		WhenFull: "The copy pauses.",
+		WhenFull: "The copy pauses.", Metric: "kafka_server_replicafetchermanager_maxlag",
 	},
 	{
 		Name: "directory_appends", What: "records that wait for one log directory", Follows: "1/32 of the heap, at least 28 MiB",
@@ -59,16 +60,16 @@ var replicationBudgets = []Budget{
 	{
 		What: "logs that load, or partitions that change their role, at a time", Unit: Count, Follows: "twice the cores",
 		Value:    asInt64(Machine.LogWorkers),
-		WhenFull: "Further ones wait.",
+		WhenFull: "A start or a LeaderAndIsr request takes longer.", Metric: "kafka_network_requestmetrics_totaltimems",
 	},
 	{
-		What: "connections to one broker for transaction markers, and as many for verifications", Unit: Count, Follows: "an eighth of the cores, from 1 to 4",
-		Value:    asInt64(Machine.TransactionConnections),
-		WhenFull: "Markers share the next request. Verifications wait.",
+		What: "connections to one broker for transaction markers, and as many for verifications", Unit: Count,
+		Follows: "an eighth of the cores, from 1 to 4", Value: asInt64(Machine.TransactionConnections),
+		WhenFull: "Markers share the next request. A Produce waits for its verification.", Metric: "kafka_network_requestmetrics_totaltimems",
 	},
 	{
 		What: "goroutines that write the markers of one request", Unit: Count, Follows: "half of the cores",
 		Value:    asInt64(Machine.MarkerWriters),
-		WhenFull: "Each writes several markers in turn.",
+		WhenFull: "Each writes several markers in turn, so WriteTxnMarkers takes longer.", Metric: "kafka_network_requestmetrics_totaltimems",
 	},
 }

@@ -1,5 +1,7 @@
 package sizing
 
+import "slices"
+
 // Clients and brokers each get the budgets of the server, so that brokers never wait behind clients.
 
 // RequestBytes is the memory for requests above 8 KiB, while they arrive and are handled.
@@ -8,8 +10,8 @@ func (m Machine) RequestBytes() int64 { return 112<<20 + m.furtherHeap()/12 }
 // WorkBytes is the memory that the handlers of large requests need beside the requests.
 func (m Machine) WorkBytes() int64 { return 64<<20 + m.furtherHeap()/32 }
 
-// MaxWorkBytes is the same for one request that is handled alone.
-func (m Machine) MaxWorkBytes() int64 { return m.HeapBytes / 2 }
+// MaxWorkBytes is the most memory for the handler of one request. A request that needs more than WorkBytes is handled alone.
+func (m Machine) MaxWorkBytes() int64 { return max(m.HeapBytes/2, m.WorkBytes()) }
 
 // ResponseBytes is the memory for responses without records, while they are sent.
 func (m Machine) ResponseBytes() int64 { return 64<<20 + m.furtherHeap()/32 }
@@ -17,8 +19,8 @@ func (m Machine) ResponseBytes() int64 { return 64<<20 + m.furtherHeap()/32 }
 // FetchResponseBytes is the memory for responses with records. Records that are sent from files take none.
 func (m Machine) FetchResponseBytes() int64 { return 128<<20 + m.furtherHeap()/12 }
 
-// FetchResponseFiles is how many files the responses with records may keep open, if logs may have logFiles. With fewer
-// than 256, even the responses of an idle broker would be cut.
+// FetchResponseFiles is how many files the responses with records may keep open, if logFiles log files may be open.
+// With fewer than 256, even the responses of an idle broker would be cut.
 func FetchResponseFiles(logFiles int) int { return max(logFiles/2, 256) }
 
 // FetchesAtOnce is how many responses with records are made at the same time. It is more than the cores can compute,
@@ -34,32 +36,34 @@ func (m Machine) PendingHandshakes() int { return 1000 + int(m.furtherHeap()>>20
 // HandshakesAtOnce is how many TLS handshakes compute at the same time. The other cores are left for requests.
 func (m Machine) HandshakesAtOnce() int { return max(m.Cores/2, 1) }
 
-var serverBudgets = append(append(serverBudgetsOf("client"), serverBudgetsOf("broker")...),
-	Budget{
-		What: "memory to handle one request", Follows: "1/2 of the heap", Value: Machine.MaxWorkBytes,
+var serverBudgets = slices.Concat(serverBudgetsOf("client"), serverBudgetsOf("broker"), []Budget{
+	{
+		Name: "one_request", What: "memory to handle one request", Follows: "1/2 of the heap, at least 64 MiB", Value: Machine.MaxWorkBytes,
 		WhenFull: "The connection is closed, and the log says how much the request needs.",
+		Advice:   "Find the client in the log, and let it send smaller requests, or give the broker more memory.",
 	},
-	Budget{
+	{
 		Name: "login_packets", What: "memory for packets above 8 KiB before the authentication",
-		Follows: "8 MiB, and 1/256 of the heap above 768 MiB", Value: Machine.LoginBytes, Waits: true,
+		Follows: "8 MiB, and 1/256 of the heap above 768 MiB", Value: Machine.LoginBytes, Waits: true, HarmlessFor: burst,
 		WhenFull: "Logins with large tokens wait.",
 		Advice:   "Look in the log for clients that do not complete their logins, or give the broker more memory.",
 	},
-	Budget{
-		Name: "handshakes", What: "TLS handshakes that wait for their clients; as many again for brokers",
-		Follows: "1,000, and one for each MiB of the heap above 768 MiB", Unit: Count,
-		Value:    func(m Machine) int64 { return int64(m.PendingHandshakes()) },
+	{
+		Name: "handshakes", What: "TLS handshakes that wait for their clients", Unit: Count,
+		Follows:  "1,000, and one for each MiB of the heap above 768 MiB; as many again for brokers",
+		Value:    asInt64(Machine.PendingHandshakes),
 		WhenFull: "The connection that has waited longest is closed.",
 		Advice:   "Look in the log for clients that do not complete their handshakes, or set max.connection.creation.rate.",
 	},
-	Budget{
-		What: "TLS handshakes that compute; as many again for brokers", Follows: "half of the cores", Unit: Count,
-		Value: func(m Machine) int64 { return int64(m.HandshakesAtOnce()) }, Waits: true,
-		WhenFull: "Further handshakes wait.",
+	{
+		Name: "handshake_cores", What: "TLS handshakes that compute at a time", Unit: Count,
+		Follows: "half of the cores; as many again for brokers", Value: asInt64(Machine.HandshakesAtOnce), Waits: true, HarmlessFor: burst,
+		WhenFull: "New connections wait.",
+		Advice:   "Let the clients keep their connections, or give the broker more cores.",
 	},
-)
+})
 
-// serverBudgetsOf describes the budgets of each "client" or "broker".
+// serverBudgetsOf describes the budgets that all senders of one kind share: "client" or "broker".
 func serverBudgetsOf(sender string) []Budget {
 	senders := sender + "s"
 	return []Budget{
@@ -83,21 +87,21 @@ func serverBudgetsOf(sender string) []Budget {
 		},
 		{
 			Name: sender + "_fetch_responses", What: "memory for responses to " + senders + " with records",
-			Follows: "128 MiB, and 1/12 of the heap above 768 MiB", Value: Machine.FetchResponseBytes,
+			Follows: "128 MiB, and 1/12 of the heap above 768 MiB", Value: Machine.FetchResponseBytes, HarmlessFor: burst,
 			WhenFull: "Responses get smaller, down to one batch. Connections that read nothing for 10 s are closed.",
 			Advice:   "Look for slow " + senders + " that fetch from many partitions, or give the broker more memory.",
 		},
 		{
 			Name: sender + "_fetch_files", What: "files that responses to " + senders + " keep open, beside the first of each",
 			Follows: "half of the open log files, at least 256", Unit: Count,
-			Value:    func(m Machine) int64 { return int64(FetchResponseFiles(m.LogFiles())) },
+			Value: func(m Machine) int64 { return int64(FetchResponseFiles(m.LogFiles())) }, HarmlessFor: burst,
 			WhenFull: "Responses get smaller, down to 64 KiB or one batch.",
 			Advice:   "Raise ulimit -n, or LimitNOFILE of the service, and gracchus.log.max.open.files if it is set.",
 		},
 		{
 			Name: sender + "_fetches_at_once", What: "responses to " + senders + " with records that are made at a time",
 			Follows: "16 for each core, at least 32", Unit: Count,
-			Value: func(m Machine) int64 { return int64(m.FetchesAtOnce()) }, Waits: true,
+			Value: asInt64(Machine.FetchesAtOnce), Waits: true, HarmlessFor: burst,
 			WhenFull: "Further fetches wait. After 500 ms, those that wait for a disk no longer count.",
 			Advice:   "Look for a slow disk, or give the broker more cores.",
 		},

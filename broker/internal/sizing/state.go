@@ -75,9 +75,10 @@ var stateBudgets = []Budget{
 		Check:    "relay-memory",
 	},
 	{
-		What:    "memory for records that relay topics have read and will need again",
-		Follows: "1/32 of the heap, at least 64 MiB", Value: Machine.RelayCacheBytes,
-		WhenFull: "They are read again.",
+		Name: "relay_cache", What: "memory for records that relay topics have read and will need again",
+		Follows: "1/32 of the heap, at least 64 MiB", Value: Machine.RelayCacheBytes, HarmlessFor: backlog,
+		WhenFull: "They are read again, so copies take longer.",
+		Advice:   "Give the broker more memory, or spread the relay partitions over more brokers.",
 	},
 	{
 		Name: "quota_counters", What: "counters of quotas for users and client ids that are active", Unit: Count,

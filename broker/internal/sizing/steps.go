@@ -1,6 +1,6 @@
 package sizing
 
-// smallHeapBytes is the heap of a machine with 1 GiB. Up to this size, the budgets that use the methods below have their least values.
+// smallHeapBytes is the heap of a machine with 1 GiB. Up to this size, the budgets that use these methods have their least values.
 const smallHeapBytes = 768 << 20
 
 // furtherHeap returns by how much the heap exceeds a small one.
@@ -9,8 +9,8 @@ func (m Machine) furtherHeap() int64 { return max(m.HeapBytes-smallHeapBytes, 0)
 // heapSteps returns how many small heaps fit into the heap, and at least 1.
 func (m Machine) heapSteps() int { return int(max(m.HeapBytes/smallHeapBytes, 1)) }
 
-// workSteps returns the factor for work that needs both a processor and memory. It grows by one with so many cores, as far as
-// the heap allows. A container often sees all cores of its host, and has little memory.
+// workSteps returns the factor for work that needs both a processor and memory. Each step needs coresPerStep cores and a small
+// heap, and there is at least one. The cores alone do not tell: a container often sees all cores of its host, and has little memory.
 func (m Machine) workSteps(coresPerStep int) int {
 	return min(max(m.Cores/coresPerStep, 1), m.heapSteps())
 }

@@ -11,9 +11,10 @@ func (m Machine) SpareCores() int { return max(m.Cores-1, 1) }
 func (m Machine) WaitingHandlers() int { return 16 * m.workSteps(8) }
 
 // Conversions is how many batches are converted to an old format at a time.
-func (m Machine) Conversions() int { return max(m.Cores, 1) }
+func (m Machine) Conversions() int { return m.Cores }
 
-// LargeBatches is how many batches of the largest usual size may be decompressed at a time.
+// LargeBatches is how many batches of record.LargePayload may be decompressed at a time. As many partitions of relay topics may
+// hold large batches.
 func (m Machine) LargeBatches() int { return m.workSteps(2) }
 
 // DecompressedBytes is the memory for all decompressed batches that are larger than 1 MiB.
@@ -25,8 +26,8 @@ func (m Machine) Decoders() int { return 4 * m.workSteps(4) }
 // DeadLetterWriters is how many share-partitions hold dead letters in memory at a time.
 func (m Machine) DeadLetterWriters() int { return 2 * m.Decoders() }
 
-// GarbageBytes is how much garbage the heap may collect before a collection, if a third of its live data is less. Each core
-// allocates, and each collection interrupts all cores. So with a fixed size, their cost would grow with the square of the cores.
+// GarbageBytes is the least garbage that the heap may have before a collection. Each core allocates, and each collection
+// interrupts all cores. So with a fixed size, the cost of collections would grow with the square of the cores.
 func (m Machine) GarbageBytes() int64 { return 12 << 20 * int64(m.workSteps(2)) }
 
 var workBudgets = []Budget{
@@ -43,49 +44,60 @@ var workBudgets = []Budget{
 		Advice:   "Lower batch.size of the producers that compress, or give the broker more cores and memory.",
 	},
 	{
-		What: "batches that are converted for old consumers at a time", Unit: Count,
-		Follows: "the cores", Value: asInt64(Machine.Conversions),
-		WhenFull: "Their responses wait.",
+		Name: "conversions", What: "batches that are converted for old consumers at a time", Unit: Count,
+		Follows: "the cores", Value: asInt64(Machine.Conversions), Waits: true, HarmlessFor: burst,
+		WhenFull: "The responses to these consumers wait.",
+		Advice:   "Upgrade the consumers that are older than Kafka 0.11, or give the broker more cores.",
 	},
 	{
-		What: "partitions that a coordinator loads at a time", Unit: Count,
-		Follows: "all cores but one", Value: asInt64(Machine.SpareCores),
-		WhenFull: "Clients of the others get COORDINATOR_LOAD_IN_PROGRESS, and retry.",
+		Name: "coordinator_loads", What: "partitions that each coordinator loads at a time", Unit: Count,
+		Follows: "all cores but one", Value: asInt64(Machine.SpareCores), Waits: true, HarmlessFor: burst,
+		WhenFull: "Clients of the other partitions get COORDINATOR_LOAD_IN_PROGRESS, and retry.",
+		Advice:   "Check that __consumer_offsets and __transaction_state are compacted, or give the broker more cores.",
 	},
 	{
-		What: "partitions of queues that decode a batch at a time, and as many of relay topics", Unit: Count,
-		Follows: "4 for each 4 cores and 768 MiB of heap", Value: asInt64(Machine.Decoders),
-		WhenFull: "The others wait.",
+		Name: "share_decoders", What: "partitions of queues that decode a batch at a time", Unit: Count,
+		Follows: "4 for each 4 cores and 768 MiB of heap", Value: asInt64(Machine.Decoders), Waits: true, HarmlessFor: burst,
+		WhenFull: "The workers of the other partitions get their jobs later.",
+		Advice:   "Look for a slow disk, let the producers send smaller batches, or give the broker more cores and memory.",
 	},
 	{
-		What: "partitions of relay topics that hold more than 8 MiB of records at a time", Unit: Count,
-		Follows: "1 for each 2 cores and 768 MiB of heap", Value: asInt64(Machine.LargeBatches),
-		WhenFull: "The others wait.",
+		Name: "dead_letter_writers", What: "partitions of queues that write dead letters at a time", Unit: Count,
+		Follows: "8 for each 4 cores and 768 MiB of heap", Value: asInt64(Machine.DeadLetterWriters), Waits: true, HarmlessFor: burst,
+		WhenFull: "The dead letters of the other partitions wait.",
+		Advice:   "Find out why so many jobs fail, check the replicas of the dead-letter topics, or give the broker more cores and memory.",
 	},
 	{
-		What: "partitions of queues that write dead letters at a time", Unit: Count,
-		Follows: "8 for each 4 cores and 768 MiB of heap", Value: asInt64(Machine.DeadLetterWriters),
-		WhenFull: "The others wait.",
+		Name: "relay_decoders", What: "partitions of relay topics that hold decoded records at a time", Unit: Count,
+		Follows: "4 for each 4 cores and 768 MiB of heap", Value: asInt64(Machine.Decoders), Waits: true, HarmlessFor: burst,
+		WhenFull: "The copies of the other partitions come later.",
+		Advice:   "Spread the relay partitions over more brokers, or give the broker more cores and memory.",
+	},
+	{
+		Name: "relay_large_batches", What: "partitions of relay topics that hold more than 8 MiB of records at a time", Unit: Count,
+		Follows: "1 for each 2 cores and 768 MiB of heap", Value: asInt64(Machine.LargeBatches), Waits: true, HarmlessFor: burst,
+		WhenFull: "The copies of other such partitions come later.",
+		Advice:   "Lower batch.size of the producers of relay topics, or give the broker more cores and memory.",
 	},
 	{
 		What:    "garbage in the heap, if a third of the live data is less",
 		Follows: "12 MiB for each 2 cores and 768 MiB of heap", Value: Machine.GarbageBytes,
-		WhenFull: "The garbage collector runs.",
+		WhenFull: "The garbage collector runs.", Metric: "go_gc_duration_seconds",
 	},
 }
 
 var handlerBudgets = []Budget{
 	{
 		Name: "handlers", What: "requests of one API, such as Metadata or CreateTopics, that are handled at a time", Unit: Count,
-		Follows: "16 for each 8 cores and 768 MiB of heap", Waits: true,
+		Follows: "16 for each 8 cores and 768 MiB of heap, at least all cores but one", Waits: true, HarmlessFor: burst,
 		Value:    func(m Machine) int64 { return int64(max(m.WaitingHandlers(), m.SpareCores())) },
 		WhenFull: "Further requests of that API wait. Produce, Fetch and heartbeats have no such limit.",
 		Advice: "Find the API with the longest times in kafka_network_requestmetrics, and let the clients send it less often. " +
 			"Or check the speed of ZooKeeper, or give the broker more cores.",
 	},
 	{
-		What: "the same for an API that only computes, such as ListOffsets", Unit: Count,
+		What: "requests of one API that only computes, such as ListOffsets, at a time", Unit: Count,
 		Follows: "all cores but one", Value: asInt64(Machine.SpareCores),
-		WhenFull: "Further requests of that API wait, and count for the budget above.",
+		WhenFull: "Further requests of that API wait, and count for the label of the row above.", Metric: "gracchus_budget_wait_seconds_total",
 	},
 }

@@ -100,8 +100,8 @@ func New(cfg Config) (_ *Storage, err error) {
 	return s, nil
 }
 
-// Budgets returns the usage of the budgets for reads.
-func (s *Storage) Budgets() []budget.Usage { return s.reader.Budgets() }
+// Budgets returns the usage of the budgets for reads and uploads.
+func (s *Storage) Budgets() []budget.Usage { return append(s.reader.Budgets(), s.Manager.Budgets()...) }
 
 // AddTo adds tiered storage to the configuration of the replicas.
 func (s *Storage) AddTo(cfg replica.Config) replica.Config {

@@ -23,6 +23,15 @@ func (u *Usage) Add(part Usage) {
 	u.Waited += part.Waited
 }
 
+// Merge adds the shortages of another usage, for budgets that share a name and each have their own limit. The limit and the
+// use become the highest ones.
+func (u *Usage) Merge(other Usage) {
+	u.Limit = max(u.Limit, other.Limit)
+	u.Used = max(u.Used, other.Used)
+	u.Full += other.Full
+	u.Waited += other.Waited
+}
+
 // Shortages counts how often a budget was full. The zero value is ready, and safe for concurrent use.
 type Shortages struct {
 	count, waited atomic.Int64

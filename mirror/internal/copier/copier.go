@@ -18,6 +18,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
@@ -43,7 +44,13 @@ type Limits struct {
 	Rate        *quota.Replication
 	Producers   *pacing.Producers
 
-	running atomic.Int64 // fetchers
+	running atomic.Int64     // fetchers
+	cuts    budget.Shortages // responses that MemoryBytes has made smaller
+}
+
+// Usage returns the usage of MemoryBytes. Its use is what the fetchers may ask for.
+func (l *Limits) Usage(name string) budget.Usage {
+	return l.cuts.Usage(name, l.MemoryBytes, min(l.running.Load()*responseBytes, l.MemoryBytes))
 }
 
 // Copier copies the partitions of one mirror. It is safe for concurrent use.

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
 )
 
 const (
@@ -163,6 +164,9 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	}
 	if err := f.session.responded(resp); err != nil || resp.ErrorCode != 0 {
 		return err
+	}
+	if share < responseBytes && replica.FillsShare(resp, share) {
+		f.cuts.Refused()
 	}
 	f.apply(ctx, resp)
 	if resp.ThrottleMillis > 0 { // a quota has emptied the response, so it confirms nothing

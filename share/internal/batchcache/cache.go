@@ -5,6 +5,8 @@ import (
 	"container/list"
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 const (
@@ -34,7 +36,7 @@ type entry[O comparable] struct {
 // Cache keeps the batches that were used last. It is safe for concurrent use by different owners.
 type Cache[O comparable] struct {
 	limit int64
-	loads chan struct{}
+	loads *budget.Slots
 
 	mu      sync.Mutex
 	entries map[Key[O]]*entry[O]
@@ -47,7 +49,7 @@ type Cache[O comparable] struct {
 // New returns a cache of at most limit bytes. A single batch may exceed the limit: otherwise each fetch
 // would decode it again. maxLoads limits the batches that are read and decoded at the same time.
 func New[O comparable](limit int64, maxLoads int) *Cache[O] {
-	return &Cache[O]{limit: limit, loads: make(chan struct{}, maxLoads), entries: map[Key[O]]*entry[O]{}, own: map[O]*list.List{}}
+	return &Cache[O]{limit: limit, loads: budget.NewSlots(maxLoads), entries: map[Key[O]]*entry[O]{}, own: map[O]*list.List{}}
 }
 
 // Get returns a batch, which is valid until the owner's next call. If the cache lacks it, Get calls read and decodes
@@ -56,8 +58,8 @@ func (c *Cache[O]) Get(key Key[O], start int64, maxDecompressed int, read func([
 	if b := c.find(key); b != nil {
 		return b, nil
 	}
-	c.loads <- struct{}{}
-	defer func() { <-c.loads }()
+	c.loads.Take()
+	defer c.loads.Release()
 	b := c.reuse(key.Owner, start)
 	if err := b.load(key.Size, maxDecompressed, read); err != nil {
 		return nil, err
@@ -146,6 +148,9 @@ func (c *Cache[O]) Drop(owner O) {
 		c.remove(c.own[owner].Back().Value.(*entry[O]))
 	}
 }
+
+// Loads returns the usage of maxLoads, with this name.
+func (c *Cache[O]) Loads(name string) budget.Usage { return c.loads.Usage(name) }
 
 // Bytes returns the memory of the batches.
 func (c *Cache[O]) Bytes() int64 {

@@ -1,0 +1,54 @@
+package budget
+
+import (
+	"context"
+	"time"
+)
+
+// Slots limits how many goroutines do something at a time, and counts their waits. They get their slots in order.
+// It is safe for concurrent use.
+type Slots struct {
+	// taken has an element for each slot in use. It is a channel, because the waiters of a semaphore must belong to one
+	// synctest bubble, and the brokers of several bubbles share some slots.
+	taken chan struct{}
+	waits Shortages
+}
+
+// NewSlots returns n slots, and at least one.
+func NewSlots(n int) *Slots { return &Slots{taken: make(chan struct{}, max(n, 1))} }
+
+// Acquire waits for a slot. If ctx ends during the wait, it returns the error of ctx. Otherwise Release must follow.
+func (s *Slots) Acquire(ctx context.Context) error {
+	select {
+	case s.taken <- struct{}{}:
+		return nil
+	default:
+	}
+	began := time.Now()
+	defer func() { s.waits.Waited(time.Since(began)) }()
+	select {
+	case s.taken <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Take is Acquire without a context, for slots that are only held for a short time.
+func (s *Slots) Take() {
+	_ = s.Acquire(context.Background()) // it fails only when the context ends
+}
+
+// Release frees a slot.
+func (s *Slots) Release() { <-s.taken }
+
+// Size returns the number of slots.
+func (s *Slots) Size() int { return cap(s.taken) }
+
+// Used returns how many slots are in use.
+func (s *Slots) Used() int { return len(s.taken) }
+
+// Usage returns the usage of the slots.
+func (s *Slots) Usage(name string) Usage {
+	return s.waits.Usage(name, int64(s.Size()), int64(s.Used()))
+}

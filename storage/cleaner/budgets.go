@@ -1,0 +1,53 @@
+package cleaner
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// Budgets returns the usage of the threads, and of the memory for keys. A running compaction counts with its whole share of it.
+func (c *Cleaner) Budgets() []budget.Usage {
+	if c.cfg.Compaction == nil {
+		return nil
+	}
+	k, limits := &c.compactor, c.cfg.Compaction()
+	busy := int64(k.busyLogs())
+	return []budget.Usage{
+		k.threadWaits.Usage("compactions", int64(limits.Threads), busy),
+		k.fullKeys.Usage("compaction_keys", limits.DedupeBytes, busy*keyShare(limits)),
+	}
+}
+
+// countWaits counts the wait of the chosen log, and notes the others that are due if no thread is left for them.
+// The caller holds chooseMu.
+func (c *Cleaner) countWaits(chosen *commitlog.Log, due []*commitlog.Log, now time.Time) {
+	k := &c.compactor
+	before := k.waiting
+	if since, waited := before[chosen]; waited {
+		k.threadWaits.Waited(now.Sub(since))
+	}
+	k.waiting = nil
+	if len(due) <= 1 || k.busyLogs() < c.cfg.Compaction().Threads {
+		return
+	}
+	k.waiting = make(map[*commitlog.Log]time.Time, len(due))
+	for _, log := range due {
+		k.waiting[log] = cmp.Or(before[log], now)
+	}
+	delete(k.waiting, chosen)
+}
+
+// busyLogs returns how many logs are being compacted.
+func (k *compactor) busyLogs() (n int) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, s := range k.states {
+		if s.busy {
+			n++
+		}
+	}
+	return n
+}
