@@ -254,10 +254,24 @@ func TestWaitsCountForTheBudgetThatLacks(t *testing.T) {
 			}
 			all.Wait()
 			for _, u := range w.reader.Budgets() {
+				if u.Name == "download_cores" {
+					continue // downloads take turns in all cases
+				}
 				if lacks := u.Name == c.want; (u.Full > 0) != lacks || (u.Waited > 0) != lacks {
 					w.Errorf("%+v: the usage is %+v", c, u)
 				}
 			}
 		})
 	}
+}
+
+func TestWaitsForATurnAreCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		turns := newTurns(1, new(pacing.Producers))
+		turns.take(1) // its time ends it
+		turns.take(1)()
+		if u := turns.usage(""); u.Full != 1 || u.Waited != maxTurn || u.Used != 0 {
+			t.Errorf("the usage is %+v, want one wait of %v", u, maxTurn)
+		}
+	})
 }
