@@ -36,7 +36,8 @@ type fakePartition struct {
 
 	preferred     int32 // the replica that consumers should read from; 0: this one
 	awaitsCommits bool
-	throttled     bool // followers get no records
+	throttled     bool             // followers get no records
+	pending       *replica.Pending // if set, the records are in tiered storage
 
 	log *commitlog.Log // if set, the records come from its files
 }
@@ -73,6 +74,10 @@ func (p *fakePartition) Read(r replica.ReadRequest) (replica.ReadResult, error) 
 	}
 	if p.throttled && res.End > r.Offset {
 		res.Throttled = true
+		return res, nil
+	}
+	if p.pending != nil {
+		res.Pending = p.pending
 		return res, nil
 	}
 	if p.log != nil {

@@ -60,7 +60,9 @@ func (l *lightWaits) begin(c *collector) *Delayed {
 	}
 	table := tables.enter()
 	watches := table.watchesOf(c.set)
-	w := &lightWait{memory: &l.memory, table: table, delayed: d, blocks: blocksOf(watches), throttle: c.req.Throttle}
+	w := &lightWait{
+		memory: &l.memory, table: table, delayed: d, blocks: blocksOf(watches), errs: errorsOf(c, watches), throttle: c.req.Throttle,
+	}
 	if !l.memory.Take(w.cost()) {
 		table.leave()
 		req.MaxWait = min(req.MaxWait, maxBlindWait)
@@ -88,6 +90,7 @@ type lightWait struct {
 	table    *watchTable
 	delayed  *Delayed
 	blocks   []blockBits
+	errs     map[*sharedWatch]error       // of failed downloads; other errors let no fetch wait
 	throttle func([]Result) time.Duration // that of the request, or nil
 }
 
@@ -101,9 +104,26 @@ type blockBits struct {
 const (
 	lightWaitBytes = 1400
 	blockBitsBytes = 60 // with the fetch's place in the block
+	errorBytes     = 60
 )
 
-func (w *lightWait) cost() int64 { return lightWaitBytes + int64(len(w.blocks))*blockBitsBytes }
+func (w *lightWait) cost() int64 {
+	return lightWaitBytes + int64(len(w.blocks))*blockBitsBytes + int64(len(w.errs))*errorBytes
+}
+
+// errorsOf returns the errors in the results of c. watches are those of its set, by token.
+func errorsOf(c *collector, watches []*sharedWatch) (errs map[*sharedWatch]error) {
+	for i := range c.results {
+		if c.results[i].Err == nil {
+			continue
+		}
+		if errs == nil {
+			errs = map[*sharedWatch]error{}
+		}
+		errs[watches[c.resultTokens[i]]] = c.results[i].Err
+	}
+	return errs
+}
 
 // blocksOf groups watches by their blocks. It skips nil.
 func blocksOf(watches []*sharedWatch) []blockBits {
@@ -135,11 +155,7 @@ func (w *lightWait) respond([]Result, time.Duration) Response {
 	watches := w.watches()
 	resp := Response{Results: newResults(len(watches))}
 	for _, watch := range watches {
-		r := watch.result()
-		if w.delayed.collector.req.Reader.ReadCommitted {
-			r.Aborted = []commitlog.AbortedTxn{}
-		}
-		resp.Results = append(resp.Results, r)
+		resp.Results = append(resp.Results, w.result(watch))
 	}
 	if w.throttle != nil {
 		resp.Throttled = w.throttle(resp.Results)
@@ -148,6 +164,17 @@ func (w *lightWait) respond([]Result, time.Duration) Response {
 		resp.Recycle()
 	}
 	return resp
+}
+
+func (w *lightWait) result(watch *sharedWatch) Result {
+	if err := w.errs[watch]; err != nil {
+		return Result{Key: watch.key, Err: err, ReadResult: noResult}
+	}
+	r := watch.result()
+	if w.delayed.collector.req.Reader.ReadCommitted {
+		r.Aborted = []commitlog.AbortedTxn{}
+	}
+	return r
 }
 
 // watches returns the watches of the fetch's partitions. Those of a topic follow each other, because some clients

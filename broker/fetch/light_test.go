@@ -217,3 +217,74 @@ func TestLightWaitHidesNoErrorAndNoThrottle(t *testing.T) {
 		}
 	})
 }
+
+// A fetch that has fewer records than MinBytes cannot wait lightly or blindly: it would never get them.
+func TestRecordsBelowMinBytesWithoutMemory(t *testing.T) {
+	for _, lightBytes := range []int64{1 << 20, 0} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(map[string]int{"t": 20})
+			c.partitions["t"][3].append(2)
+			m := c.manager(t, 0, noMemoryForSets, func(cfg *Config) { cfg.LightWaitBytes = lightBytes })
+			req := waiting(all("t", 20, 0)...)
+			req.MinBytes = 100
+			got, took := waits(m, t.Context(), req)()
+			if took != 0 || !strings.Contains(show(got), "t-3:2 ") {
+				t.Errorf("%d bytes for light waits: got %q after %v, want the records at once", lightBytes, show(got), took)
+			}
+			c.expectNothingLeft(t, m)
+		})
+	}
+}
+
+// A light wait for tiered storage lasts as long as any other, and ends with the download. The client hears of a failure.
+func TestLightWaitForTieredStorage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const storeWait = 2 * time.Second
+		c := newCluster(map[string]int{"t": 20})
+		m, p := c.manager(t, 0, noMemoryForSets), c.partitions["t"][3]
+		p.append(2)
+		req := request(0, FinalEpoch, all("t", 20, 0)...) // its MaxWait is 0
+		for _, failure := range []error{nil, kerr.ReplicaNotAvailable} {
+			p.pending = &replica.Pending{Wait: storeWait, Err: failure}
+			got, took := waits(m, t.Context(), req)()
+			if took != storeWait || len(got.Results) != 20 {
+				t.Fatalf("got %q after %v, want all partitions after %v", show(got), took, storeWait)
+			}
+			for _, r := range got.Results {
+				if fails := failure != nil && r.Partition == 3; (r.Err != nil) != fails {
+					t.Errorf("the download has the error %v, and partition %d gets %v", failure, r.Partition, r.Err)
+				}
+			}
+		}
+
+		p.pending = &replica.Pending{Wait: storeWait}
+		result := waits(m, t.Context(), req)
+		time.Sleep(storeWait / 2)
+		p.change(func() { p.pending = nil })
+		if _, took := result(); took != storeWait/2 {
+			t.Errorf("the fetch took %v, and its download %v", took, storeWait/2)
+		}
+		synctest.Wait()
+		c.expectNothingLeft(t, m)
+	})
+}
+
+// A connection's set outgrows the budget. The light wait keeps neither its memory nor its watches.
+func TestLightWaitClosesItsSet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const n = 20
+		c := newCluster(map[string]int{"t": 2 * n})
+		m := c.manager(t, 0, func(cfg *Config) { cfg.WaitingBytes = costOf(n) })
+		fetch(m, t.Context(), waiting(all("t", n, 0)...))
+		if used := m.clients.waiting.Used(); used != costOf(n) {
+			t.Fatalf("the connection keeps %d bytes, want its set", used)
+		}
+		result := waits(m, t.Context(), waiting(all("t", 2*n, 0)...))
+		synctest.Wait()
+		if _, watches := c.counts(); watches != 2*n || m.clients.waiting.Used() != 0 {
+			t.Errorf("%d watches and %d bytes of sets, want the %d shared watches and no set", watches, m.clients.waiting.Used(), 2*n)
+		}
+		result()
+		c.expectNothingLeft(t, m)
+	})
+}
