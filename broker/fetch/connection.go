@@ -132,7 +132,7 @@ func (s *set) renew(req *Request) bool {
 			token = s.tokenFor(p.Key)
 		}
 		e := &s.entries[token]
-		if !e.fresh { // else the request names it twice
+		if !e.fresh { // a request may name a partition twice
 			s.order = append(s.order, token)
 		}
 		e.data, e.fresh = p.PartitionData, true

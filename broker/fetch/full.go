@@ -28,7 +28,7 @@ func (m *Manager) full(ctx context.Context, req *Request) (Response, *Delayed) {
 	if c.run() {
 		return f.response(), nil
 	}
-	f.openSession(c.bytes > 0) // its room then has the memory for the wait
+	f.openSession(c.bytes > 0) // with a session, the wait needs no other memory
 	if f.session == nil && !set.charge(&side.waiting.Counter) {
 		side.waiting.Refused()
 		return f.waitLightly()
@@ -44,7 +44,10 @@ func (f *fullFetch) setFor(req *Request) (s *set, reused bool) {
 	awaited := replica.Commits
 	if req.Reader.IsFollower() {
 		awaited = replica.Appends
-	} else if s = f.connection.takeSpare(req); s != nil {
+	} else {
+		s = f.connection.takeSpare(req)
+	}
+	if s != nil {
 		return s, true
 	}
 	s = newSet(req.ByID, len(req.Partitions))

@@ -126,7 +126,8 @@ func (m *Manager) incremental(ctx context.Context, req *Request) (Response, *Del
 		return Response{}, nil
 	}
 	// A follower has a client's session if it came before the news of its registration. Its next one is a follower's.
-	if req.FromBroker && !s.follower || !s.room.resize(s) {
+	inWrongRoom := req.FromBroker && !s.follower
+	if inWrongRoom || !s.room.resize(s) {
 		s.abort()
 		return Response{Err: kerr.FetchSessionIDNotFound}, nil
 	}

@@ -258,6 +258,88 @@ func TestSessionEndsWithConnection(t *testing.T) {
 	})
 }
 
+// A throttled client does not hear the id of its new session, so that session must not stay.
+func TestThrottledFetchOpensNoSession(t *testing.T) {
+	for _, maxWait := range []time.Duration{0, time.Second} { // a fetch that waits opens its session before that
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(map[string]int{"t": 3})
+			m := c.manager(t, AnySessions)
+			req := opening("t", 3)
+			req.MaxWait, req.Throttle = maxWait, func([]Result) time.Duration { return time.Second }
+			got := fetch(m, t.Context(), req)
+			if sessions, _ := m.Count(); got.SessionID != 0 || got.Throttled != time.Second || sessions != 0 {
+				t.Errorf("MaxWait %v: got %+v, and %d sessions; want a throttled response and none", maxWait, got, sessions)
+			}
+			time.Sleep(2 * spareFor)
+			c.expectNothingLeft(t, m)
+		})
+	}
+}
+
+func TestThrottledFetchEvictsNoSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newCluster(map[string]int{"t": 3}).manager(t, 1)
+		idle := open(t, m, opening("t", 3))
+		time.Sleep(evictAfter + time.Second)
+		req := opening("t", 3)
+		req.Throttle = func([]Result) time.Duration { return time.Second }
+		if open(t, m, req).id != 0 || !idle.alive() {
+			t.Error("a throttled fetch has replaced a session")
+		}
+	})
+}
+
+// openConnection is the context of a connection that never ends. It counts the functions that wait for its end.
+type openConnection struct {
+	context.Context
+	done      chan struct{}
+	callbacks int
+}
+
+func newOpenConnection() *openConnection {
+	return &openConnection{Context: context.Background(), done: make(chan struct{})}
+}
+
+func (c *openConnection) Done() <-chan struct{} { return c.done }
+
+// AfterFunc is what context.AfterFunc calls.
+func (c *openConnection) AfterFunc(func()) (stop func() bool) {
+	c.callbacks++
+	return func() bool { c.callbacks--; return true }
+}
+
+// A client that moves its session between connections must not pile up memory in them.
+func TestSessionLeavesItsFormerConnection(t *testing.T) {
+	m := newCluster(map[string]int{"t": 1}).manager(t, AnySessions)
+	u := open(t, m, opening("t", 1))
+	former, current := newOpenConnection(), newOpenConnection()
+	for range 10 {
+		former, current = current, former
+		u.ctx = current
+		if !u.alive() || former.callbacks != 0 || current.callbacks != 1 {
+			t.Fatalf("the former connection has %d callbacks and the current one %d, want 0 and 1", former.callbacks, current.callbacks)
+		}
+	}
+}
+
+// A connection ends just before another one takes over its session. Its callback runs too late to end the session.
+func TestLateEndOfAFormerConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newCluster(map[string]int{"t": 1}).manager(t, AnySessions)
+		former, disconnect := context.WithCancel(t.Context())
+		u := &user{m: m, ctx: connect(t), id: fetch(m, former, opening("t", 1)).SessionID, reader: opening("t", 1).Reader}
+		s := m.sessions.get(u.id)
+		s.mu.Lock() // as claim does
+		disconnect()
+		s.bind(u.ctx)
+		s.mu.Unlock()
+		synctest.Wait()
+		if !u.alive() {
+			t.Error("the session has ended with its former connection")
+		}
+	})
+}
+
 // A session is closed while a fetch waits in it. The fetch is answered, and the watches end.
 func TestDropWhileWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
