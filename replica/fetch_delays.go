@@ -30,7 +30,7 @@ type delay struct {
 	until     time.Time
 }
 
-// delayQueue is a heap with the delay first that ends first. A fetcher looks at it for each request, and a fail-over
+// delayQueue is a heap of delays, ordered by their ends. A fetcher looks at it for each request, and a fail-over
 // delays thousands of partitions. A delay that was ended or replaced stays in the heap until it is the first one.
 type delayQueue []delay
 
@@ -52,7 +52,7 @@ func (q delayQueue) Less(i, j int) bool { return q[i].until.Before(q[j].until) }
 func (q delayQueue) Swap(i, j int)      { q[i], q[j] = q[j], q[i] }
 func (q *delayQueue) Push(x any)        { *q = append(*q, x.(delay)) }
 
-// Pop removes the last delay. No caller needs it.
+// Pop removes the last delay. It returns nil, because no caller needs the delay.
 func (q *delayQueue) Pop() any {
 	last := len(*q) - 1
 	(*q)[last] = delay{}

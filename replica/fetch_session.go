@@ -211,7 +211,7 @@ func (s *fetchSession) addForgotten() {
 	clear(s.forgotten)
 }
 
-// manyPartitions is the size of a request from which its buffers are not kept for an idle session.
+// manyPartitions is the size of a large request. An idle session does not keep the buffers of such a request.
 const manyPartitions = 1000
 
 // shrink frees the buffers of large requests, when a request has nothing to name. A start or a fail-over names all

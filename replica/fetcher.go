@@ -206,7 +206,7 @@ func (f *fetcher) add(p *Partition, a assignment) {
 		f.withoutTopicID++
 	}
 	f.watchDoubt(c)
-	if !a.begun { // otherwise the leader may rely on the records that it would truncate
+	if !a.begun { // a second beginning could truncate records that the leader has committed since the first
 		if err := p.copier.beginFollowing(r); err != nil {
 			f.applied(c, err)
 			return

@@ -175,7 +175,11 @@ func (c *Committer) failWaiters(err error) {
 
 // failWaitersOf is failWaiters for a role that does not serve as leader. Most partitions have no waiters, and need no error.
 func (c *Committer) failWaitersOf(r *role) {
-	if !c.waiters.empty() || !c.acks.waiters.empty() {
-		c.failWaiters(r.checkRequest(c.role.tp, true, NoEpoch))
+	if c.waiters.empty() && c.acks.waiters.empty() {
+		return
+	}
+	err := r.checkRequest(c.role.tp, true, NoEpoch)
+	if err != nil { // the end of the log may have become known meanwhile, and nil would acknowledge the produces
+		c.failWaiters(err)
 	}
 }

@@ -506,3 +506,14 @@ func TestTakingOverSyncs(t *testing.T) {
 		}
 	})
 }
+
+// A leader whose log had an unknown end can begin to serve before setRole fails its waiters. They must go on waiting.
+func TestLateFailureAcknowledgesNothing(t *testing.T) {
+	p := newWorld(t).leads(t0, 5, 1, 2)
+	var o outcome
+	p.Committer.NotifyAt(10, 5, o.of("a"))
+	p.Committer.failWaitersOf(p.role.Load())
+	if got := o.take(); got != nil {
+		t.Errorf("%v were released before a follower had their records", got)
+	}
+}
