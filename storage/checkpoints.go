@@ -152,7 +152,7 @@ func (c *checkpoints) removeStale(tp protocol.TopicPartition) error {
 	return nil
 }
 
-// survivesTruncation reports whether the entries of a log are still safe. A recovery point may be too low.
+// survivesTruncation reports whether the saved entries of a log are still safe. A recovery point that is too low is safe.
 func (c *checkpoints) survivesTruncation(h *partitionLog) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

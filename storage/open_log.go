@@ -73,7 +73,7 @@ func (l logOpener) create(d *directory, name string, tp protocol.TopicPartition,
 // them has decreased. During loading this can wait until all logs are loaded, because nothing
 // is appended before.
 //
-// After a crash, thousands of followers may truncate records that no checkpoint knows. These need no look at the other logs.
+// After a crash, thousands of followers may truncate above their checkpoints. Such a truncation does not look at the other logs.
 func (d *directory) lowerOffsets(tp protocol.TopicPartition) error {
 	if !d.loaded.Load() {
 		return nil

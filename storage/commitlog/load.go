@@ -198,7 +198,7 @@ func (ld *loader) loadSegments(files []diskFile) error {
 		if !present[fileName(f.base, indexSuffix)] {
 			l.status.logger().Warn("a segment has no index", "file", l.dir.join(f.name()))
 			ld.due[f.base] = true
-		} else if err := s.indexes().txns.check(s.base); err != nil {
+		} else if err := s.checkTxnIndex(); err != nil {
 			l.status.logger().Warn("a segment has a damaged transaction index", "file", l.dir.join(f.name()), "err", err)
 			ld.due[f.base] = true
 		} else if !present[fileName(f.base, timeSuffix)] {

@@ -35,6 +35,14 @@ func (s *segment) addIndexes() *segmentIndexes {
 	return s.lazyIndexes.Load()
 }
 
+// checkTxnIndex checks the transaction index of a segment that was just loaded. Without one, it needs no indexes.
+func (s *segment) checkTxnIndex() error {
+	if !s.origin.hasTxns {
+		return nil
+	}
+	return s.indexes().txns.check(s.base)
+}
+
 // releaseEmptyIndexes frees the memory and the descriptors of indexes that were just created. The caller is the only user
 // of the segment.
 func (s *segment) releaseEmptyIndexes() {
