@@ -111,7 +111,6 @@ func (p *parts) routes() ([]server.Route, error) {
 		Received:         &p.received,
 		Failover:         p.failover,
 		Unconfirmed:      p.failover.Unconfirmed,
-		MarkerWriters:    p.sizes.MarkerWriters(),
 		RestoredTopics:   p.review.Describe,
 		RestoreProblems:  p.review.Problems,
 		Reporter:         p.reporter,

@@ -32,8 +32,8 @@ type fetchRecords struct {
 	conversions *budget.Slots // for convertRange
 	unlimited   *budget.Slots // for fetches without max_bytes
 	codes       codes
-	// These count the memory of large fetches while their handlers run. Only beyond it does a fetch need Request.Reserve,
-	// where it would wait behind large requests of other kinds.
+	// These count the memory of large fetches while their handlers run. A fetch that does not fit uses Request.Reserve,
+	// and may wait there behind large requests of other kinds.
 	clientWork, followerWork budget.Memory
 }
 
@@ -52,7 +52,7 @@ var (
 	fewFetchResults = sync.Pool{New: func() any { return new([]fetchResult) }}
 )
 
-// manyFetchResults has empty buffers for larger responses. It is apart, so that small ones keep no large buffer alive.
+// manyFetchResults has empty buffers for larger responses. With one pool, small responses would keep large buffers alive.
 var manyFetchResults = sync.Pool{New: func() any { return new([]fetchResult) }}
 
 func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
@@ -86,7 +86,7 @@ func (h *fetchRecords) fetch(ctx context.Context, r *server.Request, q *fetchReq
 	if q.allPartitions > smallFetch {
 		cost = int64(fetchCost * q.allPartitions)
 	}
-	reserved := false // then the handler holds memory that other requests wait for
+	reserved := false // other requests wait for reserved memory, so its holder must not wait for roles
 	switch {
 	case cost == 0:
 	case work.Take(cost):

@@ -58,7 +58,7 @@ type txnHandlers struct {
 	settings      *config.Settings
 	ids           ProducerIDs
 	markerTimeout time.Duration
-	markerWriters int // Deps.MarkerWriters
+	markerWriters int // how many goroutines may write the markers of one request
 	codes         codes
 
 	// idSlots limits the InitProducerId requests that wait for the controller. MaxConcurrent of the route

@@ -289,7 +289,7 @@ func (ns *nodes) start(id int32) *node {
 		Settings: ns.settings, View: n.view, Store: n.store, Replicas: n.replicas,
 		Topics: &fakeTopics{}, Controller: &fakeController{}, ProducerIDs: &fakeIDs{}, Coordinators: set, ZooKeeperOffsets: &fakeOffsets{},
 		Users: &fakeUsers{}, BrokerConfigs: fakeBrokerConfigs{}, ClientQuotas: fakeQuotas{}, GroupConfigs: fakeGroupConfigs{}, Logger: log,
-		Fetch: fetchLimits, FetchWorkBytes: 16 << 20,
+		Fetch: fetchLimits, FetchWorkBytes: 16 << 20, MetadataCache: NewMetadataCache(n.view, 1<<20),
 	})
 	check("routes")
 	n.server, err = server.New(server.Config{Log: log}, routes, []server.Listener{{Listener: n.listener, Name: "PLAINTEXT", InterBroker: true}})

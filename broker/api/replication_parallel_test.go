@@ -183,6 +183,8 @@ func TestMarkersAreWrittenInParallel(t *testing.T) {
 			req := kmsg.NewPtrWriteTxnMarkersRequest()
 			for epoch := range int16(2) { // a partition refuses the earlier epoch after the later one
 				req.Markers = append(req.Markers, kmsg.WriteTxnMarkersRequestMarker{ProducerID: 1, ProducerEpoch: epoch, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{topic}})
+				topic.Partitions = slices.Clone(topic.Partitions)
+				slices.Reverse(topic.Partitions) // the two markers of the last partitions follow each other closely
 			}
 			n := ns.brokers[1]
 			h := txnHandlers{replicas: n.replicas, coordinators: n.coordinators, markerWriters: writers}

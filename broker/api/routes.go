@@ -73,8 +73,6 @@ type Deps struct {
 	// Unconfirmed reports whether other brokers may have replaced this one without its knowledge. A produce with
 	// acks=1 then waits for the in-sync replicas. Each such produce calls it, so it must be cheap. Optional.
 	Unconfirmed func() bool
-	// MarkerWriters is how many goroutines may write the transaction markers of one request [1].
-	MarkerWriters int
 	// RestoredTopics says why topics wait after a restore. Optional.
 	RestoredTopics func(ctx context.Context, topics []string) map[string]diagnose.RestoredTopic
 	// RestoreProblems returns what waits for the operator after a restore. Optional.
@@ -96,7 +94,7 @@ type Deps struct {
 }
 
 func (d *Deps) validate() error {
-	if d.BrokerEpoch == nil || d.Features == nil || d.Settings == nil || d.View == nil || d.Store == nil ||
+	if d.BrokerEpoch == nil || d.Features == nil || d.Settings == nil || d.View == nil || d.MetadataCache == nil || d.Store == nil ||
 		d.Replicas == nil || d.Topics == nil || d.Controller == nil || d.ProducerIDs == nil || d.Coordinators == nil ||
 		d.ZooKeeperOffsets == nil || d.Users == nil ||
 		d.BrokerConfigs == nil || d.ClientQuotas == nil || d.GroupConfigs == nil {
@@ -129,7 +127,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	if d.Metrics != nil {
 		d.Metrics.Add(sessions.WriteMetrics)
 	}
-	// The first is for requests that only compute. The second is for those that may wait, such as Metadata for a new topic.
+	// computing limits the requests that only compute. waiting limits those that may wait, such as Metadata for a new topic.
 	computing, waiting := d.Sizes.SpareCores(), d.Sizes.WaitingHandlers()
 
 	addRetry := txn.AddRetry{Backoff: d.GroupLimits.AddPartitionsBackoff, Max: d.GroupLimits.AddPartitionsBackoffMax}
@@ -158,7 +156,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	shares := &shareGroupHandlers{groups: d.Coordinators.ShareGroups, states: d.Coordinators.ShareClient, view: d.View, endOffsets: d.EndOffsets, codes: codes}
 	txns := &txnHandlers{txns: d.Coordinators.Transactions, groups: d.Coordinators.Groups, coordinators: d.Coordinators, find: findHandler, guard: guard, settings: d.Settings,
 		view: d.View, replicas: d.Replicas, features: d.Features, ids: d.ProducerIDs, idSlots: budget.NewSlots(waiting), markerTimeout: d.Settings.Broker().RequestTimeout, codes: codes,
-		stalled: newStalledProducers(d.View, d.Settings.Broker().Transactions.MaxTimeout, d.Logger), markerWriters: d.MarkerWriters}
+		stalled: newStalledProducers(d.View, d.Settings.Broker().Transactions.MaxTimeout, d.Logger), markerWriters: d.Sizes.MarkerWriters()}
 	security := &securityHandlers{acls: d.ACLs, tokens: d.Tokens, users: d.Users, controller: d.Controller, catchUp: d.CatchUp, codes: codes}
 	configs := &configHandlers{brokerID: d.BrokerID, view: d.View, topics: d.Topics, brokers: d.BrokerConfigs, groups: d.GroupConfigs, quotas: d.ClientQuotas,
 		shares: d.Coordinators.ShareGroups, catchUp: d.CatchUp, levels: d.Levels, codes: codes}
