@@ -10,16 +10,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// The limit of a host name applies to real sockets. A new limit in ZooKeeper replaces it.
-func TestLimitOfAHostName(t *testing.T) {
-	dir := t.TempDir()
+// startWithLimit starts a broker on a real socket.
+func startWithLimit(t *testing.T, name, value string) *Broker {
+	t.Helper()
 	settings, _, err := config.Parse(map[string]string{
-		"broker.id": "1", "listeners": "PLAINTEXT://127.0.0.1:0", "log.dirs": filepath.Join(dir, "data"), "zookeeper.connect": "embedded",
-		"gracchus.log.reserve.bytes": "0", "max.connections.per.ip.overrides": "localhost:0",
+		"broker.id": "1", "listeners": "PLAINTEXT://127.0.0.1:0", "log.dirs": filepath.Join(t.TempDir(), "data"), "zookeeper.connect": "embedded",
+		"gracchus.log.reserve.bytes": "0", name: value,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -31,6 +34,12 @@ func TestLimitOfAHostName(t *testing.T) {
 	if err := b.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	return b
+}
+
+// The limit of a host name applies to real sockets. A new limit in ZooKeeper replaces it.
+func TestLimitOfAHostName(t *testing.T) {
+	b := startWithLimit(t, "max.connections.per.ip.overrides", "localhost:0")
 	defer stop(t, b)
 	isServed := func() bool {
 		open, _ := b.parts.listeners.Current()
@@ -50,7 +59,7 @@ func TestLimitOfAHostName(t *testing.T) {
 	if isServed() {
 		t.Error("a connection from localhost was accepted above its limit")
 	}
-	configs := dynconfig.BrokerConfigs{ZooKeeper: b.parts.zk.Configs, Settings: settings, BrokerID: 1}
+	configs := dynconfig.BrokerConfigs{ZooKeeper: b.parts.zk.Configs, Settings: b.parts.settings, BrokerID: 1}
 	if err := configs.Alter(t.Context(), false, []dynconfig.Op{{Name: "max.connections.per.ip.overrides", Value: new("localhost:1")}}, false); err != nil {
 		t.Fatal(err)
 	}
@@ -58,4 +67,33 @@ func TestLimitOfAHostName(t *testing.T) {
 	if !isServed() {
 		t.Error("a connection from localhost was refused below its limit")
 	}
+}
+
+// On the default listener, another broker is served while clients have all of max.connections.
+func TestBrokerPassesMaxConnections(t *testing.T) {
+	b := startWithLimit(t, "max.connections", "1")
+	defer stop(t, b)
+	open, _ := b.parts.listeners.Current()
+	ask := func(clientID string) net.Conn {
+		c, err := net.Dial("tcp", open[0].Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		c.SetDeadline(time.Now().Add(time.Minute))
+		c.Write(protocol.EncodeRequest(nil, 1, clientID, kmsg.NewPtrApiVersionsRequest())) // an error shows in the read, too
+		return c
+	}
+	expectResponse := func(c net.Conn) {
+		t.Helper()
+		if _, err := protocol.ReadFrame(c, 1<<20, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	served := ask("app")
+	expectResponse(served)
+	waiting := ask("app")
+	expectResponse(ask("2"))
+	served.Close()
+	expectResponse(waiting)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/configs"
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/internal/listener"
+	"github.com/gracchus-mq/gracchus/broker/internal/openfiles"
 	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
 	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/broker/internal/startup"
@@ -35,30 +36,31 @@ func (p *parts) startServer(ctx context.Context) error {
 		return err
 	}
 	cfg := server.Config{
-		MaxFrameBytes:      p.cfg.Network.MaxRequestBytes,
-		InFlightBytes:      p.sizes.RequestBytes(),
-		WorkBytes:          p.sizes.WorkBytes(),
-		MaxWorkBytes:       p.sizes.MaxWorkBytes(),
-		ResponseBytes:      p.sizes.ResponseBytes(),
-		FetchResponseBytes: p.sizes.FetchResponseBytes(),
-		FetchResponseFiles: sizing.FetchResponseFiles(p.store.Files().Budget().MaxFiles),
-		FetchesAtOnce:      p.sizes.FetchesAtOnce(),
-		LargeFetchesAtOnce: p.sizes.LargeFetchesAtOnce(),
-		LoginBytes:         p.sizes.LoginBytes(),
-		PendingHandshakes:  p.sizes.PendingHandshakes(),
-		HandshakesAtOnce:   p.sizes.HandshakesAtOnce(),
-		MaxIdle:            p.cfg.Network.MaxIdle,
-		FailedAuthDelay:    p.cfg.Network.FailedLoginDelay,
-		Limits:             initialLimits,
-		Descriptors:        p.store.Files(),
-		Producers:          &p.producers,
-		BrokersOnly:        true,
-		FromBroker:         listener.FromBroker(p.id, p.zk.Brokers, p.logger),
-		Probe:              p.failover.Respond,
-		Quotas:             p.configs.Quotas().Clients,
-		ConnectionRates:    p.configs.Quotas().Connections,
-		Log:                p.levels.Logger(networkLogger),
-		RequestLog:         p.levels.Logger(requestLogger),
+		MaxFrameBytes:       p.cfg.Network.MaxRequestBytes,
+		InFlightBytes:       p.sizes.RequestBytes(),
+		WorkBytes:           p.sizes.WorkBytes(),
+		MaxWorkBytes:        p.sizes.MaxWorkBytes(),
+		ResponseBytes:       p.sizes.ResponseBytes(),
+		FetchResponseBytes:  p.sizes.FetchResponseBytes(),
+		FetchResponseFiles:  sizing.FetchResponseFiles(p.store.Files().Budget().MaxFiles),
+		FetchesAtOnce:       p.sizes.FetchesAtOnce(),
+		LargeFetchesAtOnce:  p.sizes.LargeFetchesAtOnce(),
+		LoginBytes:          p.sizes.LoginBytes(),
+		PendingHandshakes:   p.sizes.PendingHandshakes(),
+		HandshakesAtOnce:    p.sizes.HandshakesAtOnce(),
+		MaxIdle:             p.cfg.Network.MaxIdle,
+		FailedAuthDelay:     p.cfg.Network.FailedLoginDelay,
+		Limits:              initialLimits,
+		OverflowConnections: p.sizes.OverflowConnections(openfiles.Limit()),
+		Descriptors:         p.store.Files(),
+		Producers:           &p.producers,
+		BrokersOnly:         true,
+		FromBroker:          listener.FromBroker(p.id, p.zk.Brokers, p.logger),
+		Probe:               p.failover.Respond,
+		Quotas:              p.configs.Quotas().Clients,
+		ConnectionRates:     p.configs.Quotas().Connections,
+		Log:                 p.levels.Logger(networkLogger),
+		RequestLog:          p.levels.Logger(requestLogger),
 	}
 	if p.authorizer != nil {
 		cfg.ACLs, cfg.Audit = p.authorizer.acls.Snapshot, p.authorizer.audit

@@ -11,10 +11,10 @@ import (
 type admission struct {
 	budgets  *budgets
 	lane     *lane // nil on an Internal listener
+	turn     *turn // nil unless a fetch has one
 	reserved int64 // bytes taken by Reserve
 	promised int32 // bytes from ResponseRoom
 	hasSlot  bool  // the request has a slot of the lane
-	hasTurn  bool  // of a large fetch
 	making   bool  // its response counts as being made
 
 	fetchesAhead bool // the client has once sent a fetch before it had the response to its last one
@@ -30,16 +30,13 @@ func (a *admission) enter(c *conn, route *Route, b *budgets, size int) error {
 	if b == &c.srv.brokers {
 		a.lane = route.brokers
 	}
-	if route.Records && a.lane == route.clients && size >= largeFetchBytes {
-		if err := c.srv.largeFetches.await(c); err != nil {
+	if route.Records && a.lane == route.clients {
+		if err := a.awaitTurn(c, route, size); err != nil {
 			return err
 		}
-		a.hasTurn = true
 	}
-	if !route.Records || a.fetchesInTurn(c, route) {
-		if err := a.acquireSlot(c); err != nil {
-			return err
-		}
+	if err := a.acquireSlot(c); err != nil {
+		return err
 	}
 	if err := a.lane.waitRoom(c); err != nil {
 		return err
@@ -48,18 +45,25 @@ func (a *admission) enter(c *conn, route *Route, b *budgets, size int) error {
 	return nil
 }
 
-// fetchesInTurn reports whether a fetch needs a slot. Small responses fit into sockets, so they do not stop clients that
-// never read, and these could take all processors. So clients take turns if they do not wait for their responses. While
-// responses are cut, so do those that have none yet. Consumers ask for the versions first, and send one fetch at a time.
-func (a *admission) fetchesInTurn(c *conn, route *Route) bool {
-	if a.lane != route.clients {
-		return false
-	}
-	if key, complete := c.frames.nextKey(); complete && key == int16(route.Key) {
+// awaitTurn waits for the turn of a client's fetch, if it needs one.
+func (a *admission) awaitTurn(c *conn, route *Route, size int) (err error) {
+	next, complete := c.frames.nextKey()
+	if complete && next == int16(route.Key) {
 		a.fetchesAhead = true
 	}
-	u := a.lane.responses
-	return a.fetchesAhead || !c.responded.Load() && u.isScarce(u.taken())
+	queue := c.srv.fetchQueues.queueFor(c, size)
+	if queue == nil {
+		return nil
+	}
+	a.turn, err = queue.await(c)
+	return err
+}
+
+func (a *admission) endTurn() {
+	if a.turn != nil {
+		a.turn.end()
+		a.turn = nil
+	}
 }
 
 // acquireSlot waits until the lane has a slot for another request.
@@ -107,11 +111,8 @@ func (a *admission) releaseReserved() {
 }
 
 // release releases everything that was counted for the request.
-func (a *admission) release(c *conn) {
-	if a.hasTurn {
-		c.srv.largeFetches.end(c)
-		a.hasTurn = false
-	}
+func (a *admission) release() {
+	a.endTurn()
 	a.releaseSlot()
 	a.releaseReserved()
 	if a.making {

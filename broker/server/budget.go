@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
@@ -41,6 +40,11 @@ func newBudget(size int64) *budget {
 // acquire takes n bytes, but at most the whole budget. It returns how many it took, and the caller
 // releases as many. It fails only if ctx ends first.
 func (b *budget) acquire(ctx context.Context, n int64) (int64, error) {
+	return b.acquireChecking(ctx, n, 0, nil)
+}
+
+// acquireChecking is acquire, and calls check at an interval while it waits. An interval of 0 means never.
+func (b *budget) acquireChecking(ctx context.Context, n int64, interval time.Duration, check func()) (int64, error) {
 	n = min(n, b.size)
 	if b.tryAcquire(n) {
 		return n, nil
@@ -51,13 +55,18 @@ func (b *budget) acquire(ctx context.Context, n int64) (int64, error) {
 	b.queued.Add(1)
 	b.serve()
 	b.mu.Unlock()
-	err := async.Wait(ctx, w.ready)
-	b.shortages.Waited(time.Since(w.since))
-	if err != nil {
-		b.forget(w)
-		return 0, err
+	defer func() { b.shortages.Waited(time.Since(w.since)) }()
+	for ticks := time.Tick(interval); ; {
+		select {
+		case <-w.ready:
+			return n, nil
+		case <-ticks:
+			check()
+		case <-ctx.Done():
+			b.forget(w)
+			return 0, ctx.Err()
+		}
 	}
-	return n, nil
 }
 
 // tryAcquire takes n bytes if they are free and no caller of acquire waits.

@@ -38,8 +38,9 @@ type conn struct {
 	frames    frameReader
 	sender    sender // used by one writing goroutine at a time
 	responses responseQueue
-	request   Request // reused: handlers must not keep it
-	handled   uint64  // number of requests so far
+	request   Request       // reused: handlers must not keep it
+	handled   uint64        // number of requests so far
+	overflow  *overflowConn // nil once the reader has seen that the connection has its place within the limits
 
 	principal security.Principal // who the client is
 	auth      *saslExchange      // nil unless the client is authenticating
@@ -79,6 +80,7 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.frames = frameReader{conn: nc, waitPipeline: c.waitPipeline, pool: s.pool, max: s.cfg.MaxFrameBytes, limit: c.frameLimit, touch: c.touch, deadline: &c.frameDeadline, largeFrame: &c.largeFrame}
+	c.largeFrame.conn = c
 	c.frames.transfer, c.frames.mayReadOn = &c.transfer, c.mayReadOn
 	c.sender = sender{conn: nc, pool: s.pool, touch: c.frames.touch, transfer: &c.transfer, producers: s.cfg.Producers}
 	if !l.Internal {
@@ -96,11 +98,16 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	c.frames.init()
 	c.sender.init()
 	c.responses.init(c.write, c.writeNow, s.spawn)
+	c.beginLogin()
+	return c
+}
+
+// beginLogin starts the time for the TLS handshake and the authentication.
+func (c *conn) beginLogin() {
 	c.touch()
-	if l.TLS != nil || l.SASL != nil {
+	if c.listener.needsLogin() {
 		c.handshakeDeadline.Store(c.lastActive.Load() + int64(handshakeTimeout))
 	}
-	return c
 }
 
 func remoteHost(nc net.Conn) string {
@@ -137,7 +144,11 @@ func (c *conn) serve() {
 		c.srv.forget(c)
 		return
 	}
-	if !c.listener.Internal && !c.srv.isOpen() { // a later Fence finds the connection
+	if err := c.mayLogIn(); err != nil {
+		c.finish(err)
+		return
+	}
+	if c.overflow != nil || !c.listener.Internal && !c.srv.isOpen() { // a later Fence finds the connection
 		c.frames.mayRead = c.mayRead
 	}
 	if c.tls != nil {
@@ -158,6 +169,28 @@ func (c *conn) serve() {
 		return
 	}
 	c.read()
+}
+
+// mayRead waits until the request that begins with these bytes may be read. Clients wait for their place within the limits of
+// connections, and until the server is open.
+func (c *conn) mayRead(head []byte) error {
+	h := c.headerOf(head)
+	if c.overflow != nil {
+		if err := c.passOverflow(&h); err != nil {
+			return err
+		}
+	}
+	if c.overflow == nil && c.srv.isOpen() {
+		c.frames.mayRead = nil // no further checks are needed
+		return nil
+	}
+	return c.waitOpen(h.Key)
+}
+
+// headerOf returns as much of a request's header as its first bytes have.
+func (c *conn) headerOf(head []byte) protocol.RequestHeader {
+	h, _, _ := protocol.ParseRequestHeaderReusing(head, c.request.Header.ClientID) // handleFrame reports the errors
+	return h
 }
 
 // read handles requests until the connection ends, or idleConns takes it.
@@ -187,7 +220,7 @@ func (c *conn) finish(err error) {
 	c.close()
 	c.responses.waitDelayed()
 	c.frames.close()
-	c.admission.release(c)
+	c.admission.release()
 	if why := c.closeReason.Load(); why != nil {
 		err = &frameError{*why}
 	}
@@ -372,10 +405,10 @@ func (c *conn) respond(r *Request, alone bool) error {
 		c.throttle(&r.usage, nil)
 		t := r.end()
 		t.count(t.handled, t.handled, 0)
-		c.admission.release(c)
+		c.admission.release()
 		return nil
 	case queued:
-		c.admission.release(c)
+		c.admission.release()
 		return nil
 	case send:
 		p = r.encoded
@@ -388,14 +421,14 @@ func (c *conn) respond(r *Request, alone bool) error {
 	r.encoded, r.response = nil, nil
 	t := r.end()
 	if !alone {
-		c.admission.release(c)
+		c.admission.release()
 		c.responses.push(p, int64(len(r.Body)), nil, t).Release()
 		return nil
 	}
 	c.single[0] = p
 	lane := p.lane
 	counts := lane.begin(c, c.single[:])
-	c.admission.release(c)
+	c.admission.release()
 	c.frames.release()
 	var err error
 	if c.mayHold(r, p) {

@@ -10,25 +10,40 @@ import (
 // all listeners together have, it waits before the next connection is accepted. If an address has, the
 // connection is closed after a while, so that the client does not try again at once.
 func (s *Server) mayConnect(l *Listener, nc net.Conn) bool {
-	rates := s.cfg.ConnectionRates
-	if rates == nil || l.Internal {
-		return true
-	}
-	if d := rates.Accepted(l.Name, s.conns.evictsFor(l)); d > 0 {
+	if d := s.listenerPause(l); d > 0 {
 		select {
 		case <-time.After(d):
 		case <-s.draining:
 		}
 	}
-	d := rates.From(remoteHost(nc))
+	d := s.addressPause(l, remoteHost(nc))
 	if d == 0 {
 		return true
 	}
 	s.failures.add(nc.RemoteAddr().String(), failure{
-		what: "connection refused", host: remoteHost(nc), listener: l.Name, reason: "too many connections per second from this address",
+		what: "connection refused", host: remoteHost(nc), listener: l.Name, reason: tooFastFromAddress,
 	})
 	s.refused.closeAfter(&refusedConn{Conn: nc, descriptors: s.descriptorsOf(l)}, d)
 	return false
+}
+
+const tooFastFromAddress = "too many connections per second from this address"
+
+// listenerPause counts a connection of a listener, and returns how long the listener has to wait.
+func (s *Server) listenerPause(l *Listener) time.Duration {
+	if s.cfg.ConnectionRates == nil || l.Internal {
+		return 0
+	}
+	return s.cfg.ConnectionRates.Accepted(l.Name, s.conns.evictsFor(l))
+}
+
+// addressPause counts a connection from an address. If the address has exceeded its limit, it returns the time after which
+// the connection is closed.
+func (s *Server) addressPause(l *Listener, host string) time.Duration {
+	if s.cfg.ConnectionRates == nil || l.Internal {
+		return 0
+	}
+	return s.cfg.ConnectionRates.From(host)
 }
 
 // maxRefused bounds the connections that are closed later. Further ones are closed at once.

@@ -33,18 +33,28 @@ func (s *Server) descriptorsOf(l *Listener) Descriptors {
 	return s.cfg.Descriptors
 }
 
+// placeRetry has the pauses after which a waiting connection tries again to get its place.
+var placeRetry = backoff.Policy{First: time.Millisecond, Max: 100 * time.Millisecond}
+
+// borrowDescriptor borrows a descriptor for a connection of a listener, and returns false if none is left. As at
+// Limits.MaxConnections, it then closes an idle client for the brokers' own listener.
+func (s *Server) borrowDescriptor(l *Listener) bool {
+	if s.descriptorsOf(l).Borrow() {
+		return true
+	}
+	if s.descriptorLog.Allow() {
+		s.log.Warn("new connections wait, because the broker may not open more files: raise ulimit -n, or LimitNOFILE of the service", "listener", l.Name)
+	}
+	if s.conns.evictsFor(l) {
+		s.conns.closeIdlest()
+	}
+	return false
+}
+
 // awaitDescriptor borrows a descriptor for a connection that was just accepted. Meanwhile further
-// connections wait in the kernel's queue. As at Limits.MaxConnections, other brokers take the place
-// of idle clients. It returns false if the server drains or stops, or the listener was removed.
+// connections wait in the kernel's queue. It returns false if the server drains or stops, or the listener was removed.
 func (s *Server) awaitDescriptor(l *Listener) bool {
-	retry := backoff.Policy{First: time.Millisecond, Max: 100 * time.Millisecond}
-	for pause := retry.First; !s.descriptorsOf(l).Borrow(); pause = retry.Next(pause) {
-		if s.descriptorLog.Allow() {
-			s.log.Warn("new connections wait, because the broker may not open more files: raise ulimit -n, or LimitNOFILE of the service", "listener", l.Name)
-		}
-		if s.conns.evictsFor(l) {
-			s.conns.closeIdlest()
-		}
+	for pause := placeRetry.First; !s.borrowDescriptor(l); pause = placeRetry.Next(pause) {
 		select {
 		case <-time.After(pause):
 		case <-s.draining:

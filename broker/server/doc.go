@@ -26,7 +26,7 @@
 // On a server with many connections, the reader of an idle connection ends. The connection then waits in
 // one epoll set with all others, and gets a new reader for its next request. See idle_conns.go.
 //
-// Before the broker is ready, it serves only brokers, see [Server.Open].
+// Before the broker is ready, it serves only brokers, see [Server.Open]. So it does on connections above the limits, see overflow.go.
 //
 // # Memory limits
 //
@@ -34,7 +34,7 @@
 //   - a frame that is announced but not sent: its buffer grows with the bytes that arrive.
 //     It starts with the size of the largest frame that the connection has sent so far;
 //   - all frames together: InFlightBytes. Frames that arrive slowly cannot take all of it, and
-//     frames that have arrived do not wait for them, see frameBudgets;
+//     frames that have arrived or arrive fast do not wait for them, see frameBudgets;
 //   - outstanding responses of one connection: ConnectionInFlightBytes;
 //   - memory that handlers need for large requests: WorkBytes, see [Request.Reserve]. A
 //     request that needs more than WorkBytes is handled alone, up to MaxWorkBytes;
@@ -43,7 +43,7 @@
 //     read their responses are closed;
 //   - responses with records: FetchResponseBytes and FetchResponseFiles. They get smaller as these
 //     fill, see [Request.ResponseRoom];
-//   - requests of brokers: they have separate budgets of the same sizes, and their own turns for
+//   - requests of brokers: they have separate budgets of the same sizes, and their own slots for
 //     Route.MaxConcurrent and for TLS handshakes. Otherwise clients could stop the whole cluster.
 //
 // A decoded request can need a hundred times as much memory as its frame. Requests are therefore

@@ -6,7 +6,7 @@ import (
 	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-func (b *frameBudgets) inUse() int64 { return b.early.inUse() + b.arrived.inUse() + b.whole.inUse() }
+func (b *frameBudgets) inUse() int64 { return b.usage("").Used }
 
 // usage returns the usage of a budget.
 func (h *harness) usage(name string) sysbudget.Usage {

@@ -26,7 +26,7 @@ const (
 	wideChunk = 32 << 10
 	// maxFirstBody is the largest first buffer size, whatever the connection has sent before.
 	maxFirstBody = 1100 << 10
-	// headBytes is how much of a large frame is read before it takes memory. That is enough for the header of a broker.
+	// headBytes is how much of a frame is read before it takes memory or waits. That is enough for the header of a broker.
 	headBytes = 64
 )
 
@@ -43,14 +43,14 @@ type frameReader struct {
 	conn         net.Conn
 	raw          syscall.RawConn // nil if conn is not a TCP socket
 	pool         *bufferPool
-	budgets      func(head []byte) *frameBudgets            // the budgets for a large frame, nil if frames are not counted
-	limit        func(key, version int16) (maxBytes int32)  // size limit by key, at most max
-	mayRead      func(ctx context.Context, key int16) error // waits until requests of the key may be read, nil if they all may
-	waitPipeline func(key int16) error                      // waits before a large frame is read
-	mayReadOn    func() bool                                // is asked when the wait for the socket was interrupted
-	touch        func()                                     // called after each read
-	deadline     *atomic.Int64                              // for the current large frame, in Unix nanoseconds
-	largeFrame   *largeFrame                                // the current large frame
+	budgets      func(head []byte) *frameBudgets           // the budgets for a large frame, nil if frames are not counted
+	limit        func(key, version int16) (maxBytes int32) // size limit by key, at most max
+	mayRead      func(head []byte) error                   // waits until the frame that begins so may be read, nil if they all may
+	waitPipeline func(key int16) error                     // waits before a large frame is read
+	mayReadOn    func() bool                               // is asked when the wait for the socket was interrupted
+	touch        func()                                    // called after each read
+	deadline     *atomic.Int64                             // for the current large frame, in Unix nanoseconds
+	largeFrame   *largeFrame                               // the current large frame
 
 	transfer   *transferTime
 	wideChunks *budget // for chunks larger than chunkSize, nil if there are none
@@ -245,7 +245,11 @@ func (f *frameReader) next(ctx context.Context) ([]byte, error) {
 		return nil, &frameError{fmt.Sprintf("a frame of %d bytes is over the limit of %d for key %d", size, limit, key)}
 	}
 	if f.mayRead != nil {
-		if err := f.mayRead(ctx, key); err != nil {
+		n := min(4+size, headBytes)
+		if err := f.need(n); err != nil {
+			return nil, err
+		}
+		if err := f.mayRead(f.chunk.b[f.r+4 : f.r+n]); err != nil {
 			return nil, err
 		}
 	}
@@ -309,9 +313,8 @@ func (f *frameReader) large(ctx context.Context, size int) ([]byte, error) {
 	head := f.chunk.b[f.r:f.w]
 	if f.budgets != nil {
 		f.largeFrame.budgets = f.budgets(head)
-		f.largeFrame.number.Add(1)
 		f.largeFrame.have.Store(0)
-		defer f.largeFrame.blocks.Store(nil)
+		defer f.largeFrame.endReading()
 	}
 	f.deadline.Store(time.Now().Add(frameGrace + time.Duration(size/minFrameRate)*time.Second).UnixNano())
 	defer f.deadline.Store(0)

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -52,15 +53,61 @@ func TestSlowProducersHoldUpNobody(t *testing.T) {
 	}
 }
 
+// Slow producers have all memory that they can get for requests that no socket holds. A near producer of such requests
+// waits for none of them. If one begins fast and stops, it loses its connection.
+func TestFastLargeFramesPassSlowOnes(t *testing.T) {
+	const size = 2 << 20
+	for _, network := range []string{"tcp", "tls"} {
+		t.Run(network, func(t *testing.T) {
+			t.Parallel()
+			h := start(t, network, Config{InFlightBytes: 7 * size}, Listener{}, Route{Key: protocol.Produce, Max: 8, Handle: sink})
+			frames := h.srv.clients.frames
+			frames.early.tryAcquire(frames.early.size)
+			request := frame(protocol.Produce, 3, 1, strings.Repeat("x", size-100))
+			head, middle, end := request[:1000], request[1000:size*3/4], request[size*3/4:]
+			slow := []net.Conn{h.dial(), h.dial()}
+			for _, c := range slow {
+				write(t, c, head)
+			}
+			h.until("the frames wait in their sockets", func() bool { return len(h.srv.conns.all(collectsFrame)) == len(slow) })
+			time.Sleep(2 * fastFill) // this makes them slow
+			for _, c := range slow {
+				write(t, c, middle)
+			}
+			h.until("the slow frames have their memory", func() bool { return frames.slow.inUse() > size })
+
+			frames.fastFill.Store(int64(testWait)) // a busy machine must not make the others slow
+			near := h.dial()
+			for range 3 {
+				write(t, near, request)
+				expect(t, near, 1, "\x00\x00\x00\x00")
+			}
+			if waits := h.usage("client_requests").Full; waits != 0 {
+				t.Errorf("%d requests have waited for memory, want none", waits)
+			}
+
+			stopped := h.dial()
+			write(t, stopped, request[:len(request)-len(end)])
+			h.until("the frame that stops has its memory", func() bool { return frames.fast.inUse() > 0 })
+			write(t, near, request)
+			expect(t, near, 1, "\x00\x00\x00\x00")
+			expectClosed(t, stopped)
+			for _, c := range slow {
+				write(t, c, end)
+				expect(t, c, 1, "\x00\x00\x00\x00")
+			}
+		})
+	}
+}
+
+// collectsFrame reports whether the reader has left a frame in the socket.
+func collectsFrame(c *conn) bool { return lowWaterOf(c) == maxInSocket }
+
 // awaitLargeFrames waits until n connections have begun to read a large frame.
 func (h *harness) awaitLargeFrames(n int) {
 	h.t.Helper()
 	reads := func(c *conn) bool { return c.frameDeadline.Load() != 0 }
-	for end := time.Now().Add(testWait); len(h.srv.conns.all(reads)) != n; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			h.t.Fatalf("%d connections read a large frame, want %d", len(h.srv.conns.all(reads)), n)
-		}
-	}
+	h.until(fmt.Sprintf("%d connections read a large frame", n), func() bool { return len(h.srv.conns.all(reads)) == n })
 }
 
 // Frames of all sizes are complete after their wait in the socket, also with further frames behind them.
@@ -97,7 +144,7 @@ func TestEndOfAFrameInTheSocket(t *testing.T) {
 		h := start(t, network, Config{}, Listener{}, Route{Key: protocol.Produce, Max: 8, Handle: echo})
 		frames := h.srv.clients.frames
 		frames.early.tryAcquire(frames.early.size)
-		frames.whole.tryAcquire(frames.whole.size)
+		frames.slow.tryAcquire(frames.slow.size)
 		closed, open := h.dial(), h.dial()
 		half := frame(protocol.Produce, 3, 1, strings.Repeat("x", 200<<10))[:100<<10]
 		write(t, closed, half)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -107,6 +108,24 @@ func (h *harness) stop() {
 	defer cancel()
 	if err := h.srv.Stop(ctx); err != nil {
 		h.t.Error(err)
+	}
+}
+
+// send opens a connection and sends a request, without a wait for the server to read it. It needs testing/synctest.
+func (h *harness) send(request []byte) net.Conn {
+	c := h.dial()
+	go c.Write(request) // the test expects the response
+	synctest.Wait()
+	return c
+}
+
+// until waits for a state that no event announces. Tests with real sockets need it.
+func (h *harness) until(what string, reached func() bool) {
+	h.t.Helper()
+	for deadline := time.Now().Add(testWait); !reached(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			h.t.Fatalf("waited in vain until %s", what)
+		}
 	}
 }
 

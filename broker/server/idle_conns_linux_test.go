@@ -28,15 +28,6 @@ func onSockets(t *testing.T, l Listener, f func(t *testing.T, h *harness), route
 	}
 }
 
-func (h *harness) until(what string, reached func() bool) {
-	h.t.Helper()
-	for deadline := time.Now().Add(testWait); !reached(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			h.t.Fatalf("waited in vain until %s", what)
-		}
-	}
-}
-
 func (h *harness) idleCount() int {
 	h.srv.idle.mu.Lock()
 	defer h.srv.idle.mu.Unlock()

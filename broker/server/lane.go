@@ -13,7 +13,6 @@ func newLane(route *Route, b *budgets) *lane {
 	l := &lane{responses: b.responses}
 	if route.Records {
 		l.responses = b.fetchResponses
-		l.handling = make(chan struct{}, 1) // see fetchesInTurn
 	}
 	if route.MaxConcurrent > 0 {
 		l.handling = make(chan struct{}, route.MaxConcurrent)

@@ -60,11 +60,7 @@ func TestStopResetsNewConnections(t *testing.T) {
 			}
 			defer begun.Close()
 			write(t, begun, first)
-			for deadline := time.Now().Add(testWait); len(h.srv.conns.all(nil)) < 2; time.Sleep(time.Millisecond) {
-				if time.Now().After(deadline) {
-					t.Fatal("the server has not accepted the connections")
-				}
-			}
+			h.until("the server has accepted the connections", func() bool { return len(h.srv.conns.all(nil)) >= 2 })
 			if err := h.srv.Drain(t.Context()); err != nil {
 				t.Fatal(err)
 			}

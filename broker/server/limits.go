@@ -13,7 +13,7 @@ type Limits struct {
 	// number allows none, here and in MaxPerIP. At the limit, new connections wait in the kernel's
 	// queue. As in Kafka, an InterBroker listener is exempt if clients have another listener: for
 	// each new connection on it, the connection of another listener that has been idle longest is
-	// closed.
+	// closed. Brokers pass all these limits with Config.OverflowConnections.
 	MaxConnections int
 	// MaxPerListener bounds the connections of listeners, by name. At the limit, new connections
 	// wait in the kernel's queue.
@@ -30,11 +30,11 @@ type connSet struct {
 	mu        sync.Mutex
 	room      sync.Cond // signals that a connection has ended, the limits have changed, or closed is set
 	limits    Limits
-	conns     map[*conn]struct{}
+	conns     map[*conn]bool // true if the connection counts for the limits
 	perIP     map[string]int
 	on        map[string]int   // number of connections by listener name
 	accepted  map[string]int64 // number of all connections so far, by listener name
-	clients   int              // number of connections, without those of Internal listeners
+	clients   int              // number of connections that count for the limits
 	hasOthers atomic.Bool      // there is more than one listener that is not Internal
 	count     atomic.Int64     // len(conns), for those who do not hold mu
 	closed    bool
@@ -43,7 +43,7 @@ type connSet struct {
 }
 
 func newConnSet(l Limits, listeners []*Listener) *connSet {
-	s := &connSet{limits: l, conns: map[*conn]struct{}{}, perIP: map[string]int{}, on: map[string]int{}, accepted: map[string]int64{}, removed: make(chan struct{}, 1)}
+	s := &connSet{limits: l, conns: map[*conn]bool{}, perIP: map[string]int{}, on: map[string]int{}, accepted: map[string]int64{}, removed: make(chan struct{}, 1)}
 	s.room.L = &s.mu
 	s.setListeners(listeners)
 	return s
@@ -78,11 +78,20 @@ func (s *connSet) setLimits(l Limits) {
 func (s *connSet) waitRoom(l *Listener) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for !s.closed && !l.Internal && !l.isRemoved() && (s.listenerFull(l) || s.full() && !s.evictsFor(l)) {
+	for !s.closed && !l.Internal && !l.isRemoved() && s.fullFor(l) {
 		s.room.Wait()
 	}
 	return !s.closed && !l.isRemoved()
 }
+
+// hasRoom reports whether the listener may have another connection now.
+func (s *connSet) hasRoom(l *Listener) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.fullFor(l)
+}
+
+func (s *connSet) fullFor(l *Listener) bool { return s.listenerFull(l) || s.full() && !s.evictsFor(l) }
 
 // evictsFor reports whether new connections of the listener evict others at the limit, as with
 // Kafka's inter-broker listener.
@@ -97,7 +106,22 @@ func (s *connSet) listenerFull(l *Listener) bool {
 	return limited && s.on[l.Name] >= limit
 }
 
-// admit adds an accepted connection. If the connection is refused, why is the reason. If another
+// addWithoutPlace adds a connection that counts for no limit until admit is called. It returns false if the set is closed.
+func (s *connSet) addWithoutPlace(c *conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed {
+		s.put(c, false)
+	}
+	return !s.closed
+}
+
+func (s *connSet) put(c *conn, counts bool) {
+	s.conns[c] = counts
+	s.count.Store(int64(len(s.conns)))
+}
+
+// admit gives an accepted connection its place. If the connection is refused, why is the reason. If another
 // connection has to end for it, the caller closes evict.
 func (s *connSet) admit(c *conn) (evict *conn, why string) {
 	s.mu.Lock()
@@ -106,8 +130,7 @@ func (s *connSet) admit(c *conn) (evict *conn, why string) {
 		return nil, "the broker stops"
 	}
 	if c.listener.Internal {
-		s.conns[c] = struct{}{}
-		s.count.Add(1)
+		s.put(c, false)
 		return nil, ""
 	}
 	limit, special := s.limits.MaxPerIPOverrides[c.host]
@@ -120,8 +143,7 @@ func (s *connSet) admit(c *conn) (evict *conn, why string) {
 	if s.full() && s.evictsFor(c.listener) {
 		evict = s.idlest()
 	}
-	s.conns[c] = struct{}{}
-	s.count.Add(1)
+	s.put(c, true)
 	s.perIP[c.host]++
 	s.on[c.listener.Name]++
 	s.accepted[c.listener.Name]++
@@ -145,9 +167,10 @@ func (s *connSet) idlest() (victim *conn) {
 func (s *connSet) remove(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	counted := s.conns[c]
 	delete(s.conns, c)
 	s.count.Add(-1)
-	if !c.listener.Internal {
+	if counted {
 		s.clients--
 		s.on[c.listener.Name]--
 		if s.perIP[c.host]--; s.perIP[c.host] == 0 {

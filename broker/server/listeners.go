@@ -38,6 +38,9 @@ func (l *Listener) init() error {
 	return nil
 }
 
+// needsLogin reports whether a TLS handshake or an authentication comes before the first request.
+func (l *Listener) needsLogin() bool { return l.TLS != nil || l.SASL != nil }
+
 func (l *Listener) isRemoved() bool {
 	return async.IsClosed(l.removed)
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -39,21 +38,16 @@ func TestReaderWaitsForWholeFrame(t *testing.T) {
 // lowWaterBecomes waits until the only connection's socket has this low-water mark.
 func lowWaterBecomes(t *testing.T, h *harness, what string, is func(bytes int) bool) {
 	t.Helper()
-	for end := time.Now().Add(testWait); ; time.Sleep(time.Millisecond) {
-		got := -1
-		for _, c := range h.srv.conns.all(nil) {
-			err := c.frames.raw.Control(func(fd uintptr) {
-				got, _ = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT)
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
-		if is(got) {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("the reader is woken for %d bytes, want %s", got, what)
-		}
-	}
+	h.until("the low-water mark is "+what, func() bool {
+		conns := h.srv.conns.all(nil)
+		return len(conns) == 1 && is(lowWaterOf(conns[0]))
+	})
+}
+
+// lowWaterOf returns the low-water mark of a connection's socket, or 0 if it is closed.
+func lowWaterOf(c *conn) (bytes int) {
+	_ = c.frames.raw.Control(func(fd uintptr) {
+		bytes, _ = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT)
+	})
+	return bytes
 }

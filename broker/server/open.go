@@ -1,8 +1,6 @@
 package server
 
 import (
-	"context"
-
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -57,23 +55,19 @@ func (s *Server) mayAccept(l *Listener) bool {
 	return false
 }
 
-// mayRead waits until requests with this key may be read. It returns errClosed if the connection or
+// waitOpen waits until requests with this key may be read. It returns errClosed if the connection or
 // the server ends first.
-func (c *conn) mayRead(ctx context.Context, key int16) error {
-	if c.srv.isOpen() {
-		c.frames.mayRead = nil // no further checks are needed
-		return nil
-	}
-	route := c.srv.routes.find(key)
+func (c *conn) waitOpen(key protocol.APIKey) error {
+	route := c.srv.routes.find(int16(key))
 	// Unknown keys are refused at once. Brokers send ApiVersions, too.
-	if route == nil || route.InterBroker || route.Key == protocol.ApiVersions {
+	if route == nil || route.InterBroker || key == protocol.ApiVersions || c.srv.isOpen() {
 		return nil
 	}
 	select {
 	case <-*c.srv.opened.Load():
 		return nil
 	case <-c.srv.draining:
-	case <-ctx.Done():
+	case <-c.ctx.Done():
 	}
 	return errClosed
 }

@@ -2,7 +2,6 @@ package server
 
 import (
 	"container/list"
-	"context"
 	"sync"
 	"time"
 
@@ -42,16 +41,6 @@ func (s *Server) handshakesFor(c *conn) *pendingHandshakes {
 		return &s.brokerHandshakes
 	}
 	return &s.pendingHandshakes
-}
-
-// isKnownBroker is Config.FromBroker without a wait.
-func (s *Server) isKnownBroker(host string) bool {
-	if s.cfg.FromBroker == nil {
-		return false
-	}
-	ended, cancel := context.WithCancel(context.Background())
-	cancel()
-	return s.cfg.FromBroker(ended, host)
 }
 
 // isBusy reports whether another handshake would wait for a processor, or could be pushed out.

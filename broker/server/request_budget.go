@@ -47,11 +47,13 @@ func (r *Request) ReleaseReserved() { r.conn.admission.releaseReserved() }
 
 // Yield calls wait, which must end after a short time. Meanwhile the request does not count for the
 // route's MaxConcurrent, nor for the quota request_percentage. Afterwards it waits for a slot
-// again.
+// again. The turn of a fetch ends.
 func (r *Request) Yield(wait func()) {
 	r.Pause()
 	defer r.Resume()
-	if a := &r.conn.admission; a.hasSlot {
+	a := &r.conn.admission
+	a.endTurn()
+	if a.hasSlot {
 		a.releaseSlot()
 		defer a.acquireSlot(r.conn) // if it fails, the connection is closing and gets no further request
 	}

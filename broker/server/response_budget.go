@@ -37,15 +37,18 @@ type responseBudget struct {
 	senders      senders
 	shortages    sysbudget.Shortages
 
-	waiting atomic.Int64     // number of requests that wait for freed
-	turns   [2]chan struct{} // each has an element while a request waits for room: [0] on new connections, [1] on others
+	// Waiting requests form two queues: those of new connections, and the others. Only the first of each waits for freed, and
+	// has the element of its channel meanwhile.
+	firstOfNew, firstOfOthers chan struct{}
+
+	waiting atomic.Int64 // number of requests that wait for freed
 	mu      sync.Mutex
 	freed   chan struct{} // closed and replaced when there is more room and a request waits
 }
 
 func newResponseBudget(limit int64, fetches *fetchLimits) *responseBudget {
 	u := &responseBudget{limit: limit, newLimit: limit / 2, fetches: fetches, freed: make(chan struct{}),
-		turns: [2]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}}
+		firstOfNew: make(chan struct{}, 1), firstOfOthers: make(chan struct{}, 1)}
 	if fetches != nil {
 		u.newLimit = limit / 4 * 3
 	}
@@ -162,9 +165,9 @@ func (u *responseBudget) unmake() {
 // waitRoom waits until a response for c may be made. Then made must be called.
 func (l *lane) waitRoom(c *conn) error {
 	u := l.responses
-	limit, turn := u.limit, u.turns[1]
+	limit, first := u.limit, u.firstOfOthers
 	if !c.responded.Load() {
-		limit, turn = u.newLimit, u.turns[0]
+		limit, first = u.newLimit, u.firstOfNew
 	}
 	cause := &u.shortages
 	if !l.isFull(limit) {
@@ -176,7 +179,7 @@ func (l *lane) waitRoom(c *conn) error {
 	begun := time.Now()
 	defer func() { cause.Waited(time.Since(begun)) }()
 	select {
-	case turn <- struct{}{}:
+	case first <- struct{}{}:
 	case <-c.srv.drainExpired:
 		return errClosed
 	case <-c.ctx.Done():
@@ -184,15 +187,15 @@ func (l *lane) waitRoom(c *conn) error {
 	}
 	defer func() {
 		if u.fetches != nil {
-			<-turn
+			<-first
 		} else {
-			time.AfterFunc(admitEvery, func() { <-turn })
+			time.AfterFunc(admitEvery, func() { <-first })
 		}
 	}()
 	return l.waitAsFirst(c, limit)
 }
 
-// waitAsFirst is waitRoom for the request whose turn it is.
+// waitAsFirst is waitRoom for the first request of a queue.
 func (l *lane) waitAsFirst(c *conn, limit int64) error {
 	u := l.responses
 	u.waiting.Add(1)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"math"
 	"sync/atomic"
 
 	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
@@ -83,4 +84,11 @@ func (u *responseBudget) isScarce(used int64) bool {
 // savesMemory reports whether a response should rather keep its first file open than grow.
 func (p *Response) savesMemory() bool {
 	return p.lane != nil && len(p.files) == 0 && p.lane.responses.fetches != nil && p.lane.responses.bytes.Load() > p.lane.responses.limit/2
+}
+
+// closeAbandoned closes the connections that do not read their records, while others get small responses because of them.
+func (u *responseBudget) closeAbandoned() {
+	if u.isScarce(u.bytes.Load()) {
+		u.senders.closeStalled(abandonedAfter, math.MaxInt64)
+	}
 }

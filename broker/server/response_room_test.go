@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -122,34 +121,4 @@ func TestColdReadsAreParallel(t *testing.T) {
 			}
 		})
 	}
-}
-
-// While responses are cut, clients that may not read theirs fetch one after the other. A consumer does not wait for them.
-func TestFetchesWithoutReadersTakeTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const delay = 10 * time.Millisecond
-		var made atomic.Int32
-		h := start(t, "pipe", Config{FetchResponseBytes: 1 << 20}, Listener{}, echoRoute(), recordsRoute(func(int) []Range {
-			made.Add(1)
-			return []Range{{File: coldDisk{delay}, Len: 1000}}
-		}))
-		fetch := frame(protocol.Fetch, 4, 1, "")
-		consumer, ahead := h.dial(), h.dial()
-		for _, c := range []net.Conn{consumer, ahead} {
-			write(t, c, frame(protocol.Metadata, 1, 1, "x"))
-			expect(t, c, 1, "x")
-		}
-		write(t, h.dial(), fetch)
-		write(t, h.dial(), fetch)
-		write(t, ahead, bytes.Repeat(fetch, 2))
-		write(t, consumer, fetch)
-		synctest.Wait()
-		if n := made.Load(); n != 2 {
-			t.Errorf("%d responses are being made, want the consumer's and one more", n)
-		}
-		time.Sleep(3 * delay)
-		if n := made.Load(); n != 4 {
-			t.Errorf("%d responses were made in the end, want 4", n)
-		}
-	})
 }

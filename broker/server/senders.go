@@ -1,7 +1,6 @@
 package server
 
 import (
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -88,7 +87,8 @@ func (s *senders) stalled(after time.Duration) (found []sending) {
 		shard := &s.shards[i]
 		shard.mu.Lock()
 		for c, entry := range shard.conns {
-			if acked := c.sender.acked(); entry.since.IsZero() || acked != entry.acked {
+			acked := c.sender.acked()
+			if entry.since.IsZero() || acked != entry.acked {
 				entry.acked, entry.since = acked, now
 				shard.conns[c] = entry
 			} else if now.Sub(entry.since) >= after {
@@ -98,11 +98,4 @@ func (s *senders) stalled(after time.Duration) (found []sending) {
 		shard.mu.Unlock()
 	}
 	return found
-}
-
-// closeAbandoned closes the connections that do not read their records, while others get small responses because of them.
-func (u *responseBudget) closeAbandoned() {
-	if u.isScarce(u.bytes.Load()) {
-		u.senders.closeStalled(abandonedAfter, math.MaxInt64)
-	}
 }

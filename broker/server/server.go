@@ -44,6 +44,10 @@ type Config struct {
 	Limits                  Limits
 	Descriptors             Descriptors // nil: connections may take all descriptors of the process
 
+	// OverflowConnections is how many connections to the InterBroker listener may be open beyond Limits, ConnectionRates and
+	// Descriptors. Only brokers are served on them. With 0, brokers wait in the kernel's queue, as clients do.
+	OverflowConnections int
+
 	// BrokersOnly serves only brokers until Open is called.
 	BrokersOnly bool
 	// FromBroker reports whether another broker runs at an address. Such brokers may send their requests
@@ -70,6 +74,7 @@ func (cfg *Config) setDefaults() {
 	cfg.FetchResponseBytes = cmp.Or(cfg.FetchResponseBytes, 128<<20)
 	cfg.FetchResponseFiles = cmp.Or(cfg.FetchResponseFiles, 1024)
 	cfg.FetchesAtOnce = cmp.Or(cfg.FetchesAtOnce, 32)
+	cfg.LargeFetchesAtOnce = cmp.Or(cfg.LargeFetchesAtOnce, 1)
 	cfg.LoginBytes = cmp.Or(cfg.LoginBytes, 8<<20)
 	cfg.PendingHandshakes = cmp.Or(cfg.PendingHandshakes, 1000)
 	cfg.HandshakesAtOnce = cmp.Or(cfg.HandshakesAtOnce, 1)
@@ -93,8 +98,9 @@ type Server struct {
 	clients           budgets
 	brokers           budgets // separate, so that clients cannot use them up
 	unauthenticated   budgets // separate, so that only those who are authenticated can use up the others
-	largeFetches      *largeFetches
+	fetchQueues       fetchQueues
 	conns             *connSet
+	overflow          overflow
 	idle              idleConns
 	refused           refusedConns
 	failures          *failureLog
@@ -104,8 +110,8 @@ type Server struct {
 	descriptorLog loglimit.Limit // for connections that wait for a descriptor
 
 	connections atomic.Uint64       // number of connections so far
-	waiting     atomic.Int64        // number of requests that wait for their turn, see Route.MaxConcurrent
-	slotWaits   sysbudget.Shortages // counts these waits
+	waiting     atomic.Int64        // number of requests that wait for a slot or a turn
+	slotWaits   sysbudget.Shortages // counts the waits for slots, see Route.MaxConcurrent
 	oversized   sysbudget.Shortages // counts the requests above Config.MaxWorkBytes
 	rates       rates
 
@@ -145,7 +151,7 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 		descriptorLog: loglimit.Limit{Max: 1},
 		cfg:           cfg, log: log, listeners: opened, pool: new(bufferPool),
 		clients: newBudgets(&cfg), brokers: newBudgets(&cfg),
-		unauthenticated: newBudgets(&Config{InFlightBytes: cfg.LoginBytes, WorkBytes: cfg.LoginBytes}),
+		unauthenticated: budgets{frames: newFrameBudgets(cfg.LoginBytes), work: newBudget(cfg.LoginBytes)},
 		conns:           newConnSet(cfg.Limits, opened), failures: newFailureLog(log),
 		ended: make(chan struct{}), draining: make(chan struct{}), drainExpired: make(chan struct{}), stopped: make(chan struct{}),
 	}
@@ -154,7 +160,8 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.largeFetches = newLargeFetches(cfg.LargeFetchesAtOnce)
+	s.fetchQueues.init(cfg.LargeFetchesAtOnce)
+	s.overflow.srv = s
 	s.opened.Store(new(make(chan struct{})))
 	s.running.Store(1)
 	s.pendingHandshakes.init(&cfg)
@@ -212,7 +219,8 @@ func (s *Server) accept(l *Listener) {
 		return
 	}
 	pause, descriptors := time.Duration(0), s.descriptorsOf(l)
-	for s.conns.waitRoom(l) {
+	overflows := s.overflow.takes(l)
+	for overflows || s.conns.waitRoom(l) {
 		nc, err := l.Accept()
 		if err != nil {
 			if errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) {
@@ -232,6 +240,10 @@ func (s *Server) accept(l *Listener) {
 			continue
 		}
 		pause = 0
+		if overflows {
+			s.overflow.serve(newConn(s, l, nc))
+			continue
+		}
 		if !s.awaitDescriptor(l) {
 			nc.Close()
 			return
@@ -240,7 +252,7 @@ func (s *Server) accept(l *Listener) {
 			continue
 		}
 		c := newConn(s, l, nc)
-		evict, why := s.conns.admit(c)
+		why := s.admit(c)
 		if why != "" {
 			c.failed("connection refused", why)
 			c.cancel()
@@ -248,16 +260,28 @@ func (s *Server) accept(l *Listener) {
 			descriptors.Return()
 			continue
 		}
-		if evict != nil {
-			evict.close()
-		}
 		s.spawn(c.serve)
 	}
 }
 
+// admit gives a connection its place within the Limits, or returns why it is refused.
+func (s *Server) admit(c *conn) (why string) {
+	evict, why := s.conns.admit(c)
+	if evict != nil {
+		evict.close()
+	}
+	return why
+}
+
 // forget makes room for another connection in place of a closed one.
 func (s *Server) forget(c *conn) {
-	s.descriptorsOf(c.listener).Return()
+	hadPlace := true
+	if c.overflow != nil {
+		hadPlace = s.overflow.remove(c.overflow)
+	}
+	if hadPlace {
+		s.descriptorsOf(c.listener).Return()
+	}
 	s.conns.remove(c)
 }
 
@@ -274,15 +298,10 @@ func (s *Server) sweep() {
 		}
 		s.failures.logCounts(false)
 		now := time.Now()
-		var readers []*conn // of large frames
 		overdue := s.conns.all(func(c *conn) bool {
-			if c.largeFrame.blocks.Load() != nil {
-				readers = append(readers, c)
-			}
 			late, _ := c.overdue(now)
 			return late
 		})
-		closeSlowFrames(readers)
 		s.clients.fetchResponses.closeAbandoned()
 		s.brokers.fetchResponses.closeAbandoned()
 		for _, c := range overdue {

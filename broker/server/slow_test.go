@@ -21,14 +21,14 @@ func TestSlowFrameMakesRoom(t *testing.T) {
 		body := strings.Repeat("x", 90<<10)
 		go slow.Write(frame(protocol.Metadata, 1, 1, body)[:40<<10])
 		time.Sleep(20 * time.Second)
-		if free := h.srv.clients.frames.whole.free.Load(); free != 0 {
+		if free := h.srv.clients.frames.slow.free.Load(); free != 0 {
 			t.Fatalf("the slow frame leaves %d bytes for frames that cannot wait in a socket, want none", free)
 		}
 		begin := time.Now()
 		go other.Write(frame(protocol.Metadata, 1, 2, body))
 		expect(t, other, 2, body)
-		if took := time.Since(begin); took < maxFrameWait || took > maxFrameWait+2*sweepEvery {
-			t.Errorf("the other client got its response after %v, want about %v", took, maxFrameWait)
+		if took := time.Since(begin); took != slowPace.period {
+			t.Errorf("the other client got its response after %v, want %v", took, slowPace.period)
 		}
 		expectClosed(t, slow)
 		h.expectOneLine("arrives too slowly")

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -139,11 +140,7 @@ func (h *harness) awaitConnections(accepted int64, maxOpen int) {
 		open, all := h.srv.conns.counts()
 		return all[listener] == accepted && open[listener] <= maxOpen
 	}
-	for end := time.Now().Add(testWait); !settled(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			h.t.Fatalf("%d connections are open, want at most %d of %d accepted ones", len(h.srv.conns.all(nil)), maxOpen, accepted)
-		}
-	}
+	h.until(fmt.Sprintf("at most %d of %d accepted connections are open", maxOpen, accepted), settled)
 }
 
 // A client that connects and says nothing, like the health check of a load balancer, is not worth a
@@ -193,11 +190,7 @@ func TestHalfOpenHandshakes(t *testing.T) {
 	good := tls.Client(h.dial(), endpoint.Client("localhost"))
 	write(t, good, frame(protocol.Metadata, 1, 1, "x"))
 	expect(t, good, 1, "x")
-	for end := time.Now().Add(testWait); len(h.srv.conns.all(nil)) > most+1; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%d connections are open, want at most %d that wait and one that works", len(h.srv.conns.all(nil)), most)
-		}
-	}
+	h.until("one connection works, and no more than the limit wait", func() bool { return len(h.srv.conns.all(nil)) <= most+1 })
 	write(t, good, frame(protocol.Metadata, 1, 2, "y"))
 	expect(t, good, 2, "y")
 }

@@ -25,12 +25,12 @@ func Limit() int {
 //
 // Log files and the connections of the listeners share all but a reserve. The reserve is for what
 // nobody counts: the files of rolls and checkpoints, ZooKeeper, connections to other brokers and to
-// tiered storage, and the HTTP port.
+// tiered storage, and the HTTP port. The connections above the limits have their own descriptors, too.
 func Budget(limit, maxFiles int, m sizing.Machine) commitlog.FileBudget {
 	reserve := sizing.ReservedFiles(limit)
 	return commitlog.FileBudget{
 		MaxFiles:  cmp.Or(maxFiles, min(limit/2, m.LogFiles())),
-		Shared:    limit - reserve,
+		Shared:    limit - reserve - m.OverflowConnections(limit),
 		MinFiles:  reserve / 4,
 		MaxExcess: reserve / 4,
 	}

@@ -18,11 +18,11 @@ import (
 // These are the figures of docs/reference/limits.md.
 func TestBudget(t *testing.T) {
 	for _, c := range []struct{ limit, heapMiB, configured, files, connections int }{
-		{1024, 768, 0, 512, 704},
-		{20_000, 768, 0, 10_000, 18_720},
-		{20_000, 768, 300, 300, 18_720},
-		{524_288, 768, 0, 100_000, 491_521},
-		{524_288, 3072, 0, 262_144, 491_521},
+		{1024, 768, 0, 512, 640},
+		{20_000, 768, 0, 10_000, 17_720},
+		{20_000, 768, 300, 300, 17_720},
+		{524_288, 768, 0, 100_000, 490_521},
+		{524_288, 3072, 0, 262_144, 488_217},
 	} {
 		b := Budget(c.limit, c.configured, sizing.Of(int64(c.heapMiB)<<20, 2))
 		cache, connections := commitlog.NewSharedFileCache(b), 0

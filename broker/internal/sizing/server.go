@@ -1,6 +1,9 @@
 package sizing
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Clients and brokers each get the budgets of the server, so that brokers never wait behind clients.
 
@@ -33,6 +36,12 @@ func (m Machine) LoginBytes() int64 { return 8<<20 + m.furtherHeap()/256 }
 // PendingHandshakes is how many TLS handshakes may wait for their clients. Each takes some 30 KiB.
 func (m Machine) PendingHandshakes() int { return 1000 + int(m.furtherHeap()>>20) }
 
+// OverflowConnections is how many connections to the brokers' listener may be open above the limits of connections, if the
+// process may open openFiles files. Brokers pass there, and clients wait.
+func (m Machine) OverflowConnections(openFiles int) int {
+	return min(1000+int(m.furtherHeap()>>20), openFiles/16)
+}
+
 // HandshakesAtOnce is how many TLS handshakes compute at the same time. The other cores are left for requests.
 func (m Machine) HandshakesAtOnce() int { return max(m.Cores/2, 1) }
 
@@ -41,6 +50,13 @@ var serverBudgets = slices.Concat(serverBudgetsOf("client"), serverBudgetsOf("br
 		Name: "one_request", What: "memory to handle one request", Follows: "1/2 of the heap, at least 64 MiB", Value: Machine.MaxWorkBytes,
 		WhenFull: "The connection is closed, and the log says how much the request needs.",
 		Advice:   "Find the client in the log, and let it send smaller requests, or give the broker more memory.",
+	},
+	{
+		Name: "overflow_connections", What: "connections above the limits, on which brokers are served and clients wait",
+		Follows: "1,000, and one for each MiB of the heap above 768 MiB; at most 1/16 of the limit of open files", Unit: Count,
+		Value:    func(m Machine) int64 { return int64(m.OverflowConnections(math.MaxInt32)) },
+		WhenFull: "The connection of the client that has waited longest is closed.",
+		Advice:   "Raise the limit that clients have reached: max.connections, max.connection.creation.rate, or ulimit -n.",
 	},
 	{
 		Name: "login_packets", What: "memory for packets above 8 KiB before the authentication",
@@ -70,7 +86,7 @@ func serverBudgetsOf(sender string) []Budget {
 		{
 			Name: sender + "_requests", What: "memory for requests of " + senders + " above 8 KiB",
 			Follows: "112 MiB, and 1/12 of the heap above 768 MiB", Value: Machine.RequestBytes, Waits: true,
-			WhenFull: "Requests wait in their sockets. One of up to 1,100 KiB waits only for requests that have arrived.",
+			WhenFull: "Requests wait in their sockets. Those that have arrived or arrive fast do not wait for slow ones.",
 			Advice:   "Look for a slow disk, and for " + senders + " that send requests above 1 MiB on slow links, or give the broker more memory.",
 		},
 		{

@@ -1,0 +1,97 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// pace is a number of bytes in a period.
+type pace struct {
+	bytes  int64
+	period time.Duration
+}
+
+// restBudget is a part of frameBudgets for which frames wait. Once a frame has waited for the period of the pace, it closes
+// connections that have this memory and do not keep the pace. It is safe for concurrent use.
+type restBudget struct {
+	*budget
+	pace pace
+
+	readingMu sync.Mutex
+	reading   map[*largeFrame]*progress // the incomplete frames that have this memory
+	checked   time.Time
+}
+
+// progress is what a restBudget knows about an incomplete frame.
+type progress struct {
+	conn   *conn
+	held   int64 // its bytes of the budget
+	seen   int64 // the bytes that it had received at seenAt
+	seenAt time.Time
+	late   bool // it did not keep the pace before seenAt
+}
+
+// checksPerPeriod is how often the frames are checked in the period of the pace.
+const checksPerPeriod = 4
+
+func newRestBudget(size int64, p pace) *restBudget {
+	return &restBudget{budget: newBudget(size), pace: p, reading: map[*largeFrame]*progress{}}
+}
+
+// acquireFor is acquire for the rest of a frame. After a success, the caller calls endReading and release.
+func (b *restBudget) acquireFor(ctx context.Context, l *largeFrame, n int64) (int64, error) {
+	got, err := b.acquireChecking(ctx, n, b.pace.period/checksPerPeriod, b.closeLate)
+	if err != nil {
+		return 0, err
+	}
+	b.readingMu.Lock()
+	defer b.readingMu.Unlock()
+	b.reading[l] = &progress{conn: l.conn, held: got, seen: l.have.Load(), seenAt: time.Now()}
+	return got, nil
+}
+
+func (b *restBudget) endReading(l *largeFrame) {
+	b.readingMu.Lock()
+	defer b.readingMu.Unlock()
+	delete(b.reading, l)
+}
+
+// closeLate closes connections that do not keep the pace, those with the most memory first, until the first waiter can continue.
+func (b *restBudget) closeLate() {
+	late := b.lateFrames()
+	slices.SortFunc(late, func(a, b progress) int { return cmp.Compare(b.held, a.held) })
+	needed := b.needed(b.pace.period)
+	for _, p := range late {
+		if needed <= 0 {
+			return
+		}
+		needed -= p.held
+		p.conn.closeWithReason("its large frame arrives too slowly, and other requests need the memory")
+	}
+}
+
+// lateFrames returns the frames that do not keep the pace. It returns none if another waiter has just checked.
+func (b *restBudget) lateFrames() (late []progress) {
+	b.readingMu.Lock()
+	defer b.readingMu.Unlock()
+	now := time.Now()
+	if now.Sub(b.checked) < b.pace.period/checksPerPeriod/2 {
+		return nil
+	}
+	b.checked = now
+	for l, p := range b.reading {
+		periods := now.Sub(p.seenAt).Seconds() / b.pace.period.Seconds()
+		if periods >= 1 {
+			have := l.have.Load()
+			p.late = float64(have-p.seen) < periods*float64(b.pace.bytes)
+			p.seen, p.seenAt = have, now
+		}
+		if p.late {
+			late = append(late, *p)
+		}
+	}
+	return late
+}
