@@ -195,6 +195,9 @@ func plainInt32s(raw json.RawMessage) (ids []int32, ok bool) {
 	if !ok {
 		return nil, false
 	}
+	if string(list) == "]" { // the ISR of every partition after a restore
+		return []int32{}, true
+	}
 	ids = make([]int32, 0, bytes.Count(list, []byte(","))+1)
 	for number := range bytes.SplitSeq(bytes.TrimSuffix(list, []byte("]")), []byte(",")) {
 		id, ok := plainInt32(number)
