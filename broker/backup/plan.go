@@ -235,11 +235,11 @@ func (p *Plan) mayHaveRecords(name string, stored zkmeta.TopicAssignment, logs [
 		return true
 	}
 	for number, assigned := range stored.Partitions {
-		state, _ := p.state(protocol.TopicPartition{Topic: name, Partition: number})
+		state, _ := p.existing.state(protocol.TopicPartition{Topic: name, Partition: number})
 		for _, id := range assigned.Replicas {
 			report := p.review.Reports[name][id]
 			hasLog := p.review.Checked[id] && report.Missing[number] == nil
-			if !p.brokers[id] && report.Strays[number] != review.OtherID && (hasLog || slices.Contains(state.ISR, id)) {
+			if !p.brokers[id] && report.Strays[number] != review.OtherID && (hasLog || slices.Contains(state.isr, id)) {
 				return true
 			}
 		}
@@ -286,8 +286,8 @@ func (p *Plan) mustStayApart(t *PlannedTopic, log foundLog) bool {
 	// A partition that was added again after a restore repeats the epochs of the first one. No follower could
 	// tell their records apart.
 	restored, inReview := p.review.Topics[t.Name]
-	state, exists := p.state(protocol.TopicPartition{Topic: t.Name, Partition: log.Partition})
-	addedAgain := inReview && restored.Describes(t.ID) && exists && state.LeaderEpoch < review.EpochMargin
+	state, exists := p.existing.state(protocol.TopicPartition{Topic: t.Name, Partition: log.Partition})
+	addedAgain := inReview && restored.Describes(t.ID) && exists && state.leaderEpoch < review.EpochMargin
 	return addedAgain || p.isDeleting(t.Name)
 }
 
@@ -305,20 +305,10 @@ func divergedID(id protocol.TopicID, restored time.Time) protocol.TopicID {
 	return protocol.TopicID(sum[:16])
 }
 
-// state returns the state of a partition in ZooKeeper. A damaged one is empty.
-func (p *Plan) state(tp protocol.TopicPartition) (state zkmeta.PartitionState, exists bool) {
-	n := find(p.existing.nodes, zkmeta.PartitionStatePath(tp))
-	if n == nil {
-		return state, false
-	}
-	state, _ = zkmeta.DecodePartitionState(tp, n.Data)
-	return state, true
-}
-
 // addReplicas plans a partition if ZooKeeper does not account for all of its logs.
 func (p *Plan) addReplicas(t *PlannedTopic, number int32, logs []foundLog) {
 	assigned := t.assignment.Partitions[number]
-	state, exists := p.state(protocol.TopicPartition{Topic: t.Name, Partition: number})
+	state, exists := p.existing.state(protocol.TopicPartition{Topic: t.Name, Partition: number})
 	if !exists || t.IsNew {
 		assigned = zkmeta.ReplicaAssignment{} // no broker has ever had it, see fillGaps
 	}
@@ -330,7 +320,7 @@ func (p *Plan) addReplicas(t *PlannedTopic, number int32, logs []foundLog) {
 		if isNew {
 			all = append(all, log.broker)
 		}
-		changes = changes || isNew || log.Topic != t.Name || replicastatus.IsRestored(state.ISR) && log.Epoch > state.LeaderEpoch
+		changes = changes || isNew || log.Topic != t.Name || replicastatus.IsRestored(state.isr) && log.Epoch > state.leaderEpoch
 	}
 	if !changes {
 		return

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -210,6 +211,19 @@ func TestRebuildOfOtherTopicID(t *testing.T) {
 			// Without the cleaned offset, recovery would cut a compacted log at its first gap.
 			s.checkFile("/logs2/cleaner-offset-checkpoint", "0\n2\n"+recovered+" 0 17\nu 0 3\n")
 		})
+	}
+}
+
+// A partition that no log directory has begins as a new one. With the state of the old topic it would wait for its replicas.
+func TestReplacedTopicLeavesNoState(t *testing.T) {
+	s := newSite(t)
+	s.restore()
+	s.log(2, "t-1", idB, 4)
+	s.rebuild(2)
+	s.check("/brokers/topics/t", idB.String()+`","partitions":{"0":[2],"1":[2]}`)
+	_, err := s.zk.Do1(t.Context(), 0, session.Get("/brokers/topics/t/partitions/0", nil))
+	if !errors.Is(err, session.ErrNoNode) {
+		t.Errorf("the partition of the old topic is left: %v", err)
 	}
 }
 

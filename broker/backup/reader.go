@@ -120,6 +120,19 @@ func (r reader) withDescendants(ctx context.Context, level []Node) (all []Node, 
 	return all, nil
 }
 
+// descendants returns the znodes below a path, level by level.
+func (r reader) descendants(ctx context.Context, path string) ([]Node, error) {
+	parent, err := r.get(ctx, []string{path})
+	if err != nil {
+		return nil, err
+	}
+	all, err := r.withDescendants(ctx, parent)
+	if err != nil {
+		return nil, err
+	}
+	return all[len(parent):], nil
+}
+
 func (r reader) absolute(paths []string) []string {
 	all := make([]string, len(paths))
 	for i, path := range paths {

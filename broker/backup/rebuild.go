@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -42,7 +43,11 @@ func (p *Plan) Rebuild(ctx context.Context, zk *session.Client, fsys vfs.FS, con
 	}
 	for _, t := range p.Topics {
 		if t.Replaces {
-			removed = append(removed, p.existing.below(zkmeta.TopicPath(t.Name))...)
+			old, err := newReader(zk, "").descendants(ctx, zkmeta.TopicPath(t.Name))
+			if err != nil {
+				return err
+			}
+			removed = append(removed, old...)
 		}
 		if t.IsNew && p.isDeleting(t.Name) { // the request is left over from an earlier topic
 			removed = append(removed, Node{Path: zkmeta.DeleteTopicPath(t.Name)})
@@ -143,6 +148,16 @@ func (p *Plan) nodes(configOf func(topic string) map[string]string) ([]Node, err
 
 // putAll creates nodes, or replaces their data.
 func putAll(ctx context.Context, zk *session.Client, nodes []Node) error {
+	const nodesPerStep = 5000
+	for some := range progress.Chunks(ctx, "writing znodes", nodes, nodesPerStep) {
+		if err := putAtOnce(ctx, zk, some); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func putAtOnce(ctx context.Context, zk *session.Client, nodes []Node) error {
 	ops := make([]session.Op, len(nodes))
 	for i, n := range nodes {
 		ops[i] = session.Create(n.Path, n.Data, session.Persistent)

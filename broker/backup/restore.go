@@ -1,13 +1,10 @@
 package backup
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
@@ -17,79 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
-
-// Existing is what a restore finds in ZooKeeper.
-type Existing struct {
-	Cluster string // its id, or "" if there is none
-	Topics  int
-	// Empty means that there is nothing that a restore could destroy: no broker has used this place,
-	// or a restore of a backup was interrupted.
-	Empty bool
-
-	nodes        []Node // sorted
-	highestEpoch int32
-	marker       marker
-}
-
-// Inspect reads what is in ZooKeeper. The error names the brokers that run. They must stop first,
-// because they would ignore the restored state.
-func Inspect(ctx context.Context, zk *session.Client) (*Existing, error) {
-	return inspect(ctx, zk, func(Node) bool { return true })
-}
-
-// Survey is like Inspect, but keeps only the znodes of the first levels. That is enough for [Restore], and not for a plan.
-func Survey(ctx context.Context, zk *session.Client) (*Existing, error) {
-	return inspect(ctx, zk, func(n Node) bool { return kindOf(n.Path).level <= trunkLevels })
-}
-
-func inspect(ctx context.Context, zk *session.Client, keep func(Node) bool) (*Existing, error) {
-	t, err := openStopped(ctx, zk)
-	if err != nil {
-		return nil, err
-	}
-	e := &Existing{Empty: true}
-	err = t.inOrder(ctx, func(n Node) error {
-		if _, ok := topicAt(n.Path); ok {
-			e.Topics++
-		}
-		if keep(n) {
-			e.nodes = append(e.nodes, n)
-		}
-		e.Empty = e.Empty && len(n.Data) == 0
-		e.highestEpoch = max(e.highestEpoch, epochIn(n))
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	if n := find(e.nodes, zkmeta.ClusterIDPath); n != nil && len(n.Data) > 0 {
-		var restoring bool
-		if e.marker, restoring = parseMarker(n.Data); restoring {
-			e.Cluster, e.Empty = e.marker.Cluster, e.marker.Source == fromFile
-		} else if e.Cluster, err = zkmeta.DecodeClusterID(n.Data); err != nil {
-			return nil, err
-		}
-	}
-	return e, nil
-}
-
-// openStopped opens the tree of a cluster in which no broker runs. The error names those that do.
-func openStopped(ctx context.Context, zk *session.Client) (*treeReader, error) {
-	t, err := openTree(ctx, zk, "")
-	if err != nil {
-		return nil, err
-	}
-	var running []string
-	for _, path := range t.branches {
-		if id, ok := strings.CutPrefix(path, zkmeta.BrokerIDsPath+"/"); ok {
-			running = append(running, id)
-		}
-	}
-	if len(running) > 0 {
-		return nil, fmt.Errorf("stop all brokers first: ZooKeeper has registrations of the brokers %s (a killed broker stays registered for zookeeper.session.timeout.ms)", strings.Join(running, ", "))
-	}
-	return t, nil
-}
 
 // CheckCluster returns an error if the log directories or ZooKeeper belong to another cluster than the backup.
 // One other cluster may be replaced: a broker with empty log directories may have created it after ZooKeeper
@@ -107,45 +31,6 @@ func (s Summary) CheckCluster(e *Existing, dirs []storage.InspectedDir) error {
 	}
 	return fmt.Errorf("this ZooKeeper has cluster %s, and the backup belongs to cluster %s: check the file and zookeeper.connect; "+
 		"to restore the backup beside that cluster, add another path to zookeeper.connect", e.Cluster, s.Cluster)
-}
-
-// checkUnchanged returns an error if a broker or another restore has used ZooKeeper since Inspect.
-func (e *Existing) checkUnchanged(ctx context.Context, zk *session.Client) error {
-	now, err := Survey(ctx, zk)
-	if err == nil && (now.Cluster != e.Cluster || now.marker.Epoch != e.marker.Epoch || !bytes.Equal(now.Data(zkmeta.ControllerEpochPath), e.Data(zkmeta.ControllerEpochPath))) {
-		return errors.New("a broker or another restore has changed ZooKeeper meanwhile: repeat the command")
-	}
-	return err
-}
-
-// Data returns the data of a znode, or nil.
-func (e *Existing) Data(path string) []byte {
-	if n := find(e.nodes, path); n != nil {
-		return n.Data
-	}
-	return nil
-}
-
-// below returns the znodes below a path, sorted.
-func (e *Existing) below(path string) []Node {
-	search := func(path string) int {
-		at, _ := slices.BinarySearchFunc(e.nodes, path, func(n Node, path string) int { return strings.Compare(n.Path, path) })
-		return at
-	}
-	return e.nodes[search(path+"/"):search(path+"0")] // "0" follows "/"
-}
-
-// review returns the review of an earlier restore.
-func (e *Existing) review() (*review.State, error) {
-	s := &review.State{}
-	for _, n := range e.nodes {
-		if strings.HasPrefix(n.Path, review.Path) {
-			if err := s.Add(n.Path, n.Data, n.Stat); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return s, nil
 }
 
 // Restore replaces the cluster in ZooKeeper with the content of a backup, and begins a review. dirs

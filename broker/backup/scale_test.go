@@ -7,11 +7,13 @@ import (
 	"io"
 	"maps"
 	"net"
+	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkmetatest"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
@@ -74,6 +76,36 @@ func TestManyZnodesNeedFewRequests(t *testing.T) {
 	for _, n := range cluster.nodes {
 		if find(restored, n.Path) == nil {
 			t.Fatalf("%s is missing", n.Path)
+		}
+	}
+}
+
+// A plan finds the state of each partition, although the znodes of partitions are not in memory.
+func TestInspectKeepsOnlyTheStatesOfPartitions(t *testing.T) {
+	const topics, partitions = 3, 12
+	s := newSite(t)
+	if err := createAll(t.Context(), s.zk, manyTopics(topics, partitions).nodes); err != nil {
+		t.Fatal(err)
+	}
+	s.put("/brokers/topics/t0-2/partitions/10/state", "damaged")
+	existing, err := Inspect(t.Context(), s.zk)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(existing.nodes) > 10+2*topics {
+		t.Errorf("it keeps %d znodes", len(existing.nodes))
+	}
+	for number := range int32(partitions + 1) {
+		want := storedState{partition: number, leaderEpoch: 2, isr: []int32{1, 2, 3}}
+		switch number {
+		case 10:
+			want = storedState{partition: number, damaged: true}
+		case partitions:
+			want = storedState{}
+		}
+		got, exists := existing.state(protocol.TopicPartition{Topic: "t0-2", Partition: number})
+		if exists != (number < partitions) || !reflect.DeepEqual(got, want) {
+			t.Errorf("partition %d has %+v, exists: %v", number, got, exists)
 		}
 	}
 }
@@ -150,7 +182,8 @@ func TestResentMultiCreatesWhatIsMissing(t *testing.T) {
 	if err := createAll(t.Context(), zk, nodes); err != nil {
 		t.Fatal(err)
 	}
-	found, err := Tree(t.Context(), zk, "")
+	var found []Node
+	err := Walk(t.Context(), zk, "", func(n Node) { found = append(found, n) })
 	if err != nil || text(found) != text(nodes) {
 		t.Errorf("ZooKeeper has %q, %v", text(found), err)
 	}

@@ -19,7 +19,7 @@ import (
 // ErrNoCluster is returned if ZooKeeper has no cluster in this place.
 var ErrNoCluster = errors.New("there is no cluster")
 
-// Save writes the state of a cluster to w, while it reads it. See Tree for root. After an error, w may have a part
+// Save writes the state of a cluster to w, while it reads it. See Walk for root. After an error, w may have a part
 // of a backup, which no restore accepts.
 func Save(ctx context.Context, zk *session.Client, root string, w io.Writer) (Summary, error) {
 	t, err := openTree(ctx, zk, root)

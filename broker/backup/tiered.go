@@ -107,14 +107,7 @@ func (r *TieredRestore) logsOf(name string, id protocol.TopicID) (hasRecords, ha
 
 // hadLeader reports whether any partition of a topic has left its restoredState.
 func (r *TieredRestore) hadLeader(name string) bool {
-	return slices.ContainsFunc(r.existing.below(zkmeta.TopicPath(name)), func(n Node) bool {
-		tp, isState := statePartition(n.Path)
-		if !isState {
-			return false
-		}
-		state, err := zkmeta.DecodePartitionState(tp, n.Data)
-		return err != nil || !replicastatus.IsRestored(state.ISR)
-	})
+	return slices.ContainsFunc(r.existing.states[name], func(s storedState) bool { return s.damaged || !replicastatus.IsRestored(s.isr) })
 }
 
 // Begin keeps brokers from starting, and writes the topics. It returns the cluster's id, and the leader epoch with which

@@ -28,19 +28,17 @@ var top = []string{
 	zkmeta.ProducerIDBlockPath, "/log_dir_event_notification", "/migration", review.Path, zkmeta.RemoteDeletionsPath,
 }
 
-// Tree reads the znodes of a cluster into memory, sorted by path. root is the path under which they are, "" for
+// Walk calls visit for each znode of a cluster, sorted by path. root is the path under which they are, "" for
 // the root of ZooKeeper. See [treeReader] for changes that happen meanwhile.
-func Tree(ctx context.Context, zk *session.Client, root string) ([]Node, error) {
+func Walk(ctx context.Context, zk *session.Client, root string, visit func(Node)) error {
 	t, err := openTree(ctx, zk, root)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var all []Node
-	err = t.inOrder(ctx, func(n Node) error {
-		all = append(all, n)
+	return t.inOrder(ctx, func(n Node) error {
+		visit(n)
 		return nil
 	})
-	return all, err
 }
 
 const (

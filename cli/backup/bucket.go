@@ -62,8 +62,13 @@ func (o *bucketOptions) check(cmd *cobra.Command) error {
 
 func restoreFromBucket(cmd *cobra.Command, settings *config.Settings, o bucketrestore.Options) error {
 	out := cmd.ErrOrStderr()
-	o.Progress = func(sentence string) { fmt.Fprintln(out, output.Printable(sentence)) }
+	ctx, erase := output.ShowProgress(cmd.Context(), out)
+	o.Progress = func(sentence string) {
+		erase()
+		fmt.Fprintln(out, output.Printable(sentence))
+	}
 	o.Show = func(plan *bucketrestore.Plan) error {
+		erase()
 		defer warnOfPlan(out, plan)
 		return cmdline.PrintResult(cmd, plan, func() error { return printPartitions(cmd.OutOrStdout(), plan) })
 	}
@@ -71,7 +76,8 @@ func restoreFromBucket(cmd *cobra.Command, settings *config.Settings, o bucketre
 		fmt.Fprint(out, notInBucket)
 		return cmdline.Agree(cmd, "Write %s to %s and to this broker's log directories?", text.Count(len(plan.Topics), "topic"), plan.ZooKeeper)
 	}
-	plan, err := bucketrestore.Run(cmd.Context(), settings, o, cmdline.ErrorLog())
+	plan, err := bucketrestore.Run(ctx, settings, o, cmdline.ErrorLog())
+	erase()
 	switch {
 	case err != nil:
 		return err

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"cmp"
-	"context"
 	"os"
 	"time"
 
@@ -12,7 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/sys/service"
 )
 
@@ -70,9 +71,11 @@ Exit codes:
 				return exit.With(exit.Usage, err)
 			}
 			examine.ToKafka, examine.Logger = toKafka, cmdline.ErrorLog()
-			ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Minute)
+			ctx, cancel := progress.WithTimeout(cmd.Context(), 5*time.Minute)
 			defer cancel()
+			ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 			report, err := ExamineMigration(ctx, examine)
+			erase()
 			if err != nil {
 				return err
 			}

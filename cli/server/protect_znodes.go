@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -10,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -32,9 +32,11 @@ lacks that setting or is another user. You can repeat it.`,
 			if err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
+			ctx, cancel := progress.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
 			defer cancel()
+			ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 			place, znodes, err := broker.ProtectZnodes(ctx, settings, cmdline.ErrorLog())
+			erase()
 			if err != nil {
 				return err
 			}

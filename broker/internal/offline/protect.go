@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/backup"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
@@ -27,38 +28,52 @@ func ProtectZnodes(ctx context.Context, settings *config.Settings, logger *slog.
 	if err != nil {
 		return "", 0, err
 	}
-	all, err := backup.Tree(ctx, a.session, root)
+	var paths []string
+	err = backup.Walk(ctx, a.session, root, func(n backup.Node) { paths = append(paths, n.Path) })
 	if errors.Is(err, session.ErrNoAuth) {
 		err = fmt.Errorf("the znodes belong to another user of ZooKeeper: %w", err)
 	}
 	if err != nil {
 		return "", 0, err
 	}
-	if len(all) == 0 {
+	if len(paths) == 0 {
 		return "", 0, fmt.Errorf("there is no cluster in %s", a.place)
 	}
+	for _, znode := range paths {
+		if path.Dir(znode) != zkmeta.BrokerIDsPath {
+			continue
+		}
+		if err := checkSameOwner(ctx, a.session, root, znode); err != nil {
+			return "", 0, fmt.Errorf("nothing has changed: %w", err)
+		}
+	}
+	znodes, err = setOwnerACLs(ctx, a.session, root, paths)
+	return a.place, znodes, err
+}
+
+// setOwnerACLs protects root and the znodes below it. It returns the number of those that it has protected.
+func setOwnerACLs(ctx context.Context, zk *session.Client, root string, paths []string) (protected int, err error) {
+	const znodesPerStep = 5000
 	var ops []session.Op
 	if root != "" { // ZooKeeper's own root may be shared with others
 		ops = append(ops, session.SetACL(root, zkmeta.OwnerACL("/")))
 	}
-	for _, n := range all {
-		if path.Dir(n.Path) == zkmeta.BrokerIDsPath {
-			if err := checkSameOwner(ctx, a.session, root, n.Path); err != nil {
-				return "", 0, fmt.Errorf("nothing has changed: %w", err)
+	for some := range progress.Chunks(ctx, "protecting znodes", paths, znodesPerStep) {
+		for _, znode := range some {
+			if !strings.HasPrefix(znode+"/", "/consumers/") { // old consumers write there
+				ops = append(ops, session.SetACL(root+znode, zkmeta.OwnerACL(znode)))
 			}
 		}
-		if !strings.HasPrefix(n.Path+"/", "/consumers/") { // old consumers write there
-			ops = append(ops, session.SetACL(root+n.Path, zkmeta.OwnerACL(n.Path)))
+		for _, r := range zk.Do(ctx, 0, ops...) {
+			if r.Err == nil {
+				protected++
+			} else if !errors.Is(r.Err, session.ErrNoNode) {
+				return protected, fmt.Errorf("not all znodes are protected; repeat the command: %w", r.Err)
+			}
 		}
+		ops = nil
 	}
-	for _, r := range a.session.Do(ctx, 0, ops...) {
-		if r.Err == nil {
-			znodes++
-		} else if !errors.Is(r.Err, session.ErrNoNode) {
-			return a.place, znodes, fmt.Errorf("not all znodes are protected; repeat the command: %w", r.Err)
-		}
-	}
-	return a.place, znodes, nil
+	return protected, nil
 }
 
 // checkSameOwner makes sure that a running broker will not be locked out: its registration must belong to this user.

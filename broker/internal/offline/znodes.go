@@ -18,11 +18,8 @@ func ReadZnodes(ctx context.Context, settings *config.Settings, logger *slog.Log
 	if err != nil {
 		return "", nil, err
 	}
-	all, err := backup.Tree(ctx, a.session, root)
-	znodes = make(map[string][]byte, len(all))
-	for _, n := range all {
-		znodes[n.Path] = n.Data
-	}
+	znodes = map[string][]byte{}
+	err = backup.Walk(ctx, a.session, root, func(n backup.Node) { znodes[n.Path] = n.Data })
 	return a.place, znodes, err
 }
 

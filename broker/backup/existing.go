@@ -1,0 +1,193 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/broker/backup/review"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// Existing is what a restore finds in ZooKeeper.
+type Existing struct {
+	Cluster string // its id, or "" if there is none
+	Topics  int
+	// Empty means that there is nothing that a restore could destroy: no broker has used this place,
+	// or a restore of a backup was interrupted.
+	Empty bool
+
+	nodes        []Node                   // sorted; without the znodes below topics
+	states       map[string][]storedState // by topic, sorted by partition
+	highestEpoch int32
+	marker       marker
+}
+
+// storedState is what plans need of a partition's state. It takes a tenth of the memory of the partition's two znodes.
+type storedState struct {
+	partition   int32
+	leaderEpoch int32
+	isr         []int32
+	damaged     bool // the leader epoch and the ISR are unknown
+}
+
+// Inspect reads what is in ZooKeeper. The error names the brokers that run. They must stop first,
+// because they would ignore the restored state.
+func Inspect(ctx context.Context, zk *session.Client) (*Existing, error) {
+	e, err := inspect(ctx, zk, (*Existing).keepForPlans)
+	if err != nil {
+		return nil, err
+	}
+	for topic, states := range e.states {
+		slices.SortFunc(states, func(a, b storedState) int { return cmp.Compare(a.partition, b.partition) })
+		e.states[topic] = slices.Clone(states) // without spare capacity
+	}
+	return e, nil
+}
+
+// Survey is like Inspect, but keeps only the znodes of the first levels. That is enough for [Restore], and not for a plan.
+func Survey(ctx context.Context, zk *session.Client) (*Existing, error) {
+	return inspect(ctx, zk, func(e *Existing, n Node) {
+		if kindOf(n.Path).level <= trunkLevels {
+			e.nodes = append(e.nodes, n)
+		}
+	})
+}
+
+func inspect(ctx context.Context, zk *session.Client, keep func(*Existing, Node)) (*Existing, error) {
+	t, err := openStopped(ctx, zk)
+	if err != nil {
+		return nil, err
+	}
+	e := &Existing{Empty: true, states: map[string][]storedState{}}
+	err = t.inOrder(ctx, func(n Node) error {
+		if _, ok := topicAt(n.Path); ok {
+			e.Topics++
+		}
+		keep(e, n)
+		e.Empty = e.Empty && len(n.Data) == 0
+		e.highestEpoch = max(e.highestEpoch, epochIn(n))
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := e.readClusterID(); err != nil {
+		return nil, err
+	}
+	return e, nil
+}
+
+// keepForPlans keeps a znode, unless it is below a topic. Of those, it keeps only the states of partitions.
+func (e *Existing) keepForPlans(n Node) {
+	if tp, isState := statePartition(n.Path); isState {
+		state, err := zkmeta.DecodePartitionState(tp, n.Data)
+		stored := storedState{partition: tp.Partition, damaged: true}
+		if err == nil {
+			stored = storedState{partition: tp.Partition, leaderEpoch: state.LeaderEpoch, isr: state.ISR}
+		}
+		e.states[tp.Topic] = append(e.states[tp.Topic], stored)
+		return
+	}
+	below, inTopics := strings.CutPrefix(n.Path, zkmeta.TopicsPath+"/")
+	if !inTopics || !strings.Contains(below, "/") {
+		e.nodes = append(e.nodes, n)
+	}
+}
+
+// readClusterID takes the cluster's id from the nodes, or the marker of an interrupted restore.
+func (e *Existing) readClusterID() (err error) {
+	data := e.Data(zkmeta.ClusterIDPath)
+	if len(data) == 0 {
+		return nil
+	}
+	m, restoring := parseMarker(data)
+	if restoring {
+		e.marker, e.Cluster, e.Empty = m, m.Cluster, m.Source == fromFile
+		return nil
+	}
+	e.Cluster, err = zkmeta.DecodeClusterID(data)
+	return err
+}
+
+// openStopped opens the tree of a cluster in which no broker runs. The error names those that do.
+func openStopped(ctx context.Context, zk *session.Client) (*treeReader, error) {
+	t, err := openTree(ctx, zk, "")
+	if err != nil {
+		return nil, err
+	}
+	var running []string
+	for _, path := range t.branches {
+		if id, ok := strings.CutPrefix(path, zkmeta.BrokerIDsPath+"/"); ok {
+			running = append(running, id)
+		}
+	}
+	if len(running) > 0 {
+		return nil, fmt.Errorf("stop all brokers first: ZooKeeper has registrations of the brokers %s "+
+			"(a killed broker stays registered for zookeeper.session.timeout.ms)", strings.Join(running, ", "))
+	}
+	return t, nil
+}
+
+// checkUnchanged returns an error if a broker or another restore has used ZooKeeper since Inspect.
+func (e *Existing) checkUnchanged(ctx context.Context, zk *session.Client) error {
+	t, err := openStopped(ctx, zk)
+	if err != nil {
+		return err
+	}
+	now := &Existing{nodes: t.trunk}
+	if err := now.readClusterID(); err != nil {
+		return err
+	}
+	sameController := bytes.Equal(now.Data(zkmeta.ControllerEpochPath), e.Data(zkmeta.ControllerEpochPath))
+	if now.Cluster != e.Cluster || now.marker.Epoch != e.marker.Epoch || !sameController {
+		return errors.New("a broker or another restore has changed ZooKeeper meanwhile: repeat the command")
+	}
+	return nil
+}
+
+// Data returns the data of a znode that is not below a topic, or nil.
+func (e *Existing) Data(path string) []byte {
+	if n := find(e.nodes, path); n != nil {
+		return n.Data
+	}
+	return nil
+}
+
+// state returns the state of a partition.
+func (e *Existing) state(tp protocol.TopicPartition) (state storedState, exists bool) {
+	states := e.states[tp.Topic]
+	at, exists := slices.BinarySearchFunc(states, tp.Partition, func(s storedState, n int32) int { return cmp.Compare(s.partition, n) })
+	if !exists {
+		return state, false
+	}
+	return states[at], true
+}
+
+// below returns the znodes below a path that is not a topic's, sorted.
+func (e *Existing) below(path string) []Node {
+	search := func(path string) int {
+		at, _ := slices.BinarySearchFunc(e.nodes, path, func(n Node, path string) int { return strings.Compare(n.Path, path) })
+		return at
+	}
+	return e.nodes[search(path+"/"):search(path+"0")] // "0" follows "/"
+}
+
+// review returns the review of an earlier restore.
+func (e *Existing) review() (*review.State, error) {
+	s := &review.State{}
+	for _, n := range e.nodes {
+		if strings.HasPrefix(n.Path, review.Path) {
+			if err := s.Add(n.Path, n.Data, n.Stat); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return s, nil
+}
