@@ -155,3 +155,19 @@ func TestPatternFollowsChangedACLs(t *testing.T) {
 	l.expect(denied, "2")
 	l.expect(denied, "2 []")
 }
+
+// A member may have other rights than the one before it, with the same ACLs. New topics must not postpone the refresh that finds this.
+func TestNewTopicsDoNotPostponeTheRefresh(t *testing.T) {
+	l := newConsumerLab(t)
+	l.settings.Consumer.SessionTimeout = time.Hour
+	l.ask(joining("x").matching("[b-z]"))
+	l.expect(beating("x", 1), "2 [b0 b1]")
+	l.wait(l.broker.Consumer.RegexRefresh - patternInterval)
+	l.changeTopic("other", 1)
+	l.expect(beating("x", 2), "2")
+	l.wait(patternInterval + time.Millisecond)
+	denied := beating("x", 2)
+	denied.Subject = acl.Subject{} // it has the version of acl.Unrestricted
+	l.expect(denied, "2")
+	l.expect(denied, "2 []")
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -90,4 +91,44 @@ func TestTopicChangesForgetOldNames(t *testing.T) {
 			t.Errorf("after %d names: complete is %v", missed, complete)
 		}
 	}
+}
+
+// A group that has missed more changes than the broker remembers still finds those of its topics.
+func TestGroupsFindForgottenChanges(t *testing.T) {
+	changeAndForget := func(l *consumerLab, topic string, partitions int) {
+		l.changeTopic(topic, partitions)
+		l.c.metadataStep(coordinator.MetadataChange{Created: slices.Repeat([]string{"other"}, maxTopicChanges)})
+	}
+	t.Run("names", func(t *testing.T) {
+		l := newConsumerLab(t)
+		l.expect(joining("x", "b"), "2 [b0 b1]")
+		changeAndForget(l, "b", 3)
+		l.expect(beating("x", 2), "3 [b0 b1 b2]")
+	})
+	t.Run("pattern", func(t *testing.T) {
+		l := newConsumerLab(t)
+		l.ask(joining("x").matching("[b-z]"))
+		l.expect(beating("x", 1), "2 [b0 b1]")
+		changeAndForget(l, "c", 1)
+		l.wait(patternInterval + time.Millisecond)
+		l.expect(beating("x", 2), "2")
+		l.expect(beating("x", 2), "3 [b0 b1 c0]")
+	})
+}
+
+// A share group keeps a deleted topic while a restore may bring it back. Afterwards the change of any topic makes it forget.
+func TestShareGroupForgetsAKeptTopic(t *testing.T) {
+	shareBubble(t, func(l *shareLab) {
+		mayReturn := true
+		l.c.settings.Env.MayReturn = func(string) bool { return mayReturn }
+		is(l.t, "alter", l.alter("t", 0, 5), nil)
+		l.setTopic("t", 0)
+		l.setTopic("other", 1)
+		topics, _ := l.c.TopicsRead(l.group)
+		l.same("topics during the restore", topics, "[t]")
+		mayReturn = false
+		l.setTopic("other", 2)
+		topics, _ = l.c.TopicsRead(l.group)
+		l.same("topics after it", topics, "[]")
+	})
 }
