@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"testing"
+
+	"github.com/gracchus-mq/gracchus/security"
 )
 
 // A trie holds what a map holds, and its earlier versions do not change.
@@ -59,5 +61,19 @@ func TestChangeDoesNotCopyAllACLs(t *testing.T) {
 	}
 	if few, many := bytesWith(200), bytesWith(10_000); many > 3*few {
 		t.Errorf("50 changes allocate %d bytes with 200 ACLs, and %d with 10,000", few, many)
+	}
+}
+
+// Prefixes of one length are counted together. The removal of one must not lift the Deny of another, or of an earlier snapshot.
+func TestPrefixesOfTheSameLength(t *testing.T) {
+	denial := []Entry{deny("alice", Any, Read)}
+	both := NewSnapshot(Policy{}).With(map[Pattern][]Entry{topic(Any): {allow("alice", Any, Read)}, prefix("a"): denial, prefix("b"): denial})
+	one := both.With(map[Pattern][]Entry{prefix("a"): nil})
+	none := one.With(map[Pattern][]Entry{prefix("b"): nil})
+	for want, s := range map[string]*Snapshot{"false false": both, "true false": one, "true true": none} {
+		alice := s.Subject(security.User("alice"), "host")
+		if got := fmt.Sprint(alice.Allowed(Topic, "a1").Has(Read), alice.Allowed(Topic, "b1").Has(Read)); got != want {
+			t.Errorf("alice may read a1 and b1: %s, want %s", got, want)
+		}
 	}
 }
