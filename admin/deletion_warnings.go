@@ -29,24 +29,18 @@ func WarningContext(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 // CheckDeletion returns an error if topics must not be deleted. The warnings say which queues and relay topics
-// need them, as far as the user may see these.
-func CheckDeletion(ctx context.Context, cl *kgo.Client, topics []string) (warnings []string, err error) {
-	if err := protectTierMetadata(ctx, cl, topics); err != nil {
+// need them, as far as the user may see these. q has all topics of the cluster.
+func CheckDeletion(ctx context.Context, q TopicQuery, topics []string) (warnings []string, err error) {
+	if err := protectTierMetadata(ctx, q, topics); err != nil {
 		return nil, err
 	}
-	warnings = queueWarnings(ctx, cl, topics)
-	ofRelays, err := relayWarnings(ctx, cl, topics)
-	return append(warnings, ofRelays...), err
+	return append(queueWarnings(ctx, q.Client, topics), relayWarnings(ctx, q, topics)...), nil
 }
 
 // protectTierMetadata refuses the deletion of __remote_log_metadata while tiered topics need it.
-func protectTierMetadata(ctx context.Context, cl *kgo.Client, deleted []string) error {
+func protectTierMetadata(ctx context.Context, q TopicQuery, deleted []string) error {
 	if !slices.Contains(deleted, remoteconfig.MetadataTopicName) {
 		return nil
-	}
-	q, err := NewTopicQuery(ctx, cl)
-	if err != nil {
-		return err
 	}
 	tiered, err := TieredSettings(ctx, q)
 	if len(tiered) > 0 {
@@ -55,15 +49,10 @@ func protectTierMetadata(ctx context.Context, cl *kgo.Client, deleted []string) 
 	return explain.For(err, "", "the topics that may need %s", remoteconfig.MetadataTopicName)
 }
 
-// relayWarnings says what the deletion of topics means for relay topics. It leaves out what the user may not see,
-// so it returns an error only if the cluster does not respond.
-func relayWarnings(ctx context.Context, cl *kgo.Client, deleted []string) (warnings []string, err error) {
-	q, err := NewTopicQuery(ctx, cl)
-	if err != nil {
-		return nil, err
-	}
+// relayWarnings says what the deletion of topics means for relay topics. It leaves out what the user may not see.
+func relayWarnings(ctx context.Context, q TopicQuery, deleted []string) (warnings []string) {
 	relays, _ := RelaySettings(ctx, q)
-	warnings = waitingRelayWarnings(ctx, cl, deleted)
+	warnings = waitingRelayWarnings(ctx, q.Client, deleted)
 	doomed := map[string]bool{}
 	for _, relay := range relays {
 		doomed[relay.Name] = slices.Contains(deleted, relay.Name)
@@ -86,7 +75,7 @@ func relayWarnings(ctx context.Context, cl *kgo.Client, deleted []string) (warni
 			warnings = append(warnings, fmt.Sprintf("relay topic %s has %s, which will never be passed on.", relay.Name, text.Count(total.Pending(), "pending record")))
 		}
 	}
-	return warnings, nil
+	return warnings
 }
 
 // waitingRelayWarnings warns before the deletion of relay topics that wait after a restore. Nobody counts their records.

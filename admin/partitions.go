@@ -17,13 +17,16 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 )
 
-// Partitions returns the partitions of a Metadata response, sorted. It asks for min.insync.replicas of the
-// topics. If a replica is not in sync, it also asks for reassignments, because the replicas that
-// they add are not missing. If the user may not see reassignments, such replicas count as missing.
+// Partitions returns the partitions of a Metadata response, sorted. If a replica is not in sync, it asks for
+// reassignments, because the replicas that they add are not missing. If the user may not see reassignments, such replicas
+// count as missing.
 //
-// The error is the reason why min.insync.replicas is not known for all topics. The partitions are
-// returned all the same. The result makes them from the response each time, so a million of them need no memory.
-func Partitions(ctx context.Context, client kmsg.Requestor, metadata *kmsg.MetadataResponse) (iter.Seq[diagnose.Partition], error) {
+// It asks settingsFrom for min.insync.replicas of the topics. That should be a broker that responds: many topics need many
+// requests, and the client would send some of them to each silent broker. The error says why the setting is not known for
+// all topics. The partitions are returned all the same.
+//
+// The iterator makes the partitions from the response each time, so a million of them need no memory.
+func Partitions(ctx context.Context, client, settingsFrom kmsg.Requestor, metadata *kmsg.MetadataResponse) (iter.Seq[diagnose.Partition], error) {
 	var l partitionList
 	lacksReplicas := false
 	for i := range metadata.Topics {
@@ -38,7 +41,7 @@ func Partitions(ctx context.Context, client kmsg.Requestor, metadata *kmsg.Metad
 	if lacksReplicas {
 		asking.Go(func() { l.adding, _ = reassignments(ctx, client) })
 	}
-	unknown := l.readSettings(ctx, client)
+	unknown := l.readSettings(ctx, settingsFrom)
 	asking.Wait()
 	l.withoutTiering = BrokersWithoutTiering(ctx, client, l.suspects(BrokerIDs(metadata)))
 	return l.each, unknown
@@ -84,7 +87,7 @@ func (l *partitionList) each(yield func(diagnose.Partition) bool) {
 	}
 }
 
-func (l *partitionList) readSettings(ctx context.Context, client kmsg.Requestor) error {
+func (l *partitionList) readSettings(ctx context.Context, from kmsg.Requestor) error {
 	const property = "min.insync.replicas"
 	names := make([]string, len(l.topics))
 	for i, t := range l.topics {
@@ -92,7 +95,7 @@ func (l *partitionList) readSettings(ctx context.Context, client kmsg.Requestor)
 	}
 	l.settings = make(map[string]partitionSettings, len(names))
 	var refusal error
-	err := configreport.Each(ctx, client.Request, kmsg.ConfigResourceTypeTopic, names, []string{property, remoteconfig.TopicEnable}, func(r kmsg.DescribeConfigsResponseResource) {
+	err := configreport.Each(ctx, from.Request, kmsg.ConfigResourceTypeTopic, names, []string{property, remoteconfig.TopicEnable}, func(r kmsg.DescribeConfigsResponseResource) {
 		if r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
 			refusal = cmp.Or(refusal, kerr.ErrorForCode(r.ErrorCode))
 		}

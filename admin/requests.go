@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
@@ -28,6 +29,10 @@ func AskAll[K, R any](keys []K, ask func(K) (R, error)) ([]R, []error) {
 // some hundred bytes while it is decoded.
 const entriesInFlight = 60_000
 
+// turnLimit is how long a key keeps the others waiting. A broker that stays silent takes no memory, and its timeout must not
+// be added to those of the other silent ones.
+const turnLimit = time.Second
+
 // AskInTurns is like [AskAll] for responses that grow with the cluster. entries says how many partitions, or other entries, the
 // response for a key has. If they are many in all, it asks for some keys at a time, and reports its progress as what.
 // ask should return less than the response.
@@ -46,7 +51,10 @@ func AskInTurns[K, R any](ctx context.Context, what string, keys []K, entries fu
 		if err := room.Acquire(ctx, weight); err != nil {
 			return result, err
 		}
-		defer room.Release(weight)
+		endTurn := sync.OnceFunc(func() { room.Release(weight) })
+		defer endTurn()
+		overdue := time.AfterFunc(turnLimit, endTurn)
+		defer overdue.Stop()
 		result, err = ask(key)
 		progress.Report(ctx, progress.Step{What: what, Done: int(done.Add(1)), Total: len(keys)})
 		return result, err

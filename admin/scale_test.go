@@ -24,14 +24,29 @@ func TestAskInTurns(t *testing.T) {
 			var reports atomic.Int64
 			ctx, begun := progress.Listen(t.Context(), func(progress.Step) { reports.Add(1) }), time.Now()
 			AskInTurns(ctx, "asking", make([]int, 20), func(int) int { return entries }, func(int) (int, error) {
-				time.Sleep(time.Second)
+				time.Sleep(turnLimit / 2)
 				return 0, nil
 			})
-			if turns := time.Since(begun) / time.Second; turns != want.turns || reports.Load() != want.reports {
+			if turns := time.Since(begun) / (turnLimit / 2); turns != want.turns || reports.Load() != want.reports {
 				t.Errorf("%d entries: %d turns and %d reports, want %v", entries, turns, reports.Load(), want)
 			}
 		})
 	}
+}
+
+// Brokers that do not respond wait for their timeouts together.
+func TestSilentBrokersGiveUpTheirTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const brokers, atOnce, timeout = 20, 4, 30 * time.Second
+		begun := time.Now()
+		AskInTurns(t.Context(), "asking", make([]int, brokers), func(int) int { return entriesInFlight / atOnce }, func(int) (int, error) {
+			time.Sleep(timeout)
+			return 0, nil
+		})
+		if took, want := time.Since(begun), (brokers/atOnce-1)*turnLimit+timeout; took != want {
+			t.Errorf("they have taken %v, want %v", took, want)
+		}
+	})
 }
 
 func connectToMock(t *testing.T, c *admintest.Cluster) *kgo.Client {

@@ -47,10 +47,10 @@ func TestStateOfCluster(t *testing.T) {
 		expect(t, "map[jobs:map[0:2]] partition jobs-7: "+kerr.UnknownTopicOrPartition.Error(), offsets, err)
 	})
 	t.Run("partitions", func(t *testing.T) {
-		all, err := admin.Partitions(ctx, c.client, metadata)
+		all, err := admin.Partitions(ctx, c.client, c.client, metadata)
 		partitions := slices.Collect(all)
 		expect(t, "4 dlq.workers 1 <nil>", len(partitions), partitions[0].Topic, partitions[0].MinISR, err)
-		all, err = admin.Partitions(ctx, guest, metadata)
+		all, err = admin.Partitions(ctx, guest, guest, metadata)
 		partitions = slices.Collect(all)
 		expect(t, "4 0 true", len(partitions), partitions[0].MinISR, errors.Is(err, kerr.TopicAuthorizationFailed))
 	})

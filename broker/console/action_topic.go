@@ -81,7 +81,7 @@ func deleteTopic(r *request) (*dialog, error) {
 	}
 	name, id := topic.Name, topic.ID()
 	d.plan = func() (*plan, error) {
-		warnings, err := admin.CheckDeletion(r.Context(), r.client, []string{name})
+		warnings, err := r.checkDeletion(name)
 		if err != nil {
 			return nil, err
 		}
@@ -104,6 +104,21 @@ func deleteTopic(r *request) (*dialog, error) {
 		return p, nil
 	}
 	return d, nil
+}
+
+// checkDeletion returns the warnings about the deletion of a topic. Any topic may be a relay topic that needs it, so this
+// is a reading of the whole cluster.
+func (r *request) checkDeletion(topic string) (warnings []string, err error) {
+	_, release, err := r.memory.admit(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	all, err := r.freshMetadata(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	return admin.CheckDeletion(r.Context(), r.topicQuery(all), []string{topic})
 }
 
 // The choices of the dialog that deletes records.

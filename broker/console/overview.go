@@ -92,11 +92,19 @@ func (r *request) overview() (*overview, error) {
 // need it, and with ten thousand topics each reading takes a tenth of a second. That of a large cluster is not kept, so
 // only readings that [readingMemory] has admitted have it.
 func (r *request) metadata(ctx context.Context) (*kmsg.MetadataResponse, error) {
+	if r.memory.isLarge() {
+		return r.freshMetadata(ctx)
+	}
+	return r.session.metadata.get(ctx, time.Second, r.freshMetadata)
+}
+
+// freshMetadata asks the console's own broker for all partitions.
+func (r *request) freshMetadata(ctx context.Context) (*kmsg.MetadataResponse, error) {
 	own := r.client.SeedBrokers()[0]
 	if r.memory.isLarge() {
 		return admin.Metadata(ctx, patientBroker{own, r.memory.stepLimit()})
 	}
-	return r.session.metadata.get(ctx, time.Second, func(ctx context.Context) (*kmsg.MetadataResponse, error) { return admin.Metadata(ctx, own) })
+	return admin.Metadata(ctx, own)
 }
 
 // patientBroker waits longer for responses than the client's responseTimeout.

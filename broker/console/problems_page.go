@@ -112,7 +112,8 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	var partitions iter.Seq[diagnose.Partition]
 	checks.Go(func() {
 		var noMinimum error
-		if partitions, noMinimum = admin.Partitions(ctx, r.client, meta); noMinimum != nil {
+		partitions, noMinimum = admin.Partitions(ctx, r.client, r.ownBroker(), meta)
+		if noMinimum != nil {
 			add(nil, []string{"Partitions were not compared with min.insync.replicas: " + explain(noMinimum) + "."})
 		}
 	})

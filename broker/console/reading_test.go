@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/admintest"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
@@ -76,20 +78,53 @@ func TestUsersReadALargeClusterInTurns(t *testing.T) {
 	}
 }
 
+// consoleOfMock starts a mock, and returns an open console for it.
+func consoleOfMock(t *testing.T, mock *admintest.Cluster, cfg Config) *Console {
+	t.Cleanup(mock.Stop)
+	if err := mock.Start(); err != nil {
+		t.Fatal(err)
+	}
+	cfg.Open = true
+	cfg.Connect = func(_ context.Context, _, _ string, options ...kgo.Opt) (*kgo.Client, error) {
+		return kgo.NewClient(slices.Concat(ClientOptions(), options, []kgo.Opt{kgo.SeedBrokers(mock.Address())})...)
+	}
+	c := New(cfg)
+	t.Cleanup(c.Close)
+	return c
+}
+
+// The metadata of a million partitions takes a quarter of a small broker's memory, so no page may read it outside the budget.
+func TestAllMetadataIsReadWithinTheBudget(t *testing.T) {
+	var console atomic.Pointer[Console]
+	var within, outside atomic.Int32
+	mock := &admintest.Cluster{Size: admintest.Size{Brokers: 3, Topics: 2, PartitionsPerTopic: 1, Groups: 1}}
+	mock.Hook = func(_ int, req kmsg.Request) {
+		if metadata, ok := req.(*kmsg.MetadataRequest); !ok || metadata.Topics != nil {
+			return
+		}
+		if console.Load().memory.used.Load() > 0 {
+			within.Add(1)
+		} else {
+			outside.Add(1)
+		}
+	}
+	c := consoleOfMock(t, mock, Config{Actions: true, Partitions: func() int { return 1_000_000 }})
+	console.Store(c)
+	for _, path := range []string{"/", "/groups", "/problems", "/relays", "/actions/delete-topic?topic=" + admintest.TopicName(1)} {
+		c.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil))
+		if in, out := within.Swap(0), outside.Swap(0); in == 0 || out > 0 {
+			t.Errorf("%s has read all metadata %d times within the budget, and %d times outside", path, in, out)
+		}
+	}
+}
+
 // The pages of a cluster with ten times the topics, groups and ACLs are no larger, and need few more requests.
 func TestPagesOfALargeCluster(t *testing.T) {
 	paths := []string{"/", "/topics", "/groups", "/problems", "/relays", "/acls"}
 	measure := func(n int) (bytes, requests []int) {
 		mock := &admintest.Cluster{Size: admintest.Size{Brokers: 3, Topics: n, PartitionsPerTopic: 1, Groups: n, ACLs: n}}
-		defer mock.Stop()
-		if err := mock.Start(); err != nil {
-			t.Fatal(err)
-		}
 		partitions := func() int { return 100 * n } // so that the second cluster counts as large
-		c := New(Config{Open: true, Partitions: partitions, Connect: func(_ context.Context, _, _ string, options ...kgo.Opt) (*kgo.Client, error) {
-			return kgo.NewClient(slices.Concat(ClientOptions(), options, []kgo.Opt{kgo.SeedBrokers(mock.Address())})...)
-		}})
-		defer c.Close()
+		c := consoleOfMock(t, mock, Config{Partitions: partitions})
 		for _, path := range paths {
 			page := httptest.NewRecorder()
 			c.ServeHTTP(page, httptest.NewRequest(http.MethodGet, path, nil))

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -31,10 +30,11 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 		return err
 	}
 	defer cl.Close()
-	metadata, server, err := firstResponse(ctx, cfg, cl)
+	metadata, first, err := firstResponse(ctx, cl)
 	if err != nil {
 		return err
 	}
+	server, seed := cfg.Servers[first], cl.SeedBrokers()[first]
 	if len(metadata.Brokers) == 0 {
 		r.Problems = append(r.Problems, diagnose.NoBrokers(server))
 		return nil
@@ -48,12 +48,12 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 	waits := r.askWaits(ctx, cl.Client, reached)
 	metadata = waits.WithoutLeaders(metadata)
 	if slices.ContainsFunc(r.Problems, diagnose.Problem.IsLostZooKeeper) {
-		r.examinePartitions(ctx, withoutZooKeeper{}, metadata, diagnose.Running(running, reached, r.Problems), waits)
+		r.examinePartitions(ctx, withoutZooKeeper{}, withoutZooKeeper{}, metadata, diagnose.Running(running, reached, r.Problems), waits)
 		r.skip("tiered storage, relay topics and queues", errNoZooKeeper)
 		r.examineTransactions(ctx, cl, metadata)
 		return nil
 	}
-	r.examinePartitions(ctx, cl, metadata, running, waits)
+	r.examinePartitions(ctx, cl, seed, metadata, running, waits)
 	known, dynamic := admin.OwnSettingNames(ctx, cl.Client, reached)
 	r.add(diagnose.UnknownSettings(known, dynamic), "")
 	r.examineMirrors(ctx, cl.Client, dynamic)
@@ -63,7 +63,7 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 	r.examineRelays(ctx, topics)
 	r.examineTiering(ctx, topics)
 	if len(reached) > 0 {
-		r.examineQueues(ctx, cl)
+		r.examineQueues(ctx, cl, reached, len(running)-len(reached))
 		r.examineTransactions(ctx, cl, metadata)
 	}
 	return nil
@@ -79,14 +79,15 @@ func (withoutZooKeeper) Request(context.Context, kmsg.Request) (kmsg.Response, e
 }
 
 // firstResponse asks the servers themselves for the cluster's brokers. Other requests may go to the
-// addresses of these brokers, which can be wrong.
-func firstResponse(ctx context.Context, cfg *client.Config, cl *client.Client) (metadata *kmsg.MetadataResponse, server string, err error) {
+// addresses of these brokers, which can be wrong. server is the index of the one that has responded.
+func firstResponse(ctx context.Context, cl *client.Client) (metadata *kmsg.MetadataResponse, server int, err error) {
 	for i, seed := range cl.SeedBrokers() {
-		if metadata, err = admin.Metadata(ctx, seed); err == nil {
-			return metadata, cfg.Servers[i], nil
+		metadata, err = admin.Metadata(ctx, seed)
+		if err == nil {
+			return metadata, i, nil
 		}
 	}
-	return nil, "", err
+	return nil, 0, err
 }
 
 // visit is what a client finds at the advertised address of a broker.
@@ -99,16 +100,9 @@ type visit struct {
 // examineAddresses connects to every broker at its advertised address. It returns the brokers that
 // respond there, and the certificates that brokers have shown.
 func (r *Report) examineAddresses(ctx context.Context, cfg *client.Config, server string, metadata *kmsg.MetadataResponse) (reached []int32, certificates map[int32]diagnose.Certificate) {
-	visits := make([]visit, len(metadata.Brokers))
-	var calls errgroup.Group
-	calls.SetLimit(32)
-	for i, b := range metadata.Brokers {
-		calls.Go(func() error {
-			visits[i] = visitBroker(ctx, cfg, b, metadata.ClusterID)
-			return nil
-		})
-	}
-	_ = calls.Wait() // the errors are in visits
+	visits, _ := admin.AskAll(metadata.Brokers, func(b kmsg.MetadataResponseBroker) (visit, error) {
+		return visitBroker(ctx, cfg, b, metadata.ClusterID), nil // a visit has its error
+	})
 	var brokers []diagnose.Broker
 	certificates = map[int32]diagnose.Certificate{}
 	var strangers []diagnose.Problem
@@ -171,8 +165,8 @@ func visitBroker(ctx context.Context, cfg *client.Config, b kmsg.MetadataRespons
 }
 
 // examinePartitions looks for replicas that are missing.
-func (r *Report) examinePartitions(ctx context.Context, cl kmsg.Requestor, metadata *kmsg.MetadataResponse, running []int32, waits admin.Waits) {
-	partitions, err := admin.Partitions(ctx, cl, metadata)
+func (r *Report) examinePartitions(ctx context.Context, cl, settingsFrom kmsg.Requestor, metadata *kmsg.MetadataResponse, running []int32, waits admin.Waits) {
+	partitions, err := admin.Partitions(ctx, cl, settingsFrom, metadata)
 	if err != nil {
 		r.skip("min.insync.replicas of the topics", err)
 	}

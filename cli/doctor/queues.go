@@ -11,12 +11,15 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// examineQueues looks at the share groups.
-func (r *Report) examineQueues(ctx context.Context, cl *client.Client) {
+// examineQueues looks at the share groups of the brokers that respond. silent is the number of the others.
+func (r *Report) examineQueues(ctx context.Context, cl *client.Client, reached []int32, silent int) {
 	const patience = limit / 2
 	asking, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	listed, err := admin.ListGroups(asking, cl.Client)
+	listed, err := admin.ListGroupsAt(asking, cl.Client, reached)
+	if err == nil && silent > 0 {
+		err = fmt.Errorf("%s not reachable", text.CountAs(silent, "broker is", "brokers are"))
+	}
 	if err != nil {
 		r.skip("some groups that may be queues", err)
 	}

@@ -244,7 +244,11 @@ func deleteCommand(c *connect.Flags) *cobra.Command {
 				what = "the topics " + strings.Join(args, ", ")
 			}
 			if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-				warnings, err := admin.CheckDeletion(ctx, cl.Client.Client, args)
+				all, err := admin.NewTopicQuery(ctx, cl.Client.Client)
+				if err != nil {
+					return err
+				}
+				warnings, err := admin.CheckDeletion(ctx, all, args)
 				for _, warning := range warnings {
 					output.Warn(cmd.ErrOrStderr(), warning)
 				}
