@@ -1,6 +1,8 @@
 package server
 
 import (
+	"cmp"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -13,7 +15,7 @@ type Limits struct {
 	// number allows none, here and in MaxPerIP. At the limit, new connections wait in the kernel's
 	// queue. As in Kafka, an InterBroker listener is exempt if clients have another listener: for
 	// each new connection on it, the connection of another listener that has been idle longest is
-	// closed. Brokers pass all these limits with Config.OverflowConnections.
+	// closed. Brokers pass these limits with Config.OverflowConnections, unless their address may have no connection.
 	MaxConnections int
 	// MaxPerListener bounds the connections of listeners, by name. At the limit, new connections
 	// wait in the kernel's queue.
@@ -23,6 +25,16 @@ type Limits struct {
 	// accepted.
 	MaxPerIP          int
 	MaxPerIPOverrides map[string]int
+}
+
+const tooManyFromAddress = "too many connections from this address"
+
+// maxFrom returns how many connections an address may have.
+func (l *Limits) maxFrom(host string) int {
+	if limit, special := l.MaxPerIPOverrides[host]; special {
+		return limit
+	}
+	return cmp.Or(l.MaxPerIP, math.MaxInt)
 }
 
 // connSet has the open connections and applies the limits. It is safe for concurrent use.
@@ -91,6 +103,13 @@ func (s *connSet) hasRoom(l *Listener) bool {
 	return !s.fullFor(l)
 }
 
+// locksOut reports whether an address may have no connection at all. Operators use that to admit only some addresses.
+func (s *connSet) locksOut(host string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.limits.maxFrom(host) <= 0
+}
+
 func (s *connSet) fullFor(l *Listener) bool { return s.listenerFull(l) || s.full() && !s.evictsFor(l) }
 
 // evictsFor reports whether new connections of the listener evict others at the limit, as with
@@ -133,12 +152,8 @@ func (s *connSet) admit(c *conn) (evict *conn, why string) {
 		s.put(c, false)
 		return nil, ""
 	}
-	limit, special := s.limits.MaxPerIPOverrides[c.host]
-	if !special {
-		limit = s.limits.MaxPerIP
-	}
-	if (special || limit != 0) && s.perIP[c.host] >= limit {
-		return nil, "too many connections from this address"
+	if s.perIP[c.host] >= s.limits.maxFrom(c.host) {
+		return nil, tooManyFromAddress
 	}
 	if s.full() && s.evictsFor(c.listener) {
 		evict = s.idlest()

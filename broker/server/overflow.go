@@ -44,7 +44,9 @@ type overflowConn struct {
 	conn *conn
 
 	decided chan struct{} // closed when the connection has its place, or a limit of its address has refused it
-	refuse  func()        // logs that refusal, and closes the connection; it is set before decided is closed
+	// These are set before decided is closed.
+	refuse func() // logs that refusal, and closes the connection
+	barred bool   // it is refused, and not at a broker's address; so a broker's request does not pass either
 
 	// overflow.mu guards these.
 	rank              rank
@@ -53,6 +55,8 @@ type overflowConn struct {
 
 func (e *overflowConn) hasPlace() bool { return async.IsClosed(e.decided) && e.refuse == nil }
 
+func (e *overflowConn) isBarred() bool { return async.IsClosed(e.decided) && e.barred }
+
 // takes reports whether the connections of a listener go through the overflow.
 func (o *overflow) takes(l *Listener) bool {
 	return l.InterBroker && !l.Internal && o.srv.cfg.OverflowConnections > 0
@@ -60,6 +64,11 @@ func (o *overflow) takes(l *Listener) bool {
 
 // serve starts the reader of a new connection, with or without a place. It does not wait.
 func (o *overflow) serve(c *conn) {
+	if o.srv.conns.locksOut(c.host) {
+		c.failed("connection refused", tooManyFromAddress)
+		c.close()
+		return
+	}
 	if !o.srv.conns.addWithoutPlace(c) {
 		c.close()
 		return
@@ -181,7 +190,7 @@ func (o *overflow) placeAll() (done bool) {
 }
 
 // decide gives a connection its place, unless a limit of its address refuses it. The caller holds mu, and has borrowed
-// a descriptor for it. A refused connection that may be a broker's stays open until it sends a client's request.
+// a descriptor for it. A refused connection from a broker's address stays open until it sends a client's request.
 func (o *overflow) decide(e *overflowConn) {
 	defer close(e.decided)
 	c := e.conn
@@ -199,8 +208,9 @@ func (o *overflow) decide(e *overflowConn) {
 		c.failed("connection refused", why)
 		time.AfterFunc(pause, c.close)
 	})
-	o.setSign(e, atBrokerAddress, o.srv.isKnownBroker(c.host))
-	if e.rank == 0 {
+	e.barred = !o.srv.isKnownBroker(c.host)
+	o.setSign(e, atBrokerAddress, !e.barred)
+	if e.barred {
 		e.refuse()
 	}
 }
@@ -238,6 +248,9 @@ func (c *conn) passOverflow(h *protocol.RequestHeader) error {
 	if e.hasPlace() {
 		c.overflow = nil
 		return nil
+	}
+	if e.isBarred() {
+		return c.awaitPlace(nil) // ends when the connection is closed
 	}
 	if h.Key == protocol.SaslHandshake && c.session != nil {
 		return nil // a connection that may log in may also re-authenticate

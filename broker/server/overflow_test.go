@@ -231,3 +231,53 @@ func TestBrokersPassTheLimitsOfTheirAddress(t *testing.T) {
 		}
 	}
 }
+
+// An address with a limit of 0 is locked out. It gets no response to a broker's request, also while the other limits are reached.
+func TestLockedOutAddressDoesNotPass(t *testing.T) {
+	for _, most := range []int{0, -1} {
+		synctest.Test(t, func(t *testing.T) {
+			h := startShared(t, Config{
+				OverflowConnections: 10, Limits: Limits{MaxConnections: most, MaxPerIP: -1},
+				FromBroker: func(context.Context, string) bool { return true },
+			}, Listener{})
+			expectRefused(t, h.dial())
+		})
+	}
+}
+
+// expectRefused fails if a follower's request gets a response, or the connection stays open.
+func expectRefused(t *testing.T, c net.Conn) {
+	t.Helper()
+	c.SetDeadline(time.Now().Add(time.Minute))
+	_, err := c.Write(ofFollower)
+	if err == nil {
+		_, err = c.Read(make([]byte, 1))
+	}
+	if err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the request has ended with error %v, want a closed connection", err)
+	}
+}
+
+// A broker's request does not pass the limits of an address that no broker has.
+func TestOtherAddressesKeepTheirLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := startShared(t, Config{OverflowConnections: 10, Limits: Limits{MaxConnections: 1, MaxPerIP: 1}}, Listener{})
+		expectAtOnce(t, h.dial(), ofClient)
+		second := h.dial()
+		expectAtOnce(t, second, ofFollower)
+		h.srv.SetLimits(Limits{MaxPerIP: 1})
+		time.Sleep(time.Second)
+		expectRefused(t, second)
+	})
+	synctest.Test(t, func(t *testing.T) {
+		rates := quota.NewConnections(quota.Window{})
+		if err := rates.SetAddress(quota.Others, map[string]string{"connection_creation_rate": "1"}); err != nil {
+			t.Fatal(err)
+		}
+		h := startShared(t, Config{OverflowConnections: 10, ConnectionRates: rates}, Listener{})
+		for range 10 {
+			expectAtOnce(t, h.dial(), ofClient)
+		}
+		expectRefused(t, h.dial()) // it stays open for a pause
+	})
+}
