@@ -46,8 +46,14 @@ type PlannedTopic struct {
 	// so they begin empty.
 	Missing []int32
 
+	data       []byte // of the topic's znode
+	inventedID bool   // no log has said the id
+}
+
+// draft is a topic while it is planned. Its assignment takes ten times the memory of its znode, so a plan does not keep it.
+type draft struct {
+	PlannedTopic
 	assignment zkmeta.TopicAssignment
-	inventedID bool // no log has said the id
 }
 
 // foundLog is a partition's directory.
@@ -81,7 +87,11 @@ func PlanRebuild(dirs []storage.InspectedDir, e *Existing) (p *Plan, err error) 
 	for names := slices.Sorted(maps.Keys(topics)); len(names) > 0; {
 		name := names[0]
 		names = names[1:]
-		for recovered, logs := range p.add(name, topics[name]) {
+		apart, err := p.add(name, topics[name])
+		if err != nil {
+			return nil, err
+		}
+		for recovered, logs := range apart {
 			if at, listed := slices.BinarySearch(names, recovered); !listed {
 				names = slices.Insert(names, at, recovered)
 			}
@@ -136,15 +146,15 @@ func (p *Plan) problem(format string, args ...any) {
 }
 
 // add plans one topic. It returns the logs that need another topic, by the name of that topic.
-func (p *Plan) add(name string, logs []foundLog) (recovered map[string][]foundLog) {
+func (p *Plan) add(name string, logs []foundLog) (recovered map[string][]foundLog, err error) {
 	if err := protocol.ValidateTopicName(name); err != nil {
 		p.problem("The directories of %q are left out: %v.", name, err)
-		return nil
+		return nil, nil
 	}
 	t, err := p.identify(name, logs)
 	if err != nil {
 		p.problem("Topic %s stays as it is: %v.", name, err)
-		return nil
+		return nil, nil
 	}
 	own, recovered := p.separate(t, logs)
 	for number, logs := range own {
@@ -159,16 +169,20 @@ func (p *Plan) add(name string, logs []foundLog) (recovered map[string][]foundLo
 	}
 	if len(t.Found) == 0 {
 		p.Known++
-		return recovered
+		return recovered, nil
 	}
 	t.fillGaps()
-	p.Topics = append(p.Topics, *t)
-	return recovered
+	t.data, err = t.assignment.Encode()
+	if err != nil {
+		return nil, fmt.Errorf("topic %s: %w", name, err)
+	}
+	p.Topics = append(p.Topics, t.PlannedTopic)
+	return recovered, nil
 }
 
 // identify decides which of the topics with one name keeps the name.
-func (p *Plan) identify(name string, logs []foundLog) (*PlannedTopic, error) {
-	t := &PlannedTopic{Name: name, Found: map[int32][]int32{}}
+func (p *Plan) identify(name string, logs []foundLog) (*draft, error) {
+	t := &draft{PlannedTopic: PlannedTopic{Name: name, Found: map[int32][]int32{}}}
 	n := find(p.existing.nodes, zkmeta.TopicPath(name))
 	if t.IsNew = n == nil; !t.IsNew {
 		var err error
@@ -248,7 +262,7 @@ func (p *Plan) mayHaveRecords(name string, stored zkmeta.TopicAssignment, logs [
 }
 
 // separate returns the logs that belong to t, by partition, and those that need another topic, by its name.
-func (p *Plan) separate(t *PlannedTopic, logs []foundLog) (own map[int32][]foundLog, recovered map[string][]foundLog) {
+func (p *Plan) separate(t *draft, logs []foundLog) (own map[int32][]foundLog, recovered map[string][]foundLog) {
 	own, recovered = map[int32][]foundLog{}, map[string][]foundLog{}
 	hasRecords := map[protocol.TopicID]bool{}
 	for _, log := range logs {
@@ -276,7 +290,7 @@ func (p *Plan) separate(t *PlannedTopic, logs []foundLog) (own map[int32][]found
 }
 
 // mustStayApart reports whether a log with the topic's id would lose records as a replica of its partition.
-func (p *Plan) mustStayApart(t *PlannedTopic, log foundLog) bool {
+func (p *Plan) mustStayApart(t *draft, log foundLog) bool {
 	if p.review.Reports[t.Name][log.broker].Strays[log.Partition] == review.Diverged {
 		return true
 	}
@@ -306,7 +320,7 @@ func divergedID(id protocol.TopicID, restored time.Time) protocol.TopicID {
 }
 
 // addReplicas plans a partition if ZooKeeper does not account for all of its logs.
-func (p *Plan) addReplicas(t *PlannedTopic, number int32, logs []foundLog) {
+func (p *Plan) addReplicas(t *draft, number int32, logs []foundLog) {
 	assigned := t.assignment.Partitions[number]
 	state, exists := p.existing.state(protocol.TopicPartition{Topic: t.Name, Partition: number})
 	if !exists || t.IsNew {
@@ -337,7 +351,7 @@ func (p *Plan) addReplicas(t *PlannedTopic, number int32, logs []foundLog) {
 
 // fillGaps assigns the partitions that no log directory has. They get no state, so the controller
 // creates them as new ones.
-func (t *PlannedTopic) fillGaps() {
+func (t *draft) fillGaps() {
 	known := slices.Sorted(maps.Keys(t.assignment.Partitions))
 	for number := range known[len(known)-1] {
 		if _, ok := t.assignment.Partitions[number]; !ok {

@@ -126,11 +126,7 @@ func (p *Plan) nodes(configOf func(topic string) map[string]string) ([]Node, err
 			}
 			nodes = append(nodes, Node{Path: zkmeta.TopicConfig(t.Name).Path(), Data: config})
 		}
-		data, err := t.assignment.Encode()
-		if err != nil {
-			return nil, fmt.Errorf("topic %s: %w", t.Name, err)
-		}
-		topic := Node{Path: zkmeta.TopicPath(t.Name), Data: data}
+		topic := Node{Path: zkmeta.TopicPath(t.Name), Data: t.data}
 		if t.IsNew {
 			nodes = append(nodes, topic)
 		}
