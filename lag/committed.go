@@ -2,6 +2,7 @@ package lag
 
 import (
 	"iter"
+	"slices"
 	"strconv"
 
 	"github.com/gracchus-mq/gracchus/group"
@@ -36,12 +37,12 @@ type readPartition struct {
 	oldest  int64  // the lowest committed offset
 }
 
-// read replaces the offsets, and uses their memory again.
+// read replaces the offsets. It uses their memory again, unless they have needed only a small part of it.
 func (c *committed) read(all iter.Seq2[string, group.CommittedOffset]) {
-	c.groups, c.offsets, c.partitions = c.groups[:0], c.offsets[:0], c.partitions[:0]
-	if c.indexes == nil {
-		c.indexes = map[protocol.TopicPartition]int{}
+	if len(c.offsets) <= cap(c.offsets)/4 {
+		*c = committed{indexes: map[protocol.TopicPartition]int{}}
 	}
+	c.groups, c.offsets, c.partitions = c.groups[:0], c.offsets[:0], c.partitions[:0]
 	clear(c.indexes)
 	var work yield.Work
 	for id, o := range all {
@@ -64,6 +65,9 @@ func (c *committed) add(tp protocol.TopicPartition, offset int64) {
 	p := &c.partitions[i]
 	p.readers++
 	p.oldest = min(p.oldest, offset)
+	if len(c.offsets) == cap(c.offsets) {
+		c.offsets = slices.Grow(c.offsets, len(c.offsets)) // append would grow a long list by only a quarter, and copy it often
+	}
 	c.offsets = append(c.offsets, committedOffset{i, offset})
 }
 

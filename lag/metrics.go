@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
@@ -17,9 +18,9 @@ type Metrics struct {
 	Reporter *Reporter
 
 	ends poll[protocol.TopicPartition, int64]
-	// unused has copies of the offsets from earlier scrapes. To allocate one for each scrape would start the garbage
+	// spare is the copy of the offsets from the last scrape, or nil. To allocate one for each scrape would start the garbage
 	// collector, which delays requests.
-	unused sync.Pool
+	spare atomic.Pointer[committed]
 
 	mu      sync.Mutex
 	history history
@@ -28,8 +29,8 @@ type Metrics struct {
 // Begin asks the leaders for the ends of their partitions. It does not wait for them. The caller writes
 // other metrics meanwhile, and then calls write once.
 func (m *Metrics) Begin() (write func(*metrics.Writer)) {
-	c, ok := m.unused.Get().(*committed)
-	if !ok {
+	c := m.spare.Swap(nil)
+	if c == nil {
 		c = &committed{}
 	}
 	found := make(chan *scrape, 1)
@@ -41,7 +42,7 @@ func (m *Metrics) Begin() (write func(*metrics.Writer)) {
 	return func(w *metrics.Writer) {
 		s := <-found
 		s.write(w)
-		m.unused.Put(c)
+		m.spare.Store(c)
 	}
 }
 

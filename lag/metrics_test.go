@@ -3,7 +3,6 @@ package lag
 import (
 	"fmt"
 	"io"
-	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -51,15 +50,12 @@ func TestScrapesReuseTheirMemory(t *testing.T) {
 		}
 		m := Metrics{Reporter: l.Reporter}
 		w := metrics.NewWriter(io.Discard)
-		least := uint64(math.MaxUint64)
-		for range 12 { // under the race detector, a pool drops a quarter of its items
-			var before, after runtime.MemStats
-			runtime.ReadMemStats(&before)
-			m.Begin()(w)
-			runtime.ReadMemStats(&after)
-			least = min(least, after.TotalAlloc-before.TotalAlloc)
-		}
-		if each := least / (groups * partitions); each > 12 {
+		m.Begin()(w)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		m.Begin()(w)
+		runtime.ReadMemStats(&after)
+		if each := (after.TotalAlloc - before.TotalAlloc) / (groups * partitions); each > 12 {
 			t.Errorf("a scrape allocates %d bytes for each offset", each)
 		}
 	})
