@@ -171,10 +171,13 @@ func memoryUse() memory {
 }
 
 // afterCollection calls f after each garbage collection.
+//
+// It must not use runtime.AddCleanup. Go 1.26 queues cleanups for each processor, and does not run them once a lower GOMAXPROCS
+// has removed that processor. Package sysmon lowers it often.
 func afterCollection(f func()) {
 	type sentinel struct{ _ [64]byte } // garbage, and too large to be allocated together with other objects
-	runtime.AddCleanup(new(sentinel), func(f func()) {
+	runtime.SetFinalizer(new(sentinel), func(*sentinel) {
 		afterCollection(f) // before f, so that f can rely on the next call
 		f()
-	}, f)
+	})
 }

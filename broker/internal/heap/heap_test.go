@@ -6,7 +6,10 @@ import (
 	"math"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -150,6 +153,35 @@ func TestAfterCollection(t *testing.T) {
 		case <-called:
 		case <-time.After(2 * time.Minute):
 			t.Fatal("the function was not called after a garbage collection")
+		}
+	}
+}
+
+// The broker lowers GOMAXPROCS while it runs. If that ended the calls, the memory limit would stay as it is, and the
+// collector would run without end once the heap has grown.
+func TestAfterCollectionWhileProcessorsChange(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	var calls atomic.Int64
+	afterCollection(func() { calls.Add(1) })
+	var garbage [1 << 10][]byte
+	var allocating sync.WaitGroup
+	for range 300 {
+		runtime.GOMAXPROCS(8)
+		for part := range slices.Chunk(garbage[:], len(garbage)/4) {
+			allocating.Go(func() {
+				for i := range 4 * len(part) {
+					part[i%len(part)] = make([]byte, 64<<(i%6))
+				}
+			})
+		}
+		allocating.Wait()
+		runtime.GOMAXPROCS(1)
+		runtime.GC()
+	}
+	before := calls.Load()
+	for deadline := time.Now().Add(time.Minute); calls.Load() < before+2; runtime.GC() {
+		if time.Now().After(deadline) {
+			t.Fatalf("the calls have ended after %d collections", calls.Load())
 		}
 	}
 }
