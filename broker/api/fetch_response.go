@@ -42,7 +42,9 @@ func (r *fetchResult) sameTopic(o *fetchResult) bool {
 // returns the partition's error code, and the partition has no records.
 func appendFetchResponse(response *server.Response, version, code int16, sessionID int32, results []fetchResult, nodes []nodeEndpoint,
 	failed func(err error) (errorCode int16)) {
+	const emptyPartitionBytes = 42
 	flexible := version >= 12
+	response.Grow(len(results) * emptyPartitionBytes) // from the pool; append would leave garbage for each fetch of many partitions
 	b := response.Buf
 	if version >= 1 {
 		response.ThrottleAt = len(b)
