@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
@@ -51,10 +52,8 @@ func AskInTurns[K, R any](ctx context.Context, what string, keys []K, entries fu
 		if err := room.Acquire(ctx, weight); err != nil {
 			return result, err
 		}
-		endTurn := sync.OnceFunc(func() { room.Release(weight) })
+		endTurn := async.AtLatest(turnLimit, func() { room.Release(weight) })
 		defer endTurn()
-		overdue := time.AfterFunc(turnLimit, endTurn)
-		defer overdue.Stop()
 		result, err = ask(key)
 		progress.Report(ctx, progress.Step{What: what, Done: int(done.Add(1)), Total: len(keys)})
 		return result, err

@@ -14,7 +14,7 @@ func fetchLimits(settings config.Fetch, sizes sizing.Machine) fetch.Config {
 		FollowerSessionBytes: sizes.FollowerSessionBytes(),
 		WaitingBytes:         sizes.WaitingFetchBytes(),
 		LightWaitBytes:       sizes.LightWaitBytes(),
-		Cores:                sizes.LightResponsesAtOnce(),
+		Turns:                sizes.LargeFetchesAtOnce(),
 	}
 	if settings.MaxSessionsGiven {
 		limits.ClientSessions = int(settings.MaxSessions)

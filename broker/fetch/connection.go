@@ -14,7 +14,8 @@ const spareFor = 10 * time.Second
 
 // connection is what the full fetches of one connection leave for the next ones. It is safe for concurrent use.
 type connection struct {
-	ctx context.Context
+	ctx   context.Context
+	turns turns
 
 	mu sync.Mutex
 	// spare is the set of the last fetch without a session. Such a consumer mostly names the same partitions again. Its
@@ -31,7 +32,7 @@ func (m *Manager) connectionOf(ctx context.Context) *connection {
 	if known {
 		return c.(*connection)
 	}
-	c, known = m.connections.LoadOrStore(ctx, &connection{ctx: ctx})
+	c, known = m.connections.LoadOrStore(ctx, &connection{ctx: ctx, turns: m.turns})
 	if !known {
 		context.AfterFunc(ctx, func() {
 			m.connections.Delete(ctx)
@@ -103,7 +104,7 @@ func (c *connection) dropSpare() {
 	c.spare, c.expiry = nil, nil
 	c.mu.Unlock()
 	if s != nil {
-		s.close()
+		c.turns.startIfLarge(s, s.close)
 	}
 }
 

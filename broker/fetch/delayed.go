@@ -1,10 +1,6 @@
 package fetch
 
-import (
-	"time"
-
-	"github.com/gracchus-mq/gracchus/internal/sys/budget"
-)
+import "time"
 
 // Delayed is a fetch that waits for more records, Kafka's DelayedFetch. It continues when a
 // partition changes, its time is up, or End is called, in the goroutine that causes this. Only one
@@ -16,7 +12,8 @@ type Delayed struct {
 	resume    func() // continues the fetch
 	timer     *time.Timer
 	follower  *delayedFollower // nil unless it has this fetch
-	turns     *budget.Slots    // of light waits, else nil
+	turns     turns
+	light     bool // its response has many more partitions than its set
 
 	extended bool // the fetch waits beyond its MaxWait for tiered storage
 
@@ -37,19 +34,15 @@ func (d *Delayed) Start(deliver func(Response), protect func(func()) func()) {
 		run = protect(run)
 	}
 	d.deliver, d.resume = deliver, run
+	readsAll := d.collector.full // a full response reads every partition
+	size := d.collector.set.size()
 	switch {
-	case d.turns != nil:
-		d.resume = func() { go d.inTurn(run) }
-	case d.collector.full && d.collector.set.size() > fewPartitions:
-		d.resume = func() { go run() } // a full response reads every partition
+	case !d.collector.req.FromBroker && (d.light || readsAll && size > manyPartitions):
+		d.resume = func() { d.turns.start(run) }
+	case d.light, readsAll && size > fewPartitions:
+		d.resume = func() { go run() }
 	}
 	d.collector.req.Wakeups = nil // the caller runs them now, and no later ones
-	run()
-}
-
-func (d *Delayed) inTurn(run func()) {
-	d.turns.Take()
-	defer d.turns.Release()
 	run()
 }
 

@@ -33,6 +33,7 @@ type fakePartition struct {
 	news     int    // reads that said something new
 	batch    int    // records come only in so many at a time; 0 as 1
 	onWatch  func() // runs before a watch begins
+	work     func() // if set, it runs before each read and before a watch ends
 
 	preferred     int32 // the replica that consumers should read from; 0: this one
 	awaitsCommits bool
@@ -49,6 +50,9 @@ type watch struct {
 }
 
 func (p *fakePartition) Read(r replica.ReadRequest) (replica.ReadResult, error) {
+	if p.work != nil {
+		p.work()
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.reads++
@@ -114,6 +118,9 @@ func (p *fakePartition) Watch(w replica.Watcher, token uint32, awaited replica.C
 }
 
 func (p *fakePartition) Unwatch(w replica.Watcher, token uint32) {
+	if p.work != nil {
+		p.work()
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for k := range p.watches {
@@ -193,7 +200,7 @@ func (c *fakeCluster) lookup(k Key, byID bool) (string, partition, error) {
 func (c *fakeCluster) manager(t testing.TB, slots int, edits ...func(*Config)) *Manager {
 	const plenty = 1 << 30
 	cfg := Config{
-		ClientSessions: slots, ClientSessionBytes: plenty, FollowerSessionBytes: plenty, WaitingBytes: plenty, LightWaitBytes: plenty, Cores: 2,
+		ClientSessions: slots, ClientSessionBytes: plenty, FollowerSessionBytes: plenty, WaitingBytes: plenty, LightWaitBytes: plenty, Turns: 2,
 	}
 	for _, edit := range edits {
 		edit(&cfg)

@@ -31,13 +31,11 @@ type lightWaits struct {
 	memory    budget.Memory
 	consumers watchTables
 	followers watchTables
-	turns     *budget.Slots // for the responses that are being made: one record can end thousands of waits
 }
 
-func (l *lightWaits) init(bytes int64, cores int) {
+func (l *lightWaits) init(bytes int64) {
 	l.memory.Limit = bytes
 	l.consumers.awaited, l.followers.awaited = replica.Commits, replica.Appends
-	l.turns = budget.NewSlots(cores)
 }
 
 // begin returns a delayed fetch that does not need the set of c, which has read all its partitions. It returns nil if c
@@ -52,7 +50,7 @@ func (l *lightWaits) begin(c *collector) *Delayed {
 		req.MaxWait = max(req.MaxWait, c.set.pending.Wait)
 	}
 	req.MaxWait = min(req.MaxWait, maxLightWait)
-	d := &Delayed{collector: collector{set: newSet(req.ByID, 0), req: &req}, turns: l.turns}
+	d := &Delayed{collector: collector{set: newSet(req.ByID, 0), req: &req}, light: true}
 
 	tables := &l.consumers
 	if req.Reader.IsFollower() {

@@ -31,11 +31,11 @@ type Config struct {
 	// WaitingBytes is for the sets of fetches without a session. Clients and followers each have this much.
 	WaitingBytes   int64
 	LightWaitBytes int64 // for the fetches that wait although WaitingBytes are used up
-	Cores          int
+	Turns          int   // see the type turns
 }
 
 // Manager serves fetches and keeps their sessions, like Kafka's FetchManager. It is safe for concurrent use, and
-// has no goroutine.
+// needs no stop.
 type Manager struct {
 	lookup      lookup
 	clients     side
@@ -43,6 +43,7 @@ type Manager struct {
 	sessions    sessions
 	connections sync.Map // of *connection, by its context
 	light       lightWaits
+	turns       turns
 	delayed     *delayedFollowers // nil without replicas
 }
 
@@ -67,15 +68,16 @@ func New(cfg Config, replicas *replica.Replicas) (*Manager, error) {
 }
 
 func newManager(cfg Config, lookup lookup) (*Manager, error) {
-	if cfg.ClientSessions < 0 || cfg.Cores < 1 {
+	if cfg.ClientSessions < 0 || cfg.Turns < 1 {
 		return nil, fmt.Errorf("fetch: the limits are not valid: %+v", cfg)
 	}
-	m := &Manager{lookup: lookup}
+	m := &Manager{lookup: lookup, turns: turns{budget.NewSlots(cfg.Turns)}}
+	m.sessions.turns = m.turns
 	m.clients.sessions.init(cfg.ClientSessions, cfg.ClientSessionBytes)
 	m.followers.sessions.init(AnySessions, cfg.FollowerSessionBytes)
 	m.clients.waiting.Limit = cfg.WaitingBytes
 	m.followers.waiting.Limit = cfg.WaitingBytes
-	m.light.init(cfg.LightWaitBytes, cfg.Cores)
+	m.light.init(cfg.LightWaitBytes)
 	return m, nil
 }
 
@@ -144,6 +146,7 @@ func (m *Manager) incremental(ctx context.Context, req *Request) (Response, *Del
 
 // delay prepares a fetch for its wait.
 func (m *Manager) delay(d *Delayed) *Delayed {
+	d.turns = m.turns
 	if m.delayed != nil && d.collector.req.FromBroker {
 		m.delayed.add(d)
 	}

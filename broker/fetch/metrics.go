@@ -22,6 +22,6 @@ func (m *Manager) Budgets() []budget.Usage {
 		m.clients.waiting.Usage("client_waiting_fetches"),
 		m.followers.waiting.Usage("follower_waiting_fetches"),
 		m.light.memory.Usage("light_fetch_waits"),
-		m.light.turns.Usage("light_fetch_responses"),
+		m.turns.Usage("large_fetch_responses"),
 	}
 }

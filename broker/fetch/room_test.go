@@ -372,7 +372,7 @@ func TestNoSlots(t *testing.T) {
 	if got := fetch(m, t.Context(), request(0, InitialEpoch, all("t", 1, 0)...)); got.SessionID != 0 || len(got.Results) != 1 {
 		t.Errorf("got %+v, want one result without a session", got)
 	}
-	if _, err := newManager(Config{ClientSessions: -1, Cores: 1}, c.lookup); err == nil {
+	if _, err := newManager(Config{ClientSessions: -1, Turns: 1}, c.lookup); err == nil {
 		t.Error("a negative number of slots was accepted")
 	}
 }

@@ -12,7 +12,8 @@ import (
 
 // sessions finds the sessions by their id, without a lock. It is safe for concurrent use.
 type sessions struct {
-	byID sync.Map // of *session
+	byID  sync.Map // of *session
+	turns turns
 }
 
 // session is a fetch session. Its set belongs to the fetch that has set busy. mu may be taken while the room's lock is held.
@@ -179,6 +180,14 @@ func (s *session) end() {
 // free runs once, when the session has ended and no fetch uses it.
 func (s *session) free() {
 	s.unbind()
+	if s.follower || s.connection.Err() == nil { // a client that is still there may need the room for its next session
+		s.remove()
+		return
+	}
+	s.all.turns.startIfLarge(s.set, s.remove)
+}
+
+func (s *session) remove() {
 	s.room.leave(s)
 	s.all.byID.Delete(s.id)
 	s.set.close()

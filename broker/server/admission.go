@@ -10,12 +10,12 @@ import (
 // of the connection uses it.
 type admission struct {
 	budgets  *budgets
-	lane     *lane // nil on an Internal listener
-	turn     *turn // nil unless a fetch has one
-	reserved int64 // bytes taken by Reserve
-	promised int32 // bytes from ResponseRoom
-	hasSlot  bool  // the request has a slot of the lane
-	making   bool  // its response counts as being made
+	lane     *lane  // nil on an Internal listener
+	turn     func() // ends the turn of a fetch; nil unless it has one
+	reserved int64  // bytes taken by Reserve
+	promised int32  // bytes from ResponseRoom
+	hasSlot  bool   // the request has a slot of the lane
+	making   bool   // its response counts as being made
 
 	fetchesAhead bool // the client has once sent a fetch before it had the response to its last one
 }
@@ -61,7 +61,7 @@ func (a *admission) awaitTurn(c *conn, route *Route, size int) (err error) {
 
 func (a *admission) endTurn() {
 	if a.turn != nil {
-		a.turn.end()
+		a.turn()
 		a.turn = nil
 	}
 }

@@ -1,17 +1,13 @@
 package server
 
 import (
-	"time"
-
 	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-const (
-	// largeFetchBytes is the size of a fetch that names 130 to 250 partitions, depending on its version.
-	largeFetchBytes = 4 << 10
-	// longestTurn is how long a fetch may keep its turn. A longer one probably waits for a disk, and needs no processor.
-	longestTurn = 20 * time.Millisecond
-)
+// largeFetchBytes is the size of a fetch that names 130 to 250 partitions, depending on its version.
+const largeFetchBytes = 4 << 10
 
 // fetchQueues has the queues of the clients' fetches that could take all processors. Such fetches take turns. Otherwise they would
 // delay every other goroutine, until the broker misses its probes. There are two queues, so that consumers never wait
@@ -41,35 +37,20 @@ func (q *fetchQueues) queueFor(c *conn, size int) *turnQueue {
 	return nil
 }
 
-// turnQueue lets a few fetches run at a time, each for at most longestTurn. It is safe for concurrent use.
+// turnQueue lets a few fetches run at a time, each for at most budget.LongestTurn. It is safe for concurrent use.
 type turnQueue struct {
 	turns chan struct{} // has an element for each fetch that has its turn
 	waits sysbudget.Shortages
 }
 
-// turn is the turn of one fetch.
-type turn struct {
-	queue *turnQueue
-	timer *time.Timer // ends the turn
-}
-
 // await waits for a turn. The caller ends it.
-func (q *turnQueue) await(c *conn) (*turn, error) {
+func (q *turnQueue) await(c *conn) (end func(), err error) {
 	if err := c.acquire(q.turns, &q.waits); err != nil {
 		return nil, err
 	}
-	return &turn{queue: q, timer: time.AfterFunc(longestTurn, q.free)}, nil
+	return async.AtLatest(sysbudget.LongestTurn, func() { <-q.turns }), nil
 }
-
-func (q *turnQueue) free() { <-q.turns }
 
 func (q *turnQueue) usage(name string) sysbudget.Usage {
 	return q.waits.Usage(name, int64(cap(q.turns)), int64(len(q.turns)))
-}
-
-// end ends the turn, unless its time is over already.
-func (t *turn) end() {
-	if t.timer.Stop() {
-		t.queue.free()
-	}
 }

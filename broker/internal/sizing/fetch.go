@@ -16,9 +16,6 @@ func (m Machine) WaitingFetchBytes() int64 { return max(m.HeapBytes/16, minFetch
 // LightWaitBytes is the memory for the fetches that wait although WaitingFetchBytes are used up.
 func (m Machine) LightWaitBytes() int64 { return m.WaitingFetchBytes() / 4 }
 
-// LightResponsesAtOnce is how many responses to light waits are made at the same time. They only compute.
-func (m Machine) LightResponsesAtOnce() int { return m.Cores }
-
 // OldFetchesAtOnce is how many fetches without max_bytes are handled at the same time. Only clients before Kafka 0.10.1 send
 // them, and each can take as much memory as fetch.max.bytes.
 const OldFetchesAtOnce = 12
@@ -26,14 +23,17 @@ const OldFetchesAtOnce = 12
 // FetchWorkBytes is the memory for large fetches while their handlers run. Clients and followers each have this much.
 func (m Machine) FetchWorkBytes() int64 { return max(m.HeapBytes/48, minFetchBytes) }
 
-// LargeFetchesAtOnce is how many fetches of clients that name many partitions run at the same time. The other cores are for
-// their responses, and for producers and brokers.
+// LargeFetchesAtOnce is how many fetches of clients that name many partitions run at the same time. As many responses to
+// such fetches are made after their waits.
 func (m Machine) LargeFetchesAtOnce() int { return max(m.Cores/2, 1) }
 
 // RemoteSearchBytes is the memory for ListOffsets requests that wait for tiered storage.
 func (m Machine) RemoteSearchBytes() int64 { return max(m.HeapBytes/48, minFetchBytes) }
 
-const lightWaitNote = "A further fetch waits lightly: a record ends its wait with an empty response, and comes with the next fetch."
+const (
+	lightWaitNote    = "A further fetch waits lightly: a record ends its wait with an empty response, and comes with the next fetch."
+	largeFetchAdvice = "Let these consumers wait longer (fetch.wait.max.ms) or read fewer partitions each, or give the broker more cores."
+)
 
 var fetchBudgets = []Budget{
 	{
@@ -67,12 +67,6 @@ var fetchBudgets = []Budget{
 		Advice:   "Give the broker more memory, or spread the consumers over more brokers.",
 	},
 	{
-		Name: "light_fetch_responses", What: "responses to light waits that are made at a time", Unit: Count,
-		Follows: "the cores", Value: asInt64(Machine.LightResponsesAtOnce), Waits: true, HarmlessFor: burst,
-		WhenFull: "Consumers that wait lightly get their records later.",
-		Advice:   "Give the broker more cores, or more memory so that fewer consumers wait lightly.",
-	},
-	{
 		Name: "fetch_work", What: "memory to read fetches of more than 32 partitions",
 		Follows: "1/48 of the heap, at least 16 MiB; as much again for followers", Value: Machine.FetchWorkBytes, HarmlessFor: burst,
 		WhenFull: "A further fetch shares the memory of other large requests, and may wait for it.",
@@ -89,7 +83,13 @@ var fetchBudgets = []Budget{
 		Name: "large_fetches", What: "fetches of clients above 4 KiB, or 130 to 250 partitions, that run at a time", Unit: Count,
 		Follows: "half of the cores", Value: asInt64(Machine.LargeFetchesAtOnce), Waits: true, HarmlessFor: burst,
 		WhenFull: "Consumers of many partitions without a fetch session get their records later. After 20 ms, a fetch no longer counts.",
-		Advice:   "Let these consumers wait longer (fetch.wait.max.ms) or read fewer partitions each, or give the broker more cores.",
+		Advice:   largeFetchAdvice,
+	},
+	{
+		Name: "large_fetch_responses", What: "responses to waiting fetches of clients with more than 128 partitions that are made at a time", Unit: Count,
+		Follows: "half of the cores", Value: asInt64(Machine.LargeFetchesAtOnce), Waits: true, HarmlessFor: burst,
+		WhenFull: "Consumers of many partitions without a fetch session get their records later. After 20 ms, a response no longer counts.",
+		Advice:   largeFetchAdvice,
 	},
 	{
 		Name: "remote_searches", What: "memory for ListOffsets requests that wait for tiered storage",

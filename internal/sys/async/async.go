@@ -17,6 +17,16 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	return Wait(ctx, timer.C)
 }
 
+// AtLatest calls f once: after d, or earlier if the caller calls now.
+func AtLatest(d time.Duration, f func()) (now func()) {
+	timer := time.AfterFunc(d, f)
+	return func() {
+		if timer.Stop() {
+			f()
+		}
+	}
+}
+
 // Every calls f at an interval until ctx ends. The first call comes after one interval.
 func Every(ctx context.Context, interval time.Duration, f func(now time.Time)) {
 	ticker := time.NewTicker(interval)

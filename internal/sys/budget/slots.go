@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// LongestTurn is how long work may keep a slot that stands for a processor. Longer work probably waits for a disk.
+const LongestTurn = 20 * time.Millisecond
+
 // Slots limits how many goroutines do something at a time, and counts their waits. They get their slots in order.
 // It is safe for concurrent use.
 type Slots struct {
