@@ -29,6 +29,9 @@ type sideCase struct {
 	n int
 }
 
+// recordBytes returns the size of the measured producer's records.
+func (l sideCase) recordBytes() int { return cmp.Or(l.batch, latencyValue) }
+
 func (s largeSizes) sideCases(subject string) (cases []sideCase) {
 	for _, l := range s.sideLoads() {
 		if l.scrapes && subject == kafka {
@@ -54,6 +57,9 @@ func measureProducers(r *scaleRun) {
 		r.share(subject, names, func() error {
 			c, err := startSideCluster(r.bench, subject)
 			if err != nil {
+				return err
+			}
+			if err := c.measureQuiet(cases); err != nil {
 				return err
 			}
 			for i, next := range cases {
@@ -149,26 +155,32 @@ func (c *sideCluster) leadIn(record int) error {
 	return err
 }
 
-// measureQuiet measures each size of records only once.
-func (c *sideCluster) measureQuiet(record int) (err error) {
-	if c.quiet[record] > 0 {
-		return nil
-	}
-	if err := c.leadIn(record); err != nil {
+// measureQuiet measures each size of records once, before any load. The end of a load would raise the figure, and so the aim.
+func (c *sideCluster) measureQuiet(cases []sideCase) (err error) {
+	if err := c.untilInSync(c.near.name); err != nil {
 		return err
 	}
-	c.quiet[record], err = c.produceFor(c.b.scale.latency, record)
-	return err
+	for _, next := range cases {
+		record := next.recordBytes()
+		if c.quiet[record] > 0 {
+			continue
+		}
+		if err := c.leadIn(record); err != nil {
+			return err
+		}
+		c.quiet[record], err = c.produceFor(c.b.scale.latency, record)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *sideCluster) measure(l sideCase) (Values, error) {
 	if err := c.untilInSync(c.near.name); err != nil {
 		return nil, err
 	}
-	record := cmp.Or(l.batch, latencyValue)
-	if err := c.measureQuiet(record); err != nil {
-		return nil, err
-	}
+	record := l.recordBytes()
 	clients := newSideClients(c.addr())
 	defer clients.stop()
 	finish, err := l.start(c, clients, l.n)
