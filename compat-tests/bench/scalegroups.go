@@ -15,7 +15,9 @@ func groupsCase(groups int) string { return fmt.Sprintf("%s idle groups", counte
 // than everything else that an idle broker does.
 const rareProbes = "gracchus.failover.timeout.ms=5000"
 
-func rareProbesCase(groups int) string { return groupsCase(groups) + ", with a fail-over timeout of 5 s" }
+func rareProbesCase(groups int) string {
+	return groupsCase(groups) + ", with a fail-over timeout of 5 s"
+}
 
 func connectionsCase(s scale) string {
 	return fmt.Sprintf("%s idle connections", counted(s.connections))
