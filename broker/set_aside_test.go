@@ -45,6 +45,22 @@ func (c *tieredCase) failOverToSecond(kept []string) {
 	c.readsFrom(0, slices.Concat(kept, later))
 }
 
+// makeFirstTheController restarts all other brokers.
+func (c *tieredCase) makeFirstTheController() {
+	first, others := c.brokers[0], c.brokers[1:]
+	for _, b := range others {
+		b.terminate()
+	}
+	c.await("broker 1 is the controller", func() bool {
+		_, active := first.broker().parts.controller.Active()
+		return active && len(first.broker().parts.view.Snapshot().Brokers()) == 1
+	})
+	for _, b := range others {
+		b.restart()
+	}
+	c.await("all brokers are back", func() bool { return len(first.broker().parts.view.Snapshot().Brokers()) == len(c.brokers) })
+}
+
 func TestUncleanElectionSetsRecordsAside(t *testing.T) {
 	for _, tiered := range []bool{false, true} {
 		runBeforeTiered(t, 3, func(c *tieredCase) {
@@ -86,6 +102,7 @@ func TestUncleanElectionSetsRecordsAside(t *testing.T) {
 func TestFailoverSetsNothingAside(t *testing.T) {
 	runBeforeTiered(t, 3, func(c *tieredCase) {
 		first, second := c.brokers[0], c.brokers[1]
+		c.makeFirstTheController() // another one would survive it, and remove broker 2 from the ISR
 		createReplicated(c.t, c.kafka, simTopic, "1", 1, 2)
 		kept := c.write("kept", 5)
 		time.Sleep(10 * time.Second) // for the checkpoint
