@@ -59,7 +59,7 @@ type payloadMemory struct {
 func init() { SetDecompressedBytes(LargePayload) }
 
 // SetDecompressors sets how many goroutines of this process decompress at a time. Without a call, there is no limit.
-// Only an init function may call it.
+// No goroutine may decompress during the call.
 func SetDecompressors(n int) { decompressors = budget.NewSlots(n) }
 
 // SetDecompressedBytes sets the memory for all large payloads of this process. Without a call, it is LargePayload.

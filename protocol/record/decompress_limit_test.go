@@ -3,7 +3,6 @@ package record
 import (
 	"errors"
 	"math"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -73,9 +72,11 @@ func TestBoundOfDecompressed(t *testing.T) {
 }
 
 // If many clients send bombs at once, only a few batches are open at a time. The larger they are,
-// the fewer are open. One processor always stays free.
+// the fewer are open. All of them need a processor.
 func TestFewBatchesAreOpenAtOnce(t *testing.T) {
-	processors := max(runtime.GOMAXPROCS(0)-1, 1)
+	const processors = 6
+	defer SetDecompressors(decompressors.Size())
+	SetDecompressors(processors)
 	for name, c := range map[string]struct{ size, most int }{
 		"large":    {mediumPayload + 1, 1},
 		"middling": {smallPayload + 1, min(processors, LargePayload/mediumPayload)},
