@@ -15,7 +15,7 @@ import (
 type committed struct {
 	groups     []committedGroup
 	offsets    []committedOffset
-	partitions []readPartition // each partition once
+	partitions []committedPartition // each partition once
 	indexes    map[protocol.TopicPartition]int
 }
 
@@ -29,8 +29,8 @@ type committedOffset struct {
 	offset    int64
 }
 
-// readPartition is a partition in which a group has an offset.
-type readPartition struct {
+// committedPartition is a partition in which a group has an offset.
+type committedPartition struct {
 	protocol.TopicPartition
 	label   string // its number
 	readers int64  // groups
@@ -60,7 +60,7 @@ func (c *committed) add(tp protocol.TopicPartition, offset int64) {
 	if !known {
 		i = len(c.partitions)
 		c.indexes[tp] = i
-		c.partitions = append(c.partitions, readPartition{TopicPartition: tp, label: strconv.Itoa(int(tp.Partition)), oldest: offset})
+		c.partitions = append(c.partitions, committedPartition{TopicPartition: tp, label: strconv.Itoa(int(tp.Partition)), oldest: offset})
 	}
 	p := &c.partitions[i]
 	p.readers++

@@ -69,7 +69,7 @@ type history map[protocol.TopicPartition]ends
 
 // update remembers the latest ends of partitions, and forgets other partitions. It returns a copy of the ends of each
 // partition, because a scrape uses them while the next one updates the history.
-func (h history) update(partitions []readPartition, latest map[protocol.TopicPartition]answer[int64]) []ends {
+func (h history) update(partitions []committedPartition, latest map[protocol.TopicPartition]answer[int64]) []ends {
 	for tp := range h {
 		if _, ok := latest[tp]; !ok {
 			delete(h, tp)

@@ -9,7 +9,7 @@ import (
 
 // delay returns the delay of one lag whose end has just been reported.
 func (h history) delay(now time.Time, l Lag) time.Duration {
-	partitions := []readPartition{{TopicPartition: l.TopicPartition, oldest: l.Committed}}
+	partitions := []committedPartition{{TopicPartition: l.TopicPartition, oldest: l.Committed}}
 	return h.update(partitions, map[protocol.TopicPartition]answer[int64]{l.TopicPartition: {value: l.End, at: now}})[0].delay(now, l)
 }
 

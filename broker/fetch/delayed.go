@@ -13,7 +13,7 @@ type Delayed struct {
 	timer     *time.Timer
 	follower  *delayedFollower // nil unless it has this fetch
 	turns     turns
-	light     bool // its response has many more partitions than its set
+	light     bool // it is a light wait: its set is empty, but its response names every partition
 
 	extended bool // the fetch waits beyond its MaxWait for tiered storage
 

@@ -31,7 +31,7 @@ type Config struct {
 	// WaitingBytes is for the sets of fetches without a session. Clients and followers each have this much.
 	WaitingBytes   int64
 	LightWaitBytes int64 // for the fetches that wait although WaitingBytes are used up
-	Turns          int   // see the type turns
+	Turns          int   // how many large responses or sets of clients are worked on at a time
 }
 
 // Manager serves fetches and keeps their sessions, like Kafka's FetchManager. It is safe for concurrent use, and

@@ -1,9 +1,8 @@
 package server
 
 import (
-	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
-
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // largeFetchBytes is the size of a fetch that names 130 to 250 partitions, depending on its version.
