@@ -467,9 +467,10 @@ func fourLetters(addr, word string) (string, error) {
 }
 
 func contractFourLetterWords(t *testing.T, addr string, _ *zk.Conn, _ string) {
+	// Apache ZooKeeper 3.8.4 has reported -1 outstanding requests under load.
 	for word, want := range map[string]string{
 		"ruok": `^imok$`,
-		"srvr": `(?s)^Zookeeper version: 3\.\d+\.\d+.*, built on .*\nLatency min/avg/max: \d+/[\d.]+/\d+\nReceived: \d+\nSent: \d+\nConnections: \d+\nOutstanding: \d+\nZxid: 0x[0-9a-f]+\nMode: \w+\nNode count: \d+\n`,
+		"srvr": `(?s)^Zookeeper version: 3\.\d+\.\d+.*, built on .*\nLatency min/avg/max: \d+/[\d.]+/\d+\nReceived: \d+\nSent: \d+\nConnections: \d+\nOutstanding: -?\d+\nZxid: 0x[0-9a-f]+\nMode: \w+\nNode count: \d+\n`,
 		"stat": `(?s)^Zookeeper version: .*\nClients:(\n /[^\n]*\[\d+\]\(queued=\d+,recved=\d+,sent=\d+\))+\n\nLatency min/avg/max: `,
 		"mntr": `(?s)^zk_version\t3\..*\nzk_server_state\t\w+\n.*zk_znode_count\t\d+\n`,
 		"isro": `^rw$`,
