@@ -33,7 +33,7 @@ type classicMembership struct {
 
 // newClassicMembership returns a membership without members and generation.
 func newClassicMembership(groupID string, limits *Limits, now time.Time) *classicMembership {
-	return &classicMembership{groupID: groupID, limits: limits, stateMS: now.UnixMilli(), members: newMemberSet()}
+	return &classicMembership{groupID: groupID, limits: limits, stateMS: now.UnixMilli()}
 }
 
 // classic returns the membership for a request that only members of the classic protocol send.

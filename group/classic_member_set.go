@@ -6,7 +6,9 @@ import (
 )
 
 // memberSet holds the members of a classic group with their indexes and their waiting requests. It
-// knows nothing of states and generations.
+// knows nothing of states and generations. The zero value is empty.
+//
+// It frees a map with its last entry. Most groups of an old cluster are empty, and Go never shrinks a map.
 type memberSet struct {
 	list         []*member // in the order in which they joined
 	byID         map[string]*member
@@ -15,10 +17,6 @@ type memberSet struct {
 	leader       string               // the member id of the leader; "" without members
 	awaitingJoin int                  // the number of members whose join waits for the rebalance
 	memory       memorySize           // what the members and the pending member ids take
-}
-
-func newMemberSet() memberSet {
-	return memberSet{byID: map[string]*member{}, static: map[string]*member{}, pending: map[string]time.Time{}}
 }
 
 // sender returns the member that sends a join, or nil if it is new. A static member that has
@@ -49,12 +47,18 @@ func (s *memberSet) update(m *member, f func()) {
 
 // addPending remembers a new member id until the client joins with it.
 func (s *memberSet) addPending(id string, expires time.Time) {
+	if s.pending == nil {
+		s.pending = map[string]time.Time{}
+	}
 	s.pending[id] = expires
 	s.memory += pendingMemberSize(id)
 }
 
 // insert adds a member.
 func (s *memberSet) insert(m *member) {
+	if len(s.list) == 0 {
+		s.byID, s.static = map[string]*member{}, map[string]*member{}
+	}
 	s.memory += m.size()
 	s.list = append(s.list, m)
 	s.byID[m.id] = m
@@ -81,6 +85,9 @@ func (s *memberSet) remove(m *member, fx *effects) {
 		if len(s.list) > 0 {
 			s.leader = s.list[0].id
 		}
+	}
+	if len(s.list) == 0 {
+		s.list, s.byID, s.static = nil, nil, nil
 	}
 }
 
@@ -144,6 +151,9 @@ func (s *memberSet) removePending(id string) bool {
 	if ok {
 		delete(s.pending, id)
 		s.memory -= pendingMemberSize(id)
+	}
+	if len(s.pending) == 0 {
+		s.pending = nil
 	}
 	return ok
 }

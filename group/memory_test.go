@@ -55,6 +55,26 @@ func TestMemorySize(t *testing.T) {
 			}
 			return hosts
 		}},
+		{"groups that have had 100 members", 300, func(hosts []host, n int) []host {
+			for i := range n {
+				g := newGroup(name(i), &limits)
+				var fx effects
+				var leaving []LeavingMember
+				for range 100 {
+					r := JoinRequest{Group: name(i), ProtocolType: "consumer", Protocols: []Protocol{{Name: "range"}}, SessionTimeout: time.Minute, RequireKnownMemberID: true}
+					id := newMemberID(&r)
+					g.join(now, &r, id, respond, &fx)
+					r.MemberID = id
+					g.join(now, &r, "", respond, &fx)
+					leaving = append(leaving, LeavingMember{MemberID: id})
+				}
+				if err := g.leave(now, leaving, &fx); err != nil || g.status().members != 0 {
+					t.Fatalf("leave returned %v, and %d members remain", err, g.status().members)
+				}
+				hosts = append(hosts, newHost(g))
+			}
+			return hosts
+		}},
 		{"members of a group", 3_000, func(hosts []host, n int) []host {
 			g := newGroup("g", &limits)
 			g.limits = &Limits{MaxSize: n}
