@@ -1,8 +1,7 @@
 package server
 
 import (
-	"time"
-
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
@@ -46,7 +45,7 @@ func (a *admission) enter(c *conn, route *Route, b *budgets, size int) error {
 }
 
 // awaitTurn waits for the turn of a client's fetch, if it needs one.
-func (a *admission) awaitTurn(c *conn, route *Route, size int) (err error) {
+func (a *admission) awaitTurn(c *conn, route *Route, size int) error {
 	next, complete := c.frames.nextKey()
 	if complete && next == int16(route.Key) {
 		a.fetchesAhead = true
@@ -55,8 +54,11 @@ func (a *admission) awaitTurn(c *conn, route *Route, size int) (err error) {
 	if queue == nil {
 		return nil
 	}
-	a.turn, err = queue.await(c)
-	return err
+	if err := c.acquire(queue); err != nil {
+		return err
+	}
+	a.turn = async.AtLatest(sysbudget.LongestTurn, queue.Release)
+	return nil
 }
 
 func (a *admission) endTurn() {
@@ -71,34 +73,22 @@ func (a *admission) acquireSlot(c *conn) error {
 	if a.lane.handling == nil {
 		return nil
 	}
-	err := c.acquire(a.lane.handling, &c.srv.slotWaits)
+	err := c.acquire(a.lane.handling)
 	a.hasSlot = err == nil
 	return err
 }
 
-// acquire adds an element to a channel of slots, and counts the wait if there is one.
-func (c *conn) acquire(slots chan<- struct{}, waits *sysbudget.Shortages) error {
-	select {
-	case slots <- struct{}{}:
-		return nil
-	default:
+// acquire waits for a slot until the connection ends, or a drain has no more time.
+func (c *conn) acquire(slots *sysbudget.Slots) error {
+	if !slots.AcquireUntil(c.ctx, c.srv.drainExpired) {
+		return errClosed
 	}
-	c.srv.waiting.Add(1)
-	defer c.srv.waiting.Add(-1)
-	begun := time.Now()
-	defer func() { waits.Waited(time.Since(begun)) }()
-	select {
-	case slots <- struct{}{}:
-		return nil
-	case <-c.srv.drainExpired:
-	case <-c.ctx.Done():
-	}
-	return errClosed
+	return nil
 }
 
 func (a *admission) releaseSlot() {
 	if a.hasSlot {
-		<-a.lane.handling
+		a.lane.handling.Release()
 		a.hasSlot = false
 	}
 }

@@ -1,10 +1,14 @@
 package server
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
+)
 
 // lane has what the requests of one key share. Clients and brokers each have their own.
 type lane struct {
-	handling  chan struct{} // has an element for each request with a slot; nil if there is no limit
+	handling  *sysbudget.Slots // see Route.MaxConcurrent; nil if there is no limit
 	responses *responseBudget
 	sending   atomic.Int64 // the bytes of responses that this key has
 }
@@ -15,7 +19,7 @@ func newLane(route *Route, b *budgets) *lane {
 		l.responses = b.fetchResponses
 	}
 	if route.MaxConcurrent > 0 {
-		l.handling = make(chan struct{}, route.MaxConcurrent)
+		l.handling = sysbudget.NewSlots(route.MaxConcurrent)
 	}
 	return l
 }

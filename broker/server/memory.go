@@ -32,7 +32,7 @@ func (s *Server) Budgets() []sysbudget.Usage {
 		s.unauthenticated.frames.usage("login_packets"),
 		s.oversized.Usage("one_request", s.cfg.MaxWorkBytes, 0), // no request keeps a part of it
 		s.slotUsage(),
-		s.fetchQueues.large.usage("large_fetches"),
+		s.fetchQueues.large.Usage("large_fetches"),
 	}
 	all = append(all, s.pendingHandshakes.usages()...)
 	all = append(all, s.brokerHandshakes.usages()...)
@@ -43,16 +43,22 @@ func (s *Server) Budgets() []sysbudget.Usage {
 // slotUsage returns the largest Route.MaxConcurrent, the most requests that count for one, and the waits for all. These
 // include the waits of fetches whose clients may not read.
 func (s *Server) slotUsage() sysbudget.Usage {
-	limit, used := 0, 0
+	u := s.fetchQueues.unread.Usage("handlers")
+	u.Limit, u.Used = 0, 0
+	for _, slots := range s.handlerSlots() {
+		u.Merge(slots.Usage(u.Name))
+	}
+	return u
+}
+
+// handlerSlots returns the slots of all lanes that have a limit.
+func (s *Server) handlerSlots() (all []*sysbudget.Slots) {
 	for _, r := range s.routes {
-		if r != nil {
-			limit = max(limit, r.MaxConcurrent)
-			used = max(used, len(r.clients.handling), len(r.brokers.handling))
+		if r != nil && r.MaxConcurrent > 0 {
+			all = append(all, r.clients.handling, r.brokers.handling)
 		}
 	}
-	u := s.slotWaits.Usage("handlers", int64(limit), int64(used))
-	u.Add(s.fetchQueues.unread.waits.Usage(u.Name, 0, 0))
-	return u
+	return all
 }
 
 func (b *budgets) usages(of string) []sysbudget.Usage {

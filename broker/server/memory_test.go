@@ -221,7 +221,7 @@ func TestSlots(t *testing.T) {
 		synctest.Wait()
 		write(t, c, frame(protocol.Metadata, 1, 3, "c"))
 		synctest.Wait()
-		if n := len(h.srv.routes.find(int16(protocol.Metadata)).clients.handling); n != 2 {
+		if n := h.srv.routes.find(int16(protocol.Metadata)).clients.handling.Used(); n != 2 {
 			t.Errorf("%d requests are being handled, want 2", n)
 		}
 		if n := entered.Load(); n != 2 {

@@ -184,7 +184,10 @@ func writeMeasures(w *metrics.Writer, all []viewSnapshot) {
 
 // writeQueues writes how many requests and responses wait, and for what.
 func (s *Server) writeQueues(w *metrics.Writer) {
-	waiting := s.waiting.Load()
+	waiting := s.fetchQueues.unread.Waiting() + s.fetchQueues.large.Waiting()
+	for _, slots := range s.handlerSlots() {
+		waiting += slots.Waiting()
+	}
 	for _, b := range []*budgets{&s.clients, &s.brokers} {
 		waiting += b.responses.waiting.Load() + b.fetchResponses.waiting.Load()
 	}

@@ -110,8 +110,6 @@ type Server struct {
 	descriptorLog loglimit.Limit // for connections that wait for a descriptor
 
 	connections atomic.Uint64       // number of connections so far
-	waiting     atomic.Int64        // number of requests that wait for a slot or a turn
-	slotWaits   sysbudget.Shortages // counts the waits for slots, see Route.MaxConcurrent
 	oversized   sysbudget.Shortages // counts the requests above Config.MaxWorkBytes
 	rates       rates
 

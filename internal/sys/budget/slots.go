@@ -2,6 +2,7 @@ package budget
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -13,8 +14,9 @@ const LongestTurn = 20 * time.Millisecond
 type Slots struct {
 	// taken has an element for each slot in use. It is a channel, because the waiters of a semaphore must belong to one
 	// synctest bubble, and the brokers of several bubbles share some slots.
-	taken chan struct{}
-	waits Shortages
+	taken   chan struct{}
+	waiting atomic.Int64
+	waits   Shortages
 }
 
 // NewSlots returns n slots, and at least one.
@@ -22,19 +24,30 @@ func NewSlots(n int) *Slots { return &Slots{taken: make(chan struct{}, max(n, 1)
 
 // Acquire waits for a slot. If ctx ends during the wait, it returns the error of ctx. Otherwise Release must follow.
 func (s *Slots) Acquire(ctx context.Context) error {
+	if !s.AcquireUntil(ctx, nil) {
+		return ctx.Err()
+	}
+	return nil
+}
+
+// AcquireUntil waits for a slot until ctx ends or stop is closed. It reports whether it has one. Then Release must follow.
+func (s *Slots) AcquireUntil(ctx context.Context, stop <-chan struct{}) bool {
 	select {
 	case s.taken <- struct{}{}:
-		return nil
+		return true
 	default:
 	}
+	s.waiting.Add(1)
+	defer s.waiting.Add(-1)
 	began := time.Now()
 	defer func() { s.waits.Waited(time.Since(began)) }()
 	select {
 	case s.taken <- struct{}{}:
-		return nil
+		return true
 	case <-ctx.Done():
-		return ctx.Err()
+	case <-stop:
 	}
+	return false
 }
 
 // Take is Acquire without a context, for slots that are only held for a short time.
@@ -50,6 +63,9 @@ func (s *Slots) Size() int { return cap(s.taken) }
 
 // Used returns how many slots are in use.
 func (s *Slots) Used() int { return len(s.taken) }
+
+// Waiting returns how many goroutines wait for a slot.
+func (s *Slots) Waiting() int64 { return s.waiting.Load() }
 
 // Usage returns the usage of the slots.
 func (s *Slots) Usage(name string) Usage {
