@@ -25,7 +25,9 @@ type largeSizes struct {
 	varied bool
 
 	limit            time.Duration // for a controller, and for a command
-	idle             time.Duration // a multiple of the period of the console's history
+	idle             time.Duration // of brokers with many partitions; a multiple of the period of the console's history
+	groupsRest       time.Duration // after the creation of groups, until the timers of their members have fired
+	groupsIdle       time.Duration // Go collects garbage at least every two minutes, so a shorter time may miss that cost
 	warmUp           time.Duration // replaces that of the scale
 	zooKeeperOptions []string
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -63,7 +64,8 @@ func idleGroups(b *bench, subject string, groups int, settings ...string) (Value
 	if err != nil {
 		return nil, err
 	}
-	return values, c.measureIdle(b, values, b.scale.large.idle)
+	time.Sleep(b.scale.large.groupsRest)
+	return values, c.measureIdle(b, values, b.scale.large.groupsIdle)
 }
 
 // byCoordinator returns the groups of each broker, when the brokers are ready for them.

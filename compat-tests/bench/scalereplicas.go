@@ -65,7 +65,7 @@ func replicateAndCrash(b *bench, subject string, partitions int) (Values, error)
 		return nil, err
 	}
 	values[filesOfReplica] = float64(files) / float64(partitions)
-	if err := c.measureIdle(b, values, b.scale.large.idle/3); err != nil {
+	if err := c.measureIdle(b, values, b.scale.large.idle); err != nil {
 		return nil, err
 	}
 	id, err := controllerOf(c.addr())
