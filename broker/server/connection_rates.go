@@ -34,7 +34,11 @@ func (s *Server) listenerPause(l *Listener) time.Duration {
 	if s.cfg.ConnectionRates == nil || l.Internal {
 		return 0
 	}
-	return s.cfg.ConnectionRates.Accepted(l.Name, s.conns.evictsFor(l))
+	pause := s.cfg.ConnectionRates.Accepted(l.Name, s.conns.evictsFor(l))
+	if pause > 0 {
+		s.logWait(l, "clients have reached max.connection.creation.rate")
+	}
+	return pause
 }
 
 // addressPause counts a connection from an address. If the address has exceeded its limit, it returns the time after which

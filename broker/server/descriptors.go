@@ -42,9 +42,7 @@ func (s *Server) borrowDescriptor(l *Listener) bool {
 	if s.descriptorsOf(l).Borrow() {
 		return true
 	}
-	if s.descriptorLog.Allow() {
-		s.log.Warn("new connections wait, because the broker may not open more files: raise ulimit -n, or LimitNOFILE of the service", "listener", l.Name)
-	}
+	s.logWait(l, "the broker may not open more files: raise ulimit -n, or LimitNOFILE of the service")
 	if s.conns.evictsFor(l) {
 		s.conns.closeIdlest()
 	}

@@ -179,7 +179,14 @@ func (o *overflow) placeAll() (done bool) {
 	for o.waiting.Len() > 0 {
 		e := o.waiting.Front().Value.(*overflowConn)
 		l := e.conn.listener
-		if time.Now().Before(o.resume) || !o.srv.conns.hasRoom(l) || !o.srv.borrowDescriptor(l) {
+		if time.Now().Before(o.resume) {
+			return false
+		}
+		if !o.srv.conns.hasRoom(l) {
+			o.srv.logWait(l, atMaxConnections)
+			return false
+		}
+		if !o.srv.borrowDescriptor(l) {
 			return false
 		}
 		o.resume = time.Now().Add(o.srv.listenerPause(l))

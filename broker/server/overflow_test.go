@@ -91,6 +91,10 @@ func TestBrokersPassTheLimitsOfConnections(t *testing.T) {
 				expect(t, first, 1, large)
 				expectWaiting(t, second, 500*time.Millisecond)
 				h.stop()
+				setting := map[string]string{"all": "max.connections", "listener": "max.connections", "descriptors": "ulimit -n", "rate": "max.connection.creation.rate"}[name]
+				if got := h.logs.String(); !strings.Contains(got, "new connections wait") || !strings.Contains(got, setting) {
+					t.Errorf("the log does not say that connections wait for %s: %s", setting, got)
+				}
 				if d, ok := cfg.Descriptors.(*fewDescriptors); ok && d.lent.Load() != 0 {
 					t.Errorf("%d descriptors are lent after the stop", d.lent.Load())
 				}

@@ -107,7 +107,7 @@ type Server struct {
 	pendingHandshakes pendingHandshakes
 	brokerHandshakes  pendingHandshakes
 
-	descriptorLog loglimit.Limit // for connections that wait for a descriptor
+	waitLog loglimit.Limit // for new connections that wait because of a limit
 
 	connections atomic.Uint64       // number of connections so far
 	oversized   sysbudget.Shortages // counts the requests above Config.MaxWorkBytes
@@ -146,8 +146,8 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 	cfg.setDefaults()
 	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	s := &Server{
-		descriptorLog: loglimit.Limit{Max: 1},
-		cfg:           cfg, log: log, listeners: opened, pool: new(bufferPool),
+		waitLog: loglimit.Limit{Max: 1},
+		cfg:     cfg, log: log, listeners: opened, pool: new(bufferPool),
 		clients: newBudgets(&cfg), brokers: newBudgets(&cfg),
 		unauthenticated: budgets{frames: newFrameBudgets(cfg.LoginBytes), work: newBudget(cfg.LoginBytes)},
 		conns:           newConnSet(cfg.Limits, opened), failures: newFailureLog(log),
@@ -218,7 +218,7 @@ func (s *Server) accept(l *Listener) {
 	}
 	pause, descriptors := time.Duration(0), s.descriptorsOf(l)
 	overflows := s.overflow.takes(l)
-	for overflows || s.conns.waitRoom(l) {
+	for overflows || s.awaitRoom(l) {
 		nc, err := l.Accept()
 		if err != nil {
 			if errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) {
