@@ -69,7 +69,7 @@ func Brokers(bootstrap string, brokers []Broker) []Problem {
 		case errors.As(b.Err, &unknownCA):
 			p.Do = "Put the CA that signed the broker's certificate into the client's trust store."
 		case errors.Is(b.Err, os.ErrDeadlineExceeded) || isTimeout(b.Err) || errors.Is(b.Err, syscall.EHOSTUNREACH) || errors.Is(b.Err, syscall.ENETUNREACH):
-			p.Do = fmt.Sprintf("Open the way to %s in firewalls and routes, or restart broker %d if it hangs.", b.Address, b.ID)
+			p.Do = fmt.Sprintf("Open the way to %s in firewalls and routes. If it is open, look for a limit of connections in the log of broker %d, or restart it if it hangs.", b.Address, b.ID)
 		default:
 			p.Do = fmt.Sprintf("Read the log of broker %d, and compare its listeners with the client's security settings.", b.ID)
 		}

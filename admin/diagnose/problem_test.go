@@ -111,7 +111,7 @@ func TestBrokers(t *testing.T) {
 		"failure unreachable-broker: Broker 2 tells clients to connect to localhost:9093, which is the client's own machine. -> Set advertised.listeners of broker 2 to a name that its clients can reach, such as example.com:9093.",
 		"failure unreachable-broker: Broker 3 does not respond at example.com:9094, the address that clients get for it: dial: connect: connection refused. -> Start broker 3, or correct the port in its advertised.listeners.",
 		"failure unreachable-broker: Broker 4 does not respond at kafka:9092, the address that clients get for it: unable to dial: lookup kafka: no such host. -> Make the name kafka known here, or set advertised.listeners of broker 4 to a name that all clients know.",
-		"failure unreachable-broker: Broker 5 does not respond at 10.0.0.1:9092, the address that clients get for it: i/o timeout. -> Open the way to 10.0.0.1:9092 in firewalls and routes, or restart broker 5 if it hangs.",
+		"failure unreachable-broker: Broker 5 does not respond at 10.0.0.1:9092, the address that clients get for it: i/o timeout. -> Open the way to 10.0.0.1:9092 in firewalls and routes. If it is open, look for a limit of connections in the log of broker 5, or restart it if it hangs.",
 		"failure unreachable-broker: Broker 6 does not respond at 10.0.0.2:9092, the address that clients get for it: EOF. -> Read the log of broker 6, and compare its listeners with the client's security settings.",
 	)
 }

@@ -129,7 +129,7 @@ func (cl *Client) explainFailures(err error) error {
 		return err
 	}
 	address := slices.Min(slices.Collect(maps.Keys(failed)))
-	text := fmt.Sprintf("the cluster names a broker at %s, which cannot be reached from here (%v): it must run, and its advertised.listeners must have an address that works for clients", address, failed[address])
+	text := fmt.Sprintf("the cluster names a broker at %s, which cannot be reached from here (%v): it must run and have room for connections, and its advertised.listeners must have an address that works for clients", address, failed[address])
 	switch z := cl.zooKeeper(); {
 	case z.lost != "":
 		text = fmt.Sprintf("%s. They also keep naming brokers that have stopped, and the one at %s cannot be reached (%v)", z.lost, address, failed[address])

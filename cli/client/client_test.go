@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -144,6 +145,41 @@ func TestServerOfAnotherProtocol(t *testing.T) {
 	}()
 	if err := connect(t, l.Addr().String()); err == nil || !strings.Contains(err.Error(), "does not speak Kafka's protocol") {
 		t.Errorf("an HTTP server: %v", err)
+	}
+}
+
+// A broker at a limit of connections keeps a new one waiting, or closes it.
+func TestBrokerAtALimitOfConnections(t *testing.T) {
+	for limit, want := range map[string]string{"max.connections": "accepts connections, but does not respond", "max.connections.per.ip": "closes connections without a response"} {
+		t.Run(limit, func(t *testing.T) {
+			t.Parallel()
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer l.Close()
+			if limit == "max.connections.per.ip" {
+				go closeAll(l)
+			}
+			cfg, err := client.Load(l.Addr().String(), "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			err = cfg.Explain(t.Context(), l.Addr().String(), io.EOF)
+			if !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), limit) {
+				t.Errorf("the error is %q, want %q and the limit", err, want)
+			}
+		})
+	}
+}
+
+func closeAll(l net.Listener) {
+	for {
+		c, err := l.Accept()
+		if err != nil {
+			return
+		}
+		c.Close()
 	}
 }
 

@@ -84,6 +84,10 @@ func (c *Config) mismatch(l Listener) string {
 	set += " in " + c.settingsOrigin
 	names := slices.Sorted(slices.Values(l.Mechanisms))
 	switch {
+	case l.Silent:
+		return "accepts connections, but does not respond: it hangs, or clients have reached a limit such as max.connections; read its log"
+	case l.Closes:
+		return "closes connections without a response: check the port, and whether this machine has reached max.connections.per.ip"
 	case !l.Kafka && !l.TLS:
 		return "does not speak Kafka's protocol: check the port"
 	case l.TLS && !useTLS:

@@ -4,7 +4,10 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
+	"os"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,6 +20,8 @@ import (
 type Listener struct {
 	Kafka      bool     // it responds to Kafka's requests; false with TLS also if it wants a client's certificate
 	TLS        bool     // it uses TLS
+	Silent     bool     // it accepts connections, but responds neither to a request nor to a TLS handshake
+	Closes     bool     // it closes connections without a response to either
 	Mechanisms []string // the SASL mechanisms; empty if clients do not authenticate, or if Kafka is false
 }
 
@@ -45,7 +50,8 @@ func (c *Config) Probe(ctx context.Context, address string) (Listener, error) {
 	if err != nil {
 		return Listener{}, err
 	}
-	if l, err := ask(conn); err == nil {
+	l, plainErr := ask(conn)
+	if plainErr == nil {
 		return l, nil
 	}
 	if conn, err = c.probeDial(ctx, address); err != nil {
@@ -54,9 +60,10 @@ func (c *Config) Probe(ctx context.Context, address string) (Listener, error) {
 	secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true}) // nothing secret is sent
 	if err := secure.HandshakeContext(ctx); err != nil {
 		conn.Close()
-		return Listener{TLS: isAlert(err)}, nil
+		silent := errors.Is(plainErr, os.ErrDeadlineExceeded) && errors.Is(err, os.ErrDeadlineExceeded)
+		return Listener{TLS: isAlert(err), Silent: silent, Closes: isClosedByPeer(plainErr) && isClosedByPeer(err)}, nil
 	}
-	l, _ := ask(secure) // fails if the broker wants a certificate
+	l, _ = ask(secure) // fails if the broker wants a certificate
 	l.TLS = true
 	return l, nil
 }
@@ -86,6 +93,10 @@ func ask(conn net.Conn) (Listener, error) {
 		l.Mechanisms = resp.(*kmsg.SASLHandshakeResponse).SupportedMechanisms
 	}
 	return l, nil
+}
+
+func isClosedByPeer(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 // isAlert reports whether the other side has sent a TLS alert.
