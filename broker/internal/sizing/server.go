@@ -52,7 +52,7 @@ var serverBudgets = slices.Concat(serverBudgetsOf("client"), serverBudgetsOf("br
 		Advice:   "Find the client in the log, and let it send smaller requests, or give the broker more memory.",
 	},
 	{
-		Name: "overflow_connections", What: "connections above the limits, on which brokers are served and clients wait",
+		Name: "overflow_connections", What: "the connections that wait above the limits",
 		Follows: "1,000, and one for each MiB of the heap above 768 MiB; at most 1/16 of the limit of open files", Unit: Count,
 		Value:    func(m Machine) int64 { return int64(m.OverflowConnections(math.MaxInt32)) },
 		WhenFull: "The connection of the client that has waited longest is closed.",
