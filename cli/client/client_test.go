@@ -150,36 +150,26 @@ func TestServerOfAnotherProtocol(t *testing.T) {
 
 // A broker at a limit of connections keeps a new one waiting, or closes it.
 func TestBrokerAtALimitOfConnections(t *testing.T) {
-	for limit, want := range map[string]string{"max.connections": "accepts connections, but does not respond", "max.connections.per.ip": "closes connections without a response"} {
+	for limit, want := range map[string]string{"max.connections": "does not respond", "max.connections.per.ip": "closes connections"} {
 		t.Run(limit, func(t *testing.T) {
-			t.Parallel()
-			l, err := net.Listen("tcp", "127.0.0.1:0")
+			const places = 20
+			address := startBroker(t, "listeners=PLAINTEXT://127.0.0.1:0", fmt.Sprintf("%s=%d", limit, places))[0]
+			for range 2 * places {
+				c, err := net.Dial("tcp", address)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer c.Close()
+			}
+			cfg, err := client.Load(address, "")
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer l.Close()
-			if limit == "max.connections.per.ip" {
-				go closeAll(l)
-			}
-			cfg, err := client.Load(l.Addr().String(), "")
-			if err != nil {
-				t.Fatal(err)
-			}
-			err = cfg.Explain(t.Context(), l.Addr().String(), io.EOF)
+			err = cfg.Explain(t.Context(), address, io.EOF)
 			if !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), limit) {
 				t.Errorf("the error is %q, want %q and the limit", err, want)
 			}
 		})
-	}
-}
-
-func closeAll(l net.Listener) {
-	for {
-		c, err := l.Accept()
-		if err != nil {
-			return
-		}
-		c.Close()
 	}
 }
 

@@ -20,8 +20,8 @@ import (
 type Listener struct {
 	Kafka      bool     // it responds to Kafka's requests; false with TLS also if it wants a client's certificate
 	TLS        bool     // it uses TLS
-	Silent     bool     // it accepts connections, but responds neither to a request nor to a TLS handshake
-	Closes     bool     // it closes connections without a response to either
+	Silent     bool     // it keeps a request waiting, and does not respond to a TLS handshake either
+	Closes     bool     // the same, but it closes the connection of the request
 	Mechanisms []string // the SASL mechanisms; empty if clients do not authenticate, or if Kafka is false
 }
 
@@ -60,8 +60,10 @@ func (c *Config) Probe(ctx context.Context, address string) (Listener, error) {
 	secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true}) // nothing secret is sent
 	if err := secure.HandshakeContext(ctx); err != nil {
 		conn.Close()
-		silent := errors.Is(plainErr, os.ErrDeadlineExceeded) && errors.Is(err, os.ErrDeadlineExceeded)
-		return Listener{TLS: isAlert(err), Silent: silent, Closes: isClosedByPeer(plainErr) && isClosedByPeer(err)}, nil
+		if isAlert(err) || errors.As(err, new(tls.RecordHeaderError)) { // it has responded
+			return Listener{TLS: isAlert(err)}, nil
+		}
+		return Listener{Silent: errors.Is(plainErr, os.ErrDeadlineExceeded), Closes: isClosedByPeer(plainErr)}, nil
 	}
 	l, _ = ask(secure) // fails if the broker wants a certificate
 	l.TLS = true
