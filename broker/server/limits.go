@@ -85,23 +85,6 @@ func (s *connSet) setLimits(l Limits) {
 	s.room.Broadcast()
 }
 
-const atMaxConnections = "clients have reached max.connections"
-
-// awaitRoom is connSet.waitRoom with a line in the log.
-func (s *Server) awaitRoom(l *Listener) bool {
-	if !l.Internal && !s.conns.hasRoom(l) {
-		s.logWait(l, atMaxConnections)
-	}
-	return s.conns.waitRoom(l)
-}
-
-// logWait logs why new connections to a listener wait, unless it has just done so.
-func (s *Server) logWait(l *Listener, reason string) {
-	if s.waitLog.Allow() {
-		s.log.Warn("new connections wait, because "+reason, "listener", l.Name)
-	}
-}
-
 // waitRoom waits until the listener may accept another connection. It returns false if the set is
 // closed, or the listener was removed.
 func (s *connSet) waitRoom(l *Listener) bool {

@@ -182,8 +182,7 @@ func (o *overflow) placeAll() (done bool) {
 		if time.Now().Before(o.resume) {
 			return false
 		}
-		if !o.srv.conns.hasRoom(l) {
-			o.srv.logWait(l, atMaxConnections)
+		if full := o.srv.logIfFull(l); full {
 			return false
 		}
 		if !o.srv.borrowDescriptor(l) {

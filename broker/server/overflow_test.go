@@ -58,6 +58,7 @@ func TestBrokersPassTheLimitsOfConnections(t *testing.T) {
 	probe := new(kmsg.ApiVersionsRequest)
 	probe.SetVersion(protocol.ProbeVersion)
 	ofBrokers := [][]byte{ofFollower, frame(protocol.LeaderAndIsr, 1, 1, "x"), protocol.EncodeRequest(nil, 1, protocol.ProbeClientID, probe)}
+	settings := map[string]string{"all": "max.connections", "listener": "max.connections", "descriptors": "ulimit -n", "rate": "max.connection.creation.rate"}
 	for name, limit := range map[string]func(*Config){
 		"all":         func(cfg *Config) { cfg.Limits.MaxConnections = 11 },
 		"listener":    func(cfg *Config) { cfg.Limits.MaxPerListener = map[string]int{"PLAINTEXT": 11} },
@@ -91,7 +92,7 @@ func TestBrokersPassTheLimitsOfConnections(t *testing.T) {
 				expect(t, first, 1, large)
 				expectWaiting(t, second, 500*time.Millisecond)
 				h.stop()
-				setting := map[string]string{"all": "max.connections", "listener": "max.connections", "descriptors": "ulimit -n", "rate": "max.connection.creation.rate"}[name]
+				setting := settings[name]
 				if got := h.logs.String(); !strings.Contains(got, "new connections wait") || !strings.Contains(got, setting) {
 					t.Errorf("the log does not say that connections wait for %s: %s", setting, got)
 				}

@@ -1,0 +1,24 @@
+package server
+
+// awaitRoom waits until the listener may accept another connection. It returns false if the server stops, or the listener
+// was removed.
+func (s *Server) awaitRoom(l *Listener) bool {
+	s.logIfFull(l)
+	return s.conns.waitRoom(l)
+}
+
+// logIfFull reports whether max.connections keeps new connections to a listener waiting, and then logs that.
+func (s *Server) logIfFull(l *Listener) (full bool) {
+	if l.Internal || s.conns.hasRoom(l) {
+		return false
+	}
+	s.logWait(l, "clients have reached max.connections")
+	return true
+}
+
+// logWait logs why new connections to a listener wait, unless it has just done so.
+func (s *Server) logWait(l *Listener, reason string) {
+	if s.waitLog.Allow() {
+		s.log.Warn("new connections wait, because "+reason, "listener", l.Name)
+	}
+}
