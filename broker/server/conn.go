@@ -11,11 +11,11 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -520,14 +520,9 @@ func (c *conn) report(err error) {
 	case errors.As(err, &crash):
 		log.Error("connection closed: handler failed", "api", c.request.Header.Key.String(), "version", c.request.Header.Version,
 			"panic", fmt.Sprint(crash.value), "stack", string(crash.stack))
-	case errors.Is(err, net.ErrClosed), errors.Is(err, io.ErrClosedPipe), errors.Is(err, io.ErrUnexpectedEOF), isDisconnect(err):
+	case errors.Is(err, net.ErrClosed), errors.Is(err, io.ErrClosedPipe), errors.Is(err, io.ErrUnexpectedEOF), nowait.IsDisconnect(err):
 		log.Debug("connection ended", "reason", err)
 	default:
 		c.failed("connection closed", err.Error(), "api", c.request.Header.Key.String(), "version", c.request.Header.Version)
 	}
-}
-
-// isDisconnect reports whether the error only means that the peer has disconnected.
-func isDisconnect(err error) bool {
-	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

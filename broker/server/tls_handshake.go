@@ -139,7 +139,7 @@ func explain(err error) string {
 			return "the client does not accept the broker's certificate (" + text + ")" + trust
 		}
 		return "the client has ended it (" + text + ")"
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), isDisconnect(err):
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), nowait.IsDisconnect(err):
 		return "the client has closed the connection; it may not accept the broker's certificate"
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return "the broker stops"

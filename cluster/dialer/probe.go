@@ -7,11 +7,11 @@ import (
 	"io"
 	"net"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 	"github.com/gracchus-mq/gracchus/security/authn"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
@@ -21,7 +21,7 @@ type Listener struct {
 	Kafka      bool     // it responds to Kafka's requests; false with TLS also if it wants a client's certificate
 	TLS        bool     // it uses TLS
 	Silent     bool     // it keeps a request waiting, and does not respond to a TLS handshake either
-	Closes     bool     // the same, but it closes the connection of the request
+	Closes     bool     // it closes the connection of a request, and does not respond to a TLS handshake either
 	Mechanisms []string // the SASL mechanisms; empty if clients do not authenticate, or if Kafka is false
 }
 
@@ -63,7 +63,10 @@ func (c *Config) Probe(ctx context.Context, address string) (Listener, error) {
 		if isAlert(err) || errors.As(err, new(tls.RecordHeaderError)) { // it has responded
 			return Listener{TLS: isAlert(err)}, nil
 		}
-		return Listener{Silent: errors.Is(plainErr, os.ErrDeadlineExceeded), Closes: isClosedByPeer(plainErr)}, nil
+		return Listener{
+			Silent: errors.Is(plainErr, os.ErrDeadlineExceeded),
+			Closes: errors.Is(plainErr, io.EOF) || nowait.IsDisconnect(plainErr),
+		}, nil
 	}
 	l, _ = ask(secure) // fails if the broker wants a certificate
 	l.TLS = true
@@ -95,10 +98,6 @@ func ask(conn net.Conn) (Listener, error) {
 		l.Mechanisms = resp.(*kmsg.SASLHandshakeResponse).SupportedMechanisms
 	}
 	return l, nil
-}
-
-func isClosedByPeer(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 // isAlert reports whether the other side has sent a TLS alert.
