@@ -102,7 +102,7 @@ func (t *Trim) check(ctx context.Context, cl *kgo.Client) error {
 	if strings.EqualFold(settings[relayconfig.Enable].Text(), "true") {
 		return fmt.Errorf("topic %s is a relay topic, and only the brokers delete its records", t.Topic)
 	}
-	if mirrorconfig.IsCopy(settings[mirrorconfig.TopicState].Text()) {
+	if mirrorconfig.State(settings[mirrorconfig.TopicState].Text()).IsCopy() {
 		return fmt.Errorf("topic %s follows the mirror %s; trim it at the source", t.Topic, settings[mirrorconfig.TopicMirror].Text())
 	}
 	return CheckNotLostRelay(ctx, cl, t.Topic)

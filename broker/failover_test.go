@@ -138,7 +138,7 @@ func (s *simulation) allAreMembers() bool {
 			return true
 		}
 		status := b.parts.failover.Status()
-		return status.Fenced() != nil || len(status.Membership.Active()) != len(s.brokers) || b.parts.failover.Unconfirmed()
+		return status.NotServing() != nil || len(status.Membership.Active()) != len(s.brokers) || b.parts.failover.Unconfirmed()
 	})
 }
 

@@ -51,7 +51,7 @@ func (s *site) followAgain(want string) []mirrors.Fork {
 	s.must(err)
 	got := "none"
 	for _, f := range forks {
-		got = fmt.Sprintf("%d to %d: %s", f.Offset, f.End, cmp.Or(f.Refusal, "can be cut"))
+		got = fmt.Sprintf("%d to %d: %s", f.Offset, f.End, cmp.Or(f.Refusal, "can be truncated"))
 	}
 	if !strings.HasPrefix(got, want) {
 		s.Fatalf("the fork is %q, want %q", got, want)
@@ -59,15 +59,15 @@ func (s *site) followAgain(want string) []mirrors.Fork {
 	return forks
 }
 
-func (s *site) finishCut() {
+func (s *site) finishTruncation() {
 	s.Helper()
-	s.must(s.follower().FinishCut(s.Context(), []string{"t"}))
+	s.must(s.follower().FinishTruncation(s.Context(), []string{"t"}))
 }
 
 func (s *site) discard(forks []mirrors.Fork) {
 	s.Helper()
-	s.must(s.follower().BeginCut(s.Context(), forks))
-	s.finishCut()
+	s.must(s.follower().BeginTruncation(s.Context(), forks))
+	s.finishTruncation()
 }
 
 func (s *site) expectCopyOf(other *site) {
@@ -143,7 +143,7 @@ func TestMirrorGoesBackAndForthWithFences(t *testing.T) {
 func TestMirrorFenceIsRemoved(t *testing.T) {
 	withSites(t, nil, func(t *testing.T, source, target *site) {
 		createTopic(t, source.client, "t2", 1, nil)
-		source.must(admin.TopicResource("t2").Alter(t.Context(), source.client, []admin.Property{{Name: mirrorconfig.TopicState, Value: mirrorconfig.Fenced}}, nil))
+		source.must(admin.TopicResource("t2").Alter(t.Context(), source.client, []admin.Property{{Name: mirrorconfig.TopicState, Value: string(mirrorconfig.Fenced)}}, nil))
 		idempotent := func() *record.Builder { return record.NewBuilder().SetProducer(77, 0, 0) }
 		_, err := source.send(idempotent(), "a")
 		source.must(err)
@@ -173,7 +173,7 @@ func TestMirrorFenceIsRemoved(t *testing.T) {
 		target.failsWith(s.Verify(t.Context(), before), "t-0: broker 1 of the source does not obey the fence")
 		source.write("b")
 
-		target.must(target.set(mirrorconfig.TopicState, mirrorconfig.Fenced))
+		target.must(target.set(mirrorconfig.TopicState, string(mirrorconfig.Fenced)))
 		target.must(admin.TopicResource("t").Alter(t.Context(), target.client, nil, []string{mirrorconfig.TopicState}))
 		if state := target.mirror().Topics[0].State; state != mirrorconfig.Promoted {
 			t.Errorf("a promoted topic is %q after its fence", state)
@@ -208,23 +208,23 @@ func TestMirrorDiscardsBehindTheFork(t *testing.T) {
 		_, err = old.admin.AlterShareGroupOffsets(t.Context(), "workers", offsetOfT(2))
 		old.must(err)
 		old.turnTo(next)
-		old.followAgain("1 to 3: can be cut")
+		old.followAgain("1 to 3: can be truncated")
 		old.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
 		if rounds(); old.log().LastStableOffset() != 4 {
 			t.Fatal("a read_committed consumer cannot save the records")
 		}
-		forks := old.followAgain("1 to 4: can be cut")
+		forks := old.followAgain("1 to 4: can be truncated")
 
 		member := old.host.client(t, kgo.SeedBrokers(old.address), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 		rounds()
-		err = old.follower().BeginCut(t.Context(), forks)
+		err = old.follower().BeginTruncation(t.Context(), forks)
 		member.Close()
 		old.failsWith(err, "has members")
-		old.failsWith(old.set(mirrorconfig.TopicState, mirrorconfig.Discarding), "instead of partition:offset")
+		old.failsWith(old.set(mirrorconfig.TopicState, string(mirrorconfig.Discarding)), "instead of partition:offset")
 		old.expect(mirrorstatus.Diverged, 0, 4)
 
 		leadership, _ := old.broker.parts.replicas.Leading(old.log().Partition())
-		old.must(old.follower().BeginCut(t.Context(), forks))
+		old.must(old.follower().BeginTruncation(t.Context(), forks))
 		rounds()
 		if _, err := leadership.Log(); err == nil {
 			t.Error("the log has shrunk within a leadership")
@@ -234,7 +234,7 @@ func TestMirrorDiscardsBehindTheFork(t *testing.T) {
 		old.expect(mirrorstatus.Discarded, 0, 1)
 		_, err = old.switcher().AwaitComplete(t.Context(), 0, time.Minute)
 		old.failsWith(err, "it is discarding")
-		old.failsWith(old.set(mirrorconfig.TopicState, mirrorconfig.Following), "Only a mirror sets")
+		old.failsWith(old.set(mirrorconfig.TopicState, string(mirrorconfig.Following)), "Only a mirror sets")
 		expectGroupsAtFork := func() {
 			t.Helper()
 			for _, g := range []admin.Group{{Name: "g"}, {Name: "workers", Type: admin.ShareGroup}} {
@@ -245,10 +245,10 @@ func TestMirrorDiscardsBehindTheFork(t *testing.T) {
 		}
 		expectGroupsAtFork() // a fail-over could come now
 		old.commit(3)
-		old.finishCut()
+		old.finishTruncation()
 		old.expectCopyOf(next)
 		expectGroupsAtFork()
-		old.failsWith(old.follower().BeginCut(t.Context(), forks), "not diverged")
+		old.failsWith(old.follower().BeginTruncation(t.Context(), forks), "not diverged")
 	})
 }
 
@@ -259,7 +259,7 @@ func TestMirrorFollowsAgainAfterDrills(t *testing.T) {
 			target.failOver()
 			target.write("drill")
 			source.write("real")
-			target.discard(target.followAgain(fmt.Sprintf("%d to %d: can be cut", end, end+1)))
+			target.discard(target.followAgain(fmt.Sprintf("%d to %d: can be truncated", end, end+1)))
 			target.expectCopyOf(source)
 		}
 	})
@@ -277,7 +277,7 @@ func TestMirrorDiscardsOnlyIfTheLogsBecomeEqual(t *testing.T) {
 		rounds()
 		target.followAgain("-1 to 3: the logs differ within one leader epoch")
 		source.continueOn(shorter)
-		target.discard(target.followAgain("1 to 3: can be cut"))
+		target.discard(target.followAgain("1 to 3: can be truncated"))
 		source.write("y")
 		target.expectCopyOf(source)
 
@@ -303,7 +303,7 @@ func TestMirrorKeepsAForkThatTheCleanerMayHavePassed(t *testing.T) {
 		target.follow(source)
 		target.failOver()
 		target.write("k")
-		if target.followAgain("1 to 2: can be cut"); !target.log().Compactor.Paused() {
+		if target.followAgain("1 to 2: can be truncated"); !target.log().Compactor.Paused() {
 			t.Error("the cleaner could pass the fork now")
 		}
 		target.failOver()
@@ -344,7 +344,7 @@ func TestMirrorDiscardsWhatAQueueHasFinished(t *testing.T) {
 	})
 }
 
-// The source goes on in the epoch of the discarded record. So a replica that missed the cut would keep it for good.
+// The source goes on in the epoch of the discarded record. So a replica that missed the truncation would keep it for good.
 func TestMirrorDiscardsOnAllReplicas(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -368,18 +368,18 @@ func TestMirrorDiscardsOnAllReplicas(t *testing.T) {
 		target.follow(source, mirrorconfig.ReplicationFactor, "2")
 		source.continueOn(shorter)
 		rounds()
-		forks := target.followAgain("1 to 2: can be cut")
+		forks := target.followAgain("1 to 2: can be truncated")
 
 		away.stop()
 		f := target.follower()
 		f.Discard = true
 		_, _, err := f.Compare(t.Context(), []string{"t"})
 		target.failsWith(err, "broker 2 does not report")
-		target.must(f.BeginCut(t.Context(), forks))
+		target.must(f.BeginTruncation(t.Context(), forks))
 		source.write("x")
-		target.failsWith(f.FinishCut(t.Context(), []string{"t"}), "have not cut their replicas yet: 2")
+		target.failsWith(f.FinishTruncation(t.Context(), []string{"t"}), "have not truncated their replicas yet: 2")
 		away.start()
-		target.finishCut()
+		target.finishTruncation()
 		target.expectCopyOf(source)
 		away.expectCopyOf(source)
 		if files := away.broker.parts.store.Directories.AsideFiles(); len(files) > 0 {

@@ -53,7 +53,7 @@ func TestMetricsSayWhyAMirrorHasStopped(t *testing.T) {
 			t.Error(got)
 		}
 		target.failOver()
-		target.must(target.set(mirrorconfig.TopicState, mirrorconfig.Fenced))
+		target.must(target.set(mirrorconfig.TopicState, string(mirrorconfig.Fenced)))
 		rounds()
 		if got, problems := scrape(), target.mirror().Diagnosis().Problems(); strings.Contains(got, "topic=") || !strings.Contains(got, `_problems{mirror="old"} 0`) || len(problems) > 0 {
 			t.Errorf("a fenced topic has %v and\n%s", problems, got)

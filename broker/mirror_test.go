@@ -76,7 +76,7 @@ func TestOnlyTheMirrorChangesItsTopics(t *testing.T) {
 		added, _ := target.admin.CreatePartitions(t.Context(), 1, "t")
 		refused("more partitions", added.Error(), kerr.PolicyViolation)
 		refused("a copied setting", target.set("cleanup.policy", "compact"), kerr.PolicyViolation)
-		refused("the state", target.set(mirrorconfig.TopicState, mirrorconfig.Promoted), kerr.InvalidConfig)
+		refused("the state", target.set(mirrorconfig.TopicState, string(mirrorconfig.Promoted)), kerr.InvalidConfig)
 		_, err := target.admin.CreateTopic(t.Context(), 1, 1, map[string]*string{mirrorconfig.TopicMirror: new("old")}, "secret")
 		refused("a topic of a client", err, kerr.InvalidConfig)
 		refused("an automatic topic", target.broker.parts.topics.AutoCreate(t.Context(), "t2"), kerr.UnknownTopicOrPartition)
@@ -280,7 +280,7 @@ func TestSwitchEndsWithoutNotifications(t *testing.T) {
 	withSites(t, nil, func(t *testing.T, source, target *site) {
 		target.follow(source)
 		target.must(target.broker.parts.zk.Configs.Update(t.Context(), zkmeta.TopicConfig("t"), func(values map[string]string) error {
-			values[mirrorconfig.TopicState] = mirrorconfig.Stopping
+			values[mirrorconfig.TopicState] = string(mirrorconfig.Stopping)
 			return nil
 		}))
 		time.Sleep(31 * time.Second)

@@ -42,7 +42,7 @@ func (p *parts) startConsole(context.Context) error {
 // consoleConfig returns the configuration of the console.
 func (p *parts) consoleConfig() console.Config {
 	cfg := console.Config{BrokerID: p.id, Version: release.Describe(), Logger: p.logger}
-	cfg.Fenced = func() error { return p.failover.Status().Fenced() }
+	cfg.NotServing = func() error { return p.failover.Status().NotServing() }
 	cfg.Policy = acl.Policy{SuperUsers: p.cfg.Authorizer.SuperUsers, AllowUnlisted: p.cfg.Authorizer.AllowUnlisted}
 	cfg.TopicDefaults = func() []config.Entry { return p.settings.DescribeTopic(nil) }
 	cfg.HasMirrors = func() bool { return len(p.topics.Mirrors()) > 0 }

@@ -55,7 +55,7 @@ func (p *parts) yieldsElection() string {
 
 // handOverLeaderships runs before any component stops.
 func (p *parts) handOverLeaderships(ctx context.Context) error {
-	if p.failover.Status().Fenced() != nil {
+	if p.failover.Status().NotServing() != nil {
 		return nil // other brokers have them, and no client is connected
 	}
 	s := shutdown.Controlled{

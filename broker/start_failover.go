@@ -3,7 +3,7 @@ package broker
 import (
 	"context"
 
-	"github.com/gracchus-mq/gracchus/broker/internal/fence"
+	"github.com/gracchus-mq/gracchus/broker/internal/withdraw"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/failover"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -19,13 +19,13 @@ func (p *parts) buildFailover(context.Context) error {
 	p.zookeeper.OnSession(p.failover.OnSession)
 	p.configs.OnBrokerChange(p.failover.OnSettings)
 	p.replicas.Subscribe(func(e replica.RoleEvent) { p.failover.OnRole(e.Partition, e.Epoch) })
-	p.health.Checks = append(p.health.Checks, func() error { return p.failover.Status().Fenced() })
+	p.health.Checks = append(p.health.Checks, func() error { return p.failover.Status().NotServing() })
 	return nil
 }
 
 // startFailover begins to probe the other brokers. This one becomes a member in openForClients.
 func (p *parts) startFailover(context.Context) error {
-	p.failover.Start(&fence.Broker{
+	p.failover.Start(&withdraw.Broker{
 		ID: p.id, Listeners: p.listeners, Server: p.server, Registration: p.registration, Topics: p.zk.Topics, View: p.view, Received: &p.received,
 		Replicas: p.replicas, Logger: p.logger,
 	})

@@ -23,7 +23,7 @@ func (p *parts) addMetrics(context.Context) error {
 		p.store.WriteMetrics(w)
 		p.zk.Session().WriteMetrics(w)
 		p.failover.WriteMetrics(w)
-		if p.failover.Status().Fenced() != nil {
+		if p.failover.Status().NotServing() != nil {
 			return // other brokers have its roles now, and sums over all brokers would count them twice
 		}
 		writeLags := lags.Begin() // other brokers respond meanwhile

@@ -93,7 +93,7 @@ func topicFrom(broker values, overrides map[string]string) *Topic {
 	}
 	t.Mirror, t.MirrorState = overrides[mirrorconfig.TopicMirror], overrides[mirrorconfig.TopicState]
 	t.MirrorCreatedMS, t.MirrorStopped = mirrorconfig.Created(overrides), mirrorconfig.Stopped(overrides)
-	if mirrorconfig.IsCopy(t.MirrorState) {
+	if mirrorconfig.StateOf(overrides).IsCopy() {
 		t.RetentionMS, t.RetentionBytes = -1, -1
 	}
 	for _, policy := range v.list("cleanup.policy") {

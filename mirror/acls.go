@@ -18,15 +18,15 @@ import (
 // aclStepPause lets the other brokers apply one step before the next. They follow literal and prefixed ACLs separately.
 const aclStepPause = time.Second
 
-// aclFollower makes the ACLs of this cluster equal to those of the source. It works on the controller's broker.
-type aclFollower struct {
+// aclSync makes the ACLs of this cluster equal to those of the source. It works on the controller's broker.
+type aclSync struct {
 	cfg    *Config
 	client *source.Client
 	logger *slog.Logger
 }
 
 // follow does one round.
-func (f *aclFollower) follow(ctx context.Context, metadata *source.Metadata, refresh bool) mirrorstatus.ACLs {
+func (f *aclSync) follow(ctx context.Context, metadata *source.Metadata, refresh bool) mirrorstatus.ACLs {
 	plan, err := f.plan(ctx, metadata, refresh)
 	if err == nil {
 		err = cmp.Or(f.apply(ctx, plan), plan.Err)
@@ -38,7 +38,7 @@ func (f *aclFollower) follow(ctx context.Context, metadata *source.Metadata, ref
 }
 
 // plan compares both clusters. All brokers of the source must agree on a change, and in a refresh also on no change.
-func (f *aclFollower) plan(ctx context.Context, metadata *source.Metadata, refresh bool) (*compare.ACLPlan, error) {
+func (f *aclSync) plan(ctx context.Context, metadata *source.Metadata, refresh bool) (*compare.ACLPlan, error) {
 	if f.cfg.ACLs == nil {
 		return nil, source.Stop(mirrorstatus.Conflict, "%v", mirrorconfig.ErrNoAuthorizer)
 	}
@@ -54,7 +54,7 @@ func (f *aclFollower) plan(ctx context.Context, metadata *source.Metadata, refre
 }
 
 // apply takes the steps of a plan, until one fails.
-func (f *aclFollower) apply(ctx context.Context, plan *compare.ACLPlan) (err error) {
+func (f *aclSync) apply(ctx context.Context, plan *compare.ACLPlan) (err error) {
 	for i, step := range plan.Steps() {
 		if i == 0 {
 			err = f.checkWanted(ctx)
@@ -73,7 +73,7 @@ func (f *aclFollower) apply(ctx context.Context, plan *compare.ACLPlan) (err err
 
 // checkWanted returns an error if a switch has ended the copy. It runs after both clusters were read. So no plan has an
 // ACL that was made after that end, such as the fence at the source.
-func (f *aclFollower) checkWanted(ctx context.Context) error {
+func (f *aclSync) checkWanted(ctx context.Context) error {
 	if err := f.cfg.ZooKeeper.Configs.Sync(ctx); err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (f *aclFollower) checkWanted(ctx context.Context) error {
 	return f.cfg.Topics.CheckNotSwitched(ctx, all, f.client.ClusterID) // the command of an earlier release leaves the setting
 }
 
-func (f *aclFollower) take(ctx context.Context, plan *compare.ACLPlan, step compare.ACLStep) (failed error) {
+func (f *aclSync) take(ctx context.Context, plan *compare.ACLPlan, step compare.ACLStep) (failed error) {
 	change, message := f.cfg.ACLs.Create, "added an ACL of the source"
 	if step.Remove {
 		change, message = f.cfg.ACLs.Remove, "removed an ACL that the source does not have"
@@ -105,7 +105,7 @@ func (f *aclFollower) take(ctx context.Context, plan *compare.ACLPlan, step comp
 
 // PreviewACLs returns what a copy of the ACLs would change now. The mirror need not exist.
 func (m *Manager) PreviewACLs(ctx context.Context, mirror string) (p mirrorstatus.ACLPreview) {
-	f := aclFollower{cfg: m.cfg, client: &source.Client{Config: m.cfg.source(mirror, "")}}
+	f := aclSync{cfg: m.cfg, client: &source.Client{Config: m.cfg.source(mirror, "")}}
 	defer f.client.Close()
 	var plan *compare.ACLPlan
 	metadata, err := f.client.Metadata(ctx, []string{})

@@ -36,7 +36,7 @@ func (m *Manager) Candidates(ctx context.Context, mirror string) mirrorstatus.Ca
 	}
 	maps.DeleteFunc(metadata.Topics, func(name string, _ source.Topic) bool {
 		own, exists := here[name]
-		return !exists || own.Settings[mirrorconfig.TopicMirror] == mirror && mirrorconfig.IsCopy(own.Settings[mirrorconfig.TopicState])
+		return !exists || own.Settings[mirrorconfig.TopicMirror] == mirror && mirrorconfig.StateOf(own.Settings).IsCopy()
 	})
 	acls, err := client.ACLs(ctx)
 	if err != nil && !source.StateOf(err).NeedsOperator() { // it needs neither an authorizer nor the right to read them

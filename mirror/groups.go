@@ -22,15 +22,15 @@ const parallelCommits = 64
 
 type offsets = map[protocol.TopicPartition]source.Offset
 
-// groupFollower copies the groups and queues that this broker coordinates. So the brokers' user needs no right to them.
-type groupFollower struct {
+// groupSync copies the groups and queues that this broker coordinates. So the brokers' user needs no right to them.
+type groupSync struct {
 	cfg    *Config
 	client *source.Client
 	memory map[string]*groupMemory
 }
 
 // follow does one round.
-func (f *groupFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, r *mirrorstatus.Round) error {
+func (f *groupSync) follow(ctx context.Context, m *mirrorconfig.Mirror, r *mirrorstatus.Round) error {
 	listed, listErr := f.client.Groups(ctx)
 	listed = slices.DeleteFunc(listed, func(g source.Group) bool { return !m.Groups.Matches(g.Name) })
 	r.GroupsListed = len(listed)
@@ -89,7 +89,7 @@ func namesOf(groups []*groupCopy) (consumers, queues []string) {
 }
 
 // coordinated returns the groups that this broker can serve now.
-func (f *groupFollower) coordinated(listed []source.Group) (groups []*groupCopy) {
+func (f *groupSync) coordinated(listed []source.Group) (groups []*groupCopy) {
 	all, _ := f.cfg.Groups.List() // FetchOffsets fails for those that it lacks
 	here := map[string]group.ListedGroup{}
 	for _, g := range all {
@@ -111,7 +111,7 @@ func (f *groupFollower) coordinated(listed []source.Group) (groups []*groupCopy)
 
 // topicsOf returns the topics of the groups that follow this mirror, and those that it has promoted. Another mirror may have
 // a topic of the same name.
-func (f *groupFollower) topicsOf(ctx context.Context, mirror string, groups map[string]source.GroupOffsets) (following, promoted map[string]bool, _ error) {
+func (f *groupSync) topicsOf(ctx context.Context, mirror string, groups map[string]source.GroupOffsets) (following, promoted map[string]bool, _ error) {
 	read, view := map[string]bool{}, f.cfg.View.Snapshot()
 	for _, g := range groups {
 		for tp := range g.Offsets {

@@ -18,24 +18,24 @@ import (
 
 var endWaits = backoff.Policy{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
-// leader is one leadership of a mirror's partition. It first copies, and then ends the copy or cuts the log.
+// leader is one leadership of a mirror's partition. It first copies, and then ends the copy or truncates the log.
 type leader struct {
 	leadership replica.Leadership
 	ending     atomic.Pointer[ending] // nil before the first attempt
 
 	// Guarded by Manager.mu.
-	copier    *copier.Copier
-	copy      *copier.Partition  // nil if the mirror is not defined, or the topic has not followed in this leadership
-	cancelEnd context.CancelFunc // nil while the topic follows
-	cut       *cut               // nil unless the topic is discarding
+	copier     *copier.Copier
+	copy       *copier.Partition  // nil if the mirror is not defined, or the topic has not followed in this leadership
+	cancelEnd  context.CancelFunc // nil while the topic follows
+	truncation *truncation        // nil unless the topic is discarding
 }
 
 // isOver reports whether the topic has got a state that this leader has left behind. A new one then takes its place.
-func (l *leader) isOver(state string) bool {
-	if l.cut != nil {
-		return state != mirrorconfig.Discarding
+func (l *leader) isOver(state mirrorconfig.State) bool {
+	if l.truncation != nil {
+		return !state.IsDiscarding()
 	}
-	return l.cancelEnd != nil && (state == mirrorconfig.Following || state == mirrorconfig.Discarding)
+	return l.cancelEnd != nil && state.ExpectsSource()
 }
 
 // ending is the result of the attempts to end the copy.
@@ -62,8 +62,8 @@ func (l *leader) close() {
 	if l.cancelEnd != nil {
 		l.cancelEnd()
 	}
-	if l.cut != nil {
-		l.cut.cancel()
+	if l.truncation != nil {
+		l.truncation.cancel()
 	}
 }
 
@@ -94,7 +94,7 @@ func (l *leader) end(ctx context.Context, slots chan struct{}, logger *slog.Logg
 // sync makes the copy durable before the switch. Afterwards nothing would fetch a lost tail again.
 func (l *leader) sync() error {
 	log, err := l.leadership.Log()
-	if err != nil || log.Config().MirrorState != mirrorconfig.Stopping {
+	if err != nil || !log.MirrorState().IsStopping() {
 		return err
 	}
 	return log.Flusher.Sync(log.EndOffset())
@@ -124,13 +124,13 @@ func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
 		s = l.copy.Report()
 	}
 	cfg, p := log.Config(), l.leadership.Partition()
-	_, s.LeaderEpoch = p.Leader() // first, so that a report from before a cut has the old epoch
-	switch {
-	case cfg.MirrorState == mirrorconfig.Discarding:
-		l.cut.describe(&s, log)
-	case cfg.MirrorState == mirrorconfig.Following && l.isOver(cfg.MirrorState):
+	_, s.LeaderEpoch = p.Leader() // first, so that a report from before a truncation has the old epoch
+	switch state := mirrorconfig.State(cfg.MirrorState); {
+	case state.IsDiscarding():
+		l.truncation.describe(&s, log)
+	case state == mirrorconfig.Following && l.isOver(state):
 		s.State, s.Reason = mirrorstatus.Starting, ""
-	case cfg.MirrorState != mirrorconfig.Following:
+	case state != mirrorconfig.Following:
 		s.Stopped = l.stopped(cfg)
 		l.ending.Load().describe(&s, log)
 	}
@@ -152,9 +152,9 @@ func (e *ending) describe(s *mirrorstatus.Partition, log *commitlog.Log) {
 	switch s.Aborted = e.aborted; {
 	case e.err != nil:
 		s.Reason = e.err.Error()
-	case log.Config().MirrorState == mirrorconfig.Fenced:
+	case log.MirrorState() == mirrorconfig.Fenced:
 		s.State, s.SourceEnd = mirrorstatus.Fenced, -1
-	case !mirrorconfig.IsCopy(log.Config().MirrorState):
+	case !log.MirrorState().IsCopy():
 		s.State = mirrorstatus.Promoted
 	case log.HighWatermark() < log.EndOffset():
 		s.Reason = "too few replicas have the last records; start their brokers, or lower min.insync.replicas"

@@ -185,7 +185,7 @@ func (m *Manager) update(tp protocol.TopicPartition) {
 	m.updates.Add(1)
 	leadership, cfg := m.cfg.Replicas.Leading(tp)
 	l := m.leaders[tp.Topic][tp.Partition]
-	if l != nil && (cfg == nil || l.leadership != leadership || l.isOver(cfg.MirrorState)) {
+	if l != nil && (cfg == nil || l.leadership != leadership || l.isOver(mirrorconfig.State(cfg.MirrorState))) {
 		l.close()
 		if delete(m.leaders[tp.Topic], tp.Partition); len(m.leaders[tp.Topic]) == 0 {
 			delete(m.leaders, tp.Topic)
@@ -202,13 +202,13 @@ func (m *Manager) update(tp protocol.TopicPartition) {
 		}
 		m.leaders[tp.Topic][tp.Partition] = l
 	}
-	switch active := m.mirrors[cfg.Mirror]; {
-	case l.cancelEnd != nil, l.cut != nil:
-	case cfg.MirrorState == mirrorconfig.Discarding:
+	switch active, state := m.mirrors[cfg.Mirror], mirrorconfig.State(cfg.MirrorState); {
+	case l.cancelEnd != nil, l.truncation != nil:
+	case state.IsDiscarding():
 		l.follow(nil)
-		l.cut = &cut{leadership: leadership}
-		l.cut.cancel = m.spawn(func(ctx context.Context) { l.cut.prepare(ctx, m.cfg) })
-	case cfg.MirrorState != mirrorconfig.Following:
+		l.truncation = &truncation{leadership: leadership}
+		l.truncation.cancel = m.spawn(func(ctx context.Context) { l.truncation.prepare(ctx, m.cfg) })
+	case state != mirrorconfig.Following:
 		l.close()
 		l.cancelEnd = m.spawn(func(ctx context.Context) { l.end(ctx, m.endSlots, m.cfg.Logger.With("mirror", cfg.Mirror)) })
 	case active == nil:

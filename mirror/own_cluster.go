@@ -63,11 +63,11 @@ func (c *Config) sendTo(broker int32) configreport.Send {
 }
 
 // byState returns those of some topics that ZooKeeper has in a mirror, as one set for each state.
-func (c *Config) byState(ctx context.Context, names []string, mirror string) (map[string]map[string]bool, error) {
+func (c *Config) byState(ctx context.Context, names []string, mirror string) (map[mirrorconfig.State]map[string]bool, error) {
 	configs, err := c.Topics.Configs(ctx, names)
-	found := map[string]map[string]bool{}
+	found := map[mirrorconfig.State]map[string]bool{}
 	for i, entry := range configs {
-		if state := entry.Values[mirrorconfig.TopicState]; entry.Values[mirrorconfig.TopicMirror] == mirror {
+		if state := mirrorconfig.StateOf(entry.Values); entry.Values[mirrorconfig.TopicMirror] == mirror {
 			if found[state] == nil {
 				found[state] = map[string]bool{}
 			}

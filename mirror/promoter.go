@@ -109,16 +109,24 @@ func (p *promoter) step(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	names = slices.AppendSeq(slices.Collect(maps.Keys(byState[mirrorconfig.Stopping])), maps.Keys(byState[mirrorconfig.Discarding]))
-	reports := p.cfg.askLeaders(ctx, names)
+	states := map[string]mirrorconfig.State{}
+	for state, topics := range byState {
+		if state.IsStopping() || state.IsDiscarding() {
+			for name := range topics {
+				states[name] = state
+			}
+		}
+	}
+	reports := p.cfg.askLeaders(ctx, slices.Collect(maps.Keys(states)))
 	var writes errgroup.Group
 	writes.SetLimit(parallelWrites)
-	for _, name := range names {
-		if ready := p.ready(name, reports); ready != nil {
-			writes.Go(func() error { return p.promote(ctx, name, ready) })
+	for name, state := range states {
+		if ready := p.ready(name, reports); ready != nil && state.IsStopping() {
+			writes.Go(func() error { return p.promote(ctx, name, state, ready) })
 			continue
 		}
-		if p.add(name); scan {
+		p.add(name)
+		if scan {
 			writes.Go(func() error { return p.cfg.ZooKeeper.Configs.Notify(ctx, zkmeta.TopicConfig(name)) })
 		}
 	}
@@ -144,14 +152,19 @@ func (p *promoter) ready(name string, reports leaderReports) (all []mirrorstatus
 	return all
 }
 
-func (p *promoter) promote(ctx context.Context, name string, reports []mirrorstatus.Partition) error {
+// promote lets a topic take writes. from is one of the stopping states.
+func (p *promoter) promote(ctx context.Context, name string, from mirrorconfig.State, reports []mirrorstatus.Partition) error {
 	ends, stopped := make([]int64, len(reports)), map[int32]string{}
 	for i, r := range reports {
 		ends[i], stopped[r.Partition] = r.Copied, r.Stopped
 	}
-	err := p.cfg.Topics.ConfigureMirrored(ctx, name, mirrorconfig.Stopping, func(values map[string]string) {
-		values[mirrorconfig.TopicState], values[mirrorconfig.TopicEnds] = mirrorconfig.Promoted, text.Join(ends, " ")
-		mirrorconfig.SetStopped(values, stopped)
+	err := p.cfg.Topics.ConfigureMirrored(ctx, name, from, func(values map[string]string) error {
+		before := mirrorconfig.TopicOf(values)
+		asked := before.WithStopped(stopped)
+		asked.State, asked.Ends = mirrorconfig.Promoted, text.Join(ends, " ")
+		next, _, err := mirrorconfig.Transition(mirrorconfig.Controller, before, asked)
+		next.WriteTo(values)
+		return err
 	})
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", name, err)

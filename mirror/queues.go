@@ -123,7 +123,7 @@ func (g *groupCopy) copySettings(ctx context.Context, mirror string, there map[s
 	for _, c := range configs {
 		if c.Values[mirrorconfig.TopicMirror] != mirror { // the source must not decide on the records of that topic
 			err = fmt.Errorf("it also reads topics outside of the mirror here; give it the source's %s with gracchus group config", changes[0].Name)
-		} else if c.Values[mirrorconfig.TopicState] == mirrorconfig.Promoted {
+		} else if mirrorconfig.StateOf(c.Values) == mirrorconfig.Promoted {
 			return nil
 		}
 	}

@@ -19,7 +19,7 @@ const storedTimeout = 5 * time.Second
 // TopicStatus reports on the partitions of a topic that this broker leads. Of a fenced topic, it reports all replicas here.
 func (m *Manager) TopicStatus(topic string) (list []mirrorstatus.Partition) {
 	for tp := range m.cfg.Replicas.OfTopic(topic) {
-		if m.cfg.Replicas.IsFenced(tp) {
+		if m.cfg.Replicas.IsReadOnly(tp) {
 			list = append(list, mirrorstatus.Partition{Partition: tp.Partition, LeaderEpoch: -1, State: mirrorstatus.Fenced})
 		}
 	}

@@ -42,7 +42,7 @@ func (s *settledTopics) add(compared map[string]compare.Copy, problems []mirrors
 		failed[p.Topic] = true
 	}
 	for name, t := range compared {
-		if !failed[name] && t.Settings[mirrorconfig.TopicMirror] == s.mirror.Name && t.Settings[mirrorconfig.TopicState] == mirrorconfig.Following {
+		if !failed[name] && t.Settings[mirrorconfig.TopicMirror] == s.mirror.Name && mirrorconfig.StateOf(t.Settings) == mirrorconfig.Following {
 			s.queue = append(s.queue, name)
 		}
 	}

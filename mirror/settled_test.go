@@ -25,7 +25,7 @@ func TestSettledTopicsTakeTurns(t *testing.T) {
 		skipped, compared := s.skip(m, there, view.Snapshot()), map[string]compare.Copy{}
 		for name := range there.Topics {
 			if !skipped[name] {
-				compared[name] = compare.Copy{Settings: map[string]string{mirrorconfig.TopicMirror: "old", mirrorconfig.TopicState: mirrorconfig.Following}}
+				compared[name] = compare.Copy{Settings: map[string]string{mirrorconfig.TopicMirror: "old", mirrorconfig.TopicState: string(mirrorconfig.Following)}}
 			}
 		}
 		s.add(compared, []mirrorstatus.Problem{{Topic: "0"}})

@@ -33,9 +33,9 @@ type task struct {
 
 	// Only run uses these.
 	client *source.Client
-	acls   aclFollower
-	topics topicFollower
-	groups groupFollower
+	acls   aclSync
+	topics topicSync
+	groups groupSync
 	logged map[string]bool // the problems of the last round
 }
 
@@ -43,9 +43,9 @@ func newTask(cfg *Config, from source.Config, logger *slog.Logger) *task {
 	client := &source.Client{Config: from}
 	return &task{
 		cfg: cfg, logger: logger, wake: make(chan struct{}, 1), refreshes: make(chan chan mirrorstatus.Round), client: client,
-		acls:   aclFollower{cfg: cfg, client: client, logger: logger},
-		topics: topicFollower{cfg: cfg, client: client, logger: logger},
-		groups: groupFollower{cfg: cfg, client: client, memory: map[string]*groupMemory{}},
+		acls:   aclSync{cfg: cfg, client: client, logger: logger},
+		topics: topicSync{cfg: cfg, client: client, logger: logger},
+		groups: groupSync{cfg: cfg, client: client, memory: map[string]*groupMemory{}},
 	}
 }
 

@@ -26,8 +26,8 @@ const (
 	creationTimeout  = 30 * time.Second
 )
 
-// topicFollower makes the topics of this cluster follow those of the source. It works on the controller's broker.
-type topicFollower struct {
+// topicSync makes the topics of this cluster follow those of the source. It works on the controller's broker.
+type topicSync struct {
 	cfg     *Config
 	client  *source.Client
 	logger  *slog.Logger
@@ -36,7 +36,7 @@ type topicFollower struct {
 }
 
 // follow does one round, and reports whether it has created partitions. A refresh compares all topics, and reads all ends.
-func (f *topicFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata, refresh bool, r *mirrorstatus.Round) (grown bool, _ error) {
+func (f *topicSync) follow(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata, refresh bool, r *mirrorstatus.Round) (grown bool, _ error) {
 	if refresh {
 		f.settled = settledTopics{}
 	}
@@ -59,7 +59,7 @@ func (f *topicFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, meta
 	grown = f.expand(ctx, plan)+f.create(ctx, m, plan) > 0
 	watched := map[string]source.Watched{}
 	for name, t := range here {
-		if t.Settings[mirrorconfig.TopicMirror] == m.Name && (refresh || t.Settings[mirrorconfig.TopicState] == mirrorconfig.Promoted) {
+		if t.Settings[mirrorconfig.TopicMirror] == m.Name && (refresh || mirrorconfig.StateOf(t.Settings) == mirrorconfig.Promoted) {
 			watched[name] = source.Watched{ID: t.ID, Epochs: t.Epochs, Copied: mirrorconfig.Ends(t.Settings)}
 		}
 	}
@@ -70,7 +70,7 @@ func (f *topicFollower) follow(ctx context.Context, m *mirrorconfig.Mirror, meta
 }
 
 // describeSource returns the topics that match, and those that may follow although the pattern has changed.
-func (f *topicFollower) describeSource(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata, skipped map[string]bool) map[string]compare.Original {
+func (f *topicSync) describeSource(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata, skipped map[string]bool) map[string]compare.Original {
 	var names []string
 	view := f.cfg.View.Snapshot()
 	for name, t := range metadata.Topics {
@@ -85,9 +85,12 @@ func (f *topicFollower) describeSource(ctx context.Context, m *mirrorconfig.Mirr
 	return all
 }
 
-func (f *topicFollower) configure(ctx context.Context, plan *compare.Plan) {
+func (f *topicSync) configure(ctx context.Context, plan *compare.Plan) {
 	for name, values := range plan.Configure {
-		err := f.cfg.Topics.ConfigureMirrored(ctx, name, mirrorconfig.Following, func(own map[string]string) { maps.Copy(own, values) })
+		err := f.cfg.Topics.ConfigureMirrored(ctx, name, mirrorconfig.Following, func(own map[string]string) error {
+			maps.Copy(own, values)
+			return nil
+		})
 		if err != nil {
 			plan.Report(name, fmt.Errorf("its settings do not follow: %w", err))
 		}
@@ -95,7 +98,7 @@ func (f *topicFollower) configure(ctx context.Context, plan *compare.Plan) {
 }
 
 // expand returns how many topics have got more partitions.
-func (f *topicFollower) expand(ctx context.Context, plan *compare.Plan) (n int) {
+func (f *topicSync) expand(ctx context.Context, plan *compare.Plan) (n int) {
 	var requests []topics.CreatePartitionsRequest
 	for name, count := range plan.Expand {
 		requests = append(requests, topics.CreatePartitionsRequest{Name: name, Count: count, ForMirror: true})
@@ -112,7 +115,7 @@ func (f *topicFollower) expand(ctx context.Context, plan *compare.Plan) (n int) 
 }
 
 // create returns how many topics it has created.
-func (f *topicFollower) create(ctx context.Context, m *mirrorconfig.Mirror, plan *compare.Plan) (n int) {
+func (f *topicSync) create(ctx context.Context, m *mirrorconfig.Mirror, plan *compare.Plan) (n int) {
 	for step := range slices.Chunk(plan.Create, creationsPerStep) {
 		pattern, err := f.prepareCreation(ctx, m.Name)
 		leftovers, unknown := f.cfg.leftovers(ctx)
@@ -140,7 +143,7 @@ func (f *topicFollower) create(ctx context.Context, m *mirrorconfig.Mirror, plan
 }
 
 // prepareCreation makes the cluster ready for copied batches. It returns the pattern that ZooKeeper has now.
-func (f *topicFollower) prepareCreation(ctx context.Context, mirror string) (none mirrorconfig.Pattern, _ error) {
+func (f *topicSync) prepareCreation(ctx context.Context, mirror string) (none mirrorconfig.Pattern, _ error) {
 	if f.cfg.Features().Levels[feature.Mirror] < 1 {
 		return none, fmt.Errorf("a broker lacks the feature %s; replace or upgrade it", feature.Mirror)
 	}
@@ -155,7 +158,7 @@ func (f *topicFollower) prepareCreation(ctx context.Context, mirror string) (non
 	return m.Topics, err
 }
 
-func (f *topicFollower) moveProducerIDs(ctx context.Context) error {
+func (f *topicSync) moveProducerIDs(ctx context.Context) error {
 	err := producerid.MoveAway(ctx, f.cfg.ZooKeeper, f.cfg.BrokerID)
 	f.moved = err == nil
 	return err

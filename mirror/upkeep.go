@@ -31,7 +31,10 @@ func (m *Manager) upkeep(ctx context.Context, mirror string, c *copier.Copier, l
 			m.cfg.Reload(topic) // a controller may have died after it changed the state, and before it notified the brokers
 		}
 		for topic, partitions := range changes {
-			err := m.cfg.Topics.ConfigureMirrored(ctx, topic, mirrorconfig.Following, func(values map[string]string) { mirrorconfig.SetStopped(values, partitions) })
+			err := m.cfg.Topics.ConfigureMirrored(ctx, topic, mirrorconfig.Following, func(values map[string]string) error {
+				mirrorconfig.TopicOf(values).WithStopped(partitions).WriteTo(values)
+				return nil
+			})
 			if err != nil && ctx.Err() == nil && limit.Allow() {
 				logger.Warn("cannot store which partitions have stopped; it will be tried again", "topic", topic, "err", err)
 			}
@@ -50,11 +53,11 @@ func (m *Manager) unsettled(mirror string) (stopping map[string]bool, changes ma
 			if err != nil {
 				continue
 			}
-			switch cfg := log.Config(); {
+			switch cfg, state := log.Config(), log.MirrorState(); {
 			case cfg.Mirror != mirror:
-			case cfg.MirrorState == mirrorconfig.Stopping, cfg.MirrorState == mirrorconfig.Discarding:
+			case state.IsStopping(), state.IsDiscarding():
 				stopping[topic] = true
-			case cfg.MirrorState == mirrorconfig.Following && l.stopped(cfg) != cfg.MirrorStopped[partition]:
+			case state == mirrorconfig.Following && l.stopped(cfg) != cfg.MirrorStopped[partition]:
 				if changes[topic] == nil {
 					changes[topic] = map[int32]string{}
 				}

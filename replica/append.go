@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -129,6 +130,7 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 		}
 		disk := r.log.Disk()
 		if err := disk.BeginAppend(len(b)); err != nil {
+			err = cmp.Or(p.role.checkWritable(r.log, b), err) // otherwise the producer would wait for room in vain
 			return AppendResult{}, fmt.Errorf("append to %v: %w", p.tp, err)
 		}
 		defer disk.EndAppend(len(b))

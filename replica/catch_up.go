@@ -45,7 +45,7 @@ type backlogs struct {
 // before. If it still lacks committed records, it is not in sync, and no producer waits for it.
 func (f *fetcher) checkLag(c *fetchedPartition, bytes int, behind int64) {
 	switch lacks := c.p.copier.behind.Load() > 0; {
-	case !lacks && c.role.log.Config().MirrorState == mirrorconfig.Following: // no producer waits for a mirror
+	case !lacks && c.role.log.MirrorState() == mirrorconfig.Following: // no producer waits for a mirror
 	case !lacks && behind == 0:
 		f.backlogs.producers.Note()
 		c.p.shared.noteProducer(c.p)

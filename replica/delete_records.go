@@ -55,7 +55,7 @@ func (p *Partition) deleteRecords(offset int64, ledSince int32) (target, lowWate
 	if err := r.checkRequest(p.tp, true, NoEpoch); err != nil {
 		return -1, -1, err
 	}
-	if err := p.role.checkNotCopy(r.log.Config()); err != nil && ledSince == NoEpoch {
+	if err := p.role.checkNotCopy(r.log); err != nil && ledSince == NoEpoch {
 		return -1, -1, err
 	}
 	if !r.log.Config().Delete {

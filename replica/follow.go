@@ -5,7 +5,6 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -169,7 +168,7 @@ func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64)
 // setAsideAndTruncate truncates a follower's log. Committed records are set aside, because no other replica may have
 // them. The exception is a mirror whose operator has ordered it to discard them.
 func (c *copier) setAsideAndTruncate(log *commitlog.Log, offset int64) error {
-	if log.Config().MirrorState == mirrorconfig.Discarding {
+	if log.MirrorState().IsDiscarding() {
 		return log.TruncateTo(offset)
 	}
 	return log.SetAsideAndTruncateTo(offset, c.mayHaveGivenUpRecords(log))

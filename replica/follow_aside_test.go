@@ -23,7 +23,7 @@ func TestFollowerSetsCommittedRecordsAside(t *testing.T) {
 		}, 6, true},
 		"a mirror discards": {func(c *copier, r *role) error {
 			cfg := *r.log.Config()
-			cfg.MirrorState = mirrorconfig.Discarding
+			cfg.MirrorState = string(mirrorconfig.Discarding)
 			r.log.SetConfig(&cfg)
 			return c.applyDivergence(r, Divergence{0, 3})
 		}, 3, false},

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -23,19 +22,27 @@ import (
 // ErrNotMirroring means that the partition takes no more batches of a source.
 var ErrNotMirroring = errors.New("the partition does not follow its source any more")
 
-// checkNotCopy returns an error while only a mirror may change the log.
-func (s *roleState) checkNotCopy(cfg *config.Topic) error {
-	switch {
-	case mirrorconfig.IsCopy(cfg.MirrorState):
+// checkNotCopy returns an error while only a mirror may delete records.
+func (s *roleState) checkNotCopy(log *commitlog.Log) error {
+	if log.MirrorState() == mirrorconfig.Drill {
+		return apierror.New(kerr.PolicyViolation, "The topic '%s' is in a drill of the mirror '%s', so it keeps all records.", s.tp.Topic, log.Config().Mirror)
+	}
+	return s.checkCopyEnded(log)
+}
+
+// checkCopyEnded returns an error while only a mirror may append.
+func (s *roleState) checkCopyEnded(log *commitlog.Log) error {
+	switch state := log.MirrorState(); {
+	case state.IsCopy() && !state.TakesWrites():
 		return apierror.New(kerr.PolicyViolation, "The topic '%s' follows another cluster through the mirror '%s'. "+
-			"Write there, or switch with gracchus mirror promote.", s.tp.Topic, cfg.Mirror)
+			"Write there, or switch with gracchus mirror promote.", s.tp.Topic, log.Config().Mirror)
 	case s.mirroring.Load():
 		return fmt.Errorf("%v is about to end its copy of another cluster: %w", s.tp, kerr.NotLeaderForPartition)
 	}
 	return nil
 }
 
-// checkMarker is checkNotCopy for a marker. The coordinator does not repeat a refused one. So a transaction with records
+// checkMarker is checkCopyEnded for a marker. The coordinator does not repeat a refused one. So a transaction with records
 // of this cluster gets its marker, even if this broker has not heard of the switch yet.
 //
 // A topic that had existed before it followed can have an open transaction of this cluster, too. If the logs are equal, the
@@ -46,17 +53,17 @@ func (s *roleState) checkMarker(producerID int64) error {
 		return nil // the append says why
 	}
 	cfg := r.log.Config()
-	if cfg.MirrorState == mirrorconfig.Fenced {
-		return s.checkFencedMarker(r.log, producerID)
+	if r.log.MirrorState() == mirrorconfig.Fenced {
+		return s.checkReadOnlyMarker(r.log, producerID)
 	}
-	refusal := s.checkNotCopy(cfg)
+	refusal := s.checkCopyEnded(r.log)
 	if refusal == nil {
 		return nil
 	}
 	switch first := r.log.Producers.TransactionStart(producerID); {
 	case first >= 0 && !r.isCopied(first):
 		return nil
-	case first < 0 || cfg.MirrorState != mirrorconfig.Following || cfg.MirrorCreatedMS != 0:
+	case first < 0 || r.log.MirrorState() != mirrorconfig.Following || cfg.MirrorCreatedMS != 0:
 		return refusal
 	case cfg.MirrorStopped[s.tp.Partition] != "":
 		return nil
@@ -71,7 +78,7 @@ func (r *role) isCopied(offset int64) bool {
 
 // checkDuplicate refuses a batch that only looks like a copied one. Both clusters have counted their producers from 0.
 func (r *role) checkDuplicate(b record.Batch, original int64, oldProducers func() int64) error {
-	if r.log.Config().MirrorState == "" || oldProducers == nil || b.ProducerID() >= oldProducers() || !r.isCopied(original) {
+	if r.log.MirrorState() == mirrorconfig.NoState || oldProducers == nil || b.ProducerID() >= oldProducers() || !r.isCopied(original) {
 		return nil
 	}
 	return fmt.Errorf("append to %v: a producer of the mirror's source has also had the id %d: %w", r.log.Partition(), b.ProducerID(), kerr.OutOfOrderSequenceNumber)
@@ -93,8 +100,7 @@ func (r *role) endOfEpoch(epoch int32) (int32, int64) {
 // withCopiedEpoch replaces this leader's epoch by that of the previous record, while records of lower epochs may follow.
 // Clients order their positions by epoch first.
 func (r *role) withCopiedEpoch(req ListOffsetsRequest, o ListedOffset) ListedOffset {
-	state := r.log.Config().MirrorState
-	if req.Client && (state == mirrorconfig.Following || state == mirrorconfig.Discarding) && o.LeaderEpoch > mirrorconfig.LastCopiedEpoch(r.leaderEpoch) {
+	if req.Client && r.log.MirrorState().ExpectsSource() && o.LeaderEpoch > mirrorconfig.LastCopiedEpoch(r.leaderEpoch) {
 		o.LeaderEpoch = r.log.Metadata.EpochAt(o.Offset - 1)
 	}
 	return o
@@ -139,7 +145,7 @@ func (l Leadership) BeginMirror() error {
 		return nil
 	}
 	return l.changeLog(&state.logMu, func(r *role) error {
-		if r.log.Config().MirrorState != mirrorconfig.Following {
+		if r.log.MirrorState() != mirrorconfig.Following {
 			return ErrNotMirroring
 		}
 		state.mirroring.Store(true)
@@ -151,7 +157,7 @@ func (l Leadership) BeginMirror() error {
 func (l Leadership) mirror(change func(*role) error) error {
 	state := &l.partition.role
 	return l.changeLog(state.logMu.RLocker(), func(r *role) error {
-		if !state.mirroring.Load() || r.log.Config().MirrorState != mirrorconfig.Following {
+		if !state.mirroring.Load() || r.log.MirrorState() != mirrorconfig.Following {
 			return ErrNotMirroring
 		}
 		return change(r)
@@ -177,7 +183,7 @@ func (l Leadership) changeLog(lock sync.Locker, change func(*role) error) error 
 func (l Leadership) EndMirror() (aborted []producerstate.Producer, err error) {
 	state := &l.partition.role
 	err = l.changeLog(&state.logMu, func(r *role) error {
-		if now := r.log.Config().MirrorState; now == mirrorconfig.Following || now == mirrorconfig.Discarding {
+		if r.log.MirrorState().ExpectsSource() {
 			return errors.New("the topic follows its source again")
 		}
 		if err := r.log.Metadata.AssignLeaderEpoch(r.leaderEpoch); err != nil {
@@ -206,7 +212,7 @@ func (l Leadership) EndMirror() (aborted []producerstate.Producer, err error) {
 // first record is deleted, or after a restore, which raises the leader epoch much further than a mirror.
 func (r *role) isSourceTransaction(first int64) bool {
 	epoch := r.log.Metadata.EpochAt(first)
-	certain := mirrorconfig.IsCopy(r.log.Config().MirrorState) || epoch >= 0 && r.leaderEpoch-epoch < 2*mirrorconfig.EpochDistance
+	certain := r.log.MirrorState().IsCopy() || epoch >= 0 && r.leaderEpoch-epoch < 2*mirrorconfig.EpochDistance
 	return certain && r.isCopied(first)
 }
 

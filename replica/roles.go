@@ -192,7 +192,7 @@ func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 }
 
 // nextRole returns the role after a change, or nil if the current role stays.
-func (r *Roles) nextRole(c *RoleChange, current *role, cut *fork, configs map[string]topicConfig) (*role, error) {
+func (r *Roles) nextRole(c *RoleChange, current *role, fork *fork, configs map[string]topicConfig) (*role, error) {
 	if current.gone != nil {
 		return nil, current.checkRequest(c.Partition, false, NoEpoch)
 	}
@@ -246,8 +246,8 @@ func (r *Roles) nextRole(c *RoleChange, current *role, cut *fork, configs map[st
 		return next, next.electionError(c.Partition)
 	}
 	r.shared.doubts.giveUp(log, r.logger)
-	if cut.isDue(current) {
-		return next.leadFromFork(cut.offset, c, r.logger)
+	if fork.isDue(current) {
+		return next.leadFromFork(fork.offset, c, r.logger)
 	}
 	return next.lead(current, c, r.logger)
 }

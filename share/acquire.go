@@ -94,7 +94,7 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 		}
 		return false, err
 	}
-	p.findFollowers(log, &a, &found.Found, in.Rules)
+	p.findSuccessors(log, &a, &found.Found, in.Rules)
 
 	p.apply(func(m *stateMachine) {
 		// A session sets closed before it releases its records. So it releases these, too, or does not get them.

@@ -35,7 +35,7 @@ type selection struct {
 // caller releases the batches. The selection is valid until the next read.
 func (rd *logReader) read(log *commitlog.Log, a *machine.Acquirable, limits *acquireLimits, rules *queue.Rules) (*selection, []Part, error) {
 	rd.Ranges = rd.Ranges[:0]
-	rd.Followers = nil
+	rd.Successors = nil
 	rd.GapFrom = machine.NoGap
 	rd.records = 0
 	rd.batchSize, rd.excess = 0, 0

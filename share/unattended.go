@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -52,7 +51,7 @@ func (m *Manager) checkUnattended() {
 // isMirrored reports whether the topic follows or is fenced. The other cluster then decides which records expire.
 func (p *partition) isMirrored() bool {
 	log, err := p.leadership.Log()
-	return err == nil && log.Config().MirrorState != "" && log.Config().MirrorState != mirrorconfig.Promoted
+	return err == nil && !log.MirrorState().IsOrdinary()
 }
 
 // keepLoaded loads the share-partitions of a topic that this broker leads, or keeps them from being dropped.
@@ -105,7 +104,7 @@ func (p *partition) expireOldest() (again bool) {
 	if len(found.Ranges) == 0 {
 		return false
 	}
-	p.findFollowers(log, &a, &found.Found, in.Rules)
+	p.findSuccessors(log, &a, &found.Found, in.Rules)
 	p.apply(func(m *stateMachine) { m.ExpireRecords(&a, found.Found, p.input()) })
 	return true
 }

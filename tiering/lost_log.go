@@ -52,12 +52,12 @@ func (c *continuer) run(ctx context.Context, r *round) error {
 
 // continuation returns the part of the stored log that has not been deleted.
 func continuation(r *round, found *inventory.Log) *inventory.Log {
-	state := r.log.Config().MirrorState
+	state := r.log.MirrorState()
 	found.Start = max(firstStored(r.table, found), r.log.StartOffset())
-	if state == "" { // a mirror may have copied the deleted offsets again, with the same topic id and epochs
+	if state == mirrorconfig.NoState { // a mirror may have copied the deleted offsets again, with the same topic id and epochs
 		found.Start = max(found.Start, r.table.AfterDeleted(found.Lineage()))
 	}
-	if state == mirrorconfig.Following || state == mirrorconfig.Discarding { // the source has the other records, and ends the transactions
+	if state.ExpectsSource() { // the source has the other records, and ends the transactions
 		found.Open, found.Start = nil, min(found.Start, found.Next)
 	} else if found.Start >= found.Next { // no record is left, but offsets must not be used twice
 		start := max(found.Start, r.table.Highest()+1, r.log.EndOffset())

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
@@ -31,7 +32,7 @@ type reconciler struct {
 func (c *reconciler) allowsRetention() bool { return c.complete || !c.searchedAt.IsZero() }
 
 func (c *reconciler) run(ctx context.Context, r *round) error {
-	if r.log.Config().MirrorState == "" { // a mirror may have copied deleted offsets again, so search the store first
+	if r.log.MirrorState() == mirrorconfig.NoState { // a mirror may have copied deleted offsets again, so search the store first
 		if err := skipDeleted(r); err != nil {
 			return err
 		}

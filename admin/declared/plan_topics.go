@@ -77,7 +77,7 @@ func (p planner) planTopicChange(name string, t topic) {
 		return
 	}
 	p.checkSize(name, t, present)
-	follows := mirrorconfig.IsCopy(present.config.Text(mirrorconfig.TopicState)) // then its settings come from the source
+	follows := mirrorconfig.State(present.config.Text(mirrorconfig.TopicState)).IsCopy() // then its settings come from the source
 	change.Settings = compare(present.config, t.config, func(setting string) bool { return declared && !follows && t.owns(setting) })
 	change.Settings.markLosses(present.onReplicas.DataLoss(change.Settings.Split()))
 	for _, s := range change.Settings {

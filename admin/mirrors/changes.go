@@ -46,6 +46,11 @@ func setting(name, value string) kmsg.IncrementalAlterConfigsRequestResourceConf
 	return kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value}
 }
 
+// toState returns the change that asks for a state.
+func toState(state mirrorconfig.State) kmsg.IncrementalAlterConfigsRequestResourceConfig {
+	return setting(mirrorconfig.TopicState, string(state))
+}
+
 // alterTopics makes the same changes of topics. It asks the controller, because another broker may lack mirrors.
 func alterTopics(ctx context.Context, client *kgo.Client, topics []string, validateOnly bool, changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
 	for some := range slices.Chunk(topics, topicsPerRequest) {

@@ -115,7 +115,7 @@ func (m *Mirror) incompleteGroups() Obstacles {
 }
 
 // NotPromoted returns the partitions that take no writes yet, of the topics in these states.
-func (m *Mirror) NotPromoted(states ...string) (all Obstacles) {
+func (m *Mirror) NotPromoted(states ...mirrorconfig.State) (all Obstacles) {
 	for _, t := range m.Topics {
 		if len(states) == 0 || slices.Contains(states, t.State) {
 			all = append(all, t.notIn(mirrorstatus.Promoted)...)

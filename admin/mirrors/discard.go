@@ -12,13 +12,13 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file finds and cuts the records that only this cluster has.
+// This file finds and truncates the records that only this cluster has.
 
 // Fork is where a diverged partition leaves the source's log.
 type Fork struct {
 	protocol.TopicPartition
 	Offset, End int64  // see mirrorstatus.Fork
-	Refusal     string // why the log cannot be cut
+	Refusal     string // why the log cannot be truncated
 }
 
 // forks asks all replicas of the diverged partitions. Each has its own cleaner.
@@ -88,9 +88,9 @@ func (m *Mirror) Unresolved(forks []Fork) (all Obstacles) {
 	return slices.Concat(all, m.discarding(), slices.DeleteFunc(m.NotFollowing(), func(o Obstacle) bool { return explained[o.Subject] }))
 }
 
-// BeginCut stores the forks, and so lets the leaders cut their logs. It first sets the groups back, because a fail-over may
-// come before FinishCut.
-func (f *Follow) BeginCut(ctx context.Context, forks []Fork) error {
+// BeginTruncation stores the forks, and so lets the leaders truncate their logs. It first sets the groups back, because a fail-over may
+// come before FinishTruncation.
+func (f *Follow) BeginTruncation(ctx context.Context, forks []Fork) error {
 	ends := logEnds{}
 	for _, fork := range forks {
 		ends.add(fork.Topic, fork.Partition, fork.Offset)
@@ -103,7 +103,7 @@ func (f *Follow) BeginCut(ctx context.Context, forks []Fork) error {
 	for topic, offsets := range ends {
 		err := Poll(ctx, After(f.Patience), func() error {
 			return alterTopics(ctx, f.Client, []string{topic}, false,
-				setting(mirrorconfig.TopicState, mirrorconfig.Discarding), setting(mirrorconfig.TopicForks, mirrorconfig.FormatForks(offsets)))
+				toState(mirrorconfig.Discarding), setting(mirrorconfig.TopicForks, mirrorconfig.FormatForks(offsets)))
 		})
 		if err != nil {
 			return err
@@ -112,9 +112,9 @@ func (f *Follow) BeginCut(ctx context.Context, forks []Fork) error {
 	return nil
 }
 
-// FinishCut waits until the discarding ones of the topics are cut, sets their groups back again, and lets them follow.
+// FinishTruncation waits until the discarding ones of the topics are truncated, sets their groups back again, and lets them follow.
 // Nothing is copied before, or a group would skip the new records below its offset.
-func (f *Follow) FinishCut(ctx context.Context, topics []string) error {
+func (f *Follow) FinishTruncation(ctx context.Context, topics []string) error {
 	var m *Mirror
 	ends := logEnds{}
 	err := pollWhileProgress(ctx, f.Patience, func() (err error) {
@@ -146,6 +146,6 @@ func (f *Follow) FinishCut(ctx context.Context, topics []string) error {
 			return err
 		}
 		return alterTopics(ctx, f.Client, now.only(m.Names()).Names(mirrorconfig.Discarding, mirrorconfig.Following), false,
-			toFollowing, setting(mirrorconfig.TopicForks, ""))
+			toState(mirrorconfig.Following), setting(mirrorconfig.TopicForks, ""))
 	})
 }

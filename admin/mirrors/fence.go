@@ -1,7 +1,6 @@
 package mirrors
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -29,8 +28,8 @@ const notObeyed = "broker %d of the source does not obey the fence yet"
 
 // fenceKind is how a source closes a topic: stateFence or aclFence.
 type fenceKind interface {
-	// prepare returns an error if the topics cannot get a fence. Otherwise it may warn of side effects.
-	prepare(ctx context.Context, topics []string) (warnings []string, _ error)
+	// prepare returns an error if the topics cannot get a fence.
+	prepare(ctx context.Context, topics []string) (preparation, error)
 	// present returns the topics that have a fence.
 	present(ctx context.Context, topics []string) (map[string]bool, error)
 	add(ctx context.Context, topics []string) error
@@ -39,6 +38,12 @@ type fenceKind interface {
 	remove(ctx context.Context, topics []string) error
 	// Removal returns the command that removes a fence by hand.
 	Removal() string
+}
+
+// preparation is what a source has before it gets a fence.
+type preparation struct {
+	present  map[string]bool // the topics that have one already
+	warnings []string        // of side effects
 }
 
 // NewFence checks that a client of the mirror's source can close its topics. It changes nothing.
@@ -58,8 +63,8 @@ func NewFence(ctx context.Context, source *kgo.Client, m *Mirror) (_ *Fence, war
 	if admin.HasFeature(versions, feature.Mirror, 2) {
 		f.fenceKind = stateFence{source}
 	}
-	warnings, err = f.prepare(ctx, f.open(m))
-	return f, warnings, err
+	prepared, err := f.prepare(ctx, f.open(m))
+	return f, prepared.warnings, err
 }
 
 // open returns the topics that still need their fence. It leaves out promoted ones: their source may have taken over again.
@@ -69,13 +74,12 @@ func (f *Fence) open(m *Mirror) []string {
 
 // set closes topics. It also repeats a fence that exists, because an interrupted change may not have reached all brokers.
 func (f *Fence) set(ctx context.Context, topics []string) error {
-	_, refusal := f.prepare(ctx, topics) // some may be new
-	present, err := f.present(ctx, topics)
-	if err := cmp.Or(refusal, err); err != nil {
+	prepared, err := f.prepare(ctx, topics) // some may be new
+	if err != nil {
 		return fmt.Errorf("the fence: %w", err)
 	}
 	for _, name := range topics {
-		f.own[name] = f.own[name] || !present[name]
+		f.own[name] = f.own[name] || !prepared.present[name]
 	}
 	if err := f.add(ctx, topics); err != nil {
 		return fmt.Errorf("the fence: %w", err)
@@ -98,7 +102,7 @@ func (s *Switch) Unfence(ctx context.Context, before *Mirror) (removed, kept []s
 		now = before // the producers must not wait for this cluster
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Fence.own)) {
-		if state := now.stateOf(name); s.Fence.own[name] && state != mirrorconfig.Stopping && state != mirrorconfig.Promoted {
+		if s.Fence.own[name] && !now.stateOf(name).IsSwitched() {
 			removed = append(removed, name)
 		}
 	}

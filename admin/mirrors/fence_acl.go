@@ -26,16 +26,17 @@ func (aclFence) Removal() string {
 
 // denyWrite matches the fence of a topic, or for nil those of all topics.
 func denyWrite(topic *string) admin.ACLFilter {
+	fence := acl.DenyAllWrites("")
 	return admin.ACLFilter{
-		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: topic, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
-		Principal: new("User:*"), Host: new("*"), Operation: kmsg.ACLOperationWrite, PermissionType: kmsg.ACLPermissionTypeDeny,
+		ResourceType: kmsg.ACLResourceType(fence.Type), ResourceName: topic, ResourcePatternType: kmsg.ACLResourcePatternType(fence.Kind),
+		Principal: new(fence.Principal.String()), Host: &fence.Host, Operation: kmsg.ACLOperation(fence.Operation), PermissionType: kmsg.ACLPermissionType(fence.Permission),
 	}
 }
 
-func (f aclFence) prepare(ctx context.Context, topics []string) (warnings []string, _ error) {
+func (f aclFence) prepare(ctx context.Context, topics []string) (preparation, error) {
 	all, err := admin.AllACLs(ctx, f.source)
 	if errors.Is(err, kerr.SecurityDisabled) {
-		return nil, errors.New("the source has no authorizer, and is no Gracchus with mirror.version 2 in all brokers; stop the producers, and leave out --fence")
+		return preparation{}, errors.New("the source has no authorizer, and is no Gracchus with mirror.version 2 in all brokers; stop the producers, and leave out --fence")
 	}
 	snapshot := admin.ACLSnapshot(acl.Policy{AllowUnlisted: true}, all)
 	open := slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
@@ -45,7 +46,13 @@ func (f aclFence) prepare(ctx context.Context, topics []string) (warnings []stri
 		err = fmt.Errorf("these topics have no ACL at the source: %s; if %s is true, a fence would lock out their consumers and the mirror, "+
 			"so first give their clients and the mirror's user ACLs", text.List(open, 10), allowEveryone)
 	}
-	return []string{"the fence is an ACL, so it does not stop the source's super users"}, err
+	present := map[string]bool{}
+	for _, a := range all {
+		if a.Binding() == acl.DenyAllWrites(a.ResourceName) {
+			present[a.ResourceName] = true
+		}
+	}
+	return preparation{present, []string{"the fence is an ACL, so it does not stop the source's super users"}}, err
 }
 
 const allowEveryone = "allow.everyone.if.no.acl.found"

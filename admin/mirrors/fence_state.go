@@ -25,11 +25,12 @@ func (stateFence) Removal() string {
 	return "gracchus config alter topic NAME --delete-config " + mirrorconfig.TopicState
 }
 
-func (f stateFence) prepare(ctx context.Context, topics []string) ([]string, error) {
-	if _, err := f.present(ctx, topics); err != nil {
-		return nil, err
+func (f stateFence) prepare(ctx context.Context, topics []string) (preparation, error) {
+	present, err := f.present(ctx, topics)
+	if err != nil {
+		return preparation{}, err
 	}
-	return nil, alterTopics(ctx, f.source, topics, true, setting(mirrorconfig.TopicState, mirrorconfig.Fenced))
+	return preparation{present: present}, alterTopics(ctx, f.source, topics, true, toState(mirrorconfig.Fenced))
 }
 
 func (f stateFence) present(ctx context.Context, topics []string) (map[string]bool, error) {
@@ -39,8 +40,10 @@ func (f stateFence) present(ctx context.Context, topics []string) (map[string]bo
 		if r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
 			fenced[name], err = false, cmp.Or(err, explain.Code(r.ErrorCode, r.ErrorMessage, "topic %s", name))
 		}
-		for _, state := range r.Configs {
-			if fenced[name] = text.OrEmpty(state.Value) == mirrorconfig.Fenced; mirrorconfig.IsCopy(text.OrEmpty(state.Value)) {
+		for _, value := range r.Configs {
+			state := mirrorconfig.State(text.OrEmpty(value.Value))
+			fenced[name] = state == mirrorconfig.Fenced
+			if state.IsCopy() {
 				err = fmt.Errorf("topic %s follows a mirror at the source, too; first promote it there", name)
 			}
 		}
@@ -49,7 +52,7 @@ func (f stateFence) present(ctx context.Context, topics []string) (map[string]bo
 }
 
 func (f stateFence) add(ctx context.Context, topics []string) error {
-	return alterTopics(ctx, f.source, topics, false, setting(mirrorconfig.TopicState, mirrorconfig.Fenced))
+	return alterTopics(ctx, f.source, topics, false, toState(mirrorconfig.Fenced))
 }
 
 // remove looks first, because a second deletion would take away the state promoted. The other topics get a change without
@@ -60,7 +63,7 @@ func (f stateFence) remove(ctx context.Context, topics []string) error {
 	for name, is := range fenced {
 		byState[is] = append(byState[is], name)
 	}
-	return cmp.Or(alterTopics(ctx, f.source, byState[true], false, setting(mirrorconfig.TopicState, "")),
+	return cmp.Or(alterTopics(ctx, f.source, byState[true], false, toState(mirrorconfig.NoState)),
 		alterTopics(ctx, f.source, byState[false], false, setting(mirrorconfig.TopicUnfenced, "")), err)
 }
 

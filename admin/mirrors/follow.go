@@ -160,15 +160,13 @@ func (f *Follow) Begin(ctx context.Context, plan *FollowPlan) error {
 	mirror := setting(mirrorconfig.TopicMirror, f.Mirror)
 	return Poll(ctx, After(f.Patience), func() error {
 		for _, validateOnly := range []bool{true, false} {
-			if err := alterTopics(ctx, f.Client, slices.Concat(plan.Fenced, plan.Writable), validateOnly, mirror, toFollowing); err != nil {
+			if err := alterTopics(ctx, f.Client, slices.Concat(plan.Fenced, plan.Writable), validateOnly, mirror, toState(mirrorconfig.Following)); err != nil {
 				return err
 			}
 		}
 		return alterTopics(ctx, f.Client, plan.Following, false, mirror)
 	})
 }
-
-var toFollowing = setting(mirrorconfig.TopicState, mirrorconfig.Following)
 
 // only leaves some topics in a description.
 func (m *Mirror) only(topics []string) *Mirror {
@@ -189,7 +187,7 @@ func (f *Follow) Compare(ctx context.Context, topics []string) (m *Mirror, forks
 		}
 		waiting := slices.DeleteFunc(append(m.only(topics).NotCompared(), m.NotFollowing()...), func(o Obstacle) bool { return o.Lasting })
 		for _, name := range topics {
-			if state := m.stateOf(name); state != mirrorconfig.Following && state != mirrorconfig.Discarding {
+			if !m.stateOf(name).ExpectsSource() {
 				waiting.add(name, "another command has switched or deleted it")
 			}
 		}

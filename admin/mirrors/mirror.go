@@ -32,7 +32,7 @@ type Mirror struct {
 // Topic is a topic of a mirror.
 type Topic struct {
 	Name       string
-	State      string // see mirrorconfig.TopicState
+	State      mirrorconfig.State
 	Partitions []mirrorstatus.Partition
 	SourceEnds []int64 // see mirrorstatus.Round
 	Differs    bool    // a partition is diverged or stale, or was at its switch
@@ -51,7 +51,7 @@ func (t Topic) Lacking() (offsets int64) {
 }
 
 // Names returns the topics in one of these states, or all topics.
-func (m *Mirror) Names(states ...string) (names []string) {
+func (m *Mirror) Names(states ...mirrorconfig.State) (names []string) {
 	for _, t := range m.Topics {
 		if len(states) == 0 || slices.Contains(states, t.State) {
 			names = append(names, t.Name)
@@ -61,13 +61,13 @@ func (m *Mirror) Names(states ...string) (names []string) {
 }
 
 // Has reports whether the description has a topic.
-func (m *Mirror) Has(topic string) bool { return m.stateOf(topic) != "" }
+func (m *Mirror) Has(topic string) bool { return m.stateOf(topic) != mirrorconfig.NoState }
 
-func (m *Mirror) stateOf(topic string) string {
+func (m *Mirror) stateOf(topic string) mirrorconfig.State {
 	if i, found := slices.BinarySearchFunc(m.Topics, topic, func(t Topic, name string) int { return cmp.Compare(t.Name, name) }); found {
 		return m.Topics[i].State
 	}
-	return ""
+	return mirrorconfig.NoState
 }
 
 // Diagnosis returns what is wrong. After a switch of all topics, the source may be gone.
@@ -99,7 +99,7 @@ func merge(stored *mirrorstatus.Stored, reports []admin.Reported[mirrorstatus.Br
 		ends := m.addRounds(reports)
 		for _, t := range stored.Topics {
 			if t.Mirror == name {
-				m.Topics = append(m.Topics, Topic{t.Name, t.State, partitionsOf(t, reports), ends[t.Name], len(t.Stopped) > 0})
+				m.Topics = append(m.Topics, Topic{t.Name, mirrorconfig.State(t.State), partitionsOf(t, reports), ends[t.Name], len(t.Stopped) > 0})
 			}
 		}
 		all = append(all, m)

@@ -13,8 +13,8 @@ import (
 type led = []mirrorstatus.Partition
 
 // mirrorOf returns a mirror with one topic, from the partitions of each leader.
-func mirrorOf(state string, leaders ...led) *Mirror {
-	topic := mirrorstatus.Topic{Name: "t", Mirror: "old", State: state}
+func mirrorOf(state mirrorconfig.State, leaders ...led) *Mirror {
+	topic := mirrorstatus.Topic{Name: "t", Mirror: "old", State: string(state)}
 	var reports []admin.Reported[mirrorstatus.Broker]
 	for id, partitions := range leaders {
 		for i := range partitions {

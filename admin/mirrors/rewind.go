@@ -21,7 +21,7 @@ import (
 // parallelGroups is how many groups are read at a time.
 const parallelGroups = 32
 
-// logEnds has the ends of the logs that are cut, by topic and partition.
+// logEnds has the ends of the logs that are truncated, by topic and partition.
 type logEnds map[string]map[int32]int64
 
 func (e logEnds) add(topic string, partition int32, end int64) {
@@ -76,8 +76,9 @@ func (f *Follow) rewindGroup(ctx context.Context, g admin.Group, ends logEnds, v
 	client, lower, reads := kadm.NewClient(f.Client), kadm.Offsets{}, false
 	present, err := admin.GroupOffsets(ctx, client, g)
 	present.Each(func(o kadm.Offset) {
-		end, cut := ends[o.Topic][o.Partition]
-		if reads = reads || cut; cut && (o.At > end || g.IsQueue() && o.At >= 0) {
+		end, truncated := ends[o.Topic][o.Partition]
+		reads = reads || truncated
+		if truncated && (o.At > end || g.IsQueue() && o.At >= 0) {
 			lower.AddOffset(o.Topic, o.Partition, min(o.At, end), -1)
 		}
 	})

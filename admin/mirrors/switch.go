@@ -55,11 +55,9 @@ func (s *Switch) selected(m *Mirror, err error) (*Mirror, error) {
 // CheckRights returns an error if the brokers would refuse to switch one of the topics.
 func (s *Switch) CheckRights(ctx context.Context, m *Mirror) error {
 	return Poll(ctx, After(s.Patience), func() error {
-		return alterTopics(ctx, s.Client, m.Names(mirrorconfig.Following), true, toStopping)
+		return alterTopics(ctx, s.Client, m.Names(mirrorconfig.Following), true, toState(mirrorconfig.Stopping))
 	})
 }
-
-var toStopping = setting(mirrorconfig.TopicState, mirrorconfig.Stopping)
 
 // AwaitComplete waits until this cluster has all records, settings and offsets, and the source has got no record for still.
 // It changes nothing that a round would not change, except that it ends the copy of ACLs and sets the fence when the lag is small.
@@ -108,13 +106,13 @@ func (s *Switch) fence(ctx context.Context, m *Mirror) error {
 // Stop ends the copy of the topics that wanted selects, and waits until their leaders take writes.
 func (s *Switch) Stop(ctx context.Context, wanted func(topic string) bool) (*Mirror, error) {
 	var m *Mirror
-	states := []string{mirrorconfig.Following, mirrorconfig.Discarding, mirrorconfig.Stopping} // an interrupted change may not have reached the leaders
+	states := []mirrorconfig.State{mirrorconfig.Following, mirrorconfig.Discarding, mirrorconfig.Stopping} // an interrupted change may not have reached the leaders
 	err := pollWhileProgress(ctx, s.Patience, func() (err error) {
 		if m, err = s.selected(Find(ctx, s.Client, s.Mirror)); err != nil {
 			return err
 		}
 		m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !wanted(t.Name) })
-		if err := alterTopics(ctx, s.Client, m.Names(states...), false, toStopping); err != nil {
+		if err := alterTopics(ctx, s.Client, m.Names(states...), false, toState(mirrorconfig.Stopping)); err != nil {
 			return err
 		}
 		states = states[:2]

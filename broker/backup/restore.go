@@ -162,11 +162,12 @@ func withoutCut(n Node) ([]byte, error) {
 		return n.Data, nil
 	}
 	values, _ := zkmeta.DecodeConfig(zkmeta.TopicConfig(name), n.Data) // the brokers report a damaged one
-	if values[mirrorconfig.TopicState] != mirrorconfig.Discarding {
+	before := mirrorconfig.TopicOf(values)
+	restored := before.Restored()
+	if restored == before {
 		return n.Data, nil
 	}
-	values[mirrorconfig.TopicState] = mirrorconfig.Following
-	delete(values, mirrorconfig.TopicForks)
+	restored.WriteTo(values)
 	return zkmeta.EncodeConfig(values)
 }
 

@@ -33,8 +33,8 @@ type Config struct {
 	Authenticate func(user, password string) error
 	// Trusts reports whether a request may come without a login. Nil trusts all requests.
 	Trusts func(*http.Request) bool
-	// Fenced returns why this broker serves no clients, or nil if it does. It is optional.
-	Fenced func() error
+	// NotServing returns why this broker serves no clients, or nil if it does. It is optional.
+	NotServing func() error
 	// Open shows pages to trusted requests without a login, as a client without authentication sees them.
 	Open bool
 	// Logins lets users log in with a name and a password.
@@ -102,16 +102,16 @@ type localSettings struct {
 
 // Console serves the pages. It is safe for concurrent use.
 type Console struct {
-	layout   *layout
-	logins   *logins
-	messages *messages
-	actions  *actions
-	local    localSettings
-	fenced   func() error
-	mux      http.ServeMux
-	requests semaphore // limits all pages
-	aclReads semaphore // limits the pages that read all ACLs
-	memory   *readingMemory
+	layout     *layout
+	logins     *logins
+	messages   *messages
+	actions    *actions
+	local      localSettings
+	notServing func() error
+	mux        http.ServeMux
+	requests   semaphore // limits all pages
+	aclReads   semaphore // limits the pages that read all ACLs
+	memory     *readingMemory
 }
 
 var _ http.Handler = (*Console)(nil)
@@ -122,13 +122,13 @@ func New(cfg Config) *Console {
 	if cfg.Trusts == nil {
 		cfg.Trusts = func(*http.Request) bool { return true }
 	}
-	if cfg.Fenced == nil {
-		cfg.Fenced = func() error { return nil }
+	if cfg.NotServing == nil {
+		cfg.NotServing = func() error { return nil }
 	}
 	if cfg.Partitions == nil {
 		cfg.Partitions = func() int { return 0 }
 	}
-	c := &Console{fenced: cfg.Fenced, messages: newMessages(cfg.Schemas), requests: make(semaphore, maxRequests)}
+	c := &Console{notServing: cfg.NotServing, messages: newMessages(cfg.Schemas), requests: make(semaphore, maxRequests)}
 	c.aclReads, c.memory = make(semaphore, maxACLReads), newReadingMemory(cmp.Or(cfg.ReadingBytes, math.MaxInt64), cfg.Partitions)
 	c.layout = &layout{files: readFiles(), brokerID: cfg.BrokerID, version: cfg.Version, logins: cfg.Logins, actions: cfg.Actions, logger: cfg.Logger}
 	c.logins = &logins{
@@ -188,7 +188,7 @@ func (c *Console) page(rt route) http.Handler {
 			return
 		}
 		v.hasMirrors = c.local.hasMirrors != nil && c.local.hasMirrors()
-		if err := c.fenced(); err != nil { // the console is a client too
+		if err := c.notServing(); err != nil { // the console is a client too
 			c.layout.fail(w, v, problem{status: http.StatusServiceUnavailable, title: "This broker serves no clients",
 				text: sentence(err.Error()) + " Use the console of another broker until this one is back."})
 			return

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
 // pageSubject returns the topic or the queue that a page is about. Both are empty for other pages.
@@ -65,17 +64,16 @@ func actionLinks(r *request) (links []view) {
 		return nil
 	}
 	state := mirrorState(r, topic)
-	writable := !mirrorconfig.IsCopy(state) && state != mirrorconfig.Fenced
-	if writable && !strings.HasPrefix(topic, "__") { // brokers write the internal topics
+	if state.TakesWrites() && !strings.HasPrefix(topic, "__") { // brokers write the internal topics
 		links = append(links, link("Write a message", writePath, "topic", topic))
 	}
 	if u.Path != "/topic" || admin.IsOwnTopic(topic) {
 		return links
 	}
-	if writable {
+	if state.IsOrdinary() {
 		links = append(links, link("Add partitions", "/actions/add-partitions", "topic", topic))
 	}
-	if !mirrorconfig.IsCopy(state) {
+	if !state.IsCopy() {
 		links = append(links, link("Delete records", "/actions/delete-records", "topic", topic))
 	}
 	return append(links, link("Delete the topic", "/actions/delete-topic", "topic", topic))

@@ -83,6 +83,7 @@ type request struct {
 	session  *session
 	client   *kgo.Client // of this user; valid until the handler returns
 	admin    *kadm.Client
+	mirrored *mirroredTopic // nil unless the page has read the settings of its topic
 }
 
 // ownBroker returns the broker that serves the console. Another one may not respond, or may be Kafka.

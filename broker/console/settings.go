@@ -179,6 +179,7 @@ func (r *request) settings(of admin.Resource) (*settings, []string) {
 		return nil, []string{"The configuration is missing: " + explain(err) + "."}
 	}
 	s := &settings{Mirrored: newMirroredTopic(values)}
+	r.mirrored = &s.Mirrored
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if of.Type == kmsg.ConfigResourceTypeGroupConfig && strings.HasPrefix(name, "consumer.") {
 			continue // it has no effect on a queue

@@ -148,7 +148,7 @@ func (c *conn) serve() {
 		c.finish(err)
 		return
 	}
-	if c.overflow != nil || !c.listener.Internal && !c.srv.isOpen() { // a later Fence finds the connection
+	if c.overflow != nil || !c.listener.Internal && !c.srv.isOpen() { // a later Withdraw finds the connection
 		c.frames.mayRead = c.mayRead
 	}
 	if c.tls != nil {

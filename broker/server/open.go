@@ -21,9 +21,9 @@ func (s *Server) Open() {
 	}
 }
 
-// Fence resets the connections of all other processes, as a crash would. The server then serves only brokers
+// Withdraw resets the connections of all other processes, as a crash would. The server then serves only brokers
 // until the next call of Open.
-func (s *Server) Fence() {
+func (s *Server) Withdraw() {
 	s.mu.Lock()
 	if s.isOpen() {
 		s.opened.Store(new(make(chan struct{})))

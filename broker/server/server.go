@@ -122,7 +122,7 @@ type Server struct {
 	endOnce sync.Once
 	ended   chan struct{} // closed when all goroutines have ended after Stop
 
-	opened           atomic.Pointer[chan struct{}] // Open closes the channel, and Fence replaces it; both hold mu
+	opened           atomic.Pointer[chan struct{}] // Open closes the channel, and Withdraw replaces it; both hold mu
 	drainOnce        sync.Once
 	draining         chan struct{} // closed by Drain
 	drainExpiredOnce sync.Once

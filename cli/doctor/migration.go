@@ -311,9 +311,9 @@ func (m *migration) examineTopicConfig(topic string) int {
 	if relayconfig.Enabled(own) {
 		m.relays = append(m.relays, topic)
 	}
-	if state := own[mirrorconfig.TopicState]; mirrorconfig.IsCopy(state) || state == mirrorconfig.Fenced {
+	if state := mirrorconfig.StateOf(own); !state.IsOrdinary() {
 		m.following = append(m.following, topic)
-	} else if state != "" {
+	} else if state == mirrorconfig.Promoted {
 		m.promoted = append(m.promoted, topic)
 	}
 	if _, set := own[groupconfig.TopicEnable]; set {

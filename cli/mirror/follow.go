@@ -115,7 +115,7 @@ func amount(forks []mirrors.Fork) string {
 	return text.Count(offsets, "offset") + " in " + text.Count(len(forks), "partition")
 }
 
-// discard shows the forks. With --discard it cuts the topics whose logs all allow that, and compares again.
+// discard shows the forks. With --discard it truncates the topics whose logs all allow that, and compares again.
 func (f following) discard(ctx context.Context, m *mirrors.Mirror, forks []mirrors.Fork) (*mirrors.Mirror, []mirrors.Fork, error) {
 	refused := map[string]bool{}
 	for _, fork := range forks {
@@ -123,26 +123,26 @@ func (f following) discard(ctx context.Context, m *mirrors.Mirror, forks []mirro
 			say(f.cmd, "%s: only this cluster has the offsets %d to %d", fork.TopicPartition, fork.Offset, fork.End-1)
 		}
 	}
-	cuts := slices.DeleteFunc(slices.Clone(forks), func(fork mirrors.Fork) bool { return refused[fork.Topic] })
-	if !f.Discard || len(cuts)+len(m.Names(mirrorconfig.Discarding)) == 0 {
+	truncations := slices.DeleteFunc(slices.Clone(forks), func(fork mirrors.Fork) bool { return refused[fork.Topic] })
+	if !f.Discard || len(truncations)+len(m.Names(mirrorconfig.Discarding)) == 0 {
 		return m, forks, nil
 	}
-	if yes, _ := f.cmd.Flags().GetBool("yes"); !yes && len(cuts) > 0 {
-		if cmdline.Agree(f.cmd, "Delete %s for good?", amount(cuts)) != nil {
+	if yes, _ := f.cmd.Flags().GetBool("yes"); !yes && len(truncations) > 0 {
+		if cmdline.Agree(f.cmd, "Delete %s for good?", amount(truncations)) != nil {
 			return m, forks, nil
 		}
 		if _, now, err := f.Compare(ctx, m.Names()); err != nil || !slices.Equal(now, forks) {
 			return nil, nil, cmp.Or(err, errors.New("the logs have changed since the question"))
 		}
 	}
-	if err := f.BeginCut(ctx, cuts); err != nil {
+	if err := f.BeginTruncation(ctx, truncations); err != nil {
 		return nil, nil, err
 	}
-	if err := f.FinishCut(ctx, m.Names()); err != nil {
+	if err := f.FinishTruncation(ctx, m.Names()); err != nil {
 		return nil, nil, err
 	}
-	if len(cuts) > 0 {
-		say(f.cmd, "discarded %s", amount(cuts))
+	if len(truncations) > 0 {
+		say(f.cmd, "discarded %s", amount(truncations))
 	}
 	if groups := f.Rewound(); len(groups) > 0 {
 		say(f.cmd, "set back %s: %s", text.Count(len(groups), "group"), text.List(groups, listed))

@@ -172,7 +172,7 @@ again. If the source still works, use "gracchus mirror promote".`,
 		Example: "  gracchus mirror failover main --yes",
 	}, func(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, before *mirrors.Mirror) error {
 		for _, t := range before.Topics {
-			if t.State == mirrorconfig.Following || t.State == mirrorconfig.Discarding {
+			if t.State.ExpectsSource() {
 				say(cmd, "%s: %s", t.Name, lastLag(t))
 			}
 		}
@@ -205,7 +205,7 @@ again. If the source still works, use "gracchus mirror promote".`,
 func lastLag(t mirrors.Topic) string {
 	var records, ms int64
 	for _, p := range t.Partitions {
-		if p.State.NeedsOperator() || t.State == mirrorconfig.Discarding {
+		if p.State.NeedsOperator() || t.State.IsDiscarding() {
 			return "the lag is unknown, because the copy has stopped"
 		}
 		if p.Lag() < 0 {

@@ -26,7 +26,7 @@ type Store struct {
 	current   atomic.Pointer[acl.Snapshot]
 	turn      chan struct{}            // has an element while a goroutine reads or writes ACLs
 	loaded    map[acl.PatternKind]bool // guarded by turn
-	followers [2]*zkmeta.Follower
+	listeners [2]*zkmeta.Listener
 }
 
 // New returns a store without ACLs. The caller must pass session events to OnSession.
@@ -34,7 +34,7 @@ func New(zk *zkmeta.ACLs, policy acl.Policy, log *slog.Logger) *Store {
 	s := &Store{zk: zk, log: log, turn: make(chan struct{}, 1), loaded: map[acl.PatternKind]bool{}}
 	s.current.Store(acl.NewSnapshot(policy))
 	for i, kind := range []acl.PatternKind{acl.Literal, acl.Prefixed} {
-		s.followers[i] = zkmeta.NewFollower(zk.Changes(kind), zkmeta.FollowerConfig{
+		s.listeners[i] = zkmeta.NewListener(zk.Changes(kind), zkmeta.ListenerConfig{
 			Load:  func(ctx context.Context) error { return s.load(ctx, kind) },
 			Apply: func(ctx context.Context, changes []zkmeta.Notification) error { return s.apply(ctx, kind, changes) },
 			Log:   log,
@@ -45,7 +45,7 @@ func New(zk *zkmeta.ACLs, policy acl.Policy, log *slog.Logger) *Store {
 
 // OnSession tells the store that a ZooKeeper session begins or is resumed. It returns at once.
 func (s *Store) OnSession(e session.Event) {
-	for _, f := range s.followers {
+	for _, f := range s.listeners {
 		f.OnSession(e)
 	}
 }
@@ -54,7 +54,7 @@ func (s *Store) OnSession(e session.Event) {
 // because a missing Deny would allow what is forbidden.
 func (s *Store) Start(ctx context.Context) error {
 	err := s.zk.EnsurePaths(ctx)
-	for _, f := range s.followers {
+	for _, f := range s.listeners {
 		if err == nil {
 			err = f.Start(ctx)
 		}
@@ -64,7 +64,7 @@ func (s *Store) Start(ctx context.Context) error {
 
 // Stop ends the store.
 func (s *Store) Stop(ctx context.Context) error {
-	return errors.Join(s.followers[0].Stop(ctx), s.followers[1].Stop(ctx))
+	return errors.Join(s.listeners[0].Stop(ctx), s.listeners[1].Stop(ctx))
 }
 
 // Snapshot returns the current ACLs.

@@ -44,9 +44,9 @@ type Watcher struct {
 	cfg      WatcherOptions
 	zk       *zkmeta.Configs
 	settings *config.Settings
-	follower *zkmeta.Follower
+	listener *zkmeta.Listener
 
-	// Used by the follower's callbacks only.
+	// Used by the listener's callbacks only.
 	begun               bool                         // the broker's configuration was read once
 	pending             []zkmeta.ConfigEntity        // not read yet
 	notified            map[zkmeta.ConfigEntity]bool // those of pending that a notification has named
@@ -73,13 +73,13 @@ func NewWatcher(cfg WatcherOptions, zk *zkmeta.Configs, settings *config.Setting
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	w := &Watcher{cfg: cfg, zk: zk, settings: settings, changeLog: newChangeLog(cfg.Logger, settings)}
-	w.follower = zkmeta.NewFollower(zk.Changes(), zkmeta.FollowerConfig{Load: w.load, Apply: w.changed, Log: cfg.Logger})
+	w.listener = zkmeta.NewListener(zk.Changes(), zkmeta.ListenerConfig{Load: w.load, Apply: w.changed, Log: cfg.Logger})
 	return w, nil
 }
 
 // OnSession makes the watcher read the notifications when a session begins or is resumed.
 // It returns at once.
-func (w *Watcher) OnSession(e session.Event) { w.follower.OnSession(e) }
+func (w *Watcher) OnSession(e session.Event) { w.listener.OnSession(e) }
 
 // Reload makes the watcher read a topic's configuration again. Call it after creating a
 // log, which may have missed changes. It returns at once.
@@ -93,7 +93,7 @@ func (w *Watcher) request(entities ...zkmeta.ConfigEntity) {
 	w.mu.Lock()
 	w.requested = append(w.requested, entities...)
 	w.mu.Unlock()
-	w.follower.Again()
+	w.listener.Again()
 }
 
 // Start loads the broker's dynamic configuration into Settings, and those of all users,
@@ -101,7 +101,7 @@ func (w *Watcher) request(entities ...zkmeta.ConfigEntity) {
 // configurations of their topics themselves. ctx limits only the start. If the error wraps
 // ErrUnusable, Start may be called again.
 func (w *Watcher) Start(ctx context.Context) error {
-	if err := w.follower.Start(ctx); err != nil {
+	if err := w.listener.Start(ctx); err != nil {
 		return fmt.Errorf("loading the dynamic configuration: %w", err)
 	}
 	w.reencrypting.Go(w.reencrypt)
@@ -117,7 +117,7 @@ const maxCatchUp = time.Second
 func (w *Watcher) CatchUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, maxCatchUp)
 	defer cancel()
-	if err := w.follower.CatchUp(ctx); err != nil {
+	if err := w.listener.CatchUp(ctx); err != nil {
 		w.cfg.Logger.Debug("the response to a change of configurations is sent before the change has an effect here", "err", err)
 	}
 }
@@ -127,5 +127,5 @@ func (w *Watcher) Stop(ctx context.Context) error {
 	if err := w.reencrypting.StopWithin(ctx); err != nil {
 		return fmt.Errorf("stopping the configuration watcher: %w", err)
 	}
-	return w.follower.Stop(ctx)
+	return w.listener.Stop(ctx)
 }

@@ -26,9 +26,9 @@ import (
 
 // Host is the broker in which an agent runs.
 type Host interface {
-	// Fence stops listening, and resets all connections.
-	Fence()
-	// Listen listens again after Fence, and serves only brokers.
+	// Withdraw stops listening, and resets all connections.
+	Withdraw()
+	// Listen listens again after Withdraw, and serves only brokers.
 	Listen(context.Context) error
 	// Open serves clients: after the start, and after Listen.
 	Open()
@@ -291,7 +291,7 @@ func (a *Agent) apply(ctx context.Context, state machine.State) error {
 	}
 	if a.access.Load() < wanted {
 		a.access.Store(nobody)
-		a.host.Fence()
+		a.host.Withdraw()
 	}
 	if a.access.Load() == nobody && wanted != nobody {
 		if err := a.host.Listen(ctx); err != nil {

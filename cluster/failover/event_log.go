@@ -34,7 +34,7 @@ func (l *eventLog) note(now Status, listenErr error) {
 	reason := ""
 	if listenErr != nil {
 		reason = listenErr.Error()
-	} else if err := now.Fenced(); err != nil {
+	} else if err := now.NotServing(); err != nil {
 		reason = err.Error()
 	}
 	switch {

@@ -17,7 +17,7 @@ func (a *Agent) WriteMetrics(w *metrics.Writer) {
 // WriteMetrics writes the gauges. Each has at most one series for a broker.
 func (s Status) WriteMetrics(w *metrics.Writer) {
 	w.Gauge("gracchus_failover_enabled", "1 while fail-over is on. An eviction also needs three brokers.", oneIf(s.On))
-	w.Gauge("gracchus_failover_fenced", "1 while this broker serves no clients, because it was replaced or is cut off.", oneIf(s.Fenced() != nil))
+	w.Gauge("gracchus_failover_fenced", "1 while this broker serves no clients, because it was replaced or is cut off.", oneIf(s.NotServing() != nil))
 	w.Family("gracchus_failover_broken_link", metrics.GaugeKind, "1 for each peer that the probes of this broker do not reach.")
 	for _, v := range s.Unreachable {
 		w.Int(1, "evidence", string(v.Evidence), "peer", fmt.Sprint(v.Suspect.Broker))

@@ -33,8 +33,8 @@ func (a *Agent) status() Status {
 	return Status{On: m.On(), Timeout: m.Timeout(), Membership: m.Membership(), Unreachable: m.Unreachable(), state: m.State(), wait: m.Wait()}
 }
 
-// Fenced returns why this broker serves no clients, or nil if it does.
-func (s Status) Fenced() error {
+// NotServing returns why this broker serves no clients, or nil if it does.
+func (s Status) NotServing() error {
 	const ended = "the registration of this broker has ended"
 	switch {
 	case s.state == machine.Starting || s.state == machine.Serving:

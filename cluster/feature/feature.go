@@ -10,7 +10,7 @@ import "slices"
 const (
 	Failover    = "failover.version"    // level 2: brokers replace a broker that has failed; level 1 had other rules
 	Group       = "group.version"       // level 1: consumer groups (KIP-848)
-	Mirror      = "mirror.version"      // level 1: topics that follow another cluster; level 2: ACLs, fences and the way back
+	Mirror      = "mirror.version"      // level 1: topics that follow another cluster; level 2: ACLs, fences and the way back; level 3: drills
 	Queue       = "queue.version"       // level 1: large states of share-partitions
 	Relay       = "relay.version"       // level 1: relay topics; level 2: they drop duplicates
 	Share       = "share.version"       // level 1: share groups (KIP-932)
@@ -30,7 +30,7 @@ type Range struct {
 var table = []Range{
 	{Name: Failover, Min: 0, Max: 2, Oldest: 2},
 	{Name: Group, Min: 0, Max: 1},
-	{Name: Mirror, Min: 0, Max: 2},
+	{Name: Mirror, Min: 0, Max: 3},
 	{Name: Queue, Min: 0, Max: 1},
 	{Name: Relay, Min: 0, Max: 2},
 	{Name: Share, Min: 0, Max: 1},

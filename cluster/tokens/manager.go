@@ -28,7 +28,7 @@ type Manager struct {
 	zk       *zkmeta.Tokens
 	logger   *slog.Logger
 	tokens   *store
-	follower *zkmeta.Follower
+	listener *zkmeta.Listener
 	changes  loglimit.Limit // of log lines about tokens that clients create and delete
 	expiring async.Group
 }
@@ -40,17 +40,17 @@ const maxTokens = 35_000
 // New returns a manager for tokens with a secret. The caller must pass session events to OnSession.
 func New(cfg config.DelegationTokens, zk *zkmeta.Tokens, logger *slog.Logger) *Manager {
 	m := &Manager{cfg: cfg, zk: zk, logger: logger, tokens: newStore(string(cfg.Secret))}
-	m.follower = zkmeta.NewFollower(zk.Changes(), zkmeta.FollowerConfig{Load: m.load, Apply: m.apply, Log: logger})
+	m.listener = zkmeta.NewListener(zk.Changes(), zkmeta.ListenerConfig{Load: m.load, Apply: m.apply, Log: logger})
 	return m
 }
 
 // OnSession tells the manager about ZooKeeper's session. It returns at once.
-func (m *Manager) OnSession(e session.Event) { m.follower.OnSession(e) }
+func (m *Manager) OnSession(e session.Event) { m.listener.OnSession(e) }
 
 // Start loads all tokens, and follows their changes. While this broker is the controller, which active
 // tells, it deletes expired tokens.
 func (m *Manager) Start(ctx context.Context, active func() bool) error {
-	if err := m.follower.Start(ctx); err != nil {
+	if err := m.listener.Start(ctx); err != nil {
 		return err
 	}
 	m.expiring.Go(func(ctx context.Context) {
@@ -66,7 +66,7 @@ func (m *Manager) Start(ctx context.Context, active func() bool) error {
 // Stop ends the manager.
 func (m *Manager) Stop(ctx context.Context) error {
 	m.expiring.Stop()
-	return m.follower.Stop(ctx)
+	return m.listener.Stop(ctx)
 }
 
 func (m *Manager) load(ctx context.Context) error {

@@ -48,12 +48,12 @@ func (m *Manager) Stored(ctx context.Context, except map[string]bool) (map[strin
 }
 
 // ConfigureMirrored changes the settings of a mirror's topic, unless it has left this state meanwhile.
-func (m *Manager) ConfigureMirrored(ctx context.Context, topic, state string, edit func(values map[string]string)) error {
+func (m *Manager) ConfigureMirrored(ctx context.Context, topic string, state mirrorconfig.State, edit func(values map[string]string) error) error {
 	return m.updateConfigs(ctx, topic, func(overrides map[string]string) error {
-		if overrides[mirrorconfig.TopicState] == state {
-			edit(overrides)
+		if mirrorconfig.StateOf(overrides) != state {
+			return nil
 		}
-		return nil
+		return edit(overrides)
 	}, nil, false)
 }
 
@@ -82,7 +82,7 @@ func (m *Manager) checkNewMirrored(ctx context.Context, req CreateRequest, confi
 
 // checkMirroredTiering checks a topic that becomes tiered. The copy of a topic has the same keys in the store as its source.
 func (m *Manager) checkMirroredTiering(ctx context.Context, topic string, id protocol.TopicID, configs map[string]string) error {
-	if configs[mirrorconfig.TopicState] == "" || !dynconfig.IsTiered(configs) {
+	if mirrorconfig.StateOf(configs) == mirrorconfig.NoState || !dynconfig.IsTiered(configs) {
 		return nil
 	}
 	if err := m.cfg.CheckOwnStore(ctx, topic, id); err != nil {
@@ -94,14 +94,14 @@ func (m *Manager) checkMirroredTiering(ctx context.Context, topic string, id pro
 // checkMirroredExpansion lets only the mirror add partitions to a topic that follows, and only to such a topic.
 func (m *Manager) checkMirroredExpansion(ctx context.Context, req CreatePartitionsRequest) error {
 	configs, err := m.zk.Configs.Get(ctx, zkmeta.TopicConfig(req.Name))
-	switch state := configs[mirrorconfig.TopicState]; {
+	switch state := mirrorconfig.StateOf(configs); {
 	case err != nil:
 		return err
 	case req.ForMirror && state != mirrorconfig.Following:
 		return errors.New("the topic does not follow any more")
 	case state == mirrorconfig.Fenced:
 		return apierror.New(kerr.PolicyViolation, "The topic '%s' is fenced, because it moves to another cluster. Add the partitions there.", req.Name)
-	case !req.ForMirror && mirrorconfig.IsCopy(state):
+	case !req.ForMirror && state.IsCopy():
 		return apierror.New(kerr.PolicyViolation, "The topic '%s' follows another cluster through the mirror '%s'. Add the partitions there.",
 			req.Name, configs[mirrorconfig.TopicMirror])
 	}

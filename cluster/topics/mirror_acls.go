@@ -32,8 +32,8 @@ func (m *Manager) checkACLMirror(ctx context.Context, old, next map[string]*mirr
 func (m *Manager) CheckNotSwitched(ctx context.Context, mirrors map[string]*mirrorconfig.Mirror, clusterID string) error {
 	stored, err := m.Stored(ctx, nil)
 	for _, t := range stored {
-		mirror, state := mirrors[t.Configs[mirrorconfig.TopicMirror]], t.Configs[mirrorconfig.TopicState]
-		if mirror != nil && mirror.ClusterID == clusterID && (state == mirrorconfig.Stopping || state == mirrorconfig.Promoted) {
+		mirror, state := mirrors[t.Configs[mirrorconfig.TopicMirror]], mirrorconfig.StateOf(t.Configs)
+		if mirror != nil && mirror.ClusterID == clusterID && state.IsSwitched() {
 			return fmt.Errorf("the mirror %s has promoted topics, so the ACLs of its source cannot follow; first run gracchus mirror follow, or leave out --acls", mirror.Name)
 		}
 	}

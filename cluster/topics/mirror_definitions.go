@@ -78,7 +78,7 @@ func (m *Manager) checkMirror(ctx context.Context, old, next *mirrorconfig.Mirro
 func (m *Manager) checkMirrorUnused(ctx context.Context, mirror string) error {
 	stored, err := m.Stored(ctx, nil)
 	for name, t := range stored {
-		if t.Configs[mirrorconfig.TopicMirror] == mirror && mirrorconfig.IsCopy(t.Configs[mirrorconfig.TopicState]) {
+		if t.Configs[mirrorconfig.TopicMirror] == mirror && mirrorconfig.StateOf(t.Configs).IsCopy() {
 			return fmt.Errorf("the topic %s still follows the mirror %s; switch it with gracchus mirror promote or failover", name, mirror)
 		}
 	}

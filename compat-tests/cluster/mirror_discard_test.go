@@ -11,7 +11,7 @@ import (
 
 // This file checks "mirror follow" for logs that differ.
 
-// The usual times until topics follow, and until a discarding one is cut.
+// The usual times until topics follow, and until a discarding one is truncated.
 const (
 	usualFollow  = 200 * time.Millisecond
 	usualDiscard = 100 * time.Millisecond
@@ -67,7 +67,7 @@ func (m *mirror) followDiscarding(f forks, disturb disturbance, topics ...string
 	require(t, "after --discard", errors.Join(s.compareOffsets(fast, atFork...), s.compareOffsets(slow, earlier...)))
 }
 
-// copyAgain deletes a topic that cannot be cut. First --discard must refuse it, and change nothing.
+// copyAgain deletes a topic that cannot be truncated. First --discard must refuse it, and change nothing.
 func (m *mirror) copyAgain(topic string) {
 	m.t.Helper()
 	before := m.target.read(topic)

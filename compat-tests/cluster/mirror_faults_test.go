@@ -207,7 +207,7 @@ func (r *mirrorRound) diverge(unclean bool) {
 	}
 	lastEpoch := func(v logView) int32 { return epochOf(v.batches[len(v.batches)-1]) }
 	if lastEpoch(s.read(fragileTopic)[0]) == lastEpoch(*r.diverged) { // only the bytes differ
-		r.uncuttable[fragileTopic] = true
+		r.untruncatable[fragileTopic] = true
 	}
 	s.write(newRecords(fragileTopic, 1, firstBatch)) // this batch would fit behind the copy
 	s.onLinks((*harness.Link).Heal)

@@ -41,12 +41,12 @@ type mirrorRound struct {
 	load     *mirrorLoad // at the source
 	intruder *mirrorLoad // at the target
 
-	audited    map[string][]logView   // the copies at the last audit
-	diverged   *logView               // the fragile topic's copy while it is diverged
-	forks      forks                  // of the partitions whose logs differ
-	uncuttable map[string]bool        // the topics that --discard must refuse
-	trimmed    map[string]int64       // the highest start offsets at a source, by partition
-	committed  [faultPartitions]int64 // the highest offsets of the reader at the source
+	audited       map[string][]logView   // the copies at the last audit
+	diverged      *logView               // the fragile topic's copy while it is diverged
+	forks         forks                  // of the partitions whose logs differ
+	untruncatable map[string]bool        // the topics that --discard must refuse
+	trimmed       map[string]int64       // the highest start offsets at a source, by partition
+	committed     [faultPartitions]int64 // the highest offsets of the reader at the source
 }
 
 // beyondEnd is an offset that no partition reaches.
@@ -81,7 +81,7 @@ func (r *mirrorRound) startClients() {
 	r.number++
 	r.log("round %d begins", r.number)
 	r.releaseCleaner()
-	r.diverged, r.forks, r.uncuttable = nil, forks{}, map[string]bool{}
+	r.diverged, r.forks, r.untruncatable = nil, forks{}, map[string]bool{}
 	r.ahead, r.audited = fmt.Sprint("copied-ahead-", r.number), map[string][]logView{}
 	for p := range int32(faultPartitions) {
 		r.source.commit(r.ahead, kadm.Offset{Topic: plainTopic, Partition: p, At: beyondEnd, LeaderEpoch: -1})

@@ -67,7 +67,7 @@ func (r *mirrorRound) promoteBehind(fenced bool) {
 	r.goBack(func() {
 		r.disturb(usualFollow, "follow", selection...)
 		r.run("follow", selection...)
-		if r.diverged != nil && !r.uncuttable[fragileTopic] {
+		if r.diverged != nil && !r.untruncatable[fragileTopic] {
 			r.followDiscarding(r.forks, r.interrupt, fragileTopic)
 		}
 	})
@@ -98,7 +98,7 @@ func (r *mirrorRound) failOverDead() {
 func (r *mirrorRound) failOverLive() {
 	r.failOver("goes on", func() {})
 	r.source.awaitCompaction(tableTopic)
-	r.uncuttable[tableTopic] = true
+	r.untruncatable[tableTopic] = true
 	r.goBackDiscarding()
 }
 
@@ -144,7 +144,7 @@ func (r *mirrorRound) failOver(how string, loseSource func()) {
 func (r *mirrorRound) goBackDiscarding() {
 	endOpen := r.source.begin(newRecords(transactionalTopic, faultPartitions, 1))
 	r.goBack(func() {
-		r.followDiscarding(r.forks, r.disturb, slices.DeleteFunc(slices.Clone(roundTopics), func(topic string) bool { return r.uncuttable[topic] })...)
+		r.followDiscarding(r.forks, r.disturb, slices.DeleteFunc(slices.Clone(roundTopics), func(topic string) bool { return r.untruncatable[topic] })...)
 		endOpen(kgo.TryCommit)
 		r.target.awaitTransactions()
 	})
@@ -164,7 +164,7 @@ func (r *mirrorRound) goBack(follow func()) {
 	r.mirror = old.reversed()
 	r.create()
 	follow()
-	for topic := range r.uncuttable {
+	for topic := range r.untruncatable {
 		r.copyAgain(topic)
 	}
 	r.intruder.awaitProgress()

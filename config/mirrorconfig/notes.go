@@ -14,29 +14,30 @@ const (
 	TopicCreated  = Prefix + "created.ms" // when the copy has begun; a topic that had existed before has none
 	TopicStopped  = Prefix + "stopped"    // the partitions that are diverged or stale, such as "0:stale 3:diverged"
 	TopicEnds     = Prefix + "ends"       // by partition, the offset at which the copy has ended
-	TopicForks    = Prefix + "forks"      // where a discarding topic cuts its partitions, such as "0:17 3:0"
+	TopicForks    = Prefix + "forks"      // where a discarding topic truncates its partitions, such as "0:17 3:0"
 	TopicUnfenced = Prefix + "unfenced"   // the state that a fenced topic had before, if any
 )
-
-// Notes returns their names.
-func Notes() []string {
-	return []string{TopicCreated, TopicStopped, TopicEnds, TopicForks, TopicUnfenced}
-}
 
 // Created returns the value of TopicCreated, or 0.
 func Created(settings map[string]string) int64 { return number(settings[TopicCreated]) }
 
 // Ends returns the value of TopicEnds.
-func Ends(settings map[string]string) (ends []int64) {
-	for item := range strings.FieldsSeq(settings[TopicEnds]) {
+func Ends(settings map[string]string) []int64 { return parseEnds(settings[TopicEnds]) }
+
+func parseEnds(value string) (ends []int64) {
+	for item := range strings.FieldsSeq(value) {
 		ends = append(ends, number(item))
 	}
 	return ends
 }
 
 // Stopped returns the value of TopicStopped by partition, or nil.
-func Stopped(settings map[string]string) (states map[int32]string) {
-	for item := range strings.FieldsSeq(settings[TopicStopped]) {
+func Stopped(settings map[string]string) map[int32]string {
+	return parseStopped(settings[TopicStopped])
+}
+
+func parseStopped(value string) (states map[int32]string) {
+	for item := range strings.FieldsSeq(value) {
 		if states == nil {
 			states = map[int32]string{}
 		}
@@ -46,15 +47,14 @@ func Stopped(settings map[string]string) (states map[int32]string) {
 	return states
 }
 
-// SetStopped changes some partitions of TopicStopped. An empty state removes one.
-func SetStopped(settings map[string]string, changes map[int32]string) {
+// WithStopped changes some partitions of Stopped. An empty state removes one.
+func (t Topic) WithStopped(changes map[int32]string) Topic {
 	all := map[int32]string{}
-	maps.Copy(all, Stopped(settings))
+	maps.Copy(all, parseStopped(t.Stopped))
 	maps.Copy(all, changes)
 	maps.DeleteFunc(all, func(_ int32, state string) bool { return state == "" })
-	if settings[TopicStopped] = formatByPartition(all); len(all) == 0 {
-		delete(settings, TopicStopped)
-	}
+	t.Stopped = formatByPartition(all)
+	return t
 }
 
 // ParseForks parses a value of TopicForks.

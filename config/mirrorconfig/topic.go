@@ -1,6 +1,7 @@
 package mirrorconfig
 
 import (
+	"maps"
 	"slices"
 )
 
@@ -10,22 +11,45 @@ const (
 	TopicState  = Prefix + "state"
 )
 
-// The values of TopicState. Package topics has the changes that clients may ask for.
-const (
-	Following  = "following"  // the leaders copy the source
-	Stopping   = "stopping"   // they end the copy
-	Promoted   = "promoted"   // they take writes
-	Fenced     = "fenced"     // they refuse producers, because another cluster takes over
-	Discarding = "discarding" // they cut the records that the source lacks; then the topic follows again
-)
+// Topic has the settings that tie a topic to its mirror, as they are stored.
+type Topic struct {
+	Mirror                        string
+	State, Unfenced               State
+	Created, Stopped, Ends, Forks string
+}
 
-// IsCopy reports whether only the mirror may change a topic in this state. That includes the states of later releases.
-func IsCopy(state string) bool { return state != "" && state != Promoted && state != Fenced }
+// TopicOf reads those settings.
+func TopicOf(settings map[string]string) Topic {
+	return Topic{
+		Mirror: settings[TopicMirror], State: StateOf(settings), Unfenced: State(settings[TopicUnfenced]),
+		Created: settings[TopicCreated], Stopped: settings[TopicStopped], Ends: settings[TopicEnds], Forks: settings[TopicForks],
+	}
+}
+
+func (t Topic) settings() map[string]string {
+	return map[string]string{
+		TopicMirror: t.Mirror, TopicState: string(t.State), TopicUnfenced: string(t.Unfenced),
+		TopicCreated: t.Created, TopicStopped: t.Stopped, TopicEnds: t.Ends, TopicForks: t.Forks,
+	}
+}
+
+// WriteTo stores the topic in its settings. It deletes the empty ones.
+func (t Topic) WriteTo(settings map[string]string) {
+	for name, value := range t.settings() {
+		if value == "" {
+			delete(settings, name)
+		} else {
+			settings[name] = value
+		}
+	}
+}
 
 // IsTopicSetting reports whether a setting ties a topic to its mirror.
 func IsTopicSetting(name string) bool {
-	return name == TopicMirror || name == TopicState || slices.Contains(Notes(), name)
+	return slices.Contains(topicSettings, name)
 }
+
+var topicSettings = slices.Collect(maps.Keys(Topic{}.settings()))
 
 var copied = []string{
 	"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",

@@ -27,5 +27,5 @@ type Fork struct {
 	Offset      int64   `json:"offset"` // the source lacks the records from here to End; −1 if that is unknown
 	End         int64   `json:"end"`
 	Error       string  `json:"error,omitempty"`   // why the search has failed
-	Refusal     string  `json:"refusal,omitempty"` // why a cut would not make the logs equal
+	Refusal     string  `json:"refusal,omitempty"` // why a truncation would not make the logs equal
 }

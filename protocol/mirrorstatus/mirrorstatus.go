@@ -29,7 +29,7 @@ const (
 	Promoted   State = "promoted"
 	Fenced     State = "fenced" // another cluster has taken over
 	Discarding State = "discarding"
-	Discarded  State = "discarded" // all replicas have cut their logs at the fork
+	Discarded  State = "discarded" // all replicas have truncated their logs at the fork
 	Unknown    State = "unknown"   // no leader has reported; only commands use it
 
 	// These need an operator.

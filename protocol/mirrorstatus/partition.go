@@ -17,7 +17,7 @@ type Partition struct {
 	OpenTransaction bool          `json:"openTransaction,omitempty"`
 	Aborted         []Transaction `json:"aborted,omitempty"` // by this leader, when the copy ended
 
-	HasFork     bool `json:"hasFork,omitempty"`     // a discarding topic cuts this partition
+	HasFork     bool `json:"hasFork,omitempty"`     // a discarding topic truncates this partition
 	AwaitsEpoch bool `json:"awaitsEpoch,omitempty"` // it does so with its next leader epoch
 
 	SourceStart int64  `json:"sourceStart,omitempty"` // the source's last log start offset

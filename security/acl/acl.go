@@ -43,6 +43,11 @@ type Binding struct {
 	Entry
 }
 
+// DenyAllWrites returns the ACL that closes a topic for all producers, except super users.
+func DenyAllWrites(topic string) Binding {
+	return Binding{Pattern{Type: Topic, Kind: Literal, Name: topic}, Entry{Principal: Everyone, Host: Any, Operation: Write, Permission: Deny}}
+}
+
 // Policy has the settings of the authorizer.
 type Policy struct {
 	SuperUsers []security.Principal // may do everything

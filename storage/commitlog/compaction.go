@@ -58,10 +58,12 @@ func (c *Compactor) Resume() { c.paused.Store(false) }
 
 // Paused reports whether the log must not be compacted now. A tiered log is never compacted: a
 // tombstone would vanish while remote storage keeps the record that it deletes. Neither is a mirror's copy
-// that has stopped: a record that may be discarded must not replace an older one.
+// that has stopped or is in a drill: a record that may be discarded must not replace an older one.
 func (c *Compactor) Paused() bool {
 	cfg := c.cfg.Load()
-	return c.paused.Load() || c.tierState.enabled() || mirrorconfig.IsCopy(cfg.MirrorState) && cfg.MirrorStopped[c.status.partition.Partition] != ""
+	state := mirrorconfig.State(cfg.MirrorState)
+	stopped := state.IsCopy() && cfg.MirrorStopped[c.status.partition.Partition] != ""
+	return c.paused.Load() || c.tierState.enabled() || stopped || state.InDrill()
 }
 
 // Compaction is one compaction of a log. Only one goroutine may use it.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
@@ -159,6 +160,9 @@ func (l *Log) ClearLost() {
 
 // Config returns the topic's configuration.
 func (l *Log) Config() *config.Topic { return l.cfg.Load() }
+
+// MirrorState returns the state of the topic in a mirror.
+func (l *Log) MirrorState() mirrorconfig.State { return mirrorconfig.State(l.Config().MirrorState) }
 
 // SetConfig replaces the configuration from the next append on.
 func (l *Log) SetConfig(c *config.Topic) { l.cfg.Store(c) }

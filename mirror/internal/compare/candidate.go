@@ -12,7 +12,7 @@ import (
 
 // Candidate decides whether an existing topic can follow. starts are the source's log start offsets, or −1.
 func Candidate(original Original, own Copy, starts []int64) mirrorstatus.Candidate {
-	state := own.Settings[mirrorconfig.TopicState]
+	state := mirrorconfig.StateOf(own.Settings)
 	c := mirrorstatus.Candidate{Fenced: state == mirrorconfig.Fenced, SourceStarts: starts}
 	switch err := cmp.Or(original.Err, original.Settings.Err); {
 	case source.StateOf(err).NeedsOperator():
@@ -21,12 +21,12 @@ func Candidate(original Original, own Copy, starts []int64) mirrorstatus.Candida
 		c.Error = err.Error()
 	case own.Deleting || len(own.Epochs) == 0:
 		c.Error = "the topic is being created or deleted here"
-	case mirrorconfig.IsCopy(state):
+	case state.IsCopy():
 		c.Refusal = "it follows the mirror " + own.Settings[mirrorconfig.TopicMirror]
 	case original.ID != own.ID:
 		c.Refusal = "the source's topic has another id, so both have no common history; delete the topic here to copy the source's"
-	case original.Settings.State != "" && original.Settings.State != mirrorconfig.Promoted:
-		c.Refusal = "the source's topic is " + original.Settings.State + ", so neither cluster would take writes; run this command against the cluster that is to get the copy, after a switch"
+	case !original.Settings.State.IsOrdinary():
+		c.Refusal = "the source's topic is " + string(original.Settings.State) + ", so neither cluster would take writes; run this command against the cluster that is to get the copy, after a switch"
 	case len(own.Epochs) > len(original.Leaders):
 		c.Refusal = "it has more partitions here than at the source; add them there, or delete the topic here"
 	case slices.Contains(slices.Collect(maps.Values(mirrorconfig.Stopped(own.Settings))), string(mirrorstatus.Stale)):

@@ -58,7 +58,7 @@ func Topics(m *mirrorconfig.Mirror, there map[string]Original, here map[string]C
 	for _, name := range slices.Sorted(maps.Keys(there)) {
 		original := there[name]
 		own, exists := here[name]
-		state := own.Settings[mirrorconfig.TopicState]
+		state := mirrorconfig.StateOf(own.Settings)
 		switch mirror := own.Settings[mirrorconfig.TopicMirror]; {
 		case mirror == m.Name && state == mirrorconfig.Following:
 			p.Follows = true
@@ -125,7 +125,7 @@ func (p *Plan) follow(m *mirrorconfig.Mirror, name string, original Original, ow
 
 // settings returns what a copy must have.
 func settings(m *mirrorconfig.Mirror, original Original) map[string]string {
-	all := map[string]string{mirrorconfig.TopicMirror: m.Name, mirrorconfig.TopicState: mirrorconfig.Following}
+	all := map[string]string{mirrorconfig.TopicMirror: m.Name, mirrorconfig.TopicState: string(mirrorconfig.Following)}
 	maps.Copy(all, original.Settings.Values)
 	maps.Copy(all, m.Config)
 	if isCompacted(all) { // such a topic cannot be tiered

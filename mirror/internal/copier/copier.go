@@ -44,13 +44,13 @@ type Limits struct {
 	Rate        *quota.Replication
 	Producers   *pacing.Producers
 
-	running atomic.Int64     // fetchers
-	cuts    budget.Shortages // responses that MemoryBytes has made smaller
+	running   atomic.Int64     // fetchers
+	shortages budget.Shortages // responses that MemoryBytes has made smaller
 }
 
 // Usage returns the usage of MemoryBytes. Its use is what the fetchers may ask for.
 func (l *Limits) Usage(name string) budget.Usage {
-	return l.cuts.Usage(name, l.MemoryBytes, min(l.running.Load()*responseBytes, l.MemoryBytes))
+	return l.shortages.Usage(name, l.MemoryBytes, min(l.running.Load()*responseBytes, l.MemoryBytes))
 }
 
 // Copier copies the partitions of one mirror. It is safe for concurrent use.

@@ -166,7 +166,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 		return err
 	}
 	if share < responseBytes && replica.FillsShare(resp, share) {
-		f.cuts.Refused()
+		f.shortages.Refused()
 	}
 	f.apply(ctx, resp)
 	if resp.ThrottleMillis > 0 { // a quota has emptied the response, so it confirms nothing

@@ -24,10 +24,7 @@ type ACLs struct {
 
 // Fences reports whether a topic has the ACL that "promote --fence" sets.
 func (a ACLs) Fences(topic string) bool {
-	return a.Usable[acl.Binding{
-		Pattern: acl.Pattern{Type: acl.Topic, Kind: acl.Literal, Name: topic},
-		Entry:   acl.Entry{Principal: acl.Everyone, Host: acl.Any, Operation: acl.Write, Permission: acl.Deny},
-	}]
+	return a.Usable[acl.DenyAllWrites(topic)]
 }
 
 // CopiesACLs reports whether the ACLs of a type of resource follow.

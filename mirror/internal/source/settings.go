@@ -18,8 +18,8 @@ import (
 // Settings are the effective settings of a topic or a queue that a mirror copies.
 type Settings struct {
 	Values map[string]string
-	Relay  bool   // it is a relay topic
-	State  string // its mirrorconfig.TopicState
+	Relay  bool               // it is a relay topic
+	State  mirrorconfig.State // its mirrorconfig.TopicState
 	Err    error
 }
 
@@ -55,7 +55,7 @@ func (c *Client) settings(ctx context.Context, kind kmsg.ConfigResourceType, res
 		for _, v := range r.Configs {
 			s.Relay = s.Relay || v.Name == relayconfig.Enable // only relay topics list it
 			if v.Name == mirrorconfig.TopicState {
-				s.State = text.OrEmpty(v.Value)
+				s.State = mirrorconfig.State(text.OrEmpty(v.Value))
 			}
 			if v.Value != nil && copied(v.Name, *v.Value) {
 				s.Values[v.Name] = *v.Value

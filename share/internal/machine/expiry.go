@@ -24,6 +24,6 @@ func (m *Machine[F, A]) ExpireRecords(a *Acquirable, found Found, in Input) {
 		m.startCheck(in.Now, true)
 	default:
 		m.queue.ExpireRecords(found.Ranges, in.Rules, in.Now)
-		m.queue.Keys().EndFollowers(found.Ranges, found.Followers, in.Rules)
+		m.queue.Keys().EndSuccessors(found.Ranges, found.Successors, in.Rules)
 	}
 }

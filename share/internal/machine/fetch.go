@@ -120,9 +120,9 @@ const NoGap = -1
 
 // Found is what the log has at acquirable offsets.
 type Found struct {
-	Ranges    []queue.LogRange
-	Followers []queue.LogRange // see Machine.Followers
-	GapFrom   int64            // the log has no whole batch from this offset on
+	Ranges     []queue.LogRange
+	Successors []queue.LogRange // see Machine.Successors
+	GapFrom    int64            // the log has no whole batch from this offset on
 }
 
 // Acquire locks the records that were found for a, as far as they are still available. Call Step afterwards.
@@ -134,7 +134,7 @@ func (m *Machine[F, A]) Acquire(h queue.Holder, a *Acquirable, found Found, in I
 		return nil
 	}
 	deliveries := m.queue.Acquire(h, found.Ranges, in.Rules, in.Now)
-	m.queue.Keys().EndFollowers(found.Ranges, found.Followers, in.Rules)
+	m.queue.Keys().EndSuccessors(found.Ranges, found.Successors, in.Rules)
 	return deliveries
 }
 

@@ -2,13 +2,13 @@ package machine
 
 import "github.com/gracchus-mq/gracchus/share/internal/queue"
 
-// Followers returns offsets that wait behind the undeliverable records that were found for a. Look them up in the log, and put
-// the undeliverable ones into Found.Followers.
-func (m *Machine[F, A]) Followers(a *Acquirable, found []queue.LogRange, in Input) []queue.Range {
+// Successors returns offsets that wait behind the undeliverable records that were found for a. Look them up in the log, and put
+// the undeliverable ones into Found.Successors.
+func (m *Machine[F, A]) Successors(a *Acquirable, found []queue.LogRange, in Input) []queue.Range {
 	if !m.isCurrent(a.generation) {
 		return nil
 	}
-	return m.queue.Keys().Followers(found, in.Rules)
+	return m.queue.Keys().Successors(found, in.Rules)
 }
 
 // FirstOfKeys returns some offsets at the beginning of r whose records hold up their keys, and the offset at which to go on.

@@ -145,7 +145,7 @@ func (q *Queue) BlockingKeys(limit int) (keys []BlockingKey) {
 			continue
 		}
 		key := BlockingKey{Offset: records[i].offset}
-		for range q.order.index.followers(&records[i]) {
+		for range q.order.index.successors(&records[i]) {
 			key.Waiting++
 		}
 		if key.Waiting == 0 {

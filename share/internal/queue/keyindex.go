@@ -99,11 +99,11 @@ func (x *keyIndex) endEarly(r *keyed) {
 	x.behind--
 }
 
-// followers iterates over the records that wait behind one.
-func (x *keyIndex) followers(r *keyed) iter.Seq[*keyed] {
+// successors iterates over the records that wait behind one.
+func (x *keyIndex) successors(r *keyed) iter.Seq[*keyed] {
 	return func(yield func(*keyed) bool) {
 		for next := r.next; next != 0; next = x.records[next].next {
-			if follower := &x.records[next]; follower.state == behindKey && !yield(follower) {
+			if successor := &x.records[next]; successor.state == behindKey && !yield(successor) {
 				return
 			}
 		}

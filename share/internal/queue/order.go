@@ -11,7 +11,7 @@ import (
 //
 // The queue reads the keys of records before it delivers them. A record becomes available only if it is the first
 // unfinished one of its key. The others stay in the key index. A record leaves the index when its final state is stored,
-// so no later leader delivers it after its successor. Records that are never delivered can end in bulk (followers.go).
+// so no later leader delivers it after its successor. Records that are never delivered can end in bulk (successors.go).
 //
 // Keys are not stored. A new leader reads those of the unfinished records from the log again.
 

@@ -2,7 +2,7 @@ package queue
 
 import "slices"
 
-// This file has the steps and invariants of the walk for offsets without a record, and for followers.
+// This file has the steps and invariants of the walk for offsets without a record, and for successors.
 
 func (w *walk) isUnreadable(offset int64) bool {
 	return w.unreadable.First <= offset && offset <= w.unreadable.Last
@@ -50,37 +50,37 @@ func (w *walk) markRemoved() {
 	w.q.Keys().MarkRemoved(removed)
 }
 
-// findFollowers looks up followers in the log. It misses a few, which a reader may do.
-func (w *walk) findFollowers(found []LogRange) (followers []LogRange) {
-	for _, r := range w.q.Keys().Followers(found, &w.rules) {
+// findSuccessors looks up successors in the log. It misses a few, which a reader may do.
+func (w *walk) findSuccessors(found []LogRange) (successors []LogRange) {
+	for _, r := range w.q.Keys().Successors(found, &w.rules) {
 		for offset := r.First; offset <= r.Last; offset++ {
 			run := LogRange{Range: Range{offset, offset}, Skip: w.skipped[offset], Expired: w.expired[offset]}
 			if run.Undeliverable() && w.Rand.IntN(20) > 0 {
-				followers = append(followers, run)
+				successors = append(successors, run)
 			}
 		}
 	}
-	return followers
+	return successors
 }
 
-// endFollowers checks that no follower ends before an earlier record of its key that can still be delivered.
-func (w *walk) endFollowers(found, followers []LogRange) {
-	if len(followers) == 0 {
+// endSuccessors checks that no successor ends before an earlier record of its key that can still be delivered.
+func (w *walk) endSuccessors(found, successors []LogRange) {
+	if len(successors) == 0 {
 		return
 	}
 	behind := w.q.Jobs(0, w.q.End(), walkRecords, func(s JobState) bool { return s == JobBehindKey })
-	w.q.Keys().EndFollowers(found, followers, &w.rules)
+	w.q.Keys().EndSuccessors(found, successors, &w.rules)
 	alive := w.q.Jobs(0, w.q.End(), walkRecords, func(s JobState) bool { return s != JobDead })
 	for _, job := range behind {
 		if slices.Contains(alive, job) {
 			continue
 		}
 		if !w.skipped[job.Offset] && !w.expired[job.Offset] {
-			w.Fatalf("follower %d has ended without a reason", job.Offset)
+			w.Fatalf("successor %d has ended without a reason", job.Offset)
 		}
 		for _, other := range alive {
 			if other.Offset < job.Offset && w.knownKey(other.Offset) == w.knownKey(job.Offset) {
-				w.Fatalf("follower %d has ended before %+v, which has its key", job.Offset, other)
+				w.Fatalf("successor %d has ended before %+v, which has its key", job.Offset, other)
 			}
 		}
 	}

@@ -173,9 +173,9 @@ func (w *walk) fetch(worker int) {
 			}
 		}
 	}
-	followers := w.findFollowers(ranges)
+	successors := w.findSuccessors(ranges)
 	deliveries := w.q.Acquire(w.holder(worker), ranges, &w.rules, w.now)
-	w.endFollowers(ranges, followers)
+	w.endSuccessors(ranges, successors)
 	w.markAlone(worker)
 	for _, d := range deliveries {
 		w.checkExtra(d, limits.Extra)
@@ -216,10 +216,10 @@ func (w *walk) expireOldest() {
 			ranges = append(ranges, LogRange{Range: Range{offset, offset}, Skip: w.skipped[offset], Expired: true})
 		}
 	}
-	followers := w.findFollowers(ranges)
+	successors := w.findSuccessors(ranges)
 	w.write()
 	w.q.ExpireRecords(ranges, &w.rules, w.now)
-	w.endFollowers(ranges, followers)
+	w.endSuccessors(ranges, successors)
 }
 
 func (w *walk) newLockEnd() time.Duration {

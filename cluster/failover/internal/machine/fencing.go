@@ -71,8 +71,8 @@ func (m *Machine) Registered(epoch int64) {
 	m.way.unprobed, m.way.hasRoles = 0, false
 }
 
-// fence handles the end of this broker's registration.
-func (m *Machine) fence() {
+// withdraw handles the end of this broker's registration.
+func (m *Machine) withdraw() {
 	if !m.member || m.state == Fenced || m.state == Returning {
 		return
 	}

@@ -128,7 +128,7 @@ func (m *Machine) Observe(now Time, zk *zkmeta.Membership) {
 	m.supported = others && !zk.Unreadable && zkmeta.CommonLevels(zk.Brokers)[feature.Failover] > 0
 	m.ballot.update(zk)
 	if !m.isRegistered() {
-		m.fence()
+		m.withdraw()
 	}
 	m.updateRing(now)
 	m.choosePeers(now, nil)

@@ -53,7 +53,7 @@ func (m *Machine) Responded(now Time, probe Probe, r Response) {
 	switch {
 	case probe.From != m.self: // the response is about an earlier registration
 	case r&Replaced != 0:
-		m.fence()
+		m.withdraw()
 	case r&Suspected == 0:
 		p.confirmed = probe.Sent
 	}

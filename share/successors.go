@@ -8,19 +8,19 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// findFollowers looks behind the records that a read has found expired or removed. It adds their followers to found, as far
+// findSuccessors looks behind the records that a read has found expired or removed. It adds their successors to found, as far
 // as these have expired or were removed too. The caller holds p.acquiring.
-func (p *partition) findFollowers(log *commitlog.Log, a *machine.Acquirable, found *machine.Found, rules *queue.Rules) {
+func (p *partition) findSuccessors(log *commitlog.Log, a *machine.Acquirable, found *machine.Found, rules *queue.Rules) {
 	if !rules.OrderByKey || !slices.ContainsFunc(found.Ranges, queue.LogRange.Undeliverable) {
 		return
 	}
-	var followers []Range
-	p.apply(func(m *stateMachine) { followers = m.Followers(a, found.Ranges, p.input()) })
+	var successors []Range
+	p.apply(func(m *stateMachine) { successors = m.Successors(a, found.Ranges, p.input()) })
 	// The first record to deliver ends the search, because later ones are hardly older. After an error, the
-	// followers take their turns, and a fetch reports it.
-	_ = p.reader.eachRun(log, a, followers, rules, func(run queue.LogRange) bool {
+	// successors take their turns, and a fetch reports it.
+	_ = p.reader.eachRun(log, a, successors, rules, func(run queue.LogRange) bool {
 		if run.Undeliverable() {
-			found.Followers = append(found.Followers, run)
+			found.Successors = append(found.Successors, run)
 		}
 		return run.Undeliverable()
 	})

@@ -9,27 +9,27 @@ import (
 // This file ends many records of one key at once. Otherwise each expired or removed record would wait until the end of its
 // predecessor is stored.
 //
-// The followers of a record are the later ones with its key. A follower ends early only if all records before it are dead
+// The successors of a record are the later ones with its key. A successor ends early only if all records before it are dead
 // too. The next record to deliver still waits until the ends of all of them are stored.
 
 const (
-	// maxFollowers limits the followers that end at once.
-	maxFollowers = 1000
-	// maxFollowerDistance limits the offsets between a record and those followers. So the searches for many keys read the
+	// maxSuccessors limits the successors that end at once.
+	maxSuccessors = 1000
+	// maxSuccessorDistance limits the offsets between a record and those successors. So the searches for many keys read the
 	// same few batches.
-	maxFollowerDistance = 16 << 10
+	maxSuccessorDistance = 16 << 10
 )
 
 // Undeliverable reports whether the offsets have no records, or expired ones.
 func (r LogRange) Undeliverable() bool { return r.Skip || r.Expired }
 
-// Followers returns in order the offsets that could end along with the undeliverable records of found.
-func (k Keys) Followers(found []LogRange, rules *Rules) []Range {
-	room := k.roomForFollowers(rules)
+// Successors returns in order the offsets that could end along with the undeliverable records of found.
+func (k Keys) Successors(found []LogRange, rules *Rules) []Range {
+	room := k.roomForSuccessors(rules)
 	var offsets []int64
 	k.eachUndeliverableKey(found, func(first *keyed) {
-		for r := range k.q.order.index.followers(first) {
-			if len(offsets) >= room || r.offset > first.offset+maxFollowerDistance {
+		for r := range k.q.order.index.successors(first) {
+			if len(offsets) >= room || r.offset > first.offset+maxSuccessorDistance {
 				return
 			}
 			offsets = append(offsets, r.offset)
@@ -43,10 +43,10 @@ func (k Keys) Followers(found []LogRange, rules *Rules) []Range {
 	return ranges
 }
 
-// roomForFollowers returns how many followers may end now. Unwritten letters count as locks, so followers leave half of
+// roomForSuccessors returns how many successors may end now. Unwritten letters count as locks, so successors leave half of
 // the locks to the other keys.
-func (k Keys) roomForFollowers(rules *Rules) int {
-	room := min(maxFollowers, maxSpans-len(k.q.spans))
+func (k Keys) roomForSuccessors(rules *Rules) int {
+	room := min(maxSuccessors, maxSpans-len(k.q.spans))
 	if rules.MessageTTL > 0 && deadPhase(rules) == archiving {
 		locks := int64(rules.MaxRecordLocks)
 		room = min(room, int(locks/2-k.q.records[archiving]), int(locks-k.q.locks()-1))
@@ -54,24 +54,24 @@ func (k Keys) roomForFollowers(rules *Rules) int {
 	return room
 }
 
-// EndFollowers ends the followers of the records of found that are dead now. followers has in order the undeliverable
-// offsets among those of Followers. Call it directly after Acquire or ExpireRecords.
-func (k Keys) EndFollowers(found, followers []LogRange, rules *Rules) {
+// EndSuccessors ends the successors of the records of found that are dead now. successors has in order the undeliverable
+// offsets among those of Successors. Call it directly after Acquire or ExpireRecords.
+func (k Keys) EndSuccessors(found, successors []LogRange, rules *Rules) {
 	q := k.q
-	if len(followers) == 0 {
+	if len(successors) == 0 {
 		return
 	}
 	k.eachUndeliverableKey(found, func(first *keyed) {
 		if !k.isDead(first.offset) {
 			return
 		}
-		for r := range q.order.index.followers(first) {
-			i, ok := slices.BinarySearchFunc(followers, r.offset, compareToOffset)
+		for r := range q.order.index.successors(first) {
+			i, ok := slices.BinarySearchFunc(successors, r.offset, compareToOffset)
 			if !ok {
 				return
 			}
 			s := span{r.offset, r.offset, spanState{count: r.count}}
-			if followers[i].Skip {
+			if successors[i].Skip {
 				s.finish(archived)
 			} else {
 				q.kill(&s, state.TTLExpired, rules)

@@ -1,6 +1,6 @@
-// Package fence takes a replaced broker away from its clients, and brings it back without a restart. Package
+// Package withdraw takes a replaced broker away from its clients, and brings it back without a restart. Package
 // cluster/failover decides when.
-package fence
+package withdraw
 
 import (
 	"context"
@@ -31,11 +31,11 @@ type Broker struct {
 	Logger       *slog.Logger
 }
 
-// Fence makes the broker look like a dead process. It refuses connections before it resets the open ones: a client
+// Withdraw makes the broker look like a dead process. It refuses connections before it resets the open ones: a client
 // that can connect again keeps trying the same coordinator.
-func (b *Broker) Fence() {
+func (b *Broker) Withdraw() {
 	b.Listeners.Suspend()
-	b.Server.Fence()
+	b.Server.Withdraw()
 }
 
 // Listen serves brokers again.

@@ -12,32 +12,32 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// The log of a fenced topic grows only by the markers of transactions that it has open. So another cluster can copy all of it.
+// A topic with the state fenced is read-only. Its log grows only by the markers of transactions that it has open.
+// So another cluster can copy all of it.
 
 // checkWritable returns an error if a mirror keeps a client's batch out. The caller holds logMu. The retry of a batch from
 // before a fence passes: after an error, its producer could use the sequence numbers again.
 func (s *roleState) checkWritable(log *commitlog.Log, b record.Batch) error {
-	cfg := log.Config()
-	if cfg.MirrorState == mirrorconfig.Fenced && !log.Producers.IsDuplicate(b) {
-		return s.fencedError()
+	if log.MirrorState() == mirrorconfig.Fenced && !log.Producers.IsDuplicate(b) {
+		return s.readOnlyError()
 	}
-	return s.checkNotCopy(cfg)
+	return s.checkCopyEnded(log)
 }
 
-func (s *roleState) fencedError() error {
+func (s *roleState) readOnlyError() error {
 	return apierror.New(kerr.PolicyViolation, "The topic '%s' is fenced, because it moves to another cluster. Write there.", s.tp.Topic)
 }
 
-// checkFencedMarker refuses the marker of a transaction whose records were refused. Each retry of its producer would add one.
+// checkReadOnlyMarker refuses the marker of a transaction whose records were refused. Each retry of its producer would add one.
 // A refusal is final, so it waits for an append that may still open the transaction, and for the commit of an earlier marker.
-func (s *roleState) checkFencedMarker(log *commitlog.Log, producerID int64) error {
+func (s *roleState) checkReadOnlyMarker(log *commitlog.Log, producerID int64) error {
 	switch idle := s.isIdle(); {
 	case log.Producers.TransactionStart(producerID) >= 0:
 		return nil
 	case !idle || log.HighWatermark() < log.EndOffset():
 		return fmt.Errorf("%v has not committed all records from before its fence: %w", s.tp, kerr.NotEnoughReplicas)
 	}
-	return s.fencedError()
+	return s.readOnlyError()
 }
 
 // isIdle reports whether all appends that had begun before the call have ended. It does not wait for a disk.
@@ -49,12 +49,12 @@ func (s *roleState) isIdle() bool {
 	return true
 }
 
-// IsFenced reports whether this replica knows of its topic's fence, and no append from before it is under way.
-func (r *Replicas) IsFenced(tp protocol.TopicPartition) bool {
+// IsReadOnly reports whether this replica knows of its topic's fence, and no append from before it is under way.
+func (r *Replicas) IsReadOnly(tp protocol.TopicPartition) bool {
 	p := r.table.get(tp)
 	if p == nil {
 		return false
 	}
 	log := p.role.Load().log
-	return log != nil && log.Config().MirrorState == mirrorconfig.Fenced && p.role.isIdle()
+	return log != nil && log.MirrorState() == mirrorconfig.Fenced && p.role.isIdle()
 }

@@ -6,22 +6,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A leader's log never shrinks within a leadership. So the leader of a discarding topic cuts its log while it takes a new epoch,
+// A leader's log never shrinks within a leadership. So the leader of a discarding topic truncates its log while it takes a new epoch,
 // and begins a new leadership. Followers, consumers, queues and tiering then see an unclean election.
 
-// fork is the offset at which one leadership is to cut its log.
+// fork is the offset at which one leadership is to truncate its log.
 type fork struct {
 	ledSince int32
 	offset   int64
 }
 
-// PrepareCut lets the next leader epoch cut the log at an offset, if this leadership lasts and the topic is still discarding.
+// PrepareTruncation lets the next leader epoch truncate the log at an offset, if this leadership lasts and the topic is still discarding.
 // The result withdraws that.
-func (l Leadership) PrepareCut(offset int64) (withdraw func()) {
+func (l Leadership) PrepareTruncation(offset int64) (withdraw func()) {
 	f := &fork{l.since, offset}
 	state := &l.partition.role
 	state.swapMu.Lock()
@@ -33,15 +32,15 @@ func (l Leadership) PrepareCut(offset int64) (withdraw func()) {
 }
 
 func (f *fork) isDue(current *role) bool {
-	return f != nil && current.ledSince(f.ledSince) && current.log.Config().MirrorState == mirrorconfig.Discarding && CanCut(current.log, f.offset)
+	return f != nil && current.ledSince(f.ledSince) && current.log.MirrorState().IsDiscarding() && CanTruncate(current.log, f.offset)
 }
 
-// CanCut reports whether a cut at an offset removes records, and no earlier ones. One in tiered storage would empty the log.
-func CanCut(log *commitlog.Log, offset int64) bool {
+// CanTruncate reports whether a truncation at an offset removes records, and no earlier ones. One in tiered storage would empty the log.
+func CanTruncate(log *commitlog.Log, offset int64) bool {
 	return offset < log.EndOffset() && (offset >= log.LocalStartOffset() || offset <= log.StartOffset())
 }
 
-// leadFromFork is lead, but it first cuts the log.
+// leadFromFork is lead, but it first truncates the log.
 func (r *role) leadFromFork(offset int64, c *RoleChange, logger *slog.Logger) (*role, error) {
 	end := r.log.EndOffset()
 	if err := r.log.TruncateTo(offset); err != nil {

@@ -1,4 +1,4 @@
-package fence
+package withdraw
 
 import (
 	"context"

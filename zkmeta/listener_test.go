@@ -14,9 +14,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkmetatest"
 )
 
-// TestFollower checks that each notification is applied once, also after a lost session, and that
+// TestListener checks that each notification is applied once, also after a lost session, and that
 // everything is loaded again if one was deleted too early.
-func TestFollower(t *testing.T) {
+func TestListener(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := zkmetatest.Embedded(t)
 		f := fixtureOn(t, server)
@@ -48,7 +48,7 @@ func TestFollower(t *testing.T) {
 		}
 		zk, err := session.New(session.Config{Servers: []string{"zk:1"}, SessionTimeout: 6 * time.Second, Dial: f.relay.Dial})
 		f.ok(err)
-		follower := NewFollower(New(zk).tree.changes(node), FollowerConfig{
+		listener := NewListener(New(zk).tree.changes(node), ListenerConfig{
 			Load: func(context.Context) error { return do("load") },
 			Apply: func(_ context.Context, notifications []Notification) error {
 				if len(notifications) == 0 {
@@ -62,12 +62,12 @@ func TestFollower(t *testing.T) {
 			},
 			Log: slog.New(slog.DiscardHandler),
 		})
-		zk.OnSession(follower.OnSession)
+		zk.OnSession(listener.OnSession)
 		f.ok(zk.Start(f.ctx))
 		expect := func(want ...string) {
 			t.Helper()
 			if did := done(); !slices.Equal(did, want) {
-				t.Errorf("the follower did %q, want %q", did, want)
+				t.Errorf("the listener did %q, want %q", did, want)
 			}
 		}
 		offline := func(act func()) {
@@ -81,11 +81,11 @@ func TestFollower(t *testing.T) {
 
 		aFailure := errors.New("a failure")
 		failWith(aFailure)
-		if err := follower.Start(f.ctx); !errors.Is(err, aFailure) {
+		if err := listener.Start(f.ctx); !errors.Is(err, aFailure) {
 			t.Errorf("Start returned %v", err)
 		}
 		failWith(nil)
-		f.ok(follower.Start(f.ctx))
+		f.ok(listener.Start(f.ctx))
 		expect("load", "load")
 		notify("a")
 		expect("a")
@@ -93,7 +93,7 @@ func TestFollower(t *testing.T) {
 		notify("b")
 		expect("b")
 
-		follower.Again()
+		listener.Again()
 		expect("apply")
 
 		failWith(aFailure)
@@ -110,10 +110,10 @@ func TestFollower(t *testing.T) {
 		f.ok(f.admin.ensureGone(f.ctx, node.Path))
 		time.Sleep(time.Second)
 		notify("f")
-		done() // the parent is new, so the follower has loaded everything, once or twice
+		done() // the parent is new, so the listener has loaded everything, once or twice
 		notify("g")
 		expect("g")
-		f.ok(follower.Stop(f.ctx))
+		f.ok(listener.Stop(f.ctx))
 		f.ok(zk.Stop(f.ctx))
 	})
 }

@@ -1,0 +1,183 @@
+package mirrorconfig
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// Actor is who asks for another state.
+type Actor int
+
+// The actors.
+const (
+	Client     Actor = iota // a command, with IncrementalAlterConfigs
+	Controller              // when all leaders have ended their copy
+	Restore                 // of a backup
+)
+
+// transition is one row of the table.
+type transition struct {
+	by    Actor
+	from  []State
+	asked State
+	level int16 // of the feature mirror.version that all brokers need
+	// next gets the topic with the state that was asked for, and completes it.
+	next func(t Topic, c change) (Topic, error)
+}
+
+// change is a topic before a transition, and as the actor wants it.
+type change struct{ before, asked Topic }
+
+// transitions has every change of state. Three rows can delete records. In all other states a mirror deletes nothing.
+var transitions = []transition{
+	// DELETES the records below the source's log start offset, from now on. The creation of a copy does the same.
+	{Client, []State{NoState, Promoted, Fenced}, Following, 2, follow},
+
+	// DELETES the records from the forks that the client names. Only diverged partitions can have a fork.
+	{Client, []State{Following}, Discarding, 2, discardFromForks},
+	{Client, []State{Discarding}, Following, 2, followAfterDiscard},
+
+	{Client, []State{Following}, DrillStarting, 3, unchanged},
+	{Controller, []State{DrillStarting}, Drill, 0, storeEnds},
+	{Client, []State{Drill}, DrillStarting, 0, stay}, // a command repeats the beginning
+	// DELETES the records from the ends that the controller has stored. Those were written in the drill.
+	{Client, []State{Drill}, DrillEnding, 3, discardFromEnds},
+	{Client, []State{DrillEnding}, Following, 3, followAfterDrill},
+	{Client, []State{Drill}, Promoted, 0, unchanged}, // a fail-over keeps the records of the drill
+
+	{Client, []State{Following, Discarding, DrillStarting, DrillEnding}, Stopping, 0, dropForks},
+	{Controller, []State{Stopping}, Promoted, 0, storeEnds},
+	{Client, []State{Promoted}, Stopping, 0, stay},     // a command repeats the switch
+	{Client, []State{Promoted}, NoState, 0, unchanged}, // before a return to Kafka
+
+	{Client, []State{NoState, Promoted}, Fenced, 2, fence},
+	{Client, []State{Fenced}, NoState, 0, unfence},
+
+	// The forks and ends of a backup are outdated. The leaders compare their logs with the source's again.
+	{Restore, []State{Discarding, DrillStarting, Drill, DrillEnding}, Following, 0, dropForksAndEnds},
+}
+
+// Transition returns the topic after an actor has asked for a change, and the level of mirror.version that this needs.
+// It refuses a change that the table lacks, or that differs in a setting which its row does not set. next is then before.
+func Transition(by Actor, before, asked Topic) (next Topic, level int16, err error) {
+	next = before
+	if !before.State.IsCopy() && before.Mirror != "" && asked.Mirror == "" {
+		next = Topic{State: before.State, Unfenced: before.Unfenced} // the topic leaves its mirror
+	}
+	if asked.State != before.State {
+		i := slices.IndexFunc(transitions, func(t transition) bool {
+			return t.by == by && t.asked == asked.State && slices.Contains(t.from, before.State)
+		})
+		if i < 0 {
+			return before, 0, &SettingError{TopicState}
+		}
+		next.State, level = asked.State, transitions[i].level
+		next, err = transitions[i].next(next, change{before, asked})
+		if err != nil {
+			return before, 0, err
+		}
+	}
+	old, result := before.settings(), next.settings()
+	for name, value := range asked.settings() {
+		if name != TopicState && value != old[name] && value != result[name] {
+			return before, 0, &SettingError{name}
+		}
+	}
+	return next, level, nil
+}
+
+// Restored returns the topic as a restore creates it from a backup.
+func (t Topic) Restored() Topic {
+	asked := t
+	asked.State = Following
+	next, _, _ := Transition(Restore, t, asked) // most states stay
+	return next
+}
+
+// SettingError means that only a mirror can make this change of a setting.
+type SettingError struct{ Name string }
+
+func (e *SettingError) Error() string {
+	return fmt.Sprintf("Only a mirror sets %s. Use gracchus mirror create, follow, drill, promote or failover.", e.Name)
+}
+
+func unchanged(t Topic, _ change) (Topic, error) { return t, nil }
+
+func stay(_ Topic, c change) (Topic, error) { return c.before, nil }
+
+func follow(t Topic, c change) (Topic, error) {
+	return Topic{Mirror: c.asked.Mirror, State: Following, Stopped: t.Stopped}, nil
+}
+
+func discardFromForks(t Topic, c change) (Topic, error) {
+	forks, err := ParseForks(c.asked.Forks)
+	if err != nil {
+		return t, fmt.Errorf("%w; use gracchus mirror follow --discard", err)
+	}
+	stopped := parseStopped(t.Stopped)
+	for partition := range forks {
+		if stopped[partition] != string(mirrorstatus.Diverged) {
+			return t, fmt.Errorf("the partition %d is not diverged, so it has nothing to discard", partition)
+		}
+	}
+	t.Forks = c.asked.Forks
+	return t, nil
+}
+
+// followAfterDiscard needs a client that deletes the forks. Only a command that has seen the truncation does so.
+func followAfterDiscard(t Topic, c change) (Topic, error) {
+	if c.asked.Forks != "" {
+		return t, &SettingError{TopicState}
+	}
+	forks, _ := ParseForks(t.Forks) // discardFromForks has checked them
+	truncated := map[int32]string{}
+	for partition := range forks {
+		truncated[partition] = ""
+	}
+	t.Forks = ""
+	return t.WithStopped(truncated), nil
+}
+
+func discardFromEnds(t Topic, _ change) (Topic, error) {
+	forks := map[int32]int64{}
+	for partition, end := range parseEnds(t.Ends) {
+		forks[int32(partition)] = end
+	}
+	t.Forks = FormatForks(forks)
+	return t, nil
+}
+
+// followAfterDrill is like followAfterDiscard. A partition that had stopped before the drill is still stopped.
+func followAfterDrill(t Topic, c change) (Topic, error) {
+	if c.asked.Forks != "" {
+		return t, &SettingError{TopicState}
+	}
+	return dropForksAndEnds(t, c)
+}
+
+func storeEnds(t Topic, c change) (Topic, error) {
+	t.Ends, t.Stopped = c.asked.Ends, c.asked.Stopped
+	return t, nil
+}
+
+func dropForks(t Topic, _ change) (Topic, error) {
+	t.Forks = ""
+	return t, nil
+}
+
+func dropForksAndEnds(t Topic, _ change) (Topic, error) {
+	t.Forks, t.Ends = "", ""
+	return t, nil
+}
+
+func fence(t Topic, c change) (Topic, error) {
+	t.Unfenced = c.before.State
+	return t, nil
+}
+
+func unfence(t Topic, _ change) (Topic, error) {
+	t.State, t.Unfenced = t.Unfenced, NoState
+	return t, nil
+}

@@ -1,0 +1,164 @@
+package zkmeta
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// ListenerConfig has the callbacks of a Listener. They run on one goroutine; during
+// Start, on that of its caller. After an error they are called again.
+type ListenerConfig struct {
+	// Load reads everything that the notifications are about. Start calls it once. It is
+	// called again if notifications were deleted before this broker has read them.
+	Load func(ctx context.Context) error
+	// Apply gets the notifications that came after Load, each once. The oldest is the first. After
+	// Again there may be none.
+	Apply func(ctx context.Context, notifications []Notification) error
+	Log   *slog.Logger
+}
+
+// Listener keeps a copy of something in ZooKeeper up to date, such as ACLs or delegation
+// tokens: whoever changes it creates a notification.
+//
+// One goroutine does the work. It is woken by the ZooKeeper watch, and by a new session,
+// because that has no watches. It always reads everything that is new, so it does not
+// matter how often it is woken.
+type Listener struct {
+	cfg     ListenerConfig
+	changes *Changes
+	pending []Notification // not applied yet
+	reload  bool           // Load must be called, and then covers pending
+	again   atomic.Bool    // Apply must be called even if nothing is pending
+	watch   *session.Watch
+	wake    chan struct{} // capacity 1
+	running async.Group
+
+	mu       sync.Mutex
+	begun    int64         // number of the last read that has begun
+	applied  int64         // number of the last read that has succeeded
+	progress chan struct{} // closed when applied changes
+}
+
+// retryAfter is the pause after an error that is not an expired session.
+const retryAfter = time.Second
+
+// NewListener returns a listener that owns changes. The caller must pass the events of its
+// session to OnSession.
+func NewListener(changes *Changes, cfg ListenerConfig) *Listener {
+	l := &Listener{cfg: cfg, changes: changes, wake: make(chan struct{}, 1), progress: make(chan struct{})}
+	l.watch = session.NewWatch(func(session.WatchEvent) { async.Signal(l.wake) })
+	return l
+}
+
+// OnSession makes the listener look for notifications when a session begins or is resumed.
+// It returns at once.
+func (l *Listener) OnSession(e session.Event) {
+	if e.Kind == session.Connected {
+		async.Signal(l.wake)
+	}
+}
+
+// Again makes the listener call Apply, or Load if that is due. It returns at once.
+func (l *Listener) Again() {
+	l.again.Store(true)
+	async.Signal(l.wake)
+}
+
+// CatchUp waits until all notifications have been applied that this broker's session has written
+// before the call. The listener must have been started.
+func (l *Listener) CatchUp(ctx context.Context) error {
+	l.mu.Lock()
+	due := l.begun + 1 // the present read may have listed the notifications too early
+	l.mu.Unlock()
+	async.Signal(l.wake)
+	for {
+		l.mu.Lock()
+		done, progress := l.applied >= due, l.progress
+		l.mu.Unlock()
+		if done {
+			return nil
+		}
+		if err := async.Wait(ctx, progress); err != nil {
+			return fmt.Errorf("apply the notifications in %s: %w", l.changes.node.Path, err)
+		}
+	}
+}
+
+// Start returns when Load has succeeded. ctx limits only the start.
+func (l *Listener) Start(ctx context.Context) error {
+	if l.running.Started() {
+		return errors.New("zkmeta: listener started twice")
+	}
+	if err := l.read(ctx); err != nil {
+		return err
+	}
+	l.running.Go(l.run)
+	return nil
+}
+
+// Stop ends the listener. It may be called without a Start.
+func (l *Listener) Stop(ctx context.Context) error {
+	if err := l.running.StopWithin(ctx); err != nil {
+		return fmt.Errorf("stop following %s: %w", l.changes.node.Path, err)
+	}
+	return nil
+}
+
+func (l *Listener) run(ctx context.Context) {
+	for async.Wait(ctx, l.wake) == nil {
+		err := l.read(ctx)
+		if err == nil || ctx.Err() != nil || errors.Is(err, session.ErrExpired) {
+			continue // a new session wakes it again
+		}
+		l.cfg.Log.Error("cannot follow changes in ZooKeeper", "path", l.changes.node.Path, "err", err, "retry_in", retryAfter)
+		if async.Sleep(ctx, retryAfter) == nil {
+			async.Signal(l.wake)
+		}
+	}
+}
+
+// read applies the changes since the last call, and sets the watch. The watch is set before
+// Load reads, so that no later change is missed.
+func (l *Listener) read(ctx context.Context) error {
+	l.mu.Lock()
+	l.begun++
+	number := l.begun
+	l.mu.Unlock()
+	found, err := l.changes.Next(ctx, l.watch)
+	if err != nil {
+		return err
+	}
+	for _, err := range found.Malformed {
+		l.cfg.Log.Warn("a change notification cannot be read", "err", err)
+	}
+	l.reload = l.reload || found.Missed
+	l.pending = append(l.pending, found.Notifications...)
+	again := l.again.Swap(false)
+	switch {
+	case l.reload:
+		err = l.cfg.Load(ctx)
+	case again || len(l.pending) > 0:
+		err = l.cfg.Apply(ctx, l.pending)
+	}
+	if err != nil {
+		if again {
+			l.again.Store(true)
+		}
+		return err
+	}
+	l.reload, l.pending = false, nil
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.applied = number
+	close(l.progress)
+	l.progress = make(chan struct{})
+	return nil
+}
