@@ -37,7 +37,7 @@ func mirrorProperty(name string) *property {
 
 var mirrorTopicDocs = map[string]string{
 	mirrorconfig.TopicMirror: "The mirror that the topic belongs to.",
-	mirrorconfig.TopicState:  "following, discarding, stopping, promoted or fenced. Only a promoted topic takes writes. Deleting the setting removes a fence.",
+	mirrorconfig.TopicState:  "following, discarding, stopping, promoted, fenced, drill-starting, drill or drill-ending. A topic takes writes only if it is promoted or in the state drill. Deleting the setting removes a fence.",
 }
 
 // describeMirror lists the mirror settings that a topic has. They are read-only, so that tools do not copy them to other topics.

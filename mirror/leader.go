@@ -27,6 +27,8 @@ type leader struct {
 	copier     *copier.Copier
 	copy       *copier.Partition  // nil if the mirror is not defined, or the topic has not followed in this leadership
 	cancelEnd  context.CancelFunc // nil while the topic follows
+	endedIn    mirrorconfig.State // the state in which the end of the copy has begun
+	drill      *drillLag          // nil unless that was one of a drill
 	truncation *truncation        // nil unless the topic is discarding
 }
 
@@ -35,13 +37,18 @@ func (l *leader) isOver(state mirrorconfig.State) bool {
 	if l.truncation != nil {
 		return !state.IsDiscarding()
 	}
-	return l.cancelEnd != nil && state.ExpectsSource()
+	if l.cancelEnd == nil {
+		return false
+	}
+	missedStart := state == mirrorconfig.DrillStarting && l.endedIn != state // it has not seen the topic follow in between
+	return state.ExpectsSource() || missedStart
 }
 
 // ending is the result of the attempts to end the copy.
 type ending struct {
-	aborted []mirrorstatus.Transaction
-	err     error
+	aborted     []mirrorstatus.Transaction
+	beforeDrill int64 // where the log ends without the drill; only if it is starting
+	err         error
 }
 
 // follow lets a copier copy the partition. nil means that the mirror is not defined.
@@ -68,13 +75,16 @@ func (l *leader) close() {
 }
 
 // end ends the copy. It tries until that has succeeded.
-func (l *leader) end(ctx context.Context, slots chan struct{}, logger *slog.Logger) {
+func (l *leader) end(ctx context.Context, state mirrorconfig.State, slots chan struct{}, logger *slog.Logger) {
 	name := l.leadership.Partition().TopicPartition().String()
 	var result ending
 	for failures := 0; async.Sleep(ctx, endWaits.After(failures)) == nil && async.Acquire(ctx, slots) == nil; failures++ {
 		aborted, err := l.leadership.EndMirror()
 		if err == nil {
 			err = l.sync()
+		}
+		if err == nil && state == mirrorconfig.DrillStarting {
+			result.beforeDrill, err = l.leadership.EndBeforeDrill()
 		}
 		<-slots
 		for _, p := range aborted {
@@ -113,51 +123,64 @@ func (l *leader) stopped(cfg *config.Topic) string {
 	return cfg.MirrorStopped[l.leadership.Partition().TopicPartition().Partition]
 }
 
+// copyReport returns the status of the copy. The caller holds Manager.mu.
+func (l *leader) copyReport() mirrorstatus.Partition {
+	if l.copy == nil {
+		return mirrorstatus.Partition{State: mirrorstatus.Retrying, Reason: "the mirror is not defined; run gracchus mirror create", SourceEnd: -1}
+	}
+	return l.copy.Report()
+}
+
 // report returns the partition's status and its mirror. That is empty if there is nothing to report. The caller holds Manager.mu.
 func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
 	log, err := l.leadership.Log()
 	if err != nil {
 		return s, ""
 	}
-	s = mirrorstatus.Partition{State: mirrorstatus.Retrying, Reason: "the mirror is not defined; run gracchus mirror create", SourceEnd: -1}
-	if l.copy != nil {
-		s = l.copy.Report()
-	}
+	s = l.copyReport()
 	cfg, p := log.Config(), l.leadership.Partition()
 	_, s.LeaderEpoch = p.Leader() // first, so that a report from before a truncation has the old epoch
+	s.Copied = l.leadership.MirroredEnd()
 	switch state := mirrorconfig.State(cfg.MirrorState); {
 	case state.IsDiscarding():
 		l.truncation.describe(&s, log)
-	case state == mirrorconfig.Following && l.isOver(state):
+	case l.isOver(state):
 		s.State, s.Reason = mirrorstatus.Starting, ""
 	case state != mirrorconfig.Following:
 		s.Stopped = l.stopped(cfg)
-		l.ending.Load().describe(&s, log)
+		l.ending.Load().describe(&s, state, log)
+		if l.drill != nil && state.InDrill() {
+			l.drill.describe(&s, time.Now())
+		}
 	}
 	s.Partition, s.Start, s.End = p.TopicPartition().Partition, log.StartOffset(), log.HighWatermark()
 	if s.State == mirrorstatus.Following && cfg.MirrorCreatedMS == 0 { // otherwise only the source has moved the start
 		s.Older = max(s.Start-s.SourceStart, 0)
 	}
-	s.Copied = l.leadership.MirroredEnd()
 	_, s.OpenTransaction = log.Producers.OpenSince()
 	return s, cfg.Mirror
 }
 
 // describe sets the state of a partition that does not follow any more.
-func (e *ending) describe(s *mirrorstatus.Partition, log *commitlog.Log) {
+func (e *ending) describe(s *mirrorstatus.Partition, state mirrorconfig.State, log *commitlog.Log) {
 	s.State, s.Reason, s.LagMS = mirrorstatus.Stopping, "", 0
 	if e == nil {
 		return
 	}
-	switch s.Aborted = e.aborted; {
+	s.Aborted = e.aborted
+	switch {
 	case e.err != nil:
 		s.Reason = e.err.Error()
-	case log.MirrorState() == mirrorconfig.Fenced:
+	case state == mirrorconfig.Fenced:
 		s.State, s.SourceEnd = mirrorstatus.Fenced, -1
-	case !log.MirrorState().IsCopy():
+	case state == mirrorconfig.Drill:
+		s.State = mirrorstatus.Drill
+	case state.IsOrdinary():
 		s.State = mirrorstatus.Promoted
 	case log.HighWatermark() < log.EndOffset():
 		s.Reason = "too few replicas have the last records; start their brokers, or lower min.insync.replicas"
+	case state == mirrorconfig.DrillStarting:
+		s.State, s.Copied = mirrorstatus.Ready, e.beforeDrill // the promoter stores it
 	default:
 		s.State = mirrorstatus.Ready
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/acls"
@@ -144,7 +145,9 @@ func (m *Manager) start(d *mirrorconfig.Mirror) *activeMirror {
 	from, logger := m.cfg.source(d.Name, d.ClusterID), m.cfg.Logger.With("mirror", d.Name)
 	a := &activeMirror{clusterID: d.ClusterID, copier: copier.New(from, &m.limits, logger), promoter: newPromoter(m.cfg, d.Name, logger),
 		task: newTask(m.cfg, from, logger)}
-	a.cancel = m.spawn(a.copier.Run, a.task.run, a.promoter.run, func(ctx context.Context) { m.upkeep(ctx, d.Name, a.copier, logger) })
+	a.cancel = m.spawn(a.copier.Run, a.task.run, a.promoter.run,
+		func(ctx context.Context) { m.upkeep(ctx, d.Name, a.copier, logger) },
+		func(ctx context.Context) { m.watchDrill(ctx, from) })
 	return a
 }
 
@@ -210,7 +213,11 @@ func (m *Manager) update(tp protocol.TopicPartition) {
 		l.truncation.cancel = m.spawn(func(ctx context.Context) { l.truncation.prepare(ctx, m.cfg) })
 	case state != mirrorconfig.Following:
 		l.close()
-		l.cancelEnd = m.spawn(func(ctx context.Context) { l.end(ctx, m.endSlots, m.cfg.Logger.With("mirror", cfg.Mirror)) })
+		l.endedIn = state
+		if state.InDrill() {
+			l.drill = newDrillLag(l.copyReport(), time.Now())
+		}
+		l.cancelEnd = m.spawn(func(ctx context.Context) { l.end(ctx, state, m.endSlots, m.cfg.Logger.With("mirror", cfg.Mirror)) })
 	case active == nil:
 		l.follow(nil)
 	default:

@@ -158,10 +158,14 @@ func (p *promoter) promote(ctx context.Context, name string, from mirrorconfig.S
 	for i, r := range reports {
 		ends[i], stopped[r.Partition] = r.Copied, r.Stopped
 	}
+	to, message := mirrorconfig.Promoted, "promoted a topic; it takes writes, and does not follow the source any more"
+	if from == mirrorconfig.DrillStarting {
+		to, message = mirrorconfig.Drill, "began the drill of a topic; it takes writes, and copies nothing until the drill ends"
+	}
 	err := p.cfg.Topics.ConfigureMirrored(ctx, name, from, func(values map[string]string) error {
 		before := mirrorconfig.TopicOf(values)
 		asked := before.WithStopped(stopped)
-		asked.State, asked.Ends = mirrorconfig.Promoted, text.Join(ends, " ")
+		asked.State, asked.Ends = to, text.Join(ends, " ")
 		next, _, err := mirrorconfig.Transition(mirrorconfig.Controller, before, asked)
 		next.WriteTo(values)
 		return err
@@ -169,6 +173,6 @@ func (p *promoter) promote(ctx context.Context, name string, from mirrorconfig.S
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", name, err)
 	}
-	p.logger.Info("promoted a topic; it takes writes, and does not follow the source any more", "topic", name)
+	p.logger.Info(message, "topic", name)
 	return nil
 }

@@ -48,6 +48,9 @@ func (c *copier) run(ctx context.Context, r *round) (more bool, err error) {
 	if err := c.resume(ctx, r); err != nil || !r.log.Tier.Enabled() {
 		return false, err
 	}
+	if r.log.MirrorState().InDrill() { // its end truncates the log, so its records must stay local
+		return false, nil
+	}
 	var rollErr error // a full disk must not stop the copies that make room
 	if age := r.segments.settings().UploadAfter; age > 0 {
 		rollErr = localError(r.log.Tier.RollIfOlder(age, time.Now()))

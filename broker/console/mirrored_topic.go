@@ -19,7 +19,7 @@ func newMirroredTopic(values admin.ConfigValues) mirroredTopic {
 	return mirroredTopic{values[mirrorconfig.TopicMirror].Text(), mirrorconfig.State(values[mirrorconfig.TopicState].Text())}
 }
 
-// note says why the topic takes no writes. It is empty if the topic takes them.
+// note says what the mirror does to the topic. It is empty for an ordinary one.
 func (t mirroredTopic) note(topic string) string {
 	switch t.State {
 	case mirrorconfig.NoState, mirrorconfig.Promoted:
@@ -27,6 +27,8 @@ func (t mirroredTopic) note(topic string) string {
 	case mirrorconfig.Fenced:
 		return "This topic is fenced: it takes no writes, because another cluster takes over. If you have given up that switch, run " +
 			"gracchus config alter topic " + topic + " --delete-config " + mirrorconfig.TopicState + "."
+	case mirrorconfig.Drill:
+		return "This topic is in a drill: it takes writes, and copies nothing. The end of the drill discards those writes."
 	case mirrorconfig.Following:
 		return "This topic follows another cluster. It gets its records, its partitions and some settings from there, and takes no writes."
 	}

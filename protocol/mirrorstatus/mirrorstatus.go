@@ -27,6 +27,7 @@ const (
 	Stopping   State = "stopping"
 	Ready      State = "ready" // the copy has ended, and all of it is committed
 	Promoted   State = "promoted"
+	Drill      State = "drill"  // it takes writes that will be discarded
 	Fenced     State = "fenced" // another cluster has taken over
 	Discarding State = "discarding"
 	Discarded  State = "discarded" // all replicas have truncated their logs at the fork

@@ -55,6 +55,18 @@ func (rd *Reader) Read(from int64, maxBytes int32, upTo int64, minOne bool) (Ran
 	}
 }
 
+// HeaderAt returns the header of the batch that Read would return first, or nil if there is none.
+func (rd *Reader) HeaderAt(from, upTo int64) (record.Batch, error) {
+	r, err := rd.Read(from, 1, upTo, true)
+	if err != nil || r.Len == 0 {
+		return nil, err
+	}
+	defer r.Release()
+	header := make(record.Batch, min(r.Len, record.HeaderSize))
+	_, err = r.ReadAt(header, 0)
+	return header, err
+}
+
 func (rd *Reader) remoteError(offset int64) error {
 	return fmt.Errorf("read of %s at %d: %w", rd.status.partition, offset, ErrRemote)
 }

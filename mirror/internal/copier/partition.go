@@ -93,13 +93,8 @@ func tailAt(log *commitlog.Log, end int64) (tail, error) {
 	if end <= log.LocalStartOffset() {
 		return t, nil
 	}
-	r, err := log.Reader.Read(end-1, 1, end, true)
-	if err != nil || r.Len == 0 {
-		return t, err
-	}
-	defer r.Release()
-	t.last = make(record.Batch, min(r.Len, record.HeaderSize))
-	_, err = r.ReadAt(t.last, 0)
+	var err error
+	t.last, err = log.Reader.HeaderAt(end-1, end)
 	return t, err
 }
 

@@ -1,0 +1,85 @@
+package mirror
+
+import (
+	"context"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// Nothing is fetched for a partition in a drill. So its leader asks the source for the lag.
+
+// drillLag is the lag of a partition in a drill.
+type drillLag struct {
+	sourceStart, sourceEnd int64
+	completeAt             time.Time // when the partition last had all records of the source
+	complete               bool      // it had them at the last look
+}
+
+// newDrillLag goes on from the last report of the copy.
+func newDrillLag(last mirrorstatus.Partition, now time.Time) *drillLag {
+	return &drillLag{last.SourceStart, last.SourceEnd, now.Add(-time.Duration(last.LagMS) * time.Millisecond), last.Lag() == 0}
+}
+
+// note takes the source's log at a time, and the end of the copy here.
+func (d *drillLag) note(theirs source.Log, copied int64, at time.Time) {
+	d.sourceStart, d.sourceEnd = theirs.Start, theirs.HighWatermark
+	d.complete = theirs.HighWatermark <= max(copied, theirs.Start)
+	if d.complete {
+		d.completeAt = at
+	}
+}
+
+func (d *drillLag) describe(s *mirrorstatus.Partition, now time.Time) {
+	lag := now.Sub(d.completeAt)
+	if d.complete && lag < 2*roundInterval { // the next look is not overdue
+		lag = 0
+	}
+	s.SourceStart, s.SourceEnd, s.LagMS, s.Trend = d.sourceStart, d.sourceEnd, lag.Milliseconds(), nil
+}
+
+// watchDrill keeps the lag of a mirror's partitions in a drill up to date, until ctx ends. The rounds report the source's errors.
+func (m *Manager) watchDrill(ctx context.Context, from source.Config) {
+	client := &source.Client{Config: from}
+	defer client.Close()
+	async.Every(ctx, roundInterval, func(time.Time) {
+		leaders, ids := m.inDrill(from.Mirror)
+		if len(leaders) == 0 {
+			return
+		}
+		ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+		defer cancel()
+		asked := time.Now()
+		logs := client.Bounds(ctx, ids)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		for tp, theirs := range logs {
+			l := leaders[tp]
+			l.drill.note(theirs, l.leadership.MirroredEnd(), asked)
+		}
+	})
+}
+
+// inDrill returns the leaders of a mirror's partitions in a drill, and their topic ids.
+func (m *Manager) inDrill(mirror string) (map[protocol.TopicPartition]*leader, map[protocol.TopicPartition]protocol.TopicID) {
+	leaders, ids := map[protocol.TopicPartition]*leader{}, map[protocol.TopicPartition]protocol.TopicID{}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, ofTopic := range m.leaders {
+		for _, l := range ofTopic {
+			if l.drill == nil {
+				continue
+			}
+			log, err := l.leadership.Log()
+			if err == nil && log.Config().Mirror == mirror && log.MirrorState() == mirrorconfig.Drill {
+				p := l.leadership.Partition()
+				leaders[p.TopicPartition()], ids[p.TopicPartition()] = l, p.TopicID()
+			}
+		}
+	}
+	return leaders, ids
+}
