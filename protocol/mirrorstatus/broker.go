@@ -12,6 +12,8 @@ type Broker struct {
 	Stored     *Stored                `json:"stored,omitempty"`     // only from the controller
 }
 
+const hiddenReason = "you need Alter on the cluster to see the reason"
+
 // Hide removes topics, groups and ACLs. It does not change what the rounds share with their tasks.
 func (b Broker) Hide(topic, group func(name string) bool) {
 	maps.DeleteFunc(b.Partitions, func(name string, _ []Partition) bool { return topic(name) })
@@ -27,7 +29,10 @@ func (b Broker) Hide(topic, group func(name string) bool) {
 		r.SourceEnds = maps.Clone(r.SourceEnds)
 		maps.DeleteFunc(r.SourceEnds, func(name string, _ []int64) bool { return topic(name) })
 		if r.ACLs.State == Conflict {
-			r.ACLs.Reason = "you need Alter on the cluster to see the reason"
+			r.ACLs.Reason = hiddenReason
+		}
+		if r.RestoreError != "" { // it names a group
+			r.RestoreError = hiddenReason
 		}
 		b.Rounds[mirror] = r
 	}

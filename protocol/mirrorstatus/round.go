@@ -20,6 +20,10 @@ type Round struct {
 	GroupsListed  int     `json:"groupsListed,omitempty"`  // the matching groups of the source
 	GroupsChecked int     `json:"groupsChecked,omitempty"` // those of them that this broker coordinates
 	Groups        []Group `json:"groups,omitempty"`        // those of them that read the mirror's topics, or may do so
+
+	// Restored has the partitions of __consumer_offsets in which no group of the source is left to restore after a drill.
+	Restored     []int32 `json:"restored,omitempty"`
+	RestoreError string  `json:"restoreError,omitempty"` // why one that this broker leads is missing
 }
 
 // CountProblems returns the number of errors. A relay topic is none.
