@@ -31,7 +31,7 @@ func (s *site) turnTo(other *site) {
 }
 
 func (s *site) follower() *mirrors.Follow {
-	return &mirrors.Follow{Client: s.client, Mirror: "old", Patience: time.Minute}
+	return &mirrors.Follow{Command: mirrors.Command{Client: s.client, Mirror: "old", Patience: time.Minute}}
 }
 
 func (s *site) plan() *mirrors.FollowPlan {

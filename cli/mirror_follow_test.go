@@ -10,7 +10,16 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
-func TestMirrorWayBack(t *testing.T) {
+// siteStep is a command in the cluster "old" or "new", its exit code, and a part of its output.
+type siteStep struct {
+	site, line string
+	code       int
+	want       string
+}
+
+// runOnSites runs commands in two clusters that can reach each other. The old one has the topics orders and audit.
+// SOURCES in a command is the folder with their files.
+func runOnSites(t *testing.T, steps []siteStep) {
 	dir := t.TempDir()
 	folder := brokertest.Property("gracchus.mirror.sources.dir", dir)
 	sites := map[string]string{
@@ -22,16 +31,21 @@ func TestMirrorWayBack(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, step := range []struct {
-		site, line string
-		code       int
-		want       string
-	}{
+	for _, step := range steps {
+		line := strings.ReplaceAll(step.line, "SOURCES", dir) + " -b " + sites[step.site]
+		if got := run(t, "a\n", strings.Fields(line)...); got.code != step.code || !strings.Contains(got.out+got.err, step.want) {
+			t.Errorf("%s: %s: got %+v, want %d and %q", step.site, step.line, got, step.code, step.want)
+		}
+	}
+}
+
+func TestMirrorWayBack(t *testing.T) {
+	runOnSites(t, []siteStep{
 		{"old", "produce orders", 0, ""},
 		{"new", "mirror create old --topics .*", 0, "copies 2 topics"},
 		{"new", "mirror promote old --fence=", exit.Usage, "needs a file"},
 		{"new", "mirror promote old --fence missing", exit.Usage, "missing"},
-		{"new", "mirror promote old --fence " + filepath.Join(dir, "new.properties"), exit.Failed, "but the source is"},
+		{"new", "mirror promote old --fence SOURCES/new.properties", exit.Failed, "but the source is"},
 		{"new", "mirror promote old --topics audit --still 0s --fence " + writeClientFile(t, "client.id=admin"), 0, "fenced 1 topic at the source: audit"},
 		{"old", "produce audit", exit.Failed, "fenced"},
 		{"new", "mirror failover old --topics orders --yes", 0, ""},
@@ -51,9 +65,5 @@ func TestMirrorWayBack(t *testing.T) {
 		{"new", "mirror delete old", 0, ""},
 		{"new", "produce orders", exit.Failed, "fenced"},
 		{"new", "config alter topic orders --delete-config gracchus.mirror.state", 0, ""},
-	} {
-		if got := run(t, "a\n", strings.Fields(step.line+" -b "+sites[step.site])...); got.code != step.code || !strings.Contains(got.out+got.err, step.want) {
-			t.Errorf("%s: %s: got %+v, want %d and %q", step.site, step.line, got, step.code, step.want)
-		}
-	}
+	})
 }

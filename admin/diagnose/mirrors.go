@@ -28,7 +28,8 @@ func (m Mirror) Problems() (all []Problem) {
 	add(Failure, CheckMirrorSource, m.Unreachable, "Remove that cause. If the source is lost, run gracchus mirror failover "+m.Name+".")
 	add(Failure, CheckMirrorStopped, m.Stopped, describe)
 	add(Warning, CheckMirrorWaiting, m.Waiting, describe)
-	add(Failure, CheckMirrorLacking, m.Lacking, "Move the producers, and copy those records by hand. gracchus mirror delete "+m.Name+" ends this check.")
+	add(Failure, CheckMirrorLacking, m.Lacking, "Move the producers, and copy those records by hand. gracchus mirror delete "+m.Name+" ends this check. "+
+		"If the switch was only a test, run gracchus mirror follow "+m.Name+" --discard instead.")
 	if len(all) > 0 && m.Lag != "" {
 		all[0].What += " " + m.Lag
 	}

@@ -71,6 +71,14 @@ func alterTopics(ctx context.Context, client *kgo.Client, topics []string, valid
 	return nil
 }
 
+// alterAllOrNone is alterTopics, but it first lets the controller check all topics.
+func alterAllOrNone(ctx context.Context, client *kgo.Client, topics []string, changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
+	if err := alterTopics(ctx, client, topics, true, changes...); err != nil {
+		return err
+	}
+	return alterTopics(ctx, client, topics, false, changes...)
+}
+
 // toController sends all requests to the controller.
 type toController struct{ client *kgo.Client }
 

@@ -53,7 +53,7 @@ func (m *Mirror) NotCompared() (all Obstacles) {
 
 // incomplete returns what the topics that follow still lack. It needs the result of Refresh.
 func (m *Mirror) incomplete() Obstacles {
-	all := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.discarding(), m.lackingOlder())
+	all := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.discarding(), m.InDrill(), m.lackingOlder())
 	if len(all) > 0 {
 		return all
 	}

@@ -26,11 +26,11 @@ func (m *Mirror) Rows() (rows []Row) {
 			switch {
 			case p.State == mirrorstatus.Promoted && i < len(t.SourceEnds):
 				p.SourceStart, p.SourceEnd = 0, t.SourceEnds[i] // as in Lacking
-			case t.State == mirrorconfig.Fenced, t.State == mirrorconfig.Discarding:
+			case t.State == mirrorconfig.Fenced, t.State.IsDiscarding():
 				p.SourceEnd = -1
 			}
 			seconds := p.LagMS / 1000
-			if t.State != mirrorconfig.Following || p.State == mirrorstatus.Unknown {
+			if !t.hasLag() || p.State == mirrorstatus.Unknown {
 				seconds = -1
 			}
 			rows = append(rows, Row{t.Name, p.Partition, p.State, p.Reason, p.End, p.SourceEnd, p.Lag(), seconds, p.Missed})
@@ -39,9 +39,14 @@ func (m *Mirror) Rows() (rows []Row) {
 	return rows
 }
 
+// hasLag reports whether the leaders of a topic watch the source.
+func (t Topic) hasLag() bool {
+	return t.State == mirrorconfig.Following || t.State == mirrorconfig.Drill
+}
+
 // Notes says why partitions have stopped, and what is left out.
 func (m *Mirror) Notes() []string {
-	return slices.Concat(m.Errors, m.NotFollowing().Lines(), m.NotPromoted(mirrorconfig.Stopping).Lines(), m.discarding().Lines(),
+	return slices.Concat(m.Errors, m.NotFollowing().Lines(), m.NotPromoted(mirrorconfig.Stopping).Lines(), m.discarding().Lines(), m.InDrill().Lines(),
 		m.Lacking().Lines(), m.Missed().Lines(), m.GroupProblems().Lines(), m.ACLProblems().Lines(), m.lackingOlder().Lines(), m.NotSearching().Lines(), m.AheadNote(),
 		m.GroupNote("these groups have members in both clusters, so records are processed twice", func(g mirrorstatus.Group) bool { return g.MembersAtSource && g.MembersHere }))
 }

@@ -115,21 +115,11 @@ func (f *Follow) BeginTruncation(ctx context.Context, forks []Fork) error {
 // FinishTruncation waits until the discarding ones of the topics are truncated, sets their groups back again, and lets them follow.
 // Nothing is copied before, or a group would skip the new records below its offset.
 func (f *Follow) FinishTruncation(ctx context.Context, topics []string) error {
-	var m *Mirror
-	ends := logEnds{}
-	err := pollWhileProgress(ctx, f.Patience, func() (err error) {
-		if m, err = Find(ctx, f.Client, f.Mirror); err != nil {
-			return err
-		}
-		var waiting Obstacles
-		for _, t := range m.only(topics).only(m.Names(mirrorconfig.Discarding)).Topics {
-			waiting = append(waiting, t.notIn(mirrorstatus.Discarded)...)
-		}
-		return waiting.Err()
-	})
+	m, err := f.awaitTruncation(ctx, topics, mirrorconfig.Discarding)
 	if err != nil {
 		return err
 	}
+	ends := logEnds{}
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
 			if p.HasFork {
@@ -140,12 +130,31 @@ func (f *Follow) FinishTruncation(ctx context.Context, topics []string) error {
 	if err := f.rewindGroups(ctx, ends, false); err != nil {
 		return err
 	}
-	return Poll(ctx, After(f.Patience), func() error {
-		now, err := Find(ctx, f.Client, f.Mirror) // a fail-over may have come in between
+	return f.resume(ctx, m.Names(), mirrorconfig.Discarding)
+}
+
+// awaitTruncation waits until all replicas of the topics in a discarding state have truncated. It describes those topics.
+func (c *Command) awaitTruncation(ctx context.Context, topics []string, state mirrorconfig.State) (*Mirror, error) {
+	m, err := c.await(ctx, topics, func(t Topic) Obstacles {
+		if t.State != state {
+			return nil
+		}
+		return t.notIn(mirrorstatus.Discarded)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return m.only(m.Names(state)), nil
+}
+
+// resume lets truncated topics follow, unless they have left that state for a fail-over.
+func (c *Command) resume(ctx context.Context, topics []string, state mirrorconfig.State) error {
+	return Poll(ctx, After(c.Patience), func() error {
+		now, err := Find(ctx, c.Client, c.Mirror)
 		if err != nil {
 			return err
 		}
-		return alterTopics(ctx, f.Client, now.only(m.Names()).Names(mirrorconfig.Discarding, mirrorconfig.Following), false,
+		return alterTopics(ctx, c.Client, now.only(topics).Names(state, mirrorconfig.Following), false,
 			toState(mirrorconfig.Following), setting(mirrorconfig.TopicForks, ""))
 	})
 }

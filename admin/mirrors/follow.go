@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
@@ -21,13 +19,9 @@ import (
 
 // Follow makes existing and diverged topics follow a mirror. Like a Switch, it can be repeated after any step.
 type Follow struct {
-	Client   *kgo.Client
-	Mirror   string
-	Topics   *mirrorconfig.Pattern // nil: those of the mirror, and those that match its pattern
-	Discard  bool                  // records that only this cluster has may be deleted
-	Patience time.Duration         // how long a step may make no progress
-
-	rewound []string
+	Command
+	Topics  *mirrorconfig.Pattern // nil: those of the mirror, and those that match its pattern
+	Discard bool                  // records that only this cluster has may be deleted
 }
 
 // FollowPlan says what becomes of the selected topics.
@@ -85,6 +79,9 @@ func (f *Follow) candidates(ctx context.Context, m *Mirror) (map[string]mirrorst
 	}
 	for _, name := range m.Names(mirrorconfig.Stopping) {
 		found[name] = mirrorstatus.Candidate{Error: "a switch is under way"}
+	}
+	for _, name := range m.NamesIf(mirrorconfig.State.InDrill) {
+		found[name] = mirrorstatus.Candidate{Refusal: "a drill is under way; gracchus mirror drill end " + m.Name + " ends it"}
 	}
 	pattern, err := mirrorconfig.ParsePattern(m.Settings[mirrorconfig.Topics])
 	maps.DeleteFunc(found, func(name string, c mirrorstatus.Candidate) bool {
@@ -159,24 +156,11 @@ func (f *Follow) compareStarts(plan *FollowPlan, topic string, c mirrorstatus.Ca
 func (f *Follow) Begin(ctx context.Context, plan *FollowPlan) error {
 	mirror := setting(mirrorconfig.TopicMirror, f.Mirror)
 	return Poll(ctx, After(f.Patience), func() error {
-		for _, validateOnly := range []bool{true, false} {
-			if err := alterTopics(ctx, f.Client, slices.Concat(plan.Fenced, plan.Writable), validateOnly, mirror, toState(mirrorconfig.Following)); err != nil {
-				return err
-			}
+		if err := alterAllOrNone(ctx, f.Client, slices.Concat(plan.Fenced, plan.Writable), mirror, toState(mirrorconfig.Following)); err != nil {
+			return err
 		}
 		return alterTopics(ctx, f.Client, plan.Following, false, mirror)
 	})
-}
-
-// only leaves some topics in a description.
-func (m *Mirror) only(topics []string) *Mirror {
-	wanted := map[string]bool{}
-	for _, name := range topics {
-		wanted[name] = true
-	}
-	m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !wanted[t.Name] })
-	m.Problems = slices.DeleteFunc(m.Problems, func(p mirrorstatus.Problem) bool { return !wanted[p.Topic] })
-	return m
 }
 
 // Compare waits until each partition of the topics follows or has stopped. It returns the forks of the diverged ones.

@@ -35,6 +35,7 @@ type Topic struct {
 	State      mirrorconfig.State
 	Partitions []mirrorstatus.Partition
 	SourceEnds []int64 // see mirrorstatus.Round
+	Ends       []int64 // see mirrorconfig.TopicEnds
 	Differs    bool    // a partition is diverged or stale, or was at its switch
 }
 
@@ -51,9 +52,14 @@ func (t Topic) Lacking() (offsets int64) {
 }
 
 // Names returns the topics in one of these states, or all topics.
-func (m *Mirror) Names(states ...mirrorconfig.State) (names []string) {
+func (m *Mirror) Names(states ...mirrorconfig.State) []string {
+	return m.NamesIf(func(s mirrorconfig.State) bool { return len(states) == 0 || slices.Contains(states, s) })
+}
+
+// NamesIf returns the topics whose state passes a test.
+func (m *Mirror) NamesIf(test func(mirrorconfig.State) bool) (names []string) {
 	for _, t := range m.Topics {
-		if len(states) == 0 || slices.Contains(states, t.State) {
+		if test(t.State) {
 			names = append(names, t.Name)
 		}
 	}
@@ -80,12 +86,14 @@ func (m *Mirror) Diagnosis() diagnose.Mirror {
 	}
 	d := diagnose.Mirror{Name: m.Name, Lag: progress.String(), Stopped: all.Lasting().Lines(), Lacking: m.Lacking().Lines()}
 	d.Waiting = slices.DeleteFunc(all, func(o Obstacle) bool { return o.Lasting }).Lines()
-	d.Waiting = slices.Concat(d.Waiting, m.discarding().Lines(), m.lackingOlder().Lines()) // a command or the source's retention may end these
-	if m.Settings[mirrorconfig.Topics] != "" || len(m.Names(mirrorconfig.Following, mirrorconfig.Discarding)) > 0 {
+	d.Waiting = slices.Concat(d.Waiting, m.discarding().Lines(), m.InDrill().Lines(), m.lackingOlder().Lines()) // a command or the source's retention may end these
+	if m.Settings[mirrorconfig.Topics] != "" || len(m.NamesIf(needsSource)) > 0 {
 		d.Unreachable = m.Errors
 	}
 	return d
 }
+
+func needsSource(s mirrorconfig.State) bool { return s.ExpectsSource() || s.InDrill() }
 
 // merge puts the reports of brokers together. The result is sorted by name.
 func merge(stored *mirrorstatus.Stored, reports []admin.Reported[mirrorstatus.Broker]) (all []*Mirror) {
@@ -99,7 +107,7 @@ func merge(stored *mirrorstatus.Stored, reports []admin.Reported[mirrorstatus.Br
 		ends := m.addRounds(reports)
 		for _, t := range stored.Topics {
 			if t.Mirror == name {
-				m.Topics = append(m.Topics, Topic{t.Name, mirrorconfig.State(t.State), partitionsOf(t, reports), ends[t.Name], len(t.Stopped) > 0})
+				m.Topics = append(m.Topics, Topic{t.Name, mirrorconfig.State(t.State), partitionsOf(t, reports), ends[t.Name], t.Ends, len(t.Stopped) > 0})
 			}
 		}
 		all = append(all, m)

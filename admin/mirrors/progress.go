@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
@@ -36,7 +35,7 @@ const maxSecondsLeft = 365 * 24 * 3600
 func (m *Mirror) Progress() Progress {
 	var all []mirrorstatus.Partition
 	for _, t := range m.Topics {
-		if t.State != mirrorconfig.Following {
+		if !t.hasLag() {
 			continue
 		}
 		if all = append(all, t.Partitions...); len(t.Partitions) == 0 { // it is being created

@@ -32,17 +32,17 @@ func (e logEnds) add(topic string, partition int32, end int64) {
 }
 
 // rewindGroups lowers the offsets of all groups to the ends.
-func (f *Follow) rewindGroups(ctx context.Context, ends logEnds, validateOnly bool) error {
+func (c *Command) rewindGroups(ctx context.Context, ends logEnds, validateOnly bool) error {
 	if len(ends) == 0 {
 		return nil
 	}
-	return Poll(ctx, After(f.Patience), func() error {
-		groups, err := f.allGroups(ctx, slices.Collect(maps.Keys(ends)))
+	return Poll(ctx, After(c.Patience), func() error {
+		groups, err := c.allGroups(ctx, slices.Collect(maps.Keys(ends)))
 		for some := range slices.Chunk(groups, parallelGroups) {
-			done, errs := admin.AskAll(some, func(g admin.Group) (bool, error) { return f.rewindGroup(ctx, g, ends, validateOnly) })
+			done, errs := admin.AskAll(some, func(g admin.Group) (bool, error) { return c.rewindGroup(ctx, g, ends, validateOnly) })
 			for i, g := range some {
 				if err = cmp.Or(err, explain.For(errs[i], "", "group %s", g.Name)); done[i] {
-					f.rewound = append(f.rewound, g.Name)
+					c.rewound = append(c.rewound, g.Name)
 				}
 			}
 		}
@@ -51,12 +51,12 @@ func (f *Follow) rewindGroups(ctx context.Context, ends logEnds, validateOnly bo
 }
 
 // Rewound returns the groups that were set back.
-func (f *Follow) Rewound() []string { return slices.Compact(slices.Sorted(slices.Values(f.rewound))) }
+func (c *Command) Rewound() []string { return slices.Compact(slices.Sorted(slices.Values(c.rewound))) }
 
 // allGroups lists the groups. It fails if the brokers would silently leave out some of them, or their offsets in the topics.
-func (f *Follow) allGroups(ctx context.Context, topics []string) ([]admin.Group, error) {
-	groups, listErr := admin.ListGroups(ctx, f.Client)
-	metadata, err := admin.Metadata(ctx, f.Client, append(topics, protocol.ConsumerOffsetsTopic)...)
+func (c *Command) allGroups(ctx context.Context, topics []string) ([]admin.Group, error) {
+	groups, listErr := admin.ListGroups(ctx, c.Client)
+	metadata, err := admin.Metadata(ctx, c.Client, append(topics, protocol.ConsumerOffsetsTopic)...)
 	if err := cmp.Or(listErr, err); err != nil {
 		return nil, err
 	}
@@ -72,8 +72,8 @@ func (f *Follow) allGroups(ctx context.Context, topics []string) ([]admin.Group,
 }
 
 // rewindGroup also resets a queue that starts before the end, because it may have finished single records after it.
-func (f *Follow) rewindGroup(ctx context.Context, g admin.Group, ends logEnds, validateOnly bool) (changed bool, _ error) {
-	client, lower, reads := kadm.NewClient(f.Client), kadm.Offsets{}, false
+func (c *Command) rewindGroup(ctx context.Context, g admin.Group, ends logEnds, validateOnly bool) (changed bool, _ error) {
+	client, lower, reads := kadm.NewClient(c.Client), kadm.Offsets{}, false
 	present, err := admin.GroupOffsets(ctx, client, g)
 	present.Each(func(o kadm.Offset) {
 		end, truncated := ends[o.Topic][o.Partition]

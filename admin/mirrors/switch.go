@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
@@ -20,33 +18,23 @@ const lastingTime = 7 * time.Second
 
 // Switch makes topics of a mirror take writes. All of its state is in the cluster, so it can be repeated after any step.
 type Switch struct {
-	Client   *kgo.Client
-	Mirror   string
-	Topics   *mirrorconfig.Pattern // nil: all, and the mirror stops looking for new ones
-	Patience time.Duration         // how long a step may make no progress
-	Waiting  func(error)           // learns what a promotion waits for
-	Fence    *Fence                // nil: the operator stops the producers
+	Command
+	Topics    *mirrorconfig.Pattern // nil: all, and the mirror stops looking for new ones
+	Waiting   func(error)           // learns what a promotion waits for
+	Fence     *Fence                // nil: the operator stops the producers
+	KeepDrill bool                  // topics in a drill are switched with its records
 
 	Fenced []string // the topics that the switch leaves out, because they have moved to another cluster
 }
 
 // Find describes the mirror with only the topics of the switch.
-func (s *Switch) Find(ctx context.Context) (m *Mirror, err error) {
-	err = Poll(ctx, After(s.Patience), func() (err error) {
-		m, err = s.selected(Find(ctx, s.Client, s.Mirror))
-		return err
-	})
-	return m, err
-}
+func (s *Switch) Find(ctx context.Context) (*Mirror, error) { return s.selected(s.find(ctx, nil)) }
 
 func (s *Switch) selected(m *Mirror, err error) (*Mirror, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.Topics != nil {
-		m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !s.Topics.Matches(t.Name) })
-		m.Problems = slices.DeleteFunc(m.Problems, func(p mirrorstatus.Problem) bool { return !s.Topics.Matches(p.Topic) })
-	}
+	m = m.matching(s.Topics)
 	s.Fenced = m.Names(mirrorconfig.Fenced)
 	m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return t.State == mirrorconfig.Fenced })
 	return m, nil
@@ -93,7 +81,7 @@ func (s *Switch) fence(ctx context.Context, m *Mirror) error {
 	if len(open) == 0 {
 		return nil
 	}
-	problems := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.discarding(), m.lackingOlder(), m.groupFailures(), m.ACLProblems())
+	problems := slices.Concat(m.NotCompared(), m.NotFollowing(mirrorstatus.Skipped), m.discarding(), m.InDrill(), m.lackingOlder(), m.groupFailures(), m.ACLProblems())
 	if err := append(problems, s.Fence.recent.behind(m, time.Now())...).Err(); err != nil {
 		return err
 	}
@@ -106,7 +94,8 @@ func (s *Switch) fence(ctx context.Context, m *Mirror) error {
 // Stop ends the copy of the topics that wanted selects, and waits until their leaders take writes.
 func (s *Switch) Stop(ctx context.Context, wanted func(topic string) bool) (*Mirror, error) {
 	var m *Mirror
-	states := []mirrorconfig.State{mirrorconfig.Following, mirrorconfig.Discarding, mirrorconfig.Stopping} // an interrupted change may not have reached the leaders
+	// A stopping topic gets the change once more, because an interrupted one may not have reached the leaders.
+	states := []mirrorconfig.State{mirrorconfig.Stopping, mirrorconfig.Following, mirrorconfig.Discarding, mirrorconfig.DrillStarting, mirrorconfig.DrillEnding}
 	err := pollWhileProgress(ctx, s.Patience, func() (err error) {
 		if m, err = s.selected(Find(ctx, s.Client, s.Mirror)); err != nil {
 			return err
@@ -115,7 +104,12 @@ func (s *Switch) Stop(ctx context.Context, wanted func(topic string) bool) (*Mir
 		if err := alterTopics(ctx, s.Client, m.Names(states...), false, toState(mirrorconfig.Stopping)); err != nil {
 			return err
 		}
-		states = states[:2]
+		states = slices.DeleteFunc(states, func(state mirrorconfig.State) bool { return state == mirrorconfig.Stopping })
+		if s.KeepDrill {
+			if err := alterTopics(ctx, s.Client, m.Names(mirrorconfig.Drill), false, toState(mirrorconfig.Promoted)); err != nil {
+				return err
+			}
+		}
 		return m.NotPromoted().Err()
 	})
 	return m, err

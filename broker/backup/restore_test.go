@@ -365,7 +365,7 @@ func TestRestoreOfGroupSettings(t *testing.T) {
 	}
 }
 
-func TestRestoreDoesNotRepeatACut(t *testing.T) {
+func TestRestoreDoesNotRepeatATruncation(t *testing.T) {
 	s := newSite(t)
 	backup := content{Summary{Cluster: "abc"}, []Node{{Path: "/config"}, {Path: "/config/topics"},
 		{Path: "/config/topics/t", Data: []byte(`{"version":1,"config":{"gracchus.mirror.forks":"0:7","gracchus.mirror.state":"discarding"}}`)}}}

@@ -39,7 +39,7 @@ and sets groups back to the fork. That needs all replicas, and groups without me
 				return err
 			}
 			return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
-				return following{cmd, &mirrors.Follow{Client: cl, Mirror: args[0], Topics: pattern, Discard: discard, Patience: c.Timeout}}.run(ctx)
+				return following{cmd, &mirrors.Follow{Command: mirrors.Command{Client: cl, Mirror: args[0], Patience: c.Timeout}, Topics: pattern, Discard: discard}}.run(ctx)
 			})
 		},
 	})
@@ -144,8 +144,12 @@ func (f following) discard(ctx context.Context, m *mirrors.Mirror, forks []mirro
 	if len(truncations) > 0 {
 		say(f.cmd, "discarded %s", amount(truncations))
 	}
-	if groups := f.Rewound(); len(groups) > 0 {
-		say(f.cmd, "set back %s: %s", text.Count(len(groups), "group"), text.List(groups, listed))
-	}
+	sayRewound(f.cmd, f.Rewound())
 	return f.Compare(ctx, m.Names())
+}
+
+func sayRewound(cmd *cobra.Command, groups []string) {
+	if len(groups) > 0 {
+		say(cmd, "set back %s: %s", text.Count(len(groups), "group"), text.List(groups, listed))
+	}
 }

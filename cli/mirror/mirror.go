@@ -38,7 +38,7 @@ You can repeat each command after an interruption.
 		Example: `  gracchus mirror create old --topics 'orders.*|payments'
   gracchus mirror describe old
   gracchus mirror promote old`,
-	}, createCommand, describeCommand, promoteCommand, failoverCommand, followCommand, deleteCommand)
+	}, createCommand, describeCommand, promoteCommand, failoverCommand, drillCommand, followCommand, deleteCommand)
 }
 
 // oneName checks the only argument.
@@ -118,6 +118,11 @@ func selectedTopics(cmd *cobra.Command) (*mirrorconfig.Pattern, error) {
 	return &pattern, err
 }
 
+func errNoTopicMatches(cmd *cobra.Command, m *mirrors.Mirror) error {
+	pattern := cmd.Flags().Lookup("topics").Value.String()
+	return exit.Errorf(exit.NotFound, "no topic of mirror %s matches %s; gracchus mirror describe lists them", m.Name, text.ShellWord(pattern))
+}
+
 func warn(cmd *cobra.Command, lines ...string) {
 	for _, line := range lines {
 		output.Warn(cmd.ErrOrStderr(), line)
@@ -148,7 +153,7 @@ producers. The command refuses while a topic follows: to end a trial, use
 				if err != nil {
 					return err
 				}
-				if names := m.Names(mirrorconfig.Following, mirrorconfig.Discarding, mirrorconfig.Stopping); len(names) > 0 {
+				if names := m.NamesIf(mirrorconfig.State.IsCopy); len(names) > 0 {
 					return fmt.Errorf("mirror %s still has topics that follow: %s; first run gracchus mirror promote or failover", m.Name, text.List(names, listed))
 				}
 				warn(cmd, m.Lacking().Lines()...)

@@ -27,8 +27,7 @@ const reminderInterval = 15 * time.Second
 
 // switchCommand completes promote and failover. carryOut gets the mirror with only the topics of the switch.
 func switchCommand(c *connect.Flags, command *cobra.Command, carryOut func(context.Context, *cobra.Command, *mirrors.Switch, *mirrors.Mirror) error) *cobra.Command {
-	topics := new(patternFlag)
-	command.Flags().Var(topics, "topics", "switch only the topics that match this `pattern` (default all, and stop looking for new ones)")
+	command.Flags().Var(new(patternFlag), "topics", "switch only the topics that match this `pattern` (default all, and stop looking for new ones)")
 	command.Args, command.ValidArgsFunction = oneName, completeMirrors(c)
 	command.RunE = func(cmd *cobra.Command, args []string) error {
 		pattern, err := selectedTopics(cmd)
@@ -36,7 +35,7 @@ func switchCommand(c *connect.Flags, command *cobra.Command, carryOut func(conte
 			return err
 		}
 		return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
-			s := &mirrors.Switch{Client: cl, Mirror: args[0], Topics: pattern, Patience: c.Timeout}
+			s := &mirrors.Switch{Command: mirrors.Command{Client: cl, Mirror: args[0], Patience: c.Timeout}, Topics: pattern}
 			m, err := s.Find(ctx)
 			if err != nil {
 				return err
@@ -49,7 +48,7 @@ func switchCommand(c *connect.Flags, command *cobra.Command, carryOut func(conte
 				warn(cmd, note)
 			}
 			if s.Topics != nil && len(m.Topics) == 0 {
-				return exit.Errorf(exit.NotFound, "no topic of mirror %s matches %s; gracchus mirror describe lists them", m.Name, text.ShellWord(topics.String()))
+				return errNoTopicMatches(cmd, m)
 			}
 			if err := s.CheckRights(ctx, m); err != nil {
 				return err
@@ -90,6 +89,9 @@ in those topics.`,
 		},
 	}, func(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, before *mirrors.Mirror) error {
 		defer fence.close()
+		if err := before.InDrill().Lasting().Err(); err != nil {
+			return failure(cmd, "nothing has changed", err)
+		}
 		if err := fence.prepare(ctx, cmd, s, before); err != nil {
 			return err
 		}
@@ -160,7 +162,8 @@ func stop(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, wanted fun
 }
 
 func failoverCommand(c *connect.Flags) *cobra.Command {
-	return switchCommand(c, &cobra.Command{
+	var keepDrill bool
+	failover := switchCommand(c, &cobra.Command{
 		Use:   "failover NAME",
 		Short: "Switch to this cluster without the source",
 		Long: `Makes the topics of a mirror take writes here, and never waits for the source. It also
@@ -168,17 +171,29 @@ switches partitions that have stopped following. It aborts the open transactions
 
 Records that were not copied are lost. A transaction over several partitions can come
 over in part. The offsets of groups are some seconds old, so consumers get some records
-again. If the source still works, use "gracchus mirror promote".`,
+again. If the source still works, use "gracchus mirror promote". For a test, use
+"gracchus mirror drill".`,
 		Example: "  gracchus mirror failover main --yes",
 	}, func(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, before *mirrors.Mirror) error {
+		s.KeepDrill = keepDrill
+		if names := before.Names(mirrorconfig.Drill); len(names) > 0 && !keepDrill {
+			return fmt.Errorf("these topics are in a drill: %s; first discard its records with gracchus mirror drill end %s, which needs no source, "+
+				"or keep them with --keep-drill-records", text.List(names, listed), before.Name)
+		}
 		for _, t := range before.Topics {
-			if t.State.ExpectsSource() {
+			if t.State.ExpectsSource() || t.State.InDrill() {
 				say(cmd, "%s: %s", t.Name, lastLag(t))
 			}
 		}
 		warn(cmd, slices.Concat(before.AheadNote(), before.NotFollowing().Lines(), before.Missed().Lines(), before.GroupProblems().Lines())...)
 		if err := cmdline.Agree(cmd, "Records that were not copied will be lost. Switch %s?", topicList(before)); err != nil {
 			return err
+		}
+		if ending := before.Names(mirrorconfig.DrillEnding); len(ending) > 0 && !keepDrill {
+			drill := mirrors.Drill{Command: s.Command}
+			if err := drill.Undo(ctx, ending); err != nil {
+				return failure(cmd, "no topic is switched, because a drill is not undone yet (--keep-drill-records accepts that)", err)
+			}
 		}
 		if err := s.EndACLs(ctx); err != nil {
 			return err
@@ -190,15 +205,21 @@ again. If the source still works, use "gracchus mirror promote".`,
 		if err != nil {
 			return err
 		}
-		for _, t := range after.Topics {
-			for _, p := range t.Partitions {
-				for _, aborted := range p.Aborted {
-					say(cmd, "%s-%d: aborted the transaction of producer %d from offset %d", t.Name, p.Partition, aborted.ProducerID, aborted.FirstOffset)
-				}
-			}
-		}
+		sayAborted(cmd, after)
 		return nil
 	})
+	failover.Flags().BoolVar(&keepDrill, "keep-drill-records", false, "also switch the topics in a drill, with the records and offsets of that drill")
+	return failover
+}
+
+func sayAborted(cmd *cobra.Command, m *mirrors.Mirror) {
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			for _, aborted := range p.Aborted {
+				say(cmd, "%s-%d: aborted the transaction of producer %d from offset %d", t.Name, p.Partition, aborted.ProducerID, aborted.FirstOffset)
+			}
+		}
+	}
 }
 
 // lastLag says what a fail-over is known to lose of a topic.

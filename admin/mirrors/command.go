@@ -1,0 +1,72 @@
+package mirrors
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// Command has what a Switch, a Follow and a Drill share.
+type Command struct {
+	Client   *kgo.Client
+	Mirror   string
+	Patience time.Duration // how long a step may make no progress
+
+	rewound []string
+}
+
+// find describes the mirror with only the topics that match.
+func (c *Command) find(ctx context.Context, topics *mirrorconfig.Pattern) (m *Mirror, err error) {
+	err = Poll(ctx, After(c.Patience), func() (err error) {
+		m, err = Find(ctx, c.Client, c.Mirror)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return m.matching(topics), nil
+}
+
+// await waits until none of the topics has an obstacle. It returns their description.
+func (c *Command) await(ctx context.Context, topics []string, obstacles func(Topic) Obstacles) (m *Mirror, err error) {
+	err = pollWhileProgress(ctx, c.Patience, func() (err error) {
+		m, err = Find(ctx, c.Client, c.Mirror)
+		if err != nil {
+			return err
+		}
+		var waiting Obstacles
+		for _, t := range m.only(topics).Topics {
+			waiting = append(waiting, obstacles(t)...)
+		}
+		return waiting.Err()
+	})
+	return m, err
+}
+
+// matching leaves in a description the topics that match. nil matches all.
+func (m *Mirror) matching(pattern *mirrorconfig.Pattern) *Mirror {
+	if pattern == nil {
+		return m
+	}
+	return m.keep(pattern.Matches)
+}
+
+// only leaves some topics in a description.
+func (m *Mirror) only(topics []string) *Mirror {
+	wanted := map[string]bool{}
+	for _, name := range topics {
+		wanted[name] = true
+	}
+	return m.keep(func(name string) bool { return wanted[name] })
+}
+
+func (m *Mirror) keep(wanted func(topic string) bool) *Mirror {
+	m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !wanted(t.Name) })
+	m.Problems = slices.DeleteFunc(m.Problems, func(p mirrorstatus.Problem) bool { return !wanted(p.Topic) })
+	return m
+}

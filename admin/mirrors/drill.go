@@ -1,0 +1,184 @@
+package mirrors
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// Drill lets topics take writes for a while, and then makes them what they were. It needs no source, and changes no setting of
+// the mirror. Like a Switch, it can be repeated after any step.
+type Drill struct {
+	Command
+	Topics *mirrorconfig.Pattern // nil: all
+}
+
+// Find describes the mirror with only the topics that the pattern selects.
+func (d *Drill) Find(ctx context.Context) (*Mirror, error) { return d.find(ctx, d.Topics) }
+
+// Begin ends the copy of the topics, and waits until their leaders take writes.
+func (d *Drill) Begin(ctx context.Context, topics []string) (*Mirror, error) {
+	err := Poll(ctx, After(d.Patience), func() error {
+		return alterAllOrNone(ctx, d.Client, topics, toState(mirrorconfig.DrillStarting))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return d.await(ctx, topics, func(t Topic) Obstacles { return t.notIn(mirrorstatus.Drill) })
+}
+
+// AwaitBegun waits until the leaders know of the drill of the topics. Only then is it known what its end discards.
+func (d *Drill) AwaitBegun(ctx context.Context, topics []string) (*Mirror, error) {
+	return d.await(ctx, topics, func(t Topic) Obstacles {
+		if t.State == mirrorconfig.DrillStarting || t.State == mirrorconfig.Drill {
+			return t.notIn(mirrorstatus.Drill)
+		}
+		return nil
+	})
+}
+
+// WrittenInDrill returns the records that the end of the drill will discard.
+func (m *Mirror) WrittenInDrill() (written []Fork) {
+	for _, t := range m.Topics {
+		for i, fork := range t.endsBeforeDrill() {
+			if end := t.Partitions[i].End; end > fork {
+				written = append(written, Fork{TopicPartition: protocol.TopicPartition{Topic: t.Name, Partition: int32(i)}, Offset: fork, End: end})
+			}
+		}
+	}
+	return written
+}
+
+// CheckGroups returns an error while a group of the drill's topics has members.
+func (d *Drill) CheckGroups(ctx context.Context, m *Mirror) error {
+	return d.rewindGroups(ctx, m.endsBeforeDrill(), true)
+}
+
+// End closes the topics, undoes the drill, waits for all replicas, and lets the topics follow again.
+func (d *Drill) End(ctx context.Context, topics []string) error {
+	err := Poll(ctx, After(d.Patience), func() error {
+		now, err := Find(ctx, d.Client, d.Mirror) // another command may have ended the drill
+		if err != nil {
+			return err
+		}
+		return alterAllOrNone(ctx, d.Client, now.only(topics).NamesIf(mirrorconfig.State.InDrill), toState(mirrorconfig.DrillEnding))
+	})
+	if err != nil {
+		return err
+	}
+	if err := d.Undo(ctx, topics); err != nil {
+		return err
+	}
+	m, err := d.awaitTruncation(ctx, topics, mirrorconfig.DrillEnding)
+	if err != nil {
+		return err
+	}
+	return d.resume(ctx, m.Names(), mirrorconfig.DrillEnding)
+}
+
+// Undo waits until the leaders of the closed topics have truncated, and gives the groups their offsets from before the drill.
+// A fail-over may follow. It does not need the followers, because they see the leader epoch of the drill.
+func (d *Drill) Undo(ctx context.Context, topics []string) error {
+	m, err := d.await(ctx, topics, Topic.leadersNotTruncated)
+	if err != nil {
+		return err
+	}
+	if err := pollWhileProgress(ctx, d.Patience, func() error { return d.restoreGroups(ctx) }); err != nil {
+		return err
+	}
+	return d.rewindGroups(ctx, m.endsBeforeDrill(), false)
+}
+
+func (t Topic) leadersNotTruncated() (all Obstacles) {
+	for i, p := range t.Partitions {
+		truncated := p.HasFork && !p.AwaitsEpoch && i < len(t.Ends) && p.End <= t.Ends[i]
+		if t.State == mirrorconfig.DrillEnding && !truncated {
+			all.addState(t.partitionName(i), p.State, p.Reason)
+		}
+	}
+	return all
+}
+
+// restoreGroups makes all coordinators restore the groups of the source. It returns nil if none has left out a group.
+func (d *Drill) restoreGroups(ctx context.Context) error {
+	rounds, _, err := ask[mirrorstatus.Round](ctx, d.Client, mirrorstatus.RefreshPrefix+d.Mirror)
+	if err != nil {
+		return err
+	}
+	metadata, err := admin.Metadata(ctx, d.Client, protocol.ConsumerOffsetsTopic)
+	if err != nil {
+		return err
+	}
+	var waiting Obstacles
+	restored := map[int32]bool{}
+	for _, r := range rounds {
+		if r.Report.RestoreError != "" {
+			waiting.add(fmt.Sprintf("broker %d", r.Broker), "%s", r.Report.RestoreError)
+		}
+		for _, partition := range r.Report.Restored {
+			restored[partition] = true
+		}
+	}
+	for _, t := range metadata.Topics {
+		for _, p := range t.Partitions {
+			if !restored[p.Partition] {
+				waiting.add(fmt.Sprintf("%s-%d", protocol.ConsumerOffsetsTopic, p.Partition), "its coordinator has not restored the offsets of its groups yet")
+			}
+		}
+	}
+	return waiting.Err()
+}
+
+// AwaitCopy waits until the leaders have reached the source, or have failed to.
+func (d *Drill) AwaitCopy(ctx context.Context, topics []string) (*Mirror, error) {
+	err := Poll(ctx, After(d.Patience), func() error { // an interrupted change may not have reached the brokers
+		return alterTopics(ctx, d.Client, topics, false, setting(mirrorconfig.TopicMirror, d.Mirror))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return d.await(ctx, topics, func(t Topic) (all Obstacles) {
+		for i, p := range t.Partitions {
+			if slices.Contains([]mirrorstatus.State{mirrorstatus.Starting, mirrorstatus.Discarding, mirrorstatus.Discarded}, p.State) {
+				all.addState(t.partitionName(i), p.State, p.Reason)
+			}
+		}
+		return all
+	})
+}
+
+// endsBeforeDrill returns where the logs ended when their drill began, by partition. It is empty without a drill.
+func (t Topic) endsBeforeDrill() []int64 {
+	if !t.State.InDrill() {
+		return nil
+	}
+	return t.Ends[:min(len(t.Ends), len(t.Partitions))]
+}
+
+func (m *Mirror) endsBeforeDrill() logEnds {
+	ends := logEnds{}
+	for _, t := range m.Topics {
+		for i, end := range t.endsBeforeDrill() {
+			ends.add(t.Name, int32(i), end)
+		}
+	}
+	return ends
+}
+
+// InDrill returns the topics that only the end of their drill can make follow again, and what their partitions wait for.
+func (m *Mirror) InDrill() (all Obstacles) {
+	for _, t := range m.Topics {
+		if t.State.InDrill() {
+			all.refuse(t.Name, "a drill is under way, so no records are copied; gracchus mirror drill end %s ends it", m.Name)
+		}
+		if t.State == mirrorconfig.DrillEnding {
+			all = append(all, t.notIn(mirrorstatus.Discarded)...)
+		}
+	}
+	return all
+}

@@ -1,0 +1,143 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+func drillCommand(c *connect.Flags) *cobra.Command {
+	drill := &cobra.Command{
+		Use:   "drill",
+		Short: "Try a fail-over, and undo it",
+		Long: `A drill lets the topics of a mirror take writes, so that you can try your applications
+here. Its end discards those writes, and the standby is as it was. The source notices
+nothing, and neither step needs it.`,
+		RunE: cmdline.NeedsCommand,
+	}
+	drill.AddCommand(drillStep(c, &cobra.Command{
+		Use:   "begin NAME",
+		Short: "Let topics take writes until the drill ends",
+		Long: `Ends the copy of the topics as a fail-over does, and lets them take writes. They keep all
+their records and settings meanwhile. New topics and ACLs still follow, and
+"gracchus mirror describe" still shows the lag.`,
+		Example: "  gracchus mirror drill begin main --topics 'orders.*'",
+	}, beginDrill), drillStep(c, &cobra.Command{
+		Use:   "end NAME",
+		Short: "Discard what the drill has written, and follow again",
+		Long: `Deletes the records of the drill, and lets the topics follow again. The groups of the
+source get its offsets again, and other groups are set back to where the drill began.
+First stop the applications: the groups must have no members. All replicas must run.`,
+		Example: "  gracchus mirror drill end main --yes",
+	}, endDrill))
+	return drill
+}
+
+// drillStep completes a command. carryOut gets the mirror with only the selected topics.
+func drillStep(c *connect.Flags, command *cobra.Command, carryOut func(context.Context, *cobra.Command, *mirrors.Drill, *mirrors.Mirror) error) *cobra.Command {
+	command.Flags().Var(new(patternFlag), "topics", "take only the topics that match this `pattern` (default all)")
+	command.Args, command.ValidArgsFunction = oneName, completeMirrors(c)
+	command.RunE = func(cmd *cobra.Command, args []string) error {
+		pattern, err := selectedTopics(cmd)
+		if err != nil {
+			return err
+		}
+		return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
+			d := &mirrors.Drill{Command: mirrors.Command{Client: cl, Mirror: args[0], Patience: c.Timeout}, Topics: pattern}
+			m, err := d.Find(ctx)
+			if err != nil {
+				return err
+			}
+			if pattern != nil && len(m.Topics) == 0 {
+				return errNoTopicMatches(cmd, m)
+			}
+			return carryOut(ctx, cmd, d, m)
+		})
+	}
+	return cmdline.WithYes(command)
+}
+
+func beginDrill(ctx context.Context, cmd *cobra.Command, d *mirrors.Drill, m *mirrors.Mirror) error {
+	if ending := m.Names(mirrorconfig.DrillEnding); len(ending) > 0 {
+		return fmt.Errorf("the last drill of these topics has not ended: %s; first repeat gracchus mirror drill end %s", text.List(ending, listed), m.Name)
+	}
+	topics := m.Names(mirrorconfig.Following, mirrorconfig.DrillStarting, mirrorconfig.Drill)
+	if len(topics) == 0 {
+		return fmt.Errorf("a drill needs topics that follow; gracchus mirror describe %s shows the states", m.Name)
+	}
+	for _, t := range m.Topics {
+		if t.State != mirrorconfig.Following && !t.State.InDrill() {
+			warn(cmd, fmt.Sprintf("%s is %s, so it is no part of the drill, and keeps what is written to it", t.Name, t.State))
+		}
+	}
+	warn(cmd, m.NotFollowing().Lines()...)
+	if err := cmdline.Confirm(cmd, "Begin a drill of %s? They copy nothing until it ends.", text.List(topics, listed)); err != nil {
+		return err
+	}
+	begun, err := d.Begin(ctx, topics)
+	if err != nil {
+		return failure(cmd, "the drill has not begun in all topics, so repeat the command", err)
+	}
+	say(cmd, "began a drill of %s", topicList(begun))
+	sayAborted(cmd, begun)
+	return nil
+}
+
+func endDrill(ctx context.Context, cmd *cobra.Command, d *mirrors.Drill, m *mirrors.Mirror) error {
+	topics := m.NamesIf(mirrorconfig.State.InDrill)
+	promoted := m.Names(mirrorconfig.Promoted)
+	switch {
+	case len(topics) > 0:
+		if err := discardDrill(ctx, cmd, d, topics); err != nil {
+			return err
+		}
+	case len(promoted) > 0:
+		return fmt.Errorf("no drill is under way, but these topics are promoted: %s; gracchus mirror follow --discard makes them follow again", text.List(promoted, listed))
+	default:
+		say(cmd, "no drill is under way")
+		topics = m.Names(mirrorconfig.Following)
+	}
+	after, err := d.AwaitCopy(ctx, topics)
+	if err != nil {
+		warn(cmd, "the drill has ended, but the copy has not begun again yet: "+err.Error())
+		return nil
+	}
+	obstacles := after.NotFollowing()
+	if err := obstacles.Lasting().Err(); err != nil {
+		return failure(cmd, "the drill has ended, but not all topics follow", err)
+	}
+	warn(cmd, obstacles.Lines()...)
+	say(cmd, "mirror %s copies %s: %s", m.Name, text.Count(len(topics), "topic"), text.List(topics, listed))
+	return nil
+}
+
+// discardDrill asks, deletes the records of the drill, and lets its topics follow.
+func discardDrill(ctx context.Context, cmd *cobra.Command, d *mirrors.Drill, topics []string) error {
+	m, err := d.AwaitBegun(ctx, topics)
+	if err != nil {
+		return failure(cmd, "nothing has changed", err)
+	}
+	written := m.WrittenInDrill()
+	if len(m.Names(mirrorconfig.Drill)) > 0 {
+		if err := cmdline.Agree(cmd, "The drill has written %s to %s. Delete all its records for good?", amount(written), topicList(m)); err != nil {
+			return err
+		}
+	}
+	if err := d.CheckGroups(ctx, m); err != nil {
+		return failure(cmd, "nothing has changed", err)
+	}
+	if err := d.End(ctx, topics); err != nil {
+		return failure(cmd, "the drill has not ended, so repeat the command", err)
+	}
+	say(cmd, "discarded %s", amount(written))
+	sayRewound(cmd, d.Rewound())
+	return nil
+}
