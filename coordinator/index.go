@@ -120,3 +120,6 @@ func (r *Runtime[M, A]) Labeled(labels ...string) iter.Seq[*Entry[M, A]] {
 		}
 	}
 }
+
+// Labeled returns the entries that have one of the labels.
+func (p *Partition[M, A]) Labeled(labels ...string) []*Entry[M, A] { return p.index.find(labels) }

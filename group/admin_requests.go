@@ -82,7 +82,7 @@ func (c *Coordinator) Describe(group string) (DescribedGroup, error) {
 		defer e.Unlock()
 		if g := e.Lock(); g.status().kind != Classic {
 			problem = "Group %s is not a classic group."
-		} else if !g.dead {
+		} else if !g.dead && !g.hidden() {
 			return g.membership.describe(), nil
 		}
 	}
@@ -109,7 +109,7 @@ func (c *Coordinator) List() (list []ListedGroup, err error) {
 			err = errLoading
 		}
 		for _, e := range p.Entries() {
-			if g := e.Lock(); !g.dead {
+			if g := e.Lock(); !g.dead && !g.hidden() {
 				s := g.status()
 				list = append(list, ListedGroup{g.id, s.protocolType, s.state, s.kind})
 			}

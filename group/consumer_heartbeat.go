@@ -69,7 +69,7 @@ func (g *group) consumerHeartbeat(at time.Time, r *ConsumerHeartbeatRequest, res
 	case !isConsumer:
 		var err error
 		if c, err = g.becomeConsumerGroup(at, r, fx); err != nil {
-			if g.membership == (noMembership{}) && g.offsets.empty() && len(g.leftovers) == 0 {
+			if g.membership == (noMembership{}) && g.offsets.empty() && g.copies.empty() && len(g.leftovers) == 0 {
 				g.dead = true // the request has created it
 			}
 			return ConsumerHeartbeatResult{Err: err}, true

@@ -66,7 +66,7 @@ func (s *consumerMembers) checkFetch(memberID *string, epoch int32) error {
 	return kerr.StaleMemberEpoch
 }
 
-// renewalBytes is about the size of one write that renews offsets.
+// renewalBytes is about the size of one write that renews or copies offsets.
 const renewalBytes = 128 << 10
 
 // renewOffsets writes the offsets of subscribed topics again once they are older than a quarter of the
@@ -92,10 +92,7 @@ func (g *group) renewOffsets(c *consumerMembership, now time.Time, fx *effects) 
 			commits, left = append(commits, &Commit{Group: g.id, done: func() {}, timeMS: now.UnixMilli()}), renewalBytes
 		}
 		left -= recordOverhead + len(g.id) + len(tp.Topic) + len(o.Metadata)
-		last := commits[len(commits)-1]
-		last.Offsets = append(last.Offsets, CommitOffset{
-			Topic: tp.Topic, Partition: tp.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitMS: NoTime, ExpireMS: NoExpiry,
-		})
+		commits[len(commits)-1].add(tp, o.OffsetValue)
 	}
 	for _, commit := range commits {
 		g.offsets.beginCommit(commit)

@@ -8,6 +8,8 @@
 //     noMembership. The first member exchanges that for the membership of its protocol: the classic
 //     one (classic*.go), the consumer protocol (consumer*.go), or that of share groups (share*.go).
 //
+// A group also keeps what mirrors have copied of it (cop*.go).
+//
 // The group asks its membership whether a client may commit, and whether a topic is subscribed.
 // A step returns writes (write.go) and actions (action.go). [Coordinator] runs the groups on the
 // runtime of package coordinator, and loader.go builds them from __consumer_offsets (record*.go).

@@ -16,6 +16,7 @@ type group struct {
 	limits *Limits
 
 	offsets    offsets
+	copies     copies
 	membership membership // never nil
 	dead       bool       // the group was deleted, or moved to another coordinator
 	// leftovers are the keys of records of an earlier membership that may still be in the log.
@@ -83,6 +84,8 @@ func (g *group) Written(now time.Time, w coordinator.Write, base int64, err erro
 	case *offsetsWrite:
 		g.offsets.commitWritten((*Commit)(w), base, offsetCommitError(err))
 		fx.Do((*commitResponse)(w))
+	case *copyWrite:
+		g.copiesWritten(now, w, base, offsetCommitError(err), fx)
 	case *tombstones: // nothing waits for them
 		g.tombstonesWritten(w, err)
 	case *downgradeWrite:
@@ -128,5 +131,5 @@ func (g *group) SetRoom(left coordinator.Usage) { g.room = room(left.Bytes) }
 
 // size is what the group takes in memory.
 func (g *group) size() memorySize {
-	return groupBytes + memorySize(len(g.id)) + g.offsets.size() + g.membership.size()
+	return groupBytes + memorySize(len(g.id)) + g.offsets.size() + g.copies.memory + g.membership.size()
 }

@@ -25,6 +25,7 @@ type loader struct {
 // storedGroup is a group as it is in the log.
 type storedGroup struct {
 	offsets    offsetTable
+	copies     copies
 	membership storedMembership // nil if the log has none
 	kind       Type             // of the membership
 	// leftovers are the keys of memberships that a later record of another kind has replaced. Kafka 3.9
@@ -62,6 +63,10 @@ func (l *loader) Add(r coordinator.Record) error {
 		return err
 	case k.isOffset():
 		return l.addOffset(r, k)
+	case k.version == keyCopy:
+		return l.addCopy(r, k)
+	case k.version == keyCopiedSettings:
+		return l.addCopiedSettings(r, k)
 	case k.isGroup():
 		return l.addMembership(r, k, Classic, replayClassic)
 	case k.version >= keyShareMember && k.version <= keySharePartitions:
@@ -177,7 +182,7 @@ func (l *loader) group(id []byte) *storedGroup {
 }
 
 func (l *loader) removeIfEmpty(id []byte, g *storedGroup) {
-	if g.membership == nil && g.offsets.len() == 0 && len(g.leftovers) == 0 {
+	if g.membership == nil && g.offsets.len() == 0 && len(g.leftovers) == 0 && g.copies.empty() {
 		delete(l.groups, string(id))
 	}
 }
@@ -197,7 +202,7 @@ func (l *loader) Finish(now time.Time) map[string]*group {
 	groups := make(map[string]*group, len(l.groups))
 	for id, stored := range l.groups {
 		g := newGroup(id, l.limits)
-		g.offsets.committed = stored.offsets
+		g.offsets.committed, g.copies = stored.offsets, stored.copies
 		if stored.membership != nil {
 			g.membership = stored.membership.restore(id, l.limits, now)
 		}

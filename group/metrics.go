@@ -18,6 +18,10 @@ func (c *Coordinator) WriteMetrics(w *metrics.Writer) {
 	offsets := 0
 	for e := range c.groups.Entries() {
 		g := e.Lock()
+		if g.hidden() {
+			e.Unlock()
+			continue
+		}
 		s := g.status()
 		counts[s.kind][s.state]++
 		offsets += g.offsets.committed.len()

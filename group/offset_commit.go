@@ -56,6 +56,13 @@ func (o *CommitOffset) TopicPartition() protocol.TopicPartition {
 	return protocol.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 }
 
+// add adds an offset that gets the time of the commit, and the usual retention.
+func (c *Commit) add(tp protocol.TopicPartition, v OffsetValue) {
+	c.Offsets = append(c.Offsets, CommitOffset{
+		Topic: tp.Topic, Partition: tp.Partition, Offset: v.Offset, LeaderEpoch: v.LeaderEpoch, Metadata: v.Metadata, CommitMS: NoTime, ExpireMS: NoExpiry,
+	})
+}
+
 // fail sets an error on all offsets that have none.
 func (c *Commit) fail(err error) {
 	for i := range c.Offsets {

@@ -18,8 +18,8 @@ func (g *group) expireOffsets(now time.Time, fx *effects) int {
 }
 
 // expiredOffsets returns the offsets whose retention is over. The membership says when the
-// retention begins. An offset does not expire while members subscribe to its topic, or while a
-// commit is being written.
+// retention begins. An offset does not expire while members subscribe to its topic, while a
+// commit is being written, or while a mirror's copy holds it.
 func (g *group) expiredOffsets(now time.Time) (list []protocol.TopicPartition) {
 	startMS, running := g.membership.retentionStart()
 	if !running {
@@ -35,7 +35,7 @@ func (g *group) expiredOffsets(now time.Time) (list []protocol.TopicPartition) {
 		if o.ExpireMS != NoExpiry {
 			over = nowMS >= o.ExpireMS
 		}
-		if over && !g.membership.subscribed(tp.Topic) && g.offsets.pendingCommits[tp].n == 0 {
+		if over && !g.membership.subscribed(tp.Topic) && g.offsets.pendingCommits[tp].n == 0 && !g.copies.holds(tp) {
 			list = append(list, tp)
 		}
 	}
@@ -45,36 +45,56 @@ func (g *group) expiredOffsets(now time.Time) (list []protocol.TopicPartition) {
 // removeOffsets removes committed offsets, and those that wait for the end of their transaction.
 // A group without members is deleted with its last offset.
 func (g *group) removeOffsets(now time.Time, partitions []protocol.TopicPartition, fx *effects) {
-	t := g.tombstonesFor(now, partitions)
+	g.writeRemoval(g.tombstonesFor(now, partitions), fx)
+}
+
+// writeRemoval writes tombstones, and ends a group that has neither members nor offsets.
+func (g *group) writeRemoval(t *tombstones, fx *effects) {
 	if s := g.status(); s.state == Empty && s.kind != Share && !s.busy && g.offsets.empty() {
 		g.end(t, fx)
-	} else if len(t.offsets) > 0 {
+	} else if !t.empty() {
 		fx.Write(t)
 	}
 }
 
-// tombstonesFor removes the offsets of partitions, and returns the tombstones that the log needs.
+// tombstonesFor removes the offsets of partitions with their copies, and returns the tombstones that the log needs.
 func (g *group) tombstonesFor(now time.Time, partitions []protocol.TopicPartition) *tombstones {
 	t := &tombstones{groupID: g.id, timeMS: now.UnixMilli()}
 	for _, tp := range slices.Backward(partitions) { // the last partition of a topic first, which moves no other entry
 		if g.offsets.remove(tp) {
 			t.offsets = append(t.offsets, tp)
 		}
+		if found, exists := g.copies.get(tp); exists && found.State != CopyInDrill {
+			g.dropCopy(tp, t)
+		}
 	}
 	return t
 }
 
-// end makes a group without members Dead. It writes the tombstones t, and those of the membership.
+// end makes a group without members Dead, or hidden if it has copies. It writes the tombstones t, and those of the membership.
 func (g *group) end(t *tombstones, fx *effects) {
-	g.dead = true
 	t.membership = g.takeRecordKeys()
-	if len(t.offsets)+len(t.membership) > 0 {
+	g.dead = g.copies.empty()
+	if !g.dead {
+		g.membership = noMembership{}
+	}
+	if !t.empty() {
 		fx.Write(t)
 	}
 }
 
+// erase ends a group without members that an operator deletes.
+func (g *group) erase(now time.Time, fx *effects) {
+	t := g.tombstonesFor(now, g.offsets.partitions())
+	g.dropCopies(t)
+	g.end(t, fx)
+}
+
 // delete deletes a group without members, with all its offsets.
 func (g *group) delete(now time.Time, fx *effects) error {
+	if g.hidden() {
+		return kerr.GroupIDNotFound
+	}
 	switch s := g.status(); s.state {
 	case Empty:
 		if s.kind == Share {
@@ -83,7 +103,7 @@ func (g *group) delete(now time.Time, fx *effects) error {
 		if s.busy {
 			return errLoading
 		}
-		g.end(g.tombstonesFor(now, g.offsets.partitions()), fx)
+		g.erase(now, fx)
 		return nil
 	case Dead:
 		return kerr.GroupIDNotFound
@@ -101,7 +121,7 @@ type OffsetDeletion struct {
 // error if an offset does not exist.
 func (g *group) deleteOffsets(now time.Time, list []OffsetDeletion, fx *effects) error {
 	switch s := g.status(); {
-	case s.state == Dead, s.kind == Share:
+	case s.state == Dead, s.kind == Share, g.hidden():
 		return kerr.GroupIDNotFound
 	case s.state != Empty && s.protocolType != consumerProtocolType:
 		return kerr.NonEmptyGroup

@@ -48,13 +48,16 @@ func (c *Coordinator) TopicsRead(group string) ([]string, error) {
 	if e == nil {
 		return nil, err
 	}
-	g := e.Lock()
 	defer e.Unlock()
+	return e.Lock().topicsRead(), nil
+}
+
+func (g *group) topicsRead() []string {
 	topics := g.offsets.topics()
 	if s, isShare := g.membership.(*shareMembership); isShare {
 		for _, t := range s.states.partitions {
 			topics = append(topics, t.name)
 		}
 	}
-	return topics, nil
+	return topics
 }

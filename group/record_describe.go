@@ -16,6 +16,7 @@ var recordKinds = map[int16]string{
 	keyConsumerTargetEpoch: "consumer-target-epoch", keyConsumerTarget: "consumer-target", keyConsumerCurrent: "consumer-assignment",
 	keyShareGroup: "share-group", keyShareMember: "share-member", keySharePartitions: "share-partitions",
 	keyShareTargetEpoch: "share-target-epoch", keyShareTarget: "share-target", keyShareCurrent: "share-assignment",
+	keyCopy: "mirror-offset", keyCopiedSettings: "mirror-settings",
 }
 
 // DescribeRecord returns what a record of __consumer_offsets says, as values for JSON. The described value is nil
@@ -27,10 +28,12 @@ func DescribeRecord(key, value []byte) (describedKey, describedValue map[string]
 	}
 	describedKey = fields{"kind": recordKinds[k.version], "group": string(k.group)}
 	switch {
-	case k.isOffset():
+	case k.hasPartition():
 		describedKey["topic"], describedKey["partition"] = string(k.topic), k.partition
 	case k.version == keyConsumerRegex:
 		describedKey["pattern"] = string(k.member)
+	case k.version == keyCopiedSettings:
+		describedKey["mirror"] = string(k.member)
 	case k.hasMember():
 		describedKey["member"] = string(k.member)
 	}
@@ -42,6 +45,8 @@ func DescribeRecord(key, value []byte) (describedKey, describedValue map[string]
 		describedValue = fields{"offset": v.Offset, "leaderEpoch": v.LeaderEpoch, "metadata": v.Metadata, "commitMs": v.CommitMS, "expireMs": v.ExpireMS}
 	case k.isGroup():
 		describedValue, err = describeClassicValue(value)
+	case k.isCopy():
+		describedValue, err = describeCopyValue(k, value)
 	case k.isConsumer():
 		describedValue, err = describeConsumerValue(k.version, value)
 	default:

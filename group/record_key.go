@@ -33,6 +33,10 @@ const (
 	keyShareTarget      int16 = 13
 	keyShareCurrent     int16 = 14
 	keySharePartitions  int16 = 15
+
+	// These are far from Kafka's numbers.
+	keyCopy           int16 = 10000
+	keyCopiedSettings int16 = 10001
 )
 
 // firstFlexibleValue is the first version of values in flexible encoding (KIP-482).
@@ -42,13 +46,17 @@ const firstFlexibleValue = 4
 type recordKey struct {
 	version   int16
 	group     []byte
-	member    []byte // or the regular expression; see hasMember
-	topic     []byte // of a committed offset
-	partition int32  // of a committed offset
+	member    []byte // or the regular expression, or the mirror; see hasMember
+	topic     []byte // see hasPartition
+	partition int32
 }
 
 func (k *recordKey) isOffset() bool { return k.version == keyOffsetOld || k.version == keyOffset }
 func (k *recordKey) isGroup() bool  { return k.version == keyGroup }
+
+func (k *recordKey) isCopy() bool { return k.version == keyCopy || k.version == keyCopiedSettings }
+
+func (k *recordKey) hasPartition() bool { return k.isOffset() || k.version == keyCopy }
 
 func (k *recordKey) isConsumer() bool {
 	return k.version >= keyConsumerGroup && k.version <= keyConsumerCurrent || k.version == keyConsumerRegex
@@ -57,7 +65,8 @@ func (k *recordKey) isConsumer() bool {
 // hasMember reports whether the key has a second string.
 func (k *recordKey) hasMember() bool {
 	switch k.version {
-	case keyConsumerMember, keyConsumerTarget, keyConsumerCurrent, keyConsumerRegex, keyShareMember, keyShareTarget, keyShareCurrent:
+	case keyConsumerMember, keyConsumerTarget, keyConsumerCurrent, keyConsumerRegex, keyShareMember, keyShareTarget, keyShareCurrent,
+		keyCopiedSettings:
 		return true
 	}
 	return false
@@ -68,13 +77,13 @@ func (k *recordKey) hasMember() bool {
 func parseRecordKey(b []byte) (k recordKey, err error) {
 	f := wire.NewReader(b, false)
 	k.version = f.Int16()
-	if k.version >= 0 && k.version <= keyConsumerRegex && k.version != keyUnused {
+	if k.version >= 0 && k.version <= keyConsumerRegex && k.version != keyUnused || k.isCopy() {
 		k.group = f.String()
 	}
 	if k.hasMember() {
 		k.member = f.String()
 	}
-	if k.isOffset() {
+	if k.hasPartition() {
 		k.topic = f.String()
 		k.partition = f.Int32()
 	}
@@ -87,7 +96,11 @@ func parseRecordKey(b []byte) (k recordKey, err error) {
 // appendOffsetKey writes the key of a committed offset. The strings have at most
 // coordinator.MaxString bytes.
 func appendOffsetKey(dst []byte, group, topic string, partition int32) []byte {
-	dst = wire.AppendInt16(dst, keyOffset)
+	return appendPartitionKey(dst, keyOffset, group, topic, partition)
+}
+
+func appendPartitionKey(dst []byte, version int16, group, topic string, partition int32) []byte {
+	dst = wire.AppendInt16(dst, version)
 	dst = wire.AppendString(dst, group, false)
 	dst = wire.AppendString(dst, topic, false)
 	return wire.AppendInt32(dst, partition)
@@ -104,7 +117,7 @@ func groupKey(version int16, group string) []byte {
 	return wire.AppendString(wire.AppendInt16(make([]byte, 0, 4+len(group)), version), group, false)
 }
 
-// memberKey returns a key that names a member of a group, or a regular expression.
+// memberKey returns a key that names a member of a group, a regular expression, or a mirror.
 func memberKey(version int16, group, member string) []byte {
 	key := wire.AppendInt16(make([]byte, 0, 6+len(group)+len(member)), version)
 	return wire.AppendString(wire.AppendString(key, group, false), member, false)

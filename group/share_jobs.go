@@ -29,7 +29,7 @@ func (s *Shares) work(ctx context.Context, e *groupEntry, j *shareJob) {
 		alive := !g.dead
 		ends := alive && j.owner.jobDone(now, j, &fx)
 		if ends {
-			g.end(g.tombstonesFor(now, g.offsets.partitions()), &fx)
+			g.erase(now, &fx)
 		}
 		if e.End(&fx); ends { // End has given the tombstones to the log
 			j.done(nil)

@@ -23,6 +23,9 @@ func (g *group) labels() []string {
 	if s, isShare := g.membership.(*shareMembership); isShare {
 		labels = append(labels, s.states.labels(s.env)...)
 	}
+	if copied := g.copies.labels(); len(copied) > 0 {
+		return slices.Compact(slices.Sorted(slices.Values(append(labels, copied...))))
+	}
 	return labels
 }
 
@@ -42,7 +45,7 @@ func (s *shareStates) labels(env *Environment) []string {
 
 // labelRevision is a part of coordinator.Index.
 func (g *group) labelRevision() uint64 {
-	revision := uint64(g.offsets.topicRevision)
+	revision := uint64(g.offsets.topicRevision + g.copies.revision)
 	if s, isShare := g.membership.(*shareMembership); isShare {
 		revision |= 1<<63 | uint64(s.states.revision)<<32
 	}
@@ -67,8 +70,14 @@ func (c *Coordinator) metadataStep(change coordinator.MetadataChange) coordinato
 		for _, topic := range g.offsets.topics() {
 			known = append(known, g.offsets.among(deleted[topic])...)
 		}
-		if len(known) > 0 {
-			g.removeOffsets(now, known, fx)
+		t := g.tombstonesFor(now, known)
+		for topic := range g.copies.topics {
+			for _, tp := range deleted[topic] {
+				g.dropCopy(tp, t)
+			}
+		}
+		if !t.empty() {
+			g.writeRemoval(t, fx)
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -71,17 +73,20 @@ func (w *metadataWrite) AppendTo(b *coordinator.BatchBuilder) {
 	b.Add(w.timeMS)
 }
 
-// tombstones delete offsets, and then the records of a membership.
+// tombstones delete offsets and copies, and then the records of a membership.
 type tombstones struct {
 	groupID    string
 	offsets    []protocol.TopicPartition
+	copies     [][]byte // keys
 	membership [][]byte // keys
 	timeMS     int64
 }
 
+func (w *tombstones) empty() bool { return len(w.offsets)+len(w.copies)+len(w.membership) == 0 }
+
 func (w *tombstones) Size() int {
 	n := 0
-	for _, key := range w.membership {
+	for _, key := range slices.Concat(w.copies, w.membership) {
 		n += recordOverhead + len(key)
 	}
 	for _, tp := range w.offsets {
@@ -99,7 +104,7 @@ func (w *tombstones) AppendTo(b *coordinator.BatchBuilder) {
 		b.Key = appendOffsetKey(b.Key[:0], w.groupID, tp.Topic, tp.Partition)
 		b.AddTombstone(w.timeMS)
 	}
-	for _, key := range w.membership {
+	for _, key := range slices.Concat(w.copies, w.membership) {
 		b.Key = append(b.Key[:0], key...)
 		b.AddTombstone(w.timeMS)
 	}

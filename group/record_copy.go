@@ -1,0 +1,114 @@
+package group
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+// This file has the records of copies. Only Gracchus has them, and other coordinators skip their keys. All values have
+// version 0 and are flexible.
+
+func appendCopyKey(dst []byte, group string, tp protocol.TopicPartition) []byte {
+	return appendPartitionKey(dst, keyCopy, group, tp.Topic, tp.Partition)
+}
+
+func appendCopyValue(dst []byte, c Copy) []byte {
+	dst = wire.AppendInt16(dst, 0)
+	dst = wire.AppendInt64(dst, c.Offset)
+	dst = wire.AppendInt32(dst, c.LeaderEpoch)
+	dst = wire.AppendString(dst, c.Metadata, true)
+	dst = wire.AppendBool(dst, c.Queue)
+	return endStruct(append(dst, byte(c.State)))
+}
+
+// parseCopyValue reads the value of keyCopy. The error wraps errRecord.
+func parseCopyValue(value []byte) (Copy, error) {
+	version, r := coordinator.ReadValue(value, 0)
+	c := Copy{Offset: r.Int64(), LeaderEpoch: r.Int32(), Metadata: string(r.String()), Queue: r.Bool(), State: CopyState(r.Int8())}
+	r.Tags(nil)
+	if version != 0 || r.Failed() || c.State < CopyCurrent || c.State > CopyReleased {
+		return Copy{}, fmt.Errorf("value of a copy, version %d, %d bytes: %w", version, len(value), errRecord)
+	}
+	return c, nil
+}
+
+func appendCopiedSettings(dst []byte, s *CopiedSettings) []byte {
+	dst = wire.AppendInt16(dst, 0)
+	dst = wire.AppendArrayLen(dst, len(s.Values), true)
+	for _, name := range slices.Sorted(maps.Keys(s.Values)) {
+		dst = wire.AppendString(dst, name, true)
+		dst = wire.AppendString(dst, s.Values[name], true)
+		dst = endStruct(wire.AppendBool(dst, slices.Contains(s.Kept, name)))
+	}
+	return endStruct(dst)
+}
+
+// parseCopiedSettings reads the value of keyCopiedSettings. The error wraps errRecord.
+func parseCopiedSettings(value []byte) (*CopiedSettings, error) {
+	const leastSetting = 4
+	version, r := coordinator.ReadValue(value, 0)
+	s := &CopiedSettings{Values: map[string]string{}}
+	for range r.ArrayLen(leastSetting) {
+		name := string(r.String())
+		s.Values[name] = string(r.String())
+		if r.Bool() {
+			s.Kept = append(s.Kept, name)
+		}
+		r.Tags(nil)
+	}
+	r.Tags(nil)
+	if version != 0 || r.Failed() {
+		return nil, fmt.Errorf("value of copied settings, version %d, %d bytes: %w", version, len(value), errRecord)
+	}
+	return s, nil
+}
+
+// addCopy adds a record of keyCopy.
+func (l *loader) addCopy(r coordinator.Record, key recordKey) error {
+	g := l.group(key.group)
+	defer l.removeIfEmpty(key.group, g)
+	tp := protocol.TopicPartition{Topic: l.topic(key.topic), Partition: key.partition}
+	if r.Value == nil {
+		g.copies.remove(tp)
+		return nil
+	}
+	c, err := parseCopyValue(r.Value)
+	if err != nil {
+		return err
+	}
+	g.copies.put(tp, c)
+	return nil
+}
+
+// addCopiedSettings adds a record of keyCopiedSettings.
+func (l *loader) addCopiedSettings(r coordinator.Record, key recordKey) error {
+	g := l.group(key.group)
+	defer l.removeIfEmpty(key.group, g)
+	if r.Value == nil {
+		g.copies.putSettings(string(key.member), nil)
+		return nil
+	}
+	s, err := parseCopiedSettings(r.Value)
+	if err != nil {
+		return err
+	}
+	g.copies.putSettings(string(key.member), s)
+	return nil
+}
+
+func describeCopyValue(k recordKey, value []byte) (fields, error) {
+	if k.version == keyCopy {
+		c, err := parseCopyValue(value)
+		return fields{"offset": c.Offset, "leaderEpoch": c.LeaderEpoch, "metadata": c.Metadata, "queue": c.Queue, "state": c.State.String()}, err
+	}
+	s, err := parseCopiedSettings(value)
+	if err != nil {
+		return nil, err
+	}
+	return fields{"settings": s.Values, "kept": s.Kept}, nil
+}
