@@ -29,6 +29,7 @@ func newMirrors(p *parts) *mirror.Manager {
 func startMirrors(p *parts) error {
 	p.configs.OnBrokerChange(p.mirrors.SettingsChanged)
 	p.mirrors.SettingsChanged()
+	p.mirrors.Start()
 	return nil
 }
 

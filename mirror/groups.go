@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/group"
-	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -20,106 +19,134 @@ import (
 // parallelCommits is how many groups wait for their commits at a time.
 const parallelCommits = 64
 
+// deniedPause is the time between two requests for a right that the mirror's user need not have. The source logs each refusal.
+const deniedPause = time.Minute
+
 type offsets = map[protocol.TopicPartition]source.Offset
 
 // groupSync copies the groups and queues that this broker coordinates. So the brokers' user needs no right to them.
 type groupSync struct {
-	cfg    *Config
-	client *source.Client
-	memory map[string]*groupMemory
+	cfg      *Config
+	client   *source.Client
+	topics   *groupTopics    // of this round; restore sets it
+	compared map[string]bool // the groups whose offsets this round has all compared
+	watched  map[string]bool // the same of the last round
+	deniedAt time.Time       // when the source has last refused to list the names with settings
 }
 
-// follow does one round.
+// follow does one round, after restore.
 func (f *groupSync) follow(ctx context.Context, m *mirrorconfig.Mirror, r *mirrorstatus.Round) error {
-	listed, listErr := f.client.Groups(ctx)
-	listed = slices.DeleteFunc(listed, func(g source.Group) bool { return !m.Groups.Matches(g.Name) })
-	r.GroupsListed = len(listed)
+	listed, listErr := f.list(ctx, m, r)
 	if _, exists := f.cfg.View.Snapshot().Topic(protocol.ConsumerOffsetsTopic); !exists && len(listed) > 0 {
 		if err := f.cfg.CreateInternalTopic(ctx, protocol.ConsumerOffsetsTopic); err != nil {
 			return fmt.Errorf("create %s: %w", protocol.ConsumerOffsetsTopic, err)
 		}
 		return nil
 	}
-	groups := f.coordinated(listed)
-	r.GroupsChecked = len(groups)
-	consumers, queues := namesOf(groups)
-	there, settings := f.client.Offsets(ctx, consumers, queues), f.client.QueueSettings(ctx, queues)
-	following, promoted, err := f.topicsOf(ctx, m.Name, there)
-	if err != nil {
+	groups := f.readSource(ctx, listed)
+	var read []string
+	for _, g := range groups {
+		read = append(read, g.allTopics()...)
+		if !g.unlisted {
+			r.GroupsChecked++
+		}
+	}
+	if err := f.topics.load(ctx, read); err != nil {
 		return err
 	}
-	reports := f.cfg.askLeaders(ctx, slices.Collect(maps.Keys(following)))
-	if listErr == nil {
-		clear(f.memory)
-	}
+	groups = slices.DeleteFunc(groups, func(g *groupCopy) bool { return g.withoutTopics() && !g.mayReadMirror(m) })
+	reports := f.cfg.askLeaders(ctx, f.topics.in(mirrorconfig.Following, read))
+	ends, err := f.drillEnds(ctx, f.topics.in(mirrorconfig.Drill, read))
+
 	var commits errgroup.Group
 	commits.SetLimit(parallelCommits)
-	r.Groups = make([]mirrorstatus.Group, 0, len(groups)) // it must not move while commits write to it
 	for _, g := range groups {
-		g.there, g.Error = there[g.Name].Offsets, errorText(there[g.Name].Err)
-		for tp := range g.there {
-			if promoted[tp.Topic] {
-				g.last[tp], f.memory[g.Name] = compare.Outdated, g.groupMemory
-			}
-		}
-		maps.DeleteFunc(g.there, func(tp protocol.TopicPartition, _ source.Offset) bool { return !following[tp.Topic] })
-		if len(g.there) == 0 && g.Error == "" {
-			continue
-		}
-		f.memory[g.Name], r.Groups = g.groupMemory, append(r.Groups, g.Group)
-		result := &r.Groups[len(r.Groups)-1]
 		commits.Go(func() error {
-			g.Error = cmp.Or(g.Error, errorText(g.run(ctx, m.Name, settings[g.Name], reports)))
-			*result = g.Group
+			g.Error = cmp.Or(g.Error, errorText(g.run(ctx, reports, ends)))
 			return nil
 		})
 	}
-	return cmp.Or(commits.Wait(), listErr)
-}
-
-func namesOf(groups []*groupCopy) (consumers, queues []string) {
+	_ = commits.Wait() // each group has its own error
 	for _, g := range groups {
-		if g.queue {
-			queues = append(queues, g.Name)
-		} else {
-			consumers = append(consumers, g.Name)
+		f.compared[g.Name] = g.Error == "" && len(g.Behind) == 0
+		if g.Error != "" || g.isCopied() {
+			r.Groups = append(r.Groups, g.Group)
 		}
 	}
-	return consumers, queues
+	return cmp.Or(listErr, err)
 }
 
-// coordinated returns the groups that this broker can serve now.
-func (f *groupSync) coordinated(listed []source.Group) (groups []*groupCopy) {
-	all, _ := f.cfg.Groups.List() // FetchOffsets fails for those that it lacks
-	here := map[string]group.ListedGroup{}
-	for _, g := range all {
-		here[g.Group] = g
+// list returns the matching groups of the source. While the mirror looks for topics, that includes the names that only have settings.
+func (f *groupSync) list(ctx context.Context, m *mirrorconfig.Mirror, r *mirrorstatus.Round) ([]source.Group, error) {
+	other := func(g source.Group) bool { return !m.Groups.Matches(g.Name) }
+	listed, err := f.client.Groups(ctx)
+	listed = slices.DeleteFunc(listed, other)
+	r.GroupsListed = len(listed)
+	if err != nil || m.Topics == (mirrorconfig.Pattern{}) {
+		return listed, err
 	}
+	if time.Since(f.deniedAt) < deniedPause {
+		r.QueuesHidden = true
+		return listed, nil
+	}
+	unlisted, err := f.client.UnlistedQueues(ctx, listed)
+	if source.StateOf(err) == mirrorstatus.Denied {
+		r.QueuesHidden, f.deniedAt = true, time.Now()
+		return listed, nil
+	}
+	return append(listed, slices.DeleteFunc(unlisted, other)...), err
+}
+
+// readSource returns the groups that this broker can serve now, with their offsets and settings at the source.
+func (f *groupSync) readSource(ctx context.Context, listed []source.Group) (groups []*groupCopy) {
+	var consumers, started, queues []string
 	for _, g := range listed {
-		if _, err := f.cfg.Groups.FetchOffsets(nil, g.Name, nil); err != nil {
+		copied, err := f.cfg.Groups.Copied(g.Name)
+		if err != nil {
 			continue
 		}
-		own, exists := here[g.Name]
 		groups = append(groups, &groupCopy{
-			Group:       mirrorstatus.Group{Name: g.Name, MembersAtSource: g.HasMembers, MembersHere: exists && own.State != group.Empty && own.State != group.Dead},
-			groupMemory: cmp.Or(f.memory[g.Name], &groupMemory{last: offsets{}}),
-			cfg:         f.cfg, queue: g.Queue, otherType: exists && g.Queue != (own.ProtocolType == "share"),
+			Group:    mirrorstatus.Group{Name: g.Name, MembersAtSource: g.HasMembers, MembersHere: copied.HasMembers},
+			ownGroup: ownGroup{cfg: f.cfg, topics: f.topics, name: g.Name, queue: g.Queue, copied: copied},
+			unlisted: g.Unlisted, watched: f.watched[g.Name],
 		})
+		switch {
+		case !g.Queue:
+			consumers = append(consumers, g.Name)
+		case g.Unlisted:
+			queues = append(queues, g.Name)
+		default:
+			queues, started = append(queues, g.Name), append(started, g.Name)
+		}
+	}
+	there, settings := f.client.Offsets(ctx, consumers, started), f.client.QueueSettings(ctx, queues)
+	for _, g := range groups {
+		g.there, g.Error, g.settings = there[g.Name].Offsets, errorText(there[g.Name].Err), settings[g.Name]
 	}
 	return groups
 }
 
-// topicsOf returns the topics of the groups that follow this mirror, and those that it has promoted. Another mirror may have
-// a topic of the same name.
-func (f *groupSync) topicsOf(ctx context.Context, mirror string, groups map[string]source.GroupOffsets) (following, promoted map[string]bool, _ error) {
-	read, view := map[string]bool{}, f.cfg.View.Snapshot()
-	for _, g := range groups {
-		for tp := range g.Offsets {
-			if _, exists := view.Topic(tp.Topic); exists {
-				read[tp.Topic] = true
-			}
+// drillEnds returns the ends of the copy in the partitions of these topics. It leaves out those in which the source's offsets
+// may count other records. In a drill no leader compares the logs.
+func (f *groupSync) drillEnds(ctx context.Context, topics []string) (logEnds, error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	metadata, err := f.client.Metadata(ctx, topics)
+	if err != nil {
+		return nil, err
+	}
+	ends, view := logEnds{}, f.cfg.View.Snapshot()
+	for name, there := range metadata.Topics {
+		own, exists := view.Topic(name)
+		if exists && there.Err == nil && there.IsOriginalOf(own.ID) {
+			maps.Copy(ends, f.topics.ends(name))
 		}
 	}
-	byState, err := f.cfg.byState(ctx, slices.Collect(maps.Keys(read)), mirror)
-	return byState[mirrorconfig.Following], byState[mirrorconfig.Promoted], err
+	for tp := range ends {
+		if f.topics.hasStopped(tp) {
+			delete(ends, tp)
+		}
+	}
+	return ends, nil
 }

@@ -75,7 +75,8 @@ type Manager struct {
 	life     context.Context // ends with Stop
 	endLife  context.CancelFunc
 	endSlots chan struct{}
-	updates  atomic.Int64 // counts the calls of update
+	deleted  chan struct{} // signals that a mirror was deleted
+	updates  atomic.Int64  // counts the calls of update
 
 	mu      sync.Mutex
 	mirrors map[string]*activeMirror
@@ -99,6 +100,7 @@ func New(cfg Config) *Manager {
 		cfg: &cfg, limits: copier.Limits{MemoryBytes: cfg.MemoryBytes, Rate: rate, Producers: cfg.Producers},
 		endSlots: make(chan struct{}, parallelEnds), mirrors: map[string]*activeMirror{}, leaders: map[string]map[int32]*leader{},
 	}
+	m.deleted = make(chan struct{}, 1)
 	m.life, m.endLife = context.WithCancel(context.Background())
 	cfg.Replicas.Subscribe(func(e replica.RoleEvent) {
 		m.mu.Lock()
@@ -127,6 +129,7 @@ func (m *Manager) SettingsChanged() {
 		if d := defined[name]; d == nil || d.ClusterID != active.clusterID {
 			active.cancel()
 			delete(m.mirrors, name)
+			async.Signal(m.deleted)
 		}
 	}
 	for name, d := range defined {

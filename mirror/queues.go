@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -18,100 +17,108 @@ import (
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// queueTimeout is how long a share coordinator that is away may delay a round.
-const queueTimeout = 5 * time.Second
+// This file makes the settings of queues follow.
 
-// copyQueue makes the start offsets and the settings of a queue follow.
-func (g *groupCopy) copyQueue(ctx context.Context, mirror string, settings source.Settings, reports leaderReports) error {
-	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
-	defer cancel()
-	here, topics, err := g.startOffsets(ctx)
-	if err != nil {
-		return fmt.Errorf("read the start offsets here: %w", err)
+var (
+	errOtherTopics      = errors.New("it also reads topics outside of the mirror here")
+	errOtherLetterTopic = errors.New("its dead letter topic is no topic of the mirror here; if it is the right one, set it with gracchus group config")
+)
+
+// skipsRecords reports whether a partition with records has a start offset in neither cluster, and the first worker here would
+// not begin with its first record.
+func (g *groupCopy) skipsRecords(here offsets, reports leaderReports) bool {
+	if g.settings.Values[groupconfig.AutoOffsetReset] == "earliest" {
+		return false
 	}
-	if err := g.alterStartOffsets(ctx, g.changes(here, reports)); err != nil {
-		return fmt.Errorf("set the start offsets here: %w", err)
+	for tp, there := range g.there {
+		if there.Offset < 0 && offsetOf(here, tp).Offset < 0 && reports[tp].End > reports[tp].Start {
+			return true
+		}
 	}
-	if letters := strings.TrimSpace(settings.Values[groupconfig.DeadLetterTopic]); letters != "" {
+	return false
+}
+
+// followSettings remembers the source's settings, and gives them to the queue unless it is in a drill.
+func (g *groupCopy) followSettings(ctx context.Context, inDrill bool) error {
+	if source.StateOf(g.settings.Err) == mirrorstatus.Denied { // mirrors have not always needed that right
+		g.Warning = "its settings do not follow: " + g.settings.Err.Error()
+		return nil
+	}
+	if letters := strings.TrimSpace(g.settings.Values[groupconfig.DeadLetterTopic]); letters != "" && !g.withoutTopics() {
 		if _, exists := g.cfg.View.Snapshot().Topic(letters); !exists {
 			g.Warning = "its dead letter topic is missing here; let --topics of gracchus mirror create match it"
 		}
 	}
-	if source.StateOf(settings.Err) == mirrorstatus.Denied { // mirrors have not always needed that right
-		g.Warning = "its settings do not follow: " + settings.Err.Error()
-	} else if err = settings.Err; err == nil {
-		err = g.copySettings(ctx, mirror, g.settingsToFollow(settings.Values), topics)
+	next := &group.CopiedSettings{Values: g.settings.Values}
+	if !inDrill {
+		next.Kept = g.keptSettings()
 	}
-	if err != nil {
-		return fmt.Errorf("not all of its settings follow: %w", err)
+	err := g.settings.Err
+	if err == nil && !next.Equal(g.copied.Settings[g.topics.mirror]) {
+		err = g.cfg.Groups.WriteCopiedSettings(ctx, g.name, g.topics.mirror, next)
 	}
-	return nil
-}
-
-// startOffsets returns the start offsets of the queue in this cluster, and its topics.
-func (g *groupCopy) startOffsets(ctx context.Context) (here offsets, topics []string, _ error) {
-	partitions, err := g.cfg.Queues.Partitions(g.Name)
-	if err != nil {
-		return nil, nil, err
-	}
-	summaries, err := g.cfg.Queues.Summaries(ctx, g.Name, partitions)
-	here = offsets{}
-	for i, s := range summaries {
-		p := partitions[i]
-		here[protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = source.StartOffset(s.StartOffset)
-		topics, err = append(topics, p.Topic), cmp.Or(err, s.Err)
-	}
-	return here, slices.Compact(topics), err
-}
-
-func (g *groupCopy) alterStartOffsets(ctx context.Context, changes offsets) error {
-	var list []group.ShareOffset
-	for tp, value := range changes {
-		if t, exists := g.cfg.View.Snapshot().Topic(tp.Topic); exists {
-			list = append(list, group.ShareOffset{Topic: tp.Topic, TopicID: t.ID, Partition: tp.Partition, Offset: value.Offset})
-		}
-	}
-	if len(list) == 0 {
-		return nil
-	}
-	err := g.cfg.Queues.AlterOffsets(ctx, g.Name, list)
-	if errors.Is(err, kerr.NonEmptyGroup) { // a worker has just joined
-		g.MembersHere, err = true, nil
-	}
-	for _, o := range list {
-		err = cmp.Or(err, o.Err)
+	if err == nil && !inDrill {
+		following := maps.Clone(next.Values)
+		maps.DeleteFunc(following, func(name, _ string) bool { return slices.Contains(next.Kept, name) })
+		err = g.copySettings(ctx, following)
 	}
 	if err == nil {
-		maps.Copy(g.last, changes)
+		return nil
+	}
+	err = fmt.Errorf("not all of its settings follow: %w", err)
+	if g.withoutTopics() && needsOperator(err) { // it may have nothing to do with the mirror
+		g.Warning = err.Error()
+		return nil
 	}
 	return err
 }
 
-// settingsToFollow leaves out the settings that would set back a queue that has moved here, such as its pause at the source.
-func (g *groupCopy) settingsToFollow(there map[string]string) map[string]string {
+// keptSettings returns the settings that would set back a queue that has moved here, such as its pause at the source.
+func (g *groupCopy) keptSettings() []string {
+	all := slices.Sorted(maps.Keys(g.settings.Values))
+	old := g.copied.Settings[g.topics.mirror]
 	switch {
-	case g.MembersAtSource && !g.MembersHere:
-		g.oldSettings = nil
-	case g.MembersHere, g.Ahead && g.oldSettings == nil:
-		g.oldSettings = maps.Clone(there)
-	case len(g.Behind) > 0 && len(g.last) == 0: // no offset has shown yet whether it has moved
+	case g.MembersHere:
+		return all
+	case g.MembersAtSource, old == nil && !g.Ahead:
 		return nil
+	case old == nil:
+		return all
 	}
-	maps.DeleteFunc(g.oldSettings, func(name, old string) bool { return there[name] != old })
-	for name := range g.oldSettings {
-		delete(there, name)
+	kept := slices.Clone(old.Kept)
+	if g.Ahead && len(kept) == 0 {
+		kept = all
 	}
-	return there
+	return slices.DeleteFunc(kept, func(name string) bool { return old.Values[name] != g.settings.Values[name] })
 }
 
-// copySettings gives effective settings to the queue, unless one of its topics here is promoted.
-func (g *groupCopy) copySettings(ctx context.Context, mirror string, there map[string]string, topics []string) error {
-	store := g.cfg.GroupConfigs
-	own, err := store.Own(ctx, []string{g.Name})
+// restoreSettings gives a queue its copied settings again after a drill. The next rounds report those that cannot follow.
+func (g *ownGroup) restoreSettings(ctx context.Context) error {
+	copied := g.copied.Settings[g.topics.mirror]
+	if copied == nil || !g.queue {
+		return nil
+	}
+	if err := g.copySettings(ctx, copied.Values); err != nil && !needsOperator(err) {
+		return fmt.Errorf("restore its settings: %w", err)
+	}
+	return nil
+}
+
+// needsOperator reports whether copySettings would have this error again.
+func needsOperator(err error) bool {
+	lasting := []error{errOtherTopics, errOtherLetterTopic, kerr.InvalidConfig, kerr.InvalidRequest, kerr.PolicyViolation}
+	return slices.ContainsFunc(lasting, func(target error) bool { return errors.Is(err, target) })
+}
+
+// copySettings gives effective settings to the queue, unless one of its topics in the mirror takes writes here.
+func (g *ownGroup) copySettings(ctx context.Context, there map[string]string) error {
+	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
+	defer cancel()
+	store, mirror := g.cfg.GroupConfigs, g.topics.mirror
+	own, err := store.Own(ctx, []string{g.name})
 	if err != nil {
 		return err
 	}
@@ -119,20 +126,28 @@ func (g *groupCopy) copySettings(ctx context.Context, mirror string, there map[s
 	if len(changes) == 0 {
 		return own[0].Err
 	}
-	configs, err := g.cfg.Topics.Configs(ctx, topics)
+	partitions, err := g.cfg.Queues.Partitions(g.name)
+	if err != nil {
+		return err
+	}
+	var topics []string
+	for _, p := range partitions {
+		topics = append(topics, p.Topic)
+	}
+	configs, err := g.cfg.Topics.Configs(ctx, distinct(topics))
 	for _, c := range configs {
 		if c.Values[mirrorconfig.TopicMirror] != mirror { // the source must not decide on the records of that topic
-			err = fmt.Errorf("it also reads topics outside of the mirror here; give it the source's %s with gracchus group config", changes[0].Name)
-		} else if mirrorconfig.StateOf(c.Values) == mirrorconfig.Promoted {
+			err = fmt.Errorf("%w; give it the source's %s with gracchus group config", errOtherTopics, changes[0].Name)
+		} else if mirrorconfig.StateOf(c.Values).TakesWrites() {
 			return nil
 		}
 	}
 	rights := letterRights(func(topic string) error { return g.cfg.checkLetterTopic(ctx, mirror, topic) })
-	if err != nil || store.IncrementalAlter(ctx, g.Name, changes, rights, false) == nil {
+	if err != nil || store.IncrementalAlter(ctx, g.name, changes, rights, false) == nil {
 		return err
 	}
 	for _, change := range changes { // a value that this cluster refuses must not hold back the others
-		err = cmp.Or(err, store.IncrementalAlter(ctx, g.Name, []dynconfig.Op{change}, rights, false))
+		err = cmp.Or(err, store.IncrementalAlter(ctx, g.name, []dynconfig.Op{change}, rights, false))
 	}
 	return err
 }
@@ -142,7 +157,7 @@ func (c *Config) checkLetterTopic(ctx context.Context, mirror, topic string) err
 	_, exists := c.View.Snapshot().Topic(topic)
 	configs, err := c.Topics.Configs(ctx, []string{topic})
 	if err == nil && exists && configs[0].Values[mirrorconfig.TopicMirror] != mirror {
-		return errors.New("its dead letter topic is no topic of the mirror here; if it is the right one, set it with gracchus group config")
+		return errOtherLetterTopic
 	}
 	return err
 }

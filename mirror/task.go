@@ -45,7 +45,7 @@ func newTask(cfg *Config, from source.Config, logger *slog.Logger) *task {
 		cfg: cfg, logger: logger, wake: make(chan struct{}, 1), refreshes: make(chan chan mirrorstatus.Round), client: client,
 		acls:   aclSync{cfg: cfg, client: client, logger: logger},
 		topics: topicSync{cfg: cfg, client: client, logger: logger},
-		groups: groupSync{cfg: cfg, client: client, memory: map[string]*groupMemory{}},
+		groups: groupSync{cfg: cfg, client: client},
 	}
 }
 
@@ -92,7 +92,8 @@ func (t *task) refresh(ctx context.Context) (mirrorstatus.Round, error) {
 func (t *task) round(ctx context.Context, refresh bool) (r mirrorstatus.Round, again bool) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	names := []string{} // only the controller needs topics
+	t.groups.restore(ctx, &r) // first, because it needs no source
+	names := []string{}       // only the controller needs topics
 	if _, r.Controller = t.cfg.Controller.Active(); r.Controller {
 		names = nil
 	}
@@ -142,6 +143,7 @@ func (t *task) logProblems(r *mirrorstatus.Round) {
 	}
 	warn("cannot compare this cluster with the source", r.Error)
 	warn("cannot copy the offsets of all groups", r.GroupsError)
+	warn("cannot restore or release the copied offsets of all groups", r.RestoreError)
 	warn("the ACLs do not follow the source", r.ACLs.Reason, "state", r.ACLs.State)
 	for _, p := range r.Problems {
 		warn("a topic of the source is not copied completely", p.Reason, "topic", p.Topic, "state", p.State)

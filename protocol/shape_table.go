@@ -115,5 +115,6 @@ var responseShapes = [...]bodyShape{
 	ListGroups:                response(5, i32.since(1), i16, list(str, str, str.since(4), str.since(5))),
 	OffsetFetch:               response(9, i32.since(3), list(str, list(i32, i64, i32.since(5), str, i16)).until(7), i16.since(2).until(7), list(str, list(str, list(i32, i64, i32, str, i16)), i16).since(8)),
 	DescribeAcls:              response(3, i32, i16, str, list(i8, str, i8.since(1), list(str, str, i8, i8))),
+	ListConfigResources:       response(1, i32, i16, list(str, i8.since(1))),
 	DescribeShareGroupOffsets: response(1, i32, list(str, list(str, uuid, list(i32, i64, i32, i64.since(1), i16, str)), i16, str)),
 }

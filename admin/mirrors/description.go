@@ -48,6 +48,7 @@ func (t Topic) hasLag() bool {
 func (m *Mirror) Notes() []string {
 	return slices.Concat(m.Errors, m.NotFollowing().Lines(), m.NotPromoted(mirrorconfig.Stopping).Lines(), m.discarding().Lines(), m.InDrill().Lines(),
 		m.Lacking().Lines(), m.Missed().Lines(), m.GroupProblems().Lines(), m.ACLProblems().Lines(), m.lackingOlder().Lines(), m.NotSearching().Lines(), m.AheadNote(),
+		m.BacklogNotes(),
 		m.GroupNote("these groups have members in both clusters, so records are processed twice", func(g mirrorstatus.Group) bool { return g.MembersAtSource && g.MembersHere }))
 }
 
@@ -55,6 +56,17 @@ func (m *Mirror) Notes() []string {
 func (m *Mirror) AheadNote() []string {
 	return m.GroupNote("these groups have read further here than at the source; if that was a trial, reset them",
 		func(g mirrorstatus.Group) bool { return g.Ahead && !g.MembersHere })
+}
+
+// BacklogNotes says which queues may skip their backlog after a switch.
+func (m *Mirror) BacklogNotes() []string {
+	notes := m.GroupNote("these queues have no start offset in a partition with records, so their first worker here may skip those; "+
+		"set share.auto.offset.reset=earliest at the source, or reset them here", func(g mirrorstatus.Group) bool { return g.Unstarted })
+	if m.QueuesHidden {
+		notes = append(notes, "if the source has queues that never had a worker, they lack their settings here and may skip their backlog; "+
+			"allow the mirror's user DescribeConfigs on that cluster")
+	}
+	return notes
 }
 
 // GroupNote returns one line with the names of some groups, or none.

@@ -27,6 +27,7 @@ type Mirror struct {
 	GroupErrors  []string // why some groups may be missing
 	GroupsListed int      // at the source
 	GroupsMissed int      // those of them that no coordinator here has looked at
+	QueuesHidden bool     // the source refuses to name the queues that have never had a worker
 }
 
 // Topic is a topic of a mirror.
@@ -129,6 +130,7 @@ func (m *Mirror) addRounds(reports []admin.Reported[mirrorstatus.Broker]) (ends 
 			m.Compared, m.Problems, ends = round.Error == "", round.Problems, round.SourceEnds
 		}
 		m.Groups = append(m.Groups, round.Groups...)
+		m.QueuesHidden = m.QueuesHidden || round.QueuesHidden
 		m.GroupsListed, checked = max(m.GroupsListed, round.GroupsListed), checked+round.GroupsChecked
 	}
 	slices.SortFunc(m.Groups, func(a, b mirrorstatus.Group) int { return cmp.Compare(a.Name, b.Name) })

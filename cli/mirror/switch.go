@@ -143,7 +143,7 @@ func warnBeforePromotion(cmd *cobra.Command, m *mirrors.Mirror) {
 	warn(cmd, m.GroupNote("these groups still have members at the source, whose later commits are not copied",
 		func(g mirrorstatus.Group) bool { return g.MembersAtSource })...)
 	warn(cmd, m.GroupNote("these groups have members here, and keep their own offsets", func(g mirrorstatus.Group) bool { return g.MembersHere })...)
-	warn(cmd, slices.Concat(m.AheadNote(), m.GroupProblems().Lines(), m.NotFollowing().Lines(), m.Missed().Lines())...)
+	warn(cmd, slices.Concat(m.AheadNote(), m.BacklogNotes(), m.GroupProblems().Lines(), m.NotFollowing().Lines(), m.Missed().Lines())...)
 }
 
 func topicList(m *mirrors.Mirror) string {
@@ -185,7 +185,7 @@ again. If the source still works, use "gracchus mirror promote". For a test, use
 				say(cmd, "%s: %s", t.Name, lastLag(t))
 			}
 		}
-		warn(cmd, slices.Concat(before.AheadNote(), before.NotFollowing().Lines(), before.Missed().Lines(), before.GroupProblems().Lines())...)
+		warn(cmd, slices.Concat(before.AheadNote(), before.BacklogNotes(), before.NotFollowing().Lines(), before.Missed().Lines(), before.GroupProblems().Lines())...)
 		if err := cmdline.Agree(cmd, "Records that were not copied will be lost. Switch %s?", topicList(before)); err != nil {
 			return err
 		}

@@ -20,6 +20,7 @@ type Round struct {
 	GroupsListed  int     `json:"groupsListed,omitempty"`  // the matching groups of the source
 	GroupsChecked int     `json:"groupsChecked,omitempty"` // those of them that this broker coordinates
 	Groups        []Group `json:"groups,omitempty"`        // those of them that read the mirror's topics, or may do so
+	QueuesHidden  bool    `json:"queuesHidden,omitempty"`  // the source refuses to name the queues that only have settings
 
 	// Restored has the partitions of __consumer_offsets in which no group of the source is left to restore after a drill.
 	Restored     []int32 `json:"restored,omitempty"`
@@ -53,8 +54,9 @@ type Group struct {
 	SkippedQueue    bool     `json:"queue,omitempty"` // only from brokers with mirror.version 1, which copy no queues
 	MembersAtSource bool     `json:"membersAtSource,omitempty"`
 	MembersHere     bool     `json:"membersHere,omitempty"`
-	Behind          []string `json:"behind,omitempty"` // the topics whose offsets still have to follow
-	Ahead           bool     `json:"ahead,omitempty"`  // an offset here is higher than at the source
+	Behind          []string `json:"behind,omitempty"`    // the topics whose offsets still have to follow
+	Ahead           bool     `json:"ahead,omitempty"`     // an offset here is higher than at the source
+	Unstarted       bool     `json:"unstarted,omitempty"` // a queue would skip the records of a partition without a start offset
 	Error           string   `json:"error,omitempty"`
 	Warning         string   `json:"warning,omitempty"` // unlike Error, it does not hold up a promotion
 }

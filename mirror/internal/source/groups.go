@@ -23,6 +23,7 @@ type Group struct {
 	Name       string
 	Queue      bool // it is a share group
 	HasMembers bool
+	Unlisted   bool // only settings have this name; see UnlistedQueues
 }
 
 // Groups lists the groups that the mirror's user may describe. After an error, some may be missing.

@@ -10,8 +10,41 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// StartOffset returns the start offset of a queue as an Offset. It is −1 until a worker has fetched from the partition.
+// StartOffset returns the start offset of a queue as an Offset. Kafka reports −1 until a worker has acknowledged a record
+// of the partition.
 func StartOffset(offset int64) Offset { return Offset{Offset: offset, LeaderEpoch: -1} }
+
+// UnlistedQueues returns the names that have the settings of a group, and are not among the listed groups. A queue is listed only
+// when it has had a worker or a start offset. The request needs DescribeConfigs on the cluster.
+func (c *Client) UnlistedQueues(ctx context.Context, listed []Group) (unlisted []Group, _ error) {
+	response, err := c.send(ctx, kmsg.NewPtrApiVersionsRequest())
+	if err != nil {
+		return nil, err
+	}
+	listsGroups := func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == kmsg.ListConfigResources.Int16() && k.MaxVersion >= 1
+	}
+	if !slices.ContainsFunc(response.(*kmsg.ApiVersionsResponse).ApiKeys, listsGroups) {
+		return nil, nil
+	}
+	req := kmsg.NewPtrListConfigResourcesRequest()
+	req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}
+	response, err = c.send(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	resp, known := response.(*kmsg.ListConfigResourcesResponse), map[string]bool{}
+	for _, g := range listed {
+		known[g.Name] = true
+	}
+	for _, r := range resp.ConfigResources {
+		if r.Type == req.ResourceTypes[0] && !known[r.Name] {
+			known[r.Name] = true
+			unlisted = append(unlisted, Group{Name: r.Name, Queue: true, Unlisted: true})
+		}
+	}
+	return unlisted, ErrorForCode(resp.ErrorCode)
+}
 
 // startOffsets returns a result for each queue.
 func (c *Client) startOffsets(ctx context.Context, queues []string) map[string]GroupOffsets {

@@ -20,6 +20,7 @@ type Settings struct {
 	Values map[string]string
 	Relay  bool               // it is a relay topic
 	State  mirrorconfig.State // its mirrorconfig.TopicState
+	Own    bool               // a queue has one of the values as its own
 	Err    error
 }
 
@@ -59,6 +60,7 @@ func (c *Client) settings(ctx context.Context, kind kmsg.ConfigResourceType, res
 			}
 			if v.Value != nil && copied(v.Name, *v.Value) {
 				s.Values[v.Name] = *v.Value
+				s.Own = s.Own || v.Source == kmsg.ConfigSourceGroupConfig
 			}
 		}
 		if len(s.Values) == 0 {

@@ -1,0 +1,83 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// logEnds has the offsets at which the copy has ended.
+type logEnds map[protocol.TopicPartition]int64
+
+// groupTopics has what ZooKeeper says about the topics of groups. It serves one round, and reads each topic once.
+type groupTopics struct {
+	cfg    *Config
+	mirror string
+	read   map[string]groupTopic
+}
+
+type groupTopic struct {
+	mirror  string
+	state   mirrorconfig.State
+	ends    []int64
+	stopped map[int32]string
+}
+
+// load reads the topics that it has not read yet.
+func (t *groupTopics) load(ctx context.Context, names []string) error {
+	if t.read == nil {
+		t.read = map[string]groupTopic{}
+	}
+	names = slices.DeleteFunc(distinct(names), func(name string) bool {
+		_, known := t.read[name]
+		return known
+	})
+	if len(names) == 0 {
+		return nil
+	}
+	configs, err := t.cfg.Topics.Configs(ctx, names)
+	if err != nil {
+		return fmt.Errorf("read the states of the topics: %w", err)
+	}
+	for i, c := range configs {
+		if c.Err == nil {
+			t.read[names[i]] = groupTopic{
+				mirror: c.Values[mirrorconfig.TopicMirror], state: mirrorconfig.StateOf(c.Values),
+				ends: mirrorconfig.Ends(c.Values), stopped: mirrorconfig.Stopped(c.Values),
+			}
+		}
+	}
+	return nil
+}
+
+func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+
+// state returns the state of a topic, or NoState if it is not in the mirror. Another mirror may have a topic of the same name.
+func (t *groupTopics) state(topic string) mirrorconfig.State {
+	if t.read[topic].mirror != t.mirror {
+		return mirrorconfig.NoState
+	}
+	return t.read[topic].state
+}
+
+// in returns those of some topics that have a state, each once.
+func (t *groupTopics) in(state mirrorconfig.State, names []string) []string {
+	return slices.DeleteFunc(distinct(names), func(name string) bool { return t.state(name) != state })
+}
+
+// ends returns the ends of a topic that is in a drill.
+func (t *groupTopics) ends(topic string) logEnds {
+	ends := logEnds{}
+	for partition, end := range t.read[topic].ends {
+		ends[protocol.TopicPartition{Topic: topic, Partition: int32(partition)}] = end
+	}
+	return ends
+}
+
+// hasStopped reports whether a partition is diverged or stale.
+func (t *groupTopics) hasStopped(tp protocol.TopicPartition) bool {
+	return t.read[tp.Topic].stopped[tp.Partition] != ""
+}

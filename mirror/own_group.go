@@ -1,0 +1,154 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// queueTimeout is how long a share coordinator that is away may delay a round.
+const queueTimeout = 5 * time.Second
+
+// ownGroup reads and changes the offsets of a group or queue in this cluster.
+type ownGroup struct {
+	cfg    *Config
+	topics *groupTopics
+	name   string
+	queue  bool         // at the source
+	copied group.Copied // as it was before the changes of this round
+}
+
+var errOtherType = errors.New("a group of another type has this name here; delete it, or leave it out with --groups")
+
+// hasOtherType reports whether the name belongs to a queue in only one of the clusters.
+func (g *ownGroup) hasOtherType() bool { return g.copied.Exists && g.copied.Queue != g.queue }
+
+// ownTopics returns the topics in which the group has offsets or copies here.
+func (g *ownGroup) ownTopics() []string {
+	topics := slices.Clone(g.copied.Topics)
+	for tp := range g.copied.Offsets {
+		topics = append(topics, tp.Topic)
+	}
+	return distinct(topics)
+}
+
+// offsetsHere returns the committed offsets, or the start offsets of a queue.
+func (g *ownGroup) offsetsHere(ctx context.Context) (offsets, error) {
+	if g.queue {
+		return g.startOffsets(ctx)
+	}
+	committed, err := g.cfg.Groups.FetchAllOffsets(nil, g.name)
+	here := offsets{}
+	for _, o := range committed {
+		here[o.TopicPartition] = source.Offset{Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
+	}
+	return here, err
+}
+
+func (g *ownGroup) startOffsets(ctx context.Context) (offsets, error) {
+	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
+	defer cancel()
+	partitions, err := g.cfg.Queues.Partitions(g.name)
+	if err != nil {
+		return nil, fmt.Errorf("read the partitions here: %w", err)
+	}
+	summaries, err := g.cfg.Queues.Summaries(ctx, g.name, partitions)
+	here := offsets{}
+	for i, s := range summaries {
+		p := partitions[i]
+		here[protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = source.StartOffset(s.StartOffset)
+		err = cmp.Or(err, s.Err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the start offsets here: %w", err)
+	}
+	return here, nil
+}
+
+func offsetOf(all offsets, tp protocol.TopicPartition) source.Offset {
+	if o, known := all[tp]; known {
+		return o
+	}
+	return compare.NoOffset
+}
+
+// noSourceOffset is the value of a copy if the source has no offset in the partition.
+var noSourceOffset = source.StartOffset(-1)
+
+func valueOf(c group.Copy) source.Offset {
+	return source.Offset{Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata}
+}
+
+func (g *ownGroup) change(tp protocol.TopicPartition, value source.Offset, state group.CopyState, action group.CopyAction) group.CopyChange {
+	next := group.Copy{Offset: value.Offset, LeaderEpoch: value.LeaderEpoch, Metadata: value.Metadata, Queue: g.queue, State: state}
+	return group.CopyChange{TopicPartition: tp, Copy: next, Action: action}
+}
+
+// write makes the changes, except those that would remember the same again. The error wraps kerr.NonEmptyGroup if they
+// commit for a group with members.
+func (g *ownGroup) write(ctx context.Context, changes []group.CopyChange) error {
+	changes = slices.DeleteFunc(slices.Clone(changes), func(c group.CopyChange) bool {
+		old, known := g.copied.Offsets[c.TopicPartition]
+		return known && old == c.Copy && c.Action == group.RememberCopy
+	})
+	if g.queue {
+		return g.writeQueue(ctx, changes)
+	}
+	if err := g.cfg.Groups.WriteCopies(ctx, g.name, changes); err != nil {
+		return fmt.Errorf("commit here: %w", err)
+	}
+	return nil
+}
+
+// writeQueue takes three steps, because the start offsets are in another log than the copies. Meanwhile the copies are due. So
+// after a crash the queue gets the source's offsets in any case.
+func (g *ownGroup) writeQueue(ctx context.Context, changes []group.CopyChange) error {
+	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
+	defer cancel()
+	var started []group.CopyChange
+	for i := range changes {
+		if c := &changes[i]; c.Action == group.CommitCopy {
+			c.Action = group.RememberCopy
+			started = append(started, *c)
+			c.State = group.CopyDue
+		}
+	}
+	err := g.cfg.Groups.WriteCopies(ctx, g.name, changes)
+	if err == nil {
+		err = g.alterStartOffsets(ctx, started)
+	}
+	if err == nil {
+		err = g.cfg.Groups.WriteCopies(ctx, g.name, started)
+	}
+	if err != nil {
+		return fmt.Errorf("set the start offsets here: %w", err)
+	}
+	return nil
+}
+
+func (g *ownGroup) alterStartOffsets(ctx context.Context, changes []group.CopyChange) error {
+	var list []group.ShareOffset
+	for _, c := range changes {
+		t, exists := g.cfg.View.Snapshot().Topic(c.Topic)
+		if !exists {
+			return fmt.Errorf("the broker does not know the topic %s", c.Topic)
+		}
+		list = append(list, group.ShareOffset{Topic: c.Topic, TopicID: t.ID, Partition: c.Partition, Offset: c.Offset})
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	err := g.cfg.Queues.AlterOffsets(ctx, g.name, list)
+	for _, o := range list {
+		err = cmp.Or(err, o.Err)
+	}
+	return err
+}
