@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // TopicQuery says where to look for relay topics or tiered topics.
@@ -37,7 +39,7 @@ func NewTopicQuery(ctx context.Context, client *kgo.Client, names ...string) (To
 func (q TopicQuery) ordinaryTopics() []string {
 	var names []string
 	for _, t := range q.Metadata.Topics {
-		if t.Topic != nil && !t.IsInternal && !IsOwnTopic(*t.Topic) && (t.ErrorCode == 0 || len(t.Partitions) > 0) {
+		if t.Topic != nil && !t.IsInternal && !protocol.IsOwnTopic(*t.Topic) && (t.ErrorCode == 0 || len(t.Partitions) > 0) {
 			names = append(names, *t.Topic)
 		}
 	}

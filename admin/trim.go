@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // TrimmedPartition is a partition in the plan of a [Trim]. It is also the JSON of "gracchus topic trim".
@@ -82,7 +83,7 @@ func (t *Trim) check(ctx context.Context, cl *kgo.Client) error {
 	if err := cmp.Or(err, found.Err); err != nil {
 		return explain.For(err, "", "topic %s", t.Topic)
 	}
-	if found.IsInternal || IsOwnTopic(t.Topic) {
+	if found.IsInternal || protocol.IsOwnTopic(t.Topic) {
 		return fmt.Errorf("topic %s belongs to the brokers, and only they delete its records", t.Topic)
 	}
 	t.leaders = found.Partitions

@@ -19,7 +19,18 @@ const (
 	ConsumerOffsetsTopic  = "__consumer_offsets"
 	TransactionStateTopic = "__transaction_state"
 	ShareGroupStateTopic  = "__share_group_state"
+	RemoteMetadataTopic   = "__remote_log_metadata"
 )
+
+// IsOwnTopic reports whether a topic belongs to the brokers. Metadata responses do not mark __remote_log_metadata as
+// internal, because Kafka's brokers write to it as ordinary clients.
+func IsOwnTopic(name string) bool {
+	switch name {
+	case ConsumerOffsetsTopic, TransactionStateTopic, ShareGroupStateTopic, RemoteMetadataTopic:
+		return true
+	}
+	return false
+}
 
 // TopicPartition names one partition of one topic.
 type TopicPartition struct {

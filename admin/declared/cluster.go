@@ -111,7 +111,7 @@ func readTopics(ctx context.Context, client *kgo.Client, declared map[string]top
 	for _, described := range q.Metadata.Topics {
 		name := text.OrEmpty(described.Topic)
 		switch {
-		case described.IsInternal || admin.IsOwnTopic(name) || described.ErrorCode == kerr.UnknownTopicOrPartition.Code:
+		case described.IsInternal || protocol.IsOwnTopic(name) || described.ErrorCode == kerr.UnknownTopicOrPartition.Code:
 			continue
 		case len(described.Partitions) == 0 || configs[name] == nil:
 			return nil, explain.Code(cmp.Or(described.ErrorCode, kerr.LeaderNotAvailable.Code), nil, "topic %s", name)

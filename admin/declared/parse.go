@@ -12,7 +12,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
@@ -61,7 +60,7 @@ func (r *reader) topicName(n *yaml.Node) string {
 	name, ok := r.text(n, "the name of a topic")
 	if err := protocol.ValidateTopicName(name); ok && err != nil {
 		r.fail(n, "%.300q is not accepted as the name of a topic: %w", name, err)
-	} else if admin.IsOwnTopic(name) {
+	} else if protocol.IsOwnTopic(name) {
 		r.fail(n, "topic %s belongs to the brokers; remove it from the file", name)
 	}
 	return name

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 func (p planner) planTopics() {
@@ -55,7 +55,7 @@ func (p planner) exists(topic string) bool {
 // checkReference refuses a topic that a queue or a relay topic cannot use. A misspelt name must not create a topic.
 func (p planner) checkReference(line int, user, name string) {
 	switch t, planned := p.wanted[name]; {
-	case admin.IsOwnTopic(name):
+	case protocol.IsOwnTopic(name):
 		p.refuse(line, "%s names topic %s, which belongs to the brokers; name an ordinary topic", user, name)
 	case !planned && !p.exists(name):
 		p.refuse(line, "%s names topic %s, which does not exist; correct the name, or add it to topics", user, name)

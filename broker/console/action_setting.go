@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // settingEdit is the change of one setting. It never sends the others, so it cannot reset them.
@@ -106,7 +107,7 @@ func (e settingEdit) plan(r *request) (p *plan, err error) {
 		return nil, err
 	}
 	risks := e.risks(r, losses[e.name])
-	if e.of.Type == kmsg.ConfigResourceTypeTopic && admin.IsOwnTopic(e.of.Name) {
+	if e.of.Type == kmsg.ConfigResourceTypeTopic && protocol.IsOwnTopic(e.of.Name) {
 		if len(risks) > 0 {
 			return nil, errInternal(e.of.Name)
 		}

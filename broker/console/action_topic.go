@@ -15,13 +15,14 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // topicDialog begins a dialog about the topic in the address. It uses no cache, because the topic may be a new one
 // with the same name.
 func topicDialog(r *request, title string) (d *dialog, topic *search.Topic, err error) {
 	name := r.URL.Query().Get("topic")
-	if admin.IsOwnTopic(name) {
+	if protocol.IsOwnTopic(name) {
 		return nil, nil, errInternal(name)
 	}
 	if topic, err = openTopic(r, name); err != nil {

@@ -3,9 +3,8 @@ package console
 import (
 	"net/url"
 	"slices"
-	"strings"
 
-	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // pageSubject returns the topic or the queue that a page is about. Both are empty for other pages.
@@ -64,10 +63,10 @@ func actionLinks(r *request) (links []view) {
 		return nil
 	}
 	state := mirrorState(r, topic)
-	if state.TakesWrites() && !strings.HasPrefix(topic, "__") { // brokers write the internal topics
+	if state.TakesWrites() && !protocol.IsOwnTopic(topic) {
 		links = append(links, link("Write a message", writePath, "topic", topic))
 	}
-	if u.Path != "/topic" || admin.IsOwnTopic(topic) {
+	if u.Path != "/topic" || protocol.IsOwnTopic(topic) {
 		return links
 	}
 	if state.IsOrdinary() {

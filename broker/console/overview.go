@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 const (
@@ -264,7 +265,7 @@ func (o *overview) addMetadata(m *kmsg.MetadataResponse, sizes map[string]int64,
 		if t.Topic == nil || len(t.Partitions) == 0 && t.ErrorCode != 0 {
 			continue // it is being deleted
 		}
-		s := topicSummary{Name: *t.Topic, Internal: t.IsInternal || admin.IsOwnTopic(*t.Topic), Partitions: len(t.Partitions), Bytes: unknown}
+		s := topicSummary{Name: *t.Topic, Internal: t.IsInternal || protocol.IsOwnTopic(*t.Topic), Partitions: len(t.Partitions), Bytes: unknown}
 		if size, known := sizes[s.Name]; known {
 			s.Bytes = size
 		}

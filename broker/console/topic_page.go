@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // topicPage is what topic_page.templ shows.
@@ -159,6 +160,6 @@ func (r *request) topic(name string) (kadm.TopicDetail, error) {
 	if errors.Is(topic.Err, kerr.UnknownTopicOrPartition) || errors.Is(topic.Err, kerr.InvalidTopicException) {
 		return topic, missing
 	}
-	topic.IsInternal = topic.IsInternal || admin.IsOwnTopic(name)
+	topic.IsInternal = topic.IsInternal || protocol.IsOwnTopic(name)
 	return topic, topic.Err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // completionTimeout is how long a shell waits for names.
@@ -47,7 +48,7 @@ func (c *Flags) Complete(most int, names func(ctx context.Context, cl Cluster) (
 func (c *Flags) CompleteTopics(most int) cobra.CompletionFunc {
 	return c.Complete(most, func(ctx context.Context, cl Cluster) ([]string, error) {
 		topics, err := cl.Admin.ListTopics(ctx)
-		return slices.DeleteFunc(topics.Names(), admin.IsOwnTopic), err
+		return slices.DeleteFunc(topics.Names(), protocol.IsOwnTopic), err
 	})
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Size has the flags for the size of the topics that a command for relays or queues creates. −1 is the brokers' default.
@@ -77,7 +78,7 @@ func (c Creator) Missing(ctx context.Context, names []string) (missing []string,
 	}
 	for _, t := range q.Metadata.Topics {
 		switch name := text.OrEmpty(t.Topic); {
-		case t.IsInternal || admin.IsOwnTopic(name): // also if it does not exist yet
+		case t.IsInternal || protocol.IsOwnTopic(name): // also if it does not exist yet
 			return nil, &SpecialTopicError{Name: name, Internal: true}
 		case t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
 			missing = append(missing, name)

@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Described is a topic of "topic describe --json".
@@ -160,7 +161,7 @@ func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]
 	settings, _ := admin.DescribeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, known)
 	for _, name := range known {
 		t := found[name]
-		d := Described{Name: name, Internal: t.IsInternal || admin.IsOwnTopic(name), ReplicationFactor: t.Partitions.NumReplicas(), Config: map[string]string{}, Partitions: []describedPartition{}}
+		d := Described{Name: name, Internal: t.IsInternal || protocol.IsOwnTopic(name), ReplicationFactor: t.Partitions.NumReplicas(), Config: map[string]string{}, Partitions: []describedPartition{}}
 		if t.ID != (kadm.TopicID{}) {
 			d.ID = base64.RawURLEncoding.EncodeToString(t.ID[:])
 		}

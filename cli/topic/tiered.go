@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // tierFlags switch tiered storage on for a topic.
@@ -124,7 +125,7 @@ func (f *tierFlags) alter(cmd *cobra.Command, c *connect.Flags, topics []string)
 	}
 	return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
 		return explain.Each(topics, func(name string) error {
-			if admin.IsOwnTopic(name) {
+			if protocol.IsOwnTopic(name) {
 				return fmt.Errorf("topic %s belongs to the brokers, and cannot be tiered", name)
 			}
 			// A broker may still give the old settings just after the change. The user may have no right to them.

@@ -23,6 +23,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Command returns the commands for topics.
@@ -55,7 +56,7 @@ func listTopics(topics []kmsg.MetadataResponseTopic, excludeInternal bool) []Lis
 	listed := []Listed{}
 	for _, t := range topics {
 		name := text.OrEmpty(t.Topic)
-		one := Listed{name, len(t.Partitions), 0, t.IsInternal || admin.IsOwnTopic(name)}
+		one := Listed{name, len(t.Partitions), 0, t.IsInternal || protocol.IsOwnTopic(name)}
 		if len(t.Partitions) > 0 {
 			one.ReplicationFactor = len(t.Partitions[0].Replicas)
 		}

@@ -22,13 +22,7 @@ func IsTiered(overrides map[string]string) bool {
 }
 
 // CanBeTiered is false for the topics with the brokers' own state. They stay local, whatever their overrides say.
-func CanBeTiered(topic string) bool {
-	switch topic {
-	case protocol.ConsumerOffsetsTopic, protocol.TransactionStateTopic, protocol.ShareGroupStateTopic, remoteconfig.MetadataTopicName:
-		return false
-	}
-	return true
-}
+func CanBeTiered(topic string) bool { return !protocol.IsOwnTopic(topic) }
 
 // TieredTopics reads the overrides of the tiered topics. They may have invalid values.
 func TieredTopics(ctx context.Context, zk *zkmeta.Configs) (map[string]map[string]string, error) {

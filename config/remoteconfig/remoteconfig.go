@@ -4,10 +4,12 @@ package remoteconfig
 import (
 	"errors"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // MetadataTopicName is the topic that lists the remote segments.
-const MetadataTopicName = "__remote_log_metadata"
+const MetadataTopicName = protocol.RemoteMetadataTopic
 
 // TopicEnable is the property that switches on tiered storage for a topic.
 const TopicEnable = "remote.storage.enable"
