@@ -27,7 +27,7 @@ func TestMirrorCopies(t *testing.T) {
 	withSites(t, map[string]string{"retention.ms": "123456789"}, func(t *testing.T, source, target *site) {
 		source.write("a", "b", "c")
 		source.must(source.trim(1))
-		target.follow(source, "config.max.message.bytes", "10", "config.retention.bytes", "1")
+		target.follow(source, "config.max.message.bytes", "10", "config.segment.bytes", "1000000")
 		source.write("d")
 		time.Sleep(time.Millisecond)
 		target.expect(mirrorstatus.Following, 1, 4)
@@ -53,7 +53,7 @@ func TestMirrorCopies(t *testing.T) {
 			t.Errorf("%+v", m)
 		}
 		target.failOver()
-		if cfg := target.log().Config(); cfg.RetentionMS != 123456789 || cfg.SegmentMS != 999999 || cfg.RetentionBytes != 1 {
+		if cfg := target.log().Config(); cfg.RetentionMS != 123456789 || cfg.SegmentMS != 999999 || cfg.SegmentBytes != 1000000 {
 			t.Errorf("%+v", cfg)
 		}
 	})
@@ -173,13 +173,18 @@ func TestMirrorOfACompactedTopicBecomesStale(t *testing.T) {
 		compactFor(time.Minute)
 		rounds()
 		target.expect(mirrorstatus.Following, 0, 6)
-		compactFor(2 * time.Minute)
+		target.stop()
+		source.deleteKey("k")
+		source.writeAndClean("other")
+		time.Sleep(2 * time.Minute)
+		source.writeAndClean("other")
+		target.start()
 		rounds()
-		target.expect(mirrorstatus.Stale, 0, 6)
+		target.expect(mirrorstatus.Stale, 0, 11)
 		source.must(source.set("delete.retention.ms", "999999999")) // too late
 		target.continueOn(target.host)
 		rounds()
-		target.expect(mirrorstatus.Stale, 0, 6)
+		target.expect(mirrorstatus.Stale, 0, 11)
 	})
 }
 

@@ -36,7 +36,7 @@ func build(given map[string]string, java JVM) (*Broker, error) {
 			ControllerSamples: int(v.int32("controller.quota.window.num")), ControllerSampleTime: v.seconds("controller.quota.window.size.seconds"),
 		},
 		MirrorSourcesDir: v.string(mirrorconfig.SourcesDir), MirrorBytesPerSecond: v.int64(mirrorconfig.BytesPerSecond),
-		Log: *topicFrom(v, nil),
+		Log: *topicFrom(v, nil, nil),
 		JVM: java,
 	}
 	if rack, given := v.text("broker.rack"); given && rack == "" {

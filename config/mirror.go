@@ -17,7 +17,7 @@ var mirrorProperties = []property{
 	{name: mirrorconfig.ACLs, kind: kindBool, doc: "With true, the ACLs of all topics, groups and transactional ids become those of the source. That is the only value, and only one mirror can have it. A switch deletes it."},
 	{name: mirrorconfig.ClusterID, kind: kindString, doc: "The id of the source. The mirror copies nothing from another cluster."},
 	{name: mirrorconfig.ReplicationFactor, kind: kindShort, doc: "The number of replicas of the topics that the mirror creates."},
-	{name: mirrorconfig.ConfigPrefix, kind: kindString, doc: "The topics of the mirror get this setting, whatever the source has."},
+	{name: mirrorconfig.ConfigPrefix, kind: kindString, doc: "The topics of the mirror get this setting, whatever the source has. With retention.ms or retention.bytes, they delete records by their own retention, and not when the source does."},
 }
 
 // mirrorProperty returns the description of a setting of the cluster's mirrors, or nil.

@@ -13,14 +13,15 @@ import (
 // settings.
 func DefaultTopic() *Topic {
 	v, _ := brokerTable.parseAll(nil)
-	return topicFrom(v, nil)
+	return topicFrom(v, nil, nil)
 }
 
 // Topic returns the configuration of a topic with these overrides, from /config/topics/<name>. It
 // ignores values that do not parse. They were checked when they were set, and the broker must still
 // serve the topic.
 func (s *Settings) Topic(overrides map[string]string) *Topic {
-	return topicFrom(s.layers.Load().values, overrides)
+	l := s.layers.Load()
+	return topicFrom(l.values, l.current.Mirrors, overrides)
 }
 
 // topicValues returns the values of all topic properties: the topic's override, or else the default
@@ -51,7 +52,7 @@ func (p *property) defaultFrom(broker values) string {
 	return p.value
 }
 
-func topicFrom(broker values, overrides map[string]string) *Topic {
+func topicFrom(broker values, mirrors, overrides map[string]string) *Topic {
 	v := topicValues(broker, withStoredRelayValues(overrides))
 	t := &Topic{
 		SegmentBytes: v.int32("segment.bytes"), SegmentMS: v.int64("segment.ms"), SegmentJitterMS: v.int64("segment.jitter.ms"),
@@ -93,7 +94,7 @@ func topicFrom(broker values, overrides map[string]string) *Topic {
 	}
 	t.Mirror, t.MirrorState = overrides[mirrorconfig.TopicMirror], overrides[mirrorconfig.TopicState]
 	t.MirrorCreatedMS, t.MirrorStopped = mirrorconfig.Created(overrides), mirrorconfig.Stopped(overrides)
-	if mirrorconfig.StateOf(overrides).IsCopy() {
+	if !mirrorconfig.TopicOf(overrides).AppliesRetention(mirrors) {
 		t.RetentionMS, t.RetentionBytes = -1, -1
 	}
 	for _, policy := range v.list("cleanup.policy") {

@@ -34,9 +34,9 @@ func (m *Manager) Candidates(ctx context.Context, mirror string) mirrorstatus.Ca
 	if err := cmp.Or(err, ownErr); err != nil {
 		return mirrorstatus.Candidates{Error: err.Error()}
 	}
-	maps.DeleteFunc(metadata.Topics, func(name string, _ source.Topic) bool {
+	maps.DeleteFunc(metadata.Topics, func(name string, t source.Topic) bool {
 		own, exists := here[name]
-		return !exists || own.Settings[mirrorconfig.TopicMirror] == mirror && mirrorconfig.StateOf(own.Settings).IsCopy()
+		return !exists || m.cfg.isReserved(name, t) || own.Settings[mirrorconfig.TopicMirror] == mirror && mirrorconfig.StateOf(own.Settings).IsCopy()
 	})
 	acls, err := client.ACLs(ctx)
 	if err != nil && !source.StateOf(err).NeedsOperator() { // it needs neither an authorizer nor the right to read them

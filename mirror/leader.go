@@ -112,15 +112,11 @@ func (l *leader) sync() error {
 
 // stopped returns what mirrorconfig.TopicStopped should have for the partition. The caller holds Manager.mu.
 func (l *leader) stopped(cfg *config.Topic) string {
-	if l.copy != nil {
-		switch state := l.copy.State(); state {
-		case mirrorstatus.Diverged, mirrorstatus.Stale:
-			return string(state)
-		case mirrorstatus.Following:
-			return ""
-		}
+	stored := cfg.MirrorStopped[l.leadership.Partition().TopicPartition().Partition]
+	if l.copy == nil {
+		return stored
 	}
-	return cfg.MirrorStopped[l.leadership.Partition().TopicPartition().Partition]
+	return l.copy.Stopped(stored)
 }
 
 // copyReport returns the status of the copy. The caller holds Manager.mu.

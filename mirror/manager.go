@@ -138,6 +138,9 @@ func (m *Manager) SettingsChanged() {
 		} else if d.ClusterID != "" {
 			m.mirrors[name] = m.start(d)
 		}
+		if active := m.mirrors[name]; active != nil {
+			active.copier.SetOwnRetention(d.OwnRetention())
+		}
 	}
 	for topic := range m.leaders {
 		m.updateTopic(topic)

@@ -63,7 +63,7 @@ func (f *topicSync) follow(ctx context.Context, m *mirrorconfig.Mirror, metadata
 			watched[name] = source.Watched{ID: t.ID, Epochs: t.Epochs, Copied: mirrorconfig.Ends(t.Settings)}
 		}
 	}
-	r.Problems = plan.Problems
+	r.Problems, r.AllNames = plan.Problems, true
 	f.settled.add(here, plan.Problems)
 	r.SourceEnds, err = f.client.Ends(ctx, watched)
 	return grown, err
@@ -74,15 +74,21 @@ func (f *topicSync) describeSource(ctx context.Context, m *mirrorconfig.Mirror, 
 	var names []string
 	view := f.cfg.View.Snapshot()
 	for name, t := range metadata.Topics {
-		if own, exists := view.Topic(name); !skipped[name] && (exists && t.IsOriginalOf(own.ID) || m.Topics.Matches(name)) {
+		if own, exists := view.Topic(name); !skipped[name] && (exists && t.IsOriginalOf(own.ID) || m.Topics.MatchesTopic(name)) {
 			names = append(names, name)
 		}
 	}
 	all := make(map[string]compare.Original, len(names))
 	for name, settings := range f.client.Settings(ctx, names) {
-		all[name] = compare.Original{Topic: metadata.Topics[name], Settings: settings}
+		all[name] = compare.Original{Topic: metadata.Topics[name], Settings: settings, Reserved: f.cfg.isReserved(name, metadata.Topics[name])}
 	}
 	return all
+}
+
+// isReserved reports whether the brokers of either cluster keep a topic of the source's name for themselves.
+func (c *Config) isReserved(name string, t source.Topic) bool {
+	reporter := c.Settings.Broker().CruiseControl
+	return t.Internal || protocol.IsOwnTopic(name) || reporter != nil && reporter.Topic == name
 }
 
 func (f *topicSync) configure(ctx context.Context, plan *compare.Plan) {
@@ -126,7 +132,7 @@ func (f *topicSync) create(ctx context.Context, m *mirrorconfig.Mirror, plan *co
 				plan.Report(t.Name, cmp.Or(err, unknown))
 			case leftovers[t.ID.String()]:
 				plan.Report(t.Name, errLeftovers)
-			case pattern.Matches(t.Name):
+			case pattern.MatchesTopic(t.Name):
 				requests = append(requests, createRequest(t, m.ReplicationFactor))
 			}
 		}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/mirror/internal/copier"
 )
@@ -18,10 +17,18 @@ const upkeepInterval = 2 * time.Second
 func (m *Manager) upkeep(ctx context.Context, mirror string, c *copier.Copier, logger *slog.Logger) {
 	limit := loglimit.Limit{Max: 1}
 	settled := int64(-1) // the number of events when there was last nothing to do
-	async.Every(ctx, upkeepInterval, func(time.Time) {
+	ticker := time.NewTicker(upkeepInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-c.Urgent():
+		case <-ctx.Done():
+			return
+		}
 		events := m.updates.Load() + c.Changes()
 		if events == settled {
-			return
+			continue
 		}
 		stopping, changes := m.unsettled(mirror)
 		if len(stopping)+len(changes) == 0 {
@@ -39,7 +46,7 @@ func (m *Manager) upkeep(ctx context.Context, mirror string, c *copier.Copier, l
 				logger.Warn("cannot store which partitions have stopped; it will be tried again", "topic", topic, "err", err)
 			}
 		}
-	})
+	}
 }
 
 // unsettled returns the topics that are stopping or discarding, and the changes for mirrorconfig.TopicStopped.

@@ -138,8 +138,12 @@ func (m *Mirror) Lacking() (all Obstacles) {
 	return all
 }
 
-// lackingOlder returns the partitions that start later than the source's, because this cluster has deleted records.
+// lackingOlder returns the partitions that start later than the source's, because this cluster has deleted records. A
+// retention of the mirror may do that.
 func (m *Mirror) lackingOlder() (all Obstacles) {
+	if m.OwnRetention() {
+		return nil
+	}
 	for _, t := range m.Topics {
 		for i, p := range t.Partitions {
 			if p.Older > 0 {

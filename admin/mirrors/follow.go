@@ -86,10 +86,10 @@ func (f *Follow) candidates(ctx context.Context, m *Mirror) (map[string]mirrorst
 	pattern, err := mirrorconfig.ParsePattern(m.Settings[mirrorconfig.Topics])
 	maps.DeleteFunc(found, func(name string, c mirrorstatus.Candidate) bool {
 		if f.Topics != nil {
-			return !f.Topics.Matches(name)
+			return !f.Topics.MatchesTopic(name)
 		}
 		moved := c.Fenced && c.Refusal == "" && m.Settings[mirrorconfig.Topics] == "" // this cluster has created it since the last switch
-		return !pattern.Matches(name) && !m.Has(name) && !moved
+		return !pattern.MatchesTopic(name) && !m.Has(name) && !moved
 	})
 	return found, err
 }
@@ -97,10 +97,13 @@ func (f *Follow) candidates(ctx context.Context, m *Mirror) (map[string]mirrorst
 func (f *Follow) plan(ctx context.Context, m *Mirror, candidates map[string]mirrorstatus.Candidate) (*FollowPlan, error) {
 	plan := &FollowPlan{Searches: m.Settings[mirrorconfig.Topics] != ""}
 	plan.Following = slices.DeleteFunc(m.Names(mirrorconfig.Following, mirrorconfig.Discarding), func(name string) bool {
-		return f.Topics != nil && !f.Topics.Matches(name)
+		return f.Topics != nil && !f.Topics.MatchesTopic(name)
 	})
 	if len(candidates) == 0 {
 		return plan, nil
+	}
+	if m.OwnRetention() {
+		plan.Warnings.add("mirror "+m.Name, "its own retention will delete records here, whatever the source keeps")
 	}
 	names := slices.Sorted(maps.Keys(candidates))
 	logs := admin.ListLogs(ctx, kadm.NewClient(f.Client), names...)
@@ -111,7 +114,7 @@ func (f *Follow) plan(ctx context.Context, m *Mirror, candidates map[string]mirr
 		}
 		if c.Refusal != "" {
 			plan.Refused.refuse(name, "%s", c.Refusal)
-		} else if err := f.compareStarts(plan, name, c, logs); err != nil {
+		} else if err := f.compareStarts(plan, name, c, logs, m.OwnRetention()); err != nil {
 			return nil, explain.For(err, "", "topic %s", name)
 		}
 		switch {
@@ -128,13 +131,16 @@ func (f *Follow) plan(ctx context.Context, m *Mirror, candidates map[string]mirr
 }
 
 // compareStarts finds the logs that a leader could not compare, because retention has deleted their common part.
-func (f *Follow) compareStarts(plan *FollowPlan, topic string, c mirrorstatus.Candidate, logs admin.Logs) error {
+func (f *Follow) compareStarts(plan *FollowPlan, topic string, c mirrorstatus.Candidate, logs admin.Logs, ownRetention bool) error {
 	trims, refused := plan.Trims, len(plan.Refused)
 	for i, theirs := range c.SourceStarts[:min(len(c.SourceStarts), max(len(logs.Ends[topic]), 1))] {
 		name := Topic{Name: topic}.partitionName(i)
 		switch start, end, err := logs.Bounds(topic, int32(i)); {
 		case err != nil:
 			return err
+		case ownRetention && start < end && end < theirs:
+			plan.Refused.refuse(name, "the log ends at %d, and the source's starts at %d; save the records, and delete the topic to copy it again", end, theirs)
+		case ownRetention && start < theirs: // the records stay
 		case start < end && end <= theirs && !f.Discard:
 			plan.Refused.refuse(name, "only this cluster has the offsets %d to %d, because the source's log starts at %d; save them, and add --discard", start, end-1, theirs)
 		case start < theirs && start < end:

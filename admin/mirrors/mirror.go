@@ -28,6 +28,8 @@ type Mirror struct {
 	GroupsListed int      // at the source
 	GroupsMissed int      // those of them that no coordinator here has looked at
 	QueuesHidden bool     // the source refuses to name the queues that have never had a worker
+
+	ignoresNames bool // see mirrorstatus.Round.AllNames
 }
 
 // Topic is a topic of a mirror.
@@ -128,6 +130,7 @@ func (m *Mirror) addRounds(reports []admin.Reported[mirrorstatus.Broker]) (ends 
 		failedGroups.add(round.GroupsError, r.Broker)
 		if round.Controller && r.Report.Stored != nil {
 			m.Compared, m.Problems, ends = round.Error == "", round.Problems, round.SourceEnds
+			m.ignoresNames = m.Compared && !round.AllNames
 		}
 		m.Groups = append(m.Groups, round.Groups...)
 		m.QueuesHidden = m.QueuesHidden || round.QueuesHidden

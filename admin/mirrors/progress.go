@@ -50,7 +50,11 @@ func (m *Mirror) Progress() Progress {
 		if p.State != mirrorstatus.Unknown {
 			sum.LagSeconds = max(sum.LagSeconds, p.LagMS/1000)
 		}
-		lag, offsets = lag+p.Lag(), offsets+max(p.SourceEnd-max(p.Start, p.SourceStart), p.Lag())
+		start := max(p.Start, p.SourceStart)
+		if m.OwnRetention() { // what it has deleted was copied, too
+			start = p.SourceStart
+		}
+		lag, offsets = lag+p.Lag(), offsets+max(p.SourceEnd-start, p.Lag())
 		known = known && p.Lag() >= 0
 		// A new leader's partition is starting until its first turn.
 		following = following && (p.State == mirrorstatus.Following || p.State == mirrorstatus.Starting)

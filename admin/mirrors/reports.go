@@ -120,7 +120,12 @@ func Refresh(ctx context.Context, client *kgo.Client, name string) (*Mirror, err
 			maps.Copy(r.Report.Rounds, others)
 		}
 	}
-	return find(merge(stored, reports), name)
+	m, err := find(merge(stored, reports), name)
+	if err != nil {
+		return nil, err
+	}
+	m.AddIgnoredTopics(ctx, client)
+	return m, nil
 }
 
 // Probe checks that all brokers reach the same source. It also returns their number.
@@ -153,7 +158,7 @@ func Matching(broker admin.ConfigValues, topic string) string {
 		settings[name] = value.Text()
 	}
 	for name, m := range mirrorconfig.Parse(settings) {
-		if m.Topics.Matches(topic) {
+		if m.Topics.MatchesTopic(topic) {
 			return name
 		}
 	}

@@ -45,14 +45,17 @@ func createCommand(c *connect.Flags) *cobra.Command {
 		Short: "Begin to copy topics of another cluster",
 		Long: `Checks that every broker reaches the source in its file NAME.properties, and stores the
 mirror. The brokers then create the matching topics, also those that the source gets
-later. A pattern is a regular expression for the whole name. Names that begin with __
-never match.
+later. A pattern is a regular expression for the whole name. The brokers' own topics,
+such as __consumer_offsets, never match.
 
 A topic that exists here stays as it is, and is not copied; after a switch, "gracchus
 mirror follow" changes that. Relay topics are left out.
 
 For a mirror that exists, the command replaces its patterns and settings. Topics that
 follow go on following.
+
+A copy loses the records that the source deletes. With --config retention.ms or
+retention.bytes, it keeps and deletes records by its own retention instead.
 
 With --acls, the mirror also removes the ACLs that only this cluster has, now and later.
 The command lists them, and asks. The ACLs of the cluster itself stay as they are.`,
@@ -122,7 +125,7 @@ func (n *creation) store(ctx context.Context, cl *kgo.Client) error {
 	if int(n.replicas) > brokers {
 		return fmt.Errorf("--replication-factor is %d, but this cluster has %s", n.replicas, text.Count(brokers, "running broker"))
 	}
-	matching := slices.DeleteFunc(slices.Clone(source.Topics), func(name string) bool { return !n.pattern.Matches(name) })
+	matching := slices.DeleteFunc(slices.Clone(source.Topics), func(name string) bool { return !n.pattern.MatchesTopic(name) })
 	if len(matching) == 0 {
 		return exit.Errorf(exit.NotFound, "no topic of the source matches %s; the pattern is a regular expression for the whole name, and the user in %s.properties may see %s",
 			text.ShellWord(n.topics), n.name, cmp.Or(text.List(source.Topics, listed), "no topic"))
@@ -156,6 +159,9 @@ func (n *creation) agree(ctx context.Context, cl *kgo.Client, old *mirrors.Mirro
 	}
 	if old.Settings != nil {
 		questions = append(questions, fmt.Sprintf("Mirror %s exists with %s. This command replaces those settings.", n.name, formatSettings(old.Settings)))
+	}
+	if old.OwnRetention() && !n.ownRetention() {
+		questions = append(questions, "Without a retention of their own, its topics lose all records that the source has deleted.")
 	}
 	conflicts := slices.DeleteFunc(slices.Clone(matching), func(name string) bool {
 		_, canFollow := slices.BinarySearch(related, name)
@@ -199,10 +205,25 @@ func (n *creation) awaitStart(ctx context.Context, cl *kgo.Client, timeout time.
 	if m.GroupsListed == 0 && n.groups != "" {
 		warn(n.cmd, noGroups)
 	}
+	n.warnOfCopiedRetention()
 	if n.replicas < 0 && len(following) > 0 {
 		n.warnOfOneReplica(ctx, cl, following[0])
 	}
 	return nil
+}
+
+func (n *creation) ownRetention() bool {
+	return mirrorconfig.HasOwnRetention(n.settings, mirrorconfig.ConfigPrefix)
+}
+
+// warnOfCopiedRetention names the limit that the command has left out, if it has the other one.
+func (n *creation) warnOfCopiedRetention() {
+	for _, name := range mirrorconfig.RetentionSettings() {
+		_, given := n.settings[mirrorconfig.ConfigPrefix+name]
+		if !given && n.ownRetention() {
+			warn(n.cmd, fmt.Sprintf("the source's %s also deletes records here; --config %s=-1 turns that off", name, name))
+		}
+	}
 }
 
 const noGroups = "the source lists no matching group; if it has some, check --groups, and that the mirror's user may describe them"

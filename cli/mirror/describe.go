@@ -84,6 +84,7 @@ Notes say why a partition has stopped, and which topics are left out.`,
 			}
 			described := make([]describedMirror, len(all))
 			for i, m := range all {
+				m.AddIgnoredTopics(ctx, cl.Client.Client)
 				described[i] = describe(m)
 			}
 			return cmdline.PrintResult(cmd, described, func() error { return printMirrors(cmd, all, described) })

@@ -143,7 +143,7 @@ func warnBeforePromotion(cmd *cobra.Command, m *mirrors.Mirror) {
 	warn(cmd, m.GroupNote("these groups still have members at the source, whose later commits are not copied",
 		func(g mirrorstatus.Group) bool { return g.MembersAtSource })...)
 	warn(cmd, m.GroupNote("these groups have members here, and keep their own offsets", func(g mirrorstatus.Group) bool { return g.MembersHere })...)
-	warn(cmd, slices.Concat(m.AheadNote(), m.BacklogNotes(), m.GroupProblems().Lines(), m.NotFollowing().Lines(), m.Missed().Lines())...)
+	warn(cmd, slices.Concat(m.AheadNote(), m.BacklogNotes(), m.GroupProblems().Lines(), m.NotFollowing().Lines(), m.Missed().Lines(), m.Expired().Lines())...)
 }
 
 func topicList(m *mirrors.Mirror) string {

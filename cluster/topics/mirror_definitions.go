@@ -31,7 +31,7 @@ func (m *Manager) Mirrors() map[string]*mirrorconfig.Mirror {
 // create it automatically, because the mirror would then leave it out.
 func (m *Manager) isLeftToMirror(topic string) bool {
 	for _, mirror := range m.Mirrors() {
-		if mirror.Topics.Matches(topic) {
+		if mirror.Topics.MatchesTopic(topic) {
 			return true
 		}
 	}
@@ -69,10 +69,16 @@ func (m *Manager) checkMirror(ctx context.Context, old, next *mirrorconfig.Mirro
 	}
 	values := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"} // instead of the source's
 	maps.Copy(values, next.Config)
-	if err := m.settings.ValidateTopicAll(values); err != nil || old != nil {
+	if err := m.settings.ValidateTopicAll(values); err != nil {
 		return err
 	}
-	return m.checkFeature(ctx, feature.Mirror, 1, fmt.Errorf)
+	switch {
+	case next.OwnRetention() && (old == nil || !old.OwnRetention()): // an earlier leader would delete what the source deletes
+		return m.checkFeature(ctx, feature.Mirror, 3, fmt.Errorf)
+	case old == nil:
+		return m.checkFeature(ctx, feature.Mirror, 1, fmt.Errorf)
+	}
+	return nil
 }
 
 func (m *Manager) checkMirrorUnused(ctx context.Context, mirror string) error {

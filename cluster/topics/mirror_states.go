@@ -4,13 +4,13 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
@@ -72,8 +72,8 @@ func (m *Manager) settingsFromMirror(t mirrorconfig.Topic) []string {
 // checkState checks a topic whose transition needs a level of mirror.version.
 func (m *Manager) checkState(ctx context.Context, topic string, settings map[string]string, level int16) error {
 	t := mirrorconfig.TopicOf(settings)
-	if strings.HasPrefix(topic, "__") || relayconfig.Enabled(settings) {
-		return refuseConfig("Mirrors leave out relay topics, and names that begin with __.")
+	if protocol.IsOwnTopic(topic) || relayconfig.Enabled(settings) {
+		return refuseConfig("Mirrors leave out relay topics, and the brokers' own topics.")
 	}
 	if t.State == mirrorconfig.Following && m.Mirrors()[t.Mirror] == nil {
 		return errMirrorSetting(mirrorconfig.TopicState)

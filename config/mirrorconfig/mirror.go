@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/namepattern"
 )
 
@@ -81,10 +82,11 @@ func ParsePattern(text string) (p Pattern, err error) {
 	return p, err
 }
 
-// Matches reports whether the pattern selects a name. It never selects the names that brokers keep for themselves.
-func (p Pattern) Matches(name string) bool {
-	return p.whole != nil && !strings.HasPrefix(name, "__") && p.whole.MatchString(name)
-}
+// Matches reports whether the pattern selects a name.
+func (p Pattern) Matches(name string) bool { return p.whole != nil && p.whole.MatchString(name) }
+
+// MatchesTopic is Matches, but it never selects the brokers' own topics.
+func (p Pattern) MatchesTopic(name string) bool { return !protocol.IsOwnTopic(name) && p.Matches(name) }
 
 // Mirror is the definition of a mirror. It is immutable.
 type Mirror struct {
@@ -164,3 +166,18 @@ func ACLMirror(all map[string]*Mirror, clusterID string) string {
 
 // ErrNoAuthorizer is the error of a mirror with ACLs on a broker that would not enforce them.
 var ErrNoAuthorizer = errors.New("this cluster has no authorizer; set authorizer.class.name on all brokers, or run gracchus mirror create without --acls")
+
+// RetentionSettings returns the settings of topics that give a mirror a retention of its own.
+func RetentionSettings() []string { return []string{"retention.ms", "retention.bytes"} }
+
+// HasOwnRetention reports whether the topics of a mirror delete records by their retention, and not by the source's log start
+// offset. prefix precedes the names of the topics' settings in the map.
+func HasOwnRetention(settings map[string]string, prefix string) bool {
+	return slices.ContainsFunc(RetentionSettings(), func(name string) bool {
+		_, set := settings[prefix+name]
+		return set
+	})
+}
+
+// OwnRetention is HasOwnRetention for a definition.
+func (m *Mirror) OwnRetention() bool { return HasOwnRetention(m.Config, "") }

@@ -44,6 +44,11 @@ func (t Topic) WriteTo(settings map[string]string) {
 	}
 }
 
+// AppliesRetention reports whether retention.ms and retention.bytes delete records. mirrors has the settings of all mirrors.
+func (t Topic) AppliesRetention(mirrors map[string]string) bool {
+	return !t.State.IsCopy() || t.State == Following && HasOwnRetention(mirrors, Setting(t.Mirror, ConfigPrefix))
+}
+
 // IsTopicSetting reports whether a setting ties a topic to its mirror.
 func IsTopicSetting(name string) bool {
 	return slices.Contains(topicSettings, name)

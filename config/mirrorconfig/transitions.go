@@ -32,7 +32,8 @@ type change struct{ before, asked Topic }
 
 // transitions has every change of state. Three rows can delete records. In all other states a mirror deletes nothing.
 var transitions = []transition{
-	// DELETES the records below the source's log start offset, from now on. The creation of a copy does the same.
+	// DELETES the records below the source's log start offset, from now on. If the mirror has a retention of its own, that
+	// deletes instead (see AppliesRetention). The creation of a copy does the same.
 	{Client, []State{NoState, Promoted, Fenced}, Following, 2, follow},
 
 	// DELETES the records from the forks that the client names. Only diverged partitions can have a fork.

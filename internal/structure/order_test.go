@@ -63,7 +63,7 @@ var layers = []string{
 
 	"mirror",
 	"mirror/internal/copier mirror/internal/compare",
-	"mirror/internal/source",
+	"mirror/internal/source mirror/internal/verify",
 
 	"group",
 	"group/internal/assignor",

@@ -1,6 +1,6 @@
 package mirrorstatus
 
-// Candidates are the topics that both clusters have, and that do not follow the mirror. Relay topics are left out.
+// Candidates are the topics that both clusters have, and that do not follow the mirror. Skipped topics are left out.
 type Candidates struct {
 	Error  string               `json:"error,omitempty"`
 	Topics map[string]Candidate `json:"topics"`

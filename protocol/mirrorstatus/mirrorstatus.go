@@ -36,6 +36,7 @@ const (
 	// These need an operator.
 	Diverged       State = "diverged"
 	Stale          State = "stale"
+	Overtaken      State = "overtaken" // the source's log starts after the end of a copy that keeps its records
 	Damaged        State = "damaged"
 	Denied         State = "denied"
 	SourceMissing  State = "source-missing"
@@ -46,13 +47,13 @@ const (
 // The states of topics in a Problem, besides Retrying and Denied.
 const (
 	Conflict State = "conflict" // another topic has the name here
-	Skipped  State = "skipped"  // it is a relay topic
+	Skipped  State = "skipped"  // it is a relay topic, or belongs to the brokers
 )
 
 // NeedsOperator reports whether the copy has stopped, and waiting will not help.
 func (s State) NeedsOperator() bool {
 	switch s {
-	case Diverged, Stale, Damaged, Denied, SourceMissing, SourceReplaced, WrongCluster, Conflict:
+	case Diverged, Stale, Overtaken, Damaged, Denied, SourceMissing, SourceReplaced, WrongCluster, Conflict:
 		return true
 	}
 	return false

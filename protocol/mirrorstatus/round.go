@@ -11,6 +11,7 @@ type Round struct {
 	Error string `json:"error,omitempty"` // why topics and groups were not compared
 
 	Controller bool      `json:"controller,omitempty"`
+	AllNames   bool      `json:"allNames,omitempty"` // before mirror.version 3, a controller ignores the topics that begin with __
 	ACLs       ACLs      `json:"acls,omitzero"`
 	Problems   []Problem `json:"problems,omitempty"`
 	// SourceEnds has the log end offsets of promoted topics, and in a refresh those of all topics. −1 means unknown.
@@ -27,7 +28,7 @@ type Round struct {
 	RestoreError string  `json:"restoreError,omitempty"` // why one that this broker leads is missing
 }
 
-// CountProblems returns the number of errors. A relay topic is none.
+// CountProblems returns the number of errors. A skipped topic is none.
 func (r *Round) CountProblems() int {
 	reasons := []string{r.Error, r.GroupsError, r.ACLs.Reason}
 	for _, p := range r.Problems {

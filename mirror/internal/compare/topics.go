@@ -24,6 +24,7 @@ import (
 type Original struct {
 	source.Topic
 	Settings source.Settings
+	Reserved bool // the brokers of either cluster write to a topic of this name
 }
 
 // Copy is a topic of this cluster.
@@ -63,7 +64,9 @@ func Topics(m *mirrorconfig.Mirror, there map[string]Original, here map[string]C
 		case mirror == m.Name && state == mirrorconfig.Following:
 			p.Follows = true
 			p.follow(m, name, original, own)
-		case mirror == m.Name, !m.Topics.Matches(name):
+		case mirror == m.Name, !m.Topics.MatchesTopic(name):
+		case original.Reserved:
+			p.Report(name, source.Stop(mirrorstatus.Skipped, "the brokers keep this topic for themselves"))
 		case original.Settings.Relay:
 			p.Report(name, source.Stop(mirrorstatus.Skipped, "it is a relay topic; its timers and half messages are not copied"))
 		case own.Deleting:
@@ -131,7 +134,7 @@ func settings(m *mirrorconfig.Mirror, original Original) map[string]string {
 	if isCompacted(all) { // such a topic cannot be tiered
 		delete(all, remoteconfig.TopicEnable)
 	}
-	for _, name := range []string{"retention.ms", "retention.bytes"} { // the local limit must be within the total one
+	for _, name := range mirrorconfig.RetentionSettings() { // the local limit must be within the total one
 		total, totalErr := strconv.ParseInt(all[name], 10, 64)
 		local, localErr := strconv.ParseInt(all["local."+name], 10, 64)
 		if totalErr == nil && localErr == nil && total >= 0 && (local > total || local == -1) {

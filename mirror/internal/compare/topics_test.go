@@ -13,7 +13,8 @@ func TestTieredCopies(t *testing.T) {
 		"gracchus.mirror.old.topics": ".*", "gracchus.mirror.old.config.remote.storage.enable": "true", "gracchus.mirror.old.config.local.retention.ms": "50",
 	})["old"]
 	original := func(policy, retention string) Original {
-		return Original{source.Topic{Leaders: make([]source.Leader, 1)}, source.Settings{Values: map[string]string{"cleanup.policy": policy, "retention.ms": retention}}}
+		return Original{Topic: source.Topic{Leaders: make([]source.Leader, 1)},
+			Settings: source.Settings{Values: map[string]string{"cleanup.policy": policy, "retention.ms": retention}}}
 	}
 	there := map[string]Original{"a": original("delete", "10"), "b": original("delete", "-1"), "c": original("compact", "90")}
 	var got []string
@@ -28,5 +29,14 @@ func TestTieredCopies(t *testing.T) {
 	there["a"] = original("compact", "10")
 	if p := Topics(m, there, here); len(p.Configure)+len(p.RaiseEpochs) > 0 || len(p.Problems) != 1 || !p.Problems[0].State.NeedsOperator() {
 		t.Errorf("%+v", p)
+	}
+}
+
+func TestOnlyTheTopicsOfBrokersStayOut(t *testing.T) {
+	m := mirrorconfig.Parse(map[string]string{"gracchus.mirror.old.topics": ".*"})["old"]
+	there := map[string]Original{"__connect-offsets": {}, "__consumer_offsets": {Reserved: true}, "__remote_log_metadata": {}, "_vendor": {Reserved: true}}
+	plan := Topics(m, there, nil)
+	if len(plan.Create) != 1 || plan.Create[0].Name != "__connect-offsets" || len(plan.Problems) != 1 || plan.Problems[0].Topic != "_vendor" {
+		t.Errorf("%+v", plan)
 	}
 }

@@ -8,7 +8,6 @@ package copier
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -62,6 +61,10 @@ type Copier struct {
 	wake     chan struct{}
 	changes  atomic.Int64
 
+	ownRetention atomic.Bool
+	doubts       chan struct{} // wakes the verifier
+	urgent       chan struct{} // see Urgent
+
 	mu       sync.Mutex
 	all      []*Partition
 	waiting  []*Partition        // those without a fetcher
@@ -70,12 +73,13 @@ type Copier struct {
 
 // New returns a copier without partitions.
 func New(from source.Config, limits *Limits, logger *slog.Logger) *Copier {
-	return &Copier{Limits: limits, source: from, logger: logger, wake: make(chan struct{}, 1), fetchers: map[string]*fetcher{}}
+	return &Copier{Limits: limits, source: from, logger: logger, wake: make(chan struct{}, 1), fetchers: map[string]*fetcher{},
+		doubts: make(chan struct{}, 1), urgent: make(chan struct{}, 1)}
 }
 
 // Add begins to copy a partition. It returns at once.
 func (c *Copier) Add(l replica.Leadership) *Partition {
-	p := &Partition{name: l.Partition().TopicPartition(), id: l.Partition().TopicID(), leadership: l,
+	p := &Partition{name: l.Partition().TopicPartition(), id: l.Partition().TopicID(), leadership: l, copier: c,
 		progress: progress{state: mirrorstatus.Starting, sourceEnd: -1, began: time.Now()}}
 	if log, err := l.Log(); err == nil {
 		p.safeSince = time.UnixMilli(log.Config().MirrorCreatedMS)
@@ -83,7 +87,8 @@ func (c *Copier) Add(l replica.Leadership) *Partition {
 		case mirrorstatus.Diverged:
 			p.stopped = divergedAt("an earlier leader has found that the logs differ")
 		case mirrorstatus.Stale:
-			p.stopped = errStale
+			p.doubt.inherit(time.Now())
+			defer async.Signal(c.doubts)
 		}
 	}
 	c.mu.Lock()
@@ -93,8 +98,19 @@ func (c *Copier) Add(l replica.Leadership) *Partition {
 	return p
 }
 
+// SetOwnRetention says whether the partitions keep the records that the source deletes.
+func (c *Copier) SetOwnRetention(own bool) { c.ownRetention.Store(own) }
+
 // Changes returns a number that grows whenever a partition has changed its state.
 func (c *Copier) Changes() int64 { return c.changes.Load() }
+
+// Urgent gets a signal when a partition waits until the settings of its topic have the result of [Partition.Stopped].
+func (c *Copier) Urgent() <-chan struct{} { return c.urgent }
+
+func (c *Copier) changeNote() {
+	c.changes.Add(1)
+	async.Signal(c.urgent)
+}
 
 // Run works until ctx ends, and then waits for the fetchers.
 func (c *Copier) Run(ctx context.Context) {
@@ -102,6 +118,7 @@ func (c *Copier) Run(ctx context.Context) {
 	defer fetchers.Wait()
 	client := &source.Client{Config: c.source}
 	defer client.Close()
+	fetchers.Go(func() { c.verifyAll(ctx) })
 	refresh := time.NewTicker(refreshInterval)
 	defer refresh.Stop()
 	for async.Sleep(ctx, gatherTime) == nil {
@@ -241,7 +258,7 @@ func (c *Copier) giveBack(err error, partitions ...*Partition) {
 // noteFailure sets the state and the wait of a partition. It logs an error that may pass only when the wait has become the
 // longest, because each change of leaders causes one.
 func (c *Copier) noteFailure(p *Partition, err error) {
-	if source.StateOf(err) == mirrorstatus.Diverged || errors.Is(err, errStale) {
+	if source.StateOf(err) == mirrorstatus.Diverged {
 		p.stopped = err
 	}
 	err = cmp.Or(p.stopped, err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -26,21 +27,25 @@ type Partition struct {
 	name       protocol.TopicPartition
 	id         protocol.TopicID
 	leadership replica.Leadership
+	copier     *Copier
 
 	progress    progress
+	doubt       doubt
 	closed      atomic.Bool
 	newestEpoch atomic.Int32 // of the source, as the Copier has last seen it
 
 	// The Copier or one fetcher owns the rest at a time.
 	wait     time.Duration // after the last error
 	due      time.Time
-	stopped  error // it is stale for good, or diverged until a batch proves that the logs are equal
+	stopped  error // it is diverged until a batch proves that the logs are equal
 	rejected bool  // the last records could not be appended, so the next attempts fetch little
 
-	sourceEpoch int32
-	sourceStart int64
-	offset      int64        // of the next fetch
-	expected    record.Batch // the header of the batch with which the next records must begin, or nil
+	sourceEpoch   int32
+	sourceStart   int64
+	firstOffset   int64        // the source's log start offset when this leader began an empty log
+	offset        int64        // of the next fetch
+	expected      record.Batch // the header of the batch with which the next records must begin, or nil
+	responseStart int64        // the log end offset before the present response
 	// safeSince is a time before the source's cleaner could see any tombstone or marker that this log still needs.
 	safeSince time.Time
 
@@ -52,10 +57,22 @@ type Partition struct {
 func (p *Partition) Close() { p.closed.Store(true) }
 
 // Report returns the state and the lag.
-func (p *Partition) Report() mirrorstatus.Partition { return p.progress.report(time.Now()) }
+func (p *Partition) Report() mirrorstatus.Partition {
+	s := p.progress.report(time.Now())
+	p.doubt.describe(&s)
+	return s
+}
 
-// State returns only the state.
-func (p *Partition) State() mirrorstatus.State { return p.progress.report(time.Time{}).State }
+// Stopped returns what mirrorconfig.TopicStopped should have for the partition, if it has stored now.
+func (p *Partition) Stopped(stored string) string {
+	switch state := p.progress.report(time.Time{}).State; state {
+	case mirrorstatus.Diverged:
+		stored = string(state)
+	case mirrorstatus.Following:
+		stored = ""
+	}
+	return p.doubt.note(stored)
+}
 
 // lastCopiedEpoch returns the highest epoch that the partition can take now.
 func (p *Partition) lastCopiedEpoch() int32 {
@@ -104,7 +121,7 @@ func (p *Partition) resume(own tail, theirs source.Log) (err error) {
 		return theirs.Err
 	}
 	p.progress.connect(theirs, own.end)
-	if errors.Is(p.stopped, errStale) {
+	if p.doubt.stale.Load() {
 		return errStale
 	}
 	p.expected, p.sourceStart = nil, 0
@@ -160,6 +177,13 @@ func (p *Partition) skipDeleted(log *commitlog.Log, records []byte, highWatermar
 	case highWatermark > start:
 		return 0, nil // a later response has it
 	}
+	empty := log.StartOffset() == end
+	if start > end && !empty && p.copier.ownRetention.Load() {
+		return 0, overtakenAt(end, start) // after a crash, the log would end at a gap
+	}
+	if empty {
+		p.firstOffset = p.offset
+	}
 	if start > end {
 		if err := p.leadership.RestartMirrored(start); err != nil {
 			return 0, err
@@ -174,14 +198,20 @@ func (p *Partition) skipDeleted(log *commitlog.Log, records []byte, highWatermar
 
 // appendRun appends the first batches of records, and returns their size.
 func (p *Partition) appendRun(log *commitlog.Log, records []byte, highWatermark int64, maxBytes int) (int, error) {
+	if p.doubt.stale.Load() {
+		return 0, errStale
+	}
 	r, err := nextRun(records, runLimits{from: p.offset, to: highWatermark, epoch: p.lastCopiedEpoch(), bytes: maxBytes})
 	if len(r.batches) == 0 {
 		return 0, err
 	}
-	if log.StartOffset() == p.offset {
+	if log.StartOffset() >= p.responseStart {
 		p.safeSince = time.Now() // an empty log needs no tombstones
 	} else if r.gaps && log.Config().Compact {
-		err = p.checkFresh(log)
+		err = p.admitGap(log)
+	}
+	if err == nil && r.end == highWatermark && log.Config().Compact {
+		p.doubt.reachEnd()
 	}
 	if err == nil {
 		err = p.leadership.AppendMirrored(r.batches)
@@ -200,25 +230,39 @@ func (p *Partition) appendRun(log *commitlog.Log, records []byte, highWatermark 
 	return len(r.batches), nil
 }
 
-// checkFresh returns an error if the source's cleaner has had the time to remove tombstones or markers of copied records.
-func (p *Partition) checkFresh(log *commitlog.Log) error {
-	kept := config.Milliseconds(log.Config().DeleteRetentionMS)
-	if p.safeSince = later(p.safeSince, p.progress.lastComplete()); time.Since(p.safeSince) <= kept {
+// admitGap returns nil if the next batches may be appended, although the source's cleaner has removed records among them.
+func (p *Partition) admitGap(log *commitlog.Log) error {
+	cfg := log.Config()
+	p.safeSince = later(p.safeSince, p.progress.lastComplete())
+	if time.Since(p.safeSince) < config.Milliseconds(cfg.DeleteRetentionMS) {
 		return nil
 	}
-	return errStale
+	_, inTransaction := log.Producers.OpenSince()
+	stored := cfg.MirrorStopped[p.name.Partition] == string(mirrorstatus.Stale)
+	admitted := p.doubt.add(gap{p.sourceEpoch, p.responseStart, inTransaction}, stored, time.Now())
+	async.Signal(p.copier.doubts)
+	if admitted {
+		return nil
+	}
+	p.copier.changeNote()
+	return errNotStored
 }
 
-var errStale = source.Stop(mirrorstatus.Stale, "the copy was behind for longer than delete.retention.ms, so it may lack tombstones or markers; "+
-	"delete the topic to copy it again")
-
-// followStart deletes what the source has deleted, as far as it is committed here.
+// followStart deletes what the source has deleted, as far as it is committed here. A copy with its own retention only hides
+// the deleted records in its first batch.
 func (p *Partition) followStart() error {
+	if p.doubt.stale.Load() {
+		return errStale
+	}
+	start := p.sourceStart
+	if p.copier.ownRetention.Load() {
+		start = p.firstOffset
+	}
 	log, err := p.leadership.Log()
-	if err != nil || min(p.sourceStart, log.HighWatermark()) <= log.StartOffset() {
+	if err != nil || min(start, log.HighWatermark()) <= log.StartOffset() {
 		return err
 	}
-	return p.leadership.FollowLogStart(p.sourceStart)
+	return p.leadership.FollowLogStart(start)
 }
 
 // awaitsFollowers reports whether the next fetch has to wait. Otherwise it begins a new window if this one is full.

@@ -88,7 +88,7 @@ func (f *fetcher) take(r *fetched, appended func(bytes int)) error {
 	if err != nil || r.p.offset != r.log.EndOffset() {
 		return err
 	}
-	r.p.sourceStart = r.LogStartOffset
+	r.p.sourceStart, r.p.responseStart = r.LogStartOffset, r.p.offset
 	for {
 		n, err := r.p.appendRun(r.log, records, r.HighWatermark, min(runBytes, int(r.log.Config().SegmentBytes)))
 		if n == 0 {

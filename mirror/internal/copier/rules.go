@@ -70,6 +70,7 @@ type run struct {
 	batches   []byte
 	gaps      bool  // compaction has removed records before them or among them
 	timestamp int64 // of the last one, or 0
+	end       int64
 }
 
 // runLimits say which batches a run may have.
@@ -104,6 +105,7 @@ func nextRun(records []byte, l runLimits) (r run, _ error) {
 			r.gaps, r.timestamp = r.gaps || lacksRecords(b), b.MaxTimestamp()
 		}
 		r.batches, next, rest = records[:len(records)-len(after)], record.EntryEnd(b), after
+		r.end = next
 	}
 	return r, nil
 }
@@ -111,4 +113,10 @@ func nextRun(records []byte, l runLimits) (r run, _ error) {
 func damagedAt(offset int64, err error) error {
 	return source.Stop(mirrorstatus.Damaged, "the source's batch at offset %d is damaged (%s); let another replica lead there, "+
 		"or trim the topic there to the offset of the next batch, which deletes all earlier records in both clusters", offset, strings.TrimSuffix(err.Error(), ": "+kerr.CorruptMessage.Error()))
+}
+
+func overtakenAt(end, sourceStart int64) error {
+	return source.Stop(mirrorstatus.Overtaken, "the source has deleted the offsets %d to %d before they were copied, and the earlier records "+
+		"stay by the mirror's own retention; keep them with gracchus mirror failover --topics, or save them and delete the topic here to copy it again",
+		end, sourceStart-1)
 }

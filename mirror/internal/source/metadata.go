@@ -24,9 +24,10 @@ type Metadata struct {
 
 // Topic is a topic of the source.
 type Topic struct {
-	ID      protocol.TopicID // zero if the source has no ids
-	Leaders []Leader         // by partition
-	Err     error
+	ID       protocol.TopicID // zero if the source has no ids
+	Leaders  []Leader         // by partition
+	Internal bool             // the source marks it so
+	Err      error
 }
 
 // Leader is the leader of a partition.
@@ -73,7 +74,7 @@ func (m *Metadata) topic(from *kmsg.MetadataResponseTopic) Topic {
 	if from.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 		return Topic{Err: errMissing}
 	}
-	t := Topic{ID: from.TopicID, Leaders: make([]Leader, len(from.Partitions)), Err: ErrorForCode(from.ErrorCode)}
+	t := Topic{ID: from.TopicID, Leaders: make([]Leader, len(from.Partitions)), Internal: from.IsInternal, Err: ErrorForCode(from.ErrorCode)}
 	for _, p := range from.Partitions {
 		if p.Partition < 0 || int(p.Partition) >= len(t.Leaders) {
 			return Topic{Err: errors.New("the source lists only some of the partitions")}

@@ -1,0 +1,39 @@
+package mirrors
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// AddIgnoredTopics adds the matching topics that a controller of an earlier release leaves out silently. Only then does it
+// wait for the source.
+func (m *Mirror) AddIgnoredTopics(ctx context.Context, client *kgo.Client) {
+	if !m.ignoresNames || m.Settings[mirrorconfig.Topics] == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	source, _, err := Probe(ctx, client, m.Name)
+	if err != nil {
+		source.Topics = nil
+		m.addIgnored("__*")
+	}
+	pattern, _ := mirrorconfig.ParsePattern(m.Settings[mirrorconfig.Topics]) // the controller has used it
+	for _, name := range source.Topics {
+		reported := slices.ContainsFunc(m.Problems, func(p mirrorstatus.Problem) bool { return p.Topic == name })
+		if strings.HasPrefix(name, "__") && pattern.MatchesTopic(name) && !m.Has(name) && !reported {
+			m.addIgnored(name)
+		}
+	}
+}
+
+func (m *Mirror) addIgnored(topic string) {
+	m.Problems = append(m.Problems, mirrorstatus.Problem{Topic: topic, State: mirrorstatus.Skipped,
+		Reason: "the controller has an earlier release, which copies no topic that begins with __; upgrade that broker"})
+}

@@ -1,0 +1,26 @@
+package mirrors
+
+import (
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// OwnRetention reports whether the topics delete records by their retention, and not by the source's log start offset.
+func (m *Mirror) OwnRetention() bool {
+	return mirrorconfig.HasOwnRetention(m.Settings, mirrorconfig.ConfigPrefix)
+}
+
+// Expired returns the partitions in which the mirror's own retention has deleted records that the source still has.
+func (m *Mirror) Expired() (all Obstacles) {
+	if !m.OwnRetention() {
+		return nil
+	}
+	for _, t := range m.Topics {
+		for i, p := range t.Partitions {
+			if p.State == mirrorstatus.Following && p.Start > p.SourceStart {
+				all.add(t.partitionName(i), "the source has older records, which the mirror's own retention does not keep")
+			}
+		}
+	}
+	return all
+}

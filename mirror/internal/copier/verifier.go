@@ -1,0 +1,242 @@
+package copier
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/mirror/internal/verify"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+const (
+	verifyBytes = 1 << 20 // of one read
+	verifyKeys  = 1 << 19 // that differ, in one pass
+	// verifyPause is the time between two looks at partitions that have to catch up.
+	verifyPause = 100 * time.Millisecond
+	// catchUpTimeout is how long one partition may keep the others waiting.
+	catchUpTimeout = 30 * time.Second
+)
+
+// verifier compares the partitions that have a doubt with the source, one at a time. Their fetchers go on meanwhile.
+type verifier struct {
+	*Copier
+	client  *source.Client
+	pacer   pacing.Pacer
+	retryAt map[*Partition]time.Time // after an error
+}
+
+// verifyAll works until ctx ends.
+func (c *Copier) verifyAll(ctx context.Context) {
+	v := verifier{Copier: c, client: &source.Client{Config: c.source}}
+	defer v.client.Close()
+	for async.Wait(ctx, c.doubts) == nil {
+		v.retryAt = map[*Partition]time.Time{}
+		for v.round(ctx) {
+			if async.Sleep(ctx, verifyPause) != nil {
+				return
+			}
+		}
+	}
+}
+
+// round verifies the partitions that are ready. It reports whether any had a doubt.
+func (v *verifier) round(ctx context.Context) (found bool) {
+	v.mu.Lock()
+	all := slices.Clone(v.all)
+	v.mu.Unlock()
+	for _, p := range all {
+		gaps, open := p.doubt.open()
+		if !open || p.closed.Load() {
+			continue
+		}
+		found = true
+		if p.progress.lastComplete().After(gaps.last) && time.Now().After(v.retryAt[p]) {
+			v.conclude(p, gaps, v.verify(ctx, p, gaps))
+		}
+	}
+	return found
+}
+
+func (v *verifier) conclude(p *Partition, gaps doubtfulGaps, err error) {
+	switch {
+	case errors.Is(err, verify.ErrStale):
+		p.doubt.stale.Store(true)
+		if v.logLimit.Allow() {
+			v.logger.Error("a compacted partition differs from its source", "partition", p.name.String(), "err", err)
+		}
+	case p.doubt.conclude(gaps, err):
+		v.changeNote()
+	case err != nil:
+		v.retryAt[p] = time.Now().Add(stoppedWait)
+	}
+}
+
+// verify compares a partition with its leader at the source.
+func (v *verifier) verify(ctx context.Context, p *Partition, gaps doubtfulGaps) error {
+	log, err := p.leadership.Log()
+	if err != nil {
+		return err
+	}
+	metadata, err := v.client.Metadata(ctx, []string{p.name.Topic})
+	if err != nil {
+		return err
+	}
+	leader, err := metadata.Leader(p.name, p.id)
+	if err != nil {
+		return err
+	}
+	conn, err := v.source.Connect(ctx, leader.Address, func(bytes int) { v.giveWay(ctx, bytes) })
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	conn.FetchByName()
+	c := verification{verifier: v, ctx: ctx, p: p, log: log, conn: conn, sourceEpoch: leader.Epoch}
+	if err := c.run(gaps); err != nil || gaps.sourceEpoch == leader.Epoch {
+		return err
+	}
+	// The gaps came from another replica. This one may have removed a record and its tombstone between the reads of both.
+	return c.run(gaps)
+}
+
+func (v *verifier) giveWay(ctx context.Context, bytes int) {
+	v.pacer.GiveWay(ctx, v.Producers, &pacing.Transfer, pacing.Work{Bytes: bytes})
+}
+
+// verification gives a verify.Check the logs of one partition.
+type verification struct {
+	*verifier
+	ctx         context.Context
+	p           *Partition
+	log         *commitlog.Log
+	conn        *source.Conn
+	sourceEpoch int32
+	buffer      []byte
+}
+
+func (c *verification) run(gaps doubtfulGaps) error {
+	end := c.log.EndOffset()
+	if err := c.awaitCommit(end); err != nil {
+		return err
+	}
+	logs, err := c.conn.Logs(c.ctx, map[protocol.TopicPartition]source.LogQuery{c.p.name: {LeaderEpoch: c.sourceEpoch, Epoch: c.sourceEpoch}})
+	if err != nil {
+		return err
+	}
+	theirs := logs[c.p.name]
+	if theirs.Err != nil {
+		return theirs.Err
+	}
+	check := verify.Check{
+		Own: c.readOwn, Source: c.readSource, Aborted: c.log.Reader.AbortedTransactions, CatchUp: c.catchUp, Resumed: gaps.resumed,
+		Start: c.log.StartOffset(), Stable: c.log.LastStableOffset(), End: end, SourceStart: theirs.Start,
+		MaxMessageBytes: c.log.Config().MaxMessageBytes, MaxKeys: verifyKeys,
+	}
+	if !c.ownRetention.Load() {
+		check.Start = max(check.Start, theirs.Start) // the earlier records are about to be deleted
+	}
+	result := check.Run()
+	if err := c.checkTopic(); err != nil {
+		return err
+	}
+	return result
+}
+
+// checkTopic returns an error if the connection has led to another cluster, or to a new topic of the name.
+func (c *verification) checkTopic() error {
+	metadata, err := c.conn.Metadata(c.ctx, []string{c.p.name.Topic})
+	if err != nil {
+		return err
+	}
+	_, err = metadata.Leader(c.p.name, c.p.id)
+	return err
+}
+
+func (c *verification) readOwn(offset int64) ([]byte, error) {
+	if c.p.closed.Load() {
+		return nil, errors.New("the copy has ended")
+	}
+	r, err := c.log.Reader.Read(offset, verifyBytes, c.log.EndOffset(), true)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Release()
+	c.giveWay(c.ctx, r.Len)
+	c.buffer, err = r.AppendTo(c.buffer[:0])
+	return c.buffer, err
+}
+
+// readSource obeys the broker's rate and the source's quota.
+func (c *verification) readSource(offset int64) ([]byte, error) {
+	for {
+		maxBytes, wait := c.Rate.Next(time.Now(), leastBytes, verifyBytes)
+		var records []byte
+		if wait == 0 {
+			var err error
+			records, wait, err = c.fetch(offset, int32(maxBytes))
+			if err != nil {
+				return nil, err
+			}
+		}
+		if err := async.Sleep(c.ctx, wait); err != nil {
+			return nil, err
+		}
+		if wait == 0 || len(records) > 0 {
+			return records, nil
+		}
+	}
+}
+
+func (c *verification) fetch(offset int64, maxBytes int32) (records []byte, throttle time.Duration, _ error) {
+	q := kmsg.NewFetchRequestTopicPartition()
+	q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = c.p.name.Partition, c.sourceEpoch, offset, maxBytes
+	req := kmsg.NewPtrFetchRequest()
+	req.MaxBytes, req.SessionEpoch = maxBytes, -1
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: c.p.name.Topic, Partitions: []kmsg.FetchRequestTopicPartition{q}}}
+	resp, err := c.conn.Fetch(c.ctx, req)
+	if err != nil {
+		return nil, 0, err
+	}
+	code := resp.ErrorCode
+	if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
+		code, records = resp.Topics[0].Partitions[0].ErrorCode, resp.Topics[0].Partitions[0].RecordBatches
+	}
+	if c.Rate.Limited() {
+		c.Rate.Record(len(records), time.Now())
+	}
+	return records, min(time.Duration(resp.ThrottleMillis)*time.Millisecond, maxThrottle), source.ErrorForCode(code)
+}
+
+// catchUp is verify.Check.CatchUp.
+func (c *verification) catchUp() (int64, error) {
+	began := time.Now()
+	if err := c.await(func() bool { return c.p.progress.lastComplete().After(began) }); err != nil {
+		return 0, err
+	}
+	err := c.awaitCommit(c.log.EndOffset())
+	return c.log.LastStableOffset(), err
+}
+
+func (c *verification) awaitCommit(end int64) error {
+	return c.await(func() bool { return c.log.HighWatermark() >= end })
+}
+
+func (c *verification) await(done func() bool) error {
+	for began := time.Now(); !done(); {
+		if time.Since(began) > catchUpTimeout || c.p.closed.Load() {
+			return errors.New("the copy or its followers do not catch up")
+		}
+		if err := async.Sleep(c.ctx, verifyPause); err != nil {
+			return err
+		}
+	}
+	return nil
+}

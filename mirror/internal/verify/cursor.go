@@ -1,0 +1,76 @@
+package verify
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// cursor reads the batches of a log that end at or before an offset.
+type cursor struct {
+	read      Read
+	aborted   func(from, to int64) ([]commitlog.AbortedTxn, error) // nil for the source
+	next, end int64
+
+	batches    []record.Batch // those of the last read that are left
+	byProducer map[int64][]commitlog.AbortedTxn
+}
+
+// peek returns the next batch, or nil at the end.
+func (c *cursor) peek() (record.Batch, error) {
+	if len(c.batches) == 0 && c.next < c.end {
+		if err := c.fill(); err != nil {
+			return nil, err
+		}
+	}
+	if len(c.batches) == 0 || endOf(c.batches[0]) > c.end {
+		return nil, nil
+	}
+	return c.batches[0], nil
+}
+
+// takeAt removes and returns the next batch if it has this end. The batch is valid until the next peek.
+func (c *cursor) takeAt(end int64) record.Batch {
+	if len(c.batches) == 0 || endOf(c.batches[0]) != end {
+		return nil
+	}
+	b := c.batches[0]
+	c.batches = c.batches[1:]
+	return b
+}
+
+func (c *cursor) fill() error {
+	from := c.next
+	rest, err := c.read(from)
+	for err == nil && len(rest) > 0 {
+		var b record.Batch
+		b, rest, err = record.NextEntry(rest)
+		if err == nil && endOf(b) > c.next {
+			c.batches, c.next = append(c.batches, b), endOf(b)
+		}
+	}
+	switch {
+	case err != nil && !errors.Is(err, record.ErrTruncated):
+		return err
+	case c.next == from:
+		return fmt.Errorf("a read at offset %d has brought no batch", from)
+	case c.aborted == nil:
+		return nil
+	}
+	txns, err := c.aborted(from, c.next)
+	c.byProducer = map[int64][]commitlog.AbortedTxn{}
+	for _, t := range txns {
+		c.byProducer[t.ProducerID] = append(c.byProducer[t.ProducerID], t)
+	}
+	return err
+}
+
+// isAborted reports whether a batch of the last read has records of an aborted transaction.
+func (c *cursor) isAborted(b record.Batch) bool {
+	return isTransactional(b) && !isMarker(b) && slices.ContainsFunc(c.byProducer[b.ProducerID()], func(t commitlog.AbortedTxn) bool {
+		return t.FirstOffset <= b.LastOffset() && b.BaseOffset() < t.LastOffset
+	})
+}

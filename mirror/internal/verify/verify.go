@@ -1,0 +1,267 @@
+// Package verify decides whether the copy of a compacted partition has missed a tombstone or a marker that it needs. It does no
+// I/O of its own.
+//
+// A cleaner removes a tombstone only after the older records of its key, and a marker only after the batches of its transaction.
+// So a copy needs one only if it holds a record that the source has removed. Such a record is harmless if a later one replaces it.
+package verify
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"math"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// ErrStale means that the copy is wrong, or that nothing can show any more that it is right.
+var ErrStale = errors.New("the copy is stale")
+
+var errTooManyKeys = errors.New("too many keys differ")
+
+// Read returns batches from an offset on. The last one may be cut off. They are valid until the next call.
+type Read func(offset int64) ([]byte, error)
+
+// Check is one comparison of a copy with one replica of the source. The copy must have caught up since its last doubtful gap.
+type Check struct {
+	Own, Source Read
+	// Aborted returns the copy's aborted transactions that overlap these offsets.
+	Aborted func(from, to int64) ([]commitlog.AbortedTxn, error)
+	// CatchUp waits until the copy has all that the source has now. It returns the copy's last stable offset.
+	CatchUp func() (int64, error)
+
+	Start, Stable, End int64 // of the copy
+	SourceStart        int64
+	// Resumed reports whether a doubtful response began at one of the offsets from and to, or between them. Within one response,
+	// a transaction has its marker.
+	Resumed func(from, to int64) bool
+
+	MaxMessageBytes int32
+	MaxKeys         int // with more differences, the check reads both logs once for each share of the keys
+}
+
+// Run returns nil if each key has the right last record, and each transaction has its marker. The error may wrap ErrStale.
+func (c *Check) Run() error {
+	seeds := [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+	for share, shares := uint64(0), uint64(1); share < shares; {
+		p := pass{Check: c, seeds: seeds, share: share, shares: shares, suspects: map[key]int64{}, pending: map[int64]map[key]int64{}}
+		switch err := p.run(); {
+		case errors.Is(err, errTooManyKeys):
+			share, shares = 0, 2*shares
+		case err != nil:
+			return err
+		default:
+			share++
+		}
+	}
+	return nil
+}
+
+// key is the hash of a record's key.
+type key [2]uint64
+
+// pass checks one share of the keys.
+type pass struct {
+	*Check
+	seeds         [2]maphash.Seed
+	share, shares uint64
+	compactor     record.Compactor
+
+	// suspects has the offsets of the values that only the copy has, and of the tombstones that only the source has.
+	suspects map[key]int64
+	// pending has such tombstones by producer, until their transaction commits.
+	pending map[int64]map[key]int64
+}
+
+func (p *pass) run() error {
+	if err := p.compare(); err != nil {
+		return err
+	}
+	if len(p.suspects) == 0 {
+		return nil
+	}
+	stable, err := p.CatchUp() // the records that have replaced the suspects may be new
+	if err != nil {
+		return err
+	}
+	return p.judge(stable)
+}
+
+// compare reads both logs side by side, and collects the suspects.
+func (p *pass) compare() error {
+	own := &cursor{read: p.Own, aborted: p.Aborted, next: p.Start, end: p.End}
+	theirs := &cursor{read: p.Source, next: max(p.Start, p.SourceStart), end: p.End}
+	txns := transactions{resumed: p.Resumed, next: p.Start, open: map[int64]*transaction{}}
+	for {
+		a, err := own.peek()
+		if err != nil {
+			return err
+		}
+		b, err := theirs.peek()
+		if err != nil {
+			return err
+		}
+		if a == nil && b == nil {
+			return nil
+		}
+		end := min(endOf(a), endOf(b))
+		a, b = own.takeAt(end), theirs.takeAt(end)
+		if err := txns.add(a, b); err != nil {
+			return err
+		}
+		switch {
+		case isMarker(b):
+			err = p.endTransaction(b)
+		case end <= p.Stable && !own.isAborted(a):
+			err = p.compareBatches(a, b)
+		}
+		if err != nil {
+			return err
+		}
+		if p.size() > p.MaxKeys {
+			return errTooManyKeys
+		}
+	}
+}
+
+func (p *pass) size() int {
+	n := len(p.suspects)
+	for _, tombstones := range p.pending {
+		n += len(tombstones)
+	}
+	return n
+}
+
+func endOf(b record.Batch) int64 {
+	if b == nil {
+		return math.MaxInt64
+	}
+	return record.EntryEnd(b)
+}
+
+// compareBatches compares what both logs have left of one batch. Either may be nil. The copy's is committed.
+func (p *pass) compareBatches(own, theirs record.Batch) error {
+	if len(p.suspects) == 0 && string(own) == string(theirs) {
+		return nil
+	}
+	ours, err := p.records(own)
+	if err != nil {
+		return err
+	}
+	sources, err := p.records(theirs)
+	if err != nil {
+		return err
+	}
+	for len(ours)+len(sources) > 0 {
+		order := cmp.Compare(firstOffset(ours), firstOffset(sources))
+		switch {
+		case order < 0 && ours[0].hasValue:
+			p.suspects[ours[0].key] = ours[0].offset
+		case order <= 0:
+			delete(p.suspects, ours[0].key)
+		case !sources[0].hasValue:
+			p.lackTombstone(theirs, sources[0])
+		}
+		if order <= 0 {
+			ours = ours[1:]
+		}
+		if order >= 0 {
+			sources = sources[1:]
+		}
+	}
+	return nil
+}
+
+// lackTombstone notes a tombstone that only the source has. Our cleaner may have removed it, or that of another replica there.
+func (p *pass) lackTombstone(b record.Batch, r keyedRecord) {
+	if !isTransactional(b) {
+		p.suspects[r.key] = r.offset
+		return
+	}
+	if p.pending[b.ProducerID()] == nil {
+		p.pending[b.ProducerID()] = map[key]int64{}
+	}
+	p.pending[b.ProducerID()][r.key] = r.offset
+}
+
+// endTransaction applies a marker of the source.
+func (p *pass) endTransaction(b record.Batch) error {
+	marker, ok, err := record.ParseMarker(b)
+	if err != nil {
+		return err
+	}
+	if ok && marker.Type == record.ControlCommit {
+		for k, offset := range p.pending[b.ProducerID()] {
+			p.suspects[k] = max(p.suspects[k], offset)
+		}
+	}
+	delete(p.pending, b.ProducerID())
+	return nil
+}
+
+// judge reads the copy up to an offset. It fails if the last record of a suspect key is a value that the source has deleted.
+func (p *pass) judge(stable int64) error {
+	own := &cursor{read: p.Own, aborted: p.Aborted, next: p.Start, end: stable}
+	deleted := map[key]int64{}
+	for {
+		b, err := own.peek()
+		if err != nil {
+			return err
+		}
+		if b == nil {
+			break
+		}
+		own.takeAt(endOf(b))
+		if own.isAborted(b) {
+			continue
+		}
+		records, err := p.records(b)
+		if err != nil {
+			return err
+		}
+		for _, r := range records {
+			last, suspect := p.suspects[r.key]
+			if suspect && r.hasValue && r.offset <= last {
+				deleted[r.key] = r.offset
+			} else {
+				delete(deleted, r.key)
+			}
+		}
+	}
+	for _, offset := range deleted {
+		return fmt.Errorf("%w: the source has deleted the record at offset %d, and the copy has no later one of its key", ErrStale, offset)
+	}
+	return nil
+}
+
+// keyedRecord is a record with a key.
+type keyedRecord struct {
+	offset   int64
+	key      key
+	hasValue bool
+}
+
+func firstOffset(records []keyedRecord) int64 {
+	if len(records) == 0 {
+		return math.MaxInt64
+	}
+	return records[0].offset
+}
+
+// records returns those of a batch that belong to this pass.
+func (p *pass) records(b record.Batch) (all []keyedRecord, _ error) {
+	if b == nil || isMarker(b) {
+		return nil, nil
+	}
+	limit := max(record.MaxDecompressed(p.MaxMessageBytes), record.MaxDecompressed(int32(len(b))))
+	err := p.compactor.Outlines(b, limit, func(r record.Outline) bool {
+		k := key{maphash.Bytes(p.seeds[0], r.Key), maphash.Bytes(p.seeds[1], r.Key)}
+		if r.Key != nil && r.Offset >= p.Start && k[0]%p.shares == p.share {
+			all = append(all, keyedRecord{r.Offset, k, r.HasValue})
+		}
+		return true
+	})
+	return all, err
+}
