@@ -44,7 +44,7 @@ func (s *CopiedSettings) Equal(other *CopiedSettings) bool {
 	return maps.Equal(s.Values, other.Values) && slices.Equal(s.Kept, other.Kept)
 }
 
-// What copies take in memory, in bytes, without strings. TestCopiesMemorySize compares the numbers with the heap.
+// What copies take in memory, in bytes, without strings. TestMemorySize compares the numbers with the heap.
 const (
 	copyTopicBytes   = 800
 	copyBytes        = 80

@@ -45,6 +45,21 @@ func TestMemorySize(t *testing.T) {
 			}
 			return hosts
 		}},
+		{"groups with a copy", 10_000, func(hosts []host, n int) []host {
+			for i := range n {
+				g := newGroup(name(i), &limits)
+				g.copies.put(firstOfT, Copy{})
+				hosts = append(hosts, newHost(g))
+			}
+			return hosts
+		}},
+		{"copies", 100_000, func(hosts []host, n int) []host {
+			g := newGroup("g", &limits)
+			for i := range n {
+				g.copies.put(protocol.TopicPartition{Topic: name(i / 100), Partition: int32(i % 100)}, Copy{})
+			}
+			return append(hosts, newHost(g))
+		}},
 		{"groups of one member", 10_000, func(hosts []host, n int) []host {
 			for i := range n {
 				g := newGroup(name(i), &limits)
