@@ -26,8 +26,7 @@ func (f *groupSync) restore(ctx context.Context, r *mirrorstatus.Round) {
 	f.topics = &groupTopics{cfg: f.cfg, mirror: f.client.Mirror}
 	f.watched, f.compared = f.compared, map[string]bool{}
 	m := f.cfg.Topics.Mirrors()[f.client.Mirror]
-	if m == nil || m.Err != nil {
-		r.RestoreError = errUnknownMirror.Error()
+	if m == nil || m.Err != nil { // the round's Error says so
 		return
 	}
 	groups, err := f.cfg.copiedGroups(ctx, f.topics)
@@ -91,7 +90,10 @@ func (g *ownGroup) settle(ctx context.Context, m *mirrorconfig.Mirror) error {
 		if !inMirror(tp.Topic) {
 			continue
 		}
-		ofSource, g.queue = true, old.Queue
+		if !ofSource || old.Offset >= 0 { // the others may be left from a group of another type
+			g.queue = old.Queue
+		}
+		ofSource = true
 		next := old
 		next.State = copyStateFor(g.topics.state(tp.Topic), old.State)
 		if next != old {

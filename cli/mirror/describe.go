@@ -27,6 +27,7 @@ type describedMirror struct {
 	Partitions    []describedPartition `json:"partitions"`
 	TopicProblems []describedProblem   `json:"topicProblems"`
 	Groups        []describedGroup     `json:"groups"`
+	QueuesHidden  bool                 `json:"queuesHidden"` // the source does not name those that never had a worker
 }
 
 // describedProgress has null for what is unknown.
@@ -60,6 +61,7 @@ type describedGroup struct {
 	Name            string `json:"name"`
 	MembersAtSource bool   `json:"membersAtSource"`
 	MembersHere     bool   `json:"membersHere"`
+	MaySkipRecords  bool   `json:"maySkipRecords"`
 	Error           string `json:"error"`
 }
 
@@ -102,7 +104,7 @@ func findMirrors(ctx context.Context, cl *kgo.Client, names []string) ([]*mirror
 
 func describe(m *mirrors.Mirror) describedMirror {
 	d := describedMirror{Name: m.Name, Settings: m.Settings, Errors: append([]string{}, slices.Concat(m.Errors, m.GroupErrors, m.ACLProblems().Lines())...),
-		Partitions: []describedPartition{}, TopicProblems: []describedProblem{}, Groups: []describedGroup{}}
+		Partitions: []describedPartition{}, TopicProblems: []describedProblem{}, Groups: []describedGroup{}, QueuesHidden: m.QueuesHidden}
 	sum := m.Progress()
 	d.Progress = describedProgress{output.Known(sum.LagRecords), output.Known(sum.LagSeconds), output.Known(sum.Percent), output.Known(sum.SecondsLeft)}
 	for _, p := range m.Rows() {
@@ -113,7 +115,7 @@ func describe(m *mirrors.Mirror) describedMirror {
 		d.TopicProblems = append(d.TopicProblems, describedProblem(p))
 	}
 	for _, g := range m.Groups {
-		d.Groups = append(d.Groups, describedGroup{g.Name, g.MembersAtSource, g.MembersHere, g.Problem()})
+		d.Groups = append(d.Groups, describedGroup{g.Name, g.MembersAtSource, g.MembersHere, g.Unstarted, g.Problem()})
 	}
 	return d
 }
