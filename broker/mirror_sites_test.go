@@ -148,7 +148,7 @@ func (s *site) send(b *record.Builder, keys ...string) (offset int64, _ error) {
 	batch, err := b.Build()
 	s.must(err)
 	topic, _ := s.broker.parts.view.Snapshot().Topic("t")
-	req := kmsg.ProduceRequest{Acks: -1, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}}
+	req := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}}
 	resp, err := req.RequestWith(s.Context(), s.client)
 	s.must(err)
 	return resp.Topics[0].Partitions[0].BaseOffset, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)

@@ -24,6 +24,7 @@ func (p *parts) openDirectories(context.Context) (err error) {
 		ProducerExpiration:      func() time.Duration { return p.settings.Broker().Producers.Expiration },
 		ProducerExpirationCheck: p.cfg.Producers.ExpirationCheck,
 		VerifyTransactions:      func() bool { return p.settings.Broker().Transactions.Verify },
+		OldProducers:            oldProducers(p.settings),
 		FileDeleteDelay: func() time.Duration {
 			return config.Milliseconds(p.settings.Broker().Log.FileDeleteDelayMS)
 		},
@@ -88,7 +89,6 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 		Replication:        p.cfg.Replication,
 		Sizes:              sizes,
 		Throttles:          replica.Throttles{Leader: leader, Follower: follower},
-		OldProducers:       oldProducers(p.settings),
 		MoveRate:           moves,
 		ResendRoles:        p.failures.NotifyLater,
 		Logger:             p.levels.Logger(replicaLogger),

@@ -140,10 +140,7 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 		return AppendResult{}, err
 	}
 	switch {
-	case info.Duplicate:
-		if err := r.checkDuplicate(b, info.LastOffset, p.shared.oldProducers); err != nil {
-			return AppendResult{}, err
-		}
+	case info.Duplicate: // the log has not changed
 	case moved:
 		p.Committer.announce(r, allChanges, req.Wakeups)
 	default:

@@ -76,14 +76,6 @@ func (r *role) isCopied(offset int64) bool {
 	return r.log.Metadata.EpochAt(offset) <= mirrorconfig.LastCopiedEpoch(r.leaderEpoch)
 }
 
-// checkDuplicate refuses a batch that only looks like a copied one. Both clusters have counted their producers from 0.
-func (r *role) checkDuplicate(b record.Batch, original int64, oldProducers func() int64) error {
-	if r.log.MirrorState() == mirrorconfig.NoState || oldProducers == nil || b.ProducerID() >= oldProducers() || !r.isCopied(original) {
-		return nil
-	}
-	return fmt.Errorf("append to %v: a producer of the mirror's source has also had the id %d: %w", r.log.Partition(), b.ProducerID(), kerr.OutOfOrderSequenceNumber)
-}
-
 // endOfEpoch is the log's EndOffsetForEpoch. If a leader's log does not list its epoch, that epoch begins at the end.
 func (r *role) endOfEpoch(epoch int32) (int32, int64) {
 	found, end := r.log.Metadata.EndOffsetForEpoch(epoch)

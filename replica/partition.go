@@ -57,7 +57,6 @@ type shared struct {
 	guards           guards
 	leadershipChecks *leadershipChecks // nil without peers
 	appendChecks     []AppendCheck     // of clients' batches
-	oldProducers     func() int64      // Config.OldProducers
 	remoteReader     RemoteReader      // nil without tiering
 	stopping         atomic.Bool       // the broker is about to hand over all its leaderships
 

@@ -62,8 +62,6 @@ type Config struct {
 	RemoteReader RemoteReader
 	Restore      RestoreGuard // optional
 	Logger       *slog.Logger // nil discards all messages
-	// OldProducers returns how many producer ids the cluster had handed out before its first mirror. Optional.
-	OldProducers func() int64
 }
 
 // Replicas are the partitions that this broker hosts. Its own methods find partitions, report on them, and
@@ -108,7 +106,6 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 		guards:       guards{restore: cfg.Restore, isTiered: cfg.IsTiered},
 		remoteReader: cfg.RemoteReader,
 		producers:    cfg.Producers,
-		oldProducers: cfg.OldProducers,
 		isrLog:       isrLog{logger: cfg.Logger},
 	}
 	r := &Replicas{store: store, table: newTable(), shared: s}

@@ -27,6 +27,7 @@ func (l logOpener) open(d *directory, name string, tp protocol.TopicPartition, c
 	o.Files = l.files
 	o.ProducerIDExpiration = l.cfg.ProducerExpiration()
 	o.VerifyTransactions = l.cfg.VerifyTransactions
+	o.OldProducers = l.cfg.OldProducers
 	o.Logger = d.logger
 	o.OnTruncate = d.lowerOffsets
 	o.Disk = d

@@ -28,6 +28,7 @@ type Config struct {
 	ProducerExpiration      func() time.Duration // producer.id.expiration.ms, which may change
 	ProducerExpirationCheck time.Duration        // producer.id.expiration.check.interval.ms; ≤ 0 never
 	VerifyTransactions      func() bool          // the current transaction.partition.verification.enable; nil verifies nothing
+	OldProducers            func() int64         // see commitlog.Options
 
 	// FileDeleteDelay returns how long the files of a deleted partition stay
 	// (log.segment.delete.delay.ms). It is called each time, because the setting can change.

@@ -21,7 +21,7 @@ type InitRequest struct {
 	ProducerID int64
 	Epoch      int16
 	// OldProducers is the number of producer ids that copied batches of another cluster may have, too. A new producer
-	// gets none of them, because a partition would compare its epochs with those of its namesake.
+	// gets none of them, because a producer of the source may move here with the same id.
 	OldProducers int64
 }
 

@@ -72,7 +72,10 @@ func newLog(o Options) *Log {
 	l.tierState = tierState{core: c}
 	l.Reader = Reader{core: c}
 	l.Metadata = Metadata{core: c, onTruncate: o.OnTruncate, epochs: epochs{dir: &l.dir}}
-	l.Producers = Producers{core: c, state: *producerstate.New(o.ProducerIDExpiration), snapshots: snapshots{core: c}}
+	l.Producers = Producers{
+		core: c, epochs: &metadata.epochs, oldProducers: o.OldProducers,
+		state: *producerstate.New(o.ProducerIDExpiration), snapshots: snapshots{core: c},
+	}
 	l.Flusher = Flusher{core: c, metadata: metadata, producers: producers}
 	l.appender = appender{
 		core: c, tail: &l.Reader.tail, metadata: metadata, producers: producers, flusher: flusher, space: cmp.Or[Space](o.Space, unknownSpace{}),

@@ -40,6 +40,8 @@ type Options struct {
 	// VerifyTransactions returns the current transaction.partition.verification.enable. nil
 	// verifies nothing.
 	VerifyTransactions func() bool
+	// OldProducers returns how many producer ids the cluster had handed out before its first mirror. Optional.
+	OldProducers func() int64
 	// OnTruncate, if set, is called when the recovery point, the start offset or the cleaned
 	// offset may have decreased, and before anything is appended. It must write their
 	// checkpoints. Otherwise, after a later crash, a recovery point could be above what is

@@ -21,6 +21,8 @@ const noOpenTransaction int64 = math.MaxInt64
 // an unfinished transaction holds back.
 type Producers struct {
 	*core
+	epochs       *epochs
+	oldProducers func() int64 // Options.OldProducers
 
 	// Guarded by mu.
 	state      producerstate.State
@@ -85,10 +87,11 @@ func (p *Producers) All() []producerstate.Producer {
 	return p.state.Producers()
 }
 
-// Has reports whether the log knows the producer.
+// Has reports whether a leader's log knows the producer.
 func (p *Producers) Has(producerID int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.forgetCopied(producerID)
 	_, known := p.state.Producer(producerID)
 	return known
 }
@@ -143,6 +146,7 @@ func (p *Producers) BeginVerification(producerID int64, epoch int16, sequence in
 func (p *Producers) BeginAdd(producerID int64, epoch int16, sequence int32, period producerstate.Period, now time.Time) (*producerstate.Verification, error) {
 	p = p.lockCurrent()
 	defer p.mu.Unlock()
+	p.forgetCopied(producerID)
 	return p.state.BeginAdd(producerID, epoch, sequence, period, now.UnixMilli())
 }
 

@@ -20,6 +20,7 @@ const searchWindow = 1024
 // check is producerstate.State.Check, but it also finds duplicates that the snapshot has left out.
 // The caller holds mu.
 func (p *Producers) check(b record.Batch, o record.Origin) (*producerstate.CachedBatch, error) {
+	p.forgetCopied(b.ProducerID())
 	dup, err := p.state.Check(b, o)
 	if err == nil || o != record.Client || !p.state.NeedsSearch(b) {
 		return dup, err
@@ -29,6 +30,7 @@ func (p *Producers) check(b record.Batch, o record.Origin) (*producerstate.Cache
 			return nil, p.status.storageError("search for a duplicate", err)
 		}
 	}
+	p.forgetCopied(b.ProducerID()) // the search may have found copied batches
 	return p.state.Check(b, o)
 }
 

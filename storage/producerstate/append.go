@@ -62,6 +62,7 @@ func (s *State) appendMarker(b record.Batch) *CompletedTxn {
 		Aborted:          m.Type == record.ControlAbort,
 		LastStableOffset: b.BaseOffset() + 1,
 	}
+	p.endedTxnOffset = ended.FirstOffset
 	p.TxnFirstOffset = -1
 	s.open = slices.DeleteFunc(s.open, func(t transaction) bool { return t.producerID == p.ID })
 	if len(s.open) > 0 {

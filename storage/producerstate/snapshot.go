@@ -84,6 +84,9 @@ func Decode(b []byte) ([]Producer, error) {
 			p.addBatch(last)
 			p.incomplete = true
 		}
+		if last.LastOffset >= 0 && p.TxnFirstOffset < 0 {
+			p.endedTxnOffset = last.LastOffset // if the producer has transactions, this batch is in the newest one
+		}
 		producers = append(producers, p)
 	}
 	return producers, nil

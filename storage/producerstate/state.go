@@ -52,6 +52,9 @@ type Producer struct {
 	// addedIn is the Period in which the coordinator has last added the partition to the open
 	// transaction. It is not in snapshots.
 	addedIn Period
+	// endedTxnOffset is an offset of the newest transaction that a marker has ended, or 0. It shows whether the epochs of
+	// the markers came from another cluster. The marker's own offset would not, because a switch aborts copied transactions.
+	endedTxnOffset int64
 }
 
 func newProducer(id int64) Producer {

@@ -40,6 +40,11 @@ func (t *table) put(p *Producer) {
 	t.changed()
 }
 
+func (t *table) delete(id int64) {
+	delete(t.byID, id)
+	t.changed()
+}
+
 func (t *table) deleteFunc(del func(*Producer) bool) {
 	maps.DeleteFunc(t.byID, func(_ int64, p *Producer) bool { return del(p) })
 	t.changed()
