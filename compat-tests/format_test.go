@@ -22,6 +22,7 @@ import (
 // with that data format wrote it (see docs/design/stored-formats.md). There is one archive after a clean
 // stop, and one after kill -9 with an open transaction. Commit 473e5075 wrote those of format 6. They also have
 // what formats 4 and 5 add, and keep the log directory in "logs" and the remote store in "store".
+// format_mirrors_test.go has the formats 7 to 9.
 //
 // To record archives, run TestDataOfEarlierFormats. Set GRACCHUS_BINARY to the binary of that
 // release and RECORD_FORMAT to the number of the format.
@@ -57,10 +58,7 @@ func TestDataOfEarlierFormats(t *testing.T) {
 	}
 	for _, archive := range archives {
 		t.Run(filepath.Base(archive), func(t *testing.T) {
-			dir := t.TempDir()
-			if out, err := exec.Command("tar", "-xzf", archive, "-C", dir).CombinedOutput(); err != nil {
-				t.Fatalf("tar: %v\n%s", err, out)
-			}
+			dir := unpackFormat(t, archive)
 			format, _, _ := strings.Cut(filepath.Base(archive), "-")
 			if format >= "6" {
 				checkStoredJobStates(t, filepath.Join(dir, "logs"))
@@ -74,7 +72,7 @@ func TestDataOfEarlierFormats(t *testing.T) {
 				if format >= "6" {
 					checkRelayData(t, b)
 					checkJobData(t, b)
-					checkTieredData(t, b)
+					checkTieredData(t, b, "tiered")
 				}
 			}
 			check()
@@ -108,7 +106,7 @@ func recordDataFormat(t *testing.T, format string, killed bool) {
 	if format >= "6" {
 		recordRelayData(t, b)
 		recordJobData(t, b)
-		recordTieredData(t, b)
+		recordTieredData(t, b, "tiered")
 	}
 	ctx = within(t, time.Minute)
 	recordGroupData(ctx, t, b)
@@ -128,11 +126,25 @@ func recordDataFormat(t *testing.T, format string, killed bool) {
 	} else {
 		b.StopCleanly(t)
 	}
-	if err := os.MkdirAll(formats, 0o755); err != nil {
+	packFormat(t, dir, formats, format, killed)
+}
+
+// unpackFormat returns a new directory with the content of an archive.
+func unpackFormat(t *testing.T, archive string) (dir string) {
+	dir = t.TempDir()
+	if out, err := exec.Command("tar", "-xzf", archive, "-C", dir).CombinedOutput(); err != nil {
+		t.Fatalf("tar: %v\n%s", err, out)
+	}
+	return dir
+}
+
+// packFormat writes an archive of dir into a folder.
+func packFormat(t *testing.T, dir, folder, format string, killed bool) {
+	if err := os.MkdirAll(folder, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	state := map[bool]string{false: "stopped", true: "killed"}[killed]
-	archive, err := filepath.Abs(filepath.Join(formats, fmt.Sprintf("%s-%s.tar.gz", format, state)))
+	archive, err := filepath.Abs(filepath.Join(folder, fmt.Sprintf("%s-%s.tar.gz", format, state)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,22 +18,22 @@ func tieredFormatProperties(store string) []string {
 }
 
 // recordTieredData writes two remote segments.
-func recordTieredData(t *testing.T, b *harness.Broker) {
+func recordTieredData(t *testing.T, b *harness.Broker, topic string) {
 	t.Helper()
-	createTopic(t, b, "tiered", 1, map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1"})
+	createTopic(t, b, topic, 1, map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1"})
 	for _, end := range []int{formatRecords / 2, formatRecords} {
-		produce(t, franz(t, b), "tiered", 1, end-formatRecords/2, end)
-		awaitLocalStart(t, b, end)
+		produce(t, franz(t, b), topic, 1, end-formatRecords/2, end)
+		awaitLocalStart(t, b, topic, end)
 	}
 }
 
-func awaitLocalStart(t *testing.T, b *harness.Broker, offset int) {
+func awaitLocalStart(t *testing.T, b *harness.Broker, topic string, offset int) {
 	t.Helper()
-	runCommands(t, b, fmt.Sprintf(`until gracchus topic describe tiered --json | grep '"localStartOffset": %d,' >/dev/null; do sleep 0.1; done`, offset))
+	runCommands(t, b, fmt.Sprintf(`until gracchus topic describe %s --json | grep '"localStartOffset": %d,' >/dev/null; do sleep 0.1; done`, topic, offset))
 }
 
-func checkTieredData(t *testing.T, b *harness.Broker) {
+func checkTieredData(t *testing.T, b *harness.Broker, topic string) {
 	t.Helper()
-	awaitLocalStart(t, b, formatRecords)
-	checkTopic(t, b, "tiered", 1, formatRecords)
+	awaitLocalStart(t, b, topic, formatRecords)
+	checkTopic(t, b, topic, 1, formatRecords)
 }
