@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
 
 // Check is Load for a file with which the broker may not start. It returns a sentence about each property
@@ -75,7 +77,7 @@ func TopicValuesWithoutEffect(own map[string]string) (dangerous, ignored []strin
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		p := topicTable.byName[name]
 		switch {
-		case isRelayConfig(name):
+		case isRelayConfig(name), mirrorconfig.IsTopicSetting(name):
 		case isConfluentTiering(name, own[name]):
 			dangerous = append(dangerous, name+"="+own[name])
 		case p == nil:

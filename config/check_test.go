@@ -44,6 +44,7 @@ func TestTopicValuesWithoutEffect(t *testing.T) {
 	dangerous, ignored := TopicValuesWithoutEffect(map[string]string{
 		"remote.storage.enable": "true", "confluent.tier.enable": "true", "remote.log.delete.on.disable": "true",
 		"retention.ms": "1", "remote.log.copy.disable": "false", "of.the.future": "1",
+		"gracchus.mirror.state": "promoted", "gracchus.mirror.name": "old", "gracchus.mirror.ends": "4",
 	})
 	if !reflect.DeepEqual(dangerous, []string{"confluent.tier.enable=true", "remote.log.delete.on.disable=true"}) || !reflect.DeepEqual(ignored, []string{"of.the.future"}) {
 		t.Errorf("dangerous %q, ignored %q", dangerous, ignored)

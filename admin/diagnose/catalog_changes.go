@@ -143,6 +143,10 @@ var (
 	CheckMirrorSource = mirrorChecks.add("mirror-source", onlyFailure,
 		"A broker cannot use the source of a mirror, or lacks the feature `mirror.version`.",
 		"Remove the cause that the message names. If the source is lost, run `gracchus mirror failover`.")
+	CheckMirrorUnsupported = mirrorChecks.add("mirror-unsupported", eitherLevel,
+		"A broker lacks the level of `mirror.version` that the state of a topic needs. It is only a warning for a promoted topic, "+
+			"unless no broker has the feature: then they hide the state.",
+		"Upgrade or stop the broker. [Going back](compatibility.md#going-back-with-mirrors) needs some steps first.")
 	CheckMirrorStopped = mirrorChecks.add("mirror-stopped", onlyFailure,
 		"A partition has stopped following, or a matching topic or the ACLs cannot be copied.",
 		"Look up its [state](mirror.md#states).")

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
@@ -23,6 +24,9 @@ func UnknownSettings(known, dynamic []string) (problems []Problem) {
 	for _, name := range dynamic {
 		if !strings.HasPrefix(name, OwnPrefix) || strings.HasPrefix(name, movesPrefix) || slices.Contains(known, name) {
 			continue
+		}
+		if name == mirrorconfig.OldProducerIDs {
+			continue // the brokers need it again after an upgrade
 		}
 		do := "Remove it with --delete-config of gracchus config alter broker."
 		if i := slices.IndexFunc(known, func(k string) bool { return properties.Near(name, k) }); i >= 0 {

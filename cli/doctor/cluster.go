@@ -60,6 +60,7 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 	reachable := *metadata
 	reachable.Brokers = slices.DeleteFunc(slices.Clone(metadata.Brokers), func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(reached, b.NodeID) })
 	topics := admin.TopicQuery{Client: cl.Client, Metadata: &reachable}
+	r.examineMirrorSupport(ctx, topics, len(known) > 0)
 	r.examineRelays(ctx, topics)
 	r.examineTiering(ctx, topics)
 	if len(reached) > 0 {

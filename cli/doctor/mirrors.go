@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
@@ -29,4 +30,20 @@ func (r *Report) examineMirrors(ctx context.Context, cl *kgo.Client, settings []
 		d, topics := m.Diagnosis(), text.Count(len(m.Names(mirrorconfig.Following)), "topic")
 		r.add(d.Problems(), strings.TrimSpace(fmt.Sprintf("Mirror %s copies %s. %s", m.Name, topics, d.Lag)))
 	}
+}
+
+// examineMirrorSupport looks for brokers that do not know the state of a topic. A fenced topic needs no mirror in its cluster.
+func (r *Report) examineMirrorSupport(ctx context.Context, q admin.TopicQuery, hasGracchus bool) {
+	support, err := admin.MirrorSupport(ctx, q)
+	if err == nil && hasGracchus && support.NoBrokerHasIt() {
+		var topics []string
+		topics, err = admin.UnlistedMirrorTopics(ctx, q)
+		for _, name := range topics {
+			support.States[name] = mirrorconfig.NoState
+		}
+	}
+	if err != nil {
+		r.skip("some topics that may be fenced or copies", err)
+	}
+	r.add(support.Problems(), "")
 }

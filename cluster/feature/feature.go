@@ -4,7 +4,11 @@
 // announce both in ApiVersions.
 package feature
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+)
 
 // The names of the features.
 const (
@@ -30,7 +34,7 @@ type Range struct {
 var table = []Range{
 	{Name: Failover, Min: 0, Max: 2, Oldest: 2},
 	{Name: Group, Min: 0, Max: 1},
-	{Name: Mirror, Min: 0, Max: 3},
+	{Name: Mirror, Min: 0, Max: mirrorconfig.HighestLevel},
 	{Name: Queue, Min: 0, Max: 1},
 	{Name: Relay, Min: 0, Max: 2},
 	{Name: Share, Min: 0, Max: 1},

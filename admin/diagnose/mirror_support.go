@@ -1,0 +1,62 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+)
+
+// MirrorSupport has what the brokers can do, and what the topics of mirrors need.
+type MirrorSupport struct {
+	Levels map[int32]int16 // of mirror.version, by broker; 0 without the feature
+	// States has the topics with gracchus.mirror.state. NoState means that the brokers hide the value.
+	States map[string]mirrorconfig.State
+}
+
+// Problems returns one problem for each state that a broker does not know. Any broker can become a leader or the controller.
+func (s MirrorSupport) Problems() (all []Problem) {
+	topics := map[mirrorconfig.State][]string{}
+	for _, name := range slices.Sorted(maps.Keys(s.States)) {
+		topics[s.States[name]] = append(topics[s.States[name]], name)
+	}
+	for _, state := range slices.Sorted(maps.Keys(topics)) {
+		level := max(state.Level(), 1)
+		older := s.below(level)
+		if len(older) == 0 {
+			continue
+		}
+		p := Problem{Level: Failure, Check: CheckMirrorUnsupported, Do: "Upgrade or stop these brokers."}
+		brokers, count := BrokerNames(older), len(topics[state])
+		switch state {
+		case mirrorconfig.NoState:
+			p.What = fmt.Sprintf("No broker has the feature mirror.version, and %s settings of a mirror. A fenced topic or a copy takes writes again.",
+				number(count, "topic has", "topics have"))
+			p.Do = "Upgrade the brokers. Before you go back, delete the mirrors, replace each fence by an ACL, and remove gracchus.mirror.state."
+		case mirrorconfig.Promoted:
+			p.Level = Warning
+			p.What = fmt.Sprintf("The feature mirror.version is missing on %s, which cannot change the settings of %s.",
+				brokers, number(count, "promoted topic", "promoted topics"))
+			p.Do = "Upgrade these brokers. Or run gracchus mirror delete, and then gracchus config alter topic NAME --delete-config gracchus.mirror.state."
+		default:
+			p.What = fmt.Sprintf("%s the state %s, but level %d of the feature mirror.version is missing on %s.",
+				number(count, "topic has", "topics have"), state, level, brokers)
+			if len(s.below(1)) > 0 {
+				p.What += " A leader without the feature takes writes."
+			}
+		}
+		all = append(all, p.affecting(topics[state]))
+	}
+	return all
+}
+
+// NoBrokerHasIt reports whether all brokers lack the feature.
+func (s MirrorSupport) NoBrokerHasIt() bool {
+	return len(s.Levels) > 0 && len(s.below(1)) == len(s.Levels)
+}
+
+// below returns the brokers that lack a level, in order.
+func (s MirrorSupport) below(level int16) []int32 {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Levels)), func(id int32) bool { return s.Levels[id] >= level })
+}

@@ -1,0 +1,93 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// MirrorSupport finds the brokers below the highest level of mirror.version. If there is one, it also reads the states of the
+// topics. It needs no mirror and no report. After an error the result may be incomplete.
+func MirrorSupport(ctx context.Context, q TopicQuery) (diagnose.MirrorSupport, error) {
+	support := diagnose.MirrorSupport{Levels: map[int32]int16{}, States: map[string]mirrorconfig.State{}}
+	ids := BrokerIDs(q.Metadata)
+	levels, errs := AskAll(ids, func(id int32) (int16, error) { return mirrorLevel(ctx, q, id) })
+	for i, id := range ids {
+		if errs[i] == nil {
+			support.Levels[id] = levels[i]
+		}
+	}
+	byLevel := slices.SortedFunc(maps.Keys(support.Levels), func(a, b int32) int { return cmp.Compare(support.Levels[a], support.Levels[b]) })
+	names := q.ordinaryTopics()
+	if len(byLevel) == 0 || support.Levels[byLevel[0]] >= mirrorconfig.HighestLevel || len(names) == 0 {
+		return support, cmp.Or(errs...)
+	}
+	// Kafka lists the setting, but hides its value.
+	newest := q.Client.Broker(int(byLevel[len(byLevel)-1]))
+	hasState := func(r kmsg.DescribeConfigsResponseResource) bool {
+		_, set := valuesOf(r)[mirrorconfig.TopicState]
+		return set
+	}
+	described, err := selectTopics(ctx, newest, names, hasState, mirrorconfig.TopicState)
+	for name, r := range described {
+		if hasState(r) {
+			support.States[name] = mirrorconfig.StateOf(valuesOf(r))
+		}
+	}
+	return support, cmp.Or(err, firstError(described), cmp.Or(errs...))
+}
+
+// mirrorLevel returns a broker's own level of mirror.version, or 0.
+func mirrorLevel(ctx context.Context, q TopicQuery, id int32) (int16, error) {
+	ctx, cancel := context.WithTimeout(ctx, q.patience())
+	defer cancel()
+	versions, err := Versions(ctx, q.Client.Broker(int(id)))
+	if err != nil {
+		return 0, err
+	}
+	for _, f := range versions.SupportedFeatures {
+		if f.Name == feature.Mirror {
+			return f.MaxVersion, nil
+		}
+	}
+	return 0, nil
+}
+
+// validatedTopics is the number of topics in one request of UnlistedMirrorTopics.
+const validatedTopics = 500
+
+// UnlistedMirrorTopics finds the topics with settings of a mirror, if no broker has mirror.version. Such a Gracchus does not
+// list these settings, but names them when it validates a change. So this needs AlterConfigs, although it changes nothing.
+func UnlistedMirrorTopics(ctx context.Context, q TopicQuery) (topics []string, _ error) {
+	var denied error
+	for names := range slices.Chunk(q.ordinaryTopics(), validatedTopics) {
+		req := kmsg.IncrementalAlterConfigsRequest{ValidateOnly: true}
+		for _, name := range names {
+			req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+		}
+		resp, err := req.RequestWith(ctx, q.Client)
+		if err != nil {
+			return topics, err
+		}
+		for _, r := range resp.Resources {
+			switch {
+			case strings.Contains(text.OrEmpty(r.ErrorMessage), "Unknown topic config name: "+mirrorconfig.Prefix):
+				topics = append(topics, r.ResourceName)
+			case r.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+				denied = errors.New("these brokers show that only to a user with AlterConfigs on the topic")
+			}
+		}
+	}
+	return topics, denied
+}
