@@ -179,7 +179,6 @@ func TestOwnProducersSurviveChangesOfLeaders(t *testing.T) {
 			if next == former {
 				t.Fatal("the leader has not changed")
 			}
-			next.client.PurgeTopicsFromClient("t")
 			return next
 		})
 	})

@@ -149,7 +149,7 @@ func (s *site) send(b *record.Builder, keys ...string) (offset int64, _ error) {
 	s.must(err)
 	topic, _ := s.broker.parts.view.Snapshot().Topic("t")
 	req := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}}
-	resp, err := req.RequestWith(s.Context(), s.client)
+	resp, err := req.RequestWith(s.Context(), s.client.SeedBrokers()[0])
 	s.must(err)
 	return resp.Topics[0].Partitions[0].BaseOffset, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
