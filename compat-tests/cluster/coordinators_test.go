@@ -24,7 +24,7 @@ const (
 
 // coordinatorOf returns the broker id of the coordinator of a group or transactional id. It
 // returns 0 if the coordinator is unknown.
-func (w *coordinatedWorld) coordinatorOf(kind int8, key string) int {
+func (w *world) coordinatorOf(kind int8, key string) int {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorType, req.CoordinatorKeys, req.CoordinatorKey = kind, []string{key}, key // Kafka before 3.0 takes one
 	bounded, cancel := context.WithTimeout(w.t.Context(), time.Second)
@@ -41,7 +41,7 @@ func (w *coordinatedWorld) coordinatorOf(kind int8, key string) int {
 }
 
 // coordinator returns the coordinator's broker, or any broker if the coordinator is unknown.
-func (w *coordinatedWorld) coordinator(kind int8, key string) *harness.Member {
+func (w *world) coordinator(kind int8, key string) *harness.Member {
 	if id := w.coordinatorOf(kind, key); id > 0 {
 		return w.cluster.Member(id)
 	}

@@ -19,6 +19,14 @@ func (s *site) command(line string) string {
 	return harness.Run(s.t, mirrorPatience, exec.Command(harness.Binary(s.t), append(strings.Fields(line), "-b", s.cluster.Addrs()[0])...))
 }
 
+func (m *mirror) compareACLs() error {
+	got, want := m.target.command("acl list"), m.source.command("acl list")
+	if got != want {
+		return fmt.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	return nil
+}
+
 // TestMirrorACLsAndQueues moves a queue and the ACLs from Kafka 4.3.1 to three brokers.
 func TestMirrorACLsAndQueues(t *testing.T) {
 	t.Parallel()
@@ -77,12 +85,7 @@ func TestMirrorACLsAndQueues(t *testing.T) {
 	}
 	source.command("acl remove --yes --allow-principal User:mirror --cluster --operation Describe")
 	source.command("acl remove --yes --deny-principal User:* --topic jobs --operation Write")
-	settle(t, "the ACLs are equal", func() error {
-		if got, want := target.command("acl list"), source.command("acl list"); got != want {
-			return fmt.Errorf("got\n%s\nwant\n%s", got, want)
-		}
-		return nil
-	})
+	settle(t, "the ACLs are equal", m.compareACLs)
 	settings := target.command("config describe group workers")
 	for _, want := range []string{"share.delivery.count.limit\t7", "share.auto.offset.reset\tearliest"} {
 		if !strings.Contains(settings, want) {

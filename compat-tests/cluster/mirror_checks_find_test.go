@@ -3,7 +3,9 @@ package cluster
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -31,6 +33,25 @@ func viewOf(t *testing.T, words string, changes ...func(*logView)) logView {
 	}
 	for _, change := range changes {
 		change(&v)
+	}
+	return v
+}
+
+// transactionsOf makes a replica with a batch for each word. A word has a producer id, and d for data, c for a commit or a for an abort.
+func transactionsOf(t *testing.T, words string, index ...abortedTxn) logView {
+	v := logView{aborted: index}
+	for offset, word := range strings.Fields(words) {
+		producer := int64(word[0] - '0')
+		batch := record.EndTxnMarker(producer, 0, 0, word[1] == 'c', 0)
+		if word[1] == 'd' {
+			builder := record.NewBuilder().SetProducer(producer, 0, 0).SetTransactional(true)
+			builder.Append(0, nil, nil)
+			var err error
+			batch, err = builder.Build()
+			require(t, word, err)
+		}
+		batch.SetBaseOffset(int64(offset))
+		v.batches = append(v.batches, batch)
 	}
 	return v
 }
@@ -102,6 +123,45 @@ func TestMirrorChecksFind(t *testing.T) {
 
 	expect(checkDiscarded(source, log("ax0 cx9"), 1), "")
 	expect(checkDiscarded(source, log("ax0 bx0", func(v *logView) { v.end = 1 }), 1), "offset 1 is still there")
+
+	expect(checkRestored(source, source), "")
+	expect(checkRestored(source, first), "ends at 1")
+	expect(checkRestored(first, source), "ends at 3")
+	expect(checkRestored(table, log("ax0 - ay1")), "last record of b")
+
+	atSource, ends := []kadm.Offset{{At: 1}, {At: 9}}, endsOf([]logView{source})
+	expect(checkGroupRestored([]kadm.Offset{{At: 1}}, atSource, ends), "")
+	expect(checkGroupRestored([]kadm.Offset{{At: 3}}, atSource, ends), "")
+	expect(checkGroupRestored([]kadm.Offset{{At: 2}}, atSource, ends), "one of [1 3]")
+	expect(checkGroupRestored([]kadm.Offset{{At: 1}, {Partition: 1}}, atSource, ends), "one of []")
+	expect(checkGroupRestored(nil, atSource, ends), "has 0 offsets")
+
+	aborted := abortedTxn{producer: 1, first: 0, last: 2}
+	expect(checkTxnIndex(transactionsOf(t, "1d 2d 1a 2c", aborted)), "")
+	expect(checkTxnIndex(transactionsOf(t, "2d 2c 1a", aborted)), "") // the records were in an earlier segment
+	expect(checkTxnIndex(transactionsOf(t, "2d 2c 1a")), "")          // or the cleaner has removed them
+	expect(checkTxnIndex(transactionsOf(t, "1d 2d", aborted)), "no such marker")
+	expect(checkTxnIndex(transactionsOf(t, "1d 2d 1c", aborted)), "no such marker")
+	expect(checkTxnIndex(transactionsOf(t, "1d 1c 2a", aborted)), "no such marker")
+	expect(checkTxnIndex(transactionsOf(t, "1d 2d 1a", aborted, aborted)), "no such marker")
+	expect(checkTxnIndex(transactionsOf(t, "1d 2d 1c 2a", aborted, abortedTxn{2, 1, 3})), "no such marker")
+	expect(checkTxnIndex(transactionsOf(t, "1d 2d 1a 2a", aborted)), "from offset 1 to 3")
+	expect(checkTxnIndex(transactionsOf(t, "1d 1d 1a", abortedTxn{1, 1, 2})), "from offset 0 to 2")
+
+	// looks checks a row in each second until the limit is over. The source ends at offset 100.
+	looks := func(row func(second int64) mirrorRow) (err error) {
+		still := standstills{}
+		for second := range int64(standstillLimit/time.Second) + 2 {
+			err = still.check(time.Unix(second, 0), row(second), 100)
+		}
+		return err
+	}
+	expect(looks(func(int64) mirrorRow { return mirrorRow{State: "following", EndOffset: 99} }), "without a reason")
+	expect(looks(func(int64) mirrorRow { return mirrorRow{State: "starting"} }), "without a reason")
+	expect(looks(func(int64) mirrorRow { return mirrorRow{State: "following", EndOffset: 100} }), "")
+	expect(looks(func(int64) mirrorRow { return mirrorRow{State: "following", Reason: "a quota"} }), "")
+	expect(looks(func(int64) mirrorRow { return mirrorRow{State: "diverged"} }), "")
+	expect(looks(func(second int64) mirrorRow { return mirrorRow{State: "following", EndOffset: second / 10} }), "")
 
 	expect(checkAcknowledged(log("- bx0 ay1", compacted), source.committed), "")
 	expect(checkAcknowledged(log("- bx0 ay1"), source.committed), "offset 0 is missing")

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -25,6 +26,10 @@ import (
 //  8. After a switch no copied transaction is open, and no new write is lost: checkNoneOpen, checkAcknowledged.
 //  9. Logs that differ are reported, and stay as they are: checkStopped, checkNamed.
 //  10. After the way back, 1 and 2 hold in the other direction; see also checkDiscarded.
+//  11. Each replica's index of aborted transactions agrees with its markers: checkTxnIndex.
+//  12. A partition that is behind moves, or reports a reason: standstills.check.
+//  13. A group gets the source's offsets, also lower ones: awaitGroups.
+//  14. A drill leaves nothing behind: checkDiscarded, checkRestored, checkGroupRestored, and all of the above.
 
 // checkBytes: below its high watermark, the copy has the source's batches. If the topic is compacted, it has each key's last record.
 func checkBytes(source, copied logView) error {
@@ -190,6 +195,76 @@ func checkDiscarded(before, replica logView, fork int64) error {
 		if slices.ContainsFunc(discarded, func(d record.Batch) bool { return bytes.Equal(d, b) }) {
 			return fmt.Errorf("the batch at offset %d is still there, after the fork at %d", b.BaseOffset(), fork)
 		}
+	}
+	return nil
+}
+
+// checkRestored: after a drill, the copy ends where it did, and has its batches. If it is compacted, it has each key's last record.
+func checkRestored(before, now logView) error {
+	if now.end != before.end {
+		return fmt.Errorf("the copy ends at %d, and before the drill at %d", now.end, before.end)
+	}
+	return checkBytes(before, now)
+}
+
+// checkGroupRestored: after a drill, a group has offsets only where the source has some. Each is one that the source has had since
+// the drill began, or the end of the copy if that is lower.
+func checkGroupRestored(offsets, atSource []kadm.Offset, ends forks) error {
+	allowed := map[string][]int64{}
+	for _, o := range atSource {
+		name := partitionName(o.Topic, o.Partition)
+		allowed[name] = append(allowed[name], min(o.At, ends[name]))
+	}
+	for _, o := range offsets {
+		name := partitionName(o.Topic, o.Partition)
+		if !slices.Contains(allowed[name], o.At) {
+			return fmt.Errorf("the group has the offset %d in %s, want one of %v", o.At, name, allowed[name])
+		}
+	}
+	if len(offsets) != len(allowed) {
+		return fmt.Errorf("the group has %d offsets, want %d", len(offsets), len(allowed))
+	}
+	return nil
+}
+
+// checkTxnIndex: each entry of a replica's index has its abort marker, and each aborted transaction with records has its entry.
+// A consumer may not notice an entry that a truncation has left, until its producer commits at those offsets.
+func checkTxnIndex(replica logView) error {
+	entries := replica.aborted
+	begun := map[int64]int64{} // the first offsets of the open transactions, by producer
+	for _, b := range replica.batches {
+		if b.Magic() < 2 || !b.IsTransactional() {
+			continue
+		}
+		producer, offset := b.ProducerID(), b.BaseOffset()
+		first, open := begun[producer]
+		if !b.IsControl() {
+			if !open && b.Count() > 0 && offset >= replica.start {
+				begun[producer] = offset
+			}
+			continue
+		}
+		delete(begun, producer)
+		marker, found, err := record.ParseMarker(b)
+		if err != nil {
+			return err
+		}
+		if !found || marker.Type != record.ControlAbort {
+			continue
+		}
+		if len(entries) > 0 && entries[0].last < offset {
+			break
+		}
+		indexed := len(entries) > 0 && entries[0].last == offset && entries[0].producer == producer
+		if open && (!indexed || entries[0].first > first) {
+			return fmt.Errorf("the index lacks the transaction that producer %d has aborted from offset %d to %d", producer, first, offset)
+		}
+		if indexed {
+			entries = entries[1:]
+		}
+	}
+	if len(entries) > 0 {
+		return fmt.Errorf("the index has the aborted transaction %+v, but the log has no such marker", entries[0])
 	}
 	return nil
 }

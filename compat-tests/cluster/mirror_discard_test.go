@@ -57,14 +57,26 @@ func (m *mirror) followDiscarding(f forks, disturb disturbance, topics ...string
 	flags = append(flags, "--discard")
 	disturb(usualDiscard, "follow", flags...)
 	m.run("follow", flags...)
-	for _, v := range forked {
+	s.checkTruncated(forked, f)
+	require(t, "after --discard", errors.Join(s.compareOffsets(fast, atFork...), s.compareOffsets(slow, earlier...)))
+}
+
+// checkTruncated checks the files of all replicas right after a truncation. A restart would rebuild their indexes.
+func (s *site) checkTruncated(before []logView, f forks) {
+	s.t.Helper()
+	for _, v := range before {
 		for _, broker := range s.cluster.Members {
-			var replica logView
-			settle(t, "the files can be read", func() (err error) { replica, err = v.onDisk(broker, false); return err })
-			require(t, fmt.Sprintf("%v on broker %d", v, broker.ID), checkDiscarded(v, replica, f.of(v)))
+			name := fmt.Sprintf("%v on broker %d", v, broker.ID)
+			settle(s.t, name+" has the right index", func() error { // the copy and the cleaner go on
+				replica, err := v.onDisk(broker, false)
+				if err != nil {
+					return err
+				}
+				require(s.t, name, checkDiscarded(v, replica, f.of(v)))
+				return checkTxnIndex(replica)
+			})
 		}
 	}
-	require(t, "after --discard", errors.Join(s.compareOffsets(fast, atFork...), s.compareOffsets(slow, earlier...)))
 }
 
 // copyAgain deletes a topic that cannot be truncated. First --discard must refuse it, and change nothing.

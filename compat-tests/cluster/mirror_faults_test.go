@@ -17,11 +17,12 @@ const mirrorRoundFaults = 30
 // TestMirrorFaults copies idempotent, transactional and compacted topics between two clusters of three brokers,
 // during faults of both and of the link. It checks the invariants of mirror_checks_test.go after the faults.
 // Each round ends with a switch and the way back, so the next one copies the same topics in the other direction.
-// In each round, the commands are interrupted, the source loses records, and the target has an unclean election.
+// In each round, the commands are interrupted, the source loses records, and the target has an unclean election and a drill.
+// The source resets a group with each fault.
 // For every five rounds, a short one follows that has only a switch with a fence.
 //
-// CLUSTER_FAULTS is the number of random faults (default 3). CLUSTER_ROUNDS is the number of rounds (by default
-// one for 30 faults). CLUSTER_SEED repeats the random choices.
+// CLUSTER_FAULTS is the number of random faults (default 3). A tenth of them happen in the drills. CLUSTER_ROUNDS is
+// the number of rounds (by default one for 30 faults). CLUSTER_SEED repeats the random choices.
 func TestMirrorFaults(t *testing.T) {
 	t.Parallel()
 	faults := harness.FromEnvironment(t, "CLUSTER_FAULTS", 3)
@@ -31,6 +32,8 @@ func TestMirrorFaults(t *testing.T) {
 	random := rand.New(rand.NewPCG(uint64(seed), 0))
 	o := harness.ClusterOptions{Brokers: 3, Session: harness.SessionTimeout, Properties: []string{
 		"replica.lag.time.max.ms=3000", "replica.fetch.backoff.ms=200", "log.segment.bytes=100000",
+		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS",
+		"quota.window.num=2", // so that a quota takes effect within a fault
 	}}
 	source, target := startSite(t, o), startSite(t, o)
 	source.random, target.random = random, random
@@ -43,10 +46,14 @@ func TestMirrorFaults(t *testing.T) {
 		r.awaitCopying(loadedTopics...)
 		r.audit()
 		r.advance()
+		done, last := faults*n/rounds, faults*(n+1)/rounds
+		inDrill := (last - done) / 10
+		r.drill(inDrill)
+		done += inDrill
 		r.electUncleanly()
 		mended := n%3 == 0 // otherwise the topic is diverged at the switch
 		r.diverge(mended || random.IntN(3) == 0)
-		for done, last := faults*n/rounds, faults*(n+1)/rounds; done < last; {
+		for done < last {
 			r.log("%d of %d faults are done", done, faults)
 			done += r.suffer(last - done)
 		}
@@ -64,21 +71,40 @@ func TestMirrorFaults(t *testing.T) {
 	r.audit()
 }
 
-// suffer causes up to three faults at once: of the link, of the source and of the target. It returns their number.
+// suffer causes faults while the topics follow, and returns their number.
 // The link's fault lasts until after the audit, so that this also sees a copy that is behind.
 func (r *mirrorRound) suffer(most int) int {
+	faults := r.causeFaults(most)
+	r.audit()
+	r.advance()
+	r.healLink()
+	r.awaitCopying(loadedTopics...)
+	r.awaitGroups(resetGroup)
+	return faults
+}
+
+// causeFaults causes up to three faults at once: of the link, of the target and of the source. It returns their number, and
+// leaves the link's fault in place. The source resets a group just before the target's fault, or during it.
+func (r *mirrorRound) causeFaults(most int) int {
+	const link, target, source = 0, 1, 2
 	places := r.random.Perm(3)[:min(most, 1+r.random.IntN(5), 3)]
+	resetFirst := r.random.IntN(2) == 0
 	var heals []func()
 	r.load.rate.atFullSpeed(func() {
-		for _, place := range places {
-			switch place {
-			case 0:
-				r.breakLink()
-			case 1:
-				heals = append(heals, r.breakSite("source", r.source))
-			case 2:
-				heals = append(heals, r.breakSite("target", r.target))
-			}
+		if slices.Contains(places, link) {
+			r.breakLink()
+		}
+		if resetFirst {
+			r.reset()
+		}
+		if slices.Contains(places, target) {
+			heals = append(heals, r.breakSite("target", r.target))
+		}
+		if !resetFirst {
+			r.reset()
+		}
+		if slices.Contains(places, source) {
+			heals = append(heals, r.breakSite("source", r.source))
 		}
 	})
 	r.sleepUpTo(harness.SessionTimeout + time.Second)
@@ -87,10 +113,6 @@ func (r *mirrorRound) suffer(most int) int {
 	}
 	r.source.awaitRecovery()
 	r.target.awaitRecovery()
-	r.audit()
-	r.advance()
-	r.source.onLinks(func(l *harness.Link) { l.Heal(); l.Delay(0) })
-	r.awaitCopying(loadedTopics...)
 	return len(places)
 }
 
@@ -100,7 +122,7 @@ func (r *mirrorRound) sleepUpTo(limit time.Duration) {
 
 func (r *mirrorRound) breakLink() {
 	one := r.source.any()
-	switch r.random.IntN(4) {
+	switch r.random.IntN(5) {
 	case 0:
 		r.log("the link is cut")
 		r.source.onLinks((*harness.Link).Cut)
@@ -113,12 +135,23 @@ func (r *mirrorRound) breakLink() {
 	case 3:
 		r.log("the link is slow")
 		r.source.onLinks(func(l *harness.Link) { l.Delay(200 * time.Millisecond) })
+	case 4:
+		quota := 1000 << r.random.IntN(5) // the load has about 30,000 bytes per second and broker
+		r.log("the source has a quota of %d bytes per second", quota)
+		r.source.setQuota(mirrorClientID, float64(quota))
 	}
+}
+
+func (r *mirrorRound) healLink() {
+	r.source.onLinks(func(l *harness.Link) { l.Heal(); l.Delay(0) })
+	r.source.setQuota(mirrorClientID, 0)
 }
 
 func (r *mirrorRound) breakSite(name string, s *site) (heal func()) {
 	outage := fault{name: "all brokers are killed", cause: func(*world) int { s.killAll(); return 0 }, heal: func(*world, int) { s.startAll() }}
-	all := slices.Concat(onBroker("the controller", (*world).controller), onBroker("a leader", (*world).leader), []fault{outage, outage})
+	coordinator := func(w *world) *harness.Member { return w.coordinator(groupKey, resetGroup) }
+	all := slices.Concat(onBroker("the controller", (*world).controller), onBroker("a leader", (*world).leader),
+		onBroker("a group's coordinator", coordinator), []fault{outage, outage, outage})
 	all = slices.DeleteFunc(all, func(f fault) bool { return strings.HasSuffix(f.name, "cut from clients") }) // mirrors have their own link
 	f := all[r.random.IntN(len(all))]
 	r.log("%s: %s", name, f.name)
@@ -157,6 +190,7 @@ func (r *mirrorRound) extendFragile() {
 }
 
 // electUncleanly gives the target a leader that lacks copied records. It must copy them again.
+// The source resets a group while the whole target is down.
 func (r *mirrorRound) electUncleanly() {
 	s := r.target
 	behind := s.any()
@@ -165,12 +199,14 @@ func (r *mirrorRound) electUncleanly() {
 	behind.Terminate(mirrorPatience)
 	r.extendFragile()
 	s.killAll()
+	r.reset()
 	behind.Start()
 	s.awaitLeader(fragileTopic, behind)
 	s.startAll()
 	s.set(fragileTopic, "unclean.leader.election.enable", "false")
 	s.awaitRecovery()
 	r.awaitEqual(fragileTopic)
+	r.awaitGroups(resetGroup)
 }
 
 // diverge lets the source lose a copied batch, and write others in its place: after an unclean election, or

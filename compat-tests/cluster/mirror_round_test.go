@@ -28,8 +28,11 @@ var (
 	roundMirror   = []string{"--topics", ".*", "--groups", "copied-.*"}
 )
 
-// readerGroup reads the plain topic at the source.
-const readerGroup = "copied-reader"
+// These groups have offsets in the plain topic at the source.
+const (
+	readerGroup = "copied-reader" // it only moves on
+	resetGroup  = "copied-reset"  // it jumps in both directions
+)
 
 // mirrorRound is the state of TestMirrorFaults. A round lasts while one cluster follows the other.
 type mirrorRound struct {
@@ -40,13 +43,15 @@ type mirrorRound struct {
 
 	load     *mirrorLoad // at the source
 	intruder *mirrorLoad // at the target
+	endWatch func()      // see watchStandstills
 
-	audited       map[string][]logView   // the copies at the last audit
-	diverged      *logView               // the fragile topic's copy while it is diverged
-	forks         forks                  // of the partitions whose logs differ
-	untruncatable map[string]bool        // the topics that --discard must refuse
-	trimmed       map[string]int64       // the highest start offsets at a source, by partition
-	committed     [faultPartitions]int64 // the highest offsets of the reader at the source
+	audited       map[string][]logView     // the copies at the last audit
+	diverged      *logView                 // the fragile topic's copy while it is diverged
+	forks         forks                    // of the partitions whose logs differ
+	untruncatable map[string]bool          // the topics that --discard must refuse
+	trimmed       map[string]int64         // the highest start offsets at a source, by partition
+	committed     [faultPartitions]int64   // the highest offsets of the reader at the source
+	commits       map[string][]kadm.Offset // all offsets that the source has had since the last drill began, by group
 }
 
 // beyondEnd is an offset that no partition reaches.
@@ -54,7 +59,7 @@ const beyondEnd = 1 << 40
 
 // startMirrorRound creates the topics and the first mirror.
 func startMirrorRound(m *mirror, random *rand.Rand) *mirrorRound {
-	r := &mirrorRound{mirror: m, random: random, trimmed: map[string]int64{}}
+	r := &mirrorRound{mirror: m, random: random, trimmed: map[string]int64{}, commits: map[string][]kadm.Offset{}}
 	s := r.source
 	s.topic, r.target.topic = plainTopic, plainTopic
 	s.createTopic(plainTopic, faultPartitions)
@@ -89,9 +94,14 @@ func (r *mirrorRound) startClients() {
 	r.load = startMirrorLoad(r.source, plainTopic, tableTopic)
 	r.load.addTransactions("first", kversion.Stable(), transactionalTopic, tableTopic)
 	r.load.addTransactions("second", kversion.V3_9_0(), transactionalTopic)
+	r.startIntruder()
+	r.endWatch = r.watchStandstills()
+	r.load.awaitProgress()
+}
+
+func (r *mirrorRound) startIntruder() {
 	r.intruder = startMirrorLoad(r.target)
 	r.intruder.addIntruder(loadedTopics...)
-	r.load.awaitProgress()
 }
 
 func (r *mirrorRound) log(format string, args ...any) {
@@ -99,20 +109,23 @@ func (r *mirrorRound) log(format string, args ...any) {
 	r.t.Log(time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }
 
-// launchAndSleep lets a command run for a random time. With --fence and --discard that begins when a topic has its new state,
-// because the steps before change nothing, and their time depends on the machine.
+// launchAndSleep lets a command run for a random time. With --fence, --discard or a drill, that begins when a topic has its
+// new state, because the steps before change nothing, and their time depends on the machine.
 func (r *mirrorRound) launchAndSleep(limit time.Duration, verb string, flags ...string) *harness.Process {
 	p := r.launch(verb, flags...)
-	awaitState := func(s *site, state string) {
-		eventually(r.t, mirrorPatience, "a topic is "+state, func() bool {
-			return p.Ended() || slices.ContainsFunc(roundTopics, func(topic string) bool { return s.settings(topic)["gracchus.mirror.state"] == state })
-		})
+	awaitState := func(s *site, states ...string) {
+		hasState := func(topic string) bool { return slices.Contains(states, s.settings(topic)["gracchus.mirror.state"]) }
+		eventually(r.t, mirrorPatience, "a topic is "+states[0], func() bool { return p.Ended() || slices.ContainsFunc(roundTopics, hasState) })
 	}
 	switch {
 	case slices.Contains(flags, "--fence"):
 		awaitState(r.source, "fenced")
 	case slices.Contains(flags, "--discard"):
 		awaitState(r.target, "discarding")
+	case verb == "drill begin":
+		awaitState(r.target, "drill-starting", "drill")
+	case verb == "drill end":
+		awaitState(r.target, "drill-ending", "following")
 	}
 	r.sleepUpTo(limit)
 	return p
@@ -158,7 +171,7 @@ func (r *mirrorRound) advance() {
 		r.committed[p] = listOffset(r.t, r.source.client, plainTopic, p, latestOffset).offset
 		offsets = append(offsets, kadm.Offset{Topic: plainTopic, Partition: p, At: r.committed[p], LeaderEpoch: -1})
 	}
-	r.source.commit(readerGroup, offsets...)
+	r.commit(readerGroup, offsets...)
 	p := r.random.Int32N(faultPartitions / 2)
 	name := partitionName(plainTopic, p)
 	r.trimmed[name] = max(r.trimmed[name], r.committed[p]-r.random.Int64N(min(50, r.committed[p]/2+1)))

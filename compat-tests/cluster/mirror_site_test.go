@@ -288,6 +288,22 @@ func (s *site) awaitOffsets(group string, want ...kadm.Offset) {
 	settle(s.t, "the offsets have followed", func() error { return s.compareOffsets(group, want...) })
 }
 
+// setQuota sets the consumer_byte_rate of a client id. 0 removes it.
+func (s *site) setQuota(clientID string, bytesPerSecond float64) {
+	s.t.Helper()
+	entry := kadm.AlterClientQuotaEntry{
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &clientID}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: bytesPerSecond, Remove: bytesPerSecond == 0}},
+	}
+	settle(s.t, "the quota of "+clientID+" has changed", func() error {
+		altered, err := s.admin.AlterClientQuotas(s.ctx(), []kadm.AlterClientQuotaEntry{entry})
+		if err != nil {
+			return err
+		}
+		return altered[0].Err
+	})
+}
+
 // onLinks applies a function to all links through which mirrors reach this cluster.
 func (s *site) onLinks(do func(*harness.Link)) {
 	for _, m := range s.cluster.Members {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -91,6 +92,40 @@ func TestMirrorLostTail(t *testing.T) {
 			m.checkWritable("cut", before.committed...)
 		})
 	}
+}
+
+// TestMirrorRecreatedTopic creates topics again while the link stalls. Kafka 2.8 serves fetches only by name, and a new topic has
+// the old leader epoch. So the open connection would get the records of the new topic without an error.
+func TestMirrorRecreatedTopic(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, harness.ClusterOptions{Brokers: 1, Kafka: []int{1}, Release: olderKafka, Properties: []string{"auto.create.topics.enable=false"}})
+	m := newMirror(s, startSite(t, harness.ClusterOptions{Brokers: 1}))
+	fill := func(topic string, batches int) {
+		s.createTopic(topic, 1)
+		for range batches {
+			s.write(newRecords(topic, 1, firstBatch))
+		}
+	}
+	fill("kept", 2)
+	m.run("create", "--topics", ".*")
+	for topic, batches := range map[string]int{"shorter": 1, "equal": 2, "longer": 3} {
+		fill(topic, 2)
+		m.awaitEqual(topic)
+		before := m.target.read(topic)[0]
+
+		s.onLinks((*harness.Link).Cut)
+		stall := time.After(3 * time.Second) // the pending fetch ends, but the connection stays
+		time.Sleep(time.Second)
+		deleteTopic(t, s.client, topic)
+		fill(topic, batches)
+		<-stall
+		s.onLinks((*harness.Link).Heal)
+		s.write(slices.Concat(newRecords(topic, 1, firstBatch), newRecords("kept", 1, firstBatch)))
+		m.awaitEqual("kept")
+		require(t, topic+" has changed", checkCaughtUp(before, m.target.read(topic)[0]))
+		m.awaitStopped(before, "source-replaced")
+	}
+	m.refused("source-replaced", "promote", "--still", "1s", "--wait", "2s")
 }
 
 // sourceWorld has the steps of TestMirrorSources.

@@ -52,9 +52,10 @@ func (r *mirrorRound) promoteBehind(fenced bool) {
 	if fenced {
 		r.commitBehindFence(flags)
 	}
+	r.reset()
 	r.switchOver(usualPromote, "promote", flags...)
 	source.onLinks(func(l *harness.Link) { l.Delay(0) })
-	require(r.t, "after the switch", r.target.compareOffsets(readerGroup, source.offsets(readerGroup)...))
+	require(r.t, "after the switch", r.compareGroups(readerGroup, resetGroup))
 	r.intruder.awaitProgress()
 	acknowledged := r.load.end()
 	copies := r.target.readAll(loadedTopics...)
@@ -119,8 +120,11 @@ func (r *mirrorRound) failOver(how string, loseSource func()) {
 	endOpen := r.source.begin(newRecords(transactionalTopic, faultPartitions, 1))
 	r.awaitCopying(loadedTopics...)
 	r.audit()
+	r.awaitGroups(resetGroup)
+	offsets := r.source.offsets(resetGroup)
 	loseSource()
 	r.switchOver(300*time.Millisecond, "failover")
+	require(r.t, "after the switch", r.target.compareOffsets(resetGroup, offsets...))
 	for _, v := range r.target.readAll(loadedTopics...) {
 		require(r.t, v, checkNoneOpen(v))
 	}
@@ -154,6 +158,7 @@ func (r *mirrorRound) goBackDiscarding() {
 // In half of the cases, the first mirror stays.
 func (r *mirrorRound) goBack(follow func()) {
 	old := r.mirror
+	r.endWatch()
 	if r.random.IntN(2) == 0 {
 		r.deleteMirror()
 	}
@@ -171,6 +176,9 @@ func (r *mirrorRound) goBack(follow func()) {
 	acknowledged := r.intruder.end()
 	r.repeatTrims()
 	r.awaitEqual(roundTopics...) // before new records replace the keys of the compacted topic
+	r.askForRound()              // the first one cannot tell a reset at the source from a commit here
+	r.reset()
+	r.awaitGroups(resetGroup)
 	for _, topic := range []string{transactionalTopic, plainTopic, tableTopic, fragileTopic} {
 		old.checkWritable(topic, acknowledged...)
 	}

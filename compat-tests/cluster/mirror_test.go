@@ -16,7 +16,10 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-const mirrorName = "other"
+const (
+	mirrorName     = "other"
+	mirrorClientID = "mirror" // quotas of the source name it
+)
 
 // mirror runs the commands of a mirror, and compares its two clusters.
 type mirror struct {
@@ -27,7 +30,7 @@ type mirror struct {
 
 // newMirror tells the target's brokers how to reach the source.
 func newMirror(source, target *site) *mirror {
-	lines := append([]string{"bootstrap.servers=" + strings.Join(source.linkAddrs(), ",")}, source.login...)
+	lines := append([]string{"bootstrap.servers=" + strings.Join(source.linkAddrs(), ","), "client.id=" + mirrorClientID}, source.login...)
 	file := filepath.Join(target.sources, mirrorName+".properties")
 	require(target.t, file, os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 	return &mirror{t: target.t, source: source, target: target}
@@ -38,13 +41,18 @@ func (m *mirror) reversed() *mirror { return newMirror(m.target, m.source) }
 
 func selecting(topics ...string) []string { return []string{"--topics", strings.Join(topics, "|")} }
 
-// launch starts "gracchus mirror VERB NAME FLAGS".
-func (m *mirror) launch(verb string, flags ...string) *harness.Process {
-	args := append([]string{"mirror", verb, mirrorName, "--bootstrap-server", strings.Join(m.target.cluster.Addrs(), ",")}, flags...)
+// arguments returns those of "gracchus mirror VERB NAME FLAGS". A verb can have several words.
+func (m *mirror) arguments(verb string, flags ...string) []string {
+	args := strings.Fields(fmt.Sprintf("mirror %s %s --bootstrap-server %s", verb, mirrorName, strings.Join(m.target.cluster.Addrs(), ",")))
 	if verb != "describe" {
 		args = append(args, "--yes")
 	}
-	p := harness.StartProcess(m.t, "mirror "+verb, exec.Command(harness.Binary(m.t), args...))
+	return append(args, flags...)
+}
+
+// launch starts a command.
+func (m *mirror) launch(verb string, flags ...string) *harness.Process {
+	p := harness.StartProcess(m.t, "mirror "+verb, exec.Command(harness.Binary(m.t), m.arguments(verb, flags...)...))
 	m.commands = append(m.commands, p)
 	return p
 }
@@ -75,21 +83,35 @@ func exitedWith(err error, code int) bool {
 
 // describe returns the output of "mirror describe --json", or its error message.
 func (m *mirror) describe() string {
-	said, _ := runCommand(m.t, m.target.cluster.Member(1), "mirror", "describe", mirrorName, "--json")
-	return said
+	said, _ := exec.CommandContext(within(m.t, mirrorPatience), harness.Binary(m.t), m.arguments("describe", "--json")...).CombinedOutput()
+	return string(said)
+}
+
+// mirrorRow is a partition or a topic's problem in the output of "mirror describe --json".
+type mirrorRow struct {
+	Topic, State, Reason string
+	Partition            int32
+	EndOffset            int64
+}
+
+// parseRows returns the partitions, and then the problems.
+func parseRows(output string) ([]mirrorRow, error) {
+	var described []struct{ Partitions, TopicProblems []mirrorRow }
+	if err := json.Unmarshal([]byte(output), &described); err != nil {
+		return nil, fmt.Errorf("mirror describe says: %s", output)
+	}
+	return slices.Concat(described[0].Partitions, described[0].TopicProblems), nil
 }
 
 // state returns the state of a topic's first partition, or the reason why the mirror leaves the topic out.
 func (m *mirror) state(topic string) string {
-	var described []struct {
-		Partitions, TopicProblems []struct{ Topic, State string }
+	rows, err := parseRows(m.describe())
+	if err != nil {
+		return err.Error()
 	}
-	if said := m.describe(); json.Unmarshal([]byte(said), &described) != nil {
-		return said
-	}
-	for _, p := range slices.Concat(described[0].Partitions, described[0].TopicProblems) {
-		if p.Topic == topic {
-			return p.State
+	for _, row := range rows {
+		if row.Topic == topic {
+			return row.State
 		}
 	}
 	return ""
@@ -116,7 +138,7 @@ func (m *mirror) awaitCopying(topics ...string) {
 	m.t.Helper()
 	defer m.describeAfterFailure()
 	for _, topic := range topics {
-		for p := range int32(faultPartitions) {
+		for p := range int32(len(m.source.awaitTopic(topic).Partitions)) {
 			want := listOffset(m.t, m.source.client, topic, p, latestOffset).offset
 			settle(m.t, partitionName(topic, p)+" follows", func() error {
 				if got := listOffset(m.t, m.target.client, topic, p, latestOffset).offset; got < want {
@@ -175,7 +197,7 @@ func (m *mirror) checkReplicas(original *site, copies []logView) {
 		}
 		want := original.read(topic)
 		for name, replica := range replicas {
-			if err := checkBytes(want[replica.partition], replica); err != nil {
+			if err := errors.Join(checkBytes(want[replica.partition], replica), checkTxnIndex(replica)); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 		}

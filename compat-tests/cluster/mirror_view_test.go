@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,7 +28,11 @@ type logView struct {
 	epoch              int32 // of the leader
 	batches            []record.Batch
 	committed          []*kgo.Record // the records under read_committed
+	aborted            []abortedTxn  // the entries of a replica's .txnindex files
 }
+
+// abortedTxn is an entry of the index of aborted transactions. last is the offset of the marker.
+type abortedTxn struct{ producer, first, last int64 }
 
 func (v logView) String() string { return partitionName(v.topic, v.partition) }
 
@@ -152,14 +158,20 @@ func (v *logView) fetch(ctx context.Context, leader *kgo.Broker, offset int64, i
 	return result, kerr.ErrorForCode(result.ErrorCode)
 }
 
-// onDisk returns the view with the batches of a replica's files. In a tiered topic, it starts with these.
+// onDisk returns the view with the batches and the aborted transactions of a replica's files. In a tiered topic, it starts with these.
 func (v logView) onDisk(m *harness.Member, tiered bool) (logView, error) {
-	v.batches = nil
+	v.batches, v.aborted = nil, nil
 	for i, base := range localSegments(m, v.topic, int(v.partition)) {
 		if i == 0 && tiered {
 			v.start = max(v.start, base)
 		}
-		data, err := os.ReadFile(filepath.Join(replicaDir(m, v.topic, int(v.partition)), fmt.Sprintf("%020d.log", base)))
+		segment := filepath.Join(replicaDir(m, v.topic, int(v.partition)), fmt.Sprintf("%020d", base))
+		aborted, err := readTxnIndex(segment + ".txnindex") // first, because a broker writes the marker before the entry
+		if err != nil {
+			return v, err
+		}
+		v.aborted = append(v.aborted, aborted...)
+		data, err := os.ReadFile(segment + ".log")
 		if err != nil {
 			return v, err
 		}
@@ -170,4 +182,24 @@ func (v logView) onDisk(m *harness.Member, tiered bool) (logView, error) {
 		v.batches = append(v.batches, batches...)
 	}
 	return v, nil
+}
+
+// readTxnIndex reads the index of a segment. A segment without aborted transactions need not have the file.
+func readTxnIndex(file string) (entries []abortedTxn, _ error) {
+	const entrySize = 34 // a version of two bytes, the fields of abortedTxn, and the last stable offset
+	data, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(data)%entrySize != 0 {
+		return nil, fmt.Errorf("%s ends within an entry", file)
+	}
+	for entry := range slices.Chunk(data, entrySize) {
+		field := func(i int) int64 { return int64(binary.BigEndian.Uint64(entry[2+8*i:])) }
+		entries = append(entries, abortedTxn{producer: field(0), first: field(1), last: field(2)})
+	}
+	return entries, nil
 }

@@ -33,6 +33,7 @@ type Link struct {
 	listener  net.Listener // nil while the link refuses connections
 
 	delay    atomic.Int64
+	rate     atomic.Int64 // bytes per second; 0 means no limit
 	received atomic.Int64 // bytes that clients have received
 
 	running sync.WaitGroup
@@ -151,6 +152,9 @@ func (l *Link) cutFrom(broker int, d direction) { l.change(func() { l.without[br
 // Delay makes all data wait for at least this time, in each direction.
 func (l *Link) Delay(d time.Duration) { l.delay.Store(int64(d)) }
 
+// Limit slows each connection down to a number of bytes per second, in each direction. 0 ends that.
+func (l *Link) Limit(bytesPerSecond int64) { l.rate.Store(bytesPerSecond) }
+
 // Heal reverts Cut. Connections continue unless one side has closed them.
 func (l *Link) Heal() { l.change(func() { l.whole = true }) }
 
@@ -260,10 +264,12 @@ func (l *Link) pass(to, from net.Conn, who int, d direction) {
 	defer to.Close()
 	defer from.Close()
 	buffer := make([]byte, 64<<10)
+	var busyUntil time.Time
 	for {
 		n, err := from.Read(buffer)
 		if n > 0 {
 			time.Sleep(time.Duration(l.delay.Load()))
+			busyUntil = l.pace(busyUntil, n)
 			if !l.wait(who, d) {
 				return
 			}
@@ -282,4 +288,19 @@ func (l *Link) pass(to, from net.Conn, who int, d direction) {
 			return
 		}
 	}
+}
+
+// pace waits until the limit lets bytes pass, after earlier ones that took until busyUntil. It returns the new value.
+func (l *Link) pace(busyUntil time.Time, bytes int) time.Time {
+	rate := l.rate.Load()
+	if rate == 0 {
+		return busyUntil
+	}
+	earliest := time.Now().Add(-20 * time.Millisecond) // a connection makes up for a late wake-up, but not for an idle time
+	if busyUntil.Before(earliest) {
+		busyUntil = earliest
+	}
+	busyUntil = busyUntil.Add(time.Duration(bytes) * time.Second / time.Duration(rate))
+	time.Sleep(time.Until(busyUntil))
+	return busyUntil
 }
