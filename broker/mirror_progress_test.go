@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
 func TestMirrorEstimatesTheTimeLeft(t *testing.T) {
@@ -42,13 +41,7 @@ func TestMetricsSayWhyAMirrorHasStopped(t *testing.T) {
 		target.follow(source)
 		source.deleteTopic()
 		rounds()
-		scrape := func() string {
-			var out strings.Builder
-			w := metrics.NewWriter(&out)
-			target.broker.parts.mirrors.WriteMetrics(w)
-			target.must(w.Flush())
-			return out.String()
-		}
+		scrape := target.mirrorMetrics
 		if got := scrape(); !strings.Contains(got, `gracchus_mirror_state{mirror="old",topic="t",partition="0",state="source-missing"} 1`) {
 			t.Error(got)
 		}

@@ -55,7 +55,11 @@ func (f *groupSync) follow(ctx context.Context, m *mirrorconfig.Mirror, r *mirro
 		return err
 	}
 	groups = slices.DeleteFunc(groups, func(g *groupCopy) bool { return g.withoutTopics() && !g.mayReadMirror(m) })
-	reports := f.cfg.askLeaders(ctx, f.topics.in(mirrorconfig.Following, read))
+	following, err := f.originals(ctx, f.topics.in(mirrorconfig.Following, read))
+	if err != nil {
+		return err
+	}
+	reports := f.cfg.askLeaders(ctx, following)
 	ends, err := f.drillEnds(ctx, f.topics.in(mirrorconfig.Drill, read))
 
 	var commits errgroup.Group
@@ -126,9 +130,9 @@ func (f *groupSync) readSource(ctx context.Context, listed []source.Group) (grou
 	return groups
 }
 
-// drillEnds returns the ends of the copy in the partitions of these topics. It leaves out those in which the source's offsets
-// may count other records. In a drill no leader compares the logs.
-func (f *groupSync) drillEnds(ctx context.Context, topics []string) (logEnds, error) {
+// originals returns the topics whose originals the source still has. Offsets have no topic ids, and a leader here may not have
+// noticed a new topic yet. A deleted topic never returns, so the offsets that were read before belong to the originals.
+func (f *groupSync) originals(ctx context.Context, topics []string) ([]string, error) {
 	if len(topics) == 0 {
 		return nil, nil
 	}
@@ -136,12 +140,24 @@ func (f *groupSync) drillEnds(ctx context.Context, topics []string) (logEnds, er
 	if err != nil {
 		return nil, err
 	}
-	ends, view := logEnds{}, f.cfg.View.Snapshot()
-	for name, there := range metadata.Topics {
+	view := f.cfg.View.Snapshot()
+	return slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
+		there, listed := metadata.Topics[name]
 		own, exists := view.Topic(name)
-		if exists && there.Err == nil && there.IsOriginalOf(own.ID) {
-			maps.Copy(ends, f.topics.ends(name))
-		}
+		return !listed || !exists || there.Err != nil || !there.IsOriginalOf(own.ID)
+	}), nil
+}
+
+// drillEnds returns the ends of the copy in the partitions of these topics. It leaves out those in which the source's offsets
+// may count other records. In a drill no leader compares the logs.
+func (f *groupSync) drillEnds(ctx context.Context, topics []string) (logEnds, error) {
+	topics, err := f.originals(ctx, topics)
+	if err != nil {
+		return nil, err
+	}
+	ends := logEnds{}
+	for _, name := range topics {
+		maps.Copy(ends, f.topics.ends(name))
 	}
 	for tp := range ends {
 		if f.topics.hasStopped(tp) {

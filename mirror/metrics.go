@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
@@ -11,6 +12,7 @@ import (
 // WriteMetrics writes the metrics of the rounds, and of the partitions that this broker leads, unless they are promoted or fenced.
 func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	m.writeProblems(w)
+	m.writeCopies(w)
 	if !w.WantsPartitions() {
 		return
 	}
@@ -33,16 +35,33 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	each(func(p *mirrorstatus.Partition, labels ...string) { w.Float(float64(p.LagMS)/1000, labels...) })
 	w.Family("gracchus_mirror_stopped", metrics.GaugeKind, "1 if the partition has stopped following, and needs an operator.")
 	each(func(p *mirrorstatus.Partition, labels ...string) {
-		if p.State.NeedsOperator() || p.State == mirrorstatus.Discarding || p.State == mirrorstatus.Discarded { // only a command ends those
-			w.Int(1, labels...)
-		} else {
-			w.Int(0, labels...)
-		}
+		discards := p.State == mirrorstatus.Discarding || p.State == mirrorstatus.Discarded // only a command ends that
+		w.Int(oneIf(p.State.NeedsOperator() || discards), labels...)
 	})
+	w.Family("gracchus_mirror_stalled", metrics.GaugeKind, "1 if the partition is behind, and has stood still for 30 seconds. Waiting for its turn does not count.")
+	each(func(p *mirrorstatus.Partition, labels ...string) { w.Int(oneIf(p.Stalled), labels...) })
 	w.Family("gracchus_mirror_state", metrics.GaugeKind, "Always 1. The label has the partition's state, which says why it has stopped.")
 	each(func(p *mirrorstatus.Partition, labels ...string) {
 		w.Int(1, append(labels, "state", string(p.State))...)
 	})
+}
+
+func oneIf(condition bool) int64 {
+	if condition {
+		return 1
+	}
+	return 0
+}
+
+func (m *Manager) writeCopies(w *metrics.Writer) {
+	defined := m.cfg.Topics.Mirrors()
+	if len(defined) > 0 {
+		w.Family("gracchus_mirror_copies", metrics.GaugeKind, "1 if the mirror is set to copy `new-topics` or `acls`. A switch turns both off.")
+	}
+	for name, d := range defined {
+		w.Int(oneIf(d.Topics != mirrorconfig.Pattern{}), "mirror", name, "what", "new-topics")
+		w.Int(oneIf(d.ACLs), "mirror", name, "what", "acls")
+	}
 }
 
 func (m *Manager) writeProblems(w *metrics.Writer) {

@@ -70,7 +70,11 @@ func (m *Manager) partitions() (all []namedPartition) {
 	defer m.mu.Unlock()
 	for topic, leaders := range m.leaders {
 		for _, l := range leaders {
-			if s, mirror := l.report(); mirror != "" {
+			s, mirror := l.report()
+			if s.Stalled && s.State == mirrorstatus.Following {
+				s.State = mirrorstatus.Stalled
+			}
+			if mirror != "" {
 				all = append(all, namedPartition{s, mirror, topic})
 			}
 		}

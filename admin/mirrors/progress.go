@@ -108,6 +108,18 @@ func secondsLeft(all []mirrorstatus.Partition) (seconds int64, whyUnknown string
 	return int64(math.Ceil(lag / gain)), ""
 }
 
+// awaitingTurns returns the partitions that follow, and have had no turn for long. That is usual in a large first copy.
+func (m *Mirror) awaitingTurns() (all Obstacles) {
+	for _, t := range m.Topics {
+		for i, p := range t.Partitions {
+			if p.State == mirrorstatus.Following && p.Reason != "" {
+				all.add(t.partitionName(i), "%s", p.Reason)
+			}
+		}
+	}
+	return all
+}
+
 // isStuck reports whether the copy has been behind for a minute, and does not catch up.
 func (p Progress) isStuck() bool { return p.whyUnknown == notShrinking && p.LagSeconds >= 60 }
 

@@ -71,6 +71,14 @@ func (l *FetchConn) Close() {
 	l.out, l.in = nil, nil
 }
 
+// KeepResponse calls a function whose round trips leave the byte slices of the last response valid.
+func (l *FetchConn) KeepResponse(roundTrips func()) {
+	kept := l.in
+	l.in = nil
+	roundTrips()
+	l.in = kept
+}
+
 // RoundTrip sends a request and decodes the response into resp. The byte slices of resp are
 // valid until the next call. patience is how long the broker may delay the response on purpose.
 // After an error the connection is unusable.

@@ -44,10 +44,12 @@ func TestBoards(t *testing.T) {
 	if folder := os.Getenv("GRAFANA_BOARDS"); folder != "" {
 		panels = append(panels, grafanaPanels(t, folder)...)
 	}
+	sources := t.TempDir()
 	cluster := harness.StartCluster(t, harness.ClusterOptions{Embedded: true, Metrics: true, Session: 20 * time.Second, Properties: []string{
 		"offsets.topic.num.partitions=3", "offsets.topic.replication.factor=3", "share.coordinator.state.topic.num.partitions=3",
-		"gracchus.remote.url=file://" + t.TempDir(),
+		"gracchus.remote.url=file://" + t.TempDir(), "gracchus.mirror.sources.dir=" + sources,
 	}})
+	useMirror(t, cluster, sources)
 	var targets []string
 	for _, m := range cluster.Members {
 		targets = append(targets, m.Metrics)
@@ -137,6 +139,22 @@ func use(t *testing.T, ctx context.Context, cluster *harness.Cluster) (stop func
 	}
 }
 
+// useMirror lets one topic follow another cluster, and begins a drill of a second one.
+func useMirror(t *testing.T, cluster *harness.Cluster, sources string) {
+	t.Helper()
+	source := harness.StartCluster(t, harness.ClusterOptions{Brokers: 1, Embedded: true}).Addrs()[0]
+	if err := os.WriteFile(filepath.Join(sources, "old.properties"), []byte("bootstrap.servers="+source), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run := func(address, command string) {
+		harness.Run(t, time.Minute, exec.Command(harness.Binary(t), append(strings.Fields(command), "-b", address)...))
+	}
+	run(source, "topic create copied")
+	run(source, "topic create tried")
+	run(cluster.Addrs()[0], "mirror create old --topics copied|tried --yes")
+	run(cluster.Addrs()[0], "mirror drill begin old --topics tried --yes")
+}
+
 // useQueue starts a queue whose worker rejects all records until ctx ends, and a queue without workers
 // that has 7 records left.
 func useQueue(t *testing.T, ctx context.Context, cluster *harness.Cluster) {
@@ -176,14 +194,14 @@ func yamlBlock(t *testing.T, page, contains string) string {
 	return ""
 }
 
-// guideAlerts returns a query for each alert of the guide. Two alerts must fire in this test. The others must find
+// guideAlerts returns a query for each alert of the guide. Three alerts must fire in this test. The others must find
 // their series, and stay silent.
 func guideAlerts(t *testing.T) (alerts []panel) {
 	t.Helper()
 	threshold := regexp.MustCompile(` (>|==) \d+$`)
 	for _, rule := range regexp.MustCompile(`alert: (\w+)\s+expr: (.+)`).FindAllStringSubmatch(yamlBlock(t, guide, "alert:"), -1) {
 		name, query := rule[1], rule[2]
-		if name != "QueueWithoutWorkers" && name != "RecordsGivenUp" {
+		if name != "QueueWithoutWorkers" && name != "RecordsGivenUp" && name != "MirrorDrillForgotten" {
 			query = fmt.Sprintf("(%s) unless (%s)", threshold.ReplaceAllString(query, ""), query)
 		}
 		alerts = append(alerts, panel{guide, name, query})

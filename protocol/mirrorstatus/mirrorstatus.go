@@ -23,6 +23,7 @@ type State string
 const (
 	Starting   State = "starting" // the leader has not compared the two logs yet
 	Following  State = "following"
+	Stalled    State = "stalled"  // it follows, but stands still; the report of a topic says Following, so that groups go on
 	Retrying   State = "retrying" // the source or this broker has an error that may pass
 	Stopping   State = "stopping"
 	Ready      State = "ready" // the copy has ended, and all of it is committed

@@ -11,6 +11,8 @@ type Partition struct {
 	Copied      int64  `json:"copied"`    // the end of the committed records that came from the source
 	SourceEnd   int64  `json:"sourceEnd"` // the source's last high watermark; −1 if this leader has not seen one
 	LagMS       int64  `json:"lagMs,omitempty"`
+	// Stalled means that the partition is behind and stands still, for another Reason than its turn.
+	Stalled bool `json:"stalled,omitempty"`
 	// Missed counts the offsets that the source had deleted before this leader could copy them.
 	Missed          int64         `json:"missed,omitempty"`
 	Stopped         string        `json:"stopped,omitempty"` // for mirrorconfig.TopicStopped

@@ -3,6 +3,9 @@
 // A [Copier] finds each partition's leader at the source, and hands the partition to the fetcher for that broker. The fetcher
 // compares both logs before it appends (rules.go). After any error it hands the partition back, and the Copier starts over
 // after a pause. So a new connection, a new leader and a stopped partition all take the same path.
+//
+// A fetcher adapts the size of its fetches (sizes.go), and leaves remote reads to a second one (slow.go). It checks the responses
+// that name topics without their ids (identity.go). The Copier finds the partitions that stand still (stall.go).
 package copier
 
 import (
@@ -67,13 +70,19 @@ type Copier struct {
 
 	mu       sync.Mutex
 	all      []*Partition
-	waiting  []*Partition        // those without a fetcher
-	fetchers map[string]*fetcher // by address
+	waiting  []*Partition // those without a fetcher
+	fetchers map[route]*fetcher
+}
+
+// route identifies a fetcher.
+type route struct {
+	address string
+	slow    bool
 }
 
 // New returns a copier without partitions.
 func New(from source.Config, limits *Limits, logger *slog.Logger) *Copier {
-	return &Copier{Limits: limits, source: from, logger: logger, wake: make(chan struct{}, 1), fetchers: map[string]*fetcher{},
+	return &Copier{Limits: limits, source: from, logger: logger, wake: make(chan struct{}, 1), fetchers: map[route]*fetcher{},
 		doubts: make(chan struct{}, 1), urgent: make(chan struct{}, 1)}
 }
 
@@ -116,6 +125,7 @@ func (c *Copier) changeNote() {
 func (c *Copier) Run(ctx context.Context) {
 	var fetchers sync.WaitGroup
 	defer fetchers.Wait()
+	fetchers.Go(func() { async.Every(ctx, watchInterval, c.watch) })
 	client := &source.Client{Config: c.source}
 	defer client.Close()
 	fetchers.Go(func() { c.verifyAll(ctx) })
@@ -170,36 +180,41 @@ func (c *Copier) assign(ctx context.Context, client *source.Client, due []*Parti
 		}
 		return nil
 	}
-	byLeader := map[string][]*Partition{}
+	byRoute := map[route][]*Partition{}
 	for _, p := range due {
 		if leader, err := p.sourceLeader(metadata); err != nil {
 			c.giveBack(err, p)
 		} else {
 			p.newestEpoch.Store(leader.Epoch)
-			byLeader[leader.Address] = append(byLeader[leader.Address], p)
+			p.replaced.Store(false)
+			to := route{leader.Address, p.isSlow()}
+			byRoute[to] = append(byRoute[to], p)
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for address, partitions := range byLeader {
-		f := c.fetchers[address]
+	for to, partitions := range byRoute {
+		f := c.fetchers[to]
 		if f == nil {
-			f = &fetcher{Copier: c, address: address}
-			c.fetchers[address], created = f, append(created, f)
+			f = newFetcher(c, to)
+			c.fetchers[to], created = f, append(created, f)
+		}
+		for _, p := range partitions {
+			p.progress.join(&f.activity)
 		}
 		f.inbox = append(f.inbox, partitions...)
 	}
 	return created
 }
 
-// refresh tells all partitions the source's leader epochs.
+// refresh tells all partitions the source's leader epochs, and whether it has replaced their topics.
 func (c *Copier) refresh(ctx context.Context, client *source.Client) {
 	if n := c.logLimit.Suppressed(); n > 0 {
 		c.logger.Info("more partitions have changed their state; see gracchus mirror describe", "changes", n)
 	}
+	all := c.partitions()
 	c.mu.Lock()
-	c.all = slices.DeleteFunc(c.all, func(p *Partition) bool { return p.closed.Load() })
-	all, fetching := slices.Clone(c.all), len(c.fetchers) > 0
+	fetching := len(c.fetchers) > 0
 	c.mu.Unlock()
 	if !fetching || len(all) == 0 {
 		return
@@ -209,10 +224,20 @@ func (c *Copier) refresh(ctx context.Context, client *source.Client) {
 		return // the fetchers report their own errors
 	}
 	for _, p := range all {
-		if leader, err := metadata.Leader(p.name, p.id); err == nil {
+		leader, err := metadata.Leader(p.name, p.id)
+		if err == nil {
 			p.newestEpoch.Store(leader.Epoch)
 		}
+		p.replaced.Store(source.StateOf(err) == mirrorstatus.SourceReplaced)
 	}
+}
+
+// partitions returns the partitions that are not closed, and forgets the others.
+func (c *Copier) partitions() []*Partition {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.all = slices.DeleteFunc(c.all, func(p *Partition) bool { return p.closed.Load() })
+	return slices.Clone(c.all)
 }
 
 func topicsOf(partitions []*Partition) []string {
@@ -228,7 +253,7 @@ func (c *Copier) takeInbox(f *fetcher, idle bool) (added []*Partition, goOn bool
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if added, f.inbox = f.inbox, nil; idle && len(added) == 0 {
-		delete(c.fetchers, f.address)
+		delete(c.fetchers, f.route)
 		return nil, false
 	}
 	return added, true
@@ -238,7 +263,7 @@ func (c *Copier) takeInbox(f *fetcher, idle bool) (added []*Partition, goOn bool
 func (c *Copier) retire(f *fetcher) []*Partition {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.fetchers, f.address)
+	delete(c.fetchers, f.route)
 	return f.inbox
 }
 
@@ -249,6 +274,11 @@ func (c *Copier) giveBack(err error, partitions ...*Partition) {
 		c.noteFailure(p, err)
 		p.due = now.Add(p.wait)
 	}
+	c.enqueue(partitions...)
+}
+
+// enqueue lets partitions get a fetcher when they are due.
+func (c *Copier) enqueue(partitions ...*Partition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.waiting = append(c.waiting, partitions...)

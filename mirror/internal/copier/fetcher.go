@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -17,12 +16,11 @@ import (
 )
 
 const (
-	responseBytes = 16 << 20 // one busy partition of a distant source needs all of it
-	leastBytes    = 64 << 10 // of a response, whatever the limits are
-
 	maxWait = 500 * time.Millisecond // of a fetch
 	// followerWait replaces maxWait while a partition waits for its followers.
-	followerWait  = 10 * time.Millisecond
+	followerWait = 10 * time.Millisecond
+	// emptyPause is the least time between fetches without records, so that a source which responds at once causes no busy loop.
+	emptyPause    = 100 * time.Millisecond
 	maxThrottle   = 30 * time.Second
 	sweepInterval = time.Second
 )
@@ -31,8 +29,9 @@ const (
 // Copier after any error, and ends when it has none.
 type fetcher struct {
 	*Copier
-	address string
-	inbox   []*Partition // guarded by Copier.mu
+	route
+	inbox    []*Partition // guarded by Copier.mu
+	activity activity
 
 	// confirmed is when the fetcher has sent the last request whose response it has applied.
 	confirmed atomic.Pointer[time.Time]
@@ -42,20 +41,33 @@ type fetcher struct {
 	paused  []*Partition // they wait for their followers
 	sweptAt time.Time
 	pacer   pacing.Pacer
+	sizes   sizes
+
+	turns        int64 // counts the turns of all members
+	misses       int   // responses in a row that lacked records
+	empty        bool  // the last response had no records
+	reviews      int
+	reviewedAt   time.Time
+	reviewedTurn int64
+}
+
+func newFetcher(c *Copier, to route) *fetcher {
+	f := &fetcher{Copier: c, route: to, session: newSession(), sizes: newSizes(), reviewedAt: time.Now()}
+	f.confirmed.Store(new(time.Time))
+	f.activity.begin(awaitsResponse)
+	return f
 }
 
 func (f *fetcher) run(ctx context.Context) {
 	f.running.Add(1)
 	defer f.running.Add(-1)
-	f.session = newSession()
-	f.confirmed.Store(new(time.Time))
 	var err error
 	if f.conn, err = f.source.Connect(ctx, f.address, func(bytes int) { f.giveWay(ctx, bytes) }); err == nil {
 		defer f.conn.Close()
 		err = f.copy(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
-		f.giveBack(err, slices.Concat(f.retire(f), f.paused, slices.Collect(maps.Values(f.session.members)))...)
+		f.giveBack(err, slices.Concat(f.retire(f), f.paused, f.session.list())...)
 	}
 }
 
@@ -70,6 +82,9 @@ func (f *fetcher) copy(ctx context.Context) error {
 			return err
 		}
 		f.sweep()
+		if err := f.review(ctx); err != nil {
+			return err
+		}
 		if err := f.fetch(ctx); err != nil {
 			return err
 		}
@@ -81,6 +96,7 @@ func (f *fetcher) admit(ctx context.Context, added []*Partition) error {
 	if added = slices.DeleteFunc(added, func(p *Partition) bool { return p.closed.Load() }); len(added) == 0 {
 		return nil
 	}
+	f.activity.begin(awaitsResponse)
 	metadata, err := f.conn.Metadata(ctx, topicsOf(added)) // an address may have passed to another cluster
 	if err != nil {
 		f.giveBack(err, added...)
@@ -101,9 +117,14 @@ func (f *fetcher) admit(ctx context.Context, added []*Partition) error {
 	}
 	logs, err := f.conn.Logs(ctx, queries)
 	for p, own := range tails {
-		if err := p.resume(own, logs[p.name]); err != nil {
+		theirs := logs[p.name]
+		p.sourceEnd, p.turn = theirs.HighWatermark, f.turns
+		switch err := p.resume(own, theirs); {
+		case err != nil:
 			f.giveBack(err, p)
-		} else {
+		case !f.keeps(p, theirs):
+			f.handOver(p)
+		default:
 			f.session.add(p)
 		}
 	}
@@ -132,6 +153,8 @@ func (f *fetcher) sweep() {
 			f.session.remove(p)
 		case p.newestEpoch.Load() > p.sourceEpoch: // a broker that is cut off may still believe that it leads
 			f.drop(p, errors.New("the partition has a new leader at the source"))
+		case p.replaced.Load(): // a fetch by name shows nothing while both topics have the same end
+			f.drop(p, errors.New("the source has named another id of the topic"))
 		case p.sourceStart > 0:
 			f.drop(p, p.followStart())
 		}
@@ -146,11 +169,23 @@ func (f *fetcher) drop(p *Partition, err error) {
 	}
 }
 
+// attempt is a fetch that has got its response.
+type attempt struct {
+	began time.Time
+	took  time.Duration
+	asked int64      // bytes
+	turns int64      // of the fetcher before it
+	first *Partition // the member that is behind, and is known to come first; may be nil
+}
+
 // fetch sends one request, and applies its response.
 func (f *fetcher) fetch(ctx context.Context) error {
-	began := time.Now()
+	a := attempt{began: f.activity.begin(awaitsResponse), turns: f.turns}
 	share := min(max(f.MemoryBytes/f.running.Load(), leastBytes), responseBytes)
-	maxBytes, limited := f.Rate.Next(began, leastBytes, share)
+	maxBytes, limited := f.Rate.Next(a.began, leastBytes, share)
+	if limited > 0 {
+		f.activity.note(awaitsRate)
+	}
 	if limited > 0 || len(f.session.members) == 0 {
 		return async.Sleep(ctx, min(max(limited, followerWait), maxWait))
 	}
@@ -158,22 +193,46 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	if len(f.paused) > 0 {
 		wait = followerWait
 	}
-	resp, err := f.conn.Fetch(ctx, f.session.request(int32(maxBytes), wait))
+	a.asked = min(maxBytes, f.sizes.total)
+	f.session.limitPartitions(int32(f.sizes.partition))
+	resp, err := f.conn.Fetch(ctx, f.session.request(int32(a.asked), wait))
+	if errors.Is(err, source.ErrRedirected) {
+		f.session.reset()
+		return nil
+	}
 	if err != nil {
 		return err
 	}
+	a.took, a.first = time.Since(a.began), f.session.first
 	if err := f.session.responded(resp); err != nil || resp.ErrorCode != 0 {
 		return err
 	}
 	if share < responseBytes && replica.FillsShare(resp, share) {
 		f.shortages.Refused()
 	}
-	f.apply(ctx, resp)
-	if resp.ThrottleMillis > 0 { // a quota has emptied the response, so it confirms nothing
-		return async.Sleep(ctx, min(time.Duration(resp.ThrottleMillis)*time.Millisecond, maxThrottle))
+	bytes := f.apply(ctx, resp)
+	f.sizes.count(time.Now(), bytes)
+	pause := min(time.Duration(resp.ThrottleMillis)*time.Millisecond, maxThrottle)
+	switch {
+	case pause == 0:
+		f.confirmed.Store(new(a.began))
+		err = f.adapt(ctx, a, bytes)
+	case bytes == 0: // a quota has emptied the response, so it confirms nothing
+		f.activity.note(awaitsQuota)
+		f.sizes.throttle(f.activity.begin(awaitsQuota), pause)
 	}
-	f.confirmed.Store(&began)
-	return nil
+	if f.empty && bytes == 0 {
+		pause = max(pause, min(wait, emptyPause)-a.took)
+	}
+	f.empty = bytes == 0
+	return cmp.Or(err, async.Sleep(ctx, pause))
+}
+
+// useTurn notes that a partition has moved on. That puts it behind all others.
+func (f *fetcher) useTurn(p *Partition) {
+	f.turns++
+	p.turn, p.rested = f.turns, 0
+	f.activity.deliver()
 }
 
 // giveWay counts bytes that were received or appended, and pauses for this broker's producers.

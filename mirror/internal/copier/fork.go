@@ -1,13 +1,9 @@
 package copier
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"sync"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -82,7 +78,7 @@ func FindForks(ctx context.Context, from source.Config, led []replica.Leadership
 	var brokers sync.WaitGroup
 	for address, searches := range byLeader {
 		brokers.Go(func() {
-			err := maps.Clone(searches).run(ctx, from, address)
+			err := searches.run(ctx, from, address)
 			for _, s := range searches {
 				s.fails(err)
 			}
@@ -106,11 +102,16 @@ func (all forkSearches) run(ctx context.Context, from source.Config, address str
 	for open := maps.Clone(all); err == nil && len(open) > 0; {
 		err = open.compareEpochs(ctx, conn)
 	}
-	maps.DeleteFunc(all, func(_ protocol.TopicPartition, s *forkSearch) bool { return s.last == nil })
-	for err == nil && len(all) > 0 {
-		err = all.compareBatches(ctx, conn)
+	if err != nil {
+		return err
 	}
-	return err
+	queries := batchQueries{}
+	for tp, s := range all {
+		if s.last != nil {
+			queries[tp] = batchQuery{s.Offset - 1, s.sourceEpoch, s.compareBatch}
+		}
+	}
+	return queries.run(ctx, conn)
 }
 
 // compareEpochs takes one step back in each log, and removes the searches whose epochs agree.
@@ -174,49 +175,16 @@ func (s *forkSearch) refuseBytes() {
 	s.Offset, s.Refusal = -1, "the logs differ within one leader epoch, so the fork cannot be found"
 }
 
-// compareBatches fetches the batches before the forks, and removes the searches that have got theirs. That is at least one.
-func (all forkSearches) compareBatches(ctx context.Context, conn *source.Conn) error {
-	req, index := kmsg.NewPtrFetchRequest(), map[string]int{}
-	req.MaxBytes, req.SessionEpoch = responseBytes, -1
-	for tp, s := range all {
-		q := kmsg.NewFetchRequestTopicPartition()
-		q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = tp.Partition, s.sourceEpoch, s.Offset-1, leastBytes
-		t := protocol.TopicEntry(&req.Topics, index, tp.Topic, func() kmsg.FetchRequestTopic { return kmsg.FetchRequestTopic{Topic: tp.Topic} })
-		t.Partitions = append(t.Partitions, q)
-	}
-	resp, err := conn.Fetch(ctx, req)
-	if err != nil {
-		return err
-	}
-	before := len(all)
-	for _, t := range resp.Topics {
-		for _, q := range t.Partitions {
-			tp := protocol.TopicPartition{Topic: t.Topic, Partition: q.Partition}
-			if s := all[tp]; s != nil && (s.fails(source.ErrorForCode(q.ErrorCode)) || s.compareBatch(q.RecordBatches)) {
-				delete(all, tp)
-			}
-		}
-	}
-	if len(all) == before {
-		return cmp.Or(source.ErrorForCode(resp.ErrorCode), errors.New("the source has not sent the record before the fork"))
-	}
-	return nil
-}
-
-// compareBatch reports whether the records have decided the search.
-func (s *forkSearch) compareBatch(records []byte) bool {
-	first, _, err := record.NextEntry(records)
+// compareBatch decides the search with the source's batch before the fork.
+func (s *forkSearch) compareBatch(theirs record.Batch, err error) {
 	switch {
-	case errors.Is(err, record.ErrTruncated):
-		return false
 	case s.fails(err):
-	case first.BaseOffset() >= s.Offset && s.Offset < s.End: // compaction has removed the batch
-	case !isSameBatch(s.last, first, s.log.Config().Compact):
+	case theirs.BaseOffset() >= s.Offset && s.Offset < s.End: // compaction has removed the batch
+	case !isSameBatch(s.last, theirs, s.log.Config().Compact):
 		s.refuseBytes()
 	case s.Offset == s.End:
 		s.Error = "the logs are equal again"
 	}
-	return true
 }
 
 // fails ends the search if there is an error.

@@ -33,6 +33,7 @@ type Partition struct {
 	doubt       doubt
 	closed      atomic.Bool
 	newestEpoch atomic.Int32 // of the source, as the Copier has last seen it
+	replaced    atomic.Bool  // the Copier has seen another topic of this name there
 
 	// The Copier or one fetcher owns the rest at a time.
 	wait     time.Duration // after the last error
@@ -46,6 +47,10 @@ type Partition struct {
 	offset        int64        // of the next fetch
 	expected      record.Batch // the header of the batch with which the next records must begin, or nil
 	responseStart int64        // the log end offset before the present response
+	sourceEnd     int64
+	slowUntil     int64         // the slow fetcher has the partition until it has passed this offset; otherwise 0
+	turn          int64         // the number of its last turn at its fetcher
+	rested        time.Duration // its last pause since that turn; see fetcher.rest
 	// safeSince is a time before the source's cleaner could see any tombstone or marker that this log still needs.
 	safeSince time.Time
 
@@ -60,6 +65,7 @@ func (p *Partition) Close() { p.closed.Store(true) }
 func (p *Partition) Report() mirrorstatus.Partition {
 	s := p.progress.report(time.Now())
 	p.doubt.describe(&s)
+	s.Stalled = s.Stalled && !p.closed.Load() && !s.State.NeedsOperator()
 	return s
 }
 

@@ -26,6 +26,7 @@ type progress struct {
 	// out. Then confirmed points to the time of its fetcher's last one.
 	completeAt time.Time
 	confirmed  *atomic.Pointer[time.Time]
+	standstill standstill
 }
 
 // lastComplete returns when the partition last had everything, or zero.
@@ -58,6 +59,9 @@ func (p *progress) follow(r *fetched, confirmed *atomic.Pointer[time.Time]) (was
 	was = p.state
 	p.state, p.reason, p.sourceEnd, p.confirmed = mirrorstatus.Following, "", r.HighWatermark, confirmed
 	p.sourceStart = r.LogStartOffset
+	if confirmed != nil || r.p.offset != r.asked {
+		p.standstill.refused = false
+	}
 	p.trend.add(time.Now(), max(r.HighWatermark-r.p.offset, 0), r.p.offset-r.asked, len(r.RecordBatches))
 	return was
 }
@@ -69,7 +73,44 @@ func (p *progress) fail(err error) (changed bool) {
 	p.settle()
 	changed = p.state != source.StateOf(err)
 	p.state, p.reason, p.confirmed = source.StateOf(err), err.Error(), nil
+	p.standstill.activity, p.standstill.failure, p.standstill.failedAt = nil, p.reason, time.Now()
 	return changed
+}
+
+// join notes the partition's new fetcher.
+func (p *progress) join(fetcher *activity) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.standstill.activity = fetcher
+}
+
+// leave notes that the partition has left its fetcher without an error.
+func (p *progress) leave() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.settle()
+	p.confirmed = nil
+}
+
+// refuse notes that the partition has again got no records, although it came first.
+func (p *progress) refuse() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.standstill.refused = true
+}
+
+// learnEnd notes an end that the source had at a time, and that no fetch has brought.
+func (p *progress) learnEnd(end, offset int64, at time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.settle()
+	p.sourceEnd = end
+	p.trend.add(time.Now(), max(end-offset, 0), 0, 0)
+	if offset < end {
+		p.confirmed = nil
+	} else if p.confirmed != nil {
+		p.completeAt = later(p.completeAt, at)
+	}
 }
 
 // connect notes the log of a new leader or connection, and the end here. The trend begins again, so it leaves out an outage.
@@ -95,6 +136,9 @@ func (p *progress) report(now time.Time) mirrorstatus.Partition {
 		lag = 0
 	}
 	s := mirrorstatus.Partition{State: p.state, Reason: p.reason, SourceStart: p.sourceStart, SourceEnd: p.sourceEnd, Missed: p.missed, LagMS: lag.Milliseconds()}
+	if p.standstill.waitsFor != "" && !p.state.NeedsOperator() {
+		s.Reason, s.Stalled = p.standstill.waitsFor, p.standstill.isStalled()
+	}
 	if p.sourceEnd >= 0 {
 		s.Trend = p.trend.report(now)
 	}

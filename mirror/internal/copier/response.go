@@ -30,10 +30,14 @@ type fetched struct {
 	err        error
 }
 
-// apply applies a response. The first batch of an epoch makes a log sync a file. After a restart of the source, all
-// partitions have one, so those wait for the disk together.
-func (f *fetcher) apply(ctx context.Context, resp *kmsg.FetchResponse) {
+// apply applies a response, and returns the bytes of the parts that have moved their partitions on. The first batch of an epoch
+// makes a log sync a file. After a restart of the source, all partitions have one, so those wait for the disk together.
+func (f *fetcher) apply(ctx context.Context, resp *kmsg.FetchResponse) (bytes int64) {
 	all := f.partsOf(resp)
+	if f.conn.FetchesByName() {
+		all = f.keepOriginals(ctx, all)
+	}
+	f.activity.begin(awaitsAppend)
 	var syncs errgroup.Group
 	syncs.SetLimit(parallelSyncs)
 	for i := range all {
@@ -49,8 +53,14 @@ func (f *fetcher) apply(ctx context.Context, resp *kmsg.FetchResponse) {
 	}
 	_ = syncs.Wait() // each part has its own error
 	for i := range all {
-		f.goOn(&all[i])
+		r := &all[i]
+		if r.p.offset != r.asked {
+			bytes += int64(len(r.RecordBatches))
+			f.useTurn(r.p)
+		}
+		f.goOn(r)
 	}
+	return bytes
 }
 
 // partsOf returns the parts that can be applied, at most one for each partition. It drops the partitions with an error.
@@ -67,6 +77,9 @@ func (f *fetcher) partsOf(resp *kmsg.FetchResponse) (all []fetched) {
 			seen[p] = true
 			if len(q.RecordBatches) > 0 && f.Rate.Limited() {
 				f.Rate.Record(len(q.RecordBatches), time.Now())
+			}
+			if q.HighWatermark < 0 { // the source does not know it
+				q.HighWatermark = p.sourceEnd
 			}
 			log, err := p.leadership.Log()
 			switch err = cmp.Or(err, source.ErrorForCode(q.ErrorCode)); {
@@ -126,6 +139,7 @@ func (f *fetcher) goOn(r *fetched) {
 		f.drop(p, r.err)
 		return
 	}
+	p.sourceEnd = r.HighWatermark
 	if p.offset != r.asked {
 		f.session.put(p)
 	}
@@ -137,9 +151,13 @@ func (f *fetcher) goOn(r *fetched) {
 	if p.offset < r.HighWatermark {
 		confirmed = nil
 	}
-	if confirmed == nil && p.awaitsFollowers() {
+	f.noteFollowing(p, p.progress.follow(r, confirmed))
+	switch {
+	case confirmed == nil && p.awaitsFollowers():
 		f.session.remove(p)
 		f.paused = append(f.paused, p)
+	case f.slow && p.offset > p.slowUntil:
+		p.slowUntil = 0
+		f.handOver(p)
 	}
-	f.noteFollowing(p, p.progress.follow(r, confirmed))
 }

@@ -2,7 +2,9 @@ package copier
 
 import (
 	"cmp"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,6 +21,10 @@ type session struct {
 	changed   map[protocol.TopicPartition]*Partition
 	forgotten map[protocol.TopicPartition]protocol.TopicID
 	names     map[protocol.TopicID]string
+
+	partitionBytes int32
+	// first is the first partition of the last request, if that had all members, and it is behind. It must get a batch.
+	first *Partition
 }
 
 func newSession() *session {
@@ -61,28 +67,57 @@ func (s *session) remove(p *Partition) {
 // reset makes the next request replace the session.
 func (s *session) reset() { s.epoch = 0 }
 
-// request returns the next request. Its partitions are in random order, so none starves if the source keeps no session.
-func (s *session) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest {
-	if s.epoch == 0 {
-		s.changed, s.forgotten = s.members, nil
+func (s *session) list() []*Partition { return slices.Collect(maps.Values(s.members)) }
+
+// limitPartitions sets how many bytes each partition may get.
+func (s *session) limitPartitions(bytes int32) {
+	if bytes != s.partitionBytes {
+		s.partitionBytes = bytes
+		s.reset()
 	}
+}
+
+// request returns the next request. A source serves the partitions in the order of the request, and only the first one with
+// records may exceed the limits. So a full request begins with those that have waited longest. Then a session rotates them.
+func (s *session) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest {
 	req, index := kmsg.NewPtrFetchRequest(), map[protocol.TopicID]int{}
 	req.SessionID, req.SessionEpoch = s.id, s.epoch
 	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, maxBytes, int32(wait.Milliseconds())
-	for tp, p := range s.changed {
+	add := func(p *Partition) {
 		q := kmsg.NewFetchRequestTopicPartition()
-		q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = tp.Partition, p.sourceEpoch, p.offset, responseBytes
+		q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = p.name.Partition, p.sourceEpoch, p.offset, s.partitionBytes
 		if p.rejected {
 			q.PartitionMaxBytes = leastBytes
 		}
-		t := protocol.TopicEntry(&req.Topics, index, p.id, func() kmsg.FetchRequestTopic { return kmsg.FetchRequestTopic{Topic: tp.Topic, TopicID: p.id} })
+		t := protocol.TopicEntry(&req.Topics, index, p.id, func() kmsg.FetchRequestTopic { return kmsg.FetchRequestTopic{Topic: p.name.Topic, TopicID: p.id} })
 		t.Partitions = append(t.Partitions, q)
+	}
+	full := s.epoch == 0
+	s.first = nil
+	if full {
+		s.changed, s.forgotten = s.members, nil
+		for _, p := range s.behind() {
+			s.first = cmp.Or(s.first, p)
+			add(p)
+		}
+	}
+	for _, p := range s.changed {
+		if !full || !p.isBehind() {
+			add(p)
+		}
 	}
 	for tp, id := range s.forgotten {
 		req.ForgottenTopics = append(req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{Topic: tp.Topic, TopicID: id, Partitions: []int32{tp.Partition}})
 	}
 	s.changed, s.forgotten = nil, nil
 	return req
+}
+
+// behind returns the members that are behind, in the order of their last turns.
+func (s *session) behind() []*Partition {
+	all := slices.DeleteFunc(s.list(), func(p *Partition) bool { return !p.isBehind() })
+	slices.SortFunc(all, func(a, b *Partition) int { return cmp.Compare(a.turn, b.turn) })
+	return all
 }
 
 // responded takes the session's part of a response. An error is about the whole connection.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,12 +23,14 @@ const (
 	maxResponse = 128 << 20
 	readBytes   = 128 << 10
 
-	fetchByName, fetchByID = 12, 13
+	// fetchFromLeader is the last version in which a leader cannot send its consumers to a follower.
+	fetchFromLeader, fetchByName, fetchByID = 10, 12, 13
+	listLocalStarts                         = 8
 )
 
 // versions has the lowest and the highest version of each request that a Conn sends.
 var versions = map[kmsg.Key][2]int16{
-	kmsg.Metadata: {9, 12}, kmsg.ListOffsets: {4, 7}, kmsg.OffsetForLeaderEpoch: {3, 4}, kmsg.Fetch: {fetchByName, fetchByID},
+	kmsg.Metadata: {9, 12}, kmsg.ListOffsets: {4, listLocalStarts}, kmsg.OffsetForLeaderEpoch: {3, 4}, kmsg.Fetch: {fetchByName, fetchByID},
 }
 
 // Conn is one connection to one broker. Unlike a Client, it never connects again, so what its user has checked stays true.
@@ -106,15 +109,36 @@ func (c *Conn) Metadata(ctx context.Context, topics []string) (*Metadata, error)
 
 // Logs describes logs that the broker leads.
 func (c *Conn) Logs(ctx context.Context, queries map[protocol.TopicPartition]LogQuery) (map[protocol.TopicPartition]Log, error) {
-	return logs(ctx, c.send, queries)
+	all, err := logs(ctx, c.send, queries)
+	if err != nil || c.versions[kmsg.ListOffsets] < listLocalStarts {
+		return all, err
+	}
+	starts, err := listOffsets(ctx, c.send, queries, earliestLocal)
+	for tp, l := range all {
+		if start := starts[tp]; start.code == 0 && start.offset > l.Start {
+			l.LocalStart = start.offset
+			all[tp] = l
+		}
+	}
+	return all, err
 }
 
 // FetchByName makes later fetches identify topics by name. It reports whether they have used ids so far.
 func (c *Conn) FetchByName() (changed bool) {
-	changed = c.versions[kmsg.Fetch] != fetchByName
-	c.versions[kmsg.Fetch] = fetchByName
+	changed = !c.FetchesByName()
+	c.versions[kmsg.Fetch] = min(c.versions[kmsg.Fetch], fetchByName)
 	return changed
 }
+
+// FetchesByName reports whether fetches identify topics by name.
+func (c *Conn) FetchesByName() bool { return c.versions[kmsg.Fetch] < fetchByID }
+
+// KeepResponse calls a function whose requests leave the records of the last response valid.
+func (c *Conn) KeepResponse(requests func()) { c.conn.KeepResponse(requests) }
+
+// ErrRedirected means that the leader has named a preferred read replica, and has sent no records. Later fetches of the
+// connection are by name, in a version that the leader serves itself. Only a fetch in a session gets it, and must begin a new one.
+var ErrRedirected = errors.New("the source's leader prefers another replica")
 
 // Fetch sends a fetch. The records in the response are valid until the next request.
 func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
@@ -123,7 +147,21 @@ func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchRe
 	if err != nil {
 		return nil, err
 	}
-	return resp.(*kmsg.FetchResponse), nil
+	fetched := resp.(*kmsg.FetchResponse)
+	if !redirects(fetched) {
+		return fetched, nil
+	}
+	c.versions[kmsg.Fetch] = fetchFromLeader
+	if req.SessionEpoch >= 0 {
+		return nil, ErrRedirected
+	}
+	return c.Fetch(ctx, req)
+}
+
+func redirects(resp *kmsg.FetchResponse) bool {
+	return slices.ContainsFunc(resp.Topics, func(t kmsg.FetchResponseTopic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p kmsg.FetchResponseTopicPartition) bool { return p.PreferredReadReplica >= 0 })
+	})
 }
 
 func (c *Conn) send(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {

@@ -19,6 +19,8 @@ type LogQuery struct {
 // Log is what a leader says about its log.
 type Log struct {
 	Start, HighWatermark int64
+	// LocalStart is the end of the records that are only in tiered storage, or 0. Only a Conn asks for it.
+	LocalStart int64
 	// Epoch is the highest one up to that of the query, and EpochEnd its end offset. Both are −1 if it is unknown.
 	Epoch    int32
 	EpochEnd int64
@@ -27,8 +29,8 @@ type Log struct {
 
 // The timestamps of ListOffsets, and the replica id of consumers.
 const (
-	latest, earliest = -1, -2
-	consumer         = -1
+	latest, earliest, earliestLocal = -1, -2, -4
+	consumer                        = -1
 )
 
 // offsetResult is one partition of a response.
