@@ -144,7 +144,8 @@ func checkPromoted(source, switched logView) error {
 // All transactions of the source must have ended.
 func checkFailedOver(source, before, switched logView) error {
 	copied, err := splitAtFork(source, switched)
-	if err := cmp.Or(err, checkNoneOpen(switched), checkKept(before, copied, source.start), checkBytes(source, copied)); err != nil {
+	err = cmp.Or(err, checkNoneOpen(switched), checkKept(before, copied, source.start), checkBytes(withoutOpenAtFork(source, copied), copied))
+	if err != nil {
 		return err
 	}
 	if source.compacted {
@@ -156,6 +157,21 @@ func checkFailedOver(source, before, switched logView) error {
 		}
 	}
 	return nil
+}
+
+// withoutOpenAtFork leaves out the source's committed records whose marker the copy lacks. A fail-over aborts them, and the
+// target's cleaner may remove them at once.
+func withoutOpenAtFork(source, copied logView) logView {
+	ended := map[int64]int64{} // the offset of the last copied marker, by producer
+	for _, b := range copied.batches {
+		if b.Magic() >= 2 && b.IsControl() {
+			ended[b.ProducerID()] = b.BaseOffset()
+		}
+	}
+	source.committed = slices.DeleteFunc(slices.Clone(source.committed), func(r *kgo.Record) bool {
+		return r.Attrs.IsTransactional() && r.Offset >= ended[r.ProducerID] && r.Offset < copied.end
+	})
+	return source
 }
 
 // forks has the first offset at which two logs differ, by partition.

@@ -98,7 +98,8 @@ func TestMirrorLostTail(t *testing.T) {
 // the old leader epoch. So the open connection would get the records of the new topic without an error.
 func TestMirrorRecreatedTopic(t *testing.T) {
 	t.Parallel()
-	s := startSite(t, harness.ClusterOptions{Brokers: 1, Kafka: []int{1}, Release: olderKafka, Properties: []string{"auto.create.topics.enable=false"}})
+	o := harness.ClusterOptions{Brokers: 1, Kafka: []int{1}, Release: olderKafka, Properties: []string{"auto.create.topics.enable=false"}}
+	s := startSite(t, o)
 	m := newMirror(s, startSite(t, harness.ClusterOptions{Brokers: 1}))
 	fill := func(topic string, batches int) {
 		s.createTopic(topic, 1)

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// standstillLimit is how long a partition may be behind and stand still without a reason.
+	// standstillLimit is how long a partition may be behind and stand still without a reason. Brokers promise 30 seconds.
 	standstillLimit = 60 * time.Second
 	// standstillPause is the time between two looks at the partitions.
 	standstillPause = 2 * time.Second

@@ -176,7 +176,8 @@ func (r *mirrorRound) goBack(follow func()) {
 	acknowledged := r.intruder.end()
 	r.repeatTrims()
 	r.awaitEqual(roundTopics...) // before new records replace the keys of the compacted topic
-	r.askForRound()              // the first one cannot tell a reset at the source from a commit here
+	// The first copy of a group cannot tell a reset at the source from a commit here.
+	r.askForRound()
 	r.reset()
 	r.awaitGroups(resetGroup)
 	for _, topic := range []string{transactionalTopic, plainTopic, tableTopic, fragileTopic} {
