@@ -188,3 +188,24 @@ func TestDrillUploadsNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestDrillEndsAtOnceWhileTheSourceHangs(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		source.write("a", "b")
+		source.commit(1)
+		target.follow(source)
+		target.beginDrill()
+		target.commit(2)
+		source.stop()
+		silent, err := source.host.env().Listen(t.Context(), sourceAddress) // nobody accepts
+		source.must(err)
+		defer silent.Close()
+		rounds()
+		began := time.Now()
+		target.endDrill()
+		if took := time.Since(began); took > 3*time.Second { // in the bubble's time
+			t.Errorf("the end of the drill has waited for %s", took)
+		}
+		target.expectOffsets(map[string]int64{"g": 1})
+	})
+}

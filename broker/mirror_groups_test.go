@@ -194,6 +194,22 @@ func TestRetentionOfCopiedOffsetsBeginsAtTheSwitch(t *testing.T) {
 	})
 }
 
+func TestGroupsThatTheSourceHasDeletedExpire(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		target.restartWith("offsets.retention.minutes", "1")
+		source.write("a")
+		source.commitFor("idle", 1)
+		source.commitFor("gone", 1)
+		target.follow(source)
+		_, err := source.admin.DeleteGroup(t.Context(), "gone")
+		source.must(err)
+		time.Sleep(55 * time.Minute)
+		target.expectOffsets(map[string]int64{"idle": 1, "gone": 1})
+		time.Sleep(20 * time.Minute)
+		target.expectOffsets(map[string]int64{"idle": 1, "gone": -1})
+	})
+}
+
 func TestCopiesEndWithTheirGroupTopicOrMirror(t *testing.T) {
 	withSites(t, nil, func(t *testing.T, source, target *site) {
 		expect := func(want ...string) {

@@ -20,11 +20,11 @@ import (
 
 // This file has the work for groups that needs no source. It keeps their copies in step with the states of the topics.
 
-// restore begins a round. It gives the groups their copied offsets again in the topics whose drill ends. It also lets the
-// offsets of promoted topics expire from now on.
+// restore begins a round, and also runs alone for the end of a drill. It gives the groups their copied offsets again in the
+// topics whose drill ends. It also lets the offsets of promoted topics expire from now on.
 func (f *groupSync) restore(ctx context.Context, r *mirrorstatus.Round) {
 	f.topics = &groupTopics{cfg: f.cfg, mirror: f.client.Mirror}
-	f.watched, f.compared = f.compared, map[string]bool{}
+	f.copied = nil
 	m := f.cfg.Topics.Mirrors()[f.client.Mirror]
 	if m == nil || m.Err != nil { // the round's Error says so
 		return
@@ -35,6 +35,7 @@ func (f *groupSync) restore(ctx context.Context, r *mirrorstatus.Round) {
 	var commits errgroup.Group
 	commits.SetLimit(parallelCommits)
 	for partition, some := range groups {
+		f.copied = append(f.copied, some...)
 		for _, g := range some {
 			commits.Go(func() error {
 				if groupErr := g.settle(ctx, m); groupErr != nil {

@@ -28,15 +28,21 @@ type offsets = map[protocol.TopicPartition]source.Offset
 type groupSync struct {
 	cfg      *Config
 	client   *source.Client
-	topics   *groupTopics    // of this round; restore sets it
+	topics   *groupTopics // of this round; restore sets it
+	copied   []*ownGroup  // the groups that had copies when this round began
+	absent   absences
 	compared map[string]bool // the groups whose offsets this round has all compared
 	watched  map[string]bool // the same of the last round
 	deniedAt time.Time       // when the source has last refused to list the names with settings
 }
 
 // follow does one round, after restore.
-func (f *groupSync) follow(ctx context.Context, m *mirrorconfig.Mirror, r *mirrorstatus.Round) error {
+func (f *groupSync) follow(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata, r *mirrorstatus.Round) error {
 	listed, listErr := f.list(ctx, m, r)
+	listErr = cmp.Or(listErr, metadata.CheckCoordinators())
+	if listErr == nil {
+		listErr = f.forgetAbsent(ctx, listed)
+	}
 	if _, exists := f.cfg.View.Snapshot().Topic(protocol.ConsumerOffsetsTopic); !exists && len(listed) > 0 {
 		if err := f.cfg.CreateInternalTopic(ctx, protocol.ConsumerOffsetsTopic); err != nil {
 			return fmt.Errorf("create %s: %w", protocol.ConsumerOffsetsTopic, err)

@@ -91,13 +91,22 @@ func (m *Manager) active(mirror string) *activeMirror {
 
 // Refresh compares both clusters now, and returns the result.
 func (m *Manager) Refresh(ctx context.Context, mirror string) mirrorstatus.Round {
+	return m.requestRound(ctx, mirror, func(t *task) chan chan mirrorstatus.Round { return t.refreshes })
+}
+
+// Restore restores the groups of the topics whose drill ends. It does not wait for the source.
+func (m *Manager) Restore(ctx context.Context, mirror string) mirrorstatus.Round {
+	return m.requestRound(ctx, mirror, func(t *task) chan chan mirrorstatus.Round { return t.restores })
+}
+
+func (m *Manager) requestRound(ctx context.Context, mirror string, requests func(*task) chan chan mirrorstatus.Round) mirrorstatus.Round {
 	active := m.active(mirror)
 	if active == nil {
 		return mirrorstatus.Round{Error: errUnknownMirror.Error()}
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*roundTimeout)
 	defer cancel()
-	round, err := active.task.refresh(ctx)
+	round, err := request(ctx, requests(active.task))
 	round.Error = cmp.Or(errorText(err), round.Error)
 	return round
 }

@@ -29,6 +29,7 @@ type task struct {
 	logger    *slog.Logger
 	wake      chan struct{}
 	refreshes chan chan mirrorstatus.Round
+	restores  chan chan mirrorstatus.Round
 	last      atomic.Pointer[mirrorstatus.Round] // nil before the first round
 
 	// Only run uses these.
@@ -42,7 +43,8 @@ type task struct {
 func newTask(cfg *Config, from source.Config, logger *slog.Logger) *task {
 	client := &source.Client{Config: from}
 	return &task{
-		cfg: cfg, logger: logger, wake: make(chan struct{}, 1), refreshes: make(chan chan mirrorstatus.Round), client: client,
+		cfg: cfg, logger: logger, wake: make(chan struct{}, 1), client: client,
+		refreshes: make(chan chan mirrorstatus.Round), restores: make(chan chan mirrorstatus.Round),
 		acls:   aclSync{cfg: cfg, client: client, logger: logger},
 		topics: topicSync{cfg: cfg, client: client, logger: logger},
 		groups: groupSync{cfg: cfg, client: client},
@@ -52,8 +54,12 @@ func newTask(cfg *Config, from source.Config, logger *slog.Logger) *task {
 func (t *task) run(ctx context.Context) {
 	defer t.client.Close()
 	var reply chan mirrorstatus.Round
-	for {
-		round, again := t.round(ctx, reply != nil)
+	for ctx.Err() == nil {
+		round, again, restore := t.roundUnlessRestore(ctx, reply != nil)
+		if restore != nil {
+			restore <- t.restore(ctx)
+			continue
+		}
 		if ctx.Err() != nil {
 			return
 		}
@@ -69,19 +75,47 @@ func (t *task) run(ctx context.Context) {
 		reply = nil
 		select {
 		case reply = <-t.refreshes:
+		case restore = <-t.restores:
+			restore <- t.restore(ctx)
 		case <-time.After(pause):
 		case <-t.wake:
 		case <-ctx.Done():
-			return
 		}
 	}
 }
 
-// refresh returns a round that has begun after the call.
-func (t *task) refresh(ctx context.Context) (mirrorstatus.Round, error) {
+// roundUnlessRestore makes one round, but gives it up for a request to restore. The end of a drill must not wait for a source
+// that hangs.
+func (t *task) roundUnlessRestore(ctx context.Context, refresh bool) (r mirrorstatus.Round, again bool, restore chan mirrorstatus.Round) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		r, again = t.round(ctx, refresh)
+	}()
+	select {
+	case <-done:
+	case restore = <-t.restores:
+		cancel()
+		<-done
+	}
+	return r, again, restore
+}
+
+// restore is the part of a round that needs no source.
+func (t *task) restore(ctx context.Context) (r mirrorstatus.Round) {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	t.groups.restore(ctx, &r)
+	return r
+}
+
+// request returns a round that has begun after the call. requests is refreshes or restores.
+func request(ctx context.Context, requests chan chan mirrorstatus.Round) (mirrorstatus.Round, error) {
 	reply := make(chan mirrorstatus.Round, 1)
 	select {
-	case t.refreshes <- reply:
+	case requests <- reply:
 		return async.Receive(ctx, reply)
 	case <-ctx.Done():
 		return mirrorstatus.Round{}, ctx.Err()
@@ -92,6 +126,7 @@ func (t *task) refresh(ctx context.Context) (mirrorstatus.Round, error) {
 func (t *task) round(ctx context.Context, refresh bool) (r mirrorstatus.Round, again bool) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
+	t.groups.watched, t.groups.compared = t.groups.compared, map[string]bool{}
 	t.groups.restore(ctx, &r) // first, because it needs no source
 	names := []string{}       // only the controller needs topics
 	if _, r.Controller = t.cfg.Controller.Active(); r.Controller {
@@ -114,7 +149,7 @@ func (t *task) round(ctx context.Context, refresh bool) (r mirrorstatus.Round, a
 		r.Error = errorText(err)
 	}
 	if mirror.Groups != (mirrorconfig.Pattern{}) && (!again || refresh) {
-		r.GroupsError = errorText(cmp.Or(t.groups.follow(ctx, mirror, &r), metadata.CheckCoordinators()))
+		r.GroupsError = errorText(t.groups.follow(ctx, mirror, metadata, &r))
 	}
 	return r, again
 }

@@ -106,7 +106,7 @@ func (t Topic) leadersNotTruncated() (all Obstacles) {
 
 // restoreGroups makes all coordinators restore the groups of the source. It returns nil if none has left out a group.
 func (d *Drill) restoreGroups(ctx context.Context) error {
-	rounds, _, err := ask[mirrorstatus.Round](ctx, d.Client, mirrorstatus.RefreshPrefix+d.Mirror)
+	rounds, _, err := ask[mirrorstatus.Round](ctx, d.Client, mirrorstatus.RestorePrefix+d.Mirror)
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ type Mirrors interface {
 	TopicStatus(topic string) []mirrorstatus.Partition
 	Status(ctx context.Context) mirrorstatus.Broker
 	Refresh(ctx context.Context, mirror string) mirrorstatus.Round
+	Restore(ctx context.Context, mirror string) mirrorstatus.Round
 	Probe(ctx context.Context, mirror string) mirrorstatus.Probe
 	Forks(ctx context.Context, mirror string) []mirrorstatus.Fork
 	Candidates(ctx context.Context, mirror string) mirrorstatus.Candidates
@@ -92,6 +93,8 @@ func mirrorBrokerReport(q *describedResource) (value any) {
 			value = q.mirrors.Probe(ctx, mirror)
 		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.RefreshPrefix); ok {
 			value = q.mirrors.Refresh(ctx, mirror)
+		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.RestorePrefix); ok {
+			value = q.mirrors.Restore(ctx, mirror)
 		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.ForksPrefix); ok {
 			value = q.mirrors.Forks(ctx, mirror)
 		} else if mirror, ok := strings.CutPrefix(q.ConfigNames[0], mirrorstatus.CandidatesPrefix); ok {

@@ -44,6 +44,7 @@ var configReports = []configReport{
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ProbePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ACLsPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.RefreshPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.RestorePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ForksPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.CandidatesPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.LeftoversName, rights: leftoversRights, value: leftoversReport},

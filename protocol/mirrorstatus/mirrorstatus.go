@@ -9,6 +9,7 @@ const (
 	// The names of these reports of a broker end with that of a mirror.
 	ProbePrefix      = "gracchus.mirror.status.probe."      // a Probe
 	RefreshPrefix    = "gracchus.mirror.status.refresh."    // a Round that begins after the request
+	RestorePrefix    = "gracchus.mirror.status.restore."    // the same, but only with the fields about restored groups
 	ForksPrefix      = "gracchus.mirror.status.forks."      // a list of Forks
 	CandidatesPrefix = "gracchus.mirror.status.candidates." // the Candidates
 	ACLsPrefix       = "gracchus.mirror.status.acls."       // an ACLPreview
