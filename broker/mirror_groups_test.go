@@ -331,6 +331,20 @@ func TestGroupsFollowAgainAfterAFailoverAndARestart(t *testing.T) {
 	})
 }
 
+func TestResetFollowsOnTheFirstWayBack(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		source.write("a", "b", "c")
+		source.commit(3)
+		target.follow(source)
+		target.failOver()
+		target.commit(1)
+		source.turnTo(target)
+		source.followAgain("none")
+		rounds()
+		source.expectOffsets(map[string]int64{"g": 1})
+	})
+}
+
 func TestQueueWithoutWorkersKeepsItsBacklog(t *testing.T) {
 	withSites(t, nil, func(t *testing.T, source, target *site) {
 		source.write("a", "b")

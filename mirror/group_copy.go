@@ -138,7 +138,7 @@ func (g *groupCopy) lastValue(tp protocol.TopicPartition, own source.Offset, log
 	switch {
 	case g.queue && own.Offset <= logStart: // a queue starts there if its topic was deleted and copied again
 		return compare.NoOffset
-	case !known && !g.MembersAtSource: // a higher offset here may be a reset there, or a move to this cluster
+	case !known && !g.MembersAtSource && !g.topics.hasExisted(tp.Topic): // a higher offset here may be a move to this cluster
 		return compare.NoOffset
 	case !known, old.State != group.CopyCurrent:
 		return compare.Outdated

@@ -24,6 +24,7 @@ type groupTopic struct {
 	state   mirrorconfig.State
 	ends    []int64
 	stopped map[int32]string
+	existed bool
 }
 
 // load reads the topics that it has not read yet.
@@ -46,7 +47,7 @@ func (t *groupTopics) load(ctx context.Context, names []string) error {
 		if c.Err == nil {
 			t.read[names[i]] = groupTopic{
 				mirror: c.Values[mirrorconfig.TopicMirror], state: mirrorconfig.StateOf(c.Values),
-				ends: mirrorconfig.Ends(c.Values), stopped: mirrorconfig.Stopped(c.Values),
+				ends: mirrorconfig.Ends(c.Values), stopped: mirrorconfig.Stopped(c.Values), existed: mirrorconfig.Created(c.Values) == 0,
 			}
 		}
 	}
@@ -76,6 +77,9 @@ func (t *groupTopics) ends(topic string) logEnds {
 	}
 	return ends
 }
+
+// hasExisted reports whether a topic has taken writes here before it followed. Its groups may have offsets from that time.
+func (t *groupTopics) hasExisted(topic string) bool { return t.read[topic].existed }
 
 // hasStopped reports whether a partition is diverged or stale.
 func (t *groupTopics) hasStopped(tp protocol.TopicPartition) bool {

@@ -167,6 +167,7 @@ func (r *mirrorRound) goBack(follow func()) {
 	}
 	r.log("the old source follows")
 	r.mirror = old.reversed()
+	r.reset()
 	r.create()
 	follow()
 	for topic := range r.untruncatable {
@@ -176,9 +177,6 @@ func (r *mirrorRound) goBack(follow func()) {
 	acknowledged := r.intruder.end()
 	r.repeatTrims()
 	r.awaitEqual(roundTopics...) // before new records replace the keys of the compacted topic
-	// The first copy of a group cannot tell a reset at the source from a commit here.
-	r.askForRound()
-	r.reset()
 	r.awaitGroups(resetGroup)
 	for _, topic := range []string{transactionalTopic, plainTopic, tableTopic, fragileTopic} {
 		old.checkWritable(topic, acknowledged...)
