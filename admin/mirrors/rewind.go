@@ -86,7 +86,7 @@ func (c *Command) rewindGroup(ctx context.Context, g admin.Group, ends logEnds, 
 	case err != nil || !reads:
 		return false, err
 	case g.State != "Empty": // they may be ahead of their commits
-		return false, errors.New("it has members, which may have read beyond the fork; stop them")
+		return false, errors.New("it has members, which may have read records that are to be discarded; stop them")
 	case validateOnly || len(lower) == 0:
 		return false, nil
 	}

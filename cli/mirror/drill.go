@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
@@ -43,26 +42,18 @@ First stop the applications: the groups must have no members. All replicas must 
 
 // drillStep completes a command. carryOut gets the mirror with only the selected topics.
 func drillStep(c *connect.Flags, command *cobra.Command, carryOut func(context.Context, *cobra.Command, *mirrors.Drill, *mirrors.Mirror) error) *cobra.Command {
-	command.Flags().Var(new(patternFlag), "topics", "take only the topics that match this `pattern` (default all)")
-	command.Args, command.ValidArgsFunction = oneName, completeMirrors(c)
-	command.RunE = func(cmd *cobra.Command, args []string) error {
-		pattern, err := selectedTopics(cmd)
+	const usage = "take only the topics that match this `pattern` (default all)"
+	return onTopics(c, command, usage, func(ctx context.Context, cmd *cobra.Command, shared mirrors.Command, pattern *mirrorconfig.Pattern) error {
+		d := &mirrors.Drill{Command: shared, Topics: pattern}
+		m, err := d.Find(ctx)
 		if err != nil {
 			return err
 		}
-		return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
-			d := &mirrors.Drill{Command: mirrors.Command{Client: cl, Mirror: args[0], Patience: c.Timeout}, Topics: pattern}
-			m, err := d.Find(ctx)
-			if err != nil {
-				return err
-			}
-			if pattern != nil && len(m.Topics) == 0 {
-				return errNoTopicMatches(cmd, m)
-			}
-			return carryOut(ctx, cmd, d, m)
-		})
-	}
-	return cmdline.WithYes(command)
+		if pattern != nil && len(m.Topics) == 0 {
+			return errNoTopicMatches(cmd, m)
+		}
+		return carryOut(ctx, cmd, d, m)
+	})
 }
 
 func beginDrill(ctx context.Context, cmd *cobra.Command, d *mirrors.Drill, m *mirrors.Mirror) error {

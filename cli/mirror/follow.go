@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
@@ -19,7 +18,7 @@ import (
 
 func followCommand(c *connect.Flags) *cobra.Command {
 	var discard bool
-	follow := cmdline.WithYes(&cobra.Command{
+	follow := onTopics(c, &cobra.Command{
 		Use:   "follow NAME",
 		Short: "Make existing or diverged topics follow: the way back after a switch",
 		Long: `Closes topics of this cluster, and lets them follow the source from where both logs are
@@ -31,19 +30,10 @@ shows their offsets and exits with 1, so that you can save them. --discard delet
 and sets groups back to the fork. That needs all replicas, and groups without members.`,
 		Example: `  gracchus mirror follow new
   gracchus mirror follow new --topics orders --discard`,
-		Args:              oneName,
-		ValidArgsFunction: completeMirrors(c),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			pattern, err := selectedTopics(cmd)
-			if err != nil {
-				return err
-			}
-			return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
-				return following{cmd, &mirrors.Follow{Command: mirrors.Command{Client: cl, Mirror: args[0], Patience: c.Timeout}, Topics: pattern, Discard: discard}}.run(ctx)
-			})
-		},
-	})
-	follow.Flags().Var(new(patternFlag), "topics", "take the topics that match this `pattern` (default all of the mirror)")
+	}, "take the topics that match this `pattern` (default all of the mirror)",
+		func(ctx context.Context, cmd *cobra.Command, shared mirrors.Command, pattern *mirrorconfig.Pattern) error {
+			return following{cmd, &mirrors.Follow{Command: shared, Topics: pattern, Discard: discard}}.run(ctx)
+		})
 	follow.Flags().BoolVar(&discard, "discard", false, "delete the records that only this cluster has")
 	return follow
 }

@@ -69,6 +69,22 @@ func run(c *connect.Flags, cmd *cobra.Command, action func(ctx context.Context, 
 	return exit.Classify(action(cmd.Context(), cl.Client))
 }
 
+// onTopics completes a command about one mirror that has the flag --topics. carryOut gets nil without that flag.
+func onTopics(c *connect.Flags, command *cobra.Command, usage string, carryOut func(context.Context, *cobra.Command, mirrors.Command, *mirrorconfig.Pattern) error) *cobra.Command {
+	command.Flags().Var(new(patternFlag), "topics", usage)
+	command.Args, command.ValidArgsFunction = oneName, completeMirrors(c)
+	command.RunE = func(cmd *cobra.Command, args []string) error {
+		pattern, err := selectedTopics(cmd)
+		if err != nil {
+			return err
+		}
+		return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
+			return carryOut(ctx, cmd, mirrors.Command{Client: cl, Mirror: args[0], Patience: c.Timeout}, pattern)
+		})
+	}
+	return cmdline.WithYes(command)
+}
+
 func clientOptions(timeout time.Duration) []kgo.Opt {
 	return []kgo.Opt{kgo.RequestTimeoutOverhead(min(max(timeout, time.Second), 15*time.Minute)),
 		kgo.RetryTimeout(max(timeout/10, time.Second)), kgo.MetadataMinAge(100 * time.Millisecond)}

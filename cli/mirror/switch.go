@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
@@ -27,41 +26,33 @@ const reminderInterval = 15 * time.Second
 
 // switchCommand completes promote and failover. carryOut gets the mirror with only the topics of the switch.
 func switchCommand(c *connect.Flags, command *cobra.Command, carryOut func(context.Context, *cobra.Command, *mirrors.Switch, *mirrors.Mirror) error) *cobra.Command {
-	command.Flags().Var(new(patternFlag), "topics", "switch only the topics that match this `pattern` (default all, and stop looking for new ones)")
-	command.Args, command.ValidArgsFunction = oneName, completeMirrors(c)
-	command.RunE = func(cmd *cobra.Command, args []string) error {
-		pattern, err := selectedTopics(cmd)
+	const usage = "switch only the topics that match this `pattern` (default all, and stop looking for new ones)"
+	return onTopics(c, command, usage, func(ctx context.Context, cmd *cobra.Command, shared mirrors.Command, pattern *mirrorconfig.Pattern) error {
+		s := &mirrors.Switch{Command: shared, Topics: pattern}
+		m, err := s.Find(ctx)
 		if err != nil {
 			return err
 		}
-		return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
-			s := &mirrors.Switch{Command: mirrors.Command{Client: cl, Mirror: args[0], Patience: c.Timeout}, Topics: pattern}
-			m, err := s.Find(ctx)
-			if err != nil {
-				return err
+		if len(s.Fenced) > 0 {
+			note := "these topics are fenced, and stay so: " + text.List(s.Fenced, listed) + "; first run gracchus mirror follow"
+			if len(m.Topics) == 0 {
+				return errors.New(note)
 			}
-			if len(s.Fenced) > 0 {
-				note := "these topics are fenced, and stay so: " + text.List(s.Fenced, listed) + "; first run gracchus mirror follow"
-				if len(m.Topics) == 0 {
-					return errors.New(note)
-				}
-				warn(cmd, note)
-			}
-			if s.Topics != nil && len(m.Topics) == 0 {
-				return errNoTopicMatches(cmd, m)
-			}
-			if err := s.CheckRights(ctx, m); err != nil {
-				return err
-			}
-			if err := s.CheckNotDenied(ctx, m); err != nil {
-				warn(cmd, err.Error())
-			}
-			warnOfACLs(cmd, m)
-			warn(cmd, m.NotSearching().Lines()...)
-			return carryOut(ctx, cmd, s, m)
-		})
-	}
-	return cmdline.WithYes(command)
+			warn(cmd, note)
+		}
+		if s.Topics != nil && len(m.Topics) == 0 {
+			return errNoTopicMatches(cmd, m)
+		}
+		if err := s.CheckRights(ctx, m); err != nil {
+			return err
+		}
+		if err := s.CheckNotDenied(ctx, m); err != nil {
+			warn(cmd, err.Error())
+		}
+		warnOfACLs(cmd, m)
+		warn(cmd, m.NotSearching().Lines()...)
+		return carryOut(ctx, cmd, s, m)
+	})
 }
 
 func promoteCommand(c *connect.Flags) *cobra.Command {

@@ -2,12 +2,18 @@
 
 usage: lasting_producer.py BOOTSTRAP
 """
+
 import sys
 
-from confluent_kafka import Producer
+from confluent_kafka import KafkaError, Message, Producer
+
+
+def report(error: KafkaError | None, message: Message) -> None:
+    print("result", (message.value() or b"").decode(), error, flush=True)
+
 
 producer = Producer({"bootstrap.servers": sys.argv[1], "enable.idempotence": True})
 for line in sys.stdin:
     topic, value = line.split()
-    producer.produce(topic, value, partition=0, on_delivery=lambda error, m: print("result", m.value().decode(), error, flush=True))
+    producer.produce(topic, value, partition=0, on_delivery=report)
     producer.flush(60)
