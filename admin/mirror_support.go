@@ -20,18 +20,12 @@ import (
 // MirrorSupport finds the brokers below the highest level of mirror.version. If there is one, it also reads the states of the
 // topics. It needs no mirror and no report. After an error the result may be incomplete.
 func MirrorSupport(ctx context.Context, q TopicQuery) (diagnose.MirrorSupport, error) {
-	support := diagnose.MirrorSupport{Levels: map[int32]int16{}, States: map[string]mirrorconfig.State{}}
-	ids := BrokerIDs(q.Metadata)
-	levels, errs := AskAll(ids, func(id int32) (int16, error) { return mirrorLevel(ctx, q, id) })
-	for i, id := range ids {
-		if errs[i] == nil {
-			support.Levels[id] = levels[i]
-		}
-	}
+	levels, levelsErr := MirrorLevels(ctx, q)
+	support := diagnose.MirrorSupport{Levels: levels, States: map[string]mirrorconfig.State{}}
 	byLevel := slices.SortedFunc(maps.Keys(support.Levels), func(a, b int32) int { return cmp.Compare(support.Levels[a], support.Levels[b]) })
 	names := q.ordinaryTopics()
 	if len(byLevel) == 0 || support.Levels[byLevel[0]] >= mirrorconfig.HighestLevel || len(names) == 0 {
-		return support, cmp.Or(errs...)
+		return support, levelsErr
 	}
 	// Kafka lists the setting, but hides its value.
 	newest := q.Client.Broker(int(byLevel[len(byLevel)-1]))
@@ -45,7 +39,19 @@ func MirrorSupport(ctx context.Context, q TopicQuery) (diagnose.MirrorSupport, e
 			support.States[name] = mirrorconfig.StateOf(valuesOf(r))
 		}
 	}
-	return support, cmp.Or(err, firstError(described), cmp.Or(errs...))
+	return support, cmp.Or(err, firstError(described), levelsErr)
+}
+
+// MirrorLevels returns the level of mirror.version of each broker that responds.
+func MirrorLevels(ctx context.Context, q TopicQuery) (map[int32]int16, error) {
+	ids, found := BrokerIDs(q.Metadata), map[int32]int16{}
+	levels, errs := AskAll(ids, func(id int32) (int16, error) { return mirrorLevel(ctx, q, id) })
+	for i, id := range ids {
+		if errs[i] == nil {
+			found[id] = levels[i]
+		}
+	}
+	return found, cmp.Or(errs...)
 }
 
 // mirrorLevel returns a broker's own level of mirror.version, or 0.

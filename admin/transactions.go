@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -66,7 +67,7 @@ func transactions(ctx context.Context, client *kgo.Client, metadata *kmsg.Metada
 	if orphans := addOffsets(found.List, leaders.open); len(orphans) > 0 {
 		step, cancel = context.WithTimeout(ctx, patience)
 		defer cancel()
-		orphans, err := stillOpen(step, client, orphans)
+		orphans, err := stillOpen(step, client, withoutCopies(step, client, orphans))
 		found.List = append(found.List, orphaned(step, client, orphans, found.List, incomplete)...)
 		found.Err = cmp.Or(found.Err, err)
 	}
@@ -74,6 +75,21 @@ func transactions(ctx context.Context, client *kgo.Client, metadata *kmsg.Metada
 		found.List = slices.DeleteFunc(found.List, func(t diagnose.Transaction) bool { return t.HeldBack() == 0 })
 	}
 	return found
+}
+
+// withoutCopies removes the partitions that take no writes because of a mirror. The source's coordinators end their transactions.
+func withoutCopies(ctx context.Context, client *kgo.Client, open []openPartition) []openPartition {
+	var topics []string
+	for _, o := range open {
+		topics = append(topics, o.Topic)
+	}
+	isCopy := func(r kmsg.DescribeConfigsResponseResource) bool {
+		state := mirrorconfig.StateOf(valuesOf(r))
+		return state.IsCopy() && !state.TakesWrites()
+	}
+	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
+	described, _ := selectTopics(ctx, client, topics, isCopy, mirrorconfig.TopicState) // a topic with an error stays
+	return slices.DeleteFunc(open, func(o openPartition) bool { return isCopy(described[o.Topic]) })
 }
 
 // coordinated returns the transactional ids of these producers, or of all, sorted. After an error some may be missing.

@@ -209,3 +209,20 @@ func TestDrillEndsAtOnceWhileTheSourceHangs(t *testing.T) {
 		target.expectOffsets(map[string]int64{"g": 1})
 	})
 }
+
+func TestDrillReportsWhatTheSourceDeletes(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		source.write("a")
+		target.follow(source)
+		target.beginDrill()
+		source.write("b", "c")
+		source.must(source.trim(2))
+		rounds()
+		target.failsWith(target.mirror().InDrill(), "t-0: the source has deleted records")
+		source.deleteTopic()
+		rounds()
+		createTopic(t, source.client, "t", 1, nil)
+		rounds()
+		target.failsWith(target.mirror().InDrill(), "t-0: the source has a new topic")
+	})
+}

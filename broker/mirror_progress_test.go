@@ -7,7 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
 func TestMirrorEstimatesTheTimeLeft(t *testing.T) {
@@ -54,6 +56,22 @@ func TestMetricsSayWhyAMirrorHasStopped(t *testing.T) {
 		source.stop()
 		if rounds(); !strings.Contains(scrape(), `_problems{mirror="old"} 1`) {
 			t.Error(scrape())
+		}
+	})
+}
+
+func TestCopiedTransactionDoesNotHang(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		_, err := source.begin("open")
+		source.must(err)
+		target.follow(source)
+		metadata, err := admin.Metadata(t.Context(), target.client, "t")
+		target.must(err)
+		if !target.expect(mirrorstatus.Following, 0, 1).OpenTransaction {
+			t.Fatal("the copy has no open transaction")
+		}
+		if found := admin.HeldBack(t.Context(), target.client, metadata, time.Minute); len(found.List) > 0 || found.Err != nil {
+			t.Errorf("got %+v", found)
 		}
 	})
 }

@@ -130,7 +130,7 @@ func (s *site) expect(state mirrorstatus.State, start, end int64) mirrorstatus.P
 }
 
 func (s *site) switcher() *mirrors.Switch {
-	return &mirrors.Switch{Command: mirrors.Command{Client: s.client, Mirror: "old", Patience: time.Minute}, Waiting: func(error) {}}
+	return &mirrors.Switch{Command: mirrors.Command{Client: s.client, Mirror: "old", Patience: time.Minute}}
 }
 
 func (s *site) failOver() {

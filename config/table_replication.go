@@ -47,7 +47,7 @@ var replicationProperties = []property{
 	{name: "gracchus.mirror.sources.dir", kind: kindString, value: "", own: true,
 		doc: "This folder has a file NAME.properties for each mirror, with the source's bootstrap.servers and the other properties of a client. Empty means no mirrors."},
 	{name: "gracchus.mirror.max.bytes.per.second", kind: kindLong, value: "0", valid: atLeast(0), own: true, mode: clusterWide,
-		doc: "The broker fetches at most this many bytes a second from the sources of all mirrors. 0 means no limit."},
+		doc: "The broker fetches at most this many bytes a second from the sources of all mirrors. 0 means no limit. However low it is, a batch or 64 KiB comes in each window of the quotas."},
 }
 
 var requestProperties = []property{

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -18,16 +19,27 @@ type drillLag struct {
 	sourceStart, sourceEnd int64
 	completeAt             time.Time // when the partition last had all records of the source
 	complete               bool      // it had them at the last look
+	problem                string    // what that look has found; may be empty
 }
 
 // newDrillLag goes on from the last report of the copy.
 func newDrillLag(last mirrorstatus.Partition, now time.Time) *drillLag {
-	return &drillLag{last.SourceStart, last.SourceEnd, now.Add(-time.Duration(last.LagMS) * time.Millisecond), last.Lag() == 0}
+	return &drillLag{
+		sourceStart: last.SourceStart, sourceEnd: last.SourceEnd,
+		completeAt: now.Add(-time.Duration(last.LagMS) * time.Millisecond), complete: last.Lag() == 0,
+	}
 }
 
 // note takes the source's log at a time, and the end of the copy here.
 func (d *drillLag) note(theirs source.Log, copied int64, at time.Time) {
-	d.sourceStart, d.sourceEnd = theirs.Start, theirs.HighWatermark
+	if theirs.Err != nil {
+		d.sourceEnd, d.complete, d.problem = -1, false, theirs.Err.Error()
+		return
+	}
+	d.sourceStart, d.sourceEnd, d.problem = theirs.Start, theirs.HighWatermark, ""
+	if theirs.Start > copied {
+		d.problem = "the source has deleted records that were not copied before the drill, and goes on deleting; end the drill"
+	}
 	d.complete = theirs.HighWatermark <= max(copied, theirs.Start)
 	if d.complete {
 		d.completeAt = at
@@ -40,6 +52,7 @@ func (d *drillLag) describe(s *mirrorstatus.Partition, now time.Time) {
 		lag = 0
 	}
 	s.SourceStart, s.SourceEnd, s.LagMS, s.Trend = d.sourceStart, d.sourceEnd, lag.Milliseconds(), nil
+	s.Reason = cmp.Or(s.Reason, d.problem)
 }
 
 // watchDrill keeps the lag of a mirror's partitions in a drill up to date, until ctx ends. The rounds report the source's errors.
@@ -54,7 +67,10 @@ func (m *Manager) watchDrill(ctx context.Context, from source.Config) {
 		ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 		defer cancel()
 		asked := time.Now()
-		logs := client.Bounds(ctx, ids)
+		logs, err := client.Bounds(ctx, ids)
+		if err != nil {
+			return
+		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		for tp, theirs := range logs {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
@@ -13,6 +14,8 @@ type MirrorSupport struct {
 	Levels map[int32]int16 // of mirror.version, by broker; 0 without the feature
 	// States has the topics with gracchus.mirror.state. NoState means that the brokers hide the value.
 	States map[string]mirrorconfig.State
+	// OwnRetention has the mirrors that keep records which their sources delete.
+	OwnRetention []string
 }
 
 // Problems returns one problem for each state that a broker does not know. Any broker can become a leader or the controller.
@@ -23,7 +26,7 @@ func (s MirrorSupport) Problems() (all []Problem) {
 	}
 	for _, state := range slices.Sorted(maps.Keys(topics)) {
 		level := max(state.Level(), 1)
-		older := s.below(level)
+		older := s.Below(level)
 		if len(older) == 0 {
 			continue
 		}
@@ -42,21 +45,27 @@ func (s MirrorSupport) Problems() (all []Problem) {
 		default:
 			p.What = fmt.Sprintf("%s the state %s, but level %d of the feature mirror.version is missing on %s.",
 				number(count, "topic has", "topics have"), state, level, brokers)
-			if len(s.below(1)) > 0 {
+			if len(s.Below(1)) > 0 {
 				p.What += " A leader without the feature takes writes."
 			}
 		}
 		all = append(all, p.affecting(topics[state]))
+	}
+	older := s.Below(mirrorconfig.OwnRetentionLevel)
+	if len(older) > 0 && len(s.OwnRetention) > 0 {
+		all = append(all, Problem{Level: Failure, Check: CheckMirrorUnsupported, Do: "Upgrade or stop these brokers.",
+			What: fmt.Sprintf("These mirrors have their own retention: %s. Level %d of the feature mirror.version is missing on %s. Such a leader deletes the records that the source has deleted.",
+				strings.Join(s.OwnRetention, ", "), mirrorconfig.OwnRetentionLevel, BrokerNames(older))})
 	}
 	return all
 }
 
 // NoBrokerHasIt reports whether all brokers lack the feature.
 func (s MirrorSupport) NoBrokerHasIt() bool {
-	return len(s.Levels) > 0 && len(s.below(1)) == len(s.Levels)
+	return len(s.Levels) > 0 && len(s.Below(1)) == len(s.Levels)
 }
 
-// below returns the brokers that lack a level, in order.
-func (s MirrorSupport) below(level int16) []int32 {
+// Below returns the brokers that lack a level, in order.
+func (s MirrorSupport) Below(level int16) []int32 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Levels)), func(id int32) bool { return s.Levels[id] >= level })
 }

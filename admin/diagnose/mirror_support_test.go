@@ -37,6 +37,12 @@ func TestMirrorSupport(t *testing.T) {
 			t.Errorf("%s beside level %d: got %q, want %q", c.state, c.other, got, c.want)
 		}
 	}
+	for level, want := range map[int16]int{2: 1, 3: 0} {
+		keeping := MirrorSupport{Levels: map[int32]int16{1: 3, 2: level}, OwnRetention: []string{"old"}}
+		if got := keeping.Problems(); len(got) != want {
+			t.Errorf("an own retention beside level %d: got %+v", level, got)
+		}
+	}
 	hidden := MirrorSupport{Levels: map[int32]int16{1: 0}, States: map[string]mirrorconfig.State{"t": mirrorconfig.NoState}}
 	if got := hidden.Problems(); len(got) != 1 || got[0].Level != Failure {
 		t.Errorf("a hidden state: got %+v, want a failure", got)

@@ -16,8 +16,15 @@ type Command struct {
 	Client   *kgo.Client
 	Mirror   string
 	Patience time.Duration // how long a step may make no progress
+	Waiting  func(error)   // learns what a long step waits for; may be nil
 
 	rewound []string
+}
+
+func (c *Command) waitsFor(err error) {
+	if err != nil && c.Waiting != nil {
+		c.Waiting(err)
+	}
 }
 
 // find describes the mirror with only the topics that match.

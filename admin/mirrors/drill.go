@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -18,8 +20,23 @@ type Drill struct {
 	Topics *mirrorconfig.Pattern // nil: all
 }
 
-// Find describes the mirror with only the topics that the pattern selects.
-func (d *Drill) Find(ctx context.Context) (*Mirror, error) { return d.find(ctx, d.Topics) }
+// Find describes the mirror with only the topics that the pattern selects. It fails unless all brokers know drills.
+func (d *Drill) Find(ctx context.Context) (*Mirror, error) {
+	m, err := d.find(ctx, d.Topics)
+	if err != nil {
+		return nil, err
+	}
+	metadata, err := admin.Brokers(ctx, d.Client)
+	if err != nil {
+		return nil, err
+	}
+	levels, _ := admin.MirrorLevels(ctx, admin.TopicQuery{Client: d.Client, Metadata: metadata}) // the controller checks the others
+	needed := mirrorconfig.Drill.Level()
+	if older := (diagnose.MirrorSupport{Levels: levels}).Below(needed); len(older) > 0 {
+		return nil, fmt.Errorf("a drill needs level %d of the feature %s, which is missing on %s; first finish the upgrade", needed, feature.Mirror, diagnose.BrokerNames(older))
+	}
+	return m, nil
+}
 
 // Begin ends the copy of the topics, and waits until their leaders take writes.
 func (d *Drill) Begin(ctx context.Context, topics []string) (*Mirror, error) {
@@ -178,6 +195,11 @@ func (m *Mirror) InDrill() (all Obstacles) {
 		}
 		if t.State == mirrorconfig.DrillEnding {
 			all = append(all, t.notIn(mirrorstatus.Discarded)...)
+		}
+		for i, p := range t.Partitions {
+			if p.State == mirrorstatus.Drill && p.Reason != "" {
+				all.add(t.partitionName(i), "%s", p.Reason)
+			}
 		}
 	}
 	return all

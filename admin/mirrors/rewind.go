@@ -46,6 +46,7 @@ func (c *Command) rewindGroups(ctx context.Context, ends logEnds, validateOnly b
 				}
 			}
 		}
+		c.waitsFor(err)
 		return err
 	})
 }

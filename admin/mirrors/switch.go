@@ -20,7 +20,6 @@ const lastingTime = 7 * time.Second
 type Switch struct {
 	Command
 	Topics    *mirrorconfig.Pattern // nil: all, and the mirror stops looking for new ones
-	Waiting   func(error)           // learns what a promotion waits for
 	Fence     *Fence                // nil: the operator stops the producers
 	KeepDrill bool                  // topics in a drill are switched with its records
 
@@ -66,9 +65,8 @@ func (s *Switch) AwaitComplete(ctx context.Context, still, wait time.Duration) (
 		if lasting := obstacles.Lasting(); len(lasting) > 0 {
 			return lasting
 		}
-		if hopeful = time.Now(); err != nil {
-			s.Waiting(err)
-		}
+		hopeful = time.Now()
+		s.waitsFor(err)
 		return err
 	})
 	return m, err

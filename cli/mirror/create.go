@@ -51,8 +51,8 @@ such as __consumer_offsets, never match.
 A topic that exists here stays as it is, and is not copied; after a switch, "gracchus
 mirror follow" changes that. Relay topics are left out.
 
-For a mirror that exists, the command replaces its patterns and settings. Topics that
-follow go on following.
+For a mirror that exists, the command asks, and replaces its patterns and settings. Without
+a terminal or --yes it exits with 4. Topics that follow go on following.
 
 A copy loses the records that the source deletes. With --config retention.ms or
 retention.bytes, it keeps and deletes records by its own retention instead.

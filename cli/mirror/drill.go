@@ -129,6 +129,7 @@ func discardDrill(ctx context.Context, cmd *cobra.Command, d *mirrors.Drill, top
 		return failure(cmd, "the drill has not ended, so repeat the command", err)
 	}
 	say(cmd, "discarded %s", amount(written))
+	say(cmd, "restored the offsets of the source's groups")
 	sayRewound(cmd, d.Rewound())
 	return nil
 }

@@ -79,7 +79,7 @@ func onTopics(c *connect.Flags, command *cobra.Command, usage string, carryOut f
 			return err
 		}
 		return run(c, cmd, func(ctx context.Context, cl *kgo.Client) error {
-			return carryOut(ctx, cmd, mirrors.Command{Client: cl, Mirror: args[0], Patience: c.Timeout}, pattern)
+			return carryOut(ctx, cmd, mirrors.Command{Client: cl, Mirror: args[0], Patience: c.Timeout, Waiting: reminder(cmd)}, pattern)
 		})
 	}
 	return cmdline.WithYes(command)

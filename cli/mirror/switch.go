@@ -89,7 +89,6 @@ in those topics.`,
 		if err := cmdline.Confirm(cmd, "Promote %s? The copy then ends.", topicList(before)); err != nil {
 			return err
 		}
-		s.Waiting = reminder(cmd)
 		complete, err := awaitComplete(ctx, cmd, s, before, still, wait)
 		if err != nil {
 			return failure(cmd, "this command has switched no topic", err)
@@ -185,6 +184,7 @@ again. If the source still works, use "gracchus mirror promote". For a test, use
 			if err := drill.Undo(ctx, ending); err != nil {
 				return failure(cmd, "no topic is switched, because a drill is not undone yet (--keep-drill-records accepts that)", err)
 			}
+			warn(cmd, "a replica that is away now will set the records of the drill aside, and doctor will name those files; delete them, and do not produce them again")
 		}
 		if err := s.EndACLs(ctx); err != nil {
 			return err

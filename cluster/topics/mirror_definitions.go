@@ -74,7 +74,7 @@ func (m *Manager) checkMirror(ctx context.Context, old, next *mirrorconfig.Mirro
 	}
 	switch {
 	case next.OwnRetention() && (old == nil || !old.OwnRetention()): // an earlier leader would delete what the source deletes
-		return m.checkFeature(ctx, feature.Mirror, 3, fmt.Errorf)
+		return m.checkFeature(ctx, feature.Mirror, mirrorconfig.OwnRetentionLevel, fmt.Errorf)
 	case old == nil:
 		return m.checkFeature(ctx, feature.Mirror, 1, fmt.Errorf)
 	}

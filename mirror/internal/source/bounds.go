@@ -8,22 +8,28 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Bounds returns the logs of some partitions, which have these topic ids here. It leaves out those that it cannot read.
-func (c *Client) Bounds(ctx context.Context, ids map[protocol.TopicPartition]protocol.TopicID) map[protocol.TopicPartition]Log {
+// Bounds returns the logs of some partitions, which have these topic ids here. Each has its own error.
+func (c *Client) Bounds(ctx context.Context, ids map[protocol.TopicPartition]protocol.TopicID) (map[protocol.TopicPartition]Log, error) {
 	topics := map[string]bool{}
 	for tp := range ids {
 		topics[tp.Topic] = true
 	}
 	m, err := c.Metadata(ctx, slices.Collect(maps.Keys(topics)))
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	queries := map[protocol.TopicPartition]LogQuery{}
+	all, queries := map[protocol.TopicPartition]Log{}, map[protocol.TopicPartition]LogQuery{}
 	for tp, id := range ids {
 		leader, err := m.Leader(tp, id)
-		if err == nil {
-			queries[tp] = LogQuery{leader.Epoch, leader.Epoch}
+		if err != nil {
+			all[tp] = Log{Err: err}
+			continue
 		}
+		queries[tp] = LogQuery{leader.Epoch, leader.Epoch}
 	}
-	return c.readable(ctx, queries)
+	if len(queries) > 0 {
+		found, _ := logs(ctx, c.send, queries) // each result has the error, too
+		maps.Copy(all, found)
+	}
+	return all, nil
 }

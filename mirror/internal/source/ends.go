@@ -94,15 +94,9 @@ func (c *Client) logsOf(ctx context.Context, topics map[string]Topic) (unknown m
 			}
 		}
 	}
-	return unknown, c.readable(ctx, queries)
-}
-
-// readable returns the logs whose leaders have responded.
-func (c *Client) readable(ctx context.Context, queries map[protocol.TopicPartition]LogQuery) map[protocol.TopicPartition]Log {
-	if len(queries) == 0 {
-		return nil
+	if len(queries) > 0 {
+		found, _ = logs(ctx, c.send, queries) // each result has the error, too
+		maps.DeleteFunc(found, func(_ protocol.TopicPartition, l Log) bool { return l.Err != nil })
 	}
-	found, _ := logs(ctx, c.send, queries) // each result has the error, too
-	maps.DeleteFunc(found, func(_ protocol.TopicPartition, l Log) bool { return l.Err != nil })
-	return found
+	return unknown, found
 }
