@@ -3,7 +3,7 @@
 //
 // All state is in the logs and in the dynamic configuration (package mirrorconfig). Four kinds of work follow from it:
 //
-//   - The leader of a partition copies its records (package copier). It ends the copy at a switch (leader.go), or cuts its
+//   - The leader of a partition copies its records (package copier). It ends the copy at a switch (leader.go), or truncates its
 //     log at a fork (truncation.go). In a drill, it only watches the lag (drill.go).
 //   - The controller's broker creates topics, and gives them partitions, settings and leader epochs (topics.go). It also
 //     copies ACLs (acls.go).

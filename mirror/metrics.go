@@ -36,21 +36,14 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	w.Family("gracchus_mirror_stopped", metrics.GaugeKind, "1 if the partition has stopped following, and needs an operator.")
 	each(func(p *mirrorstatus.Partition, labels ...string) {
 		discards := p.State == mirrorstatus.Discarding || p.State == mirrorstatus.Discarded // only a command ends that
-		w.Int(oneIf(p.State.NeedsOperator() || discards), labels...)
+		w.Int(metrics.OneIf(p.State.NeedsOperator() || discards), labels...)
 	})
 	w.Family("gracchus_mirror_stalled", metrics.GaugeKind, "1 if the partition is behind, and has stood still for 30 seconds. Waiting for its turn does not count.")
-	each(func(p *mirrorstatus.Partition, labels ...string) { w.Int(oneIf(p.Stalled), labels...) })
+	each(func(p *mirrorstatus.Partition, labels ...string) { w.Int(metrics.OneIf(p.Stalled), labels...) })
 	w.Family("gracchus_mirror_state", metrics.GaugeKind, "Always 1. The label has the partition's state, which says why it has stopped.")
 	each(func(p *mirrorstatus.Partition, labels ...string) {
 		w.Int(1, append(labels, "state", string(p.State))...)
 	})
-}
-
-func oneIf(condition bool) int64 {
-	if condition {
-		return 1
-	}
-	return 0
 }
 
 func (m *Manager) writeCopies(w *metrics.Writer) {
@@ -59,8 +52,8 @@ func (m *Manager) writeCopies(w *metrics.Writer) {
 		w.Family("gracchus_mirror_copies", metrics.GaugeKind, "1 if the mirror is set to copy `new-topics` or `acls`. A switch turns both off.")
 	}
 	for name, d := range defined {
-		w.Int(oneIf(d.Topics != mirrorconfig.Pattern{}), "mirror", name, "what", "new-topics")
-		w.Int(oneIf(d.ACLs), "mirror", name, "what", "acls")
+		w.Int(metrics.OneIf(d.Topics != mirrorconfig.Pattern{}), "mirror", name, "what", "new-topics")
+		w.Int(metrics.OneIf(d.ACLs), "mirror", name, "what", "acls")
 	}
 }
 

@@ -16,8 +16,8 @@ func (a *Agent) WriteMetrics(w *metrics.Writer) {
 
 // WriteMetrics writes the gauges. Each has at most one series for a broker.
 func (s Status) WriteMetrics(w *metrics.Writer) {
-	w.Gauge("gracchus_failover_enabled", "1 while fail-over is on. An eviction also needs three brokers.", oneIf(s.On))
-	w.Gauge("gracchus_failover_fenced", "1 while this broker serves no clients, because it was replaced or is cut off.", oneIf(s.NotServing() != nil))
+	w.Gauge("gracchus_failover_enabled", "1 while fail-over is on. An eviction also needs three brokers.", metrics.OneIf(s.On))
+	w.Gauge("gracchus_failover_fenced", "1 while this broker serves no clients, because it was replaced or is cut off.", metrics.OneIf(s.NotServing() != nil))
 	w.Family("gracchus_failover_broken_link", metrics.GaugeKind, "1 for each peer that the probes of this broker do not reach.")
 	for _, v := range s.Unreachable {
 		w.Int(1, "evidence", string(v.Evidence), "peer", fmt.Sprint(v.Suspect.Broker))
@@ -41,11 +41,4 @@ func evidenceLabel(e zkmeta.Eviction) string {
 		return string(zkmeta.Refused)
 	}
 	return string(zkmeta.Silent)
-}
-
-func oneIf(condition bool) int64 {
-	if condition {
-		return 1
-	}
-	return 0
 }

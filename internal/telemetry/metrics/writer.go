@@ -77,6 +77,14 @@ func (w *Writer) Counter(name, help string, value int64) {
 	w.Int(value)
 }
 
+// OneIf returns the value of a gauge that is 1 while a condition holds.
+func OneIf(condition bool) int64 {
+	if condition {
+		return 1
+	}
+	return 0
+}
+
 // WantsPartitions reports whether anybody reads samples with the label partition. The writer drops them
 // otherwise. Functions that write many of them can save the time.
 func (w *Writer) WantsPartitions() bool { return !w.totals }
