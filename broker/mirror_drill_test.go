@@ -5,15 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -224,5 +227,39 @@ func TestDrillReportsWhatTheSourceDeletes(t *testing.T) {
 		createTopic(t, source.client, "t", 1, nil)
 		rounds()
 		target.failsWith(target.mirror().InDrill(), "t-0: the source has a new topic")
+	})
+}
+
+// onListGroups is a hook of a client that runs after each ListGroups.
+type onListGroups func()
+
+func (f onListGroups) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.ListGroups.Int16() {
+		f()
+	}
+}
+
+// While a coordinator changes, no broker may list its groups. They would keep the offsets of discarded records.
+func TestDrillListsGroupsAgainAfterAChangeOfCoordinators(t *testing.T) {
+	withSites(t, nil, func(t *testing.T, source, target *site) {
+		source.commit(0)
+		target.follow(source)
+		target.beginDrill()
+		var lists atomic.Int32
+		d := target.drill()
+		d.Client = target.host.client(t, kgo.WithHooks(onListGroups(func() {
+			if lists.Add(1) == 1 {
+				epochs := map[protocol.TopicPartition]int32{{Topic: protocol.ConsumerOffsetsTopic}: 100}
+				if err := target.broker.parts.controller.RaiseLeaderEpochs(t.Context(), epochs); err != nil {
+					t.Error(err)
+				}
+				time.Sleep(time.Second)
+			}
+		})))
+		defer d.Client.Close()
+		target.must(d.CheckGroups(t.Context(), target.mirror()))
+		if lists.Load() != 2 {
+			t.Errorf("the groups were listed %d times, want 2", lists.Load())
+		}
 	})
 }

@@ -56,9 +56,8 @@ func (c *Command) Rewound() []string { return slices.Compact(slices.Sorted(slice
 
 // allGroups lists the groups. It fails if the brokers would silently leave out some of them, or their offsets in the topics.
 func (c *Command) allGroups(ctx context.Context, topics []string) ([]admin.Group, error) {
-	groups, listErr := admin.ListGroups(ctx, c.Client)
 	metadata, err := admin.Metadata(ctx, c.Client, append(topics, protocol.ConsumerOffsetsTopic)...)
-	if err := cmp.Or(listErr, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	for _, t := range metadata.Topics {
@@ -69,7 +68,34 @@ func (c *Command) allGroups(ctx context.Context, topics []string) ([]admin.Group
 			return nil, fmt.Errorf("a partition of %s has no leader", text.OrEmpty(t.Topic))
 		}
 	}
+	before, err := c.coordinatorEpochs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	groups, err := admin.ListGroups(ctx, c.Client)
+	if err != nil {
+		return nil, err
+	}
+	after, err := c.coordinatorEpochs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !maps.Equal(before, after) { // for a moment, neither coordinator lists their groups
+		return nil, errors.New("a coordinator of groups has changed")
+	}
 	return groups, nil
+}
+
+// coordinatorEpochs asks the leaders of __consumer_offsets for their epochs. The metadata may lag behind them.
+func (c *Command) coordinatorEpochs(ctx context.Context) (map[int32]int32, error) {
+	ends, err := kadm.NewClient(c.Client).ListEndOffsets(ctx, protocol.ConsumerOffsetsTopic)
+	epochs := map[int32]int32{}
+	for partition, end := range ends[protocol.ConsumerOffsetsTopic] {
+		if partition >= 0 { // otherwise no group has created the topic yet
+			epochs[partition], err = end.LeaderEpoch, cmp.Or(err, end.Err)
+		}
+	}
+	return epochs, explain.For(err, "", "topic %s", protocol.ConsumerOffsetsTopic)
 }
 
 // rewindGroup also resets a queue that starts before the end, because it may have finished single records after it.

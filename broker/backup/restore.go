@@ -133,7 +133,7 @@ func (c continuation) nodesFor(n Node) (nodes []Node, err error) {
 	case n.Path == zkmeta.ProducerIDBlockPath:
 		n.Data = c.producerIDs
 	default:
-		n.Data, err = withoutCut(n)
+		n.Data, err = withoutTruncation(n)
 	}
 	return []Node{n}, err
 }
@@ -154,9 +154,9 @@ func (c continuation) beginTopic(name string, data []byte) Node {
 	return Node{Path: review.TopicPath(name), Data: review.Encode(restored)}
 }
 
-// withoutCut returns a node's data. A mirror's topic that was discarding follows instead. Otherwise its leaders would cut all
-// records that have come since the backup.
-func withoutCut(n Node) ([]byte, error) {
+// withoutTruncation returns a node's data. A mirror's topic that was discarding or in a drill follows instead. Otherwise
+// its leaders would truncate all records that have come since the backup.
+func withoutTruncation(n Node) ([]byte, error) {
 	name, ok := topicOf(n.Path)
 	if !ok || n.Path != zkmeta.TopicConfig(name).Path() {
 		return n.Data, nil
