@@ -33,8 +33,8 @@ type Producers struct {
 	// These summarize state for readers that must not wait for mu.
 	firstUnstable    atomic.Int64 // below the end offset, or noUnstableOffset
 	unstableOutdated atomic.Bool  // firstUnstable does not consider the current high watermark yet
+	count            atomic.Int32
 	openSince        atomic.Int64 // see OpenSince; noOpenTransaction if there is no unstable offset
-	count            atomic.Int64
 }
 
 // lastStableOffset implements Log.LastStableOffset.
@@ -133,7 +133,7 @@ func (p *Producers) OpenSince() (timestampMS int64, ok bool) {
 }
 
 // Count returns the number of producers whose state the log keeps.
-func (p *Producers) Count() int64 { return p.count.Load() }
+func (p *Producers) Count() int64 { return int64(p.count.Load()) }
 
 // BeginVerification calls producerstate.State.BeginVerification.
 func (p *Producers) BeginVerification(producerID int64, epoch int16, sequence int32, now time.Time) *producerstate.Verification {
@@ -230,7 +230,7 @@ func (m *appenderMutex) Unlock() {
 	p := m.producers
 	p.status.mayHaveChanged()
 	for {
-		if n := int64(p.state.Len()); n != p.count.Load() {
+		if n := int32(p.state.Len()); n != p.count.Load() {
 			p.count.Store(n)
 		}
 		if p.unstableOutdated.Load() && p.unstableOutdated.Swap(false) {

@@ -14,7 +14,7 @@ import (
 // load loads the producers' state. After a clean stop without any snapshot there were
 // no producers, so the log need not be scanned.
 func (p *Producers) load(clean bool) error {
-	defer func() { p.count.Store(int64(p.state.Len())) }()
+	defer func() { p.count.Store(int32(p.state.Len())) }()
 	offsets, err := p.snapshots.list()
 	if err != nil {
 		return err
