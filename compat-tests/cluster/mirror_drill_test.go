@@ -120,7 +120,7 @@ func (d *mirrorDrill) replaceKeys() {
 		}
 	}
 	small := kgo.ProducerBatchMaxBytes(50_000) // for segment.bytes
-	d.target.write(tombstones, small)
+	d.target.write(tombstones, small, kgo.MaxBufferedRecords(len(tombstones)+1)) // the keys grow with each round
 	d.target.write(newRecords(tableTopic, 1, 1000), small, kgo.ProducerBatchCompression(kgo.NoCompression()))
 }
 
