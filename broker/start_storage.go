@@ -9,7 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/openfiles"
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage"
@@ -52,7 +51,6 @@ func (p *parts) loadLogs(ctx context.Context) error {
 
 func (p *parts) startFailures(ctx context.Context) error {
 	p.failures = zookeeper.NewDirFailures(p.zk.Brokers, p.id, p.logger)
-	p.store.Monitor.OnDirFailure(func(string, []protocol.TopicPartition) { p.failures.NotifyLater() })
 	p.store.Placement.OnSpaceAvailable(p.failures.NotifyLater)
 	return p.failures.Start(ctx)
 }

@@ -208,7 +208,8 @@ func (r *Roles) stopReplica(c StopChange) error {
 }
 
 // dirFailed takes the partitions of a failed log directory out of service. They respond with
-// kerr.KafkaStorageError until the broker restarts.
+// kerr.KafkaStorageError until the broker restarts. Then it notifies the controller, which asks
+// only once for their state.
 func (r *Roles) dirFailed(_ string, partitions []protocol.TopicPartition) {
 	defer r.events.deliver()
 	r.mu.Lock()
@@ -226,6 +227,7 @@ func (r *Roles) dirFailed(_ string, partitions []protocol.TopicPartition) {
 		},
 		finishedLate: func(i int, err error) { r.changeFinishedLate(partitions[i], err) },
 	}.run()
+	r.resend()
 }
 
 func (r *Roles) fail(tp protocol.TopicPartition) {

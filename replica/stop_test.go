@@ -162,6 +162,11 @@ func TestFailedDirectory(t *testing.T) {
 		bad.Watch(&watcher, 1, allChanges)
 		good.Watch(&watcher, 2, allChanges)
 		w.takeEvents()
+		var notified []error // the state of the partition at each notification of the controller
+		w.replicas.Roles.resend = func() {
+			_, err := w.replicas.Partition(t0)
+			notified = append(notified, err)
+		}
 		heard := make(chan error, 1)
 		bad.Committer.NotifyAt(1, 5, func(err error) { heard <- err })
 
@@ -178,6 +183,9 @@ func TestFailedDirectory(t *testing.T) {
 			}
 		default:
 			t.Error("the waiting produce got no result")
+		}
+		if len(notified) != 1 || !errors.Is(notified[0], kerr.KafkaStorageError) {
+			t.Errorf("the controller would have found %v, want one KafkaStorageError", notified)
 		}
 		if got := watcher.take(); !slices.Equal(got, []uint32{1}) {
 			t.Errorf("the watchers of %v were called, want 1", got)
