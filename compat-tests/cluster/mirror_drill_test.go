@@ -119,8 +119,9 @@ func (d *mirrorDrill) replaceKeys() {
 			tombstones = append(tombstones, &kgo.Record{Topic: tableTopic, Partition: v.partition, Key: r.Key})
 		}
 	}
-	small := kgo.ProducerBatchMaxBytes(50_000) // for segment.bytes
-	d.target.write(tombstones, small, kgo.MaxBufferedRecords(len(tombstones)+1)) // the keys grow with each round
+	small := kgo.ProducerBatchMaxBytes(50_000)          // for segment.bytes
+	room := kgo.MaxBufferedRecords(len(tombstones) + 1) // the keys grow with each round
+	d.target.write(tombstones, small, room)
 	d.target.write(newRecords(tableTopic, 1, 1000), small, kgo.ProducerBatchCompression(kgo.NoCompression()))
 }
 
