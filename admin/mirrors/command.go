@@ -27,16 +27,13 @@ func (c *Command) waitsFor(err error) {
 	}
 }
 
-// find describes the mirror with only the topics that match.
-func (c *Command) find(ctx context.Context, topics *mirrorconfig.Pattern) (m *Mirror, err error) {
+// find describes the mirror. It waits while the cluster has no controller.
+func (c *Command) find(ctx context.Context) (m *Mirror, err error) {
 	err = Poll(ctx, After(c.Patience), func() (err error) {
 		m, err = Find(ctx, c.Client, c.Mirror)
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return m.matching(topics), nil
+	return m, err
 }
 
 // await waits until none of the topics has an obstacle. It returns their description.

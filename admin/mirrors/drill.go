@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
@@ -22,7 +24,7 @@ type Drill struct {
 
 // Find describes the mirror with only the topics that the pattern selects. It fails unless all brokers know drills.
 func (d *Drill) Find(ctx context.Context) (*Mirror, error) {
-	m, err := d.find(ctx, d.Topics)
+	m, err := d.find(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +37,7 @@ func (d *Drill) Find(ctx context.Context) (*Mirror, error) {
 	if older := (diagnose.MirrorSupport{Levels: levels}).Below(needed); len(older) > 0 {
 		return nil, fmt.Errorf("a drill needs level %d of the feature %s, which is missing on %s; first finish the upgrade", needed, feature.Mirror, diagnose.BrokerNames(older))
 	}
-	return m, nil
+	return m.matching(d.Topics), nil
 }
 
 // Begin ends the copy of the topics, and waits until their leaders take writes.
@@ -131,9 +133,18 @@ func (d *Drill) restoreGroups(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var waiting Obstacles
-	restored := map[int32]bool{}
+	return notRestored(rounds, metadata).Err()
+}
+
+// notRestored returns the errors of the restore, and the partitions of __consumer_offsets that no broker has restored. A broker
+// that has not tried is no obstacle unless it leads one of them.
+func notRestored(rounds []admin.Reported[mirrorstatus.Round], offsets *kmsg.MetadataResponse) (waiting Obstacles) {
+	restored, causes := map[int32]bool{}, map[int32]string{}
 	for _, r := range rounds {
+		causes[r.Broker] = r.Report.Error
+		if r.Err != nil {
+			causes[r.Broker] = r.Err.Error()
+		}
 		if r.Report.RestoreError != "" {
 			waiting.add(fmt.Sprintf("broker %d", r.Broker), "%s", r.Report.RestoreError)
 		}
@@ -141,14 +152,19 @@ func (d *Drill) restoreGroups(ctx context.Context) error {
 			restored[partition] = true
 		}
 	}
-	for _, t := range metadata.Topics {
+	for _, t := range offsets.Topics {
 		for _, p := range t.Partitions {
-			if !restored[p.Partition] {
-				waiting.add(fmt.Sprintf("%s-%d", protocol.ConsumerOffsetsTopic, p.Partition), "its coordinator has not restored the offsets of its groups yet")
+			if restored[p.Partition] {
+				continue
 			}
+			reason := "its coordinator has not restored the offsets of its groups yet"
+			if cause := causes[p.Leader]; cause != "" {
+				reason = fmt.Sprintf("its coordinator, broker %d, has not restored the offsets of its groups: %s", p.Leader, cause)
+			}
+			waiting.add(fmt.Sprintf("%s-%d", protocol.ConsumerOffsetsTopic, p.Partition), "%s", reason)
 		}
 	}
-	return waiting.Err()
+	return waiting
 }
 
 // AwaitCopy waits until the leaders have reached the source, or have failed to.

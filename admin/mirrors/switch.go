@@ -27,7 +27,7 @@ type Switch struct {
 }
 
 // Find describes the mirror with only the topics of the switch.
-func (s *Switch) Find(ctx context.Context) (*Mirror, error) { return s.selected(s.find(ctx, nil)) }
+func (s *Switch) Find(ctx context.Context) (*Mirror, error) { return s.selected(s.find(ctx)) }
 
 func (s *Switch) selected(m *Mirror, err error) (*Mirror, error) {
 	if err != nil {
