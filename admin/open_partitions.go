@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -106,7 +107,7 @@ func describeProducers(ctx context.Context, client *kgo.Client, leader int32, pa
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for topic, numbers := range partitions {
 		// stillOpen names a partition once for each of its transactions.
-		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: slices.Compact(slices.Sorted(slices.Values(numbers)))})
+		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: lists.Distinct(numbers)})
 	}
 	resp, err := req.RequestWith(ctx, client.Broker(int(leader)))
 	if err != nil {

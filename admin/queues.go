@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
@@ -205,7 +206,7 @@ func (r *queueReader) topics() (topics []string) {
 	for _, q := range r.queues {
 		topics = append(topics, q.Topics()...)
 	}
-	return slices.Compact(slices.Sorted(slices.Values(topics)))
+	return lists.Distinct(topics)
 }
 
 // deadLetterTopics returns the dead letter topic of each queue, without those that are known to be missing.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
@@ -76,7 +77,7 @@ func ReplicaCounts(metadata *kmsg.MetadataResponse) map[int32]int {
 // Metadata asks for the brokers and the named topics. Without names it asks for all topics. It creates none.
 func Metadata(ctx context.Context, from kmsg.Requestor, topics ...string) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+	for _, name := range lists.Distinct(topics) {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
 	const mostCached = 1000

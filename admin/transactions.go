@@ -16,6 +16,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -87,7 +88,7 @@ func withoutCopies(ctx context.Context, client *kgo.Client, open []openPartition
 		state := mirrorconfig.StateOf(valuesOf(r))
 		return state.IsCopy() && !state.TakesWrites()
 	}
-	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
+	topics = lists.Distinct(topics)
 	described, _ := selectTopics(ctx, client, topics, isCopy, mirrorconfig.TopicState) // a topic with an error stays
 	return slices.DeleteFunc(open, func(o openPartition) bool { return isCopy(described[o.Topic]) })
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -90,7 +90,7 @@ func (t *Trim) check(ctx context.Context, cl *kgo.Client) error {
 	if len(t.Partitions) == 0 {
 		t.Partitions = found.Partitions.Numbers()
 	}
-	t.Partitions = slices.Compact(slices.Sorted(slices.Values(t.Partitions)))
+	t.Partitions = lists.Distinct(t.Partitions)
 	for _, n := range t.Partitions {
 		if _, exists := found.Partitions[n]; !exists {
 			return &explain.Error{Text: fmt.Sprintf("topic %s has no partition %d", t.Topic, n), Err: kerr.UnknownTopicOrPartition}

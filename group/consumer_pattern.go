@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/protocol/namepattern"
@@ -94,7 +95,7 @@ func (c *consumerMembership) resolvePatterns(now time.Time, subject acl.Subject,
 	job := &patternJob{owner: c, subject: subject, patterns: slices.Sorted(maps.Keys(c.subscriptions.patterns))}
 	changed, complete := changes.since(r.topicChanges)
 	if complete && subject.Version() == r.acls && !r.needsAll(now, &c.subscriptions, refresh) {
-		job.changed = slices.Compact(slices.Sorted(slices.Values(changed)))
+		job.changed = lists.Distinct(changed)
 		for _, text := range job.patterns {
 			job.before = append(job.before, c.subscriptions.patterns[text].topics)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -24,7 +25,7 @@ func (g *group) labels() []string {
 		labels = append(labels, s.states.labels(s.env)...)
 	}
 	if copied := g.copies.labels(); len(copied) > 0 {
-		return slices.Compact(slices.Sorted(slices.Values(append(labels, copied...))))
+		return lists.Distinct(append(labels, copied...))
 	}
 	return labels
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -30,7 +31,7 @@ func (g *groupCopy) sourceTopics() (topics []string) {
 	for tp := range g.there {
 		topics = append(topics, tp.Topic)
 	}
-	return distinct(topics)
+	return lists.Distinct(topics)
 }
 
 // allTopics returns its topics in either cluster, as far as this one has them.
@@ -128,7 +129,7 @@ func (g *groupCopy) followingChanges(here offsets, reports leaderReports, inDril
 		_, known := g.there[tp]
 		g.Ahead = g.Ahead || !known && reports[tp].State == mirrorstatus.Following && own.Offset > reports[tp].Start
 	}
-	g.Behind = distinct(behind)
+	g.Behind = lists.Distinct(behind)
 	return changes
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -32,7 +33,7 @@ func (t *groupTopics) load(ctx context.Context, names []string) error {
 	if t.read == nil {
 		t.read = map[string]groupTopic{}
 	}
-	names = slices.DeleteFunc(distinct(names), func(name string) bool {
+	names = slices.DeleteFunc(lists.Distinct(names), func(name string) bool {
 		_, known := t.read[name]
 		return known
 	})
@@ -54,8 +55,6 @@ func (t *groupTopics) load(ctx context.Context, names []string) error {
 	return nil
 }
 
-func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
-
 // state returns the state of a topic, or NoState if it is not in the mirror. Another mirror may have a topic of the same name.
 func (t *groupTopics) state(topic string) mirrorconfig.State {
 	if t.read[topic].mirror != t.mirror {
@@ -66,7 +65,7 @@ func (t *groupTopics) state(topic string) mirrorconfig.State {
 
 // in returns those of some topics that have a state, each once.
 func (t *groupTopics) in(state mirrorconfig.State, names []string) []string {
-	return slices.DeleteFunc(distinct(names), func(name string) bool { return t.state(name) != state })
+	return slices.DeleteFunc(lists.Distinct(names), func(name string) bool { return t.state(name) != state })
 }
 
 // ends returns the ends of a topic that is in a drill.

@@ -36,7 +36,14 @@ type groupSync struct {
 	deniedAt time.Time       // when the source has last refused to list the names with settings
 }
 
-// follow does one round, after restore.
+// beginRound does the part of a round that needs no source. If follow is not called after it, the round has compared no group.
+func (f *groupSync) beginRound(ctx context.Context, r *mirrorstatus.Round) {
+	f.watched = f.compared
+	f.compared = map[string]bool{}
+	f.restore(ctx, r)
+}
+
+// follow does the rest of a round.
 func (f *groupSync) follow(ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata, r *mirrorstatus.Round) error {
 	listed, listErr := f.list(ctx, m, r)
 	listErr = cmp.Or(listErr, metadata.CheckCoordinators())

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -37,7 +38,7 @@ func (g *ownGroup) ownTopics() []string {
 	for tp := range g.copied.Offsets {
 		topics = append(topics, tp.Topic)
 	}
-	return distinct(topics)
+	return lists.Distinct(topics)
 }
 
 // offsetsHere returns the committed offsets, or the start offsets of a queue.

@@ -52,19 +52,7 @@ func (g *groupCopy) followSettings(ctx context.Context, inDrill bool) error {
 			g.Warning = "its dead letter topic is missing here; let --topics of gracchus mirror create match it"
 		}
 	}
-	next := &group.CopiedSettings{Values: g.settings.Values}
-	if !inDrill {
-		next.Kept = g.keptSettings()
-	}
-	err := g.settings.Err
-	if err == nil && !next.Equal(g.copied.Settings[g.topics.mirror]) {
-		err = g.cfg.Groups.WriteCopiedSettings(ctx, g.name, g.topics.mirror, next)
-	}
-	if err == nil && !inDrill {
-		following := maps.Clone(next.Values)
-		maps.DeleteFunc(following, func(name, _ string) bool { return slices.Contains(next.Kept, name) })
-		err = g.copySettings(ctx, following)
-	}
+	err := g.updateSettings(ctx, inDrill)
 	if err == nil {
 		return nil
 	}
@@ -74,6 +62,27 @@ func (g *groupCopy) followSettings(ctx context.Context, inDrill bool) error {
 		return nil
 	}
 	return err
+}
+
+func (g *groupCopy) updateSettings(ctx context.Context, inDrill bool) error {
+	if g.settings.Err != nil {
+		return g.settings.Err
+	}
+	next := &group.CopiedSettings{Values: g.settings.Values}
+	if !inDrill {
+		next.Kept = g.keptSettings()
+	}
+	if !next.Equal(g.copied.Settings[g.topics.mirror]) {
+		if err := g.cfg.Groups.WriteCopiedSettings(ctx, g.name, g.topics.mirror, next); err != nil {
+			return err
+		}
+	}
+	if inDrill {
+		return nil
+	}
+	following := maps.Clone(next.Values)
+	maps.DeleteFunc(following, func(name, _ string) bool { return slices.Contains(next.Kept, name) })
+	return g.copySettings(ctx, following)
 }
 
 // keptSettings returns the settings that would set back a queue that has moved here, such as its pause at the source.
@@ -126,30 +135,43 @@ func (g *ownGroup) copySettings(ctx context.Context, there map[string]string) er
 	if len(changes) == 0 {
 		return own[0].Err
 	}
-	partitions, err := g.cfg.Queues.Partitions(g.name)
-	if err != nil {
+	states, err := g.queueStates(ctx)
+	switch {
+	case err != nil:
 		return err
-	}
-	var topics []string
-	for _, p := range partitions {
-		topics = append(topics, p.Topic)
-	}
-	configs, err := g.cfg.Topics.Configs(ctx, distinct(topics))
-	for _, c := range configs {
-		if c.Values[mirrorconfig.TopicMirror] != mirror { // the source must not decide on the records of that topic
-			err = fmt.Errorf("%w; give it the source's %s with gracchus group config", errOtherTopics, changes[0].Name)
-		} else if mirrorconfig.StateOf(c.Values).TakesWrites() {
-			return nil
-		}
+	case slices.ContainsFunc(states, func(s mirrorconfig.State) bool { return s != mirrorconfig.NoState && s.TakesWrites() }):
+		return nil
+	case slices.Contains(states, mirrorconfig.NoState): // the source must not decide on the records of that topic
+		return fmt.Errorf("%w; give it the source's %s with gracchus group config", errOtherTopics, changes[0].Name)
 	}
 	rights := letterRights(func(topic string) error { return g.cfg.checkLetterTopic(ctx, mirror, topic) })
-	if err != nil || store.IncrementalAlter(ctx, g.name, changes, rights, false) == nil {
-		return err
+	if store.IncrementalAlter(ctx, g.name, changes, rights, false) == nil {
+		return nil
 	}
 	for _, change := range changes { // a value that this cluster refuses must not hold back the others
 		err = cmp.Or(err, store.IncrementalAlter(ctx, g.name, []dynconfig.Op{change}, rights, false))
 	}
 	return err
+}
+
+// queueStates returns the states of the queue's topics. It reads them again, because a switch may have ended during the round.
+func (g *ownGroup) queueStates(ctx context.Context) (states []mirrorconfig.State, _ error) {
+	partitions, err := g.cfg.Queues.Partitions(g.name)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, p := range partitions {
+		names = append(names, p.Topic)
+	}
+	now := groupTopics{cfg: g.cfg, mirror: g.topics.mirror}
+	if err := now.load(ctx, names); err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		states = append(states, now.state(name))
+	}
+	return states, nil
 }
 
 // checkLetterTopic refuses a namesake of the source's dead letter topic. Other people may read it.

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -91,24 +90,18 @@ func (m *Manager) active(mirror string) *activeMirror {
 
 // Refresh compares both clusters now, and returns the result.
 func (m *Manager) Refresh(ctx context.Context, mirror string) mirrorstatus.Round {
-	return m.requestRound(ctx, mirror, func(t *task) chan chan mirrorstatus.Round { return t.refreshes })
+	if active := m.active(mirror); active != nil {
+		return request(ctx, active.task.refreshes)
+	}
+	return mirrorstatus.Round{Error: errUnknownMirror.Error()}
 }
 
 // Restore restores the groups of the topics whose drill ends. It does not wait for the source.
 func (m *Manager) Restore(ctx context.Context, mirror string) mirrorstatus.Round {
-	return m.requestRound(ctx, mirror, func(t *task) chan chan mirrorstatus.Round { return t.restores })
-}
-
-func (m *Manager) requestRound(ctx context.Context, mirror string, requests func(*task) chan chan mirrorstatus.Round) mirrorstatus.Round {
-	active := m.active(mirror)
-	if active == nil {
-		return mirrorstatus.Round{Error: errUnknownMirror.Error()}
+	if active := m.active(mirror); active != nil {
+		return request(ctx, active.task.restores)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*roundTimeout)
-	defer cancel()
-	round, err := request(ctx, requests(active.task))
-	round.Error = cmp.Or(errorText(err), round.Error)
-	return round
+	return mirrorstatus.Round{Error: errUnknownMirror.Error()}
 }
 
 // Probe checks that this broker reaches every broker of a source. The mirror need not exist.

@@ -112,23 +112,27 @@ func (t *task) restore(ctx context.Context) (r mirrorstatus.Round) {
 }
 
 // request returns a round that has begun after the call. requests is refreshes or restores.
-func request(ctx context.Context, requests chan chan mirrorstatus.Round) (mirrorstatus.Round, error) {
+func request(ctx context.Context, requests chan chan mirrorstatus.Round) mirrorstatus.Round {
+	ctx, cancel := context.WithTimeout(ctx, 2*roundTimeout)
+	defer cancel()
 	reply := make(chan mirrorstatus.Round, 1)
 	select {
 	case requests <- reply:
-		return async.Receive(ctx, reply)
 	case <-ctx.Done():
-		return mirrorstatus.Round{}, ctx.Err()
 	}
+	round, err := async.Receive(ctx, reply)
+	if err != nil {
+		return mirrorstatus.Round{Error: err.Error()}
+	}
+	return round
 }
 
 // round makes one round. again means that it has created partitions, which need their leader epochs next.
 func (t *task) round(ctx context.Context, refresh bool) (r mirrorstatus.Round, again bool) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	t.groups.watched, t.groups.compared = t.groups.compared, map[string]bool{}
-	t.groups.restore(ctx, &r) // first, because it needs no source
-	names := []string{}       // only the controller needs topics
+	t.groups.beginRound(ctx, &r)
+	names := []string{} // only the controller needs topics
 	if _, r.Controller = t.cfg.Controller.Active(); r.Controller {
 		names = nil
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
@@ -147,7 +148,7 @@ func blockedTargets(t *RelayTopic) (problems []Problem) {
 		}
 	}
 	for _, one := range targets {
-		names := slices.Compact(slices.Sorted(slices.Values(one.partitions)))
+		names := lists.Distinct(one.partitions)
 		p := Problem{Level: Warning, Check: CheckRelayBlocked,
 			What: fmt.Sprintf("Topic %s does not take %s from relay topic %s: %s.", one.first.Topic, number(int(one.copies), "copy", "copies"), t.Name, one.first.Error),
 			Do:   "Remove the cause that the error names, such as a missing leader or a setting that refuses the records; the copies wait and then follow."}.affecting(names)

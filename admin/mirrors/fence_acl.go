@@ -46,13 +46,7 @@ func (f aclFence) prepare(ctx context.Context, topics []string) (preparation, er
 		err = fmt.Errorf("these topics have no ACL at the source: %s; if %s is true, a fence would lock out their consumers and the mirror, "+
 			"so first give their clients and the mirror's user ACLs", text.List(open, 10), allowEveryone)
 	}
-	present := map[string]bool{}
-	for _, a := range all {
-		if a.Binding() == acl.DenyAllWrites(a.ResourceName) {
-			present[a.ResourceName] = true
-		}
-	}
-	return preparation{present, []string{"the fence is an ACL, so it does not stop the source's super users"}}, err
+	return preparation{deniedBy(all), []string{"the fence is an ACL, so it does not stop the source's super users"}}, err
 }
 
 const allowEveryone = "allow.everyone.if.no.acl.found"
@@ -85,11 +79,18 @@ func (s *Switch) CheckNotDenied(ctx context.Context, m *Mirror) error {
 
 func deniedTopics(ctx context.Context, from kmsg.Requestor) (map[string]bool, error) {
 	found, err := admin.FindACLs(ctx, from, []admin.ACLFilter{denyWrite(nil)})
+	return deniedBy(found), err
+}
+
+// deniedBy returns the topics that have a fence among some ACLs.
+func deniedBy(acls []admin.ACL) map[string]bool {
 	denied := map[string]bool{}
-	for _, a := range found {
-		denied[a.ResourceName] = true
+	for _, a := range acls {
+		if a.Binding() == acl.DenyAllWrites(a.ResourceName) {
+			denied[a.ResourceName] = true
+		}
 	}
-	return denied, err
+	return denied
 }
 
 func (f aclFence) add(ctx context.Context, topics []string) error {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -52,7 +53,7 @@ func (c *Command) rewindGroups(ctx context.Context, ends logEnds, validateOnly b
 }
 
 // Rewound returns the groups that were set back.
-func (c *Command) Rewound() []string { return slices.Compact(slices.Sorted(slices.Values(c.rewound))) }
+func (c *Command) Rewound() []string { return lists.Distinct(c.rewound) }
 
 // allGroups lists the groups. It fails if the brokers would silently leave out some of them, or their offsets in the topics.
 func (c *Command) allGroups(ctx context.Context, topics []string) ([]admin.Group, error) {

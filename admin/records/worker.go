@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
@@ -66,7 +67,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	var abort context.CancelFunc
 	w.lasting, abort = admin.Linger(ctx)
 	defer abort()
-	w.member = newShareMember(w.Reader.Client, w.Group, slices.Compact(slices.Sorted(slices.Values(w.Topics))))
+	w.member = newShareMember(w.Reader.Client, w.Group, lists.Distinct(w.Topics))
 	w.sessions, w.most = map[int32]*shareSession{}, 1
 	running, fail := context.WithCancelCause(ctx)
 	var beating sync.WaitGroup

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/google/jsonschema-go/jsonschema"
+
+	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
 // bundle is a JSON Schema with its references as one document of draft 2020-12, with only the keywords that the
@@ -224,7 +226,7 @@ func (c schemaCopy) copyReference() (has bool) {
 // copyValues copies the keywords without schemas. The numbers of enum and const stay text, so the library compares them exactly.
 func (c schemaCopy) copyValues() {
 	to, k := c.to, c.keywords
-	to.Types = slices.Compact(slices.Sorted(slices.Values(append(c.texts(k["type"]), c.texts([]any{k["type"]})...))))
+	to.Types = lists.Distinct(append(c.texts(k["type"]), c.texts([]any{k["type"]})...))
 	for _, name := range to.Types {
 		if !slices.Contains([]string{"null", "boolean", "integer", "number", "string", "array", "object"}, name) {
 			c.part.leaveOut(fmt.Errorf("the type %.100q is not known", name))

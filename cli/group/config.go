@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -19,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -171,7 +171,7 @@ func (f *groupSettingsFlags) apply(ctx context.Context, c newtopic.Creator, note
 	group, newPriority := change.group.Group, admin.HasProperty(change.set, groupconfig.TopicPriority)
 	hasPriority := newPriority || len(topics) > 0 && len(change.list(groupconfig.TopicPriority)) > 0
 	if f.deadLetterTopic != "" || hasPriority {
-		topics = slices.Compact(slices.Sorted(slices.Values(append(queueTopics(ctx, c.Cluster, group), topics...))))
+		topics = lists.Distinct(append(queueTopics(ctx, c.Cluster, group), topics...))
 	}
 	if newPriority && len(topics) > 0 {
 		change.checkPriority(topics)

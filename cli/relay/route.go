@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,6 +21,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -183,7 +183,7 @@ stay. Records that are ready still get their copies.`,
 			}
 			var settings, targets []string
 			var errs []error
-			for _, target := range slices.Compact(slices.Sorted(slices.Values(args[1:]))) {
+			for _, target := range lists.Distinct(args[1:]) {
 				if _, exists := relay.Config[relayconfig.RoutePrefix+target]; exists {
 					settings = append(settings, relayconfig.RoutePrefix+target)
 					targets = append(targets, target)

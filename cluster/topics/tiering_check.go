@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
@@ -77,7 +78,7 @@ func (c *tieringCheck) run(replicas []int32) error {
 	}
 	var reasons []string
 	add := func(ids []int32, format string) {
-		if ids = slices.Compact(slices.Sorted(slices.Values(ids))); len(ids) == 1 {
+		if ids = lists.Distinct(ids); len(ids) == 1 {
 			reasons = append(reasons, fmt.Sprintf(format, "broker "+text.Join(ids, ", ")))
 		} else if len(ids) > 1 {
 			reasons = append(reasons, fmt.Sprintf(format, "brokers "+text.Join(ids, ", ")))

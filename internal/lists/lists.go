@@ -1,8 +1,11 @@
-// Package lists selects elements of short lists, such as the replicas of a partition. Each function returns a new list that
-// is not nil, and keeps the order.
+// Package lists selects elements of short lists, such as the replicas of a partition. Each function returns a new list. Except
+// for Distinct, that list is not nil, and keeps the order.
 package lists
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Filter returns the elements for which keep is true.
 func Filter[T any](list []T, keep func(T) bool) []T {
@@ -24,3 +27,6 @@ func WithoutFunc[T any](list []T, drop func(T) bool) []T {
 func Without[T comparable](list, drop []T) []T {
 	return WithoutFunc(list, func(element T) bool { return slices.Contains(drop, element) })
 }
+
+// Distinct returns each element once, in ascending order. It returns nil for an empty list.
+func Distinct[T cmp.Ordered](list []T) []T { return slices.Compact(slices.Sorted(slices.Values(list))) }

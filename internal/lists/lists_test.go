@@ -19,3 +19,11 @@ func TestEmptyResultIsNotNil(t *testing.T) {
 		t.Error("the result is nil")
 	}
 }
+
+func TestDistinctSortsAndKeepsArgument(t *testing.T) {
+	list := []int{3, 1, 3}
+	got := Distinct(list)
+	if !slices.Equal(got, []int{1, 3}) || !slices.Equal(list, []int{3, 1, 3}) {
+		t.Errorf("got %v, and the argument is now %v", got, list)
+	}
+}

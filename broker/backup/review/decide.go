@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
@@ -19,7 +19,7 @@ func Confirm(ctx context.Context, zk *session.Client, topics []string) error {
 		if !s.Exists() {
 			return nil, errNoReview
 		}
-		for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+		for _, name := range lists.Distinct(topics) {
 			t, restored := s.Topics[name]
 			switch {
 			case !restored && s.hasStrays(name):
@@ -65,7 +65,7 @@ func Discard(ctx context.Context, zk *session.Client, topics []string) error {
 		if reported == nil {
 			reported = s
 		}
-		for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+		for _, name := range lists.Distinct(topics) {
 			found := false
 			for broker, r := range reported.Reports[name] {
 				if len(r.Strays) == 0 {

@@ -25,7 +25,7 @@ type batchQueries map[protocol.TopicPartition]batchQuery
 // run fetches until all queries have their results. After an error, the others remain.
 func (all batchQueries) run(ctx context.Context, conn *source.Conn) error {
 	for len(all) > 0 {
-		resp, err := conn.Fetch(ctx, all.request())
+		resp, err := conn.Fetch(ctx, all.request(consumerBytes, leastBytes))
 		switch {
 		case err != nil:
 			return err
@@ -36,12 +36,13 @@ func (all batchQueries) run(ctx context.Context, conn *source.Conn) error {
 	return nil
 }
 
-func (all batchQueries) request() *kmsg.FetchRequest {
+// request returns a fetch without a session.
+func (all batchQueries) request(maxBytes, partitionBytes int32) *kmsg.FetchRequest {
 	req, index := kmsg.NewPtrFetchRequest(), map[string]int{}
-	req.MaxBytes, req.SessionEpoch = consumerBytes, -1
+	req.MaxBytes, req.SessionEpoch = maxBytes, -1
 	for tp, query := range all {
 		q := kmsg.NewFetchRequestTopicPartition()
-		q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = tp.Partition, query.leaderEpoch, query.offset, leastBytes
+		q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = tp.Partition, query.leaderEpoch, query.offset, partitionBytes
 		t := protocol.TopicEntry(&req.Topics, index, tp.Topic, func() kmsg.FetchRequestTopic { return kmsg.FetchRequestTopic{Topic: tp.Topic} })
 		t.Partitions = append(t.Partitions, q)
 	}

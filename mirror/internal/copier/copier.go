@@ -12,7 +12,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -240,12 +239,12 @@ func (c *Copier) partitions() []*Partition {
 	return slices.Clone(c.all)
 }
 
-func topicsOf(partitions []*Partition) []string {
-	names := map[string]bool{}
+// topicsOf returns the topic of each partition.
+func topicsOf(partitions []*Partition) (names []string) {
 	for _, p := range partitions {
-		names[p.name.Topic] = true
+		names = append(names, p.name.Topic)
 	}
-	return slices.Collect(maps.Keys(names))
+	return names
 }
 
 // takeInbox returns the new partitions of a fetcher. If an idle one has none, it must end.

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
@@ -85,11 +83,7 @@ func (v *verifier) verify(ctx context.Context, p *Partition, gaps doubtfulGaps) 
 	if err != nil {
 		return err
 	}
-	metadata, err := v.client.Metadata(ctx, []string{p.name.Topic})
-	if err != nil {
-		return err
-	}
-	leader, err := metadata.Leader(p.name, p.id)
+	leader, err := p.askLeader(ctx, v.client.Metadata)
 	if err != nil {
 		return err
 	}
@@ -105,6 +99,15 @@ func (v *verifier) verify(ctx context.Context, p *Partition, gaps doubtfulGaps) 
 	}
 	// The gaps came from another replica. This one may have removed a record and its tombstone between the reads of both.
 	return c.run(gaps)
+}
+
+// askLeader asks for the leader of the partition's original.
+func (p *Partition) askLeader(ctx context.Context, ask func(context.Context, []string) (*source.Metadata, error)) (source.Leader, error) {
+	metadata, err := ask(ctx, []string{p.name.Topic})
+	if err != nil {
+		return source.Leader{}, err
+	}
+	return metadata.Leader(p.name, p.id)
 }
 
 func (v *verifier) giveWay(ctx context.Context, bytes int) {
@@ -144,20 +147,10 @@ func (c *verification) run(gaps doubtfulGaps) error {
 		check.Start = max(check.Start, theirs.Start) // the earlier records are about to be deleted
 	}
 	result := check.Run()
-	if err := c.checkTopic(); err != nil {
+	if _, err := c.p.askLeader(c.ctx, c.conn.Metadata); err != nil { // the connection may have led to another cluster or topic
 		return err
 	}
 	return result
-}
-
-// checkTopic returns an error if the connection has led to another cluster, or to a new topic of the name.
-func (c *verification) checkTopic() error {
-	metadata, err := c.conn.Metadata(c.ctx, []string{c.p.name.Topic})
-	if err != nil {
-		return err
-	}
-	_, err = metadata.Leader(c.p.name, c.p.id)
-	return err
 }
 
 func (c *verification) readOwn(offset int64) ([]byte, error) {
@@ -196,12 +189,8 @@ func (c *verification) readSource(offset int64) ([]byte, error) {
 }
 
 func (c *verification) fetch(offset int64, maxBytes int32) (records []byte, throttle time.Duration, _ error) {
-	q := kmsg.NewFetchRequestTopicPartition()
-	q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = c.p.name.Partition, c.sourceEpoch, offset, maxBytes
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes, req.SessionEpoch = maxBytes, -1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: c.p.name.Topic, Partitions: []kmsg.FetchRequestTopicPartition{q}}}
-	resp, err := c.conn.Fetch(c.ctx, req)
+	query := batchQueries{c.p.name: {offset: offset, leaderEpoch: c.sourceEpoch}}
+	resp, err := c.conn.Fetch(c.ctx, query.request(maxBytes, maxBytes))
 	if err != nil {
 		return nil, 0, err
 	}

@@ -3,18 +3,17 @@ package source
 import (
 	"context"
 	"maps"
-	"slices"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Bounds returns the logs of some partitions, which have these topic ids here. Each has its own error.
 func (c *Client) Bounds(ctx context.Context, ids map[protocol.TopicPartition]protocol.TopicID) (map[protocol.TopicPartition]Log, error) {
-	topics := map[string]bool{}
+	var topics []string
 	for tp := range ids {
-		topics[tp.Topic] = true
+		topics = append(topics, tp.Topic)
 	}
-	m, err := c.Metadata(ctx, slices.Collect(maps.Keys(topics)))
+	m, err := c.Metadata(ctx, topics)
 	if err != nil {
 		return nil, err
 	}

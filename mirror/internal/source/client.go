@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster/dialer"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
@@ -57,7 +58,7 @@ func (c *Client) connect() error {
 	if c.dialer != nil && !slices.Equal(c.dialer.Servers, cfg.Servers) {
 		c.known = nil
 	}
-	seeds := slices.Compact(slices.Sorted(slices.Values(slices.Concat(cfg.Servers, c.known))))
+	seeds := lists.Distinct(slices.Concat(cfg.Servers, c.known))
 	rand.Shuffle(len(seeds), func(i, j int) { seeds[i], seeds[j] = seeds[j], seeds[i] }) // the first one may hang
 	c.dialer, c.failed = cfg, false
 	c.client, err = kgo.NewClient(append(cfg.Options(checked(cfg.Dial)), kgo.SeedBrokers(seeds...), kgo.MaxVersions(checkedVersions()),

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -38,10 +39,11 @@ type Leader struct {
 
 var errMissing = Stop(mirrorstatus.SourceMissing, "the source does not have the topic any more; keep its records here with gracchus mirror failover --topics, or delete it")
 
-// metadata asks about these topics, or about all for nil. It fails if another cluster responds.
+// metadata asks once about each of these topics, or about all for nil. It fails if another cluster responds.
 func (c Config) metadata(ctx context.Context, to send, topics []string) (*Metadata, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	if topics != nil {
+		topics = lists.Distinct(topics)
 		req.Topics = make([]kmsg.MetadataRequestTopic, len(topics))
 		for i := range topics {
 			req.Topics[i].Topic = &topics[i]
