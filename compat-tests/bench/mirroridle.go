@@ -7,6 +7,9 @@ const mirrorIdle = "mirror-idle"
 // The cells of mirrorIdleScenario.
 const fewIdleCell, manyIdleCell = "1,000 idle partitions", "10,000 idle partitions"
 
+// idleMirrorPeriods makes a turn last a minute. Once in that time, a mirror asks for the ends of all partitions.
+const idleMirrorPeriods = 4
+
 const coreShare = "cpu % of a core"
 
 // mirrorIdleScenario measures a target whose partitions follow a source without producers.
@@ -45,7 +48,7 @@ func idleMirrorCell(b *bench, name string, partitions int) error {
 		all = append(all, s)
 	}
 	err := measureSites(b, name, coreShare, max(1, b.scale.long-1), all, func(s *sites) (Values, error) {
-		values, err := idleFor(b.scale.periodic, s.target.pids()...)
+		values, err := idleFor(idleMirrorPeriods*b.scale.periodic, s.target.pids()...)
 		return Values{coreShare: 100 * values[cpuPerMinute] / 60e3}, err
 	})
 	if err != nil {

@@ -294,7 +294,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: mirrorIdle, about: "mirrors: 1,000 and 10,000 idle partitions; beside MirrorMaker 2 in a full run",
-			quick: 80 * time.Second, full: 20 * time.Minute, run: mirrorIdleScenario,
+			quick: 170 * time.Second, full: 26 * time.Minute, run: mirrorIdleScenario,
 			peerTools: []string{"kafka-4.3", "mirror-maker"},
 		},
 		{
