@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -61,8 +62,7 @@ func (s *Store) findOrCreate(tp protocol.TopicPartition, id protocol.TopicID, cf
 // create creates a log. If the best directory fails or is full, it tries the next one. The
 // caller has claimed tp.
 func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, from origin) (*partitionLog, error) {
-	candidates := s.Placement.candidates(tp)
-	if !from.newHere && len(candidates) < len(s.Directories) {
+	if !from.newHere && len(slices.Collect(s.Directories.online())) < len(s.Directories) {
 		return nil, errMayBeOffline
 	}
 	committed := s.Placement.takeMissing(tp)
@@ -71,7 +71,8 @@ func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, from origi
 		s.Doubts.Clear(tp)
 	}
 	var noRoom error
-	for _, d := range candidates {
+	var tried []*directory
+	for d := s.Placement.reserve(tp, nil); d != nil; d = s.Placement.reserve(tp, tried) {
 		h, err := s.createIn(d, tp, cfg, commitlog.Options{HighWatermark: committed, PartitionExisted: from.existed})
 		if err == nil {
 			s.table.add(h)
@@ -80,6 +81,8 @@ func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, from origi
 			s.Mover.attachFuture(h)
 			return h, nil
 		}
+		d.partitionCount.Add(-1)
+		tried = append(tried, d)
 		if vfs.IsNoSpace(err) {
 			noRoom = err
 		} else if d.online() {

@@ -28,8 +28,10 @@ func (r *Mover) createFuture(h *partitionLog, d *directory) (*Move, error) {
 	if err := r.checkSpace(h, d); err != nil {
 		return nil, err
 	}
+	d.partitionCount.Add(1)
 	future, err := r.opener.create(d, futureDirName(h.tp), h.tp, h.log.Metadata.TopicID(), h.log.Config(), commitlog.Options{})
 	if err != nil {
+		d.partitionCount.Add(-1)
 		return nil, err
 	}
 	return r.attach(future, h)

@@ -38,14 +38,9 @@ func (l logOpener) open(d *directory, name string, tp protocol.TopicPartition, c
 }
 
 // create creates a log in a sub-directory of d. id may be zero. o has what is known of an earlier
-// log, such as the high watermark of one that was lost in a power failure. The caller has claimed tp.
-func (l logOpener) create(d *directory, name string, tp protocol.TopicPartition, id protocol.TopicID, cfg *config.Topic, o commitlog.Options) (_ *partitionLog, err error) {
-	d.partitionCount.Add(1)
-	defer func() {
-		if err != nil {
-			d.partitionCount.Add(-1)
-		}
-	}()
+// log, such as the high watermark of one that was lost in a power failure. The caller has claimed tp,
+// and has counted it in d.
+func (l logOpener) create(d *directory, name string, tp protocol.TopicPartition, id protocol.TopicID, cfg *config.Topic, o commitlog.Options) (*partitionLog, error) {
 	// Remove entries of an earlier partition of this name. They must not be applied to the new
 	// one.
 	if err := d.checkpoints.removeStale(tp); err != nil {

@@ -19,6 +19,8 @@ type Placement struct {
 	dirs  Directories
 	table *logTable
 
+	reserving sync.Mutex // makes one step of a choice and its count
+
 	mu        sync.Mutex                         // guards the two maps
 	preferred map[protocol.TopicPartition]string // see PreferDir
 	// missing are partitions that have a high watermark but no directory: a power failure can
@@ -43,6 +45,20 @@ func (p *Placement) forgetPreference(tp protocol.TopicPartition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.preferred, tp)
+}
+
+// reserve returns the best directory that has not been tried, or nil. It counts the partition there at
+// once, because many are created side by side.
+func (p *Placement) reserve(tp protocol.TopicPartition, tried []*directory) *directory {
+	p.reserving.Lock()
+	defer p.reserving.Unlock()
+	for _, d := range p.candidates(tp) {
+		if !slices.Contains(tried, d) {
+			d.partitionCount.Add(1)
+			return d
+		}
+	}
+	return nil
 }
 
 // candidates returns the online directories, the best one for a new partition first. That is the

@@ -32,3 +32,16 @@ func TestPlacementOrder(t *testing.T) {
 	s.Placement.PreferDir(name, "/a")
 	check("after the creation", "/c", "/a", "/b")
 }
+
+// The partitions of a topic all choose their directories before the first one exists.
+func TestPlacementCountsPartitionsThatAreBeingCreated(t *testing.T) {
+	s := loaded(t, vfstest.NewMem(), "/a", "/b")
+	defer stop(t, s)
+	var got []string
+	for partition := range int32(4) {
+		got = append(got, s.Placement.reserve(tp("t", partition), nil).path)
+	}
+	if want := []string{"/a", "/b", "/a", "/b"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
