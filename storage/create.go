@@ -2,7 +2,6 @@ package storage
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -62,7 +61,7 @@ func (s *Store) findOrCreate(tp protocol.TopicPartition, id protocol.TopicID, cf
 // create creates a log. If the best directory fails or is full, it tries the next one. The
 // caller has claimed tp.
 func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, from origin) (*partitionLog, error) {
-	if !from.newHere && len(slices.Collect(s.Directories.online())) < len(s.Directories) {
+	if !from.newHere && s.Directories.anyOffline() {
 		return nil, errMayBeOffline
 	}
 	committed := s.Placement.takeMissing(tp)

@@ -19,7 +19,7 @@ type Placement struct {
 	dirs  Directories
 	table *logTable
 
-	reserving sync.Mutex // makes one step of a choice and its count
+	reserving sync.Mutex // held from the choice of a directory until the partition is counted there
 
 	mu        sync.Mutex                         // guards the two maps
 	preferred map[protocol.TopicPartition]string // see PreferDir
