@@ -43,6 +43,7 @@ type Broker struct {
 	Authorizer      Authorizer
 	RequestTimeout  time.Duration // request.timeout.ms: broker to broker
 	FailoverTimeout time.Duration // gracchus.failover.timeout.ms; 0: this broker does not vote
+	ClusterName     string        // gracchus.cluster.name; "" if the cluster has none
 	ProtocolVersion string        // inter.broker.protocol.version as given, e.g. "3.9-IV0"
 
 	DelegationTokens     DelegationTokens

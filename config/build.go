@@ -18,7 +18,7 @@ func build(given map[string]string, java JVM) (*Broker, error) {
 	}
 	b := &Broker{
 		ID: v.int32("broker.id"), IDGeneration: v.bool("broker.id.generation.enable"), ReservedMaxID: v.int32("reserved.broker.max.id"),
-		Rack: v.string("broker.rack"), ProtocolVersion: v.string("inter.broker.protocol.version"),
+		ClusterName: v.string("gracchus.cluster.name"), Rack: v.string("broker.rack"), ProtocolVersion: v.string("inter.broker.protocol.version"),
 		RequestTimeout: v.millis("request.timeout.ms"), FailoverTimeout: v.millis("gracchus.failover.timeout.ms"),
 		Storage: storageOf(v), Cleaner: cleanerOf(v, given), Topics: topicsOf(v), Leaders: leadersOf(v, given),
 		Fetch:            fetchOf(v, given),

@@ -29,6 +29,8 @@ var ownProperties = []property{
 		doc: "Each log directory reserves this many bytes in a file, so that the broker can still write its own state when the disk is full. 0 reserves nothing."},
 	{name: "gracchus.log.dir.stall.timeout.ms", kind: kindLong, value: "30000", valid: atLeast(0), own: true,
 		doc: "If a log directory completes no write for this many milliseconds, other in-sync replicas lead its partitions until it completes writes again. With 0 the partitions keep their leaders."},
+	{name: "gracchus.cluster.name", kind: kindString, value: "", mode: clusterWide, own: true,
+		doc: "The console shows this name of the cluster on every page, also before a login. Empty means that it shows the broker's advertised address."},
 	{name: "gracchus.failover.timeout.ms", kind: kindInt, value: "1000", valid: orAtLeast{special: 0, least: 200}, mode: clusterWide, own: true,
 		doc: "If a broker answers no probe for this many milliseconds, the other brokers vote against it, and take over its partitions. 0 turns voting off: partitions then fail over when the broker's ZooKeeper session ends."},
 	{name: "gracchus.leader.election.wait.ms", kind: kindInt, value: "300000", valid: atLeast(0), own: true,
