@@ -21,6 +21,10 @@ type diagnosis struct {
 	Problems  []diagnose.Problem
 	Notes     []string // what could not be checked, and why
 	Evictions []string // the recent ones that are over
+	// Count is the number of problems. Problems has fewer if one check has found very many.
+	Count int
+	Time  time.Time // when the diagnosis ended
+	took  time.Duration
 }
 
 // checked says what a diagnosis covers.
@@ -38,17 +42,14 @@ func afterAffected(p diagnose.Problem, i int) string {
 }
 
 const (
-	diagnosisTime = 5 * time.Second // for which a diagnosis is kept
-	pingLimit     = 1500 * time.Millisecond
+	pingLimit = 1500 * time.Millisecond
 	// headStart is how long the other checks wait for the brokers' reports. Without ZooKeeper their requests hang,
 	// and would hold up the report that says so.
 	headStart = 300 * time.Millisecond
 )
 
 func showProblems(r *request) error {
-	d, err := r.session.diagnosis.getWithin(r.Context(), r.memory.admit, diagnosisTime, func(ctx context.Context) (*diagnosis, error) {
-		return readDiagnosis(ctx, &request{Request: r.WithContext(ctx), memory: r.memory, visitor: r.visitor, session: r.session, client: r.client, admin: r.admin})
-	})
+	d, err := r.freshDiagnosis(r.Context())
 	if err != nil {
 		return err
 	}
@@ -133,6 +134,7 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	diagnose.BlameZooKeeper(d.Problems)
 	failover.CorrectAdvice(d.Problems)
 	diagnose.Sort(d.Problems)
+	d.Count = len(d.Problems)
 	var omitted []string
 	d.Problems, omitted = diagnose.Shorten(d.Problems)
 	d.Notes = append(d.Notes, omitted...)

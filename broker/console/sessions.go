@@ -40,7 +40,7 @@ type session struct {
 	relays    cached[relayList]
 	assigned  cached[*assignments]
 	mirrors   cached[[]*mirrors.Mirror]
-	diagnosis cached[*diagnosis]
+	diagnosis diagnoses
 
 	// Guarded by sessions.mu.
 	open     *kgo.Client // nil if there is none
@@ -56,6 +56,7 @@ func (s *session) forget() {
 	s.groups.forget()
 	s.queues.forget()
 	s.relays.forget()
+	s.diagnosis.forget()
 }
 
 var errEnded = errors.New("the session has ended")
