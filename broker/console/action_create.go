@@ -59,7 +59,8 @@ func (f createForm) change(admin *kadm.Client) (*change, error) {
 		settings[line[0]] = new(strings.TrimSpace(line[1]))
 	}
 	ch := &change{action: "create-topic", needs: "CREATE on the topic or on the cluster", details: []any{"topic", f.Name, "configuration", strings.TrimSpace(f.Settings)}}
-	ch.do = func(ctx context.Context) (outcome, error) {
+	ch.do = func(r *request) (outcome, error) {
+		ctx := r.Context()
 		created, err := admin.CreateTopic(ctx, int32(partitions), int16(replicas), settings, f.Name)
 		switch {
 		case errors.Is(err, kerr.TopicAlreadyExists):

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"errors"
 	"strconv"
 
@@ -65,7 +64,8 @@ func (f pauseForm) change(r *request) *change {
 		done = outcome{Title: "The queue is paused", Text: "The queue " + quote(f.Group) + " delivers no records. Its workers can still acknowledge those that they hold."}
 	}
 	done.section, done.Links = queuesSection, []view{{Title: "Show the queue", Address: address("/queue", nil, "id", f.Group)}}
-	ch.do = func(ctx context.Context) (outcome, error) {
+	ch.do = func(r *request) (outcome, error) {
+		ctx := r.Context()
 		err := alterQueue(ctx, r.client, f.Group, []admin.Property{{Name: groupconfig.Paused, Value: strconv.FormatBool(f.Pause)}}, nil)
 		if errors.Is(err, kerr.TopicAuthorizationFailed) {
 			err = r.denied("READ on the queue's topics, because records that expire during a pause are copied to dead letters")

@@ -211,7 +211,7 @@ func (a *actions) previewResend(r *request, f *resendForm) error {
 func (a *actions) postResend(r *request) error {
 	name := r.URL.Query().Get("id")
 	ch := &change{action: "resend-dead-letters", needs: resendNeeds(name), details: []any{"group", name}}
-	ch.do = func(ctx context.Context) (outcome, error) { return a.resend(ctx, r, ch) }
+	ch.do = func(r *request) (outcome, error) { return a.resend(r.Context(), r, ch) }
 	if err := a.perform(r, ch); err != nil {
 		return a.resendPage(r, err)
 	}

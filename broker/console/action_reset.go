@@ -258,7 +258,8 @@ func unchanged(err error) problem {
 // resetChange sets exactly the offsets of a preview.
 func (a *actions) resetChange(r *request, name, preview string) *change {
 	ch := &change{action: "reset-offsets", needs: resetNeeds, details: []any{"group", name}}
-	ch.do = func(ctx context.Context) (outcome, error) {
+	ch.do = func(r *request) (outcome, error) {
+		ctx := r.Context()
 		plan, found := a.previews.get(preview, r.session)
 		if !found || plan.group != name {
 			return outcome{}, errForm("Nothing has changed, because the preview is too old. Look at a new one.")

@@ -75,7 +75,8 @@ func (a *actions) postWrite(r *request) error {
 	}
 	ch := &change{action: "write-message", needs: "WRITE on the topic"}
 	ch.details = []any{"topic", f.Topic, "bytes", len(record.Key) + len(record.Value), "tombstone", record.Value == nil}
-	ch.do = func(ctx context.Context) (outcome, error) {
+	ch.do = func(r *request) (outcome, error) {
+		ctx := r.Context()
 		if err := a.produce(ctx, r, record); err != nil {
 			return outcome{}, err
 		}

@@ -162,8 +162,8 @@ type change struct {
 	action  string // for the log
 	details []any  // for the log, as keys and values; never the contents of a record
 	needs   string // the ACLs
-	// do makes the change. It may add details.
-	do func(ctx context.Context) (outcome, error)
+	// do makes the change. It may add details. Its request goes on if the browser has gone.
+	do func(r *request) (outcome, error)
 }
 
 // outcome is the page after a change.
@@ -187,7 +187,7 @@ type result struct {
 // A double click sends a form twice, and cancels the first request. So a change goes on without its request, and
 // the same form gets the same result.
 func (a *actions) perform(r *request, ch *change) error {
-	id := digest(r.URL.RequestURI(), r.PostForm.Encode())
+	id := resultID(r)
 	res, isNew := a.results.add(id, r.session, &result{done: make(chan struct{})})
 	if isNew {
 		a.run(r, ch, res)
@@ -199,7 +199,21 @@ func (a *actions) perform(r *request, ch *change) error {
 	if res.err != nil {
 		return res.err
 	}
-	return r.redirect(address(resultPath, nil, "id", id))
+	return r.redirect(resultAddress(r))
+}
+
+func resultID(r *request) string { return digest(r.URL.RequestURI(), r.PostForm.Encode()) }
+
+func resultAddress(r *request) string { return address(resultPath, nil, "id", resultID(r)) }
+
+// isRepeated reports whether the same form has made its change already. It waits for a change that runs.
+func (a *actions) isRepeated(r *request) bool {
+	res, found := a.results.get(resultID(r), r.session)
+	if !found {
+		return false
+	}
+	<-res.done
+	return res.err == nil
 }
 
 func (a *actions) run(r *request, ch *change, res *result) {
@@ -208,8 +222,10 @@ func (a *actions) run(r *request, ch *change, res *result) {
 	defer a.busy.RUnlock()
 	ctx, cancel := context.WithTimeout(a.running, actionLimit)
 	defer cancel()
+	detached := *r
+	detached.Request = r.WithContext(ctx)
 	var err error
-	res.outcome, err = ch.do(ctx)
+	res.outcome, err = ch.do(&detached)
 	r.session.forget()
 	res.err = a.record(r, ch, err)
 }

@@ -2,42 +2,17 @@ package console
 
 import (
 	"cmp"
-	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 )
-
-// dialogKind is an action with three steps: a form, a preview, and the change.
-type dialogKind struct {
-	name    string // in its path and in the log
-	section section
-	needs   string // the ACLs
-	// open reads what the address names. Each step calls it.
-	open func(r *request) (*dialog, error)
-}
-
-var dialogKinds = []dialogKind{
-	{"edit-setting", configurationSection, "ALTER_CONFIGS on the topic, on the queue, or for a broker on the cluster", editSetting},
-	{"add-partitions", topicsSection, "ALTER on the topic", addPartitions},
-	{"delete-records", topicsSection, "DELETE on the topic", deleteRecords},
-	{"delete-topic", topicsSection, "DELETE on the topic", deleteTopic},
-	{"delete-group", groupsSection, "DELETE on the group", deleteGroup},
-	{"add-acls", securitySection, "ALTER on the cluster", addACLs},
-	{"remove-acl", securitySection, "ALTER on the cluster", removeACL},
-	{"add-user", securitySection, "ALTER on the cluster", addUser},
-	{"change-password", securitySection, "ALTER on the cluster", changePassword},
-	{"delete-user", securitySection, "ALTER on the cluster", deleteUser},
-	{"add-quotas", securitySection, "ALTER_CONFIGS on the cluster", addQuotas},
-	{"edit-quotas", securitySection, "ALTER_CONFIGS on the cluster", editQuotas},
-	{"remove-quotas", securitySection, "ALTER_CONFIGS on the cluster", removeQuotas},
-}
 
 // dialog is the form of an action. Without fields, the action begins with its preview.
 type dialog struct {
@@ -46,8 +21,11 @@ type dialog struct {
 	Choices []view // other forms of this action
 	Facts   []parameter
 	Fields  []field
-	Reset   string // the title of a second button, which sends the field "reset"
-	Back    view
+	// Button is the title of a button that makes the change at once, unless the plan has a warning or asks for a name.
+	// Without it, there is always a preview.
+	Button string
+	Reset  string // the title of a second button, which sends the field "reset"
+	Back   view
 	// state has what the user relies on, such as the id of a topic. The action stops if that changes between two steps.
 	state   string
 	subject []any // for the log, as keys and values
@@ -55,11 +33,40 @@ type dialog struct {
 	plan func() (*plan, error)
 }
 
+// fill puts the user's input into the fields. No password goes back to the browser.
+func (d *dialog) fill(input url.Values) {
+	for i, f := range d.Fields {
+		if f.Type != "password" {
+			d.Fields[i].Value, d.Fields[i].Checked = input.Get(f.Name), input[f.Name]
+		}
+	}
+}
+
+// input returns what fill has put into the fields.
+func (d *dialog) input() url.Values {
+	input := url.Values{}
+	for _, f := range d.Fields {
+		input[f.Name] = f.Checked
+	}
+	return input
+}
+
+// encoding returns how the browser sends the form. The usual encoding can make a long text three times as large.
+func (d *dialog) encoding() string {
+	if slices.ContainsFunc(d.Fields, func(f field) bool { return f.Rows > 0 }) {
+		return "multipart/form-data"
+	}
+	return "application/x-www-form-urlencoded"
+}
+
 // field is a field of a dialog.
 type field struct {
 	Name, Label, Help string
-	Type              string   // of an input element; "" is text, or a choice if there are options
-	Options           []string // of a choice, or of checkboxes
+	Type              string            // of an input element; "" is text, or a choice if there are options
+	Options           []string          // of a choice, or of checkboxes
+	Titles            map[string]string // of the options that are not their own title
+	Rows              int               // makes it a text area, which [request.textArea] reads
+	Example           string            // is shown while the field is empty
 	Value             string
 	Checked           []string
 }
@@ -68,16 +75,33 @@ type field struct {
 // no password goes back to the browser.
 type plan struct {
 	Text     string
-	Sheet    sheet
+	Sheet    sheet // optional
 	Warnings []string
 	Name     string // the user must type it; "" unless the change is destructive
 	Button   string
 	done     outcome // without links it leads back
 	details  []any   // for the log
-	// do makes the change. It must use only its own request, because that of the preview has ended.
+	// do makes the change. It must use only its own request, because that of the preview has ended. It may set
+	// done and add details.
 	do func(r *request) error
 
-	address, state string // of its dialog
+	// From its dialog.
+	address, state string
+	back           view
+	section        section
+	input          url.Values // fills the form again after a failure; nil if the form starts afresh
+}
+
+// execute makes the change, and gives ch the details for the log.
+func (p *plan) execute(r *request, ch *change) (outcome, error) {
+	err := p.do(r)
+	ch.details = p.details
+	done := p.done
+	done.section = p.section
+	if done.Links == nil {
+		done.Links = []view{p.back}
+	}
+	return done, err
 }
 
 func (p *plan) warn(format string, values ...any) {
@@ -120,23 +144,50 @@ type dialogHandler struct {
 	dialogKind
 }
 
-func (h dialogHandler) show(r *request) error { return h.begin(r, nil) }
+func (h dialogHandler) show(r *request) error {
+	if err := h.permit(r); err != nil {
+		return err
+	}
+	return h.begin(r, nil, nil)
+}
 
-// begin responds with the first step. failure may be nil.
-func (h dialogHandler) begin(r *request, failure error) error {
+// permit refuses a visitor who cannot finish the action.
+func (h dialogHandler) permit(r *request) error {
+	if h.admit == nil {
+		return nil
+	}
+	err := h.admit(r)
+	if err != nil && r.Method == http.MethodPost {
+		return h.record(r, h.newChange(nil), err)
+	}
+	return err
+}
+
+func (h dialogHandler) newChange(details []any) *change {
+	return &change{action: cmp.Or(h.logged, h.name), needs: h.need.String(), details: details}
+}
+
+// begin responds with the first step. input and failure are those of an earlier attempt, and may be nil.
+func (h dialogHandler) begin(r *request, input url.Values, failure error) error {
 	d, err := h.open(r)
-	switch {
-	case err != nil:
+	if err != nil {
 		p := h.refusal(r, cmp.Or(failure, err))
 		p.title = cmp.Or(p.title, "This is not possible")
 		return p
-	case len(d.Fields) == 0:
+	}
+	if len(d.Fields) == 0 {
 		return h.preview(r, d, failure)
+	}
+	if input != nil {
+		d.fill(input)
 	}
 	return h.render(r, dialogPage{dialog: d}, failure)
 }
 
 func (h dialogHandler) post(r *request) error {
+	if err := h.permit(r); err != nil {
+		return err
+	}
 	if id := r.field("plan"); id != "" {
 		return h.confirm(r, id)
 	}
@@ -144,29 +195,65 @@ func (h dialogHandler) post(r *request) error {
 	if err != nil {
 		return h.refusal(r, err)
 	}
-	if r.field("state") != digest(d.state) {
+	if d.state != "" && r.field("state") != digest(d.state) {
 		return h.render(r, dialogPage{dialog: d}, errChanged)
 	}
-	for i, f := range d.Fields {
-		if f.Type != "password" {
-			d.Fields[i].Value, d.Fields[i].Checked = r.PostForm.Get(f.Name), r.PostForm[f.Name]
-		}
+	d.fill(r.PostForm)
+	if d.Button != "" {
+		return h.actAtOnce(r, d)
 	}
 	return h.preview(r, d, nil)
 }
 
-func (h dialogHandler) preview(r *request, d *dialog, failure error) error {
-	p, err := d.plan()
-	if forbidden(err) && r.Method == http.MethodPost {
-		err = h.record(r, &change{action: h.name, needs: h.needs, details: d.subject}, err)
+// actAtOnce makes the change without a preview, unless the user has something to consider.
+func (h dialogHandler) actAtOnce(r *request, d *dialog) error {
+	p, err := h.makePlan(r, d)
+	// The first click of a double click may have made the change, so that the plan of the second one fails.
+	if h.isRepeated(r) {
+		return r.redirect(resultAddress(r))
 	}
 	if err != nil {
-		return h.render(r, dialogPage{dialog: d}, h.refusal(r, cmp.Or(failure, err)))
+		return h.render(r, dialogPage{dialog: d}, err)
 	}
-	p.address, p.state, p.details = r.URL.RequestURI(), digest(d.state), slices.Concat(d.subject, p.details)
-	if p.done.section = r.visitor.section; p.done.Links == nil {
-		p.done.Links = []view{d.Back}
+	if len(p.Warnings) > 0 || p.Name != "" {
+		return h.offer(r, d, p, nil)
 	}
+	ch := h.newChange(p.details)
+	ch.do = func(r *request) (outcome, error) { return p.execute(r, ch) }
+	if err := h.perform(r, ch); err != nil {
+		return h.render(r, dialogPage{dialog: d}, err)
+	}
+	return nil
+}
+
+func (h dialogHandler) preview(r *request, d *dialog, failure error) error {
+	p, err := h.makePlan(r, d)
+	if err != nil {
+		return h.render(r, dialogPage{dialog: d}, cmp.Or(failure, err))
+	}
+	return h.offer(r, d, p, failure)
+}
+
+// makePlan returns the plan of a dialog, or a problem.
+func (h dialogHandler) makePlan(r *request, d *dialog) (*plan, error) {
+	p, err := d.plan()
+	if forbidden(err) && r.Method == http.MethodPost {
+		err = h.record(r, h.newChange(d.subject), err)
+	}
+	if err != nil {
+		return nil, h.refusal(r, err)
+	}
+	p.address, p.state = r.URL.RequestURI(), digest(d.state)
+	p.back, p.section = d.Back, r.visitor.section
+	p.details = slices.Concat(d.subject, p.details)
+	if d.Button != "" {
+		p.input = d.input()
+	}
+	return p, nil
+}
+
+// offer keeps a plan, and responds with its preview.
+func (h dialogHandler) offer(r *request, d *dialog, p *plan, failure error) error {
 	id := rand.Text()
 	h.plans.add(id, r.session, p)
 	return h.render(r, dialogPage{dialog: d, Plan: p, PlanID: id}, failure)
@@ -182,25 +269,24 @@ func (h dialogHandler) confirm(r *request, id string) error {
 		}
 		return h.render(r, dialogPage{dialog: d, Plan: p, PlanID: id}, errForm("Nothing has changed, because the name does not match."))
 	}
-	ch := &change{action: h.name, needs: h.needs}
-	ch.do = func(ctx context.Context) (outcome, error) {
-		if !found { // a second click does not come here: it gets the result of the first
+	ch := h.newChange(nil)
+	var input url.Values
+	ch.do = func(r *request) (outcome, error) {
+		if !found || !h.plans.remove(id) { // a second click does not come here: it gets the result of the first
 			return outcome{}, errExpired
 		}
-		h.plans.remove(id)
-		ch.details = p.details
-		detached := *r
-		detached.Request = r.WithContext(ctx)
-		switch d, err := h.open(&detached); {
-		case err != nil:
+		ch.details, input = p.details, p.input
+		d, err := h.open(r)
+		if err != nil {
 			return outcome{}, h.refusal(r, err)
-		case digest(d.state) != p.state:
+		}
+		if digest(d.state) != p.state {
 			return outcome{}, errChanged
 		}
-		return p.done, p.do(&detached)
+		return p.execute(r, ch)
 	}
 	if err := h.perform(r, ch); err != nil {
-		return h.begin(r, err)
+		return h.begin(r, input, err)
 	}
 	return nil
 }
@@ -211,7 +297,7 @@ func (h dialogHandler) refusal(r *request, err error) problem {
 		return p
 	}
 	if forbidden(err) {
-		return r.denied(h.needs)
+		return r.denied(h.need.String())
 	}
 	return problem{status: http.StatusConflict, title: "This is not possible", text: "Nothing has changed. " + sentence(explainRefusal(err))}
 }

@@ -44,10 +44,13 @@ func (r *recent[T]) get(id string, s *session) (value T, found bool) {
 	return r.find(id, s)
 }
 
-func (r *recent[T]) remove(id string) {
+// remove reports whether there was such a value.
+func (r *recent[T]) remove(id string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	before := len(r.entries)
 	r.entries = slices.DeleteFunc(r.entries, func(e recentEntry[T]) bool { return e.id == id })
+	return len(r.entries) < before
 }
 
 // find also drops the values that have expired. The caller holds mu.
