@@ -108,6 +108,24 @@ func (s *GroupSettings) Alter(ctx context.Context, set []Property, remove []stri
 	return s.change(ctx, set, remove, false)
 }
 
+// ErrPauseUnconfirmed means that a pause is stored, and that a broker has not shown it.
+var ErrPauseUnconfirmed = errors.New("is stored, but it may still deliver records")
+
+// AlterAndAwait is like Alter, and waits a few seconds at most until each broker has the change.
+// Only a pause fails if one has not, because the user relies on it at once.
+func (s *GroupSettings) AlterAndAwait(ctx context.Context, set []Property, remove []string) error {
+	if err := s.Alter(ctx, set, remove); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, CreationWait)
+	defer cancel()
+	err := s.Await(ctx, set, remove)
+	if err != nil && slices.Contains(set, Property{Name: groupconfig.Paused, Value: "true"}) {
+		return fmt.Errorf("the pause of queue %s %w; try again: %w", s.Group, ErrPauseUnconfirmed, err)
+	}
+	return nil
+}
+
 func (s *GroupSettings) change(ctx context.Context, set []Property, remove []string, validateOnly bool) error {
 	resource := GroupResource(s.Group)
 	common := slices.DeleteFunc(slices.Clone(set), func(p Property) bool { return groupconfig.IsJobSetting(p.Name) })

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/connect"
-	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
@@ -65,7 +65,7 @@ func TestTargetThatWasJustCreated(t *testing.T) {
 	cmd := &cobra.Command{}
 	cmd.SetContext(t.Context())
 	err := connect.AddFlags(cmd).Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-		return newtopic.Creator{Cluster: cl, Size: newtopic.Size{Partitions: -1, Replicas: -1}}.Validate(ctx, []string{"new"}, nil, "", nil)
+		return newtopic.Creator{Cluster: cl.Client.Client, Size: newtopic.Size{Partitions: -1, Replicas: -1}}.Validate(ctx, []string{"new"}, nil, "", nil)
 	})
 	if err != nil {
 		t.Errorf("the validation of a target that exists: %v", err)

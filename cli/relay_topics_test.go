@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/connect"
-	"github.com/gracchus-mq/gracchus/cli/newtopic"
 )
 
 // afterMetadata runs between a Metadata response and its use.
@@ -35,7 +35,7 @@ func TestAwaitLeavesCurrentMetadata(t *testing.T) {
 	}
 	defer kc.Close()
 	cl := connect.Cluster{Client: &client.Client{Client: kc}, Admin: kadm.NewClient(kc)}
-	newtopic.Creator{Cluster: cl}.Await(t.Context(), []string{"jobs"})
+	newtopic.Await(t.Context(), cl.Client.Client, []string{"jobs"})
 	if topics, err := cl.Admin.ListTopics(t.Context(), "jobs"); err != nil || topics.Error() != nil {
 		t.Errorf("the client does not know the topic: errors %v, %v", err, topics.Error())
 	}

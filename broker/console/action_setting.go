@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -153,22 +152,18 @@ func (e settingEdit) alter(r *request) error {
 	return alterQueue(r.Context(), r.client, e.of.Name, e.set, e.remove)
 }
 
-// alterQueue changes settings of a queue, and waits a moment until all brokers have them. Only a pause fails if one
-// has not, because the user relies on it at once.
+// alterQueue changes settings of a queue, and gives the failures their status.
 func alterQueue(ctx context.Context, client *kgo.Client, queue string, set []admin.Property, remove []string) error {
 	settings, err := admin.OpenGroupSettings(ctx, client, queue)
-	if err == nil {
-		err = settings.Alter(ctx, set, remove)
-	}
-	if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, admin.ErrNoJobSettings) {
-		return problem{status: http.StatusConflict, text: "The cluster has refused it: " + err.Error()}
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, readLimit)
-	defer cancel()
-	if err := settings.Await(ctx, set, remove); err != nil && slices.Contains(set, admin.Property{Name: groupconfig.Paused, Value: "true"}) {
-		return problem{status: http.StatusBadGateway, text: "The pause is stored, but the queue may still deliver records: " + err.Error()}
+	err = settings.AlterAndAwait(ctx, set, remove)
+	switch {
+	case errors.Is(err, admin.ErrPauseUnconfirmed):
+		return problem{status: http.StatusBadGateway, text: "The brokers are late: " + err.Error()}
+	case errors.Is(err, kerr.InvalidConfig) || errors.Is(err, admin.ErrNoJobSettings):
+		return problem{status: http.StatusConflict, text: "The cluster has refused it: " + err.Error()}
 	}
-	return nil
+	return err
 }

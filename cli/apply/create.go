@@ -13,7 +13,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/declared"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/cli/newtopic"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
 )
 
 // topicsPerRequest keeps a creation well within the time of one step.
@@ -71,7 +71,7 @@ func (t target) create(ctx context.Context, topics []declared.NewTopic, validate
 		size := newtopic.Size{Partitions: int32(cmp.Or(n.Partitions, -1)), Replicas: int16(cmp.Or(n.Replicas, -1))}
 		topic := kmsg.CreateTopicsRequestTopic{Topic: n.Name, NumPartitions: size.Partitions, ReplicationFactor: size.Replicas}
 		if n.LeadersOf != "" && !validateOnly {
-			if topic, err = (newtopic.Creator{Cluster: t.Cluster, Size: size}).Colocated(ctx, n.Name, n.LeadersOf); err != nil {
+			if topic, err = newtopic.Colocated(ctx, t.Client.Client, n.Name, n.LeadersOf, size); err != nil {
 				return err
 			}
 		}
@@ -95,7 +95,7 @@ func (t target) create(ctx context.Context, topics []declared.NewTopic, validate
 		err = cmp.Or(err, errs[name]) // a later error may only follow from the first
 	}
 	if err == nil && !validateOnly {
-		newtopic.Creator{Cluster: t.Cluster}.Await(ctx, names)
+		newtopic.Await(ctx, t.Client.Client, names)
 	}
 	return err
 }

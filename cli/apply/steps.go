@@ -17,7 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/declared"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
-	"github.com/gracchus-mq/gracchus/cli/group"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -141,15 +141,23 @@ func (t target) queueStep(c declared.QueueChange) step {
 	if c.Start.ByDuration {
 		start.At = new(time.Now().Add(-c.Start.Duration))
 	}
-	change := group.QueueChange{Name: c.Name, Set: set, Remove: remove, AddTopics: c.AddTopics, Start: start}
 	return step{
 		func(ctx context.Context) error {
-			err := change.Validate(ctx, t.Cluster)
+			err := queues.Validate(ctx, t.Client.Client, c.Name, set, remove)
 			if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, admin.ErrNoJobSettings) {
 				return fmt.Errorf("%w (if the file lacks that setting, it is a default of queues: write another value, such as gracchus.prefetch: none)", err)
 			}
 			return err
 		},
-		func(ctx context.Context) error { return change.Make(ctx, t.Cluster) },
+		func(ctx context.Context) error {
+			settings, err := admin.OpenGroupSettings(ctx, t.Client.Client, c.Name)
+			if err != nil {
+				return err
+			}
+			if err := settings.AlterAndAwait(ctx, set, remove); err != nil {
+				return err
+			}
+			return queues.AddTopics(ctx, t.Client.Client, c.Name, c.AddTopics, start)
+		},
 	}
 }

@@ -4,7 +4,6 @@ package connect
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,15 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/cluster/dialer"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
@@ -104,9 +102,9 @@ func (c *Flags) Do(cmd *cobra.Command, action func(ctx context.Context, cl Clust
 	defer cl.Close()
 	ctx, cancel := progress.WithTimeout(cmd.Context(), c.Timeout)
 	defer cancel()
-	admin := kadm.NewClient(cl.Client)
-	admin.SetTimeoutMillis(int32(min(c.Timeout, time.Hour).Milliseconds()))
-	return exit.Classify(withNeededRelease(cmd, cl.Explain(action(ctx, Cluster{cl, admin}))))
+	adm := kadm.NewClient(cl.Client)
+	adm.SetTimeoutMillis(int32(min(c.Timeout, time.Hour).Milliseconds()))
+	return exit.Classify(withNeededRelease(cmd, cl.Explain(action(ctx, Cluster{cl, adm}))))
 }
 
 // Action returns the RunE of a command that has nothing to check before it connects.
@@ -116,28 +114,13 @@ func (c *Flags) Action(run func(ctx context.Context, cl Cluster, cmd *cobra.Comm
 	}
 }
 
-// AwaitCoordinator calls ask again as long as a group has no coordinator. This is so for a moment after a change
-// of leaders, and when the first group of a cluster begins.
-//
-// It gives up at the deadline that ctx has after the first attempt. The progress of later ones would move that for ever.
+// AwaitCoordinator is [admin.AwaitCoordinator].
 func AwaitCoordinator(ctx context.Context, ask func() error) error {
-	err := ask()
-	deadline, limited := ctx.Deadline()
-	for lacksCoordinator(err) {
-		if async.Sleep(ctx, 100*time.Millisecond) != nil || limited && time.Now().After(deadline) {
-			break
-		}
-		err = ask()
-	}
-	return err
+	return admin.AwaitCoordinator(ctx, ask)
 }
 
-func lacksCoordinator(err error) bool {
-	return errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator)
-}
-
-// CreationWait is how long a new topic may take, if the brokers do not say whether they create topics.
-const CreationWait = 5 * time.Second
+// CreationWait is [admin.CreationWait].
+const CreationWait = admin.CreationWait
 
 // PrintNext prints commands to try, with the flags of the connection.
 func (c *Flags) PrintNext(out io.Writer, commands ...string) {

@@ -11,11 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/config"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/lists"
@@ -51,11 +52,11 @@ then the command warns. Classic groups have no such settings.
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
 				if len(set)+len(remove) > 0 {
-					change, err := f.planChange(ctx, cl, args[0], set, remove)
+					change, err := f.planChange(ctx, cl.Client.Client, args[0], set, remove)
 					if err != nil {
 						return err
 					}
-					if err := f.apply(ctx, newtopic.Creator{Cluster: cl, Out: cmd.ErrOrStderr(), Size: f.size}, cmd.ErrOrStderr(), nil, change); err != nil {
+					if err := f.apply(ctx, newtopic.Creator{Cluster: cl.Client.Client, Out: cmd.ErrOrStderr(), Size: f.size}, cmd.ErrOrStderr(), nil, change); err != nil {
 						return err
 					}
 				}
@@ -63,7 +64,7 @@ then the command warns. Classic groups have no such settings.
 					warnOfUnknownGroup(ctx, cl, cmd.ErrOrStderr(), args[0])
 				}
 				if admin.HasProperty(set, groupconfig.DeadLetterTopic) {
-					warnOfLetterLoop(ctx, cl, cmd.ErrOrStderr(), args[0], nil)
+					warnOfLetterLoop(ctx, cl.Client.Client, cmd.ErrOrStderr(), args[0], nil)
 				}
 				return config.ShowGroupSettings(ctx, cl, cmd, args[0], all)
 			})
@@ -80,7 +81,7 @@ then the command warns. Classic groups have no such settings.
 func warnOfUnknownGroup(ctx context.Context, cl connect.Cluster, notes io.Writer, name string) {
 	ctx, cancel := admin.WarningContext(ctx)
 	defer cancel()
-	if _, err := groupState(ctx, cl, name); errors.Is(err, kerr.GroupIDNotFound) {
+	if _, err := admin.GroupState(ctx, cl.Client.Client, name); errors.Is(err, kerr.GroupIDNotFound) {
 		fmt.Fprintf(notes, "warning: there is no group %s. The settings apply when it is created. If the name is a mistake, remove them with --delete-config; gracchus group list shows the groups.\n", output.Printable(name))
 	}
 }
@@ -110,7 +111,7 @@ type groupSettingsFlags struct {
 // add adds the flags. configFlag is the name of the flag for any other setting.
 func (f *groupSettingsFlags) add(cmd *cobra.Command, configFlag string) {
 	f.configFlag = configFlag
-	f.size.Add(cmd)
+	cmdline.AddSize(cmd, &f.size)
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.retry, "retry", nil, "the `waits` before a queue delivers a record again, such as 1s,10s,5m; the last one repeats, and none turns this off")
 	flags.IntVar(&f.maxDeliveries, "max-deliveries", 0, "a queue gives a record up after this `number` of deliveries (default 5)")
@@ -126,7 +127,7 @@ func (f *groupSettingsFlags) settings(cmd *cobra.Command, group string) (set []a
 	if group == "" {
 		return nil, exit.Usagef("the name of the group is empty")
 	}
-	if err := f.size.Check(cmd); err != nil {
+	if err := cmdline.CheckSize(cmd, f.size); err != nil {
 		return nil, err
 	}
 	if set, err = f.jobs.settings(cmd); err != nil {
@@ -171,7 +172,7 @@ func (f *groupSettingsFlags) apply(ctx context.Context, c newtopic.Creator, note
 	group, newPriority := change.group.Group, admin.HasProperty(change.set, groupconfig.TopicPriority)
 	hasPriority := newPriority || len(topics) > 0 && len(change.list(groupconfig.TopicPriority)) > 0
 	if f.deadLetterTopic != "" || hasPriority {
-		topics = lists.Distinct(append(queueTopics(ctx, c.Cluster, group), topics...))
+		topics = lists.Distinct(append(queues.Topics(ctx, c.Cluster, group), topics...))
 	}
 	if newPriority && len(topics) > 0 {
 		change.checkPriority(topics)
@@ -197,7 +198,7 @@ func prepareDeadLetterTopic(ctx context.Context, c newtopic.Creator, name string
 	if len(missing) > 0 {
 		err := createLetterTopic(ctx, c, name, sources)
 		if err == nil {
-			c.Await(ctx, missing)
+			newtopic.Await(ctx, c.Cluster, missing)
 		}
 		if !errors.Is(err, kerr.TopicAlreadyExists) {
 			return err

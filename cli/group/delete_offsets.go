@@ -12,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -74,11 +75,11 @@ A queue must have no workers, and forgets whole topics.`,
 
 // deleteOffsets returns the offsets that it has deleted. No wanted topics mean all.
 func deleteOffsets(ctx context.Context, cl connect.Cluster, name string, wanted kadm.TopicsSet) (deleted []DeletedOffset, err error) {
-	g, err := groupState(ctx, cl, name)
+	g, err := admin.GroupState(ctx, cl.Client.Client, name)
 	if err != nil {
 		return nil, err
 	}
-	present, err := groupOffsets(ctx, cl, g)
+	present, err := offsetreset.Present(ctx, cl.Admin, g)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +88,7 @@ func deleteOffsets(ctx context.Context, cl connect.Cluster, name string, wanted 
 		return nil, err
 	}
 	var results kadm.DeleteOffsetsResponses
-	if err := connect.AwaitCoordinator(ctx, func() (err error) {
+	if err := admin.AwaitCoordinator(ctx, func() (err error) {
 		results, err = admin.DeleteGroupOffsets(ctx, cl.Admin, g, doomed)
 		return err
 	}); err != nil {

@@ -65,7 +65,7 @@ type groupPartition struct {
 // describeGroup returns the state of a group. Its partitions are those with a committed offset and those that
 // members read.
 func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Described, error) {
-	found, err := groupState(ctx, cl, name)
+	found, err := admin.GroupState(ctx, cl.Client.Client, name)
 	if err != nil {
 		return Described{}, err
 	}
@@ -91,15 +91,6 @@ func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Descri
 		g.warnings = append(g.warnings, fmt.Sprintf("group %s: %s", name, omitted))
 	}
 	return g, explain.For(lags[0].Err, "", "group %s", name)
-}
-
-// groupState returns a group with its members.
-func groupState(ctx context.Context, cl connect.Cluster, name string) (g admin.Group, err error) {
-	err = connect.AwaitCoordinator(ctx, func() error {
-		g = admin.DescribeGroup(ctx, cl.Client.Client, name)
-		return explain.For(g.Err, g.ErrMessage, "group %s", name)
-	})
-	return g, err
 }
 
 // newDescribedGroup returns a group with its members, and without partitions.

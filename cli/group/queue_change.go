@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -33,9 +33,9 @@ type settingsChange struct {
 }
 
 // planChange returns an error if the brokers would refuse a change.
-func (f *groupSettingsFlags) planChange(ctx context.Context, cl connect.Cluster, group string, set []admin.Property, remove []string) (c *settingsChange, err error) {
+func (f *groupSettingsFlags) planChange(ctx context.Context, cl *kgo.Client, group string, set []admin.Property, remove []string) (c *settingsChange, err error) {
 	c = &settingsChange{set: slices.Clone(set), remove: remove}
-	if c.group, err = admin.OpenGroupSettings(ctx, cl.Client.Client, group); err != nil {
+	if c.group, err = admin.OpenGroupSettings(ctx, cl, group); err != nil {
 		return nil, err
 	}
 	if err := c.group.Validate(ctx, set, remove); err != nil {
@@ -183,25 +183,11 @@ func (c *settingsChange) addJobDefaults(ctx context.Context) error {
 
 // commit makes the change, and prints the notes.
 func (c *settingsChange) commit(ctx context.Context, notes io.Writer) error {
-	if err := alterGroup(ctx, c.group, c.set, c.remove); err != nil {
+	if err := c.group.AlterAndAwait(ctx, c.set, c.remove); err != nil {
 		return err
 	}
 	for _, note := range c.notes {
 		fmt.Fprintln(notes, output.Printable(note))
-	}
-	return nil
-}
-
-// alterGroup changes the settings of a group. It waits a few seconds at most until each broker has the change.
-// Only a pause fails if one has not, because the user relies on it at once.
-func alterGroup(ctx context.Context, group *admin.GroupSettings, set []admin.Property, remove []string) error {
-	if err := group.Alter(ctx, set, remove); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, connect.CreationWait)
-	defer cancel()
-	if err := group.Await(ctx, set, remove); err != nil && slices.Contains(set, admin.Property{Name: groupconfig.Paused, Value: "true"}) {
-		return fmt.Errorf("the pause of queue %s is stored, but it may still deliver records; repeat the command: %w", group.Group, err)
 	}
 	return nil
 }

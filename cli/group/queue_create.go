@@ -8,14 +8,16 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/config"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -65,7 +67,7 @@ keeps its place.`,
 			// Partitions that are added later begin with their first record, also with --only-new.
 			set = append(set, admin.Property{Name: groupconfig.AutoOffsetReset, Value: "earliest"})
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-				creator := newtopic.Creator{Cluster: cl, Out: cmd.OutOrStdout(), Size: f.size}
+				creator := newtopic.Creator{Cluster: cl.Client.Client, Out: cmd.OutOrStdout(), Size: f.size}
 				if cmdline.WantsJSON(cmd) {
 					creator.Out = cmd.ErrOrStderr()
 				}
@@ -106,7 +108,7 @@ func checkQueueTopics(topics []string, deadLetterTopic string) error {
 // createQueue creates what is missing. The start offsets come before the settings, so that a worker that joins
 // meanwhile gets no older records than it should.
 func (f *groupSettingsFlags) createQueue(ctx context.Context, c newtopic.Creator, notes io.Writer, name string, topics []string, set []admin.Property, latest bool) error {
-	g, exists, err := checkQueues(ctx, c.Cluster, name)
+	g, exists, err := queues.Find(ctx, c.Cluster, name)
 	if err != nil {
 		return err
 	}
@@ -121,7 +123,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c newtopic.Creator
 	if err := createQueueTopics(ctx, c, change, topics, missing); err != nil {
 		return err
 	}
-	plan, err := planStart(ctx, c.Cluster, name, exists, topics, offsetreset.Target{Earliest: !latest, Latest: latest})
+	plan, err := queues.PlanStart(ctx, c.Cluster, name, exists, topics, offsetreset.Target{Earliest: !latest, Latest: latest})
 	if err != nil {
 		return err
 	}
@@ -130,7 +132,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c newtopic.Creator
 	}
 	// Only a queue without workers takes offsets. Workers begin with the oldest record by the setting.
 	if len(g.Members) == 0 || latest {
-		if err := setOffsets(ctx, c.Cluster, queueNamed(name), plan); err != nil {
+		if err := queues.SetStart(ctx, c.Cluster, name, plan); err != nil {
 			return err
 		}
 	}
@@ -151,7 +153,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c newtopic.Creator
 
 // prepareQueue gives a new queue its defaults. It stores them before the group is created, because a repeated command
 // adds none to a queue that exists. The order and a pause come as early, so that they hold for the first record.
-func prepareQueue(ctx context.Context, cl connect.Cluster, change *settingsChange, exists bool, topics []string) error {
+func prepareQueue(ctx context.Context, cl *kgo.Client, change *settingsChange, exists bool, topics []string) error {
 	name := change.group.Group
 	// This command always sets the offset reset. A queue that has lost it in a restore counts as new.
 	if exists && (change.present[groupconfig.AutoOffsetReset].Dynamic() || !isLostQueue(ctx, cl, name, topics)) {
@@ -173,7 +175,7 @@ func prepareQueue(ctx context.Context, cl connect.Cluster, change *settingsChang
 	if len(early) == 0 {
 		return nil
 	}
-	return alterGroup(ctx, change.group, early, nil)
+	return change.group.AlterAndAwait(ctx, early, nil)
 }
 
 // explainQueueTopic says why a queue does not read a topic that is not an ordinary one.

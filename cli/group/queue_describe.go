@@ -2,7 +2,6 @@ package group
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -46,7 +45,7 @@ func readQueue(ctx context.Context, cl connect.Cluster, g admin.Group) (q diagno
 	if deadline, ok := ctx.Deadline(); ok {
 		patience = time.Until(deadline) / 4
 	}
-	err = connect.AwaitCoordinator(ctx, func() error {
+	err = admin.AwaitCoordinator(ctx, func() error {
 		q = admin.Queues(ctx, cl.Client.Client, []admin.Group{g}, patience)[0]
 		return explain.For(q.Err, "", "group %s", g.Name)
 	})
@@ -101,15 +100,4 @@ func (g *Described) queueRows() (header []string, rows [][]any) {
 		rows = append(rows, []any{g.Name, p.Topic, p.Partition, p.Offset, p.EndOffset, p.Lag, p.Queue.Ready, p.Queue.Unacknowledged, p.Queue.Waiting})
 	}
 	return []string{"GROUP", "TOPIC", "PARTITION", "START", "END", "LAG", "READY", "IN FLIGHT", "WAITING"}, rows
-}
-
-var errNotQueue = errors.New("is a consumer group, and not a queue")
-
-// queueState is like groupState, but it returns an error for a group of another type.
-func queueState(ctx context.Context, cl connect.Cluster, name string) (admin.Group, error) {
-	g, err := groupState(ctx, cl, name)
-	if err == nil && !g.IsQueue() {
-		err = fmt.Errorf("group %s %w", name, errNotQueue)
-	}
-	return g, err
 }

@@ -7,11 +7,11 @@ import (
 	"io"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/cli/connect"
-	"github.com/gracchus-mq/gracchus/cli/newtopic"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
@@ -19,7 +19,7 @@ import (
 
 // createLetterTopic creates a dead letter topic that is as safe as the safest topic of a queue.
 func createLetterTopic(ctx context.Context, c newtopic.Creator, name string, sources []string) error {
-	c.Await(ctx, sources) // they may be new
+	newtopic.Await(ctx, c.Cluster, sources) // they may be new
 	found, _, err := admin.CopyTopics(ctx, c.Cluster, sources)
 	if err != nil {
 		return err
@@ -37,17 +37,8 @@ func createLetterTopic(ctx context.Context, c newtopic.Creator, name string, sou
 	return err
 }
 
-// queueTopics returns the topics that a queue has read. It returns none if the queue does not exist yet, or if
-// the user may not see them.
-func queueTopics(ctx context.Context, cl connect.Cluster, name string) []string {
-	ctx, cancel := context.WithTimeout(ctx, admin.WarningPatience)
-	defer cancel()
-	offsets, _ := groupOffsets(ctx, cl, queueNamed(name))
-	return offsets.TopicsSet().Topics()
-}
-
 // warnOfWeakLetterTopic warns if a dead letter topic is less safe than the topics of its queue.
-func warnOfWeakLetterTopic(ctx context.Context, cl connect.Cluster, notes io.Writer, queue, name string, sources []string) {
+func warnOfWeakLetterTopic(ctx context.Context, cl *kgo.Client, notes io.Writer, queue, name string, sources []string) {
 	queues := []diagnose.Queue{{Name: queue, DeadLetterTopic: name}}
 	for _, topic := range sources {
 		queues[0].Partitions = append(queues[0].Partitions, diagnose.QueuePartition{Topic: topic})

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
@@ -66,7 +67,7 @@ func pauseCommand(c *connect.Flags, paused bool, command *cobra.Command) *cobra.
 }
 
 func setPaused(ctx context.Context, cl connect.Cluster, name string, paused bool) (PauseReport, error) {
-	if _, err := queueState(ctx, cl, name); err != nil {
+	if _, err := queues.State(ctx, cl.Client.Client, name); err != nil {
 		return PauseReport{}, err
 	}
 	group, err := admin.OpenGroupSettings(ctx, cl.Client.Client, name)
@@ -78,7 +79,7 @@ func setPaused(ctx context.Context, cl connect.Cluster, name string, paused bool
 		return PauseReport{}, err
 	}
 	report := PauseReport{Group: name, Paused: paused, Changed: isPaused(present) != paused}
-	return report, alterGroup(ctx, group, []admin.Property{{Name: groupconfig.Paused, Value: strconv.FormatBool(paused)}}, nil)
+	return report, group.AlterAndAwait(ctx, []admin.Property{{Name: groupconfig.Paused, Value: strconv.FormatBool(paused)}}, nil)
 }
 
 func isPaused(settings admin.ConfigValues) bool { return settings[groupconfig.Paused].Text() == "true" }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/peek"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -118,7 +119,7 @@ func (f *peekFlags) check(cmd *cobra.Command) error {
 }
 
 func (f *peekFlags) run(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, name string) error {
-	g, err := queueState(ctx, cl, name)
+	g, err := queues.State(ctx, cl.Client.Client, name)
 	if err != nil {
 		return err
 	}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/cli/connect"
-	"github.com/gracchus-mq/gracchus/cli/newtopic"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
@@ -19,7 +21,7 @@ func createQueueTopics(ctx context.Context, c newtopic.Creator, change *settings
 	if len(priority) == 0 || len(missing) == 0 {
 		return c.CreateAll(ctx, missing, nil)
 	}
-	existing := slices.DeleteFunc(slices.Concat(topics, queueTopics(ctx, c.Cluster, change.group.Group)), func(topic string) bool {
+	existing := slices.DeleteFunc(slices.Concat(topics, queues.Topics(ctx, c.Cluster, change.group.Group)), func(topic string) bool {
 		return slices.Contains(missing, topic)
 	})
 	model := missing[0]
@@ -43,7 +45,7 @@ func (c *settingsChange) checkPriority(topics []string) {
 }
 
 // checkLeaders warns if the priority cannot work, because the queue's topics have different leaders.
-func (c *settingsChange) checkLeaders(ctx context.Context, cl connect.Cluster, topics []string) {
+func (c *settingsChange) checkLeaders(ctx context.Context, cl *kgo.Client, topics []string) {
 	ctx, cancel := admin.WarningContext(ctx)
 	defer cancel()
 	metadata, err := admin.Metadata(ctx, cl, topics...)

@@ -16,6 +16,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/offsetreset"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
@@ -106,11 +108,11 @@ docs/reference/command-line.md explains each result.`,
 
 // prepare asks for the topics and the settings of the queue.
 func (f *resendFlags) prepare(ctx context.Context, cl connect.Cluster, r *deadletters.Resender) error {
-	g, err := queueState(ctx, cl, r.Group)
+	g, err := queues.State(ctx, cl.Client.Client, r.Group)
 	if err != nil {
 		return err
 	}
-	offsets, err := groupOffsets(ctx, cl, g)
+	offsets, err := offsetreset.Present(ctx, cl.Admin, g)
 	if err != nil {
 		return err
 	}

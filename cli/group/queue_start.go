@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
@@ -27,8 +28,8 @@ func StartQueue(ctx context.Context, cl connect.Cluster, notes io.Writer, name s
 	for _, err := range waiting {
 		output.Warn(notes, err.Error())
 	}
-	g, exists, err := checkQueues(ctx, cl, name)
-	if errors.Is(err, errNotQueue) {
+	g, exists, err := queues.Find(ctx, cl.Client.Client, name)
+	if errors.Is(err, queues.ErrNotQueue) {
 		return fmt.Errorf("%w; read it with --group, or choose another name", err)
 	} else if err != nil {
 		return err
@@ -43,19 +44,19 @@ func StartQueue(ctx context.Context, cl connect.Cluster, notes io.Writer, name s
 		}
 		output.Warn(notes, pauseText(name))
 	}
-	plan, err := planStart(ctx, cl, name, exists, topics, offsetreset.Target{Earliest: true})
+	plan, err := queues.PlanStart(ctx, cl.Client.Client, name, exists, topics, offsetreset.Target{Earliest: true})
 	wantsOldest := fromBeginning || untilEmpty
 	if err != nil && !exists && wantsOldest {
 		return err
 	} else if err != nil || len(plan) == 0 { // a partition without a leader should not stop the workers of the others
 		return nil
 	}
-	warnOfLetterLoop(ctx, cl, notes, name, topics)
+	warnOfLetterLoop(ctx, cl.Client.Client, notes, name, topics)
 	if reset := settings[groupconfig.AutoOffsetReset]; reset.Text() == "earliest" || reset.Dynamic() && !fromBeginning {
 		return nil
 	}
 	if wantsOldest && len(g.Members) == 0 {
-		if err := setOffsets(ctx, cl, queueNamed(name), plan); !errors.Is(err, kerr.NonEmptyGroup) {
+		if err := queues.SetStart(ctx, cl.Client.Client, name, plan); !errors.Is(err, kerr.NonEmptyGroup) {
 			return err
 		}
 		return nil // another worker was faster

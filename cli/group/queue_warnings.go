@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -32,7 +34,7 @@ func warnOfNewQueue(ctx context.Context, cl connect.Cluster, notes io.Writer, na
 
 // warnOfLetterLoop warns if the dead letters of a queue come back to it. The queue also reads these topics,
 // or is about to.
-func warnOfLetterLoop(ctx context.Context, cl connect.Cluster, notes io.Writer, name string, topics []string) {
+func warnOfLetterLoop(ctx context.Context, cl *kgo.Client, notes io.Writer, name string, topics []string) {
 	settings, _ := admin.GroupResource(name).Describe(ctx, cl) // a worker need not have that right
 	own := diagnose.Queue{Name: name, DeadLetterTopic: strings.TrimSpace(settings[groupconfig.DeadLetterTopic].Text())}
 	if own.DeadLetterTopic == "" {
@@ -42,7 +44,7 @@ func warnOfLetterLoop(ctx context.Context, cl connect.Cluster, notes io.Writer, 
 		own.Partitions = append(own.Partitions, diagnose.QueuePartition{Topic: topic})
 	}
 	queues := []diagnose.Queue{own} // the first loop begins with it, if it is in one
-	for _, q := range admin.VisibleQueues(ctx, cl.Client.Client, admin.WarningPatience) {
+	for _, q := range admin.VisibleQueues(ctx, cl, admin.WarningPatience) {
 		if q.Name == name {
 			queues[0].Partitions = append(queues[0].Partitions, q.Partitions...)
 		} else {
@@ -66,7 +68,7 @@ func waitingQueues(ctx context.Context, cl connect.Cluster, topics []string) (er
 }
 
 // isLostQueue reports whether a restore has brought a queue of these topics back without its settings.
-func isLostQueue(ctx context.Context, cl connect.Cluster, name string, topics []string) bool {
+func isLostQueue(ctx context.Context, cl *kgo.Client, name string, topics []string) bool {
 	for _, t := range admin.RestoredTopics(ctx, cl, topics...) {
 		if slices.Contains(t.LostQueues, name) {
 			return true

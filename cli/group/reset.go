@@ -61,7 +61,7 @@ Times are ` + timetext.TimeHelp + `.`,
 				if err != nil {
 					return err
 				}
-				present, err := groupOffsets(ctx, cl, g)
+				present, err := offsetreset.Present(ctx, cl.Admin, g)
 				if err != nil {
 					return err
 				}
@@ -71,7 +71,7 @@ Times are ` + timetext.TimeHelp + `.`,
 				}
 				warnOfOutsideOffset(cmd, target, plan)
 				if execute {
-					if err := setOffsets(ctx, cl, g, plan); err != nil {
+					if err := offsetreset.Set(ctx, cl.Admin, g, plan); err != nil {
 						return err
 					}
 				}
@@ -185,7 +185,7 @@ func parsePartitions(texts []string) (kadm.TopicsSet, error) {
 
 // checkResettable returns an error unless a group exists and has no members, or is new and may be created.
 func checkResettable(ctx context.Context, cl connect.Cluster, name string, mayCreate bool) (admin.Group, error) {
-	g, err := groupState(ctx, cl, name)
+	g, err := admin.GroupState(ctx, cl.Client.Client, name)
 	switch {
 	case mayCreate && g.Missing():
 		return g, nil

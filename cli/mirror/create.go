@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -97,7 +97,7 @@ func (n *creation) parse() (err error) {
 	n.pattern, err = parsePattern("topics", n.topics)
 	_, groupsErr := parsePattern("groups", n.groups)
 	configs, configsErr := cmdline.ParseProperties("config", n.configs)
-	if err := cmp.Or(err, groupsErr, configsErr, (&newtopic.Size{Replicas: n.replicas}).Check(n.cmd)); err != nil {
+	if err := cmp.Or(err, groupsErr, configsErr, cmdline.CheckSize(n.cmd, newtopic.Size{Replicas: n.replicas})); err != nil {
 		return err
 	}
 	n.settings = map[string]string{mirrorconfig.Topics: n.topics}

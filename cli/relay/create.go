@@ -13,12 +13,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -63,16 +64,16 @@ topic its settings back if the backup lacks them.`,
 				return err
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-				if err := plan.carryOut(ctx, newtopic.Creator{Cluster: cl, Out: cmd.OutOrStdout(), Size: f.size}); err != nil {
+				if err := plan.carryOut(ctx, newtopic.Creator{Cluster: cl.Client.Client, Out: cmd.OutOrStdout(), Size: f.size}); err != nil {
 					return err
 				}
-				warnOfWeakTargets(ctx, cl, cmd.ErrOrStderr(), plan.name, plan.namedTopics())
+				warnOfWeakTargets(ctx, cl.Client.Client, cmd.ErrOrStderr(), plan.name, plan.namedTopics())
 				plan.printNext(cmd.ErrOrStderr(), c)
 				return nil
 			})
 		},
 	}
-	f.size.Add(create)
+	cmdline.AddSize(create, &f.size)
 	flags := create.Flags()
 	flags.StringArrayVar(&f.routes, "route", nil, "copy the records that meet a condition to a topic, as `target=condition`; may be repeated")
 	flags.BoolVar(&f.checks, "checks", false, "allow half messages, and write their checks to TOPIC.checks")
@@ -104,7 +105,7 @@ func (f *createFlags) plan(cmd *cobra.Command, name string) (*topicPlan, error) 
 	if err := protocol.ValidateTopicName(name); err != nil {
 		return nil, exit.Usagef("%q is not accepted as the name of a topic: %w", name, err)
 	}
-	if err := f.size.Check(cmd); err != nil {
+	if err := cmdline.CheckSize(cmd, f.size); err != nil {
 		return nil, err
 	}
 	configs, err := f.settings(cmd)
@@ -231,7 +232,7 @@ func (p *topicPlan) carryOut(ctx context.Context, c newtopic.Creator) error {
 	if err := c.Create(ctx, "relay topic", p.name, p.configs); err != nil {
 		return err
 	}
-	c.Await(ctx, []string{p.name})
+	newtopic.Await(ctx, c.Cluster, []string{p.name})
 	return nil
 }
 
@@ -249,8 +250,8 @@ func (p *topicPlan) giveBack(ctx context.Context, c newtopic.Creator) error {
 }
 
 // presence returns an error if an ordinary topic has the name.
-func (p *topicPlan) presence(ctx context.Context, cl connect.Cluster) (relayPresence, error) {
-	switch _, err := admin.FindRelay(ctx, cl.Client.Client, p.name); {
+func (p *topicPlan) presence(ctx context.Context, cl *kgo.Client) (relayPresence, error) {
+	switch _, err := admin.FindRelay(ctx, cl, p.name); {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return relayMissing, nil
 	case errors.Is(err, admin.ErrLostRelay):

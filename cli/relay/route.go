@@ -11,14 +11,15 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/lists"
@@ -91,23 +92,23 @@ target has a route with another condition, the exit code is 4, unless you give -
 		RunE: func(cmd *cobra.Command, args []string) error {
 			routes, err := parseRoutes(args[1:])
 			if err == nil {
-				err = size.Check(cmd)
+				err = cmdline.CheckSize(cmd, size)
 			}
 			if err != nil {
 				return err
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-				return addRoutes(ctx, newtopic.Creator{Cluster: cl, Out: cmd.OutOrStdout(), Size: size}, cmd.ErrOrStderr(), args[0], routes, replace)
+				return addRoutes(ctx, newtopic.Creator{Cluster: cl.Client.Client, Out: cmd.OutOrStdout(), Size: size}, cmd.ErrOrStderr(), args[0], routes, replace)
 			})
 		},
 	}
-	size.Add(add)
+	cmdline.AddSize(add, &size)
 	add.Flags().BoolVar(&replace, "replace", false, "replace the condition of a route that exists")
 	return add
 }
 
 func addRoutes(ctx context.Context, c newtopic.Creator, notes io.Writer, name string, routes []diagnose.RelayRoute, replace bool) error {
-	relay, err := admin.FindRelay(ctx, c.Cluster.Client.Client, name)
+	relay, err := admin.FindRelay(ctx, c.Cluster, name)
 	if err != nil {
 		return err
 	}
@@ -159,7 +160,7 @@ func addRoutes(ctx context.Context, c newtopic.Creator, notes io.Writer, name st
 
 // checkRouteRights returns an error if the user may not set these routes. The brokers check the rights
 // before they look for the targets.
-func checkRouteRights(ctx context.Context, cl connect.Cluster, name string, routes []admin.Property) error {
+func checkRouteRights(ctx context.Context, cl *kgo.Client, name string, routes []admin.Property) error {
 	err := admin.TopicResource(name).Validate(ctx, cl, routes, nil)
 	if errors.As(err, new(*explain.Error)) && !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return nil

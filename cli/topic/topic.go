@@ -15,11 +15,11 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/cluster"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -124,7 +124,7 @@ also from the store. Its default is 7 days.`,
   gracchus topic create orders payments --if-not-exists`,
 		Args: cmdline.AtLeast(1, "the name of a topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := wanted.Check(cmd); err != nil {
+			if err := cmdline.CheckSize(cmd, wanted); err != nil {
 				return err
 			}
 			values, err := tiers.withConfigs(cmd, configs)
@@ -155,7 +155,7 @@ also from the store. Its default is 7 days.`,
 			})
 		},
 	}
-	wanted.Add(create)
+	cmdline.AddSize(create, &wanted)
 	tiers.add(create)
 	create.Flags().Lookup("partitions").Usage = "`number` of partitions"
 	create.Flags().StringArrayVar(&configs, "config", nil, "a configuration of the topic, as `name=value`; may be repeated")

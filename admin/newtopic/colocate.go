@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
@@ -37,18 +38,18 @@ func (c Creator) CreateColocated(ctx context.Context, names []string, model stri
 			return err
 		}
 	}
-	c.Await(ctx, names)
+	Await(ctx, c.Cluster, names)
 	return nil
 }
 
 // Colocated returns the request for a topic with the leaders of the topic model.
-func (c Creator) Colocated(ctx context.Context, name, model string) (kmsg.CreateTopicsRequestTopic, error) {
+func Colocated(ctx context.Context, client *kgo.Client, name, model string, size Size) (kmsg.CreateTopicsRequestTopic, error) {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
-	metadata, err := admin.Metadata(ctx, c.Cluster, model)
+	metadata, err := admin.Metadata(ctx, client, model)
 	if err != nil {
 		return topic, err
 	}
-	assignment, err := c.Size.assignLike(metadata)
+	assignment, err := size.assignLike(metadata)
 	for i, replicas := range assignment {
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas})
 	}
@@ -101,7 +102,7 @@ func fewestReplicas(partitions []kmsg.MetadataResponseTopicPartition) int {
 }
 
 func (c Creator) createColocated(ctx context.Context, name, model string) error {
-	topic, err := c.Colocated(ctx, name, model)
+	topic, err := Colocated(ctx, c.Cluster, name, model, c.Size)
 	if err != nil {
 		return err
 	}

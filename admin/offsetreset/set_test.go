@@ -1,4 +1,4 @@
-package group
+package offsetreset
 
 import (
 	"errors"
@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/cli/connect"
 )
 
 func TestAwaitKnownPartitions(t *testing.T) {
@@ -18,7 +18,7 @@ func TestAwaitKnownPartitions(t *testing.T) {
 		lasts, took time.Duration
 	}{
 		"a new partition":     {kerr.UnknownTopicOrPartition, nil, time.Second, time.Second},
-		"a deleted partition": {kerr.UnknownTopicOrPartition, kerr.UnknownTopicOrPartition, time.Hour, connect.CreationWait},
+		"a deleted partition": {kerr.UnknownTopicOrPartition, kerr.UnknownTopicOrPartition, time.Hour, admin.CreationWait},
 		"another error":       {kerr.NonEmptyGroup, kerr.NonEmptyGroup, time.Second, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

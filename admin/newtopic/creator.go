@@ -11,15 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/cli/connect"
-	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
@@ -27,32 +25,15 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Size has the flags for the size of the topics that a command for relays or queues creates. −1 is the brokers' default.
+// Size is the size of a new topic. −1 is the brokers' default.
 type Size struct {
 	Partitions int32
 	Replicas   int16
 }
 
-// Add adds the flags to a command.
-func (s *Size) Add(cmd *cobra.Command) {
-	cmd.Flags().Int32VarP(&s.Partitions, "partitions", "p", -1, "`number` of partitions of each new topic")
-	cmd.Flags().Int16VarP(&s.Replicas, "replication-factor", "r", -1, "`number` of replicas of each partition")
-}
-
-// Check returns an error if a flag is below 1.
-func (s *Size) Check(cmd *cobra.Command) error {
-	if cmd.Flags().Changed("partitions") && s.Partitions < 1 {
-		return exit.Usagef("--partitions %d is not accepted; it takes a number from 1", s.Partitions)
-	}
-	if cmd.Flags().Changed("replication-factor") && s.Replicas < 1 {
-		return exit.Usagef("--replication-factor %d is not accepted; it takes a number from 1", s.Replicas)
-	}
-	return nil
-}
-
 // Creator creates the topics of the commands for relays and queues.
 type Creator struct {
-	Cluster connect.Cluster
+	Cluster *kgo.Client
 	Out     io.Writer
 	Size    Size
 }
@@ -72,7 +53,7 @@ func (e *SpecialTopicError) Error() string {
 
 // Missing returns those of the topics that do not exist. It returns an error if one cannot get copies.
 func (c Creator) Missing(ctx context.Context, names []string) (missing []string, err error) {
-	q, err := admin.NewTopicQuery(ctx, c.Cluster.Client.Client, names...)
+	q, err := admin.NewTopicQuery(ctx, c.Cluster, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +121,7 @@ func (c Creator) Validate(ctx context.Context, names []string, configs map[strin
 
 // Create creates a topic. kind is its name in the output.
 func (c Creator) Create(ctx context.Context, kind, name string, configs map[string]string) error {
-	results, err := c.Cluster.Admin.CreateTopics(ctx, c.Size.Partitions, c.Size.Replicas, pointers(configs), name)
+	results, err := kadm.NewClient(c.Cluster).CreateTopics(ctx, c.Size.Partitions, c.Size.Replicas, pointers(configs), name)
 	if err != nil {
 		return err
 	}
@@ -159,18 +140,18 @@ func (c Creator) CreateAll(ctx context.Context, names []string, configs map[stri
 			return err
 		}
 	}
-	c.Await(ctx, names)
+	Await(ctx, c.Cluster, names)
 	return nil
 }
 
 // Await waits a few seconds at most until each broker knows the leaders of new topics.
-func (c Creator) Await(ctx context.Context, names []string) {
+func Await(ctx context.Context, client *kgo.Client, names []string) {
 	if len(names) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, connect.CreationWait)
+	ctx, cancel := context.WithTimeout(ctx, admin.CreationWait)
 	defer cancel()
-	all, err := admin.Metadata(ctx, c.Cluster, names...)
+	all, err := admin.Metadata(ctx, client, names...)
 	if err != nil {
 		return
 	}
@@ -179,14 +160,14 @@ func (c Creator) Await(ctx context.Context, names []string) {
 	}
 	for _, b := range all.Brokers {
 		for {
-			own, err := admin.Metadata(ctx, c.Cluster.Broker(int(b.NodeID)), names...)
+			own, err := admin.Metadata(ctx, client.Broker(int(b.NodeID)), names...)
 			if err != nil || !slices.ContainsFunc(own.Topics, unknown) || async.Sleep(ctx, 20*time.Millisecond) != nil {
 				break
 			}
 		}
 	}
 	// The client has cached the first response, which may lack the topics. Those of single brokers do not replace it.
-	_, _ = admin.Metadata(ctx, c.Cluster, names...)
+	_, _ = admin.Metadata(ctx, client, names...)
 }
 
 // pointers returns settings in the form that package kadm takes.

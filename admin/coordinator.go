@@ -1,0 +1,45 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+)
+
+// CreationWait is how long the brokers may take to learn of a new topic or a changed setting.
+const CreationWait = 5 * time.Second
+
+// AwaitCoordinator calls ask again as long as a group has no coordinator. This is so for a moment after a change
+// of leaders, and when the first group of a cluster begins.
+//
+// It gives up at the deadline that ctx has after the first attempt. The progress of later ones would move that for ever.
+func AwaitCoordinator(ctx context.Context, ask func() error) error {
+	err := ask()
+	deadline, limited := ctx.Deadline()
+	for lacksCoordinator(err) {
+		if async.Sleep(ctx, 100*time.Millisecond) != nil || limited && time.Now().After(deadline) {
+			break
+		}
+		err = ask()
+	}
+	return err
+}
+
+func lacksCoordinator(err error) bool {
+	return errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator)
+}
+
+// GroupState returns a group with its members. It waits for the group's coordinator.
+func GroupState(ctx context.Context, client *kgo.Client, name string) (g Group, err error) {
+	err = AwaitCoordinator(ctx, func() error {
+		g = DescribeGroup(ctx, client, name)
+		return explain.For(g.Err, g.ErrMessage, "group %s", name)
+	})
+	return g, err
+}

@@ -1,0 +1,121 @@
+package queues
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/offsetreset"
+	"github.com/gracchus-mq/gracchus/cluster/feature"
+)
+
+// ErrNotQueue means that a group has another type.
+var ErrNotQueue = errors.New("is a consumer group, and not a queue")
+
+// State returns a queue with its workers. It returns an error for a group of another type.
+func State(ctx context.Context, client *kgo.Client, name string) (admin.Group, error) {
+	g, err := admin.GroupState(ctx, client, name)
+	if err == nil && !g.IsQueue() {
+		return g, fmt.Errorf("group %s %w", name, ErrNotQueue)
+	}
+	return g, err
+}
+
+// Find is like [State] for a queue that need not exist. It returns an error if the brokers would not serve it.
+func Find(ctx context.Context, client *kgo.Client, name string) (g admin.Group, exists bool, err error) {
+	g, err = State(ctx, client, name)
+	if !errors.Is(err, kerr.GroupIDNotFound) {
+		return g, err == nil, err
+	}
+	versions, err := admin.Versions(ctx, client)
+	if err != nil {
+		return g, false, err
+	}
+	if !admin.Knows(versions, kmsg.ShareGroupHeartbeat, 1) || !admin.HasFeature(versions, feature.Share, 1) {
+		return g, false, ErrUnsupported
+	}
+	return g, false, nil
+}
+
+// ErrUnsupported means that the brokers have no share groups.
+var ErrUnsupported = errors.New("queues need share groups: a current release of Gracchus, or Kafka 4.2, on every broker")
+
+// named returns a share group that need not exist.
+func named(name string) admin.Group { return admin.Group{Name: name, Type: admin.ShareGroup} }
+
+// Topics returns the topics that a queue has read. It returns none if the queue does not exist yet, or if the user may not see them.
+func Topics(ctx context.Context, client *kgo.Client, name string) []string {
+	ctx, cancel := context.WithTimeout(ctx, admin.WarningPatience)
+	defer cancel()
+	offsets, _ := offsetreset.Present(ctx, kadm.NewClient(client), named(name))
+	return slices.Sorted(maps.Keys(offsets))
+}
+
+// PlanStart returns a start for each partition of the topics in which a queue has none.
+func PlanStart(ctx context.Context, client *kgo.Client, name string, exists bool, topics []string, start offsetreset.Target) ([]offsetreset.Offset, error) {
+	var present kadm.Offsets
+	if exists {
+		var err error
+		present, err = offsetreset.Present(ctx, kadm.NewClient(client), named(name))
+		if err != nil {
+			return nil, err
+		}
+	}
+	wanted := kadm.TopicsSet{}
+	for _, topic := range topics {
+		wanted.Add(topic)
+	}
+	plan, failures, err := offsetreset.Plan(ctx, kadm.NewClient(client), present, wanted, start)
+	errs := []error{err}
+	for _, f := range failures {
+		errs = append(errs, explain.For(f.Err, "", "topic %s", f.Topic))
+	}
+	return slices.DeleteFunc(plan, func(p offsetreset.Offset) bool { return p.Offset != nil }), errors.Join(errs...)
+}
+
+// SetStart stores the result of [PlanStart], and creates the queue if it does not exist. Only a queue without workers takes it.
+func SetStart(ctx context.Context, client *kgo.Client, name string, plan []offsetreset.Offset) error {
+	return offsetreset.Set(ctx, kadm.NewClient(client), named(name), plan)
+}
+
+// AddTopics lets a queue begin at start in the partitions of topics that it has never read. It moves no offset that the queue has.
+// Store the settings first, so that they hold for the first record.
+func AddTopics(ctx context.Context, client *kgo.Client, name string, topics []string, start offsetreset.Target) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	_, exists, err := Find(ctx, client, name)
+	if err != nil {
+		return err
+	}
+	plan, err := PlanStart(ctx, client, name, exists, topics, start)
+	if err != nil {
+		return err
+	}
+	err = SetStart(ctx, client, name, plan)
+	if errors.Is(err, kerr.NonEmptyGroup) {
+		return nil // a worker was faster, and begins where the settings say
+	}
+	return err
+}
+
+// Validate asks the brokers whether they serve a queue, and would accept a change of its settings.
+func Validate(ctx context.Context, client *kgo.Client, name string, set []admin.Property, remove []string) error {
+	if _, _, err := Find(ctx, client, name); err != nil {
+		return err
+	}
+	settings, err := admin.OpenGroupSettings(ctx, client, name)
+	if err != nil {
+		return err
+	}
+	return settings.Validate(ctx, set, remove)
+}

@@ -1,0 +1,29 @@
+package group
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cluster/feature"
+)
+
+// CheckConsumerProtocol returns an error unless the brokers serve a group with the protocol of KIP-848. Package
+// kgo would use the classic protocol instead, and not say so.
+func CheckConsumerProtocol(ctx context.Context, cl connect.Cluster, name string) error {
+	g, err := admin.GroupState(ctx, cl.Client.Client, name)
+	if err == nil && g.Type == admin.ConsumerGroup {
+		return nil
+	}
+	versions, err := admin.Versions(ctx, cl)
+	if err != nil {
+		return err
+	}
+	if !admin.Knows(versions, kmsg.ConsumerGroupHeartbeat, 1) || !admin.HasFeature(versions, feature.Group, 1) {
+		return errors.New("--group-protocol consumer needs a current release of Gracchus, or Kafka 4, on every broker; leave it out to use the classic protocol")
+	}
+	return nil
+}
