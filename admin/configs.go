@@ -60,6 +60,18 @@ func (v ConfigValue) Dynamic() bool {
 	return false
 }
 
+// IsOwn reports whether the value is set for this very resource, so that a change can delete it. For a topic or one broker,
+// a value that is set for all brokers is only a default.
+func (v ConfigValue) IsOwn(of Resource) bool {
+	switch {
+	case v.Source == -1, of.Type == kmsg.ConfigResourceTypeBroker && of.Name == "":
+		return v.Dynamic()
+	case of.Type == kmsg.ConfigResourceTypeBroker:
+		return v.Source == kmsg.ConfigSourceDynamicBrokerConfig
+	}
+	return v.Source == kmsg.ConfigSourceDynamicTopicConfig || v.Source == kmsg.ConfigSourceGroupConfig
+}
+
 // Text returns the value for people.
 func (v ConfigValue) Text() string {
 	if v.IsSensitive {
@@ -68,10 +80,10 @@ func (v ConfigValue) Text() string {
 	return text.OrEmpty(v.Value)
 }
 
-// Default returns the value that applies if the strongest dynamic one is deleted. It needs a result of
+// Default returns the value that applies to a resource without one of its own. It needs a result of
 // [DescribeDefaults]. Brokers do not show a default that is set in another unit, such as log.retention.hours.
-func (v ConfigValue) Default() (value string, known bool) {
-	if !v.Dynamic() {
+func (v ConfigValue) Default(of Resource) (value string, known bool) {
+	if !v.IsOwn(of) {
 		return v.Text(), v.Value != nil
 	}
 	if len(v.ConfigSynonyms) < 2 {
@@ -170,15 +182,7 @@ func (r Resource) Alter(ctx context.Context, cl kmsg.Requestor, set []Property, 
 	if err := r.CheckSupport(ctx, cl); err != nil {
 		return err
 	}
-	switch incremental, err := supports(ctx, cl, kmsg.IncrementalAlterConfigs, 0); {
-	case err != nil:
-		return err
-	case incremental:
-		return r.alterIncrementally(ctx, cl, set, remove, false)
-	case r.Type == kmsg.ConfigResourceTypeBrokerLogger:
-		return fmt.Errorf("%s: the brokers are older than Kafka 2.4 and cannot change log levels", r)
-	}
-	return r.Replace(ctx, cl, set, remove)
+	return onlyResult(AlterAll(ctx, cl, []ConfigChange{{r, set, remove}}, false))
 }
 
 // supports reports whether the brokers know a version of a request.
@@ -206,21 +210,7 @@ func (r Resource) Validate(ctx context.Context, cl kmsg.Requestor, set []Propert
 }
 
 func (r Resource) alterIncrementally(ctx context.Context, cl kmsg.Requestor, set []Property, remove []string, validateOnly bool) error {
-	changes := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: r.Type, ResourceName: r.Name}
-	for _, p := range set {
-		changes.Configs = append(changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: p.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &p.Value})
-	}
-	for _, name := range remove {
-		changes.Configs = append(changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
-	}
-	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{changes}, ValidateOnly: validateOnly}
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return err
-	}
-	return explain.Each(resp.Resources, func(result kmsg.IncrementalAlterConfigsResponseResource) error {
-		return explain.Code(result.ErrorCode, result.ErrorMessage, "%s", r)
-	})
+	return onlyResult(alterIncrementally(ctx, cl, []ConfigChange{{r, set, remove}}, validateOnly))
 }
 
 // Replace makes a change on brokers before Kafka 2.3. They can only replace the whole configuration.

@@ -1,37 +1,124 @@
 package admin
 
 import (
+	"context"
+	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
-// DataLoss returns the settings whose change can delete records, each with a text such as "deletes older records".
-// present comes from [DescribeDefaults]. If a value is not known before or after the change, it assumes the worst.
-func DataLoss(kind kmsg.ConfigResourceType, present ConfigValues, set []Property, remove []string) map[string]string {
-	c := configChange{present, set, remove}
+// losses returns the settings whose change can delete records, and those for which that is not known.
+func (c ConfigChange) losses(s ConfigState) (losses, doubts map[string]string) {
+	doubts = map[string]string{}
+	if s.Err != nil {
+		for name := range c.lossesWith(nil) {
+			doubts[name] = fmt.Sprintf("the present settings cannot be read (%.200s)", s.Err)
+		}
+		return map[string]string{}, doubts
+	}
+	ids := slices.Sorted(maps.Keys(s.OnReplicas))
+	present := s.Values // its broker may have no replica, and other defaults
+	if i := slices.IndexFunc(ids, func(id int32) bool { return s.OnReplicas[id].Err == nil }); i >= 0 {
+		present = s.OnReplicas[ids[i]].Values
+	}
+	losses = c.lossesWith(present)
+	for name, effect := range losses {
+		// A broker has this value in another unit, or each broker has it in its file.
+		if c.Resource.Type == kmsg.ConfigResourceTypeBroker && present[name].Value == nil {
+			doubts[name] = "the brokers do not show the present value; depending on that value, the change " + effect
+			delete(losses, name)
+		}
+	}
+	for _, id := range ids {
+		if s.OnReplicas[id].Err != nil {
+			continue
+		}
+		for name, effect := range c.lossesWith(s.OnReplicas[id].Values) {
+			if losses[name] == "" {
+				losses[name] = fmt.Sprintf("%s on broker %d, which has another default", effect, id)
+			}
+		}
+	}
+	for _, id := range ids {
+		cause := s.OnReplicas[id].Err
+		if cause == nil {
+			continue
+		}
+		for name, effect := range c.lossesWith(withoutDefaults(present)) {
+			if losses[name] == "" && doubts[name] == "" {
+				doubts[name] = fmt.Sprintf("%v; if that broker has another default, the change %s there", cause, effect)
+			}
+		}
+	}
+	return losses, doubts
+}
+
+// NeedsReplicas reports whether a change of a topic can delete records on a broker with any defaults. Otherwise no broker
+// with a replica needs to be asked. present may be nil.
+func (c ConfigChange) NeedsReplicas(present ConfigValues) bool {
+	return len(c.lossesWith(withoutDefaults(present))) > 0
+}
+
+// withoutDefaults returns the values of a topic that are the same on all brokers.
+func withoutDefaults(values ConfigValues) ConfigValues {
+	own := ConfigValues{}
+	for name, v := range values {
+		if v.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			v.ConfigSynonyms = nil
+			own[name] = v
+		}
+	}
+	return own
+}
+
+// lossesWith returns the settings whose change can delete records on a broker with these values, each with its effect.
+// If a value is not known before or after the change, it assumes the worst.
+func (c ConfigChange) lossesWith(present ConfigValues) map[string]string {
+	values := changedValues{c, present}
+	kind := c.Resource.Type
 	losses := map[string]string{}
 	for _, rule := range lossRules {
 		name := map[kmsg.ConfigResourceType]string{
 			kmsg.ConfigResourceTypeTopic: rule.topic, kmsg.ConfigResourceTypeBroker: rule.broker, kmsg.ConfigResourceTypeGroupConfig: rule.group,
 		}[kind]
 		// A broker's value is a default, also for topics with another policy.
-		applies := kind != kmsg.ConfigResourceTypeTopic || rule.policy == "" || mayHave(c.after(cleanupPolicy), rule.policy)
-		if name != "" && c.names(name) && applies && rule.loses(c.before(name), c.after(name)) {
-			losses[name] = rule.effect
-			if c.after(name) == unknownValue && present[name].ConfigSynonyms != nil {
-				losses[name] += " if a broker's default is lower"
-			}
+		applies := kind != kmsg.ConfigResourceTypeTopic || rule.policy == "" || mayHave(values.after(cleanupPolicy), rule.policy)
+		if name == "" || !values.changes(name) || !applies || !rule.loses(values.before(name), values.after(name)) {
+			continue
+		}
+		losses[name] = rule.effect
+		if values.after(name) == unknownValue && present[name].ConfigSynonyms != nil {
+			losses[name] += " if a broker's default is lower"
 		}
 	}
 	return losses
 }
 
-const cleanupPolicy = "cleanup.policy"
+// DataLoss returns the losses of a review.
+func DataLoss(kind kmsg.ConfigResourceType, present ConfigValues, set []Property, remove []string) map[string]string {
+	return ConfigChange{Resource{Type: kind}, set, remove}.lossesWith(present)
+}
+
+// DataLoss is [DataLoss] for the settings that the resource has now.
+func (r Resource) DataLoss(ctx context.Context, client *kgo.Client, set []Property, remove []string) (map[string]string, error) {
+	c := ConfigChange{r, set, remove}
+	state, err := c.State(ctx, client)
+	losses, doubts := c.losses(state)
+	maps.Copy(losses, doubts)
+	return losses, err
+}
+
+const (
+	cleanupPolicy = "cleanup.policy"
+	retentionMS   = "retention.ms"
+)
 
 // lossRules has the settings that decide which records stay.
 var lossRules = []struct {
@@ -40,7 +127,7 @@ var lossRules = []struct {
 	loses                func(before, after string) bool
 	effect               string
 }{
-	{topic: "retention.ms", broker: "log.retention.ms", policy: "delete", loses: shrinks(0), effect: "deletes older records"},
+	{topic: retentionMS, broker: "log.retention.ms", policy: "delete", loses: shrinks(0), effect: "deletes older records"},
 	{topic: "retention.bytes", broker: "log.retention.bytes", policy: "delete", loses: shrinks(0), effect: "deletes the oldest records of larger partitions"},
 	{topic: cleanupPolicy, broker: "log.cleanup.policy", loses: gains("delete"), effect: "deletes the records beyond the retention"},
 	{topic: cleanupPolicy, broker: "log.cleanup.policy", loses: gains("compact"), effect: "deletes all records but the last of each key"},
@@ -82,31 +169,40 @@ func isCleared(before, after string) bool {
 	return before != "" && (after == "" || after == unknownValue)
 }
 
-// configChange is a change of the configuration of a resource.
-type configChange struct {
+// changedValues gives the values of a resource before and after a change, in small letters.
+type changedValues struct {
+	ConfigChange
 	present ConfigValues
-	set     []Property
-	remove  []string
 }
 
-func (c configChange) names(name string) bool {
-	return HasProperty(c.set, name) || slices.Contains(c.remove, name)
+// changes reports whether the change sets a setting, or deletes a value that the resource may have.
+func (c changedValues) changes(name string) bool {
+	if HasProperty(c.Set, name) {
+		return true
+	}
+	v, shown := c.present[name]
+	return slices.Contains(c.Remove, name) && (!shown || v.IsOwn(c.Resource))
 }
 
-func (c configChange) before(name string) string {
+// keeps reports whether the change sets a setting to exactly the text that it has.
+func (c changedValues) keeps(name string) bool {
+	return slices.Contains(c.Set, Property{name, c.present.Text(name)})
+}
+
+func (c changedValues) before(name string) string {
 	if value := c.present[name].Value; value != nil {
 		return strings.ToLower(*value)
 	}
 	return unknownValue
 }
 
-func (c configChange) after(name string) string {
-	if !c.names(name) {
+func (c changedValues) after(name string) string {
+	if !c.changes(name) {
 		return c.before(name)
 	}
-	value, known := c.present[name].Default()
-	if i := slices.IndexFunc(c.set, func(p Property) bool { return p.Name == name }); i >= 0 {
-		value, known = c.set[i].Value, true
+	value, known := c.present[name].Default(c.Resource)
+	if i := slices.IndexFunc(c.Set, func(p Property) bool { return p.Name == name }); i >= 0 {
+		value, known = c.Set[i].Value, true
 	}
 	if !known {
 		return unknownValue

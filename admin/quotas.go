@@ -85,9 +85,16 @@ func FindQuotas(ctx context.Context, cl kmsg.Requestor, components ...kmsg.Descr
 	return found, explain.Code(resp.ErrorCode, resp.ErrorMessage, "quotas")
 }
 
-// ParseQuota reads the value of a quota.
+// ParseQuota reads the value of a quota. A rate of bytes may have a unit.
 func ParseQuota(name, value string) (float64, error) {
 	n, err := strconv.ParseFloat(value, 64)
+	if err != nil && strings.HasSuffix(name, "_byte_rate") {
+		rate, ok := text.ParseByteRate(value)
+		if !ok {
+			return 0, fmt.Errorf("the quota %s takes a number, not %q; it may have a unit, as in 10MB", name, value)
+		}
+		return float64(rate), nil
+	}
 	if err != nil {
 		return 0, fmt.Errorf("the quota %s takes a number, not %q", name, value)
 	}

@@ -32,12 +32,14 @@ type Cluster struct {
 	queues map[string]presentQueue
 	acls   []admin.ACL
 	quotas []admin.Quotas
+
+	topicDefaults admin.TopicDefaults // only if the file has a new topic
 }
 
 type presentTopic struct {
 	partitions, replicas int
 	config               admin.ConfigValues
-	onReplicas           admin.ReplicaSettings // only if the file changes the settings
+	onReplicas           admin.ReplicaSettings // only if a change of the settings may delete records
 	restored             diagnose.RestoredTopic
 }
 
@@ -57,6 +59,7 @@ func Read(ctx context.Context, client *kgo.Client, f *File) (c *Cluster, err err
 		if c.topics, err = readTopics(ctx, client, f.topics, names...); err != nil {
 			return nil, err
 		}
+		c.readTopicDefaults(ctx, client, names)
 	}
 	c.queues, err = readQueues(ctx, client, slices.Sorted(maps.Keys(f.queues)))
 	if err == nil && len(f.acls) > 0 {
@@ -66,6 +69,20 @@ func Read(ctx context.Context, client *kgo.Client, f *File) (c *Cluster, err err
 		c.quotas, err = admin.FindQuotas(ctx, client)
 	}
 	return c, err
+}
+
+// readTopicDefaults asks what new topics get from the brokers, if one of the named topics does not exist.
+func (c *Cluster) readTopicDefaults(ctx context.Context, client *kgo.Client, names []string) {
+	missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, exists := c.topics[name]
+		return exists
+	})
+	if len(missing) == 0 {
+		return
+	}
+	ctx, cancel := admin.WarningContext(ctx)
+	defer cancel()
+	c.topicDefaults = admin.ReadTopicDefaults(ctx, kadm.NewClient(client), slices.Min(missing))
 }
 
 // ReadAll asks for everything that a file can declare, and that the user may see.
@@ -104,7 +121,7 @@ func readTopics(ctx context.Context, client *kgo.Client, declared map[string]top
 	}
 	onReplicas := q.ReplicaSettings(ctx, func(name string) bool {
 		t, named := declared[name]
-		return named && len(compare(configs[name], t.config, t.owns)) > 0
+		return named && compare(configs[name], t.config, t.owns).Change(admin.TopicResource(name)).NeedsReplicas(configs[name])
 	})
 	restored := admin.RestoredTopics(ctx, client, slices.Collect(maps.Keys(configs))...)
 	topics := map[string]presentTopic{}
@@ -132,7 +149,7 @@ func readTopics(ctx context.Context, client *kgo.Client, declared map[string]top
 func matters(v admin.ConfigValue, t topic) bool {
 	_, named := t.config[v.Name]
 	return named || v.Source == kmsg.ConfigSourceDynamicTopicConfig || v.Name == groupconfig.TopicEnable || v.Name == mirrorconfig.TopicState ||
-		strings.HasPrefix(v.Name, relayconfig.Prefix) || slices.Contains(inherited, v.Name)
+		strings.HasPrefix(v.Name, relayconfig.Prefix) || slices.Contains(inherited, v.Name) || v.Name == "cleanup.policy"
 }
 
 // inherited has the settings that an implied topic gets from its sources.

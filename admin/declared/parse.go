@@ -8,14 +8,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
-	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -172,7 +171,7 @@ func (r *reader) config(n *yaml.Node, check func(name, value string) error) map[
 	return values
 }
 
-// setting returns the value of a setting. It joins a list with commas, and turns spans into milliseconds.
+// setting returns the value of a setting. It joins a list with commas, and reads units.
 func (r *reader) setting(name string, n *yaml.Node) (value string, ok bool) {
 	nodes := []*yaml.Node{n}
 	if config.IsTopicList(name) || groupconfig.IsList(name) || name == relayconfig.CheckBackoffMS {
@@ -184,26 +183,18 @@ func (r *reader) setting(name string, n *yaml.Node) (value string, ok bool) {
 		if !ok {
 			return "", false
 		}
-		for item := range strings.SplitSeq(written, ",") {
-			if item = strings.TrimSpace(item); item != "" && strings.HasSuffix(name, ".ms") {
-				if item, ok = milliseconds(item); !ok {
-					r.wrongType(node, name, "milliseconds, or a span such as 90s, 5m, 12h or 7d")
-					return "", false
-				}
-			} else if name == "cleanup.policy" && slices.Contains(items, item) {
+		parsed, err := admin.ParseValue(name, written)
+		if err != nil {
+			r.wrongType(node, name, admin.ValueHelp(name))
+			return "", false
+		}
+		for item := range strings.SplitSeq(parsed, ",") {
+			item = strings.TrimSpace(item)
+			if name == "cleanup.policy" && slices.Contains(items, item) {
 				continue // Kafka 4 shows each policy once
 			}
 			items = append(items, item)
 		}
 	}
 	return strings.Join(items, ","), true
-}
-
-// milliseconds reads a number, or a span such as 7d.
-func milliseconds(text string) (ms string, ok bool) {
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return strconv.FormatInt(n, 10), true
-	}
-	span, err := timetext.ParseSpan(text)
-	return strconv.FormatInt(span.Milliseconds(), 10), err == nil && span%time.Millisecond == 0
 }

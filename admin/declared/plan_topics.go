@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
-	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -35,6 +35,7 @@ func (p planner) planTopics() {
 			Name: name, Relay: relayconfig.Enabled(t.config), Partitions: t.partitions, Replicas: t.replicas,
 			LeadersOf: models[name], Settings: compare(nil, t.config, nil), Names: slices.Sorted(maps.Values(t.named)),
 		}
+		p.Warnings = append(p.Warnings, p.cluster.topicDefaults.CreationWarnings(name, t.replicas, t.config)...)
 		switch {
 		case created.Relay:
 			relays = append(relays, created)
@@ -79,16 +80,11 @@ func (p planner) planTopicChange(name string, t topic) {
 	p.checkSize(name, t, present)
 	follows := mirrorconfig.State(present.config.Text(mirrorconfig.TopicState)).IsCopy() // then its settings come from the source
 	change.Settings = compare(present.config, t.config, func(setting string) bool { return declared && !follows && t.owns(setting) })
-	change.Settings.markLosses(present.onReplicas.DataLoss(change.Settings.Split()))
+	state := admin.ConfigState{Values: present.config, Replicas: present.replicas, OnReplicas: present.onReplicas}
+	p.Warnings = append(p.Warnings, change.Settings.review(admin.TopicResource(name), state)...)
 	for _, s := range change.Settings {
 		if target := t.named[s.Name]; target != "" && !p.exists(target) {
 			change.NamesNewTopic = true
-		}
-		if target, isRoute := strings.CutPrefix(s.Name, relayconfig.RoutePrefix); isRoute && s.Before != nil {
-			p.warn("the change of the route from %s to %s also applies to pending records", name, target)
-		}
-		if s.Name == remoteconfig.TopicEnable && strings.EqualFold(text.OrEmpty(s.After), "true") {
-			p.warn("topic %s becomes tiered, which cannot be switched off again", name)
 		}
 	}
 	if len(change.Settings) > 0 || change.Partitions > present.partitions {
@@ -112,7 +108,7 @@ func isDeclarable(setting string, ofRelay bool) bool {
 func (p planner) checkSize(name string, t topic, present presentTopic) {
 	switch {
 	case t.partitions > present.partitions:
-		p.warn("topic %s gets more partitions, so records with the same key go to another partition than before", name)
+		p.Warnings = append(p.Warnings, admin.MorePartitionsWarning(name))
 	case t.partitions > 0 && t.partitions < present.partitions:
 		p.refuse(t.line, "topic %s has %d partitions, and cannot get fewer; write partitions: %[2]d", name, present.partitions)
 	}

@@ -18,6 +18,7 @@ type SettingChange struct {
 	Before, After *string // nil means no value of its own
 	Default       string  // what applies without one; "" if that is empty or not known
 	Loss          string  // says which records the change can delete; "" if none
+	Doubt         string  // says why that is not known; "" if it is
 }
 
 // Settings are the changes of one topic, queue or entity, sorted by name.
@@ -33,6 +34,12 @@ func (s Settings) Split() (set []admin.Property, remove []string) {
 		}
 	}
 	return set, remove
+}
+
+// Change returns the changes as one change of a resource.
+func (s Settings) Change(of admin.Resource) admin.ConfigChange {
+	set, remove := s.Split()
+	return admin.ConfigChange{Resource: of, Set: set, Remove: remove}
 }
 
 // compare returns the changes that lead to the wanted values. It deletes the other values that the file owns.
@@ -56,6 +63,16 @@ func compare(present admin.ConfigValues, wanted map[string]string, owns func(nam
 	}
 	slices.SortFunc(changes, func(a, b SettingChange) int { return strings.Compare(a.Name, b.Name) })
 	return changes
+}
+
+// review notes the losses and the doubts in each change, and returns the warnings.
+func (s Settings) review(of admin.Resource, state admin.ConfigState) []string {
+	review := s.Change(of).Review(state)
+	for i := range s {
+		s[i].Loss = review.Losses[s[i].Name]
+		s[i].Doubt = review.Doubts[s[i].Name]
+	}
+	return review.Warnings
 }
 
 // markLosses sets Loss in each change.
@@ -96,19 +113,16 @@ func ownValues(present admin.ConfigValues) map[string]string {
 	return own
 }
 
-// isOwn reports whether a value is set for the resource itself. One that is set for all brokers is only a default.
+// topicOrQueue stands for any resource of a file. Only those of brokers have other rules for their own values.
+var topicOrQueue = admin.TopicResource("")
+
+// isOwn reports whether a value is set for the resource itself, and a file can change it. Only a mirror changes its settings.
 func isOwn(v admin.ConfigValue) bool {
-	if mirrorconfig.IsTopicSetting(v.Name) {
-		return false // only a mirror changes it
-	}
-	return v.Source == kmsg.ConfigSourceDynamicTopicConfig || v.Source == kmsg.ConfigSourceGroupConfig
+	return v.IsOwn(topicOrQueue) && !mirrorconfig.IsTopicSetting(v.Name)
 }
 
 // defaultOf returns what applies to a resource without a value of its own, or "" if that is not known.
 func defaultOf(v admin.ConfigValue) string {
-	if !isOwn(v) {
-		return v.Text()
-	}
-	value, _ := v.Default()
+	value, _ := v.Default(topicOrQueue)
 	return value
 }

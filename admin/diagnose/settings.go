@@ -15,6 +15,11 @@ const OwnPrefix = "gracchus."
 // movesPrefix begins the notes and locks of the commands that move partitions. Brokers only store them.
 const movesPrefix = OwnPrefix + "moves."
 
+// ThrottleRates are the settings of brokers that exist only while they run. Brokers show no type for them.
+var ThrottleRates = []string{
+	"leader.replication.throttled.rate", "follower.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second",
+}
+
 // UnknownSettings finds the dynamic broker settings that begin with OwnPrefix and are not known. Other names may belong
 // to a plugin. If no name is known, no Gracchus broker has responded, and it finds nothing.
 func UnknownSettings(known, dynamic []string) (problems []Problem) {

@@ -15,7 +15,7 @@ import (
 
 // risks says what the change can destroy. loss is its text from [admin.DataLoss].
 func (e settingEdit) risks(r *request, loss string) (risks []string) {
-	value, _ := e.present[e.name].Default()
+	value, _ := e.present[e.name].Default(e.of)
 	if e.set != nil {
 		value = e.set[0].Value
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -46,19 +44,15 @@ func AddPlanFlags(cmd *cobra.Command) *PlanFlags {
 const minThrottle = 1000
 
 // parseThrottle reads bytes per second. It returns 0 for "off".
-func parseThrottle(text string) (int64, error) {
-	if text == "off" {
+func parseThrottle(written string) (int64, error) {
+	if written == "off" {
 		return 0, nil
 	}
-	lower := strings.TrimSuffix(strings.ToLower(text), "/s")
-	number := strings.TrimRight(lower, "kmgib ")
-	units := map[string]float64{"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30}
-	n, err := strconv.ParseFloat(number, 64)
-	rate := n * units[strings.TrimSuffix(strings.TrimSpace(lower[len(number):]), "b")]
-	if err != nil || !(rate >= minThrottle && rate <= 1e15) {
-		return 0, exit.Usagef("--throttle %q is not accepted: write bytes a second from 1kB on, such as 50MB, or off", text)
+	rate, ok := text.ParseByteRate(written)
+	if !ok || rate < minThrottle || rate > 1e15 {
+		return 0, exit.Usagef("--throttle %q is not accepted: write bytes a second from 1kB on, such as 50MB, or off", written)
 	}
-	return int64(rate), nil
+	return rate, nil
 }
 
 // withMoves is like [connect.Flags.Do], for actions that may take longer than --timeout. Their context ends at Ctrl-C.

@@ -1,6 +1,11 @@
 package text
 
-import "fmt"
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+)
 
 // ByteStyle selects the units and the precision of Bytes.
 type ByteStyle int
@@ -31,6 +36,27 @@ func Bytes(n int64, style ByteStyle) string {
 		return fmt.Sprintf("%.0f\u00a0%ciB", value, binaryUnits[unit])
 	}
 	return fmt.Sprintf("%.1f\u00a0%ciB", value, binaryUnits[unit])
+}
+
+// byteUnits has the prefixes that ParseBytes takes.
+var byteUnits = map[string]float64{"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12, "ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30, "ti": 1 << 40}
+
+// ParseBytes reads a size such as 500, 1.5MB or 10GiB. The case does not matter, and the B may be missing.
+func ParseBytes(written string) (n int64, ok bool) {
+	lower := strings.ToLower(written)
+	number := strings.TrimRight(lower, "kmgtib \u00a0")
+	unit, known := byteUnits[strings.TrimSuffix(strings.TrimSpace(lower[len(number):]), "b")]
+	value, err := strconv.ParseFloat(number, 64)
+	value = math.Round(value * unit)
+	if err != nil || !known || math.IsNaN(value) || math.Signbit(value) || value >= math.MaxInt64 {
+		return 0, false
+	}
+	return int64(value), true
+}
+
+// ParseByteRate is like [ParseBytes] for bytes a second. The text may end with /s.
+func ParseByteRate(written string) (n int64, ok bool) {
+	return ParseBytes(strings.TrimSuffix(strings.ToLower(written), "/s"))
 }
 
 // Metric returns a number from 1000 on with at most three digits, a no-break space and a metric

@@ -1,0 +1,130 @@
+package admin
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// Review says what a user must know before a change of settings.
+type Review struct {
+	// Losses has the settings whose change can delete records, each with a text such as "deletes older records".
+	Losses map[string]string
+	// Doubts has the settings for which that is not known, each with the cause.
+	Doubts map[string]string
+	// Warnings has a sentence for each loss, each doubt and each other risk.
+	Warnings []string
+	// Dangerous says that the change can delete records, cannot be undone, or can stop clients.
+	Dangerous bool
+}
+
+// Review compares a change with the state of its resource. It sends no request.
+func (c ConfigChange) Review(s ConfigState) Review {
+	var r Review
+	r.Losses, r.Doubts = c.losses(s)
+	for _, name := range c.names() {
+		if loss := r.Losses[name]; loss != "" {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("the change of %s of %s can lose records: it %s", name, c.Resource, loss))
+		}
+		if doubt := r.Doubts[name]; doubt != "" {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("the change of %s of %s is not checked: %s", name, c.Resource, doubt))
+		}
+		switch c.Resource.Type {
+		case kmsg.ConfigResourceTypeTopic:
+			r.Warnings = append(r.Warnings, c.topicRisks(name, s)...)
+		case kmsg.ConfigResourceTypeBroker:
+			r.Warnings = append(r.Warnings, brokerRisks(name)...)
+		}
+	}
+	r.Dangerous = len(r.Warnings) > 0
+	if c.Resource.Type == kmsg.ConfigResourceTypeTopic {
+		r.Warnings = append(r.Warnings, c.topicNotes(s)...)
+	}
+	return r
+}
+
+// topicRisks returns the warnings about one setting of a topic, except that about lost records.
+func (c ConfigChange) topicRisks(name string, s ConfigState) []string {
+	topic := c.Resource.Name
+	values := changedValues{c, s.Values}
+	before, after := values.before(name), values.after(name)
+	if target, isRoute := strings.CutPrefix(name, relayconfig.RoutePrefix); isRoute {
+		if !s.Values[name].IsOwn(c.Resource) || values.keeps(name) {
+			return nil
+		}
+		return sentence("the change of the route from %s to %s also applies to pending records; "+
+			"those without any route go to the alternate topic, or else to the failed topic", topic, target)
+	}
+	switch name {
+	case remoteconfig.TopicEnable:
+		if becomesTrue(before, after) {
+			return sentence("topic %s becomes tiered, which cannot be switched off again", topic)
+		}
+	case "segment.ms", "segment.bytes", "max.compaction.lag.ms":
+		if isLower(after, before) {
+			return sentence("with a lower %s, topic %s sooner deletes the records that are beyond its retention, or that compaction may remove", name, topic)
+		}
+	case groupconfig.TopicEnable:
+		if before == "true" && after != "true" {
+			return sentence("topic %s stops taking dead letters; the failed jobs of a queue that writes them there wait, and can hold it up", topic)
+		}
+	}
+	return nil
+}
+
+// topicNotes returns the warnings about a change of a topic that can be undone.
+func (c ConfigChange) topicNotes(s ConfigState) (warnings []string) {
+	values := changedValues{c, s.Values}
+	if values.changes(minInSyncReplicas) {
+		minInSync, _ := strconv.Atoi(values.after(minInSyncReplicas)) // 0 if it is not known
+		warnings = MinInSyncWarnings(c.Resource.Name, s.Replicas, minInSync)
+	}
+	if protocol.IsOwnTopic(c.Resource.Name) {
+		own := fmt.Sprintf("%s belongs to the brokers, so a wrong value can stop groups, transactions or tiered storage", c.Resource)
+		warnings = append(warnings, own)
+	}
+	return warnings
+}
+
+// brokerRisks returns the warnings about one setting of brokers, except that about lost records.
+func brokerRisks(name string) []string {
+	switch name {
+	case "listeners", "advertised.listeners", "listener.security.protocol.map",
+		"max.connections", "max.connections.per.ip", "max.connections.per.ip.overrides", "max.connection.creation.rate":
+		return sentence("a wrong value of %s locks out clients, other brokers and the console", name)
+	case "message.max.bytes", minInSyncReplicas:
+		return sentence("%s is also the default of the brokers' own topics, so a wrong value stops groups and transactions", name)
+	}
+	return nil
+}
+
+// BeyondRetention returns the records that a new retention.ms of a topic deletes. It returns nil if the change has none.
+func (c ConfigChange) BeyondRetention(s ConfigState, now time.Time) *Trim {
+	values := changedValues{c, s.Values}
+	if c.Resource.Type != kmsg.ConfigResourceTypeTopic || !values.changes(retentionMS) {
+		return nil
+	}
+	ms, err := strconv.ParseInt(values.after(retentionMS), 10, 64)
+	if err != nil || ms < 0 {
+		return nil
+	}
+	return &Trim{Topic: c.Resource.Name, At: new(time.UnixMilli(now.UnixMilli() - ms))}
+}
+
+// isLower reports whether both values are numbers, and the first is below the second.
+func isLower(value, other string) bool {
+	a, errA := strconv.ParseInt(value, 10, 64)
+	b, errB := strconv.ParseInt(other, 10, 64)
+	return errA == nil && errB == nil && a < b
+}
+
+// sentence returns one warning.
+func sentence(format string, args ...any) []string { return []string{fmt.Sprintf(format, args...)} }

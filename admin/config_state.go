@@ -1,0 +1,164 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// ConfigState is what [ConfigChange.Review] knows about a resource.
+type ConfigState struct {
+	Values     ConfigValues    // as one broker shows them; they come from [DescribeDefaults]
+	Err        error           // says why there are no values
+	Replicas   int             // of a topic; 0 if that is not known
+	OnReplicas ReplicaSettings // of a topic; needed only if [ConfigChange.NeedsReplicas]
+}
+
+// ReplicaSettings has the settings of a topic on each broker with a replica, because each has its own defaults.
+type ReplicaSettings map[int32]BrokerValues
+
+// BrokerValues are the settings that one broker shows.
+type BrokerValues struct {
+	Values ConfigValues
+	Err    error // says why there are no values, in a sentence that names the broker
+}
+
+// State reads what the review of a change needs. After an error, the state has that error too, and can be reviewed.
+func (c ConfigChange) State(ctx context.Context, client *kgo.Client) (ConfigState, error) {
+	if c.Resource.Type == kmsg.ConfigResourceTypeTopic {
+		states, err := topicStates(ctx, client, []ConfigChange{c})
+		if err != nil {
+			return ConfigState{Err: err}, err
+		}
+		return states[c.Resource.Name], nil
+	}
+	var from kmsg.Requestor = client
+	if c.Resource.Type == kmsg.ConfigResourceTypeGroupConfig {
+		support, err := FindQueueSupport(ctx, client)
+		if err != nil {
+			return ConfigState{Err: err}, err
+		}
+		from = support.Broker
+	}
+	found, err := DescribeDefaults(ctx, from, c.Resource.Type, []string{c.Resource.Name})
+	return ConfigState{Values: found[c.Resource.Name], Err: err}, err
+}
+
+// TopicLosses reviews those changes of topics that may delete records, and returns the reviews by topic. Its requests do not
+// grow with the topics. It sends none if no change can delete records.
+func TopicLosses(ctx context.Context, client *kgo.Client, changes []ConfigChange) (map[string]Review, error) {
+	changes = slices.DeleteFunc(slices.Clone(changes), func(c ConfigChange) bool { return !c.NeedsReplicas(nil) })
+	if len(changes) == 0 {
+		return nil, nil
+	}
+	states, err := topicStates(ctx, client, changes)
+	if err != nil {
+		return nil, err
+	}
+	reviews := map[string]Review{}
+	for _, c := range changes {
+		reviews[c.Resource.Name] = c.Review(states[c.Resource.Name])
+	}
+	return reviews, nil
+}
+
+// topicStates returns the state of each changed topic.
+func topicStates(ctx context.Context, client *kgo.Client, changes []ConfigChange) (map[string]ConfigState, error) {
+	var names []string
+	for _, c := range changes {
+		names = append(names, c.Resource.Name)
+	}
+	q, err := NewTopicQuery(ctx, client, names...)
+	if err != nil {
+		return nil, err
+	}
+	from, err := q.settingsBroker(ctx)
+	if err != nil {
+		return nil, err
+	}
+	values, err := DescribeDefaults(ctx, from, kmsg.ConfigResourceTypeTopic, names)
+	if err != nil {
+		return nil, err
+	}
+	needed := map[string]bool{}
+	for _, c := range changes {
+		needed[c.Resource.Name] = c.NeedsReplicas(values[c.Resource.Name])
+	}
+	onReplicas := q.ReplicaSettings(ctx, func(name string) bool { return needed[name] })
+	replicas := map[string]int{}
+	for _, t := range q.Metadata.Topics {
+		replicas[text.OrEmpty(t.Topic)] = ReplicationFactor(t.Partitions)
+	}
+	states := map[string]ConfigState{}
+	for _, name := range names {
+		states[name] = ConfigState{Values: values[name], Replicas: replicas[name], OnReplicas: onReplicas[name]}
+	}
+	return states, nil
+}
+
+// ReplicaSettings asks the brokers of some topics of the query.
+func (q TopicQuery) ReplicaSettings(ctx context.Context, wanted func(topic string) bool) map[string]ReplicaSettings {
+	all := map[string]ReplicaSettings{}
+	byBroker := map[int32][]string{}
+	for _, t := range q.Metadata.Topics {
+		name := text.OrEmpty(t.Topic)
+		if !wanted(name) {
+			continue
+		}
+		all[name] = ReplicaSettings{}
+		for _, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				all[name][id] = BrokerValues{}
+			}
+		}
+		for id := range all[name] {
+			byBroker[id] = append(byBroker[id], name)
+		}
+	}
+	ctx, cancel := progress.WithTimeout(ctx, q.patience())
+	defer cancel()
+	const valuesPerTopic = 40
+	live := BrokerIDs(q.Metadata)
+	entries := func(id int32) int { return valuesPerTopic * len(byBroker[id]) }
+	found, errs := AskInTurns(ctx, "reading settings", live, entries, func(id int32) (map[string]ConfigValues, error) {
+		values, err := DescribeDefaults(ctx, q.Client.Broker(int(id)), kmsg.ConfigResourceTypeTopic, byBroker[id])
+		if err != nil && ctx.Err() != nil {
+			return values, context.DeadlineExceeded
+		}
+		return values, err
+	})
+	for id, names := range byBroker {
+		var values map[string]ConfigValues
+		cause := fmt.Errorf("broker %d is not running", id)
+		if i := slices.Index(live, id); i >= 0 {
+			values = found[i]
+			cause = silence(id, errs[i])
+		}
+		for _, name := range names {
+			if values[name] == nil {
+				all[name][id] = BrokerValues{Err: cause}
+				continue
+			}
+			all[name][id] = BrokerValues{Values: values[name]}
+		}
+	}
+	return all
+}
+
+// silence says why a live broker has not shown the settings of a topic. err may be nil.
+func silence(id int32, err error) error {
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		return fmt.Errorf("broker %d has not responded in time", id)
+	}
+	if err == nil {
+		return fmt.Errorf("broker %d has not shown its settings", id)
+	}
+	return fmt.Errorf("broker %d has not shown its settings (%.200s)", id, err)
+}

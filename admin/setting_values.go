@@ -1,0 +1,120 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
+)
+
+// ValueError means that a time or a size cannot be read.
+type ValueError struct {
+	Name, Value string
+	Takes       string // such as "bytes, or a size such as 500MB or 10GiB"
+}
+
+func (e *ValueError) Error() string {
+	return fmt.Sprintf("%s takes %s, not %.100q", e.Name, e.Takes, e.Value)
+}
+
+// ParseValue returns the value of a setting as brokers take it: 7d becomes milliseconds, and 10GiB becomes bytes. A list
+// of times may have a unit in each item. Other values stay as they are, and so do those of settings that this release does not
+// know. The error is a [*ValueError].
+func ParseValue(name, value string) (string, error) {
+	u := unitOf(name)
+	if u == nil || strings.Contains(value, "${") { // a broker resolves the references to its providers
+		return value, nil
+	}
+	items := strings.Split(value, ",")
+	for i, item := range items {
+		item = strings.TrimSpace(item)
+		if item == "" {
+			items[i] = ""
+			continue
+		}
+		n, ok := u.number(item)
+		if !ok {
+			return "", &ValueError{Name: name, Value: value, Takes: u.takes}
+		}
+		items[i] = n
+	}
+	return strings.Join(items, ","), nil
+}
+
+// ParseValues calls [ParseValue] for each property.
+func ParseValues(written []Property) ([]Property, error) {
+	parsed := slices.Clone(written)
+	for i, p := range written {
+		value, err := ParseValue(p.Name, p.Value)
+		if err != nil {
+			return nil, err
+		}
+		parsed[i].Value = value
+	}
+	return parsed, nil
+}
+
+// ValueHelp says what a setting takes, if its values can have a unit. Otherwise it returns "".
+func ValueHelp(name string) string {
+	u := unitOf(name)
+	if u == nil {
+		return ""
+	}
+	return u.takes
+}
+
+// unit reads the values of one kind of settings.
+type unit struct {
+	takes string
+	parse func(written string) (n int64, ok bool)
+}
+
+var (
+	milliseconds = &unit{"milliseconds, or a span such as 90s, 5m, 12h or 7d", parseMilliseconds}
+	byteCount    = &unit{"bytes, or a size such as 500MB or 10GiB", text.ParseBytes}
+	byteRate     = &unit{"bytes a second, or a size such as 50MB", text.ParseByteRate}
+)
+
+// number reads a number with or without a unit.
+func (u *unit) number(written string) (string, bool) {
+	n, err := strconv.ParseInt(written, 10, 64)
+	if err == nil {
+		return strconv.FormatInt(n, 10), true
+	}
+	if strings.Trim(written, "0123456789.eE+-") == "" { // such as 1.5, or a number beyond 64 bits
+		return "", false
+	}
+	n, ok := u.parse(written)
+	return strconv.FormatInt(n, 10), ok
+}
+
+func parseMilliseconds(written string) (int64, bool) {
+	span, err := timetext.ParseSpan(written)
+	return span.Milliseconds(), err == nil && span%time.Millisecond == 0
+}
+
+// unitOf returns the unit of a setting, or nil. A plugin may read its own settings in another way.
+func unitOf(name string) *unit {
+	known := config.IsTopicConfig(name) || config.IsBrokerConfig(name) || groupconfig.IsSetting(name)
+	switch {
+	case slices.Contains(diagnose.ThrottleRates, name):
+		return byteRate
+	case !known, strings.HasPrefix(name, relayconfig.RoutePrefix): // a route ends with the name of a topic
+		return nil
+	case strings.HasSuffix(name, ".ms"):
+		return milliseconds
+	case strings.HasSuffix(name, ".bytes"), strings.HasSuffix(name, ".buffer.size"):
+		return byteCount
+	case strings.HasSuffix(name, ".bytes.per.second") && name != "log.cleaner.io.max.bytes.per.second": // that is no whole number
+		return byteRate
+	}
+	return nil
+}

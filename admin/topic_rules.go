@@ -1,0 +1,85 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+const minInSyncReplicas = "min.insync.replicas"
+
+// ReplicationFactor returns the fewest replicas of a partition, or 0 without partitions. A partition that moves has more.
+func ReplicationFactor(partitions []kmsg.MetadataResponseTopicPartition) int {
+	if len(partitions) == 0 {
+		return 0
+	}
+	fewest := len(partitions[0].Replicas)
+	for _, p := range partitions {
+		fewest = min(fewest, len(p.Replicas))
+	}
+	return fewest
+}
+
+// MinInSyncWarnings warns if a topic has fewer replicas than its min.insync.replicas. A number that is not known is below 1.
+func MinInSyncWarnings(topic string, replicas, minInSync int) []string {
+	if replicas < 1 || minInSync <= replicas {
+		return nil
+	}
+	return sentence("topic %s has %s, but its min.insync.replicas is %d, so acks=all confirms records with fewer copies than that; "+
+		"add replicas, or lower the setting", topic, text.Count(replicas, "replica"), minInSync)
+}
+
+// TopicDefaults are what a new topic gets from the brokers. A number that is not known is below 1.
+type TopicDefaults struct{ Replicas, MinInSync int }
+
+// DefaultsOf reads the response to a creation, or to its validation. It has nothing if the user may not see the topic's settings.
+func DefaultsOf(created kadm.CreateTopicResponse) TopicDefaults {
+	minInSync, _ := strconv.Atoi(text.OrEmpty(created.Configs[minInSyncReplicas].Value))
+	return TopicDefaults{Replicas: int(created.ReplicationFactor), MinInSync: minInSync}
+}
+
+// ReadTopicDefaults validates the creation of a topic that does not exist. So it needs only the rights on that topic.
+// What it cannot find out stays unknown.
+func ReadTopicDefaults(ctx context.Context, client *kadm.Client, newTopic string) TopicDefaults {
+	validated, _ := client.ValidateCreateTopics(ctx, 1, -1, nil, newTopic)
+	if !errors.Is(validated[newTopic].Err, kerr.InvalidReplicationFactor) {
+		return DefaultsOf(validated[newTopic])
+	}
+	validated, _ = client.ValidateCreateTopics(ctx, 1, 1, nil, newTopic) // fewer brokers run than the default needs
+	return TopicDefaults{MinInSync: DefaultsOf(validated[newTopic]).MinInSync}
+}
+
+// CreationWarnings returns the warnings about a new topic. replicas is below 1 for the default.
+func (d TopicDefaults) CreationWarnings(topic string, replicas int, settings map[string]string) []string {
+	if replicas < 1 {
+		replicas = d.Replicas
+	}
+	minInSync, err := strconv.Atoi(strings.TrimSpace(settings[minInSyncReplicas]))
+	if err != nil {
+		minInSync = d.MinInSync
+	}
+	return MinInSyncWarnings(topic, replicas, minInSync)
+}
+
+// CheckMorePartitions returns an error if a topic must keep the number of its partitions.
+func CheckMorePartitions(topic string) error {
+	if topic == remoteconfig.MetadataTopicName {
+		return fmt.Errorf("topic %s must keep its number of partitions, because brokers find the entries of remote segments by it", topic)
+	}
+	return nil
+}
+
+// MorePartitionsWarning says what more partitions mean for the records of a topic.
+func MorePartitionsWarning(topic string) string {
+	return "topic " + topic + " gets more partitions, so records with the same key go to another partition than before; " +
+		"consumers can get them out of order, and compaction keeps the old value of such a key"
+}
