@@ -2,11 +2,14 @@ package admin
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -14,7 +17,7 @@ import (
 
 // CheckPrincipal returns an error unless the text has a type and a name, as in User:alice.
 func CheckPrincipal(principal string) error {
-	if kind, name, found := strings.Cut(principal, ":"); !found || kind == "" || name == "" {
+	if _, err := security.ParsePrincipal(principal); err != nil {
 		return fmt.Errorf("%q is no principal; write User:%s", principal, strings.TrimPrefix(principal, ":"))
 	}
 	return nil
@@ -33,7 +36,7 @@ func (a ACL) CheckEffect() error {
 		return fmt.Errorf("the * in %s is no wildcard; write User:* for everybody, or name each user", a.Principal)
 	case !b.IsWildcard() && strings.HasSuffix(a.ResourceName, acl.Any):
 		return fmt.Errorf("a * is a wildcard only as the whole, exact name; for %q, leave it out and make the name a prefix", a.ResourceName)
-	case !b.IsWildcard() && b.Type == acl.Topic && protocol.ValidateTopicName(a.ResourceName) != nil:
+	case b.Type == acl.Topic && !matchesSomeTopic(b.Pattern):
 		return fmt.Errorf("no topic can have the name %q; each topic needs its own ACL", a.ResourceName)
 	case notAddress != nil && a.Host != acl.Any:
 		return fmt.Errorf("the host %q matches no client; write one IP address, or * for all", a.Host)
@@ -41,6 +44,137 @@ func (a ACL) CheckEffect() error {
 		return fmt.Errorf("the host %q matches no client; write it as %s", a.Host, acl.Host(a.Host))
 	}
 	return nil
+}
+
+func matchesSomeTopic(p acl.Pattern) bool {
+	if p.IsWildcard() || protocol.ValidateTopicName(p.Name) == nil {
+		return true
+	}
+	return p.Kind == acl.Prefixed && protocol.ValidateTopicName(p.Name+"x") == nil // "." is a prefix, but no name
+}
+
+// doubt returns why an ACL that CheckEffect accepts probably matches nothing, or "".
+func (a ACL) doubt() string {
+	b := a.Binding()
+	address, _ := netip.ParseAddr(a.Host) // the zero address for *
+	switch user := b.Principal.Name; {
+	case strings.Contains(user, security.UserType+":"):
+		return fmt.Sprintf("%q is the name of one user; write User: once, and give each principal its own ACL", user)
+	case user != acl.Any && strings.Contains(user, acl.Any):
+		return fmt.Sprintf("the * in %s is no wildcard; write User:* for everybody, or name each user", a.Principal)
+	case user != security.Anonymous.Name && strings.EqualFold(user, security.Anonymous.Name):
+		return fmt.Sprintf("clients without a login are %s, and not %s", security.Anonymous, a.Principal)
+	case !b.IsWildcard() && strings.Contains(b.Name, acl.Any):
+		return fmt.Sprintf("the * in %q is no wildcard; an ACL is for one name, for a prefix, or with * alone for all names", b.Name)
+	case b.Type == acl.User && b.Kind == acl.Literal && !b.IsWildcard() && !strings.HasPrefix(b.Name, security.UserType+":"):
+		return fmt.Sprintf("the resource %q matches no owner of tokens; write User:%s", b.Name, b.Name)
+	case address.IsUnspecified():
+		return fmt.Sprintf("the host %q matches no client; write * for all", a.Host)
+	}
+	return ""
+}
+
+// CheckOperation returns an error if the operation of an ACL does not exist on its type of resource.
+func (a ACL) CheckOperation() error {
+	b := a.Binding()
+	if b.Operation == acl.All || existsOn(b.Type, acl.SetOf(b.Operation)) {
+		return nil
+	}
+	return errNoSuchOperations(b.Type, []acl.Operation{b.Operation})
+}
+
+// existsOn reports whether a type of resource has all operations of a set.
+func existsOn(t acl.ResourceType, set acl.Operations) bool { return acl.SetOf(set.List(t)...) == set }
+
+// errNoSuchOperations says that a type of resource lacks some operations, and what their author probably wants.
+func errNoSuchOperations(t acl.ResourceType, operations []acl.Operation) error {
+	set := acl.SetOf(operations...)
+	var advice string
+	switch {
+	case t == acl.Cluster && existsOn(acl.Topic, set):
+		advice = "; the cluster does not include its topics, so write the ACL for the topic *"
+	case t == acl.Group && set.Has(acl.Write):
+		advice = "; a consumer needs Read on its group, also to commit"
+	case t == acl.Topic && set.Has(acl.IdempotentWrite):
+		advice = "; a producer needs Write on its topic"
+	default:
+		for _, other := range acl.ResourceTypes {
+			if existsOn(other, set) {
+				advice = "; write the ACL for " + withArticle(other)
+				break
+			}
+		}
+	}
+	return fmt.Errorf("%s %s no effect on %s, whose operations are %s%s", joinOperations(operations), text.Plural(len(operations), "has", "have"),
+		withArticle(t), joinOperations(acl.SetOf(acl.All).List(t)), advice)
+}
+
+func joinOperations(operations []acl.Operation) string {
+	var names []string
+	for _, o := range operations {
+		names = append(names, o.String())
+	}
+	return strings.Join(names, ", ")
+}
+
+func withArticle(t acl.ResourceType) string {
+	if t == acl.Cluster {
+		return "the cluster"
+	}
+	return "a " + ResourceTypeName(t)
+}
+
+// aclMistakes returns a warning for each mistake with which some ACLs have no effect. Many ACLs can share one mistake.
+func aclMistakes(acls []ACL) (warnings []string) {
+	const maxMistakes = 20
+	seen := map[string]bool{"": true}
+	missing := map[acl.ResourceType][]acl.Operation{}
+	for _, a := range acls {
+		mistake := a.doubt()
+		if err := a.CheckEffect(); err != nil {
+			mistake = err.Error()
+		}
+		if !seen[mistake] {
+			seen[mistake] = true
+			warnings = append(warnings, mistake)
+		}
+		if b := a.Binding(); !slices.Contains(missing[b.Type], b.Operation) && a.CheckOperation() != nil {
+			missing[b.Type] = append(missing[b.Type], b.Operation)
+		}
+	}
+	if more := len(warnings) - maxMistakes; more > 0 {
+		warnings = append(warnings[:maxMistakes], "the ACLs have "+text.Count(more, "more such mistake"))
+	}
+	for _, t := range slices.Sorted(maps.Keys(missing)) {
+		slices.Sort(missing[t])
+		warnings = append(warnings, errNoSuchOperations(t, missing[t]).Error())
+	}
+	return warnings
+}
+
+// The names that stand for the operations of a kind of client.
+const (
+	AsProducer = "Producer"
+	AsConsumer = "Consumer"
+)
+
+// ParseOperations returns what a name stands for on a type of resource: one operation, or those of a producer or a consumer. It ignores
+// case. It also returns an operation that the type lacks, because a cluster can have such ACLs; see [ACL.CheckOperation].
+func ParseOperations(name string, kind kmsg.ACLResourceType) ([]kmsg.ACLOperation, error) {
+	var meant []kmsg.ACLOperation
+	operation := acl.ParseOperation(name)
+	switch {
+	case strings.EqualFold(name, AsProducer):
+		meant = ProducerOperations(kind)
+	case strings.EqualFold(name, AsConsumer):
+		meant = ConsumerOperations(kind)
+	case operation >= acl.All:
+		meant = []kmsg.ACLOperation{kmsg.ACLOperation(operation)}
+	}
+	if t := acl.ResourceType(kind); meant == nil {
+		return nil, fmt.Errorf("%.100q is no operation on %s, whose operations are %s", name, withArticle(t), joinOperations(acl.SetOf(acl.All).List(t)))
+	}
+	return meant, nil
 }
 
 // ProducerOperations returns the operations that a producer needs on a type of resource.

@@ -6,16 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 // Binding returns the ACL in the types of the authorizer.
 func (a ACL) Binding() acl.Binding {
-	principal, _ := security.ParsePrincipal(a.Principal) // one without a type matches nobody
 	return acl.Binding{
 		Pattern: acl.Pattern{Type: acl.ResourceType(a.exact.ResourceType), Kind: acl.PatternKind(a.exact.ResourcePatternType), Name: a.ResourceName},
-		Entry:   acl.Entry{Principal: principal, Host: a.Host, Operation: acl.Operation(a.exact.Operation), Permission: acl.Permission(a.exact.PermissionType)},
+		Entry:   acl.Entry{Principal: principalOf(a.Principal), Host: a.Host, Operation: acl.Operation(a.exact.Operation), Permission: acl.Permission(a.exact.PermissionType)},
 	}
 }
 

@@ -15,17 +15,21 @@ import (
 func (p *parts) startPeers(ctx context.Context) (err error) {
 	p.view = cluster.NewView()
 	p.self = inproc.Listen("self")
-	dialer := &listener.Dialer{BrokerID: p.id, Settings: p.cfg, Env: machine.Env(p.env), Certificates: p.certificates, Authentication: p.authentication}
 	p.peers, err = peer.New(peer.Config{
 		BrokerID:       p.id,
 		Listener:       p.cfg.InterBroker,
 		RequestTimeout: p.cfg.RequestTimeout,
 		Logger:         p.logger,
 		DialSelf:       p.self.Dial,
-		Dial:           dialer.Dial,
+		Dial:           p.brokerDialer().Dial,
 	}, p.view)
 	if err != nil {
 		return err
 	}
 	return p.peers.Start(ctx)
+}
+
+// brokerDialer returns the dialer for connections to other brokers.
+func (p *parts) brokerDialer() *listener.Dialer {
+	return &listener.Dialer{BrokerID: p.id, Settings: p.cfg, Env: machine.Env(p.env), Certificates: p.certificates, Authentication: p.authentication}
 }

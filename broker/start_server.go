@@ -138,6 +138,8 @@ func (p *parts) routes() ([]server.Route, error) {
 	deps.Fetch = fetchLimits(p.cfg.Fetch, p.sizes)
 	deps.FetchWorkBytes = p.sizes.FetchWorkBytes()
 	deps.RemoteSearchBytes = p.sizes.RemoteSearchBytes()
+	identity := &listener.Identity{Dialer: p.brokerDialer(), View: p.view, Logger: p.logger}
+	deps.OwnLogins = identity.Logins
 	deps.AddBudgets = p.budgets.Add
 	deps.EffectiveSettings = p.effectiveSettings
 	if p.authorizer != nil {

@@ -33,6 +33,8 @@ type Cluster struct {
 	acls   []admin.ACL
 	quotas []admin.Quotas
 
+	authorizer admin.Authorizer // only if the file changes ACLs
+
 	topicDefaults admin.TopicDefaults // only if the file has a new topic
 }
 
@@ -63,7 +65,7 @@ func Read(ctx context.Context, client *kgo.Client, f *File) (c *Cluster, err err
 	}
 	c.queues, err = readQueues(ctx, client, slices.Sorted(maps.Keys(f.queues)))
 	if err == nil && len(f.acls) > 0 {
-		c.acls, err = admin.AllACLs(ctx, client)
+		err = c.readACLs(ctx, client, f)
 	}
 	if err == nil && len(f.quotas) > 0 {
 		c.quotas, err = admin.FindQuotas(ctx, client)

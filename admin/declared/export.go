@@ -125,7 +125,7 @@ func aclLines(acls []admin.ACL) iter.Seq2[string, [][]*admin.ACL] {
 		for principal, own := range sorted(byPrincipal) {
 			byKey := map[string][]*admin.ACL{}
 			for _, a := range own {
-				key := describeResource(*a) + " " + quoted(a.Host)
+				key := a.Resource() + " " + a.Host
 				byKey[key] = append(byKey[key], a)
 			}
 			var lines [][]*admin.ACL
@@ -145,7 +145,7 @@ func exportRule(acls []*admin.ACL) *yaml.Node {
 	if first.ResourceType == kmsg.ACLResourceTypeCluster {
 		name = newValue("true")
 	}
-	put(n, resourceKeys[first.ResourceType], name)
+	put(n, admin.ResourceTypeName(acl.ResourceType(first.ResourceType)), name)
 	if first.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
 		put(n, "prefix", newValue("true"))
 	}

@@ -1,8 +1,6 @@
 package declared
 
 import (
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -13,10 +11,13 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// resourceKeys has the key that names each type of resource in an ACL.
-var resourceKeys = map[kmsg.ACLResourceType]string{
-	kmsg.ACLResourceTypeTopic: "topic", kmsg.ACLResourceTypeGroup: "group", kmsg.ACLResourceTypeCluster: "cluster",
-	kmsg.ACLResourceTypeTransactionalId: "transactionalId", kmsg.ACLResourceTypeDelegationToken: "delegationToken", kmsg.ACLResourceTypeUser: "user",
+// resourceKeys returns the key that names each type of resource in an ACL, sorted.
+func resourceKeys() (keys []string) {
+	for _, t := range acl.ResourceTypes {
+		keys = append(keys, admin.ResourceTypeName(t))
+	}
+	slices.Sort(keys)
+	return keys
 }
 
 // rules reads the ACLs of a principal.
@@ -25,7 +26,7 @@ func (r *reader) rules(e entry) (rules []rule) {
 	if err := admin.CheckPrincipal(principal); err != nil {
 		r.fail(e.key, "%w", err)
 	}
-	resources := slices.Sorted(maps.Values(resourceKeys))
+	resources := resourceKeys()
 	for _, n := range r.list(e.value, principal) {
 		before := len(r.errs)
 		fields := r.fields(n, "an ACL", slices.Concat(resources, []string{"prefix", "host", "allow", "deny"})...)
@@ -57,7 +58,8 @@ func (r *reader) resource(fields map[string]*yaml.Node) (filter admin.ACLFilter,
 		*filter.Host, _ = r.text(host, "host")
 	}
 	named := 0
-	for kind, key := range resourceKeys {
+	for _, t := range acl.ResourceTypes {
+		kind, key := kmsg.ACLResourceType(t), admin.ResourceTypeName(t)
 		isCluster := kind == kmsg.ACLResourceTypeCluster
 		if fields[key] == nil || isCluster && !r.flag(fields[key], key) {
 			continue
@@ -74,17 +76,9 @@ func (r *reader) resource(fields map[string]*yaml.Node) (filter admin.ACLFilter,
 func (r *reader) operations(n *yaml.Node, kind kmsg.ACLResourceType) (all []kmsg.ACLOperation) {
 	for _, item := range itemsOf(n) {
 		name, ok := r.text(item, "an operation")
-		var meant []kmsg.ACLOperation
-		switch operation := acl.ParseOperation(name); {
-		case strings.EqualFold(name, "producer"):
-			meant = admin.ProducerOperations(kind)
-		case strings.EqualFold(name, "consumer"):
-			meant = admin.ConsumerOperations(kind)
-		case operation >= acl.All:
-			meant = []kmsg.ACLOperation{kmsg.ACLOperation(operation)}
-		}
-		if ok && meant == nil {
-			r.fail(item, "%.100q is no operation on a %s; gracchus acl --help lists the operations", name, resourceKeys[kind])
+		meant, err := admin.ParseOperations(name, kind)
+		if ok && err != nil {
+			r.fail(item, "%w", err)
 		}
 		all = append(all, meant...)
 	}
@@ -112,8 +106,8 @@ func (r *reader) quotas(section *yaml.Node) {
 		}
 		lines[key] = n.Line
 		r.file.quotas[key] = quota{entity, r.config(fields["config"], func(name, value string) error {
-			if !slices.Contains(entity.QuotaNames(), name) {
-				return fmt.Errorf("%s has no quota %.100q; it takes %s", key, name, strings.Join(entity.QuotaNames(), ", "))
+			if err := entity.CheckQuotaName(name); err != nil {
+				return err
 			}
 			_, err := admin.ParseQuota(name, value)
 			return err

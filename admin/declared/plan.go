@@ -14,6 +14,7 @@ type Plan struct {
 	Queues              []QueueChange
 	Quotas              []QuotaChange
 	AddACLs, RemoveACLs []admin.ACL
+	Lockout             admin.Lockout // of that change of ACLs; the warnings explain it
 
 	Refusals []error // the differences that no change can remove; a plan with one must not be carried out
 	Warnings []string

@@ -1,15 +1,13 @@
 package declared
 
 import (
-	"fmt"
-	"maps"
+	"context"
 	"slices"
-	"strconv"
-	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -36,87 +34,91 @@ func (p planner) planQuotas() {
 		}
 		if len(change.Settings) > 0 {
 			p.Quotas = append(p.Quotas, change)
-			p.warnOfLiteralNames(q.entity)
+			p.Warnings = append(p.Warnings, q.entity.Warnings(change.Settings.Split())...)
 		}
 	}
 }
 
-func (p planner) warnOfLiteralNames(entity admin.QuotaEntity) {
-	for _, keys := range entityKeys {
-		if name := entity[keys.kind]; strings.HasPrefix(name, "User:") || strings.HasSuffix(name, "*") || name == "<default>" {
-			p.warn("the quota is only for a %s with exactly the name %q; write the plain name, or %s: true for all", keys.named, name, keys.byDefault)
-		}
-	}
+// aclDifferences is what a file changes in the ACLs of a cluster.
+type aclDifferences struct {
+	added   []rule
+	removed []admin.ACL
+	kept    []admin.ACL // those of the file that are present
+	others  []string    // the principals that the file does not name, sorted
 }
 
+func compareACLs(f *File, present []admin.ACL) (d aclDifferences) {
+	exists, wanted := map[acl.Binding]bool{}, map[acl.Binding]bool{}
+	for _, a := range present {
+		exists[a.Binding()] = true
+	}
+	for _, rules := range sorted(f.acls) {
+		for _, r := range rules {
+			key := r.Binding()
+			if !exists[key] && !wanted[key] {
+				d.added = append(d.added, r)
+			}
+			wanted[key] = true
+		}
+	}
+	for _, a := range present {
+		_, named := f.acls[a.Principal]
+		switch {
+		case !named:
+			d.others = append(d.others, a.Principal)
+		case wanted[a.Binding()]:
+			d.kept = append(d.kept, a)
+		default:
+			d.removed = append(d.removed, a)
+		}
+	}
+	d.others = lists.Distinct(d.others)
+	return d
+}
+
+// readACLs reads the ACLs, and what the review of their change needs.
+func (c *Cluster) readACLs(ctx context.Context, client *kgo.Client, f *File) (err error) {
+	c.acls, err = admin.AllACLs(ctx, client)
+	if err != nil {
+		return err
+	}
+	d := compareACLs(f, c.acls)
+	change := admin.ACLChange{Remove: d.removed}
+	for _, r := range d.added {
+		change.Add = append(change.Add, r.ACL)
+	}
+	if len(change.Add)+len(change.Remove) > 0 {
+		c.authorizer = admin.ReadAuthorizer(ctx, client, client, change)
+	}
+	return nil
+}
+
+// planACLs refuses a new ACL that matches nothing. One that the cluster has already only gets a warning, so an export can be applied.
 func (p planner) planACLs() {
 	if len(p.file.acls) == 0 {
 		return
 	}
-	present, wanted := map[acl.Binding]bool{}, map[acl.Binding]bool{}
-	protected := map[string]bool{} // the resources that have an ACL afterwards
-	others := map[string]bool{}    // the principals that the file does not name
-	for _, a := range p.cluster.acls {
-		present[a.Binding()] = true
-		if _, named := p.file.acls[a.Principal]; !named {
-			protected[describeResource(a)], others[a.Principal] = true, true
+	d := compareACLs(p.file, p.cluster.acls)
+	change := admin.ACLChange{Present: p.cluster.acls, Add: d.kept, Remove: d.removed}
+	refusedLine := 0
+	for _, r := range d.added {
+		p.AddACLs = append(p.AddACLs, r.ACL)
+		err := r.CheckEffect()
+		if err == nil {
+			change.Add = append(change.Add, r.ACL)
+		} else if r.line != refusedLine {
+			p.refuse(r.line, "%w", err)
+			refusedLine = r.line
 		}
 	}
-	for _, rules := range sorted(p.file.acls) {
-		refusedLine := 0
-		for _, r := range rules {
-			key := r.Binding()
-			if !present[key] && !wanted[key] {
-				p.AddACLs = append(p.AddACLs, r.ACL)
-				if err := r.CheckEffect(); err != nil && r.line != refusedLine {
-					p.refuse(r.line, "%w", err)
-					refusedLine = r.line
-				}
-			}
-			wanted[key], protected[describeResource(r.ACL)] = true, true
-		}
+	p.RemoveACLs = d.removed
+	review := change.Review(p.cluster.authorizer)
+	p.Warnings = append(p.Warnings, review.Warnings...)
+	p.Lockout = review.Lockout
+	if review.StopsBrokers || review.HidesAll { // a file is a final state and no step of a plan, and its author must be able to compare it
+		p.Lockout = admin.AccidentalLockout
 	}
-	var open []string
-	for _, a := range p.cluster.acls {
-		if !others[a.Principal] && !wanted[a.Binding()] {
-			p.RemoveACLs = append(p.RemoveACLs, a)
-			if !protected[describeResource(a)] {
-				open = append(open, describeResource(a))
-			}
-		}
+	if len(d.others) > 0 {
+		p.warn("the file does not name %s, whose ACLs stay; a principal with [] loses all", text.List(d.others, maxNames))
 	}
-	if slices.ContainsFunc(p.RemoveACLs, func(a admin.ACL) bool { return a.Filter().ResourceType == kmsg.ACLResourceTypeCluster }) {
-		p.warn("the file removes ACLs of the cluster; a user who loses Alter there cannot undo that")
-	}
-	if len(open) > 0 {
-		p.warn("no ACL is left on %s; with allow.everyone.if.no.acl.found=true, that can let everybody in", text.List(slices.Compact(open), maxNames))
-	}
-	if len(others) > 0 {
-		p.warn("the file does not name %s, whose ACLs stay; a principal with [] loses all", text.List(slices.Sorted(maps.Keys(others)), maxNames))
-	}
-}
-
-// DescribeACL returns a text such as "allow User:alice Read on topic orders".
-func DescribeACL(a admin.ACL) string {
-	line := fmt.Sprintf("%s %s %v on %s", strings.ToLower(a.Permission), quoted(a.Principal), acl.Operation(a.Filter().Operation), describeResource(a))
-	if a.Host != acl.Any {
-		line += " from " + quoted(a.Host)
-	}
-	return line
-}
-
-func describeResource(a admin.ACL) string {
-	kind := resourceKeys[a.Filter().ResourceType]
-	if a.Filter().ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
-		kind += " prefix"
-	}
-	return kind + " " + quoted(a.ResourceName)
-}
-
-// quoted puts a name in quotes unless it is one plain word.
-func quoted(name string) string {
-	if name == "" || strings.ContainsAny(name, ` "`) {
-		return strconv.Quote(name)
-	}
-	return name
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -42,24 +41,11 @@ func (f aclFence) prepare(ctx context.Context, topics []string) (preparation, er
 	open := slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
 		return !snapshot.IsOpen(acl.Pattern{Type: acl.Topic, Kind: acl.Literal, Name: name})
 	})
-	if err == nil && len(open) > 0 && f.mayAllowEveryone(ctx) {
+	if err == nil && len(open) > 0 && admin.MayAllowEveryone(ctx, f.source) {
 		err = fmt.Errorf("these topics have no ACL at the source: %s; if %s is true, a fence would lock out their consumers and the mirror, "+
-			"so first give their clients and the mirror's user ACLs", text.List(open, 10), allowEveryone)
+			"so first give their clients and the mirror's user ACLs", text.List(open, 10), admin.AllowEveryone)
 	}
 	return preparation{deniedBy(all), []string{"the fence is an ACL, so it does not stop the source's super users"}}, err
-}
-
-const allowEveryone = "allow.everyone.if.no.acl.found"
-
-// mayAllowEveryone reports whether topics without ACLs may be open. Kafka lists that setting if it is set, but hides its value.
-func (f aclFence) mayAllowEveryone(ctx context.Context) bool {
-	metadata, err := admin.Brokers(ctx, f.source)
-	if err != nil || len(metadata.Brokers) == 0 {
-		return true
-	}
-	id := metadata.Brokers[0].NodeID
-	found, err := admin.BrokerSettings(ctx, f.source.Broker(int(id)), id, allowEveryone)
-	return err != nil || len(found) > 0 && !strings.EqualFold(text.OrEmpty(found[0].Value), "false")
 }
 
 func (f aclFence) present(ctx context.Context, _ []string) (map[string]bool, error) {

@@ -23,6 +23,7 @@ import (
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
+	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/share"
@@ -52,6 +53,8 @@ type describeConfigs struct {
 	shares          *share.Manager
 	shareGroups     *group.Shares
 	reporter        Reporter
+	ownLogins       func(context.Context) []accessstatus.Login
+	identitySlots   chan struct{}
 	restoreProblems func() []diagnose.Problem
 	restoredTopics  func(context.Context, []string) map[string]diagnose.RestoredTopic
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/release"
+	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
@@ -40,6 +41,9 @@ var configReports = []configReport{
 	{resource: kmsg.ConfigResourceTypeBroker, name: report.Prefix, rights: brokerReportRights, value: brokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: release.ConfigName, repeat: true, value: versionReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: diagnose.RestoreConfig, repeat: true, value: restoreReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: accessstatus.ClientName, rights: clientReportRights, value: clientReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: accessstatus.PolicyName, rights: policyReportRights, value: policyReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: accessstatus.BrokerName, rights: policyReportRights, value: identityReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ConfigName, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ProbePrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: mirrorstatus.ACLsPrefix, rights: mirrorAdminRights, value: mirrorBrokerReport},

@@ -22,6 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/share"
@@ -84,6 +85,8 @@ type Deps struct {
 	FetchWorkBytes int64
 	// RemoteSearchBytes is the memory for ListOffsets requests that wait for tiered storage.
 	RemoteSearchBytes int64
+	// OwnLogins asks another broker who this one is for it. Optional.
+	OwnLogins func(context.Context) []accessstatus.Login
 	// EffectiveSettings returns the values in force of the settings whose defaults follow the machine, by name. Optional.
 	EffectiveSettings func() map[string]int64
 	// AddBudgets gets the functions that report the handlers' budgets. Optional.
@@ -163,6 +166,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	describer := &describeConfigs{brokerID: d.BrokerID, view: d.View, settings: d.Settings, topics: d.Topics, groups: d.GroupConfigs, groupLimits: d.GroupLimits,
 		levels: d.Levels, codes: codes, zooKeeperLost: d.ZooKeeperLost, readSlots: budget.NewSlots(computing), effective: d.EffectiveSettings,
 		relay: d.Relay, tiering: d.Tiering, shares: d.Shares, shareGroups: d.Coordinators.ShareGroups, reporter: d.Reporter,
+		ownLogins: d.OwnLogins, identitySlots: make(chan struct{}, maxIdentityReports),
 		restoreProblems: d.RestoreProblems, restoredTopics: d.RestoredTopics, mirrors: d.Mirrors, mirrorSlots: make(chan struct{}, maxMirrorReports)}
 	if d.AddBudgets != nil {
 		d.AddBudgets(sessions.Budgets)

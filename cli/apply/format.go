@@ -45,10 +45,10 @@ func format(plan *declared.Plan) string {
 		d.settings(q.Settings)
 	}
 	for _, a := range plan.AddACLs {
-		d.line("+ ACL %s", declared.DescribeACL(a))
+		d.line("+ ACL %s", a.Describe())
 	}
 	for _, a := range plan.RemoveACLs {
-		d.line("- ACL %s", declared.DescribeACL(a))
+		d.line("- ACL %s", a.Describe())
 	}
 	for _, q := range plan.Quotas {
 		d.line("~ quotas of %s", q.Entity)

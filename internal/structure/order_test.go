@@ -117,7 +117,7 @@ var layers = []string{
 
 	"protocol/record",
 	"protocol",
-	"protocol/apierror protocol/configreport protocol/inflate protocol/mirrorstatus protocol/namepattern protocol/relaystatus protocol/replicastatus protocol/sharestatus protocol/tierstatus protocol/wire",
+	"protocol/accessstatus protocol/apierror protocol/configreport protocol/inflate protocol/mirrorstatus protocol/namepattern protocol/relaystatus protocol/replicastatus protocol/sharestatus protocol/tierstatus protocol/wire",
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
 	"internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/traffic",

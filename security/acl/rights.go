@@ -77,6 +77,15 @@ func (s *Snapshot) IsOpen(p Pattern) bool {
 	return open
 }
 
+// GrantedOn is [Subject.Granted] for the resources of a pattern that no narrower pattern has.
+func (s Subject) GrantedOn(p Pattern) Operations { return s.Granted(p.Type, p.example()) }
+
+// DeniedOn returns the operations that ACLs deny on the same resources. The subject must come from a snapshot.
+func (s Subject) DeniedOn(p Pattern) (denied Operations) {
+	s.snapshot.matching(p.Type, p.example(), func(r *rules) { denied |= r.on(s.principal, s.host).denied })
+	return denied
+}
+
 // IsWildcard reports whether the pattern has all resources of its type.
 func (p Pattern) IsWildcard() bool { return p.Kind == Literal && p.Name == Any }
 

@@ -1,0 +1,224 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// ACLChange adds and removes ACLs.
+type ACLChange struct {
+	Present     []ACL // all ACLs of the cluster, or those that apply to the same resources as Add and Remove
+	Add, Remove []ACL // Add may have ACLs that are present
+}
+
+// ACLReview is what a user must know before a change of ACLs.
+type ACLReview struct {
+	Warnings []string // those of a lock-out come first
+	Lockout  Lockout
+	Needed   []ACL // with these, there would be no lock-out; it is empty if a Deny is the cause
+
+	StopsBrokers bool // some brokers lose ClusterAction
+	HidesAll     bool // the author cannot list the ACLs afterwards
+}
+
+// maxWarningNames limits the names in a warning.
+const maxWarningNames = 5
+
+// ReviewACLs reads what the review of a change needs, and makes it. It cannot fail: a user may be allowed to change ACLs, but not to
+// list them. from is the client, or one of its brokers.
+func ReviewACLs(ctx context.Context, client *kgo.Client, from kmsg.Requestor, add, remove []ACL) ACLReview {
+	change := ACLChange{Add: add, Remove: remove}
+	var err error
+	change.Present, err = aclsAround(ctx, from, slices.Concat(add, remove))
+	if err == nil {
+		return change.Review(ReadAuthorizer(ctx, client, from, change))
+	}
+	review := ACLReview{Warnings: aclMistakes(add)}
+	if change.concernsBrokers() && !errors.Is(err, kerr.SecurityDisabled) {
+		review.Warnings = append(review.Warnings, "this may lock out the brokers or you; the present ACLs cannot be read: "+explain.For(err, "", "ACLs").Error())
+	}
+	return review
+}
+
+// aclsAround returns the ACLs that apply to the resources of some ACLs, and perhaps more. A script that adds thousands of ACLs
+// one by one must not read all of them each time.
+func aclsAround(ctx context.Context, from kmsg.Requestor, acls []ACL) ([]ACL, error) {
+	const maxFilters = 10 // each is a request
+	ctx, cancel := withAdviceTimeout(ctx)
+	defer cancel()
+	patterns := map[acl.Pattern]bool{}
+	for _, a := range acls {
+		p := a.Binding().Pattern
+		patterns[p] = true
+		if p.Type == acl.Cluster {
+			patterns[acl.TheCluster] = true
+		}
+		if covers(p, tieringTopic) {
+			patterns[tieringTopic] = true
+		}
+	}
+	if len(patterns) > maxFilters {
+		return AllACLs(ctx, from)
+	}
+	var filters []ACLFilter
+	for p := range patterns {
+		filters = append(filters, ACLFilter{
+			ResourceType: kmsg.ACLResourceType(p.Type), ResourceName: &p.Name, ResourcePatternType: kmsg.ACLResourcePatternTypeMatch,
+			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+		})
+	}
+	return FindACLs(ctx, from, filters)
+}
+
+// tieringTopic is the topic that brokers with tiered storage write and read as clients.
+var tieringTopic = acl.Pattern{Type: acl.Topic, Kind: acl.Literal, Name: protocol.RemoteMetadataTopic}
+
+// covers reports whether a pattern includes one resource.
+func covers(p, resource acl.Pattern) bool {
+	return p.Type == resource.Type && (p == resource || p.IsWildcard() || p.Kind == acl.Prefixed && strings.HasPrefix(resource.Name, p.Name))
+}
+
+// concernsBrokers reports whether the change is about a resource that the brokers need.
+func (c ACLChange) concernsBrokers() bool {
+	concerns := func(a ACL) bool {
+		p := a.Binding().Pattern
+		return p.Type == acl.Cluster || covers(p, tieringTopic)
+	}
+	return slices.ContainsFunc(c.Add, concerns) || slices.ContainsFunc(c.Remove, concerns)
+}
+
+// Review says whom the change locks out or lets in, and which of its ACLs have no effect. It compares the states before and after
+// the whole change. Its time grows with the number of ACLs, and not faster.
+func (c ACLChange) Review(a Authorizer) ACLReview {
+	r := newACLReviewer(c, a)
+	if len(r.added)+len(r.removed) > 0 {
+		r.reviewLockouts()
+		r.warnOfFirstAndLast()
+		r.warnOfDenials()
+	}
+	r.Warnings = append(r.Warnings, aclMistakes(c.Add)...)
+	return r.ACLReview
+}
+
+// aclReviewer fills a review.
+type aclReviewer struct {
+	ACLReview
+	Authorizer
+	present        []ACL
+	added, removed []ACL         // only those that make a difference
+	before, after  *acl.Snapshot // nil if there are none
+}
+
+func newACLReviewer(c ACLChange, a Authorizer) *aclReviewer {
+	r := &aclReviewer{Authorizer: a, present: c.Present}
+	exists := make(map[acl.Binding]bool, len(c.Present))
+	for _, one := range c.Present {
+		exists[one.Binding()] = true
+	}
+	changed := map[acl.Pattern][]acl.Entry{}
+	for _, one := range c.Remove {
+		if b := one.Binding(); exists[b] {
+			exists[b] = false
+			changed[b.Pattern] = nil
+			r.removed = append(r.removed, one)
+		}
+	}
+	for _, one := range c.Add {
+		if b := one.Binding(); !exists[b] {
+			exists[b] = true
+			changed[b.Pattern] = nil
+			r.added = append(r.added, one)
+		}
+	}
+	if len(changed) == 0 {
+		return r
+	}
+	for b, stays := range exists {
+		if entries, isChanged := changed[b.Pattern]; isChanged && stays {
+			changed[b.Pattern] = append(entries, b.Entry)
+		}
+	}
+	r.before = ACLSnapshot(a.Policy, c.Present)
+	r.after = r.before.With(changed)
+	return r
+}
+
+func (r *aclReviewer) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// warnOf puts some names into a warning. Without names there is no warning.
+func (r *aclReviewer) warnOf(format string, names []string) {
+	if len(names) > 0 {
+		r.warn(format, text.List(lists.Distinct(names), maxWarningNames))
+	}
+}
+
+// warnOfFirstAndLast names the resources that allow.everyone.if.no.acl.found opens only before or only after the change.
+func (r *aclReviewer) warnOfFirstAndLast() {
+	var closed, opened []string
+	for _, a := range r.added {
+		if p := a.Binding().Pattern; r.before.IsOpen(p) {
+			closed = append(closed, a.Resource())
+		}
+	}
+	for _, a := range r.removed {
+		if p := a.Binding().Pattern; r.after.IsOpen(p) {
+			opened = append(opened, a.Resource())
+		}
+	}
+	setting := "if " + AllowEveryone + " is true"
+	if r.Known {
+		setting = "because " + AllowEveryone + " is true"
+	}
+	r.warnOf("this is the first ACL on %s; "+setting+", everybody else loses access there, except super users", closed)
+	r.warnOf("no ACL is left on %s; "+setting+", everybody may then do everything there", opened)
+}
+
+// warnOfDenials names the Deny ACLs that do more or less than their author may think.
+func (r *aclReviewer) warnOfDenials() {
+	var forAll, superUsers, overruled, uncovered []string
+	for _, a := range r.added {
+		b := a.Binding()
+		subject := r.after.Subject(b.Principal, b.Host)
+		switch {
+		case b.Permission == acl.Allow:
+			if !allowsSome(subject, b) && a.CheckOperation() == nil {
+				overruled = append(overruled, a.Describe())
+			}
+		case subject.Unrestricted():
+			superUsers = append(superUsers, quoteName(a.Principal))
+		case b.Principal == acl.Everyone && b.Host == acl.Any:
+			forAll = append(forAll, a.Resource())
+		}
+	}
+	for _, a := range r.removed {
+		b := a.Binding()
+		subject := r.after.Subject(b.Principal, b.Host)
+		if b.Permission == acl.Deny && !subject.Unrestricted() && allowsSome(subject, b) {
+			uncovered = append(uncovered, quoteName(a.Principal)+" "+b.Operation.String()+" on "+a.Resource())
+		}
+	}
+	r.warnOf("a Deny for User:* on %s also stops the clients that other ACLs allow, but no super user", forAll)
+	r.warnOf("a Deny has no effect on a super user, such as %s", superUsers)
+	r.warnOf("a Deny wins over every Allow, so this has no effect: %s", overruled)
+	r.warnOf("without the Deny, other ACLs allow %s", uncovered)
+}
+
+// allowsSome reports whether the ACLs allow a subject the operation of an ACL on its resources. For All, one operation is enough.
+func allowsSome(subject acl.Subject, b acl.Binding) bool {
+	return len((subject.GrantedOn(b.Pattern) & acl.SetOf(b.Operation)).List(b.Type)) > 0
+}

@@ -1,0 +1,120 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// AllowEveryone is the setting that opens the resources without an ACL.
+const AllowEveryone = "allow.everyone.if.no.acl.found"
+
+// Authorizer has what decides about rights besides the ACLs, and who depends on them.
+type Authorizer struct {
+	// Known means that a broker has reported Policy and Author. Kafka and earlier releases do not. Policy then has no
+	// super users, and AllowUnlisted is true unless the setting is certainly false.
+	Known   bool
+	Policy  acl.Policy
+	Author  accessstatus.Client // who makes the change
+	Brokers BrokerLogins        // empty unless the change concerns them
+}
+
+// BrokerLogins says who the live brokers are for each other.
+type BrokerLogins struct {
+	Logins   []accessstatus.Login
+	Complete bool // every live broker has told
+	Alone    bool // there is one live broker; its requests to itself need no right
+	Tiered   bool // a broker has tiered storage
+}
+
+// ReadAuthorizer asks for what the review of a change needs. What the brokers do not tell stays unknown. from is the client, or one
+// of its brokers.
+func ReadAuthorizer(ctx context.Context, client *kgo.Client, from kmsg.Requestor, change ACLChange) Authorizer {
+	a, err := ReadPolicy(ctx, from)
+	if err != nil {
+		return Authorizer{Policy: acl.Policy{AllowUnlisted: MayAllowEveryone(ctx, client)}}
+	}
+	if change.concernsBrokers() {
+		a.Brokers = ReadBrokerLogins(ctx, client)
+	}
+	return a
+}
+
+// ReadPolicy asks a broker for the settings of its authorizer, and who the client is. It needs DescribeConfigs or Alter on the cluster.
+func ReadPolicy(ctx context.Context, from kmsg.Requestor) (Authorizer, error) {
+	ctx, cancel := withAdviceTimeout(ctx)
+	defer cancel()
+	got := configreport.Ask[accessstatus.Policy](ctx, from.Request, kmsg.ConfigResourceTypeBroker, accessstatus.PolicyName, "")[""]
+	if got.Err != nil {
+		return Authorizer{}, got.Err
+	}
+	a := Authorizer{Known: true, Policy: acl.Policy{AllowUnlisted: got.Report.AllowUnlisted}, Author: got.Report.Sender}
+	for _, name := range got.Report.SuperUsers {
+		a.Policy.SuperUsers = append(a.Policy.SuperUsers, principalOf(name))
+	}
+	return a, nil
+}
+
+// ReadBrokerLogins asks each live broker who it is for the others.
+func ReadBrokerLogins(ctx context.Context, client *kgo.Client) BrokerLogins {
+	ctx, cancel := withAdviceTimeout(ctx)
+	defer cancel()
+	metadata, err := Brokers(ctx, client)
+	if err != nil {
+		return BrokerLogins{}
+	}
+	ids := BrokerIDs(metadata)
+	reports, _ := AskAll(ids, func(id int32) (accessstatus.Broker, error) { // after an error, a report has no login
+		name := strconv.Itoa(int(id))
+		got := configreport.Ask[accessstatus.Broker](ctx, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker, accessstatus.BrokerName, name)
+		return got[name].Report, got[name].Err
+	})
+	brokers := BrokerLogins{Complete: len(ids) > 0, Alone: len(ids) == 1}
+	for _, r := range reports {
+		brokers.Logins = append(brokers.Logins, r.Logins...)
+		brokers.Complete = brokers.Complete && len(r.Logins) > 0
+		brokers.Tiered = brokers.Tiered || r.Tiered
+	}
+	return brokers
+}
+
+// MayAllowEveryone reports whether resources without ACLs may be open. Kafka lists that setting if it is set, but hides its value.
+func MayAllowEveryone(ctx context.Context, client *kgo.Client) bool {
+	ctx, cancel := withAdviceTimeout(ctx)
+	defer cancel()
+	metadata, err := Brokers(ctx, client)
+	if err != nil || len(metadata.Brokers) == 0 {
+		return true
+	}
+	id := metadata.Brokers[0].NodeID
+	found, err := BrokerSettings(ctx, client.Broker(int(id)), id, AllowEveryone)
+	return err != nil || slices.ContainsFunc(found, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+		return c.Name == AllowEveryone && !strings.EqualFold(text.OrEmpty(c.Value), "false")
+	})
+}
+
+// withAdviceTimeout limits a question that only leads to warnings. A silent broker must leave time for the change itself.
+func withAdviceTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	limit := 5 * time.Second
+	if deadline, limited := ctx.Deadline(); limited {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	return context.WithTimeout(ctx, limit)
+}
+
+// principalOf also takes the principals that brokers store although no client can have them, such as "User:".
+func principalOf(text string) security.Principal {
+	kind, name, _ := strings.Cut(text, ":")
+	return security.Principal{Type: kind, Name: name}
+}

@@ -1,0 +1,118 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
+	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/security/scram"
+)
+
+// The defaults of a new password.
+const (
+	DefaultMechanism  = scram.SHA512
+	DefaultIterations = scram.MinIterations
+)
+
+// CheckNewPassword returns an error if brokers would refuse a password with this user name and these iterations.
+func CheckNewPassword(user string, iterations int) error {
+	if user == "" {
+		return errors.New("the user needs a name")
+	}
+	if iterations < scram.MinIterations || iterations > scram.MaxIterations {
+		return fmt.Errorf("%d iterations are not accepted: %d to %d are", iterations, scram.MinIterations, scram.MaxIterations)
+	}
+	return nil
+}
+
+// CheckVisibleName returns an error if a user's name has characters that nobody can see. Brokers accept it.
+func CheckVisibleName(user string) error {
+	isHidden := func(r rune) bool { return !unicode.IsPrint(r) }
+	if user != strings.TrimSpace(user) || !utf8.ValidString(user) || strings.ContainsFunc(user, isHidden) {
+		return fmt.Errorf("the name %q has invisible characters", user)
+	}
+	return nil
+}
+
+// PasswordChange sets or deletes passwords of a user.
+type PasswordChange struct {
+	User       string
+	Present    map[scram.Mechanism]int // see [UserPasswords]
+	Mechanisms []scram.Mechanism       // those that change
+	Delete     bool
+}
+
+// ReviewPasswords asks the brokers who depends on a user, and returns the warnings for a change. from is the client, or one of its brokers.
+func ReviewPasswords(ctx context.Context, client *kgo.Client, from kmsg.Requestor, c PasswordChange) []string {
+	a, err := ReadPolicy(ctx, from)
+	if err == nil && c.endsPassword() {
+		a.Brokers = ReadBrokerLogins(ctx, client)
+	}
+	return c.Warnings(a)
+}
+
+// endsPassword reports whether a present password is replaced or deleted.
+func (c PasswordChange) endsPassword() bool {
+	return slices.ContainsFunc(c.Mechanisms, func(m scram.Mechanism) bool { return c.Present[m] != 0 })
+}
+
+// Warnings says whom the change locks out or lets in. The authorizer may be the zero value.
+func (c PasswordChange) Warnings(a Authorizer) (warnings []string) {
+	if len(c.Present) == 0 {
+		return c.warningsForNewUser(a)
+	}
+	principal := security.User(c.User).String()
+	if c.endsPassword() {
+		isBrokersLogin := func(l accessstatus.Login) bool {
+			return l.Principal == principal && slices.ContainsFunc(c.Mechanisms, func(m scram.Mechanism) bool { return m.String() == l.Mechanism })
+		}
+		if slices.ContainsFunc(a.Brokers.Logins, isBrokersLogin) && !a.Brokers.Alone {
+			warnings = append(warnings, fmt.Sprintf("the brokers log in to each other as %s; "+
+				"replication stops at their next connection, unless their settings have a valid password", quoteName(c.User)))
+		}
+		if a.Author.Principal == principal {
+			warnings = append(warnings, "this is your own user, so you cannot log in with its present password again")
+		}
+		warnings = append(warnings, "clients and brokers that use the present password cannot connect again; their open connections stay")
+	}
+	for _, m := range slices.Sorted(maps.Keys(c.Present)) {
+		if !slices.Contains(c.Mechanisms, m) {
+			warnings = append(warnings, fmt.Sprintf("the password of %s for %v stays valid", quoteName(c.User), m))
+		}
+	}
+	return warnings
+}
+
+func (c PasswordChange) warningsForNewUser(a Authorizer) (warnings []string) {
+	if c.Delete {
+		return nil
+	}
+	if err := CheckVisibleName(c.User); err != nil {
+		warnings = append(warnings, err.Error())
+	}
+	principal := security.User(c.User)
+	plain, hasType := strings.CutPrefix(c.User, security.UserType+":")
+	switch {
+	case hasType:
+		warnings = append(warnings, fmt.Sprintf("ACLs for %s do not apply to a user with the name %q; write the plain name %q", c.User, c.User, plain))
+	case c.User == acl.Any:
+		warnings = append(warnings, "no ACL can name only the user *, because User:* is everybody")
+	case principal == security.Anonymous:
+		warnings = append(warnings, fmt.Sprintf("clients without a login are also %s, so they share the ACLs of this user", principal))
+	}
+	if slices.Contains(a.Policy.SuperUsers, principal) {
+		warnings = append(warnings, fmt.Sprintf("%s is a super user, so this password allows everything", quoteName(principal.String())))
+	}
+	return warnings
+}

@@ -1,0 +1,63 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// maxIdentityReports is how many reports may wait for another broker at a time.
+const maxIdentityReports = 4
+
+// asksOnlyForReport reports whether a request names one resource and one setting. Such a request cannot multiply the work.
+func (q *describedResource) asksOnlyForReport() bool {
+	return len(q.req.Resources) == 1 && len(q.ConfigNames) == 1
+}
+
+// clientReportRights lets every client ask who it is.
+func clientReportRights(q *describedResource) (applies bool, err error) {
+	return q.asksOnlyForReport(), nil
+}
+
+// policyReportRights also accepts ALTER, with which a user can get DESCRIBE_CONFIGS.
+func policyReportRights(q *describedResource) (applies bool, err error) {
+	if !q.asksOnlyForReport() {
+		return false, nil
+	}
+	if !q.r.FilterCluster(acl.DescribeConfigs) && !q.r.FilterCluster(acl.Alter) {
+		return true, withKafkaText(kerr.ClusterAuthorizationFailed)
+	}
+	return true, nil
+}
+
+func (q *describedResource) sender() accessstatus.Client {
+	return accessstatus.Client{Principal: q.r.Principal.String(), Host: acl.Host(q.r.ClientHost)}
+}
+
+func clientReport(q *describedResource) any { return q.sender() }
+
+func policyReport(q *describedResource) any {
+	cfg := q.settings.Broker().Authorizer
+	policy := accessstatus.Policy{AllowUnlisted: cfg.AllowUnlisted, Sender: q.sender()}
+	for _, p := range cfg.SuperUsers {
+		policy.SuperUsers = append(policy.SuperUsers, p.String())
+	}
+	return policy
+}
+
+// identityReport gives up its turn while it waits, because the other broker may ask this one at the same time.
+func identityReport(q *describedResource) (value any) {
+	if q.ownLogins == nil || !q.asksOnlyForReport() {
+		return nil
+	}
+	q.r.Yield(func() {
+		if async.Acquire(q.ctx, q.identitySlots) != nil {
+			return
+		}
+		defer func() { <-q.identitySlots }()
+		value = accessstatus.Broker{Logins: q.ownLogins(q.ctx), Tiered: q.tiering != nil}
+	})
+	return value
+}

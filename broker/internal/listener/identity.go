@@ -1,0 +1,73 @@
+package listener
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/security/authn"
+)
+
+// Identity finds out which principal and address this broker has for the other brokers. It asks one of them, because that one's
+// rules turn a certificate, a ticket or a token into a name.
+type Identity struct {
+	Dialer *Dialer
+	View   *cluster.View
+	Logger *slog.Logger
+}
+
+// identityTimeout is how long the other broker may take.
+const identityTimeout = 3 * time.Second
+
+// Logins returns a login for each listener between brokers. It returns nothing if the other broker does not tell.
+func (i *Identity) Logins(ctx context.Context) (logins []accessstatus.Login) {
+	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
+	defer cancel()
+	brokers := i.View.Snapshot().Brokers()
+	if len(brokers) == 0 {
+		return nil
+	}
+	own := slices.IndexFunc(brokers, func(b cluster.Broker) bool { return b.ID == i.Dialer.BrokerID })
+	next := brokers[(own+1)%len(brokers)] // a single broker asks itself
+	for _, listener := range []string{i.Dialer.Settings.InterBroker, i.Dialer.Settings.ControlPlane} {
+		if listener == "" {
+			continue
+		}
+		client, err := i.ask(ctx, next, listener)
+		if err != nil {
+			i.Logger.Debug("another broker does not say which principal this one has", "other", next.ID, "listener", listener, "err", err)
+			return nil
+		}
+		mechanism, _ := i.Dialer.Settings.OwnLogin(listener) // it has no name without SASL
+		logins = append(logins, accessstatus.Login{Client: client, Mechanism: mechanism.Name})
+	}
+	return logins
+}
+
+func (i *Identity) ask(ctx context.Context, other cluster.Broker, listener string) (accessstatus.Client, error) {
+	endpoint, found := other.Endpoint(listener)
+	if !found {
+		return accessstatus.Client{}, fmt.Errorf("it has no listener %s", listener)
+	}
+	conn, err := i.Dialer.Dial(ctx, endpoint)
+	if err != nil {
+		return accessstatus.Client{}, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	roundTrip := authn.RoundTripOn(conn, strconv.Itoa(int(i.Dialer.BrokerID)))
+	send := func(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+		req.SetVersion(1) // every broker that can be in this cluster knows it
+		return roundTrip(req)
+	}
+	got := configreport.Ask[accessstatus.Client](ctx, send, kmsg.ConfigResourceTypeBroker, accessstatus.ClientName, "")[""]
+	return got.Report, got.Err
+}
