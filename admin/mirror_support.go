@@ -6,15 +6,14 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // MirrorSupport finds the brokers below the highest level of mirror.version. If there is one, it also reads the states of the
@@ -87,10 +86,11 @@ func UnlistedMirrorTopics(ctx context.Context, q TopicQuery) (topics []string, _
 			return topics, err
 		}
 		for _, r := range resp.Resources {
+			refusal := explain.Code(r.ErrorCode, r.ErrorMessage, "topic %s", r.ResourceName)
 			switch {
-			case strings.Contains(text.OrEmpty(r.ErrorMessage), "Unknown topic config name: "+mirrorconfig.Prefix):
+			case errors.Is(refusal, explain.ErrNoMirrorSupport):
 				topics = append(topics, r.ResourceName)
-			case r.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+			case errors.Is(refusal, kerr.TopicAuthorizationFailed):
 				denied = errors.New("these brokers show that only to a user with AlterConfigs on the topic")
 			}
 		}

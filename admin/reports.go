@@ -58,6 +58,7 @@ type Findings struct {
 	Own       map[int32][]diagnose.Problem
 	Restore   []diagnose.Problem
 	Failover  diagnose.Failover
+	Logins    diagnose.FailedLogins
 	Lag       []diagnose.Problem
 	Throttles []diagnose.Problem
 	LagKnown  bool            // every broker has checked the lag of all groups that the user may describe
@@ -95,6 +96,7 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 			f.Dirs += r.Report.Dirs
 			f.Own[r.Broker] = r.Report.Own
 			f.Failover.Add(r.Report.Failover)
+			f.Logins = append(f.Logins, r.Report.Logins...)
 			if f.Restore == nil {
 				f.Restore = r.Report.Restore
 			}
@@ -121,7 +123,7 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 
 // Problems returns all problems of the findings.
 func (f *Findings) Problems() []diagnose.Problem {
-	problems := slices.Concat(f.Restore, f.Failover.Problems())
+	problems := slices.Concat(f.Restore, f.Logins.Problems(), f.Failover.Problems())
 	for _, id := range slices.Sorted(maps.Keys(f.Own)) {
 		problems = append(problems, f.Own[id]...)
 	}

@@ -15,6 +15,7 @@ type Broker struct {
 	ID      int32
 	Address string // host:port from advertised.listeners
 	Err     error  // why the broker did not respond there; nil if it did
+	Silent  bool   // it has accepted the connection, and sent nothing
 }
 
 // NoConnection reports that a client gets no response from any bootstrap server.
@@ -27,7 +28,7 @@ func NoConnection(err error) Problem {
 func NoBrokers(server string) Problem {
 	return Problem{Level: Failure, Check: CheckNoConnection,
 		What: fmt.Sprintf("No client can start here: the broker at %s responds, but names no brokers.", server),
-		Do:   "Wait if it has just started. Otherwise check that the controller reaches its inter-broker listener."}
+		Do:   "Wait if it has just started. Otherwise the controller cannot reach its inter-broker listener, or cannot authenticate there: run gracchus doctor with another broker, or read the controller's log."}
 }
 
 // NotReady reports that the broker on this machine runs, but serves no clients.
@@ -64,6 +65,9 @@ func Brokers(bootstrap string, brokers []Broker) []Problem {
 			p.Do = fmt.Sprintf("Make the name %s known here, or set advertised.listeners of broker %d to a name that all clients know.", host, b.ID)
 		case errors.Is(b.Err, syscall.ECONNREFUSED):
 			p.Do = fmt.Sprintf("Start broker %d, or correct the port in its advertised.listeners.", b.ID)
+			p.advice = advice{startBroker, b.ID}
+		case b.Silent:
+			p.Do = fmt.Sprintf("Look for a limit of connections in the log of broker %d, or restart it if it hangs.", b.ID)
 		case errors.As(b.Err, &name):
 			p.Do = fmt.Sprintf("Give broker %d a certificate for %s, or set its advertised.listeners to a name in its certificate.", b.ID, host)
 		case errors.As(b.Err, &unknownCA):

@@ -18,6 +18,10 @@ var (
 	CheckBrokenLink = connectionChecks.add("broken-link", onlyWarning,
 		"The [probes](failover.md) from one broker to another are refused, get no response, or were interrupted twice in 30 seconds. One end is demoted meanwhile, or is about to be evicted.",
 		"Start the broker. If it runs, check the advertised address of its inter-broker listener, the firewalls and the routes.")
+	CheckBrokerLogin = connectionChecks.add("broker-login", onlyFailure,
+		"A broker reaches another, but its password, its SASL mechanism or a certificate is refused, or it lacks `ClusterAction` there. "+
+			"Replication and changes of leaders then fail. Each broker [tries its logins](security.md#logins-between-brokers) by itself.",
+		"Correct the JAAS entry, `sasl.mechanism.inter.broker.protocol`, the key store, the trust store or `super.users`. The message says which, and where.")
 	CheckEvictedBroker = connectionChecks.add("evicted-broker", onlyWarning,
 		"A broker is [evicted](failover.md), and still has its ZooKeeper session. The message says when, by whom, and which links failed.",
 		"Start the broker if its process has ended. Otherwise repair its network or its machine. It comes back without a restart.")

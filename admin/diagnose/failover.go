@@ -55,13 +55,14 @@ func (f *Failover) Problems() (problems []Problem) {
 	for _, e := range f.Evictions {
 		if !e.Over {
 			problems = append(problems, Problem{Level: Warning, Check: CheckEvictedBroker, What: e.describe() + " It counts as not running.",
-				Do: e.advice()})
+				Do: e.advice(), advice: advice{checkNetwork, e.Broker}})
 		}
 	}
 	for _, u := range groupLinks(f.Links) {
 		problems = append(problems, Problem{Level: Warning, Check: CheckBrokenLink,
-			What: fmt.Sprintf("%s cannot reach broker %d: %s.", listOf(u.from).subject(), u.to, u.evidence),
-			Do:   fmt.Sprintf("Start broker %d if its process has ended. Otherwise check the advertised address of its inter-broker listener, the firewalls and the routes.", u.to)})
+			What:   fmt.Sprintf("%s cannot reach broker %d: %s.", listOf(u.from).subject(), u.to, u.evidence),
+			Do:     fmt.Sprintf("Start broker %d if its process has ended. Otherwise check the advertised address of its inter-broker listener, the firewalls and the routes.", u.to),
+			advice: advice{checkNetwork, u.to}})
 	}
 	return problems
 }
@@ -69,10 +70,9 @@ func (f *Failover) Problems() (problems []Problem) {
 // CorrectAdvice replaces the advice to start a broker, if that broker is evicted. Its process may still run.
 func (f *Failover) CorrectAdvice(problems []Problem) {
 	for _, e := range f.Evictions {
-		start := fmt.Sprintf("Start broker %d", e.Broker)
 		for i, p := range problems {
-			if !e.Over && (strings.HasPrefix(p.Do, start+".") || strings.HasPrefix(p.Do, start+", or ")) {
-				problems[i].Do = e.advice()
+			if !e.Over && p.advice.startsBroker() && p.advice.broker == e.Broker {
+				problems[i].replaceAdvice(e.advice())
 			}
 		}
 	}

@@ -12,6 +12,7 @@ type Local struct {
 	SetAside     []SetAside
 	ZooKeeper    ZooKeeper
 	Failover     Failover
+	Logins       FailedLogins
 	Certificates []Certificate
 	Secrets      []RefusedSecret
 	Budgets      []FullBudget
@@ -21,7 +22,7 @@ type Local struct {
 	Store        *RemoteStore // nil if tiered storage is off
 }
 
-// Problems finds what is wrong with the broker itself, which does not include Restore and Failover.
+// Problems finds what is wrong with the broker itself, which does not include Restore, Failover and Logins.
 func (l *Local) Problems(now time.Time) []Problem {
 	problems := ZooKeepers([]ZooKeeper{l.ZooKeeper})
 	problems = append(problems, Disks(l.Disks)...)

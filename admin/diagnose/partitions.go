@@ -167,7 +167,7 @@ func (c partitionCause) describe(n int) Problem {
 	case leaderDown:
 		return Problem{Level: Failure, Check: CheckOfflinePartitions,
 			What: fmt.Sprintf("%s no leader, because only %v %s in sync and %s not run.", number(n, "partition has", "partitions have"), b, b.either("is", "are"), b.either("does", "do")),
-			Do:   b.either(fmt.Sprintf("Start %v.", b), fmt.Sprintf("Start one of the %v.", b)) + ifDiskIsLost}
+			Do:   b.either(fmt.Sprintf("Start %v.", b), fmt.Sprintf("Start one of the %v.", b)) + ifDiskIsLost, advice: b.advice(startBroker)}
 	case leaderDisk:
 		return Problem{Level: Failure, Check: CheckOfflinePartitions,
 			What: fmt.Sprintf("%s no leader, because a log directory of %v has failed and no other replica is in sync.", number(n, "partition has", "partitions have"), b),
@@ -192,7 +192,7 @@ func (c partitionCause) describe(n int) Problem {
 	case replicaDown:
 		return Problem{Level: Warning, Check: CheckUnderReplicated,
 			What: fmt.Sprintf("Broker %s does not run, so %s one replica less.", id, number(n, "partition has", "partitions have")),
-			Do:   fmt.Sprintf("Start broker %s, or move its partitions with gracchus cluster decommission %s if it is lost.", id, id)}
+			Do:   fmt.Sprintf("Start broker %s, or move its partitions with gracchus cluster decommission %s if it is lost.", id, id), advice: b.advice(startOrMove)}
 	case replicaDisk:
 		return Problem{Level: Warning, Check: CheckUnderReplicated,
 			What: fmt.Sprintf("A log directory of broker %s has failed, so %s one replica less.", id, number(n, "partition has", "partitions have")),
@@ -200,5 +200,5 @@ func (c partitionCause) describe(n int) Problem {
 	}
 	return Problem{Level: Warning, Check: CheckUnderReplicated,
 		What: fmt.Sprintf("Broker %s runs, but its replicas of %s are behind their leaders.", id, number(n, "partition", "partitions")),
-		Do:   fmt.Sprintf("Wait if broker %s has started lately; otherwise check its log, its disks and its network.", id)}
+		Do:   fmt.Sprintf("Wait if broker %s has started lately; otherwise check its log, its disks and its network.", id), advice: b.advice(checkNetwork)}
 }

@@ -1,8 +1,7 @@
 // Package diagnose finds what is wrong with a cluster, why, and what to do about it.
 //
-// Its functions take facts and return problems. They read and ask nothing themselves, so that
-// `gracchus doctor` and the console can share them: each gets the facts in its own way. The catalog lists
-// all kinds of problems.
+// Its functions take facts and return problems. They read and ask nothing themselves: package checkup
+// collects the facts for `gracchus doctor` and the console. The catalog lists all kinds of problems.
 package diagnose
 
 import (
@@ -33,6 +32,8 @@ type Problem struct {
 	// the number of all of them. Both are empty if What names everything.
 	Affected []string `json:"affected,omitempty"`
 	Total    int      `json:"total,omitempty"`
+
+	advice advice // the kind of Do
 }
 
 // maxAffected is the length of Problem.Affected.

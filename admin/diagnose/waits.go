@@ -3,10 +3,10 @@ package diagnose
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
 
@@ -43,7 +43,7 @@ func Waits(waits []replicastatus.Wait) []Problem {
 // SpreadOverTopics orders waits so that the first ones name many topics. It takes one partition of each topic in turn.
 // Internal topics come last.
 func SpreadOverTopics(waits []replicastatus.Wait) []replicastatus.Wait {
-	isInternal := func(w replicastatus.Wait) bool { return strings.HasPrefix(w.Topic, "__") }
+	isInternal := func(w replicastatus.Wait) bool { return protocol.IsOwnTopic(w.Topic) }
 	return slices.Concat(inTurns(lists.WithoutFunc(waits, isInternal)), inTurns(lists.Filter(waits, isInternal)))
 }
 

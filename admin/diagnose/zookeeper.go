@@ -3,7 +3,6 @@ package diagnose
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -55,8 +54,6 @@ func Running(named, responding []int32, problems []Problem) []int32 {
 	return named
 }
 
-const decommission = "gracchus cluster decommission"
-
 // BlameZooKeeper corrects the advice about brokers that do not respond, if others have lost ZooKeeper. These keep
 // naming a broker that has stopped, so its address is probably right. Nor can its partitions be moved.
 func BlameZooKeeper(problems []Problem) {
@@ -65,9 +62,9 @@ func BlameZooKeeper(problems []Problem) {
 	}
 	for i, p := range problems {
 		if p.Check == CheckUnreachableBroker {
-			problems[i].Do = "Bring ZooKeeper back first, and start this broker if it runs the embedded one: without ZooKeeper, the others keep naming a broker that has stopped."
-		} else if strings.Contains(p.Do, decommission) {
-			problems[i].Do = "Bring ZooKeeper back first, and start this broker if it runs the embedded one: without ZooKeeper, no partition can move."
+			problems[i].replaceAdvice("Bring ZooKeeper back first, and start this broker if it runs the embedded one: without ZooKeeper, the others keep naming a broker that has stopped.")
+		} else if p.advice.step == startOrMove {
+			problems[i].replaceAdvice("Bring ZooKeeper back first, and start this broker if it runs the embedded one: without ZooKeeper, no partition can move.")
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// Package explain turns the errors of brokers into sentences for people.
+// Package explain turns the errors of brokers into sentences for people, and their texts into errors that callers can test.
 package explain
 
 import (
@@ -56,11 +56,12 @@ func For(err error, message, format string, args ...any) error {
 	if !errors.As(err, &known) {
 		return fmt.Errorf("%s: %w", resource, err)
 	}
+	cause := causeOf(known, message)
 	sentence, usual := sentences[known]
 	switch {
 	case usual && message != "" && (known == kerr.PolicyViolation || known == kerr.InvalidTopicException || known == kerr.InvalidRecord):
 		sentence = resource + ": " + message
-	case known == kerr.TopicAuthorizationFailed && strings.Contains(message, " needs "): // it names the missing right
+	case cause == ErrFurtherRight: // the message names the missing right
 		sentence = resource + ": " + message
 	case usual:
 		sentence = fmt.Sprintf(sentence, resource)
@@ -68,6 +69,9 @@ func For(err error, message, format string, args ...any) error {
 		sentence = resource + ": " + message
 	default:
 		sentence = fmt.Sprintf("%s: %s (%s)", resource, strings.TrimSuffix(known.Description, "."), known.Message)
+	}
+	if cause != nil {
+		err = errors.Join(err, cause)
 	}
 	return &Error{sentence, err}
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,7 +18,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/config/copytopic"
-	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -109,7 +107,7 @@ func (c Creator) Validate(ctx context.Context, names []string, configs map[strin
 		if errors.Is(err, kerr.TopicAlreadyExists) && slices.Contains(names, t.Topic) {
 			continue // the topic is so new that the first broker did not know it
 		}
-		if errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), "Unknown topic config name: "+relayconfig.Prefix) {
+		if errors.Is(err, explain.ErrNoRelaySupport) {
 			return fmt.Errorf("topic %s: the controller does not support relay topics; every broker must run a current release of Gracchus", t.Topic)
 		}
 		if err != nil {

@@ -66,7 +66,7 @@ func Parse(configName string) (q Query, ok bool) {
 
 // Findings has what only one broker knows to be wrong.
 type Findings struct {
-	// Hidden says that Own, Restore, Dirs, Store and Failover are left out, because the user has no DESCRIBE right on the cluster.
+	// Hidden says that Own, Restore, Dirs, Store, Failover and Logins are left out, because the user has no DESCRIBE right on the cluster.
 	Hidden  bool               `json:"hidden,omitempty"`
 	Own     []diagnose.Problem `json:"own,omitempty"`     // of its disks, certificates, open files and ZooKeeper
 	Restore []diagnose.Problem `json:"restore,omitempty"` // of the whole cluster
@@ -75,6 +75,8 @@ type Findings struct {
 	Store *diagnose.RemoteStore `json:"store,omitempty"`
 	// Failover has its broken links, and the evictions of the whole cluster. Earlier releases neither send nor read it.
 	Failover diagnose.Failover `json:"failover,omitzero"`
+	// Logins has the brokers at which it cannot authenticate. Earlier releases neither send nor read it.
+	Logins diagnose.FailedLogins `json:"failedLogins,omitempty"`
 
 	Growing []diagnose.Group `json:"growing,omitempty"` // the groups that it coordinates and whose lag grows
 	// Unwatched says that it coordinates groups but keeps no history of their lag.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	adminexplain "github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/security/audit"
 )
 
@@ -250,7 +251,7 @@ func (ch *change) explain(r *request, err error) problem {
 	if p, ok := errors.AsType[problem](err); ok {
 		return p
 	}
-	if errors.Is(err, kerr.TopicAuthorizationFailed) && strings.Contains(err.Error(), " needs ") { // the broker names a further right
+	if errors.Is(err, adminexplain.ErrFurtherRight) {
 		return problem{status: http.StatusForbidden, text: "The ACLs do not allow this. " + sentence(explainRefusal(err))}
 	}
 	if forbidden(err) {

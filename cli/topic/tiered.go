@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
@@ -71,25 +70,23 @@ func (f *tierFlags) withConfigs(cmd *cobra.Command, configs []string) (map[strin
 	return values, nil
 }
 
-// explain adds the remedy to a broker's refusal of the flags. Brokers have one error code for all causes, so it goes
-// by Kafka's texts. configure is how the user gives the topic a setting.
+// explain adds the remedy to a broker's refusal of the flags. configure is how the user gives the topic a setting.
 func (f *tierFlags) explain(ctx context.Context, cl connect.Cluster, err error, configure string) error {
-	if !f.tiered || !errors.Is(err, kerr.InvalidConfig) {
+	if !f.tiered {
 		return err
 	}
 	var remedy string
-	message := strings.TrimSuffix(err.Error(), ".")
 	switch {
-	case strings.Contains(message, "functionality is disabled"):
+	case errors.Is(err, explain.ErrTieringOff):
 		remedy = "Start all brokers with gracchus.remote.url=s3://BUCKET/PREFIX, or with file:///PATH on one machine" + nameLacking(ctx, cl)
-	case strings.Contains(message, admin.LocalRetentionMS):
+	case errors.Is(err, explain.ErrLocalRetention):
 		remedy = "The local retention must not be above the total one: lower --local-retention, or raise the total with " + configure + " retention.ms=N (-1 is unlimited)"
-	case strings.Contains(message, "compacted topics"):
+	case errors.Is(err, explain.ErrTieredCompaction):
 		remedy = "If the topic needs no compaction, use " + configure + " cleanup.policy=delete"
 	default:
 		return err
 	}
-	return &explain.Error{Text: message + ". " + remedy, Err: err}
+	return &explain.Error{Text: strings.TrimSuffix(err.Error(), ".") + ". " + remedy, Err: err}
 }
 
 // nameLacking returns a sentence about the brokers without tiered storage, or "" if they are all or none. The broker that

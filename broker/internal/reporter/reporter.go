@@ -90,7 +90,7 @@ func (r *Reporter) findings(may describes) report.Findings {
 	if !f.Hidden {
 		local := r.Local()
 		f.Own, f.Restore, f.Dirs = local.Problems(time.Now()), local.Restore, len(local.Disks)
-		f.Store, f.Failover = local.Store, local.Failover
+		f.Store, f.Failover, f.Logins = local.Store, local.Failover, local.Logins
 	}
 	listed, _ := r.Groups.List() // groups that are still being loaded have no history
 	members := map[string]int{}

@@ -1,0 +1,45 @@
+package explain
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+)
+
+// The causes that share an error code with others. The errors of [For] and [Code] wrap them.
+var (
+	ErrFurtherRight     = errors.New("the change needs a right on another topic")
+	ErrNoRelaySupport   = errors.New("the broker does not know the settings of relay topics")
+	ErrNoMirrorSupport  = errors.New("the broker does not know the settings of mirrors")
+	ErrTieringOff       = errors.New("a broker has no tiered storage")
+	ErrLocalRetention   = errors.New("the local retention does not fit the total one")
+	ErrTieredCompaction = errors.New("a compacted topic cannot be tiered")
+)
+
+// causes has the words by which a broker's message tells each cause. No other package looks at the text of a message.
+var causes = []struct {
+	code  *kerr.Error
+	words string
+	cause error
+}{
+	{kerr.TopicAuthorizationFailed, " needs ", ErrFurtherRight},
+	{kerr.InvalidConfig, "Unknown topic config name: " + relayconfig.Prefix, ErrNoRelaySupport},
+	{kerr.InvalidConfig, "Unknown topic config name: " + mirrorconfig.Prefix, ErrNoMirrorSupport},
+	{kerr.InvalidConfig, "functionality is disabled", ErrTieringOff},
+	{kerr.InvalidConfig, "local.retention.ms", ErrLocalRetention},
+	{kerr.InvalidConfig, "compacted topics", ErrTieredCompaction},
+}
+
+// causeOf returns the cause that a broker's message tells, or nil.
+func causeOf(code *kerr.Error, message string) error {
+	for _, c := range causes {
+		if c.code == code && strings.Contains(message, c.words) {
+			return c.cause
+		}
+	}
+	return nil
+}
