@@ -46,6 +46,10 @@ func (p *parts) consoleConfig() console.Config {
 	cfg.Policy = acl.Policy{SuperUsers: p.cfg.Authorizer.SuperUsers, AllowUnlisted: p.cfg.Authorizer.AllowUnlisted}
 	cfg.TopicDefaults = func() []config.Entry { return p.settings.DescribeTopic(nil) }
 	cfg.HasMirrors = func() bool { return len(p.topics.Mirrors()) > 0 }
+	cfg.ClusterName = func() string { return p.settings.Broker().ClusterName }
+	if p.authorizer != nil {
+		cfg.ACLs = p.authorizer.acls.Snapshot
+	}
 	cfg.ReadingBytes = p.sizes.ConsoleReadingBytes()
 	cfg.Partitions = func() int { return p.view.Snapshot().PartitionCount() }
 	connector := &consoleclient.Connector{Settings: p.settings, Env: machine.Env(p.env), Listeners: p.listeners, Certificates: p.certificates, Authentication: p.authentication}

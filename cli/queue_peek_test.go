@@ -90,14 +90,14 @@ func TestResendWithFilters(t *testing.T) {
 func TestMistakesWithPeekAndFilters(t *testing.T) {
 	t.Setenv(connect.ServersVariable, "127.0.0.1:1")
 	for message, command := range map[string]string{
-		"it takes ready":         "peek q --state done",
-		"from 1 to 100000":       "peek q --max-messages 0",
-		"take a number from 0":   "peek q --partition -1",
-		"can be combined only":   "peek q --blocking-keys --key a",
-		"is below --from-offset": "resend q --from-offset 5 --to-offset 4",
-		"such as 90m or 7d":      "resend q --since soon",
-		"is not later":           "resend q --since 2026-01-02 --until 2026-01-01",
-		"would also pass":        "resend q --key a --old-letters skip",
+		"it takes ready":       "peek q --state done",
+		"from 1 to 100000":     "peek q --max-messages 0",
+		"take a number from 0": "peek q --partition -1",
+		"can be combined only": "peek q --blocking-keys --key a",
+		"is below the first":   "resend q --from-offset 5 --to-offset 4",
+		"such as 90m or 7d":    "resend q --since soon",
+		"is not later":         "resend q --since 2026-01-02 --until 2026-01-01",
+		"would also pass":      "resend q --key a --old-letters skip",
 	} {
 		refused(t, exit.Usage, message, strings.Fields("group "+command)...)
 	}

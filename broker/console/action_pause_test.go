@@ -23,6 +23,8 @@ func TestActionPausesAndResumesAQueue(t *testing.T) {
 			click("Pause").submit().says(200, "The queue is paused").click("Show the queue").says(200, "State Paused")
 		o.open("/queues").says(200, "workers Paused")
 		paused.click("Resume").submit().says(200, "The queue is resumed").click("Show the queue").says(200, "State No workers")
+		// A form without a plan acts at once.
+		o.open("/actions/pause?id=workers").submit("plan", "").says(200, "The queue is paused")
 		o.logged("action=pause-queue", "action=resume-queue")
 	})
 }

@@ -3,22 +3,18 @@ package console
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/admin/records"
-	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 const (
@@ -27,76 +23,133 @@ const (
 	resendTime    = 15 * time.Second // for reading letters; then the user can go on
 )
 
-// resendForm is the page that sends dead letters back. It is a preview with a button.
-type resendForm struct {
-	Form         actionForm
-	Group, Topic string
-	Letters      []deadletters.Letter // the first ones
-	ToSend, All  int64
-	LeftOut      []string   // what is not sent, and why
-	More         bool       // the preview has not reached the end
-	Until        string     // JSON: by partition, the offset after the last letter of the preview
-	Query        url.Values // has the fields of the filter
-	Filtered     bool
+var resendNeed = needs(acl.Write, theResendID).and(
+	"READ on the group of that name, READ on the dead letter topic, READ and WRITE on the queue's topics, and DESCRIBE_CONFIGS on the queue")
 
-	// Letters about which the user has to decide, and the decisions.
-	AskOld, AskOther, AskSuperseded bool
-	Old, Other, Superseded          string
+// outcomeTitles says what happens to a letter.
+var outcomeTitles = map[deadletters.Outcome]string{
+	deadletters.Sent: "Send", deadletters.SentBefore: "Sent before", deadletters.Duplicate: "Duplicate", deadletters.NoCopy: "No copy",
+	deadletters.NotALetter: "Not a letter", deadletters.OtherTopic: "Other topic", deadletters.Superseded: "Superseded",
+	deadletters.Undecided: "Undecided", deadletters.NoKey: "No key", deadletters.Old: "Old",
 }
 
-// undecided reports whether a run would stop at a letter.
-func (f resendForm) undecided() bool {
-	return f.AskOld && f.Old != "skip" || f.AskOther && f.Other != "skip" || f.AskSuperseded && f.Superseded != "skip"
-}
-
-// letterOutcomes says what happens to a letter, and why if it is not sent.
-var letterOutcomes = []struct {
-	outcome    deadletters.Outcome
-	title, why string
+// letterQuestions has the outcomes at which a run stops until the user has decided. The answer is a parameter of the address.
+var letterQuestions = []struct {
+	outcome         deadletters.Outcome
+	parameter, text string
+	maySend         bool
 }{
-	{deadletters.Sent, "Send", ""},
-	{deadletters.SentBefore, "Sent before", "an interrupted run has sent the record"},
-	{deadletters.Duplicate, "Duplicate", "an earlier letter has the same record"},
-	{deadletters.NoCopy, "No copy", "there is no copy of the record"},
-	{deadletters.NotALetter, "Not a letter", "the headers of a dead letter are missing"},
-	{deadletters.OtherTopic, "Other topic", "the queue does not read the partition of the record"},
-	{deadletters.Superseded, "Superseded", "the topic is compacted, and the key has a newer value or was deleted"},
-	{deadletters.Undecided, "Undecided", "the key may get a newer value when an open transaction ends; sending stops there until then"},
-	{deadletters.NoKey, "No key", "the topic is compacted, and refuses a record without a key"},
-	{deadletters.Old, "Old", "after so long, an earlier run that has sent the record may be forgotten"},
+	{deadletters.Old, "old", "Some letters are older than the retention of offsets, so they may have been sent back before. Decide about them first.", true},
+	{deadletters.Superseded, "superseded", "Some letters would replace a newer value in a compacted topic, or bring a deleted key back. Decide about them first.", true},
+	{deadletters.OtherTopic, "other", "Some letters name a partition that the queue does not read. The console never sends those.", false},
 }
 
-func outcomeTitle(o deadletters.Outcome) string {
-	for _, known := range letterOutcomes {
-		if known.outcome == o {
-			return known.title
-		}
+func resendLetters(r *request) (*dialog, error) {
+	filter, err := parseLetterFilter(r.URL.Query())
+	if err != nil {
+		return nil, err
 	}
-	return string(o)
+	s, err := r.resender(filter)
+	if err != nil {
+		return nil, err
+	}
+	return &dialog{
+		Title: "Send dead letters back to " + s.Group, Back: link("Show the queue", "/queue", "id", s.Group),
+		state: s.Topic, subject: []any{"group", s.Group, "topic", s.Topic},
+		plan: func() (*plan, error) { return planResend(r, s) },
+	}, nil
+}
+
+// letterPreview is what a run without a producer has found.
+type letterPreview struct {
+	filter deadletters.Filter // a span such as 1h counts from the preview
+	until  map[int32]int64    // by partition, the offset after the last letter
+	all    int64
+	sheet  sheet
+}
+
+func (v *letterPreview) add(topic string, l deadletters.Letter) {
+	v.until[l.Partition] = l.Offset + 1
+	v.all++
+	if v.all > maxLetterRows {
+		v.sheet.More++
+		return
+	}
+	original, deliveries := "", ""
+	if l.Outcome != deadletters.NotALetter {
+		original, deliveries = fmt.Sprintf("%.250s:%d:%d", l.Topic, l.SourcePartition, l.SourceOffset), fmt.Sprint(l.Deliveries)
+	}
+	v.sheet.Rows = append(v.sheet.Rows, sheetRow{
+		Cells: []string{fmt.Sprintf("%d:%d", l.Partition, l.Offset), original, deliveries, fmt.Sprintf("%.300s", l.Message), cmp.Or(outcomeTitles[l.Outcome], string(l.Outcome))},
+		Links: []view{{Title: "Show", Address: messageAddress(topic, l.Partition, l.Offset)}},
+	})
+}
+
+func planResend(r *request, s *deadletters.Resender) (*plan, error) {
+	v := &letterPreview{filter: s.Filter, until: map[int32]int64{}, sheet: newSheet("Letter", "Original", "Deliveries", "Cause", "Plan")}
+	counts, more, err := r.runResender(s, func(l deadletters.Letter) { v.add(s.Topic, l) })
+	if err != nil {
+		return nil, err
+	}
+	if v.all == 0 && !s.Filter.LeavesOut() {
+		return &plan{Text: "The topic " + s.Topic + " has no letters of this queue that were not sent back."}, nil
+	}
+	p := &plan{Filter: letterFilter(s.Topic, r.URL.Query())}
+	if v.all == 0 {
+		p.Text = "No letter that was not sent back matches the filter."
+		return p, nil
+	}
+	toSend := counts[deadletters.Sent]
+	p.Text = counted(toSend, "letter") + " of the topic " + s.Topic + " can be sent back."
+	if more {
+		p.Text += " More may follow after these."
+	}
+	p.Sheet, p.Warnings = v.sheet, append(leftOut(counts), asWarnings(s.Warnings(counts))...)
+	p.Question, p.Answers = askAboutLetters(r, counts)
+	if p.Question != "" {
+		return p, nil
+	}
+	p.Text += " The letters become new records of their topic, and every group of that topic gets them."
+	if v.all > toSend {
+		p.Text += " Those that are left out are not offered again."
+	}
+	p.Button, p.Danger = "Send them back", true
+	if toSend == 0 {
+		p.Button = "Skip them"
+	}
+	if toSend > 1 {
+		p.Fields = []field{{Name: "most", Label: "Only the first", Type: "number", Example: "All"}}
+	}
+	p.do = func(r *request) error { return v.send(r, p) }
+	return p, nil
+}
+
+// askAboutLetters returns the first question that the address does not answer, or "".
+func askAboutLetters(r *request, counts map[deadletters.Outcome]int64) (question string, answers []view) {
+	for _, q := range letterQuestions {
+		if counts[q.outcome] == 0 || r.URL.Query().Get(q.parameter) == "skip" {
+			continue
+		}
+		answers = []view{{Title: "Skip them", Address: withParameter(r.URL.RequestURI(), q.parameter, "skip")}}
+		if q.maySend {
+			answers = append(answers, view{Title: "Send them too", Address: withParameter(r.URL.RequestURI(), q.parameter, "send")})
+		}
+		return q.text, answers
+	}
+	return "", nil
 }
 
 func leftOut(counts map[deadletters.Outcome]int64) (notes []string) {
-	for _, o := range letterOutcomes {
-		if n := counts[o.outcome]; n > 0 && o.why != "" {
-			notes = append(notes, "Left out: "+counted(n, "letter")+", because "+o.why+".")
-		}
+	for _, o := range deadletters.Omissions(counts) {
+		notes = append(notes, o.String()+".")
 	}
 	return notes
 }
 
-func resendNeeds(queue string) string {
-	return "DESCRIBE and DESCRIBE_CONFIGS on the queue, READ on the dead letter topic, READ and WRITE on the queue's topics, READ on the group " +
-		quote(admin.PositionGroup(queue)) + ", and WRITE on the transactional id of that name"
-}
-
 // resender returns a preview for the queue and the decisions in the address of a request.
-func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
-	query := r.URL.Query()
+func (r *request) resender(filter deadletters.Filter) (*deadletters.Resender, error) {
+	ctx, query := r.Context(), r.URL.Query()
 	name := query.Get("id")
-	filter, err := parseLetterFilter(query)
-	if err != nil {
-		return nil, err
-	}
 	_, q, err := r.queue(ctx, name, readLimit)
 	switch {
 	case err != nil:
@@ -117,14 +170,15 @@ func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 		return nil, problem{status: http.StatusNotFound, title: "There is no such topic", text: "The dead letter topic " + quote(q.DeadLetterTopic) + " does not exist."}
 	}
 	s := &deadletters.Resender{
-		Group: name, Topic: q.DeadLetterTopic, Targets: kadm.TopicsSet{}, ReadCommitted: q.Settings["share.isolation.level"] == "read_committed",
-		Admin: r.admin, Timeout: 10 * time.Second, Max: maxResent, Filter: filter, Ordered: q.Settings[groupconfig.Order] == "key",
+		Group: name, Topic: q.DeadLetterTopic, Targets: kadm.TopicsSet{},
+		Admin: r.admin, Timeout: 10 * time.Second, Max: maxResent, Filter: filter,
 		Read: r.reader(false), ReadStable: r.reader(true),
 	}
+	s.UseSettings(func(name string) string { return q.Settings[name] })
 	for _, p := range q.Partitions {
 		s.Targets.Add(p.Topic, p.Partition)
 	}
-	s.Decide(ctx, r.admin, q.Coordinator, deadletters.Decisions{Old: query.Get("old"), Superseded: query.Get("superseded"), SkipOtherTopics: query.Get("other") == "skip"})
+	s.Decide(ctx, r.admin, q.Coordinator, letterDecisions(query))
 	return s, nil
 }
 
@@ -140,10 +194,10 @@ func (r *request) reader(committed bool) deadletters.ReadFunc {
 }
 
 // runResender runs for a limited time, as one of the requests that read messages. more says that letters may be left.
-func (a *actions) runResender(ctx context.Context, s *deadletters.Resender, each func(deadletters.Letter)) (counts map[deadletters.Outcome]int64, more bool, err error) {
-	limited, cancel := context.WithTimeout(ctx, resendTime)
+func (r *request) runResender(s *deadletters.Resender, each func(deadletters.Letter)) (counts map[deadletters.Outcome]int64, more bool, err error) {
+	limited, cancel := context.WithTimeout(r.Context(), resendTime)
 	defer cancel()
-	release, err := a.messages.reading.acquire(limited)
+	release, err := r.actions.messages.reading.acquire(limited)
 	if err != nil {
 		return nil, false, err
 	}
@@ -160,109 +214,50 @@ func (a *actions) runResender(ctx context.Context, s *deadletters.Resender, each
 	return counts, counts[deadletters.Sent] == s.Max, err
 }
 
-func (a *actions) showResend(r *request) error { return a.resendPage(r, nil) }
-
-func (a *actions) resendPage(r *request, failure error) error {
-	query := r.URL.Query()
-	f := resendForm{Form: a.newForm(r, failure), Group: query.Get("id"), Old: query.Get("old"), Other: query.Get("other"), Superseded: query.Get("superseded")}
-	if err := a.previewResend(r, &f); forbidden(err) {
-		return cmp.Or[error](failure, r.denied(resendNeeds(f.Group)))
-	} else if err != nil {
-		return cmp.Or(failure, err)
-	}
-	return r.showForm(f.Form, page{title: "Send dead letters back to " + f.Group, content: f.html()})
-}
-
-func (a *actions) previewResend(r *request, f *resendForm) error {
-	s, err := r.resender(r.Context())
+// send sends the letters of a preview, and none that have come since. It gives p the details and the outcome.
+func (v *letterPreview) send(r *request, p *plan) error {
+	most, err := optionalCount(r.field("most"), "letters", 64)
 	if err != nil {
 		return err
 	}
-	until := map[int32]int64{}
-	counts, more, err := a.runResender(r.Context(), s, func(l deadletters.Letter) {
-		until[l.Partition] = l.Offset + 1
-		f.All++
-		if f.All <= maxLetterRows {
-			l.Topic, l.Message = fmt.Sprintf("%.250s", l.Topic), fmt.Sprintf("%.300s", l.Message)
-			f.Letters = append(f.Letters, l)
-		}
-	})
-	text, _ := json.Marshal(until) // a map of numbers cannot fail
-	f.Form.Address = withFixedTimes(f.Form.Address, s.Filter)
-	f.Topic = s.Topic
-	f.Query = r.URL.Query()
-	f.Filtered = s.Filter.Chooses() || s.Filter.Partition != nil
-	f.Until = string(text)
-	f.More = more
-	f.ToSend = counts[deadletters.Sent]
-	f.LeftOut = leftOut(counts)
-	f.AskOld = counts[deadletters.Old] > 0
-	f.AskOther = counts[deadletters.OtherTopic] > 0
-	f.AskSuperseded = counts[deadletters.Superseded] > 0
-	if s.Ordered && f.ToSend > 0 {
-		f.LeftOut = append(f.LeftOut, "This queue keeps the order of each key, but a letter becomes a new job, and runs after the newer jobs with its key.")
-	}
-	for _, topic := range s.Unchecked {
-		f.LeftOut = append(f.LeftOut, "You may not read the settings of the topic "+quote(topic)+". If it is compacted, a letter can replace a newer value.")
-	}
-	return err
-}
-
-func (a *actions) postResend(r *request) error {
-	name := r.URL.Query().Get("id")
-	ch := &change{action: "resend-dead-letters", needs: resendNeeds(name), details: []any{"group", name}}
-	ch.do = func(r *request) (outcome, error) { return a.resend(r.Context(), r, ch) }
-	if err := a.perform(r, ch); err != nil {
-		return a.resendPage(r, err)
-	}
-	return nil
-}
-
-// resend sends the letters of a preview, and none that have come since.
-func (a *actions) resend(ctx context.Context, r *request, ch *change) (outcome, error) {
-	most, err := optionalCount(r.field("most"), "letters", 64)
+	s, err := r.resender(v.filter)
 	if err != nil {
-		return outcome{}, err
+		return unchanged(err)
 	}
-	s, err := r.resender(ctx)
-	if err != nil {
-		return outcome{}, unchanged(err)
-	}
-	if json.Unmarshal([]byte(r.field("until")), &s.Until) != nil || s.Until == nil || r.field("topic") != s.Topic {
-		return outcome{}, errForm("Nothing has changed, because the preview was not one of the queue's dead letter topic. Look at this one.")
-	}
+	s.Until = v.until
 	if most > 0 {
 		s.Max = min(most, maxResent)
 	}
-	producer, release, err := a.connectWith(ctx, r, s.ProducerOptions()...)
+	producer, release, err := r.connectWith(s.ProducerOptions()...)
 	if err != nil {
-		return outcome{}, err
+		return err
 	}
 	defer release()
 	s.Producer = producer
 	var handled int64
-	counts, _, err := a.runResender(ctx, s, func(deadletters.Letter) { handled++ })
+	counts, _, err := r.runResender(s, func(deadletters.Letter) { handled++ })
 	sent := counts[deadletters.Sent]
-	ch.details = append(ch.details, "topic", s.Topic, "sent", sent, "skipped", handled-sent)
+	p.details = append(p.details, "sent", sent, "skipped", handled-sent)
 	text := "The console has sent " + counted(sent, "letter") + " back."
 	switch {
 	case errors.As(err, new(problem)), forbidden(err) && sent == 0:
-		return outcome{}, err
+		return err
 	case errors.Is(err, deadletters.ErrTooManyFilters):
-		return outcome{}, problem{status: http.StatusConflict, text: text + " Too many different filters are remembered. Repeat an earlier one, or send the remaining letters without one."}
+		return problem{status: http.StatusConflict, text: text + " Too many different filters are remembered. Repeat an earlier one, or send the remaining letters without one."}
 	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerEpoch):
-		return outcome{}, problem{status: http.StatusConflict, text: text + " Then another run has taken over."}
+		return problem{status: http.StatusConflict, text: text + " Then another run has taken over."}
 	case err != nil:
-		return outcome{}, problem{status: http.StatusBadGateway, text: text + " Then it has stopped: " + err.Error() + ". You can go on, and no letter is sent twice."}
+		return problem{status: http.StatusBadGateway, text: text + " Then it has stopped: " + err.Error() + ". You can go on, and no letter is sent twice."}
 	}
-	if all, _ := strconv.ParseInt(r.field("all"), 10, 64); handled < all {
+	if handled < v.all {
 		text += " That is not all of the preview."
 	}
 	for _, note := range leftOut(counts) {
 		text += " " + note
 	}
-	return outcome{Title: "The letters are sent back", Text: text, section: queuesSection, Links: []view{
-		{Title: "Show the queue", Address: address("/queue", nil, "id", s.Group)},
+	p.done = outcome{Title: "The letters are sent back", Text: text, Links: []view{
+		link("Show the queue", "/queue", "id", s.Group),
 		{Title: "See what is left", Address: r.URL.RequestURI()},
-	}}, nil
+	}}
+	return nil
 }

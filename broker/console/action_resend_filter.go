@@ -35,19 +35,15 @@ func parseLetterFilter(query url.Values) (f deadletters.Filter, err error) {
 	}
 	f.FromOffset, f.ToOffset = number("from", "an offset", 64), number("to", "an offset", 64)
 	f.Since, f.Before = moment("since"), moment("before")
-	if err == nil && f.Chooses() && query.Get("old") == "skip" {
-		err = errInput("Old letters can be skipped only without a filter, because that also skips those that the filter leaves out.")
+	if err != nil {
+		return f, err
 	}
-	return f, err
+	if err := f.Check(letterDecisions(query)); err != nil {
+		return f, errInput("%s", sentence(err.Error()))
+	}
+	return f, nil
 }
 
-// withFixedTimes puts the times of a filter into an address. A span such as 1h would choose other letters than
-// the preview when the user confirms it later.
-func withFixedTimes(address string, f deadletters.Filter) string {
-	for name, t := range map[string]time.Time{"since": f.Since, "before": f.Before} {
-		if !t.IsZero() {
-			address = withParameter(address, name, t.UTC().Format(time.RFC3339Nano))
-		}
-	}
-	return address
+func letterDecisions(query url.Values) deadletters.Decisions {
+	return deadletters.Decisions{Old: query.Get("old"), Superseded: query.Get("superseded"), SkipOtherTopics: query.Get("other") == "skip"}
 }

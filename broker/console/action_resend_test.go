@@ -20,6 +20,6 @@ func TestActionAsksBeforeALetterReplacesANewerValue(t *testing.T) {
 		o.produce(nil, old, &kgo.Record{Topic: "jobs", Key: old.Key, Value: []byte("new")})
 		question := o.open("/actions/resend?id=workers").says(200, "0 letters of the topic", "would replace a newer value")
 		question.click("Send them too").says(200, "1 letter of the topic")
-		question.click("Skip them").submit().says(200, "sent 0 letters", "has a newer value")
+		question.click("Skip them").submit().says(200, "sent 0 letters", "have newer values")
 	})
 }

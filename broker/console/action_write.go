@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -18,112 +17,101 @@ import (
 // writeTime is how long the console tries to write a message.
 const writeTime = 10 * time.Second
 
-// writeForm is the page that writes a message.
-type writeForm struct {
-	Form                           actionForm
-	Topic                          string
-	Partitions                     int
-	Partition, Key, Value, Headers string
-	KeyForm, ValueForm             string // "" for text, "hex", or "null"
-	// Question says what the message destroys. The user agrees by sending Agreement.
-	Question, Agreement string
-}
+// The choices for how a key or a value is written. The empty one is text.
+const (
+	inHex     = "hex"
+	tombstone = "null"
+)
 
-func (a *actions) showWrite(r *request) error {
-	f, err := newWriteForm(r)
+func writeMessage(r *request) (*dialog, error) {
+	name := r.URL.Query().Get("topic")
+	topic, err := r.topic(name)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return a.writePage(r, f, nil)
-}
-
-func (a *actions) writePage(r *request, f writeForm, failure error) error {
-	f.Form = a.newForm(r, failure)
-	return r.showForm(f.Form, page{title: "Write a message to " + f.Topic, content: f.html()})
-}
-
-// newWriteForm returns the form with the fields of a request.
-func newWriteForm(r *request) (writeForm, error) {
-	f := writeForm{
-		Topic: r.URL.Query().Get("topic"), Partition: r.field("partition"), Headers: r.textArea("headers"),
-		Key: r.PostForm.Get("key"), KeyForm: r.field("key-form"), Value: r.textArea("value"), ValueForm: r.field("value-form"),
+	if topic.IsInternal {
+		return nil, errForm("Only brokers write to the internal topic %s.", quote(name))
 	}
-	topic, err := r.topic(f.Topic)
-	if err == nil && topic.IsInternal {
-		err = errForm("Only brokers write to the internal topic %s.", quote(f.Topic))
+	forms := map[string]string{"": "Text", inHex: "Hex", tombstone: "None: a tombstone"}
+	d := &dialog{
+		Title: "Write a message to " + name, Button: "Write the message", Back: link("All messages", "/messages", "topic", name), subject: []any{"topic", name},
+		Fields: []field{
+			{Name: "key", Label: "Key", Example: "None"},
+			{Name: "key-form", Label: "The key is", Options: []string{"", inHex}, Titles: forms},
+			{Name: "partition", Label: "Partition", Type: "number", Example: "By key"},
+			{Name: "value", Label: "Value, up to 30 KB", Rows: 8},
+			{Name: "value-form", Label: "The value is", Options: []string{"", inHex, tombstone}, Titles: forms},
+			{Name: "headers", Label: "Headers, one in each line", Rows: 2, Example: "name=value"},
+		},
 	}
-	f.Partitions = len(topic.Partitions)
-	return f, err
-}
-
-func (a *actions) postWrite(r *request) error {
-	f, err := newWriteForm(r)
-	if err != nil {
-		return err
-	}
-	record, err := f.record()
-	if err != nil {
-		return a.writePage(r, f, err)
-	}
-	// An agreement is for one key. If the user changes the key afterwards, the console asks again.
-	f.Agreement = digest(f.Partition, string(record.Key), f.ValueForm)
-	if r.field("agreement") != f.Agreement {
-		f.Question = destroys(r, record)
-	}
-	if f.Question != "" {
-		return a.writePage(r, f, nil)
-	}
-	ch := &change{action: "write-message", needs: "WRITE on the topic"}
-	ch.details = []any{"topic", f.Topic, "bytes", len(record.Key) + len(record.Value), "tombstone", record.Value == nil}
-	ch.do = func(r *request) (outcome, error) {
-		ctx := r.Context()
-		if err := a.produce(ctx, r, record); err != nil {
-			return outcome{}, err
+	d.plan = func() (*plan, error) {
+		record, err := parseRecord(r, name, len(topic.Partitions))
+		if err != nil {
+			return nil, err
 		}
-		ch.details = append(ch.details, "partition", record.Partition, "offset", record.Offset)
-		return outcome{
-			Title: "The message is written", section: topicsSection,
-			Text: fmt.Sprintf("It has offset %s in partition %d of the topic %s.", formatCount(record.Offset), record.Partition, quote(f.Topic)),
-			Links: []view{
-				{Title: "Show it", Address: messageAddress(f.Topic, record.Partition, record.Offset)},
-				{Title: "Write another", Address: address(writePath, nil, "topic", f.Topic)},
-				{Title: "All messages", Address: address("/messages", nil, "topic", f.Topic)},
-			},
-		}, nil
+		return planWrite(r, record, d.Back), nil
 	}
-	if err := a.perform(r, ch); err != nil {
-		return a.writePage(r, f, err)
-	}
-	return nil
+	return d, nil
 }
 
-// record returns what the form describes. Its partition is negative if the form names none.
-func (f writeForm) record() (*kgo.Record, error) {
-	record := &kgo.Record{Topic: f.Topic, Partition: -1}
-	if f.Partition != "" {
-		n, err := strconv.ParseUint(f.Partition, 10, 31)
-		if err != nil || int(n) >= f.Partitions {
-			return nil, errForm("%s is not a partition. This topic has the partitions 0 to %d.", quote(f.Partition), f.Partitions-1)
+func planWrite(r *request, record *kgo.Record, back view) *plan {
+	p := &plan{Text: "This writes one message.", Sheet: newSheet("Key", "Value"), Button: "Write it anyway", Danger: true}
+	value := formatBytes(int64(len(record.Value)))
+	if record.Value == nil {
+		value = "A tombstone"
+	}
+	p.Sheet.add(r.PostForm.Get("key"), value)
+	if loss := destroys(r, record); loss != "" {
+		p.warn("%s That cannot be undone.", loss)
+	}
+	p.details = []any{"bytes", len(record.Key) + len(record.Value), "tombstone", record.Value == nil}
+	p.do = func(r *request) error {
+		if err := produce(r, record); err != nil {
+			return err
+		}
+		p.details = append(p.details, "partition", record.Partition, "offset", record.Offset)
+		p.done = outcome{
+			Title: "The message is written",
+			Text:  fmt.Sprintf("It has offset %s in partition %d of the topic %s.", formatCount(record.Offset), record.Partition, quote(record.Topic)),
+			Links: []view{
+				{Title: "Show it", Address: messageAddress(record.Topic, record.Partition, record.Offset)},
+				link("Write another", writePath, "topic", record.Topic),
+				back,
+			},
+		}
+		return nil
+	}
+	return p
+}
+
+// parseRecord returns what the form describes. Its partition is negative if the form names none.
+func parseRecord(r *request, topic string, partitions int) (*kgo.Record, error) {
+	record := &kgo.Record{Topic: topic, Partition: -1}
+	if given := r.field("partition"); given != "" {
+		n, err := strconv.ParseUint(given, 10, 31)
+		if err != nil || int(n) >= partitions {
+			return nil, errForm("%s is not a partition. This topic has the partitions 0 to %d.", quote(given), partitions-1)
 		}
 		record.Partition = int32(n)
 	}
+	key, value := r.PostForm.Get("key"), r.textArea("value")
 	var err error
-	if f.Key != "" {
-		record.Key, err = bytesOf("key", f.Key, f.KeyForm)
+	if key != "" {
+		record.Key, err = bytesOf("key", key, r.field("key-form"))
 		if err != nil {
 			return nil, err
 		}
 	}
 	switch {
-	case f.ValueForm != "null":
-		record.Value, err = bytesOf("value", f.Value, f.ValueForm)
+	case r.field("value-form") != tombstone:
+		record.Value, err = bytesOf("value", value, r.field("value-form"))
 		if err != nil {
 			return nil, err
 		}
-	case f.Value != "" || f.Key == "":
+	case value != "" || key == "":
 		return nil, errForm("A tombstone needs a key, and has no value.")
 	}
-	headers, err := pairs(f.Headers, "a header")
+	headers, err := pairs(r.textArea("headers"), "a header")
 	for _, h := range headers {
 		record.Headers = append(record.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
 	}
@@ -132,7 +120,7 @@ func (f writeForm) record() (*kgo.Record, error) {
 
 // bytesOf reads a key or a value. The result is not nil.
 func bytesOf(what, text, form string) ([]byte, error) {
-	if form != "hex" {
+	if form != inHex {
 		return []byte(text), nil
 	}
 	b, err := hex.AppendDecode([]byte{}, []byte(strings.Join(strings.Fields(text), "")))
@@ -162,17 +150,17 @@ func destroys(r *request, record *kgo.Record) string {
 }
 
 // produce writes a record as the user, and sets its partition and offset.
-func (a *actions) produce(ctx context.Context, r *request, record *kgo.Record) error {
+func produce(r *request, record *kgo.Record) error {
 	options := []kgo.Opt{kgo.RecordDeliveryTimeout(writeTime), kgo.MetadataMinAge(100 * time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression())}
 	if record.Partition >= 0 {
 		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	producer, release, err := a.connectWith(ctx, r, options...)
+	producer, release, err := r.connectWith(options...)
 	if err != nil {
 		return err
 	}
 	defer release()
-	err = producer.ProduceSync(ctx, record).FirstErr()
+	err = producer.ProduceSync(r.Context(), record).FirstErr()
 	if errors.Is(err, kerr.InvalidRecord) {
 		return errForm("The topic has refused the message. A compacted topic needs a key, and a relay topic needs valid relay headers.")
 	}

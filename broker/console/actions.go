@@ -26,12 +26,13 @@ import (
 const (
 	actionLimit = 30 * time.Second // for a change
 	maxResults  = 200
-	maxPreviews = 32 // of resets, and as many of dialogs; each has up to all partitions of a group
+	maxPreviews = 64 // each has up to all partitions of a group
 )
 
 // actions shows the forms of actions, and makes their changes. It is safe for concurrent use.
 type actions struct {
 	enabled  bool
+	kinds    map[string]dialogKind // by path
 	connect  connectFunc
 	messages *messages // limits the actions that read dead letters
 	logger   *slog.Logger
@@ -39,7 +40,6 @@ type actions struct {
 	changes  *slog.Logger // writes to logger and to audit
 	guard    *guard
 	results  recent[*result]
-	previews recent[*resetPlan]
 	plans    recent[*plan]
 	busy     sync.RWMutex    // each change holds a read lock until it is logged
 	running  context.Context // ends when the console is closed
@@ -48,7 +48,11 @@ type actions struct {
 
 func newActions(cfg Config, ms *messages) *actions {
 	a := &actions{enabled: cfg.Actions, connect: cfg.Connect, messages: ms, logger: cfg.Logger, guard: newGuard(cfg.ActionHosts)}
-	a.results.limit, a.previews.limit, a.plans.limit = maxResults, maxPreviews, maxPreviews
+	a.results.limit, a.plans.limit = maxResults, maxPreviews
+	a.kinds = map[string]dialogKind{}
+	for _, kind := range dialogKinds {
+		a.kinds[kind.path()] = kind
+	}
 	a.audit, a.changes = cfg.Audit, cfg.Logger
 	if cfg.Audit != nil {
 		a.changes = slog.New(slog.NewMultiHandler(cfg.Logger.Handler(), cfg.Audit.Handler()))
@@ -87,16 +91,11 @@ func (a *actions) routes() []route {
 	var ofDialogs []route
 	for _, kind := range dialogKinds {
 		h := dialogHandler{a, kind}
-		ofDialogs = append(ofDialogs, form("/actions/"+kind.name, kind.section, h.show, h.post)...)
+		ofDialogs = append(ofDialogs, form(kind.path(), kind.section, h.show, h.post)...)
 	}
 	return slices.Concat(
 		ofDialogs,
-		form(writePath, topicsSection, a.showWrite, a.postWrite),
 		form(createPath, topicsSection, a.showCreate, a.postCreate),
-		form(resetPath, groupsSection, a.showReset, a.postReset),
-		form(resendPath, queuesSection, a.showResend, a.postResend),
-		form(pausePath, queuesSection, a.showPause, a.postPause),
-		form(resumePath, queuesSection, a.showPause, a.postPause),
 		[]route{{path: resultPath, handle: a.allowed(a.showResult)}},
 	)
 }
@@ -149,7 +148,7 @@ func (a *actions) newForm(r *request, failure error) actionForm {
 // showForm responds with a page that never loads itself again, because that would lose the input.
 func (r *request) showForm(f actionForm, p page) error {
 	p.still = true
-	r.layout.write(r.response, f.status, r.visitor, p)
+	r.layout.write(r.response, f.status, r.withProblems(), p)
 	return nil
 }
 
@@ -268,13 +267,13 @@ func (r *request) denied(needs string) problem {
 	return problem{status: http.StatusForbidden, title: "This is not allowed", text: "The ACLs do not allow this. " + r.principal() + " needs " + needs + "."}
 }
 
-// connectWith returns a further client of the user. It is closed when ctx ends, which also ends a produce that waits.
-func (a *actions) connectWith(ctx context.Context, r *request, options ...kgo.Opt) (client *kgo.Client, release func(), err error) {
-	client, err = a.connect(ctx, r.session.user, r.session.password, options...)
+// connectWith returns a further client of the user. It is closed when the request ends, which also ends a produce that waits.
+func (r *request) connectWith(options ...kgo.Opt) (client *kgo.Client, release func(), err error) {
+	client, err = r.actions.connect(r.Context(), r.session.user, r.session.password, options...)
 	if err != nil {
 		return nil, nil, problem{status: http.StatusServiceUnavailable, text: "Nothing has changed, because the console cannot connect to the cluster: " + explain(err) + "."}
 	}
-	stop := context.AfterFunc(ctx, client.Close)
+	stop := context.AfterFunc(r.Context(), client.Close)
 	return client, func() {
 		if stop() {
 			client.Close()
@@ -291,7 +290,9 @@ func (a *actions) showResult(r *request) error {
 		return problem{status: http.StatusNotFound, title: "This result is gone", text: "The console keeps results for a short time. The log of the broker has all actions."}
 	}
 	r.visitor.section = res.outcome.section
-	return r.showForm(actionForm{status: http.StatusOK}, page{title: res.outcome.Title, content: res.outcome.html()})
+	done := res.outcome
+	done.Links = offered(r, done.Links...)
+	return r.showForm(actionForm{status: http.StatusOK}, page{title: done.Title, content: done.html()})
 }
 
 // field returns a field of the form without the spaces around it.

@@ -104,7 +104,7 @@ func (s shown) click(title string) shown {
 
 var (
 	actionForms  = regexp.MustCompile(`(?s)<form [^>]*method="post" action="(/actions/[^"]*)".*?</form>`)
-	hiddenFields = regexp.MustCompile(`<(?:input type="hidden"|button class="danger") name="([^"]*)" value="([^"]*)"`)
+	hiddenFields = regexp.MustCompile(`<input type="hidden" name="([^"]*)" value="([^"]*)"`)
 )
 
 // submit sends the first form of the page. fields are names and values in turn.
@@ -254,16 +254,17 @@ func TestActionWritesMessage(t *testing.T) {
 		}
 		form.submit("partition", "2", "key-form", "hex", "key", "6b 31", "value-form", "hex").says(200, "partition 2")
 		question := form.submit("partition", "0", "key", "a", "value-form", "null").says(200, "A tombstone deletes its key")
-		question.submit("partition", "0", "key", "b", "value-form", "null").says(200, "A tombstone deletes its key")
+		form.submit("partition", "0", "key", "b", "value-form", "null").says(200, "A tombstone deletes its key")
 		o.has("orders", "1 a=a secret\nline [{h 1=2} {h }]", "2 k1= []")
-		question.submit("partition", "0", "key", "a", "value-form", "null").says(200, "The message is written")
+		question.submit("key", "b").says(200, "The message is written")
 		o.has("orders", "0 a=null []", "1 a=a secret\nline [{h 1=2} {h }]", "2 k1= []")
 
 		form = o.open("/messages?topic=prices").click("Write a message")
 		form.submit("value", "1").says(400, "needs a key")
 		question = form.submit("key", "salt", "value", "1").says(200, "replaces all earlier messages")
 		o.has("prices")
-		question.submit("key", "salt", "value", "1").says(200, "The message is written")
+		question.submit().says(200, "The message is written")
+		o.has("prices", "0 salt=1 []")
 		if o.logged("action=write-message", "topic=orders bytes=14 tombstone=false partition=1 offset=0"); strings.Contains(o.log.String(), "secret") {
 			t.Errorf("the log has a value: %s", o.log)
 		}
@@ -306,7 +307,8 @@ func TestActionResetsOffsets(t *testing.T) {
 			status    int
 			want      string
 		}{
-			{"earliest", "", 200, "orders :0 4 0 10 Repeats 4"}, {"offset", "1,000", 200, "4 10 0 Skips 6"}, {"shift", "-1", 200, "4 3 7 Repeats 1"},
+			{"earliest", "", 200, "orders 0 4 0 10 Repeats 4"}, {"offset", "1,000", 200, "4 10 0 Skips 6 Warning: offset 1000 is outside"},
+			{"time", "2001-01-01", 200, "2001-01-01T00:00:00Z is in the future"}, {"shift", "-1", 200, "4 3 7 Repeats 1"},
 			{"time", "1999-12-31 23:57", 200, "4 7 3 Skips 3"}, {"time", "1969-12-31 23:59:59.999", 200, "Repeats 4"},
 			{"time", "soon", 400, "not a time"}, {"offset", "-1", 400, "not an offset"}, {"earliest", "5", 400, "take no value"},
 		} {
@@ -315,23 +317,26 @@ func TestActionResetsOffsets(t *testing.T) {
 		form.submit("topic", "missing", "to", "latest").says(400, "does not exist")
 		form.submit("topic", "orders", "partition", "1", "to", "latest").says(400, "no partition 1")
 
-		preview := form.submit("to", "latest").says(200, "Records skipped 12", "Reset 2 partitions")
+		preview := form.submit("to", "latest").says(200, "skips 12 records", "Reset 2 partitions")
+		preview.submit().says(400, "the name does not match")
 		o.commit(5, "other")
-		preview.submit().says(409, "moved since the preview")
+		preview.submit("confirmation", "billing").says(409, "moved since the preview")
 		preview = form.submit("to", "latest")
 		time.Sleep(16 * time.Minute) // the clock of the test
-		preview.submit().says(400, "too old")
+		preview.submit("confirmation", "billing").says(409, "has expired")
 		preview = form.submit("to", "latest")
 		member, err := o.connect(t.Context(), "", "", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
 		o.must(member, err)
 		defer member.Close()
 		o.must(nil, member.PollFetches(t.Context()).Err())
-		preview.submit().says(409, "Stop all members")
+		preview.submit("confirmation", "billing").says(409, "has 1 member: stop them first")
+		o.open("/actions/reset-offsets?id=billing").says(200, "has 1 member: stop them first")
 		member.Close()
+		preview = form.submit("to", "latest")
 		o.committed(map[string]int64{"orders": 4, "other": 5})
 
 		o.produce(nil, &kgo.Record{Topic: "orders"}) // nobody has agreed to skip this one
-		preview.submit().says(200, "new offsets in 2 partitions")
+		preview.submit("confirmation", "billing").says(200, "new offsets in 2 partitions")
 		o.committed(map[string]int64{"orders": 10, "other": 10})
 		o.logged(`group=billing partitions=2 offsets="orders:0 from 4 to 10, other:0 from 5 to 10"`)
 	})
@@ -373,13 +378,14 @@ func TestActionSendsDeadLettersBack(t *testing.T) {
 		o.produce(nil, deadLetter("jobs", "old", 8*24*time.Hour), deadLetter("payments", "forged", 0))
 		preview := o.open("/queue?id=workers").click("Send dead letters back").says(200, "2 letters of the topic", "older than the retention").
 			click("Send them too").says(200, "does not read").click("Skip them").says(200, "3 letters of the topic", "jobs:0:1", "Other topic")
-		preview.submit("most", "x").says(400, "not a number of letters")
-		preview.submit("until", "").says(400, "Nothing has changed")
+		preview = preview.submit("most", "x").says(400, "not a number of letters")
+		preview.submit("plan", "").says(409, "Nothing was done")
+		second := o.open("/actions/resend?id=workers&old=send&other=skip")
 		o.has("jobs", "0 =a []", "0 =b []")
 
 		o.produce(nil, deadLetter("jobs", "after the preview", 0))
 		preview.submit("most", "1").says(200, "sent 1 letter back", "not all")
-		done := preview.submit().says(200, "sent 2 letters back", "Left out: 1 letter")
+		done := second.submit().says(200, "sent 2 letters back", "Left out as other-topic: 1 letter")
 		const from = " [{gracchus.resent.from dlq.jobs:0:"
 		o.has("jobs", "0 =a []", "0 =a"+from+"0}]", "0 =b []", "0 =b"+from+"1}]", "0 =old"+from+"2}]")
 		o.has("payments")
@@ -394,7 +400,8 @@ func TestActionSendsDeadLettersBack(t *testing.T) {
 		o.produce(nil, many...)
 		o.open("/actions/resend?id=workers").says(200, "30 letters of the topic").submit().says(200, "sent 30 letters")
 
-		o.open("/queue?id=workers").click("Reset offsets").submit("to", "earliest").says(200, "Repeats 2", "forgets what was acknowledged").submit().says(200, "Show the queue")
+		o.open("/queue?id=workers").click("Reset offsets").submit("to", "earliest").says(200, "Repeats 2", "forgets what was acknowledged").
+			submit("confirmation", "workers").says(200, "Show the queue")
 		if described, err := o.admin.DescribeShareGroupOffsets(t.Context(), "workers"); err != nil || described["workers"].Offsets.Sorted()[0].StartOffset != 0 {
 			t.Errorf("after the reset: %+v, %v", described, err)
 		}
@@ -420,13 +427,13 @@ func TestActionsUseTheACLsOfThePerson(t *testing.T) {
 		o.request("POST", "/login", url.Values{"user": {"alice"}, "password": {"secret"}, "to": {"/topics"}}).says(200, "alice")
 		anonymous.submit("name", "new").says(403, "The form is not valid")
 
-		create, write := o.open("/actions/create-topic"), o.open("/actions/write?topic=jobs")
+		create := o.open("/actions/create-topic")
 		reset, resend := o.open("/actions/reset-offsets?id=billing"), o.open("/actions/resend?id=workers")
 		create.submit("name", "new").says(403, "User:alice needs CREATE")
-		o.open("/actions/pause?id=workers").submit().says(403, "User:alice needs ALTER_CONFIGS")
-		write.submit("value", "c").says(403, "User:alice needs WRITE")
+		o.open("/actions/pause?id=workers").says(403, "User:alice needs ALTER_CONFIGS")
+		o.open("/actions/write?topic=jobs").says(403, "User:alice needs WRITE")
 		reset.submit("to", "latest").says(403, "User:alice needs READ on the topic “jobs”")
-		resend.submit().says(403, "User:alice needs", "transactional id")
+		resend = resend.submit().says(403, "User:alice needs", "transactional id")
 		o.has("jobs", "0 =a []", "0 =b []")
 		o.logged(`has failed" action=write-message user=User:alice`)
 
@@ -434,8 +441,8 @@ func TestActionsUseTheACLsOfThePerson(t *testing.T) {
 		allow(kadm.NewACLs().Topics("jobs"), kadm.OpRead, kadm.OpWrite)
 		allow(kadm.NewACLs().TransactionalIDs("gracchus.resend.workers"), kadm.OpWrite)
 		create.submit("name", "new").says(200, "The topic is created")
-		write.submit("value", "c").says(200, "The message is written")
-		reset.submit("to", "latest").submit().says(200, "The offsets are reset")
+		o.open("/actions/write?topic=jobs").submit("value", "c").says(200, "The message is written")
+		reset.submit("to", "latest").submit("confirmation", "billing").says(200, "The offsets are reset")
 		resend.submit().says(200, "sent 2 letters")
 
 		// Her form does not act as ANONYMOUS after her session has ended.

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
@@ -48,8 +47,8 @@ func showActivity(r *request) error {
 	p.Plots, span = newPlots(r.Request)
 	h := r.histories(brokers, report.Activity, span, "")
 	p.Plots.Notes, p.Topics = h.notes(), busiest(h)
-	if slices.ContainsFunc(h.reports, func(one admin.Reported[report.History]) bool { return one.Report.Hidden }) {
-		p.Plots.Notes = append(p.Plots.Notes, "The activity of whole brokers is hidden: this user has no DESCRIBE right on the cluster.")
+	if h.isHidden() {
+		p.Plots.Notes = append(p.Plots.Notes, activityHidden)
 	} else if all := h.series(); len(all) > 0 {
 		s := history.Merge(span, history.OfBrokers, all...)
 		latency := "The time from the arrival of a produce request to its response, and the work for a fetch without waiting for data."
@@ -57,7 +56,7 @@ func showActivity(r *request) error {
 			latency += " Each value is that of the slowest broker."
 		}
 		p.Plots.Plots = []*plot{
-			newPlot("throughput", "Throughput", "Bytes of records that clients send and fetch, without replication.", perSecond, span, s, []string{"In", "Out"}, history.BytesIn, history.BytesOut),
+			throughputPlot(span, s),
 			newPlot("records", "Records per second", "Records that clients send.", amount, span, s, []string{"In"}, history.Records),
 			newPlot("latency", "Latency", latency, seconds, span, s, []string{"99% of produces", "Half of them", "99% of fetches"}, history.ProduceP99, history.ProduceP50, history.FetchP99),
 		}

@@ -17,17 +17,24 @@ type clusterPage struct {
 	Behind     int
 	Offline    int
 	Bytes      int64
+	Diagnosis  *diagnosis // nil if there is none yet
+	Plots      *plots
 }
+
+// maxStartProblems is how many problems the start page lists.
+const maxStartProblems = 5
 
 func showCluster(r *request) error {
 	versions := make(chan map[int32]string, 1)
 	go func() { versions <- r.versions() }()
+	traffic := make(chan *plots, 1)
+	go func() { traffic <- r.clusterPlots() }()
 	o, err := r.overview()
-	known := <-versions
+	known, plots := <-versions, <-traffic
 	if err != nil {
 		return err
 	}
-	p := clusterPage{overview: o, Versions: known, Bytes: unknown}
+	p := clusterPage{overview: o, Versions: known, Bytes: unknown, Plots: plots, Diagnosis: r.recentDiagnosis()}
 	for _, t := range o.Topics {
 		p.Partitions += t.Partitions
 		p.Behind += t.Behind
@@ -36,5 +43,5 @@ func showCluster(r *request) error {
 	for _, d := range o.Dirs {
 		p.Bytes = diagnose.AddKnown(p.Bytes, d.Bytes)
 	}
-	return r.show(page{title: "Cluster", content: p.html()})
+	return r.show(page{title: "Cluster", scripts: []string{"plot.js"}, content: p.html()})
 }

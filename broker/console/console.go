@@ -59,6 +59,12 @@ type Config struct {
 	TopicDefaults func() []config.Entry
 	// HasMirrors reports whether the cluster has a mirror. It is optional.
 	HasMirrors func() bool
+	// ClusterName returns the name of the cluster, or "". Address returns the advertised address of this broker, which
+	// stands for a missing name. Both are optional.
+	ClusterName, Address func() string
+	// ACLs returns the ACLs of this broker. They decide about the buttons of actions if no request shows a right of the
+	// user. It is optional.
+	ACLs func() *acl.Snapshot
 	// ReadingBytes limits the memory in which the console reads the whole cluster, and Partitions says how large that is.
 	// Both are optional.
 	ReadingBytes int64
@@ -98,6 +104,7 @@ type localSettings struct {
 	policy        acl.Policy
 	topicDefaults func() []config.Entry // may be nil
 	hasMirrors    func() bool           // may be nil
+	acls          func() *acl.Snapshot  // may be nil
 }
 
 // Console serves the pages. It is safe for concurrent use.
@@ -130,12 +137,13 @@ func New(cfg Config) *Console {
 	}
 	c := &Console{notServing: cfg.NotServing, messages: newMessages(cfg.Schemas), requests: make(semaphore, maxRequests)}
 	c.aclReads, c.memory = make(semaphore, maxACLReads), newReadingMemory(cmp.Or(cfg.ReadingBytes, math.MaxInt64), cfg.Partitions)
-	c.layout = &layout{files: readFiles(), brokerID: cfg.BrokerID, version: cfg.Version, logins: cfg.Logins, actions: cfg.Actions, logger: cfg.Logger}
+	c.layout = &layout{files: readFiles(), brokerID: cfg.BrokerID, version: cfg.Version, logins: cfg.Logins, logger: cfg.Logger}
+	c.layout.cluster = clusterName{given: cfg.ClusterName, address: cfg.Address}
 	c.logins = &logins{
 		enabled: cfg.Logins, open: cfg.Open, trusts: cfg.Trusts, authenticate: cfg.Authenticate,
 		attempts: cmp.Or(cfg.Attempts, new(authlimit.Limit)), sessions: newSessions(cfg.Connect), layout: c.layout, logger: cfg.Logger,
 	}
-	c.local = localSettings{cfg.Policy, cfg.TopicDefaults, cfg.HasMirrors}
+	c.local = localSettings{cfg.Policy, cfg.TopicDefaults, cfg.HasMirrors, cfg.ACLs}
 	c.actions = newActions(cfg, c.messages)
 	for _, r := range append(pageRoutes(c.messages), c.actions.routes()...) {
 		c.mux.Handle(cmp.Or(r.method, http.MethodGet)+" "+r.path, c.page(r))
@@ -213,8 +221,9 @@ func (c *Console) page(rt route) http.Handler {
 			defer done()
 		}
 		r := &request{Request: hr.WithContext(ctx), response: w, layout: c.layout, local: c.local, memory: c.memory, visitor: v, session: s, client: client, admin: kadm.NewClient(client)}
+		r.actions, r.rights = c.actions, ownRights{}
 		if err := rt.handle(r); err != nil {
-			c.layout.fail(w, v, asProblem(err))
+			c.layout.fail(w, r.withProblems(), asProblem(err))
 		}
 	})
 }

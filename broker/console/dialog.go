@@ -12,13 +12,16 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/a-h/templ"
 )
 
 // dialog is the form of an action. Without fields, the action begins with its preview.
 type dialog struct {
 	Title   string
 	Lead    string
-	Choices []view // other forms of this action
+	Notes   []string // above the form
+	Choices []view   // other forms of this action
 	Facts   []parameter
 	Fields  []field
 	// Button is the title of a button that makes the change at once, unless the plan has a warning or asks for a name.
@@ -65,6 +68,7 @@ type field struct {
 	Type              string            // of an input element; "" is text, or a choice if there are options
 	Options           []string          // of a choice, or of checkboxes
 	Titles            map[string]string // of the options that are not their own title
+	Suggestions       []string          // for a text
 	Rows              int               // makes it a text area, which [request.textArea] reads
 	Example           string            // is shown while the field is empty
 	Value             string
@@ -77,8 +81,14 @@ type plan struct {
 	Text     string
 	Sheet    sheet // optional
 	Warnings []string
-	Name     string // the user must type it; "" unless the change is destructive
-	Button   string
+	Name     string          // the user must type it; "" unless the change is destructive
+	Button   string          // "" if there is nothing to confirm
+	Danger   bool            // the change cannot be undone, although it asks for no name
+	Fields   []field         // are sent with the confirmation, so do reads them
+	Filter   templ.Component // a form that leads to other previews; optional
+	// Question is what the user must decide before there is something to confirm. The Answers lead on.
+	Question string
+	Answers  []view
 	done     outcome // without links it leads back
 	details  []any   // for the log
 	// do makes the change. It must use only its own request, because that of the preview has ended. It may set
@@ -132,10 +142,11 @@ var (
 // dialogPage is what dialog.templ shows.
 type dialogPage struct {
 	*dialog
-	Form   actionForm
-	State  string
-	Plan   *plan // nil before the preview
-	PlanID string
+	Form    actionForm
+	State   string
+	Plan    *plan // nil before the preview
+	PlanID  string
+	Cluster string // its name
 }
 
 // dialogHandler leads through the steps of a dialog.
@@ -151,16 +162,19 @@ func (h dialogHandler) show(r *request) error {
 	return h.begin(r, nil, nil)
 }
 
-// permit refuses a visitor who cannot finish the action.
+// permit refuses a visitor who cannot finish the action, and logs that.
 func (h dialogHandler) permit(r *request) error {
-	if h.admit == nil {
-		return nil
+	err := h.check(r, r.URL.Query())
+	if err == nil || isFromOtherSite(r.Request) {
+		return err
 	}
-	err := h.admit(r)
-	if err != nil && r.Method == http.MethodPost {
-		return h.record(r, h.newChange(nil), err)
-	}
-	return err
+	return h.record(r, h.newChange(h.need.subject(r.URL.Query())), err)
+}
+
+// isFromOtherSite reports whether another site has made the browser ask. The log must not blame the user for that.
+func isFromOtherSite(r *http.Request) bool {
+	site := r.Header.Get("Sec-Fetch-Site")
+	return site == "cross-site" || site == "same-site"
 }
 
 func (h dialogHandler) newChange(details []any) *change {
@@ -185,6 +199,9 @@ func (h dialogHandler) begin(r *request, input url.Values, failure error) error 
 }
 
 func (h dialogHandler) post(r *request) error {
+	if h.isRepeated(r) { // the change may have taken the right for it away
+		return r.redirect(resultAddress(r))
+	}
 	if err := h.permit(r); err != nil {
 		return err
 	}
@@ -208,7 +225,7 @@ func (h dialogHandler) post(r *request) error {
 // actAtOnce makes the change without a preview, unless the user has something to consider.
 func (h dialogHandler) actAtOnce(r *request, d *dialog) error {
 	p, err := h.makePlan(r, d)
-	// The first click of a double click may have made the change, so that the plan of the second one fails.
+	// The first click of a double click may have made the change meanwhile, so that the plan of the second one fails.
 	if h.isRepeated(r) {
 		return r.redirect(resultAddress(r))
 	}
@@ -254,6 +271,9 @@ func (h dialogHandler) makePlan(r *request, d *dialog) (*plan, error) {
 
 // offer keeps a plan, and responds with its preview.
 func (h dialogHandler) offer(r *request, d *dialog, p *plan, failure error) error {
+	if p.Button == "" {
+		return h.render(r, dialogPage{dialog: d, Plan: p}, failure)
+	}
 	id := rand.Text()
 	h.plans.add(id, r.session, p)
 	return h.render(r, dialogPage{dialog: d, Plan: p, PlanID: id}, failure)
@@ -304,5 +324,6 @@ func (h dialogHandler) refusal(r *request, err error) problem {
 
 func (h dialogHandler) render(r *request, p dialogPage, failure error) error {
 	p.Form, p.State = h.newForm(r, failure), digest(p.state)
+	p.Cluster = r.layout.cluster.nameFor(r.visitor)
 	return r.showForm(p.Form, page{title: p.Title, content: p.html()})
 }

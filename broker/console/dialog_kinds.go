@@ -1,6 +1,10 @@
 package console
 
-import "github.com/gracchus-mq/gracchus/security/acl"
+import (
+	"net/url"
+
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
 
 // dialogKind is an action with three steps: a form, a preview, and the change.
 type dialogKind struct {
@@ -14,15 +18,57 @@ type dialogKind struct {
 	open func(r *request) (*dialog, error)
 }
 
+func (k dialogKind) path() string { return "/actions/" + k.name }
+
+// check returns the refusal for a visitor who cannot finish the action. query is that of the action's address.
+func (k dialogKind) check(r *request, query url.Values) error {
+	if k.admit != nil {
+		if err := k.admit(r); err != nil {
+			return err
+		}
+	}
+	if r.lacks(k.need.operation, k.need.resource(query)) {
+		return r.denied(k.need.String())
+	}
+	return nil
+}
+
+// offered returns the links without those to actions that are off, or that the visitor cannot finish.
+func offered(r *request, links ...view) (kept []view) {
+	for _, one := range links {
+		if r.mayOpen(one.Address) {
+			kept = append(kept, one)
+		}
+	}
+	return kept
+}
+
+func (r *request) mayOpen(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil {
+		return false
+	}
+	kind, isAction := r.actions.kinds[u.Path]
+	if !isAction {
+		return true
+	}
+	return r.actions.enabled && kind.check(r, u.Query()) == nil
+}
+
 // dialogKinds has all actions of the console.
 var dialogKinds = []dialogKind{
 	{name: "edit-setting", section: configurationSection, need: needs(acl.AlterConfigs, theConfigured), open: editSetting},
 
+	{name: "write", logged: "write-message", section: topicsSection, need: needs(acl.Write, theTopic), open: writeMessage},
 	{name: "add-partitions", section: topicsSection, need: needs(acl.Alter, theTopic), open: addPartitions},
 	{name: "delete-records", section: topicsSection, need: needs(acl.Delete, theTopic), open: deleteRecords},
 	{name: "delete-topic", section: topicsSection, need: needs(acl.Delete, theTopic), open: deleteTopic},
 
 	{name: "delete-group", section: groupsSection, need: needs(acl.Delete, theGroup), open: deleteGroup},
+	{name: "reset-offsets", section: groupsSection, need: needs(acl.Read, theGroup).and("on its topics"), open: resetOffsets},
+	{name: "resend", logged: "resend-dead-letters", section: queuesSection, need: resendNeed, open: resendLetters},
+	{name: "pause", logged: "pause-queue", section: queuesSection, need: needs(acl.AlterConfigs, theQueue), open: pauseQueue},
+	{name: "resume", logged: "resume-queue", section: queuesSection, need: needs(acl.AlterConfigs, theQueue), open: resumeQueue},
 
 	{name: "add-acls", section: securitySection, need: needs(acl.Alter, theCluster), open: addACLs},
 	{name: "remove-acl", section: securitySection, need: needs(acl.Alter, theCluster), open: removeACL},

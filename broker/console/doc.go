@@ -2,7 +2,7 @@
 //
 // It is an ordinary client of the cluster, connected as the user who looks. So it can show nothing that
 // this user could not ask for, and needs no rules of its own. If actions are on, it also changes
-// the cluster as that user; see actions.go and dialog.go. The only exceptions are the few [localSettings].
+// the cluster as that user; see dialog.go, and dialog_kinds.go for the list. The only exceptions are the few [localSettings].
 //
 // What only one broker knows, such as its history, comes from that broker's reports (package report). So the
 // consoles of all brokers show the same.

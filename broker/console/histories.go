@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/admin"
@@ -77,6 +78,34 @@ func (r *request) liveBrokers(ctx context.Context) ([]int32, error) {
 	return admin.BrokerIDs(meta), nil
 }
 
+const activityHidden = "The activity of whole brokers is hidden: this user has no DESCRIBE right on the cluster."
+
+func (h histories) isHidden() bool {
+	return slices.ContainsFunc(h.reports, func(one admin.Reported[report.History]) bool { return one.Report.Hidden })
+}
+
+func throughputPlot(span history.Span, s history.Samples) *plot {
+	return newPlot("throughput", "Throughput", "Bytes of records that clients send and fetch, without replication.", perSecond, span, s,
+		[]string{"In", "Out"}, history.BytesIn, history.BytesOut)
+}
+
+// clusterPlots returns the plot for the start page.
+func (r *request) clusterPlots() *plots {
+	p, span := newPlots(r.Request)
+	brokers, err := r.liveBrokers(r.Context())
+	if err != nil {
+		return &plots{Notes: []string{"The history is missing: " + explain(err) + "."}}
+	}
+	h := r.histories(brokers, report.Activity, span, "")
+	p.Notes = h.notes()
+	if h.isHidden() {
+		p.Notes = append(p.Notes, activityHidden)
+	} else if all := h.series(); len(all) > 0 {
+		p.Plots = []*plot{throughputPlot(span, history.Merge(span, history.OfBrokers, all...))}
+	}
+	return p
+}
+
 // topicPlots returns the plots for the page of a topic. It asks all brokers, because any of them may have led a
 // partition.
 func (r *request) topicPlots(topic string) *plots {
@@ -120,7 +149,7 @@ func (r *request) groupPlots(group string, coordinator int32) *plots {
 	if s != nil {
 		samples := history.Merge(span, history.OfGroup, s)
 		p.Plots = append(p.Plots, newPlot("lag-over-time", "Lag over time",
-			"The number of records that the group has still to read, in the partitions for which it has committed an offset.", amount, span, samples, []string{"Lag"}, 0))
+			"The number of records that the group has still to read, in the partitions for which it has committed an offset.", wholeAmount, span, samples, []string{"Lag"}, 0))
 	}
 	return p
 }
@@ -137,7 +166,7 @@ func (r *request) queuePlots(q diagnose.Queue) *plots {
 	if s != nil {
 		samples := history.Merge(span, history.OfQueue, s)
 		p.Plots = append(p.Plots,
-			newPlot("queued", "Queued records", "The records that the queue is not done with.", amount, span, samples,
+			newPlot("queued", "Queued records", "The records that the queue is not done with.", wholeAmount, span, samples,
 				[]string{"Ready", "Unacknowledged", "Waiting"}, history.Ready, history.Unacknowledged, history.Waiting),
 			newPlot("rates", "Records per second", "Dead records were rejected, have reached the limit of deliveries, or were older than the TTL.", amount, span, samples,
 				[]string{"Accepted", "Redelivered", "Dead"}, history.Accepted, history.Redelivered, history.Dead))

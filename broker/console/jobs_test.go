@@ -65,6 +65,7 @@ func TestActionSendsChosenLetters(t *testing.T) {
 		const chosen = "/actions/resend?id=workers&from=1&to=1"
 		o.open(chosen).says(200, "1 letter of the topic").submit().says(200, "sent 1 letter")
 		o.open(chosen).says(200, "matches the filter")
+		o.open("/actions/resend?id=workers&from=5&to=4").says(400, "is below the first offset")
 		o.open("/actions/resend?id=workers&since=soon").says(400, "such as 90m or 7d")
 		o.open("/actions/resend?id=workers").submit().says(200, "sent 1 letter")
 	})

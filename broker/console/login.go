@@ -34,13 +34,15 @@ type visitor struct {
 	path    string // of the page with its parameters; "" for the login
 	refresh int    // the browser loads the page again after so many seconds; 0: it does not
 
+	admitted   bool // the visitor may use the console
+	problems   problemCount
 	hasMirrors bool // the cluster has some, and the visitor may use the console
 }
 
 func (l *logins) visitor(r *http.Request) visitor {
 	v := visitor{path: r.URL.RequestURI()}
 	if s := l.session(r); s != nil {
-		v.user = s.user
+		v.user, v.admitted = s.user, true
 	}
 	return v
 }

@@ -1,8 +1,11 @@
 package console
 
 import (
+	"net/url"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -24,6 +27,8 @@ const (
 	theQueue   target = "the queue" // in the parameter "id"
 	// theConfigured is the resource in one of the [resourceParameters].
 	theConfigured target = "the topic, on the queue, or for a broker on the cluster"
+	// theResendID is the transactional id with which the letters of the queue in the parameter "id" are sent back.
+	theResendID target = "the transactional id gracchus.resend.QUEUE"
 	// aNewTopic has no name until the user has typed it.
 	aNewTopic target = "the topic or on the cluster"
 )
@@ -42,4 +47,34 @@ func (n need) String() string {
 		text += ", and " + n.further
 	}
 	return text
+}
+
+// resource returns the resource that an address names.
+func (n need) resource(query url.Values) resource {
+	switch {
+	case n.on == theTopic, n.on == theConfigured && query.Has("topic"):
+		return resource{acl.Topic, query.Get("topic")}
+	case n.on == theConfigured && query.Has("queue"):
+		return resource{acl.Group, query.Get("queue")}
+	case n.on == theGroup, n.on == theQueue:
+		return resource{acl.Group, query.Get("id")}
+	case n.on == theResendID:
+		return resource{acl.TransactionalID, admin.PositionGroup(query.Get("id"))}
+	case n.on == aNewTopic:
+		return anyTopic
+	}
+	return wholeCluster
+}
+
+// subject names the topic or the group of an address for the log, as a key and a value.
+func (n need) subject(query url.Values) []any {
+	switch of := n.resource(query); {
+	case n.on == theResendID:
+		return []any{"group", query.Get("id")}
+	case of.kind == acl.Group:
+		return []any{"group", of.name}
+	case of.kind == acl.Topic && of != anyTopic:
+		return []any{"topic", of.name}
+	}
+	return nil
 }

@@ -16,7 +16,7 @@ func TestMistakenNumbersAndTimesInForms(t *testing.T) {
 		{"time", "-2", "is not a time"},
 		{"offset", "1,5", "is not an offset"},
 	} {
-		_, resetErr := (&resetForm{To: tt.to, Value: tt.value}).target()
+		_, resetErr := parseResetTarget(tt.to, tt.value)
 		form := messageQuery{Time: tt.value}
 		if tt.to == "offset" {
 			form = messageQuery{Offset: tt.value}
@@ -27,11 +27,8 @@ func TestMistakenNumbersAndTimesInForms(t *testing.T) {
 			}
 		}
 	}
-	if _, err := (&resetForm{To: "time", Value: "2206-12-27"}).target(); err == nil || !strings.Contains(asProblem(err).text, "in the future") {
-		t.Errorf("a reset to the future: %v", err)
-	}
 	for _, text := range []string{"1,500", "00000000000000001500"} {
-		if target, err := (&resetForm{To: "offset", Value: text}).target(); err != nil || *target.Offset != 1500 {
+		if target, err := parseResetTarget("offset", text); err != nil || *target.Offset != 1500 {
 			t.Errorf("offset %s: %v", text, err)
 		}
 	}

@@ -50,9 +50,10 @@ type unit struct {
 }
 
 var (
-	perSecond = unit{func(v float64) string { return formatBytes(int64(math.Round(v))) + "/s" }, binaryTop}
-	amount    = unit{func(v float64) string { return formatShort(v) }, decimalTop}
-	seconds   = unit{func(v float64) string { return formatSeconds(v) }, decimalTop}
+	perSecond   = unit{func(v float64) string { return formatBytes(int64(math.Round(v))) + "/s" }, binaryTop}
+	amount      = unit{func(v float64) string { return formatShort(v) }, decimalTop}
+	wholeAmount = unit{func(v float64) string { return formatShort(v) }, evenTop}
+	seconds     = unit{func(v float64) string { return formatSeconds(v) }, secondsTop}
 )
 
 // decimalTop returns the next 1, 2 or 5 with zeros.
@@ -69,8 +70,20 @@ func decimalTop(highest float64) float64 {
 	return 10 * step
 }
 
-// binaryTop is decimalTop for bytes, so that labels have round numbers of KiB or MiB.
+// evenTop is decimalTop for what has no fractions. The label in the middle of the axis needs a whole number too.
+func evenTop(highest float64) float64 {
+	top := decimalTop(highest)
+	return 2 * math.Ceil(top/2)
+}
+
+// secondsTop is evenTop for microseconds, the smallest unit of the labels.
+func secondsTop(highest float64) float64 { return evenTop(highest*1e6) / 1e6 }
+
+// binaryTop is evenTop for bytes, so that labels have round numbers of KiB or MiB.
 func binaryTop(highest float64) float64 {
+	if highest < 10 {
+		return evenTop(highest)
+	}
 	unit := 1.0
 	for highest/unit >= 1024 {
 		unit *= 1024

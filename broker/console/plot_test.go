@@ -2,6 +2,7 @@ package console
 
 import (
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,7 +32,7 @@ func TestUnits(t *testing.T) {
 		top     float64
 		text    string
 	}{
-		{perSecond, 0, 1, "1\u00a0B/s"},
+		{perSecond, 0, 2, "2\u00a0B/s"},
 		{perSecond, 1500, 2048, "2.0\u00a0KiB/s"},
 		{perSecond, 600 * 1024, 1 << 20, "1.0\u00a0MiB/s"},
 		{amount, 42, 50, "50"},
@@ -40,6 +41,30 @@ func TestUnits(t *testing.T) {
 	} {
 		if top := test.u.top(test.highest); math.Abs(top-test.top) > test.top/1e9 || test.u.format(top) != test.text {
 			t.Errorf("above %v is %v (%s), want %v (%s)", test.highest, top, test.u.format(top), test.top, test.text)
+		}
+	}
+}
+
+func TestAxisOfSmallValues(t *testing.T) {
+	for _, test := range []struct {
+		u       unit
+		highest float64
+		want    string
+	}{
+		{perSecond, 0, "2 B/s, 1 B/s, 0"},
+		{perSecond, 0.1, "2 B/s, 1 B/s, 0"},
+		{perSecond, 4, "6 B/s, 3 B/s, 0"},
+		{perSecond, 4500, "5.0 KiB/s, 2.5 KiB/s, 0"},
+		{wholeAmount, 0, "2, 1, 0"},
+		{wholeAmount, 5, "6, 3, 0"},
+		{amount, 0.1, "0.1, 0.05, 0"},
+		{seconds, 0.3e-6, "2 µs, 1 µs, 0"},
+		{seconds, 4e-6, "6 µs, 3 µs, 0"},
+	} {
+		s := history.Samples{Times: []time.Time{{}}, Values: [][]float64{{test.highest}}}
+		axis := newPlot("id", "Title", "", test.u, history.Minutes, s, []string{"Name"}, 0).Axis
+		if got := strings.ReplaceAll(strings.Join(axis, ", "), "\u00a0", " "); got != test.want {
+			t.Errorf("the axis for %v is %s, want %s", test.highest, got, test.want)
 		}
 	}
 }

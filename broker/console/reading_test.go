@@ -110,7 +110,8 @@ func TestAllMetadataIsReadWithinTheBudget(t *testing.T) {
 	}
 	c := consoleOfMock(t, mock, Config{Actions: true, Partitions: func() int { return 1_000_000 }})
 	console.Store(c)
-	for _, path := range []string{"/", "/groups", "/problems", "/relays", "/actions/delete-topic?topic=" + admintest.TopicName(1)} {
+	// Problems comes first, because any other page would start the checks in the background.
+	for _, path := range []string{"/problems", "/", "/groups", "/relays", "/actions/delete-topic?topic=" + admintest.TopicName(1)} {
 		c.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil))
 		if in, out := within.Swap(0), outside.Swap(0); in == 0 || out > 0 {
 			t.Errorf("%s has read all metadata %d times within the budget, and %d times outside", path, in, out)
@@ -120,7 +121,7 @@ func TestAllMetadataIsReadWithinTheBudget(t *testing.T) {
 
 // The pages of a cluster with ten times the topics, groups and ACLs are no larger, and need few more requests.
 func TestPagesOfALargeCluster(t *testing.T) {
-	paths := []string{"/", "/topics", "/groups", "/problems", "/relays", "/acls"}
+	paths := []string{"/problems", "/", "/topics", "/groups", "/relays", "/acls"} // after Problems, no page starts the checks
 	measure := func(n int) (bytes, requests []int) {
 		mock := &admintest.Cluster{Size: admintest.Size{Brokers: 3, Topics: n, PartitionsPerTopic: 1, Groups: n, ACLs: n}}
 		partitions := func() int { return 100 * n } // so that the second cluster counts as large

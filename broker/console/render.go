@@ -28,6 +28,7 @@ type frame struct {
 	visitor
 	CanLogIn bool // and has not done so
 	CanWait  bool
+	Cluster  string // its name; "" if the visitor may not know one
 	Server   string // the broker and its version
 	Now      time.Time
 	Files    files
@@ -39,24 +40,23 @@ type layout struct {
 	brokerID int32 // of the broker that serves the console
 	version  string
 	logins   bool // users can log in
-	actions  bool // pages lead to actions
+	cluster  clusterName
 	logger   *slog.Logger
 }
 
 // show responds with a page.
 func (r *request) show(p page) error {
-	v := r.visitor
+	v := r.withProblems()
 	// Without script, a browser can only load a page again as a whole.
 	if seconds, err := strconv.Atoi(r.URL.Query().Get("refresh")); err == nil && seconds >= minRefresh && seconds <= 3600 {
 		v.refresh = seconds
 		r.response.Header().Set("Refresh", strconv.Itoa(seconds))
 	}
 	p.tabs = tabs(r.URL)
-	if r.layout.actions {
+	if r.actions.enabled {
 		p.actions = append(p.actions, actionLinks(r)...)
-	} else {
-		p.actions = nil
 	}
+	p.actions = offered(r, p.actions...)
 	r.layout.write(r.response, http.StatusOK, v, p)
 	return nil
 }
@@ -79,7 +79,7 @@ func (l *layout) fail(w http.ResponseWriter, v visitor, p problem) {
 
 func (l *layout) write(w http.ResponseWriter, status int, v visitor, p page) {
 	f := frame{
-		page: p, visitor: v,
+		page: p, visitor: v, Cluster: l.cluster.nameFor(v),
 		CanLogIn: l.logins && v.user == "" && v.path != "",
 		CanWait:  status == http.StatusOK && v.path != "" && !p.still,
 		Server:   "Broker " + strconv.Itoa(int(l.brokerID)), Now: time.Now(), Files: l.files,

@@ -55,20 +55,21 @@ func skeleton(page string) string {
 
 // everyPage returns all pages by name. Every text on them is the same, and every condition is yes.
 func everyPage(t *testing.T, text string, yes bool) map[string]string {
-	c := New(Config{Open: true, Version: text})
+	c := New(Config{Open: true, Version: text, ClusterName: func() string { return text }})
 	defer c.Close()
 	pages := map[string]string{}
 	for name, content := range map[string]templ.Component{
 		"activity":      filled(activityPage{}, text, yes).html(),
 		"action done":   filled(outcome{}, text, yes).html(),
 		"action create": filled(createForm{}, text, yes).html(),
-		"action resend": filled(resendForm{}, text, yes).html(),
-		"action reset":  filled(resetForm{}, text, yes).html(),
-		"action write":  filled(writeForm{}, text, yes).html(),
 		"cluster":       filled(clusterPage{overview: &overview{}}, text, yes).html(),
 		"configuration": filled(configurationPage{}, text, yes).html(),
 		"dialog form":   filled(dialogPage{dialog: &dialog{}}, text, yes).form(),
 		"dialog plan":   filled(dialogPage{dialog: &dialog{}}, text, yes).html(),
+		"dialog choice": dialogPage{dialog: &dialog{}, Plan: &plan{Question: text, Answers: []view{link(text, "/", "q", text)}}}.html(),
+		"dialog input":  field{Name: text, Value: text, Example: text, Suggestions: []string{text}}.html(),
+		"dialog text":   field{Name: text, Value: text, Example: text, Rows: 2}.html(),
+		"letter filter": letterFilter(text, url.Values{"id": {text}, "key": {text}}),
 		"follow":        filled(&followPage{messagesPage: &messagesPage{}}, text, yes).html(),
 		"rights":        filled(rightsPage{}, text, yes).html(),
 		"security":      filled(securityPage{}, text, yes).html(),
@@ -111,7 +112,7 @@ func fill(v reflect.Value, text string, yes bool) {
 	case reflect.Float64:
 		v.SetFloat(2)
 	case reflect.Interface:
-		if yes {
+		if yes && v.Type() == reflect.TypeFor[error]() {
 			v.Set(reflect.ValueOf(errors.New(text)))
 		}
 	case reflect.Pointer:

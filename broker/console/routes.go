@@ -77,6 +77,8 @@ type request struct {
 	*http.Request
 	response http.ResponseWriter
 	layout   *layout
+	actions  *actions
+	rights   ownRights
 	local    localSettings
 	memory   *readingMemory
 	visitor  visitor

@@ -56,14 +56,6 @@ func whyMissing(r *request, err error, needs string) string {
 	return "This cannot be read: " + explain(err) + "."
 }
 
-// offered returns the links to actions if these are on.
-func offered(r *request, actions ...view) []view {
-	if !r.layout.actions {
-		return nil
-	}
-	return actions
-}
-
 func showACLs(r *request) error {
 	all, err := admin.AllACLs(r.Context(), r.ownBroker())
 	p := securityPage{Noun: "ACL", Sheet: newSheet(aclHeads...), Aside: "A Deny wins over every Allow. Super users need no ACLs."}

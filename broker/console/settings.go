@@ -186,8 +186,9 @@ func (r *request) settings(of admin.Resource) (*settings, []string) {
 		}
 		c := values[name]
 		one := newSetting(of, c)
-		if r.layout.actions && isEditable(c) && !s.Mirrored.locks(name) {
-			one.Edit = address("/actions/edit-setting", nil, resourceParameters[of.Type], of.Name, "name", name)
+		edit := address("/actions/edit-setting", nil, resourceParameters[of.Type], of.Name, "name", name)
+		if isEditable(c) && !s.Mirrored.locks(name) && r.mayOpen(edit) {
+			one.Edit = edit
 		}
 		if c.Source == kmsg.ConfigSourceDefaultConfig {
 			s.Defaults = append(s.Defaults, one)

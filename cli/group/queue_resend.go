@@ -82,8 +82,8 @@ docs/reference/command-line.md explains each result.`,
 			if err != nil {
 				return err
 			}
-			if filter.Chooses() && f.decisions.Old == "skip" {
-				return exit.Usagef("--old-letters skip would also pass the old letters that the filter leaves out; use --old-letters send, or no filter")
+			if err := filter.Check(f.decisions); err != nil {
+				return exit.Usagef("%w", err)
 			}
 			r := &deadletters.Resender{Filter: filter, Group: args[0], Topic: f.from, Timeout: c.Timeout, Max: f.max}
 			if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error { return f.prepare(ctx, cl, r) }); err != nil {
@@ -122,8 +122,7 @@ func (f *resendFlags) prepare(ctx context.Context, cl connect.Cluster, r *deadle
 		return err
 	}
 	r.Topic = cmp.Or(r.Topic, settings[groupconfig.DeadLetterTopic].Text())
-	r.Ordered = settings[groupconfig.Order].Text() == "key"
-	r.ReadCommitted = settings[groupconfig.IsolationLevel].Text() == "read_committed"
+	r.UseSettings(settings.Text)
 	if r.Topic == "" {
 		return exit.Errorf(exit.NotFound, "queue %s has no dead letter topic; gracchus group config %s --dead-letters gives it one", r.Group, text.ShellWord(r.Group))
 	}
@@ -156,7 +155,7 @@ func (f *resendFlags) run(cmd *cobra.Command, c *connect.Flags, r *deadletters.R
 	r.Read = letterReader(cl, false)
 	r.ReadStable = letterReader(cl, true)
 	report := &ResendReport{Group: r.Group, Topic: r.Topic, Executed: f.execute, Counts: map[deadletters.Outcome]int64{}, Letters: []deadletters.Letter{}}
-	report.filtered = r.Filter.Chooses() || r.Filter.Partition != nil
+	report.filtered = r.Filter.LeavesOut()
 	r.Report = report.add
 	ctx, stop := cmdline.Interruptible(cmd)
 	defer stop()
@@ -173,11 +172,8 @@ func letterReader(cl *client.Client, committed bool) deadletters.ReadFunc {
 // send sends the letters, and prints the report.
 func (f *resendFlags) send(ctx context.Context, cmd *cobra.Command, cl *client.Client, r *deadletters.Resender, report *ResendReport) (err error) {
 	failure := explainResend(r, cl.Explain(r.Run(ctx)))
-	if r.Ordered && report.Counts[deadletters.Sent] > 0 {
-		output.Warn(cmd.ErrOrStderr(), "this queue keeps the order of each key, but a letter becomes a new job, and runs after the newer jobs with its key")
-	}
-	for _, topic := range r.Unchecked {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: you may not read the settings of topic %s. If it is compacted, a letter can replace a newer value.\n", output.Printable(topic))
+	for _, warning := range r.Warnings(report.Counts) {
+		output.Warn(cmd.ErrOrStderr(), warning)
 	}
 	err = cmdline.PrintResult(cmd, report, func() error { return report.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), failure == nil) })
 	if n := report.Counts[deadletters.NoCopy] + report.Counts[deadletters.NotALetter] + report.Counts[deadletters.NoKey]; n > 0 && f.execute {
@@ -236,6 +232,13 @@ func (r *ResendReport) add(l deadletters.Letter) {
 	}
 }
 
+// decidingFlags names the flag that decides about the letters with an outcome.
+var decidingFlags = map[deadletters.Outcome]string{
+	deadletters.OtherTopic: "; see --skip-other-topics",
+	deadletters.Superseded: "; see --superseded-letters",
+	deadletters.Old:        "; see --old-letters",
+}
+
 // print prints the letters as a table, and the counts as sentences.
 func (r *ResendReport) print(out, notes io.Writer, complete bool) error {
 	table := output.NewTable(out, "LETTER", "RECORD", "DELIVERIES", "RESULT", "CAUSE")
@@ -252,23 +255,8 @@ func (r *ResendReport) print(out, notes io.Writer, complete bool) error {
 	if err := table.Print(); err != nil {
 		return err
 	}
-	for _, o := range []struct {
-		outcome deadletters.Outcome
-		text    string
-	}{
-		{deadletters.SentBefore, "an interrupted run has sent them"},
-		{deadletters.Duplicate, "an earlier letter has the same record"},
-		{deadletters.NoCopy, "they have no copy of the record, because the broker could not read it or " + groupconfig.CopyRecord + " was false"},
-		{deadletters.NotALetter, "they lack the headers of a dead letter"},
-		{deadletters.OtherTopic, "the queue does not read their topic; see --skip-other-topics"},
-		{deadletters.Superseded, "their keys have newer values in a compacted topic, or were deleted; see --superseded-letters"},
-		{deadletters.Undecided, "their keys may get newer values in a compacted topic when an open transaction ends; --execute stops there until then"},
-		{deadletters.NoKey, "they have no key, which a compacted topic needs; --execute goes on behind them, and they stay in the dead letter topic"},
-		{deadletters.Old, "they are older than the retention of offsets, so an earlier run may have sent them; see --old-letters"},
-	} {
-		if n := r.Counts[o.outcome]; n > 0 {
-			fmt.Fprintf(notes, "Left out as %s: %s; %s.\n", o.outcome, text.Count(n, "letter"), o.text)
-		}
+	for _, o := range deadletters.Omissions(r.Counts) {
+		fmt.Fprintf(notes, "%s%s.\n", o, decidingFlags[o.Outcome])
 	}
 	switch sent := text.Count(r.Counts[deadletters.Sent], "letter"); {
 	case len(r.Counts) == 0 && complete && r.filtered:

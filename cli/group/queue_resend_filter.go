@@ -49,15 +49,7 @@ func (f *letterFilterFlags) parse(cmd *cobra.Command) (filter deadletters.Filter
 	if filter.Since, err = timeFlag(cmd, "since", f.since, now); err != nil {
 		return filter, err
 	}
-	if filter.Before, err = timeFlag(cmd, "until", f.until, now); err != nil {
-		return filter, err
-	}
-	switch {
-	case given("to-offset") && f.toOffset < f.fromOffset:
-		err = exit.Usagef("--to-offset %d is below --from-offset %d, so no letter matches", f.toOffset, f.fromOffset)
-	case given("until") && !filter.Since.Before(filter.Before):
-		err = exit.Usagef("--until is not later than --since, so no letter matches")
-	}
+	filter.Before, err = timeFlag(cmd, "until", f.until, now)
 	return filter, err
 }
 

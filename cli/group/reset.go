@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
@@ -19,7 +19,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
-	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
@@ -69,8 +68,13 @@ Times are ` + timetext.TimeHelp + `.`,
 				if err != nil {
 					return err
 				}
-				warnOfOutsideOffset(cmd, target, plan)
+				for _, warning := range offsetreset.Warnings(target, plan, time.Now()) {
+					output.Warn(cmd.ErrOrStderr(), warning)
+				}
 				if execute {
+					if topic := offsetreset.UnreadableTopic(ctx, cl.Admin, offsetreset.Offsets(plan).TopicsSet().Topics()); topic != "" {
+						return explain.For(kerr.TopicAuthorizationFailed, "", "topic %s", topic)
+					}
 					if err := offsetreset.Set(ctx, cl.Admin, g, plan); err != nil {
 						return err
 					}
@@ -132,9 +136,6 @@ func (f *resetFlags) target(cmd *cobra.Command, now time.Time) (t offsetreset.Ta
 			return t, err
 		}
 		t.At = &at
-		if timetext.IsFuture(at, now) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s. The group skips all records before it; the column OFFSET has the way back.\n", cmdline.FutureText("to-datetime", at, now))
-		}
 	case changed("by-duration"):
 		ago, err := timetext.ParseSpan(f.span)
 		if err != nil {
@@ -147,16 +148,6 @@ func (f *resetFlags) target(cmd *cobra.Command, now time.Time) (t offsetreset.Ta
 		return t, exit.Usagef("a flag with the value false says nothing about the new offsets")
 	}
 	return t, nil
-}
-
-// warnOfOutsideOffset warns if partitions do not get the offset that the user has named.
-func warnOfOutsideOffset(cmd *cobra.Command, target offsetreset.Target, plan []offsetreset.Offset) {
-	if target.Offset == nil {
-		return
-	}
-	if outside := slices.DeleteFunc(slices.Clone(plan), func(p offsetreset.Offset) bool { return p.NewOffset == *target.Offset }); len(outside) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: offset %d is outside the log of %s, so the new offset is the start or the end there.\n", *target.Offset, text.Count(len(outside), "partition"))
-	}
 }
 
 // parsePartitions reads texts such as "orders" and "orders:0,2". A topic without partitions stands for all of
@@ -186,15 +177,13 @@ func parsePartitions(texts []string) (kadm.TopicsSet, error) {
 // checkResettable returns an error unless a group exists and has no members, or is new and may be created.
 func checkResettable(ctx context.Context, cl connect.Cluster, name string, mayCreate bool) (admin.Group, error) {
 	g, err := admin.GroupState(ctx, cl.Client.Client, name)
-	switch {
-	case mayCreate && g.Missing():
+	if mayCreate && g.Missing() {
 		return g, nil
-	case len(g.Members) > 0 && g.IsQueue():
-		return g, fmt.Errorf("queue %s has %s: stop them first", name, text.Count(len(g.Members), "worker"))
-	case len(g.Members) > 0:
-		return g, fmt.Errorf("group %s has %s: stop them first, because they would commit their own offsets", name, text.Count(len(g.Members), "member"))
 	}
-	return g, err
+	if err != nil {
+		return g, err
+	}
+	return g, offsetreset.CheckIdle(g)
 }
 
 // planReset returns the new offsets. No wanted topics mean all with committed offsets.

@@ -65,7 +65,7 @@ func TestActions(t *testing.T) {
 		see("reset", "Go on from")
 		b.press(t, "Preview", "to", "shift", "value", "-3")
 		see("reset-preview", "Repeats 3")
-		b.press(t, "Reset 3 partitions")
+		b.press(t, "Reset 3 partitions", "confirmation", evil)
 		see("reset-done", "new offsets in 3 partitions")
 
 		b.open(t, "/queue?id=mailers")

@@ -27,13 +27,14 @@ func startSecuredBroker(t *testing.T) (securedBroker, *tab) {
 		`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`,
 		"listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS", "gracchus.audit.log.file=" + s.audit,
-		"metrics.listener=" + console, "metrics.listener.console.actions=true",
+		"metrics.listener=" + console, "metrics.listener.console.actions=true", "gracchus.cluster.name=production-eu",
 		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
 		"gracchus.remote.url=file://" + t.TempDir(), "rlmm.config.remote.log.metadata.topic.num.partitions=1",
 	}})
 	s.run(t, "acl add --allow-principal User:alice --cluster --topic * --group * --operation Describe --operation DescribeConfigs")
 	b := openBrowser(t, "http://"+console)
 	b.open(t, "/login")
+	b.says(t, "production-eu")
 	b.inspectLooks(t, "login")
 	b.press(t, "Log in", "user", "alice", "password", "secret")
 	b.says(t, "Log out")
@@ -115,19 +116,23 @@ var actions = []action{
 		preview: "1048576", button: "Remove the quotas", confirm: "user bob", command: "config describe user", differs: "bob"},
 }
 
-// walk goes as far as the console allows. It calls visit on each page before the result.
-func (a action) walk(t *testing.T, b *tab, visit func(step string)) {
+// linkAddress returns where a link of the page leads, or "" if there is none.
+func (b *tab) linkAddress(t *testing.T, title string) string {
 	t.Helper()
+	return evaluate[string](t, b, fmt.Sprintf(`[...document.links].find(e => (e.ariaLabel ?? e.textContent.trim()) == %q)?.getAttribute("href") ?? ""`, title))
+}
+
+// walk goes through the dialog, and inspects each page before the result.
+func (a action) walk(t *testing.T, b *tab) {
+	t.Helper()
+	visit := func(step string) { b.inspectLooks(t, a.name+a.picture+"-"+step) }
 	b.open(t, a.page)
 	visit("from")
 	b.press(t, a.link)
-	b.says(t, "Cancel")
+	b.says(t, "In the cluster production-eu")
 	if a.fields != nil {
 		visit("form")
 		b.press(t, "Preview", a.fields...)
-		if b.says(t, "Cancel"); evaluate[bool](t, b, `!!document.querySelector(".failed")`) {
-			return
-		}
 	}
 	b.says(t, a.preview)
 	visit("preview")
@@ -138,13 +143,14 @@ func (a action) walk(t *testing.T, b *tab, visit func(step string)) {
 	}
 }
 
-// Each action fails without its right and works with it. The audit log has both attempts.
+// Without its right, an action has no button, and its address is refused. With the right it works. The audit log has both attempts.
 func TestAdministration(t *testing.T) {
 	s, b := startSecuredBroker(t)
 	fill(t.Context(), t, s.address)
 	s.run(t, "topic create events --tiered --local-retention 1h --config retention.ms=-1")
 	s.run(t, "group create-queue workers --topic orders")
 	for _, p := range []struct{ name, path, text string }{
+		{"viewer-cluster", "/", "Throughput"},
 		{"tiered", "/topic?name=events", "604800000 (7"}, // a default that DescribeConfigs leaves out
 		{"rights", "/rights", "Describe, DescribeConfigs"},
 		{"rights-super", "/rights?principal=ANONYMOUS", "is a super user"},
@@ -161,16 +167,25 @@ func TestAdministration(t *testing.T) {
 		t.Run(a.name+a.picture, func(t *testing.T) {
 			state := func() bool { return a.command != "" && strings.Contains(s.run(t, a.command), a.differs) }
 			before, logged := state(), len(audit())
-			a.walk(t, b, func(string) {})
+			right := " --allow-principal User:alice " + a.right
+			s.run(t, "acl add"+right)
+			b.open(t, a.page)
+			address := b.linkAddress(t, a.link)
+			s.run(t, "acl remove --yes"+right)
+			b.open(t, a.page)
+			if address == "" || b.linkAddress(t, a.link) != "" {
+				t.Fatalf("with the right the button leads to %q, and without it to %q", address, b.linkAddress(t, a.link))
+			}
+			b.open(t, address)
 			b.says(t, "The ACLs do not allow this. User:alice needs")
 			if state() != before {
 				t.Fatal("the action has worked without its right")
 			}
 			b.inspect(t, "refused-"+a.name+a.picture)
 
-			s.run(t, "acl add --allow-principal User:alice "+a.right)
-			defer s.run(t, "acl remove --yes --allow-principal User:alice "+a.right)
-			a.walk(t, b, func(step string) { b.inspectLooks(t, a.name+a.picture+"-"+step) })
+			s.run(t, "acl add"+right)
+			defer s.run(t, "acl remove --yes"+right)
+			a.walk(t, b)
 			b.says(t, "Show the")
 			for _, result := range []string{"has failed", "has changed the cluster"} {
 				line := result + `" action=` + a.name + " user=User:alice"

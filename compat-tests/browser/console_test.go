@@ -19,7 +19,7 @@ func TestConsole(t *testing.T) {
 	for _, look := range looks {
 		b.resize(t, look)
 		for _, p := range []struct{ name, path, text string }{
-			{"cluster", "/", "Brokers"},
+			{"cluster", "/", "Throughput"},
 			{"topics", "/topics", "orders"},
 			{"topic", "/topic?name=orders", "Partitions"},
 			{"topic-evil", query("/topic", "name", evil), "There is no such topic"},

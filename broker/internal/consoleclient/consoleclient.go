@@ -3,6 +3,7 @@
 package consoleclient
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -43,6 +44,12 @@ func (c *Connector) Configure(cfg *console.Config) {
 			return console.ErrLogin
 		}
 		return nil
+	}
+	cfg.Address = func() string {
+		if via := cmp.Or(c.choose(true), c.choose(false)); via != nil {
+			return via.address
+		}
+		return ""
 	}
 	open := cfg.Open
 	cfg.Connect = func(ctx context.Context, user, password string, options ...kgo.Opt) (*kgo.Client, error) {

@@ -1,0 +1,60 @@
+package offsetreset
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
+)
+
+// CheckIdle returns an error if a group has members.
+func CheckIdle(g admin.Group) error {
+	switch {
+	case len(g.Members) == 0:
+		return nil
+	case g.IsQueue():
+		return fmt.Errorf("queue %s has %s: stop them first", g.Name, text.Count(len(g.Members), "worker"))
+	}
+	return fmt.Errorf("group %s has %s: stop them first, because they would commit their own offsets", g.Name, text.Count(len(g.Members), "member"))
+}
+
+// UnreadableTopic returns one of the topics that the user may not read, or "" if it knows of none. A coordinator
+// commits the offsets of the other topics all the same, which would be half a reset.
+func UnreadableTopic(ctx context.Context, client *kadm.Client, topics []string) string {
+	if len(topics) == 0 {
+		return ""
+	}
+	listed, _ := client.ListTopics(kadm.WithAuthorizedOps(ctx), topics...) // the reset itself reports a failure
+	for _, t := range listed.Sorted() {
+		isKnown := t.Err == nil && len(t.AuthorizedOperations) > 0 // old brokers name no operations
+		if isKnown && !slices.Contains(t.AuthorizedOperations, kadm.OpRead) {
+			return t.Topic
+		}
+	}
+	return ""
+}
+
+// Warnings says where a plan does something else than its target suggests.
+func Warnings(target Target, plan []Offset, now time.Time) (warnings []string) {
+	if target.At != nil && timetext.IsFuture(*target.At, now) {
+		warnings = append(warnings, fmt.Sprintf("%s is in the future (a time without a zone is in UTC), so the group skips all records before it",
+			target.At.UTC().Format(time.RFC3339)))
+	}
+	outside := 0
+	for _, p := range plan {
+		if target.Offset != nil && p.NewOffset != *target.Offset {
+			outside++
+		}
+	}
+	if outside > 0 {
+		warnings = append(warnings, fmt.Sprintf("offset %d is outside the log of %s, so the new offset is the start or the end there",
+			*target.Offset, text.Count(outside, "partition")))
+	}
+	return warnings
+}

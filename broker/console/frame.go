@@ -1,0 +1,55 @@
+package console
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+)
+
+// clusterName tells people which cluster they look at. Its functions may be nil.
+type clusterName struct{ given, address func() string }
+
+// nameFor returns the name that a visitor may see, or "". An operator gives a name so that it is seen, also before a login.
+// The address is something that a broker tells only its clients.
+func (c clusterName) nameFor(v visitor) string {
+	if c.given != nil {
+		if name := strings.TrimSpace(c.given()); name != "" {
+			return fmt.Sprintf("%.100s", name)
+		}
+	}
+	if c.address != nil && v.admitted {
+		return c.address()
+	}
+	return ""
+}
+
+// tabTitle begins with the cluster, because browsers cut off the end.
+func (f frame) tabTitle() string {
+	title := f.title + " · Gracchus"
+	if f.Cluster != "" {
+		title = f.Cluster + " · " + title
+	}
+	return title
+}
+
+// problemCount is what the menu says about problems. The zero value says that nothing is known.
+type problemCount struct {
+	count    int
+	worst    diagnose.Level
+	complete bool // everything was checked
+}
+
+// withProblems returns the visitor with the count of the user's last diagnosis. It does not wait for the checks.
+func (r *request) withProblems() visitor {
+	v := r.visitor
+	d := r.lastDiagnosis()
+	if d == nil {
+		return v
+	}
+	v.problems = problemCount{count: d.Count, complete: len(d.Notes) == 0}
+	if len(d.Problems) > 0 {
+		v.problems.worst = d.Problems[0].Level
+	}
+	return v
+}

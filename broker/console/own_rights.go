@@ -1,0 +1,114 @@
+package console
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// resource is something that ACLs protect.
+type resource struct {
+	kind acl.ResourceType
+	name string
+}
+
+var (
+	wholeCluster = resource{acl.Cluster, acl.ClusterName}
+	anyTopic     = resource{acl.Topic, acl.Any} // at least one topic, which need not exist
+)
+
+// ownRights has the user's authorized operations, as far as a request has asked for them. They are 0 if no broker has told them.
+type ownRights map[resource]acl.Operations
+
+// rightsTime is how long a page waits for the authorized operations of a resource.
+const rightsTime = 500 * time.Millisecond
+
+// lacks reports whether the user certainly may not do something. In doubt it returns false, and the brokers decide later.
+func (r *request) lacks(o acl.Operation, on resource) bool {
+	if on == anyTopic {
+		return r.lacksEverywhere(o, acl.Topic) && r.lacks(o, wholeCluster)
+	}
+	allowed, asked := r.rights[on]
+	if !asked {
+		allowed = r.authorizedOperations(on)
+		r.rights[on] = allowed
+	}
+	if allowed != 0 {
+		return !allowed.Has(o)
+	}
+	return r.local.acls != nil && !r.mayFromSomeHost(o, acl.Pattern{Type: on.kind, Kind: acl.Literal, Name: on.name})
+}
+
+// lacksEverywhere reports whether this broker's ACLs allow an operation with no resource of a type. No request shows that.
+func (r *request) lacksEverywhere(o acl.Operation, kind acl.ResourceType) bool {
+	if r.local.acls == nil {
+		return false
+	}
+	return !slices.ContainsFunc(r.local.acls().Deciding(r.ownPrincipal()), func(p acl.Pattern) bool {
+		return p.Type == kind && r.mayFromSomeHost(o, p)
+	})
+}
+
+// mayFromSomeHost asks this broker's ACLs. The console does not know which of its addresses the brokers see.
+func (r *request) mayFromSomeHost(o acl.Operation, p acl.Pattern) bool {
+	return slices.ContainsFunc(r.local.acls().Rights(r.ownPrincipal(), p), func(right acl.Right) bool { return slices.Contains(right.Allowed, o) })
+}
+
+func (r *request) ownPrincipal() security.Principal {
+	principal, _ := security.ParsePrincipal(r.principal()) // it always has a type
+	return principal
+}
+
+// authorizedOperations returns 0 if the answer is unknown. Brokers give it only for topics, groups and the cluster,
+// and only to users who may describe these.
+func (r *request) authorizedOperations(on resource) acl.Operations {
+	ctx, cancel := context.WithTimeout(r.Context(), rightsTime)
+	defer cancel()
+	var bits int32
+	switch on.kind {
+	case acl.Cluster:
+		allowed, err := admin.ClusterOperations(ctx, r.ownBroker())
+		if err == nil {
+			bits = int32(allowed)
+		}
+	case acl.Topic:
+		bits = topicOperations(ctx, r.ownBroker(), on.name)
+	case acl.Group:
+		bits = groupOperations(ctx, r.client, on.name)
+	}
+	return acl.Operations(max(bits, 0)) // a negative number is no answer
+}
+
+func topicOperations(ctx context.Context, broker kmsg.Requestor, name string) int32 {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics, req.IncludeTopicAuthorizedOperations = []kmsg.MetadataRequestTopic{{Topic: &name}}, true
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil || len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != 0 {
+		return 0
+	}
+	return resp.Topics[0].AuthorizedOperations
+}
+
+// groupOperations tries the request of each type of group.
+func groupOperations(ctx context.Context, client kmsg.Requestor, name string) int32 {
+	names := []string{name}
+	queues, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: names, IncludeAuthorizedOperations: true}).RequestWith(ctx, client)
+	if err == nil && len(queues.Groups) == 1 && queues.Groups[0].ErrorCode == 0 {
+		return queues.Groups[0].AuthorizedOperations
+	}
+	groups, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: names, IncludeAuthorizedOperations: true}).RequestWith(ctx, client)
+	if err == nil && len(groups.Groups) == 1 && groups.Groups[0].ErrorCode == 0 {
+		return groups.Groups[0].AuthorizedOperations
+	}
+	classic, err := (&kmsg.DescribeGroupsRequest{Groups: names, IncludeAuthorizedOperations: true}).RequestWith(ctx, client)
+	if err == nil && len(classic.Groups) == 1 && classic.Groups[0].ErrorCode == 0 {
+		return classic.Groups[0].AuthorizedOperations
+	}
+	return 0
+}
