@@ -164,7 +164,7 @@ podSecurityContext:
   runAsGroup: 1000
   fsGroup: 1000
 
-# For all pods of the release too. A parent chart shares these values, and the chart ignores its other global ones.
+# For all pods of the release too. A parent chart shares these values, and the chart ignores those of other names or types.
 global:
   imagePullSecrets: []
   podAnnotations: {}

@@ -72,6 +72,7 @@ properties:
   auto.create.topics.enable: no
   inter.broker.protocol.version: 3.9
   rsm.config.key.prefix: "0123"
+  rsm.config.storage.root: 2026
   ssl.key.password: "off"`,
 		"--set", `properties.log\.roll\.ms=9223372036854775807,properties.ssl\.keystore\.password=0123,properties.ssl\.truststore\.password=1.10`,
 		"--set", `properties.rsm\.config\.storage\.s3\.bucket\.name=1000000`)
@@ -87,6 +88,7 @@ properties:
 		"log.cleaner.min.cleanable.ratio": "0.25", "auto.create.topics.enable": "false", "inter.broker.protocol.version": "3.9",
 		"rsm.config.key.prefix": "0123", "ssl.key.password": "off", "log.roll.ms": "9223372036854775807",
 		"ssl.keystore.password": "0123", "ssl.truststore.password": "1.10", "rsm.config.storage.s3.bucket.name": "1000000",
+		"rsm.config.storage.root": "2026",
 	} {
 		if got := spec.Properties[name]; got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
@@ -97,31 +99,84 @@ properties:
 func TestChartRefusesConvertedValues(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{
-		"properties: {log.retention.ms: 9223372036854775807}":         "Helm has rounded it",
-		"properties: {log.retention.ms: -9007199254740993}":           "Helm has rounded it",
-		"properties: {rsm.config.key.prefix: 0123}":                   "Put the value in quotes",
-		"properties: {listener.name.internal.ssl.key.password: 1.10}": "Put the value in quotes",
-		"properties: {config.providers.file.param.any: on}":           "Helm has read a boolean",
-		"properties: {inter.broker.protocol.version: 3.0}":            "Put the value in quotes",
-		"properties: {log.cleanup.policy: [compact, delete]}":         "Write a list as a text",
-		"properties: {log.retention.ms: }":                            "remove the property",
-		"env: [{name: A, value: 0123}]":                               "/env/0/value",
-		"tolerations: [{key: a, value: yes}]":                         "/tolerations/0/value",
-		"declared: {a: 9007199254740993}":                             "may have rounded",
-		"image: {tag: 1.10}":                                          "/image/tag",
-		"brokers:":                                                    "missing property 'brokers'",
-		"terminationGracePeriodSeconds:":                              "missing property 'terminationGracePeriodSeconds'",
-		"clusterDomain:":                                              "missing property 'clusterDomain'",
-		"auth: {secret: users, acls: }":                               "missing property 'acls'",
-		"auth: {secret: }":                                            "missing property 'secret'",
-		"tls: {secret: }":                                             "missing property 'secret'",
-		"scaleDown: {admissionPolicy: }":                              "missing property 'admissionPolicy'",
-		"external: {nodePort: }":                                      "missing property 'nodePort'",
-		"zookeeper: {servers: 3, image: {tag: }}":                     "missing property 'tag'",
+		"properties: {log.retention.ms: 9223372036854775807}":                         "Helm has rounded it",
+		"properties: {log.retention.ms: -9007199254740993}":                           "Helm has rounded it",
+		"properties: {listener.name.internal.ssl.key.password: 1.10}":                 "Put the value in quotes",
+		"properties: {config.providers.file.param.any: on}":                           "Helm has read a boolean",
+		"properties: {inter.broker.protocol.version: 3.0}":                            "Put the value in quotes",
+		"properties: {log.cleanup.policy: [compact, delete]}":                         "Write a list as a text",
+		"properties: {log.retention.ms: }":                                            "remove the property",
+		"env: [{name: A, value: 0123}]":                                               "/env/0/value",
+		"tolerations: [{key: a, value: yes}]":                                         "/tolerations/0/value",
+		"declared: {a: 9007199254740993}":                                             "may have rounded",
+		"image: {tag: 1.10}":                                                          "/image/tag",
+		"brokers:":                                                                    "missing property 'brokers'",
+		"terminationGracePeriodSeconds:":                                              "missing property 'terminationGracePeriodSeconds'",
+		"clusterDomain:":                                                              "missing property 'clusterDomain'",
+		"auth: {secret: users, acls: }":                                               "auth.acls is blank",
+		"auth: {secret: }":                                                            "missing property 'secret'",
+		"tls: {secret: }":                                                             "missing property 'secret'",
+		"{zookeeper: {servers: 1}, scaleDown: {admissionPolicy: }}":                   "scaleDown.admissionPolicy is blank",
+		"external: {type: NodePort, nodePort: }":                                      "external.nodePort is blank",
+		"external: {type: NodePort, port: }":                                          "external.port is blank",
+		"racks: {enabled: true, label: }":                                             "racks.label is blank",
+		"{tls: {secret: a}, auth: {acls: }, properties: {ssl.client.auth: required}}": "auth.acls is blank",
+		"zookeeper: {servers: 1, storage: {size: }}":                                  "missing property 'size'",
+		"storage: {size: }":                                                           "missing property 'size'",
+		"zookeeper: {servers: 3, image: {tag: }}":                                     "missing property 'tag'",
 	} {
 		if _, err := renderFile(t, values); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s gives %v, want %q", values, err, want)
 		}
+	}
+}
+
+// The chart of 473e5075 rendered these values correctly.
+func TestChartAcceptsBlankValuesThatItDoesNotUse(t *testing.T) {
+	t.Parallel()
+	for _, values := range []string{
+		`{external: {port: , nodePort: }, racks: {label: }, auth: {acls: }, scaleDown: {admissionPolicy: },
+			zookeeper: {image: {repository: }, storage: {size: }}}`,
+		"external: {type: LoadBalancer, host: a.example.com, nodePort: , allowAnonymous: true}",
+	} {
+		text, err := renderFile(t, values)
+		if err != nil || regexp.MustCompile(`(?m)(?i:port): 0$|topologyKey: *$|no value`).MatchString(text) {
+			t.Errorf("%s gives %v:\n%s", values, err, text)
+		}
+	}
+}
+
+// The other charts of a parent may give these names other types.
+func TestChartAcceptsGlobalValuesOfOtherTypes(t *testing.T) {
+	t.Parallel()
+	usual, err := renderFile(t, "{}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, values := range []string{
+		"global: {podLabels: [a, b], podAnnotations: 'a: b', imagePullSecrets: registry}",
+		"global: {podLabels: {app: {a: b}, list: [a]}, podAnnotations: true, imagePullSecrets: {enabled: true}}",
+		"global: {imagePullSecrets: [{registry: a}, 1]}",
+	} {
+		if text, err := renderFile(t, values); err != nil || text != usual {
+			t.Errorf("%s changes the release: %v", values, err)
+		}
+	}
+	text, err := renderFile(t, "{fullnameOverride: kafka, global: {podLabels: {tier: 2}, podAnnotations: {inject: false}}}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	shows(t, text, `tier: "2"`, `inject: "false"`)
+}
+
+func TestChartWarnsOfANumberForAText(t *testing.T) {
+	t.Parallel()
+	r := &release{t: t, cluster: cluster{kubeconfig: os.DevNull}, namespace: "test"}
+	text, err := r.try(harness.Fetch(t, "helm"), "properties: {rsm.config.key.prefix: 0123, num.partitions: 3}",
+		"install", "kafka", chart(), "-f", "-", "--dry-run=client")
+	shows(t, r.must(text, err), "Warning: properties.rsm.config.key.prefix takes a text")
+	if strings.Count(text, "Warning:") != 1 {
+		t.Error(text)
 	}
 }
 

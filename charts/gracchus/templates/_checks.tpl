@@ -25,6 +25,7 @@
     {{- fail "zookeeper.jaasSecret needs zookeeper.servers or zookeeper.connect" -}}
   {{- end -}}
 {{- end -}}
+{{- include "gracchus.checkBlanks" . -}}
 {{- include "gracchus.checkSecurity" . -}}
 {{- if and (eq $v.external.type "LoadBalancer") (not (contains "{id}" $v.external.host)) (or (gt (int $v.brokers) 1) (not $v.external.host)) -}}
   {{- fail "external.type=LoadBalancer needs a name for each broker: set external.host to a pattern such as broker-{id}.example.com" -}}
@@ -63,25 +64,48 @@
 {{- end -}}
 {{- end -}}
 
-{{/*
-This takes a list: the name and the value of a property. YAML turns 0123 into 83, 1.10 into 1.1 and off into false, and a template
-cannot see what was written. So a setting that takes a text needs quotes. Only --set gives an int64, and keeps its digits.
-The last word of a name tells whether the setting takes a text. TestChartKnowsWhichSettingsAreTexts compares that with the broker.
-*/}}
-{{- define "gracchus.checkConversion" -}}
-{{- $name := first . -}}
-{{- $value := last . -}}
+{{/* Helm removes a value that is blank. That does harm only where the release uses the value. */}}
+{{- define "gracchus.checkBlanks" -}}
+{{- $v := .Values -}}
+{{- $authenticates := or $v.auth.secret (include "gracchus.requiresCertificate" (list . "broker" "internal")) -}}
+{{- $outsideWithCertificate := and $v.external.type (include "gracchus.requiresCertificate" (list . "external")) -}}
+{{- $used := dict
+  "external.port" $v.external.type
+  "external.nodePort" (eq (toString $v.external.type) "NodePort")
+  "racks.label" $v.racks.enabled
+  "auth.acls" (or $authenticates $outsideWithCertificate)
+  "scaleDown.admissionPolicy" (ne (include "gracchus.zookeeperConnect" .) "embedded")
+-}}
+{{- range $name, $isUsed := $used -}}
+  {{- $path := splitList "." $name -}}
+  {{- if and $isUsed (not (hasKey (get $v (first $path)) (last $path))) -}}
+    {{- fail (printf "%s is blank, and this release needs it: give it a value, or remove its line to get the default" $name) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* This takes the name of a property. Its last word tells. TestChartKnowsWhichSettingsAreTexts compares that with the broker. */}}
+{{- define "gracchus.takesText" -}}
 {{- $endings := list
   "algorithm" "assignors" "audience" "auth" "certificates" "chain" "class" "config" "connect" "dir" "dirs" "file" "format" "hosts"
   "include" "info" "issuer" "key" "key.id" "listen" "listener" "listeners" "location" "map" "mechanisms" "name" "overrides" "pair.id"
   "pairs" "password" "paths" "pattern" "policy" "prefix" "protocol" "protocols" "providers" "rack" "region" "reporters" "root" "rules"
   "secret" "suites" "token" "topic" "topics" "type" "url" "users" "validation" "version"
 -}}
-{{- $text := regexMatch (printf "^config\\.providers|(^|\\.)(%s)$" (join "|" $endings)) $name -}}
+{{- if regexMatch (printf "^config\\.providers|(^|\\.)(%s)$" (join "|" $endings)) . }}true{{ end -}}
+{{- end -}}
+
+{{/*
+This takes a list: the name and the value of a property. YAML turns 1.10 into 1.1 and off into false, and a template cannot see what
+was written. So a setting that takes a text needs quotes, unless it is a whole number. A version needs its dot, which 3.0 loses.
+*/}}
+{{- define "gracchus.checkConversion" -}}
+{{- $name := first . -}}
+{{- $value := last . -}}
 {{- $number := kindIs "float64" $value -}}
-{{- $version := and $number (hasSuffix ".version" $name) (contains "." (toJson $value)) -}}
+{{- $unexpected := and $number (ne (contains "." (toJson $value)) (hasSuffix ".version" $name)) -}}
 {{- $advice := "Put the value in quotes, or use --set-string" -}}
-{{- if and $text (or $number (kindIs "bool" $value)) (not $version) -}}
+{{- if and (include "gracchus.takesText" $name) (or $unexpected (kindIs "bool" $value)) -}}
   {{- fail (printf "properties.%s takes a text, but Helm has read a %s, which may differ from what you wrote. %s" $name (ternary "number" "boolean" $number) $advice) -}}
 {{- end -}}
 {{- if and $number (or (ge $value 9007199254740992.0) (le $value -9007199254740992.0)) -}}

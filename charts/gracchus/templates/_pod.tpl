@@ -2,10 +2,25 @@
 
 {{/* This takes a dict with root, component, the chart's own annotations, and values that have podLabels and podAnnotations. */}}
 {{- define "gracchus.podMetadata" -}}
-{{- $global := .root.Values.global | default dict -}}
 {{- $labels := include "gracchus.selector" (list .root .component) | fromYaml -}}
-labels: {{- merge $labels (.values.podLabels | default dict) ($global.podLabels | default dict) | toYaml | nindent 2 }}
-annotations: {{- merge .annotations (.values.podAnnotations | default dict) ($global.podAnnotations | default dict) | toYaml | nindent 2 }}
+labels: {{- merge $labels (.values.podLabels | default dict) (include "gracchus.texts" (.root.Values.global).podLabels | fromJson) | toYaml | nindent 2 }}
+annotations: {{- merge .annotations (.values.podAnnotations | default dict) (include "gracchus.texts" (.root.Values.global).podAnnotations | fromJson) | toYaml | nindent 2 }}
+{{- end -}}
+
+{{/*
+This takes a global value, and returns its entries as texts. All charts of a parent share these values, and others may give
+the same name another type. So it leaves out what cannot be a label or an annotation.
+*/}}
+{{- define "gracchus.texts" -}}
+{{- $texts := dict -}}
+{{- range $name, $value := ternary . dict (kindIs "map" .) -}}
+  {{- if kindIs "string" $value -}}
+    {{- $_ := set $texts $name $value -}}
+  {{- else if has (kindOf $value) (list "bool" "float64" "int64") -}}
+    {{- $_ := set $texts $name (toJson $value) -}}
+  {{- end -}}
+{{- end -}}
+{{- toJson $texts -}}
 {{- end -}}
 
 {{/* The annotations that describe the cluster to a broker or a Job. */}}
@@ -19,8 +34,11 @@ securityContext:
   {{- $fixed := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
   {{- merge $fixed (.Values.podSecurityContext | default dict) | toYaml | nindent 2 }}
 {{- $secrets := .Values.imagePullSecrets | default list }}
-{{- range (.Values.global).imagePullSecrets }}
-  {{- $secrets = append $secrets (ternary (dict "name" .) . (kindIs "string" .)) }}
+{{- $global := (.Values.global).imagePullSecrets }}
+{{- range ternary $global list (kindIs "slice" $global) }}
+  {{- $name := . }}
+  {{- if kindIs "map" . }}{{ $name = .name }}{{ end }}
+  {{- if kindIs "string" $name }}{{ $secrets = append $secrets (dict "name" $name) }}{{ end }}
 {{- end }}
 {{- with uniq $secrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
@@ -53,7 +71,7 @@ affinity: {{ toJson .affinity }}
 
 {{/* This takes a list: the root context and a component. */}}
 {{- define "gracchus.spread" -}}
-{{- range $key := list "kubernetes.io/hostname" (first .).Values.racks.label | uniq }}
+{{- range $key := list "kubernetes.io/hostname" (first .).Values.racks.label | compact | uniq }}
 - topologyKey: {{ quote $key }}
   maxSkew: 1
   whenUnsatisfiable: ScheduleAnyway
