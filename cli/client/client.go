@@ -8,20 +8,22 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strconv"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/cluster/dialer"
 )
 
 // Config says how a command connects to a cluster.
-type Config struct{ dialer.Config }
+type Config struct {
+	dialer.Config
+	Timeout time.Duration // the value of --timeout
+}
 
 // Load reads the values of --bootstrap-server and --command-config. See [dialer.Load].
 func Load(servers, file string) (*Config, error) {
@@ -29,16 +31,14 @@ func Load(servers, file string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Config{*cfg}, nil
+	return &Config{Config: *cfg, Timeout: DefaultTimeout}, nil
 }
-
-// maxResponseBytes is the highest limit that kgo takes. The metadata of a million partitions can exceed its default of 100 MiB.
-// It is still less than the first four bytes of a response of HTTP or SSH, read as a size.
-const maxResponseBytes = 1 << 30
 
 // Client is a client of a cluster.
 type Client struct {
 	*kgo.Client
+	Server string // the bootstrap server that has responded
+
 	cfg       *Config
 	brokers   *brokers
 	zooKeeper func() zooKeeperState // asks the brokers at its first call
@@ -47,46 +47,19 @@ type Client struct {
 // Connect returns a client that has reached a broker. If there is none, the error is a *dialer.ConnectError for
 // each server. It says what to change.
 func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) {
-	b := &brokers{cfg: c, failed: map[string]error{}, named: map[string]bool{}}
-	k, err := kgo.NewClient(slices.Concat(c.Options(b.dial), []kgo.Opt{kgo.WithHooks(b), kgo.BrokerMaxReadBytes(maxResponseBytes)}, opts)...)
-	if err != nil {
-		return nil, err
+	limited, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	cl, failures := c.bootstrap(limited, opts...)
+	if failures == nil {
+		return cl, nil
 	}
-	closeOnce := sync.OnceFunc(k.Close)
-	stop := context.AfterFunc(ctx, func() { // kgo's first request on a connection ignores ctx
-		if errors.Is(ctx.Err(), context.Canceled) {
-			closeOnce()
-		}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return nil, ctx.Err()
+	}
+	_, errs := admin.AskAll(failures, func(f failure) (any, error) {
+		return nil, c.Explain(context.WithoutCancel(ctx), f.server, f.err)
 	})
-	err = k.Ping(ctx)
-	if !stop() && err == nil && errors.Is(ctx.Err(), context.Canceled) {
-		err = ctx.Err()
-	}
-	if err != nil {
-		closeOnce()
-		if ctx.Err() != nil && !errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return nil, ctx.Err()
-		}
-		return nil, c.explainAll(context.WithoutCancel(ctx), b, err)
-	}
-	return &Client{Client: k, cfg: c, brokers: b, zooKeeper: sync.OnceValue(c.askAboutZooKeeper)}, nil
-}
-
-// explainAll explains why no server could be used. err is the error of the last one.
-func (c *Config) explainAll(ctx context.Context, b *brokers, err error) error {
-	failed, last := b.failures()
-	var all []error
-	for _, address := range c.Servers {
-		if cause, ok := failed[address]; ok {
-			all = append(all, c.Explain(ctx, address, cause))
-		} else if address == last {
-			all = append(all, c.Explain(ctx, address, err))
-		}
-	}
-	if len(all) == 0 {
-		return err
-	}
-	return errors.Join(all...)
+	return nil, errors.Join(errs...)
 }
 
 // Explain returns the error of a request. If the brokers have lost ZooKeeper, or partitions wait for replicas, the error
@@ -118,10 +91,7 @@ func isOneOf(err error, causes ...error) bool {
 
 // explainFailures adds a lost ZooKeeper or an unreachable broker to an error.
 func (cl *Client) explainFailures(err error) error {
-	failed, _ := cl.brokers.failures()
-	if !errors.As(err, new(*net.OpError)) { // a bootstrap server that is down causes no other error
-		maps.DeleteFunc(failed, func(address string, _ error) bool { return !cl.brokers.isNamed(address) })
-	}
+	failed := cl.brokers.unreachable(errors.As(err, new(*net.OpError))) // a bootstrap server that is down causes no other error
 	if len(failed) == 0 || errors.As(err, new(*kerr.Error)) || errors.As(err, new(*records.RemoteError)) {
 		if mayLackZooKeeper(err) && cl.zooKeeper().lost != "" {
 			return &dialer.ConnectError{Err: err, Text: fmt.Sprintf("%v; %s", err, cl.zooKeeper().lost)}
@@ -130,6 +100,9 @@ func (cl *Client) explainFailures(err error) error {
 	}
 	address := slices.Min(slices.Collect(maps.Keys(failed)))
 	text := fmt.Sprintf("the cluster names a broker at %s, which cannot be reached from here (%v): it must run and have room for connections, and its advertised.listeners must have an address that works for clients", address, failed[address])
+	if errors.Is(failed[address], dialer.ErrSilent) {
+		text = cl.cfg.Explain(context.Background(), address, failed[address]).Error()
+	}
 	switch z := cl.zooKeeper(); {
 	case z.lost != "":
 		text = fmt.Sprintf("%s. They also keep naming brokers that have stopped, and the one at %s cannot be reached (%v)", z.lost, address, failed[address])
@@ -137,48 +110,4 @@ func (cl *Client) explainFailures(err error) error {
 		text += "; if it has stopped, check that the other brokers still have their ZooKeeper"
 	}
 	return &dialer.ConnectError{Address: address, Err: failed[address], Text: text}
-}
-
-// brokers remembers which brokers could not be reached. It is safe for concurrent use.
-type brokers struct {
-	cfg *Config
-
-	mu     sync.Mutex
-	last   string           // the address of the latest connection
-	failed map[string]error // by address, until a connection succeeds
-	named  map[string]bool  // the addresses that came from the cluster's metadata
-}
-
-// OnBrokerConnect implements [kgo.HookBrokerConnect].
-func (b *brokers) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, _ error) {
-	if broker.NodeID < 0 { // a bootstrap server
-		return
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.named[net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))] = true
-}
-
-func (b *brokers) isNamed(address string) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.named[address]
-}
-
-func (b *brokers) dial(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := b.cfg.Dial(ctx, address)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.last = address
-	delete(b.failed, address)
-	if err != nil && !errors.Is(err, context.Canceled) {
-		b.failed[address] = err
-	}
-	return conn, err
-}
-
-func (b *brokers) failures() (failed map[string]error, last string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return maps.Clone(b.failed), b.last
 }

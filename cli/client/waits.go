@@ -28,12 +28,14 @@ func mayComeFromWait(err error) bool {
 // describeWaits says which partitions wait for replicas, and what to do. It returns "" if it finds none. No error code
 // names such a wait.
 func (c *Config) describeWaits() string {
-	k, err := kgo.NewClient(c.Options(c.Dial)...) // the other connections may have requests that wait
-	if err != nil {
+	ctx, cancel := context.WithTimeout(context.Background(), explanationTimeout)
+	defer cancel()
+	cl, failures := c.bootstrap(ctx) // the other connections may have requests that wait
+	if failures != nil {
 		return ""
 	}
-	defer k.Close()
-	problems := diagnose.Waits(admin.WaitsOfTopics(context.Background(), k).Sorted())
+	defer cl.Close()
+	problems := diagnose.Waits(admin.WaitsOfTopics(context.Background(), cl.Client).Sorted())
 	if len(problems) == 0 {
 		return ""
 	}

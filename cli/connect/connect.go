@@ -41,7 +41,7 @@ func AddFlags(cmd *cobra.Command) *Flags {
 	flags := cmd.PersistentFlags()
 	flags.StringVarP(&c.Servers, "bootstrap-server", "b", "", "`host:port` of a broker, or several with commas (default $"+ServersVariable+", or "+dialer.DefaultServer+")")
 	flags.StringVar(&c.file, "command-config", "", "a `file` with the properties of Kafka's clients, for TLS and authentication (default $"+FileVariable+")")
-	flags.DurationVar(&c.Timeout, "timeout", 30*time.Second, "how long to wait for brokers")
+	flags.DurationVar(&c.Timeout, "timeout", client.DefaultTimeout, "how long to wait for brokers")
 	return c
 }
 
@@ -64,6 +64,7 @@ func (c *Flags) Load() (*client.Config, error) {
 	if err != nil {
 		return nil, exit.With(exit.Usage, err)
 	}
+	cfg.Timeout = c.Timeout
 	return cfg, nil
 }
 
@@ -76,9 +77,7 @@ func (c *Flags) Connect(cmd *cobra.Command, opts ...kgo.Opt) (*client.Client, er
 	for _, w := range cfg.Warnings() {
 		output.Warn(cmd.ErrOrStderr(), w)
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), c.Timeout)
-	defer cancel()
-	cl, err := cfg.Connect(ctx, opts...)
+	cl, err := cfg.Connect(cmd.Context(), opts...)
 	return cl, exit.Classify(err)
 }
 
@@ -95,7 +94,7 @@ func NewCluster(cl *client.Client) Cluster { return Cluster{cl, kadm.NewClient(c
 // The error has its exit code.
 func (c *Flags) Do(cmd *cobra.Command, action func(ctx context.Context, cl Cluster) error) error {
 	// A broker that is gone should not take all the time: the error then names it.
-	cl, err := c.Connect(cmd, kgo.RetryTimeout(max(c.Timeout/2, time.Second)), kgo.MetadataMinAge(100*time.Millisecond))
+	cl, err := c.Connect(cmd, client.RequestTimeout(c.Timeout), kgo.RetryTimeout(max(c.Timeout/2, time.Second)), kgo.MetadataMinAge(100*time.Millisecond))
 	if err != nil {
 		return err
 	}

@@ -30,11 +30,11 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 		return err
 	}
 	defer cl.Close()
-	metadata, first, err := firstResponse(ctx, cl)
+	server, seed := cl.Server, cl.SeedBrokers()[0]
+	metadata, err := admin.Metadata(ctx, seed) // the addresses of the other brokers can be wrong
 	if err != nil {
 		return err
 	}
-	server, seed := cfg.Servers[first], cl.SeedBrokers()[first]
 	if len(metadata.Brokers) == 0 {
 		r.Problems = append(r.Problems, diagnose.NoBrokers(server))
 		return nil
@@ -77,18 +77,6 @@ type withoutZooKeeper struct{}
 
 func (withoutZooKeeper) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
 	return nil, errNoZooKeeper
-}
-
-// firstResponse asks the servers themselves for the cluster's brokers. Other requests may go to the
-// addresses of these brokers, which can be wrong. server is the index of the one that has responded.
-func firstResponse(ctx context.Context, cl *client.Client) (metadata *kmsg.MetadataResponse, server int, err error) {
-	for i, seed := range cl.SeedBrokers() {
-		metadata, err = admin.Metadata(ctx, seed)
-		if err == nil {
-			return metadata, i, nil
-		}
-	}
-	return nil, 0, err
 }
 
 // visit is what a client finds at the advertised address of a broker.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -86,8 +87,7 @@ func onTopics(c *connect.Flags, command *cobra.Command, usage string, carryOut f
 }
 
 func clientOptions(timeout time.Duration) []kgo.Opt {
-	return []kgo.Opt{kgo.RequestTimeoutOverhead(min(max(timeout, time.Second), 15*time.Minute)),
-		kgo.RetryTimeout(max(timeout/10, time.Second)), kgo.MetadataMinAge(100 * time.Millisecond)}
+	return []kgo.Opt{client.RequestTimeout(timeout), kgo.RetryTimeout(max(timeout/10, time.Second)), kgo.MetadataMinAge(100 * time.Millisecond)}
 }
 
 // failure returns an error with its first cause. It prints further causes on lines of their own.

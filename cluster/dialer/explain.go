@@ -28,6 +28,12 @@ func (e *ConnectError) Error() string { return e.Text }
 
 func (e *ConnectError) Unwrap() error { return e.Err }
 
+// ErrSilent is the error of a broker that has sent nothing on a new connection.
+var ErrSilent = errors.New("accepts connections, but does not respond")
+
+// silentAdvice follows ErrSilent.
+const silentAdvice = ": it hangs, or clients have reached a limit such as max.connections; read its log"
+
 // Explain returns why the first requests to a broker failed.
 func (c *Config) Explain(ctx context.Context, address string, err error) error {
 	return &ConnectError{Address: address, Text: c.reason(ctx, address, err), Err: err}
@@ -40,6 +46,8 @@ func (c *Config) reason(ctx context.Context, address string, err error) string {
 		return fmt.Sprintf("the address of the broker %s cannot be found (%v): check the host name", address, dns)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Sprintf("no broker listens at %s: start one, or name another with %s", address, c.serversOrigin)
+	case errors.Is(err, ErrSilent):
+		return fmt.Sprintf("the broker at %s %v%s", address, ErrSilent, silentAdvice)
 	}
 	l, probeErr := c.Probe(ctx, address)
 	if probeErr != nil {
@@ -85,7 +93,7 @@ func (c *Config) mismatch(l Listener) string {
 	names := slices.Sorted(slices.Values(l.Mechanisms))
 	switch {
 	case l.Silent:
-		return "accepts connections, but does not respond: it hangs, or clients have reached a limit such as max.connections; read its log"
+		return ErrSilent.Error() + silentAdvice
 	case l.Closes:
 		return "closes connections without a response: check the port, and whether this machine has reached max.connections.per.ip"
 	case !l.Kafka && !l.TLS:

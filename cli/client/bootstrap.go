@@ -1,0 +1,106 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// headStart is how long a bootstrap server has for itself, before the client also tries the next one.
+const headStart = 250 * time.Millisecond
+
+// maxResponseBytes is the highest limit that kgo takes. The metadata of a million partitions can exceed its default of 100 MiB.
+// It is still less than the first four bytes of a response of HTTP or SSH, read as a size.
+const maxResponseBytes = 1 << 30
+
+// failure is a bootstrap server that the client could not use.
+type failure struct {
+	server string
+	err    error
+}
+
+// bootstrap returns a client that has reached a broker, or the failure of each server.
+//
+// kgo gets only a server that has responded. It sends some requests to each of its bootstrap servers in turn, and does not
+// repeat the search for a coordinator if that server is down.
+func (c *Config) bootstrap(ctx context.Context, opts ...kgo.Opt) (*Client, []failure) {
+	server, late, failures := c.chooseServer(ctx)
+	if failures != nil {
+		return nil, failures
+	}
+	b := newBrokers(c, late)
+	opts = append(slices.Clip(opts), kgo.WithHooks(&nextServer{servers: c.Servers}))
+	k, err := c.open(ctx, server, b, opts)
+	if err != nil {
+		return nil, []failure{{server, err}}
+	}
+	return &Client{Client: k, Server: server, cfg: c, brokers: b, zooKeeper: sync.OnceValue(c.askAboutZooKeeper)}, nil
+}
+
+// chooseServer returns the first bootstrap server that responds, and those that have not responded by then.
+func (c *Config) chooseServer(ctx context.Context) (server string, late []string, failures []failure) {
+	if len(c.Servers) == 1 {
+		return c.Servers[0], nil, nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan failure, len(c.Servers))
+	untried := c.Servers
+	for len(failures) < len(c.Servers) {
+		var tryNext <-chan time.Time
+		if len(untried) > 0 {
+			next := untried[0]
+			untried = untried[1:]
+			late = append(late, next)
+			tryNext = time.After(headStart)
+			go func() { results <- failure{next, c.ping(ctx, next)} }()
+		}
+		select {
+		case <-tryNext:
+		case r := <-results:
+			late = slices.DeleteFunc(late, func(s string) bool { return s == r.server })
+			if r.err == nil {
+				return r.server, late, nil
+			}
+			failures = append(failures, r)
+		}
+	}
+	slices.SortFunc(failures, func(a, b failure) int { return slices.Index(c.Servers, a.server) - slices.Index(c.Servers, b.server) })
+	return "", nil, failures
+}
+
+// ping tries a server with a client of its own. The options of a command can make a client join a group.
+func (c *Config) ping(ctx context.Context, server string) error {
+	k, err := c.open(ctx, server, newBrokers(c, nil), nil)
+	if err != nil {
+		return err
+	}
+	k.Close()
+	return nil
+}
+
+// open returns a client to which the server has responded. It waits for a silent server until ctx ends.
+func (c *Config) open(ctx context.Context, server string, b *brokers, opts []kgo.Opt) (*kgo.Client, error) {
+	own := []kgo.Opt{kgo.SeedBrokers(server), kgo.WithHooks(b), kgo.BrokerMaxReadBytes(maxResponseBytes), RequestTimeout(c.attemptTimeout())}
+	k, err := kgo.NewClient(slices.Concat(c.Options(b.dial), own, opts)...)
+	if err != nil {
+		return nil, err
+	}
+	closeOnce := sync.OnceFunc(k.Close)
+	stop := context.AfterFunc(ctx, closeOnce) // kgo's first request on a connection ignores ctx
+	err = k.Ping(ctx)
+	for isSilence(err) && ctx.Err() == nil {
+		err = k.Ping(ctx)
+	}
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		closeOnce()
+		return nil, b.causeAt(server, err)
+	}
+	return k, nil
+}
