@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -150,7 +151,7 @@ func newPlot(id, title, note string, u unit, span history.Span, s history.Sample
 		layout = "15:04"
 	}
 	last := len(s.Times) - 1
-	for _, i := range []int{0, last / 2, last} {
+	for _, i := range slices.Compact([]int{0, last / 2, last}) {
 		p.Times = append(p.Times, s.Times[i].UTC().Format(layout))
 	}
 	for i := last; i >= 0; i-- {

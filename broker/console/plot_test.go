@@ -62,8 +62,11 @@ func TestAxisOfSmallValues(t *testing.T) {
 		{seconds, 4e-6, "6 µs, 3 µs, 0"},
 	} {
 		s := history.Samples{Times: []time.Time{{}}, Values: [][]float64{{test.highest}}}
-		axis := newPlot("id", "Title", "", test.u, history.Minutes, s, []string{"Name"}, 0).Axis
-		if got := strings.ReplaceAll(strings.Join(axis, ", "), "\u00a0", " "); got != test.want {
+		p := newPlot("id", "Title", "", test.u, history.Minutes, s, []string{"Name"}, 0)
+		if len(p.Times) != 1 {
+			t.Errorf("one sample has the times %v", p.Times)
+		}
+		if got := strings.ReplaceAll(strings.Join(p.Axis, ", "), "\u00a0", " "); got != test.want {
 			t.Errorf("the axis for %v is %s, want %s", test.highest, got, test.want)
 		}
 	}
