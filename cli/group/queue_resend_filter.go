@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // letterFilterFlags are the flags that choose dead letters.
@@ -46,21 +46,14 @@ func (f *letterFilterFlags) parse(cmd *cobra.Command) (filter deadletters.Filter
 		filter.ToOffset = &f.toOffset
 	}
 	now := time.Now()
-	if filter.Since, err = timeFlag(cmd, "since", f.since, now); err != nil {
-		return filter, err
+	if given("since") {
+		filter.Since, err = cmdline.TimeToChange("since", f.since, now, cmd.ErrOrStderr())
+		if err != nil {
+			return filter, err
+		}
 	}
-	filter.Before, err = timeFlag(cmd, "until", f.until, now)
+	if given("until") {
+		filter.Before, err = cmdline.TimeToChange("until", f.until, now, cmd.ErrOrStderr())
+	}
 	return filter, err
-}
-
-// timeFlag returns the time of a flag, or the zero time without the flag.
-func timeFlag(cmd *cobra.Command, name, value string, now time.Time) (time.Time, error) {
-	if !cmd.Flags().Changed(name) {
-		return time.Time{}, nil
-	}
-	t, err := timetext.ParseTimeOrAgo(value, now)
-	if err != nil {
-		return t, exit.Usagef("--%s: %v", name, err)
-	}
-	return t, nil
 }
