@@ -29,8 +29,9 @@ const (
 	theConfigured target = "the topic, on the queue, or for a broker on the cluster"
 	// theResendID is the transactional id with which the letters of the queue in the parameter "id" are sent back.
 	theResendID target = "the transactional id gracchus.resend.QUEUE"
-	// aNewTopic has no name until the user has typed it.
+	// aNewTopic and aNewQueue have no name until the user has typed it.
 	aNewTopic target = "the topic or on the cluster"
+	aNewQueue target = "the new queue"
 )
 
 func needs(operation acl.Operation, on target) need { return need{operation: operation, on: on} }
@@ -62,16 +63,19 @@ func (n need) resource(query url.Values) resource {
 		return resource{acl.TransactionalID, admin.PositionGroup(query.Get("id"))}
 	case n.on == aNewTopic:
 		return anyTopic
+	case n.on == aNewQueue:
+		return anyGroup
 	}
 	return wholeCluster
 }
 
 // subject names the topic or the group of an address for the log, as a key and a value.
 func (n need) subject(query url.Values) []any {
-	switch of := n.resource(query); {
+	of := n.resource(query)
+	switch {
 	case n.on == theResendID:
 		return []any{"group", query.Get("id")}
-	case of.kind == acl.Group:
+	case of.kind == acl.Group && of != anyGroup:
 		return []any{"group", of.name}
 	case of.kind == acl.Topic && of != anyTopic:
 		return []any{"topic", of.name}

@@ -21,6 +21,7 @@ type resource struct {
 var (
 	wholeCluster = resource{acl.Cluster, acl.ClusterName}
 	anyTopic     = resource{acl.Topic, acl.Any} // at least one topic, which need not exist
+	anyGroup     = resource{acl.Group, acl.Any}
 )
 
 // ownRights has the user's authorized operations, as far as a request has asked for them. They are 0 if no broker has told them.
@@ -31,8 +32,11 @@ const rightsTime = 500 * time.Millisecond
 
 // lacks reports whether the user certainly may not do something. In doubt it returns false, and the brokers decide later.
 func (r *request) lacks(o acl.Operation, on resource) bool {
-	if on == anyTopic {
+	switch on {
+	case anyTopic:
 		return r.lacksEverywhere(o, acl.Topic) && r.lacks(o, wholeCluster)
+	case anyGroup:
+		return r.lacksEverywhere(o, acl.Group)
 	}
 	allowed, asked := r.rights[on]
 	if !asked {
