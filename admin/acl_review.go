@@ -196,7 +196,7 @@ func (r *aclReviewer) warnOfDenials() {
 		subject := r.after.Subject(b.Principal, b.Host)
 		switch {
 		case b.Permission == acl.Allow:
-			if !allowsSome(subject, b) && a.CheckOperation() == nil {
+			if !allowsSome(subject, b) && hasOperation(b) {
 				overruled = append(overruled, a.Describe())
 			}
 		case subject.Unrestricted():

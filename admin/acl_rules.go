@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security"
@@ -74,13 +76,25 @@ func (a ACL) doubt() string {
 	return ""
 }
 
-// CheckOperation returns an error if the operation of an ACL does not exist on its type of resource.
-func (a ACL) CheckOperation() error {
-	b := a.Binding()
-	if b.Operation == acl.All || existsOn(b.Type, acl.SetOf(b.Operation)) {
-		return nil
+// CheckOperations returns an error for each type of resource on which some of the ACLs have an operation that does not exist there.
+func CheckOperations(acls []ACL) error { return errors.Join(missingOperations(acls)...) }
+
+func missingOperations(acls []ACL) (errs []error) {
+	missing := map[acl.ResourceType][]acl.Operation{}
+	for _, a := range acls {
+		if b := a.Binding(); !hasOperation(b) {
+			missing[b.Type] = append(missing[b.Type], b.Operation)
+		}
 	}
-	return errNoSuchOperations(b.Type, []acl.Operation{b.Operation})
+	for _, t := range slices.Sorted(maps.Keys(missing)) {
+		errs = append(errs, errNoSuchOperations(t, lists.Distinct(missing[t])))
+	}
+	return errs
+}
+
+// hasOperation reports whether the operation of an ACL exists on its type of resource.
+func hasOperation(b acl.Binding) bool {
+	return b.Operation == acl.All || existsOn(b.Type, acl.SetOf(b.Operation))
 }
 
 // existsOn reports whether a type of resource has all operations of a set.
@@ -127,27 +141,22 @@ func withArticle(t acl.ResourceType) string {
 // aclMistakes returns a warning for each mistake with which some ACLs have no effect. Many ACLs can share one mistake.
 func aclMistakes(acls []ACL) (warnings []string) {
 	const maxMistakes = 20
-	seen := map[string]bool{"": true}
-	missing := map[acl.ResourceType][]acl.Operation{}
+	seen := map[string]bool{}
 	for _, a := range acls {
 		mistake := a.doubt()
 		if err := a.CheckEffect(); err != nil {
 			mistake = err.Error()
 		}
-		if !seen[mistake] {
+		if mistake != "" && !seen[mistake] {
 			seen[mistake] = true
 			warnings = append(warnings, mistake)
-		}
-		if b := a.Binding(); !slices.Contains(missing[b.Type], b.Operation) && a.CheckOperation() != nil {
-			missing[b.Type] = append(missing[b.Type], b.Operation)
 		}
 	}
 	if more := len(warnings) - maxMistakes; more > 0 {
 		warnings = append(warnings[:maxMistakes], "the ACLs have "+text.Count(more, "more such mistake"))
 	}
-	for _, t := range slices.Sorted(maps.Keys(missing)) {
-		slices.Sort(missing[t])
-		warnings = append(warnings, errNoSuchOperations(t, missing[t]).Error())
+	for _, err := range missingOperations(acls) {
+		warnings = append(warnings, err.Error())
 	}
 	return warnings
 }
@@ -159,7 +168,7 @@ const (
 )
 
 // ParseOperations returns what a name stands for on a type of resource: one operation, or those of a producer or a consumer. It ignores
-// case. It also returns an operation that the type lacks, because a cluster can have such ACLs; see [ACL.CheckOperation].
+// case. It also returns an operation that the type lacks, because a cluster can have such ACLs; see [CheckOperations].
 func ParseOperations(name string, kind kmsg.ACLResourceType) ([]kmsg.ACLOperation, error) {
 	var meant []kmsg.ACLOperation
 	operation := acl.ParseOperation(name)

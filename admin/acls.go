@@ -49,6 +49,14 @@ func AllACLs(ctx context.Context, cl kmsg.Requestor) ([]ACL, error) {
 	}})
 }
 
+// ACLsOf returns the filter for the ACLs that name a principal.
+func ACLsOf(principal string) ACLFilter {
+	return ACLFilter{
+		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		Principal: &principal, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+	}
+}
+
 // FindACLs returns the ACLs that one of the filters matches, sorted and each once.
 func FindACLs(ctx context.Context, cl kmsg.Requestor, filters []ACLFilter) ([]ACL, error) {
 	found := []ACL{}

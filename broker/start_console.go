@@ -9,7 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/release"
-	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/audit"
 )
 
@@ -20,6 +19,7 @@ func (p *parts) startConsole(context.Context) error {
 	}
 	cfg := p.consoleConfig()
 	cfg.Trusts, cfg.Attempts = p.web.Trusts, p.web.Attempts()
+	cfg.IsOwnMachine = p.web.IsOwnMachine
 	web := p.settings.Broker().Web
 	cfg.Actions, cfg.ActionHosts = web.ConsoleActions, append([]string{web.Host}, web.Hosts...)
 	var err error
@@ -43,7 +43,6 @@ func (p *parts) startConsole(context.Context) error {
 func (p *parts) consoleConfig() console.Config {
 	cfg := console.Config{BrokerID: p.id, Version: release.Describe(), Logger: p.logger}
 	cfg.NotServing = func() error { return p.failover.Status().NotServing() }
-	cfg.Policy = acl.Policy{SuperUsers: p.cfg.Authorizer.SuperUsers, AllowUnlisted: p.cfg.Authorizer.AllowUnlisted}
 	cfg.TopicDefaults = func() []config.Entry { return p.settings.DescribeTopic(nil) }
 	cfg.HasMirrors = func() bool { return len(p.topics.Mirrors()) > 0 }
 	cfg.ClusterName = func() string { return p.settings.Broker().ClusterName }

@@ -30,16 +30,20 @@ type site struct {
 	password string // of alice
 }
 
-// startSite starts a broker with the SCRAM user alice and the topic orders.
-func startSite(t *testing.T, open string) *site {
+// startSite starts a broker with the SCRAM user alice and the topic orders. Further properties are names and values in turn.
+func startSite(t *testing.T, open string, further ...string) *site {
 	t.Helper()
-	settings, _, err := config.Parse(map[string]string{
+	properties := map[string]string{
 		"broker.id": "1", "log.dirs": t.TempDir(), "zookeeper.connect": "embedded",
 		"listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-256",
 		"listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
 		"metrics.listener": ":0", "metrics.listener.login": "true", "metrics.listener.console.open": open,
 		"connection.failed.authentication.delay.ms": "0",
-	})
+	}
+	for i := 0; i < len(further); i += 2 {
+		properties[further[i]] = further[i+1]
+	}
+	settings, _, err := config.Parse(properties)
 	if err != nil {
 		t.Fatal(err)
 	}

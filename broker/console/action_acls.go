@@ -8,7 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -16,18 +17,15 @@ import (
 const (
 	exactName  = "Exactly this name"
 	namePrefix = "Names that begin with it"
-	asProducer = "Producer"
-	asConsumer = "Consumer"
 )
 
 var backToACLs = link("Show the ACLs", "/acls")
 
 func addACLs(r *request) (*dialog, error) {
-	present, err := readAccess(r)
-	if err != nil {
-		return nil, err
+	if _, err := admin.FindACLs(r.Context(), r.ownBroker(), []admin.ACLFilter{admin.ACLsOf(r.principal())}); err != nil {
+		return nil, err // there is no authorizer, or the user could see no warning
 	}
-	operations := []string{asProducer, asConsumer}
+	operations := []string{admin.AsProducer, admin.AsConsumer}
 	for o := acl.All; o <= acl.DescribeTokens; o++ {
 		operations = append(operations, o.String())
 	}
@@ -46,7 +44,7 @@ func addACLs(r *request) (*dialog, error) {
 		if err != nil {
 			return nil, err
 		}
-		p := planACLs(r, present, added, nil)
+		p := planACLs(r, added, nil)
 		p.Text, p.Button = "The new ACLs apply at once. All others stay.", "Add "+counted(len(added), "ACL")
 		p.done = outcome{Title: "The ACLs are added", Text: "The console has added " + counted(len(added), "ACL") + " for " + quote(added[0].Principal) + ".",
 			Links: []view{backToACLs, link("Show the rights", "/rights", "principal", added[0].Principal)}}
@@ -64,125 +62,165 @@ func parseACLs(r *request) (acls []admin.ACL, err error) {
 	} else if r.field("match") == namePrefix {
 		match = acl.Prefixed
 	}
-	switch err := admin.CheckPrincipal(principal); {
-	case err != nil:
-		return nil, errForm("%s", sentence(err.Error()))
-	case kind < acl.Topic || permission < acl.Deny || name == "":
+	if err := admin.CheckPrincipal(principal); err != nil {
+		return nil, errRule(err)
+	}
+	if kind < acl.Topic || permission < acl.Deny || name == "" {
 		return nil, errForm("Enter a permission, and the type and the name of a resource.")
 	}
-	operations, err := parseOperations(r.PostForm["operation"], kind)
-	if err != nil {
-		return nil, err
+	var operations []kmsg.ACLOperation
+	for _, chosen := range r.PostForm["operation"] {
+		meant, err := admin.ParseOperations(chosen, kmsg.ACLResourceType(kind))
+		if err != nil {
+			return nil, errRule(err)
+		}
+		operations = append(operations, meant...)
 	}
-	for _, o := range operations {
+	if len(operations) == 0 {
+		return nil, errForm("Choose at least one operation.")
+	}
+	for _, o := range lists.Distinct(operations) {
 		acls = append(acls, admin.NewACL(admin.ACLFilter{
 			ResourceType: kmsg.ACLResourceType(kind), ResourceName: &name, ResourcePatternType: kmsg.ACLResourcePatternType(match),
 			Principal: &principal, Host: &host, Operation: o, PermissionType: kmsg.ACLPermissionType(permission),
 		}))
 	}
 	if err := acls[0].CheckEffect(); err != nil {
-		return nil, errForm("%s", sentence(err.Error()))
+		return nil, errRule(err)
+	}
+	if err := admin.CheckOperations(acls); err != nil {
+		return nil, errRule(err)
 	}
 	return acls, nil
 }
 
-func parseOperations(chosen []string, kind acl.ResourceType) (all []kmsg.ACLOperation, err error) {
-	possible := append(acl.SetOf(acl.All).List(kind), acl.All)
-	meanings := map[string][]kmsg.ACLOperation{
-		asProducer: admin.ProducerOperations(kmsg.ACLResourceType(kind)), asConsumer: admin.ConsumerOperations(kmsg.ACLResourceType(kind)),
-	}
-	for _, o := range possible {
-		meanings[o.String()] = []kmsg.ACLOperation{kmsg.ACLOperation(o)}
-	}
-	for _, name := range chosen {
-		if len(meanings[name]) == 0 {
-			return nil, errForm("%s has no effect on the type %s. Its operations are %s.", quote(name), kind, joinNames(possible))
-		}
-		all = append(all, meanings[name]...)
-	}
-	if len(all) == 0 {
-		return nil, errForm("Choose at least one operation.")
-	}
-	slices.Sort(all)
-	return slices.Compact(all), nil
-}
+// errRule shows an error of package admin in the same words as the commands do.
+func errRule(err error) error { return errForm("Nothing has changed: %s.", err) }
 
 func removeACL(r *request) (*dialog, error) {
-	present, err := readAccess(r)
+	all, err := admin.AllACLs(r.Context(), r.ownBroker())
 	if err != nil {
 		return nil, err
 	}
 	id := r.URL.Query().Get("id")
-	i := slices.IndexFunc(present.acls, func(a admin.ACL) bool { return aclID(a) == id })
+	i := slices.IndexFunc(all, func(a admin.ACL) bool { return aclID(a) == id })
 	if i < 0 {
 		return nil, problem{status: http.StatusNotFound, title: "There is no such ACL", text: "It may have been removed meanwhile."}
 	}
+	doomed := all[i]
 	return &dialog{Title: "Remove an ACL", Back: backToACLs, plan: func() (*plan, error) {
-		p := planACLs(r, present, nil, []admin.ACL{present.acls[i]})
+		p := planACLs(r, nil, []admin.ACL{doomed})
 		p.Text, p.Button = "This removes one ACL. It applies at once, also to clients that are connected.", "Remove the ACL"
-		p.done = outcome{Title: "The ACL is removed", Text: "The console has removed an ACL of " + quote(present.acls[i].Principal) + "."}
+		p.done = outcome{Title: "The ACL is removed", Text: "The console has removed an ACL of " + quote(doomed.Principal) + "."}
 		return p, nil
 	}}, nil
 }
 
-// planACLs adds or removes ACLs of one principal and pattern.
-func planACLs(r *request, present access, added, removed []admin.ACL) *plan {
-	changed := slices.Concat(added, removed)
-	p := &plan{Sheet: newSheet(aclHeads...), Warnings: present.warnings(r.principal(), added, removed)}
-	var operations []string
-	for _, a := range changed {
-		p.Sheet.add(aclCells(a)...)
-		operations = append(operations, a.Operation)
+// removeACLsLink leads to the dialog of [removeACLs].
+func removeACLsLink(title, principal string) view {
+	return link(title, "/actions/remove-acls", "principal", principal)
+}
+
+// removeACLs removes all ACLs that name a principal.
+func removeACLs(r *request) (*dialog, error) {
+	principal := r.URL.Query().Get("principal")
+	doomed, err := admin.FindACLs(r.Context(), r.ownBroker(), []admin.ACLFilter{admin.ACLsOf(principal)})
+	if err != nil {
+		return nil, err
 	}
-	a := changed[0]
-	p.details = []any{"principal", a.Principal, "permission", a.Permission, "operations", strings.Join(operations, ","),
-		"resource", a.ResourceType + ":" + a.PatternType + ":" + a.ResourceName, "host", a.Host}
-	if removed != nil || len(p.Warnings) > 0 {
-		p.Name = typeable(a.Principal)
+	if len(doomed) == 0 {
+		return nil, problem{status: http.StatusNotFound, title: "There are no such ACLs", text: "No ACL names " + quote(principal) + "."}
+	}
+	var ids []string
+	for _, a := range doomed {
+		ids = append(ids, aclID(a))
+	}
+	return &dialog{Title: "Remove the ACLs of " + principal, Back: backToACLs, state: digest(ids...), plan: func() (*plan, error) {
+		p, count := planACLs(r, nil, doomed), counted(len(doomed), "ACL")
+		p.Text, p.Button = "This removes "+count+" at once, also for clients that are connected. The ACLs of other principals stay.", "Remove "+count
+		if principal != acl.Everyone.String() {
+			p.Text += " Those of User:* still apply to this one."
+		}
+		if len(doomed) > maxShownACLs {
+			p.Text += " The table has the first " + formatCount(maxShownACLs) + "."
+		}
+		p.done = outcome{Title: "The ACLs are removed", Text: "The console has removed " + count + " of " + quote(principal) + ".",
+			Links: []view{backToACLs, link("Show the rights", "/rights", "principal", principal)}}
+		return p, nil
+	}}, nil
+}
+
+// maxShownACLs limits the ACLs in a preview, and in the line of the log.
+const maxShownACLs = 200
+
+// planACLs adds or removes ACLs of one principal.
+func planACLs(r *request, added, removed []admin.ACL) *plan {
+	changed := slices.Concat(added, removed)
+	review := admin.ReviewACLs(r.Context(), r.client, r.ownBroker(), added, removed)
+	p := &plan{Sheet: newSheet(aclHeads...), Warnings: asWarnings(review.Warnings), details: aclDetails(changed)}
+	if len(added) > 0 && len(review.Needed) > 1 { // the form takes one principal
+		p.warn("To avoid the lock-out, run this first: %s", review.Remedy())
+	}
+	for _, a := range changed[:min(len(changed), maxShownACLs)] {
+		p.Sheet.add(aclCells(a)...)
+	}
+	if len(removed) > 0 || len(review.Warnings) > 0 || changed[0].Binding().Permission == acl.Deny {
+		p.Name = typeable(changed[0].Principal)
 	}
 	p.do = func(r *request) error {
-		switch now, err := readAccess(r); {
-		case err != nil:
-			return err
-		case !slices.Equal(now.warnings(r.principal(), added, removed), p.Warnings):
+		now := admin.ReviewACLs(r.Context(), r.client, r.ownBroker(), added, removed)
+		if !slices.Equal(now.Warnings, review.Warnings) {
 			return errChanged
-		case removed != nil:
-			return admin.DeleteACLs(r.Context(), r.ownBroker(), removed)
 		}
-		return admin.CreateACLs(r.Context(), r.ownBroker(), added)
+		if len(added) > 0 {
+			return admin.CreateACLs(r.Context(), r.ownBroker(), added)
+		}
+		for _, batch := range removalBatches(removed) {
+			if err := admin.DeleteACLs(r.Context(), r.ownBroker(), batch); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 	return p
 }
 
-// warnings says whom a change of planACLs locks out or lets in. own is the principal who makes it.
-func (a access) warnings(own string, added, removed []admin.ACL) (warnings []string) {
-	changed := slices.Concat(added, removed)
-	first := changed[0].Binding()
-	next := slices.DeleteFunc(slices.Concat(a.acls, added), func(one admin.ACL) bool { return removed != nil && one.Binding() == first })
-	before, after := admin.ACLSnapshot(a.policy, a.acls), admin.ACLSnapshot(a.policy, next)
-	switch was, is := before.IsOpen(first.Pattern), after.IsOpen(first.Pattern); {
-	case was && !is:
-		warnings = append(warnings, "This is the first ACL on the resource, and allow.everyone.if.no.acl.found is true. All others lose their access to it, also brokers, unless they are super users.")
-	case !was && is:
-		warnings = append(warnings, "This is the last ACL on the resource, and allow.everyone.if.no.acl.found is true. Everybody may then do everything with it.")
-	case first.Permission == acl.Deny && removed != nil:
-		warnings = append(warnings, "Without this Deny, other ACLs may allow the operation.")
-	case first.Permission == acl.Deny:
-		warnings = append(warnings, "A Deny also stops clients that other ACLs allow. It does not stop super users.")
+// removalBatches cuts ACLs into requests that end within the console's short time-out. A Deny stays until the grants that it
+// limits are gone. The ACLs of the cluster go last and together, because they may let the user remove the others.
+func removalBatches(acls []admin.ACL) [][]admin.ACL {
+	const perRequest = 100
+	var grants, denials, ofCluster []admin.ACL
+	for _, a := range acls {
+		b := a.Binding()
+		switch {
+		case b.Type == acl.Cluster:
+			ofCluster = append(ofCluster, a)
+		case b.Permission == acl.Deny:
+			denials = append(denials, a)
+		default:
+			grants = append(grants, a)
+		}
 	}
-	loses := func(who security.Principal, o acl.Operation) bool {
-		return slices.ContainsFunc(slices.Concat(before.Hosts(acl.TheCluster), after.Hosts(acl.TheCluster)), func(host string) bool {
-			return before.Subject(who, host).Allowed(acl.Cluster, acl.ClusterName).Has(o) && !after.Subject(who, host).Allowed(acl.Cluster, acl.ClusterName).Has(o)
-		})
+	batches := slices.Collect(slices.Chunk(grants, perRequest))
+	batches = slices.AppendSeq(batches, slices.Chunk(denials, perRequest))
+	if len(ofCluster) > 0 {
+		batches = append(batches, ofCluster)
 	}
-	if self, _ := security.ParsePrincipal(own); loses(self, acl.Alter) || loses(self, acl.Describe) {
-		warnings = append(warnings, "This can lock you out: "+own+" loses the right to see or change ACLs. Only another administrator can undo it.")
+	return batches
+}
+
+// aclDetails describes ACLs of one principal for the log, so that an operator can undo their change.
+func aclDetails(acls []admin.ACL) []any {
+	first := acls[0]
+	var operations, texts []string
+	isUniform := true
+	for _, a := range acls {
+		operations, texts = append(operations, a.Operation), append(texts, a.Describe())
+		isUniform = isUniform && a.Resource() == first.Resource() && a.Permission == first.Permission && a.Host == first.Host
 	}
-	if slices.ContainsFunc(a.acls, func(one admin.ACL) bool {
-		b := one.Binding()
-		return b.Type == acl.Cluster && loses(b.Principal, acl.ClusterAction)
-	}) {
-		warnings = append(warnings, "A principal loses ClusterAction. If the brokers use it, replication stops.")
+	if !isUniform {
+		return []any{"principal", first.Principal, "acls", text.List(texts, maxShownACLs)}
 	}
-	return warnings
+	return []any{"principal", first.Principal, "permission", first.Permission, "operations", strings.Join(operations, ","),
+		"resource", first.ResourceType + ":" + first.PatternType + ":" + first.ResourceName, "host", first.Host}
 }

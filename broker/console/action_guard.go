@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // guard keeps pages of other sites from acting through the user's browser. It does not rely on the checks of
@@ -37,6 +39,25 @@ func (g *guard) checkHost(r *http.Request, s *session) error {
 	}
 	return problem{status: http.StatusForbidden, title: "Actions are off under this name", text: "Another site could use the name " + quote(host) +
 		". Without a login, actions need localhost, an IP address, or a name in metrics.listener.hosts."}
+}
+
+// refuseStrangers keeps users, ACLs and quotas from a visitor on another machine who has not logged in.
+func refuseStrangers(r *request) error {
+	if r.session.id != anonymous || r.local.isOwnMachine(r.Request) {
+		return nil
+	}
+	return problem{status: http.StatusForbidden, title: "This needs a login", text: "Without a login, only a browser on the broker's own machine " +
+		"can change users, ACLs, quotas and the settings of brokers. Log in, open the console there as localhost and without a proxy, or use the gracchus command."}
+}
+
+// refuseStrangersAtBrokers is refuseStrangers for the settings of brokers. Their listeners decide who a client is, and where it
+// sends its password.
+func refuseStrangersAtBrokers(r *request) error {
+	probe := *r // configured changes the section of its request
+	if probe.configured().Type != kmsg.ConfigResourceTypeBroker {
+		return nil
+	}
+	return refuseStrangers(r)
 }
 
 // token returns the secret of a new form. It is valid for one session, until the broker stops.

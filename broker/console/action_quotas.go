@@ -113,9 +113,6 @@ func planQuotas(r *request, q admin.Quotas, wanted func(name string) string) (*p
 		case "":
 			remove, p.Name = append(remove, name), typeable(q.Entity.String())
 		default:
-			if n, err := admin.ParseQuota(name, value); err == nil && n == 0 {
-				p.warn("For %s, 0 does not mean that there is no limit. Leave the field empty for that.", name)
-			}
 			set = append(set, admin.Property{Name: name, Value: value})
 		}
 		p.Sheet.add(quotaLabels[name], cmp.Or(old, "None"), cmp.Or(value, "None"))
@@ -127,8 +124,9 @@ func planQuotas(r *request, q admin.Quotas, wanted func(name string) string) (*p
 		p.Button = "Remove the quotas"
 	}
 	if slices.Contains(slices.Collect(maps.Values(q.Entity)), "") {
-		p.warn("A default applies to all who have no quota of their own. That can include this console.")
+		p.Text += " A default applies to all who have no quota of their own. That can include this console."
 	}
+	p.Warnings = asWarnings(q.Entity.Warnings(set, remove))
 	p.done = outcome{Title: "The quotas are changed", Text: "The console has changed " + counted(len(p.Sheet.Rows), "quota") + " of " + q.Entity.String() + "."}
 	p.do = func(r *request) error {
 		if now, err := findQuotas(r, quotaID(q)); err != nil {

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -20,13 +19,19 @@ var (
 func addUser(r *request) (*dialog, error) {
 	d := &dialog{Title: "Add a user", Lead: "The user authenticates with SCRAM. Its ACLs decide what it may do.", Back: backToUsers}
 	d.Fields = slices.Concat([]field{{Name: "name", Label: "Name"}}, passwordFields,
-		[]field{{Name: "mechanism", Label: "Mechanism", Options: []string{"SCRAM-SHA-512", "SCRAM-SHA-256"}, Help: "The listener must offer it."}})
+		[]field{{Name: "mechanism", Label: "Mechanism", Options: []string{"SCRAM-SHA-512", "SCRAM-SHA-256"}, Value: admin.DefaultMechanism.String(), Help: "The listener must offer it."}})
 	d.plan = func() (*plan, error) {
 		name := r.field("name")
 		d.subject = []any{"name", name}
 		m, err := scram.ParseMechanism(r.field("mechanism"))
-		if err != nil || typeable(name) != name {
-			return nil, errForm("Enter a name without invisible characters, and choose a mechanism.")
+		if err != nil {
+			return nil, errForm("Choose a mechanism.")
+		}
+		if err := admin.CheckNewPassword(name, admin.DefaultIterations); err != nil {
+			return nil, errRule(err)
+		}
+		if err := admin.CheckVisibleName(name); err != nil {
+			return nil, errRule(err)
 		}
 		checkNew := func(r *request) error {
 			present, err := admin.UserPasswords(r.Context(), r.admin, name)
@@ -36,10 +41,14 @@ func addUser(r *request) (*dialog, error) {
 			return err
 		}
 		password, err := parsePassword(r)
-		if err := cmp.Or(err, checkNew(r)); err != nil {
+		if err != nil {
 			return nil, err
 		}
-		p := planUser(name, map[scram.Mechanism]int{m: scram.MinIterations})
+		if err := checkNew(r); err != nil {
+			return nil, err
+		}
+		p := planUser(name, map[scram.Mechanism]int{m: admin.DefaultIterations})
+		p.Warnings = reviewPasswords(r, admin.PasswordChange{User: name, Mechanisms: []scram.Mechanism{m}})
 		p.Text, p.Button = "The user can log in at once, with all rights that its name has already.", "Add the user"
 		p.done = outcome{Title: "The user is added", Text: "The user " + quote(name) + " can log in.",
 			Links: []view{backToUsers, link("Show the rights", "/rights", "principal", security.User(name).String())}}
@@ -47,7 +56,7 @@ func addUser(r *request) (*dialog, error) {
 			if err := checkNew(r); err != nil {
 				return err
 			}
-			return admin.SetPassword(r.Context(), r.admin, name, m, password, scram.MinIterations)
+			return admin.SetPassword(r.Context(), r.admin, name, m, password, admin.DefaultIterations)
 		}
 		return p, nil
 	}
@@ -60,6 +69,10 @@ func parsePassword(r *request) (string, error) {
 		return "", errForm("Enter the same password twice.")
 	}
 	return password, nil
+}
+
+func reviewPasswords(r *request, change admin.PasswordChange) []string {
+	return asWarnings(admin.ReviewPasswords(r.Context(), r.client, r.ownBroker(), change))
 }
 
 // planUser begins a plan about passwords, whose iterations come by mechanism.
@@ -84,10 +97,7 @@ func userDialog(r *request, title string, finish func(p *plan, name string, pass
 	return &dialog{Title: title + " " + name, Back: backToUsers, state: fmt.Sprint(passwords), subject: []any{"name", name}, plan: func() (*plan, error) {
 		p := planUser(name, passwords)
 		p.Name = typeable(name)
-		p.warn("Clients and brokers that use the present password cannot connect again. Their open connections stay.")
-		if name == r.session.user {
-			p.warn("This is your own user. Your session ends, and your present password no longer lets you in.")
-		}
+		p.Warnings = reviewPasswords(r, admin.PasswordChange{User: name, Present: passwords, Mechanisms: slices.Collect(maps.Keys(passwords))})
 		return p, finish(p, name, passwords)
 	}}, nil
 }
@@ -117,6 +127,12 @@ func deleteUser(r *request) (*dialog, error) {
 	return userDialog(r, "Delete the user", func(p *plan, name string, passwords map[scram.Mechanism]int) error {
 		p.Text, p.Button = "This deletes the passwords of the user. Its ACLs, quotas and delegation tokens stay.", "Delete the user"
 		p.done = outcome{Title: "The user is deleted", Text: "The user " + quote(name) + " has no password for SCRAM any more."}
+		principal := security.User(name).String()
+		left, _ := admin.FindACLs(r.Context(), r.ownBroker(), []admin.ACLFilter{admin.ACLsOf(principal)}) // there may be no authorizer
+		if len(left) > 0 {
+			p.done.Text += " A new user with this name would get its " + counted(len(left), "ACL") + "."
+			p.done.Links = []view{backToUsers, removeACLsLink("Remove its ACLs", principal)}
+		}
 		p.do = func(r *request) error {
 			_, err := admin.DeletePasswords(r.Context(), r.admin, name, slices.Sorted(maps.Keys(passwords)))
 			return err

@@ -33,6 +33,9 @@ type Config struct {
 	Authenticate func(user, password string) error
 	// Trusts reports whether a request may come without a login. Nil trusts all requests.
 	Trusts func(*http.Request) bool
+	// IsOwnMachine reports whether a request comes from the broker's machine, and through no proxy. Without a login, only such
+	// requests may change who has access. Nil accepts all requests.
+	IsOwnMachine func(*http.Request) bool
 	// NotServing returns why this broker serves no clients, or nil if it does. It is optional.
 	NotServing func() error
 	// Open shows pages to trusted requests without a login, as a client without authentication sees them.
@@ -52,8 +55,6 @@ type Config struct {
 	Schemas *schemas.Registry
 	// Audit gets a line for each action, as Logger does. It is optional, and Close closes it.
 	Audit *audit.Log
-	// Policy has the settings of this broker's authorizer, which no request shows.
-	Policy acl.Policy
 	// TopicDefaults returns the settings of a topic without values of its own. DescribeConfigs leaves out some
 	// defaults, such as that of retention.ms. It is optional.
 	TopicDefaults func() []config.Entry
@@ -101,7 +102,7 @@ const (
 
 // localSettings has the settings of this broker that a client cannot ask for.
 type localSettings struct {
-	policy        acl.Policy
+	isOwnMachine  func(*http.Request) bool
 	topicDefaults func() []config.Entry // may be nil
 	hasMirrors    func() bool           // may be nil
 	acls          func() *acl.Snapshot  // may be nil
@@ -129,6 +130,9 @@ func New(cfg Config) *Console {
 	if cfg.Trusts == nil {
 		cfg.Trusts = func(*http.Request) bool { return true }
 	}
+	if cfg.IsOwnMachine == nil {
+		cfg.IsOwnMachine = func(*http.Request) bool { return true }
+	}
 	if cfg.NotServing == nil {
 		cfg.NotServing = func() error { return nil }
 	}
@@ -143,7 +147,7 @@ func New(cfg Config) *Console {
 		enabled: cfg.Logins, open: cfg.Open, trusts: cfg.Trusts, authenticate: cfg.Authenticate,
 		attempts: cmp.Or(cfg.Attempts, new(authlimit.Limit)), sessions: newSessions(cfg.Connect), layout: c.layout, logger: cfg.Logger,
 	}
-	c.local = localSettings{cfg.Policy, cfg.TopicDefaults, cfg.HasMirrors, cfg.ACLs}
+	c.local = localSettings{cfg.IsOwnMachine, cfg.TopicDefaults, cfg.HasMirrors, cfg.ACLs}
 	c.actions = newActions(cfg, c.messages)
 	for _, r := range append(pageRoutes(c.messages), c.actions.routes()...) {
 		c.mux.Handle(cmp.Or(r.method, http.MethodGet)+" "+r.path, c.page(r))

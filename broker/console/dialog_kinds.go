@@ -57,7 +57,7 @@ func (r *request) mayOpen(address string) bool {
 
 // dialogKinds has all actions of the console.
 var dialogKinds = []dialogKind{
-	{name: "edit-setting", section: configurationSection, need: needs(acl.AlterConfigs, theConfigured), open: editSetting},
+	{name: "edit-setting", section: configurationSection, need: needs(acl.AlterConfigs, theConfigured), admit: refuseStrangersAtBrokers, open: editSetting},
 
 	{name: "write", logged: "write-message", section: topicsSection, need: needs(acl.Write, theTopic), open: writeMessage},
 	{name: "add-partitions", section: topicsSection, need: needs(acl.Alter, theTopic), open: addPartitions},
@@ -70,13 +70,14 @@ var dialogKinds = []dialogKind{
 	{name: "pause", logged: "pause-queue", section: queuesSection, need: needs(acl.AlterConfigs, theQueue), open: pauseQueue},
 	{name: "resume", logged: "resume-queue", section: queuesSection, need: needs(acl.AlterConfigs, theQueue), open: resumeQueue},
 
-	{name: "add-acls", section: securitySection, need: needs(acl.Alter, theCluster), open: addACLs},
-	{name: "remove-acl", section: securitySection, need: needs(acl.Alter, theCluster), open: removeACL},
-	{name: "add-user", section: securitySection, need: needs(acl.Alter, theCluster), open: addUser},
-	{name: "change-password", section: securitySection, need: needs(acl.Alter, theCluster), open: changePassword},
-	{name: "delete-user", section: securitySection, need: needs(acl.Alter, theCluster), open: deleteUser},
+	{name: "add-acls", section: securitySection, need: needs(acl.Alter, theCluster), admit: refuseStrangers, open: addACLs},
+	{name: "remove-acl", section: securitySection, need: needs(acl.Alter, theCluster), admit: refuseStrangers, open: removeACL},
+	{name: "remove-acls", section: securitySection, need: needs(acl.Alter, theCluster), admit: refuseStrangers, open: removeACLs},
+	{name: "add-user", section: securitySection, need: needs(acl.Alter, theCluster), admit: refuseStrangers, open: addUser},
+	{name: "change-password", section: securitySection, need: needs(acl.Alter, theCluster), admit: refuseStrangers, open: changePassword},
+	{name: "delete-user", section: securitySection, need: needs(acl.Alter, theCluster), admit: refuseStrangers, open: deleteUser},
 
-	{name: "add-quotas", section: securitySection, need: needs(acl.AlterConfigs, theCluster), open: addQuotas},
-	{name: "edit-quotas", section: securitySection, need: needs(acl.AlterConfigs, theCluster), open: editQuotas},
-	{name: "remove-quotas", section: securitySection, need: needs(acl.AlterConfigs, theCluster), open: removeQuotas},
+	{name: "add-quotas", section: securitySection, need: needs(acl.AlterConfigs, theCluster), admit: refuseStrangers, open: addQuotas},
+	{name: "edit-quotas", section: securitySection, need: needs(acl.AlterConfigs, theCluster), admit: refuseStrangers, open: editQuotas},
+	{name: "remove-quotas", section: securitySection, need: needs(acl.AlterConfigs, theCluster), admit: refuseStrangers, open: removeQuotas},
 }

@@ -16,8 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/broker/console"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/security"
-	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 func (o *operator) setting(topic, name, want string) {
@@ -171,10 +169,7 @@ func TestDialogsOfUsersAndQuotas(t *testing.T) {
 
 func TestDialogsOfACLsAndRights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := withActions(startCluster(t, "authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found=true", "super.users=User:root"),
-			func(cfg *console.Config) {
-				cfg.Policy = acl.Policy{AllowUnlisted: true, SuperUsers: []security.Principal{security.User("root")}}
-			})
+		o := withActions(startCluster(t, "authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found=true", "super.users=User:root"))
 		add := func(fields ...string) shown {
 			usual := []string{"principal", "User:bob", "permission", "Allow", "host", "*", "type", "Topic", "name", "shop.eu", "operation", "Read"}
 			return o.open("/actions/add-acls").submit(append(usual, fields...)...)
@@ -196,12 +191,12 @@ func TestDialogsOfACLsAndRights(t *testing.T) {
 
 		// Each of two ACLs is not the last one, until the other has gone.
 		add("name", "private").submit()
-		ofBob, ofEve := o.open("/acls?q=private").click("Remove"), o.open("/acls?q=eve").click("Remove").omits("last ACL")
+		ofBob, ofEve := o.open("/acls?q=private").click("Remove"), o.open("/acls?q=eve").click("Remove").omits("no ACL is left")
 		ofBob.submit("confirmation", "User:bob").says(200, "is removed")
-		ofEve.submit("confirmation", "User:eve").says(409, "last ACL")
+		ofEve.submit("confirmation", "User:eve").says(409, "no ACL is left")
 		o.open("/acls").says(200, "4 ACLs")
 
-		add("type", "Cluster", "operation", "Describe", "principal", "User:ANONYMOUS").says(200, "lock you out").submit("confirmation", "User:ANONYMOUS")
+		add("type", "Cluster", "operation", "Describe", "principal", "User:ANONYMOUS").says(200, "locks you out").submit("confirmation", "User:ANONYMOUS")
 		o.open("/rights?principal=root").says(200, "only what the ACLs say").omits("is a super user")
 	})
 }

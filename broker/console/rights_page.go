@@ -23,11 +23,12 @@ func readAccess(r *request) (a access, err error) {
 	if a.acls, err = admin.AllACLs(r.Context(), r.ownBroker()); err != nil {
 		return a, err
 	}
-	allowed, err := admin.ClusterOperations(r.Context(), r.ownBroker())
-	a.hidden = !allowed.Has(acl.DescribeConfigs) && !allowed.Has(acl.Alter)
-	if !a.hidden {
-		a.policy = r.local.policy
+	authorizer, err := admin.ReadPolicy(r.Context(), r.ownBroker())
+	if forbidden(err) {
+		a.hidden = true
+		return a, nil
 	}
+	a.policy = authorizer.Policy
 	return a, err
 }
 
@@ -80,7 +81,11 @@ func showRights(r *request) error {
 	}
 	p.List = &list{Path: "/rights", query: q}
 	p.answer(a, principal, &filter)
-	return r.show(page{title: securitySection.Title, content: p.html(), actions: []view{link("Add ACLs", "/actions/add-acls", "principal", p.Principal)}})
+	actions := []view{link("Add ACLs", "/actions/add-acls", "principal", p.Principal)}
+	if slices.ContainsFunc(a.acls, func(one admin.ACL) bool { return one.Principal == p.Principal }) {
+		actions = append(actions, removeACLsLink("Remove its ACLs", p.Principal))
+	}
+	return r.show(page{title: securitySection.Title, content: p.html(), actions: actions})
 }
 
 // answer fills in the rights on the resources that match a filter. It uses the code with which brokers decide.

@@ -64,7 +64,7 @@ func pageRoutes(ms *messages) []route {
 		{path: "/activity", section: activitySection, handle: showActivity},
 		{path: "/problems", section: problemsSection, handle: showProblems},
 		{path: "/acls", section: securitySection, handle: showACLs, readsACLs: true},
-		{path: "/users", section: securitySection, handle: showUsers},
+		{path: "/users", section: securitySection, handle: showUsers, readsACLs: true},
 		{path: "/quotas", section: securitySection, handle: showQuotas},
 		{path: "/rights", section: securitySection, handle: showRights, readsACLs: true},
 		{path: "/configuration", section: configurationSection, handle: showConfiguration},

@@ -61,7 +61,8 @@ func showACLs(r *request) error {
 	p := securityPage{Noun: "ACL", Sheet: newSheet(aclHeads...), Aside: "A Deny wins over every Allow. Super users need no ACLs."}
 	all, p.List = matching(r, all, aclCells) // first, because the links of 50,000 ACLs would take 100 MB
 	for _, a := range all {
-		links := append([]view{link("Rights", "/rights", "principal", a.Principal)}, offered(r, link("Remove", "/actions/remove-acl", "id", aclID(a)))...)
+		links := append([]view{link("Rights", "/rights", "principal", a.Principal)},
+			offered(r, link("Remove", "/actions/remove-acl", "id", aclID(a)), removeACLsLink("Remove all of this user", a.Principal))...)
 		p.Sheet.Rows = append(p.Sheet.Rows, sheetRow{aclCells(a), links})
 	}
 	return p.show(r, link("Add ACLs", "/actions/add-acls"), err, "DESCRIBE on the cluster")
@@ -95,6 +96,7 @@ func aclID(a admin.ACL) string {
 func showUsers(r *request) error {
 	all, err := admin.Users(r.Context(), r.admin)
 	p := securityPage{Noun: "user", Sheet: newSheet("User", "Passwords"), Aside: "These users authenticate with SCRAM. Users of PLAIN, Kerberos, OAuth and certificates are not listed."}
+	hasACLs := principalsWithACLs(r)
 	for _, u := range all {
 		var passwords []string
 		for _, c := range u.CredInfos {
@@ -103,11 +105,28 @@ func showUsers(r *request) error {
 		if u.Err != nil {
 			passwords = append(passwords, sentence(explainRefusal(u.Err)))
 		}
-		links := append([]view{link("Rights", "/rights", "principal", security.User(u.User).String())},
-			offered(r, link("Change password", "/actions/change-password", "name", u.User), link("Delete", "/actions/delete-user", "name", u.User))...)
+		principal := security.User(u.User).String()
+		actions := []view{link("Change password", "/actions/change-password", "name", u.User), link("Delete", "/actions/delete-user", "name", u.User)}
+		if hasACLs[principal] {
+			actions = append(actions, removeACLsLink("Remove its ACLs", principal))
+		}
+		links := append([]view{link("Rights", "/rights", "principal", principal)}, offered(r, actions...)...)
 		p.Sheet.Rows = append(p.Sheet.Rows, sheetRow{[]string{u.User, strings.Join(passwords, "\n")}, links})
 	}
 	return p.show(r, link("Add a user", "/actions/add-user"), err, "DESCRIBE on the cluster")
+}
+
+// principalsWithACLs returns the principals whose ACLs the user could remove.
+func principalsWithACLs(r *request) map[string]bool {
+	if len(offered(r, removeACLsLink("", ""))) == 0 {
+		return nil
+	}
+	all, _ := admin.AllACLs(r.Context(), r.ownBroker()) // there may be no authorizer; the list of ACLs shows other errors
+	principals := map[string]bool{}
+	for _, a := range all {
+		principals[a.Principal] = true
+	}
+	return principals
 }
 
 func showQuotas(r *request) error {

@@ -18,12 +18,12 @@ var ErrStarting = errors.New("the broker is starting and does not know its users
 // proxyHeaders are the headers by which proxies mark requests that they forward.
 var proxyHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-Ip", "Via"}
 
-// isLocal reports whether a request comes from this machine. On a public port a loopback address is not
-// enough, because a proxy on this machine has one too. The request must also name a loopback host.
-func (s *Server) isLocal(r *http.Request) bool {
-	if !s.Public() {
-		return true
-	}
+// isLocal reports whether a request comes from this machine, or from a proxy that the operator has put before a port on loopback.
+func (s *Server) isLocal(r *http.Request) bool { return !s.Public() || s.IsOwnMachine(r) }
+
+// IsOwnMachine reports whether a request comes from this machine. A loopback address is not enough, because a proxy on this
+// machine has one too. The request must also name a loopback host.
+func (s *Server) IsOwnMachine(r *http.Request) bool {
 	client, err := netip.ParseAddrPort(r.RemoteAddr)
 	forwarded := slices.ContainsFunc(proxyHeaders, func(name string) bool { return len(r.Header[name]) > 0 })
 	return err == nil && client.Addr().IsLoopback() && isLoopbackName(hostOf(r.Host)) && !forwarded

@@ -43,6 +43,17 @@ func TestPublicPortServesLoopback(t *testing.T) {
 	}
 }
 
+// The console trusts a proxy before a port on loopback, but its visitors are on other machines.
+func TestProxyIsNotTheOwnMachine(t *testing.T) {
+	s := start(t, loopback)
+	for header, want := range map[[2]string]bool{{"localhost", "Accept"}: true, {"proxy.example", "Accept"}: false, {"localhost", "Via"}: false} {
+		r := &http.Request{RemoteAddr: "127.0.0.1:50000", Host: header[0], Header: http.Header{header[1]: {"x"}}}
+		if !s.Trusts(r) || s.IsOwnMachine(r) != want {
+			t.Errorf("%v: trusted is %t, and the own machine %t", header, s.Trusts(r), s.IsOwnMachine(r))
+		}
+	}
+}
+
 func TestGuessesAreLimited(t *testing.T) {
 	settings := loopback
 	settings.Login = true

@@ -102,6 +102,8 @@ var actions = []action{
 		preview: "Write", button: "Add 3 ACLs", command: "acl list", differs: "CREATE"},
 	{name: "remove-acl", right: alterCluster, page: "/acls?q=Create", link: "Remove",
 		preview: "shop.", button: "Remove the ACL", confirm: "User:" + evil, command: "acl list", differs: "CREATE"},
+	{name: "remove-acls", right: alterCluster, page: "/acls?q=shop.", link: "Remove all of this user",
+		preview: "shop.", button: "Remove 2 ACLs", confirm: "User:" + evil, command: "acl list", differs: "shop."},
 	{name: "add-user", right: alterCluster, page: "/users", link: "Add a user", fields: []string{"name", evil, "password", "hush", "again", "hush"},
 		preview: "SCRAM-SHA-512", button: "Add the user", command: "user list", differs: evil},
 	{name: "change-password", right: alterCluster, page: "/users", link: "Change password", fields: []string{"password", "hush2", "again", "hush2"},
