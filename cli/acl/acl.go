@@ -3,6 +3,7 @@ package acl
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -82,14 +83,17 @@ func aclTable(cmd *cobra.Command, acls []admin.ACL) *output.Table {
 
 func addCommand(c *connect.Flags) *cobra.Command {
 	var rules ruleFlags
-	add := &cobra.Command{
+	add := cmdline.WithYes(&cobra.Command{
 		Use:   "add",
 		Short: "Add ACLs",
 		Long: `Adds ACLs: one for each principal, host, operation and resource.
 
 --producer stands for Write, Describe and Create on topics, and Write and Describe on
 transactional ids. --consumer stands for Read and Describe on topics, and Read on
-groups. Without an operation, ACLs are for All.`,
+groups. Without an operation, ACLs are for All.
+
+The command warns of ACLs without an effect. It asks before it locks out the brokers,
+or takes your right to undo the change. Without a terminal, that may need --yes.`,
 		Example: `  gracchus acl add --allow-principal User:alice --operation Read --operation Write --topic orders
   gracchus acl add --allow-principal User:alice --producer --topic orders- --resource-pattern-type prefixed
   gracchus acl add --deny-principal User:eve --deny-host 10.0.0.5 --topic '*'`,
@@ -99,16 +103,46 @@ groups. Without an operation, ACLs are for All.`,
 			if err != nil {
 				return err
 			}
-			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-				if err := admin.CreateACLs(ctx, cl, acls); err != nil {
-					return err
-				}
-				return aclTable(cmd, acls).Print()
-			})
+			return addACLs(cmd, c, acls)
 		},
-	}
+	})
 	rules.addTo(add)
 	return add
+}
+
+// addACLs connects a second time only if it may have to ask, because the answer must not count against --timeout.
+func addACLs(cmd *cobra.Command, c *connect.Flags, acls []admin.ACL) error {
+	create := func(ctx context.Context, cl connect.Cluster) error {
+		if err := admin.CreateACLs(ctx, cl, acls); err != nil {
+			return err
+		}
+		return aclTable(cmd, acls).Print()
+	}
+	var review admin.ACLReview
+	err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+		review = admin.ReviewACLs(ctx, cl.Client.Client, cl, acls, nil)
+		printWarnings(cmd, review)
+		if review.Lockout != admin.NoLockout {
+			return nil
+		}
+		return create(ctx, cl)
+	})
+	if err != nil || review.Lockout == admin.NoLockout {
+		return err
+	}
+	if remedy := review.Remedy(); remedy != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "To avoid the lock-out, run this first:", output.Printable(remedy))
+	}
+	if err := cmdline.ConfirmLockout(cmd, review.Lockout); err != nil {
+		return err
+	}
+	return c.Do(cmd, create)
+}
+
+func printWarnings(cmd *cobra.Command, review admin.ACLReview) {
+	for _, w := range review.Warnings {
+		output.Warn(cmd.ErrOrStderr(), w)
+	}
 }
 
 func removeCommand(c *connect.Flags) *cobra.Command {
@@ -119,7 +153,8 @@ func removeCommand(c *connect.Flags) *cobra.Command {
 		Short:   "Remove ACLs",
 		Long: `Removes ACLs. The flags are those of "gracchus acl add". Without a principal, host or
 operation, the ACLs for all of them are removed. On a terminal it shows the ACLs and
-asks first.`,
+asks first. Without a terminal, it may need --yes to lock out the brokers, or to take
+your right to undo the change.`,
 		Example: `  gracchus acl remove --allow-principal User:bob --operation Read --topic orders
   gracchus acl remove --topic orders --yes`,
 		Args: cmdline.Exactly(0, ""),
@@ -128,25 +163,41 @@ asks first.`,
 			if err != nil {
 				return err
 			}
-			var found []admin.ACL
-			if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) (err error) {
-				found, err = admin.FindACLs(ctx, cl, filters)
-				return err
-			}); err != nil {
-				return err
-			}
-			if len(found) == 0 {
-				return exit.Errorf(exit.NotFound, "there are no such ACLs")
-			}
-			if err := aclTable(cmd, found).Print(); err != nil {
-				return err
-			}
-			if err := cmdline.Confirm(cmd, "Remove %s?", text.Count(len(found), "ACL")); err != nil {
-				return err
-			}
-			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error { return admin.DeleteACLs(ctx, cl, found) })
+			return removeACLs(cmd, c, filters)
 		},
 	})
 	rules.addTo(remove)
 	return remove
+}
+
+func removeACLs(cmd *cobra.Command, c *connect.Flags, filters []admin.ACLFilter) error {
+	var found []admin.ACL
+	var review admin.ACLReview
+	err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) (err error) {
+		found, err = admin.FindACLs(ctx, cl, filters)
+		if err != nil {
+			return err
+		}
+		if len(found) == 0 {
+			return exit.Errorf(exit.NotFound, "there are no such ACLs")
+		}
+		review = admin.ReviewACLs(ctx, cl.Client.Client, cl, nil, found)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := aclTable(cmd, found).Print(); err != nil {
+		return err
+	}
+	printWarnings(cmd, review)
+	if review.Lockout == admin.NoLockout {
+		err = cmdline.Confirm(cmd, "Remove %s?", text.Count(len(found), "ACL"))
+	} else {
+		err = cmdline.ConfirmLockout(cmd, review.Lockout)
+	}
+	if err != nil {
+		return err
+	}
+	return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error { return admin.DeleteACLs(ctx, cl, found) })
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 // resourceFlags has the flags that name resources.
@@ -33,9 +34,6 @@ func (r *resourceFlags) addTo(cmd *cobra.Command, pattern string) {
 	flags.StringVar(&r.pattern, "resource-pattern-type", pattern, usage)
 }
 
-// clusterName is the name of the only resource of its type.
-const clusterName = "kafka-cluster"
-
 // resource is one resource of an ACL.
 type resource struct {
 	kind kmsg.ACLResourceType
@@ -54,7 +52,7 @@ func (r *resourceFlags) all() []resource {
 	add(kmsg.ACLResourceTypeTransactionalId, r.transactionalIDs)
 	add(kmsg.ACLResourceTypeDelegationToken, r.tokens)
 	if r.cluster {
-		add(kmsg.ACLResourceTypeCluster, []string{clusterName})
+		add(kmsg.ACLResourceTypeCluster, []string{acl.ClusterName})
 	}
 	return all
 }
@@ -173,7 +171,7 @@ func (r *ruleFlags) grants(otherwise kmsg.ACLOperation) ([]grant, error) {
 		}
 	}
 	if r.idempotent {
-		all = append(all, grant{resource{kmsg.ACLResourceTypeCluster, clusterName}, kmsg.ACLOperationIdempotentWrite})
+		all = append(all, grant{resource{kmsg.ACLResourceTypeCluster, acl.ClusterName}, kmsg.ACLOperationIdempotentWrite})
 	}
 	return all, nil
 }

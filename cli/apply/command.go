@@ -12,7 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/declared"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
@@ -59,6 +61,7 @@ With --check, 10 means that the cluster differs.`,
 	c := connect.AddFlags(cmd)
 	cmd.Flags().BoolVar(&o.execute, "execute", false, "make the changes")
 	cmd.Flags().BoolVar(&o.allowDataLoss, "allow-data-loss", false, "also make changes that can delete records, such as a shorter retention")
+	cmd.Flags().BoolP("yes", "y", false, "do not ask before ACLs lock out the brokers or you")
 	cmd.Flags().BoolVar(&o.check, "check", false, "change nothing, and exit with 10 if the cluster differs")
 	cmd.Flags().BoolVar(&o.export, "export", false, "print the file for the cluster as it is")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -174,8 +177,14 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 		if len(losses) > 0 {
 			flags += " --allow-data-loss"
 		}
+		if plan.Lockout == admin.AccidentalLockout {
+			flags += " --yes"
+		}
 		fmt.Fprintf(notes, "Nothing has changed. Add %s to make %s.\n", flags, changes)
 		return nil
+	}
+	if err := cmdline.ConfirmLockout(cmd, plan.Lockout); err != nil {
+		return err
 	}
 	if err := t.execute(ctx, steps); err != nil {
 		return fmt.Errorf("%w. Some changes may be made; repeat the command to see the rest", err)

@@ -89,7 +89,7 @@ Passwords of users are not here but in "gracchus user".`,
 					return err
 				}
 				if e.hasQuotas() {
-					err = alterQuotas(ctx, cl, e, set, remove)
+					err = alterQuotas(ctx, cl, cmd.ErrOrStderr(), e, set, remove)
 				} else {
 					err = e.resource().Alter(ctx, cl, set, remove)
 				}
@@ -136,7 +136,7 @@ func warnOfUnknownSettings(ctx context.Context, cl connect.Cluster, notes io.Wri
 }
 
 // alterQuotas changes the quotas of a user, client or address.
-func alterQuotas(ctx context.Context, cl connect.Cluster, e entity, set []admin.Property, remove []string) error {
+func alterQuotas(ctx context.Context, cl connect.Cluster, notes io.Writer, e entity, set []admin.Property, remove []string) error {
 	whom := admin.QuotaEntity{}
 	for _, p := range e {
 		if p.named && p.name == "" {
@@ -145,11 +145,19 @@ func alterQuotas(ctx context.Context, cl connect.Cluster, e entity, set []admin.
 		whom[p.kind] = p.name
 	}
 	for _, p := range set {
-		if _, err := admin.ParseQuota(p.Name, p.Value); errors.Is(err, admin.ErrNoLimit) {
+		_, err := admin.ParseQuota(p.Name, p.Value)
+		if errors.Is(err, admin.ErrNoLimit) {
 			return exit.Usagef("%w; --delete-config %s removes the quota", err, p.Name)
-		} else if err != nil {
+		}
+		if err != nil {
 			return exit.With(exit.Usage, err)
 		}
+		if err := whom.CheckQuotaName(p.Name); err != nil {
+			return err
+		}
+	}
+	for _, w := range whom.Warnings(set, remove) {
+		output.Warn(notes, w)
 	}
 	return whom.Alter(ctx, cl, set, remove)
 }

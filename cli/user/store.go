@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/broker"
@@ -22,12 +21,14 @@ import (
 	"github.com/gracchus-mq/gracchus/security/scram"
 )
 
-// userStore has the users of a cluster. It is [broker.Users], which uses ZooKeeper, or [brokerUsers].
+// userStore has the users of a cluster. It is [zooKeeperUsers] or [brokerUsers].
 type userStore interface {
 	Place() (place string, isNew bool)
 	Set(ctx context.Context, name, mechanism, password string, iterations int) (replaced bool, err error)
 	Delete(ctx context.Context, name, mechanism string) (deleted []string, err error)
 	All(ctx context.Context) ([]broker.User, error)
+	// Review returns the warnings for a change, whose field Present it fills in. It returns none if it cannot read the user.
+	Review(ctx context.Context, change admin.PasswordChange) []string
 }
 
 // userFlags say where the users are.
@@ -63,7 +64,7 @@ func (f *userFlags) load(cmd *cobra.Command, file string) (err error) {
 func (f *userFlags) with(cmd *cobra.Command, create bool, do func(context.Context, userStore) error) error {
 	if f.settings == nil {
 		return f.connection.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-			return do(ctx, brokerUsers{cl.Admin, f.connection})
+			return do(ctx, brokerUsers{cl, f.connection})
 		})
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Minute)
@@ -72,12 +73,29 @@ func (f *userFlags) with(cmd *cobra.Command, create bool, do func(context.Contex
 	if err != nil {
 		return err
 	}
-	return errors.Join(do(ctx, users), users.Close(context.WithoutCancel(ctx)))
+	return errors.Join(do(ctx, zooKeeperUsers{users}), users.Close(context.WithoutCancel(ctx)))
+}
+
+// zooKeeperUsers changes users in ZooKeeper. No broker has to run.
+type zooKeeperUsers struct{ *broker.Users }
+
+func (z zooKeeperUsers) Review(ctx context.Context, change admin.PasswordChange) []string {
+	all, err := z.All(ctx)
+	if err != nil {
+		return nil
+	}
+	change.Present = map[scram.Mechanism]int{}
+	for _, u := range all {
+		if m, err := scram.ParseMechanism(u.Mechanism); err == nil && u.Name == change.User {
+			change.Present[m] = u.Iterations
+		}
+	}
+	return change.Warnings(admin.Authorizer{})
 }
 
 // brokerUsers changes users by requests to the brokers. The password itself is not sent.
 type brokerUsers struct {
-	admin      *kadm.Client
+	cluster    connect.Cluster
 	connection *connect.Flags
 }
 
@@ -88,26 +106,33 @@ func (b brokerUsers) Place() (place string, isNew bool) {
 	return "the cluster", false
 }
 
+func (b brokerUsers) Review(ctx context.Context, change admin.PasswordChange) []string {
+	var err error
+	change.Present, err = admin.UserPasswords(ctx, b.cluster.Admin, change.User)
+	if err != nil {
+		return nil
+	}
+	return admin.ReviewPasswords(ctx, b.cluster.Client.Client, b.cluster, change)
+}
+
 func (b brokerUsers) Set(ctx context.Context, name, mechanism, password string, iterations int) (replaced bool, err error) {
 	m, err := scram.ParseMechanism(mechanism)
-	switch {
-	case err != nil:
+	if err != nil {
 		return false, err
-	case name == "":
-		return false, exit.Usagef("the user needs a name")
-	case iterations < scram.MinIterations || iterations > scram.MaxIterations:
-		return false, exit.Usagef("%d iterations are not accepted: %d to %d are", iterations, scram.MinIterations, scram.MaxIterations)
 	}
-	present, err := admin.UserPasswords(ctx, b.admin, name)
+	if err := admin.CheckNewPassword(name, iterations); err != nil {
+		return false, exit.With(exit.Usage, err)
+	}
+	present, err := admin.UserPasswords(ctx, b.cluster.Admin, name)
 	if err != nil {
 		return false, err
 	}
 	_, replaced = present[m]
-	return replaced, admin.SetPassword(ctx, b.admin, name, m, password, iterations)
+	return replaced, admin.SetPassword(ctx, b.cluster.Admin, name, m, password, iterations)
 }
 
 func (b brokerUsers) Delete(ctx context.Context, name, mechanism string) (deleted []string, err error) {
-	present, err := admin.UserPasswords(ctx, b.admin, name)
+	present, err := admin.UserPasswords(ctx, b.cluster.Admin, name)
 	if err != nil {
 		return nil, err
 	}
@@ -122,11 +147,11 @@ func (b brokerUsers) Delete(ctx context.Context, name, mechanism string) (delete
 	if len(doomed) == 0 {
 		return nil, exit.Errorf(exit.NotFound, "there is no user %s with a password for %s", name, cmp.Or(mechanism, "SCRAM"))
 	}
-	return admin.DeletePasswords(ctx, b.admin, name, doomed)
+	return admin.DeletePasswords(ctx, b.cluster.Admin, name, doomed)
 }
 
 func (b brokerUsers) All(ctx context.Context) (users []broker.User, err error) {
-	described, err := admin.Users(ctx, b.admin)
+	described, err := admin.Users(ctx, b.cluster.Admin)
 	for _, u := range described {
 		if u.Err != nil {
 			users = append(users, broker.User{Name: u.User, Err: u.Err})

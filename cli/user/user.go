@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -92,6 +93,7 @@ So add it before the first start of the first broker.`,
 				return err
 			}
 			return flags.with(cmd, true, func(ctx context.Context, users userStore) error {
+				warn(ctx, cmd, users, admin.PasswordChange{User: args[0], Mechanisms: []scram.Mechanism{m}})
 				replaced, err := users.Set(ctx, args[0], m.String(), password, iterations)
 				if err != nil {
 					return err
@@ -113,9 +115,9 @@ So add it before the first start of the first broker.`,
 		},
 	}
 	flags.add(add)
-	add.Flags().StringVar(&mechanism, "mechanism", "SCRAM-SHA-512", "how the user authenticates: SCRAM-SHA-512 or SCRAM-SHA-256")
+	add.Flags().StringVar(&mechanism, "mechanism", admin.DefaultMechanism.String(), "how the user authenticates: SCRAM-SHA-512 or SCRAM-SHA-256")
 	add.Flags().StringVar(&passwordFile, "password-file", "", "read the password from a `file`; - is standard input")
-	add.Flags().IntVar(&iterations, "iterations", 4096, "how often the password is hashed, from 4096 to 16384")
+	add.Flags().IntVar(&iterations, "iterations", admin.DefaultIterations, "how often the password is hashed, from 4096 to 16384")
 	return add
 }
 
@@ -169,6 +171,15 @@ Its quotas and ACLs stay.`,
 				return err
 			}
 			return flags.with(cmd, false, func(ctx context.Context, users userStore) error {
+				change := admin.PasswordChange{User: args[0], Mechanisms: scram.Mechanisms[:], Delete: true}
+				if mechanism != "" {
+					only, err := scram.ParseMechanism(mechanism)
+					if err != nil {
+						return err
+					}
+					change.Mechanisms = []scram.Mechanism{only}
+				}
+				warn(ctx, cmd, users, change)
 				deleted, err := users.Delete(ctx, args[0], mechanism)
 				if err != nil {
 					return err
@@ -185,6 +196,13 @@ Its quotas and ACLs stay.`,
 	flags.add(remove)
 	remove.Flags().StringVar(&mechanism, "mechanism", "", "delete only the password for this mechanism")
 	return remove
+}
+
+// warn prints the warnings for a change, before it is made.
+func warn(ctx context.Context, cmd *cobra.Command, users userStore, change admin.PasswordChange) {
+	for _, w := range users.Review(ctx, change) {
+		output.Warn(cmd.ErrOrStderr(), w)
+	}
 }
 
 // maxPasswordBytes is far more than a password has. A longer file is a mistake.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cluster/users"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/security/scram"
@@ -57,13 +58,11 @@ func (u *Users) Set(ctx context.Context, name, mechanism, password string, itera
 	if err != nil {
 		return false, err
 	}
-	switch {
-	case name == "":
-		return false, errors.New("the user needs a name")
-	case password == "":
+	if err := admin.CheckNewPassword(name, iterations); err != nil {
+		return false, err
+	}
+	if password == "" {
 		return false, errors.New("the password is empty")
-	case iterations < scram.MinIterations || iterations > scram.MaxIterations:
-		return false, fmt.Errorf("%d iterations are not accepted: %d to %d are", iterations, scram.MinIterations, scram.MaxIterations)
 	}
 	return u.manager.Set(ctx, name, m, password, iterations)
 }

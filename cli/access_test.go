@@ -1,0 +1,141 @@
+package cli
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/config"
+)
+
+// useOpenCluster starts two brokers with allow.everyone.if.no.acl.found. They log in to each other as "broker", and the
+// commands as "me". Neither is a super user, which package brokertest cannot do.
+func useOpenCluster(t *testing.T) {
+	t.Helper()
+	const module = "org.apache.kafka.common.security.plain.PlainLoginModule required "
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	zooKeeper := free.Addr().String()
+	free.Close()
+	var addresses []string
+	for id := 1; id <= 2; id++ {
+		properties := map[string]string{
+			"broker.id": strconv.Itoa(id), "log.dirs": t.TempDir(), "zookeeper.connect": zooKeeper, "metrics.listener": "off",
+			"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "inter.broker.listener.name": "SASL_PLAINTEXT",
+			"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
+			"listener.name.sasl_plaintext.plain.sasl.jaas.config": module + `username="broker" password="b" user_broker="b" user_me="m";`,
+			"authorizer.class.name":                               aclAuthorizer, "allow.everyone.if.no.acl.found": "true",
+			"gracchus.log.reserve.bytes": "0", "gracchus.shutdown.linger.ms": "0", "controlled.shutdown.enable": "false",
+		}
+		if id == 1 {
+			properties["zookeeper.connect"], properties["gracchus.zookeeper.listen"] = "embedded", zooKeeper
+		}
+		settings, _, err := config.Parse(properties)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := broker.New(settings, broker.HostEnv(slog.New(slog.DiscardHandler)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := b.Start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() {
+			if err := b.Stop(context.Background()); err != nil {
+				t.Error(err)
+			}
+		})
+		addresses = append(addresses, b.Info().Endpoints[0].Address())
+	}
+	t.Setenv("KAFKA_OPTS", "")
+	t.Setenv(connect.ServersVariable, strings.Join(addresses, ","))
+	t.Setenv(connect.FileVariable, writeClientFile(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
+		"sasl.jaas.config="+module+`username="me" password="m";`))
+	_, secondPort, _ := net.SplitHostPort(addresses[1])
+	awaitOutput(t, secondPort, "cluster", "-b", addresses[0])
+}
+
+// tells fails the test unless a command has an exit code, and some texts in its error output.
+func (r result) tells(t *testing.T, code int, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if r.code != code || !strings.Contains(r.err, part) {
+			t.Fatalf("exit code %d, want %d and %q: %s", r.code, code, part, r.err)
+		}
+	}
+}
+
+func TestLockouts(t *testing.T) {
+	useOpenCluster(t)
+	command := func(line string) result { return run(t, "", strings.Fields(line)...) }
+	both := []string{
+		"warning: this locks out the brokers: User:broker loses ClusterAction", "an ACL that allows User:broker ClusterAction on the cluster",
+		"warning: this locks you out: User:me loses Alter", "--yes",
+	}
+	const file = "acls: {User:monitor: [{cluster: true, allow: [Describe]}]}"
+	run(t, file, "apply", "-").tells(t, 0, both...)
+	run(t, file, "apply", "-", "--execute").tells(t, exit.Failed, both...)
+	const add = "acl add --allow-principal User:monitor --cluster --operation Describe"
+	stopped := command(add)
+	stopped.tells(t, exit.Failed, both...)
+	expect(t, "", "", "acl", "list")
+
+	_, remedy, _ := strings.Cut(stopped.err, "run this first: gracchus ")
+	remedy, _, _ = strings.Cut(remedy, "\n")
+	succeedLine(t, "", remedy)
+	succeedLine(t, "", add)
+	succeedLine(t, "", "topic create orders --replication-factor 2 --config min.insync.replicas=2")
+	succeedLine(t, "a\n", "produce orders")
+
+	command("acl remove --allow-principal User:broker --cluster").tells(t, exit.Failed, "locks out the brokers", "--yes")
+	run(t, "acls: {User:me: []}", "apply", "-", "--execute").tells(t, exit.Failed, "locks you out", "--yes")
+	command("acl add --deny-principal User:* --cluster --operation Alter").tells(t, exit.Failed, "locks you out", "a Deny wins")
+	command("acl add --deny-principal User:broker --cluster --yes").tells(t, 0, "locks out the brokers")
+	succeedLine(t, "", "acl add --allow-principal User:next --cluster --operation Alter")
+	command("acl remove --allow-principal User:me --cluster").tells(t, 0, "locks you out") // a script may resign
+}
+
+func TestACLsWithoutEffect(t *testing.T) {
+	useBroker(t, "authorizer.class.name="+aclAuthorizer)
+	const onCluster = "warning: Read, Write, Delete have no effect on the cluster"
+	mistakes := map[string]string{
+		"--allow-principal User:a --topic orders-*":                       "warning: a * is a wildcard only as the whole",
+		"--allow-principal user:x --topic orders":                         `warning: the principal "user:x" matches no client`,
+		"--deny-principal User:b --deny-host 10.0.0.0/8 --topic orders":   `warning: the host "10.0.0.0/8" matches no client`,
+		"--deny-principal User:c --cluster --operation Read,Write,Delete": onCluster,
+	}
+	run(t, "acls: {User:c: [{cluster: true, deny: [Read, Write, Delete]}]}", "apply", "-").tells(t, 0, onCluster, "the topic *")
+	for flags, warning := range mistakes {
+		succeedLine(t, "", "acl add "+flags).tells(t, 0, warning)
+	}
+	again := run(t, succeedLine(t, "", "apply --export").out, "apply", "-", "--execute")
+	for flags, warning := range mistakes {
+		again.tells(t, 0, warning, "is as the file says")
+		succeedLine(t, "", "acl remove "+flags)
+	}
+	expect(t, "", "", "acl", "list")
+}
+
+func TestWarningsForUsersAndQuotas(t *testing.T) {
+	server := " --bootstrap-server " + useBroker(t).Addr
+	if got := succeedLine(t, "secret", "user add alice --mechanism SCRAM-SHA-256"+server); got.err != "" {
+		t.Errorf("a new user gets warnings: %s", got.err)
+	}
+	succeedLine(t, "other", "user add alice"+server).tells(t, 0, "warning: the password of alice for SCRAM-SHA-256 stays valid")
+	succeedLine(t, "secret", "user add User:bob"+server).tells(t, 0, "write the plain name")
+	succeedLine(t, "", "user delete alice"+server).tells(t, 0, "cannot connect again")
+
+	warnings := []string{`warning: the quota is only for the user with exactly the name "User:alice"`, "0 does not mean that there is no limit"}
+	run(t, "quotas: [{user: 'User:alice', config: {producer_byte_rate: 0}}]", "apply", "-").tells(t, 0, warnings...)
+	succeedLine(t, "", "config alter user User:alice --add-config producer_byte_rate=0").tells(t, 0, warnings...)
+	succeedLine(t, "", "config alter user alice --delete-config producer_bytes_rate").tells(t, 0, `has no quota "producer_bytes_rate"`)
+}
