@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -41,6 +43,9 @@ const maxWarningNames = 5
 // list them. from is the client, or one of its brokers.
 func ReviewACLs(ctx context.Context, client *kgo.Client, from kmsg.Requestor, add, remove []ACL) ACLReview {
 	change := ACLChange{Add: add, Remove: remove}
+	if change.concernsBrokers() {
+		awaitSameClusterACLs(ctx, client)
+	}
 	var err error
 	change.Present, err = aclsAround(ctx, from, slices.Concat(add, remove))
 	if err == nil {
@@ -51,6 +56,40 @@ func ReviewACLs(ctx context.Context, client *kgo.Client, from kmsg.Requestor, ad
 		review.Warnings = append(review.Warnings, "this may lock out the brokers or you; the present ACLs cannot be read: "+explain.For(err, "", "ACLs").Error())
 	}
 	return review
+}
+
+// awaitSameClusterACLs waits a moment until the brokers that respond agree on the ACLs of the cluster. One that has not yet heard
+// of a script's previous command would show a lock-out that is none, or hide one.
+func awaitSameClusterACLs(ctx context.Context, client *kgo.Client) {
+	ctx, cancel := withAdviceTimeout(ctx)
+	defer cancel()
+	metadata, err := Brokers(ctx, client)
+	if err != nil {
+		return
+	}
+	for {
+		answers, errs := AskAll(BrokerIDs(metadata), func(id int32) ([]ACL, error) {
+			return FindACLs(ctx, client.Broker(int(id)), []ACLFilter{applyingTo(acl.TheCluster)})
+		})
+		var given [][]ACL
+		for i, answer := range answers {
+			if errs[i] == nil {
+				given = append(given, answer)
+			}
+		}
+		given = slices.CompactFunc(given, func(a, b []ACL) bool { return slices.CompareFunc(a, b, compareACLs) == 0 })
+		if len(given) <= 1 || async.Sleep(ctx, 50*time.Millisecond) != nil {
+			return
+		}
+	}
+}
+
+// applyingTo returns the filter for the ACLs that apply to the name of a pattern.
+func applyingTo(p acl.Pattern) ACLFilter {
+	return ACLFilter{
+		ResourceType: kmsg.ACLResourceType(p.Type), ResourceName: &p.Name, ResourcePatternType: kmsg.ACLResourcePatternTypeMatch,
+		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+	}
 }
 
 // aclsAround returns the ACLs that apply to the resources of some ACLs, and perhaps more. A script that adds thousands of ACLs
@@ -75,10 +114,7 @@ func aclsAround(ctx context.Context, from kmsg.Requestor, acls []ACL) ([]ACL, er
 	}
 	var filters []ACLFilter
 	for p := range patterns {
-		filters = append(filters, ACLFilter{
-			ResourceType: kmsg.ACLResourceType(p.Type), ResourceName: &p.Name, ResourcePatternType: kmsg.ACLResourcePatternTypeMatch,
-			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-		})
+		filters = append(filters, applyingTo(p))
 	}
 	return FindACLs(ctx, from, filters)
 }

@@ -66,7 +66,7 @@ func TestStrangersChangeNoAccess(t *testing.T) {
 		preview := o.open("/actions/add-user").submit("name", "admin", "mechanism", "SCRAM-SHA-256", "password", "hush", "again", "hush")
 		isLocal = false
 		preview.submit().says(403, "Without a login")
-		o.open("/users").says(200, "There are no users")
+		o.open("/users").says(200, "There are no users").omits("Add a user")
 		for _, action := range []string{
 			"add-user", "change-password?name=admin", "delete-user?name=admin", "add-acls", "remove-acl", "remove-acls?principal=User:admin",
 			"add-quotas", "edit-quotas", "remove-quotas", "edit-setting?broker=1&name=listeners", "edit-setting?name=advertised.listeners",

@@ -12,8 +12,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // guard keeps pages of other sites from acting through the user's browser. It does not rely on the checks of
@@ -41,24 +39,15 @@ func (g *guard) checkHost(r *http.Request, s *session) error {
 		". Without a login, actions need localhost, an IP address, or a name in metrics.listener.hosts."}
 }
 
-// refuseStrangers keeps users, ACLs and quotas from a visitor on another machine who has not logged in.
-func refuseStrangers(r *request) error {
-	if r.session.id != anonymous || r.local.isOwnMachine(r.Request) {
-		return nil
-	}
-	return problem{status: http.StatusForbidden, title: "This needs a login", text: "Without a login, only a browser on the broker's own machine " +
-		"can change users, ACLs, quotas and the settings of brokers. Log in, open the console there as localhost and without a proxy, or use the gracchus command."}
+// isStranger reports whether the visitor is on another machine, and has not logged in. Whatever the ACLs say, a stranger gets no
+// action that needs a right on the cluster. That includes the settings of brokers: their listeners decide who a client is, and
+// where it sends its password.
+func (r *request) isStranger() bool {
+	return r.session.id == anonymous && !r.local.isOwnMachine(r.Request)
 }
 
-// refuseStrangersAtBrokers is refuseStrangers for the settings of brokers. Their listeners decide who a client is, and where it
-// sends its password.
-func refuseStrangersAtBrokers(r *request) error {
-	probe := *r // configured changes the section of its request
-	if probe.configured().Type != kmsg.ConfigResourceTypeBroker {
-		return nil
-	}
-	return refuseStrangers(r)
-}
+var errStranger = problem{status: http.StatusForbidden, title: "This needs a login", text: "Without a login, only a browser on the broker's own machine " +
+	"can change users, ACLs, quotas and the settings of brokers. Log in, open the console there as localhost and without a proxy, or use the gracchus command."}
 
 // token returns the secret of a new form. It is valid for one session, until the broker stops.
 func (g *guard) token(s *session) string { return g.sign(rand.Text(), s) }

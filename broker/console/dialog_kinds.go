@@ -12,8 +12,6 @@ type dialogKind struct {
 	logged  string // in the log, if that differs from name
 	section section
 	need    need
-	// admit refuses some visitors whatever the ACLs say. They get no button either. It is optional.
-	admit func(r *request) error
 	// open reads what the address names. Each step calls it.
 	open func(r *request) (*dialog, error)
 }
@@ -22,12 +20,11 @@ func (k dialogKind) path() string { return "/actions/" + k.name }
 
 // check returns the refusal for a visitor who cannot finish the action. query is that of the action's address.
 func (k dialogKind) check(r *request, query url.Values) error {
-	if k.admit != nil {
-		if err := k.admit(r); err != nil {
-			return err
-		}
+	on := k.need.resource(query)
+	if on == wholeCluster && r.isStranger() {
+		return errStranger
 	}
-	if r.lacks(k.need.operation, k.need.resource(query)) {
+	if r.lacks(k.need.operation, on) {
 		return r.denied(k.need.String())
 	}
 	return nil
@@ -57,7 +54,7 @@ func (r *request) mayOpen(address string) bool {
 
 // dialogKinds has all actions of the console.
 var dialogKinds = []dialogKind{
-	{name: "edit-setting", section: configurationSection, need: needs(acl.AlterConfigs, theConfigured), admit: refuseStrangersAtBrokers, open: editSetting},
+	{name: "edit-setting", section: configurationSection, need: needs(acl.AlterConfigs, theConfigured), open: editSetting},
 
 	{name: "write", logged: "write-message", section: topicsSection, need: needs(acl.Write, theTopic), open: writeMessage},
 	{name: "add-partitions", section: topicsSection, need: needs(acl.Alter, theTopic), open: addPartitions},
@@ -70,14 +67,14 @@ var dialogKinds = []dialogKind{
 	{name: "pause", logged: "pause-queue", section: queuesSection, need: needs(acl.AlterConfigs, theQueue), open: pauseQueue},
 	{name: "resume", logged: "resume-queue", section: queuesSection, need: needs(acl.AlterConfigs, theQueue), open: resumeQueue},
 
-	{name: "add-acls", section: securitySection, need: needs(acl.Alter, theCluster), admit: refuseStrangers, open: addACLs},
-	{name: "remove-acl", section: securitySection, need: needs(acl.Alter, theCluster), admit: refuseStrangers, open: removeACL},
-	{name: "remove-acls", section: securitySection, need: needs(acl.Alter, theCluster), admit: refuseStrangers, open: removeACLs},
-	{name: "add-user", section: securitySection, need: needs(acl.Alter, theCluster), admit: refuseStrangers, open: addUser},
-	{name: "change-password", section: securitySection, need: needs(acl.Alter, theCluster), admit: refuseStrangers, open: changePassword},
-	{name: "delete-user", section: securitySection, need: needs(acl.Alter, theCluster), admit: refuseStrangers, open: deleteUser},
+	{name: "add-acls", section: securitySection, need: needs(acl.Alter, theCluster), open: addACLs},
+	{name: "remove-acl", section: securitySection, need: needs(acl.Alter, theCluster), open: removeACL},
+	{name: "remove-acls", section: securitySection, need: needs(acl.Alter, theCluster), open: removeACLs},
+	{name: "add-user", section: securitySection, need: needs(acl.Alter, theCluster), open: addUser},
+	{name: "change-password", section: securitySection, need: needs(acl.Alter, theCluster), open: changePassword},
+	{name: "delete-user", section: securitySection, need: needs(acl.Alter, theCluster), open: deleteUser},
 
-	{name: "add-quotas", section: securitySection, need: needs(acl.AlterConfigs, theCluster), admit: refuseStrangers, open: addQuotas},
-	{name: "edit-quotas", section: securitySection, need: needs(acl.AlterConfigs, theCluster), admit: refuseStrangers, open: editQuotas},
-	{name: "remove-quotas", section: securitySection, need: needs(acl.AlterConfigs, theCluster), admit: refuseStrangers, open: removeQuotas},
+	{name: "add-quotas", section: securitySection, need: needs(acl.AlterConfigs, theCluster), open: addQuotas},
+	{name: "edit-quotas", section: securitySection, need: needs(acl.AlterConfigs, theCluster), open: editQuotas},
+	{name: "remove-quotas", section: securitySection, need: needs(acl.AlterConfigs, theCluster), open: removeQuotas},
 }
