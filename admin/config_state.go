@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,16 +40,59 @@ func (c ConfigChange) State(ctx context.Context, client *kgo.Client) (ConfigStat
 		}
 		return states[c.Resource.Name], nil
 	}
-	var from kmsg.Requestor = client
-	if c.Resource.Type == kmsg.ConfigResourceTypeGroupConfig {
-		support, err := FindQueueSupport(ctx, client)
-		if err != nil {
-			return ConfigState{Err: err}, err
-		}
-		from = support.Broker
+	from, err := c.Resource.Broker(ctx, client)
+	if err != nil {
+		return ConfigState{Err: err}, err
 	}
 	found, err := DescribeDefaults(ctx, from, c.Resource.Type, []string{c.Resource.Name})
 	return ConfigState{Values: found[c.Resource.Name], Err: err}, err
+}
+
+// StateForWarnings is like [ConfigChange.State], but takes only a part of the time that is left, and cannot fail.
+func (c ConfigChange) StateForWarnings(ctx context.Context, client *kgo.Client) ConfigState {
+	ctx, cancel := WarningContext(ctx)
+	defer cancel()
+	state, _ := c.State(ctx, client) // the review names the error where it matters
+	return state
+}
+
+// Broker returns a broker that can read and change the settings of the resource.
+func (r Resource) Broker(ctx context.Context, client *kgo.Client) (kmsg.Requestor, error) {
+	switch {
+	case r.Type == kmsg.ConfigResourceTypeGroupConfig:
+		support, err := FindQueueSupport(ctx, client)
+		return support.Broker, err
+	case r.Type == kmsg.ConfigResourceTypeBroker && r.Name == "":
+		return quickestBroker(ctx, client), nil
+	}
+	return client, nil
+}
+
+// quickestBroker returns the broker or the bootstrap server that responds first, or else the client. An operator raises
+// max.connections when brokers accept no further connection.
+func quickestBroker(ctx context.Context, client *kgo.Client) kmsg.Requestor {
+	ctx, cancel := context.WithTimeout(ctx, brokerPatience)
+	brokers := slices.Concat(client.SeedBrokers(), client.DiscoveredBrokers())
+	responded := make(chan *kgo.Broker, len(brokers))
+	// The slower requests go on, because the client closes the connection of a request that is canceled.
+	go func() {
+		defer cancel()
+		defer close(responded)
+		var asking sync.WaitGroup
+		for _, b := range brokers {
+			asking.Go(func() {
+				if _, err := Versions(ctx, b); err == nil {
+					responded <- b
+				}
+			})
+		}
+		asking.Wait()
+	}()
+	first, ok := <-responded
+	if !ok {
+		return client
+	}
+	return first
 }
 
 // TopicLosses reviews those changes of topics that may delete records, and returns the reviews by topic. Its requests do not

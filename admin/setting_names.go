@@ -4,38 +4,84 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
-// OwnSettingNames asks brokers about the settings that begin with [diagnose.OwnPrefix]. It returns the names that one of
-// them knows, and the names with a dynamic value. It leaves out a broker that refuses, or does not respond soon.
-func OwnSettingNames(ctx context.Context, cl *kgo.Client, brokers []int32) (known, dynamic []string) {
+// ReadSettingNames asks brokers for the names of their settings. It leaves out a broker that refuses, or does not respond soon.
+// The error is that of the first such broker.
+func ReadSettingNames(ctx context.Context, cl *kgo.Client, brokers []int32) (names diagnose.SettingNames, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	described := make([][]kmsg.DescribeConfigsResponseResourceConfig, len(brokers))
-	var calls sync.WaitGroup
-	for i, id := range brokers {
-		calls.Go(func() { described[i], _ = BrokerSettings(ctx, cl.Broker(int(id)), id) })
-	}
-	calls.Wait()
+	described, errs := AskAll(brokers, func(id int32) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+		return BrokerSettings(ctx, cl.Broker(int(id)), id)
+	})
 	for _, c := range slices.Concat(described...) {
-		if !strings.HasPrefix(c.Name, diagnose.OwnPrefix) {
-			continue
+		v := ConfigValue(c)
+		if v.ConfigType != 0 { // an unknown setting has no type
+			names.Known = append(names.Known, v.Name)
 		}
-		if c.ConfigType != 0 { // an unknown setting has no type
-			known = append(known, c.Name)
+		if v.Dynamic() {
+			names.Dynamic = append(names.Dynamic, v.Name)
 		}
-		if ConfigValue(c).Dynamic() {
-			dynamic = append(dynamic, c.Name)
+		if v.Name == "listeners" {
+			names.Listeners = append(names.Listeners, listenerNames(v.Text())...)
 		}
 	}
-	slices.Sort(known)
-	slices.Sort(dynamic)
-	return slices.Compact(known), slices.Compact(dynamic)
+	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
+		err = explain.For(errs[i], "", "broker %d", brokers[i])
+		names.Listeners = nil // a broker that is left out may have others
+	}
+	names.Known = lists.Distinct(names.Known)
+	names.Dynamic = lists.Distinct(names.Dynamic)
+	names.Listeners = lists.Distinct(names.Listeners)
+	return names, err
+}
+
+// listenerNames returns the names in a value of the setting listeners, in small letters.
+func listenerNames(listeners string) (names []string) {
+	for listener := range strings.SplitSeq(listeners, ",") {
+		name, _, found := strings.Cut(listener, "://")
+		if found {
+			names = append(names, strings.ToLower(strings.TrimSpace(name)))
+		}
+	}
+	return names
+}
+
+// MisspeltNames warns of the settings of brokers that a change has stored under a wrong name. Brokers store any name.
+func (c ConfigChange) MisspeltNames(ctx context.Context, client *kgo.Client) (warnings []string) {
+	var doubtful, newListeners []string
+	for _, p := range c.Set {
+		if diagnose.MayBeMisspelt(p.Name) {
+			doubtful = append(doubtful, p.Name)
+		}
+		if p.Name == "listeners" {
+			newListeners = listenerNames(p.Value)
+		}
+	}
+	if c.Resource.Type != kmsg.ConfigResourceTypeBroker || len(doubtful) == 0 {
+		return nil
+	}
+	ctx, cancel := WarningContext(ctx)
+	defer cancel()
+	metadata, err := Brokers(ctx, client)
+	if err != nil {
+		return nil // doctor finds the names later
+	}
+	names, _ := ReadSettingNames(ctx, client, BrokerIDs(metadata)) // the other brokers are enough
+	names.Dynamic = doubtful
+	if len(names.Listeners) > 0 {
+		names.Listeners = append(names.Listeners, newListeners...) // the broker may not show them yet
+	}
+	for _, p := range diagnose.UnknownSettings(names) {
+		warnings = append(warnings, p.What+" "+p.Do)
+	}
+	return warnings
 }

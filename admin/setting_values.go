@@ -33,7 +33,10 @@ func ParseValue(name, value string) (string, error) {
 	if u == nil || strings.Contains(value, "${") { // a broker resolves the references to its providers
 		return value, nil
 	}
-	items := strings.Split(value, ",")
+	items := []string{value}
+	if groupconfig.IsList(name) || name == relayconfig.CheckBackoffMS {
+		items = strings.Split(value, ",")
+	}
 	for i, item := range items {
 		item = strings.TrimSpace(item)
 		if item == "" {

@@ -96,7 +96,8 @@ var (
 		"A running pod of the Helm chart has not applied a change of the Secret with its certificate or its users.",
 		"Correct the Secret before the pod restarts. The pod tries again each minute.")
 	CheckUnknownSetting = brokerChecks.add("unknown-setting", onlyWarning,
-		"A dynamic broker setting begins with `gracchus.`, but no broker knows it. Only `doctor` checks this, if it may describe the brokers' settings.",
+		"A dynamic broker setting has a misspelt name, a topic's name for it, or the prefix of a listener that no broker has. "+
+			"The check needs the right to describe the brokers' settings.",
 		"Delete the setting. The message suggests a similar name if there is one.")
 	CheckClock = brokerChecks.add("clock", onlyWarning,
 		"A broker's clock differs from that of ZooKeeper by 5 seconds or more.",

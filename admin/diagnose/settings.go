@@ -4,41 +4,180 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
+	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
-// OwnPrefix begins the names of the settings that Gracchus adds to Kafka's.
-const OwnPrefix = "gracchus."
-
-// movesPrefix begins the notes and locks of the commands that move partitions. Brokers only store them.
-const movesPrefix = OwnPrefix + "moves."
+const (
+	// ownPrefix begins the names of the settings that Gracchus adds to Kafka's.
+	ownPrefix = "gracchus."
+	// movesPrefix begins the notes and locks of the commands that move partitions. Brokers only store them.
+	movesPrefix = ownPrefix + "moves."
+	// listenerPrefix and the name of a listener in small letters begin a setting for that listener.
+	listenerPrefix = "listener.name."
+)
 
 // ThrottleRates are the settings of brokers that exist only while they run. Brokers show no type for them.
 var ThrottleRates = []string{
 	"leader.replication.throttled.rate", "follower.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second",
 }
 
-// UnknownSettings finds the dynamic broker settings that begin with OwnPrefix and are not known. Other names may belong
-// to a plugin. If no name is known, no Gracchus broker has responded, and it finds nothing.
-func UnknownSettings(known, dynamic []string) (problems []Problem) {
-	if len(known) == 0 {
-		return nil
-	}
-	for _, name := range dynamic {
-		if !strings.HasPrefix(name, OwnPrefix) || strings.HasPrefix(name, movesPrefix) || slices.Contains(known, name) {
+// SettingNames has what the brokers say about the names of their settings.
+type SettingNames struct {
+	Known     []string // the names that one of the brokers knows; it may have a newer release
+	Dynamic   []string // the names with a value that was set in the cluster
+	Listeners []string // of all brokers, in small letters
+}
+
+// HasGracchus reports whether a broker of Gracchus has responded.
+func (n SettingNames) HasGracchus() bool {
+	return slices.ContainsFunc(n.Known, func(name string) bool { return strings.HasPrefix(name, ownPrefix) })
+}
+
+// MayBeMisspelt reports whether only the brokers can say that the name of their setting is right.
+func MayBeMisspelt(name string) bool {
+	return strings.HasPrefix(name, ownPrefix) || !config.IsBrokerConfig(name) && !slices.Contains(ThrottleRates, name)
+}
+
+// UnknownSettings finds the dynamic settings of brokers whose names are mistakes. It accepts an unknown name that resembles
+// no known one, because a plugin may read it.
+func UnknownSettings(names SettingNames) (problems []Problem) {
+	for _, name := range names.Dynamic {
+		meant, isMistake := names.mistake(name)
+		if !isMistake {
 			continue
 		}
-		if name == mirrorconfig.OldProducerIDs {
-			continue // the brokers need it again after an upgrade
+		what := fmt.Sprintf("The brokers do not know the setting %s, so it has no effect.", name)
+		if listener, _, ok := cutListener(name); ok && names.lacksListener(strings.ToLower(listener)) {
+			what = fmt.Sprintf("No broker has the listener %s, so the setting %s has no effect.", listener, name)
 		}
 		do := "Remove it with --delete-config of gracchus config alter broker."
-		if i := slices.IndexFunc(known, func(k string) bool { return properties.Near(name, k) }); i >= 0 {
-			do = fmt.Sprintf("Set %s instead, and remove the wrong name with --delete-config of gracchus config alter broker.", known[i])
+		if meant != "" {
+			do = fmt.Sprintf("Set %s instead, and remove the wrong name with --delete-config of gracchus config alter broker.", meant)
 		}
-		problems = append(problems, Problem{Level: Warning, Check: CheckUnknownSetting,
-			What: fmt.Sprintf("The brokers do not know the setting %s, so it has no effect.", name), Do: do})
+		problems = append(problems, Problem{Level: Warning, Check: CheckUnknownSetting, What: what, Do: do})
 	}
 	return problems
 }
+
+// mistake reports whether a name is a mistake. meant is the name that is probably right, or "".
+func (n SettingNames) mistake(name string) (meant string, isMistake bool) {
+	if listener, rest, ok := cutListener(name); ok {
+		return n.mistakeForListener(listener, rest)
+	}
+	if n.accepts(name) {
+		return "", false
+	}
+	if meant := n.resembled(name); meant != "" {
+		return meant, true
+	}
+	if meant := n.withListenerPrefix(name); meant != "" {
+		return meant, true
+	}
+	first, _, _ := strings.Cut(name, ".")
+	return "", properties.Near(first, ownPrefix) || strings.HasPrefix(name, "log.retention.") // no plugin has these
+}
+
+// accepts reports whether a name without a listener's prefix is right, or may be.
+func (n SettingNames) accepts(name string) bool {
+	switch {
+	case !MayBeMisspelt(name), slices.Contains(n.Known, name), strings.HasPrefix(name, movesPrefix):
+		return true
+	case name == mirrorconfig.OldProducerIDs: // the brokers need it again after an upgrade
+		return true
+	}
+	return strings.HasPrefix(name, ownPrefix) && !n.HasGracchus()
+}
+
+// resembled returns the setting of brokers that an unknown name probably means, or "".
+func (n SettingNames) resembled(name string) string {
+	known := slices.Concat(n.Known, ThrottleRates)
+	known = slices.DeleteFunc(known, func(k string) bool { return strings.HasPrefix(k, listenerPrefix) }) // these may be mistakes themselves
+	for _, prefix := range []string{"log.", "group.", ownPrefix} { // a setting of topics or groups, or one of ours
+		if slices.Contains(known, prefix+name) {
+			return prefix + name
+		}
+	}
+	if config.IsTopicConfig(name) {
+		return brokerNames()[name]
+	}
+	return properties.Nearest(name, known)
+}
+
+// cutListener cuts listener.name.LISTENER.REST.
+func cutListener(name string) (listener, rest string, ok bool) {
+	after, ok := strings.CutPrefix(name, listenerPrefix)
+	if !ok {
+		return "", "", false
+	}
+	return strings.Cut(after, ".")
+}
+
+func (n SettingNames) lacksListener(listener string) bool {
+	return len(n.Listeners) > 0 && !slices.Contains(n.Listeners, listener)
+}
+
+// mistakeForListener is mistake for the two parts of a setting for a listener.
+func (n SettingNames) mistakeForListener(listener, rest string) (meant string, isMistake bool) {
+	rightListener := strings.ToLower(listener)
+	if n.lacksListener(rightListener) {
+		rightListener = properties.Nearest(listener, n.Listeners)
+	}
+	if rightListener == "" {
+		return "", true
+	}
+	rightRest := n.correctForListener(rest)
+	if rightListener == listener && rightRest == rest {
+		return "", false
+	}
+	return listenerPrefix + rightListener + "." + rightRest, true
+}
+
+// correctForListener corrects what follows the name of a listener. That may begin with a mechanism of SASL.
+func (n SettingNames) correctForListener(rest string) string {
+	mechanism, ofMechanism, _ := strings.Cut(rest, ".")
+	if n.accepts(rest) || n.accepts(ofMechanism) {
+		return rest
+	}
+	if meant := properties.Nearest(rest, n.Known); meant != "" {
+		return meant
+	}
+	if meant := properties.Nearest(ofMechanism, n.Known); meant != "" {
+		return mechanism + "." + meant
+	}
+	return rest
+}
+
+// withListenerPrefix corrects a name such as listeners.name.external.max.connections. It returns "" for other names.
+func (n SettingNames) withListenerPrefix(name string) string {
+	first, _, _ := strings.Cut(name, ".")
+	if !properties.Near(first, "listener") {
+		return ""
+	}
+	for _, listener := range n.Listeners {
+		_, rest, found := strings.Cut(strings.ToLower(name), "."+listener+".")
+		if found {
+			return listenerPrefix + listener + "." + n.correctForListener(rest)
+		}
+	}
+	return ""
+}
+
+// brokerNames has the setting of brokers that is the default of each setting of topics.
+var brokerNames = sync.OnceValue(func() map[string]string {
+	// A description names only the defaults that have a value.
+	settings, _, err := config.Load("", []string{"log.retention.ms=1", "log.roll.ms=1", "log.roll.jitter.ms=1", "log.flush.interval.ms=1"})
+	if err != nil {
+		return nil
+	}
+	names := map[string]string{}
+	for _, e := range settings.DescribeTopic(nil) {
+		if len(e.Synonyms) > 0 {
+			names[e.Name] = e.Synonyms[0].Name
+		}
+	}
+	return names
+})

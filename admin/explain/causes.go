@@ -18,6 +18,7 @@ var (
 	ErrTieringOff       = errors.New("a broker has no tiered storage")
 	ErrLocalRetention   = errors.New("the local retention does not fit the total one")
 	ErrTieredCompaction = errors.New("a compacted topic cannot be tiered")
+	ErrBeingDeleted     = errors.New("the deletion of a topic with this name has not ended")
 )
 
 // causes has the words by which a broker's message tells each cause. No other package looks at the text of a message.
@@ -32,6 +33,7 @@ var causes = []struct {
 	{kerr.InvalidConfig, "functionality is disabled", ErrTieringOff},
 	{kerr.InvalidConfig, "local.retention.ms", ErrLocalRetention},
 	{kerr.InvalidConfig, "compacted topics", ErrTieredCompaction},
+	{kerr.TopicAlreadyExists, "marked for deletion", ErrBeingDeleted},
 }
 
 // causeOf returns the cause that a broker's message tells, or nil.

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -11,77 +10,113 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
+	adminexplain "github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// createForm is the page that creates a topic.
-type createForm struct {
-	Form                                 actionForm
-	Name, Partitions, Replicas, Settings string
-}
-
-func (a *actions) showCreate(r *request) error {
-	return a.createPage(r, createForm{}, nil)
-}
-
-func (a *actions) createPage(r *request, f createForm, failure error) error {
-	f.Form = a.newForm(r, failure)
-	return r.showForm(f.Form, page{title: "Create a topic", content: f.html()})
-}
-
-func (a *actions) postCreate(r *request) error {
-	f := createForm{Name: r.field("name"), Partitions: r.field("partitions"), Replicas: r.field("replicas"), Settings: r.textArea("settings")}
-	ch, err := f.change(r.admin)
-	if err == nil {
-		err = a.perform(r, ch)
+func createTopic(r *request) (*dialog, error) {
+	d := &dialog{Title: "Create a topic", Button: "Create the topic", Back: link("Show the topics", "/topics")}
+	d.Fields = []field{
+		{Name: "name", Label: "Name"},
+		{Name: "partitions", Label: "Partitions", Type: "number", Example: "Default"},
+		{Name: "replicas", Label: "Replicas", Type: "number", Example: "Default"},
+		{Name: "settings", Label: "Configuration, one property in each line", Rows: 4, Example: "retention.ms=7d",
+			Help: "Times and sizes may have units, such as 7d and 10GiB."},
 	}
+	d.plan = func() (*plan, error) {
+		t, err := parseNewTopic(r)
+		if err != nil {
+			return nil, err
+		}
+		d.subject = []any{"topic", t.name, "configuration", strings.TrimSpace(r.textArea("settings"))}
+		p := &plan{Text: "This creates the topic " + quote(t.name) + ".", Warnings: asWarnings(t.warnings(r)), Button: d.Button}
+		p.do = func(r *request) error { return t.create(r, p) }
+		return p, nil
+	}
+	return d, nil
+}
+
+// wantedTopic is what the form for a new topic says.
+type wantedTopic struct {
+	name     string
+	size     newtopic.Size
+	settings map[string]string
+}
+
+func parseNewTopic(r *request) (t wantedTopic, err error) {
+	t = wantedTopic{name: r.field("name"), settings: map[string]string{}}
+	if t.name == "" {
+		return t, errForm("Enter a name.")
+	}
+	partitions, err := optionalCount(r.field("partitions"), "partitions", 32)
 	if err != nil {
-		return a.createPage(r, f, err)
+		return t, err
 	}
-	return nil
+	replicas, err := optionalCount(r.field("replicas"), "replicas", 16)
+	if err != nil {
+		return t, err
+	}
+	t.size = newtopic.Size{Partitions: int32(partitions), Replicas: int16(replicas)}
+	lines, err := pairs(r.textArea("settings"), "a property")
+	if err != nil {
+		return t, err
+	}
+	for _, line := range lines {
+		name := line[0]
+		if _, twice := t.settings[name]; twice {
+			return t, errForm("The property %s is there twice.", quote(name))
+		}
+		t.settings[name], err = admin.ParseValue(name, strings.TrimSpace(line[1]))
+		if err != nil {
+			return t, errForm("The property %v.", err)
+		}
+	}
+	return t, nil
 }
 
-func (f createForm) change(admin *kadm.Client) (*change, error) {
-	if f.Name == "" {
-		return nil, errForm("Enter a name.")
+func (t wantedTopic) configs() map[string]*string {
+	configs := map[string]*string{}
+	for name, value := range t.settings {
+		configs[name] = &value
 	}
-	partitions, partitionsErr := optionalCount(f.Partitions, "partitions", 32)
-	replicas, replicasErr := optionalCount(f.Replicas, "replicas", 16)
-	lines, settingsErr := pairs(f.Settings, "a property")
-	if err := cmp.Or(partitionsErr, replicasErr, settingsErr); err != nil {
-		return nil, err
+	return configs
+}
+
+// warnings asks the brokers what the topic would get. If they refuse it, the creation says so.
+func (t wantedTopic) warnings(r *request) []string {
+	ctx, cancel := admin.WarningContext(r.Context())
+	defer cancel()
+	validated, _ := r.admin.ValidateCreateTopics(ctx, t.size.Partitions, t.size.Replicas, t.configs(), t.name)
+	if validated[t.name].Err != nil {
+		return nil
 	}
-	settings := map[string]*string{}
-	for _, line := range lines {
-		if settings[line[0]] != nil {
-			return nil, errForm("The property %s is there twice.", quote(line[0]))
-		}
-		settings[line[0]] = new(strings.TrimSpace(line[1]))
+	return admin.DefaultsOf(validated[t.name]).CreationWarnings(t.name, int(t.size.Replicas), t.settings)
+}
+
+// create creates the topic, and writes the result into the plan.
+func (t wantedTopic) create(r *request, p *plan) error {
+	created, err := r.admin.CreateTopic(r.Context(), t.size.Partitions, t.size.Replicas, t.configs(), t.name)
+	switch {
+	case errors.Is(err, kerr.TopicAlreadyExists):
+		return errForm("The %v.", adminexplain.For(err, created.ErrMessage, "topic %s", quote(t.name)))
+	case err != nil && created.ErrMessage != "" && !forbidden(err) && !kerr.IsRetriable(err):
+		return errForm("The cluster has refused the topic: %s.", strings.TrimSuffix(created.ErrMessage, "."))
+	case err != nil:
+		return err
 	}
-	ch := &change{action: "create-topic", needs: "CREATE on the topic or on the cluster", details: []any{"topic", f.Name, "configuration", strings.TrimSpace(f.Settings)}}
-	ch.do = func(r *request) (outcome, error) {
-		ctx := r.Context()
-		created, err := admin.CreateTopic(ctx, int32(partitions), int16(replicas), settings, f.Name)
-		switch {
-		case errors.Is(err, kerr.TopicAlreadyExists):
-			return outcome{}, errForm("The topic %s exists already, or is being deleted.", quote(f.Name))
-		case err != nil && created.ErrMessage != "" && !forbidden(err) && !kerr.IsRetriable(err):
-			return outcome{}, errForm("The cluster has refused the topic: %s.", strings.TrimSuffix(created.ErrMessage, "."))
-		case err != nil:
-			return outcome{}, err
-		}
-		text := "The topic " + quote(f.Name) + " is ready"
-		if created.NumPartitions > 0 { // the user may see its configuration
-			ch.details = append(ch.details, "partitions", created.NumPartitions, "replicas", created.ReplicationFactor)
-			text += ", with " + counted(created.NumPartitions, "partition") + " and " + counted(int64(created.ReplicationFactor), "replica")
-		}
-		awaitTopic(ctx, admin, f.Name)
-		return outcome{Title: "The topic is created", Text: text + ".", section: topicsSection, Links: []view{
-			{Title: "Show it", Address: address("/topic", nil, "name", f.Name)},
-			{Title: "Write a message", Address: address(writePath, nil, "topic", f.Name)},
-		}}, nil
+	text := "The topic " + quote(t.name) + " is ready"
+	if created.NumPartitions > 0 { // the user may see its configuration
+		p.details = append(p.details, "partitions", created.NumPartitions, "replicas", created.ReplicationFactor)
+		text += ", with " + counted(created.NumPartitions, "partition") + " and " + counted(int64(created.ReplicationFactor), "replica")
 	}
-	return ch, nil
+	awaitTopic(r.Context(), r.admin, t.name)
+	p.done = outcome{Title: "The topic is created", Text: text + ".", Links: []view{
+		{Title: "Show it", Address: address("/topic", nil, "name", t.name)},
+		{Title: "Write a message", Address: address(writePath, nil, "topic", t.name)},
+	}}
+	return nil
 }
 
 // optionalCount reads a number from 1 that fits into so many bits. An empty field is −1.
@@ -97,11 +132,11 @@ func optionalCount(text, what string, bits int) (int64, error) {
 }
 
 // awaitTopic waits a moment until the client knows a new topic, so that links to it work.
-func awaitTopic(ctx context.Context, admin *kadm.Client, name string) {
+func awaitTopic(ctx context.Context, client *kadm.Client, name string) {
 	ctx, cancel := context.WithTimeout(ctx, readLimit)
 	defer cancel()
 	for {
-		if topics, err := admin.ListTopics(ctx, name); err != nil || !kerr.IsRetriable(topics[name].Err) {
+		if topics, err := client.ListTopics(ctx, name); err != nil || !kerr.IsRetriable(topics[name].Err) {
 			return
 		}
 		if async.Sleep(ctx, 50*time.Millisecond) != nil {

@@ -39,10 +39,13 @@ func deleteGroup(r *request) (*dialog, error) {
 	return d, nil
 }
 
-// groupPositions returns the offsets of a group or a queue. The state changes with them, but not with the lag.
+// groupPositions returns the offsets of a group or a queue. The state changes with them, and when the first
+// unread record arrives, but not with each further one.
 func groupPositions(r *request, g admin.Group) (offsets sheet, state string, err error) {
 	offsets = newSheet("Topic", "Partition", "Offset", "Lag")
+	hasLag := false
 	add := func(topic string, partition int32, offset, lag int64) {
+		hasLag = hasLag || lag > 0
 		offsets.add(topic, formatCount(partition), formatCount(offset), formatCount(lag))
 		state = digest(state, topic, fmt.Sprint(partition, offset))
 	}
@@ -51,11 +54,11 @@ func groupPositions(r *request, g admin.Group) (offsets sheet, state string, err
 		for _, p := range q.Partitions {
 			add(p.Topic, p.Partition, p.StartOffset, p.Lag)
 		}
-		return offsets, state, q.Err
+		return offsets, fmt.Sprint(state, hasLag), q.Err
 	}
 	lags, _ := admin.Lags(r.Context(), r.admin, g) // an unknown lag is a dash
 	for _, p := range lags[0].Partitions {
 		add(p.Topic, p.Partition, p.Committed, p.Lag())
 	}
-	return offsets, state, lags[0].Err
+	return offsets, fmt.Sprint(state, hasLag), lags[0].Err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -45,6 +46,9 @@ func editSetting(r *request) (d *dialog, err error) {
 		state:   digest(s.Value, s.Source, s.Default, e.present.Text("cleanup.policy")), // the policy decides whether a change deletes records
 		subject: []any{kind, e.of.Name, "setting", e.name},
 	}
+	if takes := admin.ValueHelp(e.name); takes != "" {
+		d.Fields[0].Help = "Enter " + takes + "."
+	}
 	if c.ConfigType == kmsg.ConfigTypeBoolean {
 		d.Fields[0].Options, d.Fields[0].Value = []string{"false", "true"}, strings.ToLower(s.Value)
 	}
@@ -62,7 +66,7 @@ func editSetting(r *request) (d *dialog, err error) {
 		}
 		d.Fields = append(d.Fields, scope)
 	}
-	if isOwn(e.of, c) || e.of.Type == kmsg.ConfigResourceTypeBroker && c.Dynamic() {
+	if c.IsOwn(e.of) || e.of.Type == kmsg.ConfigResourceTypeBroker && c.Dynamic() {
 		d.Reset = "Use the default"
 	}
 	d.plan = func() (*plan, error) { return e.plan(r) }
@@ -84,11 +88,15 @@ func (e settingEdit) plan(r *request) (p *plan, err error) {
 		p.warn("This applies to all brokers, except those that were given their own value while they ran.")
 	}
 	p.details = append(p.details, "old", e.present.Text(e.name))
-	switch value := r.field("value"); {
+	switch {
 	case r.field("reset") == "":
+		value, err := admin.ParseValue(e.name, r.field("value"))
+		if err != nil {
+			return nil, problem{status: http.StatusConflict, text: "Nothing has changed, because " + err.Error() + "."}
+		}
 		e.set, after = []admin.Property{{Name: e.name, Value: value}}, withHint(e.name, value)
 		p.details = append(p.details, "new", value)
-	case isOwn(e.of, e.present[e.name]):
+	case e.present[e.name].IsOwn(e.of):
 		e.remove = []string{e.name}
 		p.details = append(p.details, "removed", true)
 	default:
@@ -101,19 +109,20 @@ func (e settingEdit) plan(r *request) (p *plan, err error) {
 	if e.name == groupconfig.DeadLetterTopic && e.set != nil && e.set[0].Value != "" {
 		p.warn("Failed jobs wait until this topic exists and has %s=true. The letters have their key and value only with %s=true.", groupconfig.TopicEnable, groupconfig.CopyRecord)
 	}
-	losses, err := e.of.DataLoss(r.Context(), r.client, e.set, e.remove)
+	shown, err := e.risks(r)
 	if err != nil {
 		return nil, err
 	}
-	risks := e.risks(r, losses[e.name])
-	if e.of.Type == kmsg.ConfigResourceTypeTopic && protocol.IsOwnTopic(e.of.Name) {
-		if len(risks) > 0 {
-			return nil, errInternal(e.of.Name)
-		}
-		risks = []string{"This topic belongs to the brokers. A wrong value can stop groups, transactions or tiered storage."}
+	isInternal := e.of.Type == kmsg.ConfigResourceTypeTopic && protocol.IsOwnTopic(e.of.Name)
+	if isInternal && shown.Dangerous {
+		return nil, errInternal(e.of.Name)
 	}
-	if len(risks) > 0 {
-		p.Warnings, p.Name = append(p.Warnings, risks...), typeable(e.of.Name)
+	p.Warnings = append(p.Warnings, asWarnings(slices.Concat(shown.Warnings, shown.ofQueues))...)
+	if shown.records != unknown {
+		p.Text += " The topic now has " + counted(shown.records, "record") + " beyond the new retention."
+	}
+	if isInternal || shown.Dangerous {
+		p.Name = typeable(e.of.Name)
 		if e.of.Type == kmsg.ConfigResourceTypeBroker {
 			p.Name = e.of.String()
 		}
@@ -123,11 +132,12 @@ func (e settingEdit) plan(r *request) (p *plan, err error) {
 		p.done.Text = "The value of " + e.name + " is removed from " + e.of.String() + "."
 	}
 	p.do = func(r *request) error {
-		switch now, err := e.of.DataLoss(r.Context(), r.client, e.set, e.remove); {
-		case err != nil:
+		now, err := e.risks(r)
+		if err != nil {
 			return err
-		case len(now) > len(losses): // the default of another broker has changed
-			return errChanged
+		}
+		if err := now.checkWithin(shown); err != nil {
+			return err
 		}
 		return e.alter(r)
 	}

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -59,11 +60,10 @@ func addPartitions(r *request) (*dialog, error) {
 		if err != nil || int(count) <= present {
 			return nil, errForm("Enter the number of partitions after the change. It must be above %d.", present)
 		}
-		p := &plan{Text: "The present records stay in their partitions.", Sheet: newSheet("Topic", "Partitions now", "New"), Button: "Add " + counted(int(count)-present, "partition")}
+		p := &plan{Text: "The present records stay in their partitions. This cannot be undone.", Sheet: newSheet("Topic", "Partitions now", "New"), Button: "Add " + counted(int(count)-present, "partition")}
 		p.Sheet.add(name, formatCount(present), formatCount(count))
 		p.Name = name
-		p.warn("This cannot be undone. Keys go to other partitions than before, so consumers can get the records of a key out of order. " +
-			"In a compacted topic, a new value or a tombstone then no longer replaces the old value.")
+		p.Warnings = asWarnings([]string{admin.MorePartitionsWarning(name)})
 		p.details = []any{"old", present, "new", count}
 		p.done = outcome{Title: "The partitions are added", Text: "The topic " + quote(name) + " has " + counted(count, "partition") + "."}
 		p.do = func(r *request) error {
@@ -98,13 +98,74 @@ func deleteTopic(r *request) (*dialog, error) {
 		}
 		p.Sheet.add(name, formatCount(topic.Partitions()), formatCount(logs.Records(name)), strings.Join(names, "\n"))
 		p.done = outcome{Title: "The topic is deleted", Text: "The topic " + quote(name) + " is deleted. Its ACLs stay. Its name is free when all its brokers have removed it, also those that are down now.", Links: []view{link("Show the topics", "/topics")}}
+		shown := topicUse{records: logs.Records(name), counted: logs.Err == nil, readers: len(names), needed: len(warnings) > 0}
 		p.do = func(r *request) error {
+			if err := shown.checkStillUnused(r, name); err != nil {
+				return err
+			}
+			if err := shown.checkStillEmpty(r, name); err != nil {
+				return err
+			}
 			results, err := admin.DeleteTopics(r.Context(), r.client, []string{name}, map[string][16]byte{name: id})
 			return cmp.Or(err, results[name])
 		}
 		return p, nil
 	}
 	return d, nil
+}
+
+// topicUse is what the preview of a deletion has shown.
+type topicUse struct {
+	records int64 // or unknown
+	counted bool  // all partitions have responded
+	readers int
+	needed  bool // by a queue or a relay topic
+}
+
+// checkStillUnused returns an error if a topic has gained readers, or a role, of which the preview has shown none.
+func (shown topicUse) checkStillUnused(r *request, topic string) error {
+	ctx, cancel := context.WithTimeout(r.Context(), actionLimit/2) // the deletion needs the rest
+	defer cancel()
+	limited := *r
+	limited.Request = r.WithContext(ctx)
+	r = &limited
+	if shown.readers == 0 {
+		r.session.forget()
+		if len(r.readers(topic).Rows) > 0 {
+			return errGained("readers")
+		}
+	}
+	if !shown.needed {
+		warnings, _ := r.checkDeletion(topic) // as in the preview, what does not respond is left out
+		if len(warnings) > 0 {
+			return errGained("a queue or a relay topic that needs it")
+		}
+	}
+	return nil
+}
+
+// checkStillEmpty returns an error if the preview has shown no records, and the topic may have some.
+func (shown topicUse) checkStillEmpty(r *request, topic string) error {
+	if shown.records > 0 {
+		return nil
+	}
+	logs := admin.ListLogs(r.Context(), r.admin, topic)
+	switch {
+	case logs.Records(topic) > 0:
+		return errGained("records")
+	case logs.Err != nil && shown.counted:
+		return errUncounted
+	}
+	return nil
+}
+
+// errGained stops a change whose preview has shown none of what it would hit.
+func errGained(what string) error {
+	return problem{status: http.StatusConflict, text: "Nothing was done, because the topic has gained " + what + " since the preview. Check again."}
+}
+
+var errUncounted = problem{
+	status: http.StatusConflict, text: "Nothing was done, because the console cannot count the records again. The topic may have gained some since the preview.",
 }
 
 // checkDeletion returns the warnings about the deletion of a topic. Any topic may be a relay topic that needs it, so this
@@ -205,6 +266,9 @@ func planTrim(r *request, trim *admin.Trim) (*plan, error) {
 	p.details = []any{"records", total, "before", strings.Join(starts, ",")}
 	p.done = outcome{Title: "The records are deleted", Text: "The console has deleted " + counted(total, "record") + " of the topic " + quote(trim.Topic) + "."}
 	p.do = func(r *request) error {
+		if len(p.Warnings) == 0 && len(admin.TrimWarnings(r.Context(), r.client, trim.Topic, partitions)) > 0 {
+			return errGained("a queue that needs these records")
+		}
 		results := slices.Clone(partitions)
 		failed := trim.Execute(r.Context(), r.admin, results)
 		if len(failed) > 0 && slices.ContainsFunc(results, func(p admin.TrimmedPartition) bool { return p.Trimmed && p.Records > 0 }) {

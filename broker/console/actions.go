@@ -93,11 +93,7 @@ func (a *actions) routes() []route {
 		h := dialogHandler{a, kind}
 		ofDialogs = append(ofDialogs, form(kind.path(), kind.section, h.show, h.post)...)
 	}
-	return slices.Concat(
-		ofDialogs,
-		form(createPath, topicsSection, a.showCreate, a.postCreate),
-		[]route{{path: resultPath, handle: a.allowed(a.showResult)}},
-	)
+	return append(ofDialogs, route{path: resultPath, handle: a.allowed(a.showResult)})
 }
 
 // allowed refuses a request unless actions are on.

@@ -56,6 +56,7 @@ func (r *request) mayOpen(address string) bool {
 var dialogKinds = []dialogKind{
 	{name: "edit-setting", section: configurationSection, need: needs(acl.AlterConfigs, theConfigured), open: editSetting},
 
+	{name: "create-topic", section: topicsSection, need: needs(acl.Create, aNewTopic), open: createTopic},
 	{name: "write", logged: "write-message", section: topicsSection, need: needs(acl.Write, theTopic), open: writeMessage},
 	{name: "add-partitions", section: topicsSection, need: needs(acl.Alter, theTopic), open: addPartitions},
 	{name: "delete-records", section: topicsSection, need: needs(acl.Delete, theTopic), open: deleteRecords},

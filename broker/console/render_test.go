@@ -61,7 +61,6 @@ func everyPage(t *testing.T, text string, yes bool) map[string]string {
 	for name, content := range map[string]templ.Component{
 		"activity":      filled(activityPage{}, text, yes).html(),
 		"action done":   filled(outcome{}, text, yes).html(),
-		"action create": filled(createForm{}, text, yes).html(),
 		"cluster":       filled(clusterPage{overview: &overview{}}, text, yes).html(),
 		"configuration": filled(configurationPage{}, text, yes).html(),
 		"dialog form":   filled(dialogPage{dialog: &dialog{}}, text, yes).form(),

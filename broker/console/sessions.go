@@ -54,6 +54,7 @@ func (s *session) forget() {
 	s.metadata.forget()
 	s.overview.forget()
 	s.groups.forget()
+	s.assigned.forget()
 	s.queues.forget()
 	s.relays.forget()
 	s.diagnosis.forget()

@@ -55,7 +55,7 @@ func newSetting(of admin.Resource, c admin.ConfigValue) setting {
 	s.Value = text.OrEmpty(c.Value)
 	s.Hint = hint(c.Name, s.Value)
 	switch {
-	case c.Source == kmsg.ConfigSourceDefaultConfig, of.Type != kmsg.ConfigResourceTypeBroker && !isOwn(of, c):
+	case c.Source == kmsg.ConfigSourceDefaultConfig, of.Type != kmsg.ConfigResourceTypeBroker && !c.IsOwn(of):
 		s.Default = withHint(c.Name, s.Value)
 	case len(c.ConfigSynonyms) > 1:
 		next := c.ConfigSynonyms[1]
@@ -65,14 +65,6 @@ func newSetting(of admin.Resource, c admin.ConfigValue) setting {
 		}
 	}
 	return s
-}
-
-// isOwn reports whether a value is set for this very resource, so that an action can remove it.
-func isOwn(of admin.Resource, c admin.ConfigValue) bool {
-	if of.Type != kmsg.ConfigResourceTypeBroker {
-		return c.Source == kmsg.ConfigSourceDynamicTopicConfig || c.Source == kmsg.ConfigSourceGroupConfig
-	}
-	return c.Source == kmsg.ConfigSourceDynamicBrokerConfig || of.Name == "" && c.Dynamic()
 }
 
 // isEditable reports whether the console offers to change a setting. Brokers accept new values for TLS and SASL,
@@ -162,7 +154,7 @@ func (r *request) configValues(of admin.Resource) (admin.ConfigValues, error) {
 		defaults[e.Name] = e.Value
 	}
 	for name, value := range defaults {
-		if c := values[name]; isOwn(of, c) && len(c.ConfigSynonyms) == 1 {
+		if c := values[name]; c.IsOwn(of) && len(c.ConfigSynonyms) == 1 {
 			c.ConfigSynonyms = append(c.ConfigSynonyms, kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{Name: name, Value: &value})
 			values[name] = c
 		}

@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"strings"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -29,8 +28,11 @@ a client or an IP address. Without its own value, the default applies again.
 --default instead of a name changes what applies to all brokers, or to all users,
 clients or addresses without a quota of their own.
 
-Brokers store a setting that they do not know. The command warns of it if its name
-begins with "gracchus.".
+Times and sizes may have units, as in retention.ms=7d and retention.bytes=10GiB.
+
+The command acts at once. It warns of a change that can delete records or lock clients
+out, and of the deletion of a value that was not set. Brokers store a setting that they
+do not know, so it also warns of a name that looks misspelt.
 
 For broker-logger, --add-config sets the level of a logger: TRACE, DEBUG, INFO, WARN,
 ERROR or FATAL. With --delete-config it has the level of the logger "root" again. Levels
@@ -43,12 +45,12 @@ needs them only if that name has a dot, or is a setting of topics.
 Quotas: producer_byte_rate, consumer_byte_rate (bytes a second, for each broker),
 request_percentage, controller_mutation_rate; for ip: connection_creation_rate.
 Passwords of users are not here but in "gracchus user".`,
-		Example: `  gracchus config alter topic orders --add-config retention.ms=86400000 --delete-config segment.ms
+		Example: `  gracchus config alter topic orders --add-config retention.ms=1d --delete-config segment.ms
   gracchus config alter topic orders --add-config cleanup.policy=compact,delete
   gracchus config alter topic orders.in --add-config 'gracchus.relay.route.eu=order.*.eu | region:eu'
   gracchus config alter broker --default --add-config log.cleaner.threads=2
   gracchus config alter broker-logger 1 --add-config kafka.request.logger=DEBUG
-  gracchus config alter user alice client app --add-config producer_byte_rate=1048576`,
+  gracchus config alter user alice client app --add-config producer_byte_rate=1MiB`,
 		Args:              cmdline.AtLeast(1, "a kind and a name, such as: topic orders"),
 		ValidArgsFunction: completeEntities(c),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -88,10 +90,11 @@ Passwords of users are not here but in "gracchus user".`,
 				if err := checkBrokerIsAlive(ctx, cl, e[0]); err != nil {
 					return err
 				}
+				var done outcome
 				if e.hasQuotas() {
-					err = alterQuotas(ctx, cl, cmd.ErrOrStderr(), e, set, remove)
+					done, err = alterQuotas(ctx, cl, e, set, remove)
 				} else {
-					err = e.resource().Alter(ctx, cl, set, remove)
+					done, err = alterConfigs(ctx, cl, e.resource(), set, remove)
 				}
 				if err != nil {
 					return err
@@ -100,10 +103,7 @@ Passwords of users are not here but in "gracchus user".`,
 				if isDefault {
 					what += " (default)"
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "changed the configuration of %s\n", output.Printable(what))
-				if last.kind == "broker" {
-					warnOfUnknownSettings(ctx, cl, cmd.ErrOrStderr(), set)
-				}
+				done.print(cmd, what, set, remove)
 				return nil
 			})
 		},
@@ -114,50 +114,66 @@ Passwords of users are not here but in "gracchus user".`,
 	return alter
 }
 
-// warnOfUnknownSettings warns of misspelt broker settings. They are no error: a later release may know the name.
-func warnOfUnknownSettings(ctx context.Context, cl connect.Cluster, notes io.Writer, set []admin.Property) {
-	var names []string
-	for _, p := range set {
-		if strings.HasPrefix(p.Name, diagnose.OwnPrefix) {
-			names = append(names, p.Name)
-		}
+// outcome is what there is to say after a change.
+type outcome struct {
+	warnings []string
+	unset    map[string]string // has a warning for each deleted name that had no value
+}
+
+// print says whether something has changed. To delete a value again is no error, because scripts repeat their commands.
+func (o outcome) print(cmd *cobra.Command, what string, set []admin.Property, remove []string) {
+	if len(set) == 0 && len(o.unset) == len(remove) {
+		fmt.Fprintf(cmd.OutOrStdout(), "nothing has changed in the configuration of %s\n", output.Printable(what))
+	} else {
+		fmt.Fprintf(cmd.OutOrStdout(), "changed the configuration of %s\n", output.Printable(what))
 	}
-	if len(names) == 0 {
-		return
-	}
-	metadata, err := admin.Brokers(ctx, cl)
-	if err != nil {
-		return // the change has succeeded
-	}
-	known, _ := admin.OwnSettingNames(ctx, cl.Client.Client, admin.BrokerIDs(metadata))
-	for _, p := range diagnose.UnknownSettings(known, names) {
-		fmt.Fprintln(notes, "warning:", output.Printable(p.What+" "+p.Do))
+	for _, warning := range slices.Concat(slices.Sorted(maps.Values(o.unset)), o.warnings) {
+		output.Warn(cmd.ErrOrStderr(), warning)
 	}
 }
 
+// alterConfigs changes the settings of a topic, a group or a broker, or the levels of loggers.
+func alterConfigs(ctx context.Context, cl connect.Cluster, r admin.Resource, written []admin.Property, remove []string) (outcome, error) {
+	set, err := admin.ParseValues(written)
+	if err != nil {
+		return outcome{}, err
+	}
+	change := admin.ConfigChange{Resource: r, Set: set, Remove: remove}
+	state := change.StateForWarnings(ctx, cl.Client.Client)
+	broker, err := r.Broker(ctx, cl.Client.Client)
+	if err != nil {
+		return outcome{}, err
+	}
+	if err := r.Alter(ctx, broker, set, remove); err != nil {
+		return outcome{}, err
+	}
+	done := outcome{unset: change.Unset(state)}
+	change.Remove = slices.DeleteFunc(slices.Clone(remove), func(name string) bool { return done.unset[name] != "" })
+	done.warnings = slices.Concat(change.Review(state).Warnings, change.MisspeltNames(ctx, cl.Client.Client))
+	return done, nil
+}
+
 // alterQuotas changes the quotas of a user, client or address.
-func alterQuotas(ctx context.Context, cl connect.Cluster, notes io.Writer, e entity, set []admin.Property, remove []string) error {
+func alterQuotas(ctx context.Context, cl connect.Cluster, e entity, set []admin.Property, remove []string) (outcome, error) {
 	whom := admin.QuotaEntity{}
 	for _, p := range e {
 		if p.named && p.name == "" {
-			return fmt.Errorf("the name of the %s is empty; --default changes the quota of all without their own", p.kind)
+			return outcome{}, fmt.Errorf("the name of the %s is empty; --default changes the quota of all without their own", p.kind)
 		}
 		whom[p.kind] = p.name
 	}
 	for _, p := range set {
 		_, err := admin.ParseQuota(p.Name, p.Value)
 		if errors.Is(err, admin.ErrNoLimit) {
-			return exit.Usagef("%w; --delete-config %s removes the quota", err, p.Name)
+			return outcome{}, exit.Usagef("%w; --delete-config %s removes the quota", err, p.Name)
 		}
 		if err != nil {
-			return exit.With(exit.Usage, err)
+			return outcome{}, exit.With(exit.Usage, err)
 		}
 		if err := whom.CheckQuotaName(p.Name); err != nil {
-			return err
+			return outcome{}, err
 		}
 	}
-	for _, w := range whom.Warnings(set, remove) {
-		output.Warn(notes, w)
-	}
-	return whom.Alter(ctx, cl, set, remove)
+	done := outcome{warnings: whom.Warnings(set, remove), unset: whom.Unset(ctx, cl, remove)}
+	return done, whom.Alter(ctx, cl, set, remove)
 }

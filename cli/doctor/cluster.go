@@ -54,13 +54,13 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 		return nil
 	}
 	r.examinePartitions(ctx, cl, seed, metadata, running, waits)
-	known, dynamic := admin.OwnSettingNames(ctx, cl.Client, reached)
-	r.add(diagnose.UnknownSettings(known, dynamic), "")
-	ownRetention := r.examineMirrors(ctx, cl.Client, dynamic)
+	names, _ := admin.ReadSettingNames(ctx, cl.Client, reached)
+	r.add(diagnose.UnknownSettings(names), "")
+	ownRetention := r.examineMirrors(ctx, cl.Client, names.Dynamic)
 	reachable := *metadata
 	reachable.Brokers = slices.DeleteFunc(slices.Clone(metadata.Brokers), func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(reached, b.NodeID) })
 	topics := admin.TopicQuery{Client: cl.Client, Metadata: &reachable}
-	r.examineMirrorSupport(ctx, topics, len(known) > 0, ownRetention)
+	r.examineMirrorSupport(ctx, topics, names.HasGracchus(), ownRetention)
 	r.examineRelays(ctx, topics)
 	r.examineTiering(ctx, topics)
 	if len(reached) > 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -48,7 +49,7 @@ func (f *tierFlags) properties(cmd *cobra.Command) ([]admin.Property, error) {
 }
 
 // withConfigs returns the settings of a new topic: those of the flags, and those of --config.
-func (f *tierFlags) withConfigs(cmd *cobra.Command, configs []string) (map[string]*string, error) {
+func (f *tierFlags) withConfigs(cmd *cobra.Command, configs []string) (map[string]string, error) {
 	own, err := f.properties(cmd)
 	if err != nil {
 		return nil, err
@@ -57,15 +58,19 @@ func (f *tierFlags) withConfigs(cmd *cobra.Command, configs []string) (map[strin
 	if err != nil {
 		return nil, err
 	}
-	values := map[string]*string{}
+	given, err = admin.ParseValues(given)
+	if err != nil {
+		return nil, err
+	}
+	values := map[string]string{}
 	for _, p := range given {
-		values[p.Name] = &p.Value
+		values[p.Name] = p.Value
 	}
 	for _, p := range own {
-		if other := values[p.Name]; other != nil && !strings.EqualFold(*other, p.Value) {
-			return nil, exit.Usagef("--config %s=%s contradicts the flag that sets it to %s; leave out one of them", p.Name, *other, p.Value)
+		if other, twice := values[p.Name]; twice && !strings.EqualFold(other, p.Value) {
+			return nil, exit.Usagef("--config %s=%s contradicts the flag that sets it to %s; leave out one of them", p.Name, other, p.Value)
 		}
-		values[p.Name] = &p.Value
+		values[p.Name] = p.Value
 	}
 	return values, nil
 }
@@ -126,12 +131,16 @@ func (f *tierFlags) alter(cmd *cobra.Command, c *connect.Flags, topics []string)
 				return fmt.Errorf("topic %s belongs to the brokers, and cannot be tiered", name)
 			}
 			// A broker may still give the old settings just after the change. The user may have no right to them.
-			settings, _ := admin.TopicResource(name).Describe(ctx, cl)
-			if err := admin.TopicResource(name).Alter(ctx, cl, set, nil); err != nil {
+			change := admin.ConfigChange{Resource: admin.TopicResource(name), Set: set}
+			state := change.StateForWarnings(ctx, cl.Client.Client)
+			if err := change.Resource.Alter(ctx, cl, set, nil); err != nil {
 				return f.explain(ctx, cl, err, configureCommand(name))
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "topic %s is tiered\n", name)
-			if settings != nil {
+			for _, warning := range change.Review(state).Warnings {
+				output.Warn(cmd.ErrOrStderr(), warning)
+			}
+			if settings := state.Values; settings != nil {
 				for _, p := range set {
 					settings[p.Name] = admin.ConfigValue{Value: &p.Value}
 				}

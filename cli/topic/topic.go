@@ -2,7 +2,6 @@
 package topic
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,13 +14,11 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/cluster"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
-	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -105,64 +102,6 @@ In a pipe there is no header, and tabs separate the columns.`,
 	return list
 }
 
-func createCommand(c *connect.Flags) *cobra.Command {
-	var wanted newtopic.Size
-	var configs []string
-	var ifNotExists bool
-	var tiers tierFlags
-	create := &cobra.Command{
-		Use:   "create TOPIC...",
-		Short: "Create topics",
-		Long: `Creates topics. Without --partitions and --replication-factor the brokers use their defaults.
-
-With --tiered the brokers copy the topic's segments to their remote store (gracchus.remote.url),
-and remove them from their disks after --local-retention. retention.ms still deletes records,
-also from the store. Its default is 7 days.`,
-		Example: `  gracchus topic create orders --partitions 3 --replication-factor 2
-  gracchus topic create prices --config cleanup.policy=compact
-  gracchus topic create events --tiered --local-retention 1h --config retention.ms=-1
-  gracchus topic create orders payments --if-not-exists`,
-		Args: cmdline.AtLeast(1, "the name of a topic"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cmdline.CheckSize(cmd, wanted); err != nil {
-				return err
-			}
-			values, err := tiers.withConfigs(cmd, configs)
-			if err != nil {
-				return err
-			}
-			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-				created, err := cl.Admin.CreateTopics(ctx, wanted.Partitions, wanted.Replicas, values, args...)
-				if err != nil {
-					return err
-				}
-				return explain.Each(args, func(name string) error {
-					r, err := created.On(name, nil)
-					err = cmp.Or(err, r.Err)
-					switch {
-					case ifNotExists && errors.Is(err, kerr.TopicAlreadyExists):
-						fmt.Fprintf(cmd.OutOrStdout(), "topic %s exists already\n", output.Printable(name))
-						return nil
-					case errors.Is(err, kerr.InvalidPartitions) && wanted.Partitions < 0, errors.Is(err, kerr.InvalidReplicationFactor) && wanted.Replicas < 0:
-						return explain.For(err, r.ErrMessage+" (brokers before Kafka 2.4 need --partitions and --replication-factor)", "topic %s", name)
-					case err != nil:
-						return tiers.explain(ctx, cl, explain.For(err, r.ErrMessage, "topic %s", name), "--config")
-					}
-					fmt.Fprintf(cmd.OutOrStdout(), "created topic %s%s\n", name, newtopic.SizeText(r))
-					printRetention(cmd.OutOrStdout(), name, func(setting string) string { return text.OrEmpty(r.Configs[setting].Value) })
-					return nil
-				})
-			})
-		},
-	}
-	cmdline.AddSize(create, &wanted)
-	tiers.add(create)
-	create.Flags().Lookup("partitions").Usage = "`number` of partitions"
-	create.Flags().StringArrayVar(&configs, "config", nil, "a configuration of the topic, as `name=value`; may be repeated")
-	create.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "topics that exist are no error, and stay as they are")
-	return create
-}
-
 // planFlags are the flags of "topic alter" that belong to --replication-factor.
 var planFlags = []string{"execute", "throttle", "no-wait", "ignore-racks", "json"}
 
@@ -199,8 +138,8 @@ switched off again, so on a terminal it asks first. Repeat it to change --local-
 			if partitions < 1 {
 				return exit.Usagef("say how many partitions the topic shall have, with --partitions, or how many replicas, with --replication-factor, or add --tiered")
 			}
-			if slices.Contains(args, remoteconfig.MetadataTopicName) {
-				return exit.Usagef("topic %s must keep its number of partitions, because brokers find the entries of remote segments by it", remoteconfig.MetadataTopicName)
+			if err := explain.Each(args, admin.CheckMorePartitions); err != nil {
+				return exit.With(exit.Usage, err)
 			}
 			for _, name := range planFlags {
 				if cmd.Flags().Changed(name) {
@@ -217,6 +156,7 @@ switched off again, so on a terminal it asks first. Repeat it to change --local-
 						return err
 					}
 					fmt.Fprintf(cmd.OutOrStdout(), "topic %s has %s\n", name, text.Count(partitions, "partition"))
+					output.Warn(cmd.ErrOrStderr(), admin.MorePartitionsWarning(name))
 					return nil
 				})
 			})

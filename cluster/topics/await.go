@@ -29,13 +29,13 @@ func (m *Manager) await(ctx context.Context, began time.Time, timeout time.Durat
 	}
 }
 
-// hasLeaders reports whether partitions 0 to partitions-1 of a topic have leaders.
-func hasLeaders(s *cluster.Snapshot, name string, partitions int32) bool {
+// hasLeaders reports whether partitions first to partitions-1 of a topic have leaders.
+func hasLeaders(s *cluster.Snapshot, name string, first, partitions int32) bool {
 	t, ok := s.Topic(name)
 	if !ok || len(t.Partitions) < int(partitions) {
 		return false
 	}
-	for i := range partitions {
+	for i := first; i < partitions; i++ {
 		if p, ok := t.Partition(i); !ok || p.Leader == cluster.NoLeader {
 			return false
 		}

@@ -27,7 +27,7 @@ func TestHasLeaders(t *testing.T) {
 	for _, test := range tests {
 		v := cluster.NewView()
 		v.Apply(cluster.Update{Topics: []cluster.TopicUpdate{{Name: "t", Partitions: test.partitions}}})
-		if got := hasLeaders(v.Snapshot(), "t", test.wanted); got != test.want {
+		if got := hasLeaders(v.Snapshot(), "t", 0, test.wanted); got != test.want {
 			t.Errorf("%v has %d leaders: %v", test.partitions, test.wanted, got)
 		}
 	}
@@ -53,7 +53,7 @@ func TestCostOfAwait(t *testing.T) {
 		errs := make([]error, len(wanted))
 		m.await(t.Context(), time.Now(), time.Second, errs, func(s *cluster.Snapshot, i int) bool {
 			checks++
-			return hasLeaders(s, wanted[i], 1)
+			return hasLeaders(s, wanted[i], 0, 1)
 		})
 		missing := map[string]bool{}
 		for i, err := range errs {

@@ -43,7 +43,7 @@ func (m *Manager) Create(ctx context.Context, requests []CreateRequest, timeout 
 	for i := range results {
 		errs[i] = results[i].Err
 	}
-	m.await(ctx, began, timeout, errs, func(s *cluster.Snapshot, i int) bool { return hasLeaders(s, results[i].Name, results[i].Partitions) })
+	m.await(ctx, began, timeout, errs, func(s *cluster.Snapshot, i int) bool { return hasLeaders(s, results[i].Name, 0, results[i].Partitions) })
 	for i, err := range errs {
 		results[i].Err = err
 	}

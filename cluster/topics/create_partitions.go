@@ -21,17 +21,20 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// CreatePartitions adds partitions to topics, and waits as Create does. Errors are in the
-// order of the requests.
+// CreatePartitions adds partitions to topics, and waits for their leaders as Create does. The old
+// partitions need none. Errors are in the order of the requests.
 func (m *Manager) CreatePartitions(ctx context.Context, requests []CreatePartitionsRequest, timeout time.Duration, validateOnly bool) []error {
 	began := time.Now()
 	errs := make([]error, len(requests))
+	before := make([]int32, len(requests))
 	registered := sync.OnceValues(func() ([]brokerMetadata, error) { return m.registeredBrokers(ctx) })
 	forEachByPartitions(len(requests), func(i int) int { return int(requests[i].Count) }, func(i int) {
-		errs[i] = m.createPartitions(ctx, requests[i], registered, validateOnly)
+		before[i], errs[i] = m.createPartitions(ctx, requests[i], registered, validateOnly)
 	})
 	if !validateOnly {
-		m.await(ctx, began, timeout, errs, func(s *cluster.Snapshot, i int) bool { return hasLeaders(s, requests[i].Name, requests[i].Count) })
+		m.await(ctx, began, timeout, errs, func(s *cluster.Snapshot, i int) bool {
+			return hasLeaders(s, requests[i].Name, before[i], requests[i].Count)
+		})
 	}
 	return errs
 }
@@ -48,32 +51,33 @@ func (m *Manager) registeredBrokers(ctx context.Context) ([]brokerMetadata, erro
 // errValidated ends an update after the validation.
 var errValidated = errors.New("validated")
 
-func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequest, registered func() ([]brokerMetadata, error), validateOnly bool) error {
+// createPartitions returns the first new partition.
+func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequest, registered func() ([]brokerMetadata, error), validateOnly bool) (first int32, err error) {
 	if !isValidPath(req.Name) {
-		return kerr.UnknownServerError // Kafka's response: its ZooKeeper client rejects the path
+		return 0, kerr.UnknownServerError // Kafka's response: its ZooKeeper client rejects the path
 	}
 	if protocol.ValidateTopicName(req.Name) != nil {
-		return apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", req.Name)
+		return 0, apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", req.Name)
 	}
 	if err := cmp.Or(checkMetadataExpansion(req.Name), m.cfg.CheckNewPartitions(req.Name)); err != nil {
-		return err
+		return 0, err
 	}
 	deleting, err := m.zk.Topics.DeletionRequested(ctx, req.Name)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if deleting {
-		return apierror.New(kerr.InvalidTopicException, "The topic is queued for deletion.")
+		return 0, apierror.New(kerr.InvalidTopicException, "The topic is queued for deletion.")
 	}
 	if err := m.checkRelayExpansion(ctx, req); err != nil {
-		return err
+		return 0, err
 	}
 	if err := m.checkMirroredExpansion(ctx, req); err != nil {
-		return err
+		return 0, err
 	}
 	brokers, err := registered()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	counted := false // the function may be called more than once
 	err = m.zk.Topics.Update(ctx, req.Name, func(t *zkmeta.TopicAssignment) error {
@@ -90,7 +94,7 @@ func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequ
 			}
 			counted = true
 		}
-		first := int32(len(t.Partitions))
+		first = int32(len(t.Partitions))
 		for i, replicas := range added {
 			t.Partitions[first+int32(i)] = zkmeta.ReplicaAssignment{Replicas: replicas}
 		}
@@ -98,15 +102,15 @@ func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequ
 	})
 	switch {
 	case errors.Is(err, errValidated):
-		return nil
+		return 0, nil
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", req.Name)
+		return 0, apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", req.Name)
 	case errors.Is(err, session.ErrTooLarge):
-		return apierror.New(kerr.InvalidPartitions, "The assignment of %d partitions is larger than ZooKeeper accepts. Use fewer partitions, or raise its jute.maxbuffer.", req.Count)
+		return 0, apierror.New(kerr.InvalidPartitions, "The assignment of %d partitions is larger than ZooKeeper accepts. Use fewer partitions, or raise its jute.maxbuffer.", req.Count)
 	case err == nil:
 		m.cfg.Logger.Debug("added partitions to a topic", "topic", req.Name, "partitions", req.Count)
 	}
-	return err
+	return first, err
 }
 
 // isValidPath reports whether a topic name can be part of a znode's path.

@@ -1,6 +1,7 @@
 package properties
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -11,7 +12,24 @@ import (
 func Alike(a, b string) bool { return essence(a) == essence(b) }
 
 // Near reports whether two names are alike but for two typing errors at most.
-func Near(a, b string) bool { return withinEdits(essence(a), essence(b), 2) }
+func Near(a, b string) bool { return withinEdits(essence(a), essence(b), mostEdits) }
+
+// Nearest returns the name that differs least from a misspelt one, or "" if none is [Near]. Of equally near names it returns the
+// first in the alphabet.
+func Nearest(misspelt string, names []string) string {
+	sorted := slices.Sorted(slices.Values(names))
+	wanted := essence(misspelt)
+	for edits := range mostEdits + 1 {
+		for _, name := range sorted {
+			if withinEdits(wanted, essence(name), edits) {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+const mostEdits = 2
 
 // withinEdits reports whether adding, removing or replacing at most n bytes turns a into b.
 func withinEdits(a, b string, n int) bool {

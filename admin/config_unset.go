@@ -1,0 +1,83 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
+)
+
+// Unset returns a warning for each setting that the change deletes although the resource has no value for it, by name.
+// Brokers accept such a deletion.
+func (c ConfigChange) Unset(s ConfigState) map[string]string {
+	if s.Err != nil || s.Values == nil || c.Resource.Type == kmsg.ConfigResourceTypeBrokerLogger {
+		return nil
+	}
+	var own []string
+	for name, v := range s.Values {
+		if v.IsOwn(c.Resource) {
+			own = append(own, name)
+		}
+	}
+	warnings := unsetWarnings(c.Resource, c.Remove, own, slices.Collect(maps.Keys(s.Values)))
+	for name := range warnings {
+		if s.Values[name].Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig {
+			warnings[name] += "; its value is set for all brokers"
+		}
+	}
+	return warnings
+}
+
+// Unset is like [ConfigChange.Unset] for quotas. It returns nothing if it cannot read them.
+func (e QuotaEntity) Unset(ctx context.Context, cl kmsg.Requestor, remove []string) map[string]string {
+	if len(remove) == 0 {
+		return nil
+	}
+	ctx, cancel := WarningContext(ctx)
+	defer cancel()
+	var components []kmsg.DescribeClientQuotasRequestComponent
+	for kind, name := range e {
+		component := kmsg.DescribeClientQuotasRequestComponent{EntityType: kind, MatchType: kmsg.QuotasMatchTypeDefault}
+		if name != "" {
+			component.MatchType, component.Match = kmsg.QuotasMatchTypeExact, &name
+		}
+		components = append(components, component)
+	}
+	found, err := FindQuotas(ctx, cl, components...)
+	if err != nil {
+		return nil
+	}
+	var own []string
+	for _, q := range found {
+		if maps.Equal(q.Entity, e) {
+			own = slices.Collect(maps.Keys(q.Values))
+		}
+	}
+	return unsetWarnings(e, remove, own, e.QuotaNames())
+}
+
+// unsetWarnings returns a warning for each deleted name that is not among the own ones of a resource.
+func unsetWarnings(of fmt.Stringer, remove, own, known []string) map[string]string {
+	warnings := map[string]string{}
+	for _, name := range remove {
+		if slices.Contains(own, name) {
+			continue
+		}
+		warnings[name] = fmt.Sprintf("%s is not set for %s, so its deletion changes nothing", name, of)
+		if slices.Contains(known, name) {
+			continue
+		}
+		meant := properties.Nearest(name, own)
+		if meant == "" {
+			meant = properties.Nearest(name, known)
+		}
+		if meant != "" {
+			warnings[name] += "; you probably mean " + meant
+		}
+	}
+	return warnings
+}
