@@ -6,27 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
-
-// SetPartitions raises the number of partitions of topics. It returns the result for each name.
-func SetPartitions(ctx context.Context, client *kadm.Client, count int, names ...string) (map[string]error, error) {
-	altered, err := client.UpdatePartitions(ctx, count, names...)
-	if err != nil {
-		return nil, err
-	}
-	results := map[string]error{}
-	for _, name := range names {
-		r, err := altered.On(name, nil)
-		results[name] = explain.For(cmp.Or(err, r.Err), r.ErrMessage, "topic %s", name)
-	}
-	return results, nil
-}
 
 // DeleteTopics deletes topics, and returns the result for each name. If ids has the id of a topic, a newer topic
 // with the same name stays.

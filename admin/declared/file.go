@@ -41,9 +41,10 @@ type topic struct {
 }
 
 type queue struct {
-	line   int
-	topics []string
-	config map[string]string
+	line    int
+	topics  []string
+	config  map[string]string
+	written map[string]string // config without the defaults
 }
 
 type rule struct {

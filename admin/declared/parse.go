@@ -132,8 +132,8 @@ func checkRelaySetting(name, value string) error {
 func (r *reader) queue(e entry) queue {
 	what := "queue " + e.key.Value
 	fields := r.fields(e.value, what, "topics", "config")
-	q := queue{line: e.key.Line, config: r.config(fields["config"], checkQueueSetting)}
-	q.config = merged(queueDefaults(q.config[groupconfig.DeadLetterTopic]), q.config)
+	q := queue{line: e.key.Line, written: r.config(fields["config"], checkQueueSetting)}
+	q.config = merged(queueDefaults(q.written[groupconfig.DeadLetterTopic]), q.written)
 	if fields["topics"] == nil {
 		r.fail(e.key, "%s needs the key topics, with the topics that it reads", what)
 		return q

@@ -5,6 +5,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
 // Plan has the changes that make a cluster as a file says.
@@ -18,6 +19,9 @@ type Plan struct {
 
 	Refusals []error // the differences that no change can remove; a plan with one must not be carried out
 	Warnings []string
+
+	file    *File
+	cluster *Cluster
 }
 
 // NewTopic is a topic to create.
@@ -35,9 +39,11 @@ type TopicChange struct {
 	Name                         string
 	Relay                        bool
 	PartitionsBefore, Partitions int
-	NamesNewTopic                bool // the brokers refuse its settings until that topic exists
 	Settings                     Settings
 }
+
+// Grows reports whether the topic gets more partitions.
+func (t TopicChange) Grows() bool { return t.Partitions > t.PartitionsBefore }
 
 // QueueChange creates or changes a queue.
 type QueueChange struct {
@@ -46,6 +52,7 @@ type QueueChange struct {
 	AddTopics []string
 	Start     groupconfig.OffsetReset // where it begins in these topics
 	Settings  Settings
+	Defaults  []string // those of the settings that the file does not have itself
 }
 
 // QuotaChange changes the quotas of an entity.
@@ -56,7 +63,7 @@ type QuotaChange struct {
 
 // NewPlan compares a file with the result of [Read] for that file.
 func NewPlan(f *File, c *Cluster) *Plan {
-	p := planner{Plan: &Plan{}, file: f, cluster: c}
+	p := planner{Plan: &Plan{file: f, cluster: c}}
 	p.wanted = p.wantedTopics()
 	p.planTopics()
 	for name, q := range sorted(f.queues) {
@@ -76,30 +83,78 @@ func (p *Plan) Changes() int {
 // Differs reports whether the cluster differs from the file.
 func (p *Plan) Differs() bool { return p.Changes() > 0 || len(p.Refusals) > 0 }
 
-// Losses names the changes that can delete records, such as "retention.ms of topic orders".
-func (p *Plan) Losses() (names []string) {
-	add := func(settings Settings, resource string) {
-		for _, s := range settings {
-			if s.Loss != "" {
-				names = append(names, s.Name+" of "+resource)
+// ChangesACLs reports whether the plan adds or removes an ACL.
+func (p *Plan) ChangesACLs() bool { return len(p.AddACLs)+len(p.RemoveACLs) > 0 }
+
+// settings iterates over the changed settings of existing topics and of queues, with names such as "retention.ms of topic orders".
+func (p *Plan) settings(yield func(string, SettingChange) bool) {
+	for _, t := range p.Topics {
+		for _, s := range t.Settings {
+			if !yield(s.Name+" of topic "+t.Name, s) {
+				return
 			}
 		}
 	}
-	for _, t := range p.Topics {
-		add(t.Settings, "topic "+t.Name)
-	}
 	for _, q := range p.Queues {
-		add(q.Settings, "queue "+q.Name)
+		for _, s := range q.Settings {
+			if !yield(s.Name+" of queue "+q.Name, s) {
+				return
+			}
+		}
+	}
+}
+
+// Losses names the changes that can delete records.
+func (p *Plan) Losses() (names []string) {
+	for name, s := range p.settings {
+		if s.Loss != "" {
+			names = append(names, name)
+		}
 	}
 	return names
 }
 
+// Doubt returns an error if it is not known whether a change deletes records.
+func (p *Plan) Doubt() error {
+	for name, s := range p.settings {
+		if s.Doubt != "" {
+			return fmt.Errorf("the change of %s is not checked: %s", name, s.Doubt)
+		}
+	}
+	return nil
+}
+
+// CheckAgain compares planned changes with a later review. It returns an error if one may delete records, and the plan did not say so.
+func (s Settings) CheckAgain(of admin.Resource, now admin.Review) error {
+	for _, c := range s {
+		switch {
+		case c.Loss != "" || c.Doubt != "": // the user has allowed it
+		case now.Losses[c.Name] != "":
+			return fmt.Errorf("the plan for %s is outdated: the change of %s now %s", of, c.Name, now.Losses[c.Name])
+		case now.Doubts[c.Name] != "":
+			return fmt.Errorf("the change of %s of %s cannot be checked again: %s", c.Name, of, now.Doubts[c.Name])
+		}
+	}
+	return nil
+}
+
+// WithoutNewTargets returns the change of a relay topic without the settings that name a topic which does not exist yet.
+func (p *Plan) WithoutNewTargets(t TopicChange) TopicChange {
+	named := p.file.topics[t.Name].named
+	t.Settings = lists.WithoutFunc(t.Settings, func(s SettingChange) bool {
+		_, exists := p.cluster.topics[named[s.Name]]
+		return named[s.Name] != "" && !exists
+	})
+	return t
+}
+
+// access returns what the order of ACLs depends on.
+func (p *Plan) access() accessState { return accessState{p.cluster.acls, p.cluster.authorizer} }
+
 // planner fills a plan.
 type planner struct {
 	*Plan
-	file    *File
-	cluster *Cluster
-	wanted  map[string]topic
+	wanted map[string]topic
 }
 
 // maxNames limits the names in a warning.

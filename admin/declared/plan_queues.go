@@ -35,6 +35,11 @@ func (p planner) planQueue(name string, q queue) {
 	change.Settings = slices.DeleteFunc(compare(present.config, q.config, groupconfig.IsSetting), func(s SettingChange) bool {
 		return s.Before == nil && (defaults[s.Name] != "" && hasValue(present.config[s.Name], *s.After) || groupconfig.TurnsOff(s.Name, *s.After))
 	})
+	for _, s := range change.Settings {
+		if _, written := q.written[s.Name]; !written && s.After != nil {
+			change.Defaults = append(change.Defaults, s.Name)
+		}
+	}
 	if !change.New {
 		set, remove := change.Settings.Split()
 		change.Settings.markLosses(admin.DataLoss(kmsg.ConfigResourceTypeGroupConfig, present.config, set, remove))

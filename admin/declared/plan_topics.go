@@ -82,11 +82,6 @@ func (p planner) planTopicChange(name string, t topic) {
 	change.Settings = compare(present.config, t.config, func(setting string) bool { return declared && !follows && t.owns(setting) })
 	state := admin.ConfigState{Values: present.config, Replicas: present.replicas, OnReplicas: present.onReplicas}
 	p.Warnings = append(p.Warnings, change.Settings.review(admin.TopicResource(name), state)...)
-	for _, s := range change.Settings {
-		if target := t.named[s.Name]; target != "" && !p.exists(target) {
-			change.NamesNewTopic = true
-		}
-	}
 	if len(change.Settings) > 0 || change.Partitions > present.partitions {
 		p.Topics = append(p.Topics, change)
 	}

@@ -67,7 +67,7 @@ func addPartitions(r *request) (*dialog, error) {
 		p.details = []any{"old", present, "new", count}
 		p.done = outcome{Title: "The partitions are added", Text: "The topic " + quote(name) + " has " + counted(count, "partition") + "."}
 		p.do = func(r *request) error {
-			results, err := admin.SetPartitions(r.Context(), r.admin, int(count), name)
+			results, err := admin.SetPartitions(r.Context(), r.client, int(count), name)
 			return cmp.Or(err, results[name])
 		}
 		return p, nil

@@ -116,7 +116,7 @@ func export(ctx context.Context, cmd *cobra.Command, t target) error {
 	ctx, erase := output.ShowProgress(ctx, cmd.ErrOrStderr())
 	defer erase()
 	var cluster *declared.Cluster
-	err := connect.AwaitCoordinator(ctx, func() (err error) {
+	err := admin.AwaitCoordinator(ctx, func() (err error) {
 		cluster, err = declared.ReadAll(ctx, t.Client.Client)
 		return err
 	})
@@ -136,10 +136,14 @@ func export(ctx context.Context, cmd *cobra.Command, t target) error {
 
 // apply shows the plan, and carries it out if the options say so.
 func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error {
-	notes := cmd.ErrOrStderr()
-	ctx, erase := output.ShowProgress(cmd.Context(), notes)
+	ctx, erase := output.ShowProgress(cmd.Context(), cmd.ErrOrStderr())
 	defer erase()
-	plan, err := t.plan(ctx, file)
+	notes := afterErase{cmd.ErrOrStderr(), erase}
+	read := t.plan
+	if o.execute {
+		read = t.settledPlan
+	}
+	plan, err := read(ctx, file)
 	erase()
 	if err != nil {
 		return err
@@ -150,7 +154,7 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 	for _, w := range plan.Warnings {
 		output.Warn(notes, w)
 	}
-	losses := plan.Losses()
+	risk := lossError(plan)
 	switch {
 	case !plan.Differs():
 		fmt.Fprintln(notes, "The cluster is as the file says.")
@@ -159,14 +163,13 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 		return exit.With(exit.Differs, listErrors(notes, append(plan.Refusals, errors.New("the cluster differs from the file"))...))
 	case len(plan.Refusals) > 0:
 		return fmt.Errorf("%w. Nothing has changed", listErrors(notes, plan.Refusals...))
-	case o.execute && len(losses) > 0 && !o.allowDataLoss:
-		return fmt.Errorf("nothing has changed, because the change of %s %w; correct the file, or add --allow-data-loss", text.List(losses, 5), ErrDataLoss)
+	case o.execute && risk != nil && !o.allowDataLoss:
+		return risk
 	}
-	steps := t.steps(plan)
-	err = t.validate(ctx, steps)
-	erase()
+	r := &run{target: t, plan: plan, notes: notes}
+	steps, err := r.order(ctx)
 	if err != nil {
-		if o.execute || exit.CodeOf(err) != exit.Denied {
+		if o.execute || !isDenied(err) {
 			return fmt.Errorf("nothing has changed: %w", err)
 		}
 		output.Warn(notes, "this user cannot make the changes, so the brokers have not checked them all: "+err.Error())
@@ -174,7 +177,7 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 	changes := text.Count(plan.Changes(), "change")
 	if !o.execute {
 		flags := "--execute"
-		if len(losses) > 0 {
+		if len(plan.Losses()) > 0 {
 			flags += " --allow-data-loss"
 		}
 		if plan.Lockout == admin.AccidentalLockout {
@@ -183,17 +186,44 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 		fmt.Fprintf(notes, "Nothing has changed. Add %s to make %s.\n", flags, changes)
 		return nil
 	}
+	erase()
 	if err := cmdline.ConfirmLockout(cmd, plan.Lockout); err != nil {
 		return err
 	}
-	if err := t.execute(ctx, steps); err != nil {
-		return fmt.Errorf("%w. Some changes may be made; repeat the command to see the rest", err)
+	last, err := r.execute(ctx, steps)
+	if err != nil {
+		return err
 	}
-	if err := t.confirm(ctx, file, notes, erase); err != nil {
+	if err := r.confirm(ctx, file, last); err != nil {
 		return err
 	}
 	fmt.Fprintf(notes, "Made %s. The cluster is as the file says.\n", changes)
 	return nil
+}
+
+// maxNames limits the names in an error.
+const maxNames = 5
+
+// lossError returns an error if a plan needs --allow-data-loss.
+func lossError(plan *declared.Plan) error {
+	if losses := plan.Losses(); len(losses) > 0 {
+		return fmt.Errorf("nothing has changed, because the change of %s %w; correct the file, or add --allow-data-loss", text.List(losses, maxNames), ErrDataLoss)
+	}
+	if doubt := plan.Doubt(); doubt != nil {
+		return fmt.Errorf("nothing has changed, because %w; repeat the command, or add --allow-data-loss", doubt)
+	}
+	return nil
+}
+
+// afterErase erases the progress before it writes.
+type afterErase struct {
+	out   io.Writer
+	erase func()
+}
+
+func (w afterErase) Write(p []byte) (int, error) {
+	w.erase()
+	return w.out.Write(p)
 }
 
 // listErrors gives each error its own line, also joined ones. It returns the last, which the program prints.

@@ -3,99 +3,175 @@ package apply
 import (
 	"cmp"
 	"context"
-	"iter"
-	"maps"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/declared"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/newtopic"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
-// topicsPerRequest keeps a creation well within the time of one step.
-const topicsPerRequest = 100
-
-// creationSteps returns the steps that validate and create topics.
-func (t target) creationSteps(topics []declared.NewTopic) (steps []step) {
-	for batch := range validationBatches(topics) {
-		steps = append(steps, step{validate: func(ctx context.Context) error { return t.create(ctx, batch, true) }})
-	}
-	independent := slices.IndexFunc(topics, func(n declared.NewTopic) bool { return n.Relay || n.LeadersOf != "" })
-	if independent < 0 {
-		independent = len(topics)
-	}
-	batches := slices.Collect(slices.Chunk(topics[:independent], topicsPerRequest))
-	for _, batch := range slices.AppendSeq(batches, slices.Chunk(topics[independent:], 1)) {
-		steps = append(steps, step{execute: func(ctx context.Context) error { return t.create(ctx, batch, false) }})
-	}
-	return steps
-}
-
-// validationBatches cuts topics into requests. A relay topic may name new topics, which must then come before it in its request.
-func validationBatches(topics []declared.NewTopic) iter.Seq[[]declared.NewTopic] {
-	ordinary := map[string]declared.NewTopic{}
-	for _, n := range topics {
-		if !n.Relay {
-			ordinary[n.Name] = n
-		}
-	}
-	return func(yield func([]declared.NewTopic) bool) {
-		for batch := range slices.Chunk(topics, topicsPerRequest) {
-			named := map[string]declared.NewTopic{}
-			for _, n := range batch {
-				for _, name := range n.Names {
-					if target, isNew := ordinary[name]; isNew {
-						named[name] = target
-					}
-				}
-			}
-			for _, n := range batch {
-				delete(named, n.Name)
-			}
-			if !yield(append(slices.Collect(maps.Values(named)), batch...)) {
-				return
-			}
-		}
-	}
-}
-
-// create creates topics, and waits until the brokers know them.
-func (t target) create(ctx context.Context, topics []declared.NewTopic, validateOnly bool) (err error) {
-	req := kmsg.CreateTopicsRequest{TimeoutMillis: int32(min(t.timeout, time.Hour).Milliseconds()), ValidateOnly: validateOnly}
+// create creates topics, or only validates them.
+func (r *run) create(ctx context.Context, topics []declared.NewTopic, validateOnly bool) error {
 	var names []string
 	for _, n := range topics {
-		size := newtopic.Size{Partitions: int32(cmp.Or(n.Partitions, -1)), Replicas: int16(cmp.Or(n.Replicas, -1))}
-		topic := kmsg.CreateTopicsRequestTopic{Topic: n.Name, NumPartitions: size.Partitions, ReplicationFactor: size.Replicas}
-		if n.LeadersOf != "" && !validateOnly {
-			if topic, err = newtopic.Colocated(ctx, t.Client.Client, n.Name, n.LeadersOf, size); err != nil {
-				return err
+		names = append(names, n.Name)
+	}
+	return r.mutate(ctx, names, validateOnly, func(ctx context.Context, names []string) (admin.Mutation, error) {
+		left := lists.Filter(topics, func(n declared.NewTopic) bool { return slices.Contains(names, n.Name) })
+		if validateOnly {
+			left = withNewTargets(left, r.plan.NewTopics)
+		}
+		req := &kmsg.CreateTopicsRequest{TimeoutMillis: int32(r.leaderWait().Milliseconds()), ValidateOnly: validateOnly}
+		for _, n := range left {
+			topic, err := r.creation(ctx, n, validateOnly)
+			if err != nil {
+				return admin.Mutation{}, err
 			}
+			req.Topics = append(req.Topics, topic)
 		}
-		for _, s := range n.Settings {
-			topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: s.Name, Value: s.After})
-		}
-		req.Topics, names = append(req.Topics, topic), append(names, n.Name)
-	}
-	resp, err := req.RequestWith(ctx, t)
-	if err != nil {
-		return err
-	}
-	errs := map[string]error{}
-	for _, r := range resp.Topics {
-		// A retry or another run may have created the topic. The comparison at the end shows whether it is right.
-		if r.ErrorCode != kerr.TopicAlreadyExists.Code {
-			errs[r.Topic] = explain.Code(r.ErrorCode, r.ErrorMessage, "topic %s", r.Topic)
+		return admin.CreateTopics(ctx, r, req)
+	})
+}
+
+// withNewTargets puts the new topics that the relay topics of a request name before them. Brokers validate each request alone.
+func withNewTargets(batch, all []declared.NewTopic) []declared.NewTopic {
+	named := map[string]bool{}
+	for _, n := range batch {
+		for _, name := range n.Names {
+			named[name] = true
 		}
 	}
+	for _, n := range batch {
+		delete(named, n.Name)
+	}
+	if len(named) == 0 {
+		return batch
+	}
+	var targets []declared.NewTopic
+	for _, n := range all {
+		if named[n.Name] {
+			targets = append(targets, n)
+		}
+	}
+	return append(targets, batch...)
+}
+
+func (r *run) creation(ctx context.Context, n declared.NewTopic, validateOnly bool) (topic kmsg.CreateTopicsRequestTopic, err error) {
+	size := newtopic.Size{Partitions: int32(cmp.Or(n.Partitions, -1)), Replicas: int16(cmp.Or(n.Replicas, -1))}
+	topic = kmsg.CreateTopicsRequestTopic{Topic: n.Name, NumPartitions: size.Partitions, ReplicationFactor: size.Replicas}
+	if n.LeadersOf != "" && !validateOnly {
+		topic, err = newtopic.Colocated(ctx, r.Client.Client, n.Name, n.LeadersOf, size)
+	}
+	for _, s := range n.Settings {
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: s.Name, Value: s.After})
+	}
+	return topic, err
+}
+
+// addPartitions adds partitions, or only validates that.
+func (r *run) addPartitions(ctx context.Context, topics []declared.TopicChange, validateOnly bool) error {
+	var names []string
+	counts := map[string]int{}
+	for _, t := range topics {
+		names = append(names, t.Name)
+		counts[t.Name] = t.Partitions
+	}
+	return r.mutate(ctx, names, validateOnly, func(ctx context.Context, names []string) (admin.Mutation, error) {
+		change := admin.PartitionCounts{Counts: map[string]int{}, Wait: r.leaderWait(), ValidateOnly: validateOnly}
+		for _, name := range names {
+			change.Counts[name] = counts[name]
+		}
+		return change.Send(ctx, r)
+	})
+}
+
+// leaderWait is how long the controller waits for new leaders. It responds before the request's own time ends.
+func (r *run) leaderWait() time.Duration { return min(r.timeout/2, time.Hour) }
+
+// mutate sends a request for topics, and repeats it for those that must wait: for controller_mutation_rate, or for the end of a
+// deletion. The time that the controller asks for does not count against --timeout.
+func (r *run) mutate(ctx context.Context, names []string, validateOnly bool, send func(context.Context, []string) (admin.Mutation, error)) error {
+	const shortestPause = 100 * time.Millisecond
+	deadline := time.Now().Add(r.timeout)
+	for {
+		var m admin.Mutation
+		err := r.call(ctx, func(ctx context.Context) (err error) {
+			m, err = send(ctx, names)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		waiting, err := r.sortResults(names, m, validateOnly)
+		if err != nil {
+			return r.Explain(err)
+		}
+		// The client would also hold its next request back for this time, and that request would time out.
+		if err := r.awaitQuota(ctx, m.Throttle); err != nil {
+			return err
+		}
+		switch {
+		case len(waiting) == 0:
+			return nil
+		case m.Throttle > 0 || len(waiting) < len(names):
+			deadline = time.Now().Add(r.timeout)
+		case time.Now().After(deadline):
+			return exit.With(exit.Failed, m.Errs[waiting[0]])
+		}
+		if err := async.Sleep(ctx, shortestPause); err != nil {
+			return err
+		}
+		names = waiting
+	}
+}
+
+// sortResults returns the topics that must be sent again, or the first error. A later error may only follow from the first.
+func (r *run) sortResults(names []string, m admin.Mutation, validateOnly bool) (waiting []string, _ error) {
 	for _, name := range names {
-		err = cmp.Or(err, errs[name]) // a later error may only follow from the first
+		err := m.Errs[name]
+		switch {
+		case err == nil:
+		case errors.Is(err, kerr.RequestTimedOut) && !validateOnly:
+			// The partitions have no leaders yet. The wait for the brokers names the cause if that stays so.
+		case errors.Is(err, kerr.ThrottlingQuotaExceeded), errors.Is(err, explain.ErrBeingDeleted):
+			waiting = append(waiting, name)
+		case errors.Is(err, kerr.TopicAlreadyExists):
+			// A retry, another run or an application has created it. The comparison at the end shows whether it is right.
+			r.raced = append(r.raced, name)
+		case len(waiting) > 0:
+			waiting = append(waiting, name)
+		default:
+			return nil, err
+		}
 	}
-	if err == nil && !validateOnly {
-		newtopic.Await(ctx, t.Client.Client, names)
+	return waiting, nil
+}
+
+// awaitQuota waits as long as the controller has asked.
+func (r *run) awaitQuota(ctx context.Context, throttle time.Duration) error {
+	if throttle <= 0 {
+		return nil
 	}
-	return err
+	if !r.toldOfQuota {
+		fmt.Fprintf(r.notes, "Waiting for this user's quota controller_mutation_rate, at first for %v.\n", throttle)
+		r.toldOfQuota = true
+	}
+	for end := time.Now().Add(throttle); time.Now().Before(end); {
+		progress.Report(ctx, progress.Step{What: fmt.Sprintf("waiting for controller_mutation_rate: %v", time.Until(end).Round(time.Second))})
+		if err := async.Sleep(ctx, min(time.Until(end), time.Second)); err != nil {
+			return err
+		}
+	}
+	return nil
 }

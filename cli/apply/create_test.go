@@ -15,12 +15,11 @@ func TestRelayTopicsAreValidatedWithTheirNewTargets(t *testing.T) {
 	}
 	last := topics[topicsPerRequest].Name
 	topics = append(topics, declared.NewTopic{Name: "relay", Relay: true, Names: []string{"7", last, "exists"}})
-	batches := slices.Collect(validationBatches(topics))
 	var names []string
-	for _, n := range batches[len(batches)-1] {
+	for _, n := range withNewTargets(topics[topicsPerRequest:], topics) {
 		names = append(names, n.Name)
 	}
-	if len(batches) != 2 || !slices.Equal(names, []string{"7", last, "relay"}) {
-		t.Errorf("%d requests, the last with %q", len(batches), names)
+	if !slices.Equal(names, []string{"7", last, "relay"}) {
+		t.Errorf("the second request has %q", names)
 	}
 }

@@ -28,7 +28,7 @@ func format(plan *declared.Plan) string {
 	}
 	for _, t := range plan.Topics {
 		d.line("~ %s %s", kinds[t.Relay], t.Name)
-		if t.Partitions > t.PartitionsBefore {
+		if t.Grows() {
 			d.line("    ~ partitions: %d → %d", t.PartitionsBefore, t.Partitions)
 		}
 		d.settings(t.Settings)
@@ -73,6 +73,9 @@ func (d *diff) settings(settings declared.Settings) {
 		}
 		if s.Loss != "" {
 			remarks += "  DATA LOSS: " + s.Loss
+		}
+		if s.Doubt != "" {
+			remarks += "  NOT CHECKED: " + s.Doubt
 		}
 		switch {
 		case s.Before == nil:

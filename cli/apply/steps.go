@@ -1,163 +1,190 @@
 package apply
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/declared"
-	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/admin/queues"
-	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
-// step is a part of a plan. Either function may be nil.
-type step struct{ validate, execute func(context.Context) error }
+// The sizes of requests. Each fits into --timeout, also if a broker is far from ZooKeeper.
+const (
+	aclsPerRequest   = 1000
+	topicsPerRequest = 100 // the controller writes new topics and partitions in parallel
+	// A broker changes settings one topic after the other.
+	settingsPerRequest = 25
+)
 
-// steps puts a plan in an order that is safe to interrupt. New ACLs come first, so they protect a new topic from its
-// first record. Old ACLs go last, so a client keeps a right that the file only grants in another way.
-func (t target) steps(plan *declared.Plan) []step {
-	addFirst, addLater := splitACLs(plan.AddACLs)
-	removeLast, removeEarlier := splitACLs(plan.RemoveACLs)
-	steps := slices.Concat(t.aclSteps(admin.CreateACLs, addFirst, addLater), t.creationSteps(plan.NewTopics))
-	for _, c := range plan.Topics {
-		if len(c.Settings) > 0 {
-			steps = append(steps, t.lossGuard(admin.TopicResource(c.Name), c.Settings), t.topicStep(c))
-		}
-		if c.Partitions > c.PartitionsBefore {
-			steps = append(steps, step{addPartitions(t.Admin.ValidateUpdatePartitions, c), addPartitions(t.Admin.UpdatePartitions, c)})
-		}
-	}
-	for _, c := range plan.Queues {
-		if !c.New {
-			steps = append(steps, t.lossGuard(admin.GroupResource(c.Name), c.Settings))
-		}
-		steps = append(steps, t.queueStep(c))
-	}
-	for _, c := range plan.Quotas {
-		set, remove := c.Settings.Split()
-		steps = append(steps, step{
-			func(ctx context.Context) error { return c.Entity.Validate(ctx, t, set, remove) },
-			func(ctx context.Context) error { return c.Entity.Alter(ctx, t, set, remove) },
-		})
-	}
-	return append(steps, t.aclSteps(admin.DeleteACLs, removeEarlier, removeLast)...)
+// run carries out one plan.
+type run struct {
+	target
+	plan  *declared.Plan
+	notes io.Writer // erases the progress before it writes
+
+	toldOfQuota bool
+	raced       []string // the new topics that existed already when the run created them
 }
 
-// aclsPerRequest is how many ACLs brokers write to ZooKeeper within the time of one step.
-const aclsPerRequest = 1000
+// request is a part of a step that has the time of --timeout. It may take longer if it waits for a quota.
+type request func(context.Context) error
 
-// splitACLs cuts ACLs into requests, and separates the guards, which must exist while the others change. These are denials, which
-// limit grants, and the ACLs of the cluster, which let the user change ACLs. Those of the cluster are the last request of the guards,
-// and are never cut, because a part of them could lock the user out.
-func splitACLs(all []admin.ACL) (guards, others [][]admin.ACL) {
-	var ofCluster, denials, grants []admin.ACL
-	for _, a := range all {
-		switch f := a.Filter(); {
-		case f.ResourceType == kmsg.ACLResourceTypeCluster:
-			ofCluster = append(ofCluster, a)
-		case f.PermissionType == kmsg.ACLPermissionTypeDeny:
-			denials = append(denials, a)
-		default:
-			grants = append(grants, a)
+// execute takes the steps, and stops at the first error. It returns what the brokers have yet to show.
+func (r *run) execute(ctx context.Context, steps []declared.Step) ([]admin.BrokerCheck, error) {
+	expected := r.plan.Expected()
+	for i, s := range steps {
+		err := r.prepare(ctx, s, expected)
+		if err != nil && i == 0 {
+			return nil, fmt.Errorf("nothing has changed: %w", err)
 		}
-	}
-	guards = slices.Collect(slices.Chunk(denials, aclsPerRequest))
-	if len(ofCluster) > 0 {
-		guards = append(guards, ofCluster)
-	}
-	return guards, slices.Collect(slices.Chunk(grants, aclsPerRequest))
-}
-
-func (t target) aclSteps(change func(context.Context, kmsg.Requestor, []admin.ACL) error, first, then [][]admin.ACL) (steps []step) {
-	for _, batch := range slices.Concat(first, then) {
-		steps = append(steps, step{t.checkMayChangeACLs, func(ctx context.Context) error { return change(ctx, t, batch) }})
-	}
-	return steps
-}
-
-// checkMayChangeACLs asks for the user's rights, because the requests for ACLs cannot only validate.
-func (t target) checkMayChangeACLs(ctx context.Context) error {
-	allowed, err := admin.ClusterOperations(ctx, t)
-	if err == nil && !allowed.Has(acl.Alter) {
-		return explain.For(kerr.ClusterAuthorizationFailed, "", "a change of ACLs needs Alter")
-	}
-	return err
-}
-
-// lossGuard stops a change that has become a loss since the plan was made.
-func (t target) lossGuard(r admin.Resource, planned declared.Settings) step {
-	set, remove := planned.Split()
-	return step{execute: func(ctx context.Context) error {
-		losses, err := r.DataLoss(ctx, t.Client.Client, set, remove)
+		if err == nil {
+			err = send(ctx, fmt.Sprintf("step %d of %d (%s), requests", i+1, len(steps), s), r.requests(s))
+		}
 		if err != nil {
+			return nil, fmt.Errorf("%w. Some changes may be made; repeat the command to see the rest", err)
+		}
+		expected.Add(s)
+	}
+	return expected.Checks(), nil
+}
+
+// prepare waits until a step is safe.
+func (r *run) prepare(ctx context.Context, s declared.Step, expected *declared.Expected) error {
+	if s.Waits {
+		err := r.await(ctx, expected.Checks(), r.timeout)
+		if isDenied(err) {
+			return fmt.Errorf("this user cannot see whether it is safe to %s: %w", s, err)
+		}
+		if err != nil {
+			return fmt.Errorf("%w, so it is not safe to %s; see gracchus doctor, or raise --timeout", err, s)
+		}
+	}
+	if s.HasNewRights {
+		return r.validate(ctx)
+	}
+	return nil
+}
+
+func send(ctx context.Context, what string, requests []request) error {
+	for i, request := range requests {
+		if err := request(ctx); err != nil {
 			return err
 		}
-		for _, s := range planned {
-			if s.Loss == "" && losses[s.Name] != "" {
-				return fmt.Errorf("the plan for %s is outdated: the change of %s now %s", r, s.Name, losses[s.Name])
-			}
+		progress.Report(ctx, progress.Step{What: what, Done: i + 1, Total: len(requests)})
+	}
+	return nil
+}
+
+// requests cuts a step into requests.
+func (r *run) requests(s declared.Step) (all []request) {
+	add := func(action request) {
+		all = append(all, func(ctx context.Context) error { return r.call(ctx, action) })
+	}
+	for _, acls := range declared.ACLRequests(s.AddACLs, aclsPerRequest) {
+		add(func(ctx context.Context) error { return admin.CreateACLs(ctx, r, acls) })
+	}
+	for _, acls := range declared.ACLRequests(s.RemoveACLs, aclsPerRequest) {
+		add(func(ctx context.Context) error { return admin.DeleteACLs(ctx, r, acls) })
+	}
+	for topics := range slices.Chunk(s.NewTopics, topicsPerRequest) {
+		all = append(all, func(ctx context.Context) error { return r.create(ctx, topics, false) })
+	}
+	for topics := range slices.Chunk(s.Partitions, topicsPerRequest) {
+		all = append(all, func(ctx context.Context) error { return r.addPartitions(ctx, topics, false) })
+	}
+	for topics := range slices.Chunk(s.Settings, settingsPerRequest) {
+		all = append(all, func(ctx context.Context) error { return r.guardTopics(ctx, topics) })
+		add(func(ctx context.Context) error { return alterTopics(ctx, r, topics) })
+	}
+	for _, q := range s.Queues {
+		if !q.New {
+			all = append(all, func(ctx context.Context) error { return r.guardQueue(ctx, q) })
 		}
-		return nil
-	}}
+		add(func(ctx context.Context) error { return r.alterQueue(ctx, q) })
+	}
+	for _, q := range s.Starts {
+		add(func(ctx context.Context) error { return r.startQueue(ctx, q) })
+	}
+	for _, q := range s.Quotas {
+		set, remove := q.Settings.Split()
+		add(func(ctx context.Context) error { return q.Entity.Alter(ctx, r, set, remove) })
+	}
+	return all
 }
 
-func (t target) topicStep(c declared.TopicChange) step {
-	topic := admin.TopicResource(c.Name)
-	set, remove := c.Settings.Split()
-	return step{
-		validate: func(ctx context.Context) error {
-			err := topic.Validate(ctx, t, set, remove)
-			// The brokers look for the targets last, and have one error code for all causes.
-			if c.NamesNewTopic && errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), "does not exist") {
-				return nil
-			}
+func configChanges(topics []declared.TopicChange) (changes []admin.ConfigChange) {
+	for _, t := range topics {
+		changes = append(changes, t.Settings.Change(admin.TopicResource(t.Name)))
+	}
+	return changes
+}
+
+// guardTopics stops a change that has become a loss since the plan was made.
+func (r *run) guardTopics(ctx context.Context, topics []declared.TopicChange) error {
+	var reviews map[string]admin.Review
+	err := r.call(ctx, func(ctx context.Context) (err error) {
+		reviews, err = admin.TopicLosses(ctx, r.Client.Client, configChanges(topics))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for _, t := range topics {
+		if err := t.Settings.CheckAgain(admin.TopicResource(t.Name), reviews[t.Name]); err != nil {
 			return err
-		},
-		execute: func(ctx context.Context) error { return topic.Alter(ctx, t, set, remove) },
+		}
 	}
+	return nil
 }
 
-func addPartitions(send func(context.Context, int, ...string) (kadm.CreatePartitionsResponses, error), c declared.TopicChange) func(context.Context) error {
-	return func(ctx context.Context) error {
-		results, err := send(ctx, c.Partitions, c.Name)
-		return explain.For(cmp.Or(err, results[c.Name].Err), results[c.Name].ErrMessage, "topic %s", c.Name)
+func alterTopics(ctx context.Context, cl kmsg.Requestor, topics []declared.TopicChange) error {
+	errs, err := admin.AlterAll(ctx, cl, configChanges(topics), false)
+	if err != nil {
+		return err
 	}
+	return errors.Join(errs...)
 }
 
-func (t target) queueStep(c declared.QueueChange) step {
-	set, remove := c.Settings.Split()
-	start := offsetreset.Target{Earliest: c.Start.Earliest}
-	if c.Start.ByDuration {
-		start.At = new(time.Now().Add(-c.Start.Duration))
+// guardQueue is like guardTopics.
+func (r *run) guardQueue(ctx context.Context, q declared.QueueChange) error {
+	change := q.Settings.Change(admin.GroupResource(q.Name))
+	var state admin.ConfigState
+	err := r.call(ctx, func(ctx context.Context) (err error) {
+		state, err = change.State(ctx, r.Client.Client)
+		return err
+	})
+	if err != nil {
+		return err
 	}
-	return step{
-		func(ctx context.Context) error {
-			err := queues.Validate(ctx, t.Client.Client, c.Name, set, remove)
-			if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, admin.ErrNoJobSettings) {
-				return fmt.Errorf("%w (if the file lacks that setting, it is a default of queues: write another value, such as gracchus.prefetch: none)", err)
-			}
-			return err
-		},
-		func(ctx context.Context) error {
-			settings, err := admin.OpenGroupSettings(ctx, t.Client.Client, c.Name)
-			if err != nil {
-				return err
-			}
-			if err := settings.AlterAndAwait(ctx, set, remove); err != nil {
-				return err
-			}
-			return queues.AddTopics(ctx, t.Client.Client, c.Name, c.AddTopics, start)
-		},
+	return q.Settings.CheckAgain(change.Resource, change.Review(state))
+}
+
+func (r *run) alterQueue(ctx context.Context, q declared.QueueChange) error {
+	settings, err := admin.OpenGroupSettings(ctx, r.Client.Client, q.Name)
+	if err != nil {
+		return err
 	}
+	set, remove := q.Settings.Split()
+	return settings.Alter(ctx, set, remove)
+}
+
+func (r *run) startQueue(ctx context.Context, q declared.QueueChange) error {
+	// The client has cached the topics as they were before the run. The responses of single brokers do not replace that.
+	if _, err := admin.Metadata(ctx, r, q.AddTopics...); err != nil {
+		return err
+	}
+	start := offsetreset.Target{Earliest: q.Start.Earliest}
+	if q.Start.ByDuration {
+		start.At = new(time.Now().Add(-q.Start.Duration))
+	}
+	return queues.AddTopics(ctx, r.Client.Client, q.Name, q.AddTopics, start)
 }

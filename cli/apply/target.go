@@ -4,16 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/declared"
 	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cluster/dialer"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
@@ -21,35 +24,34 @@ import (
 // target is the cluster that a file is applied to.
 type target struct {
 	connect.Cluster
-	timeout time.Duration // of one step
+	timeout time.Duration // of one request, and of one wait for the brokers
+	brokers []int32       // those that were alive at the start
 }
 
-// withTarget connects to the cluster. A large file takes longer than --timeout, so each step has its own.
+// withTarget connects to the cluster. A large file takes longer than --timeout, so each request has its own.
 func withTarget(cmd *cobra.Command, c *connect.Flags, action func(target) error) error {
-	return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+	var result error // [target.call] has explained it, if it is the error of a request
+	err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
 		metadata, err := admin.Brokers(ctx, cl)
 		if err != nil {
 			return err
 		}
-		// The client keeps sending some requests to its bootstrap servers, also to one that is down.
-		var live []string
-		for _, b := range metadata.Brokers {
-			live = append(live, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-		}
-		if len(live) == 0 {
+		if len(metadata.Brokers) == 0 {
 			return errors.New("the cluster has no live broker yet; repeat the command")
 		}
-		if err := cl.UpdateSeedBrokers(live...); err != nil {
-			return err
-		}
-		return action(target{cl, c.Timeout})
+		result = action(target{cl, c.Timeout, admin.BrokerIDs(metadata)})
+		return nil
 	})
+	if err != nil {
+		return err
+	}
+	return exit.Classify(result)
 }
 
 func (t target) plan(ctx context.Context, file *declared.File) (*declared.Plan, error) {
 	var cluster *declared.Cluster
 	err := t.call(ctx, func(ctx context.Context) error {
-		return connect.AwaitCoordinator(ctx, func() (err error) {
+		return admin.AwaitCoordinator(ctx, func() (err error) {
 			cluster, err = declared.Read(ctx, t.Client.Client, file)
 			return err
 		})
@@ -60,56 +62,80 @@ func (t target) plan(ctx context.Context, file *declared.File) (*declared.Plan, 
 	return declared.NewPlan(file, cluster), nil
 }
 
-// validate asks the brokers whether they would accept the steps.
-func (t target) validate(ctx context.Context, steps []step) error {
-	for i, s := range steps {
-		if err := t.call(ctx, s.validate); err != nil {
-			return err
+// settledPlan is like plan, but begins again for a few seconds while the brokers show different ACLs. The plan may then come from a
+// late broker, and the others would never show its ACLs. If they keep differing, it prefers a plan with which most agree.
+func (t target) settledPlan(ctx context.Context, file *declared.File) (*declared.Plan, error) {
+	began, wait := time.Now(), min(admin.CreationWait, t.timeout)
+	for {
+		plan, err := t.plan(ctx, file)
+		if err != nil {
+			return nil, err
 		}
-		progress.Report(ctx, progress.Step{What: "checking steps", Done: i + 1, Total: len(steps)})
+		differing := 0
+		for _, check := range plan.Expected().Checks() {
+			unconfirmed := check.Ask(ctx, t.Client.Client, t.brokers)
+			differing += len(lists.Filter(unconfirmed, func(e *admin.UnconfirmedError) bool { return e.Lacks != "" }))
+		}
+		mostAgree := 2*differing <= len(t.brokers)
+		if differing == 0 || mostAgree && time.Since(began) > wait || time.Since(began) > 2*wait {
+			return plan, nil
+		}
+		if err := async.Sleep(ctx, comparePause); err != nil {
+			return nil, err
+		}
 	}
-	return nil
 }
 
-// execute stops at the first error, because a later step may need an earlier one.
-func (t target) execute(ctx context.Context, steps []step) error {
-	for i, s := range steps {
-		if err := t.call(ctx, s.execute); err != nil {
-			return err
-		}
-		progress.Report(ctx, progress.Step{What: "taking steps", Done: i + 1, Total: len(steps)})
+// comparePause is the time between two comparisons of the cluster with the file.
+const comparePause = 50 * time.Millisecond
+
+// call gives an action the time of --timeout, and explains its error.
+func (t target) call(ctx context.Context, action request) error {
+	limited, cancel := progress.WithTimeout(ctx, t.timeout)
+	defer cancel()
+	err := action(limited)
+	if err == nil || ctx.Err() != nil {
+		return err
 	}
-	return nil
+	isLate := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.RequestTimedOut)
+	if isLate || errors.As(err, new(net.Error)) {
+		if silent := t.silentBroker(ctx); silent != nil {
+			return &dialer.ConnectError{Err: err, Text: silent.Error() + "; see gracchus doctor"}
+		}
+	}
+	if isLate {
+		err = fmt.Errorf("a request has taken too long (%w); see gracchus doctor, or raise --timeout", err)
+	}
+	return t.Explain(err)
 }
 
-func (t target) call(ctx context.Context, action func(context.Context) error) error {
-	if action == nil {
+// silentBroker returns the error of a broker that does not respond even to the simplest request, or nil.
+func (t target) silentBroker(ctx context.Context) error {
+	responds := admin.BrokerCheck{Lacks: func(ctx context.Context, broker kmsg.Requestor) (string, error) {
+		_, err := admin.Versions(ctx, broker)
+		return "", err
+	}}
+	silent := responds.Ask(ctx, t.Client.Client, t.brokers)
+	if len(silent) == 0 {
 		return nil
 	}
-	ctx, cancel := progress.WithTimeout(ctx, t.timeout)
-	defer cancel()
-	err := action(ctx)
-	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("a broker has not responded in time (%w); see gracchus doctor, or raise --timeout", err)
-	}
-	return err
+	return silent[0]
 }
 
-// confirm compares the cluster with the file again. Brokers need a moment to show a change.
-func (t target) confirm(ctx context.Context, file *declared.File, notes io.Writer, eraseProgress func()) error {
-	for deadline := time.Now().Add(connect.CreationWait); ; {
-		isLast := time.Now().After(deadline)
-		plan, err := t.plan(ctx, file)
-		eraseProgress()
-		switch {
-		case err == nil && !plan.Differs():
-			return nil
-		case !isLast && async.Sleep(ctx, 50*time.Millisecond) == nil:
-		case err != nil:
-			return fmt.Errorf("the changes are made, but the cluster cannot be compared again: %w", err)
-		default:
-			fmt.Fprint(notes, format(plan))
-			return listErrors(notes, append(plan.Refusals, errors.New("these differences are left; somebody else may have changed the cluster, so repeat the command"))...)
+// await waits until every live broker passes the checks. Each has the time of limit.
+func (t target) await(ctx context.Context, checks []admin.BrokerCheck, limit time.Duration) error {
+	for i, check := range checks {
+		progress.Report(ctx, progress.Step{What: "waiting until every broker shows the changes", Done: i, Total: len(checks)})
+		limited, cancel := context.WithTimeout(ctx, limit)
+		err := check.Await(limited, t.Client.Client, t.brokers)
+		cancel()
+		unconfirmed, ok := errors.AsType[*admin.UnconfirmedError](err)
+		if ok && unconfirmed.IsSilent() {
+			return &dialer.ConnectError{Err: err, Text: err.Error()}
+		}
+		if err != nil {
+			return err
 		}
 	}
+	return nil
 }

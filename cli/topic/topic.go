@@ -147,7 +147,7 @@ switched off again, so on a terminal it asks first. Repeat it to change --local-
 				}
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-				altered, err := admin.SetPartitions(ctx, cl.Admin, partitions, args...)
+				altered, err := admin.SetPartitions(ctx, cl, partitions, args...)
 				if err != nil {
 					return err
 				}

@@ -1,0 +1,152 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+)
+
+// BrokerCheck asks a broker whether it has learnt of a change.
+type BrokerCheck struct {
+	// Lacks returns what the broker does not show yet, such as "topic orders", or "".
+	Lacks   func(ctx context.Context, broker kmsg.Requestor) (string, error)
+	Entries int // the approximate size of a response; see [AskInTurns]
+}
+
+// UnconfirmedError means that a live broker has not shown a change.
+type UnconfirmedError struct {
+	Broker int32
+	Lacks  string // what the broker does not show; "" if it has not said
+	Err    error  // why it has not said
+}
+
+func (e *UnconfirmedError) Error() string {
+	switch {
+	case e.Lacks != "":
+		return fmt.Sprintf("broker %d does not show %s", e.Broker, e.Lacks)
+	case errors.Is(e.Err, context.DeadlineExceeded):
+		return fmt.Sprintf("broker %d does not respond", e.Broker)
+	case e.IsSilent():
+		return fmt.Sprintf("broker %d does not respond (%v)", e.Broker, e.Err)
+	}
+	return fmt.Sprintf("broker %d: %v", e.Broker, e.Err)
+}
+
+func (e *UnconfirmedError) Unwrap() error { return e.Err }
+
+// IsSilent reports whether the broker has not responded.
+func (e *UnconfirmedError) IsSilent() bool {
+	return e.Err != nil && !errors.As(e.Err, new(*kerr.Error))
+}
+
+// Ask asks some brokers once, and gives each a short time. It returns those that do not show the change.
+func (c BrokerCheck) Ask(ctx context.Context, client *kgo.Client, ids []int32) []*UnconfirmedError {
+	return c.ask(ctx, client, ids, brokerPatience)
+}
+
+func (c BrokerCheck) ask(ctx context.Context, client *kgo.Client, ids []int32, patience time.Duration) (unconfirmed []*UnconfirmedError) {
+	lacks, errs := AskInTurns(ctx, "asking the brokers", ids, func(int32) int { return c.Entries }, func(id int32) (string, error) {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		return c.Lacks(ctx, client.Broker(int(id)))
+	})
+	for i, id := range ids {
+		if lacks[i] != "" || errs[i] != nil {
+			unconfirmed = append(unconfirmed, &UnconfirmedError{id, lacks[i], errs[i]})
+		}
+	}
+	return unconfirmed
+}
+
+// Await waits until every live broker shows the change, or ctx ends. Silence proves nothing, so it also waits for a broker that
+// does not respond, until that has left the cluster. A broker reads everything again before it returns.
+//
+// It begins with the brokers ids, which were alive a while ago. The error is an [*UnconfirmedError], unless ctx is cancelled.
+func (c BrokerCheck) Await(ctx context.Context, client *kgo.Client, ids []int32) error {
+	const firstPause, longestPause = 10 * time.Millisecond, 250 * time.Millisecond
+	w := brokerWait{check: c, client: client, live: ids, confirmed: map[int32]bool{}, patience: brokerPatience}
+	var last *UnconfirmedError
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		unconfirmed := w.round(ctx)
+		if unconfirmed == nil {
+			return nil
+		}
+		if isDenial(unconfirmed) {
+			return unconfirmed
+		}
+		if last == nil || ctx.Err() == nil { // a round that the end has cut short says nothing about a broker
+			last = unconfirmed
+		}
+		if async.Sleep(ctx, pause) != nil {
+			break
+		}
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return ctx.Err()
+	}
+	return last
+}
+
+func isDenial(err error) bool {
+	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed)
+}
+
+// brokerWait is the state of [BrokerCheck.Await].
+type brokerWait struct {
+	check     BrokerCheck
+	client    *kgo.Client
+	live      []int32
+	confirmed map[int32]bool
+	patience  time.Duration // grows, because a silent broker may only be slow
+}
+
+// round asks the live brokers that have not shown the change yet. It returns the first that still does not, or nil.
+func (w *brokerWait) round(ctx context.Context) *UnconfirmedError {
+	failed := map[int32]*UnconfirmedError{}
+	for {
+		open := lists.Filter(w.live, func(id int32) bool { return !w.confirmed[id] && failed[id] == nil })
+		if len(open) == 0 {
+			break
+		}
+		for _, e := range w.check.ask(ctx, w.client, open, w.patience) {
+			failed[e.Broker] = e
+		}
+		for _, id := range open {
+			w.confirmed[id] = failed[id] == nil
+		}
+		w.updateLive(ctx) // it may add brokers
+	}
+	for _, id := range w.live {
+		if failed[id] == nil {
+			continue
+		}
+		if errors.Is(failed[id], context.DeadlineExceeded) {
+			w.patience += brokerPatience
+		}
+		return failed[id]
+	}
+	return nil
+}
+
+// updateLive asks a broker that has shown the change which brokers are alive. The client might choose a silent one.
+func (w *brokerWait) updateLive(ctx context.Context) {
+	i := slices.IndexFunc(w.live, func(id int32) bool { return w.confirmed[id] })
+	if i < 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.patience)
+	defer cancel()
+	metadata, err := Brokers(ctx, w.client.Broker(int(w.live[i])))
+	if err == nil && len(metadata.Brokers) > 0 {
+		w.live = BrokerIDs(metadata)
+	}
+}

@@ -1,0 +1,206 @@
+package declared
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// Expected follows a run, and says what each broker must show before the next step.
+type Expected struct {
+	plan       *Plan
+	acls       map[acl.Binding]admin.ACL // of the file's principals, after the steps so far
+	checksACLs bool
+	checks     []admin.BrokerCheck
+}
+
+// Expected returns the state before the first step. If the plan changes ACLs, the brokers must agree on those that it has read.
+func (p *Plan) Expected() *Expected {
+	e := &Expected{plan: p, acls: map[acl.Binding]admin.ACL{}, checksACLs: p.ChangesACLs()}
+	for _, a := range p.cluster.acls {
+		if e.owns(a) {
+			e.acls[a.Binding()] = a
+		}
+	}
+	return e
+}
+
+// owns reports whether the file names the principal of an ACL. Other files may change the others at the same time.
+func (e *Expected) owns(a admin.ACL) bool {
+	_, named := e.plan.file.acls[a.Principal]
+	return named
+}
+
+// resourcesPerCheck is how many topics or queues one request asks for.
+const resourcesPerCheck = 500
+
+// Add notes a step that has been taken.
+func (e *Expected) Add(s Step) {
+	for _, a := range s.AddACLs {
+		e.acls[a.Binding()], e.checksACLs = a, true
+	}
+	for _, a := range s.RemoveACLs {
+		delete(e.acls, a.Binding())
+		e.checksACLs = true
+	}
+	grown := slices.Clone(s.Partitions)
+	for _, t := range s.NewTopics {
+		grown = append(grown, TopicChange{Name: t.Name, Partitions: 1}) // somebody else may have created it with another size
+	}
+	for some := range slices.Chunk(grown, resourcesPerCheck) {
+		e.checks = append(e.checks, partitionsCheck(some))
+	}
+	for some := range slices.Chunk(s.Settings, resourcesPerCheck) {
+		settings := map[string]Settings{}
+		for _, t := range some {
+			settings[t.Name] = t.Settings
+		}
+		e.checks = append(e.checks, settingsCheck(kmsg.ConfigResourceTypeTopic, settings))
+	}
+	for some := range slices.Chunk(s.Queues, resourcesPerCheck) {
+		settings := map[string]Settings{}
+		for _, q := range some {
+			settings[q.Name] = q.Settings
+		}
+		e.checks = append(e.checks, settingsCheck(kmsg.ConfigResourceTypeGroupConfig, settings))
+	}
+	if len(s.Quotas) > 0 {
+		e.checks = append(e.checks, quotasCheck(s.Quotas))
+	}
+}
+
+// Checks returns the checks for what has been added since its last call. They are valid until the next call of Add.
+func (e *Expected) Checks() []admin.BrokerCheck {
+	checks := e.checks
+	if e.checksACLs {
+		checks = append(checks, admin.BrokerCheck{Entries: len(e.plan.cluster.acls) + len(e.plan.AddACLs), Lacks: e.lacksACL})
+	}
+	e.checks, e.checksACLs = nil, false
+	return checks
+}
+
+func (e *Expected) lacksACL(ctx context.Context, broker kmsg.Requestor) (string, error) {
+	all, err := admin.AllACLs(ctx, broker)
+	if err != nil {
+		return "", err
+	}
+	shown := map[acl.Binding]bool{}
+	for _, a := range all {
+		if !e.owns(a) {
+			continue
+		}
+		if _, expected := e.acls[a.Binding()]; !expected {
+			return "the removal of the ACL " + a.Describe(), nil
+		}
+		shown[a.Binding()] = true
+	}
+	for binding, a := range e.acls {
+		if !shown[binding] {
+			return "the ACL " + a.Describe(), nil
+		}
+	}
+	return "", nil
+}
+
+// partitionsCheck looks for the new partitions of topics, and for their leaders.
+func partitionsCheck(topics []TopicChange) admin.BrokerCheck {
+	var names []string
+	entries := 0
+	for _, t := range topics {
+		names = append(names, t.Name)
+		entries += t.Partitions
+	}
+	return admin.BrokerCheck{Entries: entries, Lacks: func(ctx context.Context, broker kmsg.Requestor) (string, error) {
+		metadata, err := admin.Metadata(ctx, broker, names...)
+		if err != nil {
+			return "", err
+		}
+		shown := map[string]kmsg.MetadataResponseTopic{}
+		for _, t := range metadata.Topics {
+			shown[text.OrEmpty(t.Topic)] = t
+		}
+		for _, want := range topics {
+			t := shown[want.Name]
+			switch {
+			case t.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+				return "", explain.Code(t.ErrorCode, nil, "topic %s", want.Name)
+			case len(t.Partitions) == 0:
+				return "topic " + want.Name, nil
+			case len(t.Partitions) < want.Partitions:
+				return "the new partitions of topic " + want.Name, nil
+			}
+			for _, p := range t.Partitions {
+				if p.Leader < 0 && int(p.Partition) >= want.PartitionsBefore {
+					return fmt.Sprintf("a leader of partition %d of topic %s", p.Partition, want.Name), nil
+				}
+			}
+		}
+		return "", nil
+	}}
+}
+
+// settingsCheck looks for the new settings of topics or groups. It ignores those that a broker of another release does not know.
+func settingsCheck(kind kmsg.ConfigResourceType, changes map[string]Settings) admin.BrokerCheck {
+	const valuesPerResource = 40
+	var names []string
+	for name := range sorted(changes) {
+		names = append(names, name)
+	}
+	return admin.BrokerCheck{Entries: valuesPerResource * len(names), Lacks: func(ctx context.Context, broker kmsg.Requestor) (string, error) {
+		all, err := admin.DescribeConfigs(ctx, broker, kind, names)
+		if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return "", err
+		}
+		for _, name := range names {
+			resource := admin.Resource{Type: kind, Name: name}
+			if all[name] == nil {
+				return resource.String(), nil
+			}
+			for _, s := range changes[name] {
+				v, known := all[name][s.Name]
+				if known && !v.IsSensitive && !s.isShownBy(v) {
+					return fmt.Sprintf("the change of %s of %s", s.Name, resource), nil
+				}
+			}
+		}
+		return "", nil
+	}}
+}
+
+func (s SettingChange) isShownBy(v admin.ConfigValue) bool {
+	if s.After == nil {
+		return !isOwn(v)
+	}
+	return isOwn(v) && hasValue(v, *s.After)
+}
+
+func quotasCheck(changes []QuotaChange) admin.BrokerCheck {
+	return admin.BrokerCheck{Entries: len(changes), Lacks: func(ctx context.Context, broker kmsg.Requestor) (string, error) {
+		all, err := admin.FindQuotas(ctx, broker)
+		if err != nil {
+			return "", err
+		}
+		present := map[string]map[string]float64{}
+		for _, q := range all {
+			present[q.Entity.String()] = q.Values
+		}
+		for _, c := range changes {
+			for _, s := range c.Settings {
+				value, isSet := present[c.Entity.String()][s.Name]
+				if isSet != (s.After != nil) || isSet && admin.FormatQuota(value) != *s.After {
+					return fmt.Sprintf("the change of %s of %s", s.Name, c.Entity), nil
+				}
+			}
+		}
+		return "", nil
+	}}
+}

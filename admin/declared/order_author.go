@@ -1,0 +1,112 @@
+package declared
+
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// right is an operation on one resource.
+type right struct {
+	resource  acl.Pattern
+	operation acl.Operation
+	starts    bool // it is needed for the start offsets of a queue
+}
+
+// neededRights returns the rights with which the author changes topics, queues and quotas.
+func (p *Plan) neededRights() (rights []right) {
+	need := func(kind acl.ResourceType, name string, operation acl.Operation) {
+		if name != "" {
+			rights = append(rights, right{resource: literal(kind, name), operation: operation})
+		}
+	}
+	needForRoutes := func(relay string) {
+		need(acl.Topic, relay, acl.Read)
+		for _, target := range p.file.topics[relay].named {
+			need(acl.Topic, target, acl.Write)
+		}
+	}
+	for _, t := range p.NewTopics {
+		need(acl.Topic, t.Name, acl.Create)
+		need(acl.Cluster, acl.ClusterName, acl.Create) // either is enough
+		if t.Relay {
+			needForRoutes(t.Name)
+		}
+	}
+	for _, t := range p.Topics {
+		if t.Grows() {
+			need(acl.Topic, t.Name, acl.Alter)
+		}
+		if len(t.Settings) > 0 {
+			need(acl.Topic, t.Name, acl.AlterConfigs)
+		}
+		if len(t.Settings) > 0 && t.Relay {
+			needForRoutes(t.Name)
+		}
+	}
+	for _, q := range p.Queues {
+		need(acl.Group, q.Name, acl.AlterConfigs)
+		need(acl.Topic, p.file.queues[q.Name].config[groupconfig.DeadLetterTopic], acl.Write)
+		for _, topic := range q.AddTopics {
+			rights = append(rights, right{literal(acl.Group, q.Name), acl.Read, true})
+			rights = append(rights, right{literal(acl.Topic, topic), acl.Read, true})
+		}
+	}
+	if len(p.Quotas) > 0 {
+		need(acl.Cluster, acl.ClusterName, acl.AlterConfigs)
+	}
+	return rights
+}
+
+// OwnGrants returns the new grants that give the author a right which the plan needs. Call it only if the brokers have
+// refused a change for lack of a right.
+//
+// If the author's name is not known, a grant of another name counts only for the start offsets of a queue. Any other
+// could let an application create its topic, in a run that then fails.
+func (p *Plan) OwnGrants() []admin.ACL {
+	s := p.access()
+	before := s.authorWith(s.present)
+	_, grants := groupByPattern(lists.Filter(p.AddACLs, isGrant))
+	own := map[acl.Binding]bool{}
+	for _, r := range p.neededRights() {
+		if s.Known && before.Allowed(r.resource.Type, r.resource.Name).Has(r.operation) {
+			continue
+		}
+		for _, pattern := range append(slices.Collect(widerPatterns(r.resource)), r.resource) {
+			for _, a := range grants[pattern] {
+				b := a.Binding()
+				isOwn := a.Principal == s.Author.Principal || b.Principal == acl.Everyone || !s.Known && r.starts
+				if isOwn && acl.SetOf(b.Operation).Has(r.operation) {
+					own[b] = true
+				}
+			}
+		}
+	}
+	return lists.Filter(p.AddACLs, func(a admin.ACL) bool { return own[a.Binding()] })
+}
+
+// takesRights reports whether the ACLs that steps add take one of these rights from the author.
+func (s accessState) takesRights(steps []Step, rights []right) bool {
+	if !s.Known || len(steps) == 0 || len(rights) == 0 {
+		return false
+	}
+	all := slices.Clone(s.present)
+	for _, step := range steps {
+		all = append(all, step.AddACLs...)
+	}
+	before, after := s.authorWith(s.present), s.authorWith(all)
+	return slices.ContainsFunc(rights, func(r right) bool {
+		needed := acl.SetOf(r.operation, acl.Describe, acl.DescribeConfigs) // the wait for the brokers describes the resource
+		return before.Allowed(r.resource.Type, r.resource.Name)&^after.Allowed(r.resource.Type, r.resource.Name)&needed != 0
+	})
+}
+
+// authorWith returns the rights of the author under these ACLs.
+func (s accessState) authorWith(acls []admin.ACL) acl.Subject {
+	principal, _ := security.ParsePrincipal(s.Author.Principal) // an unknown author matches only User:*
+	return admin.ACLSnapshot(s.Policy, acls).Subject(principal, s.Author.Host)
+}

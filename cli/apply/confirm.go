@@ -1,0 +1,61 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/declared"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// confirm waits a few seconds until the brokers show the last step, and compares the cluster with the file again.
+// No step depends on the last one, so a late broker is only a warning.
+func (r *run) confirm(ctx context.Context, file *declared.File, last []admin.BrokerCheck) error {
+	wait := min(admin.CreationWait, r.timeout)
+	late := r.await(ctx, last, wait)
+	for deadline := time.Now().Add(wait); ; {
+		isLast := time.Now().After(deadline)
+		plan, err := r.target.plan(ctx, file)
+		switch {
+		case err == nil && !plan.Differs():
+			if late != nil {
+				output.Warn(r.notes, "the changes are stored, but "+late.Error())
+			}
+			return nil
+		case err == nil && (isLast || len(r.racedIn(plan)) > 0):
+			fmt.Fprint(r.notes, format(plan))
+			return listErrors(r.notes, append(plan.Refusals, r.whyLeft(plan, late))...)
+		case isLast || isDenied(err) || ctx.Err() != nil && err != nil:
+			return fmt.Errorf("the changes are made, but the cluster cannot be compared again: %w", err)
+		}
+		if err := async.Sleep(ctx, comparePause); err != nil {
+			return err
+		}
+	}
+}
+
+// racedIn returns the topics that somebody else has created, and that may differ from the file.
+func (r *run) racedIn(left *declared.Plan) []string {
+	return lists.Filter(lists.Distinct(r.raced), func(name string) bool {
+		return len(left.Refusals) > 0 || slices.ContainsFunc(left.Topics, func(t declared.TopicChange) bool { return t.Name == name })
+	})
+}
+
+// whyLeft says why the cluster still differs from the file.
+func (r *run) whyLeft(left *declared.Plan, late error) error {
+	raced := r.racedIn(left)
+	switch {
+	case len(raced) > 0:
+		return fmt.Errorf("these differences are left, because an application or another run has created %s first; repeat the command", text.List(raced, maxNames))
+	case late != nil:
+		return fmt.Errorf("these differences are left, because %w; see gracchus doctor, and repeat the command", late)
+	}
+	return errors.New("every broker has shown the changes, but these differences are left; somebody else may have changed the cluster, so repeat the command")
+}

@@ -1,0 +1,140 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/declared"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/queues"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// order asks the brokers whether they would accept the plan, and returns its steps.
+func (r *run) order(ctx context.Context) ([]declared.Step, error) {
+	if r.plan.ChangesACLs() {
+		if err := r.call(ctx, r.checkMayChangeACLs); err != nil {
+			return nil, err
+		}
+	}
+	err := r.validate(ctx)
+	if !isDenied(err) {
+		return r.plan.Order(nil), err
+	}
+	own := r.plan.OwnGrants()
+	if len(own) == 0 {
+		return nil, err
+	}
+	output.Warn(r.notes, "the brokers can check the changes only when the file's ACLs have given this user the rights for them: "+err.Error())
+	return r.plan.Order(own), nil
+}
+
+func isDenied(err error) bool { return err != nil && exit.CodeOf(err) == exit.Denied }
+
+// checkMayChangeACLs asks for the user's rights, because the requests for ACLs cannot only validate.
+func (r *run) checkMayChangeACLs(ctx context.Context) error {
+	allowed, err := admin.ClusterOperations(ctx, r)
+	if err == nil && !allowed.Has(acl.Alter) {
+		return explain.For(kerr.ClusterAuthorizationFailed, "", "a change of ACLs needs Alter")
+	}
+	return err
+}
+
+// validate asks the brokers whether they would accept the topics, queues and quotas. It returns a missing right only if it
+// finds nothing else, because the file may grant that right.
+func (r *run) validate(ctx context.Context) error {
+	var denial error
+	var requests []request
+	add := func(check request) {
+		requests = append(requests, func(ctx context.Context) error {
+			err := check(ctx)
+			if !isDenied(err) {
+				return err
+			}
+			if denial == nil {
+				denial = err
+			}
+			return nil
+		})
+	}
+	addCall := func(check request) {
+		add(func(ctx context.Context) error { return r.call(ctx, check) })
+	}
+	for topics := range slices.Chunk(r.plan.NewTopics, topicsPerRequest) {
+		add(func(ctx context.Context) error { return r.create(ctx, topics, true) })
+	}
+	changed := lists.Filter(r.plan.Topics, func(t declared.TopicChange) bool { return len(t.Settings) > 0 })
+	for topics := range slices.Chunk(changed, settingsPerRequest) {
+		addCall(func(ctx context.Context) error { return r.validateSettings(ctx, topics) })
+	}
+	for topics := range slices.Chunk(lists.Filter(r.plan.Topics, declared.TopicChange.Grows), topicsPerRequest) {
+		add(func(ctx context.Context) error { return r.addPartitions(ctx, topics, true) })
+	}
+	for _, q := range r.plan.Queues {
+		addCall(func(ctx context.Context) error { return r.validateQueue(ctx, q) })
+	}
+	for _, q := range r.plan.Quotas {
+		set, remove := q.Settings.Split()
+		addCall(func(ctx context.Context) error { return q.Entity.Validate(ctx, r, set, remove) })
+	}
+	if err := send(ctx, "checking the changes, requests", requests); err != nil {
+		return err
+	}
+	return denial
+}
+
+// validateSettings asks twice for a relay topic that names a new topic. The brokers refuse that name for now, with the error code
+// of any invalid value. So the second request leaves it out.
+func (r *run) validateSettings(ctx context.Context, topics []declared.TopicChange) error {
+	errs, err := admin.AlterAll(ctx, r, configChanges(topics), true)
+	if err != nil {
+		return err
+	}
+	var again []declared.TopicChange
+	for i, t := range topics {
+		if errs[i] == nil {
+			continue
+		}
+		rest := r.plan.WithoutNewTargets(t)
+		if !errors.Is(errs[i], kerr.InvalidConfig) || len(rest.Settings) == len(t.Settings) {
+			return errs[i]
+		}
+		again = append(again, rest)
+	}
+	if len(again) == 0 {
+		return nil
+	}
+	return r.validateSettings(ctx, again)
+}
+
+func (r *run) validateQueue(ctx context.Context, q declared.QueueChange) error {
+	set, remove := q.Settings.Split()
+	err := queues.Validate(ctx, r.Client.Client, q.Name, set, remove)
+	if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, admin.ErrNoJobSettings) {
+		return r.blameDefaults(ctx, q, err)
+	}
+	if err != nil || len(q.AddTopics) == 0 {
+		return err
+	}
+	return admin.CheckRead(ctx, r, q.Name, q.AddTopics)
+}
+
+// blameDefaults adds a hint to a refusal, if the brokers accept the settings that the file itself has.
+func (r *run) blameDefaults(ctx context.Context, q declared.QueueChange, refusal error) error {
+	set, remove := q.Settings.Split()
+	written := lists.WithoutFunc(set, func(p admin.Property) bool { return slices.Contains(q.Defaults, p.Name) })
+	if len(written) == len(set) || queues.Validate(ctx, r.Client.Client, q.Name, written, remove) != nil {
+		return refusal
+	}
+	return fmt.Errorf("%w (the file lacks that setting, so it has the default of queues: write another value for one of %s)",
+		refusal, strings.Join(q.Defaults, ", "))
+}
