@@ -31,5 +31,5 @@ sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule require
 	succeedLine(t, "", "acl add --allow-principal User:alice --topic closed --operation Describe")
 	const toEnd = "group reset-offsets g --all-topics --to-latest"
 	refused(t, exit.Denied, "topic closed", strings.Fields(toEnd+" --execute")...)
-	wantParts(t, succeedLine(t, "", toEnd).out, "open\t0\t0\t1\t0")
+	wantParts(t, succeedLine(t, "", toEnd).out, "open 0 0 1 0")
 }
