@@ -57,6 +57,7 @@ func (p *parts) startServer(ctx context.Context) error {
 		BrokersOnly:         true,
 		FromBroker:          listener.FromBroker(p.id, p.zk.Brokers, p.logger),
 		Probe:               p.failover.Respond,
+		TopicExists:         p.hasTopic,
 		Quotas:              p.configs.Quotas().Clients,
 		ConnectionRates:     p.configs.Quotas().Connections,
 		Log:                 p.levels.Logger(networkLogger),
@@ -78,6 +79,11 @@ func (p *parts) startServer(ctx context.Context) error {
 		limits.Update(p.server)
 	}
 	return p.server.Start(ctx)
+}
+
+func (p *parts) hasTopic(name string) bool {
+	_, exists := p.view.Snapshot().Topic(name)
+	return exists
 }
 
 // routes builds the request handlers.

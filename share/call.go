@@ -76,6 +76,7 @@ func (m *Manager) Handle(req *Request) *Call {
 	case req.Fetch:
 		s.prune()
 		c.fetch.prepare(s, req.Epoch == OpenEpoch, &rights)
+		c.fetch.noteTopics(req)
 		previous, s.fetch = s.fetch, c
 		fallthrough
 	default:

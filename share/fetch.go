@@ -63,6 +63,20 @@ func (f *fetch) prepare(s *session, all bool, rights *rights) {
 	}
 }
 
+// noteTopics tells Request.Reads the topics of a prepared fetch. The client may read them all.
+func (f *fetch) noteTopics(req *Request) {
+	if req.Reads == nil {
+		return
+	}
+	last := ""
+	for _, p := range f.parts {
+		if p.name.Topic != last {
+			last = p.name.Topic
+			req.Reads.NoteRead(last)
+		}
+	}
+}
+
 // wait returns how long the fetch may still wait.
 func (f *fetch) wait() time.Duration {
 	if f.session == nil {

@@ -43,6 +43,8 @@ type Request struct {
 	Limits        Limits
 	// MayRead reports whether the client may read a topic. nil allows all.
 	MayRead func(topic string) bool
+	// Reads, if not nil, learns from which topics the member fetches. The session's lock is held during its calls.
+	Reads interface{ NoteRead(topic string) }
 }
 
 // Connection is the connection of a request. A session ends with the connection that has opened it, unless

@@ -32,6 +32,7 @@ const (
 	Topic    Kind = "topic"    // [History] of a topic; needs DESCRIBE on it
 	Group    Kind = "group"    // [History] of a consumer group; needs DESCRIBE on it
 	Queue    Kind = "queue"    // [History] of a share group; needs DESCRIBE_CONFIGS on it
+	Clients  Kind = "clients"  // a clientstatus.Report; needs DESCRIBE on the cluster
 )
 
 // Spans is the number of periods for which a broker keeps a history.
@@ -41,7 +42,7 @@ const Spans = 3
 type Query struct {
 	Kind Kind
 	Span int    // 0: 20 minutes, 1: 2 hours, 2: 24 hours
-	Name string // of the topic, the group or the queue
+	Name string // of the topic, the group or the queue; for Clients, an encoded clientstatus.Filter
 }
 
 // ConfigName returns the name of the setting that has the report.
@@ -58,7 +59,7 @@ func Parse(configName string) (q Query, ok bool) {
 	}
 	span, err := strconv.Atoi(parts[1])
 	switch q = (Query{Kind(parts[0]), span, parts[2]}); q.Kind {
-	case Problems, Waits, Activity, Topic, Group, Queue:
+	case Problems, Waits, Activity, Topic, Group, Queue, Clients:
 		return q, err == nil && span >= 0 && span < Spans
 	}
 	return Query{}, false

@@ -266,6 +266,7 @@ func (h *fetchRecords) request(r *server.Request, q *fetchRequest, buffer []fetc
 	}
 	s := h.view.Snapshot()
 	if !req.Reader.IsFollower() {
+		req.Client = r.Client()
 		settings := h.settings.Broker()
 		req.MaxBytes = min(req.MaxBytes, settings.Fetch.MaxBytes)
 		if settings.Fetch.NearestReplica && len(q.rack) > 0 {

@@ -163,6 +163,9 @@ func (p *produceCall) topic(ctx context.Context) {
 	topic, known := p.req.findTopic(p.hints.snapshot)
 	unknownID := !known && p.req.version >= firstProduceByID // without a name, nothing can be authorized
 	denied := p.refuse == nil && !p.append.RelayCopy && !unknownID && !p.mayWrite(topic)
+	if known && !denied && p.refuse == nil {
+		p.sender.Client().NoteWrite(topic.Name)
+	}
 	p.response.beginTopic(p.req.topic, p.req.partitions)
 	for p.req.nextPartition() {
 		out := producePartition{partition: p.req.partition, baseOffset: -1, appendTimeMS: -1, logStart: -1, currentLeader: noHint}

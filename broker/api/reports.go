@@ -38,6 +38,7 @@ type configReport struct {
 
 // configReports has all reports, in the order of the response.
 var configReports = []configReport{
+	{resource: kmsg.ConfigResourceTypeBroker, name: report.Prefix + string(report.Clients) + ".", rights: clientsReportRights, value: clientsReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: report.Prefix, rights: brokerReportRights, value: brokerReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: release.ConfigName, repeat: true, value: versionReport},
 	{resource: kmsg.ConfigResourceTypeBroker, name: diagnose.RestoreConfig, repeat: true, value: restoreReport},

@@ -65,7 +65,8 @@ func (h *shareRecords) handle(ctx context.Context, r *server.Request) error {
 		respond(share.Response{Err: err})
 		return nil
 	}
-	q.Connection = share.Connection{Number: r.Connection(), Context: ctx, Draining: r.Draining(), KeepOpen: r.KeepOpen(), Software: r.ClientSoftware()}
+	q.Connection = share.Connection{Number: r.Connection(), Context: ctx, Draining: r.Draining(), KeepOpen: r.KeepOpen(), Software: r.Client().Software()}
+	q.Reads = r.Client()
 	if r.Restricted() {
 		q.MayRead = func(topic string) bool { return r.Authorize(acl.Read, acl.Topic, topic).Allows(0) }
 	}

@@ -48,7 +48,7 @@ func newShareWorld(t *testing.T, limits server.Config) *world {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { shares.Stop(context.Background()) })
-		d.Shares = shares
+		d.Shares, d.Reporter = shares, fakeReports{}
 	})
 }
 

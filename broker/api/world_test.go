@@ -155,6 +155,10 @@ func newWorldOn(t testing.TB, tier replica.RemoteReader, limits server.Config, e
 	w.routes, err = Routes(deps)
 	check("routes")
 	limits.Log = log
+	limits.TopicExists = func(name string) bool {
+		_, exists := w.view.Snapshot().Topic(name)
+		return exists
+	}
 	srv, err := server.New(limits, w.routes, []server.Listener{
 		{Listener: w.brokers, Name: "PLAINTEXT", InterBroker: true},
 		{Listener: w.clients, Name: "CLIENT", Protocol: "SASL_PLAINTEXT"}, // without SASL's settings, so there is no login

@@ -38,6 +38,7 @@ package fetch
 import (
 	"time"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/clienttable"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -85,6 +86,8 @@ type Request struct {
 	FromBroker bool
 	// Subject decides which topics the client may read.
 	Subject acl.Subject
+	// Client, if not nil, learns which topics the client reads. It is not used after Manager.Fetch has returned.
+	Client *clienttable.Connection
 	// Refuse, if not nil, is the error for every partition: the client is not authorized.
 	Refuse error
 	// Throttle, if not nil, gets the results before they are returned. If the client has exceeded its

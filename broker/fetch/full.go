@@ -20,6 +20,7 @@ type fullFetch struct {
 func (m *Manager) full(ctx context.Context, req *Request) (Response, *Delayed) {
 	f := &fullFetch{m: m, connection: m.connectionOf(ctx)}
 	set, reused := f.setFor(req)
+	set.noteTopics(req)
 	side := m.sideOf(req)
 	staysWatched := reused || req.SessionEpoch == InitialEpoch && side.sessions.Left() >= set.cost()
 	f.collector = collector{set: set, lookup: m.lookup, req: req, full: true, lazy: !staysWatched}

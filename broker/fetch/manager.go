@@ -133,6 +133,7 @@ func (m *Manager) incremental(ctx context.Context, req *Request) (Response, *Del
 		s.abort()
 		return Response{Err: kerr.FetchSessionIDNotFound}, nil
 	}
+	s.set.noteTopics(req)
 	d := &Delayed{collector: collector{set: s.set, lookup: m.lookup, req: req}}
 	d.respond = func(results []Result, throttled time.Duration) Response {
 		s.release(hasRecords(results))

@@ -61,6 +61,9 @@ type set struct {
 	unused  []uint32               // tokens
 	order   []uint32               // the tokens in the order of a full request; empty: in ascending order
 	serial  uint32                 // of the newest topic
+	// See noteTopics.
+	notedSerial uint32
+	notedAt     int64
 	// pending is that of one of the pendingEntries, or nil if there are none.
 	pending        *replica.Pending
 	pendingEntries int

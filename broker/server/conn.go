@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/clienttable"
 	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/internal/sys/yield"
@@ -51,8 +52,8 @@ type conn struct {
 	throttledUntil pauseEnd // of a quota or of a backlog
 
 	closeOnce sync.Once
-	responded atomic.Bool // a response has been written
-	software  atomic.Pointer[clientSoftware]
+	responded atomic.Bool             // a response has been written
+	client    *clienttable.Connection // has its own rules for goroutines
 	// lastActive is when bytes were last read or written. frameDeadline is when the current large
 	// frame must be complete, and handshakeDeadline when the TLS handshake and SASL authentication must be. They
 	// are 0 if there is nothing to complete. All are in Unix nanoseconds. Server.sweep reads them.
@@ -63,18 +64,19 @@ type conn struct {
 	single            [1]*Response
 	closeReason       atomic.Pointer[string] // why the server has closed the connection
 
-	holds       bool        // the kernel holds back the last response; see mayHold
-	broker      bool        // see Request.FromBroker
-	follower    bool        // see FromFollower
-	produced    atomic.Bool // a Produce request has been read; any goroutine may read it
-	quotaClient *quota.Client
-	transfer    transferTime
-	admission   admission // of the current request
+	holds            bool        // the kernel holds back the last response; see mayHold
+	broker           bool        // see Request.FromBroker
+	follower         bool        // see FromFollower
+	askedForMetadata bool        // see actsAsBroker
+	produced         atomic.Bool // a Produce request has been read; any goroutine may read it
+	quotaClient      *quota.Client
+	transfer         transferTime
+	admission        admission // of the current request
 }
 
 func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	c := &conn{srv: s, number: s.connections.Add(1), listener: l, net: nc, host: remoteHost(nc),
-		principal: security.Anonymous, rights: acl.NewCache(acl.Unrestricted)}
+		principal: security.Anonymous, rights: acl.NewCache(acl.Unrestricted), client: &clienttable.Connection{}}
 	if s.cfg.ACLs != nil && !l.Internal {
 		c.aclHost, c.rights = acl.Host(c.host), acl.Cache{}
 	}
@@ -168,6 +170,7 @@ func (c *conn) serve() {
 		c.finish(err)
 		return
 	}
+	c.identifyAfterLogin()
 	c.read()
 }
 
@@ -332,7 +335,9 @@ func (c *conn) handleFrame(frame []byte) error {
 		}
 	}
 	if probe := c.srv.cfg.Probe; probe.accepts(c, h, body) {
-		return probe.serve(c, h, body)
+		err := probe.serve(c, h, body)
+		c.countRequest(&h, len(frame)) // afterwards, because it may wait for a lock
+		return err
 	}
 	route := c.srv.routes.find(int16(h.Key))
 	switch {
@@ -359,6 +364,7 @@ func (c *conn) handleFrame(frame []byte) error {
 	if err := c.admission.enter(c, route, c.budgetsFor(&h), len(frame)); err != nil {
 		return err
 	}
+	c.countRequest(&h, len(frame))
 	c.request = Request{Header: h, Body: body, Listener: c.listener, ClientHost: c.host, Principal: c.principal, conn: c, route: route, size: len(frame)}
 	c.updateRights() // first, because the rights decide whether a relay's copy counts against a quota
 	c.request.usage = c.usageOf(&c.request)

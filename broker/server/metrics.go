@@ -270,8 +270,8 @@ func (s *Server) writeConnections(w *metrics.Writer) {
 	software := map[client]int64{}
 	for _, c := range s.conns.all(func(c *conn) bool { return !c.listener.Internal }) {
 		key := client{c.listener.Name, "unknown", "unknown"}
-		if known := c.software.Load(); known != nil {
-			key.name, key.version = shortened(known.name), shortened(known.version)
+		if id := c.client.Identity(); id != nil && id.Software != "" {
+			key.name, key.version = shortened(id.Software), shortened(id.Version)
 		}
 		if software[key] == 0 && len(software) >= maxSoftware {
 			key.name, key.version = "other", "other"

@@ -119,21 +119,6 @@ func (r *Request) ReleaseBody() {
 	r.conn.frames.release()
 }
 
-// SetClientSoftware records the name and version that the client has sent (KIP-511).
-func (r *Request) SetClientSoftware(name, version string) {
-	r.conn.software.Store(&clientSoftware{name, version})
-}
-
-// ClientSoftware returns the name that the client has sent, or "".
-func (r *Request) ClientSoftware() string {
-	if s := r.conn.software.Load(); s != nil {
-		return s.name
-	}
-	return ""
-}
-
-type clientSoftware struct{ name, version string }
-
 // Draining returns a channel that is closed when the broker starts to stop. Handlers that wait for
 // data respond then.
 func (r *Request) Draining() <-chan struct{} { return r.conn.srv.draining }

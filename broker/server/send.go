@@ -22,6 +22,9 @@ func (c *conn) writeResponses(responses []*Response) error {
 		defer func() { c.throttledUntil.extend(backlogPause(fromDisk, time.Since(begun))) }()
 	}
 	c.sender.fromDisk = fromDisk > 0
+	for _, p := range responses {
+		c.client.CountResponse(p.Size())
+	}
 	err := c.sender.writeAll(responses)
 	if err != nil {
 		c.close()
@@ -33,6 +36,7 @@ func (c *conn) writeResponses(responses []*Response) error {
 
 // writeHeld lets the kernel hold back a response without files until more bytes follow; see mayHold.
 func (c *conn) writeHeld(p *Response) error {
+	c.client.CountResponse(p.Size())
 	err := p.writeSize()
 	if err == nil {
 		err = c.sender.send(p.Buf, true)
@@ -69,6 +73,9 @@ func (c *conn) writeNow(p *Response) (all bool, err error) {
 	}
 	if !c.responded.Load() {
 		c.responded.Store(true)
+	}
+	if all { // otherwise writeResponses sends the rest, and counts the response
+		c.client.CountResponse(p.Size())
 	}
 	return all, nil
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/clienttable"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
@@ -54,6 +55,8 @@ type Config struct {
 	// to listeners for clients, too. nil means that there are none. If ctx has ended, it must not wait.
 	FromBroker func(ctx context.Context, host string) bool
 	Probe      ProbeHandler // nil treats probes as other requests
+	// TopicExists decides which topics the table of clients keeps. It must not wait. With nil, the table keeps none.
+	TopicExists func(topic string) bool
 
 	ACLs            func() *acl.Snapshot // the current ACLs; nil allows everything
 	Audit           *audit.Log           // nil: no audit log
@@ -78,6 +81,9 @@ func (cfg *Config) setDefaults() {
 	cfg.LoginBytes = cmp.Or(cfg.LoginBytes, 8<<20)
 	cfg.PendingHandshakes = cmp.Or(cfg.PendingHandshakes, 1000)
 	cfg.HandshakesAtOnce = cmp.Or(cfg.HandshakesAtOnce, 1)
+	if cfg.TopicExists == nil {
+		cfg.TopicExists = func(string) bool { return false }
+	}
 }
 
 // minFrameRate is the minimum speed of a large frame, in bytes per second, after frameGrace. Slower
@@ -100,6 +106,7 @@ type Server struct {
 	unauthenticated   budgets // separate, so that only those who are authenticated can use up the others
 	fetchQueues       fetchQueues
 	conns             *connSet
+	applications      *clienttable.Table
 	overflow          overflow
 	idle              idleConns
 	refused           refusedConns
@@ -159,6 +166,7 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 		return nil, err
 	}
 	s.fetchQueues.init(cfg.LargeFetchesAtOnce)
+	s.applications = clienttable.New(cfg.TopicExists, time.Now())
 	s.overflow.srv = s
 	s.opened.Store(new(make(chan struct{})))
 	s.running.Store(1)
@@ -280,6 +288,7 @@ func (s *Server) forget(c *conn) {
 	if hadPlace {
 		s.descriptorsOf(c.listener).Return()
 	}
+	s.applications.Close(c.client, time.Now())
 	s.conns.remove(c)
 }
 
@@ -312,6 +321,7 @@ func (s *Server) sweep() {
 			}
 		}
 		s.endIdleReaders(now)
+		s.applications.Expire(now)
 	}
 }
 

@@ -105,6 +105,7 @@ func (c *conn) throttle(u *usage, p *Response) time.Duration {
 		return 0
 	}
 	c.throttledUntil.extend(u.throttled)
+	c.client.CountThrottled(u.throttled)
 	if p != nil && p.ThrottleAt > 0 {
 		binary.BigEndian.PutUint32(p.Buf[p.ThrottleAt:], uint32(throttleMillis(u.throttled)))
 	}

@@ -50,13 +50,13 @@ var layers = []string{
 	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown broker/internal/tiered",
 	"broker/api broker/backup broker/console broker/internal/budgets broker/internal/configs broker/internal/reporter broker/internal/zookeeper broker/web",
 	"broker/backup/review broker/console/history broker/console/search broker/cruisecontrol broker/fetch broker/internal/coordinators broker/server",
-	"broker/internal/authlimit broker/internal/fanout broker/internal/heap broker/internal/machine broker/internal/openfiles",
+	"broker/internal/authlimit broker/internal/clienttable broker/internal/fanout broker/internal/heap broker/internal/machine broker/internal/openfiles",
 	"broker/internal/sizing",
 
 	"admin/admintest admin/integration admin/peek",
 	"admin/declared",
 	"admin/queues",
-	"admin/deadletters admin/mirrors admin/newtopic admin/offsetreset admin/records",
+	"admin/clients admin/deadletters admin/mirrors admin/newtopic admin/offsetreset admin/records",
 	"admin",
 	"admin/recordjson admin/report",
 	"admin/diagnose admin/explain admin/schemas admin/schemas/schemastest",
@@ -117,7 +117,7 @@ var layers = []string{
 
 	"protocol/record",
 	"protocol",
-	"protocol/accessstatus protocol/apierror protocol/configreport protocol/inflate protocol/mirrorstatus protocol/namepattern protocol/relaystatus protocol/replicastatus protocol/sharestatus protocol/tierstatus protocol/wire",
+	"protocol/accessstatus protocol/apierror protocol/clientstatus protocol/configreport protocol/inflate protocol/mirrorstatus protocol/namepattern protocol/relaystatus protocol/replicastatus protocol/sharestatus protocol/tierstatus protocol/wire",
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
 	"internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/traffic",

@@ -1,0 +1,82 @@
+package clienttable
+
+import "slices"
+
+const (
+	// maxClosedBytes is the memory of the applications without connections. About 5,000 usual ones fit.
+	maxClosedBytes = 4 << 20
+	// A source with more than fairBytes loses its own applications first.
+	fairBytes = maxClosedBytes / 16
+
+	applicationBytes = 600 // without its texts
+	topicBytes       = 200
+)
+
+// closedApplications has the applications without connections, and chooses which to forget. A program that takes a
+// new client id for each run must not push out the nightly job of another user or machine. Table.mu guards it.
+type closedApplications struct {
+	bySource map[source]*sourceApplications
+	bytes    int
+	forgot   int64 // when the newest evicted application had left
+}
+
+// source is the part of an identity that a client cannot choose freely.
+type source struct{ user, address string }
+
+type sourceApplications struct {
+	list  []*application // the oldest first; never empty
+	bytes int
+}
+
+func (a *application) source() source { return source{a.identity.User, a.identity.Address} }
+
+func (c *closedApplications) add(a *application) {
+	id := &a.identity
+	texts := len(id.User) + len(id.Address) + len(id.ClientID) + len(id.Software) + len(id.Version)
+	a.cost = applicationBytes + texts + topicBytes*int(a.topicCount.Load())
+	if c.bySource == nil {
+		c.bySource = map[source]*sourceApplications{}
+	}
+	s := c.bySource[a.source()]
+	if s == nil {
+		s = &sourceApplications{}
+		c.bySource[a.source()] = s
+	}
+	s.list = append(s.list, a)
+	s.bytes += a.cost
+	c.bytes += a.cost
+}
+
+func (c *closedApplications) remove(a *application) {
+	s := c.bySource[a.source()]
+	i := slices.Index(s.list, a)
+	s.list = slices.Delete(s.list, i, i+1)
+	s.bytes -= a.cost
+	c.bytes -= a.cost
+	switch {
+	case len(s.list) == 0:
+		delete(c.bySource, a.source())
+	case len(s.list) < cap(s.list)/4:
+		s.list = slices.Clone(s.list)
+	}
+}
+
+// evict removes the oldest application of a source that has more than its share, or else the oldest of all.
+func (c *closedApplications) evict() *application {
+	var largest, oldest *sourceApplications
+	for _, s := range c.bySource {
+		if largest == nil || s.bytes > largest.bytes {
+			largest = s
+		}
+		if oldest == nil || s.list[0].left < oldest.list[0].left {
+			oldest = s
+		}
+	}
+	victim := oldest.list[0]
+	if largest.bytes > fairBytes {
+		victim = largest.list[0]
+	}
+	c.remove(victim)
+	c.forgot = max(c.forgot, victim.left)
+	return victim
+}

@@ -1,0 +1,109 @@
+package clienttable
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
+)
+
+// maxChanges is how often a connection may change its client id or software. Afterwards it stays with its application.
+// Otherwise a new client id in each request would take the table's lock each time, and push out other applications.
+const maxChanges = 8
+
+// Connection counts for one connection. The zero value belongs to no application. Only the connection's reader
+// calls the methods, unless they say otherwise. Every idle connection has one, so it must stay small.
+type Connection struct {
+	application    atomic.Pointer[application] // changes only under Table.mu
+	previous, next *Connection                 // of the same application; Table.mu guards them
+
+	in, out, throttled atomic.Int64
+	seen               atomic.Int64 // the time of the last request
+
+	software, version string
+	settled           bool
+	changes           uint8
+}
+
+// CountRequest counts a request that has arrived at this time, in Unix nanoseconds.
+func (c *Connection) CountRequest(bytes int, arrived int64) {
+	c.in.Add(int64(bytes))
+	stamp(&c.seen, arrived/int64(time.Second))
+}
+
+// CountResponse counts a response. Any goroutine may call it.
+func (c *Connection) CountResponse(bytes int64) { c.out.Add(bytes) }
+
+// CountThrottled counts a pause that a quota has caused. Any goroutine may call it.
+func (c *Connection) CountThrottled(d time.Duration) { c.throttled.Add(int64(d)) }
+
+// Now returns the time of the current request in Unix seconds.
+func (c *Connection) Now() int64 { return c.seen.Load() }
+
+// stamp sets a time. It writes at most once a second, so that cores can share the memory.
+func stamp(when *atomic.Int64, now int64) {
+	if when.Load() != now {
+		when.Store(now)
+	}
+}
+
+// SetSoftware sets the name and version of the client's library for the next call of Identify.
+func (c *Connection) SetSoftware(name, version string) {
+	c.software, c.version = clientstatus.Cut(name), clientstatus.Cut(version)
+}
+
+// Software returns the name of the client's library, or "".
+func (c *Connection) Software() string { return c.software }
+
+// Identity returns the identity of the connection's application, or nil if it has none. Any goroutine may call it.
+// The caller must not change the result.
+func (c *Connection) Identity() *clientstatus.Identity {
+	a := c.application.Load()
+	if a == nil {
+		return nil
+	}
+	return &a.identity
+}
+
+// Settle says that the client has finished its introduction. Until then, a change of its identity leaves no trace:
+// clients often send ApiVersions twice, and name their software only the second time.
+func (c *Connection) Settle() { c.settled = true }
+
+// Settled reports whether Settle was called.
+func (c *Connection) Settled() bool { return c.settled }
+
+// Identify makes a connection part of the application with this identity. The software is that of SetSoftware.
+func (t *Table) Identify(c *Connection, id clientstatus.Identity) {
+	id.User, id.ClientID = clientstatus.Cut(id.User), clientstatus.Cut(id.ClientID)
+	id.Software, id.Version = c.software, c.version
+	old := c.application.Load()
+	if old != nil && old.identity == id {
+		return
+	}
+	unmasked := old != nil && old.identity.Broker && !id.Broker // a client must not stay hidden as a broker
+	if c.changes >= maxChanges && !unmasked {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if old != nil {
+		c.changes++
+		if c.settled {
+			old.keepCounts(c, c.Now())
+		}
+		t.leave(c)
+	}
+	t.join(c, id)
+}
+
+// Close ends a connection. Its application stays in the table for some time.
+func (t *Table) Close(c *Connection, now time.Time) {
+	a := c.application.Load()
+	if a == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	a.keepCounts(c, now.Unix())
+	t.leave(c)
+}

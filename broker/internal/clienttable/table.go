@@ -1,0 +1,158 @@
+// Package clienttable knows which applications use this broker. An application is all connections with the same
+// [clientstatus.Identity].
+//
+// # Cost
+//
+// A request adds to the counters of its own connection, and looks up its topics without a lock. It allocates nothing,
+// and reads no clock. Only a new connection, a new identity and a new topic take the table's lock.
+//
+// # Memory
+//
+// An open connection keeps one application, whose texts have a limited length. Topics have the limits maxTopics and
+// maxOpenTopics. Applications without connections have maxClosedBytes. The report says if a limit has left something out.
+package clienttable
+
+import (
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
+)
+
+const (
+	maxTopics     = 2000   // of one application
+	maxOpenTopics = 50_000 // of all applications with connections
+
+	keepSeconds   = int64(clientstatus.Keep / time.Second)
+	expirySeconds = 600 // between two runs of Expire; reports check the ages themselves
+)
+
+// Table has the applications. It is safe for concurrent use. Its times are Unix seconds.
+type Table struct {
+	topicExists func(string) bool
+	started     int64
+	openTopics  atomic.Int64 // of the applications with connections; changes only under mu
+
+	mu      sync.Mutex
+	all     map[clientstatus.Identity]*application
+	closed  closedApplications
+	expired int64 // when Expire last did its work
+}
+
+// application is an entry of the table.
+type application struct {
+	table    *Table
+	identity clientstatus.Identity
+
+	// Requests use these without a lock.
+	topics      sync.Map     // of *topicUse, by name; entries come and go only under Table.mu
+	topicCount  atomic.Int64 // changes only under Table.mu
+	lostTopic   atomic.Int64 // when a topic last found no room
+	oldRequests atomic.Uint64
+
+	// Table.mu guards these.
+	first *Connection // of the list of its open connections
+	past  counts      // of the connections that have left
+	left  int64       // when the last of these left; 0 if none has
+	cost  int         // see closedApplications
+}
+
+// counts are the sums of connections.
+type counts struct {
+	in, out   int64
+	throttled time.Duration
+}
+
+// New returns an empty table. It keeps only the topics for which topicExists is true. That function must not wait.
+func New(topicExists func(string) bool, now time.Time) *Table {
+	return &Table{topicExists: topicExists, started: now.Unix(), expired: now.Unix(), all: map[clientstatus.Identity]*application{}}
+}
+
+// Len returns the number of applications.
+func (t *Table) Len() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.all)
+}
+
+// join adds a connection to the application with this identity. The caller holds mu.
+func (t *Table) join(c *Connection, id clientstatus.Identity) {
+	a := t.all[id]
+	switch {
+	case a == nil:
+		id.User = strings.Clone(id.User) // it may be a part of a long token
+		a = &application{table: t, identity: id}
+		t.all[id] = a
+	case a.first == nil:
+		t.closed.remove(a)
+		t.openTopics.Add(a.topicCount.Load())
+	default:
+		a.first.previous = c
+	}
+	c.next = a.first
+	a.first = c
+	c.application.Store(a)
+	c.software, c.version = a.identity.Software, a.identity.Version // all connections share one copy
+}
+
+// leave takes a connection out of its application. Unless keepCounts was called for some connection, an application
+// without connections leaves no trace. The caller holds mu.
+func (t *Table) leave(c *Connection) {
+	a := c.application.Swap(nil)
+	if c.previous == nil {
+		a.first = c.next
+	} else {
+		c.previous.next = c.next
+	}
+	if c.next != nil {
+		c.next.previous = c.previous
+	}
+	c.previous, c.next = nil, nil
+	if a.first != nil {
+		return
+	}
+	t.openTopics.Add(-a.topicCount.Load())
+	if a.left == 0 {
+		delete(t.all, a.identity)
+		return
+	}
+	t.closed.add(a)
+	for t.closed.bytes > maxClosedBytes {
+		delete(t.all, t.closed.evict().identity)
+	}
+}
+
+// keepCounts moves the counts of a connection to its application, before it leaves. The caller holds Table.mu.
+func (a *application) keepCounts(c *Connection, now int64) {
+	a.past.in += c.in.Swap(0)
+	a.past.out += c.out.Swap(0)
+	a.past.throttled += time.Duration(c.throttled.Swap(0))
+	a.left = max(a.left, now)
+}
+
+// Expire frees the applications and topics that are too old. Call it often: it works only every few minutes.
+func (t *Table) Expire(at time.Time) {
+	now := at.Unix()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if now >= t.expired && now < t.expired+expirySeconds {
+		return
+	}
+	t.expired = now
+	for id, a := range t.all {
+		if a.isExpired(now) {
+			t.closed.remove(a)
+			delete(t.all, id)
+			continue
+		}
+		a.expireTopics(now)
+	}
+}
+
+// isExpired reports whether the application has had no connection for too long. The caller holds Table.mu.
+func (a *application) isExpired(now int64) bool { return a.first == nil && !isRecent(a.left, now) }
+
+// isRecent reports whether something has happened, and is still worth remembering.
+func isRecent(when, now int64) bool { return when != 0 && now-when <= keepSeconds }

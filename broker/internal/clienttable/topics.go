@@ -1,0 +1,90 @@
+package clienttable
+
+import "sync/atomic"
+
+// topicUse says when an application last wrote and read a topic. 0 means never.
+type topicUse struct{ written, read atomic.Int64 }
+
+// NoteWrite notes that the client sends records to a topic. The caller has checked the right.
+func (c *Connection) NoteWrite(topic string) {
+	if use := c.useOf(topic); use != nil {
+		stamp(&use.written, c.Now())
+	}
+}
+
+// NoteRead notes that the client fetches from a topic. The caller has checked the right.
+func (c *Connection) NoteRead(topic string) {
+	if use := c.useOf(topic); use != nil {
+		stamp(&use.read, c.Now())
+	}
+}
+
+// useOf returns the entry of a topic in the connection's application. It returns nil if the connection has no
+// application, the topic does not exist, or there is no room.
+func (c *Connection) useOf(topic string) *topicUse {
+	a := c.application.Load()
+	if a == nil {
+		return nil
+	}
+	if use, known := a.topics.Load(topic); known {
+		return use.(*topicUse)
+	}
+	if !a.table.topicExists(topic) {
+		return nil
+	}
+	var use *topicUse
+	if a.hasRoom() { // without room, each request would take the lock
+		use = a.addTopic(topic)
+	}
+	if use == nil {
+		stamp(&a.lostTopic, c.Now())
+	}
+	return use
+}
+
+func (a *application) hasRoom() bool {
+	return a.topicCount.Load() < maxTopics && a.table.openTopics.Load() < maxOpenTopics
+}
+
+// addTopic adds a topic to an application that has connections. It returns nil if there is no room.
+func (a *application) addTopic(topic string) *topicUse {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	if use, known := a.topics.Load(topic); known {
+		return use.(*topicUse)
+	}
+	if !a.hasRoom() {
+		return nil
+	}
+	use := &topicUse{}
+	a.topics.Store(topic, use)
+	a.topicCount.Add(1)
+	a.table.openTopics.Add(1)
+	return use
+}
+
+// eachTopic calls visit for each topic.
+func (a *application) eachTopic(visit func(name string, use *topicUse)) {
+	if a.topicCount.Load() == 0 {
+		return // the first use of a sync.Map allocates
+	}
+	for name, use := range a.topics.Range {
+		visit(name.(string), use.(*topicUse))
+	}
+}
+
+// expireTopics removes the topics that were deleted, or not used for long. The caller holds Table.mu.
+func (a *application) expireTopics(now int64) {
+	a.eachTopic(func(name string, use *topicUse) {
+		last := max(use.written.Load(), use.read.Load())
+		isNew := last == 0 // its request is about to set the time
+		if isNew || isRecent(last, now) && a.table.topicExists(name) {
+			return
+		}
+		a.topics.Delete(name)
+		a.topicCount.Add(-1)
+		if a.first != nil {
+			a.table.openTopics.Add(-1)
+		}
+	})
+}

@@ -1,0 +1,120 @@
+// Package clientstatus describes what a broker reports about the applications that use it. It is not a promised API.
+//
+// A client asks for the report of kind report.Clients, and gives an encoded [Filter] as the name. Times are ages, so
+// the clocks of the machines need not agree.
+package clientstatus
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+const (
+	// Keep is how long a broker remembers an application without connections, and the use of a topic. It is more than a day,
+	// so that a daily job is always in the list.
+	Keep = 25 * time.Hour
+	// MaxText is how many bytes of a user, a client id, or a software's name or version a broker keeps.
+	MaxText = 256
+)
+
+// Report is the report of one broker.
+type Report struct {
+	// Denied says that the user has no DESCRIBE right on the cluster. An error code would not do: brokers that lack
+	// this report respond with the same one.
+	Denied        bool          `json:"denied,omitempty"`
+	UptimeSeconds int64         `json:"uptimeSeconds"`
+	Applications  []Application `json:"applications"`
+	// Omitted counts the applications that match the filter, but do not fit the response.
+	Omitted int `json:"omitted,omitempty"`
+	// Forgot says that the broker lacked the room to remember all applications without connections for Keep.
+	Forgot bool `json:"forgot,omitempty"`
+	// Down has the brokers that have replicas and are not registered.
+	Down []int32 `json:"down,omitempty"`
+}
+
+// Identity is what the connections of one application have in common.
+type Identity struct {
+	User     string `json:"user"`    // without "User:"
+	Address  string `json:"address"` // without the port
+	ClientID string `json:"clientId"`
+	Software string `json:"software,omitempty"`
+	Version  string `json:"version,omitempty"`
+	Listener string `json:"listener"`
+	TLS      bool   `json:"tls,omitempty"`
+	Broker   bool   `json:"broker,omitempty"` // the connections are those of another broker
+}
+
+// Application is an application with the sums of its open and closed connections.
+type Application struct {
+	Identity
+	Connections int   `json:"connections,omitempty"` // open ones
+	BytesIn     int64 `json:"in"`                    // of its requests
+	BytesOut    int64 `json:"out"`                   // of its responses
+	ThrottledMS int64 `json:"throttledMs,omitempty"`
+	// IdleSeconds is the time since its last request, or since it last closed a connection.
+	IdleSeconds int64   `json:"idle,omitempty"`
+	Written     []Topic `json:"written,omitempty"` // sorted by name
+	Read        []Topic `json:"read,omitempty"`    // sorted by name
+	// HiddenTopics says that it also uses topics that the user may not describe.
+	HiddenTopics bool `json:"hiddenTopics,omitempty"`
+	// MoreTopics says that it also uses topics for which the broker had no room.
+	MoreTopics bool `json:"moreTopics,omitempty"`
+	// OldRequests has the versions that it has sent and that Kafka 4.0 has removed, such as "Fetch v3".
+	OldRequests []string `json:"oldRequests,omitempty"`
+}
+
+// UsesTopics reports whether the application has written or read any topic.
+func (a *Application) UsesTopics() bool {
+	return len(a.Written) > 0 || len(a.Read) > 0 || a.HiddenTopics || a.MoreTopics
+}
+
+// Topic is a topic that an application uses.
+type Topic struct {
+	Name        string `json:"name"`
+	IdleSeconds int64  `json:"idle,omitempty"` // since the last use
+}
+
+// Cut returns a client's text as valid UTF-8. If it has more than MaxText bytes, an ellipsis replaces the rest.
+// The result does not keep a longer text in memory.
+func Cut(text string) string {
+	text = strings.ToValidUTF8(text, string(utf8.RuneError))
+	if len(text) <= MaxText {
+		return text
+	}
+	end := MaxText
+	for !utf8.RuneStart(text[end]) {
+		end--
+	}
+	return text[:end] + "…"
+}
+
+// Filter selects applications. An empty field selects all.
+//
+// A broker leaves out the applications of other users. It also sends those that do not use the topic, as far as
+// there is room, because they may use the topic on another broker.
+type Filter struct{ User, Topic string }
+
+// Encode returns the filter as the name of a query.
+func (f Filter) Encode() string {
+	return url.Values{"user": {f.User}, "topic": {f.Topic}}.Encode()
+}
+
+// ParseFilter is the reverse of [Filter.Encode]. It ignores what it does not understand, and then selects more.
+func ParseFilter(encoded string) Filter {
+	values, _ := url.ParseQuery(encoded)
+	return Filter{User: values.Get("user"), Topic: values.Get("topic")}
+}
+
+// MatchesUser reports whether the filter selects the user of an application. Its user may begin with "User:".
+func (f Filter) MatchesUser(a *Application) bool {
+	return f.User == "" || a.User == Cut(f.User) || a.User == Cut(strings.TrimPrefix(f.User, "User:"))
+}
+
+// MatchesTopic reports whether an application uses the filter's topic. One with MoreTopics may do so, and matches.
+func (f Filter) MatchesTopic(a *Application) bool {
+	isTopic := func(t Topic) bool { return t.Name == f.Topic }
+	return f.Topic == "" || a.MoreTopics || slices.ContainsFunc(a.Written, isTopic) || slices.ContainsFunc(a.Read, isTopic)
+}
