@@ -52,7 +52,7 @@ func Command() *cobra.Command {
 	root.AddCommand(user.Command(), backup.Command(), backup.RestoreCommand(), doctor.MigrationCommand())
 	produce := records.ProduceCommand()
 	root.AddCommand(topic.Command(), relay.Command(), mirror.Command(), produce, records.ConsumeCommand(), group.Command(), config.Command(), acl.Command())
-	root.AddCommand(apply.Command(), cluster.Command(), txn.Command(), token.Command(), versionCommand())
+	root.AddCommand(apply.Command(), cluster.Command(), cluster.ClientsCommand(), txn.Command(), token.Command(), versionCommand())
 	root.AddCommand(local.Command(), logdump.Command(), server.ProtectZnodesCommand(), kubernetes.Command())
 	addVersionFlag(root)
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
