@@ -20,6 +20,7 @@ var (
 	groupsSection        = section{"Groups", "/groups"}
 	queuesSection        = section{"Queues", "/queues"}
 	mirrorsSection       = section{"Mirrors", "/mirrors"}
+	clientsSection       = section{"Clients", "/clients"}
 	configurationSection = section{"Configuration", "/configuration"}
 	activitySection      = section{"Activity", "/activity"}
 	securitySection      = section{"Security", "/acls"}
@@ -27,7 +28,7 @@ var (
 )
 
 // menu lists the sections in their order.
-var menu = []section{clusterSection, topicsSection, relaysSection, groupsSection, queuesSection, mirrorsSection, activitySection, problemsSection, securitySection, configurationSection}
+var menu = []section{clusterSection, topicsSection, relaysSection, groupsSection, queuesSection, mirrorsSection, clientsSection, activitySection, problemsSection, securitySection, configurationSection}
 
 // route is a page, or data for one.
 type route struct {
@@ -61,6 +62,7 @@ func pageRoutes(ms *messages) []route {
 		{path: "/queue", section: queuesSection, limit: readLimit + pageLimit, handle: func(r *request) error { return showQueue(r, ms) }},
 		{path: "/jobs", section: queuesSection, limit: readLimit + 2*pageLimit, handle: ms.showJobs},
 		{path: "/mirrors", section: mirrorsSection, handle: showMirrors},
+		{path: "/clients", section: clientsSection, handle: clientsHandler()},
 		{path: "/activity", section: activitySection, handle: showActivity},
 		{path: "/problems", section: problemsSection, handle: showProblems},
 		{path: "/acls", section: securitySection, handle: showACLs, readsACLs: true},

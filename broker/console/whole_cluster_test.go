@@ -217,6 +217,7 @@ func TestReportsHaveTheRightsOfTheirUser(t *testing.T) {
 			hers.lacks("/topic?name=orders", "lag-b", "lag-c")
 			hers.wants("/activity", "The activity of whole brokers is hidden", "orders 3.0 KiB/s")
 			hers.lacks("/activity", "secret", "Throughput")
+			hers.get("/clients", http.StatusForbidden)
 		}
 
 		// The brokers decide, and not the console.

@@ -41,6 +41,9 @@ func TestConsole(t *testing.T) {
 			{"acls-off", "/acls", "no authorizer"},
 			{"queue-idle", query("/queue", "id", "auditors "+evil), "1 queue has no workers"},
 			{"configuration", "/configuration", "log.dirs"},
+			{"clients", "/clients", evil},
+			{"clients-topic", "/clients?topic=orders", "Writes"},
+			{"clients-none", "/clients?user=nobody", "No application matches"},
 			{"activity", "/activity", "Throughput"},
 			{"problems", "/problems", "Checked"},
 		} {

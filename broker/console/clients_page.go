@@ -1,0 +1,110 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin/clients"
+	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
+)
+
+const (
+	maxClientReads  = 2 // at a time; the report of one broker can have 4 MiB
+	topicsPerClient = 5 // that a row names, for each direction
+)
+
+// clientsPage is what clients_page.templ shows.
+type clientsPage struct {
+	Query             clients.Query
+	Fields            []field
+	Notes             []string
+	List              *list // nil if nothing could be read
+	Rows              []clients.Application
+	BrokerConnections int // that the list leaves out
+}
+
+var clientOrders = map[string]order[clients.Application]{
+	"connected":   {compare: func(a, b clients.Application) int { return 0 }}, // the order of clients.List
+	"user":        {compare: func(a, b clients.Application) int { return cmp.Compare(a.User, b.User) }},
+	"client":      {compare: func(a, b clients.Application) int { return cmp.Compare(a.ClientID, b.ClientID) }},
+	"connections": {compare: func(a, b clients.Application) int { return cmp.Compare(a.Connections, b.Connections) }, down: true},
+	"in":          {compare: func(a, b clients.Application) int { return cmp.Compare(a.BytesIn, b.BytesIn) }, down: true},
+	"out":         {compare: func(a, b clients.Application) int { return cmp.Compare(a.BytesOut, b.BytesOut) }, down: true},
+	"throttled":   {compare: func(a, b clients.Application) int { return cmp.Compare(a.ThrottledMS, b.ThrottledMS) }, down: true},
+}
+
+// clientsHandler returns the handler of the page.
+func clientsHandler() handler {
+	reads := make(semaphore, maxClientReads)
+	return func(r *request) error {
+		release, err := reads.acquire(r.Context())
+		if err != nil {
+			return err
+		}
+		defer release()
+		return showClients(r)
+	}
+}
+
+func showClients(r *request) error {
+	values := r.URL.Query()
+	filter := clientstatus.Filter{User: strings.TrimSpace(values.Get("user")), Topic: strings.TrimSpace(values.Get("topic"))}
+	p := clientsPage{Query: clients.Query{Filter: filter, Brokers: values.Get("all") != ""}}
+	p.Fields = []field{
+		{Name: "user", Label: "User", Value: filter.User},
+		{Name: "topic", Label: "Topic", Value: filter.Topic},
+		{Name: "q", Label: "Other text", Value: values.Get("q")},
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), readLimit)
+	defer cancel()
+	found, err := clients.Read(ctx, r.client, r.ownBroker(), p.Query)
+	switch {
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return problem{status: http.StatusForbidden, title: "This page cannot be shown", text: sentence(explainRefusal(err))}
+	case errors.As(err, new(*kerr.Error)) && filter.Topic != "": // the user can correct the filter
+		p.Notes = []string{sentence(explainRefusal(err))}
+	case err != nil:
+		return err
+	default:
+		p.fill(r, found)
+	}
+	return r.show(page{title: clientsSection.Title, content: p.html()})
+}
+
+func (p *clientsPage) fill(r *request, found *clients.List) {
+	for _, m := range found.Missing {
+		p.Notes = append(p.Notes, sentence(m.Warning(explain(m.Err))))
+	}
+	for _, warning := range found.Warnings {
+		p.Notes = append(p.Notes, sentence(warning))
+	}
+	p.BrokerConnections = found.BrokerConnections
+	p.Rows, p.List = choose(clientsSection.Path, r.URL.Query(), found.Applications, searchedText, clientOrders, "connected")
+}
+
+// searchedText returns what the search looks at.
+func searchedText(a clients.Application) string {
+	texts := []string{a.ClientID, a.Address, a.SoftwareAndVersion(), a.Listener}
+	for _, mark := range a.Marks() {
+		texts = append(texts, mark.Text)
+	}
+	return strings.Join(texts, "\n")
+}
+
+// namedTopics returns the topics that a row names. The topic of the filter is always among them.
+func (p clientsPage) namedTopics(topics []clientstatus.Topic) []string {
+	names := clients.TopicNames(topics)
+	if len(names) <= topicsPerClient {
+		return names
+	}
+	if slices.Contains(names[topicsPerClient:], p.Query.Topic) {
+		names[topicsPerClient-1] = p.Query.Topic
+	}
+	return names[:topicsPerClient]
+}
