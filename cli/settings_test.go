@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -140,4 +143,26 @@ func TestTopicsOfAStoppedBroker(t *testing.T) {
 	impatient.SetTimeoutMillis(1)
 	_, _ = impatient.DeleteTopics(t.Context(), "gone") // it times out, because the deletion waits for broker 2
 	refused(t, exit.Exists, "topic gone is being deleted", "topic", "create", "gone", "--if-not-exists", "--replication-factor", "1")
+}
+
+func TestDefaultsOfBrokersThatAreFull(t *testing.T) {
+	t.Setenv("KAFKA_OPTS", "")
+	c := brokertest.Start(t, brokertest.Brokers(3))
+	t.Setenv(connect.ServersVariable, c.Addr)
+	for i, addr := range c.Addrs[1:] {
+		// This connection stays open, so that it fills the broker, and can raise the limit again.
+		client, err := kgo.NewClient(kgo.SeedBrokers(addr))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		broker := admin.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: strconv.Itoa(i + 2)}
+		if err := broker.Alter(t.Context(), client.SeedBrokers()[0], []admin.Property{{Name: "max.connections", Value: "1"}}, nil); err != nil {
+			t.Fatal(err)
+		}
+		defer broker.Alter(t.Context(), client.SeedBrokers()[0], nil, []string{"max.connections"})
+	}
+	for range 5 { // a client picks its brokers at random
+		expect(t, "changed the configuration of broker (default)\n", "", "config", "alter", "broker", "--default", "--add-config", "max.connections=1000")
+	}
 }
