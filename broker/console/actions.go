@@ -19,9 +19,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/audit"
 )
 
-// An action changes the cluster. Its form is a GET and its change a POST of the same path. The POST goes
-// through [actions.posted], which checks where it comes from, and through [actions.perform], which makes
-// the change once and logs it. Most actions are a [dialog], which adds the form and the preview.
+// An action changes the cluster. Each is a [dialog], whose form is a GET and whose change is a POST of the same path.
+// This file has what comes after the confirmation: [actions.perform] makes the change once and logs it.
 
 const (
 	actionLimit = 30 * time.Second // for a change
@@ -81,21 +80,6 @@ const (
 	resultPath = "/actions/result"
 )
 
-func (a *actions) routes() []route {
-	form := func(path string, s section, show, post handler) []route {
-		return []route{
-			{path: path, section: s, limit: actionLimit, handle: a.allowed(show)},
-			{path: path, method: http.MethodPost, section: s, limit: actionLimit, handle: a.allowed(a.posted(post))},
-		}
-	}
-	var ofDialogs []route
-	for _, kind := range dialogKinds {
-		h := dialogHandler{a, kind}
-		ofDialogs = append(ofDialogs, form(kind.path(), kind.section, h.show, h.post)...)
-	}
-	return append(ofDialogs, route{path: resultPath, handle: a.allowed(a.showResult)})
-}
-
 // allowed refuses a request unless actions are on.
 func (a *actions) allowed(next handler) handler {
 	return func(r *request) error {
@@ -103,17 +87,6 @@ func (a *actions) allowed(next handler) handler {
 			return problem{status: http.StatusForbidden, title: "Actions are off", text: "This console changes nothing. To allow actions, start the broker with metrics.listener.console.actions=true."}
 		}
 		if err := a.guard.checkHost(r.Request, r.session); err != nil {
-			return err
-		}
-		return next(r)
-	}
-}
-
-// posted reads a form, and refuses it unless this console has given it to this session.
-func (a *actions) posted(next handler) handler {
-	return func(r *request) error {
-		if err := a.guard.readForm(r.response, r.Request, r.session); err != nil {
-			a.logger.Warn("the console has refused a form", "path", r.URL.Path, "user", r.principal(), "client", r.RemoteAddr, "err", err)
 			return err
 		}
 		return next(r)
@@ -202,14 +175,14 @@ func resultID(r *request) string { return digest(r.URL.RequestURI(), r.PostForm.
 
 func resultAddress(r *request) string { return address(resultPath, nil, "id", resultID(r)) }
 
-// isRepeated reports whether the same form has made its change already. It waits for a change that runs.
-func (a *actions) isRepeated(r *request) bool {
+// earlierResult returns the result of a change that the same form has started, or nil. It waits for a change that runs.
+func (a *actions) earlierResult(r *request) *result {
 	res, found := a.results.get(resultID(r), r.session)
 	if !found {
-		return false
+		return nil
 	}
 	<-res.done
-	return res.err == nil
+	return res
 }
 
 func (a *actions) run(r *request, ch *change, res *result) {

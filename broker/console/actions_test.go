@@ -462,6 +462,19 @@ func TestActionWithASilentLeader(t *testing.T) {
 		topic := kmsg.CreateTopicsRequestTopic{Topic: "orders", NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{2}}}}
 		o.must((&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 5000}).RequestWith(t.Context(), o.client))
 		o.silent.Store(new(second))
-		o.open("/actions/write?topic=orders").submit("value", "my input").says(502, "has not confirmed", "my input")
+		form := o.open("/actions/write?topic=orders")
+		var clicks sync.WaitGroup
+		pages := make([]shown, 2)
+		for i := range pages { // a double click
+			clicks.Go(func() { pages[i] = form.submit("value", "my input") })
+			synctest.Wait()
+		}
+		clicks.Wait()
+		for _, p := range pages {
+			p.says(502, "has not confirmed", "my input")
+		}
+		if attempts := strings.Count(o.log.String(), "action=write-message"); attempts != 1 {
+			t.Errorf("there were %d attempts: %s", attempts, o.log)
+		}
 	})
 }

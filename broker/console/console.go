@@ -149,9 +149,10 @@ func New(cfg Config) *Console {
 	}
 	c.local = localSettings{cfg.IsOwnMachine, cfg.TopicDefaults, cfg.HasMirrors, cfg.ACLs}
 	c.actions = newActions(cfg, c.messages)
-	for _, r := range append(pageRoutes(c.messages), c.actions.routes()...) {
-		c.mux.Handle(cmp.Or(r.method, http.MethodGet)+" "+r.path, c.page(r))
+	for _, r := range pageRoutes(c.messages) {
+		c.mux.Handle("GET "+r.path, c.page(r))
 	}
+	c.serveDialogs()
 	c.mux.HandleFunc("GET /login", c.logins.showLogin)
 	c.mux.HandleFunc("POST /login", c.logins.logIn)
 	c.mux.HandleFunc("POST /logout", c.logins.logOut)

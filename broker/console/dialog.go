@@ -155,6 +155,17 @@ type dialogHandler struct {
 	dialogKind
 }
 
+// serveDialogs registers the actions. No other page can take a form, because a [route] is always a GET.
+func (c *Console) serveDialogs() {
+	a := c.actions
+	for _, kind := range dialogKinds {
+		h := dialogHandler{a, kind}
+		c.mux.Handle("GET "+kind.path(), c.page(route{section: kind.section, limit: actionLimit, handle: a.allowed(h.show)}))
+		c.mux.Handle("POST "+kind.path(), c.page(route{section: kind.section, limit: actionLimit, handle: a.allowed(h.post)}))
+	}
+	c.mux.Handle("GET "+resultPath, c.page(route{handle: a.allowed(a.showResult)}))
+}
+
 func (h dialogHandler) show(r *request) error {
 	if err := h.permit(r); err != nil {
 		return err
@@ -199,8 +210,12 @@ func (h dialogHandler) begin(r *request, input url.Values, failure error) error 
 }
 
 func (h dialogHandler) post(r *request) error {
-	if h.isRepeated(r) { // the change may have taken the right for it away
-		return r.redirect(resultAddress(r))
+	if err := h.guard.readForm(r.response, r.Request, r.session); err != nil {
+		h.logger.Warn("the console has refused a form", "path", r.URL.Path, "user", r.principal(), "client", r.RemoteAddr, "err", err)
+		return err
+	}
+	if res := h.earlierResult(r); res != nil { // first, because the change may have taken the right for it away
+		return h.repeat(r, res)
 	}
 	if err := h.permit(r); err != nil {
 		return err
@@ -222,12 +237,24 @@ func (h dialogHandler) post(r *request) error {
 	return h.preview(r, d, nil)
 }
 
+// repeat gives the second click of a double click the result of the first. It does not try a failed change again, because
+// that may have happened all the same.
+func (h dialogHandler) repeat(r *request, first *result) error {
+	if first.err == nil {
+		return r.redirect(resultAddress(r))
+	}
+	if r.field("plan") != "" {
+		return h.begin(r, nil, first.err)
+	}
+	return h.begin(r, r.PostForm, first.err)
+}
+
 // actAtOnce makes the change without a preview, unless the user has something to consider.
 func (h dialogHandler) actAtOnce(r *request, d *dialog) error {
 	p, err := h.makePlan(r, d)
 	// The first click of a double click may have made the change meanwhile, so that the plan of the second one fails.
-	if h.isRepeated(r) {
-		return r.redirect(resultAddress(r))
+	if res := h.earlierResult(r); res != nil {
+		return h.repeat(r, res)
 	}
 	if err != nil {
 		return h.render(r, dialogPage{dialog: d}, err)

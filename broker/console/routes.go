@@ -30,10 +30,9 @@ var (
 // menu lists the sections in their order.
 var menu = []section{clusterSection, topicsSection, relaysSection, groupsSection, queuesSection, mirrorsSection, clientsSection, activitySection, problemsSection, securitySection, configurationSection}
 
-// route is a page, or data for one.
+// route is a page, or data for one. It changes nothing: actions are in [dialogKinds].
 type route struct {
 	path      string        // a pattern of http.ServeMux without a method
-	method    string        // GET if it is empty
 	section   section       // the entry of the menu to which the page belongs
 	limit     time.Duration // for the whole request; pageLimit if it is 0
 	handle    handler
