@@ -76,7 +76,7 @@ func (l *applications) waitFor(user, topic string) (granted func()) {
 	mayFail.Store(true)
 	client := l.client(user, kgo.AllowAutoTopicCreation())
 	// Clients ask for a missing topic only every few seconds. One of many would ask just after the grant.
-	asker := l.client(user)
+	asker := l.client(user).Broker(2)
 	l.repeat(user+" writes "+topic, func() (int, error) {
 		if !mayFail.Load() {
 			return 1, client.ProduceSync(l.ctx, &kgo.Record{Topic: topic}).FirstErr()
@@ -113,7 +113,7 @@ acls:
   #more-acls
 `
 
-// Broker 3 is 50 ms from ZooKeeper, so it learns of each change later than the others.
+// One broker is 50 ms from ZooKeeper, so it learns of each change later than the others.
 func TestNoApplicationSeesAnError(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -126,11 +126,14 @@ func TestNoApplicationSeesAnError(t *testing.T) {
 	l.advance()
 	c.delay(3, 50*time.Millisecond)
 
-	for _, names := range []*strings.Replacer{prefixed, literal, prefixed, literal} {
+	for _, names := range []*strings.Replacer{prefixed, literal} {
 		c.apply(names.Replace(loadFile))
 		l.advance()
 	}
 
+	// Now the controller is the far one, so an application can create a topic faster than the command.
+	c.delay(3, 0)
+	c.delay(1, 50*time.Millisecond)
 	granted := l.waitFor("waiting", "refunds")
 	more := strings.NewReplacer(
 		"3, replicationFactor: 3}", "4, replicationFactor: 3, config: {retention.ms: 30d, min.insync.replicas: 2}}",
