@@ -26,12 +26,14 @@ import (
 
 // testBroker is a broker of startAroundEmbedded.
 type testBroker struct {
-	url  string // of its HTTP port
-	stop func()
+	address string // for clients
+	url     string // of its HTTP port
+	stop    func()
 }
 
-// startAroundEmbedded starts a broker in each rack. Broker 1 runs the ZooKeeper, and the commands ask broker 2.
-func startAroundEmbedded(t *testing.T, racks ...string) map[int]testBroker {
+// startAroundEmbedded starts a broker in each rack. Broker 1 runs the ZooKeeper, and the commands ask broker 2, if there is one.
+// Each property is name=value.
+func startAroundEmbedded(t *testing.T, racks []string, properties ...string) map[int]testBroker {
 	t.Setenv("KAFKA_OPTS", "")
 	sockets := map[string]net.Listener{}
 	reserve := func() string {
@@ -49,10 +51,14 @@ func startAroundEmbedded(t *testing.T, racks ...string) map[int]testBroker {
 			"broker.id": fmt.Sprint(i + 1), "broker.rack": rack, "listeners": "PLAINTEXT://" + address, "metrics.listener": web, "log.dirs": "/data",
 			"zookeeper.connect": zooKeeper, "controlled.shutdown.enable": "false",
 		}
-		switch i {
-		case 0:
+		for _, p := range properties {
+			name, value, _ := strings.Cut(p, "=")
+			given[name] = value
+		}
+		if i == 0 {
 			given["zookeeper.connect"], given["gracchus.zookeeper.listen"] = "embedded", zooKeeper
-		case 1:
+		}
+		if i <= 1 {
 			t.Setenv(connect.ServersVariable, address)
 		}
 		settings, _, err := config.Parse(given)
@@ -72,14 +78,14 @@ func startAroundEmbedded(t *testing.T, racks ...string) map[int]testBroker {
 		}
 		stop := func(ctx context.Context) { _ = b.Stop(ctx) } // a stop without ZooKeeper need not be clean
 		var once sync.Once
-		brokers[i+1] = testBroker{"http://" + web, func() { once.Do(func() { stop(t.Context()) }) }}
+		brokers[i+1] = testBroker{address, "http://" + web, func() { once.Do(func() { stop(t.Context()) }) }}
 		t.Cleanup(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
 			once.Do(func() { stop(ctx) })
 		})
 	}
-	awaitOutput(t, fmt.Sprint(len(racks), "\trunning"), "cluster")
+	awaitOutput(t, brokers[len(racks)].address, "cluster")
 	return brokers
 }
 
@@ -107,7 +113,7 @@ func TestBrokerThatRunsZooKeeper(t *testing.T) {
 	if testing.Short() {
 		t.Skip("its commands wait for their timeouts")
 	}
-	brokers := startAroundEmbedded(t, "a", "a")
+	brokers := startAroundEmbedded(t, []string{"a", "a"})
 	safeToStop := func(id, status int, want string) {
 		t.Helper()
 		resp, err := http.Get(brokers[id].url + "/safe-to-stop")
@@ -145,7 +151,7 @@ func TestBrokerThatRunsZooKeeper(t *testing.T) {
 }
 
 func TestPlansThatLoseARack(t *testing.T) {
-	brokers := startAroundEmbedded(t, "a", "a", "b")
+	brokers := startAroundEmbedded(t, []string{"a", "a", "b"})
 	mustRun(t, "topic", "create", "orders", "--partitions", "2", "--replication-factor", "2")
 	awaitOutput(t, "orders\t1\t", "topic", "describe", "orders")
 	const warning = "warning: replicas will share a rack in 2 partitions, such as orders-0"

@@ -1,0 +1,96 @@
+package cli
+
+// wishes has the changes that TestFrontEndsAgree sends. Each uses names of its own.
+var wishes = []wish{
+	{
+		name:    "a topic with units",
+		command: "topic create units --partitions 2 --config retention.ms=7d --config retention.bytes=10GiB",
+		file:    "topics: {units: {partitions: 2, config: {retention.ms: 7d, retention.bytes: 10GiB}}}",
+		dialog:  "create-topic", fields: "name=units&partitions=2&settings=retention.ms=7d%0Aretention.bytes=10GiB",
+		stored: "retention.bytes: 10737418240\n      retention.ms: 604800000",
+	},
+	{
+		name:    "a topic that cannot take writes",
+		command: "topic create short --config min.insync.replicas=2",
+		file:    "topics: {short: {config: {min.insync.replicas: 2}}}",
+		dialog:  "create-topic", fields: "name=short&settings=min.insync.replicas=2",
+		stored: "short:", says: []string{"topic short has 1 replica, but its min.insync.replicas is 2"},
+	},
+	{
+		name:    "a topic with too many replicas",
+		command: "topic create many --replication-factor 2",
+		file:    "topics: {many: {replicationFactor: 2}}",
+		dialog:  "create-topic", fields: "name=many&replicas=2",
+		says: []string{"broker"},
+	},
+	{
+		name:    "a topic with a misspelt setting",
+		command: "topic create typo --config retension.ms=1000",
+		file:    "topics: {typo: {config: {retension.ms: 1000}}}",
+		dialog:  "create-topic", fields: "name=typo&settings=retension.ms=1000",
+		says: []string{"retension.ms"},
+	},
+	{
+		name: "more partitions", given: "topics: {grows: }",
+		command: "topic alter grows --partitions 3",
+		file:    "topics: {grows: {partitions: 3}}",
+		dialog:  "add-partitions?topic=grows", fields: "partitions=3",
+		stored: "grows:\n    partitions: 3", says: []string{"records with the same key"},
+	},
+	{
+		name: "a shorter retention", given: "topics: {shrinks: }",
+		command: "config alter topic shrinks --add-config retention.ms=1h",
+		file:    "topics: {shrinks: {config: {retention.ms: 1h}}}",
+		dialog:  "edit-setting?topic=shrinks&name=retention.ms", fields: "value=1h",
+		stored: "retention.ms: 3600000", says: []string{"retention.ms of topic shrinks can lose records"},
+	},
+	{
+		name: "a longer retention", given: "topics: {keeps: }",
+		command: "config alter topic keeps --add-config retention.ms=30d",
+		file:    "topics: {keeps: {config: {retention.ms: 30d}}}",
+		dialog:  "edit-setting?topic=keeps&name=retention.ms", fields: "value=30d",
+		stored: "retention.ms: 2592000000",
+	},
+	{
+		name: "more in-sync replicas than replicas", given: "topics: {strict: }",
+		command: "config alter topic strict --add-config min.insync.replicas=3",
+		file:    "topics: {strict: {config: {min.insync.replicas: 3}}}",
+		dialog:  "edit-setting?topic=strict&name=min.insync.replicas", fields: "value=3",
+		stored: "min.insync.replicas: 3", says: []string{"topic strict has 1 replica"},
+	},
+	{
+		name:    "a quota with a unit",
+		command: "config alter user bob --add-config producer_byte_rate=2MB",
+		file:    "quotas: [{user: bob, config: {producer_byte_rate: 2MB}}]",
+		dialog:  "add-quotas", fields: "user=bob&producer_byte_rate=2MB",
+		stored: "producer_byte_rate: 2000000",
+	},
+	{
+		name:    "a quota for a principal",
+		command: "config alter user User:carol --add-config consumer_byte_rate=1000000",
+		file:    `quotas: [{user: "User:carol", config: {consumer_byte_rate: 1000000}}]`,
+		dialog:  "add-quotas", fields: "user=User:carol&consumer_byte_rate=1000000",
+		stored: "User:carol", says: []string{"exactly the name"},
+	},
+	{
+		name:    "the first ACL of a topic",
+		command: "acl add --allow-principal User:shop --topic orders --producer",
+		file:    "acls: {User:shop: [{topic: orders, allow: producer}]}",
+		dialog:  "add-acls", fields: "principal=User:shop&type=Topic&name=orders&operation=Producer",
+		stored: "User:shop", says: []string{"this is the first ACL on topic orders"},
+	},
+	{
+		name: "a denial that wins", given: "acls: {User:*: [{topic: secret, deny: Read}]}",
+		command: "acl add --allow-principal User:reader --topic secret --operation Read",
+		file:    "acls: {User:reader: [{topic: secret, allow: Read}]}",
+		dialog:  "add-acls", fields: "principal=User:reader&type=Topic&name=secret&operation=Read",
+		stored: "User:reader", says: []string{"a Deny wins over every Allow"},
+	},
+	{
+		name: "the last ACLs of a user", given: "acls: {User:gone: [{topic: old, allow: [Read, Write]}]}",
+		command: "acl remove --allow-principal User:gone --topic old --operation Read,Write --yes",
+		file:    "acls: {User:gone: []}",
+		dialog:  "remove-acls?principal=User:gone",
+		removed: "User:gone", says: []string{"no ACL is left on topic old"},
+	},
+}
