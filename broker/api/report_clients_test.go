@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -179,6 +180,10 @@ func TestClientIDDoesNotMakeABroker(t *testing.T) {
 }
 
 func TestClientsReportWithManyConnections(t *testing.T) {
+	race.Skip(t, "the race detector needs much memory for each goroutine")
+	if testing.Short() {
+		t.Skip("it opens many connections")
+	}
 	const connections = 10_000
 	w := newClientsWorld(t)
 	for i := range connections {
