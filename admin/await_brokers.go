@@ -97,7 +97,8 @@ func (c BrokerCheck) Await(ctx context.Context, client *kgo.Client, ids []int32)
 }
 
 func isDenial(err error) bool {
-	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed)
+	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) ||
+		errors.Is(err, kerr.GroupAuthorizationFailed)
 }
 
 // brokerWait is the state of [BrokerCheck.Await].

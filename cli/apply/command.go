@@ -207,7 +207,8 @@ const maxNames = 5
 // lossError returns an error if a plan needs --allow-data-loss.
 func lossError(plan *declared.Plan) error {
 	if losses := plan.Losses(); len(losses) > 0 {
-		return fmt.Errorf("nothing has changed, because the change of %s %w; correct the file, or add --allow-data-loss", text.List(losses, maxNames), ErrDataLoss)
+		return fmt.Errorf("nothing has changed, because the change of %s %w; correct the file, or add --allow-data-loss",
+			text.List(losses, maxNames), ErrDataLoss)
 	}
 	if doubt := plan.Doubt(); doubt != nil {
 		return fmt.Errorf("nothing has changed, because %w; repeat the command, or add --allow-data-loss", doubt)

@@ -53,9 +53,11 @@ func (r *run) whyLeft(left *declared.Plan, late error) error {
 	raced := r.racedIn(left)
 	switch {
 	case len(raced) > 0:
-		return fmt.Errorf("these differences are left, because an application or another run has created %s first; repeat the command", text.List(raced, maxNames))
+		return fmt.Errorf("these differences are left, because an application or another run has created %s first; repeat the command",
+			text.List(raced, maxNames))
 	case late != nil:
 		return fmt.Errorf("these differences are left, because %w; see gracchus doctor, and repeat the command", late)
 	}
-	return errors.New("every broker has shown the changes, but these differences are left; somebody else may have changed the cluster, so repeat the command")
+	return errors.New("every broker has shown the changes, but these differences are left; " +
+		"somebody else may have changed the cluster, so repeat the command")
 }
