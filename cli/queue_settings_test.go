@@ -63,13 +63,13 @@ func TestRetryRaisesTheDeliveryLimit(t *testing.T) {
 	if got := succeedLine(t, "", "group create-queue q --topic jobs"+waits(4)); strings.Contains(got.err, "waits") {
 		t.Errorf("four waits fit five deliveries: %q", got.err)
 	}
-	wantWarning(t, "raised the delivery limit of queue q from 5 to 6", "group config q"+waits(5))
+	wantWarning(t, "the delivery limit of queue q rises from 5 to 6", "group config q"+waits(5))
 	wantWarning(t, "", "group config q"+waits(1))
 	wantSettings(t, "q", "share.delivery.count.limit=6")
 	wantWarning(t, "uses only 2 of its 3 waits", "group config q --max-deliveries 3"+waits(3))
 	wantSettings(t, "q", "share.delivery.count.limit=3")
 	for _, command := range []string{"group config q", "group create-queue q --topic jobs"} {
-		wantWarning(t, "uses only 2 of its 4 waits. Raise --max-deliveries", command+waits(4))
+		wantWarning(t, "uses only 2 of its 4 waits; raise share.delivery.count.limit", command+waits(4))
 		wantSettings(t, "q", "share.delivery.count.limit=3")
 	}
 	succeedLine(t, "", "group config q --delete-config share.delivery.count.limit")

@@ -65,7 +65,8 @@ func TestTargetThatWasJustCreated(t *testing.T) {
 	cmd := &cobra.Command{}
 	cmd.SetContext(t.Context())
 	err := connect.AddFlags(cmd).Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-		return newtopic.Creator{Cluster: cl.Client.Client, Size: newtopic.Size{Partitions: -1, Replicas: -1}}.Validate(ctx, []string{"new"}, nil, "", nil)
+		_, err := newtopic.Validate(ctx, cl.Client.Client, newtopic.Topic{Name: "new", Kind: newtopic.Ordinary, Size: newtopic.DefaultSize})
+		return err
 	})
 	if err != nil {
 		t.Errorf("the validation of a target that exists: %v", err)

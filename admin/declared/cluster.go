@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
@@ -36,10 +37,12 @@ type Cluster struct {
 	authorizer admin.Authorizer // only if the file changes ACLs
 
 	topicDefaults admin.TopicDefaults // only if the file has a new topic
+	visibleQueues []queues.Queue      // only if dead letters get a new way
 }
 
 type presentTopic struct {
 	partitions, replicas int
+	leaders              []int32 // by partition
 	config               admin.ConfigValues
 	onReplicas           admin.ReplicaSettings // only if a change of the settings may delete records
 	restored             diagnose.RestoredTopic
@@ -52,6 +55,7 @@ type presentQueue struct {
 	hasWorkers bool
 	topics     []string
 	config     admin.ConfigValues // a group can have settings before it exists
+	probed     *probedQueue       // nil if the brokers were not asked, or have not decided
 }
 
 // Read asks for what a file mentions. So the user needs no rights on anything else.
@@ -64,6 +68,9 @@ func Read(ctx context.Context, client *kgo.Client, f *File) (c *Cluster, err err
 		c.readTopicDefaults(ctx, client, names)
 	}
 	c.queues, err = readQueues(ctx, client, slices.Sorted(maps.Keys(f.queues)))
+	if err == nil {
+		err = c.probeQueues(ctx, client, f)
+	}
 	if err == nil && len(f.acls) > 0 {
 		err = c.readACLs(ctx, client, f)
 	}
@@ -138,6 +145,7 @@ func readTopics(ctx context.Context, client *kgo.Client, declared map[string]top
 			return nil, fmt.Errorf("topic %s: the brokers do not support relay topics, and hide their settings", name)
 		}
 		t := presentTopic{partitions: len(described.Partitions), config: configs[name], onReplicas: onReplicas[name], restored: restored[name]}
+		t.leaders = queues.Leaders(described.Partitions)
 		for _, p := range described.Partitions {
 			replicas := cmp.Or(moving[name][p.Partition], len(p.Replicas))
 			t.replicas = min(cmp.Or(t.replicas, replicas), replicas)

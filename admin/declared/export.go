@@ -12,6 +12,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/queues"
+	"github.com/gracchus-mq/gracchus/admin/relays"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -86,7 +88,7 @@ func (e *exporter) topic(name string, t presentTopic) *yaml.Node {
 	put(n, "partitions", newValue(strconv.Itoa(t.partitions)))
 	put(n, "replicationFactor", newValue(strconv.Itoa(t.replicas)))
 	for setting, value := range sorted(e.known("topic "+name, t.config, isTopicSetting)) {
-		isImplied := setting == relayconfig.Enable || setting == relayconfig.FailedTopic && value == relayDefaults(name)[setting]
+		isImplied := setting == relayconfig.Enable || setting == relayconfig.FailedTopic && value == relays.Defaults(name)[setting]
 		if target, isRoute := strings.CutPrefix(setting, relayconfig.RoutePrefix); isRoute {
 			put(routes, target, newText(value))
 		} else if isDeclarable(setting, t.isRelay()) && !isImplied {
@@ -100,11 +102,16 @@ func (e *exporter) topic(name string, t presentTopic) *yaml.Node {
 
 func (e *exporter) queue(name string, q presentQueue) *yaml.Node {
 	values := e.known("queue "+name, q.config, groupconfig.IsSetting)
-	for setting, implied := range queueDefaults(values[groupconfig.DeadLetterTopic]) {
+	for setting, implied := range queues.Defaults(values[groupconfig.DeadLetterTopic]) {
 		values[setting] = q.config.Text(setting)
 		if values[setting] == implied {
 			delete(values, setting)
 		}
+	}
+	// Without its limit, the file would give a copy of the queue more deliveries.
+	limit := q.config.Text(groupconfig.DeliveryLimit)
+	if queues.NewLimit(values[groupconfig.RetryBackoff], limit).IsTooLow() {
+		values[groupconfig.DeliveryLimit] = limit
 	}
 	n, config := newMap(), newMap()
 	for setting, value := range sorted(values) {

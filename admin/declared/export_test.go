@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
 )
@@ -35,7 +36,7 @@ func TestExportKeepsNames(t *testing.T) {
 				ResourcePatternType: kmsg.ACLResourcePatternTypePrefixed, Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeDeny,
 			})},
 		}
-		for setting, value := range queueDefaults("") {
+		for setting, value := range queues.Defaults("") {
 			c.queues[name].config[setting] = admin.ConfigValue{Name: setting, Value: &value}
 		}
 		data, warnings, err := Export(t.Context(), c)

@@ -80,24 +80,6 @@ func (f *File) mentionedTopics() (names []string) {
 	return names
 }
 
-// queueDefaults returns the settings that a queue has unless the file says otherwise. They are those of
-// gracchus group create-queue.
-func queueDefaults(deadLetterTopic string) map[string]string {
-	defaults := map[string]string{
-		groupconfig.AutoOffsetReset: "earliest", groupconfig.IsolationLevel: "read_committed",
-		groupconfig.Prefetch: "auto", groupconfig.LockDuration: "300000",
-	}
-	if deadLetterTopic != "" {
-		defaults[groupconfig.CopyRecord] = "true"
-	}
-	return defaults
-}
-
-// relayDefaults returns the settings that a relay topic has unless the file says otherwise.
-func relayDefaults(name string) map[string]string {
-	return map[string]string{relayconfig.Enable: "true", relayconfig.FailedTopic: name + ".failed"}
-}
-
 // isTemporary reports whether operators set a setting for a while. A run during a move or a pause must not end these.
 func isTemporary(name string) bool {
 	return name == "leader.replication.throttled.replicas" || name == "follower.replication.throttled.replicas" || name == groupconfig.Paused

@@ -12,6 +12,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/queues"
+	"github.com/gracchus-mq/gracchus/admin/relays"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
@@ -96,15 +98,15 @@ func (r *reader) relay(e entry) topic {
 	name := r.topicName(e.key)
 	fields := r.fields(e.value, "relay topic "+name, "partitions", "replicationFactor", "routes", "config")
 	t := r.topicFields(e, fields, checkRelaySetting)
-	t.config = merged(relayDefaults(name), t.config)
+	t.config = merged(relays.Defaults(name), t.config)
 	for _, route := range r.entries(fields["routes"], "routes") {
 		target := r.topicName(route.key)
 		if route.value.Kind != yaml.ScalarNode || isNull(route.value) { // YAML reads # as a comment
 			r.wrongType(route.value, "the route to "+target, `a condition in quotes, such as "#"`)
-		} else if condition, err := relayconfig.ParseCondition(route.value.Value); err != nil {
-			r.fail(route.value, "the condition of the route to %s: %w", target, err)
+		} else if parsed, err := relays.NewRoute(target, route.value.Value); err != nil {
+			r.fail(route.value, "%w", err)
 		} else {
-			t.config[relayconfig.RoutePrefix+target] = condition.String()
+			t.config[relayconfig.RoutePrefix+target] = parsed.Condition
 		}
 	}
 	if settings, err := relayconfig.Parse(t.config); err != nil {
@@ -123,7 +125,7 @@ func checkRelaySetting(name, value string) error {
 		return fmt.Errorf("%s is a route; move it to routes", name)
 	}
 	// These neighbours are valid, and allow the longest delay. The whole topic is checked later.
-	alone := merged(relayDefaults("any"), map[string]string{relayconfig.MaxDelayMS: strconv.FormatInt(math.MaxInt64/4, 10)})
+	alone := merged(relays.Defaults("any"), map[string]string{relayconfig.MaxDelayMS: strconv.FormatInt(math.MaxInt64/4, 10)})
 	alone[name] = value
 	_, err := relayconfig.Parse(alone)
 	return cmp.Or(checkTopicSetting(name, value), err)
@@ -133,7 +135,7 @@ func (r *reader) queue(e entry) queue {
 	what := "queue " + e.key.Value
 	fields := r.fields(e.value, what, "topics", "config")
 	q := queue{line: e.key.Line, written: r.config(fields["config"], checkQueueSetting)}
-	q.config = merged(queueDefaults(q.written[groupconfig.DeadLetterTopic]), q.written)
+	q.config = merged(queues.Defaults(q.written[groupconfig.DeadLetterTopic]), q.written)
 	if fields["topics"] == nil {
 		r.fail(e.key, "%s needs the key topics, with the topics that it reads", what)
 		return q

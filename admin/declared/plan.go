@@ -66,9 +66,8 @@ func NewPlan(f *File, c *Cluster) *Plan {
 	p := planner{Plan: &Plan{file: f, cluster: c}}
 	p.wanted = p.wantedTopics()
 	p.planTopics()
-	for name, q := range sorted(f.queues) {
-		p.planQueue(name, q)
-	}
+	p.reviewRelays()
+	p.planQueues()
 	p.planQuotas()
 	p.planACLs()
 	p.warnOfRestore()

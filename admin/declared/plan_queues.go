@@ -2,15 +2,27 @@ package declared
 
 import (
 	"cmp"
+	"maps"
 	"slices"
-	"strconv"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
+
+func (p planner) planQueues() {
+	var redirected, others []queues.Queue
+	for name, q := range sorted(p.file.queues) {
+		p.planQueue(name, q)
+		if q.redirectsLetters(p.cluster.queues[name]) {
+			redirected = append(redirected, q.asPlanned(name))
+		} else {
+			others = append(others, q.asPlanned(name))
+		}
+	}
+	p.Warnings = append(p.Warnings, queues.LoopWarnings(redirected, append(others, p.cluster.visibleQueues...))...)
+}
 
 func (p planner) planQueue(name string, q queue) {
 	present := p.cluster.queues[name]
@@ -18,72 +30,154 @@ func (p planner) planQueue(name string, q queue) {
 		p.refuse(q.line, "group %s exists, and is not a queue; choose another name", name)
 		return
 	}
-	p.checkQueue(name, q)
+	p.checkLetterTopic(name, q)
 	change := QueueChange{Name: name, New: present.kind == "", AddTopics: without(q.topics, present.topics), Start: q.settings().OffsetReset}
 	for _, topic := range change.AddTopics {
 		p.checkReference(q.line, "queue "+name, topic)
 	}
-	if present.hasWorkers && len(change.AddTopics) > 0 { // only a queue without workers takes start offsets
-		p.warn("queue %s has workers, so it reads %s only when one of them subscribes", name, text.List(change.AddTopics, maxNames))
-		change.AddTopics = nil
-	}
-	if others := without(present.topics, q.topics); len(others) > 0 {
-		p.warn("queue %s also reads %s; gracchus group delete-offsets ends that", name, text.List(others, maxNames))
-	}
-	// An exported file repeats the brokers' defaults where they differ from those of a file. That is no change.
-	defaults := queueDefaults(q.config[groupconfig.DeadLetterTopic])
-	change.Settings = slices.DeleteFunc(compare(present.config, q.config, groupconfig.IsSetting), func(s SettingChange) bool {
-		return s.Before == nil && (defaults[s.Name] != "" && hasValue(present.config[s.Name], *s.After) || groupconfig.TurnsOff(s.Name, *s.After))
-	})
+	change.Settings = p.queueSettings(name, q)
 	for _, s := range change.Settings {
 		if _, written := q.written[s.Name]; !written && s.After != nil {
 			change.Defaults = append(change.Defaults, s.Name)
 		}
 	}
-	if !change.New {
-		set, remove := change.Settings.Split()
-		change.Settings.markLosses(admin.DataLoss(kmsg.ConfigResourceTypeGroupConfig, present.config, set, remove))
+	p.reviewQueue(q, change)
+	if present.hasWorkers && len(change.AddTopics) > 0 { // only a queue without workers takes start offsets
+		p.Warnings = append(p.Warnings, queues.WorkersWarning(name, change.AddTopics))
+		change.AddTopics = nil
+	}
+	if others := without(present.topics, q.topics); len(others) > 0 {
+		p.warn("queue %s also reads %s; gracchus group delete-offsets ends that", name, text.List(others, maxNames))
 	}
 	if len(change.Settings)+len(change.AddTopics) > 0 {
 		p.Queues = append(p.Queues, change)
 	}
 }
 
-// checkQueue looks for settings that contradict each other.
-func (p planner) checkQueue(name string, q queue) {
-	settings := q.settings()
-	if letters := settings.DeadLetterTopic; letters != "" {
-		p.checkReference(q.line, "queue "+name, letters)
-		if slices.Contains(q.topics, letters) {
-			p.refuse(q.line, "queue %s would read its own dead letters; name another topic for them than %s", name, letters)
-		}
-		if t := p.wanted[letters]; !groupconfig.TakesDeadLetters(t.config) {
-			p.refuse(t.line, "topic %s must take the dead letters of queue %s; remove its %s", letters, name, groupconfig.TopicEnable)
-		}
+// checkLetterTopic refuses a dead letter topic that cannot work.
+func (p planner) checkLetterTopic(name string, q queue) {
+	letters := q.config[groupconfig.DeadLetterTopic]
+	if letters == "" {
+		return
 	}
-	if unread := without(settings.TopicPriority, q.topics); len(unread) > 0 {
-		p.warn("the priority of queue %s names %s, which it does not read", name, text.List(unread, maxNames))
+	p.checkReference(q.line, "queue "+name, letters)
+	if err := q.asPlanned(name).CheckLetterTopic(); err != nil {
+		p.refuse(q.line, "%w", err)
 	}
-	const setting = groupconfig.DeliveryLimit
-	limit, _ := strconv.Atoi(cmp.Or(q.config[setting], defaultOf(p.cluster.queues[name].config[setting])))
-	if waits := len(settings.Backoff); limit > 0 && waits >= limit {
-		p.warn("queue %s gives a record up after %d deliveries, so it uses only %d of its %d waits; raise %s", name, limit, limit-1, waits, setting)
+	if t := p.wanted[letters]; !groupconfig.TakesDeadLetters(t.config) {
+		p.refuse(t.line, "topic %s must take the dead letters of queue %s; remove its %s", letters, name, groupconfig.TopicEnable)
 	}
 }
 
-// leaderModels returns the topic whose leaders each new topic of a queue with a priority gets. A broker orders only
-// the jobs of the partitions that it leads.
+// queueSettings returns the changes that give a queue the settings of the file, and those that the file implies.
+func (p planner) queueSettings(name string, q queue) Settings {
+	present := p.cluster.queues[name]
+	wanted := maps.Clone(q.config)
+	limit, needsRaise := q.limit(present)
+	ofBrokers := limit.Deliveries
+	if present.probed != nil {
+		wanted = maps.Clone(q.written)
+		for _, d := range present.probed.defaults {
+			wanted[d.Name] = d.Value
+		}
+		limit = present.probed.limit
+	} else if needsRaise {
+		limit = q.guessRaise(limit, present)
+	}
+	if limit.Deliveries > ofBrokers {
+		wanted[groupconfig.DeliveryLimit] = limit.Setting().Value
+	}
+	p.Warnings = append(p.Warnings, limit.Warnings(name)...)
+	if present.probed != nil {
+		p.Warnings = append(p.Warnings, present.probed.warnings...)
+	}
+	// An exported file repeats the brokers' defaults where they differ from those of a file. That is no change.
+	defaults := queues.Defaults(q.config[groupconfig.DeadLetterTopic])
+	return slices.DeleteFunc(compare(present.config, wanted, groupconfig.IsSetting), func(s SettingChange) bool {
+		if s.Before != nil {
+			return false
+		}
+		isImplied := defaults[s.Name] != "" || s.Name == groupconfig.DeliveryLimit && limit.IsTooLow() && q.keepsWaits(present)
+		return isImplied && hasValue(present.config[s.Name], *s.After) || groupconfig.TurnsOff(s.Name, *s.After)
+	})
+}
+
+// limit returns the delivery limit of the file, or else that of the brokers. As with the commands, a queue that has no limit of its
+// own gets one only when its waits change.
+func (q queue) limit(present presentQueue) (limit queues.Limit, needsRaise bool) {
+	own := present.config[groupconfig.DeliveryLimit]
+	if written, isWritten := q.written[groupconfig.DeliveryLimit]; isWritten {
+		return queues.NewLimit(q.config[groupconfig.RetryBackoff], written), false
+	}
+	limit = queues.NewLimit(q.config[groupconfig.RetryBackoff], defaultOf(own))
+	return limit, limit.IsTooLow() && (isOwn(own) || !q.keepsWaits(present))
+}
+
+// guessRaise raises a limit without the brokers. A limit that an earlier run has raised less is probably their bound.
+func (q queue) guessRaise(limit queues.Limit, present presentQueue) queues.Limit {
+	has := queues.NewLimit(q.config[groupconfig.RetryBackoff], present.config.Text(groupconfig.DeliveryLimit))
+	if q.keepsWaits(present) && has.Deliveries > limit.Deliveries && has.IsTooLow() {
+		return has
+	}
+	return limit.RaisedTo(limit.Needed(), present.config)
+}
+
+// keepsWaits reports whether a queue has the retries of the file already.
+func (q queue) keepsWaits(present presentQueue) bool {
+	return present.kind != "" && hasValue(present.config[groupconfig.RetryBackoff], q.config[groupconfig.RetryBackoff])
+}
+
+// redirectsLetters reports whether the file gives a queue with dead letters another topic for them, or a topic to read.
+func (q queue) redirectsLetters(present presentQueue) bool {
+	letters := q.config[groupconfig.DeadLetterTopic]
+	return letters != "" && (!hasValue(present.config[groupconfig.DeadLetterTopic], letters) || len(without(q.topics, present.topics)) > 0)
+}
+
+// reviewQueue adds the warnings that the commands have for the same change.
+func (p planner) reviewQueue(q queue, change QueueChange) {
+	present, planned := p.cluster.queues[change.Name], q.asPlanned(change.Name)
+	set, _ := change.Settings.Split()
+	p.Warnings = append(p.Warnings, planned.UnreadWarnings()...)
+	if len(planned.Priority) > 0 && (admin.HasProperty(set, groupconfig.TopicPriority) || len(change.AddTopics) > 0) {
+		p.Warnings = append(p.Warnings, planned.LeaderWarnings(p.leaders(q.topics))...)
+	}
+	if q.redirectsLetters(present) {
+		p.Warnings = append(p.Warnings, planned.SafetyWarnings(p.safety(append(slices.Clip(q.topics), planned.LetterTopic)))...)
+	}
+	if change.New && q.settings().Paused {
+		p.Warnings = append(p.Warnings, queues.PauseWarning(change.Name))
+	}
+	if !change.New {
+		p.Warnings = append(p.Warnings, change.Settings.review(admin.GroupResource(change.Name), admin.ConfigState{Values: present.config})...)
+	}
+}
+
+// leaders returns the leaders that topics will have, as far as the cluster shows them.
+func (p planner) leaders(topics []string) map[string][]int32 {
+	leaders := map[string][]int32{}
+	for _, name := range topics {
+		leaders[name] = p.cluster.topics[name].leaders
+	}
+	for _, t := range p.NewTopics {
+		if _, isRead := leaders[t.Name]; isRead {
+			leaders[t.Name] = queues.LeadersLike(p.cluster.topics[t.LeadersOf].leaders, t.Partitions)
+		}
+	}
+	return leaders
+}
+
+// leaderModels returns the topic whose leaders each new topic of a queue with a priority gets.
 func (p planner) leaderModels() map[string]string {
 	models := map[string]string{} // "" for a topic that is a model itself
 	isPlaced := func(topic string) bool {
 		_, decided := models[topic]
 		return decided || p.exists(topic)
 	}
-	for _, q := range sorted(p.file.queues) {
-		if q.config[groupconfig.TopicPriority] == "" || len(q.topics) == 0 {
+	for name, q := range sorted(p.file.queues) {
+		first := q.asPlanned(name).LeaderModel(isPlaced)
+		if first == "" {
 			continue
 		}
-		first := q.topics[max(slices.IndexFunc(q.topics, isPlaced), 0)]
 		model := cmp.Or(models[first], first)
 		models[model] = ""
 		for _, topic := range q.topics {
@@ -93,6 +187,15 @@ func (p planner) leaderModels() map[string]string {
 		}
 	}
 	return models
+}
+
+func (q queue) asPlanned(name string) queues.Queue {
+	return queues.Queue{
+		Name:        name,
+		Topics:      q.topics,
+		Priority:    groupconfig.SplitList(q.config[groupconfig.TopicPriority]),
+		LetterTopic: q.config[groupconfig.DeadLetterTopic],
+	}
 }
 
 // settings returns the parsed settings. Their numbers have the default bounds, and not those of the cluster.

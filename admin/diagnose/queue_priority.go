@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -23,7 +22,7 @@ func PriorityProblems(q *Queue) (problems []Problem) {
 		}
 		leaders[p.Topic][p.Leader] = true
 	}
-	for _, topic := range strings.Fields(strings.ReplaceAll(q.Settings[groupconfig.TopicPriority], ",", " ")) {
+	for _, topic := range groupconfig.SplitList(q.Settings[groupconfig.TopicPriority]) {
 		own, isRead := leaders[topic]
 		if !isRead {
 			continue

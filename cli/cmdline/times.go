@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -19,19 +17,12 @@ func FutureText(flag string, t, now time.Time) string {
 
 // SpansFlag reads the time spans of a flag. It returns them in milliseconds, with commas between them.
 func SpansFlag(flag string, spans []string) (string, error) {
-	var all []string
-	for _, text := range spans {
-		span, err := timetext.ParseSpan(strings.TrimSpace(text))
-		if err != nil {
-			return "", exit.Usagef("--%s: %w", flag, err)
-		}
-		all = append(all, strconv.FormatInt(RoundUpMS(span), 10))
+	ms, err := timetext.SpansInMS(spans...)
+	if err != nil {
+		return "", exit.Usagef("--%s: %w", flag, err)
 	}
-	return strings.Join(all, ","), nil
+	return ms, nil
 }
-
-// RoundUpMS returns a span in milliseconds. It rounds up, so that no timer is early.
-func RoundUpMS(span time.Duration) int64 { return (span + time.Millisecond - 1).Milliseconds() }
 
 // FormatMS writes a span in whole seconds, or a very long one in years.
 func FormatMS(ms int64) string {

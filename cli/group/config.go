@@ -2,13 +2,10 @@ package group
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/newtopic"
@@ -19,8 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
-	"github.com/gracchus-mq/gracchus/internal/lists"
-	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 func groupConfigCommand(c *connect.Flags) *cobra.Command {
@@ -43,28 +38,17 @@ then the command warns. Classic groups have no such settings.
 		Args:              cmdline.Exactly(1, "the name of a group"),
 		ValidArgsFunction: c.CompleteGroups(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			set, err := f.settings(cmd, args[0])
+			wish, err := f.wish(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			if err := cmdline.CheckChange(set, remove); err != nil {
+			wish.Remove = remove
+			if err := cmdline.CheckChange(wish.Set, remove); err != nil {
 				return err
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-				if len(set)+len(remove) > 0 {
-					change, err := f.planChange(ctx, cl.Client.Client, args[0], set, remove)
-					if err != nil {
-						return err
-					}
-					if err := f.apply(ctx, newtopic.Creator{Cluster: cl.Client.Client, Out: cmd.ErrOrStderr(), Size: f.size}, cmd.ErrOrStderr(), nil, change); err != nil {
-						return err
-					}
-				}
-				if len(set) > 0 {
-					warnOfUnknownGroup(ctx, cl, cmd.ErrOrStderr(), args[0])
-				}
-				if admin.HasProperty(set, groupconfig.DeadLetterTopic) {
-					warnOfLetterLoop(ctx, cl.Client.Client, cmd.ErrOrStderr(), args[0], nil)
+				if err := changeSettings(ctx, cl, cmd.ErrOrStderr(), wish); err != nil {
+					return err
 				}
 				return config.ShowGroupSettings(ctx, cl, cmd, args[0], all)
 			})
@@ -77,13 +61,19 @@ then the command warns. Classic groups have no such settings.
 	return config
 }
 
-// warnOfUnknownGroup warns if settings were stored for a group that does not exist, because its name may be a mistake.
-func warnOfUnknownGroup(ctx context.Context, cl connect.Cluster, notes io.Writer, name string) {
-	ctx, cancel := admin.WarningContext(ctx)
-	defer cancel()
-	if _, err := admin.GroupState(ctx, cl.Client.Client, name); errors.Is(err, kerr.GroupIDNotFound) {
-		fmt.Fprintf(notes, "warning: there is no group %s. The settings apply when it is created. If the name is a mistake, remove them with --delete-config; gracchus group list shows the groups.\n", output.Printable(name))
+func changeSettings(ctx context.Context, cl connect.Cluster, notes io.Writer, wish queues.Wish) error {
+	if len(wish.Set)+len(wish.Remove) == 0 {
+		return nil
 	}
+	plan, err := queues.PlanChange(ctx, cl.Client.Client, wish)
+	if err != nil {
+		return err
+	}
+	if err := plan.Execute(ctx, cl.Client.Client, output.LinePrinter(notes)); err != nil {
+		return err
+	}
+	output.WarnAll(notes, plan.Warnings)
+	return nil
 }
 
 const queueSettingsHelp = `A queue delivers a record again if a worker releases it, or holds it for longer than --lock.
@@ -121,96 +111,70 @@ func (f *groupSettingsFlags) add(cmd *cobra.Command, configFlag string) {
 	flags.StringArrayVar(&f.configs, configFlag, nil, "another setting of the group, as `name=value`; may be repeated")
 }
 
-// settings returns the settings that the flags give.
-func (f *groupSettingsFlags) settings(cmd *cobra.Command, group string) (set []admin.Property, err error) {
+// wish returns what the flags ask for.
+func (f *groupSettingsFlags) wish(cmd *cobra.Command, group string) (queues.Wish, error) {
 	changed := cmd.Flags().Changed
+	wish := queues.Wish{Name: group, Size: f.size, TimedLock: changed("lock")}
 	if group == "" {
-		return nil, exit.Usagef("the name of the group is empty")
+		return wish, exit.Usagef("the name of the group is empty")
 	}
 	if err := cmdline.CheckSize(cmd, f.size); err != nil {
-		return nil, err
+		return wish, err
 	}
-	if set, err = f.jobs.settings(cmd); err != nil {
-		return nil, err
+	set, err := f.jobs.settings(cmd)
+	if err != nil {
+		return wish, err
 	}
+	wish.Set = set
 	if changed("retry") {
-		spans, err := cmdline.SpansFlag("retry", unlessNone(f.retry))
+		retry, err := queues.ParseRetry(f.retry)
 		if err != nil {
-			return nil, exit.Usagef("%w; --retry also takes none", err)
+			return wish, exit.Usagef("--retry: %w; --retry also takes none", err)
 		}
-		set = append(set, admin.Property{Name: groupconfig.RetryBackoff, Value: spans})
+		wish.Set = append(wish.Set, retry)
 	}
 	if changed("max-deliveries") {
-		set = append(set, admin.Property{Name: groupconfig.DeliveryLimit, Value: strconv.Itoa(f.maxDeliveries)})
+		wish.Set = append(wish.Set, admin.Property{Name: groupconfig.DeliveryLimit, Value: strconv.Itoa(f.maxDeliveries)})
 	}
-	if changed("dead-letters") && !f.deadLetters {
-		if changed("dead-letter-topic") {
-			return nil, exit.Usagef("--dead-letters=false and --dead-letter-topic cannot be combined")
-		}
-		set = append(set, admin.Property{Name: groupconfig.DeadLetterTopic, Value: ""})
-	} else if f.deadLetters || changed("dead-letter-topic") {
-		if !changed("dead-letter-topic") {
-			f.deadLetterTopic = groupconfig.DefaultDeadLetterPrefix + group
-		}
-		if err := protocol.ValidateTopicName(f.deadLetterTopic); err != nil {
-			return nil, exit.Usagef("%q cannot be the dead letter topic: %w; name another with --dead-letter-topic", f.deadLetterTopic, err)
-		}
-		set = append(set, admin.Property{Name: groupconfig.DeadLetterTopic, Value: f.deadLetterTopic}, admin.Property{Name: groupconfig.CopyRecord, Value: "true"})
+	if err := f.addDeadLetters(cmd, &wish); err != nil {
+		return wish, err
 	}
 	others, err := cmdline.ParseProperties(f.configFlag, f.configs)
-	for _, other := range others {
-		if admin.HasProperty(set, other.Name) {
-			return nil, exit.Usagef("--%s has %s, which another flag sets already", f.configFlag, other.Name)
-		}
-	}
-	return append(set, others...), err
-}
-
-// apply changes the settings of a group, and prepares its dead letter topic. The group reads these topics too, or
-// is about to.
-func (f *groupSettingsFlags) apply(ctx context.Context, c newtopic.Creator, notes io.Writer, topics []string, change *settingsChange) error {
-	group, newPriority := change.group.Group, admin.HasProperty(change.set, groupconfig.TopicPriority)
-	hasPriority := newPriority || len(topics) > 0 && len(change.list(groupconfig.TopicPriority)) > 0
-	if f.deadLetterTopic != "" || hasPriority {
-		topics = lists.Distinct(append(queues.Topics(ctx, c.Cluster, group), topics...))
-	}
-	if newPriority && len(topics) > 0 {
-		change.checkPriority(topics)
-	}
-	if hasPriority && len(topics) > 0 {
-		change.checkLeaders(ctx, c.Cluster, topics)
-	}
-	if f.deadLetterTopic != "" {
-		if err := prepareDeadLetterTopic(ctx, c, f.deadLetterTopic, topics); err != nil {
-			return err
-		}
-		warnOfWeakLetterTopic(ctx, c.Cluster, notes, group, f.deadLetterTopic, topics)
-	}
-	return change.commit(ctx, notes)
-}
-
-// prepareDeadLetterTopic creates a topic that takes dead letters, or lets an existing one take them.
-func prepareDeadLetterTopic(ctx context.Context, c newtopic.Creator, name string, sources []string) error {
-	missing, err := c.Missing(ctx, []string{name})
 	if err != nil {
-		return err
+		return wish, err
 	}
-	if len(missing) > 0 {
-		err := createLetterTopic(ctx, c, name, sources)
-		if err == nil {
-			newtopic.Await(ctx, c.Cluster, missing)
+	others, err = admin.ParseValues(others)
+	if err != nil {
+		return wish, exit.With(exit.Usage, err)
+	}
+	for _, other := range others {
+		if admin.HasProperty(wish.Set, other.Name) {
+			return wish, exit.Usagef("--%s has %s, which another flag sets already", f.configFlag, other.Name)
 		}
-		if !errors.Is(err, kerr.TopicAlreadyExists) {
-			return err
-		}
 	}
-	present, err := admin.TopicResource(name).Describe(ctx, c.Cluster)
-	if err != nil || present[groupconfig.TopicEnable].Text() == "true" {
-		return err
+	wish.Set = append(wish.Set, others...)
+	return wish, nil
+}
+
+func (f *groupSettingsFlags) addDeadLetters(cmd *cobra.Command, wish *queues.Wish) error {
+	turnedOff, named := cmd.Flags().Changed("dead-letters") && !f.deadLetters, cmd.Flags().Changed("dead-letter-topic")
+	switch {
+	case turnedOff && named:
+		return exit.Usagef("--dead-letters=false and --dead-letter-topic cannot be combined")
+	case turnedOff:
+		wish.Set = append(wish.Set, admin.Property{Name: groupconfig.DeadLetterTopic, Value: ""})
+		return nil
+	case named:
+		wish.LetterTopic = f.deadLetterTopic
+	case f.deadLetters:
+		wish.LetterTopic = queues.DefaultLetterTopic(wish.Name)
+	default:
+		return nil
 	}
-	if err := admin.TopicResource(name).Alter(ctx, c.Cluster, []admin.Property{{Name: groupconfig.TopicEnable, Value: "true"}}, nil); err != nil {
-		return err
+	letters, err := queues.LetterSettings(wish.LetterTopic)
+	if err != nil {
+		return exit.Usagef("%w; name another with --dead-letter-topic", err)
 	}
-	fmt.Fprintf(c.Out, "topic %s takes dead letters now\n", name)
+	wish.Set = append(wish.Set, letters...)
 	return nil
 }

@@ -2,11 +2,11 @@ package group
 
 import (
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
@@ -34,38 +34,29 @@ func (f *jobFlags) add(cmd *cobra.Command) {
 
 // settings returns the settings that the flags give. The brokers check the values.
 func (f *jobFlags) settings(cmd *cobra.Command) (set []admin.Property, err error) {
-	add := func(flag, name, value string) {
-		if cmd.Flags().Changed(flag) {
-			set = append(set, admin.Property{Name: name, Value: value})
-		}
-	}
-	if f.lock == "session" || f.lock == "timed" {
-		add("lock", groupconfig.Lock, f.lock)
-	} else if cmd.Flags().Changed("lock") {
-		ms, err := cmdline.SpansFlag("lock", []string{f.lock})
+	changed := cmd.Flags().Changed
+	if changed("lock") {
+		lock, err := queues.ParseLock(f.lock)
 		if err != nil {
-			return nil, exit.Usagef("%w; --lock also takes session", err)
+			return nil, exit.Usagef("--lock: %w; --lock also takes session", err)
 		}
-		add("lock", groupconfig.LockDuration, ms)
+		set = append(set, lock)
 	}
-	ttl := "0"
-	if cmd.Flags().Changed("ttl") && f.ttl != "none" {
-		if ttl, err = cmdline.SpansFlag("ttl", []string{f.ttl}); err != nil {
-			return nil, exit.Usagef("%w; --ttl also takes none", err)
+	if changed("ttl") {
+		ttl, err := queues.ParseTTL(f.ttl)
+		if err != nil {
+			return nil, exit.Usagef("--ttl: %w; --ttl also takes none", err)
+		}
+		set = append(set, ttl)
+	}
+	add := func(flag string, p admin.Property) {
+		if changed(flag) {
+			set = append(set, p)
 		}
 	}
-	add("ttl", groupconfig.MessageTTL, ttl)
-	add("prefetch", groupconfig.Prefetch, f.prefetch)
-	add("order", groupconfig.Order, f.order)
-	add("priority", groupconfig.TopicPriority, strings.Join(unlessNone(f.priority), ","))
-	add("paused", groupconfig.Paused, strconv.FormatBool(f.paused))
+	add("prefetch", admin.Property{Name: groupconfig.Prefetch, Value: f.prefetch})
+	add("order", admin.Property{Name: groupconfig.Order, Value: f.order})
+	add("priority", queues.Priority(f.priority))
+	add("paused", admin.Property{Name: groupconfig.Paused, Value: strconv.FormatBool(f.paused)})
 	return set, nil
-}
-
-// unlessNone returns the values of a list flag, or nil if its only value is "none".
-func unlessNone(values []string) []string {
-	if len(values) == 1 && values[0] == "none" {
-		return nil
-	}
-	return values
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
-	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // PauseReport is the output of "group pause --json" and "group resume --json".
@@ -78,11 +77,9 @@ func setPaused(ctx context.Context, cl connect.Cluster, name string, paused bool
 	if err != nil {
 		return PauseReport{}, err
 	}
-	report := PauseReport{Group: name, Paused: paused, Changed: isPaused(present) != paused}
+	report := PauseReport{Group: name, Paused: paused, Changed: queues.IsPaused(present) != paused}
 	return report, group.AlterAndAwait(ctx, []admin.Property{{Name: groupconfig.Paused, Value: strconv.FormatBool(paused)}}, nil)
 }
-
-func isPaused(settings admin.ConfigValues) bool { return settings[groupconfig.Paused].Text() == "true" }
 
 func (r PauseReport) text() string {
 	switch {
@@ -94,9 +91,4 @@ func (r PauseReport) text() string {
 		return "resumed queue " + r.Group
 	}
 	return fmt.Sprintf("queue %s is not paused", r.Group)
-}
-
-// pauseText says that a queue is paused, and how to end that.
-func pauseText(name string) string {
-	return fmt.Sprintf("queue %s is paused, and delivers nothing until you run: gracchus group resume %s", name, text.ShellWord(name))
 }

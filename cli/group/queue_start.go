@@ -38,11 +38,11 @@ func StartQueue(ctx context.Context, cl connect.Cluster, notes io.Writer, name s
 		warnOfNewQueue(ctx, cl, notes, name, topics)
 	}
 	settings, _ := admin.GroupResource(name).Describe(ctx, cl) // a worker need not have that right
-	if isPaused(settings) {
+	if queues.IsPaused(settings) {
 		if untilEmpty { // the queue would look empty
-			return errors.New(pauseText(name))
+			return errors.New(queues.PauseWarning(name))
 		}
-		output.Warn(notes, pauseText(name))
+		output.Warn(notes, queues.PauseWarning(name))
 	}
 	plan, err := queues.PlanStart(ctx, cl.Client.Client, name, exists, topics, offsetreset.Target{Earliest: true})
 	wantsOldest := fromBeginning || untilEmpty
@@ -51,7 +51,7 @@ func StartQueue(ctx context.Context, cl connect.Cluster, notes io.Writer, name s
 	} else if err != nil || len(plan) == 0 { // a partition without a leader should not stop the workers of the others
 		return nil
 	}
-	warnOfLetterLoop(ctx, cl.Client.Client, notes, name, topics)
+	warnOfLetterLoop(ctx, cl, notes, name, topics, settings)
 	if reset := settings[groupconfig.AutoOffsetReset]; reset.Text() == "earliest" || reset.Dynamic() && !fromBeginning {
 		return nil
 	}

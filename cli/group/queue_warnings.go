@@ -7,10 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
@@ -32,27 +31,11 @@ func warnOfNewQueue(ctx context.Context, cl connect.Cluster, notes io.Writer, na
 	fmt.Fprintf(notes, "warning: %s If the name is a mistake, stop this and run: gracchus group delete %s\n", output.Printable(line), output.Printable(text.ShellWord(name)))
 }
 
-// warnOfLetterLoop warns if the dead letters of a queue come back to it. The queue also reads these topics,
-// or is about to.
-func warnOfLetterLoop(ctx context.Context, cl *kgo.Client, notes io.Writer, name string, topics []string) {
-	settings, _ := admin.GroupResource(name).Describe(ctx, cl) // a worker need not have that right
-	own := diagnose.Queue{Name: name, DeadLetterTopic: strings.TrimSpace(settings[groupconfig.DeadLetterTopic].Text())}
-	if own.DeadLetterTopic == "" {
-		return
-	}
-	for _, topic := range topics {
-		own.Partitions = append(own.Partitions, diagnose.QueuePartition{Topic: topic})
-	}
-	queues := []diagnose.Queue{own} // the first loop begins with it, if it is in one
-	for _, q := range admin.VisibleQueues(ctx, cl, admin.WarningPatience) {
-		if q.Name == name {
-			queues[0].Partitions = append(queues[0].Partitions, q.Partitions...)
-		} else {
-			queues = append(queues, q)
-		}
-	}
-	if loops := diagnose.LetterLoops(queues); len(loops) > 0 && loops[0].Affected[0] == name {
-		fmt.Fprintln(notes, "warning:", output.Printable(loops[0].What), loops[0].Do)
+// warnOfLetterLoop warns if the dead letters of a queue come back to it. The queue is about to read these topics too.
+func warnOfLetterLoop(ctx context.Context, cl connect.Cluster, notes io.Writer, name string, topics []string, settings admin.ConfigValues) {
+	q := queues.Queue{Name: name, Topics: topics, LetterTopic: strings.TrimSpace(settings.Text(groupconfig.DeadLetterTopic))}
+	if q.LetterTopic != "" {
+		output.WarnAll(notes, queues.LoopWarnings([]queues.Queue{q}, queues.Visible(ctx, cl.Client.Client)))
 	}
 }
 
@@ -65,14 +48,4 @@ func waitingQueues(ctx context.Context, cl connect.Cluster, topics []string) (er
 		}
 	}
 	return errs
-}
-
-// isLostQueue reports whether a restore has brought a queue of these topics back without its settings.
-func isLostQueue(ctx context.Context, cl *kgo.Client, name string, topics []string) bool {
-	for _, t := range admin.RestoredTopics(ctx, cl, topics...) {
-		if slices.Contains(t.LostQueues, name) {
-			return true
-		}
-	}
-	return false
 }

@@ -77,6 +77,18 @@ func escape(r rune) string {
 // Warn prints a warning on one line.
 func Warn(out io.Writer, text string) { fmt.Fprintln(out, "warning:", Printable(text)) }
 
+// WarnAll prints each warning on a line.
+func WarnAll(out io.Writer, texts []string) {
+	for _, text := range texts {
+		Warn(out, text)
+	}
+}
+
+// LinePrinter returns a function that prints a text on one line.
+func LinePrinter(out io.Writer) func(text string) {
+	return func(text string) { fmt.Fprintln(out, Printable(text)) }
+}
+
 // OneLine returns the text of an error. errors.Join puts each error on its own line.
 func OneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 

@@ -49,7 +49,7 @@ func (f *timerFlags) parse(flags *pflag.FlagSet, headers []kgo.RecordHeader, now
 		if err != nil {
 			return exit.Usagef("--delay: %w", err)
 		}
-		f.flag, f.waitMS = "--delay", cmdline.RoundUpMS(span)
+		f.flag, f.waitMS = "--delay", timetext.RoundUpMS(span)
 		f.header = kgo.RecordHeader{Key: header.DelayMS, Value: strconv.AppendInt(nil, f.waitMS, 10)}
 		return nil
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -45,7 +46,7 @@ func (f *tierFlags) properties(cmd *cobra.Command) ([]admin.Property, error) {
 	if !f.tiered {
 		return nil, exit.Usagef("--local-retention needs --tiered; the retention of other topics is their setting retention.ms")
 	}
-	return append(set, admin.Property{Name: admin.LocalRetentionMS, Value: strconv.FormatInt(cmdline.RoundUpMS(f.local), 10)}), nil
+	return append(set, admin.Property{Name: admin.LocalRetentionMS, Value: strconv.FormatInt(timetext.RoundUpMS(f.local), 10)}), nil
 }
 
 // withConfigs returns the settings of a new topic: those of the flags, and those of --config.

@@ -129,6 +129,9 @@ func find(name string) *setting {
 // IsSetting reports whether a group has a setting with this name.
 func IsSetting(name string) bool { return find(name) != nil }
 
+// SplitList returns the items of a valid list.
+func SplitList(value string) []string { return strings.Fields(strings.ReplaceAll(value, ",", " ")) }
+
 // IsList reports whether a setting of a group is a list.
 func IsList(name string) bool {
 	s := find(name)

@@ -55,7 +55,7 @@ var layers = []string{
 
 	"admin/admintest admin/integration admin/peek",
 	"admin/declared",
-	"admin/queues",
+	"admin/queues admin/relays",
 	"admin/clients admin/deadletters admin/mirrors admin/newtopic admin/offsetreset admin/records",
 	"admin",
 	"admin/recordjson admin/report",

@@ -1,0 +1,90 @@
+package newtopic
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+)
+
+// Report takes a line for the user about a step that is done, such as "created topic jobs".
+type Report func(line string)
+
+// Create creates a topic. created is false if somebody else was faster. That is an error only for a relay topic.
+func Create(ctx context.Context, client *kgo.Client, t Topic, report Report) (created bool, err error) {
+	entry := t.entry()
+	if t.LeadersOf != "" {
+		Await(ctx, client, []string{t.LeadersOf}) // it may be new
+		placed, err := Colocated(ctx, client, t.Name, t.LeadersOf, t.Size)
+		if err != nil {
+			return false, err
+		}
+		placed.Configs = entry.Configs
+		entry = placed
+	}
+	req := newRequest(ctx)
+	req.Topics = append(req.Topics, entry)
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return false, err
+	}
+	if len(resp.Topics) != 1 {
+		return false, fmt.Errorf("topic %s: the broker has not responded for it", t.Name)
+	}
+	result := resp.Topics[0]
+	if err := t.refusal(result); err != nil {
+		return false, err
+	}
+	created = result.ErrorCode == 0
+	if created {
+		size := kadm.CreateTopicResponse{NumPartitions: result.NumPartitions, ReplicationFactor: result.ReplicationFactor}
+		report(fmt.Sprintf("created %s %s%s", t.Kind, t.Name, SizeText(size)))
+	}
+	return created, nil
+}
+
+// CreateAll creates topics in their order, and waits until the brokers know them.
+func CreateAll(ctx context.Context, client *kgo.Client, topics []Planned, report Report) error {
+	var names []string
+	for _, t := range topics {
+		if _, err := Create(ctx, client, t.Topic, report); err != nil {
+			return err
+		}
+		names = append(names, t.Name)
+	}
+	Await(ctx, client, names)
+	return nil
+}
+
+// Await waits a few seconds at most until each broker knows the leaders of new topics.
+func Await(ctx context.Context, client *kgo.Client, names []string) {
+	if len(names) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, admin.CreationWait)
+	defer cancel()
+	all, err := admin.Metadata(ctx, client, names...)
+	if err != nil {
+		return
+	}
+	unknown := func(t kmsg.MetadataResponseTopic) bool {
+		return t.ErrorCode != 0 || slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
+	}
+	for _, b := range all.Brokers {
+		for {
+			own, err := admin.Metadata(ctx, client.Broker(int(b.NodeID)), names...)
+			if err != nil || !slices.ContainsFunc(own.Topics, unknown) || async.Sleep(ctx, 20*time.Millisecond) != nil {
+				break
+			}
+		}
+	}
+	// The client has cached the first response, which may lack the topics. Those of single brokers do not replace it.
+	_, _ = admin.Metadata(ctx, client, names...)
+}

@@ -1,0 +1,146 @@
+package newtopic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// SpecialTopicError is an internal topic or a relay topic where an ordinary one is needed.
+type SpecialTopicError struct {
+	Name     string
+	Internal bool
+}
+
+func (e *SpecialTopicError) Error() string {
+	if e.Internal {
+		return fmt.Sprintf("topic %s is internal, and cannot get copies", e.Name)
+	}
+	return fmt.Sprintf("topic %s is a relay topic, and cannot get copies: relay topics do not form chains", e.Name)
+}
+
+// Missing returns those of the topics that do not exist, sorted. It returns a [SpecialTopicError] if one is not ordinary.
+func Missing(ctx context.Context, client *kgo.Client, names []string) (missing []string, err error) {
+	q, err := admin.NewTopicQuery(ctx, client, names...)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range q.Metadata.Topics {
+		name := text.OrEmpty(t.Topic)
+		switch {
+		case t.IsInternal || protocol.IsOwnTopic(name): // also if it does not exist yet
+			return nil, &SpecialTopicError{Name: name, Internal: true}
+		case t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
+			missing = append(missing, name)
+		case t.ErrorCode != 0 && len(t.Partitions) == 0:
+			return nil, explain.For(kerr.ErrorForCode(t.ErrorCode), "", "topic %s", name)
+		}
+	}
+	// If the user may not read the settings, the brokers refuse a relay topic later.
+	if relays, _ := admin.RelaySettings(ctx, q); len(relays) > 0 {
+		return nil, &SpecialTopicError{Name: relays[0].Name}
+	}
+	slices.Sort(missing)
+	return missing, nil
+}
+
+// Planned is a topic that the brokers would create. They tell the defaults that it gets only to a user who may see its settings.
+type Planned struct {
+	Topic
+	Partitions int // 0 if the number is not known
+	Safety     copytopic.Topic
+}
+
+// Validate asks the brokers whether they would create the topics. A relay topic may name the topics before it.
+func Validate(ctx context.Context, client *kgo.Client, topics ...Topic) ([]Planned, error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	req := newRequest(ctx)
+	req.ValidateOnly = true
+	for _, t := range topics {
+		req.Topics = append(req.Topics, t.entry())
+	}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	results := map[string]kmsg.CreateTopicsResponseTopic{}
+	for _, r := range resp.Topics {
+		results[r.Topic] = r
+	}
+	var planned []Planned
+	for _, t := range topics { // a later error may only follow from the first
+		if err := t.refusal(results[t.Name]); err != nil {
+			return nil, err
+		}
+		planned = append(planned, newPlanned(t, results[t.Name]))
+	}
+	return planned, nil
+}
+
+// refusal returns the error in a response. An ordinary topic may exist: it can be so new that the first broker did not know it.
+func (t Topic) refusal(r kmsg.CreateTopicsResponseTopic) error {
+	err := explain.Code(r.ErrorCode, r.ErrorMessage, "topic %s", t.Name)
+	if errors.Is(err, kerr.TopicAlreadyExists) && t.Kind != Relay {
+		return nil
+	}
+	if errors.Is(err, explain.ErrNoRelaySupport) {
+		return fmt.Errorf("topic %s: the controller does not support relay topics; every broker must run a current release of Gracchus", t.Name)
+	}
+	return err
+}
+
+func newPlanned(t Topic, r kmsg.CreateTopicsResponseTopic) Planned {
+	settings := map[string]string{}
+	for _, c := range r.Configs {
+		if slices.Contains(copytopic.Names(), c.Name) {
+			settings[c.Name] = text.OrEmpty(c.Value)
+		}
+	}
+	maps.Copy(settings, t.Settings)
+	return Planned{
+		Topic:      t,
+		Partitions: int(max(r.NumPartitions, t.Size.Partitions, 0)),
+		Safety:     copytopic.Topic{Replicas: int(max(r.ReplicationFactor, t.Size.Replicas, 0)), Settings: settings, Overrides: t.Settings},
+	}
+}
+
+// Warnings returns the warnings about new topics.
+func Warnings(topics []Planned) (warnings []string) {
+	var none admin.TopicDefaults // Safety has the defaults already
+	for _, t := range topics {
+		warnings = append(warnings, none.CreationWarnings(t.Name, t.Safety.Replicas, t.Safety.Settings)...)
+	}
+	return warnings
+}
+
+// Safety returns how safely the named topics keep their records, once the planned ones are created.
+func Safety(ctx context.Context, client *kgo.Client, names []string, planned []Planned) (map[string]copytopic.Topic, error) {
+	all := map[string]copytopic.Topic{}
+	for _, t := range planned {
+		all[t.Name] = t.Safety
+	}
+	var existing []string
+	for _, name := range names {
+		if _, isNew := all[name]; !isNew {
+			existing = append(existing, name)
+		}
+	}
+	found, _, err := admin.CopyTopics(ctx, client, lists.Distinct(existing))
+	maps.Copy(all, found)
+	return all, err
+}

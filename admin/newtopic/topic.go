@@ -1,0 +1,76 @@
+// Package newtopic plans and creates the topics that relay topics and queues need. It is a Kafka client.
+package newtopic
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Size is the size of a new topic. −1 is the brokers' default.
+type Size struct {
+	Partitions int32
+	Replicas   int16
+}
+
+// DefaultSize leaves the size to the brokers.
+var DefaultSize = Size{Partitions: -1, Replicas: -1}
+
+// Kind says what a topic is for. It is its name in a sentence.
+type Kind string
+
+// The kinds of new topics.
+const (
+	Ordinary    Kind = "topic"
+	Relay       Kind = "relay topic"
+	DeadLetters Kind = "dead letter topic"
+)
+
+// Topic is a topic to create.
+type Topic struct {
+	Name      string
+	Kind      Kind
+	Size      Size
+	Settings  map[string]string
+	LeadersOf string // the topic whose leaders it gets; "" lets the brokers choose
+}
+
+// AsSafeAs returns an ordinary topic for the copies of a source's records. It gets the source's replicas, unless size has a number.
+func AsSafeAs(name string, source copytopic.Topic, size Size) Topic {
+	if size.Replicas < 1 && source.Replicas > 0 {
+		size.Replicas = int16(source.Replicas)
+	}
+	return Topic{Name: name, Kind: Ordinary, Size: size, Settings: copytopic.Inherit(source.Overrides, int(size.Replicas))}
+}
+
+// entry returns the topic as a part of a request. It leaves the leaders to the brokers.
+func (t Topic) entry() kmsg.CreateTopicsRequestTopic {
+	entry := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: t.Size.Partitions, ReplicationFactor: t.Size.Replicas}
+	for name, value := range t.Settings {
+		entry.Configs = append(entry.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
+	}
+	return entry
+}
+
+// newRequest returns a request that may take as long as ctx lasts.
+func newRequest(ctx context.Context) *kmsg.CreateTopicsRequest {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	if deadline, limited := ctx.Deadline(); limited {
+		req.TimeoutMillis = int32(min(max(time.Until(deadline), time.Second), time.Hour).Milliseconds())
+	}
+	return req
+}
+
+// SizeText describes a new topic. Brokers before Kafka 2.4 do not tell its size.
+func SizeText(r kadm.CreateTopicResponse) string {
+	if r.NumPartitions <= 0 {
+		return ""
+	}
+	return fmt.Sprintf(" with %s and %s", text.Count(int(r.NumPartitions), "partition"), text.Count(int(r.ReplicationFactor), "replica"))
+}

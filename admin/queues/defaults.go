@@ -1,0 +1,87 @@
+package queues
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+)
+
+// defaultLock is the lock of a new queue.
+const defaultLock = 5 * time.Minute
+
+// The defaults that suit jobs. Those of the brokers are Kafka's, which suit streams.
+var (
+	fromOldest    = admin.Property{Name: groupconfig.AutoOffsetReset, Value: "earliest"}
+	onlyCommitted = admin.Property{Name: groupconfig.IsolationLevel, Value: "read_committed"}
+	autoPrefetch  = admin.Property{Name: groupconfig.Prefetch, Value: "auto"}
+	longLock      = numberOf(groupconfig.LockDuration, int(defaultLock.Milliseconds()))
+	wholeLetters  = admin.Property{Name: groupconfig.CopyRecord, Value: "true"}
+)
+
+// Defaults returns the settings that a new queue has unless the user says otherwise. deadLetterTopic may be empty.
+// [Prober.Defaults] lowers them to what the brokers of a cluster accept.
+func Defaults(deadLetterTopic string) map[string]string {
+	all := []admin.Property{fromOldest, onlyCommitted, autoPrefetch, longLock}
+	if deadLetterTopic != "" {
+		all = append(all, wholeLetters)
+	}
+	defaults := map[string]string{}
+	for _, p := range all {
+		defaults[p.Name] = p.Value
+	}
+	return defaults
+}
+
+// Defaults returns those of the [Defaults] for which isOpen is true, as far as the brokers accept them.
+func (p Prober) Defaults(ctx context.Context, deadLetterTopic string, isOpen func(name string) bool) (set []admin.Property, warnings []string, err error) {
+	defaults := Defaults(deadLetterTopic)
+	for _, name := range slices.Sorted(maps.Keys(defaults)) {
+		if !isOpen(name) {
+			continue
+		}
+		wanted := admin.Property{Name: name, Value: defaults[name]}
+		switch wanted {
+		case autoPrefetch:
+			refusal, err := p.ask(ctx, wanted)
+			if err != nil {
+				return nil, nil, err
+			}
+			if refusal != nil {
+				warnings = append(warnings, fmt.Sprintf("queue %s gets no prefetch limit, so one worker may take all jobs; set %s=auto later. "+
+					"The brokers refuse it: %s", p.Group.Group, name, oneLine(refusal)))
+				continue
+			}
+		case longLock:
+			ms, refusal, err := p.highest(ctx, name, int(defaultLock.Milliseconds()))
+			if err != nil {
+				return nil, nil, err
+			}
+			if refusal != nil {
+				warnings = append(warnings, fmt.Sprintf("queue %s gets a lock of %v in place of %v, because the brokers allow no more "+
+					"(group.share.max.record.lock.duration.ms)", p.Group.Group, time.Duration(ms)*time.Millisecond, defaultLock))
+			}
+			wanted = numberOf(name, ms)
+		}
+		set = append(set, wanted)
+	}
+	return set, warnings, nil
+}
+
+func numberOf(name string, n int) admin.Property {
+	return admin.Property{Name: name, Value: strconv.Itoa(n)}
+}
+
+func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
+
+// number returns 0 if a value is no number.
+func number(value string) int {
+	n, _ := strconv.Atoi(strings.TrimSpace(value))
+	return n
+}

@@ -1,0 +1,89 @@
+package queues
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
+	"github.com/gracchus-mq/gracchus/admin/offsetreset"
+)
+
+// Execute makes the steps of a plan. After a failure, a new plan for the same wish makes the rest. The topics come first, so that a
+// queue never names one that is missing.
+func (p *Plan) Execute(ctx context.Context, client *kgo.Client, report newtopic.Report) error {
+	group, err := admin.OpenGroupSettings(ctx, client, p.wish.Name)
+	if err != nil {
+		return err
+	}
+	if err := newtopic.CreateAll(ctx, client, p.NewTopics, report); err != nil {
+		return err
+	}
+	if err := p.makeLetterTopic(ctx, client, report); err != nil {
+		return err
+	}
+	if len(p.wish.Topics) > 0 {
+		if err := p.start(ctx, client, group); err != nil {
+			return err
+		}
+	}
+	return group.AlterAndAwait(ctx, p.Change.Set, p.Change.Remove)
+}
+
+// makeLetterTopic creates the dead letter topic, or lets it take letters.
+func (p *Plan) makeLetterTopic(ctx context.Context, client *kgo.Client, report newtopic.Report) error {
+	name, enable := p.wish.LetterTopic, p.EnablesLetterTopic
+	if p.NewLetterTopic != nil {
+		// The plan lacks the replicas of new topics if the user may not see their settings. They exist by now.
+		topic, err := p.letterTopic(ctx, client, nil)
+		if err != nil {
+			return err
+		}
+		created, err := newtopic.Create(ctx, client, topic, report)
+		if err != nil {
+			return err
+		}
+		newtopic.Await(ctx, client, []string{name})
+		if created {
+			return nil
+		}
+		takes, err := takesLetters(ctx, client, name)
+		if err != nil {
+			return err
+		}
+		enable = !takes
+	}
+	if !enable {
+		return nil
+	}
+	if err := admin.TopicResource(name).Alter(ctx, client, enableLetters, nil); err != nil {
+		return err
+	}
+	report(fmt.Sprintf("topic %s takes dead letters now", name))
+	return nil
+}
+
+// start creates the queue, and says where it begins. That comes before most settings, so that a worker that joins meanwhile gets no
+// older records than it should.
+func (p *Plan) start(ctx context.Context, client *kgo.Client, group *admin.GroupSettings) error {
+	w := p.wish
+	g, exists, err := Find(ctx, client, w.Name)
+	if err != nil {
+		return err
+	}
+	offsets, err := PlanStart(ctx, client, w.Name, exists, w.Topics, offsetreset.Target{Earliest: !w.OnlyNew, Latest: w.OnlyNew})
+	if err != nil {
+		return err
+	}
+	if len(p.early) > 0 {
+		if err := group.AlterAndAwait(ctx, p.early, nil); err != nil {
+			return err
+		}
+	}
+	if len(g.Members) > 0 && !w.OnlyNew {
+		return nil // only a queue without workers takes offsets; workers begin with the oldest record by the setting
+	}
+	return SetStart(ctx, client, w.Name, offsets)
+}

@@ -1,0 +1,70 @@
+package queues
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+)
+
+// Limit compares the delivery limit of a queue with its retries. Each wait needs a further delivery. So a queue whose waits change
+// gets the limit that they need, unless the user has chosen one.
+type Limit struct {
+	Waits      int
+	Deliveries int   // 0 if the limit is not known
+	RaisedFrom int   // the limit before, if this rule raises it
+	Refusal    error // says why the brokers do not accept the limit that the waits need
+}
+
+// NewLimit returns the limit for values of the settings gracchus.retry.backoff.ms and share.delivery.count.limit.
+func NewLimit(waits, deliveries string) Limit {
+	return Limit{Waits: len(groupconfig.SplitList(waits)), Deliveries: number(deliveries)}
+}
+
+// Needed returns the number of deliveries that uses each wait.
+func (l Limit) Needed() int { return l.Waits + 1 }
+
+// IsTooLow reports whether the queue would give a record up before its last wait.
+func (l Limit) IsTooLow() bool { return l.Deliveries > 0 && l.Deliveries < l.Needed() }
+
+// Setting returns the limit as a setting.
+func (l Limit) Setting() admin.Property { return numberOf(groupconfig.DeliveryLimit, l.Deliveries) }
+
+// Raise returns the limit that the waits need, as far as the brokers accept it.
+func (p Prober) Raise(ctx context.Context, l Limit) (Limit, error) {
+	p.Accepted = nil // with copies in its dead letters, a queue needs rights of its own for this setting
+	allowed, refusal, err := p.highest(ctx, groupconfig.DeliveryLimit, l.Needed())
+	if err != nil {
+		return l, err
+	}
+	l.Refusal = refusal
+	return l.RaisedTo(allowed, p.Present), nil
+}
+
+// RaisedTo returns the limit with another number of deliveries. present has the settings of the queue before the change.
+func (l Limit) RaisedTo(deliveries int, present admin.ConfigValues) Limit {
+	l.Deliveries = deliveries
+	before := number(present.Text(groupconfig.DeliveryLimit))
+	if before < deliveries {
+		l.RaisedFrom = before
+	}
+	return l
+}
+
+// Warnings says that the limit rises, and that waits stay unused.
+func (l Limit) Warnings(queue string) (warnings []string) {
+	if l.RaisedFrom > 0 {
+		warnings = append(warnings, fmt.Sprintf("the delivery limit of queue %s rises from %d to %d, because of its %d waits",
+			queue, l.RaisedFrom, l.Deliveries, l.Waits))
+	}
+	if !l.IsTooLow() {
+		return warnings
+	}
+	advice := "raise " + groupconfig.DeliveryLimit + ", or give it fewer waits"
+	if l.Refusal != nil {
+		advice = fmt.Sprintf("give it fewer waits, because the last one repeats. The brokers refuse a limit of %d: %s", l.Needed(), oneLine(l.Refusal))
+	}
+	return append(warnings, fmt.Sprintf("queue %s gives a record up after %d deliveries, so it uses only %d of its %d waits; %s",
+		queue, l.Deliveries, l.Deliveries-1, l.Waits, advice))
+}

@@ -1,0 +1,197 @@
+package queues
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Plan has the steps that fulfil a [Wish]. The brokers have validated them.
+type Plan struct {
+	// Change has the wish's settings, and those that follow from them.
+	Change admin.ConfigChange
+	// Exists is false if the brokers have said that there is no such group.
+	Exists bool
+	// NewTopics are the missing topics of the queue. NewLetterTopic is nil unless that is missing too.
+	NewTopics      []newtopic.Planned
+	NewLetterTopic *newtopic.Planned
+	// EnablesLetterTopic means that the dead letter topic exists, and does not take letters yet.
+	EnablesLetterTopic bool
+	admin.Review
+
+	wish    Wish
+	topics  []string           // all that the queue will read; empty unless a rule needs them
+	present admin.ConfigValues // before the change
+	early   []admin.Property   // the part of the change that is stored before the queue is created
+}
+
+// PlanChange plans a change of the settings of a group, which need not exist and need not be a queue. It changes nothing.
+func PlanChange(ctx context.Context, client *kgo.Client, w Wish) (*Plan, error) {
+	p, err := newPlanner(ctx, client, w)
+	if err != nil {
+		return nil, err
+	}
+	p.Exists = !isMissing(ctx, client, w.Name)
+	if err := p.fitDeliveries(ctx); err != nil {
+		return nil, err
+	}
+	if admin.HasProperty(w.Set, groupconfig.TopicPriority) || p.namesLetterTopic() {
+		p.topics = Topics(ctx, client, w.Name)
+	}
+	if err := p.planLetters(ctx); err != nil {
+		return nil, err
+	}
+	if !p.Exists && len(w.Set) > 0 {
+		p.warn(fmt.Sprintf("there is no group %s, so the settings apply when it is created; if the name is a mistake, delete them again", w.Name))
+	}
+	p.review(ctx)
+	return p.Plan, nil
+}
+
+// isMissing reports whether the brokers say within a few seconds that a group does not exist.
+func isMissing(ctx context.Context, client *kgo.Client, name string) bool {
+	ctx, cancel := admin.WarningContext(ctx)
+	defer cancel()
+	_, err := admin.GroupState(ctx, client, name)
+	return errors.Is(err, kerr.GroupIDNotFound)
+}
+
+// planner fills a plan. It begins with what the user has asked for, and its methods add what follows from that.
+type planner struct {
+	*Plan
+	client *kgo.Client
+	group  *admin.GroupSettings
+	unread error // says why present is empty
+}
+
+// newPlanner returns an error if the brokers would refuse the settings of a wish.
+func newPlanner(ctx context.Context, client *kgo.Client, w Wish) (*planner, error) {
+	group, err := admin.OpenGroupSettings(ctx, client, w.Name)
+	if err != nil {
+		return nil, err
+	}
+	if err := group.Validate(ctx, w.Set, w.Remove); err != nil {
+		return nil, err
+	}
+	change := admin.ConfigChange{Resource: admin.GroupResource(w.Name), Set: slices.Clone(w.Set), Remove: w.Remove}
+	p := &planner{Plan: &Plan{Change: change, wish: w}, client: client, group: group}
+	found, err := admin.DescribeDefaults(ctx, group.Broker, change.Resource.Type, []string{w.Name})
+	if err != nil && !errors.Is(err, kerr.GroupAuthorizationFailed) { // a change does not need the right to read
+		return nil, err
+	}
+	p.present, p.unread = found[w.Name], err
+	if w.TimedLock && !p.names(groupconfig.Lock) && p.value(groupconfig.Lock) == sessionLock {
+		p.add(admin.Property{Name: groupconfig.Lock, Value: timedLock})
+		p.warn(fmt.Sprintf("the locks of queue %s no longer last as long as their workers", w.Name))
+	}
+	return p, nil
+}
+
+// names reports whether the change sets or deletes a setting.
+func (p *planner) names(name string) bool {
+	return admin.HasProperty(p.Change.Set, name) || slices.Contains(p.Change.Remove, name)
+}
+
+// isOpen reports whether the user has chosen no value for a setting, now or before.
+func (p *planner) isOpen(name string) bool { return !p.names(name) && !p.present[name].Dynamic() }
+
+// value returns the value of a setting after the change, or "" if that is not known.
+func (p *planner) value(name string) string {
+	for _, set := range p.Change.Set {
+		if set.Name == name {
+			return strings.TrimSpace(set.Value)
+		}
+	}
+	if slices.Contains(p.Change.Remove, name) {
+		value, _ := p.present[name].Default(p.Change.Resource)
+		return value
+	}
+	return strings.TrimSpace(p.present.Text(name))
+}
+
+func (p *planner) add(set ...admin.Property) { p.Change.Set = append(p.Change.Set, set...) }
+
+func (p *planner) warn(warnings ...string) { p.Warnings = append(p.Warnings, warnings...) }
+
+func (p *planner) prober() Prober {
+	return Prober{Group: p.group, Present: p.present, Set: p.Change.Set, Remove: p.Change.Remove}
+}
+
+// queue returns the queue as it will be.
+func (p *planner) queue() Queue {
+	return Queue{
+		Name:        p.wish.Name,
+		Topics:      p.topics,
+		Priority:    groupconfig.SplitList(p.value(groupconfig.TopicPriority)),
+		LetterTopic: p.value(groupconfig.DeadLetterTopic),
+	}
+}
+
+// fitDeliveries applies the rule of [Limit].
+func (p *planner) fitDeliveries(ctx context.Context) (err error) {
+	if !p.names(groupconfig.RetryBackoff) && !p.names(groupconfig.DeliveryLimit) {
+		return nil
+	}
+	limit := NewLimit(p.value(groupconfig.RetryBackoff), p.value(groupconfig.DeliveryLimit))
+	if limit.IsTooLow() && p.isOpen(groupconfig.DeliveryLimit) {
+		limit, err = p.prober().Raise(ctx, limit)
+		if err != nil {
+			return err
+		}
+	}
+	if limit.RaisedFrom > 0 {
+		p.add(limit.Setting())
+	}
+	p.warn(limit.Warnings(p.wish.Name)...)
+	return nil
+}
+
+// review adds the warnings about the complete change.
+func (p *planner) review(ctx context.Context) {
+	q := p.queue()
+	newPriority, newTopics := admin.HasProperty(p.Change.Set, groupconfig.TopicPriority), len(p.wish.Topics) > 0
+	if newPriority && len(q.Topics) > 0 {
+		p.warn(q.UnreadWarnings()...)
+	}
+	if (newPriority || newTopics) && len(q.Priority) > 0 && len(q.Topics) > 0 {
+		p.warn(q.LeaderWarnings(p.leaders(ctx))...)
+	}
+	if (p.namesLetterTopic() || newTopics) && q.LetterTopic != "" {
+		p.warn(q.SafetyWarnings(p.safety(ctx))...)
+		p.warn(LoopWarnings([]Queue{q}, Visible(ctx, p.client))...)
+	}
+	if !p.Exists {
+		return // it has no records to lose
+	}
+	general := p.Change.Review(admin.ConfigState{Values: p.present, Err: p.unread})
+	general.Warnings = append(p.Warnings, general.Warnings...)
+	p.Review = general
+}
+
+// leaders returns the leaders that the queue's topics will have, as far as the brokers tell them within a few seconds.
+func (p *planner) leaders(ctx context.Context) map[string][]int32 {
+	ctx, cancel := admin.WarningContext(ctx)
+	defer cancel()
+	metadata, err := admin.Metadata(ctx, p.client, p.topics...)
+	if err != nil {
+		return nil // doctor makes the same check
+	}
+	leaders := map[string][]int32{}
+	for _, t := range metadata.Topics {
+		leaders[text.OrEmpty(t.Topic)] = Leaders(t.Partitions)
+	}
+	for _, t := range p.NewTopics {
+		leaders[t.Name] = LeadersLike(leaders[t.LeadersOf], t.Partitions)
+	}
+	return leaders
+}

@@ -1,0 +1,148 @@
+package queues
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
+)
+
+// PlanCreation plans a queue with its topics. It changes nothing. If the queue exists, it keeps its place, and gets only the
+// settings and the topics of the wish.
+func PlanCreation(ctx context.Context, client *kgo.Client, w Wish) (*Plan, error) {
+	if err := w.CheckCreation(); err != nil {
+		return nil, err
+	}
+	g, exists, err := Find(ctx, client, w.Name)
+	if err != nil {
+		return nil, err
+	}
+	w.Topics = lists.Distinct(w.Topics)
+	missing, err := newtopic.Missing(ctx, client, w.Topics)
+	if err != nil {
+		return nil, explainTopic(err)
+	}
+	if !admin.HasProperty(w.Set, fromOldest.Name) { // partitions that are added later begin with their first record, also with OnlyNew
+		w.Set = append(slices.Clip(w.Set), fromOldest)
+	}
+	p, err := newPlanner(ctx, client, w)
+	if err != nil {
+		return nil, err
+	}
+	if p.unread != nil {
+		return nil, p.unread // the defaults could replace values
+	}
+	p.Exists = exists
+	var read []string
+	if exists {
+		read = Topics(ctx, client, w.Name)
+	}
+	p.topics = slices.Compact(slices.Sorted(slices.Values(slices.Concat(read, w.Topics))))
+	if err := p.fitDeliveries(ctx); err != nil {
+		return nil, err
+	}
+	if err := p.planDefaults(ctx); err != nil {
+		return nil, err
+	}
+	if err := p.planTopics(ctx, missing); err != nil {
+		return nil, err
+	}
+	if err := p.planLetters(ctx); err != nil {
+		return nil, err
+	}
+	added := slices.DeleteFunc(slices.Clone(p.topics), func(topic string) bool { return slices.Contains(read, topic) })
+	if len(g.Members) > 0 && len(added) > 0 {
+		p.warn(WorkersWarning(w.Name, added))
+	}
+	if p.value(groupconfig.Paused) == "true" {
+		p.warn(PauseWarning(w.Name))
+	}
+	p.review(ctx)
+	return p.Plan, nil
+}
+
+// explainTopic says why a queue does not read a topic that is not an ordinary one.
+func explainTopic(err error) error {
+	special, ok := errors.AsType[*newtopic.SpecialTopicError](err)
+	switch {
+	case !ok:
+		return err
+	case special.Internal:
+		return fmt.Errorf("topic %s belongs to the brokers, and has no jobs; name another", special.Name)
+	}
+	return fmt.Errorf("topic %s is a relay topic, where records only wait until the brokers copy them to its targets. "+
+		"Let the queue read a target; gracchus relay describe %[1]s lists them", special.Name)
+}
+
+// planDefaults gives a new queue its defaults. They are stored before the group is created, because a repeated creation adds none
+// to a queue that exists. The order and a pause come as early, so that they hold for the first record.
+func (p *planner) planDefaults(ctx context.Context) error {
+	// A creation always sets the offset reset. A queue that has lost it in a restore counts as new.
+	if p.Exists && (p.present[fromOldest.Name].Dynamic() || !p.isLost(ctx)) {
+		if p.isOpen(onlyCommitted.Name) {
+			p.warn(fmt.Sprintf("queue %s also gets the records of aborted transactions; to leave them out, set %s=%s",
+				p.wish.Name, onlyCommitted.Name, onlyCommitted.Value))
+		}
+		return nil
+	}
+	defaults, warnings, err := p.prober().Defaults(ctx, p.wish.LetterTopic, p.isOpen)
+	if err != nil {
+		return err
+	}
+	// The brokers' own default stays if its lock is at least as long.
+	p.early = slices.DeleteFunc(defaults, func(d admin.Property) bool {
+		return d.Name == groupconfig.LockDuration && number(p.present.Text(d.Name)) >= number(d.Value)
+	})
+	asked := p.Change.Set
+	p.add(p.early...)
+	p.warn(warnings...)
+	for _, set := range asked {
+		if set.Name == groupconfig.Order || set.Name == groupconfig.Paused {
+			p.early = append(p.early, set)
+		}
+	}
+	return nil
+}
+
+// isLost reports whether a restore has brought the queue back without its settings.
+func (p *planner) isLost(ctx context.Context) bool {
+	for _, t := range admin.RestoredTopics(ctx, p.client, p.wish.Topics...) {
+		if slices.Contains(t.LostQueues, p.wish.Name) {
+			return true
+		}
+	}
+	return false
+}
+
+// planTopics plans the missing topics of the queue. With a priority they get the leaders and the size of its [Queue.LeaderModel].
+func (p *planner) planTopics(ctx context.Context, missing []string) (err error) {
+	if len(missing) == 0 {
+		return nil
+	}
+	size := p.wish.Size
+	model := p.queue().LeaderModel(func(topic string) bool { return !slices.Contains(missing, topic) })
+	if model != "" && !slices.Contains(missing, model) {
+		size, err = size.Like(ctx, p.client, model)
+		if err != nil {
+			return err
+		}
+	}
+	var topics []newtopic.Topic
+	for _, name := range missing { // a model that is missing too is the first of them
+		t := newtopic.Topic{Name: name, Kind: newtopic.Ordinary, Size: size}
+		if name != model {
+			t.LeadersOf = model
+		}
+		topics = append(topics, t)
+	}
+	p.NewTopics, err = newtopic.Validate(ctx, p.client, topics...)
+	p.warn(newtopic.Warnings(p.NewTopics)...)
+	return err
+}

@@ -1,0 +1,107 @@
+package queues
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
+	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+)
+
+// namesLetterTopic reports whether the change gives the queue a dead letter topic.
+func (p *planner) namesLetterTopic() bool {
+	return admin.HasProperty(p.Change.Set, groupconfig.DeadLetterTopic) && p.value(groupconfig.DeadLetterTopic) != ""
+}
+
+// planLetters plans the dead letter topic that the change names.
+func (p *planner) planLetters(ctx context.Context) error {
+	if p.wish.LetterTopic != "" {
+		return p.prepareLetterTopic(ctx)
+	}
+	if p.namesLetterTopic() {
+		p.warnOfUnpreparedLetters(ctx)
+	}
+	return nil
+}
+
+// safety returns how safely the topics of the queue and its dead letter topic will keep their records, as far as the brokers tell
+// that within a few seconds.
+func (p *planner) safety(ctx context.Context) map[string]copytopic.Topic {
+	planned := p.NewTopics
+	if p.NewLetterTopic != nil {
+		planned = append(slices.Clip(planned), *p.NewLetterTopic)
+	}
+	ctx, cancel := admin.WarningContext(ctx)
+	defer cancel()
+	safety, _ := newtopic.Safety(ctx, p.client, append(slices.Clip(p.topics), p.queue().LetterTopic), planned) // doctor makes the same check
+	return safety
+}
+
+// prepareLetterTopic plans to create the dead letter topic, or to let an existing one take letters.
+func (p *planner) prepareLetterTopic(ctx context.Context) error {
+	name := p.wish.LetterTopic
+	missing, err := newtopic.Missing(ctx, p.client, []string{name})
+	if err != nil {
+		return err
+	}
+	if len(missing) == 0 {
+		takes, err := takesLetters(ctx, p.client, name)
+		if err != nil || takes {
+			return err
+		}
+		p.EnablesLetterTopic = true
+		return admin.TopicResource(name).Validate(ctx, p.client, enableLetters, nil)
+	}
+	topic, err := p.letterTopic(ctx, p.client, p.NewTopics)
+	if err != nil {
+		return err
+	}
+	planned, err := newtopic.Validate(ctx, p.client, topic)
+	if errors.Is(err, kerr.InvalidReplicationFactor) && topic.Size != p.wish.Size {
+		return fmt.Errorf("%w; it needs as many replicas as the queue's topics, so start the missing brokers, or give a lower replication factor", err)
+	}
+	if err != nil {
+		return err
+	}
+	p.NewLetterTopic = &planned[0]
+	p.warn(newtopic.Warnings(planned)...)
+	return nil
+}
+
+// letterTopic returns a dead letter topic that is as safe as the safest topic of the queue. planned has those that do not exist yet.
+func (p *Plan) letterTopic(ctx context.Context, client *kgo.Client, planned []newtopic.Planned) (newtopic.Topic, error) {
+	safety, err := newtopic.Safety(ctx, client, p.topics, planned)
+	t := newtopic.AsSafeAs(p.wish.LetterTopic, copytopic.Strongest(safety, p.topics), p.wish.Size)
+	t.Kind = newtopic.DeadLetters
+	t.Settings[groupconfig.TopicEnable] = "true"
+	return t, err
+}
+
+var enableLetters = []admin.Property{{Name: groupconfig.TopicEnable, Value: "true"}}
+
+func takesLetters(ctx context.Context, client *kgo.Client, topic string) (bool, error) {
+	settings, err := admin.TopicResource(topic).Describe(ctx, client)
+	return settings.Text(groupconfig.TopicEnable) == "true", err
+}
+
+// warnOfUnpreparedLetters says what is missing if the user has only named the dead letter topic. The plan does not create that topic,
+// because a script may do so next.
+func (p *planner) warnOfUnpreparedLetters(ctx context.Context) {
+	q := p.queue()
+	ctx, cancel := admin.WarningContext(ctx)
+	defer cancel()
+	takes, err := takesLetters(ctx, p.client, q.LetterTopic)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) || err == nil && !takes {
+		p.warn(fmt.Sprintf("the failed jobs of queue %s wait until topic %s exists and has %s=true", q.Name, q.LetterTopic, groupconfig.TopicEnable))
+	}
+	if p.unread == nil && p.isOpen(groupconfig.CopyRecord) {
+		p.warn(fmt.Sprintf("the dead letters of queue %s lack the key and the value of their jobs, unless you set %s=true", q.Name, groupconfig.CopyRecord))
+	}
+}

@@ -1,0 +1,64 @@
+package queues
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin"
+)
+
+// Prober finds out which values the brokers accept for a queue. It tries them without storing one, because reading the bounds
+// needs a right on the cluster.
+type Prober struct {
+	Group   *admin.GroupSettings
+	Present admin.ConfigValues
+	// Set and Remove are the change to which each value is added.
+	Set    []admin.Property
+	Remove []string
+	// Accepted remembers the values that the brokers have accepted, so that many queues need few requests. It may be nil.
+	Accepted map[admin.Property]bool
+}
+
+// ask returns why the brokers refuse a value, or nil. err means that they have not decided.
+func (p Prober) ask(ctx context.Context, value admin.Property) (refusal, err error) {
+	if p.Accepted[value] || p.Present.Text(value.Name) == value.Value {
+		return nil, nil
+	}
+	err = p.Group.Validate(ctx, append(slices.Clip(p.Set), value), p.Remove)
+	if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, admin.ErrNoJobSettings) {
+		return err, nil
+	}
+	if err == nil && p.Accepted != nil {
+		p.Accepted[value] = true
+	}
+	return nil, err
+}
+
+// highest returns wanted, or else the highest number that the brokers accept. refusal says why they do not accept wanted.
+func (p Prober) highest(ctx context.Context, name string, wanted int) (allowed int, refusal, err error) {
+	allowed = number(p.Present.Text(name))
+	if allowed >= wanted {
+		return wanted, nil, nil
+	}
+	refusal, err = p.ask(ctx, numberOf(name, wanted))
+	if refusal == nil || err != nil {
+		return wanted, nil, err
+	}
+	refused := wanted
+	// The present value is often the bound, so the search tries its successor first.
+	for n := allowed + 1; allowed < n && n < refused; n = (allowed + refused) / 2 {
+		why, err := p.ask(ctx, numberOf(name, n))
+		if err != nil {
+			return 0, nil, err
+		}
+		if why == nil {
+			allowed = n
+		} else {
+			refused = n
+		}
+	}
+	return allowed, refusal, nil
+}

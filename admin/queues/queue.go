@@ -1,0 +1,138 @@
+package queues
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Queue is a queue as it will be after a change. Its methods send no request.
+type Queue struct {
+	Name        string
+	Topics      []string
+	Priority    []string
+	LetterTopic string // "" without dead letters
+}
+
+// maxNames limits the names in a warning.
+const maxNames = 5
+
+// CheckLetterTopic returns an error if the queue would read its own dead letters.
+func (q Queue) CheckLetterTopic() error {
+	if q.LetterTopic != "" && slices.Contains(q.Topics, q.LetterTopic) {
+		return fmt.Errorf("topic %s cannot get its own dead letters, because queue %s reads it; name another dead letter topic", q.LetterTopic, q.Name)
+	}
+	return nil
+}
+
+// LeaderModel returns the topic whose leaders the queue's new topics get, or "" without a priority. A broker orders only the jobs of
+// the partitions that it leads. The model is the most urgent topic that has its brokers already, if there is one.
+func (q Queue) LeaderModel(isPlaced func(topic string) bool) string {
+	if len(q.Priority) == 0 || len(q.Topics) == 0 {
+		return ""
+	}
+	for _, topic := range slices.Concat(q.Priority, slices.Sorted(slices.Values(q.Topics))) {
+		if slices.Contains(q.Topics, topic) && isPlaced(topic) {
+			return topic
+		}
+	}
+	return slices.Min(q.Topics)
+}
+
+// Leaders returns the leader of each partition of a topic, by the number of the partition.
+func Leaders(partitions []kmsg.MetadataResponseTopicPartition) []int32 {
+	leaders := make([]int32, len(partitions))
+	for _, p := range partitions {
+		if p.Partition >= 0 && int(p.Partition) < len(leaders) {
+			leaders[p.Partition] = p.Leader
+		}
+	}
+	return leaders
+}
+
+// LeadersLike returns the leaders of a new topic whose model has these. partitions is below 1 for as many as the model has.
+func LeadersLike(model []int32, partitions int) []int32 {
+	if partitions < 1 || partitions > len(model) { // further partitions repeat the leaders, and so add no problem
+		return model
+	}
+	return model[:partitions]
+}
+
+// UnreadWarnings warns of each topic in the priority that the queue does not read.
+func (q Queue) UnreadWarnings() (warnings []string) {
+	for _, topic := range q.Priority {
+		if !slices.Contains(q.Topics, topic) {
+			warnings = append(warnings, fmt.Sprintf("the priority names the topic %s, which queue %s does not read; "+
+				"correct the name, or add the topic to the queue", topic, q.Name))
+		}
+	}
+	return warnings
+}
+
+// LeaderWarnings warns if the priority cannot work, because the topics have different leaders. It leaves out the topics that leaders lacks.
+func (q Queue) LeaderWarnings(leaders map[string][]int32) []string {
+	checked := diagnose.Queue{Name: q.Name, Settings: map[string]string{groupconfig.TopicPriority: strings.Join(q.Priority, ",")}}
+	for _, topic := range q.Topics {
+		for i, leader := range leaders[topic] {
+			checked.Partitions = append(checked.Partitions, diagnose.QueuePartition{Topic: topic, Partition: int32(i), Leader: leader})
+		}
+	}
+	return diagnose.Sentences(diagnose.PriorityProblems(&checked))
+}
+
+// SafetyWarnings warns if the dead letter topic is less safe than the topics of the queue.
+func (q Queue) SafetyWarnings(safety map[string]copytopic.Topic) []string {
+	lacks := copytopic.LacksSafety(copytopic.Strongest(safety, q.Topics), safety[q.LetterTopic])
+	return diagnose.Sentences(diagnose.WeakLetterTopic(&diagnose.Queue{Name: q.Name, DeadLetterTopic: q.LetterTopic, DeadLetterTopicLacks: lacks}))
+}
+
+// LoopWarnings warns of the loops through which dead letters come back to one of the changed queues. present has the queues of the
+// cluster. A changed queue keeps the topics that it reads there.
+func LoopWarnings(changed []Queue, present []Queue) []string {
+	all := make([]diagnose.Queue, 0, len(changed)+len(present))
+	places := map[string]int{}
+	for _, q := range slices.Concat(changed, present) { // a loop begins with its first queue in the list
+		place, known := places[q.Name]
+		if !known {
+			place = len(all)
+			places[q.Name] = place
+			all = append(all, diagnose.Queue{Name: q.Name, DeadLetterTopic: q.LetterTopic})
+		}
+		for _, topic := range q.Topics {
+			all[place].Partitions = append(all[place].Partitions, diagnose.QueuePartition{Topic: topic})
+		}
+	}
+	loops := slices.DeleteFunc(diagnose.LetterLoops(all), func(p diagnose.Problem) bool { return places[p.Affected[0]] >= len(changed) })
+	return diagnose.Sentences(loops)
+}
+
+// Visible returns the queues that the user may see, as far as the brokers respond within a few seconds.
+func Visible(ctx context.Context, client *kgo.Client) (all []Queue) {
+	for _, q := range admin.VisibleQueues(ctx, client, admin.WarningPatience) {
+		all = append(all, Queue{Name: q.Name, Topics: q.Topics(), LetterTopic: q.DeadLetterTopic})
+	}
+	return all
+}
+
+// WorkersWarning says why a queue with workers gets no start in the topics that are new to it.
+func WorkersWarning(queue string, topics []string) string {
+	return fmt.Sprintf("queue %s has workers, so it reads %s only when one of them subscribes", queue, text.List(topics, maxNames))
+}
+
+// IsPaused reports whether a queue with these settings delivers nothing.
+func IsPaused(settings admin.ConfigValues) bool { return settings.Text(groupconfig.Paused) == "true" }
+
+// PauseWarning says that a queue is paused, and how to end that.
+func PauseWarning(queue string) string {
+	return fmt.Sprintf("queue %s is paused, and delivers nothing until you run: gracchus group resume %s", queue, text.ShellWord(queue))
+}

@@ -1,0 +1,65 @@
+package queues
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// The words that stand for settings in flags and forms.
+const (
+	none        = "none"
+	sessionLock = "session"
+	timedLock   = "timed"
+)
+
+// ParseRetry reads the waits before further deliveries, such as 1s and 5m. The only word none turns them off.
+func ParseRetry(waits []string) (admin.Property, error) {
+	ms, err := timetext.SpansInMS(unlessNone(waits)...)
+	return admin.Property{Name: groupconfig.RetryBackoff, Value: ms}, err
+}
+
+// ParseLock reads how long a worker may hold a record: a span, or the word session or timed.
+func ParseLock(written string) (admin.Property, error) {
+	if written == sessionLock || written == timedLock {
+		return admin.Property{Name: groupconfig.Lock, Value: written}, nil
+	}
+	ms, err := timetext.SpansInMS(written)
+	return admin.Property{Name: groupconfig.LockDuration, Value: ms}, err
+}
+
+// ParseTTL reads the age at which a queue gives a record up: a span, or the word none.
+func ParseTTL(written string) (admin.Property, error) {
+	if written == none {
+		return admin.Property{Name: groupconfig.MessageTTL, Value: "0"}, nil
+	}
+	ms, err := timetext.SpansInMS(written)
+	return admin.Property{Name: groupconfig.MessageTTL, Value: ms}, err
+}
+
+// Priority returns the setting for a list of topics, the most urgent one first. The only word none turns it off.
+func Priority(topics []string) admin.Property {
+	return admin.Property{Name: groupconfig.TopicPriority, Value: strings.Join(unlessNone(topics), ",")}
+}
+
+func unlessNone(values []string) []string {
+	if len(values) == 1 && values[0] == none {
+		return nil
+	}
+	return values
+}
+
+// DefaultLetterTopic returns the usual name of a queue's dead letter topic.
+func DefaultLetterTopic(queue string) string { return groupconfig.DefaultDeadLetterPrefix + queue }
+
+// LetterSettings returns the settings that send a queue's dead letters to a topic, each with its whole record.
+func LetterSettings(topic string) ([]admin.Property, error) {
+	if err := protocol.ValidateTopicName(topic); err != nil {
+		return nil, fmt.Errorf("%q cannot be the dead letter topic: %w", topic, err)
+	}
+	return []admin.Property{{Name: groupconfig.DeadLetterTopic, Value: topic}, wholeLetters}, nil
+}

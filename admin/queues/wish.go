@@ -1,0 +1,43 @@
+package queues
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// Wish is what a user asks of a group's settings, or of a new queue.
+type Wish struct {
+	Name   string
+	Set    []admin.Property
+	Remove []string
+	// LetterTopic is created, or is allowed to take dead letters. Set must have its [LetterSettings]. A dead letter topic that only
+	// Set names is left to the user.
+	LetterTopic string
+	// TimedLock ends locks that last as long as their workers, unless Set decides that.
+	TimedLock bool
+	Size      newtopic.Size // of new topics
+
+	// For [PlanCreation].
+	Topics  []string
+	OnlyNew bool // the queue leaves out the records that its topics have
+}
+
+// CheckCreation makes the checks of a new queue that need no cluster.
+func (w Wish) CheckCreation() error {
+	if w.Name == "" {
+		return errors.New("the queue needs a name")
+	}
+	if len(w.Topics) == 0 {
+		return errors.New("the queue needs a topic")
+	}
+	for _, topic := range w.Topics {
+		if err := protocol.ValidateTopicName(topic); err != nil {
+			return fmt.Errorf("%q is not accepted as the name of a topic: %w", topic, err)
+		}
+	}
+	return Queue{Name: w.Name, Topics: w.Topics, LetterTopic: w.LetterTopic}.CheckLetterTopic()
+}

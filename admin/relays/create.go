@@ -1,0 +1,152 @@
+package relays
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
+	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Presence says what the cluster has under the name of a new relay topic.
+type Presence int
+
+// A creation can be repeated, so the topic may exist.
+const (
+	Missing Presence = iota
+	Exists
+	Lost // a restore has brought the topic back without its settings
+)
+
+// Creation has the steps that create a relay topic. The brokers have validated them.
+type Creation struct {
+	*Topic
+	Presence Presence
+	// NewTopics ends with the relay topic, if that is missing. It needs the others.
+	NewTopics []newtopic.Planned
+	Warnings  []string
+}
+
+// PlanCreation plans those of the relay topic and its named topics that do not exist. It changes nothing. The error wraps
+// kerr.TopicAlreadyExists if the topic exists, and differs from the wish.
+func PlanCreation(ctx context.Context, client *kgo.Client, t *Topic) (*Creation, error) {
+	presence, err := presenceOf(ctx, client, t.Name)
+	if err != nil {
+		return nil, err
+	}
+	source := copytopic.Topic{Overrides: t.Config}
+	if presence != Missing {
+		source, err = t.compare(ctx, client, presence)
+		if err != nil {
+			return nil, err
+		}
+	}
+	named := NamedTopics(t.Settings)
+	topics, err := missingTargets(ctx, client, named, source, t.Size)
+	if err != nil {
+		return nil, err
+	}
+	if presence == Missing {
+		topics = append(topics, newtopic.Topic{Name: t.Name, Kind: newtopic.Relay, Size: t.Size, Settings: t.Config})
+	}
+	c := &Creation{Topic: t, Presence: presence}
+	c.NewTopics, err = newtopic.Validate(ctx, client, topics...)
+	if err != nil {
+		return nil, err
+	}
+	c.Warnings = slices.Concat(newtopic.Warnings(c.NewTopics), askSafetyWarnings(ctx, client, t.Name, named, c.NewTopics))
+	if presence != Exists { // an existing topic may have further routes
+		c.Warnings = append(c.Warnings, RouteWarnings(t.Name, t.Settings)...)
+	}
+	return c, nil
+}
+
+// missingTargets returns those of the named topics that do not exist. Each is as safe as the relay topic, which is source.
+func missingTargets(ctx context.Context, client *kgo.Client, names []string, source copytopic.Topic, size newtopic.Size) (topics []newtopic.Topic, err error) {
+	missing, err := newtopic.Missing(ctx, client, names)
+	for _, name := range missing {
+		topics = append(topics, newtopic.AsSafeAs(name, source, size))
+	}
+	return topics, err
+}
+
+// presenceOf returns an error if an ordinary topic has the name.
+func presenceOf(ctx context.Context, client *kgo.Client, name string) (Presence, error) {
+	_, err := admin.FindRelay(ctx, client, name)
+	switch {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return Missing, nil
+	case errors.Is(err, admin.ErrLostRelay):
+		return Lost, nil
+	case errors.Is(err, admin.ErrNotRelay):
+		return Missing, errExists("topic %s exists already, and is not a relay topic; choose another name", name)
+	}
+	return Exists, err
+}
+
+func errExists(format string, args ...any) error {
+	return &explain.Error{Text: fmt.Sprintf(format, args...), Err: kerr.TopicAlreadyExists}
+}
+
+// compare returns an error if the topic that exists differs from the wish. Otherwise it returns that topic as a source of copies.
+func (t *Topic) compare(ctx context.Context, client *kgo.Client, presence Presence) (source copytopic.Topic, err error) {
+	const differs = "relay topic %s exists already, but "
+	size, err := newtopic.DefaultSize.Like(ctx, client, t.Name)
+	if err != nil {
+		return source, err
+	}
+	if t.Size.Partitions > 0 && size.Partitions != t.Size.Partitions {
+		return source, errExists(differs+"with %s", t.Name, text.Count(int(size.Partitions), "partition"))
+	}
+	if t.Size.Replicas > 0 && size.Replicas != t.Size.Replicas {
+		return source, errExists(differs+"with %s", t.Name, text.Count(int(size.Replicas), "replica"))
+	}
+	resource := admin.TopicResource(t.Name)
+	present, err := resource.Describe(ctx, client)
+	if err != nil {
+		return source, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.Config)) {
+		has, wanted := strings.TrimSpace(present.Text(name)), strings.TrimSpace(t.Config[name])
+		if presence == Exists && has != wanted {
+			return source, errExists(differs+"its %s is %q and not %q; change it with gracchus relay route or gracchus config alter", t.Name, name, has, wanted)
+		}
+	}
+	source = copytopic.Topic{Replicas: int(size.Replicas), Overrides: ownValues(resource, present)}
+	maps.Copy(source.Overrides, t.Config)
+	return source, nil
+}
+
+// Execute makes the steps. After a failure, a new plan for the same wish makes the rest.
+func (c *Creation) Execute(ctx context.Context, client *kgo.Client, report newtopic.Report) error {
+	targets := slices.DeleteFunc(slices.Clone(c.NewTopics), func(t newtopic.Planned) bool { return t.Kind == newtopic.Relay })
+	if err := newtopic.CreateAll(ctx, client, targets, report); err != nil {
+		return err
+	}
+	switch c.Presence {
+	case Missing:
+		return newtopic.CreateAll(ctx, client, c.NewTopics[len(targets):], report)
+	case Exists:
+		report(fmt.Sprintf("relay topic %s exists already", c.Name))
+	case Lost:
+		var set []admin.Property
+		for name, value := range c.Config {
+			set = append(set, admin.Property{Name: name, Value: value})
+		}
+		if err := admin.TopicResource(c.Name).Alter(ctx, client, set, nil); err != nil {
+			return err
+		}
+		report(fmt.Sprintf("relay topic %s has its settings again; it goes on after gracchus restore --confirm %[1]s", c.Name))
+	}
+	return nil
+}

@@ -1,0 +1,153 @@
+package relays
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
+	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
+)
+
+// RouteChange has the steps that add or remove routes.
+type RouteChange struct {
+	Warnings []string
+
+	change    admin.ConfigChange
+	newTopics []newtopic.Planned
+	done      []string // a line for each route
+}
+
+// RouteExistsError means that a target has a route with another condition.
+type RouteExistsError struct{ Relay, Target, Condition string }
+
+func (e *RouteExistsError) Error() string {
+	return fmt.Sprintf("the route from %s to %s exists with the condition %q", e.Relay, e.Target, e.Condition)
+}
+
+// ErrNoRoute means that a target has no route.
+var ErrNoRoute = errors.New("there is no route")
+
+// PlanRoutes plans further routes of a relay topic, and their missing targets. With replace, a route may get another condition.
+func PlanRoutes(ctx context.Context, client *kgo.Client, name string, routes []diagnose.RelayRoute, size newtopic.Size, replace bool) (*RouteChange, error) {
+	relay, err := admin.FindRelay(ctx, client, name)
+	if err != nil {
+		return nil, err
+	}
+	c := &RouteChange{change: admin.ConfigChange{Resource: admin.TopicResource(name)}}
+	var targets []string
+	for _, r := range routes {
+		setting := relayconfig.RoutePrefix + r.Target
+		old, exists := relay.Config[setting]
+		old = strings.TrimSpace(old)
+		switch {
+		case !exists:
+			c.done = append(c.done, fmt.Sprintf("added the route from %s to %s", name, r.Target))
+		case old == r.Condition:
+			c.done = append(c.done, fmt.Sprintf("the route from %s to %s exists already", name, r.Target))
+		case replace:
+			c.done = append(c.done, fmt.Sprintf("replaced the route from %s to %s, whose condition was %s", name, r.Target, old))
+		default:
+			return nil, &RouteExistsError{Relay: name, Target: r.Target, Condition: old}
+		}
+		targets = append(targets, r.Target)
+		c.change.Set = append(c.change.Set, admin.Property{Name: setting, Value: r.Condition})
+	}
+	present, err := c.change.Resource.Describe(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.planTargets(ctx, client, targets, size, present); err != nil {
+		return nil, err
+	}
+	return c, c.review(ctx, client, present)
+}
+
+// planTargets plans the targets that do not exist.
+func (c *RouteChange) planTargets(ctx context.Context, client *kgo.Client, targets []string, size newtopic.Size, present admin.ConfigValues) error {
+	relay := c.change.Resource
+	own, err := newtopic.DefaultSize.Like(ctx, client, relay.Name)
+	if err != nil {
+		return err
+	}
+	topics, err := missingTargets(ctx, client, targets, copytopic.Topic{Replicas: int(own.Replicas), Overrides: ownValues(relay, present)}, size)
+	if err != nil || len(topics) == 0 {
+		return err
+	}
+	// The brokers refuse routes to missing targets, but they check the rights first.
+	err = relay.Validate(ctx, client, c.change.Set, nil)
+	isRefusal := errors.As(err, new(*explain.Error))
+	if errors.Is(err, kerr.TopicAuthorizationFailed) || err != nil && !isRefusal {
+		return err
+	}
+	c.newTopics, err = newtopic.Validate(ctx, client, topics...)
+	return err
+}
+
+// PlanRemoval plans to remove the routes to some targets. Without ifExists, a missing route is an [ErrNoRoute].
+func PlanRemoval(ctx context.Context, client *kgo.Client, name string, targets []string, ifExists bool) (*RouteChange, error) {
+	relay, err := admin.FindRelay(ctx, client, name)
+	if err != nil {
+		return nil, err
+	}
+	c := &RouteChange{change: admin.ConfigChange{Resource: admin.TopicResource(name)}}
+	var errs []error
+	for _, target := range lists.Distinct(targets) {
+		setting := relayconfig.RoutePrefix + target
+		if _, exists := relay.Config[setting]; exists {
+			c.change.Remove = append(c.change.Remove, setting)
+			c.done = append(c.done, fmt.Sprintf("removed the route from %s to %s", name, target))
+		} else if !ifExists {
+			errs = append(errs, fmt.Errorf("%w from %s to %s", ErrNoRoute, name, target))
+		}
+	}
+	if len(errs) > 0 || len(c.done) == 0 {
+		return c, errors.Join(errs...)
+	}
+	present, err := c.change.Resource.Describe(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	return c, c.review(ctx, client, present)
+}
+
+// review checks the settings after the change, and adds the warnings.
+func (c *RouteChange) review(ctx context.Context, client *kgo.Client, present admin.ConfigValues) error {
+	after, err := settingsAfter(c.change, present)
+	if err != nil {
+		return fmt.Errorf("%s: %w", c.change.Resource, err)
+	}
+	if after == nil {
+		return fmt.Errorf("%s %w", c.change.Resource, admin.ErrNotRelay)
+	}
+	general := c.change.Review(admin.ConfigState{Values: present})
+	c.Warnings = slices.Concat(newtopic.Warnings(c.newTopics), general.Warnings, changeWarnings(ctx, client, c.change, after, c.newTopics))
+	return nil
+}
+
+// Execute creates the targets, and changes the routes.
+func (c *RouteChange) Execute(ctx context.Context, client *kgo.Client, report newtopic.Report) error {
+	if len(c.done) == 0 {
+		return nil
+	}
+	if err := newtopic.CreateAll(ctx, client, c.newTopics, report); err != nil {
+		return err
+	}
+	if err := c.change.Resource.Alter(ctx, client, c.change.Set, c.change.Remove); err != nil {
+		return err
+	}
+	for _, line := range c.done {
+		report(line)
+	}
+	return nil
+}

@@ -1,0 +1,23 @@
+package timetext
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// SpansInMS reads time spans. It returns them in milliseconds, with commas between them.
+func SpansInMS(spans ...string) (string, error) {
+	var all []string
+	for _, written := range spans {
+		span, err := ParseSpan(strings.TrimSpace(written))
+		if err != nil {
+			return "", err
+		}
+		all = append(all, strconv.FormatInt(RoundUpMS(span), 10))
+	}
+	return strings.Join(all, ","), nil
+}
+
+// RoundUpMS returns a span in milliseconds. It rounds up, so that no timer is early.
+func RoundUpMS(span time.Duration) int64 { return (span + time.Millisecond - 1).Milliseconds() }
