@@ -1,14 +1,12 @@
 package admin
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
@@ -99,20 +97,6 @@ func (c ConfigChange) lossesWith(present ConfigValues) map[string]string {
 		}
 	}
 	return losses
-}
-
-// DataLoss returns the losses of a review.
-func DataLoss(kind kmsg.ConfigResourceType, present ConfigValues, set []Property, remove []string) map[string]string {
-	return ConfigChange{Resource{Type: kind}, set, remove}.lossesWith(present)
-}
-
-// DataLoss is [DataLoss] for the settings that the resource has now.
-func (r Resource) DataLoss(ctx context.Context, client *kgo.Client, set []Property, remove []string) (map[string]string, error) {
-	c := ConfigChange{r, set, remove}
-	state, err := c.State(ctx, client)
-	losses, doubts := c.losses(state)
-	maps.Copy(losses, doubts)
-	return losses, err
 }
 
 const (

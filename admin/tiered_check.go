@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 )
 
 // TierFindings has the state of tiered storage in a cluster.
@@ -110,7 +110,7 @@ func (f *TierFindings) checkBrokers(ctx context.Context, client *kgo.Client, rep
 		if r.Report.Hidden {
 			err = errHidden
 		} else if errors.Is(err, ErrNoReports) {
-			b.On, err = hasTiering(ctx, client.Broker(int(b.ID)), b.ID)
+			b.On, err = configreport.IsOn(ctx, client.Broker(int(b.ID)).Request, b.ID, remoteconfig.BrokerEnable)
 		}
 		if err != nil {
 			gaps.add(what, b.ID, err)
@@ -125,11 +125,6 @@ func (f *TierFindings) checkBrokers(ctx context.Context, client *kgo.Client, rep
 	f.Gaps = append(f.Gaps, gaps.list()...)
 }
 
-func hasTiering(ctx context.Context, broker kmsg.Requestor, id int32) (bool, error) {
-	found, err := BrokerSettings(ctx, broker, id, remoteconfig.BrokerEnable)
-	return len(found) > 0 && strings.EqualFold(text.OrEmpty(found[0].Value), "true"), err
-}
-
 // BrokersWithoutTiering returns those of the brokers that say within a few seconds that they have no tiered storage. The
 // client must send each request to the broker that it names.
 func BrokersWithoutTiering(ctx context.Context, client kmsg.Requestor, brokers []int32) (ids []int32) {
@@ -139,7 +134,7 @@ func BrokersWithoutTiering(ctx context.Context, client kmsg.Requestor, brokers [
 	var asking sync.WaitGroup
 	for i, id := range brokers {
 		asking.Go(func() {
-			on, err := hasTiering(ctx, client, id)
+			on, err := configreport.IsOn(ctx, client.Request, id, remoteconfig.BrokerEnable)
 			lacks[i] = err == nil && !on
 		})
 	}

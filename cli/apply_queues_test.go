@@ -100,10 +100,19 @@ func TestSingleSettingsOfAQueueFollowItsRules(t *testing.T) {
 	succeedLine(t, "", "topic create dlq.later") // the name is still free
 }
 
+func TestSingleSettingsOfARelayTopicFollowItsRules(t *testing.T) {
+	useBroker(t)
+	succeedLine(t, "", "topic create weak")
+	succeedLine(t, "", "relay create in --config flush.messages=1")
+	wantWarning(t, "Topic weak is weaker than relay topic in", "config alter topic in --add-config gracchus.relay.route.weak=#")
+	wantWarning(t, "also applies to pending records", "relay route add in weak=a --replace")
+	wantWarning(t, "relay topic in has no route", "config alter topic in --delete-config gracchus.relay.route.weak")
+}
+
 func TestFailedPlanOfAQueueCreatesNothing(t *testing.T) {
 	useBroker(t, quickGroups...)
 	succeedLine(t, "", "topic create dlq_q")
 	refused(t, exit.Failed, "collides", strings.Fields("group create-queue q --topic jobs --dead-letters")...)
-	expect(t, "dlq_q\n", "", "topic", "list", "--quiet")
+	refused(t, exit.NotFound, "there is no topic jobs", "topic", "describe", "jobs")
 	expect(t, "", "", "group", "list", "--quiet")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -271,7 +272,7 @@ func TestCommittedOffsetAfterTheEnd(t *testing.T) {
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 99, -1)
 	for _, group := range []string{"ends", "waits"} {
-		if err := connect.AwaitCoordinator(t.Context(), func() error { return kadm.NewClient(cl).CommitAllOffsets(t.Context(), group, offsets) }); err != nil {
+		if err := admin.AwaitCoordinator(t.Context(), func() error { return kadm.NewClient(cl).CommitAllOffsets(t.Context(), group, offsets) }); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -24,7 +24,8 @@ func TestFlagsAndDefaultsForJobs(t *testing.T) {
 	useBroker(t, quickGroups...)
 	wantWarning(t, "", "group create-queue q --topic jobs")
 	wantSettings(t, "q", "gracchus.prefetch=auto", "share.record.lock.duration.ms=300000")
-	wantWarning(t, "", "group config q --prefetch 3 --order key --lock session --priority jobs --ttl 30d --delete-config share.record.lock.duration.ms")
+	wantWarning(t, "", "group config q --prefetch 3 --order key --lock session --priority jobs --delete-config share.record.lock.duration.ms")
+	wantWarning(t, "gives up older jobs", "group config q --ttl 30d")
 	wantWarning(t, "", "group create-queue q --topic jobs")
 	wantSettings(t, "q", "gracchus.prefetch=3", "gracchus.order=key", "gracchus.lock=session", "gracchus.topic.priority=jobs", "gracchus.message.ttl.ms=2592000000")
 	if out := succeedLine(t, "", "group config q").out; strings.Contains(out, "lock.duration") {

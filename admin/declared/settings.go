@@ -75,13 +75,6 @@ func (s Settings) review(of admin.Resource, state admin.ConfigState) []string {
 	return review.Warnings
 }
 
-// markLosses sets Loss in each change.
-func (s Settings) markLosses(losses map[string]string) {
-	for i := range s {
-		s[i].Loss = losses[s[i].Name]
-	}
-}
-
 // hasValue compares by the type of the setting, because brokers show 1 as 1.0 and True as true.
 func hasValue(v admin.ConfigValue, wanted string) bool {
 	present := strings.TrimSpace(v.Text())

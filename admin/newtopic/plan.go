@@ -119,6 +119,16 @@ func newPlanned(t Topic, r kmsg.CreateTopicsResponseTopic) Planned {
 	}
 }
 
+// AreAmong reports whether an earlier plan has each of the topics.
+func AreAmong(topics, earlier []Planned) bool {
+	for _, t := range topics {
+		if !slices.ContainsFunc(earlier, func(e Planned) bool { return e.Name == t.Name }) {
+			return false
+		}
+	}
+	return true
+}
+
 // Warnings returns the warnings about new topics.
 func Warnings(topics []Planned) (warnings []string) {
 	var none admin.TopicDefaults // Safety has the defaults already

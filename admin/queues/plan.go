@@ -28,11 +28,23 @@ type Plan struct {
 	// EnablesLetterTopic means that the dead letter topic exists, and does not take letters yet.
 	EnablesLetterTopic bool
 	admin.Review
+	// Unset has a warning for each deleted setting that has no value.
+	Unset map[string]string
 
 	wish    Wish
 	topics  []string           // all that the queue will read; empty unless a rule needs them
 	present admin.ConfigValues // before the change
 	early   []admin.Property   // the part of the change that is stored before the queue is created
+}
+
+// Implied returns the settings that the plan adds to the wish.
+func (p *Plan) Implied() []admin.Property { return p.Change.Set[len(p.wish.Set):] }
+
+// IsWithin reports whether the plan does nothing that an earlier plan for the same wish has not shown.
+func (p *Plan) IsWithin(shown *Plan) bool {
+	return p.Exists == shown.Exists && slices.Equal(p.Change.Set, shown.Change.Set) && (shown.Dangerous || !p.Dangerous) &&
+		newtopic.AreAmong(p.NewTopics, shown.NewTopics) && (shown.NewLetterTopic != nil || p.NewLetterTopic == nil) &&
+		(shown.EnablesLetterTopic || !p.EnablesLetterTopic)
 }
 
 // PlanChange plans a change of the settings of a group, which need not exist and need not be a queue. It changes nothing.
@@ -42,6 +54,7 @@ func PlanChange(ctx context.Context, client *kgo.Client, w Wish) (*Plan, error) 
 		return nil, err
 	}
 	p.Exists = !isMissing(ctx, client, w.Name)
+	p.Unset = p.Change.Unset(admin.ConfigState{Values: p.present, Err: p.unread})
 	if err := p.fitDeliveries(ctx); err != nil {
 		return nil, err
 	}

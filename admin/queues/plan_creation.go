@@ -29,9 +29,7 @@ func PlanCreation(ctx context.Context, client *kgo.Client, w Wish) (*Plan, error
 	if err != nil {
 		return nil, explainTopic(err)
 	}
-	if !admin.HasProperty(w.Set, fromOldest.Name) { // partitions that are added later begin with their first record, also with OnlyNew
-		w.Set = append(slices.Clip(w.Set), fromOldest)
-	}
+	w.Set = append(slices.Clip(w.Set), fromOldest) // partitions that are added later begin with their first record, also with OnlyNew
 	p, err := newPlanner(ctx, client, w)
 	if err != nil {
 		return nil, err
@@ -58,14 +56,26 @@ func PlanCreation(ctx context.Context, client *kgo.Client, w Wish) (*Plan, error
 		return nil, err
 	}
 	added := slices.DeleteFunc(slices.Clone(p.topics), func(topic string) bool { return slices.Contains(read, topic) })
-	if len(g.Members) > 0 && len(added) > 0 {
-		p.warn(WorkersWarning(w.Name, added))
+	if err := p.checkStart(ctx, g, added); err != nil {
+		return nil, err
 	}
 	if p.value(groupconfig.Paused) == "true" {
 		p.warn(PauseWarning(w.Name))
 	}
 	p.review(ctx)
 	return p.Plan, nil
+}
+
+// checkStart returns an error if the user may not say where the queue begins in the topics that are new to it.
+func (p *planner) checkStart(ctx context.Context, g admin.Group, added []string) error {
+	if len(added) == 0 {
+		return nil
+	}
+	if len(g.Members) > 0 && !p.wish.OnlyNew { // it gets no offsets
+		p.warn(WorkersWarning(p.wish.Name, added))
+		return nil
+	}
+	return admin.CheckRead(ctx, p.client, p.wish.Name, added)
 }
 
 // explainTopic says why a queue does not read a topic that is not an ordinary one.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/newtopic"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -26,6 +27,9 @@ type Wish struct {
 	OnlyNew bool // the queue leaves out the records that its topics have
 }
 
+// ErrOffsetReset means that the wish for a new queue has a setting that the creation decides.
+var ErrOffsetReset = errors.New("the creation sets " + groupconfig.AutoOffsetReset + " itself")
+
 // CheckCreation makes the checks of a new queue that need no cluster.
 func (w Wish) CheckCreation() error {
 	if w.Name == "" {
@@ -38,6 +42,9 @@ func (w Wish) CheckCreation() error {
 		if err := protocol.ValidateTopicName(topic); err != nil {
 			return fmt.Errorf("%q is not accepted as the name of a topic: %w", topic, err)
 		}
+	}
+	if admin.HasProperty(w.Set, groupconfig.AutoOffsetReset) {
+		return ErrOffsetReset
 	}
 	return Queue{Name: w.Name, Topics: w.Topics, LetterTopic: w.LetterTopic}.CheckLetterTopic()
 }

@@ -127,6 +127,11 @@ func (t *Topic) compare(ctx context.Context, client *kgo.Client, presence Presen
 	return source, nil
 }
 
+// IsWithin reports whether the plan does nothing that an earlier plan for the same wish has not shown.
+func (c *Creation) IsWithin(shown *Creation) bool {
+	return c.Presence == shown.Presence && newtopic.AreAmong(c.NewTopics, shown.NewTopics)
+}
+
 // Execute makes the steps. After a failure, a new plan for the same wish makes the rest.
 func (c *Creation) Execute(ctx context.Context, client *kgo.Client, report newtopic.Report) error {
 	targets := slices.DeleteFunc(slices.Clone(c.NewTopics), func(t newtopic.Planned) bool { return t.Kind == newtopic.Relay })

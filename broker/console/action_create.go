@@ -46,34 +46,46 @@ type wantedTopic struct {
 }
 
 func parseNewTopic(r *request) (t wantedTopic, err error) {
-	t = wantedTopic{name: r.field("name"), settings: map[string]string{}}
+	t.name = r.field("name")
 	if t.name == "" {
 		return t, errForm("Enter a name.")
 	}
+	t.size, err = r.newSize()
+	if err != nil {
+		return t, err
+	}
+	t.settings, err = r.properties("settings")
+	return t, err
+}
+
+// newSize reads the fields "partitions" and "replicas".
+func (r *request) newSize() (newtopic.Size, error) {
 	partitions, err := optionalCount(r.field("partitions"), "partitions", 32)
 	if err != nil {
-		return t, err
+		return newtopic.Size{}, err
 	}
 	replicas, err := optionalCount(r.field("replicas"), "replicas", 16)
+	return newtopic.Size{Partitions: int32(partitions), Replicas: int16(replicas)}, err
+}
+
+// properties reads a text area with a setting in each line. Its values may have units.
+func (r *request) properties(area string) (map[string]string, error) {
+	lines, err := pairs(r.textArea(area), "a property")
 	if err != nil {
-		return t, err
+		return nil, err
 	}
-	t.size = newtopic.Size{Partitions: int32(partitions), Replicas: int16(replicas)}
-	lines, err := pairs(r.textArea("settings"), "a property")
-	if err != nil {
-		return t, err
-	}
+	settings := map[string]string{}
 	for _, line := range lines {
 		name := line[0]
-		if _, twice := t.settings[name]; twice {
-			return t, errForm("The property %s is there twice.", quote(name))
+		if _, twice := settings[name]; twice {
+			return nil, errForm("The property %s is there twice.", quote(name))
 		}
-		t.settings[name], err = admin.ParseValue(name, strings.TrimSpace(line[1]))
+		settings[name], err = admin.ParseValue(name, strings.TrimSpace(line[1]))
 		if err != nil {
-			return t, errForm("The property %v.", err)
+			return nil, errForm("The property %v.", err)
 		}
 	}
-	return t, nil
+	return settings, nil
 }
 
 func (t wantedTopic) configs() map[string]*string {

@@ -41,11 +41,15 @@ func pauseDialog(r *request, verb string, paused bool, p *plan) (*dialog, error)
 	}
 	p.Button = verb + " the queue"
 	p.do = func(r *request) error {
-		err := alterQueue(r.Context(), r.client, name, []admin.Property{{Name: groupconfig.Paused, Value: strconv.FormatBool(paused)}}, nil)
+		settings, err := admin.OpenGroupSettings(r.Context(), r.client, name)
+		if err != nil {
+			return err
+		}
+		err = settings.AlterAndAwait(r.Context(), []admin.Property{{Name: groupconfig.Paused, Value: strconv.FormatBool(paused)}}, nil)
 		if errors.Is(err, kerr.TopicAuthorizationFailed) {
 			return r.denied("READ on the queue's topics, because records that expire during a pause are copied to dead letters")
 		}
-		return err
+		return queueFailure(err)
 	}
 	return &dialog{
 		Title: verb + " " + name, Button: p.Button, Back: link("Show the queue", "/queue", "id", name), subject: []any{"group", name},

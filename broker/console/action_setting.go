@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -10,11 +9,9 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -102,16 +99,20 @@ func (e settingEdit) plan(r *request) (p *plan, err error) {
 	default:
 		return nil, errForm("No value is set for %s, so there is none to remove.", e.of)
 	}
-	if err := e.validate(r); err != nil {
-		return nil, err
+	if e.of.Type != kmsg.ConfigResourceTypeGroupConfig { // the plan of a queue has its own validation
+		if err := e.of.Validate(r.Context(), r.brokerFor(e.of), e.set, e.remove); err != nil {
+			return nil, err
+		}
 	}
 	p.Sheet.add(e.name, before, after)
-	if e.name == groupconfig.DeadLetterTopic && e.set != nil && e.set[0].Value != "" {
-		p.warn("Failed jobs wait until this topic exists and has %s=true. The letters have their key and value only with %s=true.", groupconfig.TopicEnable, groupconfig.CopyRecord)
-	}
 	shown, err := e.risks(r)
 	if err != nil {
 		return nil, err
+	}
+	for _, further := range shown.implied() {
+		p.Text = "The change applies at once. It needs a further setting, and all others stay as they are."
+		p.Sheet.add(further.Name, withHint(further.Name, e.present.Text(further.Name)), withHint(further.Name, further.Value))
+		p.details = append(p.details, further.Name, further.Value)
 	}
 	isInternal := e.of.Type == kmsg.ConfigResourceTypeTopic && protocol.IsOwnTopic(e.of.Name)
 	if isInternal && shown.Dangerous {
@@ -139,36 +140,16 @@ func (e settingEdit) plan(r *request) (p *plan, err error) {
 		if err := now.checkWithin(shown); err != nil {
 			return err
 		}
-		return e.alter(r)
+		if now.queue != nil {
+			return queueFailure(now.queue.Execute(r.Context(), r.client, func(string) {}))
+		}
+		return e.of.Alter(r.Context(), r.brokerFor(e.of), e.set, e.remove)
 	}
 	return p, nil
 }
 
-func (e settingEdit) validate(r *request) error {
-	if e.of.Type != kmsg.ConfigResourceTypeGroupConfig {
-		return e.of.Validate(r.Context(), r.brokerFor(e.of), e.set, e.remove)
-	}
-	settings, err := admin.OpenGroupSettings(r.Context(), r.client, e.of.Name)
-	if err != nil {
-		return err
-	}
-	return settings.Validate(r.Context(), e.set, e.remove)
-}
-
-func (e settingEdit) alter(r *request) error {
-	if e.of.Type != kmsg.ConfigResourceTypeGroupConfig {
-		return e.of.Alter(r.Context(), r.brokerFor(e.of), e.set, e.remove)
-	}
-	return alterQueue(r.Context(), r.client, e.of.Name, e.set, e.remove)
-}
-
-// alterQueue changes settings of a queue, and gives the failures their status.
-func alterQueue(ctx context.Context, client *kgo.Client, queue string, set []admin.Property, remove []string) error {
-	settings, err := admin.OpenGroupSettings(ctx, client, queue)
-	if err != nil {
-		return err
-	}
-	err = settings.AlterAndAwait(ctx, set, remove)
+// queueFailure gives the failure of a change of a queue's settings its status. err may be nil.
+func queueFailure(err error) error {
 	switch {
 	case errors.Is(err, admin.ErrPauseUnconfirmed):
 		return problem{status: http.StatusBadGateway, text: "The brokers are late: " + err.Error()}

@@ -64,9 +64,12 @@ var dialogKinds = []dialogKind{
 
 	{name: "delete-group", section: groupsSection, need: needs(acl.Delete, theGroup), open: deleteGroup},
 	{name: "reset-offsets", section: groupsSection, need: needs(acl.Read, theGroup).and("on its topics"), open: resetOffsets},
+	{name: "create-queue", section: queuesSection, need: newQueueNeed, open: createQueue},
 	{name: "resend", logged: "resend-dead-letters", section: queuesSection, need: resendNeed, open: resendLetters},
 	{name: "pause", logged: "pause-queue", section: queuesSection, need: needs(acl.AlterConfigs, theQueue), open: pauseQueue},
 	{name: "resume", logged: "resume-queue", section: queuesSection, need: needs(acl.AlterConfigs, theQueue), open: resumeQueue},
+
+	{name: "create-relay", section: relaysSection, need: newRelayNeed, open: createRelay},
 
 	{name: "add-acls", section: securitySection, need: needs(acl.Alter, theCluster), open: addACLs},
 	{name: "remove-acl", section: securitySection, need: needs(acl.Alter, theCluster), open: removeACL},

@@ -53,6 +53,10 @@ func actionLinks(r *request) (links []view) {
 	switch u.Path {
 	case "/topics":
 		return []view{link("Create a topic", createPath)}
+	case "/queues":
+		return []view{link("Create a queue", "/actions/create-queue")}
+	case "/relays":
+		return []view{link("Create a relay topic", "/actions/create-relay")}
 	case "/group":
 		return []view{reset, link("Delete the group", "/actions/delete-group", "id", id)}
 	case "/queue":

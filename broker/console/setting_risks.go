@@ -6,17 +6,35 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/queues"
+	"github.com/gracchus-mq/gracchus/admin/relays"
 )
 
 // settingRisks is what the preview of a changed setting warns of.
 type settingRisks struct {
 	admin.Review
-	records  int64    // beyond a shorter retention, or unknown
-	ofQueues []string // warnings about the queues that need these records
+	records  int64        // beyond a shorter retention, or unknown
+	ofQueues []string     // warnings about the queues that need these records
+	queue    *queues.Plan // nil unless the setting is one of a queue
+}
+
+// implied returns the further settings that the change of a queue's setting needs.
+func (s settingRisks) implied() []admin.Property {
+	if s.queue == nil {
+		return nil
+	}
+	return s.queue.Implied()
 }
 
 // risks reads what the change can destroy.
 func (e settingEdit) risks(r *request) (settingRisks, error) {
+	if e.of.Type == kmsg.ConfigResourceTypeGroupConfig {
+		planned, err := queues.PlanChange(r.Context(), r.client, queues.Wish{Name: e.of.Name, Set: e.set, Remove: e.remove})
+		if err != nil {
+			return settingRisks{}, err
+		}
+		return settingRisks{Review: planned.Review, records: unknown, queue: planned}, nil
+	}
 	change := admin.ConfigChange{Resource: e.of, Set: e.set, Remove: e.remove}
 	state, err := change.State(r.Context(), r.client)
 	if err != nil {
@@ -26,6 +44,7 @@ func (e settingEdit) risks(r *request) (settingRisks, error) {
 		state.Values = e.present // it also has the defaults that brokers do not show
 	}
 	risks := settingRisks{Review: change.Review(state), records: unknown}
+	risks.Warnings = append(risks.Warnings, relays.ChangeWarnings(r.Context(), r.client, change, state.Values)...)
 	trim := change.BeyondRetention(state, time.Now())
 	if trim == nil || len(risks.Losses) == 0 {
 		return risks, nil
@@ -43,6 +62,8 @@ func (e settingEdit) risks(r *request) (settingRisks, error) {
 func (now settingRisks) checkWithin(shown settingRisks) error {
 	switch {
 	case len(now.Losses) > len(shown.Losses), now.Dangerous && !shown.Dangerous: // such as by the default of another broker
+		return errChanged
+	case now.queue != nil && !now.queue.IsWithin(shown.queue):
 		return errChanged
 	case shown.records == 0 && now.records == unknown && len(now.Losses) > 0:
 		return errUncounted

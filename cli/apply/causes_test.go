@@ -69,10 +69,10 @@ func TestMissingRights(t *testing.T) {
 
 func TestHintsAtDefaultsOnlyIfOneIsRefused(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, "group.share.max.record.lock.duration.ms=60000")
+	c := startCluster(t, "group.share.min.record.lock.duration.ms=600000")
 	const queue, hint = "topics: {jobs: }\nqueues: {q: {topics: [jobs], config: {%s}}}", "the file lacks that setting"
 	c.expect("admin", fmt.Sprintf(queue, ""), exit.Failed, hint)
-	for _, config := range []string{"share.record.lock.duration.ms: 5m", "share.record.lock.duration.ms: 1m, share.delivery.count.limit: 99"} {
+	for _, config := range []string{"share.record.lock.duration.ms: 5m", "share.record.lock.duration.ms: 10m, share.delivery.count.limit: 99"} {
 		if notes := c.expect("admin", fmt.Sprintf(queue, config), exit.Failed, "nothing has changed"); strings.Contains(notes, hint) {
 			t.Errorf("%s: %s", config, notes)
 		}

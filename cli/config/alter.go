@@ -8,8 +8,11 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/queues"
+	"github.com/gracchus-mq/gracchus/admin/relays"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -138,6 +141,9 @@ func alterConfigs(ctx context.Context, cl connect.Cluster, r admin.Resource, wri
 	if err != nil {
 		return outcome{}, err
 	}
+	if r.Type == kmsg.ConfigResourceTypeGroupConfig {
+		return alterGroup(ctx, cl, queues.Wish{Name: r.Name, Set: set, Remove: remove})
+	}
 	change := admin.ConfigChange{Resource: r, Set: set, Remove: remove}
 	state := change.StateForWarnings(ctx, cl.Client.Client)
 	broker, err := r.Broker(ctx, cl.Client.Client)
@@ -149,8 +155,24 @@ func alterConfigs(ctx context.Context, cl connect.Cluster, r admin.Resource, wri
 	}
 	done := outcome{unset: change.Unset(state)}
 	change.Remove = slices.DeleteFunc(slices.Clone(remove), func(name string) bool { return done.unset[name] != "" })
-	done.warnings = slices.Concat(change.Review(state).Warnings, change.MisspeltNames(ctx, cl.Client.Client))
+	done.warnings = slices.Concat(change.Review(state).Warnings, change.MisspeltNames(ctx, cl.Client.Client),
+		relays.ChangeWarnings(ctx, cl.Client.Client, change, state.Values))
 	return done, nil
+}
+
+// alterGroup changes the settings of a group by the rules of queues.
+func alterGroup(ctx context.Context, cl connect.Cluster, wish queues.Wish) (outcome, error) {
+	plan, err := queues.PlanChange(ctx, cl.Client.Client, wish)
+	if err != nil {
+		return outcome{}, err
+	}
+	done := outcome{unset: plan.Unset, warnings: plan.Warnings}
+	err = plan.Execute(ctx, cl.Client.Client, func(string) {}) // it creates no topic
+	if errors.Is(err, admin.ErrPauseUnconfirmed) {             // unlike "group pause", this command promises only to store the setting
+		done.warnings = append(done.warnings, output.OneLine(err))
+		return done, nil
+	}
+	return done, err
 }
 
 // alterQuotas changes the quotas of a user, client or address.

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -101,9 +100,9 @@ func (c *Flags) Do(cmd *cobra.Command, action func(ctx context.Context, cl Clust
 	defer cl.Close()
 	ctx, cancel := progress.WithTimeout(cmd.Context(), c.Timeout)
 	defer cancel()
-	adm := kadm.NewClient(cl.Client)
-	adm.SetTimeoutMillis(int32(min(c.Timeout, time.Hour).Milliseconds()))
-	return exit.Classify(withNeededRelease(cmd, cl.Explain(action(ctx, Cluster{cl, adm}))))
+	admin := kadm.NewClient(cl.Client)
+	admin.SetTimeoutMillis(int32(min(c.Timeout, time.Hour).Milliseconds()))
+	return exit.Classify(withNeededRelease(cmd, cl.Explain(action(ctx, Cluster{cl, admin}))))
 }
 
 // Action returns the RunE of a command that has nothing to check before it connects.
@@ -112,14 +111,6 @@ func (c *Flags) Action(run func(ctx context.Context, cl Cluster, cmd *cobra.Comm
 		return c.Do(cmd, func(ctx context.Context, cl Cluster) error { return run(ctx, cl, cmd, args) })
 	}
 }
-
-// AwaitCoordinator is [admin.AwaitCoordinator].
-func AwaitCoordinator(ctx context.Context, ask func() error) error {
-	return admin.AwaitCoordinator(ctx, ask)
-}
-
-// CreationWait is [admin.CreationWait].
-const CreationWait = admin.CreationWait
 
 // PrintNext prints commands to try, with the flags of the connection.
 func (c *Flags) PrintNext(out io.Writer, commands ...string) {

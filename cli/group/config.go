@@ -3,6 +3,8 @@ package group
 import (
 	"context"
 	"io"
+	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -72,7 +74,7 @@ func changeSettings(ctx context.Context, cl connect.Cluster, notes io.Writer, wi
 	if err := plan.Execute(ctx, cl.Client.Client, output.LinePrinter(notes)); err != nil {
 		return err
 	}
-	output.WarnAll(notes, plan.Warnings)
+	output.WarnAll(notes, slices.Concat(slices.Sorted(maps.Values(plan.Unset)), plan.Warnings))
 	return nil
 }
 

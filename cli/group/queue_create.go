@@ -2,17 +2,16 @@ package group
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/queues"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/config"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
-	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -54,11 +53,12 @@ keeps its place.`,
 			if len(topics) == 0 {
 				return exit.Usagef("name the topic of the queue with --topic")
 			}
-			if err := wish.CheckCreation(); err != nil {
-				return exit.With(exit.Usage, err)
+			err = wish.CheckCreation()
+			if errors.Is(err, queues.ErrOffsetReset) {
+				return exit.Usagef("%w; use --only-new, or gracchus group reset-offsets afterwards", err)
 			}
-			if admin.HasProperty(wish.Set, groupconfig.AutoOffsetReset) {
-				return exit.Usagef("this command sets %s itself; use --only-new, or gracchus group reset-offsets afterwards", groupconfig.AutoOffsetReset)
+			if err != nil {
+				return exit.With(exit.Usage, err)
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
 				if err := createQueue(ctx, cl, cmd, wish); err != nil {

@@ -141,7 +141,7 @@ func (p *producer) createTopic(ctx context.Context, cl connect.Cluster) (kadm.To
 	req := kmsg.NewPtrMetadataRequest()
 	req.AllowAutoTopicCreation = true
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &p.topic}}
-	for begun := time.Now(); time.Since(begun) < connect.CreationWait; {
+	for begun := time.Now(); time.Since(begun) < admin.CreationWait; {
 		if _, err := req.RequestWith(ctx, cl); err != nil {
 			return nil, err
 		}

@@ -94,7 +94,7 @@ func (a *abortFlags) run(cmd *cobra.Command, c *connect.Flags) error {
 			case !slices.ContainsFunc(now, func(u diagnose.Transaction) bool { return admin.SameTransaction(t, u) }):
 				err = fmt.Errorf("%s has changed meanwhile, and was left alone", admin.TransactionName(t))
 			case t.Coordinator >= 0:
-				err = connect.AwaitCoordinator(ctx, func() error { return admin.FenceProducer(ctx, cl, t) })
+				err = admin.AwaitCoordinator(ctx, func() error { return admin.FenceProducer(ctx, cl, t) })
 			default:
 				err = admin.WriteAbortMarkers(ctx, cl.Admin, t)
 			}

@@ -1,13 +1,11 @@
 package topics
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -157,18 +155,11 @@ func (m *Manager) askTiering(ctx context.Context, id int32) error {
 	send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		return m.cfg.Peers.Send(ctx, peer.Target{Broker: id, Purpose: peer.ForReports}, req)
 	}
-	name := strconv.Itoa(int(id))
-	all, err := configreport.Describe(ctx, send, kmsg.ConfigResourceTypeBroker, []string{name}, []string{remoteconfig.BrokerEnable})
-	described, found := all[name]
-	if !found {
-		return cmp.Or(err, configreport.ErrNotDescribed)
+	on, err := configreport.IsOn(ctx, send, id, remoteconfig.BrokerEnable)
+	if err == nil && !on {
+		return errNoTiering
 	}
-	for _, c := range described.Configs {
-		if c.Name == remoteconfig.BrokerEnable && strings.EqualFold(text.OrEmpty(c.Value), "true") {
-			return nil
-		}
-	}
-	return cmp.Or(kerr.ErrorForCode(described.ErrorCode), errNoTiering)
+	return err
 }
 
 // replicasOf returns the brokers of all replicas of a topic.

@@ -1,0 +1,69 @@
+package console
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/admin/newtopic"
+)
+
+// This file has what the dialogs share that create a queue or a relay topic with its topics.
+
+// sizeFields returns the fields that [request.newSize] reads.
+func sizeFields() []field {
+	return []field{
+		{Name: "partitions", Label: "Partitions of each new topic", Type: "number", Example: "Default"},
+		{Name: "replicas", Label: "Replicas of each new topic", Type: "number", Example: "Default"},
+	}
+}
+
+func errSetTwice(setting string) error {
+	return errForm("The other settings have %s, which a field above sets already.", quote(setting))
+}
+
+func newStepSheet() sheet { return newSheet("Step", "Name", "Value") }
+
+// addNewTopics adds rows to the result of newStepSheet.
+func (s *sheet) addNewTopics(topics ...newtopic.Planned) {
+	for _, t := range topics {
+		facts := []string{"The brokers' number of partitions", "their number of replicas"}
+		if t.Partitions > 0 {
+			facts[0] = counted(int64(t.Partitions), "partition")
+		}
+		if t.Safety.Replicas > 0 {
+			facts[1] = counted(int64(t.Safety.Replicas), "replica")
+		}
+		if t.LeadersOf != "" {
+			facts = append(facts, "the leaders of "+t.LeadersOf)
+		}
+		if t.Kind != newtopic.Relay { // its settings have their own rows
+			facts = append(facts, settingLines(t.Settings)...)
+		}
+		s.add("Create "+string(t.Kind), t.Name, strings.Join(facts, ", "))
+	}
+}
+
+// addSettings adds settings to a sheet from newStepSheet, and to the log.
+func (p *plan) addSettings(settings map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		p.Sheet.add("Set", name, withHint(name, settings[name]))
+	}
+	p.details = append(p.details, "configuration", strings.Join(settingLines(settings), "\n"))
+}
+
+// settingLines returns settings as name=value, sorted.
+func settingLines(settings map[string]string) (all []string) {
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		all = append(all, name+"="+settings[name])
+	}
+	return all
+}
+
+// logSteps calls execute, and adds the steps that it reports to the log. So the line of a failure also says what exists by then.
+func (p *plan) logSteps(execute func(newtopic.Report) error) error {
+	var steps []string
+	err := execute(func(line string) { steps = append(steps, line) })
+	p.details = append(p.details, "steps", strings.Join(steps, "; "))
+	return err
+}
