@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/health"
+	"github.com/gracchus-mq/gracchus/broker/web"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -38,7 +39,7 @@ func TestSafeToStopInBubble(t *testing.T) {
 			t.Helper()
 			report := brokers[id].parts.health.SafeToStop(t.Context())
 			var got []string
-			for _, p := range report.JSON.(health.SafetyReport).Partitions {
+			for _, p := range report.JSON.(web.SafetyReport).Partitions {
 				got = append(got, p.Topic)
 			}
 			if report.Yes != (len(want) == 0) || !slices.Equal(got, want) {

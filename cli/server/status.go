@@ -224,7 +224,7 @@ func (c *healthClient) askSafeToStop(ctx context.Context, patient bool) (healthR
 		return a, err
 	}
 	reason := fmt.Sprintf("the broker could not tell within %v; check that it reaches ZooKeeper", bounded.http.Timeout)
-	report, err := json.Marshal(map[string]any{"safe": false, "reason": reason, "partitionCount": 0, "partitions": []any{}, "silentBrokers": []any{}})
+	report, err := json.Marshal(web.SafetyReport{Reason: reason})
 	return healthResponse{text: reason, json: report}, err
 }
 

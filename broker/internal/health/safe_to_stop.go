@@ -31,31 +31,6 @@ const (
 	maxAtRisk = 1000
 )
 
-// SafetyReport tells whether the broker can be stopped, as JSON.
-type SafetyReport struct {
-	Safe   bool   `json:"safe"`
-	Reason string `json:"reason"`
-	// PartitionCount is the number of partitions that would fall below their minimum, and Partitions
-	// has the first ones.
-	PartitionCount int      `json:"partitionCount"`
-	Partitions     []AtRisk `json:"partitions"`
-	// SilentBrokers do not respond. Their replicas do not count, even if they are still in sync.
-	SilentBrokers []int32 `json:"silentBrokers"`
-	// ZooKeeperFor has the other brokers that use the embedded ZooKeeper of this one.
-	ZooKeeperFor []int32 `json:"zooKeeperFor,omitempty"`
-	// WaitingCount is the number of this broker's partitions that wait for replicas, and Waiting has the first ones.
-	WaitingCount int       `json:"waitingCount,omitempty"`
-	Waiting      []Waiting `json:"waiting,omitempty"`
-}
-
-// AtRisk is a partition that would fall below its minimum without this broker.
-type AtRisk struct {
-	Topic     string  `json:"topic"`
-	Partition int32   `json:"partition"`
-	Left      []int32 `json:"inSyncWithoutThisBroker"`
-	Minimum   int     `json:"minInSync"`
-}
-
 // Safety checks whether all partitions keep their minimum of in-sync replicas without this broker, whether none
 // waits for its log, and whether the other brokers keep their ZooKeeper.
 type Safety struct {
@@ -72,7 +47,7 @@ type Safety struct {
 func (m *Monitor) SafeToStop(ctx context.Context) web.Response {
 	shared := m.safetyChecks.DoChan("", func() (any, error) {
 		if state := m.State(); state != Running {
-			return SafetyReport{Reason: "the broker is " + stateNames[state]}, nil
+			return web.SafetyReport{Reason: "the broker is " + stateNames[state]}, nil
 		}
 		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), safetyTimeout)
 		defer cancel()
@@ -80,9 +55,8 @@ func (m *Monitor) SafeToStop(ctx context.Context) web.Response {
 	})
 	select {
 	case result := <-shared:
-		a := result.Val.(SafetyReport)
-		a.Partitions, a.SilentBrokers = orEmpty(a.Partitions), orEmpty(a.SilentBrokers)
-		return web.Response{Yes: a.Safe, Text: a.text(), JSON: a}
+		a := result.Val.(web.SafetyReport)
+		return web.Response{Yes: a.Safe, Text: safetyText(a), JSON: a}
 	case <-ctx.Done():
 		return web.Response{Text: ctx.Err().Error()}
 	}
@@ -91,7 +65,7 @@ func (m *Monitor) SafeToStop(ctx context.Context) web.Response {
 // check asks ZooKeeper for the in-sync replicas, because what the controller has told this broker
 // may be old, and asks the other brokers whether they are alive. ZooKeeper notices a broker that was
 // killed only after its session has expired.
-func (s *Safety) check(ctx context.Context) SafetyReport {
+func (s *Safety) check(ctx context.Context) web.SafetyReport {
 	var here []protocol.TopicPartition
 	minimum := map[protocol.TopicPartition]int{}
 	for partition := range s.Replicas.All() {
@@ -102,29 +76,29 @@ func (s *Safety) check(ctx context.Context) SafetyReport {
 	}
 	states, err := s.Topics.PartitionStates(ctx, here)
 	if err != nil {
-		return SafetyReport{Reason: fmt.Sprintf("the in-sync replicas cannot be read from ZooKeeper: %v", err)}
+		return web.SafetyReport{Reason: fmt.Sprintf("the in-sync replicas cannot be read from ZooKeeper: %v", err)}
 	}
 	for _, e := range states {
 		if e.Err != nil && !errors.Is(e.Err, kerr.UnknownTopicOrPartition) { // a deleted partition needs no broker
-			return SafetyReport{Reason: fmt.Sprintf("the in-sync replicas of %v cannot be read from ZooKeeper: %v", e.TopicPartition, e.Err)}
+			return web.SafetyReport{Reason: fmt.Sprintf("the in-sync replicas of %v cannot be read from ZooKeeper: %v", e.TopicPartition, e.Err)}
 		}
 	}
 	inSync := slices.DeleteFunc(slices.Clone(states), func(e zkmeta.PartitionEntry) bool { return !slices.Contains(e.State.ISR, s.BrokerID) })
-	var a SafetyReport
+	var a web.SafetyReport
 	var probing sync.WaitGroup
 	probing.Go(func() { a.SilentBrokers = s.unresponsive(ctx, inSync) })
 	waiting, err := s.waiting(ctx, states)
 	probing.Wait()
 	if err != nil {
-		return SafetyReport{Reason: fmt.Sprintf("the other brokers cannot be read from ZooKeeper: %v", err)}
+		return web.SafetyReport{Reason: fmt.Sprintf("the other brokers cannot be read from ZooKeeper: %v", err)}
 	}
 	for _, e := range inSync {
 		left := slices.DeleteFunc(slices.Clone(e.State.ISR), func(id int32) bool { return id == s.BrokerID || slices.Contains(a.SilentBrokers, id) })
 		if n := minimum[e.TopicPartition]; len(left) < n {
-			a.Partitions = append(a.Partitions, AtRisk{e.Topic, e.Partition, left, n})
+			a.Partitions = append(a.Partitions, web.AtRisk{Topic: e.Topic, Partition: e.Partition, Left: left, Minimum: n})
 		}
 	}
-	slices.SortFunc(a.Partitions, func(x, y AtRisk) int {
+	slices.SortFunc(a.Partitions, func(x, y web.AtRisk) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})
 	a.PartitionCount = len(a.Partitions)
@@ -137,7 +111,7 @@ func (s *Safety) check(ctx context.Context) SafetyReport {
 	default:
 		a.Safe, a.Reason = false, fmt.Sprintf("%d partitions would fall below their minimum of in-sync replicas", a.PartitionCount)
 	}
-	a.addWaiting(waiting)
+	addWaiting(&a, waiting)
 	if a.ZooKeeperFor, err = s.dependents(ctx); err != nil {
 		a.Safe, a.Reason = false, fmt.Sprintf("the other brokers cannot be read from ZooKeeper: %v", err)
 	} else if len(a.ZooKeeperFor) > 0 {
@@ -190,15 +164,7 @@ func (s *Safety) unresponsive(ctx context.Context, states []zkmeta.PartitionEntr
 	return silent
 }
 
-// orEmpty replaces nil, which would be null in JSON.
-func orEmpty[T any](list []T) []T {
-	if list == nil {
-		return []T{}
-	}
-	return list
-}
-
-func (a SafetyReport) text() string {
+func safetyText(a web.SafetyReport) string {
 	var b strings.Builder
 	if !a.Safe {
 		b.WriteString("not ")
@@ -207,7 +173,7 @@ func (a SafetyReport) text() string {
 	if len(a.ZooKeeperFor) > 0 {
 		b.WriteString("while it is stopped, no leader can be elected, no topic can change, and new idempotent producers may be unable to start: stop it last, or start it again at once\n")
 	}
-	b.WriteString(a.waitingText())
+	b.WriteString(waitingText(a))
 	for _, e := range a.Partitions {
 		fmt.Fprintf(&b, "%s-%d: the minimum is %d, and without this broker in sync are %s\n", e.Topic, e.Partition, e.Minimum, brokerList(e.Left))
 	}

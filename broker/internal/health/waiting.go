@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
+	"github.com/gracchus-mq/gracchus/broker/web"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -21,21 +22,12 @@ import (
 // This file finds the partitions that wait for replicas. Each of their brokers must keep running, also outside of the
 // ISR: the election needs all logs at the same time.
 
-// Waiting is a partition that waits for its replicas, and has one on this broker.
-type Waiting struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Leader    int32  `json:"leader"` // the elected replica; -1 after a restore
-	// Unconfirmed means that the leader has not said whether the partition waits.
-	Unconfirmed bool `json:"unconfirmed,omitempty"`
-}
-
-func (w Waiting) topicPartition() protocol.TopicPartition {
+func partitionOf(w web.Waiting) protocol.TopicPartition {
 	return protocol.TopicPartition{Topic: w.Topic, Partition: w.Partition}
 }
 
 // waiting returns the partitions of this broker that wait or may wait, in order.
-func (s *Safety) waiting(ctx context.Context, states []zkmeta.PartitionEntry) ([]Waiting, error) {
+func (s *Safety) waiting(ctx context.Context, states []zkmeta.PartitionEntry) ([]web.Waiting, error) {
 	live, _, err := s.Brokers.List(ctx, nil)
 	if err != nil {
 		return nil, err
@@ -50,10 +42,10 @@ func (s *Safety) waiting(ctx context.Context, states []zkmeta.PartitionEntry) ([
 	for _, e := range led {
 		waits, known := s.waits(e, logs[e.TopicPartition])
 		if waits || !known {
-			found = append(found, Waiting{Topic: e.Topic, Partition: e.Partition, Leader: e.State.Leader, Unconfirmed: !known})
+			found = append(found, web.Waiting{Topic: e.Topic, Partition: e.Partition, Leader: e.State.Leader, Unconfirmed: !known})
 		}
 	}
-	slices.SortFunc(found, func(a, b Waiting) int { return a.topicPartition().Compare(b.topicPartition()) })
+	slices.SortFunc(found, func(a, b web.Waiting) int { return partitionOf(a).Compare(partitionOf(b)) })
 	return found, nil
 }
 
@@ -94,11 +86,11 @@ func (s *Safety) waits(e zkmeta.PartitionEntry, inSync map[int32]logend.Response
 }
 
 // restored returns the partitions of this broker that wait after a restore.
-func (s *Safety) restored() (found []Waiting) {
+func (s *Safety) restored() (found []web.Waiting) {
 	view := s.View.Snapshot()
 	for _, wait := range reporter.RestoredWaits(view) {
-		w := Waiting{Topic: wait.Topic, Partition: wait.Partition, Leader: wait.Leader}
-		p, _ := view.Partition(w.topicPartition())
+		w := web.Waiting{Topic: wait.Topic, Partition: wait.Partition, Leader: wait.Leader}
+		p, _ := view.Partition(partitionOf(w))
 		if slices.Contains(p.Replicas, s.BrokerID) {
 			found = append(found, w)
 		}
@@ -107,12 +99,12 @@ func (s *Safety) restored() (found []Waiting) {
 }
 
 // addWaiting makes the report unsafe if partitions wait.
-func (a *SafetyReport) addWaiting(waiting []Waiting) {
+func addWaiting(a *web.SafetyReport, waiting []web.Waiting) {
 	if len(waiting) == 0 {
 		return
 	}
 	verb := text.Plural(len(waiting), "waits", "wait")
-	if slices.ContainsFunc(waiting, func(w Waiting) bool { return w.Unconfirmed }) {
+	if slices.ContainsFunc(waiting, func(w web.Waiting) bool { return w.Unconfirmed }) {
 		verb = "may wait"
 	}
 	reason := fmt.Sprintf("%s %s to compare the logs of all replicas (see gracchus doctor)", text.Count(len(waiting), "partition"), verb)
@@ -125,13 +117,13 @@ func (a *SafetyReport) addWaiting(waiting []Waiting) {
 }
 
 // waitingText has a line for each partition that waits.
-func (a SafetyReport) waitingText() string {
+func waitingText(a web.SafetyReport) string {
 	var b strings.Builder
 	for _, w := range a.Waiting {
 		if w.Unconfirmed {
-			fmt.Fprintf(&b, "%v: its leader, broker %d, does not say whether it waits\n", w.topicPartition(), w.Leader)
+			fmt.Fprintf(&b, "%v: its leader, broker %d, does not say whether it waits\n", partitionOf(w), w.Leader)
 		} else {
-			fmt.Fprintf(&b, "%v: it waits, and needs the log of this broker\n", w.topicPartition())
+			fmt.Fprintf(&b, "%v: it waits, and needs the log of this broker\n", partitionOf(w))
 		}
 	}
 	if more := a.WaitingCount - len(a.Waiting); more > 0 {
