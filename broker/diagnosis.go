@@ -25,6 +25,7 @@ func (p *parts) diagnosis() diagnose.Local {
 	l.SetAside = reporter.SetAsideOf(p.store.Directories.AsideFiles())
 	l.Budgets = p.budgets.Recent()
 	l.Failover = reporter.FailoverOf(p.failover.Status())
+	l.Logins = p.logins.Failures()
 	l.Store = reporter.StoreOf(p.settings.Broker().Remote)
 	endpoints := p.certificates.All()
 	for _, name := range slices.Sorted(maps.Keys(endpoints)) {

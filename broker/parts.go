@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/internal/health"
 	"github.com/gracchus-mq/gracchus/broker/internal/listener"
+	"github.com/gracchus-mq/gracchus/broker/internal/logincheck"
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
 	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
@@ -89,6 +90,7 @@ type parts struct {
 	listeners      *listener.Set
 	self           *inproc.Listener // for requests of the broker to itself
 	peers          *peer.Pool
+	logins         *logincheck.Checker // tries this broker's logins at the others
 	server         *server.Server
 
 	// Partitions and coordination.
@@ -179,6 +181,7 @@ func (p *parts) phases() []phase {
 		{name: "console", start: p.startConsole, stop: closeOf(&p.console, (*console.Console).Close)},
 		// The broker stays a member while it hands over, and leaves before the server closes the listeners.
 		{name: "probes", start: p.startFailover, drain: stopOf(&p.failover)},
+		{name: "logins at other brokers", start: startOf(&p.logins), drain: stopOf(&p.logins)},
 		{name: "service", start: p.openForClients, drain: p.handOverLeaderships, drainLimit: controlledShutdownTimeout, stopState: health.HandingOver},
 	}
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/listener"
+	"github.com/gracchus-mq/gracchus/broker/internal/logincheck"
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
+	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // startPeers prepares the connections to other brokers. This broker reaches itself through an
@@ -15,13 +17,17 @@ import (
 func (p *parts) startPeers(ctx context.Context) (err error) {
 	p.view = cluster.NewView()
 	p.self = inproc.Listen("self")
+	p.logins = logincheck.New(logincheck.Config{
+		BrokerID: p.id, Settings: p.cfg, Dial: p.brokerDialer().Dial, Logger: p.logger,
+		Membership: func() *zkmeta.Membership { return p.failover.Status().Membership },
+	})
 	p.peers, err = peer.New(peer.Config{
 		BrokerID:       p.id,
 		Listener:       p.cfg.InterBroker,
 		RequestTimeout: p.cfg.RequestTimeout,
 		Logger:         p.logger,
 		DialSelf:       p.self.Dial,
-		Dial:           p.brokerDialer().Dial,
+		Dial:           p.logins.Dial,
 	}, p.view)
 	if err != nil {
 		return err

@@ -25,6 +25,12 @@ type Dialer struct {
 	Authentication *Authentication
 }
 
+// TLSError is an error of Dial in the TLS handshake.
+type TLSError struct{ Err error }
+
+func (e *TLSError) Error() string { return e.Err.Error() }
+func (e *TLSError) Unwrap() error { return e.Err }
+
 // Dial connects to another broker. It does the TLS handshake and SASL authentication if the listener
 // requires them.
 func (d *Dialer) Dial(ctx context.Context, e cluster.Endpoint) (net.Conn, error) {
@@ -36,7 +42,7 @@ func (d *Dialer) Dial(ctx context.Context, e cluster.Endpoint) (net.Conn, error)
 		encrypted, err := d.encrypt(ctx, conn, e)
 		if err != nil {
 			conn.Close()
-			return nil, err
+			return nil, &TLSError{Err: err}
 		}
 		conn = encrypted
 	}

@@ -1,0 +1,234 @@
+// Package logincheck finds the brokers at which this one cannot authenticate as a broker.
+//
+// It uses connections of its own. Those of replication and of the controller exist only while they have work, outlive a change
+// of credentials, and show a refused certificate or a missing right only in their later requests.
+package logincheck
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+const (
+	// A broker that the others cannot log in at is soon evicted, so the first attempt must follow its registration closely.
+	tick = time.Second
+	// retryTime is the least time between two attempts at one registration.
+	retryTime = 3 * time.Second
+	// A login that works is repeated after restTime. With many brokers, it waits retryTime for each of them.
+	restTime     = time.Minute
+	attemptLimit = 5 * time.Second
+	maxAttempts  = 8 // at a time
+)
+
+// Config has what a Checker needs.
+type Config struct {
+	BrokerID   int32
+	Settings   *config.Broker
+	Membership func() *zkmeta.Membership // it may return nil
+	Dial       func(context.Context, cluster.Endpoint) (net.Conn, error)
+	Logger     *slog.Logger
+}
+
+// Checker logs in at each other broker from time to time. It leaves out listeners without TLS, SASL and ACLs.
+// It is safe for concurrent use.
+type Checker struct {
+	cfg     Config
+	running async.Group
+	wake    chan struct{} // another part has dialed
+
+	mu     sync.Mutex
+	logins map[key]login
+	dialed map[cluster.Endpoint]bool // by other parts, since the last round
+}
+
+// key is a listener of another broker.
+type key struct {
+	broker   int32
+	listener string
+}
+
+// login is the result of the attempts at a listener.
+type login struct {
+	epoch   int64                 // of the broker at the last attempt
+	tried   time.Time             // when that attempt ended
+	worked  bool                  // whether it has worked
+	dialed  bool                  // another part has dialed since then
+	failure *diagnose.FailedLogin // nil if there was none since an attempt has worked
+}
+
+// target is a listener that is due.
+type target struct {
+	key
+	epoch       int64
+	endpoint    cluster.Endpoint
+	knowsProbes bool
+}
+
+// New returns a checker that has not started.
+func New(cfg Config) *Checker {
+	return &Checker{cfg: cfg, wake: make(chan struct{}, 1), logins: map[key]login{}, dialed: map[cluster.Endpoint]bool{}}
+}
+
+// Start begins the attempts.
+func (c *Checker) Start(context.Context) error {
+	c.running.Go(c.run)
+	return nil
+}
+
+// run makes a round at each tick. Without a listener to try it rests, because a broker that is alone dials each new one.
+func (c *Checker) run(ctx context.Context) {
+	for async.Sleep(ctx, tick) == nil {
+		m := c.cfg.Membership()
+		if m == nil {
+			continue
+		}
+		c.round(ctx, m)
+		if len(c.targets(m)) > 0 || len(c.Failures()) > 0 {
+			continue
+		}
+		select {
+		case <-c.wake:
+		case <-time.After(restTime):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Stop ends the attempts.
+func (c *Checker) Stop(ctx context.Context) error { return c.running.StopWithin(ctx) }
+
+// Dial is Config.Dial for the other parts of the broker. They dial again after a failure, so each call brings the next attempt forward.
+func (c *Checker) Dial(ctx context.Context, e cluster.Endpoint) (net.Conn, error) {
+	c.mu.Lock()
+	c.dialed[e] = true
+	c.mu.Unlock()
+	async.Signal(c.wake)
+	return c.cfg.Dial(ctx, e)
+}
+
+// Failures returns the logins that fail, by broker and listener.
+func (c *Checker) Failures() (all diagnose.FailedLogins) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range c.logins {
+		if l.failure != nil {
+			all = append(all, *l.failure)
+		}
+	}
+	slices.SortFunc(all, func(a, b diagnose.FailedLogin) int {
+		return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.Listener, b.Listener))
+	})
+	return all
+}
+
+// round makes the attempts that are due.
+func (c *Checker) round(ctx context.Context, m *zkmeta.Membership) {
+	c.forgetStopped(m)
+	var attempts errgroup.Group
+	attempts.SetLimit(maxAttempts)
+	for _, t := range c.takeDue(m) {
+		attempts.Go(func() error {
+			err := c.attempt(ctx, t)
+			if ctx.Err() == nil {
+				c.record(t, err)
+			}
+			return nil
+		})
+	}
+	_ = attempts.Wait() // record has got the errors
+}
+
+// forgetStopped forgets the brokers without a session. An evicted one has its session, and the failed login may be the reason.
+func (c *Checker) forgetStopped(m *zkmeta.Membership) {
+	hasSession := map[int32]bool{}
+	for _, b := range m.Brokers {
+		hasSession[b.ID] = true
+	}
+	for _, member := range m.Members {
+		hasSession[member.Broker] = true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.logins, func(k key, _ login) bool { return !hasSession[k.broker] })
+}
+
+// takeDue returns the listeners that need an attempt.
+func (c *Checker) takeDue(m *zkmeta.Membership) (due []target) {
+	rest := max(restTime, retryTime*time.Duration(len(m.Brokers)))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range c.targets(m) {
+		last := c.logins[t.key]
+		last.dialed = last.dialed || c.dialed[t.endpoint]
+		c.logins[t.key] = last
+		pause := rest
+		if last.dialed || !last.worked {
+			pause = retryTime
+		}
+		if last.epoch != t.epoch || time.Since(last.tried) >= pause {
+			due = append(due, t)
+		}
+	}
+	clear(c.dialed)
+	return due
+}
+
+// targets returns the listeners of other brokers that this one uses, and that can refuse it.
+func (c *Checker) targets(m *zkmeta.Membership) (all []target) {
+	settings := c.cfg.Settings
+	for _, b := range m.Brokers {
+		for _, name := range []string{settings.InterBroker, settings.ControlPlane} {
+			e, found := endpointOf(b, name)
+			if found && b.ID != c.cfg.BrokerID && (e.SecurityProtocol != "PLAINTEXT" || settings.Authorizer.Enabled) {
+				all = append(all, target{key{b.ID, name}, b.Epoch, e, b.Features[feature.Failover].Max > 0})
+			}
+		}
+	}
+	return all
+}
+
+func endpointOf(b zkmeta.LiveBroker, listener string) (cluster.Endpoint, bool) {
+	for _, e := range b.Endpoints {
+		if e.Listener == listener {
+			return cluster.Endpoint{Listener: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.SecurityProtocol}, true
+		}
+	}
+	return cluster.Endpoint{}, false
+}
+
+// record keeps the result of an attempt, and logs a change. An error of the network leaves the earlier failure.
+func (c *Checker) record(t target, err error) {
+	c.mu.Lock()
+	before := c.logins[t.key].failure
+	now := login{epoch: t.epoch, tried: time.Now(), worked: err == nil, failure: before}
+	if err == nil {
+		now.failure = nil
+	} else if !isOfNetwork(err) {
+		now.failure = new(c.describe(t, err))
+	}
+	c.logins[t.key] = now
+	c.mu.Unlock()
+
+	switch {
+	case now.failure == nil && before != nil:
+		c.cfg.Logger.Info("this broker can authenticate at another one again", "broker", t.broker, "listener", t.listener)
+	case now.failure != nil && (before == nil || before.Cause != now.failure.Cause):
+		c.cfg.Logger.Warn("this broker cannot authenticate at another one", "broker", t.broker, "listener", t.listener,
+			"err", err, "advice", now.failure.Problem().Do)
+	}
+}
