@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // RelaySettings is like [Relays], but it does not ask the leaders. The topics have no partitions, and
@@ -72,8 +73,6 @@ func relayTopic(r kmsg.DescribeConfigsResponseResource) diagnose.RelayTopic {
 
 // chooseBroker returns the first broker that announces the relay feature, or else any that responds.
 func chooseBroker(ctx context.Context, q TopicQuery) (kmsg.Requestor, error) {
-	ctx, cancel := context.WithTimeout(ctx, q.patience())
-	defer cancel()
 	type result struct {
 		broker    kmsg.Requestor
 		supported bool
@@ -82,6 +81,9 @@ func chooseBroker(ctx context.Context, q TopicQuery) (kmsg.Requestor, error) {
 	results := make(chan result, len(q.Metadata.Brokers))
 	for _, b := range q.Metadata.Brokers {
 		go func() {
+			// The request goes on after another broker is chosen. kgo would close the connection, which other requests may use.
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), q.patience())
+			defer cancel()
 			r := result{broker: q.Client.Broker(int(b.NodeID))}
 			r.supported, r.err = supportsRelay(ctx, r.broker)
 			results <- r
@@ -90,7 +92,12 @@ func chooseBroker(ctx context.Context, q TopicQuery) (kmsg.Requestor, error) {
 	var chosen kmsg.Requestor
 	err := errors.New("no broker is reachable")
 	for range q.Metadata.Brokers {
-		switch r := <-results; {
+		r, ended := async.Receive(ctx, results)
+		if ended != nil {
+			err = ended
+			break
+		}
+		switch {
 		case r.supported:
 			return r.broker, nil
 		case r.err == nil:

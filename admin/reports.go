@@ -68,6 +68,9 @@ type Findings struct {
 	Gaps      []diagnose.Gap  // what was not checked
 }
 
+// ReportSubjects says what is unknown about a broker that gives no response. The broker's name follows it.
+const ReportSubjects = "the disks, ZooKeeper, certificates, open files and growing lag on"
+
 // BrokerFindings asks brokers what is wrong. A broker that gives no report, such as one of Kafka, is asked for
 // what Kafka's protocol tells.
 func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Findings {
@@ -88,7 +91,7 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 			gaps.add(both, r.Broker, r.Err)
 			others = append(others, r.Broker)
 		case r.Err != nil:
-			gaps.add("the disks, ZooKeeper, certificates, open files and growing lag on", r.Broker, r.Err)
+			gaps.add(ReportSubjects, r.Broker, r.Err)
 		case r.Report.Hidden:
 			gaps.add(own, r.Broker, errHidden)
 			others = append(others, r.Broker)

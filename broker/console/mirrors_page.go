@@ -3,12 +3,10 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
@@ -77,20 +75,4 @@ func showMirrors(r *request) error {
 // readMirrors returns the mirrors with the topics and groups that the user may see.
 func readMirrors(r *request) ([]*mirrors.Mirror, error) {
 	return r.session.mirrors.get(r.Context(), keepTime, func(ctx context.Context) ([]*mirrors.Mirror, error) { return mirrors.All(ctx, r.client) })
-}
-
-func checkMirrors(r *request) (problems []diagnose.Problem, notes []string) {
-	if !r.visitor.hasMirrors {
-		return nil, nil
-	}
-	all, err := readMirrors(r)
-	if errors.Is(err, mirrors.ErrUnsupported) {
-		return diagnose.MirrorsUnknown(err), nil
-	} else if err != nil {
-		return nil, []string{"The mirrors were not checked: " + explain(err) + "."}
-	}
-	for _, m := range all {
-		problems = append(problems, m.Diagnosis().Problems()...)
-	}
-	return problems, nil
 }

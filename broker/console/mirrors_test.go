@@ -83,7 +83,7 @@ func TestMirrors(t *testing.T) {
 		must(c.admin.CreateACLs(t.Context(), only))
 		time.Sleep(6 * time.Second)
 		c.get("/mirrors", http.StatusForbidden)
-		c.wants("/problems", "The mirrors were not checked: the ACLs do not allow")
+		c.wants("/problems", "Not checked: mirrors. The ACLs do not allow")
 		lacks("/problems", "Mirror old")
 	})
 }

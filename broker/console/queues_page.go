@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -126,17 +125,4 @@ func showQueues(r *request) error {
 	p := queuesPage{Notes: all.Notes}
 	p.Rows, p.List = choose("/queues", r.URL.Query(), all.Rows, func(q queueRow) string { return q.Name }, queueOrders, "name")
 	return r.show(page{title: queuesSection.Title, content: p.html()})
-}
-
-// checkQueues checks the queues that the user may see.
-func checkQueues(r *request) ([]diagnose.Problem, []string) {
-	all, err := r.queues()
-	if err != nil {
-		return nil, []string{"Queues were not checked: " + explain(err) + "."}
-	}
-	queues := make([]diagnose.Queue, len(all.Rows))
-	for i, row := range all.Rows {
-		queues[i] = row.Queue
-	}
-	return diagnose.Queues(queues), slices.Clone(all.Notes)
 }

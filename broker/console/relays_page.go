@@ -102,16 +102,6 @@ func (r *request) topicQuery(meta *kmsg.MetadataResponse) admin.TopicQuery {
 	return admin.TopicQuery{Client: r.client, Metadata: meta, SettingsFrom: r.client.SeedBrokers()[0], Patience: responseTimeout}
 }
 
-// checkRelays checks the relay topics that the user may see.
-func checkRelays(ctx context.Context, r *request, meta *kmsg.MetadataResponse) ([]diagnose.Problem, []string) {
-	topics, err := r.relays(ctx, meta)
-	var notes []string
-	if err != nil {
-		notes = append(notes, "Some topics were not checked as relay topics: "+explain(err)+".")
-	}
-	return diagnose.Relays(topics), notes
-}
-
 // isRelay reports whether these are the settings of a relay topic.
 func (s *settings) isRelay() bool {
 	return s != nil && slices.ContainsFunc(s.Changed, func(one setting) bool { return one.Name == relayconfig.FailedTopic })

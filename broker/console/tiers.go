@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
@@ -62,10 +60,4 @@ func (t *tiers) partitionsOf(rows []partitionRow) []diagnose.TieredPartition {
 	return slices.DeleteFunc(slices.Clone(t.Partitions), func(p diagnose.TieredPartition) bool {
 		return len(rows) == 0 || p.ID() < rows[0].ID || p.ID() > rows[len(rows)-1].ID
 	})
-}
-
-// checkTiering checks tiered storage, as far as the user may see it.
-func checkTiering(ctx context.Context, r *request, meta *kmsg.MetadataResponse) ([]diagnose.Problem, []string) {
-	f := admin.CheckTiering(ctx, r.topicQuery(meta))
-	return f.Problems, uncheckedNotes(f.Gaps)
 }

@@ -192,7 +192,7 @@ func TestConsolesShowTheSame(t *testing.T) {
 		// The others are still shown if a broker does not respond.
 		c.silent.Store(new(hosts[2] + ":9092"))
 		second := c.consoleOf("", 2)
-		second.wants("/problems", "Broker 3 does not respond", "growing lag on broker 3. There was no response in time.", "groups have no consumers")
+		second.wants("/problems", "Broker 3 does not respond", "growing lag on broker 3. There was no response at the advertised address.", "groups have no consumers")
 		second.wants("/topic?name=orders", "The history of broker 3 is missing: there was no response in time.", "Traffic", "Some groups are missing")
 		second.wants("/activity", "The history of broker 3 is missing", "Throughput")
 	})

@@ -32,9 +32,12 @@ bootstrap server, then to each broker at the address that the cluster gives its
 clients (advertised.listeners). It also looks at replicas, relay topics, tiered
 storage, disks and certificates. Run it where your client hangs.
 
-Gracchus brokers also tell it of groups whose lag grows, slow disks, open files
-and their connection to ZooKeeper. So it shows the problems that the console
-shows.
+Gracchus brokers also tell it of groups whose lag grows, slow disks, open files,
+their connection to ZooKeeper, and their failed logins at other brokers. The
+console's page "Problems" runs the same checks.
+
+A broker has a third of --timeout to respond. What cannot be checked within the
+timeout is listed as skipped. In a large cluster, each step has the timeout.
 
 With the server.properties of a broker, and on its machine, it also looks at
 clocks and key stores, and connects to ZooKeeper itself.

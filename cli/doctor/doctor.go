@@ -2,13 +2,14 @@
 // it runs: as a client, which gets the brokers' addresses from the cluster, and at the settings of a
 // broker on this machine, if it gets them.
 //
-// It collects the facts. Package diagnose decides what is wrong.
+// Package checkup has the checks of the cluster, which the console runs too. This package adds those of the machine.
 package doctor
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -29,9 +30,6 @@ type Report struct {
 	Good     []string           `json:"good"`    // what is as it should be
 	Skipped  []string           `json:"skipped"` // what could not be examined, and why
 	Problems []diagnose.Problem `json:"problems"`
-
-	reported map[int32][]diagnose.Problem // what each broker has said about itself
-	failover diagnose.Failover
 }
 
 func (r *Report) good(format string, args ...any) {
@@ -50,23 +48,36 @@ func (r *Report) add(problems []diagnose.Problem, good string) {
 	r.Problems = append(r.Problems, problems...)
 }
 
-// limit is how long one part of the examination may take.
+func (r *Report) join(other Report) {
+	r.Good = append(r.Good, other.Good...)
+	r.Skipped = append(r.Skipped, other.Skipped...)
+	r.Problems = append(r.Problems, other.Problems...)
+}
+
+// limit is how long the checks of the machine may take, or one part of those of a migration.
 const limit = 20 * time.Second
 
 // Examine examines everything. Only the end of ctx is an error: a cluster that does not respond is a
 // problem in the report.
 func Examine(ctx context.Context, cfg Config) (Report, error) {
 	r := Report{Good: []string{}, Skipped: []string{}, Problems: []diagnose.Problem{}} // no null in JSON
-	if err := r.examineCluster(ctx, cfg.Client); err != nil {
-		r.Problems = append(r.Problems, diagnose.NoConnection(err))
-	}
+	var local machine
+	var examining sync.WaitGroup
 	if cfg.Settings == nil {
-		r.skip("key stores, clocks and the protection of ZooKeeper", errors.New("give the broker's server.properties on its machine"))
+		local.skip("key stores, clocks and the protection of ZooKeeper", errors.New("give the broker's server.properties on its machine"))
 	} else {
-		r.examineMachine(ctx, cfg.Settings)
+		examining.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, min(limit, cfg.Client.Timeout))
+			defer cancel()
+			local = examineMachine(ctx, cfg.Settings)
+		})
 	}
-	diagnose.BlameZooKeeper(r.Problems)
-	r.failover.CorrectAdvice(r.Problems)
-	diagnose.Sort(r.Problems)
+	cluster := r.examineCluster(ctx, cfg.Client)
+	examining.Wait()
+	r.join(local.Report)
+	if cfg.Settings != nil {
+		r.add(cluster.Unreported(cfg.Settings.Broker().ID, local.ofBroker), "")
+	}
+	r.Problems = append([]diagnose.Problem{}, cluster.Problems(r.Problems...)...)
 	return r, context.Cause(ctx)
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
@@ -40,6 +41,22 @@ func examine(t *testing.T, server string, settings *config.Settings, properties 
 		r.Problems = slices.DeleteFunc(r.Problems, isAboutRoom)
 		r.Good = append(r.Good, roomLeft)
 	}
+	return r
+}
+
+// examineThrough returns the report about a cluster in memory.
+func examineThrough(t *testing.T, server string, timeout time.Duration, dial func(context.Context, string) (net.Conn, error)) Report {
+	t.Helper()
+	cfg, err := client.Load(server, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.Timeout, cfg.DialTCP = timeout, dial
+	r, err := Examine(t.Context(), Config{Client: cfg})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Problems = slices.DeleteFunc(r.Problems, dependsOnMachine)
 	return r
 }
 

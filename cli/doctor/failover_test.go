@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/config"
@@ -29,21 +30,21 @@ import (
 func TestOperatorSeesEvictions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startInMemory(t)
-		check(t, c.examine(1, 2, 3))
+		check(t, c.examine())
 		c.expectPage(1, "/metrics", 200, "failover_enabled 1\n", "failover_fenced 0\n", "failover_evictions_total 0\n")
 
 		c.network.Cut("broker-2", "broker-3")
 		time.Sleep(4 * time.Second)
-		check(t, c.examine(1, 2, 3), "broken-link: Broker 2 cannot reach broker 3: no response", "broken-link: Broker 3 cannot reach broker 2: no response")
+		check(t, c.examine(), "broken-link: Broker 2 cannot reach broker 3: no response", "broken-link: Broker 3 cannot reach broker 2: no response")
 
 		c.network.Clear()
 		time.Sleep(40 * time.Second) // the interruption is forgotten
-		check(t, c.examine(1, 2, 3))
+		check(t, c.examine())
 
 		c.network.Cut("broker-2", "broker-1")
 		c.network.Cut("broker-2", "broker-3")
 		time.Sleep(4 * time.Second)
-		check(t, c.examine(1, 3), "evicted-broker: brokers 1, 3 could not reach broker 2 (no response)")
+		check(t, c.examine(), "evicted-broker: brokers 1, 3 could not reach broker 2 (no response)")
 		c.expectPage(1, "/problems", 200, `Warning</span>\s*Broker 2 was evicted by broker 1`)
 		c.expectPage(1, "/metrics", 200, "failover_fenced 0\n", "failover_evictions_total 1\n", `seconds\{evicted="2",evicted_by="1",evidence="no response"\} \d{9}\n`)
 		if strings.Contains(c.expectPage(1, "/problems", 200), "Start broker 2, or") {
@@ -65,7 +66,7 @@ func TestOperatorSeesEvictions(t *testing.T) {
 
 		c.network.Clear()
 		time.Sleep(10 * time.Second)
-		r := c.examine(1, 2, 3)
+		r := c.examine()
 		check(t, r)
 		expectOnce(t, ReportText(r), "Earlier: Broker 2 was evicted by broker 1")
 		c.expectPage(2, "/problems", 200, "Earlier evictions", "Broker 2 was evicted by broker 1")
@@ -73,7 +74,7 @@ func TestOperatorSeesEvictions(t *testing.T) {
 
 		c.processes[2].Kill()
 		time.Sleep(30 * time.Second) // its session ends
-		r = c.examine(1, 3)
+		r = c.examine()
 		check(t, r)
 		expectOnce(t, ReportText(r), `Earlier: .*brokers 1, 3 could not reach broker 2 \(connection refused\)`)
 		c.expectPage(3, "/metrics", 200, "failover_evictions_total 2\n", `evicted="2"`, `evicted_by="[13]",evidence="connection refused"`)
@@ -89,11 +90,18 @@ type memoryCluster struct {
 	processes map[int]*simnet.Process
 	operator  *simnet.Process
 	client    *kgo.Client
+	logger    *slog.Logger // of all brokers
+}
+
+// newMemoryCluster returns a cluster without brokers.
+func newMemoryCluster(t *testing.T) *memoryCluster {
+	c := &memoryCluster{t: t, network: simnet.New(1), processes: map[int]*simnet.Process{}, logger: slog.New(slog.DiscardHandler)}
+	c.operator = c.network.Process("operator")
+	return c
 }
 
 func startInMemory(t *testing.T) *memoryCluster {
-	c := &memoryCluster{t: t, network: simnet.New(1), processes: map[int]*simnet.Process{}}
-	c.operator = c.network.Process("operator")
+	c := newMemoryCluster(t)
 	c.start(1, map[string]string{"zookeeper.connect": "embedded", "gracchus.zookeeper.listen": zooKeeper})
 	c.start(2, map[string]string{"zookeeper.connect": zooKeeper})
 	c.start(3, map[string]string{"zookeeper.connect": zooKeeper})
@@ -111,12 +119,16 @@ func (c *memoryCluster) start(id int, properties map[string]string) {
 	host := fmt.Sprint("broker-", id)
 	p := c.network.Process(host)
 	c.processes[id] = p
-	properties["broker.id"], properties["log.dirs"], properties["listeners"] = fmt.Sprint(id), "/a", "PLAINTEXT://"+host+":9092"
+	properties["broker.id"], properties["log.dirs"] = fmt.Sprint(id), "/a"
+	properties["listeners"] = "PLAINTEXT://" + host + ":9092"
+	if name := properties["inter.broker.listener.name"]; name != "" {
+		properties["listeners"] += "," + name + "://" + host + ":9093"
+	}
 	properties["metrics.listener"], properties["metrics.listener.console.open"] = host+":9644", "true"
 	settings, _, err := config.Parse(properties)
 	c.must(err)
 	b, err := broker.New(settings, broker.Env{
-		FS: vfstest.NewMem(), Dial: p.Dial, Logger: slog.New(slog.DiscardHandler),
+		FS: vfstest.NewMem(), Dial: p.Dial, Logger: c.logger.With("at", id),
 		Listen: func(_ context.Context, address string) (net.Listener, error) {
 			if address == zooKeeper {
 				return c.network.Process("zookeeper").Listen(address)
@@ -147,9 +159,17 @@ func (c *memoryCluster) dial(ctx context.Context, _, address string) (net.Conn, 
 	return c.operator.Dial(ctx, address)
 }
 
-func (c *memoryCluster) examine(brokers ...int32) (r Report) {
-	r.examineBrokers(c.t.Context(), &client.Client{Client: c.client}, brokers)
-	r.Problems = slices.DeleteFunc(r.Problems, dependsOnMachine)
+// examineAll runs doctor from the operator's machine.
+func (c *memoryCluster) examineAll(timeout time.Duration) Report {
+	c.t.Helper()
+	return examineThrough(c.t, "broker-1:9092", timeout, c.operator.Dial)
+}
+
+// examine returns the report without the problems of replicas, which follow from those of brokers.
+func (c *memoryCluster) examine() Report {
+	c.t.Helper()
+	r := c.examineAll(client.DefaultTimeout)
+	r.Problems = slices.DeleteFunc(r.Problems, func(p diagnose.Problem) bool { return p.Check == diagnose.CheckUnderReplicated })
 	return r
 }
 

@@ -86,19 +86,17 @@ func TestGrowingLag(t *testing.T) {
 		defer k.Close()
 		must(kadm.NewClient(k).CreateTopic(ctx, 1, 1, nil, "orders"))
 		must(nil, kadm.NewClient(k).CommitAllOffsets(ctx, "billing", kadm.Offsets{"orders": {0: {Topic: "orders"}}}))
-		after := func(seconds int) (r Report) {
+		after := func(seconds int) Report {
 			for range seconds {
 				must(nil, k.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr())
 				time.Sleep(time.Second)
 			}
-			r.examineBrokers(ctx, &client.Client{Client: k}, []int32{1})
-			r.Problems = slices.DeleteFunc(r.Problems, dependsOnMachine)
-			return r
+			return examineThrough(t, "broker.example:9092", client.DefaultTimeout, dial)
 		}
 		check(t, after(120))
 		r := after(130)
 		check(t, r, "growing-lag: 1 group has no consumers, and the lag has grown over the last 4 minutes")
-		if len(r.Problems) == 1 && !slices.Equal(r.Problems[0].Affected, []string{"billing"}) || len(r.Skipped) > 0 {
+		if len(r.Problems) == 1 && !slices.Equal(r.Problems[0].Affected, []string{"billing"}) || len(r.Skipped) > 1 { // one is about the machine
 			t.Errorf("got %+v", r)
 		}
 	})

@@ -9,18 +9,46 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// examineMachine looks at the broker with these settings on this machine.
-func (r *Report) examineMachine(ctx context.Context, settings *config.Settings) {
-	r.examineReadiness(ctx, broker.LocalTransport(settings))
-	r.examineKeyStores(settings.Broker())
-	r.examineZooKeeper(ctx, settings)
-	r.examineOpenFiles(ctx, settings.Broker())
+// machine is what doctor finds on the machine of a broker.
+type machine struct {
+	Report
+	// ofBroker has the problems that the running broker may have reported itself.
+	ofBroker []diagnose.Problem
+}
+
+// addOfBroker is like add, for such problems.
+func (m *machine) addOfBroker(problems []diagnose.Problem, good string) {
+	if len(problems) == 0 {
+		m.Good = append(m.Good, good)
+	}
+	m.ofBroker = append(m.ofBroker, problems...)
+}
+
+// examineMachine looks at the broker with these settings on this machine. Its parts run at the same time, because a frozen
+// broker makes each of them wait.
+func examineMachine(ctx context.Context, settings *config.Settings) (all machine) {
+	parts := []func(*machine){
+		func(m *machine) { m.examineReadiness(ctx, broker.LocalTransport(settings)) },
+		func(m *machine) { m.examineKeyStores(settings.Broker()) },
+		func(m *machine) { m.examineZooKeeper(ctx, settings) },
+		func(m *machine) { m.examineOpenFiles(ctx, settings.Broker()) },
+	}
+	found, _ := admin.AskAll(parts, func(examine func(*machine)) (m machine, _ error) {
+		examine(&m)
+		return m, nil
+	})
+	for _, m := range found {
+		all.join(m.Report)
+		all.ofBroker = append(all.ofBroker, m.ofBroker...)
+	}
+	return all
 }
 
 func (r *Report) examineKeyStores(b *config.Broker) {
@@ -37,18 +65,16 @@ func (r *Report) examineKeyStores(b *config.Broker) {
 	}
 }
 
-func (r *Report) examineZooKeeper(ctx context.Context, settings *config.Settings) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+func (m *machine) examineZooKeeper(ctx context.Context, settings *config.Settings) {
 	state, err := broker.ExamineZooKeeper(ctx, settings, slog.New(slog.DiscardHandler))
 	if errors.Is(err, broker.ErrNotRunning) {
-		r.skip("ZooKeeper", err)
+		m.skip("ZooKeeper", err)
 		return
 	}
 	problems := diagnose.ZooKeepers([]diagnose.ZooKeeper{{Broker: settings.Broker().ID, Servers: state.Place, Err: err, Latency: state.Latency}})
 	for _, id := range slices.Sorted(maps.Keys(state.Clocks)) {
 		problems = append(problems, diagnose.Clock(fmt.Sprintf("broker %d", id), "ZooKeeper", state.Clocks[id])...)
 	}
-	r.add(diagnose.OpenZooKeeper(state.Open), "")
-	r.addOf(settings.Broker().ID, problems, fmt.Sprintf("ZooKeeper responds (%s), and its clock is that of the brokers.", state.Place))
+	m.add(diagnose.OpenZooKeeper(state.Open), "")
+	m.addOfBroker(problems, fmt.Sprintf("ZooKeeper responds (%s), and its clock is that of the brokers.", state.Place))
 }

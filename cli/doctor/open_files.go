@@ -17,17 +17,17 @@ import (
 
 // examineOpenFiles compares the open files of the running broker with its limit. If the broker does not
 // say them, a new process would get the limit of this one.
-func (r *Report) examineOpenFiles(ctx context.Context, b *config.Broker) {
+func (m *machine) examineOpenFiles(ctx context.Context, b *config.Broker) {
 	used, most, err := openFiles(ctx, b.Web)
 	if err != nil {
 		var limit syscall.Rlimit
 		if wrong := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); wrong != nil {
-			r.skip("open files", errors.Join(err, wrong))
+			m.skip("open files", errors.Join(err, wrong))
 			return
 		}
 		used, most = -1, int64(min(limit.Cur, 1<<62))
 	}
-	r.addOf(b.ID, diagnose.OpenFiles(used, most), fmt.Sprintf("The broker may open %d files.", most))
+	m.addOfBroker(diagnose.OpenFiles(used, most), fmt.Sprintf("The broker may open %d files.", most))
 }
 
 // openFiles asks a running broker how many files it has open, and how many it may open.
@@ -43,7 +43,7 @@ func openFiles(ctx context.Context, port config.Web) (used, most int64, err erro
 	if err != nil {
 		return 0, 0, err
 	}
-	asked := http.Client{Timeout: limit, Transport: &http.Transport{DisableKeepAlives: true}}
+	asked := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := asked.Do(req)
 	if err != nil {
 		return 0, 0, err

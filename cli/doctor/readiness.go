@@ -17,7 +17,7 @@ func (r *Report) examineReadiness(ctx context.Context, local http.RoundTripper) 
 		return
 	}
 	req.Header.Set("Accept", "application/json")
-	resp, err := (&http.Client{Timeout: limit, Transport: local}).Do(req)
+	resp, err := (&http.Client{Transport: local}).Do(req)
 	if err != nil {
 		return
 	}

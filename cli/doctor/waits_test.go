@@ -32,7 +32,7 @@ func TestOperatorSeesWaits(t *testing.T) {
 		time.Sleep(10 * time.Second)
 
 		const what = "1 partition waits for broker 3 without a limit"
-		c.expectPage(1, "/problems", 200, what, "alone-0", "gracchus topic elect TOPIC --unclean")
+		c.expectPage(1, "/problems", 200, what, "<bdi>alone-0", "gracchus topic elect TOPIC --unclean")
 		c.expectPage(1, "/topic?name=alone", 200, what, `state bad">Waits for Broker.3<`)
 		c.expectPage(1, "/topics", 200, "1 without a leader", "they wait for replicas")
 		c.expectPage(2, "/metrics", 200, "election_waiting_partitions 1\n", `awaited_replica\{awaited="3",partition="0",topic="alone"\} 1\n`)

@@ -46,14 +46,14 @@ var layers = []string{
 	"brokertest",
 
 	"broker broker/internal/integration",
-	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/withdraw broker/internal/startup broker/zkaccess",
+	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/logincheck broker/internal/withdraw broker/internal/startup broker/zkaccess",
 	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown broker/internal/tiered",
 	"broker/api broker/backup broker/console broker/internal/budgets broker/internal/configs broker/internal/reporter broker/internal/zookeeper broker/web",
 	"broker/backup/review broker/console/history broker/console/search broker/cruisecontrol broker/fetch broker/internal/coordinators broker/server",
 	"broker/internal/authlimit broker/internal/clienttable broker/internal/fanout broker/internal/heap broker/internal/machine broker/internal/openfiles",
 	"broker/internal/sizing",
 
-	"admin/admintest admin/integration admin/peek",
+	"admin/checkup admin/admintest admin/integration admin/peek",
 	"admin/declared",
 	"admin/queues admin/relays",
 	"admin/clients admin/deadletters admin/mirrors admin/newtopic admin/offsetreset admin/records",

@@ -1,0 +1,131 @@
+package checkup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/lists"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Visit is what a client finds at the advertised address of a broker.
+type Visit struct {
+	Broker      diagnose.Broker
+	Certificate *diagnose.Certificate // nil if the broker has shown none
+	Stranger    string                // who responds there instead, such as "another cluster"; "" if nobody does
+}
+
+var errUnreached = errors.New("there was no response at the advertised address")
+
+// ping is the default of Cluster.Visit.
+func (e *examination) ping(ctx context.Context, b diagnose.Broker) Visit {
+	_, b.Err = e.Client.Broker(int(b.ID)).Request(ctx, kmsg.NewPtrApiVersionsRequest())
+	return Visit{Broker: b}
+}
+
+// checkAddresses visits all brokers at once.
+func (e *examination) checkAddresses(ctx context.Context) (o outcome) {
+	ctx, cancel := context.WithTimeout(ctx, e.VisitLimit)
+	defer cancel()
+	e.visits, _ = admin.AskAll(e.Metadata.Brokers, func(b kmsg.MetadataResponseBroker) (Visit, error) {
+		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+		return e.Visit(ctx, diagnose.Broker{ID: b.NodeID, Address: address}), nil // a visit has its error
+	})
+	slices.SortFunc(e.visits, func(a, b Visit) int { return cmp.Compare(a.Broker.ID, b.Broker.ID) })
+	var brokers []diagnose.Broker
+	for _, v := range e.visits {
+		brokers = append(brokers, v.Broker)
+		switch {
+		case v.Stranger != "":
+			o.problems = append(o.problems, diagnose.WrongBroker(v.Broker, v.Stranger))
+		case v.Broker.Err == nil:
+			e.reached = append(e.reached, v.Broker.ID)
+		}
+	}
+	o.add(diagnose.Brokers(e.Server, brokers))
+	if len(o.problems) == 0 {
+		o.say("Clients reach %s at the addresses that the cluster gives them.", text.Count(len(brokers), "broker"))
+	}
+	return o
+}
+
+// unreached returns the brokers that do not respond at their addresses.
+func (e *examination) unreached() []int32 {
+	return lists.Without(admin.BrokerIDs(e.Metadata), e.reached)
+}
+
+// checkReports asks the brokers what they know to be wrong.
+func (e *examination) checkReports(ctx context.Context) (o outcome) {
+	ctx, cancel := progress.WithTimeout(ctx, e.Patience)
+	defer cancel()
+	f := admin.BrokerFindings(ctx, e.Client, e.reached)
+	for _, v := range e.visits {
+		if slices.Contains(f.Strangers, v.Broker.ID) {
+			o.problems = append(o.problems, diagnose.WrongBroker(v.Broker, "another broker"))
+		}
+	}
+	o.add(f.Problems())
+	e.reports = f
+	e.lostZooKeeper = slices.ContainsFunc(o.problems, diagnose.Problem.IsLostZooKeeper)
+
+	o.gaps = f.Gaps
+	unreached := e.unreached()
+	if len(unreached) > 0 {
+		o.skip(admin.ReportSubjects+" "+diagnose.BrokerNames(unreached), errUnreached)
+	}
+	has := func(checks ...diagnose.Check) bool {
+		return slices.ContainsFunc(o.problems, func(p diagnose.Problem) bool { return slices.Contains(checks, p.Check) })
+	}
+	if f.Dirs > 0 && !has(diagnose.CheckFullDisk, diagnose.CheckFailedDisk) {
+		o.say("There is room in %s.", text.CountAs(f.Dirs, "log directory", "log directories"))
+	}
+	ofMachines := []diagnose.Check{
+		diagnose.CheckZooKeeper, diagnose.CheckSlowDisk, diagnose.CheckCertificate, diagnose.CheckRefusedSecret, diagnose.CheckOpenFiles,
+	}
+	if len(f.Own) > 0 && !has(ofMachines...) {
+		o.say("%s nothing wrong with ZooKeeper, the speed of disks, certificates or open files.", text.CountAs(len(f.Own), "broker finds", "brokers find"))
+	}
+	if f.LagKnown && len(unreached) == 0 && len(f.Lag) == 0 {
+		o.say("No group has a lag that has grown for minutes.")
+	}
+	return o
+}
+
+// checkCertificates looks at the certificates that the brokers have shown to this client.
+func (e *examination) checkCertificates(context.Context) (o outcome) {
+	shown, wrong := 0, 0
+	for _, v := range e.visits {
+		if v.Certificate == nil {
+			continue
+		}
+		problems := diagnose.Certificates(time.Now(), []diagnose.Certificate{*v.Certificate})
+		shown++
+		wrong += len(problems)
+		o.add(withoutKinds(problems, e.reports.Own[v.Broker.ID]))
+	}
+	if shown > 0 && wrong == 0 {
+		o.say("The brokers' certificates stay valid for weeks.")
+	}
+	return o
+}
+
+// checkSettings looks for misspelt names among the dynamic settings of brokers, and at the mirrors that these settings define.
+func (e *examination) checkSettings(ctx context.Context) outcome {
+	asking, cancel := context.WithTimeout(ctx, e.Patience)
+	defer cancel()
+	names, err := admin.ReadSettingNames(asking, e.Client, e.reached)
+	o := e.checkMirrors(ctx, names, err == nil)
+	o.skip("the names of some settings of brokers", err)
+	o.add(diagnose.UnknownSettings(names))
+	return o
+}

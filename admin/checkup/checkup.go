@@ -1,0 +1,104 @@
+// Package checkup runs the checks of a running cluster, for `gracchus doctor` and the console. table.go lists them.
+//
+// It collects the facts with the rights of the client's user. Package diagnose decides what is wrong.
+package checkup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+)
+
+// Cluster says what to check, and how long to wait.
+type Cluster struct {
+	Client   *kgo.Client
+	Metadata *kmsg.MetadataResponse // of all topics; Run does not change it
+	// Source is the broker that has given the metadata. Server is its address if that is a bootstrap server, or "".
+	Source kmsg.Requestor
+	Server string
+	// Visit tries a broker at its advertised address, and returns when ctx ends. If it is nil, the client sends a request there.
+	Visit func(ctx context.Context, b diagnose.Broker) Visit
+	// VisitLimit is how long a broker may take for its first response, and Patience for each later step.
+	VisitLimit, Patience time.Duration
+}
+
+// Result is what the checks have found.
+type Result struct {
+	Good      []string       // what is as it should be
+	Gaps      []diagnose.Gap // what could not be checked, and why
+	Evictions []string       // the recent ones that are over
+	Groups    int            // how many the user sees
+
+	problems []diagnose.Problem
+	reports  admin.Findings
+}
+
+// Run runs all checks. A check that fails, or that the end of ctx interrupts, leaves a gap in the result.
+func Run(ctx context.Context, c Cluster) *Result {
+	e := &examination{Cluster: c}
+	if e.Visit == nil {
+		e.Visit = e.ping
+	}
+	r := &Result{}
+	for _, stage := range table {
+		outcomes, _ := admin.AskAll(stage, func(one check) (outcome, error) { return one.runOn(ctx, e), nil })
+		for _, o := range outcomes {
+			r.Good = append(r.Good, o.good...)
+			r.Gaps = append(r.Gaps, o.gaps...)
+			r.problems = append(r.problems, o.problems...)
+		}
+	}
+	r.reports, r.Groups = e.reports, e.groups
+	r.Evictions = e.reports.Failover.History(time.Now())
+	return r
+}
+
+// Problems returns the problems of the cluster and those that the caller has found, the worst first. If one problem
+// causes another, the advice of that names the cause.
+func (r *Result) Problems(others ...diagnose.Problem) []diagnose.Problem {
+	all := slices.Concat(r.problems, others)
+	diagnose.BlameZooKeeper(all)
+	r.reports.Logins.CorrectAdvice(all)
+	r.reports.Failover.CorrectAdvice(all)
+	diagnose.Sort(all)
+	return all
+}
+
+// Unreported returns those problems of a broker that it has not reported itself.
+func (r *Result) Unreported(broker int32, problems []diagnose.Problem) []diagnose.Problem {
+	return withoutKinds(problems, r.reports.Own[broker])
+}
+
+// withoutKinds leaves out the problems with the check and the level of a known one.
+func withoutKinds(problems, known []diagnose.Problem) []diagnose.Problem {
+	return slices.DeleteFunc(slices.Clone(problems), func(p diagnose.Problem) bool {
+		return slices.ContainsFunc(known, func(k diagnose.Problem) bool { return k.Check == p.Check && k.Level == p.Level })
+	})
+}
+
+// outcome is the result of one check.
+type outcome struct {
+	good     []string
+	gaps     []diagnose.Gap
+	problems []diagnose.Problem
+}
+
+func (o *outcome) add(problems []diagnose.Problem) { o.problems = append(o.problems, problems...) }
+
+func (o *outcome) say(format string, args ...any) {
+	o.good = append(o.good, fmt.Sprintf(format, args...))
+}
+
+// skip notes what could not be checked, unless err is nil.
+func (o *outcome) skip(what string, err error) {
+	if err != nil {
+		o.gaps = append(o.gaps, diagnose.Gap{What: what, Err: err})
+	}
+}

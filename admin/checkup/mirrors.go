@@ -1,0 +1,75 @@
+package checkup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// checkMirrors looks at the mirrors, and for brokers that do not know the state of a topic. complete says that
+// all brokers have given their names.
+func (e *examination) checkMirrors(ctx context.Context, names diagnose.SettingNames, complete bool) (o outcome) {
+	var all []*mirrors.Mirror
+	var err error
+	switch {
+	case slices.ContainsFunc(names.Dynamic, definesMirror):
+		all, err = mirrors.All(ctx, e.Client)
+		if err != nil {
+			o.add(diagnose.MirrorsUnknown(err))
+		}
+	case !complete: // the user may still describe mirrors
+		all, err = mirrors.All(ctx, e.Client)
+		if !errors.Is(err, mirrors.ErrUnsupported) {
+			o.skip("mirrors", err)
+		}
+	}
+	var ownRetention []string
+	for _, m := range all {
+		o.addMirror(m)
+		if m.OwnRetention() && len(m.NamesIf(mirrorconfig.State.IsCopy)) > 0 {
+			ownRetention = append(ownRetention, m.Name)
+		}
+	}
+	// A fenced topic needs no mirror in its cluster.
+	support, err := e.mirrorSupport(ctx, names.HasGracchus())
+	support.OwnRetention = ownRetention
+	o.skip("some topics that may be fenced or copies", err)
+	o.add(support.Problems())
+	return o
+}
+
+func definesMirror(setting string) bool {
+	return mirrorconfig.IsClusterSetting(setting) && strings.HasSuffix(setting, mirrorconfig.ClusterID)
+}
+
+func (o *outcome) addMirror(m *mirrors.Mirror) {
+	d := m.Diagnosis()
+	problems := d.Problems()
+	o.add(problems)
+	if len(problems) == 0 {
+		topics := text.Count(len(m.Names(mirrorconfig.Following)), "topic")
+		o.good = append(o.good, strings.TrimSpace(fmt.Sprintf("Mirror %s copies %s. %s", m.Name, topics, d.Lag)))
+	}
+}
+
+// mirrorSupport finds the brokers that lack a level of mirror.version, and the topics that need it.
+func (e *examination) mirrorSupport(ctx context.Context, hasGracchus bool) (diagnose.MirrorSupport, error) {
+	q := e.topicQuery()
+	support, err := admin.MirrorSupport(ctx, q)
+	if err != nil || !hasGracchus || !support.NoBrokerHasIt() {
+		return support, err
+	}
+	topics, err := admin.UnlistedMirrorTopics(ctx, q)
+	for _, name := range topics {
+		support.States[name] = mirrorconfig.NoState
+	}
+	return support, err
+}

@@ -1,0 +1,50 @@
+package checkup
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// checkQueues looks at the share groups of the brokers that respond.
+func (e *examination) checkQueues(ctx context.Context) (o outcome) {
+	listed, err := e.listGroups(ctx)
+	o.skip("some groups that may be queues", err)
+	e.groups = len(listed)
+	describing, cancel := context.WithTimeout(ctx, e.Patience)
+	defer cancel()
+	shareGroups, failed := admin.DescribeQueues(describing, e.Client, listed)
+	for _, g := range failed {
+		o.skip("queue "+g.Name, g.Err)
+	}
+	queues := admin.Queues(ctx, e.Client, shareGroups, e.Patience)
+	admin.AddRetention(ctx, e.Client, queues, e.Patience)
+	admin.AddLetterSafety(ctx, e.Client, queues, e.Patience)
+	o.add(diagnose.Queues(queues))
+	gapsBefore := len(o.gaps)
+	for _, q := range queues {
+		o.skip("the partitions of queue "+q.Name, q.Err)
+		for _, gap := range q.Gaps {
+			o.skip(gap.What+" of queue "+q.Name, gap.Err)
+		}
+	}
+	if len(queues) > 0 && len(o.gaps) == gapsBefore && len(o.problems) == 0 {
+		o.say("Nothing holds up %s.", text.Count(len(queues), "queue"))
+	}
+	return o
+}
+
+// listGroups returns the groups of all types. The error says why some may be missing.
+func (e *examination) listGroups(ctx context.Context) ([]admin.Group, error) {
+	ctx, cancel := context.WithTimeout(ctx, e.Patience)
+	defer cancel()
+	listed, err := admin.ListGroupsAt(ctx, e.Client, e.reached)
+	silent := len(e.unreached())
+	if err == nil && silent > 0 {
+		err = fmt.Errorf("%s not reachable", text.CountAs(silent, "broker is", "brokers are"))
+	}
+	return listed, err
+}

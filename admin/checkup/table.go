@@ -1,0 +1,93 @@
+package checkup
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+)
+
+// table has the checks in stages. Those of a stage run at the same time, and use what the earlier stages have found.
+// So no check waits for a broker that is silent, or for a ZooKeeper that is lost.
+var table = [][]check{
+	{
+		{what: "the addresses of the brokers", run: (*examination).checkAddresses},
+	},
+	{
+		{what: "what the brokers know about themselves", run: (*examination).checkReports},
+		{what: "partitions that wait for replicas", run: (*examination).checkWaits},
+	},
+	{
+		{what: "the certificates that brokers show", run: (*examination).checkCertificates},
+		{what: "partitions and replicas", run: (*examination).checkPartitions},
+		{what: "the brokers' settings and mirrors", needs: aBroker | zooKeeper, run: (*examination).checkSettings},
+		{what: "relay topics", needs: aBroker | zooKeeper, run: (*examination).checkRelays},
+		{what: "tiered storage", needs: aBroker | zooKeeper, run: (*examination).checkTiering},
+		{what: "queues", needs: aBroker | zooKeeper, run: (*examination).checkQueues},
+		{what: "open transactions", needs: aBroker, run: (*examination).checkTransactions},
+	},
+}
+
+// check is a row of the table.
+type check struct {
+	what  string // its name in a gap
+	needs need
+	run   func(*examination, context.Context) outcome
+}
+
+// need is a set of things without which a check cannot run.
+type need int
+
+const (
+	aBroker   need = 1 << iota // one that responds at its advertised address
+	zooKeeper                  // all brokers that report on it have their connection
+)
+
+var (
+	errNoBroker    = errors.New("no broker responds at its advertised address")
+	errNoZooKeeper = errors.New("brokers without ZooKeeper cannot read settings")
+)
+
+// runOn runs the check if it can. A check that ends after ctx may have missed something, so it calls nothing good.
+func (c check) runOn(ctx context.Context, e *examination) (o outcome) {
+	switch {
+	case c.needs&aBroker != 0 && len(e.reached) == 0:
+		o.skip(c.what, errNoBroker)
+	case c.needs&zooKeeper != 0 && e.lostZooKeeper:
+		o.skip(c.what, errNoZooKeeper)
+	default:
+		o = c.run(e, ctx)
+	}
+	if err := ctx.Err(); err != nil {
+		o.good = nil
+		o.skip(c.what, err)
+	}
+	return o
+}
+
+// examination has the facts that checks share. One check writes each field, and only later stages read it.
+type examination struct {
+	Cluster
+
+	visits  []Visit // by broker
+	reached []int32 // the brokers that respond at their addresses
+
+	reports       admin.Findings
+	lostZooKeeper bool
+	waits         admin.Waits
+	served        *kmsg.MetadataResponse // the metadata without leaders for the partitions that wait
+
+	groups int
+}
+
+// topicQuery returns a query for all topics that asks only the brokers that respond.
+func (e *examination) topicQuery() admin.TopicQuery {
+	reachable := *e.served
+	reachable.Brokers = slices.DeleteFunc(slices.Clone(reachable.Brokers), func(b kmsg.MetadataResponseBroker) bool {
+		return !slices.Contains(e.reached, b.NodeID)
+	})
+	return admin.TopicQuery{Client: e.Client, Metadata: &reachable, Patience: e.Patience}
+}

@@ -1,0 +1,96 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/checkup"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cluster/dialer"
+)
+
+// visitor connects to brokers at their advertised addresses, each time as a new client. Visits may run at the same time.
+type visitor struct {
+	cfg       *client.Config
+	clusterID *string
+	silent    sync.Map // has the addresses at which a visit has used up its time
+}
+
+var (
+	errNoResponse = fmt.Errorf("it %w", dialer.ErrSilent)
+	errWasSilent  = errors.New("it has not responded before")
+)
+
+// avoidingSilent returns the settings for a client that does not wait again for a broker that was silent at its visit.
+func (v *visitor) avoidingSilent() *client.Config {
+	cfg := *v.cfg
+	cfg.DialTCP = func(ctx context.Context, address string) (net.Conn, error) {
+		if _, isSilent := v.silent.Load(address); isSilent {
+			return nil, fmt.Errorf("the broker at %s: %w", address, errWasSilent)
+		}
+		return v.cfg.DialTCP(ctx, address)
+	}
+	return &cfg
+}
+
+// visit implements checkup.Cluster.Visit.
+func (v *visitor) visit(ctx context.Context, b diagnose.Broker) checkup.Visit {
+	found := checkup.Visit{Broker: b}
+	accepted := false
+	watched := *v.cfg
+	watched.DialTCP = func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := v.cfg.DialTCP(ctx, address)
+		accepted = err == nil
+		return conn, err
+	}
+	where := fmt.Sprintf("broker %d at %s", b.ID, b.Address)
+	conn, err := watched.Dial(ctx, b.Address)
+	if err == nil {
+		found.Certificate = shown(conn, where)
+		conn.Close()
+		found.Stranger, err = v.identify(ctx, b)
+	} else {
+		found.Certificate = refused(err, where)
+	}
+	found.Broker.Err = err
+	if err != nil && ctx.Err() != nil {
+		v.silent.Store(b.Address, true)
+		if accepted {
+			found.Broker.Err, found.Broker.Silent = errNoResponse, true
+		}
+	}
+	return found
+}
+
+// identify asks who responds at a broker's address. stranger is "" if that is the broker itself.
+func (v *visitor) identify(ctx context.Context, b diagnose.Broker) (stranger string, err error) {
+	cl, err := kgo.NewClient(append(v.cfg.Options(v.cfg.Dial), kgo.SeedBrokers(b.Address), client.RequestTimeout(v.cfg.Timeout))...)
+	if err != nil {
+		return "", err
+	}
+	defer cl.Close()
+	seed := cl.SeedBrokers()[0]
+	resp, err := admin.Brokers(ctx, seed)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return "", err
+	case err != nil:
+		return "", v.cfg.Explain(ctx, b.Address, err)
+	case v.clusterID != nil && resp.ClusterID != nil && *resp.ClusterID != *v.clusterID:
+		return "another cluster", nil
+	}
+	// Only the broker itself responds to this request.
+	_, err = admin.BrokerSettings(ctx, seed, b.ID, "broker.id")
+	if errors.Is(err, kerr.InvalidRequest) {
+		return "another broker", nil
+	}
+	return "", nil
+}
