@@ -187,7 +187,12 @@ func newACLReviewer(c ACLChange, a Authorizer) *aclReviewer {
 			changed[b.Pattern] = append(entries, b.Entry)
 		}
 	}
-	r.before = ACLSnapshot(a.Policy, c.Present)
+	// The review asks only about these resources, and a snapshot of all others would take most of its time.
+	r.before = ACLSnapshot(a.Policy, lists.Filter(c.Present, func(one ACL) bool {
+		p := one.Binding().Pattern
+		_, isChanged := changed[p]
+		return isChanged || p.Kind == acl.Prefixed || p.IsWildcard() || p == acl.TheCluster || p == tieringTopic
+	}))
 	r.after = r.before.With(changed)
 	return r
 }

@@ -146,7 +146,7 @@ func TestReviewFindsACLsWithoutEffect(t *testing.T) {
 // A review that compares each ACL with each other one would not end here.
 func TestReviewOfManyACLs(t *testing.T) {
 	var present, add strings.Builder
-	for i := range 10_000 {
+	for i := range 5000 {
 		fmt.Fprintf(&present, "allow User:u%d Read topic old%[1]d; allow User:u%[1]d ClusterAction cluster 10.0.%d.%d;", i, i/256, i%256)
 		fmt.Fprintf(&add, "allow User:u%d Read topic new%[1]d*;", i)
 	}

@@ -36,11 +36,11 @@ func CheckNewPassword(user string, iterations int) error {
 	return nil
 }
 
-// CheckVisibleName returns an error if a user's name has characters that nobody can see. Brokers accept it.
-func CheckVisibleName(user string) error {
+// CheckVisibleName returns an error if a name has characters that nobody can see. Brokers accept it for a user.
+func CheckVisibleName(name string) error {
 	isHidden := func(r rune) bool { return !unicode.IsPrint(r) }
-	if user != strings.TrimSpace(user) || !utf8.ValidString(user) || strings.ContainsFunc(user, isHidden) {
-		return fmt.Errorf("the name %q has invisible characters", user)
+	if name != strings.TrimSpace(name) || !utf8.ValidString(name) || strings.ContainsFunc(name, isHidden) {
+		return fmt.Errorf("the name %q has invisible characters", name)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ var ownProperties = []property{
 	{name: metricsHosts, kind: kindList, value: "", own: true,
 		doc: "These are further names by which browsers and Prometheus may address metrics.listener, such as that of a proxy."},
 	{name: metricsConsole, kind: kindBool, value: "false", own: true,
-		doc: "If this is true, the console treats other machines like this one: it needs no HTTPS, and no password if a listener has no authentication. Use it only for development."},
+		doc: "If this is true, the console treats other machines like this one: it needs no HTTPS, and no password if a listener has no authentication. Changes of users, ACLs, quotas and the settings of brokers still need a login there. Use it only for development."},
 	{name: metricsOfEach, kind: kindBool, value: "true", own: true,
 		doc: "The metrics have series for each partition. If this is false, they have only those of topics, groups and the whole broker."},
 	{name: metricsLogin, kind: kindBool, value: "false", own: true,

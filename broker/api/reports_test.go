@@ -49,6 +49,7 @@ func TestReports(t *testing.T) {
 		onTopics                   = "Topic:* DescribeConfigs"
 		tiering                    = "remote.log.storage.system.enable"
 	)
+	const sender = `{"principal":"User:ANONYMOUS","host":"inproc-client"}`
 	ours := version + "=" + release.Version()
 	for _, c := range []struct {
 		rights           string
@@ -61,6 +62,12 @@ func TestReports(t *testing.T) {
 		{onCluster, 4, broker, "2", version, "INVALID_REQUEST"},
 		{onCluster, 4, broker, "1", relay, ""},
 		{onTopics, 4, broker, "1", version, "CLUSTER_AUTHORIZATION_FAILED"},
+
+		{onTopics, 1, broker, "", "gracchus.access.client", "gracchus.access.client=" + sender},
+		{onTopics, 4, broker, "", "gracchus.access.client,log.dirs", "CLUSTER_AUTHORIZATION_FAILED"},
+		{"Cluster:kafka-cluster Alter", 4, broker, "", "gracchus.access.policy", `gracchus.access.policy={"sender":` + sender + "}"},
+		{"Cluster:kafka-cluster Describe", 4, broker, "", "gracchus.access.policy", "CLUSTER_AUTHORIZATION_FAILED"},
+		{"Cluster:kafka-cluster Describe", 4, broker, "1", "gracchus.access.broker", "CLUSTER_AUTHORIZATION_FAILED"},
 
 		{asBroker, 4, broker, "1", tiering, tiering + "=false"},
 		{asBroker, 4, broker, "1", tiering + ",log.dirs", "CLUSTER_AUTHORIZATION_FAILED"},

@@ -9,11 +9,10 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/a-h/templ"
+
+	"github.com/gracchus-mq/gracchus/admin"
 )
 
 // dialog is the form of an action. Without fields, the action begins with its preview.
@@ -128,7 +127,7 @@ func asWarnings(texts []string) (warnings []string) {
 
 // typeable returns a name as the user must type it. It quotes a name with characters that nobody can see.
 func typeable(name string) string {
-	if name == "" || name != strings.TrimSpace(name) || !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) {
+	if name == "" || admin.CheckVisibleName(name) != nil {
 		return strconv.Quote(name)
 	}
 	return name

@@ -130,7 +130,8 @@ func addACLs(cmd *cobra.Command, c *connect.Flags, acls []admin.ACL) error {
 	if err != nil || review.Lockout == admin.NoLockout {
 		return err
 	}
-	if remedy := review.Remedy(); remedy != "" {
+	agreed, _ := cmd.Flags().GetBool("yes") // addCommand has added the flag
+	if remedy := review.Remedy(); remedy != "" && !agreed {
 		fmt.Fprintln(cmd.ErrOrStderr(), "To avoid the lock-out, run this first:", output.Printable(remedy))
 	}
 	if err := cmdline.ConfirmLockout(cmd, review.Lockout); err != nil {
