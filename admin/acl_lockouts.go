@@ -18,8 +18,8 @@ type Lockout int
 // The kinds of lock-outs, from the harmless to the worst.
 const (
 	NoLockout Lockout = iota
-	// PlannedLockout looks like a step of a plan. The change admits some brokers, and the others may follow. Or the author gives up
-	// rights, or hands them over, and another user can still change ACLs. A script may go on.
+	// PlannedLockout can be a step of a script that works. The author can still admit the brokers, or gives up rights that
+	// another user has.
 	PlannedLockout
 	// AccidentalLockout is any other. It needs the user's agreement.
 	AccidentalLockout
@@ -79,10 +79,7 @@ func (r *aclReviewer) reviewBrokers(losers []accessstatus.Client) {
 	r.StopsBrokers = true
 	remedy := r.remedy(losers, acl.ClusterAction)
 	r.warn("this locks out the brokers: %s loses ClusterAction on the cluster, so replication and writes stop; %s", names, remedy)
-	admitsSome := slices.ContainsFunc(r.added, func(a ACL) bool {
-		return r.grants(a, acl.ClusterAction) && slices.Contains(principalsOf(r.Brokers.clients()), quoteName(a.Principal))
-	})
-	r.lockOut(admitsSome)
+	r.lockOut(allowed(r.after, r.Author, acl.TheCluster).Has(acl.Alter))
 }
 
 // reviewAuthor warns if the author loses a right that the removal of an ACL needs.
@@ -103,12 +100,8 @@ func (r *aclReviewer) reviewAuthor() {
 	r.warn("this locks you out: %s loses %v on the cluster, and cannot undo the change; %s", quoteName(r.Author.Principal), lost, remedy)
 
 	isAdministrator := func(a ACL) bool { return a.Principal != r.Author.Principal && r.grants(a, acl.Alter) }
-	isOwn := func(a ACL) bool { return a.Principal == r.Author.Principal && a.Binding().Type == acl.Cluster }
-	isOwnDenial := func(a ACL) bool { return isOwn(a) && a.Binding().Permission == acl.Deny }
-	handsOver := slices.ContainsFunc(r.added, isAdministrator)
-	resigns := slices.ContainsFunc(r.removed, isOwn) || slices.ContainsFunc(r.added, isOwnDenial)
-	hasSuccessor := len(r.Policy.SuperUsers) > 0 || slices.ContainsFunc(r.present, isAdministrator)
-	r.lockOut(handsOver || resigns && hasSuccessor)
+	hasSuccessor := len(r.Policy.SuperUsers) > 0 || slices.ContainsFunc(slices.Concat(r.present, r.added), isAdministrator)
+	r.lockOut(hasSuccessor)
 }
 
 func (r *aclReviewer) lockOut(planned bool) {

@@ -96,10 +96,11 @@ func TestLockouts(t *testing.T) {
 	succeedLine(t, "", "topic create orders --replication-factor 2 --config min.insync.replicas=2")
 	succeedLine(t, "a\n", "produce orders")
 
-	command("acl remove --allow-principal User:broker --cluster").tells(t, exit.Failed, "locks out the brokers", "--yes")
+	run(t, "acls: {User:broker: []}", "apply", "-", "--execute").tells(t, exit.Failed, "locks out the brokers", "--yes")
 	run(t, "acls: {User:me: []}", "apply", "-", "--execute").tells(t, exit.Failed, "locks you out", "--yes")
 	command("acl add --deny-principal User:* --cluster --operation Alter").tells(t, exit.Failed, "locks you out", "a Deny wins")
-	command("acl add --deny-principal User:broker --cluster --yes").tells(t, 0, "locks out the brokers")
+	command("acl remove --allow-principal User:broker --cluster").tells(t, 0, "locks out the brokers") // a script may admit them again
+	command("acl remove --allow-principal User:me --cluster").tells(t, exit.Failed, "locks you out", "--yes")
 	succeedLine(t, "", "acl add --allow-principal User:next --cluster --operation Alter")
 	command("acl remove --allow-principal User:me --cluster").tells(t, 0, "locks you out") // a script may resign
 }

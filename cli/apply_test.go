@@ -243,7 +243,7 @@ func TestApplyWithFewRights(t *testing.T) {
 		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="team" password="secret";`))
 	const reader = "acls: {User:team: [{cluster: true, allow: [Describe]}, {topic: hidden, deny: All}, {topic: a, deny: [Create]%s}]}"
 	applyFile(t, "topics: {hidden: }", 0, "Made", "--execute")
-	applyFile(t, fmt.Sprintf(reader, ""), 0, "Made", "--execute", "--yes")
+	applyFile(t, fmt.Sprintf(reader, ""), 0, "Made", "--execute")
 	applyFile(t, "topics: {hidden: }", exit.Denied, "topic hidden", "--check") // and not "missing"
 	more := "topics: {b: }\n" + fmt.Sprintf(reader, ", allow: All")
 	applyFile(t, more, 0, "this user cannot make the changes")
