@@ -5,9 +5,11 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
 // table has the checks in stages. Those of a stage run at the same time, and use what the earlier stages have found.
@@ -48,6 +50,7 @@ const (
 
 var (
 	errNoBroker    = errors.New("no broker responds at its advertised address")
+	errOutOfTime   = errors.New("the check did not finish in time")
 	errNoZooKeeper = errors.New("brokers without ZooKeeper cannot read settings")
 )
 
@@ -61,10 +64,15 @@ func (c check) runOn(ctx context.Context, e *examination) (o outcome) {
 	default:
 		o = c.run(e, ctx)
 	}
-	if err := ctx.Err(); err != nil {
-		o.good = nil
-		o.skip(c.what, err)
+	if ctx.Err() == nil {
+		return o
 	}
+	// The end of ctx causes several errors, depending on what a request was doing.
+	o.gaps = slices.DeleteFunc(o.gaps, func(g diagnose.Gap) bool {
+		return errors.Is(g.Err, context.DeadlineExceeded) || errors.Is(g.Err, context.Canceled) || errors.Is(g.Err, kgo.ErrClientClosed)
+	})
+	o.good = nil
+	o.skip(c.what, errOutOfTime)
 	return o
 }
 

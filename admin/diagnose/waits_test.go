@@ -46,3 +46,11 @@ func TestWaitsNameEachTopicEarly(t *testing.T) {
 		t.Errorf("%d partitions wait, first %s", p.Total, got)
 	}
 }
+
+// A user's topic may begin with two underscores.
+func TestOnlyTopicsOfBrokersWaitLast(t *testing.T) {
+	got := SpreadOverTopics([]replicastatus.Wait{{Topic: "__consumer_offsets"}, {Topic: "__mine"}})
+	if got[0].Topic != "__mine" {
+		t.Errorf("got %+v", got)
+	}
+}

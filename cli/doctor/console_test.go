@@ -86,3 +86,21 @@ func TestFrozenBrokerWithinTheTimeout(t *testing.T) {
 		}
 	})
 }
+
+// Brokers read the settings of topics from ZooKeeper, and notice its silence only after a while.
+func TestCheckThatRunsOutOfTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startInMemory(t)
+		for _, host := range []string{"broker-2", "broker-3"} {
+			c.network.Cut(host, "zookeeper")
+		}
+		defer c.network.Clear()
+		const timeout = 3 * time.Second
+		begun := time.Now()
+		text := ReportText(examineThrough(t, "broker-2:9092", timeout, c.operator.Dial))
+		if took := time.Since(begun); took > timeout || strings.Contains(text, "All replicas") {
+			t.Errorf("after %v, the report is\n%s", took, text)
+		}
+		expectOnce(t, text, "skipped +partitions and replicas: the check did not finish in time")
+	})
+}

@@ -14,7 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/checkup"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/cluster/dialer"
 )
 
 // visitor connects to brokers at their advertised addresses, each time as a new client. Visits may run at the same time.
@@ -25,7 +24,7 @@ type visitor struct {
 }
 
 var (
-	errNoResponse = fmt.Errorf("it %w", dialer.ErrSilent)
+	errNoResponse = errors.New("it accepts connections, but sends nothing")
 	errWasSilent  = errors.New("it has not responded before")
 )
 
