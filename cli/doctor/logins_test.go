@@ -108,7 +108,8 @@ func TestFailedLoginBetweenBrokers(t *testing.T) {
 				ca, other := tlsconftest.NewCA(t, "ca"), tlsconftest.NewCA(t, "other")
 				return withTLS(t, ca, ca), withTLS(t, other, ca, other)
 			},
-			want: []string{`Brokers 1, 2 cannot authenticate at broker 3 on listener SSL: .* is not accepted`, `Give broker 3 a valid certificate for the advertised host`},
+			want:   []string{`Brokers 1, 2 cannot authenticate at broker 3 on listener SSL: .* is not accepted`, `Give broker 3 a valid certificate for the advertised host`},
+			logged: `at=3 .* advice="Give broker 3 a valid certificate, or put its CA into the trust store of broker 1;`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
