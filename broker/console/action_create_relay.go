@@ -59,7 +59,7 @@ func newRelayFields() []field {
 			Help: "Write TARGET=CONDITION. A missing target is created. The condition # takes all records. Any other is a pattern for the key, " +
 				"or for the header relay.key: dots separate words, * matches one word, and # any number. " +
 				"NAME:PATTERN looks at another header. & means “and”, and | means “or”."},
-		{Name: "alternate", Label: "Topic for records without a route", Example: "None", Help: "Without one, they go to NAME.failed."},
+		{Name: "alternate", Label: "Topic for unrouted records", Example: "None", Help: "Without one, they go to NAME.failed."},
 		{Name: "delay", Label: "Delay", Example: "None", Help: "Such as 30s or 7d. A record waits this long, unless its headers give another time."},
 		{Name: "dedup", Label: "Drop duplicates within", Example: "Never",
 			Help: "Such as 10m. Within this time, records with the same header relay.dedup.id are passed on once."},

@@ -74,6 +74,14 @@ func TestActions(t *testing.T) {
 		see("resend", "can be sent back")
 		b.press(t, "Send them back", "most", "2")
 		see("resent", "sent 2 letters back")
+
+		for _, step := range [][2]string{{"Pause", "The queue is paused"}, {"Resume", "The queue is resumed"}} {
+			b.open(t, "/queue?id=mailers")
+			b.press(t, step[0])
+			see(strings.ToLower(step[0]), "Nothing has changed yet")
+			b.press(t, step[0]+" the queue")
+			b.says(t, step[1])
+		}
 	}
 
 	// A page on another port of this machine sends a form, even with a valid token.

@@ -158,10 +158,11 @@ func TestAdministration(t *testing.T) {
 	s.run(t, "topic create events --tiered --local-retention 1h --config retention.ms=-1")
 	s.run(t, "group create-queue workers --topic orders")
 	for _, p := range []struct{ name, path, text string }{
-		{"viewer-cluster", "/", "Throughput"},
 		{"tiered", "/topic?name=events", "604800000 (7"}, // a default that DescribeConfigs leaves out
 		{"rights", "/rights", "Describe, DescribeConfigs"},
 		{"rights-super", "/rights?principal=ANONYMOUS", "is a super user"},
+		{"viewer-cluster", "/", "Throughput"},
+		{"viewer-queue", "/queue?id=workers", "Unacknowledged"},
 	} {
 		b.open(t, p.path)
 		b.says(t, p.text)
