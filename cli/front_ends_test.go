@@ -44,7 +44,7 @@ func TestFrontEndsAgree(t *testing.T) {
 			"offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")[1]
 	}
 	for _, w := range wishes {
-		t.Run(w.name, func(t *testing.T) {
+		agreed := t.Run(w.name, func(t *testing.T) {
 			first := frontEnds[0].fulfil(t, w)
 			for _, f := range frontEnds[1:] {
 				got := f.fulfil(t, w)
@@ -56,6 +56,9 @@ func TestFrontEndsAgree(t *testing.T) {
 				}
 			}
 		})
+		if !agreed {
+			break // the clusters differ from now on
+		}
 	}
 }
 
@@ -65,7 +68,7 @@ func (f frontEnd) fulfil(t *testing.T, w wish) outcome {
 	if w.given != "" {
 		applyFile(t, w.given, 0, "", "--execute", "-b", f.broker.address)
 	}
-	export := func() string { return run(t, "", "apply", "--export", "-b", f.broker.address).out }
+	export := func() string { return succeedLine(t, "", "apply --export -b "+f.broker.address).out }
 	before := export()
 	got := f.send(t, f.broker, w)
 	got.export = export()
