@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
@@ -13,10 +14,15 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/release"
 )
 
+const softwareName, softwareVersion = "gracchus", "1"
+
+// OwnSoftware makes a client name the same software as [Versions]. Otherwise a broker lists it as two applications.
+func OwnSoftware() kgo.Opt { return kgo.SoftwareNameAndVersion(softwareName, softwareVersion) }
+
 // Versions asks a broker which requests and features it has.
 func Versions(ctx context.Context, broker kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "gracchus", "1"
+	req.ClientSoftwareName, req.ClientSoftwareVersion = softwareName, softwareVersion
 	return req.RequestWith(ctx, broker)
 }
 

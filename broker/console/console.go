@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/admin/schemas"
 	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
@@ -83,6 +84,7 @@ func ClientOptions() []kgo.Opt {
 	return []kgo.Opt{
 		kgo.MaxVersions(versions),
 		kgo.ClientID(report.ConsoleClientID),
+		admin.OwnSoftware(),
 		kgo.DisableClientMetrics(),
 		kgo.RequestRetries(2),
 		kgo.BrokerMaxReadBytes(1 << 30),   // a message can be as large as its topic allows
