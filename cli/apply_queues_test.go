@@ -51,6 +51,18 @@ func TestApplyStaysWithinTheBoundOfLocks(t *testing.T) {
 	applyFile(t, retryingQueue(1, ", share.record.lock.duration.ms: 5m"), exit.Failed, "which is 70001", "--execute")
 }
 
+func TestQueuesKeepALongerLockOfTheBrokers(t *testing.T) {
+	useBroker(t, append([]string{"group.share.record.lock.duration.ms=600000"}, quickGroups...)...)
+	applyFile(t, retryingQueue(1, ""), 0, "Made", "--execute")
+	succeedLine(t, "", "group create-queue other --topic jobs")
+	for _, queue := range []string{"q", "other"} {
+		wantParts(t, succeedLine(t, "", "group config --all "+queue).out, "share.record.lock.duration.ms 600000")
+	}
+	succeedLine(t, "", "group config q --lock 5m") // as an earlier release has stored it
+	applyFile(t, retryingQueue(1, ""), 0, "is as the file says", "--check")
+	wantParts(t, succeedLine(t, "", "apply --export").out, "share.record.lock.duration.ms: 300000")
+}
+
 func TestApplyWarnsOfQueuesAndRelayTopicsAsTheCommandsDo(t *testing.T) {
 	useBroker(t, quickGroups...)
 	succeedLine(t, "", "topic create safe --config flush.messages=1")

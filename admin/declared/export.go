@@ -104,7 +104,8 @@ func (e *exporter) queue(name string, q presentQueue) *yaml.Node {
 	values := e.known("queue "+name, q.config, groupconfig.IsSetting)
 	for setting, implied := range queues.Defaults(values[groupconfig.DeadLetterTopic]) {
 		values[setting] = q.config.Text(setting)
-		if values[setting] == implied {
+		isNeeded := setting == groupconfig.LockDuration && queues.BrokersLockLonger(name, q.config)
+		if values[setting] == implied && !isNeeded {
 			delete(values, setting)
 		}
 	}

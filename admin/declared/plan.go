@@ -52,7 +52,6 @@ type QueueChange struct {
 	AddTopics []string
 	Start     groupconfig.OffsetReset // where it begins in these topics
 	Settings  Settings
-	Defaults  []string // those of the settings that the file does not have itself
 }
 
 // QuotaChange changes the quotas of an entity.

@@ -36,11 +36,6 @@ func (p planner) planQueue(name string, q queue) {
 		p.checkReference(q.line, "queue "+name, topic)
 	}
 	change.Settings = p.queueSettings(name, q)
-	for _, s := range change.Settings {
-		if _, written := q.written[s.Name]; !written && s.After != nil {
-			change.Defaults = append(change.Defaults, s.Name)
-		}
-	}
 	p.reviewQueue(q, change)
 	if present.hasWorkers && len(change.AddTopics) > 0 { // only a queue without workers takes start offsets
 		p.Warnings = append(p.Warnings, queues.WorkersWarning(name, change.AddTopics))

@@ -59,6 +59,9 @@ func (p Prober) Defaults(ctx context.Context, deadLetterTopic string, isOpen fun
 				continue
 			}
 		case longLock:
+			if BrokersLockLonger(p.Group.Group, p.Present) && p.Present.Text(name) != wanted.Value {
+				continue
+			}
 			ms, refusal, err := p.highest(ctx, name, int(defaultLock.Milliseconds()))
 			if err != nil {
 				return nil, nil, err
@@ -72,6 +75,13 @@ func (p Prober) Defaults(ctx context.Context, deadLetterTopic string, isOpen fun
 		set = append(set, wanted)
 	}
 	return set, warnings, nil
+}
+
+// BrokersLockLonger reports whether the brokers' default lock is longer than that of the [Defaults]. A queue then gets the brokers'
+// lock, unless it has the other already. present has the settings of the queue, with their defaults.
+func BrokersLockLonger(queue string, present admin.ConfigValues) bool {
+	ofBrokers, _ := present[groupconfig.LockDuration].Default(admin.GroupResource(queue))
+	return number(ofBrokers) > number(longLock.Value)
 }
 
 func numberOf(name string, n int) admin.Property {

@@ -103,7 +103,7 @@ func newPlanner(ctx context.Context, client *kgo.Client, w Wish) (*planner, erro
 		return nil, err
 	}
 	p.present, p.unread = found[w.Name], err
-	if w.TimedLock && !p.names(groupconfig.Lock) && p.value(groupconfig.Lock) == sessionLock {
+	if w.TimedLock && !p.names(groupconfig.Lock) && p.Value(groupconfig.Lock) == sessionLock {
 		p.add(admin.Property{Name: groupconfig.Lock, Value: timedLock})
 		p.warn(fmt.Sprintf("the locks of queue %s no longer last as long as their workers", w.Name))
 	}
@@ -118,8 +118,8 @@ func (p *planner) names(name string) bool {
 // isOpen reports whether the user has chosen no value for a setting, now or before.
 func (p *planner) isOpen(name string) bool { return !p.names(name) && !p.present[name].Dynamic() }
 
-// value returns the value of a setting after the change, or "" if that is not known.
-func (p *planner) value(name string) string {
+// Value returns the value of a setting after the change, or "" if that is not known.
+func (p *Plan) Value(name string) string {
 	for _, set := range p.Change.Set {
 		if set.Name == name {
 			return strings.TrimSpace(set.Value)
@@ -145,8 +145,8 @@ func (p *planner) queue() Queue {
 	return Queue{
 		Name:        p.wish.Name,
 		Topics:      p.topics,
-		Priority:    groupconfig.SplitList(p.value(groupconfig.TopicPriority)),
-		LetterTopic: p.value(groupconfig.DeadLetterTopic),
+		Priority:    groupconfig.SplitList(p.Value(groupconfig.TopicPriority)),
+		LetterTopic: p.Value(groupconfig.DeadLetterTopic),
 	}
 }
 
@@ -155,7 +155,7 @@ func (p *planner) fitDeliveries(ctx context.Context) (err error) {
 	if !p.names(groupconfig.RetryBackoff) && !p.names(groupconfig.DeliveryLimit) {
 		return nil
 	}
-	limit := NewLimit(p.value(groupconfig.RetryBackoff), p.value(groupconfig.DeliveryLimit))
+	limit := NewLimit(p.Value(groupconfig.RetryBackoff), p.Value(groupconfig.DeliveryLimit))
 	if limit.IsTooLow() && p.isOpen(groupconfig.DeliveryLimit) {
 		limit, err = p.prober().Raise(ctx, limit)
 		if err != nil {

@@ -59,7 +59,7 @@ func PlanCreation(ctx context.Context, client *kgo.Client, w Wish) (*Plan, error
 	if err := p.checkStart(ctx, g, added); err != nil {
 		return nil, err
 	}
-	if p.value(groupconfig.Paused) == "true" {
+	if p.Value(groupconfig.Paused) == "true" {
 		p.warn(PauseWarning(w.Name))
 	}
 	p.review(ctx)
@@ -106,10 +106,8 @@ func (p *planner) planDefaults(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The brokers' own default stays if its lock is at least as long.
-	p.early = slices.DeleteFunc(defaults, func(d admin.Property) bool {
-		return d.Name == groupconfig.LockDuration && number(p.present.Text(d.Name)) >= number(d.Value)
-	})
+	// A value that the brokers have by default is not stored.
+	p.early = slices.DeleteFunc(defaults, func(d admin.Property) bool { return p.present.Text(d.Name) == d.Value })
 	asked := p.Change.Set
 	p.add(p.early...)
 	p.warn(warnings...)

@@ -17,7 +17,7 @@ import (
 
 // namesLetterTopic reports whether the change gives the queue a dead letter topic.
 func (p *planner) namesLetterTopic() bool {
-	return admin.HasProperty(p.Change.Set, groupconfig.DeadLetterTopic) && p.value(groupconfig.DeadLetterTopic) != ""
+	return admin.HasProperty(p.Change.Set, groupconfig.DeadLetterTopic) && p.Value(groupconfig.DeadLetterTopic) != ""
 }
 
 // planLetters plans the dead letter topic that the change names.

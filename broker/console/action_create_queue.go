@@ -152,6 +152,7 @@ func previewQueue(wish queues.Wish, planned *queues.Plan) *plan {
 		p.Button = "Change the queue"
 		p.done = outcome{Title: "The queue is changed", Text: "The queue " + name + " has the settings now."}
 	}
+	p.Text += " " + describeFailures(planned)
 	if planned.Dangerous {
 		p.Name = typeable(wish.Name)
 	}
@@ -169,4 +170,13 @@ func previewQueue(wish queues.Wish, planned *queues.Plan) *plan {
 	}
 	p.addSettings(settings)
 	return p
+}
+
+// describeFailures says in words what the settings mean for a job that fails.
+func describeFailures(planned *queues.Plan) string {
+	end := "it is dropped"
+	if topic := planned.Value(groupconfig.DeadLetterTopic); topic != "" {
+		end = "it goes to the topic " + topic
+	}
+	return "If a job fails " + planned.Value(groupconfig.DeliveryLimit) + " times, or a worker rejects it, " + end + "."
 }

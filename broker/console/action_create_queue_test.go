@@ -60,7 +60,8 @@ func TestDialogCreatesAQueue(t *testing.T) {
 
 		fields := []string{"name", "mailers", "topics", "mails, urgent", "priority", "urgent", "retry", sevenWaits, "letters", "copy", "ttl", "7d"}
 		preview := form.submit(fields...).says(200, "Create topic urgent 1 partition, 1 replica, the leaders of mails",
-			"Create dead letter topic dlq.mailers", "flush.messages=1", "Warning: the delivery limit of queue mailers rises from 5 to 8")
+			"Create dead letter topic dlq.mailers", "flush.messages=1", "fails 8 times, or a worker rejects it, it goes to the topic dlq.mailers",
+			"Warning: the delivery limit of queue mailers rises from 5 to 8")
 		stale := form.submit("name", "mailers", "topics", "mails", "ttl", "1s")
 		o.lacksTopic("urgent")
 		preview.omits("To confirm").submit().says(200, "The queue is created").click("Show the queue").says(200, "mails", "urgent")

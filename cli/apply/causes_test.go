@@ -67,18 +67,6 @@ func TestMissingRights(t *testing.T) {
 	c.expect("team", queue+fmt.Sprintf(team, ", {topic: jobs, allow: [Create, Read]}, {group: q, allow: Read}"), 0, "Made 5 changes")
 }
 
-func TestHintsAtDefaultsOnlyIfOneIsRefused(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, "group.share.min.record.lock.duration.ms=600000")
-	const queue, hint = "topics: {jobs: }\nqueues: {q: {topics: [jobs], config: {%s}}}", "the file lacks that setting"
-	c.expect("admin", fmt.Sprintf(queue, ""), exit.Failed, hint)
-	for _, config := range []string{"share.record.lock.duration.ms: 5m", "share.record.lock.duration.ms: 10m, share.delivery.count.limit: 99"} {
-		if notes := c.expect("admin", fmt.Sprintf(queue, config), exit.Failed, "nothing has changed"); strings.Contains(notes, hint) {
-			t.Errorf("%s: %s", config, notes)
-		}
-	}
-}
-
 func TestTopicThatAnApplicationCreatesFirst(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)

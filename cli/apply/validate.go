@@ -3,9 +3,7 @@ package apply
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -119,22 +117,8 @@ func (r *run) validateSettings(ctx context.Context, topics []declared.TopicChang
 func (r *run) validateQueue(ctx context.Context, q declared.QueueChange) error {
 	set, remove := q.Settings.Split()
 	err := queues.Validate(ctx, r.Client.Client, q.Name, set, remove)
-	if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, admin.ErrNoJobSettings) {
-		return r.blameDefaults(ctx, q, err)
-	}
 	if err != nil || len(q.AddTopics) == 0 {
 		return err
 	}
 	return admin.CheckRead(ctx, r, q.Name, q.AddTopics)
-}
-
-// blameDefaults adds a hint to a refusal, if the brokers accept the settings that the file itself has.
-func (r *run) blameDefaults(ctx context.Context, q declared.QueueChange, refusal error) error {
-	set, remove := q.Settings.Split()
-	written := lists.WithoutFunc(set, func(p admin.Property) bool { return slices.Contains(q.Defaults, p.Name) })
-	if len(written) == len(set) || queues.Validate(ctx, r.Client.Client, q.Name, written, remove) != nil {
-		return refusal
-	}
-	return fmt.Errorf("%w (the file lacks that setting, so it has the default of queues: write another value for one of %s)",
-		refusal, strings.Join(q.Defaults, ", "))
 }

@@ -28,7 +28,7 @@ of open or aborted transactions, unless you add --config share.isolation.level=r
 
 A new queue also has --prefetch auto and --lock 5m. If the brokers refuse these, the command
 warns. The queue then gets no prefetch, or the longest lock that they allow. No default replaces
-a value that "gracchus group config" has set before.
+a value that "gracchus group config" has set before, or a longer lock of the brokers.
 
 With a priority, new topics get the brokers and the size of the queue's other topics, because
 each broker orders only its own jobs. --partitions and --replication-factor override the size.
