@@ -39,8 +39,10 @@ func Defaults(deadLetterTopic string) map[string]string {
 	return defaults
 }
 
-// Defaults returns those of the [Defaults] for which isOpen is true, as far as the brokers accept them.
-func (p Prober) Defaults(ctx context.Context, deadLetterTopic string, isOpen func(name string) bool) (set []admin.Property, warnings []string, err error) {
+// Defaults returns those of the [Defaults] for which isOpen is true, as far as the brokers accept them, and warnings about the rest.
+func (p Prober) Defaults(ctx context.Context, deadLetterTopic string, isOpen func(string) bool) ([]admin.Property, []string, error) {
+	var set []admin.Property
+	var warnings []string
 	defaults := Defaults(deadLetterTopic)
 	for _, name := range slices.Sorted(maps.Keys(defaults)) {
 		if !isOpen(name) {

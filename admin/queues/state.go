@@ -61,7 +61,9 @@ func Topics(ctx context.Context, client *kgo.Client, name string) []string {
 }
 
 // PlanStart returns a start for each partition of the topics in which a queue has none.
-func PlanStart(ctx context.Context, client *kgo.Client, name string, exists bool, topics []string, start offsetreset.Target) ([]offsetreset.Offset, error) {
+func PlanStart(
+	ctx context.Context, client *kgo.Client, name string, exists bool, topics []string, start offsetreset.Target,
+) ([]offsetreset.Offset, error) {
 	var present kadm.Offsets
 	if exists {
 		var err error

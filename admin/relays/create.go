@@ -72,7 +72,9 @@ func PlanCreation(ctx context.Context, client *kgo.Client, t *Topic) (*Creation,
 }
 
 // missingTargets returns those of the named topics that do not exist. Each is as safe as the relay topic, which is source.
-func missingTargets(ctx context.Context, client *kgo.Client, names []string, source copytopic.Topic, size newtopic.Size) (topics []newtopic.Topic, err error) {
+func missingTargets(
+	ctx context.Context, client *kgo.Client, names []string, source copytopic.Topic, size newtopic.Size,
+) (topics []newtopic.Topic, err error) {
 	missing, err := newtopic.Missing(ctx, client, names)
 	for _, name := range missing {
 		topics = append(topics, newtopic.AsSafeAs(name, source, size))
@@ -119,7 +121,8 @@ func (t *Topic) compare(ctx context.Context, client *kgo.Client, presence Presen
 	for _, name := range slices.Sorted(maps.Keys(t.Config)) {
 		has, wanted := strings.TrimSpace(present.Text(name)), strings.TrimSpace(t.Config[name])
 		if presence == Exists && has != wanted {
-			return source, errExists(differs+"its %s is %q and not %q; change it with gracchus relay route or gracchus config alter", t.Name, name, has, wanted)
+			return source, errExists(differs+"its %s is %q and not %q; change it with gracchus relay route or gracchus config alter",
+				t.Name, name, has, wanted)
 		}
 	}
 	source = copytopic.Topic{Replicas: int(size.Replicas), Overrides: ownValues(resource, present)}

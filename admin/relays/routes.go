@@ -39,7 +39,9 @@ func (e *RouteExistsError) Error() string {
 var ErrNoRoute = errors.New("there is no route")
 
 // PlanRoutes plans further routes of a relay topic, and their missing targets. With replace, a route may get another condition.
-func PlanRoutes(ctx context.Context, client *kgo.Client, name string, routes []diagnose.RelayRoute, size newtopic.Size, replace bool) (*RouteChange, error) {
+func PlanRoutes(
+	ctx context.Context, client *kgo.Client, name string, routes []diagnose.RelayRoute, size newtopic.Size, replace bool,
+) (*RouteChange, error) {
 	relay, err := admin.FindRelay(ctx, client, name)
 	if err != nil {
 		return nil, err

@@ -55,7 +55,9 @@ func ChangeWarnings(ctx context.Context, client *kgo.Client, change admin.Config
 	return changeWarnings(ctx, client, change, settings, nil)
 }
 
-func changeWarnings(ctx context.Context, client *kgo.Client, change admin.ConfigChange, after *relayconfig.Settings, planned []newtopic.Planned) []string {
+func changeWarnings(
+	ctx context.Context, client *kgo.Client, change admin.ConfigChange, after *relayconfig.Settings, planned []newtopic.Planned,
+) []string {
 	name := change.Resource.Name
 	return slices.Concat(askSafetyWarnings(ctx, client, name, TargetsIn(change.Set, after), planned), RouteWarnings(name, after))
 }

@@ -20,7 +20,8 @@ const (
 	orderByKey     = "key"
 )
 
-var newQueueNeed = needs(acl.AlterConfigs, aNewQueue).and("READ on it and on its topics, CREATE on the missing topics, and WRITE on a dead letter topic")
+var newQueueNeed = needs(acl.AlterConfigs, aNewQueue).
+	and("READ on it and on its topics, CREATE on the missing topics, and WRITE on a dead letter topic")
 
 func createQueue(r *request) (*dialog, error) {
 	d := &dialog{
@@ -148,7 +149,8 @@ func previewQueue(wish queues.Wish, planned *queues.Plan) *plan {
 	p.done = outcome{Title: "The queue is created", Text: "The queue " + name + " waits for workers. To try one, run: gracchus consume " +
 		wish.Topics[0] + " --queue " + text.ShellWord(wish.Name)}
 	if planned.Exists {
-		p.Text = "The queue " + name + " exists already. It keeps its place, and gets these settings. In a topic that is new to it, it begins with " + start + "."
+		p.Text = "The queue " + name + " exists already. It keeps its place, and gets these settings. " +
+			"In a topic that is new to it, it begins with " + start + "."
 		p.Button = "Change the queue"
 		p.done = outcome{Title: "The queue is changed", Text: "The queue " + name + " has the settings now."}
 	}
