@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
 )
 
 // headStart is how long a bootstrap server has for itself, before the client also tries the next one.
@@ -84,7 +86,10 @@ func (c *Config) ping(ctx context.Context, server string) error {
 
 // open returns a client to which the server has responded. It waits for a silent server until ctx ends.
 func (c *Config) open(ctx context.Context, server string, b *brokers, opts []kgo.Opt) (*kgo.Client, error) {
-	own := []kgo.Opt{kgo.SeedBrokers(server), kgo.WithHooks(b), kgo.BrokerMaxReadBytes(maxResponseBytes), RequestTimeout(c.attemptTimeout())}
+	own := []kgo.Opt{
+		kgo.SeedBrokers(server), kgo.WithHooks(b), kgo.BrokerMaxReadBytes(maxResponseBytes), RequestTimeout(c.attemptTimeout()),
+		admin.OwnSoftware(),
+	}
 	k, err := kgo.NewClient(slices.Concat(c.Options(b.dial), own, opts)...)
 	if err != nil {
 		return nil, err
