@@ -19,7 +19,7 @@ import (
 func TestPicture(t *testing.T) {
 	harness.Fetch(t, "chromium")
 	address := fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t))
-	broker := harness.StartGracchus(t, harness.Options{Properties: []string{"metrics.listener=" + address, "num.partitions=3"}})
+	broker := harness.StartGracchus(t, harness.Options{Properties: []string{"metrics.listener=" + address, "num.partitions=3", "gracchus.cluster.name=shop-test"}})
 	client, err := kgo.NewClient(kgo.SeedBrokers(broker.Addr), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"))
 	if err != nil {
 		t.Fatal(err)
@@ -35,6 +35,7 @@ func TestPicture(t *testing.T) {
 
 	b := openBrowser(t, "http://"+address)
 	b.resize(t, look{width: 1280, height: 520, scheme: "light"})
+	b.open(t, "/problems") // otherwise the menu says that nothing was checked yet
 	b.open(t, "/messages?topic=orders")
 	if text := evaluate[string](t, b, "document.body.innerText"); !strings.Contains(text, "olives") {
 		t.Fatalf("the page does not show the orders:\n%s", text)
