@@ -90,9 +90,7 @@ func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.
 	}
 	b.SetBaseOffset(l.offsets.end.Load())
 	b.SetLeaderEpoch(leaderEpoch)
-	if err := l.Metadata.assignEpoch(leaderEpoch, b.BaseOffset(), true); err != nil {
-		return AppendInfo{}, err
-	}
+	l.Metadata.beginEpoch(leaderEpoch, b.BaseOffset())
 	return l.appender.write(b, batchRange{first: b.BaseOffset(), last: b.LastOffset(), maxTimestamp: b.MaxTimestamp()}, p)
 }
 
@@ -127,9 +125,7 @@ func (w Writer) AppendOwn(batches []byte, leaderEpoch int32) (AppendInfo, error)
 		b.SetLeaderEpoch(leaderEpoch)
 		x.last, x.maxTimestamp, rest = b.LastOffset(), max(x.maxTimestamp, b.MaxTimestamp()), next
 	}
-	if err := l.Metadata.assignEpoch(leaderEpoch, end, true); err != nil {
-		return AppendInfo{}, err
-	}
+	l.Metadata.beginEpoch(leaderEpoch, end)
 	return l.appender.write(batches, x, w.priority)
 }
 

@@ -107,7 +107,7 @@ func (a *appender) updateState(s *segment, batches []byte, position int64) error
 				return err
 			}
 		} else {
-			if err := a.metadata.assignEpoch(h.epoch, h.base, false); err != nil {
+			if err := a.metadata.assignEpoch(h.epoch, h.base); err != nil {
 				return err
 			}
 			batch := record.Batch(b)

@@ -123,15 +123,19 @@ func (e *epochs) knows(epoch int32) bool {
 }
 
 // assign notes that epoch begins at offset, if it is later than all known ones. It removes
-// entries that begin at offset or above. empty means that the epoch has no records. It reports
-// whether the file was written.
-func (e *epochs) assign(epoch int32, offset int64, empty bool) (wrote bool, err error) {
+// entries that begin at offset or above. It does not write the file.
+func (e *epochs) assign(epoch int32, offset int64) (changed bool) {
 	if epoch < 0 || e.knows(epoch) {
-		return false, nil
+		return false
 	}
 	kept := slices.DeleteFunc(slices.Clone(e.entries), func(s epochStart) bool { return s.offset >= offset })
 	e.replace(append(kept, epochStart{epoch, offset}))
-	if empty {
+	return true
+}
+
+// assignAndWrite is assign for an epoch with records. It reports whether the file was written.
+func (e *epochs) assignAndWrite(epoch int32, offset int64) (wrote bool, err error) {
+	if !e.assign(epoch, offset) {
 		return false, nil
 	}
 	return e.write()
@@ -212,12 +216,20 @@ func (e *epochs) at(offset int64) int32 {
 
 // truncateEnd removes the epochs that begin at end or above.
 func (e *epochs) truncateEnd(end int64) (wrote bool, err error) {
-	kept := epochsBelow(e.entries, end)
-	if len(kept) == len(e.entries) {
+	if !e.dropFrom(end) {
 		return false, nil
 	}
-	e.replace(kept)
 	return e.write()
+}
+
+// dropFrom removes the epochs that begin at end or above, and reports whether there were any. It does not write the file.
+func (e *epochs) dropFrom(end int64) (changed bool) {
+	kept := epochsBelow(e.entries, end)
+	if len(kept) == len(e.entries) {
+		return false
+	}
+	e.replace(kept)
+	return true
 }
 
 // truncateStart makes the list begin at start. It reports whether anything changed. The file can

@@ -99,20 +99,24 @@ func (m *Metadata) AssignLeaderEpoch(epoch int32) error {
 	if err := m.status.checkOpen(); err != nil {
 		return err
 	}
-	return m.assignEpoch(epoch, m.offsets.end.Load(), true)
+	m.beginEpoch(epoch, m.offsets.end.Load())
+	return nil
 }
 
-// assignEpoch notes that epoch begins at offset, if it is new. empty means that the epoch has no
-// records, so that the file can be written later by write. The caller holds mu.
-func (m *Metadata) assignEpoch(epoch int32, offset int64, empty bool) error {
+// beginEpoch notes that epoch begins at the log's end, if it is new. It has no records yet, so write writes the file
+// later. The caller holds mu.
+func (m *Metadata) beginEpoch(epoch int32, end int64) {
+	if m.epochs.assign(epoch, end) {
+		m.unwritten = true
+	}
+}
+
+// assignEpoch notes that epoch begins at offset, if it is new, and writes the file. The caller holds mu.
+func (m *Metadata) assignEpoch(epoch int32, offset int64) error {
 	if m.epochs.knows(epoch) {
 		return nil
 	}
-	wrote, err := m.epochs.assign(epoch, offset, empty)
-	if err == nil && !wrote {
-		m.unwritten = true
-	}
-	if err := m.epochsChanged(wrote, err); err != nil {
+	if err := m.epochsChanged(m.epochs.assignAndWrite(epoch, offset)); err != nil {
 		return m.status.fail("writing the leader epochs", err)
 	}
 	return nil
@@ -154,8 +158,7 @@ func (m *Metadata) truncateEnd(end int64) error { return m.epochsChanged(m.epoch
 // dropEmptyEpoch removes an epoch that begins at the log's end. The file follows before the next append. A fetcher
 // does this for each idle partition that the broker has led, and its other partitions wait. The caller holds mu.
 func (m *Metadata) dropEmptyEpoch(end int64) {
-	if kept := epochsBelow(m.epochs.entries, end); len(kept) < len(m.epochs.entries) {
-		m.epochs.replace(kept)
+	if m.epochs.dropFrom(end) {
 		m.syncDirBeforeAppend()
 	}
 }

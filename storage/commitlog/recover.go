@@ -217,7 +217,7 @@ func (rc *recovery) updateRecoveredState(s *segment, h header, b []byte) error {
 	if h.magic < 2 {
 		return nil
 	}
-	if err := rc.metadata.epochsChanged(rc.metadata.epochs.assign(h.epoch, h.base, false)); err != nil {
+	if err := rc.metadata.epochsChanged(rc.metadata.epochs.assignAndWrite(h.epoch, h.base)); err != nil {
 		return err
 	}
 	if ended := rc.producers.state.Append(b); ended != nil && ended.Aborted {
