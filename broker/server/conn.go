@@ -488,7 +488,7 @@ func (c *conn) close() {
 		first = true
 		c.cancel()
 		if c.ending() {
-			resetAfterClose(c.net)
+			resetAfterClose(c.sender.raw)
 		}
 		switch {
 		case c.ending() && !c.responded.Load():

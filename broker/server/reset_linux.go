@@ -1,7 +1,7 @@
 package server
 
 import (
-	"net"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -10,12 +10,11 @@ import (
 //
 // Some clients do not watch their idle connections, and use them again after the broker's restart. After a reset,
 // that write fails, and the client dials at once. Without one, it sees a request without a response, and backs off.
-func resetAfterClose(conn net.Conn) {
-	tcp, ok := conn.(*net.TCPConn)
-	if !ok {
+// raw is nil if the connection is no TCP socket.
+func resetAfterClose(raw syscall.RawConn) {
+	if raw == nil {
 		return
 	}
-	if raw, err := tcp.SyscallConn(); err == nil { // after any error, there is only the normal end
-		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_LINGER2, -1) })
-	}
+	// After any error, there is only the normal end.
+	_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_LINGER2, -1) })
 }

@@ -2,7 +2,7 @@
 
 package server
 
-import "net"
+import "syscall"
 
 // resetAfterClose does nothing on this system, where a reset would discard unsent responses.
-func resetAfterClose(net.Conn) {}
+func resetAfterClose(syscall.RawConn) {}
