@@ -31,9 +31,9 @@ func newBrokerSet(brokers []zkmeta.LiveBroker, interBroker string) *brokerSet {
 	for i, b := range brokers {
 		live[i] = cluster.Broker{ID: b.ID, Rack: b.Rack, EmptyRack: b.EmptyRack}
 		for _, e := range b.Endpoints {
-			live[i].Endpoints = append(live[i].Endpoints, clusterEndpoint(e))
+			live[i].Endpoints = append(live[i].Endpoints, cluster.RegisteredEndpoint(e))
 		}
-		if e, ok := endpointOf(b, interBroker); ok {
+		if e, ok := cluster.EndpointOf(b, interBroker); ok {
 			leader := wire.AppendInt32(nil, b.ID)
 			leader = wire.AppendString(leader, e.Host, true)
 			leader = wire.AppendInt32(leader, e.Port)
@@ -42,20 +42,6 @@ func newBrokerSet(brokers []zkmeta.LiveBroker, interBroker string) *brokerSet {
 	}
 	set.live = updatemetadata.EncodeBrokers(live)
 	return set
-}
-
-// endpointOf returns a broker's endpoint at a listener, or false if the broker does not have that listener.
-func endpointOf(b zkmeta.LiveBroker, listener string) (cluster.Endpoint, bool) {
-	for _, e := range b.Endpoints {
-		if e.Listener == listener {
-			return clusterEndpoint(e), true
-		}
-	}
-	return cluster.Endpoint{}, false
-}
-
-func clusterEndpoint(e zkmeta.Endpoint) cluster.Endpoint {
-	return cluster.Endpoint{Listener: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.SecurityProtocol}
 }
 
 // request creates the request that delivers a batch to a broker.

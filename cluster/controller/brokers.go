@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -23,7 +24,7 @@ func (t *term) listBrokers() ([]zkmeta.LiveBroker, error) {
 // startOutbox starts the outbox of a broker. Before its first updates, the outbox sends at most the live brokers. If the
 // broker has just registered, it sends nothing.
 func (t *term) startOutbox(b *broker, justRegistered bool) {
-	if _, ok := endpointOf(b.LiveBroker, t.cfg.Listener); !ok {
+	if _, ok := cluster.EndpointOf(b.LiveBroker, t.cfg.Listener); !ok {
 		t.logger.Error("a broker does not have the controller's listener, so the controller cannot send it requests; add the listener to the broker's configuration", "broker", b.ID, "listener", t.cfg.Listener)
 		return
 	}
@@ -56,7 +57,7 @@ func (t *term) updateLiveBrokers() {
 	live := newBrokerSet(t.st.liveBrokers(), t.cfg.InterBroker)
 	for _, b := range t.st.brokers {
 		if b.outbox != nil {
-			endpoint, _ := endpointOf(b.LiveBroker, t.cfg.Listener)
+			endpoint, _ := cluster.EndpointOf(b.LiveBroker, t.cfg.Listener)
 			b.outbox.setBrokers(live, endpoint)
 		}
 	}

@@ -96,12 +96,8 @@ func (p *prober) target() (cluster.Endpoint, time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	b, _ := a.machine.Membership().Registration(p.to)
-	for _, e := range b.Endpoints {
-		if e.Listener == a.cfg.Listener {
-			return cluster.Endpoint{Listener: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.SecurityProtocol}, a.machine.Timeout()
-		}
-	}
-	return cluster.Endpoint{}, a.machine.Timeout()
+	endpoint, _ := cluster.EndpointOf(b, a.cfg.Listener) // useConnection reports an empty one
+	return endpoint, a.machine.Timeout()
 }
 
 // useConnection connects, and sends probes until one fails. The error is nil if the prober must end.

@@ -193,22 +193,13 @@ func (c *Checker) targets(m *zkmeta.Membership) (all []target) {
 	settings := c.cfg.Settings
 	for _, b := range m.Brokers {
 		for _, name := range []string{settings.InterBroker, settings.ControlPlane} {
-			e, found := endpointOf(b, name)
+			e, found := cluster.EndpointOf(b, name)
 			if found && b.ID != c.cfg.BrokerID && (e.SecurityProtocol != "PLAINTEXT" || settings.Authorizer.Enabled) {
 				all = append(all, target{key{b.ID, name}, b.Epoch, e, b.Features[feature.Failover].Max > 0})
 			}
 		}
 	}
 	return all
-}
-
-func endpointOf(b zkmeta.LiveBroker, listener string) (cluster.Endpoint, bool) {
-	for _, e := range b.Endpoints {
-		if e.Listener == listener {
-			return cluster.Endpoint{Listener: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.SecurityProtocol}, true
-		}
-	}
-	return cluster.Endpoint{}, false
 }
 
 // record keeps the result of an attempt, and logs a change. An error of the network leaves the earlier failure.
