@@ -96,7 +96,8 @@ func (n SettingNames) accepts(name string) bool {
 func (n SettingNames) resembled(name string) string {
 	known := slices.Concat(n.Known, ThrottleRates)
 	known = slices.DeleteFunc(known, func(k string) bool { return strings.HasPrefix(k, listenerPrefix) }) // these may be mistakes themselves
-	for _, prefix := range []string{"log.", "group.", ownPrefix} {                                        // a setting of topics or groups, or one of ours
+	// The name may be that of a setting of topics or groups, or one of ours.
+	for _, prefix := range []string{"log.", "group.", ownPrefix} {
 		if slices.Contains(known, prefix+name) {
 			return prefix + name
 		}
