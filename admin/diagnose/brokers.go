@@ -24,6 +24,13 @@ func NoConnection(err error) Problem {
 		What: "No client can start here: " + strings.ReplaceAll(err.Error(), "\n", "; ") + ".", Do: "Correct this first, and then run gracchus doctor again."}
 }
 
+// DeadServer reports a bootstrap server that does not respond, while another one does.
+func DeadServer(address string, err error) Problem {
+	return Problem{Level: Warning, Check: CheckBootstrapServer,
+		What: fmt.Sprintf("Clients lose time at the bootstrap server %s: %v.", address, err),
+		Do:   "Remove it from bootstrap.servers, or bring its broker back."}
+}
+
 // NoBrokers reports a bootstrap server whose metadata has no broker.
 func NoBrokers(server string) Problem {
 	return Problem{Level: Failure, Check: CheckNoConnection,

@@ -7,6 +7,9 @@ var (
 	CheckNoConnection = connectionChecks.add("no-connection", onlyFailure,
 		"`doctor` cannot connect or authenticate to any bootstrap server, or the server names no brokers.",
 		"Correct the cause that the message names, and run `doctor` again.")
+	CheckBootstrapServer = connectionChecks.add("bootstrap-server", onlyWarning,
+		"One of several bootstrap servers does not respond, and is not the address of a running broker. Only `doctor` checks this.",
+		"Start its broker, or remove it from `bootstrap.servers` of the clients.")
 	CheckUnreachableBroker = connectionChecks.add("unreachable-broker", onlyFailure,
 		"A broker does not respond at the address that clients get for it. "+
 			"Such a client connects to the bootstrap server, and then hangs.",

@@ -3,6 +3,9 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"net"
+	"strconv"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/checkup"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 )
 
@@ -42,10 +46,15 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) *checku
 	}
 	r.good("The cluster responds at %s.", cl.Server)
 	v.clusterID = metadata.ClusterID
+	var dead []diagnose.Problem
+	var visiting sync.WaitGroup
+	visiting.Go(func() { dead = v.deadServers(ctx, otherServers(cfg.Servers, cl.Server, metadata)) })
 	found := checkup.Run(ctx, checkup.Cluster{
 		Client: cl.Client, Metadata: metadata, Source: seed, Server: cl.Server,
 		Visit: v.visit, VisitLimit: cfg.Timeout / steps, Patience: cfg.Timeout / steps,
 	})
+	visiting.Wait()
+	r.add(dead, "")
 	r.Good = append(r.Good, found.Good...)
 	for _, eviction := range found.Evictions {
 		r.good("Earlier: %s", eviction)
@@ -54,6 +63,15 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) *checku
 		r.skip(gap.What, gap.Err)
 	}
 	return found
+}
+
+// otherServers returns the bootstrap servers that no other check visits.
+func otherServers(servers []string, responding string, metadata *kmsg.MetadataResponse) []string {
+	visited := []string{responding}
+	for _, b := range metadata.Brokers {
+		visited = append(visited, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+	}
+	return lists.Without(lists.Distinct(servers), visited)
 }
 
 // closeAtEnd closes a client when ctx ends, or when the caller calls the result. kgo's first request on a connection ignores ctx.

@@ -87,6 +87,20 @@ func TestFrozenBrokerWithinTheTimeout(t *testing.T) {
 	})
 }
 
+func TestDeadBootstrapServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startInMemory(t)
+		dial := func(ctx context.Context, address string) (net.Conn, error) {
+			if address == "alias:9092" {
+				address = "broker-3:9092"
+			}
+			return c.operator.Dial(ctx, address)
+		}
+		r := examineThrough(t, "broker-1:9092,broker-1:9999,alias:9092,broker-2:9092", 5*time.Second, dial)
+		check(t, r, "bootstrap-server: Clients lose time at the bootstrap server broker-1:9999")
+	})
+}
+
 // Brokers read the settings of topics from ZooKeeper, and notice its silence only after a while.
 func TestCheckThatRunsOutOfTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

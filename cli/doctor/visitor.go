@@ -69,6 +69,21 @@ func (v *visitor) visit(ctx context.Context, b diagnose.Broker) checkup.Visit {
 	return found
 }
 
+// deadServers visits bootstrap servers, and reports those that do not respond.
+func (v *visitor) deadServers(ctx context.Context, servers []string) (problems []diagnose.Problem) {
+	ctx, cancel := context.WithTimeout(ctx, v.cfg.Timeout/steps)
+	defer cancel()
+	visits, _ := admin.AskAll(servers, func(address string) (checkup.Visit, error) {
+		return v.visit(ctx, diagnose.Broker{Address: address}), nil // any broker may respond there
+	})
+	for _, found := range visits {
+		if found.Broker.Err != nil {
+			problems = append(problems, diagnose.DeadServer(found.Broker.Address, found.Broker.Err))
+		}
+	}
+	return problems
+}
+
 // identify asks who responds at a broker's address. stranger is "" if that is the broker itself.
 func (v *visitor) identify(ctx context.Context, b diagnose.Broker) (stranger string, err error) {
 	cl, err := kgo.NewClient(append(v.cfg.Options(v.cfg.Dial), kgo.SeedBrokers(b.Address), client.RequestTimeout(v.cfg.Timeout))...)
