@@ -61,7 +61,7 @@ func ReviewACLs(ctx context.Context, client *kgo.Client, from kmsg.Requestor, ad
 // awaitSameClusterACLs waits a moment until the brokers that respond agree on the ACLs of the cluster. One that has not yet heard
 // of a script's previous command would show a lock-out that is none, or hide one.
 func awaitSameClusterACLs(ctx context.Context, client *kgo.Client) {
-	ctx, cancel := withAdviceTimeout(ctx)
+	ctx, cancel := WarningContext(ctx)
 	defer cancel()
 	metadata, err := Brokers(ctx, client)
 	if err != nil {
@@ -96,7 +96,7 @@ func applyingTo(p acl.Pattern) ACLFilter {
 // one by one must not read all of them each time.
 func aclsAround(ctx context.Context, from kmsg.Requestor, acls []ACL) ([]ACL, error) {
 	const maxFilters = 10 // each is a request
-	ctx, cancel := withAdviceTimeout(ctx)
+	ctx, cancel := WarningContext(ctx)
 	defer cancel()
 	patterns := map[acl.Pattern]bool{}
 	for _, a := range acls {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 // ACLFilter says which ACLs are meant. A nil field and Any match all.
@@ -157,4 +158,27 @@ func DeleteACLs(ctx context.Context, cl kmsg.Requestor, acls []ACL) error {
 		}
 		return err
 	})
+}
+
+// RemovalBatches cuts the ACLs of one principal into requests. A Deny stays until the grants that it limits are gone. The ACLs of the
+// cluster go last and together, because they may let the user remove the others.
+func RemovalBatches(acls []ACL, perRequest int) [][]ACL {
+	var grants, denials, ofCluster []ACL
+	for _, a := range acls {
+		b := a.Binding()
+		switch {
+		case b.Type == acl.Cluster:
+			ofCluster = append(ofCluster, a)
+		case b.Permission == acl.Deny:
+			denials = append(denials, a)
+		default:
+			grants = append(grants, a)
+		}
+	}
+	batches := slices.Collect(slices.Chunk(grants, perRequest))
+	batches = slices.AppendSeq(batches, slices.Chunk(denials, perRequest))
+	if len(ofCluster) > 0 {
+		batches = append(batches, ofCluster)
+	}
+	return batches
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -53,7 +52,7 @@ func ReadAuthorizer(ctx context.Context, client *kgo.Client, from kmsg.Requestor
 
 // ReadPolicy asks a broker for the settings of its authorizer, and who the client is. It needs DescribeConfigs or Alter on the cluster.
 func ReadPolicy(ctx context.Context, from kmsg.Requestor) (Authorizer, error) {
-	ctx, cancel := withAdviceTimeout(ctx)
+	ctx, cancel := WarningContext(ctx)
 	defer cancel()
 	got := configreport.Ask[accessstatus.Policy](ctx, from.Request, kmsg.ConfigResourceTypeBroker, accessstatus.PolicyName, "")[""]
 	if got.Err != nil {
@@ -68,7 +67,7 @@ func ReadPolicy(ctx context.Context, from kmsg.Requestor) (Authorizer, error) {
 
 // ReadBrokerLogins asks each live broker who it is for the others.
 func ReadBrokerLogins(ctx context.Context, client *kgo.Client) BrokerLogins {
-	ctx, cancel := withAdviceTimeout(ctx)
+	ctx, cancel := WarningContext(ctx)
 	defer cancel()
 	metadata, err := Brokers(ctx, client)
 	if err != nil {
@@ -91,7 +90,7 @@ func ReadBrokerLogins(ctx context.Context, client *kgo.Client) BrokerLogins {
 
 // MayAllowEveryone reports whether resources without ACLs may be open. Kafka lists that setting if it is set, but hides its value.
 func MayAllowEveryone(ctx context.Context, client *kgo.Client) bool {
-	ctx, cancel := withAdviceTimeout(ctx)
+	ctx, cancel := WarningContext(ctx)
 	defer cancel()
 	metadata, err := Brokers(ctx, client)
 	if err != nil || len(metadata.Brokers) == 0 {
@@ -102,15 +101,6 @@ func MayAllowEveryone(ctx context.Context, client *kgo.Client) bool {
 	return err != nil || slices.ContainsFunc(found, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
 		return c.Name == AllowEveryone && !strings.EqualFold(text.OrEmpty(c.Value), "false")
 	})
-}
-
-// withAdviceTimeout limits a question that only leads to warnings. A silent broker must leave time for the change itself.
-func withAdviceTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	limit := 5 * time.Second
-	if deadline, limited := ctx.Deadline(); limited {
-		limit = min(limit, time.Until(deadline)/2)
-	}
-	return context.WithTimeout(ctx, limit)
 }
 
 // principalOf also takes the principals that brokers store although no client can have them, such as "User:".

@@ -80,7 +80,7 @@ func (c BrokerCheck) Await(ctx context.Context, client *kgo.Client, ids []int32)
 		if unconfirmed == nil {
 			return nil
 		}
-		if isDenial(unconfirmed) {
+		if IsDenial(unconfirmed) {
 			return unconfirmed
 		}
 		if last == nil || ctx.Err() == nil { // a round that the end has cut short says nothing about a broker
@@ -94,11 +94,6 @@ func (c BrokerCheck) Await(ctx context.Context, client *kgo.Client, ids []int32)
 		return ctx.Err()
 	}
 	return last
-}
-
-func isDenial(err error) bool {
-	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) ||
-		errors.Is(err, kerr.GroupAuthorizationFailed)
 }
 
 // brokerWait is the state of [BrokerCheck.Await].

@@ -60,6 +60,17 @@ func (v ConfigValue) Dynamic() bool {
 	return false
 }
 
+// Own returns the values that are set for this very resource, without the spaces around them.
+func (values ConfigValues) Own(of Resource) map[string]string {
+	own := map[string]string{}
+	for name, v := range values {
+		if v.IsOwn(of) {
+			own[name] = strings.TrimSpace(v.Text())
+		}
+	}
+	return own
+}
+
 // IsOwn reports whether the value is set for this very resource, so that a change can delete it. For a topic or one broker,
 // a value that is set for all brokers is only a default.
 func (v ConfigValue) IsOwn(of Resource) bool {

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -43,3 +44,9 @@ func CheckRead(ctx context.Context, cl kmsg.Requestor, queue string, topics []st
 type commitByName struct{ kmsg.Request }
 
 func (commitByName) MaxVersion() int16 { return 9 }
+
+// IsDenial reports whether the ACLs have refused a request.
+func IsDenial(err error) bool {
+	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) ||
+		errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
+}

@@ -1,17 +1,11 @@
 package cli
 
 import (
-	"context"
-	"log/slog"
-	"net"
-	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/config"
 )
 
 // useOpenCluster starts two brokers with allow.everyone.if.no.acl.found. They log in to each other as "broker", and the
@@ -19,49 +13,13 @@ import (
 func useOpenCluster(t *testing.T) {
 	t.Helper()
 	const module = "org.apache.kafka.common.security.plain.PlainLoginModule required "
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	zooKeeper := free.Addr().String()
-	free.Close()
-	var addresses []string
-	for id := 1; id <= 2; id++ {
-		properties := map[string]string{
-			"broker.id": strconv.Itoa(id), "log.dirs": t.TempDir(), "zookeeper.connect": zooKeeper, "metrics.listener": "off",
-			"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "inter.broker.listener.name": "SASL_PLAINTEXT",
-			"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
-			"listener.name.sasl_plaintext.plain.sasl.jaas.config": module + `username="broker" password="b" user_broker="b" user_me="m";`,
-			"authorizer.class.name":                               aclAuthorizer, "allow.everyone.if.no.acl.found": "true",
-			"gracchus.log.reserve.bytes": "0", "gracchus.shutdown.linger.ms": "0", "controlled.shutdown.enable": "false",
-		}
-		if id == 1 {
-			properties["zookeeper.connect"], properties["gracchus.zookeeper.listen"] = "embedded", zooKeeper
-		}
-		settings, _, err := config.Parse(properties)
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, err := broker.New(settings, broker.HostEnv(slog.New(slog.DiscardHandler)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := b.Start(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			if err := b.Stop(context.Background()); err != nil {
-				t.Error(err)
-			}
-		})
-		addresses = append(addresses, b.Info().Endpoints[0].Address())
-	}
-	t.Setenv("KAFKA_OPTS", "")
-	t.Setenv(connect.ServersVariable, strings.Join(addresses, ","))
 	t.Setenv(connect.FileVariable, writeClientFile(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
 		"sasl.jaas.config="+module+`username="me" password="m";`))
-	_, secondPort, _ := net.SplitHostPort(addresses[1])
-	awaitOutput(t, secondPort, "cluster", "-b", addresses[0])
+	startAroundEmbedded(t, []string{"a", "a"},
+		"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT", "inter.broker.listener.name=PLAINTEXT",
+		"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",
+		"listener.name.plaintext.plain.sasl.jaas.config="+module+`username="broker" password="b" user_broker="b" user_me="m";`,
+		"authorizer.class.name="+aclAuthorizer, "allow.everyone.if.no.acl.found=true", "gracchus.shutdown.linger.ms=0")
 }
 
 // tells fails the test unless a command has an exit code, and some texts in its error output.

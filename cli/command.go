@@ -35,6 +35,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/txn"
 	"github.com/gracchus-mq/gracchus/cli/user"
 	"github.com/gracchus-mq/gracchus/internal/release"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // Command returns the program's root command.
@@ -107,7 +108,7 @@ func Fail(out io.Writer, err error) int {
 		own = &exit.Error{Code: exit.Failed, Err: err}
 	}
 	if own.Err != nil {
-		fmt.Fprintln(out, "gracchus:", output.Printable(connect.PlainMissingRequest(output.OneLine(err))))
+		fmt.Fprintln(out, "gracchus:", output.Printable(connect.PlainMissingRequest(text.OneLine(err))))
 	}
 	return own.Code
 }

@@ -47,7 +47,7 @@ type aclDifferences struct {
 	others  []string    // the principals that the file does not name, sorted
 }
 
-func compareACLs(f *File, present []admin.ACL) (d aclDifferences) {
+func diffACLs(f *File, present []admin.ACL) (d aclDifferences) {
 	exists, wanted := map[acl.Binding]bool{}, map[acl.Binding]bool{}
 	for _, a := range present {
 		exists[a.Binding()] = true
@@ -82,7 +82,7 @@ func (c *Cluster) readACLs(ctx context.Context, client *kgo.Client, f *File) (er
 	if err != nil {
 		return err
 	}
-	d := compareACLs(f, c.acls)
+	d := diffACLs(f, c.acls)
 	change := admin.ACLChange{Remove: d.removed}
 	for _, r := range d.added {
 		change.Add = append(change.Add, r.ACL)
@@ -98,7 +98,7 @@ func (p planner) planACLs() {
 	if len(p.file.acls) == 0 {
 		return
 	}
-	d := compareACLs(p.file, p.cluster.acls)
+	d := diffACLs(p.file, p.cluster.acls)
 	change := admin.ACLChange{Present: p.cluster.acls, Add: d.kept, Remove: d.removed}
 	refusedLine := 0
 	for _, r := range d.added {

@@ -1,6 +1,7 @@
 package declared
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -95,14 +96,10 @@ func hasValue(v admin.ConfigValue, wanted string) bool {
 	return present == wanted
 }
 
-// ownValues returns the values that are set for a resource itself.
+// ownValues returns the values for which [isOwn] is true.
 func ownValues(present admin.ConfigValues) map[string]string {
-	own := map[string]string{}
-	for name, v := range present {
-		if isOwn(v) {
-			own[name] = strings.TrimSpace(v.Text())
-		}
-	}
+	own := present.Own(topicOrQueue)
+	maps.DeleteFunc(own, func(name, _ string) bool { return mirrorconfig.IsTopicSetting(name) })
 	return own
 }
 

@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"strings"
 	"syscall"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // Broker is a broker at the address that clients get for it.
@@ -21,7 +22,7 @@ type Broker struct {
 // NoConnection reports that a client gets no response from any bootstrap server.
 func NoConnection(err error) Problem {
 	return Problem{Level: Failure, Check: CheckNoConnection,
-		What: "No client can start here: " + strings.ReplaceAll(err.Error(), "\n", "; ") + ".", Do: "Correct this first, and then run gracchus doctor again."}
+		What: "No client can start here: " + text.OneLine(err) + ".", Do: "Correct this first, and then run gracchus doctor again."}
 }
 
 // DeadServer reports a bootstrap server that does not respond, while another one does.

@@ -98,9 +98,6 @@ func (t Topic) refusal(r kmsg.CreateTopicsResponseTopic) error {
 	if errors.Is(err, kerr.TopicAlreadyExists) && t.Kind != Relay {
 		return nil
 	}
-	if errors.Is(err, explain.ErrNoRelaySupport) {
-		return fmt.Errorf("topic %s: the controller does not support relay topics; every broker must run a current release of Gracchus", t.Name)
-	}
 	return err
 }
 

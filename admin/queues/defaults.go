@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // defaultLock is the lock of a new queue.
@@ -57,7 +58,7 @@ func (p Prober) Defaults(ctx context.Context, deadLetterTopic string, isOpen fun
 			}
 			if refusal != nil {
 				warnings = append(warnings, fmt.Sprintf("queue %s gets no prefetch limit, so one worker may take all jobs; set %s=auto later. "+
-					"The brokers refuse it: %s", p.Group.Group, name, oneLine(refusal)))
+					"The brokers refuse it: %s", p.Group.Group, name, text.OneLine(refusal)))
 				continue
 			}
 		case longLock:
@@ -89,8 +90,6 @@ func BrokersLockLonger(queue string, present admin.ConfigValues) bool {
 func numberOf(name string, n int) admin.Property {
 	return admin.Property{Name: name, Value: strconv.Itoa(n)}
 }
-
-func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
 // number returns 0 if a value is no number.
 func number(value string) int {

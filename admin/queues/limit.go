@@ -6,6 +6,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // Limit compares the delivery limit of a queue with its retries. Each wait needs a further delivery. So a queue whose waits change
@@ -63,7 +64,7 @@ func (l Limit) Warnings(queue string) (warnings []string) {
 	}
 	advice := "raise " + groupconfig.DeliveryLimit + ", or give it fewer waits"
 	if l.Refusal != nil {
-		advice = fmt.Sprintf("give it fewer waits, because the last one repeats. The brokers refuse a limit of %d: %s", l.Needed(), oneLine(l.Refusal))
+		advice = fmt.Sprintf("give it fewer waits, because the last one repeats. The brokers refuse a limit of %d: %s", l.Needed(), text.OneLine(l.Refusal))
 	}
 	return append(warnings, fmt.Sprintf("queue %s gives a record up after %d deliveries, so it uses only %d of its %d waits; %s",
 		queue, l.Deliveries, l.Deliveries-1, l.Waits, advice))

@@ -125,7 +125,7 @@ func (t *Topic) compare(ctx context.Context, client *kgo.Client, presence Presen
 				t.Name, name, has, wanted)
 		}
 	}
-	source = copytopic.Topic{Replicas: int(size.Replicas), Overrides: ownValues(resource, present)}
+	source = copytopic.Topic{Replicas: int(size.Replicas), Overrides: present.Own(resource)}
 	maps.Copy(source.Overrides, t.Config)
 	return source, nil
 }

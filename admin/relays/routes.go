@@ -82,7 +82,7 @@ func (c *RouteChange) planTargets(ctx context.Context, client *kgo.Client, targe
 	if err != nil {
 		return err
 	}
-	topics, err := missingTargets(ctx, client, targets, copytopic.Topic{Replicas: int(own.Replicas), Overrides: ownValues(relay, present)}, size)
+	topics, err := missingTargets(ctx, client, targets, copytopic.Topic{Replicas: int(own.Replicas), Overrides: present.Own(relay)}, size)
 	if err != nil || len(topics) == 0 {
 		return err
 	}

@@ -77,7 +77,7 @@ func TargetsIn(some []admin.Property, settings *relayconfig.Settings) []string {
 
 // settingsAfter returns the relay settings of a topic after a change. They are nil if it is no relay topic.
 func settingsAfter(change admin.ConfigChange, present admin.ConfigValues) (*relayconfig.Settings, error) {
-	after := ownValues(change.Resource, present)
+	after := present.Own(change.Resource)
 	for _, p := range change.Set {
 		after[p.Name] = p.Value
 	}
@@ -88,14 +88,4 @@ func settingsAfter(change admin.ConfigChange, present admin.ConfigValues) (*rela
 		return nil, nil
 	}
 	return relayconfig.Parse(after)
-}
-
-func ownValues(of admin.Resource, present admin.ConfigValues) map[string]string {
-	own := map[string]string{}
-	for name, v := range present {
-		if v.IsOwn(of) {
-			own[name] = v.Text()
-		}
-	}
-	return own
 }

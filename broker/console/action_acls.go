@@ -19,6 +19,9 @@ const (
 	namePrefix = "Names that begin with it"
 )
 
+// aclsPerRequest is how many ACLs a broker removes within the console's short time-out.
+const aclsPerRequest = 100
+
 var backToACLs = link("Show the ACLs", "/acls")
 
 func addACLs(r *request) (*dialog, error) {
@@ -175,7 +178,7 @@ func planACLs(r *request, added, removed []admin.ACL) *plan {
 		if len(added) > 0 {
 			return admin.CreateACLs(r.Context(), r.ownBroker(), added)
 		}
-		for _, batch := range removalBatches(removed) {
+		for _, batch := range admin.RemovalBatches(removed, aclsPerRequest) {
 			if err := admin.DeleteACLs(r.Context(), r.ownBroker(), batch); err != nil {
 				return err
 			}
@@ -183,30 +186,6 @@ func planACLs(r *request, added, removed []admin.ACL) *plan {
 		return nil
 	}
 	return p
-}
-
-// removalBatches cuts ACLs into requests that end within the console's short time-out. A Deny stays until the grants that it
-// limits are gone. The ACLs of the cluster go last and together, because they may let the user remove the others.
-func removalBatches(acls []admin.ACL) [][]admin.ACL {
-	const perRequest = 100
-	var grants, denials, ofCluster []admin.ACL
-	for _, a := range acls {
-		b := a.Binding()
-		switch {
-		case b.Type == acl.Cluster:
-			ofCluster = append(ofCluster, a)
-		case b.Permission == acl.Deny:
-			denials = append(denials, a)
-		default:
-			grants = append(grants, a)
-		}
-	}
-	batches := slices.Collect(slices.Chunk(grants, perRequest))
-	batches = slices.AppendSeq(batches, slices.Chunk(denials, perRequest))
-	if len(ofCluster) > 0 {
-		batches = append(batches, ofCluster)
-	}
-	return batches
 }
 
 // aclDetails describes ACLs of one principal for the log, so that an operator can undo their change.

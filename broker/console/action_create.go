@@ -113,7 +113,7 @@ func (t wantedTopic) create(r *request, p *plan) error {
 	switch {
 	case errors.Is(err, kerr.TopicAlreadyExists):
 		return errForm("The %v.", adminexplain.For(err, created.ErrMessage, "topic %s", quote(t.name)))
-	case err != nil && created.ErrMessage != "" && !forbidden(err) && !kerr.IsRetriable(err):
+	case err != nil && created.ErrMessage != "" && !admin.IsDenial(err) && !kerr.IsRetriable(err):
 		return errForm("The cluster has refused the topic: %s.", strings.TrimSuffix(created.ErrMessage, "."))
 	case err != nil:
 		return err

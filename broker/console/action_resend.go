@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -159,7 +160,7 @@ func (r *request) resender(filter deadletters.Filter) (*deadletters.Resender, er
 	case q.Settings == nil:
 		var cause error
 		for _, gap := range q.Gaps {
-			if cause == nil || forbidden(gap.Err) {
+			if cause == nil || admin.IsDenial(gap.Err) {
 				cause = gap.Err
 			}
 		}
@@ -240,7 +241,7 @@ func (v *letterPreview) send(r *request, p *plan) error {
 	p.details = append(p.details, "sent", sent, "skipped", handled-sent)
 	text := "The console has sent " + counted(sent, "letter") + " back."
 	switch {
-	case errors.As(err, new(problem)), forbidden(err) && sent == 0:
+	case errors.As(err, new(problem)), admin.IsDenial(err) && sent == 0:
 		return err
 	case errors.Is(err, deadletters.ErrTooManyFilters):
 		return problem{status: http.StatusConflict, text: text + " Too many different filters are remembered. Repeat an earlier one, or send the remaining letters without one."}

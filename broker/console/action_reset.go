@@ -174,7 +174,7 @@ func (g resettable) newOffsets(r *request, wanted kadm.TopicsSet, target offsetr
 		return nil, r.denied("READ on the topic " + quote(topic))
 	}
 	offsets, failures, err := offsetreset.Plan(r.Context(), r.admin, g.offsets, wanted, target)
-	if forbidden(err) {
+	if admin.IsDenial(err) {
 		return nil, err
 	}
 	if err != nil {
@@ -185,7 +185,7 @@ func (g resettable) newOffsets(r *request, wanted kadm.TopicsSet, target offsetr
 	}
 	first := failures[0]
 	switch {
-	case forbidden(first.Err):
+	case admin.IsDenial(first.Err):
 		return nil, first.Err
 	case errors.Is(first.Err, offsetreset.ErrNoPartition):
 		return nil, errForm("The topic %s has no partition %d.", quote(first.Topic), first.Partition)

@@ -37,7 +37,7 @@ func topicDialog(r *request, title string) (d *dialog, topic *search.Topic, err 
 
 func openTopic(r *request, name string) (*search.Topic, error) {
 	topic, err := search.Open(r.Context(), r.client, name)
-	if forbidden(err) {
+	if admin.IsDenial(err) {
 		return nil, r.denied("DESCRIBE on the topic")
 	}
 	return topic, messageProblem(name, err)

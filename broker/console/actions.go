@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	adminexplain "github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/security/audit"
 )
@@ -222,7 +223,7 @@ func (ch *change) explain(r *request, err error) problem {
 	if errors.Is(err, adminexplain.ErrFurtherRight) {
 		return problem{status: http.StatusForbidden, text: "The ACLs do not allow this. " + sentence(explainRefusal(err))}
 	}
-	if forbidden(err) {
+	if admin.IsDenial(err) {
 		return r.denied(ch.needs)
 	}
 	if refused, ok := errors.AsType[*kerr.Error](err); ok && !refused.Retriable {

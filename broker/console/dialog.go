@@ -280,7 +280,7 @@ func (h dialogHandler) preview(r *request, d *dialog, failure error) error {
 // makePlan returns the plan of a dialog, or a problem.
 func (h dialogHandler) makePlan(r *request, d *dialog) (*plan, error) {
 	p, err := d.plan()
-	if forbidden(err) && r.Method == http.MethodPost {
+	if admin.IsDenial(err) && r.Method == http.MethodPost {
 		err = h.record(r, h.newChange(d.subject), err)
 	}
 	if err != nil {
@@ -342,7 +342,7 @@ func (h dialogHandler) refusal(r *request, err error) problem {
 	if p, ok := errors.AsType[problem](err); ok {
 		return p
 	}
-	if forbidden(err) {
+	if admin.IsDenial(err) {
 		return r.denied(h.need.String())
 	}
 	return problem{status: http.StatusConflict, title: "This is not possible", text: "Nothing has changed. " + sentence(explainRefusal(err))}

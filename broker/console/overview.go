@@ -221,7 +221,7 @@ func (o *overview) addDirs(ids []int32, states []brokerState, errs []error) {
 	for i, s := range states {
 		err := cmp.Or(errs[i], s.refusal)
 		if err != nil {
-			if forbidden(err) {
+			if admin.IsDenial(err) {
 				o.Notes = append(o.Notes, "The sizes of logs and disks are hidden: this user has no DESCRIBE right on the cluster.")
 				return
 			}

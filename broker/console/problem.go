@@ -5,12 +5,12 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	adminexplain "github.com/gracchus-mq/gracchus/admin/explain"
 )
 
@@ -30,15 +30,10 @@ func asProblem(err error) problem {
 		return p
 	}
 	status := http.StatusBadGateway
-	if forbidden(err) {
+	if admin.IsDenial(err) {
 		status = http.StatusForbidden
 	}
 	return problem{status: status, title: "This page cannot be shown", text: sentence(explain(err))}
-}
-
-func forbidden(err error) bool {
-	refusals := []error{kerr.ClusterAuthorizationFailed, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed}
-	return slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })
 }
 
 // explain says in words what an error of the client means. The text can follow a colon.
@@ -49,7 +44,7 @@ func explain(err error) string {
 		parts   *kadm.ShardErrors
 	)
 	switch {
-	case forbidden(err):
+	case admin.IsDenial(err):
 		return "the ACLs do not allow this user to see it"
 	case errors.As(err, &parts) && len(parts.Errs) > 0:
 		first := parts.Errs[0]

@@ -24,7 +24,7 @@ func readAccess(r *request) (a access, err error) {
 		return a, err
 	}
 	authorizer, err := admin.ReadPolicy(r.Context(), r.ownBroker())
-	if forbidden(err) {
+	if admin.IsDenial(err) {
 		a.hidden = true
 		return a, nil
 	}

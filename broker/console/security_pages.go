@@ -50,7 +50,7 @@ func whyMissing(r *request, err error, needs string) string {
 	switch {
 	case errors.Is(err, kerr.SecurityDisabled):
 		return "This broker has no authorizer, so everybody may do everything. To use ACLs, set authorizer.class.name."
-	case forbidden(err):
+	case admin.IsDenial(err):
 		return r.denied(needs).text
 	}
 	return "This cannot be read: " + explain(err) + "."

@@ -169,7 +169,7 @@ func (o options) apply(cmd *cobra.Command, t target, file *declared.File) error 
 	r := &run{target: t, plan: plan, notes: notes}
 	steps, err := r.order(ctx)
 	if err != nil {
-		if o.execute || !isDenied(err) {
+		if o.execute || !admin.IsDenial(err) {
 			return fmt.Errorf("nothing has changed: %w", err)
 		}
 		output.Warn(notes, "this user cannot make the changes, so the brokers have not checked them all: "+err.Error())

@@ -32,7 +32,7 @@ func (r *run) confirm(ctx context.Context, file *declared.File, last []admin.Bro
 		case err == nil && (isLast || len(r.racedIn(plan)) > 0):
 			fmt.Fprint(r.notes, format(plan))
 			return listErrors(r.notes, append(plan.Refusals, r.whyLeft(plan, late))...)
-		case isLast || isDenied(err) || ctx.Err() != nil && err != nil:
+		case isLast || admin.IsDenial(err) || ctx.Err() != nil && err != nil:
 			return fmt.Errorf("the changes are made, but the cluster cannot be compared again: %w", err)
 		}
 		if err := async.Sleep(ctx, comparePause); err != nil {

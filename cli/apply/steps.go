@@ -61,7 +61,7 @@ func (r *run) execute(ctx context.Context, steps []declared.Step) ([]admin.Broke
 func (r *run) prepare(ctx context.Context, s declared.Step, expected *declared.Expected) error {
 	if s.Waits {
 		err := r.await(ctx, expected.Checks(), r.timeout)
-		if isDenied(err) {
+		if admin.IsDenial(err) {
 			return fmt.Errorf("this user cannot see whether it is safe to %s: %w", s, err)
 		}
 		if err != nil {

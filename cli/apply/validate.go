@@ -11,7 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/declared"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/queues"
-	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -25,7 +24,7 @@ func (r *run) order(ctx context.Context) ([]declared.Step, error) {
 		}
 	}
 	err := r.validate(ctx)
-	if !isDenied(err) {
+	if !admin.IsDenial(err) {
 		return r.plan.Order(nil), err
 	}
 	own := r.plan.OwnGrants()
@@ -35,8 +34,6 @@ func (r *run) order(ctx context.Context) ([]declared.Step, error) {
 	output.Warn(r.notes, "the brokers can check the changes only when the file's ACLs have given this user the rights for them: "+err.Error())
 	return r.plan.Order(own), nil
 }
-
-func isDenied(err error) bool { return err != nil && exit.CodeOf(err) == exit.Denied }
 
 // checkMayChangeACLs asks for the user's rights, because the requests for ACLs cannot only validate.
 func (r *run) checkMayChangeACLs(ctx context.Context) error {
@@ -55,7 +52,7 @@ func (r *run) validate(ctx context.Context) error {
 	add := func(check request) {
 		requests = append(requests, func(ctx context.Context) error {
 			err := check(ctx)
-			if !isDenied(err) {
+			if !admin.IsDenial(err) {
 				return err
 			}
 			if denial == nil {

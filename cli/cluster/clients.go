@@ -78,7 +78,7 @@ func printClients(cmd *cobra.Command, list *clients.List) error {
 		output.Warn(cmd.ErrOrStderr(), warning)
 	}
 	for _, m := range list.Missing {
-		output.Warn(cmd.ErrOrStderr(), m.Warning(output.OneLine(m.Err)))
+		output.Warn(cmd.ErrOrStderr(), m.Warning(text.OneLine(m.Err)))
 	}
 	if !list.Complete() {
 		return exit.With(exit.Failed, errors.New("the list is incomplete"))
@@ -205,7 +205,7 @@ func showClients(list *clients.List) ShownClients {
 		Applications: []ShownApplication{},
 	}
 	for _, m := range list.Missing {
-		shown.MissingBrokers = append(shown.MissingBrokers, shownMissingBroker{m.Broker, output.OneLine(m.Err)})
+		shown.MissingBrokers = append(shown.MissingBrokers, shownMissingBroker{m.Broker, text.OneLine(m.Err)})
 	}
 	for i := range list.Applications {
 		a := &list.Applications[i]

@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 func alterCommand(c *connect.Flags) *cobra.Command {
@@ -169,7 +170,7 @@ func alterGroup(ctx context.Context, cl connect.Cluster, wish queues.Wish) (outc
 	done := outcome{unset: plan.Unset, warnings: plan.Warnings}
 	err = plan.Execute(ctx, cl.Client.Client, func(string) {}) // it creates no topic
 	if errors.Is(err, admin.ErrPauseUnconfirmed) {             // unlike "group pause", this command promises only to store the setting
-		done.warnings = append(done.warnings, output.OneLine(err))
+		done.warnings = append(done.warnings, text.OneLine(err))
 		return done, nil
 	}
 	return done, err

@@ -11,8 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/cli/server"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 func startCommand() *cobra.Command {
@@ -39,7 +39,7 @@ func startCommand() *cobra.Command {
 			users := &secretUsers{pod: pod, logger: logger}
 			if pod.Spec.SCRAM {
 				if err := users.start(cmd.Context(), secrets.Users); err != nil && pod.Spec.LogFormat == "json" {
-					logger.Error(output.OneLine(err)) // as the broker does, each line is JSON
+					logger.Error(text.OneLine(err)) // as the broker does, each line is JSON
 					return &exit.Error{Code: exit.Failed}
 				} else if err != nil {
 					return err

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"unicode"
 	"unicode/utf8"
 
@@ -88,9 +87,6 @@ func WarnAll(out io.Writer, texts []string) {
 func LinePrinter(out io.Writer) func(text string) {
 	return func(text string) { fmt.Fprintln(out, Printable(text)) }
 }
-
-// OneLine returns the text of an error. errors.Join puts each error on its own line.
-func OneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
 // Known returns nil for an unknown number.
 func Known(n int64) *int64 {

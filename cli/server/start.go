@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/cluster/dialer"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // StartCommand returns the command "start".
@@ -56,7 +57,7 @@ Closing the terminal (SIGHUP) also stops it cleanly, unless it runs under nohup.
 			}
 			err := startBroker(cmd, &flags, cmdline.FileArgument(args, 0), format, logLevel)
 			if err != nil && format == jsonLog { // each line of the output is JSON, also the last one
-				slog.New(format.handler(cmd.ErrOrStderr(), slog.LevelError)).Error(output.OneLine(err))
+				slog.New(format.handler(cmd.ErrOrStderr(), slog.LevelError)).Error(text.OneLine(err))
 				return &exit.Error{Code: exit.Failed}
 			}
 			return err

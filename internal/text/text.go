@@ -80,3 +80,6 @@ func OrEmpty(s *string) string {
 	}
 	return *s
 }
+
+// OneLine returns the text of an error. errors.Join puts each error on its own line.
+func OneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
