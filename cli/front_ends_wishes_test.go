@@ -94,6 +94,20 @@ var wishes = []wish{
 		stored: "events.in.failed:",
 	},
 	{
+		name: "a route with a wildcard inside a word", given: "topics: {europe: }",
+		command: "relay create regions --route europe=eu*",
+		file:    "relays: {regions: {routes: {europe: eu*}}}",
+		dialog:  "create-relay", fields: "name=regions&routes=europe=eu*",
+		stored: "regions.failed:", says: []string{`"eu*" has no wildcard`},
+	},
+	{
+		name: "two routes in one", given: "topics: {east: }",
+		command: "relay create sides --route east=e.#,west=w.#",
+		file:    `relays: {sides: {routes: {east: "e.#,west=w.#"}}}`,
+		dialog:  "create-relay", fields: "name=sides&routes=east=e.%23,west=w.%23",
+		stored: "sides.failed:", says: []string{`"#,west=w" is one word`},
+	},
+	{
 		name: "another route", given: `{topics: {eu: }, relays: {world: {routes: {eu: "#"}}}}`,
 		command: "relay route add world eu=order.* --replace",
 		file:    `relays: {world: {routes: {eu: "order.*"}}}`,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,12 +16,33 @@ import (
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
-// RouteWarnings warns if a relay topic with these settings passes no record on.
-func RouteWarnings(name string, settings *relayconfig.Settings) []string {
-	if len(settings.Routes) > 0 || settings.AlternateTopic != "" {
-		return nil
+// RouteWarnings warns if a relay topic with these settings passes no record on, or if a condition looks like a mistake.
+func RouteWarnings(name string, settings *relayconfig.Settings) (warnings []string) {
+	if len(settings.Routes) == 0 && settings.AlternateTopic == "" {
+		return []string{fmt.Sprintf("relay topic %s has no route, so all its records go to %s", name, settings.FailedTopic)}
 	}
-	return []string{fmt.Sprintf("relay topic %s has no route, so all its records go to %s", name, settings.FailedTopic)}
+	for _, route := range settings.Routes {
+		if mistake := likelyMistake(route.Condition.String()); mistake != "" {
+			warnings = append(warnings, fmt.Sprintf("the route from %s to %s may not match what you mean: %s", name, route.Target, mistake))
+		}
+	}
+	return warnings
+}
+
+// likelyMistake says which word of a valid condition is taken literally, although it looks like more. It returns "" if none does.
+func likelyMistake(condition string) string {
+	terms := strings.FieldsFunc(condition, func(r rune) bool { return r == '|' || r == '&' })
+	for _, term := range terms {
+		for word := range strings.FieldsFuncSeq(strings.TrimSpace(term), func(r rune) bool { return r == '.' || r == ':' }) {
+			switch {
+			case strings.ContainsAny(word, ", ="):
+				return fmt.Sprintf("%.100q is one word; give each target its own route, join terms with & or |, and write a header as NAME:PATTERN", word)
+			case len(word) > 1 && strings.ContainsAny(word, "*#"):
+				return fmt.Sprintf("%.100q has no wildcard; * and # stand only for whole words, between dots", word)
+			}
+		}
+	}
+	return ""
 }
 
 // SafetyWarnings warns of those of the targets that do not take or keep all that a relay topic accepts.
