@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,13 +53,17 @@ no such report, the command names it, lists the clients of the others, and exits
 	cmd.Flags().StringVar(&q.Topic, "topic", "", "list only the applications that write or read the topic with this `name`")
 	cmd.Flags().BoolVar(&q.Brokers, "all", false, "also list the connections between brokers")
 	cmdline.CompleteFlag(cmd, "topic", c.CompleteTopics(1))
-	cmd.RunE = c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, _ []string) error {
-		list, err := clients.Read(ctx, cl.Client.Client, cl, q)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		var list *clients.List
+		err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) (err error) {
+			list, err = clients.Read(ctx, cl.Client.Client, cl.SeedBrokers()[0], q)
+			return err
+		})
 		if err != nil {
 			return err
 		}
-		return printClients(cmd, list)
-	})
+		return printClients(cmd, list) // Do would replace its error by that of a missing broker
+	}
 	return cmd
 }
 
@@ -98,15 +103,15 @@ func printClientRows(out io.Writer, list *clients.List) error {
 	return table.Print()
 }
 
-// printClientsForPeople prints a table for a terminal. The topics and marks would not fit, and follow below each row.
+// printClientsForPeople prints a table for a terminal. What would not fit follows below each row.
 func printClientsForPeople(out io.Writer, list *clients.List, width int) error {
 	var rows strings.Builder
-	table := output.NewTable(&rows, "USER", "ADDRESS", "CLIENT ID", "SOFTWARE", "LISTENER", "CONNS", "IN", "OUT", "THROTTLED", "LAST SEEN")
+	table := output.NewTable(&rows, "USER", "CLIENT ID", "CONNS", "IN", "OUT", "THROTTLED", "LAST SEEN")
 	table.Width = width
-	table.Whole = []string{"ADDRESS", "IN", "OUT", "THROTTLED", "LAST SEEN"}
+	table.Whole = []string{"IN", "OUT", "THROTTLED", "LAST SEEN"}
 	for i := range list.Applications {
 		a := &list.Applications[i]
-		table.Add(a.User, a.Address, a.ClientID, a.SoftwareAndVersion(), a.Listener, a.Connections,
+		table.Add(a.User, a.ClientID, a.Connections,
 			text.Bytes(a.BytesIn, text.ThreeDigits), text.Bytes(a.BytesOut, text.ThreeDigits), text.Duration(a.Throttled(), " "),
 			text.Duration(a.Idle(), " ")+" ago")
 	}
@@ -129,10 +134,10 @@ func printClientsForPeople(out io.Writer, list *clients.List, width int) error {
 	return output.Write(out, page.String()+"\n")
 }
 
-// clientDetails returns the line below the row of an application, or "".
+// clientDetails returns the line below the row of an application.
 func clientDetails(a *clients.Application) string {
 	const mostTopics = 10
-	var parts []string
+	parts := []string{fmt.Sprintf("%s from %s on %s", cmp.Or(a.SoftwareAndVersion(), "unknown software"), a.Address, a.Listener)}
 	if len(a.Written) > 0 {
 		parts = append(parts, "writes "+text.List(clients.TopicNames(a.Written), mostTopics))
 	}
@@ -140,9 +145,6 @@ func clientDetails(a *clients.Application) string {
 		parts = append(parts, "reads "+text.List(clients.TopicNames(a.Read), mostTopics))
 	}
 	parts = append(parts, markTexts(a)...)
-	if len(parts) == 0 {
-		return ""
-	}
 	return "    " + output.Printable(strings.Join(parts, "; ")) + "\n"
 }
 

@@ -21,13 +21,14 @@ func TestClientsOnATerminal(t *testing.T) {
 		}},
 	}}
 	var out strings.Builder
-	if err := printClientsForPeople(&out, list, 120); err != nil {
+	if err := printClientsForPeople(&out, list, 80); err != nil {
 		t.Fatal(err)
 	}
-	want := `USER   ADDRESS   CLIENT ID  SOFTWARE  LISTENER  CONNS  IN      OUT   THROTTLED  LAST SEEN
-alice  10.0.0.1  a\nb       kgo 1     SSL           2  1.5 kB  20 B  2 s        0 s ago
-bob    10.0.0.2  -          -         OLD           0  0 B     0 B   0 s        1 h ago
-    writes t, u; old requests: Produce v2; no TLS
+	want := `USER   CLIENT ID  CONNS  IN      OUT   THROTTLED  LAST SEEN
+alice  a\nb           2  1.5 kB  20 B  2 s        0 s ago
+    kgo 1 from 10.0.0.1 on SSL
+bob    -              0  0 B     0 B   0 s        1 h ago
+    unknown software from 10.0.0.2 on OLD; writes t, u; old requests: Produce v2; no TLS
 2 applications in the last 25 hours; --all also shows 4 connections between brokers
 `
 	if out.String() != want {
