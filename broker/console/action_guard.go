@@ -47,7 +47,7 @@ func (r *request) isStranger() bool {
 }
 
 var errStranger = problem{status: http.StatusForbidden, title: "This needs a login", text: "Without a login, only a browser on the broker's own machine " +
-	"can change users, ACLs, quotas and the settings of brokers. Log in, open the console there as localhost and without a proxy, or use the gracchus command."}
+	"can change users, ACLs, quotas and the settings of brokers. Log in if the brokers have users, open the console there as localhost and without a proxy, or use the gracchus command."}
 
 // token returns the secret of a new form. It is valid for one session, until the broker stops.
 func (g *guard) token(s *session) string { return g.sign(rand.Text(), s) }

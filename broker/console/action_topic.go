@@ -89,13 +89,10 @@ func deleteTopic(r *request) (*dialog, error) {
 		logs, notes := r.logs(name)
 		readers := r.readers(name)
 		p := &plan{
-			Text:  "This deletes the topic with its settings and all its records, also those in a remote store. That cannot be undone. The preview lacks groups and relay topics that are hidden from you, or do not respond.",
+			Text:  "This deletes the topic with its settings and all its records, also those in a remote store. That cannot be undone. The preview lacks groups, clients and relay topics that are hidden from you, or do not respond.",
 			Sheet: newSheet("Topic", "Partitions", "Records", "Read by"), Warnings: slices.Concat(asWarnings(warnings), notes, readers.Notes), Name: name, Button: "Delete the topic",
 		}
-		var names []string
-		for _, row := range readers.Rows {
-			names = append(names, row.Name)
-		}
+		names := r.readerNames(name, readers)
 		p.Sheet.add(name, formatCount(topic.Partitions()), formatCount(logs.Records(name)), strings.Join(names, "\n"))
 		p.done = outcome{Title: "The topic is deleted", Text: "The topic " + quote(name) + " is deleted. Its ACLs stay. Its name is free when all its brokers have removed it, also those that are down now.", Links: []view{link("Show the topics", "/topics")}}
 		shown := topicUse{records: logs.Records(name), counted: logs.Err == nil, readers: len(names), needed: len(warnings) > 0}
@@ -131,7 +128,7 @@ func (shown topicUse) checkStillUnused(r *request, topic string) error {
 	r = &limited
 	if shown.readers == 0 {
 		r.session.forget()
-		if len(r.readers(topic).Rows) > 0 {
+		if len(r.readerNames(topic, r.readers(topic))) > 0 {
 			return errGained("readers")
 		}
 	}

@@ -29,7 +29,7 @@ func TestDialogsTakeUnitsAndWarnOfFewReplicas(t *testing.T) {
 func TestDialogsAskAgainAboutATopicInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := withActions(startCluster(t))
-		for _, name := range []string{"written", "read", "old"} {
+		for _, name := range []string{"written", "read", "tailed", "old"} {
 			o.createTopic(name, 1, nil)
 		}
 		settle()
@@ -42,6 +42,13 @@ func TestDialogsAskAgainAboutATopicInUse(t *testing.T) {
 		deletion = o.open("/actions/delete-topic?topic=read").omits("billing")
 		o.commit(0, "read")
 		deletion.submit("confirmation", "read").says(409, "has gained readers", "billing")
+
+		deletion = o.open("/actions/delete-topic?topic=tailed")
+		tail, err := o.connect(t.Context(), "", "", kgo.ClientID("tail"), kgo.ConsumeTopics("tailed"))
+		o.must(tail, err)
+		defer tail.Close()
+		settle()
+		deletion.submit("confirmation", "tailed").says(409, "has gained readers", "client “tail” of ANONYMOUS")
 
 		group := o.open("/actions/delete-group?id=billing").says(200, "read 0 0 0")
 		o.produce(nil, &kgo.Record{Topic: "read"})

@@ -108,3 +108,6 @@ func (p clientsPage) namedTopics(topics []clientstatus.Topic) []string {
 	}
 	return names[:topicsPerClient]
 }
+
+// visibleSpace shows the characters of a client id that a browser would turn into spaces.
+var visibleSpace = strings.NewReplacer("\n", `\n`, "\r", `\r`, "\t", `\t`)

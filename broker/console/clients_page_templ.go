@@ -229,7 +229,7 @@ func (p clientsPage) row(a *clients.Application) templ.Component {
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		templ_7745c5c3_Err = nameOrDash(a.ClientID).Render(ctx, templ_7745c5c3_Buffer)
+		templ_7745c5c3_Err = nameOrDash(visibleSpace.Replace(a.ClientID)).Render(ctx, templ_7745c5c3_Buffer)
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}

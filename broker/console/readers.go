@@ -7,7 +7,10 @@ import (
 	"sync"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/clients"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/protocol/clientstatus"
 )
 
 // readers is what readers.templ shows: the groups and queues that read a topic.
@@ -39,6 +42,29 @@ func (r *request) readers(topic string) readers {
 	})
 	shown := min(len(rows), rowsPerPage)
 	return readers{Rows: rows[:shown], More: len(rows) - shown, Notes: slices.Concat(groups.Notes, queues.Notes)}
+}
+
+// readerNames returns the names of a topic's groups and queues. If it has none, it names the clients that read without a group.
+func (r *request) readerNames(topic string, found readers) (names []string) {
+	for _, row := range found.Rows {
+		names = append(names, row.Name)
+	}
+	if len(names) > 0 {
+		return names
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), readLimit)
+	defer cancel()
+	list, err := clients.Read(ctx, r.client, r.ownBroker(), clients.Query{Filter: clientstatus.Filter{Topic: topic}})
+	if err != nil {
+		return nil // the user may not list the clients
+	}
+	for _, a := range list.Applications {
+		isReading := a.Connections > 0 && slices.Contains(clients.TopicNames(a.Read), topic)
+		if isReading && a.ClientID != report.ConsoleClientID && len(names) < rowsPerPage {
+			names = append(names, "client "+quote(a.ClientID)+" of "+a.User)
+		}
+	}
+	return names
 }
 
 func (r *request) groupsReading(topic string) readers {

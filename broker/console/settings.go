@@ -106,7 +106,11 @@ func hint(name, value string) string {
 		return "no limit"
 	case size && n >= 1024:
 		return formatBytes(n)
-	case unit != 0 && n > 0 && n < math.MaxInt64/int64(unit) && (unit != time.Millisecond || n >= 1000):
+	case unit == time.Millisecond && n > 0 && n < 1000:
+		if strings.Contains(name, "retention") { // somebody has meant days
+			return "milliseconds"
+		}
+	case unit != 0 && n > 0 && n < math.MaxInt64/int64(unit):
 		return formatDuration(time.Duration(n) * unit)
 	}
 	return ""
