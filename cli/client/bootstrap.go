@@ -33,9 +33,9 @@ func (c *Config) bootstrap(ctx context.Context, opts ...kgo.Opt) (*Client, []fai
 	if failures != nil {
 		return nil, failures
 	}
-	b := newBrokers(c, late)
-	opts = append(slices.Clip(opts), kgo.WithHooks(&nextServer{servers: c.Servers}))
-	k, err := c.open(ctx, server, b, opts)
+	first := slices.Index(c.Servers, server)
+	b := newBrokers(c, slices.Concat(c.Servers[first:], c.Servers[:first]), late)
+	k, err := c.open(ctx, b, opts)
 	if err != nil {
 		return nil, []failure{{server, err}}
 	}
@@ -76,7 +76,7 @@ func (c *Config) chooseServer(ctx context.Context) (server string, late []string
 
 // ping tries a server with a client of its own. The options of a command can make a client join a group.
 func (c *Config) ping(ctx context.Context, server string) error {
-	k, err := c.open(ctx, server, newBrokers(c, nil), nil)
+	k, err := c.open(ctx, newBrokers(c, []string{server}, nil), nil)
 	if err != nil {
 		return err
 	}
@@ -84,8 +84,9 @@ func (c *Config) ping(ctx context.Context, server string) error {
 	return nil
 }
 
-// open returns a client to which the server has responded. It waits for a silent server until ctx ends.
-func (c *Config) open(ctx context.Context, server string, b *brokers, opts []kgo.Opt) (*kgo.Client, error) {
+// open returns a client to which its bootstrap server has responded. It waits for a silent server until ctx ends.
+func (c *Config) open(ctx context.Context, b *brokers, opts []kgo.Opt) (*kgo.Client, error) {
+	server := b.server()
 	own := []kgo.Opt{
 		kgo.SeedBrokers(server), kgo.WithHooks(b), kgo.BrokerMaxReadBytes(maxResponseBytes), RequestTimeout(c.attemptTimeout()),
 		admin.OwnSoftware(),

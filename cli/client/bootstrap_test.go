@@ -150,6 +150,27 @@ func TestFrozenBootstrapServerInTheMetadata(t *testing.T) {
 	})
 }
 
+func TestWaitForAFrozenBrokerEndsWithItsEviction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &network{named: []string{"frozen", "healthy"}, delays: map[string]time.Duration{"healthy": 0, "frozen": frozen}}
+		cl := mustConnect(t, n.config(t, "healthy"))
+		began := time.Now()
+		time.AfterFunc(time.Second, func() {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			n.named = []string{"healthy"}
+		})
+		_, err := admin.Versions(t.Context(), cl.Broker(0))
+		if took := time.Since(began); err == nil || took < time.Second || took > 2*time.Second {
+			t.Errorf("after %v: %v", took, err)
+		}
+		time.Sleep(5 * time.Second)
+		if known := len(cl.DiscoveredBrokers()); known != 1 {
+			t.Errorf("the client still knows %d brokers", known)
+		}
+	})
+}
+
 func TestSlowBootstrapServerIsStillReached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{named: []string{"slow", "healthy"}, delays: map[string]time.Duration{"healthy": 0, "slow": 5 * time.Second}}

@@ -5,27 +5,35 @@ import (
 	"errors"
 	"maps"
 	"net"
+	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // brokers opens the connections of one client, and remembers which brokers could not be reached. It is safe for concurrent use.
 type brokers struct {
-	cfg *Config
+	cfg    *Config
+	client *kgo.Client
 
-	mu     sync.Mutex
-	failed map[string]error // by address, until a connection succeeds
-	named  map[string]bool  // the addresses that came from the cluster's metadata
+	mu      sync.Mutex
+	servers []string         // the bootstrap servers; the client has the first
+	failed  map[string]error // by address, until a connection succeeds
+	named   map[string]bool  // the addresses that came from the cluster's metadata
 	// late has a shorter wait for the first response of each late bootstrap server. The cluster may still name a frozen broker.
 	// The wait doubles with each attempt, because the broker may only be slow.
 	late map[string]time.Duration
 }
 
-func newBrokers(cfg *Config, late []string) *brokers {
-	b := &brokers{cfg: cfg, failed: map[string]error{}, named: map[string]bool{}, late: map[string]time.Duration{}}
+func newBrokers(cfg *Config, servers, late []string) *brokers {
+	b := &brokers{cfg: cfg, servers: servers, failed: map[string]error{}, named: map[string]bool{}, late: map[string]time.Duration{}}
 	for _, address := range late {
 		b.late[address] = lateServerTimeout
 	}
@@ -38,8 +46,30 @@ func addressOf(broker kgo.BrokerMetadata) string {
 	return net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))
 }
 
+// OnNewClient implements [kgo.HookNewClient].
+func (b *brokers) OnNewClient(client *kgo.Client) { b.client = client }
+
 // OnBrokerConnect implements [kgo.HookBrokerConnect]. kgo calls it after the first requests of a connection.
 func (b *brokers) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
+	if errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) {
+		return
+	}
+	unreachable := conn == nil || isSilence(err) || errors.Is(err, os.ErrDeadlineExceeded)
+	if !unreachable {
+		err = nil // the request gets that error
+	}
+	b.record(broker, err)
+	switch {
+	case !unreachable:
+	case isBootstrapServer(broker):
+		b.replaceServer(addressOf(broker))
+	default:
+		go b.forgetIfRemoved(addressOf(broker))
+	}
+}
+
+// record keeps the result of a connection.
+func (b *brokers) record(broker kgo.BrokerMetadata, err error) {
 	address := addressOf(broker)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -47,18 +77,73 @@ func (b *brokers) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, co
 		b.named[address] = true
 	}
 	switch {
-	case errors.Is(err, context.Canceled), errors.Is(err, kgo.ErrClientClosed):
-	case conn == nil, isSilence(err):
-		b.failed[address] = err
-	default:
+	case err == nil:
 		delete(b.failed, address)
 		delete(b.late, address)
+	case errors.Is(err, context.DeadlineExceeded) && b.failed[address] != nil: // the earlier attempt had more time to find the cause
+	default:
+		b.failed[address] = err
 	}
 }
 
 // dial connects to a broker. The connection fails unless the broker responds soon, so that the client can ask another one.
 func (b *brokers) dial(ctx context.Context, address string) (net.Conn, error) {
-	return dialWithin(ctx, &b.cfg.Config, address, b.nextTimeout(address))
+	waiting, end := context.WithTimeout(context.Background(), b.nextTimeout(address))
+	wait := firstResponse{address: address, waiting: waiting, end: end}
+	if address != b.server() {
+		go b.endIfRemoved(wait)
+	}
+	return wait.dial(ctx, &b.cfg.Config)
+}
+
+// endIfRemoved ends the wait for a broker as soon as the cluster has removed it. A frozen one is evicted within seconds.
+func (b *brokers) endIfRemoved(wait firstResponse) {
+	const interval = 500 * time.Millisecond
+	for async.Sleep(wait.waiting, interval) == nil {
+		if b.isRemoved(wait.address) {
+			wait.end()
+		}
+	}
+}
+
+// forgetIfRemoved makes kgo forget a broker that the cluster has removed. Otherwise it keeps that broker as a group's coordinator.
+func (b *brokers) forgetIfRemoved(address string) {
+	if b.isRemoved(address) {
+		b.client.ForceMetadataRefresh()
+	}
+}
+
+// isRemoved reports whether the bootstrap server says that no broker has this address.
+func (b *brokers) isRemoved(address string) bool {
+	// The end of a request's context would close its connection, which other requests use too.
+	metadata, err := admin.Brokers(context.Background(), b.client.SeedBrokers()[0])
+	if err != nil || len(metadata.Brokers) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(metadata.Brokers, func(broker kmsg.MetadataResponseBroker) bool {
+		return addressOf(kgo.BrokerMetadata{Host: broker.Host, Port: broker.Port}) == address
+	})
+}
+
+// server returns the client's bootstrap server.
+func (b *brokers) server() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.servers[0]
+}
+
+// replaceServer gives the client the next bootstrap server in place of one that has failed. So a command that runs for long
+// still finds a cluster whose brokers have all moved.
+func (b *brokers) replaceServer(failed string) {
+	b.mu.Lock()
+	if len(b.servers) == 1 || b.servers[0] != failed {
+		b.mu.Unlock()
+		return
+	}
+	b.servers = slices.Concat(b.servers[1:], b.servers[:1])
+	next := b.servers[0]
+	b.mu.Unlock()
+	_ = b.client.UpdateSeedBrokers(next) // Load has checked the address
 }
 
 // nextTimeout returns how long the next connection to an address may wait for its first response.

@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"sync/atomic"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster/dialer"
 )
@@ -27,45 +26,58 @@ func (s silence) Unwrap() error { return &net.OpError{Op: "dial", Err: fmt.Error
 
 func isSilence(err error) bool { return errors.As(err, new(silence)) }
 
-// dialWithin opens a connection that fails with a [silence] unless the broker sends something within the limit.
-func dialWithin(ctx context.Context, cfg *dialer.Config, address string, limit time.Duration) (net.Conn, error) {
-	deadline := time.Now().Add(limit)
-	limited, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	conn, err := cfg.Dial(limited, address)
-	switch {
-	case err == nil:
-		return &newConn{Conn: conn, address: address, deadline: deadline}, nil
-	case !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil:
-		return nil, err
-	case errors.As(err, new(*net.OpError)): // nothing has accepted the connection
-		return nil, silence{address, fmt.Errorf("accepts no connection: %w", os.ErrDeadlineExceeded)}
-	}
-	return nil, silence{address, dialer.ErrSilent} // in the TLS handshake
+// firstResponse is the wait for the first byte on a new connection.
+type firstResponse struct {
+	address string
+	waiting context.Context
+	end     context.CancelFunc // ends the wait; a connection without a response then fails with a [silence]
 }
 
-// newConn limits the wait for the first byte of a connection.
+// dial opens the connection.
+func (f firstResponse) dial(ctx context.Context, cfg *dialer.Config) (net.Conn, error) {
+	dialing, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop := context.AfterFunc(f.waiting, cancel)
+	defer stop()
+	conn, err := cfg.Dial(dialing, f.address)
+	if err == nil {
+		keepOpen := context.AfterFunc(f.waiting, func() { conn.Close() })
+		return &newConn{Conn: conn, wait: f, keepOpen: keepOpen}, nil
+	}
+	defer f.end()
+	timedOut := f.waiting.Err() != nil || errors.Is(err, context.DeadlineExceeded)
+	switch {
+	case !timedOut || ctx.Err() != nil:
+		return nil, err
+	case errors.As(err, new(*net.OpError)):
+		return nil, silence{f.address, fmt.Errorf("accepts no connection: %w", os.ErrDeadlineExceeded)}
+	}
+	return nil, silence{f.address, dialer.ErrSilent} // in the TLS handshake
+}
+
+// newConn is closed unless its first byte comes during the wait.
 type newConn struct {
 	net.Conn
-	address   string
-	deadline  time.Time
+	wait      firstResponse
+	keepOpen  func() bool
 	responded atomic.Bool
-}
-
-func (c *newConn) SetReadDeadline(t time.Time) error {
-	if !c.responded.Load() && t.After(c.deadline) {
-		t = c.deadline
-	}
-	return c.Conn.SetReadDeadline(t)
 }
 
 func (c *newConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if n > 0 {
+	switch {
+	case c.responded.Load():
+	case n > 0:
 		c.responded.Store(true)
-	}
-	if !c.responded.Load() && errors.Is(err, os.ErrDeadlineExceeded) {
-		return n, silence{c.address, dialer.ErrSilent}
+		c.keepOpen()
+		c.wait.end()
+	case c.wait.waiting.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded):
+		return 0, silence{c.wait.address, dialer.ErrSilent}
 	}
 	return n, err
+}
+
+func (c *newConn) Close() error {
+	c.wait.end()
+	return c.Conn.Close()
 }
