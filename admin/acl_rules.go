@@ -25,27 +25,43 @@ func CheckPrincipal(principal string) error {
 	return nil
 }
 
-// CheckEffect returns an error for the usual mistakes with which an ACL matches nothing. Brokers store such an ACL, and
+// CheckEffect returns an error for the first of the usual mistakes with which an ACL matches nothing. Brokers store such an ACL, and
 // such a denial stops nobody.
 func (a ACL) CheckEffect() error {
+	mistakes := a.mistakes()
+	if len(mistakes) == 0 {
+		return nil
+	}
+	return mistakes[0]
+}
+
+// mistakes returns an error for each of the principal, the name and the host that matches nothing.
+func (a ACL) mistakes() (errs []error) {
 	b := a.Binding()
+	add := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	user := strings.TrimSpace(b.Principal.Name)
-	_, notAddress := netip.ParseAddr(a.Host)
 	switch {
 	case b.Principal != security.User(user):
-		return fmt.Errorf("the principal %q matches no client; write User:%s", a.Principal, user)
+		add("the principal %q matches no client; write User:%s", a.Principal, user)
 	case user != acl.Any && strings.HasSuffix(user, acl.Any):
-		return fmt.Errorf("the * in %s is no wildcard; write User:* for everybody, or name each user", a.Principal)
-	case !b.IsWildcard() && strings.HasSuffix(a.ResourceName, acl.Any):
-		return fmt.Errorf("a * is a wildcard only as the whole, exact name; for %q, leave it out and make the name a prefix", a.ResourceName)
-	case b.Type == acl.Topic && !matchesSomeTopic(b.Pattern):
-		return fmt.Errorf("no topic can have the name %q; each topic needs its own ACL", a.ResourceName)
-	case notAddress != nil && a.Host != acl.Any:
-		return fmt.Errorf("the host %q matches no client; write one IP address, or * for all", a.Host)
-	case acl.Host(a.Host) != a.Host:
-		return fmt.Errorf("the host %q matches no client; write it as %s", a.Host, acl.Host(a.Host))
+		add("the * in %s is no wildcard; write User:* for everybody, or name each user", a.Principal)
 	}
-	return nil
+	switch {
+	case b.Kind == acl.Prefixed && b.Name == acl.Any:
+		add("a * is no wildcard as a prefix; for all names, make it the exact name")
+	case !b.IsWildcard() && strings.HasSuffix(a.ResourceName, acl.Any):
+		add("a * is a wildcard only as the whole, exact name; for %q, leave it out and make the name a prefix", a.ResourceName)
+	case b.Type == acl.Topic && !matchesSomeTopic(b.Pattern):
+		add("no topic can have the name %q; each topic needs its own ACL", a.ResourceName)
+	}
+	_, notAddress := netip.ParseAddr(a.Host)
+	switch {
+	case notAddress != nil && a.Host != acl.Any:
+		add("the host %q matches no client; write one IP address, or * for all", a.Host)
+	case acl.Host(a.Host) != a.Host:
+		add("the host %q matches no client; write it as %s", a.Host, acl.Host(a.Host))
+	}
+	return errs
 }
 
 func matchesSomeTopic(p acl.Pattern) bool {
@@ -142,14 +158,19 @@ func withArticle(t acl.ResourceType) string {
 func aclMistakes(acls []ACL) (warnings []string) {
 	const maxMistakes = 20
 	seen := map[string]bool{}
-	for _, a := range acls {
-		mistake := a.doubt()
-		if err := a.CheckEffect(); err != nil {
-			mistake = err.Error()
-		}
+	warn := func(mistake string) {
 		if mistake != "" && !seen[mistake] {
 			seen[mistake] = true
 			warnings = append(warnings, mistake)
+		}
+	}
+	for _, a := range acls {
+		mistakes := a.mistakes()
+		for _, err := range mistakes {
+			warn(err.Error())
+		}
+		if len(mistakes) == 0 {
+			warn(a.doubt())
 		}
 	}
 	if more := len(warnings) - maxMistakes; more > 0 {

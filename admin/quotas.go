@@ -96,7 +96,7 @@ func ParseQuota(name, value string) (float64, error) {
 		return float64(rate), nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("the quota %s takes a number, not %q", name, value)
+		return 0, fmt.Errorf("the quota %s takes a number, not %q; only producer_byte_rate and consumer_byte_rate take a unit", name, value)
 	}
 	if n < 0 || math.IsNaN(n) || math.IsInf(n, 0) {
 		return 0, fmt.Errorf("%s=%s %w", name, value, ErrNoLimit)

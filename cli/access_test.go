@@ -73,6 +73,9 @@ func TestACLsWithoutEffect(t *testing.T) {
 		"--deny-principal User:c --cluster --operation Read,Write,Delete": onCluster,
 	}
 	run(t, "acls: {User:c: [{cluster: true, deny: [Read, Write, Delete]}]}", "apply", "-").tells(t, 0, onCluster, "the topic *")
+	const several = "--deny-principal user:y --deny-host 10.0.0.0/8 --topic * --resource-pattern-type prefixed"
+	succeedLine(t, "", "acl add "+several).tells(t, 0, "the principal", "the host", "no wildcard as a prefix")
+	succeedLine(t, "", "acl remove "+several)
 	for flags, warning := range mistakes {
 		succeedLine(t, "", "acl add "+flags).tells(t, 0, warning)
 	}

@@ -108,7 +108,7 @@ func (all FailedLogins) CorrectAdvice(problems []Problem) {
 	}
 	for i, p := range problems {
 		if p.advice.step != otherStep && involved[p.advice.broker] {
-			problems[i].replaceAdvice(fmt.Sprintf("First repair the failed login between broker %d and other brokers: another problem here says how.", p.advice.broker))
+			problems[i].replaceAdvice("First repair the failed login between brokers: another problem here says how.")
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
@@ -124,7 +125,7 @@ func (c creation) report(ctx context.Context, r kadm.CreateTopicResponse) error 
 	case c.ifNotExists && errors.Is(r.Err, kerr.TopicAlreadyExists) && !isBeingDeleted(r):
 		fmt.Fprintf(out, "topic %s exists already\n", output.Printable(r.Topic))
 		return nil
-	case lacksSize:
+	case lacksSize && lacksDefaults(ctx, c.cluster):
 		const hint = " (brokers before Kafka 2.4 need --partitions and --replication-factor)"
 		return explain.For(r.Err, r.ErrMessage+hint, "topic %s", r.Topic)
 	case r.Err != nil:
@@ -136,4 +137,11 @@ func (c creation) report(ctx context.Context, r kadm.CreateTopicResponse) error 
 		output.Warn(c.cmd.ErrOrStderr(), warning)
 	}
 	return nil
+}
+
+// lacksDefaults reports whether the brokers are too old to choose the size of a new topic.
+func lacksDefaults(ctx context.Context, cl connect.Cluster) bool {
+	const firstWithDefaults = 4
+	versions, err := admin.Versions(ctx, cl)
+	return err == nil && !admin.Knows(versions, kmsg.CreateTopics, firstWithDefaults)
 }
