@@ -10,7 +10,7 @@ var wishes = []wish{
 		stored: "retention.bytes: 10737418240\n      retention.ms: 604800000",
 	},
 	{
-		name:    "a topic that cannot take writes",
+		name:    "a topic with too few replicas",
 		command: "topic create short --config min.insync.replicas=2",
 		file:    "topics: {short: {config: {min.insync.replicas: 2}}}",
 		dialog:  "create-topic", fields: "name=short&settings=min.insync.replicas=2",
