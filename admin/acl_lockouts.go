@@ -18,8 +18,8 @@ type Lockout int
 // The kinds of lock-outs, from the harmless to the worst.
 const (
 	NoLockout Lockout = iota
-	// PlannedLockout can be a step of a script that works. The author can still admit the brokers, or gives up rights that
-	// another user has.
+	// PlannedLockout can be undone, so a script may go on. If the brokers are locked out, the author can undo it. If the author
+	// is locked out, another user can.
 	PlannedLockout
 	// AccidentalLockout is any other. It needs the user's agreement.
 	AccidentalLockout

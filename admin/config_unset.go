@@ -17,12 +17,7 @@ func (c ConfigChange) Unset(s ConfigState) map[string]string {
 	if s.Err != nil || s.Values == nil || c.Resource.Type == kmsg.ConfigResourceTypeBrokerLogger {
 		return nil
 	}
-	var own []string
-	for name, v := range s.Values {
-		if v.IsOwn(c.Resource) {
-			own = append(own, name)
-		}
-	}
+	own := slices.Collect(maps.Keys(s.Values.Own(c.Resource)))
 	warnings := unsetWarnings(c.Resource, c.Remove, own, slices.Collect(maps.Keys(s.Values)))
 	for name := range warnings {
 		if s.Values[name].Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig {

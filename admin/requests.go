@@ -2,7 +2,9 @@ package admin
 
 import (
 	"context"
+	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -97,6 +99,11 @@ func Brokers(ctx context.Context, from kmsg.Requestor) (*kmsg.MetadataResponse, 
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // nil would mean all
 	return req.RequestWith(ctx, from)
+}
+
+// Address returns the host and the port of a broker.
+func Address(b kmsg.MetadataResponseBroker) string {
+	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 }
 
 // BrokerIDs returns the ids of the brokers that are alive, sorted.

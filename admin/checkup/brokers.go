@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,8 +36,7 @@ func (e *examination) checkAddresses(ctx context.Context) (o outcome) {
 	ctx, cancel := context.WithTimeout(ctx, e.VisitLimit)
 	defer cancel()
 	e.visits, _ = admin.AskAll(e.Metadata.Brokers, func(b kmsg.MetadataResponseBroker) (Visit, error) {
-		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-		return e.Visit(ctx, diagnose.Broker{ID: b.NodeID, Address: address}), nil // a visit has its error
+		return e.Visit(ctx, diagnose.Broker{ID: b.NodeID, Address: admin.Address(b)}), nil // a visit has its error
 	})
 	slices.SortFunc(e.visits, func(a, b Visit) int { return cmp.Compare(a.Broker.ID, b.Broker.ID) })
 	var brokers []diagnose.Broker

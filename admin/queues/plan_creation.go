@@ -42,7 +42,7 @@ func PlanCreation(ctx context.Context, client *kgo.Client, w Wish) (*Plan, error
 	if exists {
 		read = Topics(ctx, client, w.Name)
 	}
-	p.topics = slices.Compact(slices.Sorted(slices.Values(slices.Concat(read, w.Topics))))
+	p.topics = lists.Distinct(slices.Concat(read, w.Topics))
 	if err := p.fitDeliveries(ctx); err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func PlanCreation(ctx context.Context, client *kgo.Client, w Wish) (*Plan, error
 	if err := p.planLetters(ctx); err != nil {
 		return nil, err
 	}
-	added := slices.DeleteFunc(slices.Clone(p.topics), func(topic string) bool { return slices.Contains(read, topic) })
+	added := lists.Without(p.topics, read)
 	if err := p.checkStart(ctx, g, added); err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/newtopic"
 	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/lists"
 )
 
 // RouteWarnings warns if a relay topic with these settings passes no record on, or if a condition looks like a mistake.
@@ -93,8 +94,7 @@ func TargetsIn(some []admin.Property, settings *relayconfig.Settings) []string {
 			targets = append(targets, target)
 		}
 	}
-	slices.Sort(targets)
-	return slices.Compact(targets)
+	return lists.Distinct(targets)
 }
 
 // settingsAfter returns the relay settings of a topic after a change. They are nil if it is no relay topic.

@@ -106,11 +106,9 @@ func hint(name, value string) string {
 		return "no limit"
 	case size && n >= 1024:
 		return formatBytes(n)
-	case unit == time.Millisecond && n > 0 && n < 1000:
-		if strings.Contains(name, "retention") { // somebody has meant days
-			return "milliseconds"
-		}
-	case unit != 0 && n > 0 && n < math.MaxInt64/int64(unit):
+	case unit == time.Millisecond && n > 0 && n < 1000 && strings.Contains(name, "retention"): // the user may have meant days
+		return "milliseconds"
+	case unit != 0 && n > 0 && n < math.MaxInt64/int64(unit) && (unit != time.Millisecond || n >= 1000):
 		return formatDuration(time.Duration(n) * unit)
 	}
 	return ""

@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -43,7 +42,7 @@ func newBrokers(cfg *Config, servers, late []string) *brokers {
 func isBootstrapServer(broker kgo.BrokerMetadata) bool { return broker.NodeID < 0 }
 
 func addressOf(broker kgo.BrokerMetadata) string {
-	return net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))
+	return admin.Address(kmsg.MetadataResponseBroker{Host: broker.Host, Port: broker.Port})
 }
 
 // OnNewClient implements [kgo.HookNewClient].
@@ -56,16 +55,15 @@ func (b *brokers) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, co
 	}
 	unreachable := conn == nil || isSilence(err) || errors.Is(err, os.ErrDeadlineExceeded)
 	if !unreachable {
-		err = nil // the request gets that error
+		b.record(broker, nil) // the request gets any other error
+		return
 	}
 	b.record(broker, err)
-	switch {
-	case !unreachable:
-	case isBootstrapServer(broker):
+	if isBootstrapServer(broker) {
 		b.replaceServer(addressOf(broker))
-	default:
-		go b.forgetIfRemoved(addressOf(broker))
+		return
 	}
+	go b.forgetIfRemoved(addressOf(broker))
 }
 
 // record keeps the result of a connection.
@@ -120,9 +118,7 @@ func (b *brokers) isRemoved(address string) bool {
 	if err != nil || len(metadata.Brokers) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(metadata.Brokers, func(broker kmsg.MetadataResponseBroker) bool {
-		return addressOf(kgo.BrokerMetadata{Host: broker.Host, Port: broker.Port}) == address
-	})
+	return !slices.ContainsFunc(metadata.Brokers, func(broker kmsg.MetadataResponseBroker) bool { return admin.Address(broker) == address })
 }
 
 // server returns the client's bootstrap server.

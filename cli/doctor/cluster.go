@@ -3,8 +3,6 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"net"
-	"strconv"
 	"sync"
 	"time"
 
@@ -69,7 +67,7 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) *checku
 func otherServers(servers []string, responding string, metadata *kmsg.MetadataResponse) []string {
 	visited := []string{responding}
 	for _, b := range metadata.Brokers {
-		visited = append(visited, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+		visited = append(visited, admin.Address(b))
 	}
 	return lists.Without(lists.Distinct(servers), visited)
 }
