@@ -22,6 +22,7 @@ type command struct {
 	scale        scale
 	scenarios    []scenario
 	save         bool // write results and report to docs
+	partial      bool // --only selects the cells, and the other cells keep their stored results
 	withoutKafka bool
 	against      string // the binary of another build, which is measured instead of Kafka
 }
@@ -71,9 +72,9 @@ func parse(args []string) (command, error) {
 	if c.scenarios, err = choose(words); err != nil {
 		return command{}, err
 	}
-	inParts := slices.Equal(names(c.scenarios), []string{outages})
+	c.partial = *only != ""
 	if *rounds > 0 {
-		if !inParts && !c.hasOnly(manyBrokers, simulatedBrokers) {
+		if !c.hasOnly(outages) && !c.hasOnly(manyBrokers, simulatedBrokers) {
 			return command{}, errors.New("--rounds is only for the scenarios outages and brokers")
 		}
 		c.scale.rounds = int(*rounds)
@@ -89,9 +90,10 @@ func parse(args []string) (command, error) {
 		c.scale.manyBrokers = int(*brokers)
 		c.scale.simulated = []int{int(*brokers)}
 	}
-	incomplete := c.against != "" || !inParts && (c.withoutKafka || *only != "")
-	if c.save && incomplete && !c.hasOnly(atScale) { // its table has a column for the other build
-		return command{}, errors.New("only complete runs with Kafka can be saved into docs: leave out --without-kafka, --against and --only")
+	// In outages, each broker has its own cells. So a run without Kafka does not replace Kafka's results.
+	lacksPeer := c.against != "" || c.withoutKafka && !c.hasOnly(outages)
+	if c.save && lacksPeer && !c.hasOnly(atScale) { // its table has a column for the other build
+		return command{}, errors.New("only runs with Kafka can be saved into docs: leave out --without-kafka and --against")
 	}
 	if c.scale.only, err = regexp.Compile(*only); err != nil {
 		return command{}, fmt.Errorf("--only %q: %w", *only, err)
@@ -205,6 +207,9 @@ func measureAndPrint(c command, root string, out io.Writer) error {
 				return err
 			}
 			for _, m := range fresh.Scenarios {
+				if c.partial {
+					stored.keepCells(m.Scenario)
+				}
 				stored.put(m)
 			}
 			if err := stored.write(resultsFile(root)); err != nil {
@@ -266,6 +271,9 @@ func measure(c command, r *Results, p *progress, keep func() error) error {
 			b.save = func() error { return save(b.cells) }
 		}
 		cells, err := b.do(s)
+		if err == nil && len(cells) == 0 {
+			err = fmt.Errorf("--only matches no case; `scripts/bench tables %s` shows their names", s.name)
+		}
 		if err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", s.name, err))
 			p.print(failed[len(failed)-1].Error())

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -54,7 +53,7 @@ func idleCosts(m Measured) (text string) {
 func cellMachines(m Measured) string {
 	var lines, loaded []string
 	for _, c := range m.Cells {
-		run := cmp.Or(c.Run, &m.Run)
+		run := m.runOf(c)
 		line := fmt.Sprintf("- Measured with Gracchus %s, on %d cores of %s with %d GB.\n", run.Gracchus, run.Cores, run.CPU, run.MemoryGB)
 		if !slices.Contains(lines, line) {
 			lines = append(lines, line)

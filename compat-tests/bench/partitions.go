@@ -105,6 +105,9 @@ func waitingCells(b *bench, many manyPartitions, part, parts int) error {
 		{idleWith, consumerOfAll},
 		{someActive, consumerOfActive},
 	} {
+		if !b.wants(cell.name) {
+			continue
+		}
 		b.progress.at(part+i, parts, cell.name)
 		rounds, err := b.warmRounds(cell.name, cpuPerMinute, b.scale.long, b.turns(func(c cluster) (Values, error) {
 			stop, err := cell.client(c.addr(), many)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -71,7 +70,7 @@ func machinesOf(r *Results) string {
 	for _, name := range shownScenarios() {
 		m := r.of(name)
 		for _, c := range m.Cells {
-			run := cmp.Or(c.Run, &m.Run)
+			run := m.runOf(c)
 			disturbed = disturbed || run.Stolen > 0 || run.Load > busy
 			machine := fmt.Sprintf("`scripts/bench %s` with Gracchus %s, Go %s and Java %s, on %d cores of %s with %d GB",
 				run.Scale, run.Gracchus, run.Go, run.Java, run.Cores, run.CPU, run.MemoryGB)

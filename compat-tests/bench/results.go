@@ -52,7 +52,7 @@ type Cell struct {
 	Kind    Kind   `json:",omitempty"`
 	Rounds  []Round
 	WarmUps []WarmUp `json:",omitempty"` // of the JVMs, before the rounds
-	Run     *Run     `json:",omitempty"` // only in a scenario that can be measured in parts
+	Run     *Run     `json:",omitempty"` // nil means the Run of the scenario
 	Failed  string   `json:",omitempty"` // why its only subject has no values
 }
 
@@ -125,6 +125,22 @@ func (r *Results) put(m Measured) {
 	kept := slices.DeleteFunc(slices.Clone(r.Scenarios[i].Cells), func(old Cell) bool { return old.Run == nil || len(m.cell(old.Name).Rounds) > 0 })
 	m.Cells = append(kept, m.Cells...)
 	r.Scenarios[i] = m
+}
+
+// keepCells gives each stored cell of a scenario its own Run. The next put then replaces only the cells that it has.
+func (r *Results) keepCells(scenario string) {
+	m := r.of(scenario)
+	for i, c := range m.Cells {
+		m.Cells[i].Run = new(m.runOf(c))
+	}
+}
+
+// runOf returns the run that measured a cell.
+func (m Measured) runOf(c Cell) Run {
+	if c.Run != nil {
+		return *c.Run
+	}
+	return m.Run
 }
 
 // of returns the last run of a scenario. The run has no cells if there was none.

@@ -66,3 +66,24 @@ func TestResultsAreStored(t *testing.T) {
 		t.Errorf("a cell without values has a median: %v", c)
 	}
 }
+
+func TestPartialRunKeepsTheOtherCells(t *testing.T) {
+	rounds := threeRounds().Rounds
+	r := &Results{}
+	r.put(Measured{Scenario: "produce", Run: Run{Date: "2026-01-01"}, Cells: []Cell{
+		{Name: "a", Rounds: rounds}, {Name: "b", Rounds: rounds}, {Name: "c", Rounds: rounds},
+	}})
+	r.keepCells("produce")
+	r.put(Measured{Scenario: "produce", Run: Run{Date: "2026-01-02"}, Cells: []Cell{{Name: "b", Rounds: rounds}}})
+	r.keepCells("produce")
+	r.put(Measured{Scenario: "produce", Run: Run{Date: "2026-01-03"}, Cells: []Cell{{Name: "c", Rounds: rounds}}})
+
+	m := r.of("produce")
+	var got []string
+	for _, c := range m.Cells {
+		got = append(got, c.Name+" "+m.runOf(c).Date)
+	}
+	if want := []string{"a 2026-01-01", "b 2026-01-02", "c 2026-01-03"}; !slices.Equal(got, want) {
+		t.Errorf("the cells and their dates are %q, want %q", got, want)
+	}
+}
