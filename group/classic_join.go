@@ -66,21 +66,21 @@ func (g *group) join(now time.Time, r *JoinRequest, newID string, respond func(J
 	case g.dead: // deleted, or moved to another coordinator
 		refuseJoin(respond, r.MemberID, errNotAvailable, fx)
 	case isClassic:
-		c.join(now, r, newID, g.room, respond, fx)
+		c.join(now, r, newID, g.freeMemory, respond, fx)
 	case isConsumer && consumers.state() != Empty:
 		// A consumer group also takes members that speak the classic protocol.
-		classicAdapter{consumers}.join(now, r, newID, g.room, respond, fx)
+		classicAdapter{consumers}.join(now, r, newID, g.freeMemory, respond, fx)
 	case g.status().state != Empty, g.status().kind == Share:
 		// Only an empty group can become a classic group, and a share group never can.
 		refuseJoin(respond, r.MemberID, errInconsistent, fx)
 	case g.status().busy: // the old membership has records to write before it can be replaced; the error makes the client retry
 		refuseJoin(respond, r.MemberID, errLoading, fx)
-	case !g.room.admitGrowth(classicBytes, fx): // there is no memory for a new membership; the refusal is reported in fx
+	case !g.freeMemory.admitGrowth(classicBytes, fx): // there is no memory for a new membership; the refusal is reported in fx
 		refuseJoin(respond, r.MemberID, errNotAvailable, fx)
 	default:
 		c = newClassicMembership(g.id, g.limits, now)
 		g.setMembership(now, c, fx)
-		c.join(now, r, newID, g.room-classicBytes, respond, fx)
+		c.join(now, r, newID, g.freeMemory-classicBytes, respond, fx)
 	}
 }
 
@@ -88,8 +88,8 @@ func refuseJoin(respond func(JoinResult), memberID string, err error, fx *effect
 	fx.Do(joinResponse{respond, JoinResult{Err: err, MemberID: memberID, Generation: NoGeneration}})
 }
 
-// join handles a JoinGroup request to a classic group. roomLeft is how much more memory the group may use.
-func (c *classicMembership) join(now time.Time, r *JoinRequest, newID string, roomLeft room, respond func(JoinResult), fx *effects) {
+// join handles a JoinGroup request to a classic group.
+func (c *classicMembership) join(now time.Time, r *JoinRequest, newID string, free freeMemory, respond func(JoinResult), fx *effects) {
 	switch {
 	case !c.acceptsJoin(r):
 		// The group is full. If the sender is a member already, it is removed. If it was only given an id to join with, that id is dropped.
@@ -100,7 +100,7 @@ func (c *classicMembership) join(now time.Time, r *JoinRequest, newID string, ro
 		refuseJoin(respond, "", errSizeReached, fx)
 	case !c.supportsProtocols(r.ProtocolType, r.Protocols):
 		refuseJoin(respond, r.MemberID, errInconsistent, fx)
-	case !roomLeft.admitGrowth(c.members.joinGrowth(r), fx):
+	case !free.admitGrowth(c.members.joinGrowth(r), fx):
 		refuseJoin(respond, r.MemberID, errNotAvailable, fx)
 	case r.MemberID == "":
 		c.joinNewMember(now, r, newID, respond, fx)
@@ -118,7 +118,7 @@ func (c *classicMembership) acceptsJoin(r *JoinRequest) bool {
 	m := c.members.findSender(r)
 	switch c.state {
 	case PreparingRebalance:
-		hasRejoined := m != nil && m.respondJoin != nil // an earlier join of the member waits for its response
+		hasRejoined := m != nil && m.hasWaitingJoin()
 		return hasRejoined || c.members.awaitingJoin < c.limits.MaxSize
 	case CompletingRebalance, Stable:
 		return m != nil || len(c.members.list) < c.limits.MaxSize

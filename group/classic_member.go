@@ -40,6 +40,9 @@ type classicMember struct {
 	respondSync func(SyncResult) // responds to the waiting SyncGroup; nil if there is none
 }
 
+// hasWaitingJoin reports whether the member has joined the current rebalance, and waits for its response.
+func (m *classicMember) hasWaitingJoin() bool { return m.respondJoin != nil }
+
 func (m *classicMember) supports(protocol string) bool {
 	return slices.ContainsFunc(m.protocols, func(p Protocol) bool { return p.Name == protocol })
 }

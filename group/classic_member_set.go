@@ -106,7 +106,7 @@ func (s *memberSet) holdJoin(m *classicMember, respond func(JoinResult), fx *eff
 
 // finishJoin responds to the member's waiting join, if there is one.
 func (s *memberSet) finishJoin(m *classicMember, result JoinResult, fx *effects) {
-	if m.respondJoin != nil {
+	if m.hasWaitingJoin() {
 		fx.Do(joinResponse{m.respondJoin, result})
 		m.respondJoin = nil
 		s.awaitingJoin--
@@ -165,60 +165,19 @@ func (s *memberSet) removePending(id string) bool {
 	return ok
 }
 
-func (s *memberSet) joinedMembers(protocol string) []JoinedMember {
-	list := make([]JoinedMember, len(s.list))
-	for i, m := range s.list {
-		list[i] = JoinedMember{ID: m.id, InstanceID: m.instanceID, Metadata: m.metadata(protocol)}
-	}
-	return list
-}
-
 // electLeader makes sure that the leader is a member that has rejoined. It prefers the current
-// leader, and returns false if no member has rejoined. A member has rejoined if its join is waiting (respondJoin is set).
+// leader, and returns false if no member has rejoined.
 func (s *memberSet) electLeader() bool {
-	if m := s.byID[s.leader]; m != nil && m.respondJoin != nil {
+	if m := s.byID[s.leader]; m != nil && m.hasWaitingJoin() {
 		return true
 	}
 	for _, m := range s.list {
-		if m.respondJoin != nil {
+		if m.hasWaitingJoin() {
 			s.leader = m.id
 			return true
 		}
 	}
 	return false
-}
-
-func (s *memberSet) allSupport(protocol string) bool {
-	return !slices.ContainsFunc(s.list, func(m *classicMember) bool { return !m.supports(protocol) })
-}
-
-// selectProtocol selects the protocol of the next generation. The candidates are the protocols that
-// all members support, and each member votes for its preferred candidate. The first member's
-// preference breaks a tie. A candidate always exists, because a member can join only if it shares a
-// protocol with all others.
-func (s *memberSet) selectProtocol() string {
-	var candidates []string // a duplicate does no harm, because slices.Index gives all votes to its first entry
-	for _, p := range s.list[0].protocols {
-		if s.allSupport(p.Name) {
-			candidates = append(candidates, p.Name)
-		}
-	}
-	votes := make([]int, len(candidates))
-	for _, m := range s.list {
-		for _, p := range m.protocols {
-			if i := slices.Index(candidates, p.Name); i >= 0 {
-				votes[i]++
-				break
-			}
-		}
-	}
-	best := 0
-	for i, n := range votes {
-		if n > votes[best] {
-			best = i
-		}
-	}
-	return candidates[best]
 }
 
 // maxRebalanceTimeout is the longest rebalance timeout of all members.
@@ -252,19 +211,4 @@ func (s *memberSet) syncGrowth(assignments []Assignment) (n memorySize) {
 		n -= memorySize(len(m.assignment))
 	}
 	return n
-}
-
-// subscriptions returns the topics that the members have subscribed to, or nil if they are
-// not known: only consumers have subscriptions, and the metadata of all members must be readable.
-func (s *memberSet) subscriptions(protocolType, protocol string) topicSet {
-	if protocolType != consumerProtocolType {
-		return nil
-	}
-	topics := topicSet{}
-	for _, m := range s.list {
-		if !topics.addSubscription(m.metadata(protocol)) {
-			return nil
-		}
-	}
-	return topics
 }

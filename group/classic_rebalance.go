@@ -19,6 +19,18 @@ type joinPhase struct {
 	remaining time.Duration // by how much an initial phase may still be extended
 }
 
+// extendInitial sets p.wait to another delay, if members are still arriving in an initial phase, and time is left.
+func (p *joinPhase) extendInitial(delay time.Duration) (extended bool) {
+	if !p.initial || !p.extend || p.remaining <= 0 {
+		return false
+	}
+	endedWait := p.wait
+	p.extend = false
+	p.wait = min(delay, p.remaining)
+	p.remaining = max(p.remaining-endedWait, 0) // as in Kafka, subtract the wait that has just ended, and not the new one
+	return true
+}
+
 // prepareRebalance begins a rebalance, unless the group is already in PreparingRebalance.
 func (c *classicMembership) prepareRebalance(now time.Time, why cause, fx *effects) {
 	if c.state == PreparingRebalance {
@@ -59,18 +71,12 @@ func (c *classicMembership) maybeCompleteJoin(now time.Time, fx *effects) {
 // completeJoin ends the join phase and begins the next generation, or extends the phase if the
 // group must wait longer.
 func (c *classicMembership) completeJoin(now time.Time, fx *effects) {
-	if phase := &c.joinPhase; phase.initial && phase.extend && phase.remaining > 0 {
-		// Members are still arriving, so wait for another initial delay.
-		nextWait := min(c.limits.InitialRebalanceDelay, phase.remaining)
-		phase.extend = false
-		phase.remaining = max(phase.remaining-phase.wait, 0) // as in Kafka, subtract the wait that has just ended, and not nextWait
-		phase.wait = nextWait
-		c.setDeadline(&phase.deadline, now.Add(nextWait))
+	if extended := c.joinPhase.extendInitial(c.limits.InitialRebalanceDelay); extended {
+		c.setDeadline(&c.joinPhase.deadline, now.Add(c.joinPhase.wait))
 		return
 	}
 	// Dynamic members that have not rejoined are removed. Static ones stay until their sessions end.
-	// A member has rejoined if it has a respondJoin, the callback of its waiting JoinGroup.
-	for _, m := range c.members.filter(func(m *classicMember) bool { return m.respondJoin == nil && m.instanceID == nil }) {
+	for _, m := range c.members.filter(func(m *classicMember) bool { return !m.hasWaitingJoin() && m.instanceID == nil }) {
 		c.removeMember(now, m, m.cause(reasonNotRejoined, noClientReason), fx)
 	}
 	hasLeader := c.members.electLeader() // only a member that has rejoined can lead
@@ -104,10 +110,10 @@ func (c *classicMembership) nextGeneration(now time.Time, fx *effects) {
 	for _, m := range c.members.list {
 		// Expect a SyncGroup only from the members that have rejoined. This differs from Kafka, which also
 		// expects one from an absent static member, and then removes that member although its session goes on.
-		m.pendingSync = m.respondJoin != nil
+		m.pendingSync = m.hasWaitingJoin()
 		m.isNew = false
 		c.restartSession(m, now)
-		if m.respondJoin != nil {
+		if m.hasWaitingJoin() {
 			c.members.finishJoin(m, c.joinResult(m), fx)
 		}
 	}

@@ -148,7 +148,7 @@ func (c *Coordinator) Heartbeat(r *HeartbeatRequest) error {
 	g, now := e.Begin()
 	// A consumer group (KIP-848) can have classic members, too. For the other requests, g.join, g.sync and g.leave tell the two apart.
 	if consumers, ok := g.asConsumerGroup(); ok {
-		err = consumers.heartbeat(now, r, g.room, &fx) // g.room is the memory by which the group may grow
+		err = consumers.heartbeat(now, r, g.freeMemory, &fx)
 	} else {
 		err = g.heartbeat(now, r)
 	}

@@ -46,11 +46,11 @@ func (g *group) sync(now time.Time, r *SyncRequest, respond func(SyncResult), fx
 		fx.Do(syncResponse{respond, SyncResult{Err: err}})
 		return
 	}
-	c.sync(now, r, g.room, respond, fx)
+	c.sync(now, r, g.freeMemory, respond, fx)
 }
 
-// sync handles the request in a classic group. roomLeft is the memory by which the group may still grow.
-func (c *classicMembership) sync(now time.Time, r *SyncRequest, roomLeft room, respond func(SyncResult), fx *effects) {
+// sync handles the request in a classic group.
+func (c *classicMembership) sync(now time.Time, r *SyncRequest, free freeMemory, respond func(SyncResult), fx *effects) {
 	m, err := c.validateSync(r)
 	if err != nil {
 		fx.Do(syncResponse{respond, SyncResult{Err: err}})
@@ -59,7 +59,7 @@ func (c *classicMembership) sync(now time.Time, r *SyncRequest, roomLeft room, r
 	// Only the leader's request during a rebalance brings assignments that need memory.
 	if m.id == c.members.leader && c.state != Stable {
 		growth := c.members.syncGrowth(r.Assignments)
-		if !roomLeft.admitGrowth(growth, fx) {
+		if !free.admitGrowth(growth, fx) {
 			fx.Do(syncResponse{respond, SyncResult{Err: errNotAvailable}}) // clients retry after COORDINATOR_NOT_AVAILABLE
 			return
 		}

@@ -97,6 +97,25 @@ func (g *group) maybeDowngrade(now time.Time, fx *effects) {
 	if !ok || consumer.status().busy || !consumer.downgradeDue() {
 		return
 	}
+	classic := g.toClassic(consumer, now)
+	// The tombstones delete the consumer group's records.
+	w := &downgradeWrite{
+		tombstones: tombstones{groupID: g.id, membershipKeys: g.takeRecordKeys(), timeMS: now.UnixMilli()},
+		metadata:   classic.metadataWrite(now, nil), // nil: the members keep their assignments
+	}
+	// A downgrade follows when the last member with the consumer protocol has gone. The stored assignments usually lack the
+	// partitions of that member. If another coordinator loads this record, all members must therefore rejoin. To force that, store a
+	// generation that no member can have. If the members have generation 5, the rebalance below gives them 6, so store 7.
+	generationAfterRebalance := classic.generation + 1
+	w.metadata.value.generation = generationAfterRebalance + 1
+	g.membership = classic
+	fx.Write(w)
+	fx.Do(protocolChanged{from: Consumer, to: Classic, members: len(classic.members.list)})
+	classic.prepareRebalance(now, cause{reason: reasonDowngraded}, fx)
+}
+
+// toClassic returns a stable classic membership with the members and assignments of consumer. It does not change the group.
+func (g *group) toClassic(consumer *consumerMembership, now time.Time) *classicMembership {
 	classic := newClassicMembership(g.id, g.limits, now)
 	classic.state = Stable
 	classic.protocolType = consumerProtocolType
@@ -113,21 +132,7 @@ func (g *group) maybeDowngrade(now time.Time, fx *effects) {
 	}
 	classic.protocol = classic.members.selectProtocol()
 	classic.subscribedTopics = classic.members.subscriptions(classic.protocolType, classic.protocol)
-
-	// The tombstones delete the consumer group's records.
-	w := &downgradeWrite{
-		tombstones: tombstones{groupID: g.id, membershipKeys: g.takeRecordKeys(), timeMS: now.UnixMilli()},
-		metadata:   classic.metadataWrite(now, nil), // nil: the members keep their assignments
-	}
-	// A downgrade follows when the last member with the consumer protocol has gone. The stored assignments usually lack the
-	// partitions of that member. If another coordinator loads this record, all members must therefore rejoin. To force that, store a
-	// generation that no member can have. If the members have generation 5, the rebalance below gives them 6, so store 7.
-	generationAfterRebalance := classic.generation + 1
-	w.metadata.value.generation = generationAfterRebalance + 1
-	g.membership = classic
-	fx.Write(w)
-	fx.Do(protocolChanged{from: Consumer, to: Classic, members: len(classic.members.list)})
-	classic.prepareRebalance(now, cause{reason: reasonDowngraded}, fx)
+	return classic
 }
 
 // downgradeWrite replaces the records of a consumer group by that of a classic group, in one batch.

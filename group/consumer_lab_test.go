@@ -382,7 +382,7 @@ func (l *consumerLab) classicHeartbeat(id string, generation int32) (err error) 
 	r := &HeartbeatRequest{MemberID: id, Generation: generation}
 	l.step(func(fx *effects) {
 		if c, ok := l.g.asConsumerGroup(); ok {
-			err = c.heartbeat(l.now, r, l.g.room, fx)
+			err = c.heartbeat(l.now, r, l.g.freeMemory, fx)
 		} else {
 			err = l.g.heartbeat(l.now, r)
 		}

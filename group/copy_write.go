@@ -13,12 +13,7 @@ import (
 // This file writes copies. A Copy is the offset that a mirror has last seen for a group's partition in its source cluster,
 // together with a State. It is stored beside the "local offset", which is the group's committed offset in this cluster.
 //
-// A copy keeps the local offset from expiring. The mirror can "release" the copy, so that the local offset can expire
-// again. Both deleting the copy and setting its State to CopyReleased release it. The mirror sets CopyReleased when the
-// topic no longer "follows" the source, which means that it no longer gets the source's records.
-//
-// beginCopyWrite checks the changes, and hands a copyWrite to the log. When that write has ended,
-// copiesWritten applies it to the group.
+// beginCopyWrite checks the changes, and hands a copyWrite to the log. When that write has ended, copiesWritten applies it to the group.
 
 // CopyChange changes the copy of one partition.
 type CopyChange struct {
@@ -81,7 +76,7 @@ func (g *group) beginCopyWrite(now time.Time, w *copyWrite, fx *effects) {
 		fx.Do(w)
 		return
 	}
-	g.restartRetention(now, w)
+	g.restartRetention(now, w) // may set w.metadata
 	g.copies.writing++
 	g.offsets.beginCommit(&w.commit)
 	fx.Write(w)
@@ -96,48 +91,15 @@ func (g *group) addCopyChange(w *copyWrite, change CopyChange) error {
 	case change.commitsOffset():
 		value := OffsetValue{Offset: change.Offset, LeaderEpoch: change.LeaderEpoch, Metadata: change.Metadata}
 		w.commit.add(change.TopicPartition, value)
-	case g.releasesCopy(&change):
+	case g.releasesCopy(&change): // the copy will no longer keep the local offset from expiring
 		change = g.prepareRelease(w, change)
 	}
 	w.changes = append(w.changes, change)
 	return nil
 }
 
-// prepareRelease handles a change that releases a copy, and returns the change to write.
-//
-// The local offset may be so old that it would expire at once after the release. The write therefore commits it again, which
-// restarts its retention. Kafka respects the new commit time too, if it becomes the coordinator.
-func (g *group) prepareRelease(w *copyWrite, change CopyChange) CopyChange {
-	tp := change.TopicPartition
-	local, hasLocal := g.offsets.committed.get(tp)
-	if !hasLocal || local.ExpireMS != NoExpiry {
-		return change // there is no retention to restart: the local offset is missing, or has a fixed time of expiry
-	}
-	if g.offsets.unstable(tp) {
-		return g.postponeRelease(tp) // another commit is under way, and committing the old offset again would undo it
-	}
-	w.commit.add(tp, local.OffsetValue)
-	return change
-}
-
-// postponeRelease returns a change that keeps the present copy unreleased. The caller of the write gets no error. A later round
-// of the mirror finds the unreleased copy, and can release it then.
-//
-// The topic may follow the source again before that later round. The group may have moved its local offset meanwhile, so the
-// mirror must not take that offset as up to date. The state CopyDue makes the mirror replace it by the source's offset.
-func (g *group) postponeRelease(tp protocol.TopicPartition) CopyChange {
-	kept, _ := g.copies.get(tp)
-	kept.State = CopyDue
-	return CopyChange{TopicPartition: tp, Copy: kept, Action: RememberCopy}
-}
-
-// releasesCopy reports whether a change releases a copy that has so far kept the local offset from expiring.
-func (g *group) releasesCopy(change *CopyChange) bool {
-	return (change.Action == ForgetCopy || change.State == CopyReleased) && g.copies.preventsExpiry(change.TopicPartition)
-}
-
 // checkCopyWrite returns an error if the whole write must be refused. Offsets can be committed only for a group that
-// has no members and is no share group. The growth of the group must also fit into the memory that is left (g.room).
+// has no members and is no share group. The growth of the group must also fit into the memory that is left.
 func (g *group) checkCopyWrite(w *copyWrite, fx *effects) error {
 	if g.dead {
 		return errNotAvailable
@@ -149,7 +111,7 @@ func (g *group) checkCopyWrite(w *copyWrite, fx *effects) error {
 		return ErrShareGroup
 	case changesLocalOffsets && s.state != Empty:
 		return kerr.NonEmptyGroup
-	case !g.room.admitGrowth(growth, fx):
+	case !g.freeMemory.admitGrowth(growth, fx):
 		return errNotAvailable
 	}
 	return nil
@@ -157,7 +119,7 @@ func (g *group) checkCopyWrite(w *copyWrite, fx *effects) error {
 
 // copyWriteGrowth estimates how many bytes a write adds to the group's memory.
 func (g *group) copyWriteGrowth(w *copyWrite) memorySize {
-	growth := g.offsets.commitGrowth(&w.commit, g.room)
+	growth := g.offsets.commitGrowth(&w.commit, g.freeMemory)
 	for mirror, next := range w.settings {
 		growth += next.memory() - g.copies.settings[mirror].memory()
 	}
@@ -171,24 +133,6 @@ func (g *group) copyWriteGrowth(w *copyWrite) memorySize {
 		}
 	}
 	return growth
-}
-
-// restartRetention restarts the retention of an empty classic group if the write releases a copy. Committing again is not enough
-// for such a group, because its retention period begins when it became empty. So that time, c.stateMS, is set to now.
-func (g *group) restartRetention(now time.Time, w *copyWrite) {
-	c, isClassic := g.membership.(*classicMembership)
-	if !isClassic || c.state != Empty {
-		return
-	}
-	for i := range w.changes {
-		if g.releasesCopy(&w.changes[i]) {
-			c.stateMS = now.UnixMilli()
-			if len(c.recordKeys()) > 0 { // the log has a metadata record of the group, which stores that time
-				w.metadata = c.metadataWrite(now, nil) // nil: no new assignments
-			}
-			return
-		}
-	}
 }
 
 // copiesWritten is called when a write has succeeded or failed. base is the first offset of its batch.

@@ -25,12 +25,12 @@ type group struct {
 	// leftovers are the keys of an earlier membership's records that may still be in the log.
 	leftovers [][]byte
 
-	room room // how many more bytes of memory the group may take in this step
+	freeMemory freeMemory // how many more bytes of memory the group may take in this step
 }
 
 // newGroup returns a group without members and offsets.
 func newGroup(id string, limits *Limits) *group {
-	return &group{id: id, limits: limits, membership: noMembership{}, room: math.MaxInt}
+	return &group{id: id, limits: limits, membership: noMembership{}, freeMemory: math.MaxInt}
 }
 
 // setMembership replaces the membership. Requests that wait in the old membership get
@@ -137,7 +137,7 @@ func (g *group) NextTick() time.Time {
 
 func (g *group) Dead() bool                     { return g.dead }
 func (g *group) Usage() coordinator.Usage       { return coordinator.Usage{Bytes: int(g.size())} }
-func (g *group) SetRoom(free coordinator.Usage) { g.room = room(free.Bytes) }
+func (g *group) SetRoom(free coordinator.Usage) { g.freeMemory = freeMemory(free.Bytes) }
 
 // size is what the group takes in memory.
 func (g *group) size() memorySize {

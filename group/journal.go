@@ -1,7 +1,6 @@
 package group
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -12,9 +11,6 @@ import (
 )
 
 const (
-	// journalWriteBytes limits a write that combines several steps. Such a write fits into the
-	// default max.message.bytes.
-	journalWriteBytes = 900 << 10
 	// journalRetry is the time between a failed write and the next attempt.
 	journalRetry = 250 * time.Millisecond
 	// journalDelay is how long the write of a record is put off if no response depends on the record.
@@ -139,36 +135,8 @@ func (j *journal) flush(now time.Time, fx *effects) {
 	}
 	j.delayed = false
 	j.writeAt = time.Time{}
-	j.writing = &journalWrite{records: slices.Clone(j.queue[:j.nextWrite()]), timeMS: now.UnixMilli()}
+	j.writing = &journalWrite{records: slices.Clone(j.queue[:j.nextWriteLength()]), timeMS: now.UnixMilli()}
 	fx.Write(j.writing)
-}
-
-// nextWrite returns the number of records for the next write: those of as many whole steps as fit.
-func (j *journal) nextWrite() int {
-	fitting := j.countFitting(cmp.Or(j.maxBytes, journalWriteBytes))
-	for n := fitting; n > 0; n-- {
-		if j.queue[n-1].endsStep {
-			return n
-		}
-	}
-	// Not even the first step fits. It is split only after the log has refused a write as too large.
-	if wasRefused := j.maxBytes > 0; wasRefused {
-		return max(fitting, 1)
-	}
-	// Try the step whole, because the log compresses a large batch.
-	return slices.IndexFunc(j.queue, func(r journalRecord) bool { return r.endsStep }) + 1
-}
-
-// countFitting returns how many records from the front of the queue fit into maxBytes.
-func (j *journal) countFitting(maxBytes int) int {
-	size := 0
-	for i := range j.queue {
-		size += j.queue[i].size()
-		if size > maxBytes {
-			return i
-		}
-	}
-	return len(j.queue)
 }
 
 // written handles the result of a write. It ignores writes that are not the journal's own.
@@ -199,12 +167,12 @@ func (j *journal) advance(n int, fx *effects) {
 	j.durable += journalPosition(n)
 	j.failure = nil
 	j.queue = slices.Delete(j.queue, 0, n)
-	j.waiting = slices.DeleteFunc(j.waiting, func(w journalWaiter) bool {
-		if w.position <= j.durable {
+	for _, w := range j.waiting {
+		if j.isDurable(w.position) {
 			fx.Do(w.response)
 		}
-		return w.position <= j.durable
-	})
+	}
+	j.waiting = slices.DeleteFunc(j.waiting, func(w journalWaiter) bool { return j.isDurable(w.position) })
 	if len(j.queue) == 0 { // free the arrays, and let the next write try the full size again
 		j.queue = nil
 		j.waiting = nil
@@ -219,32 +187,4 @@ func (j *journal) fail(err error, fx *effects) {
 		respondWithError(w.response, err, fx)
 	}
 	j.waiting = nil
-}
-
-// journalWrite writes the first records of a journal.
-type journalWrite struct {
-	records []journalRecord
-	timeMS  int64
-}
-
-func (w *journalWrite) Size() (n int) {
-	for i := range w.records {
-		n += w.records[i].size()
-	}
-	return n
-}
-
-// Kind returns the ordinary kind of write, which is part of no transaction.
-func (w *journalWrite) Kind() coordinator.Kind { return coordinator.Kind{} }
-
-func (w *journalWrite) AppendTo(b *coordinator.BatchBuilder) {
-	for _, r := range w.records {
-		b.Key = append(b.Key[:0], r.key...)
-		if r.value == nil {
-			b.AddTombstone(w.timeMS)
-			continue
-		}
-		b.Value = append(b.Value[:0], r.value...)
-		b.Add(w.timeMS)
-	}
 }

@@ -27,13 +27,13 @@ const (
 // of members, protocols, assignments, pending member ids and offsets.
 type memorySize int
 
-// room is the number of bytes by which a group may grow while it handles one request or event.
-type room int
+// freeMemory is the number of bytes by which a group may grow while it handles one request or event.
+type freeMemory int
 
 // admitGrowth reports whether the group is allowed to grow by n bytes. If not, it sets fx.NoRoom, so that the coordinator counts
 // the refusal.
-func (r room) admitGrowth(n memorySize, fx *effects) bool {
-	if n <= 0 || room(n) <= r {
+func (free freeMemory) admitGrowth(n memorySize, fx *effects) bool {
+	if n <= 0 || freeMemory(n) <= free {
 		return true
 	}
 	fx.NoRoom = true
@@ -86,8 +86,8 @@ func (w *metadataWrite) assignmentsSize() (n memorySize) {
 }
 
 // commitGrowth returns how much a commit adds to the group's memory. It first makes a cheap estimate, which treats all offsets as
-// new and so may be too high. It looks up the offsets that the commit replaces only if that estimate exceeds the room that is left.
-func (s *offsets) commitGrowth(c *Commit, roomLeft room) (n memorySize) {
+// new and so may be too high. It looks up the offsets that the commit replaces only if that estimate exceeds the free memory.
+func (s *offsets) commitGrowth(c *Commit, free freeMemory) (n memorySize) {
 	if c.Producer != nil { // a transaction's offsets are kept beside the committed ones, and replace none yet
 		for i := range c.Offsets {
 			n += openOffsetSize(c.Offsets[i].Topic, c.Offsets[i].Metadata)
@@ -95,7 +95,7 @@ func (s *offsets) commitGrowth(c *Commit, roomLeft room) (n memorySize) {
 		return n
 	}
 	n = (&offsetTable{}).growth(c) // in an empty table, all offsets are new
-	if room(n) <= roomLeft {
+	if freeMemory(n) <= free {
 		return n
 	}
 	return s.committed.growth(c)

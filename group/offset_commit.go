@@ -1,7 +1,6 @@
 package group
 
 import (
-	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -107,7 +106,7 @@ func (g *group) commit(now time.Time, c *Commit, fx *effects) {
 }
 
 // checkCommit returns an error if the group is being removed, the sender may not commit, or the offsets would exceed the
-// memory that is left for the group (g.room). Clients retry after errNotAvailable.
+// memory that is left for the group. Clients retry after errNotAvailable.
 func (g *group) checkCommit(c *Commit, fx *effects) error {
 	if g.dead {
 		return errNotAvailable
@@ -115,9 +114,8 @@ func (g *group) checkCommit(c *Commit, fx *effects) error {
 	if err := g.membership.checkCommit(c); err != nil {
 		return err
 	}
-	// growth is a cheap upper estimate, in bytes. commitGrowth refines the estimate only if it exceeds g.room.
-	growth := g.offsets.commitGrowth(c, g.room)
-	if !g.room.admitGrowth(growth, fx) {
+	growth := g.offsets.commitGrowth(c, g.freeMemory)
+	if !g.freeMemory.admitGrowth(growth, fx) {
 		return errNotAvailable
 	}
 	return nil
@@ -130,92 +128,6 @@ func (l *Limits) checkMetadata(metadata string) error {
 		return errMetadataTooLarge
 	}
 	return nil
-}
-
-// sparePendingCommits pools empty maps for offsets.pendingCommits. A group holds such a map only
-// while a commit is being written, because the memory limit does not count the map.
-var sparePendingCommits = sync.Pool{New: func() any { return map[protocol.TopicPartition]partitionCommits{} }}
-
-// partitionCommits are the commits of one partition that are being written to the log.
-type partitionCommits struct {
-	n int // how many there are
-	// firstValid is the Commit.number from which commits still count. It is raised when the offset is deleted while commits are
-	// being written. Those commits must not store the offset, because a tombstone follows their records in the log.
-	firstValid uint64
-}
-
-// beginCommit records that the offsets of a commit are being written, except those with an error.
-func (s *offsets) beginCommit(c *Commit) {
-	if s.pendingCommits == nil {
-		s.pendingCommits = sparePendingCommits.Get().(map[protocol.TopicPartition]partitionCommits)
-	}
-	c.number = s.nextCommitNumber
-	s.nextCommitNumber++
-	for i := range c.Offsets {
-		if o := &c.Offsets[i]; o.Err == nil {
-			pending := s.pendingCommits[o.TopicPartition()]
-			pending.n++
-			s.pendingCommits[o.TopicPartition()] = pending
-		}
-	}
-	s.reviseTopicSetFor(c)
-	if c.Producer != nil {
-		s.transaction(c.Producer.ID).pendingCommits++
-	}
-}
-
-// reviseTopicSetFor records that the set of topics in which the group has offsets may have changed. The coordinator keeps an index
-// of groups by topic, which must then be updated. Consecutive offsets of one topic need only one call of reviseTopicSet.
-func (s *offsets) reviseTopicSetFor(c *Commit) {
-	for i := range c.Offsets {
-		if i == 0 || c.Offsets[i-1].Topic != c.Offsets[i].Topic {
-			s.reviseTopicSet(c.Offsets[i].Topic)
-		}
-	}
-}
-
-// commitWritten is called when the write of a commit has succeeded or failed. base is the first offset of the write's batch.
-// It is kept with each committed offset, so that of two commits for a partition, the one that is later in the log wins.
-func (s *offsets) commitWritten(c *Commit, base int64, err error) {
-	for i := range c.Offsets {
-		o := &c.Offsets[i]
-		if o.Err != nil {
-			continue
-		}
-		tp := o.TopicPartition()
-		deleted := s.endCommit(tp, c.number)
-		o.Err = err
-		if err != nil || deleted {
-			continue
-		}
-		stored := storedOffset{o.value(c.timeMS), base}
-		if c.Producer != nil {
-			s.storeInTransaction(c.Producer.ID, tp, stored)
-		} else {
-			s.committed.put(tp, stored)
-		}
-	}
-	if c.Producer != nil {
-		s.endTransactionalCommit(c.Producer.ID)
-	}
-	s.reviseTopicSetFor(c)
-	if len(s.pendingCommits) == 0 {
-		sparePendingCommits.Put(s.pendingCommits)
-		s.pendingCommits = nil
-	}
-}
-
-// endCommit ends the commit of one partition. It reports whether the offset was deleted since
-// beginCommit.
-func (s *offsets) endCommit(tp protocol.TopicPartition, number uint64) (deleted bool) {
-	pending := s.pendingCommits[tp]
-	pending.n--
-	if pending.n > 0 {
-		s.pendingCommits[tp] = pending
-	} else {
-		delete(s.pendingCommits, tp)
-	}
-	return number < pending.firstValid
 }
 
 // longerThan reports whether a string has more than limit UTF-16 code units, in which Java counts

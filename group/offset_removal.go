@@ -9,13 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file removes committed offsets, and whole groups. A removal changes the memory at once, and writes tombstones to the log.
+// This file removes committed offsets. A removal changes the memory at once, and writes tombstones to the log.
 //
-// A group's "membership" has its members and their assignments. It is noMembership{} if the group only stores offsets.
-//
-// A mirror replicates another cluster. It reads the group's offsets there, and stores them here as "copies" (g.copies), beside
-// the group's own offsets. A group that has nothing but copies is "hidden": it stays in memory, but for clients it does not exist.
-// A "drill" is a test of the fail-over to this cluster. When it ends, the offsets are restored from the copies.
+// Beside its own offsets, a group can have copies (g.copies): its offsets in another cluster, as a mirror has last seen them.
 
 // expireOffsets removes the offsets whose retention is over (KIP-211), and returns how many. If
 // the group has no members, it is deleted with its last offset.
@@ -80,62 +76,12 @@ func (g *group) removeFromMemory(now time.Time, partitions []protocol.TopicParti
 		if g.offsets.remove(tp) {
 			t.offsets = append(t.offsets, tp)
 		}
-		// A copy in a drill stays, because the end of the drill needs it.
+		// During a drill (a test of a fail-over) a copy stays, because the end of the drill restores the offset from it.
 		if found, exists := g.copies.get(tp); exists && found.State != CopyInDrill {
 			g.dropCopy(tp, t)
 		}
 	}
 	return t
-}
-
-// end ends a group without members. The group becomes Dead, or hidden if mirrors still have copies
-// of it. end writes the tombstones t together with those of the membership.
-func (g *group) end(t *tombstones, fx *effects) {
-	t.membershipKeys = g.takeRecordKeys()
-	g.dead = g.copies.empty()
-	if !g.dead {
-		g.membership = noMembership{}
-	}
-	if !t.empty() {
-		fx.Write(t)
-	}
-}
-
-// endIfUnused ends a group that has neither a membership nor offsets. Such a group was created only
-// for a mirror's copies or for a request that was then refused.
-func (g *group) endIfUnused(now time.Time, fx *effects) {
-	if g.membership == (noMembership{}) {
-		g.removeOffsets(now, nil, fx) // removes no offset, but ends the group if it has none
-	}
-}
-
-// erase removes all offsets and copies of a group that has no members, and ends the group.
-// It is for a deletion by an operator. Copies in a drill stay.
-func (g *group) erase(now time.Time, fx *effects) {
-	t := g.removeFromMemory(now, g.offsets.partitions())
-	g.dropCopies(t) // the copies of partitions that had no offset here, and the copied settings
-	g.end(t, fx)
-}
-
-// delete deletes a group without members, with all its offsets.
-func (g *group) delete(now time.Time, fx *effects) error {
-	if g.hidden() {
-		return kerr.GroupIDNotFound
-	}
-	switch s := g.status(); s.state {
-	case Empty:
-		if s.kind == Share {
-			return ErrShareGroup // tells the caller to use Shares.Delete
-		}
-		if s.busy {
-			return errLoading // makes the client try again
-		}
-		g.erase(now, fx)
-		return nil
-	case Dead:
-		return kerr.GroupIDNotFound
-	}
-	return kerr.NonEmptyGroup
 }
 
 // OffsetDeletion is a partition whose offset should be deleted, and the result.
@@ -148,7 +94,7 @@ type OffsetDeletion struct {
 // error if an offset does not exist.
 func (g *group) deleteOffsets(now time.Time, list []OffsetDeletion, fx *effects) error {
 	switch s := g.status(); {
-	case s.state == Dead, s.kind == Share, g.hidden():
+	case s.state == Dead, s.kind == Share, g.hidden(): // a hidden group has nothing but copies
 		return kerr.GroupIDNotFound
 	case s.state != Empty && s.protocolType != consumerProtocolType && s.kind != Streams:
 		// The members are not consumers, so the coordinator cannot tell which topics they use.

@@ -1,28 +1,16 @@
 package group
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/coordinator"
-	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-const (
-	// firstGroupEpoch is the epoch of a new group, as in Kafka. Its first assignment has epoch 2.
-	firstGroupEpoch = 1
-	// maxBacklog is how many bytes of a group's records may wait to be written. Beyond it, the requests of members are refused.
-	maxBacklog = 16 << 20
-	// searchPausePerMember × the number of members is the minimum time between two searches for
-	// members that have timed out. Without it, a huge group whose members time out one after the
-	// other would search all the time.
-	searchPausePerMember = 10 * time.Microsecond
-)
+// firstGroupEpoch is the epoch of a new group, as in Kafka. Its first assignment has epoch 2.
+const firstGroupEpoch = 1
 
 // reconciler is the part of a membership that consumer groups and streams groups have in common. A membership is the state
 // machine that has a group's members and assignments. Its steps add their writes and other actions, such as log lines, to fx.
@@ -119,51 +107,6 @@ func (r *reconciler[T, M]) logRemovals(causes []cause, fx *effects) {
 	}
 }
 
-// extendSession sets the end of a member's session, and schedules a tick for the member's next
-// deadline.
-func (r *reconciler[T, M]) extendSession(m M, until time.Time) {
-	m.common().sessionDeadline = until
-	at, _ := m.nextTimeout()
-	r.timeoutSearchAt = earlier(r.timeoutSearchAt, at)
-}
-
-// earlier returns the earlier of two deadlines. Zero means never.
-func earlier(a, b time.Time) time.Time {
-	if a.IsZero() {
-		return b
-	}
-	if !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}
-
-// lateMembers returns the members that have timed out, sorted by id, and the cause for each. The
-// caller removes them.
-func (r *reconciler[T, M]) lateMembers(now time.Time) (late []M, causes []cause) {
-	if !deadlinePassed(r.timeoutSearchAt, now) {
-		return nil, nil
-	}
-	r.timeoutSearchAt = time.Time{}
-	for _, m := range r.members.byID {
-		if at, _ := m.nextTimeout(); deadlinePassed(at, now) {
-			late = append(late, m)
-		} else {
-			r.timeoutSearchAt = earlier(r.timeoutSearchAt, at)
-		}
-	}
-	earliestSearch := now.Add(time.Duration(len(r.members.byID)) * searchPausePerMember)
-	if isSetAndNotAfter(r.timeoutSearchAt, earliestSearch) { // the next search would come too soon
-		r.timeoutSearchAt = earliestSearch
-	}
-	slices.SortFunc(late, r.members.compare)
-	for _, m := range late {
-		_, reason := m.nextTimeout()
-		causes = append(causes, m.cause(reason, noClientReason))
-	}
-	return late, causes
-}
-
 // pollTopicChanges reports whether a topic that the group uses may have changed since the last call.
 func (r *reconciler[T, M]) pollTopicChanges(usesTopic func(topic string) bool) bool {
 	changes := r.limits.Env.topicChanges()
@@ -190,52 +133,6 @@ func (r *reconciler[T, M]) logRebalanceEnd(state State, assignor func() string, 
 		r.rebalancing = false
 		fx.Do(rebalanceCompleted{epoch: groupEpoch{r.kind, r.epoch}, members: len(r.members.byID), assignor: assignor()})
 	}
-}
-
-// checkAvailable returns why the group cannot take the request of a member now, or nil. The reason is a failed write, or too many
-// unwritten records, or that the broker does not know the cluster's topics yet. The last two make the client try again.
-func (r *reconciler[T, M]) checkAvailable() error {
-	if r.journal.failure != nil {
-		return r.journal.failure
-	}
-	if _, ready := r.limits.Env.topics(); !ready || r.journal.memory > maxBacklog {
-		return errLoading
-	}
-	return nil
-}
-
-// checkCapacity checks that the group may have one more member.
-func (r *reconciler[T, M]) checkCapacity(maxSize int32) error {
-	if len(r.members.byID) >= int(maxSize) {
-		return apierror.New(kerr.GroupMaxSizeReached, "The %s group has reached its maximum capacity of %d members.", r.kind, maxSize)
-	}
-	return nil
-}
-
-// roomInGroupLimit returns by how much a group of the given size is allowed to grow. One group is limited to half of the
-// memory limit for all groups, so that a client that keeps joining with new ids leaves room for other groups.
-func (r *reconciler[T, M]) roomInGroupLimit(size memorySize) memorySize {
-	limit := cmp.Or(r.limits.Env.memory/2, math.MaxInt32) // a memory of 0 means no limit
-	return limit - size
-}
-
-// checkGrowth checks that a group of the given size may grow by growth, within both its own limit
-// and the memory that is left for all groups.
-func (r *reconciler[T, M]) checkGrowth(size, growth memorySize, roomLeft room, fx *effects) error {
-	if growth > 0 && growth > r.roomInGroupLimit(size) {
-		return apierror.New(kerr.GroupMaxSizeReached,
-			"The %s group has reached its maximum capacity: half of gracchus.group.memory.bytes.", r.kind)
-	}
-	if !roomLeft.admitGrowth(growth, fx) {
-		return errNotAvailable
-	}
-	return nil
-}
-
-// itemsSize returns the memory of the items that the members hold, or of the reserved items if those are more. Its argument is
-// the size of one item.
-func (r *reconciler[T, M]) itemsSize(each memorySize) memorySize {
-	return memorySize(max(r.reservedItems, r.members.heldCount)) * each
 }
 
 func (r *reconciler[T, M]) state() State {

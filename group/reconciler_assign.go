@@ -47,9 +47,9 @@ func (r *reconciler[T, M]) assignmentDue(now time.Time) bool {
 }
 
 // reserve makes the group's size count the memory for an assignment of this many items, before the assignor computes it. The
-// reservation lasts until the next call, or until the group is empty. reserve returns false if it would exceed roomLeft.
-func (r *reconciler[T, M]) reserve(items int, itemSize memorySize, roomLeft room, fx *effects) bool {
-	if !roomLeft.admitGrowth(memorySize(items-r.reservedItems)*itemSize, fx) {
+// reservation lasts until the next call, or until the group is empty. reserve returns false if it would exceed the free memory.
+func (r *reconciler[T, M]) reserve(items int, itemSize memorySize, free freeMemory, fx *effects) bool {
+	if !free.admitGrowth(memorySize(items-r.reservedItems)*itemSize, fx) {
 		return false
 	}
 	r.reservedItems = items

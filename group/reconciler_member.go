@@ -1,7 +1,6 @@
 package group
 
 import (
-	"iter"
 	"time"
 )
 
@@ -61,7 +60,7 @@ type assignee[T assignable[T]] struct {
 	// wait until the records up to there are durable.
 	awaitedPosition journalPosition
 	// confirmedConnection is the number of the connection on which this coordinator has sent the member its assignment, or seen
-	// that the member has it. It is 0 if there is no such connection.
+	// that the member has it. Otherwise it is noConnection.
 	confirmedConnection uint64
 
 	// loadedTargetEpoch is the epoch that the target assignment had when this coordinator loaded the group; see mayHaveEpoch. It
@@ -71,6 +70,8 @@ type assignee[T assignable[T]] struct {
 	sessionDeadline time.Time
 	revokeDeadline  time.Time // zero unless the state is mustRevoke
 }
+
+const noConnection = 0 // connections are numbered from 1
 
 // memberProgress is a member's current assignment, with its epoch.
 type memberProgress[T assignable[T]] struct {
@@ -91,21 +92,6 @@ func (p *memberProgress[T]) eachNotIn(other *memberProgress[T], f func(T)) {
 	}
 }
 
-// memberReport is what a request says about a member's progress.
-type memberReport[T assignable[T]] struct {
-	epoch      int32         // the member epoch that the client knows
-	owned      ownedItems[T] // nil if the client does not say
-	connection uint64        // the connection of the request
-}
-
-// ownedItems are the items that a client says it has, as its request lists them.
-type ownedItems[T any] interface{ all() iter.Seq[T] }
-
-// mayOwn reports whether the client is possibly still using one of the items: it lists one, or it sends no list.
-func (r *memberReport[T]) mayOwn(items assignmentOf[T]) bool {
-	return len(items) > 0 && (r.owned == nil || items.containsAny(r.owned.all()))
-}
-
 // newAssignee returns a member without an assignment.
 func newAssignee[T assignable[T]](id string) assignee[T] {
 	return assignee[T]{id: id, memberProgress: memberProgress[T]{previousEpoch: -1}}
@@ -123,44 +109,3 @@ func (m *assignee[T]) nextTimeout() (at time.Time, reason string) {
 
 // isReconciled reports whether the member has joined and is fully reconciled at its own epoch.
 func (m *assignee[T]) isReconciled() bool { return m.epoch > joinEpoch && m.state == reconciled }
-
-// mayHaveEpoch reports whether the previous coordinator could have given the member this epoch, although the stored epoch is lower.
-//
-// A coordinator may send a member a new epoch before it stores the epoch, if the member's items stay the same. It does so only
-// after it has stored the target assignment of that epoch. The epoch is therefore at most loadedTargetEpoch.
-func (m *assignee[T]) mayHaveEpoch(epoch int32) bool {
-	return m.isReconciled() && m.epoch < epoch && epoch <= m.loadedTargetEpoch
-}
-
-// acceptsEpoch reports whether the epoch in a heartbeat is valid for the member. The previous epoch is accepted only if the
-// response with the current one seems to have been lost.
-func (m *assignee[T]) acceptsEpoch(r *memberReport[T]) bool {
-	switch {
-	case r.epoch == joinEpoch, r.epoch == m.epoch, m.mayHaveEpoch(r.epoch):
-		return true
-	case r.epoch != m.previousEpoch: // an unknown epoch
-		return false
-	case m.epoch <= joinEpoch: // the member has not joined, or has left
-		return false
-	case r.owned != nil: // as in Kafka, assume a lost response if the client owns only items that are still assigned to it
-		return m.assigned.containsAll(r.owned.all())
-	}
-	// The client does not list its items. Assume a lost response if it has reconnected since its assignment was sent.
-	return r.connection != m.confirmedConnection
-}
-
-// stillRevoking reports whether the client is possibly still using an item that it was told to give up.
-func (m *assignee[T]) stillRevoking(r *memberReport[T]) bool {
-	return m.state == mustRevoke && r.mayOwn(m.revoking)
-}
-
-// hasHadSince reports whether the member has had an item without a break since an epoch. If so, it is allowed to commit
-// offsets for the item with that older epoch.
-func (m *assignee[T]) hasHadSince(id T, epoch int32) bool {
-	list := m.assigned
-	if !list.has(id) {
-		list = m.revoking
-	}
-	at, found := list.find(id)
-	return found && list[at].epoch <= epoch // an item's epoch is the one in which the member got it
-}

@@ -6,17 +6,8 @@ import (
 	"strings"
 )
 
-// A reconciler moves each member of a group step by step from its current assignment to its target assignment, as in KIP-848.
-// A member's "progress" is its current assignment, its epoch, and one of three states:
-//
-//   - mustRevoke: it must give up items before it gets the next epoch.
-//   - awaitsRelease: it waits until other members give up items of its target.
-//   - reconciled, the zero value: it has all of its target.
-//
-// A member is "settled" if it is reconciled, and also has the epoch of the newest targets.
-//
-// An "item" is a partition or a task, and T is its type. M is the type of a member. member.common() returns an assignee, which
-// has the fields that all types of members share, and embeds the progress.
+// This file keeps the members of a consumer group or streams group, and knows which of them holds each item: a partition or a task.
+// T is the type of an item, and M that of a member. member.common() returns the fields that all types of members share.
 
 // owners tracks which members hold each item. A member holds an item that
 // it is assigned or has yet to revoke.
@@ -34,7 +25,7 @@ type reconcilingMembers[T assignable[T], M reconcilingMember[T]] struct {
 	byID        map[string]M
 	owners      owners[T, M]
 	heldCount   int        // the number of items that members are assigned or have yet to revoke
-	settled     int        // the number of settled members
+	settled     int        // the number of members that have all of their newest target assignment
 	targetEpoch int32      // the epoch of the newest targets
 	memory      memorySize // the memory of the members, without their items
 }
@@ -62,8 +53,8 @@ func (s *reconcilingMembers[T, M]) contains(member M) bool {
 	return s.byID[member.common().id] == member
 }
 
-// uncountedProgress returns a progress that adds nothing to heldCount or to settled. It has no items, and its state is an
-// arbitrary one other than reconciled.
+// uncountedProgress returns a progress (a current assignment with its epoch) that adds nothing to heldCount or to settled. It has no
+// items, and its state is an arbitrary one other than reconciled.
 func (*reconcilingMembers[T, M]) uncountedProgress() memberProgress[T] {
 	return memberProgress[T]{state: awaitsRelease}
 }
@@ -134,50 +125,4 @@ func (s *reconcilingMembers[T, M]) setTargetEpoch(epoch int32) {
 			s.settled++
 		}
 	}
-}
-
-// nothingToReconcile reports whether reconciling would leave the member as it is: it has the target epoch, has
-// nothing to revoke, and no missing item of its target is available.
-func (s *reconcilingMembers[T, M]) nothingToReconcile(member M) bool {
-	m := member.common()
-	if m.state == mustRevoke || m.epoch != s.targetEpoch {
-		return false
-	}
-	if m.state == reconciled {
-		return true
-	}
-	return s.mustKeepWaiting(member)
-}
-
-// mustKeepWaiting reports whether a member still lacks items of its target, and none of those is available.
-func (s *reconcilingMembers[T, M]) mustKeepWaiting(member M) bool {
-	m := member.common()
-	lacksItems := len(m.assigned) < len(m.target)
-	canGet := func(p assignedItem[T]) bool { return s.owners.availableTo(member, p.id) && !m.assigned.has(p.id) }
-	return lacksItems && !slices.ContainsFunc(m.target, canGet)
-}
-
-// nextProgress returns the next state of a member that has completed all earlier revocations. The
-// member must first revoke the items that are not in its target. Only then does it get the target
-// epoch and the target's available items.
-//
-// The parameter target is the member's target. For a consumer, it lacks the topics that the member no longer subscribes to.
-func (s *reconcilingMembers[T, M]) nextProgress(member M, target assignmentOf[T], report *memberReport[T]) memberProgress[T] {
-	m := member.common()
-	if m.assigned.sameItems(target) { // as for most members of a large group
-		return memberProgress[T]{epoch: s.targetEpoch, assigned: m.assigned}
-	}
-	keep := m.assigned.filter(target.has)
-	// The member must revoke its other items, unless its heartbeat (report) shows that it uses none of them.
-	if revoke := m.assigned.without(keep); report.mayOwn(revoke) {
-		return memberProgress[T]{epoch: m.epoch, state: mustRevoke, assigned: keep, revoking: revoke}
-	}
-	missing := target.without(keep)
-	available := missing.filter(func(id T) bool { return s.owners.availableTo(member, id) })
-	added := available.withEpoch(s.targetEpoch)
-	next := memberProgress[T]{epoch: s.targetEpoch, assigned: keep.with(added)}
-	if len(available) < len(missing) {
-		next.state = awaitsRelease
-	}
-	return next
 }

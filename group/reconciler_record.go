@@ -1,22 +1,15 @@
 package group
 
 import (
-	"fmt"
 	"slices"
 	"time"
-
-	"github.com/gracchus-mq/gracchus/coordinator"
-	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// This file writes a reconciler to __consumer_offsets, and holds its records while they are loaded. A reconciler is what consumer
-// groups (KIP-848) and streams groups have in common. It computes a target assignment ("target") for each member, and moves the
-// member towards it. The assigned items, of type T, are partitions or tasks. The members have the type M, whose method
-// common returns the fields that the members of both kinds of group have.
+// This file writes the records that consumer groups (KIP-848) and streams groups have in common. T is the type of the assigned items:
+// partitions or tasks. M is the type of the members.
 //
-// A reconciler has five kinds of record. The group has two: one with its epoch, and one with the epoch for which the targets were
-// computed. Each member has three: its profile (what it has said about itself), its target, and its progress (its current
-// assignment and epoch).
+// The group has two records: one with its epoch, and one with the epoch for which the target assignments were computed. Each member
+// has three: its profile (what it has said about itself), its target, and its progress (its current assignment and epoch).
 
 // keyVersions has the key version of each kind of record. In __consumer_offsets, the version of a key identifies the kind.
 type keyVersions struct{ group, targetEpoch, profile, target, progress int16 }
@@ -110,73 +103,4 @@ func (r *reconciler[T, M]) recordKeysWith(kindSpecificKeys ...[]byte) [][]byte {
 	}
 	slices.SortFunc(keys, func(a, b []byte) int { return compareForDeletion(string(a), string(b)) })
 	return keys
-}
-
-// storedReconciler is a reconciler as it is in the log. Compaction may leave its records in any order. The profiles
-// of the members have the type P.
-type storedReconciler[T assignable[T], P any] struct {
-	records     recordSet
-	targetEpoch int32
-	assignedMS  int64 // when the targets were computed
-	members     map[string]storedAssignee[T, P]
-}
-
-// storedAssignee is a member as it is in the log.
-type storedAssignee[T assignable[T], P any] struct {
-	records     recordSet
-	profile     P
-	target      assignmentOf[T]
-	progress    memberProgress[T]
-	hasProgress bool // the log has the record of the progress
-}
-
-// recordSet says which kinds of record exist. It has one bit for each key version.
-type recordSet uint32
-
-func (s *recordSet) set(version int16, exists bool) {
-	*s &^= 1 << version
-	if exists {
-		*s |= 1 << version
-	}
-}
-
-func (s recordSet) has(version int16) bool { return s&(1<<version) != 0 }
-
-// storeMember stores m, to which the caller has just applied the record with this key. hasValue is false if that record
-// is a tombstone. A member that has no records left is deleted.
-func (s *storedReconciler[T, P]) storeMember(key recordKey, m storedAssignee[T, P], hasValue bool) {
-	m.records.set(key.version, hasValue)
-	if m.records == 0 {
-		delete(s.members, string(key.member))
-		return
-	}
-	if s.members == nil {
-		s.members = map[string]storedAssignee[T, P]{}
-	}
-	s.members[string(key.member)] = m
-}
-
-// targetAndProgress builds a member's assignee from its records. An assignee is the part of a member that the reconciler uses.
-func (m *storedAssignee[T, P]) targetAndProgress(id string) assignee[T] {
-	a := newAssignee[T](id)
-	a.target = m.target
-	if m.hasProgress {
-		a.memberProgress = m.progress
-	}
-	return a
-}
-
-// openValue returns the version of a record's value, and a reader of its fields. Call checkValue after reading them.
-func openValue(value []byte) (valueVersion int16, f wire.Reader) {
-	const firstFlexibleVersion = 0
-	return coordinator.ReadValue(value, firstFlexibleVersion)
-}
-
-// checkValue returns an error if f has failed to read the value, or if the value's version is not 0, the only known one.
-// A tombstone (nil) is always valid; all fields that f has read from it are zero. keyVersion is only for the error's text.
-func checkValue(keyVersion int16, value []byte, valueVersion int16, f *wire.Reader) error {
-	if value == nil || (valueVersion == 0 && !f.Failed()) {
-		return nil
-	}
-	return fmt.Errorf("value of key version %d, %d bytes: %w", keyVersion, len(value), errRecord)
 }

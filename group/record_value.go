@@ -1,8 +1,10 @@
 package group
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
@@ -140,4 +142,19 @@ func (p *memberProgress[T]) settleState() {
 		// The next heartbeat recomputes the state.
 		p.state = awaitsRelease
 	}
+}
+
+// openValue returns the version of a record's value, and a reader of its fields. Call checkValue after reading them.
+func openValue(value []byte) (valueVersion int16, f wire.Reader) {
+	const firstFlexibleVersion = 0
+	return coordinator.ReadValue(value, firstFlexibleVersion)
+}
+
+// checkValue returns an error if f has failed to read the value, or if the value's version is not 0, the only known one.
+// A tombstone (nil) is always valid; all fields that f has read from it are zero. keyVersion is only for the error's text.
+func checkValue(keyVersion int16, value []byte, valueVersion int16, f *wire.Reader) error {
+	if value == nil || (valueVersion == 0 && !f.Failed()) {
+		return nil
+	}
+	return fmt.Errorf("value of key version %d, %d bytes: %w", keyVersion, len(value), errRecord)
 }

@@ -30,6 +30,14 @@ type shareOffer struct {
 	subscribers []int // the indexes of the members that subscribe to the topic, ascending
 }
 
+// partitionsIn returns the partitions that an assignment has of the offered topic.
+func (o shareOffer) partitionsIn(assigned []ShareTopic) []int32 {
+	if i, found := slices.BinarySearchFunc(assigned, o.ShareTopic, compareShareTopics); found {
+		return assigned[i].Partitions
+	}
+	return nil
+}
+
 // assignShares implements the assignor "simple". It returns the target assignment of each member.
 // previous has the members' previous targets, and offers is sorted by topic id. A member is identified by its index in
 // previous, which is also its index in the result.
@@ -72,74 +80,112 @@ func assignSharePool(assigned [][]partitionID, previous [][]ShareTopic, pool []s
 	}
 	// Members with few partitions from other pools come first, so that they are the first to get an extra partition.
 	slices.SortStableFunc(members, func(a, b int) int { return cmp.Compare(len(assigned[a]), len(assigned[b])) })
+	p := newSharePool(pool, partitions, members, previous)
+	p.keepPrevious()
+	p.fillQuotas()
+	p.giveOutRest()
+	for i, member := range members {
+		assigned[member] = append(assigned[member], p.got[i]...)
+	}
+}
+
+// sharePool is the assignment of one pool while it is computed. In its methods, member i is members[i].
+type sharePool struct {
+	topics   []shareOffer
+	members  []int          // indexes into previous
+	previous [][]ShareTopic // the previous targets of the whole group
+
 	// With 5 members and 3 partitions, for example, each partition gets 2 members. That makes 6 places: a quota of 1 for each
 	// member, and 1 extra. Whenever partitions are shared, the quota is 1.
-	sharing := (len(members) + len(partitions) - 1) / len(partitions) // members per partition, rounded up
-	quota := len(partitions) * sharing / len(members)                 // partitions per member
-	extra := len(partitions) * sharing % len(members)                 // members that get one partition more
-	free := make(map[partitionID]int, len(partitions))                // how many more members each partition needs
-	for _, p := range partitions {
-		free[p] = sharing
+	membersPerPartition int
+	quota               int // partitions per member
+	extras              int // how many members get one partition more
+
+	candidates []partitionID       // the partitions that may still have a free place
+	freePlaces map[partitionID]int // how many more members each partition needs
+	got        [][]partitionID     // the partitions of each member so far
+}
+
+func newSharePool(topics []shareOffer, partitions []partitionID, members []int, previous [][]ShareTopic) sharePool {
+	membersPerPartition := (len(members) + len(partitions) - 1) / len(partitions) // rounded up
+	places := len(partitions) * membersPerPartition
+	freePlaces := make(map[partitionID]int, len(partitions))
+	for _, partition := range partitions {
+		freePlaces[partition] = membersPerPartition
 	}
-	got := make([][]partitionID, len(members)) // got[i] has the partitions of members[i]
-	// take gives partition p to member i, unless p has enough members or i has it already.
-	take := func(i int, p partitionID) bool {
-		if free[p] == 0 {
-			return false
-		}
-		// If sharing is 1, a partition that i has is full, so no search is needed.
-		if sharing > 1 && slices.Contains(got[i], p) {
-			return false
-		}
-		free[p]--
-		got[i] = append(got[i], p)
-		return true
+	return sharePool{
+		topics:              topics,
+		members:             members,
+		previous:            previous,
+		membersPerPartition: membersPerPartition,
+		quota:               places / len(members),
+		extras:              places % len(members),
+		candidates:          partitions,
+		freePlaces:          freePlaces,
+		got:                 make([][]partitionID, len(members)),
 	}
-	// keep gives member i its previous partitions, until it has limit partitions.
-	keep := func(i, limit int) {
-		for _, offer := range pool {
-			before := previous[members[i]]
-			if at, found := slices.BinarySearchFunc(before, offer.ShareTopic, compareShareTopics); found {
-				for _, n := range before[at].Partitions {
-					if len(got[i]) == limit {
-						return
-					}
-					take(i, partitionID{offer.ID, n})
-				}
+}
+
+// give gives a partition to member i, unless the partition is full or the member has it already.
+func (p *sharePool) give(i int, partition partitionID) bool {
+	if p.freePlaces[partition] == 0 {
+		return false
+	}
+	isShared := p.membersPerPartition > 1 // otherwise, nobody has a partition with a free place
+	if isShared && slices.Contains(p.got[i], partition) {
+		return false
+	}
+	p.freePlaces[partition]--
+	p.got[i] = append(p.got[i], partition)
+	return true
+}
+
+// keepPrevious lets each member keep its previous partitions up to the quota. While extras are left, a member may keep one more.
+func (p *sharePool) keepPrevious() {
+	for i := range p.members {
+		p.keepUpTo(i, p.quota)
+	}
+	extrasLeft := p.extras
+	for i := 0; i < len(p.members) && extrasLeft > 0; i++ {
+		p.keepUpTo(i, p.quota+1)
+		if len(p.got[i]) > p.quota {
+			extrasLeft--
+		}
+	}
+}
+
+// keepUpTo gives member i its previous partitions, until it has limit partitions.
+func (p *sharePool) keepUpTo(i, limit int) {
+	for _, topic := range p.topics {
+		for _, n := range topic.partitionsIn(p.previous[p.members[i]]) {
+			if len(p.got[i]) == limit {
+				return
+			}
+			p.give(i, partitionID{topic.ID, n})
+		}
+	}
+}
+
+// fillQuotas fills each member up to the quota. There are enough places for all quotas, so the candidates do not run out.
+func (p *sharePool) fillQuotas() {
+	for i := range p.members {
+		for len(p.got[i]) < p.quota {
+			// Here give fails only for a full partition. If partitions are shared, a member below its quota of 1 has none yet.
+			if given := p.give(i, p.candidates[0]); !given {
+				p.candidates = p.candidates[1:]
 			}
 		}
 	}
-	// First, each member keeps its previous partitions up to the quota. While extra places are left, a member may keep one more.
-	for i := range members {
-		keep(i, quota)
-	}
-	for i := 0; i < len(members) && extra > 0; i++ {
-		keep(i, quota+1)
-		if len(got[i]) > quota {
-			extra--
-		}
-	}
-	// Then each member is filled up to the quota, from the front of the list. Here take fails only for a full partition, which is then
-	// dropped from the list. (If partitions are shared, a member below its quota of 1 has none yet.) There are enough places for all
-	// quotas, so the list does not run out.
-	for i := range members {
-		for len(got[i]) < quota {
-			hadPlace := take(i, partitions[0])
-			if !hadPlace {
-				partitions = partitions[1:]
+}
+
+// giveOutRest gives the remaining places to members that have no extra partition yet.
+func (p *sharePool) giveOutRest() {
+	for _, partition := range p.candidates {
+		for i := 0; i < len(p.members) && p.freePlaces[partition] > 0; i++ {
+			if len(p.got[i]) == p.quota {
+				p.give(i, partition)
 			}
 		}
-	}
-	// Last, the remaining partitions go to members that have no extra partition yet.
-	for _, p := range partitions {
-		for i := 0; i < len(members) && free[p] > 0; i++ {
-			if len(got[i]) == quota {
-				take(i, p)
-			}
-		}
-	}
-	for i, member := range members {
-		assigned[member] = append(assigned[member], got[i]...)
 	}
 }
 

@@ -25,35 +25,34 @@ const (
 	shareStateBytes  = 120 // a topic in shareStates, not counting shareStates.recordBytes
 )
 
-// shareMembership has the members and assignments of a share group (KIP-932). The coordinator computes a target assignment
-// ("target") for each member. Members can share a partition, so nothing is revoked: each member gets its target with its next
-// heartbeat. A "job queue" is a share group with Gracchus's settings for jobs, which has an assignor of its own.
+// shareMembership has the members and assignments of a share group (KIP-932). The coordinator computes a target assignment for
+// each member. Members can share a partition, so nothing is revoked: each member gets its target with its next heartbeat.
 //
-// The share coordinator keeps a state for each partition of the group. A partition can be assigned only after that state is
-// initialized. A "held" heartbeat is one whose response waits a while for this initialization. Usually a
-// heartbeat begins the initialization. For a group without members, see initializeIfNoMembers.
-//
-// shareMembership is a pure state machine, whose steps add their writes and other actions to fx. share_heartbeat.go handles the
-// requests of members. share_states.go creates and deletes the states at the share coordinator.
+// It is a pure state machine, whose steps add their writes and other actions to fx.
 type shareMembership struct {
 	groupID string
 	env     *Environment
 	journal journal // queues the group's records, and writes them in order
 
 	shareEpochs
-	members                map[string]*shareMember
-	memory                 memorySize // of the members
-	recentLeavers          leftMembers
-	assignedAt             time.Time // when the targets were computed; zero if the next assignment need not wait for the interval
-	isJobQueue             bool      // the group was a job queue when shareEpochs.hash was computed
-	queueHasPartialTargets bool      // the job queue is so large that its members do not get all partitions
+	members       map[string]*shareMember
+	memory        memorySize // of the members
+	recentLeavers leftMembers
+	nextExpiry    time.Time // no session ends before this time; zero without members
+	assignedAt    time.Time // when the targets were computed; zero if the next assignment need not wait for the interval
+
+	// A job queue is a share group with Gracchus's settings for jobs. It has an assignor of its own.
+	isJobQueue             bool // the group was a job queue when shareEpochs.hash was computed
+	queueHasPartialTargets bool // the job queue is so large that its members do not get all partitions
+
+	// The share coordinator keeps a state for each partition. A partition can be assigned only after that state is initialized.
+	// The response to a heartbeat may be held back for a while, to wait for that.
+	states       shareStates
+	answerHeldAt time.Time // when the held heartbeats get their responses; zero if there are none
+
 	// topicsStale says that shareEpochs.hash may be out of date, and that partitions may have to be initialized.
 	topicsStale      bool
-	seenTopicChanges uint64    // the broker's count of topic changes at the last heartbeat
-	nextExpiry       time.Time // no session ends before this time; zero without members
-
-	states       shareStates // what the group knows of its states at the share coordinator
-	answerHeldAt time.Time   // when the held heartbeats get their responses; zero if there are none
+	seenTopicChanges uint64 // the broker's count of topic changes at the last heartbeat
 }
 
 // shareEpochs are the epochs of a share group.
@@ -173,17 +172,6 @@ func (m *shareMember) failHeldHeartbeat(err error, fx *effects) {
 		m.heldResponse = nil
 		respondWithError(r, err, fx)
 	}
-}
-
-// raiseEpoch begins a new epoch.
-func (s *shareMembership) raiseEpoch(why cause, fx *effects) {
-	s.epoch++
-	s.writeEpoch()
-	fx.Do(rebalanceStarted{epoch: groupEpoch{Share, s.epoch}, cause: why})
-}
-
-func (s *shareMembership) writeEpoch() {
-	s.journal.add(groupKey(keyShareGroup, s.groupID), encodeShareGroup(s.epoch, s.hash))
 }
 
 // expire removes the members whose sessions have ended.

@@ -26,7 +26,7 @@ var ErrShareGroup = apierror.New(kerr.GroupIDNotFound, "The group is a share gro
 // Partitions returns the partitions that a group has initialized, sorted by topic name. The list is
 // empty if the group does not exist or is not a share group.
 func (s *Shares) Partitions(id string) (partitions []ShareOffset, err error) {
-	err = s.runStep(id, failIfMissing(errNoGroup(id)), func(_ time.Time, m *shareMembership, _ room, _ *effects) error {
+	err = s.runStep(id, failIfMissing(errNoGroup(id)), func(_ time.Time, m *shareMembership, _ freeMemory, _ *effects) error {
 		view, ready := m.env.topics()
 		if !ready { // the broker does not know the cluster's topics yet
 			return errLoading
@@ -99,10 +99,10 @@ func (s *Shares) operate(ctx context.Context, id string, ifMissing missingGroupR
 	result := make(chan error, 1)
 	jobStarted := false
 	job.respondToOperator = func(err error) { result <- err }
-	err := s.runStep(id, ifMissing, func(now time.Time, m *shareMembership, roomLeft room, fx *effects) error {
+	err := s.runStep(id, ifMissing, func(now time.Time, m *shareMembership, free freeMemory, fx *effects) error {
 		err := m.operatorRefusal()
 		if err == nil {
-			err = begin(now, m, roomLeft, fx)
+			err = begin(now, m, free, fx)
 		}
 		jobStarted = m.states.job == job // m.states.job is the job that is under way
 		return err
@@ -151,8 +151,8 @@ func (s *Shares) alter(ctx context.Context, id string, offsets []ShareOffset, mi
 	}
 	distinct, places := distinctPartitions(offsets)
 	job := &shareJob{kind: shareReplace, partitions: distinct}
-	err := s.operate(ctx, id, createIfMissing, job, func(now time.Time, m *shareMembership, roomLeft room, fx *effects) error {
-		return m.setStartOffsets(now, job, minEpoch, roomLeft, fx)
+	err := s.operate(ctx, id, createIfMissing, job, func(now time.Time, m *shareMembership, free freeMemory, fx *effects) error {
+		return m.setStartOffsets(now, job, minEpoch, free, fx)
 	})
 	if err != nil {
 		return err
@@ -165,7 +165,7 @@ func (s *Shares) alter(ctx context.Context, id string, offsets []ShareOffset, mi
 
 // checkAlterable handles a request without offsets. It only checks an existing group, and does not create a missing one.
 func (s *Shares) checkAlterable(ctx context.Context, id string) error {
-	startNoJob := func(time.Time, *shareMembership, room, *effects) error { return nil }
+	startNoJob := func(time.Time, *shareMembership, freeMemory, *effects) error { return nil }
 	err := s.operate(ctx, id, failIfMissing(errNothingToAlter), &shareJob{}, startNoJob)
 	if err == errNothingToAlter {
 		return nil
@@ -180,7 +180,7 @@ var errNoShareOffsets = apierror.New(kerr.UnknownTopicOrPartition, "There is no 
 func (s *Shares) DeleteOffsets(ctx context.Context, id string, topics []protocol.TopicID) (results map[protocol.TopicID]error, err error) {
 	job := &shareJob{kind: shareDelete}
 	results = map[protocol.TopicID]error{} // has each requested topic, even if its error is nil
-	err = s.operate(ctx, id, failIfMissing(errNoGroup(id)), job, func(now time.Time, m *shareMembership, _ room, fx *effects) error {
+	err = s.operate(ctx, id, failIfMissing(errNoGroup(id)), job, func(now time.Time, m *shareMembership, _ freeMemory, fx *effects) error {
 		for _, topic := range topics {
 			if m.states.listedTopics[topic] == nil {
 				results[topic] = errNoShareOffsets
@@ -214,7 +214,7 @@ func (s *Shares) DeleteOffsets(ctx context.Context, id string, topics []protocol
 // DeleteOffsets.
 func (s *Shares) Delete(ctx context.Context, id string) error {
 	job := &shareJob{kind: shareDelete, endsGroup: true}
-	err := s.operate(ctx, id, failIfMissing(errNoGroup(id)), job, func(now time.Time, m *shareMembership, _ room, fx *effects) error {
+	err := s.operate(ctx, id, failIfMissing(errNoGroup(id)), job, func(now time.Time, m *shareMembership, _ freeMemory, fx *effects) error {
 		job.topics = m.states.listedTopics.ids()
 		m.deleteTopics(now, job, fx)
 		return nil

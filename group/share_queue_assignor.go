@@ -58,56 +58,74 @@ func assignJobQueue(previous [][]ShareTopic, offers []shareOffer) (targets [][]S
 func spreadQueueTopic(previous [][]ShareTopic, offer shareOffer, membersPerPartition int) [][]int32 {
 	members, partitions := len(offer.subscribers), len(offer.Partitions)
 	quota := partitions * membersPerPartition / members // partitions per member, rounded down
-	got := make([][]int32, members)                     // the partitions of each member
-	holders := make([][]int, partitions)                // the members of each partition
-	// take gives a subscriber a partition, unless that partition has enough members or the subscriber has it already.
-	// The arguments are indexes into offer.subscribers and offer.Partitions.
-	take := func(subscriber, partitionIndex int) {
-		if len(holders[partitionIndex]) < membersPerPartition && !slices.Contains(holders[partitionIndex], subscriber) {
-			got[subscriber] = append(got[subscriber], offer.Partitions[partitionIndex])
-			holders[partitionIndex] = append(holders[partitionIndex], subscriber)
-		}
+	s := queueSpread{
+		offer:               offer,
+		previous:            previous,
+		membersPerPartition: membersPerPartition,
+		got:                 make([][]int32, members),
+		holders:             make([][]int, partitions),
 	}
-	// keep gives a member its previous partitions, until it has limit partitions.
-	keep := func(subscriber, limit int) {
-		before := previous[offer.subscribers[subscriber]]
-		topicIndex, found := slices.BinarySearchFunc(before, offer.ShareTopic, compareShareTopics)
-		if !found {
-			return
-		}
-		for _, n := range before[topicIndex].Partitions {
-			if partitionIndex, exists := slices.BinarySearch(offer.Partitions, n); exists && len(got[subscriber]) < limit {
-				take(subscriber, partitionIndex)
+	s.keepPrevious(quota)
+	s.fillQuotas(quota)
+	// The quota was rounded down, so partitions may still lack members. Prefer the members that had them before.
+	s.keepPrevious(quota + 1)
+	s.fillPartitions()
+	for _, numbers := range s.got {
+		slices.Sort(numbers)
+	}
+	return s.got
+}
+
+// queueSpread is the state of spreadQueueTopic. It refers to subscribers and partitions by their indexes in the offer.
+type queueSpread struct {
+	offer               shareOffer
+	previous            [][]ShareTopic
+	membersPerPartition int
+
+	got     [][]int32 // the partition numbers of each subscriber
+	holders [][]int   // the subscribers of each partition
+}
+
+// give gives a subscriber a partition, unless the partition has enough members or the subscriber has it already.
+func (s *queueSpread) give(subscriber, partition int) {
+	if len(s.holders[partition]) < s.membersPerPartition && !slices.Contains(s.holders[partition], subscriber) {
+		s.got[subscriber] = append(s.got[subscriber], s.offer.Partitions[partition])
+		s.holders[partition] = append(s.holders[partition], subscriber)
+	}
+}
+
+// keepPrevious gives each subscriber its previous partitions, until it has limit partitions.
+func (s *queueSpread) keepPrevious(limit int) {
+	for subscriber, member := range s.offer.subscribers {
+		for _, number := range s.offer.partitionsIn(s.previous[member]) {
+			partition, exists := slices.BinarySearch(s.offer.Partitions, number)
+			if exists && len(s.got[subscriber]) < limit {
+				s.give(subscriber, partition)
 			}
 		}
 	}
-	// 1. Each member keeps its previous partitions, up to the quota.
-	for subscriber := range members {
-		keep(subscriber, quota)
-	}
-	// 2. Fill the members up to the quota. Each partition has membersPerPartition "places". That is enough for all quotas, and no
-	// member exceeds its quota yet. So a member without any partition always finds a free place.
-	partitionIndex := 0
-	for subscriber := range members {
-		for tried := 0; tried < partitions && len(got[subscriber]) < quota; tried++ {
-			take(subscriber, partitionIndex)
-			partitionIndex = (partitionIndex + 1) % partitions
+}
+
+// fillQuotas fills the subscribers up to the quota, round-robin. The partitions have room for all quotas, and nobody exceeds
+// the quota yet. So a subscriber without any partition always gets one.
+func (s *queueSpread) fillQuotas(quota int) {
+	partitionCount := len(s.offer.Partitions)
+	partition := 0
+	for subscriber := range s.offer.subscribers {
+		for tried := 0; tried < partitionCount && len(s.got[subscriber]) < quota; tried++ {
+			s.give(subscriber, partition)
+			partition = (partition + 1) % partitionCount
 		}
 	}
-	// 3. The quota was rounded down, so places may be left. Offer them first to the members that had those partitions before.
-	for subscriber := range members {
-		keep(subscriber, quota+1)
-	}
-	// 4. Give the remaining places of each partition to the members, round-robin.
+}
+
+// fillPartitions gives each partition its missing members, round-robin.
+func (s *queueSpread) fillPartitions() {
 	subscriber := 0
-	for partitionIndex := range partitions {
-		for len(holders[partitionIndex]) < membersPerPartition {
-			take(subscriber, partitionIndex)
-			subscriber = (subscriber + 1) % members
+	for partition := range s.offer.Partitions {
+		for len(s.holders[partition]) < s.membersPerPartition {
+			s.give(subscriber, partition)
+			subscriber = (subscriber + 1) % len(s.offer.subscribers)
 		}
 	}
-	for _, numbers := range got {
-		slices.Sort(numbers)
-	}
-	return got
 }

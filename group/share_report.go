@@ -43,7 +43,7 @@ func (c *Coordinator) ShareGroups() (groups []ShareOverview) {
 // is still alive, or has left of its own accord. A group that does not exist has an empty report.
 func (s *Shares) Report(id string) (report sharestatus.Group, err error) {
 	// runStep calls the function with the group locked.
-	err = s.runStep(id, failIfMissing(kerr.GroupIDNotFound), func(_ time.Time, g *shareMembership, _ room, _ *effects) error {
+	err = s.runStep(id, failIfMissing(kerr.GroupIDNotFound), func(_ time.Time, g *shareMembership, _ freeMemory, _ *effects) error {
 		for member := range g.members {
 			report.Members = append(report.Members, []byte(member))
 		}

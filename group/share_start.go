@@ -2,9 +2,7 @@ package group
 
 import (
 	"maps"
-	"math"
 	"slices"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -91,50 +89,4 @@ func topicNameBytes(names ...string) (n int) {
 		n += shareNameBytes + len(name)
 	}
 	return n
-}
-
-// initializeIfNoMembers initializes added partitions for a group without members, so that their records count as lag even before
-// a member joins. In a group with members, the heartbeats do that.
-func (s *shareMembership) initializeIfNoMembers(now time.Time, fx *effects) {
-	view, ready := s.env.topics()
-	writesFail := s.journal.failure != nil // the journal writes the group's records
-	if len(s.members) > 0 || !ready || writesFail {
-		return
-	}
-	s.forgetDeletedTopics()
-	if topics := s.states.topicsWithPendingAdditions(view); len(topics) > 0 {
-		// initialize takes whole topics, and itself picks the partitions that need a state.
-		const unlimitedMemory = math.MaxInt // the limit on the size of the group's record still bounds the memory
-		s.initialize(now, topics, unlimitedMemory, fx)
-	}
-	s.journal.flush(now, fx)
-}
-
-// topicsWithPendingAdditions returns the topics that have added partitions which are not initialized yet.
-func (states *shareStates) topicsWithPendingAdditions(view *cluster.Snapshot) (topics []shareSubscription) {
-	for _, id := range states.listedTopics.ids() {
-		t, exists := view.TopicByID(id)
-		if !exists {
-			continue
-		}
-		listed := states.listedTopics[id]
-		addedCount := int(partitionCount(t) - listed.firstAdded)
-		initializedCount := listed.countInitializedFrom(listed.firstAdded)
-		if initializedCount < addedCount {
-			topics = append(topics, shareSubscription{topic: t})
-		}
-	}
-	// Include the missing topics that exist by now. States are kept by topic id, so a topic must have one.
-	for _, name := range states.missingTopics {
-		if t, exists := view.Topic(name); exists && !t.ID.IsZero() && states.listedTopics[t.ID] == nil {
-			topics = append(topics, shareSubscription{topic: t})
-		}
-	}
-	return topics
-}
-
-// countInitializedFrom returns how many initialized partitions have the given number or a higher one.
-func (t *shareTopicState) countInitializedFrom(partition int32) int {
-	i, _ := slices.BinarySearch(t.initialized, partition)
-	return len(t.initialized) - i
 }

@@ -26,9 +26,8 @@ func (a *admission) isFromMember() bool    { return a.member != nil }
 func (a *admission) joinsEmptyGroup() bool { return a.layout != nil }
 
 // admit checks a heartbeat that is not a leave. It writes no record, but may refresh the layout, which is only in memory. Even with
-// an error, a.member is set if the sender was identified as a member. roomLeft is the free memory of all groups, and fx
-// collects side effects, such as log messages.
-func (s *streamsMembership) admit(r *StreamsHeartbeatRequest, roomLeft room, fx *effects) (a admission, err error) {
+// an error, a.member is set if the sender was identified as a member.
+func (s *streamsMembership) admit(r *StreamsHeartbeatRequest, free freeMemory, fx *effects) (a admission, err error) {
 	a.member, err = s.findSender(r)
 	if err != nil {
 		return a, err
@@ -63,7 +62,7 @@ func (s *streamsMembership) admit(r *StreamsHeartbeatRequest, roomLeft room, fx 
 	if a.member != nil {
 		growth -= a.member.memory()
 	}
-	return a, s.checkGrowth(s.size(), growth, roomLeft, fx)
+	return a, s.checkGrowth(s.size(), growth, free, fx)
 }
 
 // findSender finds the member that sends a heartbeat, including one that leaves. For a join it returns nil if the member is new.
@@ -136,4 +135,33 @@ func (s *streamsMembership) checkOwned(m *streamsMember, owned *StreamsTasks) er
 		}
 	}
 	return nil
+}
+
+// report returns what the request says about the member's progress towards its target.
+func (r *StreamsHeartbeatRequest) report() memberReport[task] {
+	report := memberReport[task]{epoch: r.Epoch, connection: r.Connection}
+	if r.Owned != nil { // owned is an interface, which a nil pointer would make non-nil
+		report.owned = r.Owned
+	}
+	return report
+}
+
+// applyTo copies the fields that the request has into a profile, which is what a member has said about itself.
+func (r *StreamsHeartbeatRequest) applyTo(p *streamsProfile) {
+	setIfGiven(&p.rack, r.Rack)
+	setIfGiven(&p.process, r.Process)
+	p.clientID = r.ClientID
+	p.clientHost = r.ClientHost
+	if r.RebalanceTimeoutMS != -1 {
+		p.rebalanceTimeoutMS = r.RebalanceTimeoutMS
+	}
+	if r.Topology != nil {
+		p.topologyEpoch = r.Topology.Epoch
+	}
+	if r.Endpoint != nil || r.Epoch == joinEpoch { // in a join, nil means that the member has no endpoint
+		p.endpoint = r.Endpoint
+	}
+	if r.Tags != nil {
+		p.tags = r.Tags
+	}
 }

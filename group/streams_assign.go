@@ -35,15 +35,15 @@ type streamsJobMember struct {
 }
 
 // updateTargets runs the assignor if that is due. It reports whether it has started a job in the background.
-// roomLeft is the memory that is still free for all groups. If the targets would not fit, the assignor does not run.
-func (s *streamsMembership) updateTargets(now time.Time, roomLeft room, fx *effects) (started bool) {
+// If the targets would not fit into memory, the assignor does not run.
+func (s *streamsMembership) updateTargets(now time.Time, free freeMemory, fx *effects) (started bool) {
 	inInitialDelay := now.Before(s.delayedUntil) // a group that was empty waits for more members
 	if !s.assignmentDue(now) || inInitialDelay {
 		return false
 	}
-	maxTasks := s.layout.maxTasks(s.standbys)                    // an upper bound of the active and standby tasks of all members
-	roomLeft = min(roomLeft, room(s.roomInGroupLimit(s.size()))) // a single group has a memory limit of its own, too
-	if !s.reserve(maxTasks, assignedTaskBytes, roomLeft, fx) {
+	maxTasks := s.layout.maxTasks(s.standbys)                  // an upper bound of the active and standby tasks of all members
+	free = min(free, freeMemory(s.roomInGroupLimit(s.size()))) // a single group has a memory limit of its own, too
+	if !s.reserve(maxTasks, assignedTaskBytes, free, fx) {
 		return false
 	}
 	job := s.newJob()

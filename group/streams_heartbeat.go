@@ -2,7 +2,6 @@ package group
 
 import (
 	"bytes"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,19 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file handles the heartbeats of a streams group (KIP-1071). Three methods of streamsMembership do that in turn:
-//
-//  1. admit checks the request, and returns an admission: the changes that the heartbeat asks for.
-//  2. heartbeat makes these changes. A change raises the group epoch, and the assignor then computes a new "target" for each
-//     member: the tasks that it should have. For a large group, the assignor runs in the background, as a job.
-//  3. advance moves the member towards its target, and builds the response.
-//
-// A response has the member's tasks only if they are news to it. A response can get lost when a connection breaks, so each member
-// has a confirmedConnection: the connection on which it was last known to have its tasks. A heartbeat on another
-// connection makes the group check whether to send them again (mayHaveMissedTasks).
-//
-// The group's journal writes the changes to the log, and a response waits until those that it reveals are durable. fx collects
-// the writes and responses that the coordinator carries out after the call.
+// This file handles the heartbeats of a streams group (KIP-1071). A heartbeat changes the group in memory, and adds records to the
+// journal, which writes them to __consumer_offsets. A response waits until the changes that it reveals are durable. Nothing here
+// does I/O: fx collects the writes and responses.
 
 // StreamsHeartbeatRequest is a StreamsGroupHeartbeat request. A field that is nil or −1 has not changed since the
 // member's last request. The group may keep what the fields point to.
@@ -74,37 +63,7 @@ func (r *streamsResponse) run(*Coordinator, *groupEntry) { r.respond(r.result) }
 
 func (r *streamsResponse) fail(err error) {
 	r.result = StreamsHeartbeatResult{Err: err}
-	// The member does not get its tasks. Connections are numbered from 1, so its next heartbeat will be checked for missed tasks.
-	r.member.confirmedConnection = 0
-}
-
-// report returns what the request says about the member's progress towards its target.
-func (r *StreamsHeartbeatRequest) report() memberReport[task] {
-	report := memberReport[task]{epoch: r.Epoch, connection: r.Connection}
-	if r.Owned != nil { // owned is an interface, which a nil pointer would make non-nil
-		report.owned = r.Owned
-	}
-	return report
-}
-
-// applyTo copies the fields that the request has into a profile, which is what a member has said about itself.
-func (r *StreamsHeartbeatRequest) applyTo(p *streamsProfile) {
-	setIfGiven(&p.rack, r.Rack)
-	setIfGiven(&p.process, r.Process)
-	p.clientID = r.ClientID
-	p.clientHost = r.ClientHost
-	if r.RebalanceTimeoutMS != -1 {
-		p.rebalanceTimeoutMS = r.RebalanceTimeoutMS
-	}
-	if r.Topology != nil {
-		p.topologyEpoch = r.Topology.Epoch
-	}
-	if r.Endpoint != nil || r.Epoch == joinEpoch { // in a join, nil means that the member has no endpoint
-		p.endpoint = r.Endpoint
-	}
-	if r.Tags != nil {
-		p.tags = r.Tags
-	}
+	r.member.confirmedConnection = noConnection // makes its next heartbeat check whether it has missed its tasks
 }
 
 // streamsHeartbeat handles a heartbeat. If ready is true, the caller must respond with the result.
@@ -119,10 +78,10 @@ func (g *group) streamsHeartbeat(
 	if isStreams && r.Epoch == leaveEpoch {
 		return s.leave(now, r, respond, fx)
 	}
-	var a admission
+	var a admission // the checked changes that the heartbeat asks for
 	var err error
 	if isStreams {
-		a, err = s.admit(r, g.room, fx)
+		a, err = s.admit(r, g.freeMemory, fx)
 	} else {
 		s, a, err = g.becomeStreamsGroup(r, fx)
 	}
@@ -134,7 +93,7 @@ func (g *group) streamsHeartbeat(
 		g.endIfUnused(now, fx) // the group may have been created only for this request
 		return StreamsHeartbeatResult{Err: err}, true
 	}
-	result, ready = s.heartbeat(now, r, &a, g.room, respond, fx)
+	result, ready = s.heartbeat(now, r, &a, g.freeMemory, respond, fx)
 	s.endStep(now, fx) // logs the end of a rebalance, and flushes the journal
 	return result, ready
 }
@@ -153,8 +112,8 @@ func (g *group) becomeStreamsGroup(r *StreamsHeartbeatRequest, fx *effects) (*st
 		return nil, admission{}, errClassicMembers(g.id)
 	}
 	s := newStreamsMembership(g.id, g.limits, firstGroupEpoch)
-	freeBytes := g.room - streamsBytes // the empty membership itself takes streamsBytes of the group's memory
-	a, err := s.admit(r, freeBytes, fx)
+	free := g.freeMemory - streamsBytes // the empty membership itself takes streamsBytes of the group's memory
+	a, err := s.admit(r, free, fx)
 	if err != nil {
 		return nil, admission{}, err
 	}
@@ -162,10 +121,10 @@ func (g *group) becomeStreamsGroup(r *StreamsHeartbeatRequest, fx *effects) (*st
 	return s, a, nil
 }
 
-// heartbeat handles a heartbeat that is admitted. roomLeft is the number of bytes by which the group's memory may still grow.
-// The results are those of group.streamsHeartbeat.
+// heartbeat makes the changes that admit has accepted, and moves the member towards its target assignment. The results are those of
+// group.streamsHeartbeat.
 func (s *streamsMembership) heartbeat(
-	now time.Time, r *StreamsHeartbeatRequest, a *admission, roomLeft room, respond func(StreamsHeartbeatResult), fx *effects,
+	now time.Time, r *StreamsHeartbeatRequest, a *admission, free freeMemory, respond func(StreamsHeartbeatResult), fx *effects,
 ) (StreamsHeartbeatResult, bool) {
 	if a.isFromMember() {
 		s.adoptEpoch(a.member, r.Epoch) // the previous coordinator may have sent the member this epoch, but not stored the epoch
@@ -183,8 +142,8 @@ func (s *streamsMembership) heartbeat(
 		s.raiseEpoch(epochCause, fx)
 		m.awaitedPosition = s.journal.end() // the response waits until the new epoch is durable
 	}
-	s.noteShutdown(m, r, fx) // begins a shutdown if the heartbeat requests one
-	startedJob := s.updateTargets(now, roomLeft, fx)
+	s.noteShutdown(m, r, fx)                     // begins a shutdown if the heartbeat requests one
+	startedJob := s.updateTargets(now, free, fx) // runs the assignor if it is due; for a large group, as a job in the background
 	if startedJob {
 		s.restartSession(m, now)
 		s.advanceAfterJob(m, r, respond)
@@ -240,107 +199,6 @@ func (s *streamsMembership) advanceAfterJob(m *streamsMember, r *StreamsHeartbea
 		response.result, position = s.advance(now, m, r)
 		return position
 	})
-}
-
-// advance moves a member towards its target. It returns the member's response, and the journal
-// position that must be durable before the response is sent.
-func (s *streamsMembership) advance(
-	now time.Time, m *streamsMember, r *StreamsHeartbeatRequest,
-) (StreamsHeartbeatResult, journalPosition) {
-	report := r.report()
-	tasksChanged := false
-	if !s.staysUnchanged(m, &report) { // the member can take a step towards its target
-		next := s.members.nextProgress(m, m.target, &report)
-		tasksChanged = s.moveTo(now, m, next, &report)
-	}
-	s.restartSession(m, now)
-	result := StreamsHeartbeatResult{
-		Epoch:         m.epoch,
-		Interval:      s.membershipConfig().HeartbeatInterval,
-		Status:        s.statusFor(now, m),
-		EndpointEpoch: r.EndpointEpoch,
-		MissingTopics: s.layout.creatable(s.limits.Env),
-	}
-	sendsTasks := tasksChanged || r.Epoch == joinEpoch || s.mayHaveMissedTasks(m, r)
-	if sendsTasks {
-		result.Tasks = new(bySubtopology(m.assigned))
-	}
-	// Do not confirm the connection if the member reports a wrong number of tasks, and does not get its tasks now. An unconfirmed
-	// member is checked again at its next heartbeat.
-	memberHasItsTasks := sendsTasks || !r.showsWrongTaskCount(m)
-	if memberHasItsTasks {
-		m.confirmedConnection = r.Connection
-	}
-	table := s.currentEndpoints() // says which member's endpoint serves which partitions; nil if it is not available yet
-	if table == nil || table.isKnownTo(r) {
-		return result, m.awaitedPosition
-	}
-	result.EndpointEpoch = table.epoch
-	result.Endpoints = table.encoded
-	return result, max(m.awaitedPosition, table.position)
-}
-
-// mayHaveMissedTasks reports whether a member must be sent its tasks again although they have not
-// changed. The last response on its previous connection may have been lost, and Kafka Streams does
-// not ask for that response again. If the member merely lacks some tasks and new targets are due anyway, it
-// can wait for the new targets.
-func (s *streamsMembership) mayHaveMissedTasks(m *streamsMember, r *StreamsHeartbeatRequest) bool {
-	switch {
-	case r.Connection == m.confirmedConnection: // no response can have been lost
-		return false
-	case r.Owned == nil: // the request does not say which tasks the member has
-		return true
-	case !m.assigned.containsAll(r.Owned.all()): // the member still runs a task that it should give up
-		return true
-	}
-	targetsAreCurrent := s.epoch == s.members.targetEpoch
-	return r.showsWrongTaskCount(m) && targetsAreCurrent
-}
-
-// showsWrongTaskCount reports whether the request lists the member's tasks, and their number is not that of its assigned tasks.
-func (r *StreamsHeartbeatRequest) showsWrongTaskCount(m *streamsMember) bool {
-	return r.Owned != nil && r.Owned.count() != len(m.assigned)
-}
-
-// statusFor returns all reasons that keep a member from working, in Kafka's order.
-func (s *streamsMembership) statusFor(now time.Time, m *streamsMember) (list []topology.Status) {
-	if m.topologyEpoch < s.topology.Epoch {
-		detail := fmt.Sprintf("The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, s.topology.Epoch)
-		list = append(list, topology.Status{Code: topology.StaleTopology, Detail: detail})
-	}
-	if detail := s.delayFor(now, m); detail != "" {
-		list = append(list, topology.Status{Code: topology.AssignmentDelayed, Detail: detail})
-	}
-	if !s.layout.ready() {
-		list = append(list, s.layout.problemWithRestoreHint(s.limits.Env))
-	}
-	if m.isToldToStop() {
-		list = append(list, s.shutdown.status())
-	}
-	return list
-}
-
-// delayFor returns why a member must wait for new targets, or "".
-func (s *streamsMembership) delayFor(now time.Time, m *streamsMember) string {
-	switch {
-	case s.epoch == s.members.targetEpoch: // the targets are up to date
-		return ""
-	case now.Before(s.delayedUntil):
-		return "Assignment delayed due to the configured initial rebalance delay."
-	case s.assignmentDue(now) && s.lacksMemoryForTasks():
-		return "Assignment delayed, because the tasks do not fit into gracchus.group.memory.bytes."
-	case len(m.target) > 0:
-		// Do not tell a member with tasks about the assignment interval. It keeps working anyway, and would answer each change of
-		// its status with an extra heartbeat.
-		return ""
-	}
-	return "Assignment delayed due to the configured assignment interval."
-}
-
-// lacksMemoryForTasks reports whether the group has reserved memory for fewer tasks than it needs. The group reserves that memory
-// before the assignor runs, and the reservation fails if it would exceed the limit.
-func (s *streamsMembership) lacksMemoryForTasks() bool {
-	return s.reservedItems < s.layout.maxTasks(s.standbys)
 }
 
 // leave handles a heartbeat that leaves. Its results are those of group.streamsHeartbeat.

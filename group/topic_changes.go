@@ -9,7 +9,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/coordinator"
-	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
@@ -17,57 +16,11 @@ import (
 // This file tells groups that topics were created, expanded by new partitions, or deleted. It does so in two ways,
 // and neither visits all groups.
 //
-//   - A group that has stored something about the topic, such as offsets, is updated at once. The coordinator has an index that
-//     finds groups by "labels". Such a group has the topic's name as a label.
+//   - A group that has stored something about the topic, such as offsets, is updated at once. The coordinator finds it
+//     through an index (labels.go).
 //   - A group that only subscribes to the topic notices the change with its next heartbeat, which
 //     reads topicChanges, the broker's list of recently changed topics. hashTopics then shows whether the group's own
 //     topics differ from those for which its assignment was computed.
-
-// shareLabel is a label of every share group, so that the index can also list all share groups. No topic can have this name.
-const shareLabel = "share groups"
-
-// labels returns the names under which coordinator.Index lists the group: the topics about which it
-// has stored something. That includes g.copies, the offsets that a mirror has copied from another cluster.
-func (g *group) labels() []string {
-	labels := g.offsets.topics()
-	if s, isShare := g.membership.(*shareMembership); isShare {
-		labels = append(labels, s.states.shareLabels(s.env)...)
-	}
-	if copyLabels := g.copies.copyLabels(); len(copyLabels) > 0 {
-		return lists.Distinct(append(labels, copyLabels...))
-	}
-	return labels
-}
-
-// shareLabels returns the labels of a share group: shareLabel, the topics whose creation it waits for, and the topics in which it
-// has "states". A state is the group's progress in one partition, which the share coordinator stores.
-//
-// If one of the topics with states no longer exists, the result also has the wildcard coordinator.EveryTopic. That happens, for
-// example, if the group was loaded after the deletion. No later change will name the deleted topic, so the group
-// uses the next change of any topic to drop it.
-func (states *shareStates) shareLabels(env *Environment) []string {
-	labels := append([]string{shareLabel}, states.missingTopics...)
-	view, _ := env.topics()
-	for id, t := range states.listedTopics {
-		labels = append(labels, t.name)
-		if _, exists := view.TopicByID(id); !exists {
-			labels = append(labels, coordinator.EveryTopic)
-		}
-	}
-	return labels
-}
-
-// labelRevision changes whenever the result of g.labels may have changed, so that the index knows when to call it again.
-// The result combines the counters of changes of the group's offsets, its copies and its share states.
-func (g *group) labelRevision() uint64 {
-	low := g.offsets.topicRevision + g.copies.revision // both only grow, so a change of either changes the sum
-	var high uint32
-	if s, isShare := g.membership.(*shareMembership); isShare {
-		const shareGroupBit = 1 << 31 // a new share group gets shareLabel, so the result must change even if its counter is 0
-		high = shareGroupBit | s.states.revision
-	}
-	return uint64(high)<<32 | uint64(low)
-}
 
 // announceTopicChange adds a change to topicChanges, where heartbeats find it. It returns the step to run
 // on each group that has stored something about the changed topics. The step removes the group's offsets

@@ -1,0 +1,62 @@
+package group
+
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// A mirror stores a Copy of a group's offset in the source cluster, beside the group's local offset in this cluster. The copy keeps
+// the local offset from expiring. The mirror releases the copy to end that: it deletes the copy, or sets its State to CopyReleased
+// when the topic is no longer mirrored. This file makes the retention time of the local offset begin anew at the release.
+
+// releasesCopy reports whether a change releases a copy that has so far kept the local offset from expiring.
+func (g *group) releasesCopy(change *CopyChange) bool {
+	return (change.Action == ForgetCopy || change.State == CopyReleased) && g.copies.preventsExpiry(change.TopicPartition)
+}
+
+// prepareRelease handles a change that releases a copy, and returns the change to write.
+//
+// The local offset may be so old that it would expire at once after the release. The write therefore commits it again, which
+// restarts its retention. Kafka respects the new commit time too, if it becomes the coordinator.
+func (g *group) prepareRelease(w *copyWrite, change CopyChange) CopyChange {
+	tp := change.TopicPartition
+	local, hasLocal := g.offsets.committed.get(tp)
+	if !hasLocal || local.ExpireMS != NoExpiry {
+		return change // there is no retention to restart: the local offset is missing, or has a fixed time of expiry
+	}
+	if g.offsets.unstable(tp) {
+		return g.postponeRelease(tp) // another commit is under way, and committing the old offset again would undo it
+	}
+	w.commit.add(tp, local.OffsetValue)
+	return change
+}
+
+// postponeRelease returns a change that keeps the present copy unreleased. The caller of the write gets no error. A later round
+// of the mirror finds the unreleased copy, and can release it then.
+//
+// The topic may be mirrored again before that later round. The group may have moved its local offset meanwhile, so the
+// mirror must not take that offset as up to date. The state CopyDue makes the mirror replace it by the source's offset.
+func (g *group) postponeRelease(tp protocol.TopicPartition) CopyChange {
+	kept, _ := g.copies.get(tp)
+	kept.State = CopyDue
+	return CopyChange{TopicPartition: tp, Copy: kept, Action: RememberCopy}
+}
+
+// restartRetention restarts the retention of an empty classic group if the write releases a copy. Committing again is not enough
+// for such a group, because its retention period begins when it became empty. So that time, c.stateMS, is set to now.
+func (g *group) restartRetention(now time.Time, w *copyWrite) {
+	c, isClassic := g.membership.(*classicMembership)
+	if !isClassic || c.state != Empty {
+		return
+	}
+	for i := range w.changes {
+		if g.releasesCopy(&w.changes[i]) {
+			c.stateMS = now.UnixMilli()
+			if len(c.recordKeys()) > 0 { // the log has a metadata record of the group, which stores that time
+				w.metadata = c.metadataWrite(now, nil) // nil: no new assignments
+			}
+			return
+		}
+	}
+}
