@@ -65,13 +65,8 @@ func (h *txnHandlers) addPartitionsToTxn(
 func (h *txnHandlers) addToTransactions(
 	ctx context.Context, r *server.Request, list []kmsg.AddPartitionsToTxnRequestTransaction,
 ) ([]kmsg.AddPartitionsToTxnResponseTransaction, error) {
-	type added struct {
-		transaction int // the index in list
-		err         error
-	}
 	outcomes := make([][]txn.Verified, len(list)) // for each transaction, its partitions with their errors
-	results := make(chan added, len(list))
-	var adding []int // the indexes of the transactions whose partitions are added
+	var adding []int                              // the indexes of the transactions whose partitions are added
 	for i := range list {
 		t := &list[i]
 		var valid bool
@@ -89,31 +84,46 @@ func (h *txnHandlers) addToTransactions(
 		}
 	}
 	if len(adding) > 0 {
-		// awaitError runs the function, and waits until respond is called or the broker begins to stop.
-		_, err := awaitError(ctx, r, func(respond func(error)) {
-			var done atomic.Int32 // the last result ends the wait
-			for _, i := range adding {
-				h.addPartitions(r.Header.Version, &list[i], outcomes[i], func(err error) {
-					results <- added{transaction: i, err: err}
-					if int(done.Add(1)) == len(adding) {
-						respond(nil)
-					}
-				})
-			}
-		})
-		if err != nil {
+		if err := h.addAndWait(ctx, r, list, adding, outcomes); err != nil {
 			return nil, err
 		}
-	}
-	for range len(results) { // take only the results that have arrived; some are missing if the broker stops
-		result := <-results
-		setErrors(outcomes[result.transaction], result.err)
 	}
 	out := make([]kmsg.AddPartitionsToTxnResponseTransaction, len(list))
 	for i := range list {
 		out[i] = h.addResults(r.Header.Version, &list[i], outcomes[i])
 	}
 	return out, nil
+}
+
+// addAndWait adds the partitions of list[i] for each index i in adding, and stores the result in outcomes[i].
+func (h *txnHandlers) addAndWait(
+	ctx context.Context, r *server.Request, list []kmsg.AddPartitionsToTxnRequestTransaction, adding []int, outcomes [][]txn.Verified,
+) error {
+	type added struct {
+		transaction int // the index in list
+		err         error
+	}
+	results := make(chan added, len(list))
+	// awaitError runs the function, and waits until respond is called or the broker begins to stop.
+	_, err := awaitError(ctx, r, func(respond func(error)) {
+		var done atomic.Int32 // the last result ends the wait
+		for _, i := range adding {
+			h.addPartitions(r.Header.Version, &list[i], outcomes[i], func(err error) {
+				results <- added{transaction: i, err: err}
+				if int(done.Add(1)) == len(adding) {
+					respond(nil)
+				}
+			})
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for range len(results) { // take only the results that have arrived; some are missing if the broker stops
+		result := <-results
+		setErrors(outcomes[result.transaction], result.err)
+	}
+	return nil
 }
 
 // checkPartitions returns the partitions of a transaction. If a partition is not authorized or does not exist, it gets that

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 
@@ -101,4 +102,13 @@ func (c errorCodes) transactionCode(version int16, err error) int16 {
 		code = olderFenced(code)
 	}
 	return code
+}
+
+// malformed is Kafka's message for an invalid request.
+const malformed = "This most likely occurs because of a request being malformed by the client library " +
+	"or the message was sent to an incompatible broker. See the broker logs for more details."
+
+// invalidRequest returns kerr.InvalidRequest with a message for the client.
+func invalidRequest(format string, args ...any) error {
+	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), kerr.InvalidRequest)
 }

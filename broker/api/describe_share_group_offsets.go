@@ -79,9 +79,6 @@ func checkNamedPartitions(view *cluster.Snapshot, named int) error {
 }
 
 // describeOffsets returns the topics of one group. It adds the number of the group's partitions to groupPartitionCount.
-//
-// It first builds the result with "unknown" as each partition's start offset and lag. Then it fills these in for the partitions
-// in which the group has a state. It reads a summary of that state from the share coordinators, and the high watermark from the leader.
 func (h *shareGroupHandlers) describeOffsets(
 	ctx context.Context, r *server.Request, g *kmsg.DescribeShareGroupOffsetsRequestGroup, groupPartitionCount *int,
 ) ([]describedShareTopic, error) {
@@ -96,6 +93,17 @@ func (h *shareGroupHandlers) describeOffsets(
 	} else {
 		topics = h.namedTopics(r, g.Topics)
 	}
+	if err := h.fillInOffsets(ctx, g.GroupID, topics, initialized); err != nil {
+		return nil, err
+	}
+	return topics, nil
+}
+
+// fillInOffsets sets the start offset and the lag of those partitions in topics that the group has initialized. Both stay unknown for
+// the others. It reads a summary of the group's state from the share coordinators, and the high watermarks from the leaders.
+func (h *shareGroupHandlers) fillInOffsets(
+	ctx context.Context, groupID string, topics []describedShareTopic, initialized []group.ShareOffset,
+) error {
 	hasState := make(map[group.ShareOffset]bool, len(initialized))
 	for _, p := range initialized {
 		hasState[p] = true
@@ -111,9 +119,9 @@ func (h *shareGroupHandlers) describeOffsets(
 			}
 		}
 	}
-	summaries, err := h.groups.Summaries(ctx, g.GroupID, asked)
+	summaries, err := h.groups.Summaries(ctx, groupID, asked)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	ends := h.highWatermarks(ctx, asked, summaries)
 	for i, s := range summaries {
@@ -130,7 +138,7 @@ func (h *shareGroupHandlers) describeOffsets(
 			out.Lag = max(end-s.StartOffset-int64(s.CompleteCount), 0)
 		}
 	}
-	return topics, nil
+	return nil
 }
 
 func unknownSharePartition(n int32) describedSharePartition {

@@ -32,9 +32,7 @@ type allTopics struct {
 type topicsToSend struct {
 	writer metadataWriter
 	blocks *[topicBlockCount]*topicBlock
-	// The cache's counter replacedBytes grows by the size of a block whenever a newer block replaces it. replacedBytesAtStart is the
-	// value of that counter when the response began. A slow response keeps replaced blocks in memory, so the cache aborts the
-	// response if the counter has grown too much.
+	// replacedBytesAtStart lets the cache compute how much outdated metadata this response keeps in memory.
 	replacedBytesAtStart int64
 }
 
@@ -152,7 +150,7 @@ func (a *allTopics) ReadAt(dst []byte, offset int64) (n int, err error) {
 
 // readPart copies bytes of the i-th part to dst, until the part ends or dst is full. It leaves out the first skip bytes of
 // the part.
-func (a *allTopics) readPart(dst []byte, toSend *topicsToSend, i, skip int) (n int) {
+func (a *allTopics) readPart(dst []byte, toSend *topicsToSend, i, skip int) int {
 	w := &toSend.writer
 	block := toSend.blocks[i]
 	part := &a.parts[i]
@@ -163,29 +161,36 @@ func (a *allTopics) readPart(dst []byte, toSend *topicsToSend, i, skip int) (n i
 	if part.hidden == nil && !ownOperations {
 		return copy(dst, e.bytes[skip:])
 	}
-	// add takes the part's next bytes. It drops bytes until skip is used up, and copies the rest to dst.
-	add := func(b []byte) {
-		skipped := min(skip, len(b))
-		skip -= skipped
-		n += copy(dst[n:], b[skipped:])
-	}
-	for j := 0; j < len(block.topics) && n < len(dst); j++ {
+	out := skippingCopier{dst: dst, skip: skip}
+	for j := 0; j < len(block.topics) && out.copied < len(dst); j++ {
 		if part.hides(j) {
 			continue
 		}
 		topic := e.topic(j)
-		if !ownOperations || skip >= len(topic) { // a topic that is skipped entirely needs no change
-			add(topic)
+		if !ownOperations || out.skip >= len(topic) { // a topic that is skipped entirely needs no change
+			out.add(topic)
 			continue
 		}
 		// The operations are at the end of a topic's bytes, and have a fixed size. Replace that end.
 		var buf [8]byte
 		operations := a.subject.Allowed(acl.Topic, block.topics[j].Name).Supported(acl.Topic)
 		end := w.topicEnd(buf[:0], int32(operations))
-		add(topic[:len(topic)-len(end)])
-		add(end)
+		out.add(topic[:len(topic)-len(end)])
+		out.add(end)
 	}
-	return n
+	return out.copied
+}
+
+// skippingCopier drops the first skip bytes that it gets, and copies the following ones to dst, as far as they fit.
+type skippingCopier struct {
+	dst          []byte
+	skip, copied int
+}
+
+func (c *skippingCopier) add(b []byte) {
+	skipped := min(c.skip, len(b))
+	c.skip -= skipped
+	c.copied += copy(c.dst[c.copied:], b[skipped:])
 }
 
 // Release is called when the response has been sent or dropped.

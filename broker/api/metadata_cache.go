@@ -1,7 +1,6 @@
 package api
 
 import (
-	"maps"
 	"slices"
 	"sync"
 
@@ -9,17 +8,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// This file caches the encoded topics of Metadata responses. The cluster.View is the broker's metadata, and provides it as
-// immutable snapshots. A response is sent from the snapshot with which it began, so a slow client keeps old metadata alive.
-
 // topicBlockCount is the number of blocks into which the cache divides the topics. A topic's block is cluster.NameShard of its name.
 const topicBlockCount = cluster.Shards
-
-// The memory in bytes that a replaced partition and a replaced block take, as long as a response keeps them alive.
-const (
-	oldPartitionBytes = 128
-	oldBlockBytes     = 64 << 10 // includes the maps of its snapshot
-)
 
 // MetadataCache has the encoded topics for the responses about all topics. All clients share them, whatever their
 // rights are, and a response is copied from here while it is sent (metadata_all.go). A client therefore takes almost no
@@ -40,9 +30,9 @@ type MetadataCache struct {
 	bytes    int64  // the total size of encoded
 	uses     uint64 // counts the calls of encode; it is the clock for encodedBlock.lastUse
 	scratch  []byte
-	// replacedBytes is the total memory of all topics and blocks that were ever replaced. It only grows. A response remembers the
-	// value at its start. The growth since then is the memory of the old metadata that the response may keep alive.
-	replacedBytes int64
+
+	// These bound the old metadata that slow responses keep alive; see metadata_cache_update.go.
+	replacedBytes int64                   // the total memory of all topics and blocks that were ever replaced
 	sending       map[*allTopics]struct{} // the responses that are being sent
 }
 
@@ -85,104 +75,6 @@ func (c *MetadataCache) Budgets() []budget.Usage {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return []budget.Usage{c.full.Usage("metadata_cache", c.limit, c.bytes)}
-}
-
-// register adds a response about all topics to c.sending, and gives it the newest snapshot with its blocks. w is the response's
-// encoder. Call unregister when the response has been sent.
-func (c *MetadataCache) register(response *allTopics, w metadataWriter) *topicsToSend {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	s := c.view.Snapshot()
-	if s != c.snapshot {
-		c.switchTo(s)
-		c.abortLateResponses()
-	}
-	w.snapshot = c.snapshot
-	toSend := &topicsToSend{writer: w, blocks: c.blocks, replacedBytesAtStart: c.replacedBytes}
-	response.toSend.Store(toSend)
-	c.sending[response] = struct{}{}
-	return toSend
-}
-
-func (c *MetadataCache) unregister(response *allTopics) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.sending, response)
-}
-
-// switchTo makes s the cache's snapshot. It replaces the blocks that s has changed, and drops their encodings.
-func (c *MetadataCache) switchTo(s *cluster.Snapshot) {
-	var changed [topicBlockCount][]string
-	for _, name := range s.ChangedTopics(c.snapshot) {
-		i := cluster.NameShard(name)
-		changed[i] = append(changed[i], name)
-	}
-	sameBrokers := slices.EqualFunc(c.snapshot.Brokers(), s.Brokers(), isSameBroker)
-	next := *c.blocks
-	for i, old := range c.blocks {
-		switch {
-		case len(changed[i]) > 0:
-			next[i] = c.replaceBlock(old, changed[i], s)
-		case old != nil && !sameBrokers: // a new pointer for the same topics, so that they are encoded again
-			next[i] = &topicBlock{old.topics}
-		}
-	}
-	current := map[*topicBlock]bool{}
-	for _, block := range next {
-		current[block] = true
-	}
-	for format := range c.encoded {
-		if !current[format.block] {
-			c.drop(format)
-		}
-	}
-	c.snapshot = s
-	c.blocks = &next
-}
-
-func isSameBroker(a, b cluster.Broker) bool {
-	return a.ID == b.ID && slices.Equal(a.Endpoints, b.Endpoints)
-}
-
-// replaceBlock returns a copy of old in which the changed topics are those of s. A block without topics is nil.
-func (c *MetadataCache) replaceBlock(old *topicBlock, changed []string, s *cluster.Snapshot) *topicBlock {
-	slices.Sort(changed)
-	var topics []*cluster.Topic
-	if old != nil {
-		c.replacedBytes += oldBlockBytes
-		topics = make([]*cluster.Topic, 0, len(old.topics))
-		for _, t := range old.topics {
-			if _, replaced := slices.BinarySearch(changed, t.Name); replaced {
-				c.replacedBytes += oldPartitionBytes * int64(len(t.Partitions))
-			} else {
-				topics = append(topics, t)
-			}
-		}
-	}
-	for _, name := range changed {
-		if t, exists := s.Topic(name); exists {
-			topics = append(topics, t)
-		}
-	}
-	if len(topics) == 0 {
-		return nil
-	}
-	return &topicBlock{topics}
-}
-
-// abortLateResponses bounds the memory of old snapshots. A response is "late" if it might keep too much old metadata alive: more
-// than the cache's limit plus the size of all current metadata. A late response loses its snapshot. It then cannot be sent to
-// its end, which closes the slow client's connection.
-func (c *MetadataCache) abortLateResponses() {
-	allowed := c.limit + oldPartitionBytes*int64(c.snapshot.PartitionCount())
-	maps.DeleteFunc(c.sending, func(response *allTopics, _ struct{}) bool {
-		replacedSinceStart := c.replacedBytes - response.toSend.Load().replacedBytesAtStart
-		late := replacedSinceStart > allowed
-		if late {
-			response.toSend.Store(nil)
-		}
-		return late
-	})
 }
 
 // encode returns a block as w writes it, from the cache if possible. All clients share the result, so w must not apply any

@@ -13,9 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// Before version 8, a request has one group. onlyGroup and setOnlyGroup convert such a request and its response to and from the
-// later form, so that all versions share the code. A group whose Topics are nil asks for all of its offsets.
-
 // firstFetchWithGroups is the first version in which a request has a list of groups.
 const firstFetchWithGroups = 8
 
@@ -29,24 +26,15 @@ const firstFetchWithMember = 9
 // noCommitted is the value for a partition without a committed offset or with an error.
 var noCommitted = group.OffsetValue{Offset: -1, LeaderEpoch: -1}
 
-// offsetFetch returns committed offsets: those of the coordinator, or in version 0 those in
-// ZooKeeper.
+// offsetFetch returns committed offsets. A group whose Topics are nil asks for all of its offsets.
 func (h *groupHandlers) offsetFetch(
 	ctx context.Context, r *server.Request, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse,
 ) error {
-	groups := groupsOf(r.Header.Version, req)
+	if r.Header.Version < firstFetchWithGroups {
+		return h.offsetFetchOneGroup(ctx, r, req, resp)
+	}
+	groups := namesOf(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
 	described := r.Authorize(acl.Describe, acl.Group, groups...) // has a verdict for each group, by index
-	if r.Header.Version < firstFetchWithGroups && !described.Allows(0) {
-		setOnlyGroup(resp, refusedGroup(r.Header.Version, onlyGroup(req)))
-		return nil
-	}
-	if r.Header.Version == 0 {
-		q := onlyGroup(req)
-		out := h.fetchFromZooKeeper(ctx, q)
-		hideOffsets(r, q, &out)
-		setOnlyGroup(resp, out)
-		return nil
-	}
 	// A replaced coordinator must not return old offsets. So the in-sync replicas must confirm that this broker still coordinates
 	// each group. The map unconfirmed has an error for each group that they have not confirmed.
 	unconfirmed := h.groups.ConfirmLeader(ctx, described.Allowed(groups)...)
@@ -55,14 +43,8 @@ func (h *groupHandlers) offsetFetch(
 		return err
 	}
 	defer h.fetchSlots.Release()
-	if r.Header.Version < firstFetchWithGroups {
-		g := h.fetchOldGroup(r, onlyGroup(req), unconfirmed, req.RequireStable)
-		r.Expect(smallBody + offsetSize*countOffsets(&g)) // the estimated size, so that the encoding allocates only once
-		setOnlyGroup(resp, g)
-		return nil
-	}
 	offsets := h.fetchGroups(r, req, resp, described, unconfirmed)
-	r.Expect(smallBody + offsetSize*offsets)
+	r.Expect(smallBody + offsetSize*offsets) // the estimated size, so that the encoding allocates only once
 	return nil
 }
 
@@ -164,43 +146,6 @@ func hideOffsets(r *server.Request, q *kmsg.OffsetFetchRequestGroup, out *kmsg.O
 	out.Topics = left
 }
 
-// refusedGroup returns the response in versions before 8 for a group that the sender may not describe. Versions 0 and
-// 1 have error codes only for partitions.
-func refusedGroup(version int16, q *kmsg.OffsetFetchRequestGroup) (out kmsg.OffsetFetchResponseGroup) {
-	if version < 2 {
-		out.Topics = groupErrors(q, kerr.GroupAuthorizationFailed.Code)
-	} else {
-		out.ErrorCode = kerr.GroupAuthorizationFailed.Code
-	}
-	return out
-}
-
-// groupErrors returns a group's error for each partition that the request names.
-func groupErrors(q *kmsg.OffsetFetchRequestGroup, code int16) []kmsg.OffsetFetchResponseGroupTopic {
-	// Build the response from empty offsets to get its topics and partitions, and then put in the error.
-	const stable = false // it makes no difference for empty offsets
-	topics := namedOffsets(q, make([]group.CommittedOffset, len(partitionsOf(q))), stable)
-	for i := range topics {
-		for j := range topics[i].Partitions {
-			p := &topics[i].Partitions[j]
-			p.Offset = -1
-			p.ErrorCode = code
-		}
-	}
-	return topics
-}
-
-// fetchOldGroup is fetchGroup for versions 1 to 7. Version 1 has error codes only for partitions.
-func (h *groupHandlers) fetchOldGroup(
-	r *server.Request, q *kmsg.OffsetFetchRequestGroup, unconfirmed map[string]error, stable bool,
-) kmsg.OffsetFetchResponseGroup {
-	out := h.fetchGroup(r, q, unconfirmed[q.Group], stable)
-	if r.Header.Version == 1 && out.ErrorCode != 0 {
-		out.Topics = groupErrors(q, out.ErrorCode)
-	}
-	return out
-}
-
 func partitionsOf(q *kmsg.OffsetFetchRequestGroup) []protocol.TopicPartition {
 	n := 0
 	for i := range q.Topics {
@@ -257,39 +202,5 @@ func committed(partition int32, o *group.CommittedOffset, stable bool) kmsg.Offs
 	}
 	return kmsg.OffsetFetchResponseGroupTopicPartition{
 		Partition: partition, Offset: value.Offset, LeaderEpoch: value.LeaderEpoch, Metadata: &value.Metadata, ErrorCode: code,
-	}
-}
-
-// groupsOf returns the groups in a request.
-func groupsOf(version int16, req *kmsg.OffsetFetchRequest) []string {
-	if version < firstFetchWithGroups {
-		return []string{req.Group}
-	}
-	return namesOf(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
-}
-
-// onlyGroup converts a request before version 8, which has one group.
-func onlyGroup(req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchRequestGroup {
-	q := &kmsg.OffsetFetchRequestGroup{Group: req.Group}
-	if req.Topics != nil { // null means all partitions
-		q.Topics = make([]kmsg.OffsetFetchRequestGroupTopic, len(req.Topics))
-	}
-	for i, t := range req.Topics {
-		q.Topics[i] = kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions}
-	}
-	return q
-}
-
-// setOnlyGroup fills in a response before version 8, which has one group.
-func setOnlyGroup(resp *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup) {
-	resp.ErrorCode = g.ErrorCode
-	resp.Topics = make([]kmsg.OffsetFetchResponseTopic, len(g.Topics))
-	for i := range g.Topics {
-		t := &resp.Topics[i]
-		t.Topic = g.Topics[i].Topic
-		t.Partitions = make([]kmsg.OffsetFetchResponseTopicPartition, len(g.Topics[i].Partitions))
-		for j := range t.Partitions {
-			t.Partitions[j] = kmsg.OffsetFetchResponseTopicPartition(g.Topics[i].Partitions[j])
-		}
 	}
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -64,4 +65,40 @@ func (p produceRequest) transactionalProducer() (id int64, epoch int16, ok bool)
 		}
 	}
 	return id, epoch, true
+}
+
+// transactional reports whether the request has a transactional batch. Like Kafka, it checks the
+// first batch of each partition, and stops at the first transactional one. If it meets a corrupt batch
+// before that, it returns an error, and the whole request is refused.
+//
+// p is a copy, so the caller's request keeps its position and can still be iterated.
+func (p produceRequest) transactional() (bool, error) {
+	for p.nextTopic() {
+		for p.nextPartition() {
+			b, _, err := record.NextEntry(p.records)
+			if errors.Is(err, kerr.CorruptMessage) {
+				return false, err
+			}
+			if err == nil && isTransactional(b) {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}
+
+func isTransactional(records []byte) bool {
+	if len(records) < record.HeaderSize {
+		return false
+	}
+	b := record.Batch(records)
+	return b.Magic() == 2 && b.IsTransactional()
+}
+
+// mayUseTransactionalID reports whether the request has a transactional id to which the sender is allowed to write.
+func (p *produceCall) mayUseTransactionalID() bool {
+	if p.req.transactionalID == nil {
+		return false
+	}
+	return authorizeOne(p.sender, acl.Write, acl.TransactionalID, string(p.req.transactionalID))
 }

@@ -2,34 +2,23 @@ package api
 
 import (
 	"encoding/json"
-	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/release"
 	"github.com/gracchus-mq/gracchus/protocol/accessstatus"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
-	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// Gracchus reports its own state through DescribeConfigs, as if each report were a setting. This file lists all reports, and
-// computes some of them. It uses these terms:
-//   - A mirror copies topics from another cluster.
-//   - A relay topic holds records until the brokers pass them on to other topics.
-//   - A queue is a share group.
-//   - A restore replaces ZooKeeper's data with a backup. A topic that does not match the backup then waits for the operator's decision.
-//
-// res is always one resource of a request. Most of its fields come from the embedded describeRequest: res.sender checks the
-// client's rights, and fields such as res.tiering and res.relay are parts of the broker, or nil if the broker lacks that part.
+// Gracchus reports its own state through DescribeConfigs, as if each report were a setting. This file lists all reports, and adds
+// them to the settings of a describedResource, which is one resource of a request. The files report_*.go compute them.
 
 // reportAccess is the decision of a report's own authorization.
 type reportAccess int
@@ -165,123 +154,4 @@ func (c *configReport) appendTo(entries []config.Entry, res *describedResource) 
 // else, so that it cannot multiply the work. It must have at least version 4, because earlier versions limit a value to 32 KiB.
 func (res *describedResource) mayGetLargeReport() bool {
 	return res.req.IsFlexible() && res.asksOnlyForReport()
-}
-
-// brokerQuery parses the name of the requested setting as a query of package report, which asks for the broker's problems, its
-// clients, or the history of its metrics. ok is false if the request is no such query.
-func brokerQuery(res *describedResource) (query report.Query, ok bool) {
-	if res.reporter == nil || !res.mayGetLargeReport() {
-		return query, false
-	}
-	return report.Parse(res.ConfigNames[0])
-}
-
-// brokerReportRights checks the right to the topic, group or queue of a query, and that the query is for this broker. Other kinds of
-// query need no right here, because brokerReport leaves out what the client may not describe.
-func brokerReportRights(res *describedResource) (reportAccess, error) {
-	query, ok := brokerQuery(res)
-	if !ok {
-		return useUsualCheck, nil
-	}
-	allowed := func(op acl.Operation, t acl.ResourceType) bool {
-		return authorizeOne(res.sender, op, t, query.Name)
-	}
-	switch { // errorAsInKafka adds Kafka's message to an error code
-	case query.Kind == report.Topic && !allowed(acl.Describe, acl.Topic):
-		return useUsualCheck, errorAsInKafka(kerr.TopicAuthorizationFailed)
-	case query.Kind == report.Group && !allowed(acl.Describe, acl.Group):
-		return useUsualCheck, errorAsInKafka(kerr.GroupAuthorizationFailed)
-	case query.Kind == report.Queue && !allowed(acl.DescribeConfigs, acl.Group):
-		return useUsualCheck, errorAsInKafka(kerr.GroupAuthorizationFailed)
-	}
-	return grantOnlyReport, res.checkBrokerID(res.ResourceName)
-}
-
-// brokerReport has the broker's problems or its history, as far as the client may describe them.
-func brokerReport(res *describedResource) any {
-	query, ok := brokerQuery(res)
-	if !ok {
-		return nil
-	}
-	return res.reporter.Report(query, func(t acl.ResourceType, name string) bool { return res.sender.Allows(acl.Describe, t, name) })
-}
-
-// versionReport has the broker's release. The resource "" gets no report, because it stands for the defaults of the cluster.
-func versionReport(res *describedResource) any {
-	if res.ResourceName == "" {
-		return nil
-	}
-	return release.Version()
-}
-
-// restoreReport has the problems in the whole cluster that wait for the operator's decision after a restore.
-func restoreReport(res *describedResource) any {
-	if res.restoreProblems == nil || res.ResourceName == "" {
-		return nil
-	}
-	return res.restoreProblems()
-}
-
-// relayReportRights lets another broker (a client with CLUSTER_ACTION) get relayReport, if it asks for nothing else. The
-// controller needs the report before it adds partitions to the topic, and its principal might have no right to that topic.
-func relayReportRights(res *describedResource) (reportAccess, error) {
-	if len(res.ConfigNames) != 1 {
-		return useUsualCheck, nil // the request asks for more than this report
-	}
-	if res.sender.Allows(acl.DescribeConfigs, acl.Topic, res.ResourceName) {
-		return useUsualCheck, nil // the client has the usual right, and needs no exception
-	}
-	if res.sender.AllowsCluster(acl.ClusterAction) {
-		return grantOnlyReport, nil
-	}
-	return useUsualCheck, nil
-}
-
-// relayReport has the pending records of a relay topic.
-func relayReport(res *describedResource) any {
-	if res.relay == nil {
-		return nil
-	}
-	all, _ := res.overrides() // the topics' own settings; after an error, all is empty and no topic counts as a relay topic
-	if !relayconfig.Enabled(all[res.ResourceName].Values) {
-		return nil
-	}
-	return res.relay.Status(res.ctx, res.ResourceName)
-}
-
-// tierReport says which records of a topic are local, which are in tiered storage, and how far the copies lag.
-func tierReport(res *describedResource) any {
-	if res.tiering == nil {
-		return nil
-	}
-	return res.tiering.Status(res.ResourceName)
-}
-
-// restoredTopicReport says why a topic waits after a restore, and which of its queues have no settings in the backup
-// (LostQueues). It leaves out the queues that the client is not allowed to describe.
-func restoredTopicReport(res *describedResource) any {
-	if res.describeRestoredTopics == nil {
-		return nil
-	}
-	t := res.readRestoredOnce()[res.ResourceName]
-	isHidden := func(group string) bool { return !res.sender.Allows(acl.Describe, acl.Group, group) }
-	t.LostQueues = slices.DeleteFunc(t.LostQueues, isHidden)
-	return t
-}
-
-// readRestored describes all topics of a request at once, because that may need a read from ZooKeeper. readRestoredOnce wraps it
-// in a sync.OnceValue.
-func (d *describeRequest) readRestored() map[string]diagnose.RestoredTopic {
-	names := d.existingTopics(func(configNames []string) bool { return slices.Contains(configNames, diagnose.RestoreConfig) })
-	return d.describeRestoredTopics(d.ctx, names)
-}
-
-// shareReport has the unfinished records of a share group. It leaves out the topics that the client may not describe.
-func shareReport(res *describedResource) any {
-	if res.shares == nil {
-		return nil
-	}
-	return slices.DeleteFunc(res.shares.Status(res.ResourceName), func(p sharestatus.Partition) bool {
-		return !res.sender.Allows(acl.Describe, acl.Topic, p.Topic)
-	})
 }

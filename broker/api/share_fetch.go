@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,24 +10,12 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/share"
 )
-
-// maxShareMemberID is the length of the longest member id: that of a UUID.
-const maxShareMemberID = 36
-
-// A fetch that carries acknowledgements keeps a result for each of its partitions while it waits for records. To bound that
-// memory, it waits for records only if it names at most maxWaitingAcks partitions. A larger fetch gets its response as soon as the
-// acknowledgements are stored, and the member's next fetch waits instead. All other memory of a waiting fetch depends on the size
-// of its session, which package share bounds.
-const maxWaitingAcks = 64
-
-func hasAcks(p share.PartitionRequest) bool { return len(p.Acks) > 0 }
 
 // shareRecords handles ShareFetch and ShareAcknowledge. Version 2 of both requests can renew acquisition locks. Version 2
 // of ShareFetch can also set an exact limit on the number of records. Package share has the sessions and the records'
@@ -45,15 +32,8 @@ type shareRecords struct {
 // handle decodes and checks a request, and passes it to package share. If the response is ready at once, handle sends it. Otherwise
 // handle returns, and a shareWait sends the response later.
 func (h *shareRecords) handle(ctx context.Context, r *server.Request) error {
-	// Before a large request is decoded, count its array elements, and wait until the memory for them is free.
-	if len(r.Body) > smallBody {
-		counts, err := protocol.CheckRequest(r.Header, r.Body, maxElementsIn(len(r.Body)))
-		if err != nil {
-			return err
-		}
-		if err := r.Reserve(ctx, counts.Elements*shareElementCost+len(r.Body)*byteCost); err != nil {
-			return err
-		}
+	if err := reserveForShareRequest(ctx, r); err != nil {
+		return err
 	}
 	var parsed shareRequest
 	if err := parsed.decode(r.Header.Key == protocol.ShareFetch, r.Header.Version, r.Body); err != nil {
@@ -92,35 +72,24 @@ func (h *shareRecords) handle(ctx context.Context, r *server.Request) error {
 		respond(resp)
 		return nil
 	}
-	// The call must wait for records, or until its acknowledgements are stored.
-	r.ReleaseBody()
-	w := &shareWait{encoder: encoder, call: call, draining: r.Draining()}
-	// Keep the response's place in the connection's order. The server calls w.end if the client disconnects or the broker stops.
-	later := r.Delay(w.end)
-	w.later.Store(later)
-	// w.send runs when the call has its result, possibly in another connection's goroutine. Protect ensures that a panic there
-	// closes only this connection.
-	call.Start(w.send, later.Protect)
+	respondWhenReady(r, call, encoder)
 	return nil
 }
 
-// awaitRoles waits briefly if the member fetches partitions that this broker does not lead yet. After an election, a client can
-// learn of the new leader before that broker does, and an error would make it back off for much longer. awaitRoles subtracts the
-// time that it has waited from the request's MaxWait.
-func (h *shareRecords) awaitRoles(ctx context.Context, r *server.Request, parsed *shareRequest) {
-	limit := min(parsed.Limits.MaxWait, maxRoleWait)
-	wait := roleWait{request: r, neededRight: acl.Read, timeLeft: limit}
-	for _, named := range parsed.Partitions {
-		if len(named.Acks) > 0 {
-			continue // the member got these records from this broker, so it has not come here because of a new election
-		}
-		if p, _, err := h.replicas.ByTopicID(named.Topic, named.Partition); err == nil {
-			wait.awaitLeadership(ctx, p)
-		}
+// reserveForShareRequest counts the array elements of a large request, and waits until the memory to decode them is free.
+func reserveForShareRequest(ctx context.Context, r *server.Request) error {
+	if len(r.Body) <= smallBody {
+		return nil
 	}
-	waited := limit - wait.timeLeft
-	parsed.Limits.MaxWait -= waited
+	counts, err := protocol.CheckRequest(r.Header, r.Body, maxElementsIn(len(r.Body)))
+	if err != nil {
+		return err
+	}
+	return r.Reserve(ctx, counts.Elements*shareElementCost+len(r.Body)*byteCost)
 }
+
+// maxShareMemberID is the length of the longest member id: that of a UUID.
+const maxShareMemberID = 36
 
 // check returns the error of a request that is refused as a whole, before its session is looked at.
 func (h *shareRecords) check(r *server.Request, parsed *shareRequest) error {
@@ -141,6 +110,14 @@ func (h *shareRecords) check(r *server.Request, parsed *shareRequest) error {
 	}
 	return nil
 }
+
+// A fetch that carries acknowledgements keeps a result for each of its partitions while it waits for records. To bound that
+// memory, it waits for records only if it names at most maxWaitingAcks partitions. A larger fetch gets its response as soon as the
+// acknowledgements are stored, and the member's next fetch waits instead. All other memory of a waiting fetch depends on the size
+// of its session, which package share bounds.
+const maxWaitingAcks = 64
+
+func hasAcks(p share.PartitionRequest) bool { return len(p.Acks) > 0 }
 
 // limit applies the broker's limits and the quota consumer_byte_rate. A client that exceeds the quota gets
 // no records, but its acknowledgements count.
@@ -164,6 +141,24 @@ func (h *shareRecords) limit(r *server.Request, parsed *shareRequest) {
 	}
 }
 
+// awaitRoles waits briefly if the member fetches partitions that this broker does not lead yet. After an election, a client can
+// learn of the new leader before that broker does, and an error would make it back off for much longer. awaitRoles subtracts the
+// time that it has waited from the request's MaxWait.
+func (h *shareRecords) awaitRoles(ctx context.Context, r *server.Request, parsed *shareRequest) {
+	limit := min(parsed.Limits.MaxWait, maxRoleWait)
+	wait := roleWait{request: r, neededRight: acl.Read, timeLeft: limit}
+	for _, named := range parsed.Partitions {
+		if len(named.Acks) > 0 {
+			continue // the member got these records from this broker, so it has not come here because of a new election
+		}
+		if p, _, err := h.replicas.ByTopicID(named.Topic, named.Partition); err == nil {
+			wait.awaitLeadership(ctx, p)
+		}
+	}
+	waited := limit - wait.timeLeft
+	parsed.Limits.MaxWait -= waited
+}
+
 // countShareBytes counts the records of a response for the quota, and returns the throttle time.
 // Unlike with Fetch, the client gets the records even if it exceeds the quota: they are acquired, and the delivery has
 // been counted.
@@ -179,51 +174,4 @@ func countShareBytes(client *quota.Client, resp *share.Response) time.Duration {
 		return 0
 	}
 	return client.Count(quota.Fetch, float64(bytes))
-}
-
-// shareDrainGrace is how long a stopping broker waits for acknowledgements to be stored. Without this limit, an unavailable share
-// coordinator would keep requests waiting beyond the time that the broker has to finish them.
-const shareDrainGrace = 2 * time.Second
-
-// shareWait is a request whose response is delayed.
-type shareWait struct {
-	encoder  shareEncoder
-	call     *share.Call
-	draining <-chan struct{}                        // closed when the broker begins to stop
-	later    atomic.Pointer[server.DelayedResponse] // nil once the response has been sent
-}
-
-// end ends the wait for records. If the broker is stopping, the acknowledgements get only shareDrainGrace more to be stored. After
-// that the client gets ShareSessionNotFound, so that it opens a new session.
-func (w *shareWait) end() {
-	w.call.End()
-	if async.IsClosed(w.draining) {
-		time.AfterFunc(shareDrainGrace, func() { w.send(share.Response{Err: kerr.ShareSessionNotFound}) })
-	}
-}
-
-// releaseShareResults releases the records of a response that nobody will get.
-func releaseShareResults(resp *share.Response) {
-	for i := range resp.Results {
-		resp.Results[i].Release()
-	}
-}
-
-// send sends the response, unless one was sent. It runs in the goroutine that ends the wait.
-func (w *shareWait) send(resp share.Response) {
-	later := w.later.Swap(nil)
-	if later == nil { // a response was sent already
-		releaseShareResults(&resp)
-		return
-	}
-	if later.Context().Err() != nil { // the client has disconnected
-		releaseShareResults(&resp)
-		later.Drop() // gives up the response's place in the connection's order
-		return
-	}
-	pause := countShareBytes(later.Quota(), &resp)
-	later.Throttle(pause)
-	frame := later.NewResponse()
-	w.encoder.encode(frame, &resp)
-	later.Send(frame)
 }

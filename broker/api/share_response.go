@@ -29,8 +29,13 @@ func (e *shareEncoder) encode(response *server.Response, resp *share.Response) {
 	}
 	// hints collects the endpoints of the new leaders that the partitions name. They go at the end of the response.
 	hints := hints{snapshot: e.view.Snapshot(), listener: e.listener}
-	// There is one result for each partition. Consecutive results of a topic share one entry of the response.
-	results := resp.Results
+	e.appendTopics(response, resp.Results, &hints)
+	response.Buf = appendNodes(response.Buf, hints.nodes)
+	response.Buf = wire.AppendNoTags(response.Buf, true)
+}
+
+// appendTopics appends the results of all partitions. Consecutive results of a topic share one entry of the response.
+func (e *shareEncoder) appendTopics(response *server.Response, results []share.Result, hints *hints) {
 	topics := 0
 	for i := range results {
 		if i == 0 || results[i].Topic != results[i-1].Topic {
@@ -46,25 +51,26 @@ func (e *shareEncoder) encode(response *server.Response, resp *share.Response) {
 		response.Buf = append(response.Buf, results[0].Topic[:]...)
 		response.Buf = wire.AppendArrayLen(response.Buf, n, true)
 		for i := range results[:n] {
-			r := &results[i]
-			start := len(response.Buf)
-			if err := e.appendPartition(response, r, &hints); err != nil {
-				// Encode the partition again, with an error in place of its records. The member does not get the records that it
-				// has acquired. They are delivered again when their locks expire.
-				e.codes.log.Error("cannot read records for a share fetch", "err", err)
-				response.TruncateTo(start)
-				r.Release()
-				r.Err = kerr.KafkaStorageError
-				r.Records = nil
-				r.Deliveries = nil
-				e.appendPartition(response, r, &hints) // cannot fail without records
-			}
+			e.appendPartitionOrError(response, &results[i], hints)
 		}
 		response.Buf = wire.AppendNoTags(response.Buf, true)
 		results = results[n:]
 	}
-	response.Buf = appendNodes(response.Buf, hints.nodes)
-	response.Buf = wire.AppendNoTags(response.Buf, true)
+}
+
+func (e *shareEncoder) appendPartitionOrError(response *server.Response, r *share.Result, hints *hints) {
+	start := len(response.Buf)
+	if err := e.appendPartition(response, r, hints); err != nil {
+		// Encode the partition again, with an error in place of its records. The member does not get the records that it
+		// has acquired. They are delivered again when their locks expire.
+		e.codes.log.Error("cannot read records for a share fetch", "err", err)
+		response.TruncateTo(start)
+		r.Release()
+		r.Err = kerr.KafkaStorageError
+		r.Records = nil
+		r.Deliveries = nil
+		e.appendPartition(response, r, hints) // cannot fail without records
+	}
 }
 
 func (e *shareEncoder) appendError(response *server.Response, err error) {

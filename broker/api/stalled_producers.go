@@ -111,22 +111,31 @@ func (s *stalledProducers) ending(transactionalID string, commit bool) {
 	}
 }
 
-// check closes the connection, checks again later, or ends the watch. It reports whether it has closed the connection.
+// check closes the connection if the producer is stalled, and reports whether it has.
 func (s *stalledProducers) check(ctx context.Context, w *stallWatch) (closed bool) {
+	stalled := s.updateWatch(ctx, w)
+	if stalled {
+		w.conn.Close()
+	}
+	return stalled
+}
+
+// updateWatch ends a watch, or schedules its next check.
+func (s *stalledProducers) updateWatch(ctx context.Context, w *stallWatch) (stalled bool) {
 	epoch := s.leaderEpoch(w.partition)
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.watches[w.id] != w { // the watch has ended, or was replaced, since the timer fired
-		s.mu.Unlock()
 		return false
 	}
 	// A producer without an entry counts as knowing epoch 0. While the partition is in epoch 0, its coordinator has never moved.
 	coordinatorMoved := epoch > s.known[w.pair]
 	stable := epoch == w.epochAtCheck // the new coordinator has been there for a whole stallCheck
 	// Closing an idle connection that never had a Produce request loses nothing.
-	closed = ctx.Err() == nil && coordinatorMoved && stable && w.conn.IsIdleNonProducer(stallCheck/2)
+	stalled = ctx.Err() == nil && coordinatorMoved && stable && w.conn.IsIdleNonProducer(stallCheck/2)
 	w.epochAtCheck = epoch
 	switch {
-	case closed:
+	case stalled:
 		s.remember(w.pair, epoch)
 		delete(s.watches, w.id)
 	case ctx.Err() != nil || time.Now().After(w.until):
@@ -134,11 +143,7 @@ func (s *stalledProducers) check(ctx context.Context, w *stallWatch) (closed boo
 	default:
 		w.timer.Reset(stallCheck)
 	}
-	s.mu.Unlock()
-	if closed {
-		w.conn.Close()
-	}
-	return closed
+	return stalled
 }
 
 // remember stores the leader epoch that a producer knows. If the map is full, it forgets all epochs. A forgotten epoch

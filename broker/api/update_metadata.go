@@ -73,9 +73,13 @@ func (h *fromController) applyMetadata(r *server.Request, req updatemetadata.Req
 	if len(change.Created)+len(change.Deleted) > 0 {
 		h.coordinators.MetadataChanged(change)
 	}
-	// A broker that registers again gets a new broker epoch. The controller must then send it two things anew: the list of brokers,
-	// and the states of the partitions. For each of the two, h.received has the broker epoch in which it last arrived. If the
-	// controller sends in steps, both have arrived only with the last step.
+	h.noteReceived(&req, hasMoreThanDeletions)
+	return nil
+}
+
+// noteReceived records in which broker epoch the list of brokers and the states of the partitions have last arrived. A broker that
+// registers again gets a new epoch, and needs both anew. If the controller sends in steps, both have arrived only with the last step.
+func (h *fromController) noteReceived(req *updatemetadata.Request, hasMoreThanDeletions bool) {
 	isUndivided := req.Step == updatemetadata.NoStep
 	lastStep := req.Step == updatemetadata.StepLast
 	if isUndivided || lastStep {
@@ -85,7 +89,6 @@ func (h *fromController) applyMetadata(r *server.Request, req updatemetadata.Req
 	if (isUndivided && hasMoreThanDeletions) || lastStep {
 		h.received.Partitions.Store(req.BrokerEpoch)
 	}
-	return nil
 }
 
 // createdTopics returns the topics of an update that are new or have new partitions.

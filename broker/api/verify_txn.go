@@ -1,11 +1,8 @@
 package api
 
-//lint:file-ignore ST1005 the texts of errors are Kafka's
-
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -16,29 +13,12 @@ import (
 	"github.com/gracchus-mq/gracchus/txn"
 )
 
-// The first request versions that have the error TRANSACTION_ABORTABLE, and the first that use "TxnV2", which is version 2 of the
-// transaction protocol (KIP-890). In these names, Commit stands for TxnOffsetCommit, and End for EndTxn.
+// The first versions of Produce, TxnOffsetCommit and EndTxn that use version 2 of the transaction protocol (KIP-890).
 const (
-	firstProduceVersionWithAbortable = 11
-	firstCommitVersionWithAbortable  = 4
-
 	firstProduceVersionWithTxnV2 = 12
 	firstCommitVersionWithTxnV2  = 5
 	firstEndVersionWithTxnV2     = 5
 )
-
-// version2Period returns the number of the current "period": a stretch of time in which version 2 of transactions is on, and the
-// cluster's finalized features do not change. The result is NoPeriod while version 2 is off.
-//
-// A partition's leader asks the coordinator about the first batch of a transaction, and remembers the answer for later batches with
-// the same producer epoch. That is safe only while version 2 gives each transaction a new producer epoch. So the leader asks again
-// if its answer is from another period.
-func version2Period(f feature.Finalized) producerstate.Period {
-	if f.Levels[feature.Transaction] < txn.Version2 {
-		return producerstate.NoPeriod
-	}
-	return producerstate.Period(f.Epoch + 1) // f.Epoch grows with each change of the features; add 1, because NoPeriod is 0
-}
 
 // txnGuard makes sure that a partition is in a transaction before the transaction's first batch is
 // appended there (KIP-890). In version 1 of the transaction protocol, the producer has added the partition, and the guard
@@ -99,15 +79,7 @@ func (c *txnCheck) finish(ctx context.Context, id string) {
 	for round := 1; len(c.pending) > 0; round++ {
 		list := c.pending
 		c.pending = nil
-		asked := make([]txn.Verified, len(list)) // the verifier sets the field Err of each
-		for i := range list {
-			asked[i].TopicPartition = list[i].tp
-		}
-		if c.usesTxnV2 {
-			c.guard.verifier.Add(ctx, id, c.producerID, c.epoch, asked)
-		} else {
-			c.guard.verifier.Verify(ctx, id, c.producerID, c.epoch, asked)
-		}
+		asked := c.askCoordinator(ctx, id, list)
 		for i, p := range list {
 			isInTransaction := asked[i].Err == nil
 			isCurrent := p.Verification.End(isInTransaction) // false if the answer is outdated, for example by a marker
@@ -125,6 +97,20 @@ func (c *txnCheck) finish(ctx context.Context, id string) {
 	}
 }
 
+// askCoordinator returns the coordinator's answer for each partition of list.
+func (c *txnCheck) askCoordinator(ctx context.Context, id string, list []pendingCheck) []txn.Verified {
+	asked := make([]txn.Verified, len(list)) // the verifier sets the field Err of each
+	for i := range list {
+		asked[i].TopicPartition = list[i].tp
+	}
+	if c.usesTxnV2 {
+		c.guard.verifier.Add(ctx, id, c.producerID, c.epoch, asked)
+	} else {
+		c.guard.verifier.Verify(ctx, id, c.producerID, c.epoch, asked)
+	}
+	return asked
+}
+
 func (c *txnCheck) fail(tp protocol.TopicPartition, err error) {
 	if c.failed == nil {
 		c.failed = map[protocol.TopicPartition]error{}
@@ -132,40 +118,15 @@ func (c *txnCheck) fail(tp protocol.TopicPartition, err error) {
 	c.failed[tp] = err
 }
 
-// translateVerifyError translates an error of txn.Verifier for a producer. knowsAbortable says that the request's version has the
-// error TRANSACTION_ABORTABLE. Older versions get INVALID_TXN_STATE instead.
-func translateVerifyError(err error, knowsAbortable bool) error {
-	switch {
-	case errors.Is(err, kerr.ProducerFenced):
-		return kerr.InvalidProducerEpoch
-	case errors.Is(err, kerr.TransactionAbortable) && !knowsAbortable:
-		return kerr.InvalidTxnState
+// version2Period returns the number of the current "period": a stretch of time in which version 2 of transactions is on, and the
+// cluster's finalized features do not change. The result is NoPeriod while version 2 is off.
+//
+// A partition's leader asks the coordinator about the first batch of a transaction, and remembers the answer for later batches with
+// the same producer epoch. That is safe only while version 2 gives each transaction a new producer epoch. So the leader asks again
+// if its answer is from another period.
+func version2Period(f feature.Finalized) producerstate.Period {
+	if f.Levels[feature.Transaction] < txn.Version2 {
+		return producerstate.NoPeriod
 	}
-	return err
-}
-
-// retriable are the errors after which a producer should send its records again. Producers do not expect these errors in a
-// Produce response, so Kafka sends NOT_ENOUGH_REPLICAS instead. That error makes a producer retry without looking for
-// another leader.
-var retriable = []*kerr.Error{
-	kerr.ConcurrentTransactions, kerr.NetworkException, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator,
-	kerr.OperationNotAttempted, // the coordinator does not know another partition of the request yet
-}
-
-// produceErrorAfterVerify translates an error of txn.Verifier for a Produce response, with Kafka's error messages.
-func produceErrorAfterVerify(err error, version int16) error {
-	if version >= firstProduceVersionWithTxnV2 && errors.Is(err, kerr.ConcurrentTransactions) { // these producers expect this error
-		return kerr.ConcurrentTransactions
-	}
-	for _, e := range retriable {
-		if errors.Is(err, e) {
-			return fmt.Errorf("Unable to verify the partition has been added to the transaction. Underlying error: %s: %w",
-				e.Message, kerr.NotEnoughReplicas)
-		}
-	}
-	err = translateVerifyError(err, version >= firstProduceVersionWithAbortable)
-	if errors.Is(err, kerr.InvalidTxnState) {
-		return fmt.Errorf("Partition was not added to the transaction: %w", kerr.InvalidTxnState)
-	}
-	return err
+	return producerstate.Period(f.Epoch + 1) // f.Epoch grows with each change of the features; add 1, because NoPeriod is 0
 }

@@ -136,28 +136,6 @@ func (r *Request) Audit(allowed bool, op acl.Operation, t acl.ResourceType, name
 // IsAuditEnabledFor reports whether the audit log records allowed operations (if allowed is true) or denied ones (if it is false).
 func (r *Request) IsAuditEnabledFor(allowed bool) bool { return r.conn.srv.cfg.Audit.Wants(allowed) }
 
-// ServesBrokers reports whether this connection is allowed to carry the requests that only brokers send. With an authorizer that is
-// always true, because the ACLs then decide about each request. Without one, it is the result of FromBroker.
-func (r *Request) ServesBrokers() bool { return r.conn.servesBrokers() }
-
-func (c *conn) servesBrokers() bool { return c.fromBroker() || c.srv.cfg.ACLs != nil }
-
-// FromBroker reports whether the request came in on an inter-broker listener, or from the address of a broker.
-func (r *Request) FromBroker() bool { return r.conn.fromBroker() }
-
-// fromBroker remembers a positive answer in c.knownAsBroker. It checks a negative one again each time.
-func (c *conn) fromBroker() bool {
-	if c.knownAsBroker {
-		return true
-	}
-	if c.listener.InterBroker {
-		c.knownAsBroker = true
-	} else if c.srv.cfg.FromBroker != nil {
-		c.knownAsBroker = c.srv.cfg.FromBroker(c.ctx, c.host)
-	}
-	return c.knownAsBroker
-}
-
 // updateRights makes later decisions use the current ACLs and principal. c.rights caches these decisions for the client.
 func (c *conn) updateRights() {
 	if c.srv.cfg.ACLs != nil && !c.listener.Internal {
@@ -174,12 +152,4 @@ func (c *conn) decideAccess(op acl.Operation, t acl.ResourceType, name string) b
 		return explicitlyAllowed.Has(op)
 	}
 	return c.rights.Allowed(t, name).Has(op)
-}
-
-// hasBrokerRights reports whether the client counts as a broker. One of two checks decides:
-//   - With an authorizer, servesBrokers is always true. The client needs the right ClusterAction, even on an inter-broker listener.
-//   - Without one, decideAccess is always true. The client must use the inter-broker listener, or a broker's address.
-func (c *conn) hasBrokerRights() bool {
-	c.updateRights()
-	return c.servesBrokers() && c.decideAccess(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }

@@ -10,9 +10,6 @@ import (
 // This file connects the server with the table of clients (package clienttable). The table groups connections into
 // applications, by their user, address and client id, and counts their requests.
 
-// sizeField is the length of the size field that precedes each frame.
-const sizeField = 4
-
 // Clients returns the table of the applications that use the server.
 func (r *Request) Clients() *clienttable.Table { return r.conn.srv.applications }
 
@@ -27,7 +24,7 @@ func (r *Request) SetClientSoftware(name, version string) {
 
 // countRequest counts a request for the client's application. When it is called, c.request still holds the previous request.
 func (c *conn) countRequest(h *protocol.RequestHeader, size int) {
-	c.client.CountRequest(sizeField+size, c.lastActive.Load())
+	c.client.CountRequest(sizeFieldBytes+size, c.lastActive.Load())
 	// The connection is identified again whenever its identity may have changed:
 	//   - It is not "settled" yet. It settles with its first request other than ApiVersions.
 	//   - Its client id has changed.

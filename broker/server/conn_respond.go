@@ -9,15 +9,13 @@ import (
 
 // This file sends the response after a handler has returned. Request.outcome says what the handler has done. c.admission has the
 // slots and the memory that the request holds, and c.frames has its bytes.
-//
-// A response is "held" if it was written to the socket, but the kernel keeps it back to send it in one packet with the next one.
-// shouldHold decides that, and sendHeld makes the kernel send it without waiting any longer.
 
 // respond sends or queues the response that the handler has chosen. It runs in the goroutine that reads the connection's requests. If
 // no earlier response is outstanding (queueEmpty), it writes the response directly. Quotas are applied to every response: here, in
 // Request.Queue, or in DelayedResponse.Send.
 func (c *conn) respond(r *Request, queueEmpty bool) error {
-	// A held response may wait for this one only if this one is ready to be written: it is encoded already, and need not queue.
+	// The kernel may be holding the last response back, to send it in one packet with this one. Allow that only if this one
+	// is ready to be written: it is encoded already, and need not queue.
 	readyToWrite := r.outcome == outcomeEncoded && queueEmpty
 	if !readyToWrite {
 		c.sendHeld()
@@ -76,21 +74,6 @@ func (c *conn) writeDirectly(r *Request, response *Response) (err error) {
 		lane.endSending(c)
 	}
 	return err
-}
-
-// shouldHold reports whether to let the kernel hold back the response until the next one. That is done if a producer's next
-// request has already been read. One packet then has both responses, which saves much of their cost. If the
-// next request takes long after all, the kernel sends the response after 200 ms.
-func (c *conn) shouldHold(r *Request, p *Response) bool {
-	plainTCP := c.sender.raw != nil && c.sender.tls == nil
-	if !plainTCP || !r.route.Overlap { // Overlap: the API's requests may be handled before earlier responses are sent
-		return false
-	}
-	if len(p.files) > 0 || c.throttledUntil.Load() != 0 { // it has parts of files, or the next request must wait for a pause
-		return false
-	}
-	key, complete := c.frames.nextKey()
-	return complete && key == int16(r.Header.Key)
 }
 
 // encode encodes the response that the handler has passed to Respond, and applies the quotas. If the client is throttled,

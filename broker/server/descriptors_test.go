@@ -60,7 +60,7 @@ func TestConnectionsWaitForDescriptors(t *testing.T) {
 		first, second := use(dial(clients)), use(dial(clients))
 		third := dial(clients)
 		time.Sleep(5 * time.Second)
-		if open, lines := len(srv.conns.all(nil)), strings.Count(logs.String(), "new connections wait"); open != 2 || lines != 1 {
+		if open, lines := len(srv.conns.all()), strings.Count(logs.String(), "new connections wait"); open != 2 || lines != 1 {
 			t.Errorf("%d connections are served and %d lines were logged, want 2 and 1", open, lines)
 		}
 		first.Close()

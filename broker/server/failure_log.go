@@ -97,14 +97,19 @@ func (l *failureLog) count(f *failure) (needsLine bool) {
 	return false
 }
 
-// logCounts logs a summary for each kind of failure whose last line is at least summaryInterval old. It forgets a kind
-// that has not recurred. If all is true, as when the server stops, it does not wait for the interval.
-func (l *failureLog) logCounts(all bool) {
+func (l *failureLog) logDueCounts() { l.logCounts(summaryInterval) }
+
+// logAllCounts is for a server that stops, and cannot wait until the summaries are due.
+func (l *failureLog) logAllCounts() { l.logCounts(0) }
+
+// logCounts logs a summary for each kind of failure whose last line is at least minAge old. It forgets a kind
+// that has not recurred.
+func (l *failureLog) logCounts(minAge time.Duration) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for kind, counter := range l.byKind {
-		if !all && now.Sub(counter.logged) < summaryInterval {
+		if minAge > 0 && now.Sub(counter.logged) < minAge {
 			continue
 		}
 		if counter.more == 0 {

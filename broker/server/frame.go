@@ -12,14 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 )
 
-// A frame is one request on the wire: a size field of 4 bytes, and that many bytes. A chunk is the small pooled buffer
-// into which a connection reads. A frame that does not fit the chunk is a large frame. It gets a buffer of its own, the
-// body, whose memory is counted against budgets that the connections share (see frame_memory.go).
-//
-// This file splits the bytes into frames. frame_chunk.go reads them from the socket into the chunk, and frame_body.go into a body.
-//
-// An idle connection needs no reader goroutine. If returnWhenIdle is set and no byte of a frame has arrived, the method next
-// returns errIdle instead of waiting. The goroutine then ends, and the server starts a new one when bytes arrive (see idle_conns.go).
+// A frame is one request on the wire: a size field of 4 bytes, and that many bytes. A connection reads into a small pooled buffer,
+// the chunk. A frame that does not fit there is large, and gets a buffer of its own, the body.
 
 const (
 	// sizeFieldBytes is the length of the size field before a frame.
@@ -65,7 +59,8 @@ type frameReader struct {
 	// readAhead counts the bytes that TLS has taken from the socket, but not passed on yet. Without TLS it is nil, and reports 0.
 	readAhead *tlsReadAhead
 
-	returnWhenIdle bool // return errIdle instead of waiting for a new frame; tryReadChunk does that, and clears the flag
+	// returnWhenIdle makes the method next return errIdle, once, instead of waiting for a new frame. The reader goroutine can then end.
+	returnWhenIdle bool
 	betweenFrames  bool // the method next is waiting for the first byte of a frame
 
 	maxBytes int32 // the size limit of all frames
@@ -103,31 +98,16 @@ func (f *frameReader) next(ctx context.Context) ([]byte, error) {
 			return nil, err
 		}
 	}
-	if err := f.bufferAtLeast(sizeFieldBytes); err != nil {
+	size, key, err := f.peekSizeAndKey()
+	if err != nil {
 		return nil, err
-	}
-	size := int(int32(binary.BigEndian.Uint32(f.chunk.b[f.r:])))
-	if size < minFrame {
-		return nil, &frameError{fmt.Sprintf("a frame of %d bytes cannot hold a request header", size)}
-	}
-	if size > int(f.maxBytes) { // checked before the key has arrived
-		return nil, &frameError{tooLarge("frame", size, int(f.maxBytes), "")}
-	}
-	// A frame begins with the API key and the version, of 2 bytes each.
-	if err := f.bufferAtLeast(sizeFieldBytes + 4); err != nil {
-		return nil, err
-	}
-	key := int16(binary.BigEndian.Uint16(f.chunk.b[f.r+sizeFieldBytes:]))
-	version := int16(binary.BigEndian.Uint16(f.chunk.b[f.r+sizeFieldBytes+2:]))
-	if limit := f.limitFor(key, version); size > int(limit) {
-		return nil, &frameError{fmt.Sprintf("a frame of %d bytes is over the limit of %d for key %d", size, limit, key)}
 	}
 	if f.waitUntilAllowed != nil {
 		n := min(sizeFieldBytes+size, headBytes)
 		if err := f.bufferAtLeast(n); err != nil {
 			return nil, err
 		}
-		if err := f.waitUntilAllowed(f.chunk.b[f.r+sizeFieldBytes : f.r+n]); err != nil {
+		if err := f.waitUntilAllowed(f.buffered()[sizeFieldBytes:n]); err != nil {
 			return nil, err
 		}
 	}
@@ -143,13 +123,50 @@ func (f *frameReader) next(ctx context.Context) ([]byte, error) {
 		f.r += sizeFieldBytes
 		return f.readLarge(ctx, size)
 	}
-	if err := f.bufferAtLeast(sizeFieldBytes + size); err != nil {
+	return f.readSmall(size)
+}
+
+// peekSizeAndKey reads the beginning of a frame without consuming it, and checks the frame's size.
+func (f *frameReader) peekSizeAndKey() (size int, key int16, err error) {
+	if err := f.bufferAtLeast(sizeFieldBytes); err != nil {
+		return 0, 0, err
+	}
+	size = f.peekSize()
+	if size < minFrame {
+		return 0, 0, &frameError{fmt.Sprintf("a frame of %d bytes cannot hold a request header", size)}
+	}
+	if size > int(f.maxBytes) { // checked before the key has arrived
+		return 0, 0, &frameError{tooLarge("frame", size, int(f.maxBytes), "")}
+	}
+	// A frame begins with the API key and the version, of 2 bytes each.
+	if err := f.bufferAtLeast(sizeFieldBytes + 4); err != nil {
+		return 0, 0, err
+	}
+	header := f.buffered()[sizeFieldBytes:]
+	key = int16(binary.BigEndian.Uint16(header))
+	version := int16(binary.BigEndian.Uint16(header[2:]))
+	if limit := f.limitFor(key, version); size > int(limit) {
+		return 0, 0, &frameError{fmt.Sprintf("a frame of %d bytes is over the limit of %d for key %d", size, limit, key)}
+	}
+	return size, key, nil
+}
+
+// readSmall consumes a frame that fits the chunk, and returns it without its size field.
+func (f *frameReader) readSmall(size int) ([]byte, error) {
+	end := sizeFieldBytes + size
+	if err := f.bufferAtLeast(end); err != nil {
 		return nil, err
 	}
-	frame := f.chunk.b[f.r+sizeFieldBytes : f.r+sizeFieldBytes+size]
-	f.r += sizeFieldBytes + size
+	frame := f.buffered()[sizeFieldBytes:end]
+	f.r += end
 	return frame, nil
 }
+
+// buffered returns the bytes of the chunk that are not consumed yet.
+func (f *frameReader) buffered() []byte { return f.chunk.b[f.r:f.w] }
+
+// peekSize decodes the size field with which the buffered bytes begin.
+func (f *frameReader) peekSize() int { return int(int32(binary.BigEndian.Uint32(f.buffered()))) }
 
 // tooLarge returns the message for a frame or packet whose size field is above the limit. The first bytes of another
 // protocol also look like a huge size, so the message names the two most frequent protocols, TLS and HTTP.
@@ -171,7 +188,7 @@ func (f *frameReader) packet(ctx context.Context, limit int) ([]byte, error) {
 	if err := f.bufferAtLeast(sizeFieldBytes); err != nil {
 		return nil, err
 	}
-	size := int(int32(binary.BigEndian.Uint32(f.chunk.b[f.r:])))
+	size := f.peekSize()
 	if size < 0 || size > limit {
 		return nil, &frameError{tooLarge("packet", size, limit, " before the client is authenticated")}
 	}
@@ -181,12 +198,7 @@ func (f *frameReader) packet(ctx context.Context, limit int) ([]byte, error) {
 		f.largestSoFar = 0 // only clients that are authenticated get larger chunks
 		return packet, err
 	}
-	if err := f.bufferAtLeast(sizeFieldBytes + size); err != nil {
-		return nil, err
-	}
-	packet := f.chunk.b[f.r+sizeFieldBytes : f.r+sizeFieldBytes+size]
-	f.r += sizeFieldBytes + size
-	return packet, nil
+	return f.readSmall(size)
 }
 
 // hasBuffered reports whether bytes of the next frame have been read already.
@@ -197,8 +209,8 @@ func (f *frameReader) nextKey() (key int16, complete bool) {
 	if f.chunk == nil || f.w-f.r < sizeFieldBytes+minFrame {
 		return 0, false
 	}
-	b := f.chunk.b[f.r:f.w]
-	size := int(int32(binary.BigEndian.Uint32(b)))
+	b := f.buffered()
+	size := f.peekSize()
 	return int16(binary.BigEndian.Uint16(b[sizeFieldBytes:])), size >= minFrame && sizeFieldBytes+size <= len(b)
 }
 

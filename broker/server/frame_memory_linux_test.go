@@ -69,7 +69,7 @@ func TestFastLargeFramesPassSlowOnes(t *testing.T) {
 			for _, c := range slow {
 				write(t, c, head)
 			}
-			h.until("the frames wait in their sockets", func() bool { return len(h.srv.conns.all(collectsFrame)) == len(slow) })
+			h.until("the frames wait in their sockets", func() bool { return len(h.srv.conns.matching(collectsFrame)) == len(slow) })
 			time.Sleep(2 * fastFill) // this makes them slow
 			for _, c := range slow {
 				write(t, c, middle)
@@ -107,7 +107,7 @@ func collectsFrame(c *conn) bool { return lowWaterOf(c) == maxInSocket }
 func (h *harness) awaitLargeFrames(n int) {
 	h.t.Helper()
 	reads := func(c *conn) bool { return c.frameDeadline.Load() != 0 }
-	h.until(fmt.Sprintf("%d connections read a large frame", n), func() bool { return len(h.srv.conns.all(reads)) == n })
+	h.until(fmt.Sprintf("%d connections read a large frame", n), func() bool { return len(h.srv.conns.matching(reads)) == n })
 }
 
 // Frames of all sizes are complete after their wait in the socket, also with further frames behind them.

@@ -110,7 +110,7 @@ func (s *idleConns) accepts(c *conn) bool {
 // idleConns.add, and ends. If a request has arrived meanwhile, it ignores the interruption; see frameReader.awaitSocket.
 func (s *Server) endIdleReaders(now time.Time) {
 	silentSince := now.Add(-idleAfter).UnixNano()
-	silent := s.conns.all(func(c *conn) bool {
+	silent := s.conns.matching(func(c *conn) bool {
 		// A connection keeps its reader during a TLS handshake or an authentication, that is, while it has a handshakeDeadline.
 		return c.lastActive.Load() < silentSince && c.handshakeDeadline.Load() == 0 && s.idle.accepts(c)
 	})

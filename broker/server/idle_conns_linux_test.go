@@ -45,7 +45,7 @@ func (h *harness) makeIdle() {
 
 func (h *harness) expectNoConnections() {
 	h.t.Helper()
-	h.until("no connection is left", func() bool { return len(h.srv.conns.all(nil)) == 0 && h.idleCount() == 0 })
+	h.until("no connection is left", func() bool { return len(h.srv.conns.all()) == 0 && h.idleCount() == 0 })
 }
 
 func expectEcho(t *testing.T, c net.Conn, body string) {

@@ -42,8 +42,7 @@ func (l *Limits) maxFrom(host string) int {
 // connSet has the open connections and applies the limits. It is safe for concurrent use. A listener's goroutine calls waitRoom
 // before it accepts a connection, and admit afterwards. Internal listeners, which serve the broker's requests to itself, have no limits.
 //
-// With Config.OverflowConnections, the inter-broker listener does not wait. It adds each connection with addUncounted, and
-// overflow.go calls admit for it when there is room.
+// With Config.OverflowConnections, the inter-broker listener does not wait. It calls addUncounted at once, and admit when there is room.
 type connSet struct {
 	mu                sync.Mutex
 	room              sync.Cond // signals that a connection has ended, the limits have changed, or closed is set
@@ -230,13 +229,20 @@ func (s *connSet) remove(c *conn) {
 	async.Signal(s.removed)
 }
 
-// all returns the connections for which keep returns true, or all if keep is nil.
-func (s *connSet) all(keep func(*conn) bool) []*conn {
+func (s *connSet) all() []*conn { return s.matching(func(*conn) bool { return true }) }
+
+// external returns all connections but those of the broker to itself.
+func (s *connSet) external() []*conn {
+	return s.matching(func(c *conn) bool { return !c.listener.Internal })
+}
+
+// matching returns the connections for which keep returns true.
+func (s *connSet) matching(keep func(*conn) bool) []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := make([]*conn, 0, len(s.conns))
 	for c := range s.conns {
-		if keep == nil || keep(c) {
+		if keep(c) {
 			list = append(list, c)
 		}
 	}

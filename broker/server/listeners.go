@@ -93,7 +93,7 @@ func (s *Server) Remove(socket net.Listener) {
 	s.conns.wake() // the accepting goroutine may be waiting at the connection limit, and must notice the removal
 	ofListener := func(c *conn) bool { return c.listener == l }
 	deadline := time.Now().Add(maxDrainWrite)
-	for _, c := range s.conns.all(ofListener) {
+	for _, c := range s.conns.matching(ofListener) {
 		c.responses.hurryDelayed() // requests that wait, such as fetches, respond now
 		c.drain(deadline)
 	}
@@ -103,31 +103,8 @@ func (s *Server) Remove(socket net.Listener) {
 		case <-time.After(maxDrainWrite):
 		case <-s.stopped:
 		}
-		for _, c := range s.conns.all(ofListener) {
+		for _, c := range s.conns.matching(ofListener) {
 			c.close()
 		}
 	}()
-}
-
-// ending reports whether the connection ends after its current request, because the server drains or its listener was removed.
-// A drain of the server does not affect internal listeners.
-func (c *conn) ending() bool {
-	return (!c.listener.Internal && c.srv.isDraining()) || c.listener.isRemoved()
-}
-
-// drain ends the wait for the next request, and gives the client until the deadline to read its responses.
-func (c *conn) drain(deadline time.Time) {
-	interruptRead(c.net)
-	c.net.SetWriteDeadline(deadline)
-	c.srv.idle.wake(c.number) // an idle connection has no goroutine, and needs one to end
-}
-
-// reset closes the socket with a TCP reset. A stopping server does that to the clients that have had no response
-// yet. Clients try again after a reset. After a normal close, some of them conclude that the broker uses another
-// security protocol, and give up.
-func (c *conn) reset() {
-	if tcp, ok := c.net.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // makes Close send a reset; if this fails, the close is a normal one
-	}
-	c.net.Close()
 }

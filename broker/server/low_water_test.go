@@ -39,7 +39,7 @@ func TestReaderWaitsForWholeFrame(t *testing.T) {
 func lowWaterBecomes(t *testing.T, h *harness, what string, is func(bytes int) bool) {
 	t.Helper()
 	h.until("the low-water mark is "+what, func() bool {
-		conns := h.srv.conns.all(nil)
+		conns := h.srv.conns.all()
 		return len(conns) == 1 && is(lowWaterOf(conns[0]))
 	})
 }

@@ -31,7 +31,7 @@ func (s *Server) Withdraw() {
 		s.opened.Store(new(make(chan struct{})))
 	}
 	s.mu.Unlock()
-	for _, c := range s.conns.all(func(c *conn) bool { return !c.listener.Internal }) {
+	for _, c := range s.conns.external() {
 		c.reset()
 		c.close()
 	}

@@ -2,13 +2,11 @@ package server
 
 import (
 	"container/list"
-	"math"
 	"sync"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
-	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // overflow lets other brokers connect even when clients have used up a limit on the inter-broker listener: the number of
@@ -27,21 +25,11 @@ type overflow struct {
 	shortages sysbudget.Shortages // counts the connections that were closed because the overflow was full
 
 	mu              sync.Mutex
-	byRank          [ranks]list.List // the open connections that are not admitted; by rank, oldest first
+	byRank          [ranks]list.List // the open connections that are not admitted; by how likely they are a broker's, oldest first
 	waiting         list.List        // the connections in stateWaiting, oldest first
 	nextAdmissionAt time.Time        // the limit on the connection rate admits no connection before this time
 	retrying        bool             // a goroutine is running the method retry
 }
-
-// rank says how likely a connection is a broker's. It has one bit for each of two signs of a broker. The address has the higher bit,
-// and so counts more, because a client can imitate a broker's requests, but cannot choose its address.
-type rank uint8
-
-const (
-	actsAsBroker    rank = 1 // its last request was a broker's
-	atBrokerAddress rank = 2
-	ranks                = 4
-)
 
 // overflowState says what has been decided about a connection. It begins as stateWaiting, and changes at most once.
 type overflowState uint8
@@ -104,7 +92,7 @@ func (o *overflow) serve(c *conn) {
 }
 
 // add admits a connection if the limits allow it, and otherwise keeps it in the overflow. If the overflow is then too
-// full, add removes the oldest connection of the lowest rank and returns it. The caller closes that victim.
+// full, add removes one connection and returns it. The caller closes that victim.
 func (o *overflow) add(c *conn) (victim *conn) {
 	e := &overflowEntry{conn: c, decided: make(chan struct{})}
 	o.mu.Lock()
@@ -127,42 +115,9 @@ func (o *overflow) add(c *conn) (victim *conn) {
 	if o.size() <= o.srv.cfg.OverflowConnections {
 		return nil
 	}
-	lowest := 0
-	for o.byRank[lowest].Len() == 0 {
-		lowest++
-	}
-	oldest := o.byRank[lowest].Front().Value.(*overflowEntry)
+	oldest := o.leastLikelyBroker()
 	o.removeLocked(oldest)
 	return oldest.conn
-}
-
-// size returns the number of connections. The caller holds mu.
-func (o *overflow) size() (n int) {
-	for i := range o.byRank {
-		n += o.byRank[i].Len()
-	}
-	return n
-}
-
-// recordSign records whether a connection shows a sign of a broker, and moves it to the list of its new rank.
-func (o *overflow) recordSign(e *overflowEntry, sign rank, shown bool) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.recordSignLocked(e, sign, shown)
-}
-
-// recordSignLocked is recordSign for a caller that holds mu.
-func (o *overflow) recordSignLocked(e *overflowEntry, sign rank, shown bool) {
-	next := e.rank &^ sign
-	if shown {
-		next |= sign
-	}
-	if next == e.rank || e.inRank == nil {
-		return
-	}
-	o.byRank[e.rank].Remove(e.inRank)
-	e.rank = next
-	e.inRank = o.byRank[next].PushBack(e)
 }
 
 // remove forgets a connection that has ended, and reports whether it had been admitted.
@@ -228,19 +183,21 @@ func (o *overflow) decideWaiting() (done bool) {
 func (o *overflow) decide(e *overflowEntry) {
 	defer close(e.decided)
 	c := e.conn
-	// The pause is above 0 if the address has exceeded its connection rate. The connection is then refused, and closed after the pause.
-	pause := o.srv.countForAddressRate(c.listener, c.host)
-	var why string // the reason for a refusal; "" if the connection is admitted
-	if pause == 0 {
-		why = o.srv.admit(c) // counts it against the limits, unless its address has too many connections
-	} else {
-		why = tooFastFromAddress
-	}
-	if why == "" {
-		e.decision = stateAdmitted
-		o.removeLocked(e)
+	if pause := o.srv.countForAddressRate(c.listener, c.host); pause != 0 {
+		o.refuse(e, tooFastFromAddress, pause)
 		return
 	}
+	if why := o.srv.admit(c); why != "" { // for example, its address has too many connections
+		o.refuse(e, why, 0)
+		return
+	}
+	e.decision = stateAdmitted
+	o.removeLocked(e)
+}
+
+// refuse closes a connection after the pause, unless a broker runs at its address. The caller holds mu.
+func (o *overflow) refuse(e *overflowEntry, why string, pause time.Duration) {
+	c := e.conn
 	o.srv.descriptorsOf(c.listener).Return()
 	e.logAndClose = sync.OnceFunc(func() {
 		c.logFailure("connection refused", why)
@@ -260,84 +217,4 @@ func (o *overflow) usage(name string) sysbudget.Usage {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.shortages.Usage(name, int64(o.srv.cfg.OverflowConnections), int64(o.size()))
-}
-
-// waitBeforeLogin waits until a connection in the overflow may begin its TLS handshake or authentication. Both use the resources
-// that the limits are meant to protect, and both come before the first request shows who has connected. A connection that
-// is not admitted may therefore begin them only if it comes from a broker's address.
-func (c *conn) waitBeforeLogin() error {
-	if c.overflowEntry == nil || !c.listener.needsLogin() {
-		return nil
-	}
-	// The wait does not count against the time limit for the login. beginLogin sets a new deadline afterwards.
-	c.handshakeDeadline.Store(math.MaxInt64)
-	defer c.beginLogin()
-	// Look at the address again after each pause, because a broker that has just registered is known only after the next read of
-	// the registrations. The loop also ends when the connection is admitted, which sets c.overflowEntry to nil.
-	for pause := 10 * time.Millisecond; c.overflowEntry != nil; pause *= 2 {
-		if c.srv.isKnownBroker(c.host) {
-			c.srv.overflow.recordSign(c.overflowEntry, atBrokerAddress, true)
-			return nil
-		}
-		if err := c.awaitAdmissionOrClose(time.After(pause)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// passOverflow waits until the server is allowed to handle this request of a connection in the overflow.
-func (c *conn) passOverflow(h *protocol.RequestHeader) error {
-	e := c.overflowEntry
-	if e.state() == stateAdmitted {
-		c.overflowEntry = nil
-		return nil
-	}
-	if e.state() == stateRefused {
-		return c.awaitAdmissionOrClose(nil)
-	}
-	// The connection is waiting or tolerated, so only a broker's requests pass at once.
-	if h.Key == protocol.SaslHandshake && c.session != nil {
-		return nil // the connection has passed waitBeforeLogin and logged in, so it may also re-authenticate
-	}
-	ofBroker := c.isBrokersRequest(h)
-	c.srv.overflow.recordSign(e, actsAsBroker, ofBroker)
-	if ofBroker {
-		return nil
-	}
-	return c.awaitAdmissionOrClose(nil)
-}
-
-// awaitAdmissionOrClose waits for the decision about a connection that may be a client's. It has three outcomes:
-//
-//   - The connection is admitted. The function sets c.overflowEntry to nil, and returns nil.
-//   - The connection is closed, or has to end. The function returns errClosed. It closes a refused connection itself, and also a
-//     tolerated one, because only brokers are tolerated.
-//   - timeout fires first. The function returns nil, and c.overflowEntry stays set. A nil timeout never fires.
-func (c *conn) awaitAdmissionOrClose(timeout <-chan time.Time) error {
-	e := c.overflowEntry
-	if decided, err := c.awaitEvent(e.decided, timeout); !decided {
-		return err
-	}
-	if e.state() == stateAdmitted {
-		c.overflowEntry = nil
-		return nil
-	}
-	e.logAndClose()
-	_, err := c.awaitEvent(nil, timeout) // nil: waits only for the close, or the timeout
-	return err
-}
-
-// awaitEvent waits until the channel event is closed, or timeout fires. It returns errClosed if the connection has to end first.
-func (c *conn) awaitEvent(event <-chan struct{}, timeout <-chan time.Time) (happened bool, err error) {
-	select {
-	case <-event:
-		return true, nil
-	case <-timeout:
-		return false, nil
-	case <-c.ctx.Done():
-	case <-c.srv.draining:
-	case <-c.listener.removed:
-	}
-	return false, errClosed
 }

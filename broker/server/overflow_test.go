@@ -144,7 +144,7 @@ func TestOverflowIsBounded(t *testing.T) {
 		}
 		expectClosed(t, oldest)
 		expectAtOnce(t, follower, ofFollower)
-		if u, open := h.usage("overflow_connections"), len(h.srv.conns.all(nil)); open != limit || u.Full != flood+2-limit {
+		if u, open := h.usage("overflow_connections"), len(h.srv.conns.all()); open != limit || u.Full != flood+2-limit {
 			t.Errorf("%d connections are open, and the usage is %+v; want %d, and %d closed ones", open, u, limit, flood+2-limit)
 		}
 

@@ -4,30 +4,23 @@ import (
 	"time"
 )
 
-// This file makes a request wait, before its handler builds the response, while the memory for responses is used up.
+// This file makes a request wait, before its handler builds the response, while the memory for responses is used up. A fetch also
+// waits while too many responses with records are being built.
 //
-// There are two kinds of responseBudget: one for responses with records (fetches), and one for all others. A fetch also waits while
-// too many responses are being built. A "lane" stands for one API key, and several lanes share one budget.
-//
-// A connection is "new" until its first response was written, and "stalled" if its client has stopped reading. New connections
-// get a lower limit, so that clients which send requests and never read cannot block the others. Each budget therefore has two queues
-// of waiting requests: one for new connections, and one for the rest. Only the first request of a queue checks the budget.
+// A lane stands for one API key. The lanes of fetches share the responseBudget for records, and all others share a second one.
 
 const (
 	// The requests of an API key do not wait while its responses take less than 1/keyShare of the budget. Such a key is
 	// not the cause of the shortage.
 	keyShare = 64
-	// responsePoll is the interval at which waiting requests look for stalled connections.
+	// responsePoll is the interval at which waiting requests look for stalled connections, whose clients have stopped reading.
 	responsePoll = 100 * time.Millisecond
 )
 
 // waitToBuild waits until a response for c may be built. If it returns nil, the caller must call endBuilding later.
 func (l *lane) waitToBuild(c *conn) error {
 	b := l.budget
-	limit, queueLock := b.maxBytes, b.otherConnsLock
-	if !c.responded.Load() {
-		limit, queueLock = b.maxBytesForNewConns, b.newConnsLock
-	}
+	limit, queueLock := b.limitAndQueueFor(c)
 	// The request goes on at once if there is memory, and not too many responses are being built. Otherwise it waits, and
 	// waitMetric counts the wait under its cause.
 	waitMetric := &b.shortages
@@ -50,6 +43,16 @@ func (l *lane) waitToBuild(c *conn) error {
 	return l.waitAsFirst(c, limit)
 }
 
+// limitAndQueueFor returns the memory limit for a connection's requests, and the lock at which they queue. Only the request that holds
+// the lock watches the budget. A connection has a lower limit until its first response was written, so that clients which send
+// requests and never read cannot block the others.
+func (b *responseBudget) limitAndQueueFor(c *conn) (limit int64, queueLock chan struct{}) {
+	if c.responded.Load() {
+		return b.maxBytes, b.otherConnsLock
+	}
+	return b.maxBytesForNewConns, b.newConnsLock
+}
+
 // unlockQueue lets the next waiting request become the first of its queue.
 func (b *responseBudget) unlockQueue(queueLock chan struct{}) {
 	if b.isForRecords() {
@@ -69,22 +72,20 @@ func (l *lane) waitAsFirst(c *conn, limit int64) error {
 	defer b.waiting.Add(-1)
 	begun := time.Now()
 	for {
-		freed := b.nextFreed() // taken before the checks, so that no wake is missed
-		if l.lacksMemory(limit) {
+		freed := b.nextFreed() // a channel that b.wake closes; taken before the checks, so that no wake is missed
+		switch {
+		case l.lacksMemory(limit):
 			// Close stalled connections until only half of the limit is in use. If less were freed, other clients that do not
 			// read their responses would fill the gap at once.
 			bytesToFree := b.usedBytes.Load() - limit/2
 			b.senders.closeStalled(stalledAfter, bytesToFree)
-		} else {
-			if b.tryBeginBuilding() {
-				return nil
-			}
-			// Too many responses with records are being built. After a long wait, assume that they are waiting for a disk that
-			// hangs. Stop counting them, so that other requests do not wait for that disk too.
-			if time.Since(begun) >= stalledAfter {
-				b.fetchLimits.building.Store(0)
-				continue
-			}
+		case b.tryBeginBuilding():
+			return nil
+		case time.Since(begun) >= stalledAfter:
+			// The responses that are being built probably wait for a disk that hangs. Stop counting them, so that other requests
+			// do not wait for that disk too.
+			b.fetchLimits.building.Store(0)
+			continue
 		}
 		select {
 		case <-freed:
@@ -140,21 +141,4 @@ func (b *responseBudget) decrementBuilding() {
 			return
 		}
 	}
-}
-
-func (b *responseBudget) nextFreed() <-chan struct{} {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.freed
-}
-
-// wake wakes the waiting requests.
-func (b *responseBudget) wake() {
-	if b.waiting.Load() == 0 {
-		return
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	close(b.freed)
-	b.freed = make(chan struct{})
 }

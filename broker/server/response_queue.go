@@ -20,8 +20,6 @@ const flushBatch = 64
 // takes without blocking. The other queued responses are written by a "flusher": a goroutine that writes the released responses at the
 // front of the queue. At most one flusher runs at a time.
 //
-// A response is "delayed" if it has its place in the queue but does not exist yet, like that of a fetch that waits for records.
-//
 // The reader may bypass the queue and write a response itself, but only while the queue is empty. So no two goroutines write at once.
 type responseQueue struct {
 	write func([]*Response) error
@@ -46,7 +44,8 @@ type QueuedResponse struct {
 	response     *Response
 	requestBytes int64 // the size of the request
 	released     bool  // Release has been called
-	// stopWaiting is set only while the response is delayed. It asks the owner of the response to send or drop it soon.
+	// stopWaiting is set only while the response is delayed: it has its place in the queue, but does not exist yet. The function
+	// asks the owner of the response to send or drop it soon.
 	stopWaiting func()
 	// timing has the request's times for the metrics. Only a sample of the requests is timed: those with timing.weight > 0.
 	timing timing
@@ -62,13 +61,6 @@ func (q *responseQueue) init(write func([]*Response) error, writeNow func(*Respo
 // push adds a response to the end of the queue.
 func (q *responseQueue) push(response *Response, requestBytes int64, t timing) *QueuedResponse {
 	qr := &QueuedResponse{queue: q, response: response, requestBytes: requestBytes, timing: t}
-	q.add(qr)
-	return qr
-}
-
-// pushDelayed reserves the place at the end of the queue for a delayed response.
-func (q *responseQueue) pushDelayed(stopWaiting func(), t timing) *QueuedResponse {
-	qr := &QueuedResponse{queue: q, stopWaiting: stopWaiting, timing: t}
 	q.add(qr)
 	return qr
 }
@@ -91,27 +83,34 @@ func (qr *QueuedResponse) Release() {
 	if qr.timing.weight > 0 {
 		releasedAt = unixNano()
 	}
+	if callerWrites := q.markReleased(qr, releasedAt); callerWrites {
+		q.writeWithoutBlocking(qr, releasedAt)
+	}
+}
+
+// markReleased decides who writes a released response. It returns true if the caller must, and has then set q.flushing.
+func (q *responseQueue) markReleased(qr *QueuedResponse, releasedAt int64) (callerWrites bool) {
 	q.mu.Lock()
+	defer q.mu.Unlock()
 	qr.released = true
 	qr.timing.readyAt = releasedAt
-	if q.closed {
+	switch {
+	case q.closed:
 		q.dropReleased()
-		q.mu.Unlock()
-		return
-	}
-	// There is nothing to write if a running flusher will do it, or if the oldest response is not released yet.
-	if q.flushing || !q.responses[0].released {
-		q.mu.Unlock()
-		return
-	}
-	q.flushing = true
-	if len(q.responses) > 1 { // further responses may be ready soon and be sent together
+	case q.flushing: // the goroutine that is writing will find it
+	case !q.responses[0].released: // it has to wait for an earlier response
+	case len(q.responses) > 1: // further responses may be ready soon and be sent together
+		q.flushing = true
 		q.spawn(q.flush)
-		q.mu.Unlock()
-		return
+	default:
+		q.flushing = true
+		return true
 	}
-	q.mu.Unlock()
+	return false
+}
 
+// writeWithoutBlocking writes as much of the oldest response as the socket takes at once.
+func (q *responseQueue) writeWithoutBlocking(qr *QueuedResponse, releasedAt int64) {
 	all, err := q.writeNow(qr.response) // closes the connection when it fails
 
 	q.mu.Lock()
@@ -127,34 +126,6 @@ func (qr *QueuedResponse) Release() {
 	q.endFlush()
 }
 
-// send sets a delayed response and releases it.
-func (qr *QueuedResponse) send(response *Response) {
-	qr.queue.mu.Lock()
-	qr.response = response
-	qr.markNotDelayed()
-	qr.queue.mu.Unlock()
-	qr.Release()
-}
-
-// abandon gives up a delayed response. Call it only when the connection is closed.
-func (qr *QueuedResponse) abandon() {
-	qr.queue.mu.Lock()
-	defer qr.queue.mu.Unlock()
-	qr.markNotDelayed()
-}
-
-// markNotDelayed records that the response is no longer delayed. The caller holds mu.
-func (qr *QueuedResponse) markNotDelayed() {
-	if qr.stopWaiting == nil {
-		return
-	}
-	qr.stopWaiting = nil
-	qr.queue.numDelayed--
-	if qr.queue.numDelayed == 0 && qr.queue.closed {
-		qr.queue.changed.Broadcast() // wakes waitDelayed
-	}
-}
-
 // Response returns the response. The goroutine that will call Release is allowed to change its bytes before that call.
 func (qr *QueuedResponse) Response() *Response { return qr.response }
 
@@ -163,21 +134,10 @@ func (q *responseQueue) flush() {
 	growstack.ForAppend() // grows the new goroutine's stack in one step; sending a file needs as much stack as an append to a log
 	var batch []*Response
 	for {
-		q.mu.Lock()
-		batch = batch[:0]
-		for _, qr := range q.responses {
-			if !qr.released || len(batch) == flushBatch {
-				break
-			}
-			batch = append(batch, qr.response)
-		}
-		if len(batch) == 0 || q.closed {
-			q.endFlush()
-			q.mu.Unlock()
+		batch = q.nextBatch(batch[:0])
+		if len(batch) == 0 {
 			return
 		}
-		q.mu.Unlock()
-
 		writeBeganAt := unixNano()
 		err := q.write(batch) // closes the connection when it fails
 
@@ -185,6 +145,24 @@ func (q *responseQueue) flush() {
 		q.removeWritten(len(batch), err, writeBeganAt)
 		q.mu.Unlock()
 	}
+}
+
+// nextBatch appends the released responses at the front of the queue to the empty slice batch. If there is nothing to write, it ends
+// the flushing, and returns nil.
+func (q *responseQueue) nextBatch(batch []*Response) []*Response {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, qr := range q.responses {
+		if !qr.released || len(batch) == flushBatch {
+			break
+		}
+		batch = append(batch, qr.response)
+	}
+	if len(batch) == 0 || q.closed {
+		q.endFlush()
+		return nil
+	}
+	return batch
 }
 
 // removeWritten removes the first n responses after they were written, or after the write has failed. writeBeganAt is in Unix
@@ -249,21 +227,6 @@ func (q *responseQueue) close() {
 	q.changed.Broadcast()
 }
 
-// hurryDelayed asks the owners of all delayed responses to send or drop them soon.
-func (q *responseQueue) hurryDelayed() {
-	var stops []func()
-	q.mu.Lock()
-	for _, qr := range q.responses {
-		if !qr.released && qr.stopWaiting != nil {
-			stops = append(stops, qr.stopWaiting)
-		}
-	}
-	q.mu.Unlock()
-	for _, stopWaiting := range stops {
-		stopWaiting()
-	}
-}
-
 // waitEmpty waits until every response has been written.
 func (q *responseQueue) waitEmpty() error {
 	q.mu.Lock()
@@ -275,15 +238,6 @@ func (q *responseQueue) waitEmpty() error {
 		return errClosed
 	}
 	return nil
-}
-
-// waitDelayed waits until no goroutine works on a delayed response any more. Call it only when the connection is closed.
-func (q *responseQueue) waitDelayed() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for q.numDelayed > 0 {
-		q.changed.Wait()
-	}
 }
 
 // waitRoom waits until the queue has fewer than maxQueued responses, and their requests have fewer than

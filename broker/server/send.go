@@ -56,32 +56,6 @@ func (c *conn) markResponded() {
 	}
 }
 
-// writeHeld writes a response, but lets the kernel hold it back, so that it shares a packet with the next response. The
-// response must be entirely in its Buf, and the connection must be TCP without TLS. The caller checks that with shouldHold.
-func (c *conn) writeHeld(response *Response) error {
-	c.client.CountResponse(response.Size())
-	err := response.fillSizeField()
-	if err == nil {
-		const moreFollows = true
-		err = c.sender.send(response.Buf, moreFollows)
-	}
-	if err != nil {
-		c.close()
-		return err
-	}
-	c.hasHeldResponse = true
-	c.markResponded()
-	return nil
-}
-
-// sendHeld makes the kernel send a response that it holds back.
-func (c *conn) sendHeld() {
-	if c.hasHeldResponse {
-		c.hasHeldResponse = false
-		c.sender.uncorkSocket() // the socket is not corked, but uncorking also pushes out the bytes that were sent with moreFollows
-	}
-}
-
 // writeNow writes as much of a response as the socket takes without blocking, and reports whether that
 // was all of it. An error closes the connection.
 func (c *conn) writeNow(response *Response) (all bool, err error) {

@@ -134,7 +134,7 @@ func TestHalfReadFramesFinish(t *testing.T) {
 			}()
 		}
 		time.Sleep(time.Second)
-		begun := h.srv.conns.all(func(c *conn) bool { return c.frameDeadline.Load() != 0 && c.largeFrame.received.Load() > 128<<10 })
+		begun := h.srv.conns.matching(func(c *conn) bool { return c.frameDeadline.Load() != 0 && c.largeFrame.received.Load() > 128<<10 })
 		if len(begun)*len(request) > limit {
 			t.Errorf("%d frames have their whole memory, which is more than the limit", len(begun))
 		}

@@ -53,7 +53,7 @@ func (s *requestStats) total() (n int64) {
 type keyStats struct {
 	numVersions        int
 	clients, followers atomic.Pointer[requestStats]
-	views              []*statsView // what the metrics show of these statistics; see metrics.go
+	views              []*statsView // what the metrics show of these statistics; see metrics_requests.go
 }
 
 func (k *keyStats) of(follower bool) *requestStats {

@@ -2,14 +2,12 @@ package server
 
 import (
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/growstack"
 	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 )
 
@@ -81,25 +79,9 @@ func (s *tlsSocket) read(p []byte) (int, error) {
 	return s.receiver.supply(p) // reads without waiting
 }
 
-func (s *tlsSocket) readDuringHandshake(p []byte) (int, error) {
-	n, err := s.callWithoutSlot(s.Conn.Read, p) // gives the handshake's slot up during the read, and then takes it again
-	// The handshake needs a large goroutine stack. Grow it only after a whole first record, so that idle clients cost little.
-	if !s.hasReadSocket && completesFirstRecord(p[:n]) {
-		growstack.ForHandshake()
-	}
-	s.hasReadSocket = true
-	return n, err
-}
-
-// completesFirstRecord reports whether b holds all the rest of the client's first record. The record's first byte was read earlier, so
-// b begins with the remaining 4 bytes of the record header: 2 for the version, and 2 for the length.
-func completesFirstRecord(b []byte) bool {
-	return len(b) >= 4 && len(b)-4 >= int(binary.BigEndian.Uint16(b[2:]))
-}
-
 func (s *tlsSocket) Write(p []byte) (int, error) {
 	if !s.handshakeDone.Load() {
-		return s.callWithoutSlot(s.Conn.Write, p)
+		return s.callWithoutSlot(s.Conn.Write, p) // lets another handshake compute during the write
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -190,7 +190,7 @@ func TestHalfOpenHandshakes(t *testing.T) {
 	good := tls.Client(h.dial(), endpoint.Client("localhost"))
 	write(t, good, frame(protocol.Metadata, 1, 1, "x"))
 	expect(t, good, 1, "x")
-	h.until("one connection works, and no more than the limit wait", func() bool { return len(h.srv.conns.all(nil)) <= most+1 })
+	h.until("one connection works, and no more than the limit wait", func() bool { return len(h.srv.conns.all()) <= most+1 })
 	write(t, good, frame(protocol.Metadata, 1, 2, "y"))
 	expect(t, good, 2, "y")
 }

@@ -138,26 +138,3 @@ func (p *throttleEnd) extend(d time.Duration) {
 		}
 	}
 }
-
-// transferTime measures the time that it takes to copy the requests and responses of a connection, and to
-// encrypt and decrypt them.
-type transferTime struct {
-	timed atomic.Bool
-	spent atomic.Int64 // in nanoseconds
-}
-
-// begin starts a measurement if the time counts. To measure a whole function:
-//
-//	defer t.end(t.begin())
-func (t *transferTime) begin() (begun time.Time) {
-	if t.timed.Load() {
-		begun = time.Now()
-	}
-	return begun
-}
-
-func (t *transferTime) end(begun time.Time) {
-	if !begun.IsZero() {
-		t.spent.Add(int64(time.Since(begun)))
-	}
-}

@@ -1,0 +1,150 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// This file appends the records of a Produce request, and encodes each partition's result at once. p.req is a cursor over the request:
+// its fields describe the current topic and partition. p.refusal is set if the whole request is refused.
+
+// produceToTopic appends to all partitions of the request's current topic, and encodes their results.
+func (p *produceCall) produceToTopic(ctx context.Context) {
+	topic, known := p.req.findTopic(p.hints.snapshot)
+	// Newer versions name a topic only by its id. If the id is unknown, there is no name for which ACLs could be checked.
+	unknownID := !known && p.req.version >= firstProduceByID
+	needsRight := p.refusal == nil && p.appendOptions.Writer != replica.OtherBroker && !unknownID
+	denied := needsRight && !p.mayWrite(topic)
+	if known && !denied && p.refusal == nil {
+		p.sender.Client().NoteWrite(topic.Name) // for the report on which clients use which topics
+	}
+	p.response.beginTopic(p.req.topic, p.req.partitions)
+	for p.req.nextPartition() {
+		out := producePartition{partition: p.req.partition, baseOffset: -1, appendTimeMS: -1, logStart: -1, currentLeader: noHint}
+		switch {
+		case p.refusal != nil:
+			out.message = message(p.refusal)
+			p.refuse(&out, p.refusal)
+		case denied:
+			p.refuse(&out, kerr.TopicAuthorizationFailed)
+		case unknownID:
+			p.refuse(&out, kerr.UnknownTopicID)
+		case !known:
+			p.refuse(&out, fmt.Errorf("topic %q: %w", p.req.topic, kerr.UnknownTopicOrPartition))
+		default:
+			p.produceToPartition(ctx, topic, &out)
+		}
+	}
+	p.response.endTopic()
+}
+
+// mayWrite reports whether the producer is allowed to write to the current topic. topic is nil if it does not exist.
+func (p *produceCall) mayWrite(topic *cluster.Topic) bool {
+	if topic != nil {
+		return authorizeOne(p.sender, acl.Write, acl.Topic, topic.Name)
+	}
+	return authorizeOne(p.sender, acl.Write, acl.Topic, string(p.req.topic))
+}
+
+// produceToPartition appends to one partition and encodes the result.
+func (p *produceCall) produceToPartition(ctx context.Context, topic *cluster.Topic, out *producePartition) {
+	tp := protocol.TopicPartition{Topic: topic.Name, Partition: p.req.partition}
+	if _, exists := topic.Partition(tp.Partition); !exists {
+		p.refuse(out, fmt.Errorf("%v: %w", tp, kerr.UnknownTopicOrPartition))
+		return
+	}
+	if err := p.verifyErrs[tp]; err != nil { // the partition could not be verified as part of the producer's transaction
+		err = produceErrorAfterVerify(err, p.req.version)
+		out.message = message(err)
+		p.refuse(out, err)
+		return
+	}
+	part, result, err := p.appendTo(ctx, tp, topic.ID)
+	if err != nil {
+		p.fail(out, err)
+		p.describe(out, tp, part, err)
+		p.response.addPartition(out)
+		return
+	}
+	out.baseOffset = result.BaseOffset
+	out.appendTimeMS = result.AppendTimeMS
+	out.logStart = result.LogStart
+	codeAt := p.response.addPartition(out) // the position of the error code in the response, which the wait may still change
+	if p.needsReplicas(part, &result) {
+		p.awaitReplication(part, &result, codeAt)
+	}
+}
+
+// appendTo appends the records of the current partition to its log. id is the topic's id. The returned partition is nil if this
+// broker has no replica of that topic and partition.
+func (p *produceCall) appendTo(
+	ctx context.Context, tp protocol.TopicPartition, id protocol.TopicID,
+) (*replica.Partition, replica.AppendResult, error) {
+	part, err := p.replicas.Partition(tp)
+	if err != nil {
+		return nil, replica.AppendResult{}, err
+	}
+	p.leaderWait.awaitLeadership(ctx, part)
+	if p.req.version >= firstProduceByID {
+		if stored := part.TopicID(); stored != id && !stored.IsZero() { // the topic was deleted and created again
+			return nil, replica.AppendResult{}, kerr.UnknownTopicID
+		}
+	}
+	// This batch must not overtake an earlier one that the producer has yet to retry. The log's check of sequence numbers usually
+	// prevents that. But a log that has no state for the producer accepts any number. With RetryExpected, such a log refuses the
+	// batch.
+	p.appendOptions.RetryExpected = p.retries.awaitsEarlierBatch(p.batch())
+	result, err := part.Append(p.req.records, p.appendOptions)
+	if err == nil {
+		p.retries.remove(p.batch())
+	}
+	return part, result, err
+}
+
+// batch returns the records of the current partition.
+func (p *produceCall) batch() sentBatch {
+	return sentBatch{connection: p.sender.Connection(), topic: p.req.topic, partition: p.req.partition, records: p.req.records}
+}
+
+// needsReplicas reports whether the response waits for the in-sync replicas. With acks=1 it waits only if another broker might
+// lead the partition already (unconfirmed), or is about to (AcknowledgeNow returns false). That broker could lack the batch.
+func (p *produceCall) needsReplicas(part *replica.Partition, result *replica.AppendResult) bool {
+	if p.req.acks != replica.AcksLeader {
+		return p.req.acks == replica.AcksAll
+	}
+	if p.unconfirmed != nil && p.unconfirmed() {
+		return true
+	}
+	return !part.Committer.AcknowledgeNow(result)
+}
+
+// awaitReplication makes the response wait until the in-sync replicas have the batch. If they have
+// it already, as in a cluster of one broker, there is no wait.
+func (p *produceCall) awaitReplication(part *replica.Partition, result *replica.AppendResult, codeAt int) {
+	if isCommitted(part, result) {
+		return // the common case does not allocate
+	}
+	if p.wait == nil {
+		p.wait = &produceWait{codes: p.codes, view: p.view, version: p.req.version, acks: p.req.acks}
+	}
+	waits := p.wait.add(part, result.LastOffset+1, result.LeaderEpoch, codeAt)
+	if !waits && len(p.wait.partitions) == 0 { // the replicas have caught up meanwhile, and no other partition waits
+		p.wait = nil
+	}
+}
+
+// isCommitted reports whether all in-sync replicas have the batch.
+func isCommitted(part *replica.Partition, result *replica.AppendResult) bool {
+	if epoch, leads := part.Leads(); !leads || epoch != result.LeaderEpoch {
+		return false
+	}
+	log, err := part.Log()
+	return err == nil && log.HighWatermark() > result.LastOffset
+}

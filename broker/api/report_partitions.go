@@ -1,0 +1,58 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// This file computes reports on the partitions that this broker leads, which DescribeConfigs returns as read-only settings.
+// A result of nil means that there is no report. res is one resource of the request. It also has the parts of the broker, such as
+// res.tiering, which are nil if the broker lacks them.
+
+// relayReport has the pending records of a relay topic, which holds records until the brokers pass them on to other topics.
+func relayReport(res *describedResource) any {
+	if res.relay == nil {
+		return nil
+	}
+	all, _ := res.overrides() // the topics' own settings; after an error, all is empty and no topic counts as a relay topic
+	if !relayconfig.Enabled(all[res.ResourceName].Values) {
+		return nil
+	}
+	return res.relay.Status(res.ctx, res.ResourceName)
+}
+
+// relayReportRights lets another broker (a client with CLUSTER_ACTION) get relayReport, if it asks for nothing else. The
+// controller needs the report before it adds partitions to the topic, and its principal might have no right to that topic.
+func relayReportRights(res *describedResource) (reportAccess, error) {
+	if len(res.ConfigNames) != 1 {
+		return useUsualCheck, nil // the request asks for more than this report
+	}
+	if res.sender.Allows(acl.DescribeConfigs, acl.Topic, res.ResourceName) {
+		return useUsualCheck, nil // the client has the usual right, and needs no exception
+	}
+	if res.sender.AllowsCluster(acl.ClusterAction) {
+		return grantOnlyReport, nil
+	}
+	return useUsualCheck, nil
+}
+
+// tierReport says which records of a topic are local, which are in tiered storage, and how far the copies lag.
+func tierReport(res *describedResource) any {
+	if res.tiering == nil {
+		return nil
+	}
+	return res.tiering.Status(res.ResourceName)
+}
+
+// shareReport has the unfinished records of a share group. It leaves out the topics that the client may not describe.
+func shareReport(res *describedResource) any {
+	if res.shares == nil {
+		return nil
+	}
+	return slices.DeleteFunc(res.shares.Status(res.ResourceName), func(p sharestatus.Partition) bool {
+		return !res.sender.Allows(acl.Describe, acl.Topic, p.Topic)
+	})
+}
