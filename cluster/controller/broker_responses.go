@@ -1,17 +1,15 @@
 package controller
 
 import (
-	"slices"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster/updatemetadata"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// This file handles the responses of brokers to the controller's requests. A "role" is one partition's entry in a
-// LeaderAndIsr request, and a "stop" is one in a StopReplica request. An update batch is the content of one request.
-// A term is the time during which this broker is the controller, and a move is the reassignment of a partition.
+// This file decodes the responses of brokers to the controller's requests. An update batch is the content of one request. A "role" is
+// one partition's entry in LeaderAndIsr, and a "stop" is one in StopReplica.
 
 // brokerResponse is a broker's response to one update batch.
 type brokerResponse struct {
@@ -106,70 +104,4 @@ func readRoles(roles []role, resp *kmsg.LeaderAndISRResponse) []roleResponse {
 		}
 	}
 	return responses
-}
-
-// handleResponses processes the brokers' responses: replicas that went offline or came
-// back, leaders that confirmed their election, and replicas that were deleted.
-func (t *term) handleResponses(responses []brokerResponse) error {
-	failed := map[replicaID]bool{} // the replicas that went offline
-	var affected []*partition      // the partitions of those replicas
-	recovered := false             // an offline replica works again
-	var confirmed []*partition     // the partitions whose leaders have just confirmed that they lead
-	for _, r := range responses {
-		b, live := t.st.brokers[r.broker]
-		if !live || b.Epoch != r.brokerEpoch || r.controllerEpoch != t.claim.Epoch {
-			continue // the response is outdated: the broker's registration, or the term of the request, has ended
-		}
-		b.hasResponded = true
-		if r.afterFailure { // the broker is reachable again, so it can take back the partitions whose preferred leader it is
-			t.elector.rebalanceSoon()
-		}
-		for _, result := range r.roles {
-			tp := result.key()
-			p, known := t.st.partition(tp)
-			if !known || p.status == statusDeleting {
-				continue
-			}
-			switch {
-			case result.errorCode == kerr.KafkaStorageError.Code && !b.offline[tp]:
-				b.offline[tp] = true
-				failed[replicaID{tp, r.broker}] = true
-				if p.hasStateZnode && slices.Contains(p.assignment.Replicas, r.broker) { // without a state, there is no ISR to change
-					affected = append(affected, p)
-				}
-			case result.errorCode == 0 && b.offline[tp]:
-				delete(b.offline, tp)
-				recovered = true
-			}
-			if result.leader != r.broker {
-				continue // the rest is only for the response of the partition's leader
-			}
-			if t.st.handleLeaderResponse(p, result) {
-				confirmed = append(confirmed, p)
-			}
-			if p.move != nil { // the leader's response may allow the move's next step
-				t.st.queueMove(p)
-			}
-		}
-		t.deleter.handleResponse(r)
-	}
-	if err := t.onLeadersConfirmed(confirmed); err != nil { // offline replicas can now leave the ISRs of these partitions
-		return err
-	}
-	if len(failed) > 0 {
-		sortPartitions(affected) // a partition is listed once for each failed replica, and Compact removes the repetitions
-		isFailed := func(id int32, tp protocol.TopicPartition) bool { return failed[replicaID{tp, id}] }
-		if err := t.onReplicasOffline(slices.Compact(affected), isFailed); err != nil {
-			return err
-		}
-	}
-	if len(failed) > 0 || recovered {
-		t.st.queueAllMoves() // the next step of a move depends on which replicas are online
-	}
-	if recovered { // a replica is online again, for example because its disk has space again
-		if err := t.electLeaderless(); err != nil {
-			return err
-		}
-	}
-	return t.deleter.resume() // goes on with the deletion of topics
 }

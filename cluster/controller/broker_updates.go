@@ -12,6 +12,12 @@ type brokerUpdates struct {
 	states []*partition                                     // for UpdateMetadata, to all brokers
 }
 
+// announce adds the new state of an existing partition: LeaderAndIsr for all of its replicas, and UpdateMetadata for all brokers.
+func (b *brokerUpdates) announce(p *partition) {
+	const mayCreateLog = false // the replicas should have their logs already
+	b.addRolesAndState(p, p.assignment.Replicas, mayCreateLog)
+}
+
 // addRolesAndState adds a LeaderAndIsr update for these replicas, and an UpdateMetadata update for all brokers.
 func (b *brokerUpdates) addRolesAndState(p *partition, replicas []int32, mayCreateLog bool) {
 	b.addRoles(p, replicas, mayCreateLog)

@@ -5,18 +5,12 @@
 // included. A cluster of one broker takes the same path. The znodes and requests are those
 // of Kafka 3.9, so Kafka's brokers and tools work with this controller.
 //
-// One goroutine, the loop, owns all of this state (see loop). ZooKeeper watches, broker responses and API handlers add
-// events to the loop's inbox. Each broker has an outbox with its pending updates. The outbox sends them without blocking the loop. The
-// loop encodes each change once, and the outboxes share it (docs/design/scale.md). Most of the loop's writes to ZooKeeper are
-// "fenced": they fail if another controller has been elected since. Evictions and the write of /feature are not fenced.
-// An eviction deletes the registration of a broker that others cannot reach.
+// One goroutine, the event loop, owns all of this state. ZooKeeper watches, broker responses and API handlers add events to the
+// loop's inbox. Each broker has an outbox, which sends its pending updates without blocking the loop. The loop encodes each change
+// once, and the outboxes share it (docs/design/scale.md).
 //
-// The package uses these words:
-//
-//   - A "term" is the time from this broker's election as the controller until it loses that office.
-//   - A "role" is a partition's entry in a LeaderAndIsr request. It tells a replica to lead or to follow.
-//   - The "whole state" is the states of all partitions, as UpdateMetadata carries them.
-//   - A "move" is the reassignment of one partition.
+// A "term" is this broker's time as the controller. Its writes to ZooKeeper are "fenced": they fail if another controller has been
+// elected since. The exceptions are the write of /feature, and the deletion of an unreachable broker's registration.
 package controller
 
 import (

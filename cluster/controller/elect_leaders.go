@@ -8,10 +8,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // This file holds the leader elections that clients and tools request. One goroutine, the loop, owns the controller's state;
@@ -149,9 +150,9 @@ func (e *elector) hasRequiredLeader(why election.Kind, p *partition) bool {
 	return e.st.brokerAvailable(p.state.Leader) && p.leaderStatus != election.LeaderWaiting
 }
 
-// electPreferred handles a request for preferred leaders in the znode
+// electPreferredFromZnode handles a request for preferred leaders in the znode
 // /admin/preferred_replica_election, where old tools write it.
-func (e *elector) electPreferred() error {
+func (e *elector) electPreferredFromZnode() error {
 	requested, exists, err := e.zk.Requests.PreferredElection(e.ctx, e.watch.preferred)
 	if _, ok := errors.AsType[*zkmeta.MalformedError](err); ok {
 		e.logger.Error("cannot parse the request for preferred leaders in /admin/preferred_replica_election; deleting it", "err", err)

@@ -17,9 +17,7 @@ import (
 // partitions can do without such a broker. If they cannot, the broker may be demoted instead: it gives up its leaderships.
 // docs/design/failover.md has the rules.
 //
-// LinksChanged passes a report to the controller's loop, the one goroutine that runs all other functions here. The loop calls
-// readLinks, which queues the affected partitions, and then the method repair, which changes them. A term is this broker's time
-// as the controller. The field st is what the controller knows about the cluster.
+// All functions except LinksChanged run in the controller's event loop. The field st is what the controller knows about the cluster.
 
 // LinksChanged passes the latest report of fail-over to the controller. It returns at once.
 func (c *Controller) LinksChanged(report cluster.LinkReport) {
@@ -151,8 +149,7 @@ func (r *linkRepairer) repair() error {
 		if p.state.Leader != oldLeaders[p] {
 			r.st.resetLeaderStatus(p) // the new leader may have to confirm that it leads
 		}
-		const mayCreateLog = false
-		b.addRolesAndState(p, p.assignment.Replicas, mayCreateLog)
+		b.announce(p)
 	}
 	err := r.writer.update(partitions, next, notifyBrokers)
 	r.st.uncheckedLinks = map[protocol.TopicPartition]*partition{}

@@ -6,22 +6,16 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// A "term" is the time from this broker's election as the controller until it stops being the controller. A "claim"
-// identifies the election that began a term.
-//
-// ZooKeeper's watches and other goroutines record events, mostly flags, in the controller's inbox. The loop wakes up, takes all
-// events and handles them in one step. The flag events.controller makes it check who is the controller.
-
 // loop is the goroutine that owns the controller's state. Nothing else reads or writes its fields while it runs. It waits only for
-// events and for ZooKeeper, and never for a broker.
+// events and for ZooKeeper, and never for a broker. ZooKeeper's watches and other goroutines record events, mostly flags, in the
+// controller's inbox. The loop wakes up, takes all events and handles them in one step.
 //
-// If anything fails within a term, the term ends and the controller resigns. The next term,
-// on this broker or another, reads the whole state again.
+// A "term" is this broker's time as the controller. If anything fails within a term, the term ends and the controller resigns. The
+// next term, on this broker or another, reads the whole state again.
 type loop struct {
 	c             *Controller
 	cfg           Config
@@ -32,14 +26,10 @@ type loop struct {
 	decided       chan struct{} // closed when the first election is over
 	scope         sessionScope  // the current ZooKeeper session, and a context that ends with it
 	term          *term         // nil while this broker is not the controller
-	unresigned    *zkmeta.Claim // claim of an ended term whose /controller znode may still exist
+	unresigned    *zkmeta.Claim // identifies an ended term whose /controller znode may still exist
 	retry         *time.Timer   // fires when the next election attempt is due; nil if none is planned
 	yielded       bool          // the last attempt has left the election to other brokers
 }
-
-// A broker with broken connections or too little memory would be a poor controller. It therefore "yields": it waits for yieldTime,
-// so that another broker can be elected. If there is still no controller afterwards, it takes part in the election after all.
-const yieldTime = 2 * time.Second
 
 // watches has the loop's watches in ZooKeeper. ZooKeeper fires a watch only once, so each read of a znode sets the same one again.
 type watches struct {
@@ -103,7 +93,7 @@ func (l *loop) step(e events, current sessionScope) {
 	if l.scope.id == 0 {
 		return // there is no session; the next session will set e.sessionChanged
 	}
-	if e.controller {
+	if e.controller { // the /controller znode may have changed
 		l.tryElection()
 	}
 	if l.term != nil {
@@ -123,112 +113,6 @@ func (l *loop) changeSession(current sessionScope) {
 		l.endTerm()
 	}
 	l.scope = current
-}
-
-// tryElection reads who is the controller. If there is none, this broker stands for election.
-func (l *loop) tryElection() {
-	if l.retry != nil && l.term == nil {
-		return // the broker pauses after an error, or yields; the timer starts the next attempt
-	}
-	mayYield := !l.yielded // a broker does not yield twice in a row, or a cluster might never get a controller
-	l.yielded = false
-	if resigned := l.resignOldClaim(); !resigned {
-		return
-	}
-	znode, exists, err := l.zk.InSession(l.scope.id).Election.Controller(l.scope.ctx, l.watch.controller)
-	if err != nil {
-		l.endTerm() // the /controller znode may be gone
-		l.retryLater(err, "cannot read the /controller znode")
-		return
-	}
-	l.publishKRaft(znode)
-	znodeNamesThisBroker := exists && znode.BrokerID == l.cfg.BrokerID
-	switch {
-	case znode.ByKRaft(): // a migration to KRaft is under way; the watch reports its end
-		l.endTerm()
-		l.markDecided()
-	case exists && !znodeNamesThisBroker:
-		l.endTerm()
-		l.logger.Debug("another broker is the controller", "broker", znode.BrokerID)
-		l.markDecided()
-	case znodeNamesThisBroker && l.term != nil:
-		// This broker stays the controller.
-	default: // the znode is missing, or it names this broker, which has no term
-		l.endTerm()
-		if ready := l.prepareCandidacy(mayYield); ready {
-			l.standForElection(znodeNamesThisBroker)
-		}
-	}
-}
-
-// prepareCandidacy reports whether this broker can stand for election now: it must be registered, and must not yield. Otherwise
-// a watch or the retry timer starts the next attempt.
-func (l *loop) prepareCandidacy(mayYield bool) (ready bool) {
-	registered, err := l.zk.Brokers.IsRegistered(l.scope.ctx, l.scope.id, l.cfg.BrokerID, l.watch.controller)
-	if err != nil {
-		l.retryLater(err, "cannot read this broker's registration")
-		return false
-	}
-	if !registered {
-		return false // the watch reports the registration
-	}
-	if reason := l.cfg.Yields(); reason != "" && mayYield {
-		l.logger.Info("this broker lets others go first in the controller election", "reason", reason, "for", yieldTime)
-		l.yielded = true
-		l.retry = time.NewTimer(yieldTime)
-		return false
-	}
-	return true
-}
-
-// standForElection tries to create the /controller znode, and begins a term if that succeeds.
-//
-// The znode may be left over from an ended term of this broker, for example after somebody has written a controller epoch by hand. The
-// call below first deletes such a znode, if the current session owns it.
-func (l *loop) standForElection(znodeNamesThisBroker bool) {
-	claim, won, err := l.zk.Election.Claim(l.scope.ctx, l.scope.id, l.cfg.BrokerID)
-	switch {
-	case err != nil:
-		l.retryLater(err, "cannot take part in the controller election")
-	case won:
-		l.becomeController(claim)
-	case znodeNamesThisBroker:
-		// The znode belongs to an earlier session of this broker. The next election starts when that session ends.
-		l.markDecided()
-	default:
-		// Another broker was faster. The watch fires, and the next tryElection finds that broker and calls markDecided.
-	}
-}
-
-// resignOldClaim deletes the /controller znode of an ended term, if the current session owns it. The broker must not
-// simply go on as the controller, because a new term must read what other brokers have changed since. resignOldClaim
-// returns false if the deletion has failed. The retry timer then starts another attempt.
-func (l *loop) resignOldClaim() bool {
-	claim := l.unresigned
-	if claim != nil && claim.Session == l.scope.id {
-		err := l.zk.Fenced(*claim).Resign(l.scope.ctx)
-		if err != nil && !errors.Is(err, zkmeta.ErrNotController) {
-			l.retryLater(err, "cannot delete this broker's old /controller znode")
-			return false
-		}
-	}
-	l.unresigned = nil
-	return true
-}
-
-// publishKRaft publishes whether a KRaft controller has taken over, and logs when that changes.
-func (l *loop) publishKRaft(reg zkmeta.ControllerRegistration) {
-	var now *zkmeta.KRaftError
-	if reg.ByKRaft() {
-		now = &zkmeta.KRaftError{ControllerID: reg.BrokerID}
-	}
-	before := l.c.kraft.Swap(now)
-	switch {
-	case before == nil && now != nil:
-		l.logger.Error("this broker has no usable controller", "err", now)
-	case before != nil && now == nil:
-		l.logger.Info("the KRaft controller is gone; brokers elect the controller again")
-	}
 }
 
 // becomeController starts a term after this broker has won an election.
@@ -283,11 +167,4 @@ func (l *loop) endTerm() {
 	l.term.end()
 	l.logger.Info("this broker is no longer the controller", "epoch", l.term.claim.Epoch)
 	l.term = nil
-}
-
-// markDecided lets Start return. It is called whenever the result of an election is known.
-func (l *loop) markDecided() {
-	if !async.IsClosed(l.decided) {
-		close(l.decided)
-	}
 }

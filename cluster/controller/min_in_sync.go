@@ -66,8 +66,7 @@ func (w *stateWriter) checkELRs(partitions []*partition) error {
 	}
 	// w.update reads the new setting, writes the changed states, and tells the brokers.
 	return w.update(partitions, next, func(b *brokerUpdates, p *partition) {
-		const mayCreateLog = false
-		b.addRolesAndState(p, p.assignment.Replicas, mayCreateLog)
+		b.announce(p)
 	})
 }
 

@@ -43,8 +43,7 @@ func (e *elector) raiseEpochs(names []protocol.TopicPartition, epochs map[protoc
 		return next, next.LeaderEpoch > p.state.LeaderEpoch
 	}
 	tellBrokers := func(b *brokerUpdates, p *partition) {
-		const mayCreateLog = false // the replicas exist already
-		b.addRolesAndState(p, p.assignment.Replicas, mayCreateLog)
+		b.announce(p)
 	}
 	return e.writer.update(partitions, raise, tellBrokers)
 }

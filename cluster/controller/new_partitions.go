@@ -42,19 +42,7 @@ func (c *creator) createPartitionStates() error {
 		return !c.st.isCurrent(p) || p.status != statusNew // deleted, or no longer new
 	})
 	c.queue = c.queue[n:]
-	var entries []zkmeta.PartitionEntry
-	var created []*partition
-	for _, p := range partitions {
-		initial, ok := c.st.choose(p, election.Event{Kind: election.Created})
-		if !ok {
-			c.logger.Warn("a new partition has no live replica; it gets a leader when a broker with a replica registers",
-				"partition", p.TopicPartition, "replicas", p.assignment.Replicas)
-			continue
-		}
-		initial.ControllerEpoch = c.claim.Epoch // the epoch in which this controller was elected
-		entries = append(entries, zkmeta.PartitionEntry{TopicPartition: p.TopicPartition, State: initial})
-		created = append(created, p)
-	}
+	created, entries := c.firstStates(partitions)
 	results, err := c.fenced.CreatePartitionStates(c.ctx, entries)
 	if err != nil {
 		return err
@@ -72,8 +60,7 @@ func (c *creator) createPartitionStates() error {
 			// An earlier controller wrote a state just before its term ended, and r.State is that state. The partition is therefore
 			// not new, and all its replicas are told, as after an election.
 			c.st.setState(p, r.State, r.ZkVersion)
-			const mayCreateLog = false
-			b.addRolesAndState(p, p.assignment.Replicas, mayCreateLog)
+			b.announce(p)
 			if p.status == statusOffline {
 				offline = append(offline, p)
 			}
@@ -84,6 +71,22 @@ func (c *creator) createPartitionStates() error {
 	c.deferPartialTopic(&b)
 	b.enqueue(c.st)                                                 // queues the updates for each broker
 	return c.elector.electAll(election.LeaderOffline, offline, nil) // nil: the replicas' log end offsets are not known
+}
+
+// firstStates returns the partitions that can get a leader, and the entry to write for each of them.
+func (c *creator) firstStates(partitions []*partition) (created []*partition, entries []zkmeta.PartitionEntry) {
+	for _, p := range partitions {
+		initial, ok := c.st.choose(p, election.Event{Kind: election.Created})
+		if !ok {
+			c.logger.Warn("a new partition has no live replica; it gets a leader when a broker with a replica registers",
+				"partition", p.TopicPartition, "replicas", p.assignment.Replicas)
+			continue
+		}
+		initial.ControllerEpoch = c.claim.Epoch // the epoch in which this controller was elected
+		entries = append(entries, zkmeta.PartitionEntry{TopicPartition: p.TopicPartition, State: initial})
+		created = append(created, p)
+	}
+	return created, entries
 }
 
 // due reports whether createPartitionStates has work to do.

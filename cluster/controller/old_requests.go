@@ -93,8 +93,7 @@ func (m *mover) startZnodeRequests() error {
 		target, requested := m.znodeRequests.targets[r.TopicPartition]
 		return !requested || !slices.Equal(target, r.Replicas) // the request was removed or replaced after it was queued
 	})
-	const fromAPI = false
-	errs, err := m.reassign(due, fromAPI)
+	errs, err := m.reassign(due, fromZnode)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 // Whenever a broker has too many pending changes, a "whole state", which has the states of all partitions, replaces them.
 // The memory is therefore bounded by the number of partitions, including those deleted in the meantime.
 //
-// This file adds updates, and update_batch.go takes them out as requests. pendingUpdates is not safe for concurrent use; its
+// update_batch.go takes the updates out as requests. pendingUpdates is not safe for concurrent use; its
 // owner, the broker's outbox, locks it.
 type pendingUpdates struct {
 	broker          int32
@@ -63,43 +63,6 @@ func (p *pendingUpdates) replaceStates(w *wholeState) {
 	p.wholeState = newTransfer(w, p.inParts, p.batchPartitions)
 	p.states.dropUpTo(w.number) // w includes the changes up to this number
 	p.allRolesDue = true
-}
-
-// addRole adds a LeaderAndIsr update. It replaces a pending StopReplica update, because a replica that a reassignment has
-// removed may be added again. But the deletion of a topic is final, so the role is dropped in that case.
-//
-// A role's permission to create the log (mayCreateLog) must not get lost before the broker has received it. So a stop that replaces
-// such a role keeps the permission, and passes it on to the next role.
-func (p *pendingUpdates) addRole(r role) {
-	tp := r.key()
-	if s, waiting := p.stops.get(tp); waiting {
-		if s.deletesTopic() {
-			return
-		}
-		r.mayCreateLog = r.mayCreateLog || s.roleMayCreateLog
-		p.stops.remove(tp)
-	}
-	if older, waiting := p.roles.get(tp); waiting {
-		r = newerRole(older, r)
-	}
-	p.roles.put(tp, r)
-	isNewPartition := r.leaderEpoch == 0
-	if isNewPartition {
-		p.newPartitions.put(tp, struct{}{})
-	}
-}
-
-// addStop adds a StopReplica update. It replaces a pending LeaderAndIsr update.
-func (p *pendingUpdates) addStop(tp protocol.TopicPartition, s stop) {
-	if r, waiting := p.roles.get(tp); waiting {
-		s.roleMayCreateLog = r.mayCreateLog
-		p.roles.remove(tp)
-		p.newPartitions.remove(tp)
-	}
-	if older, waiting := p.stops.get(tp); waiting {
-		s = newerStop(older, s)
-	}
-	p.stops.put(tp, s)
 }
 
 // waitsForRole reports whether a change must wait, because the broker has not yet received the role for one of the change's

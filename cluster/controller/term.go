@@ -2,16 +2,11 @@ package controller
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -99,33 +94,6 @@ func newTerm(l *loop, claim zkmeta.Claim) *term {
 	return t
 }
 
-// begin reads the cluster's state and starts the term, in the same order as Kafka's controller.
-func (t *term) begin() error {
-	steps := []func() error{
-		t.setUpFeatures,
-		t.dropNotifications, // the notifications for earlier controllers are useless, because t.load reads everything
-		t.load,
-		t.loadEvicted,          // finds the brokers that have lost their registration, but not their session
-		t.deleter.readRequests, // comes before the elections, so that deleted topics get no leaders
-		t.startOutboxes,
-		t.elector.renewEpochs, // raises the epochs of leaders that restarted while there was no controller
-		t.startReplicas,
-		t.readLinks,           // acts on broken links between brokers
-		t.writer.checkAllELRs, // min.insync.replicas may have changed, which can invalidate eligible leader replicas
-		t.mover.readZnodeRequests,
-		t.deleter.resume,
-		t.elector.electPreferred,
-	}
-	for _, step := range steps {
-		if err := step(); err != nil {
-			return err
-		}
-	}
-	t.elector.rebalanceAfter(firstRebalance)
-	t.tasks.schedule()
-	return nil
-}
-
 // end stops the term's goroutines and waits for them.
 func (t *term) end() {
 	if t.elector.rebalanceTimer != nil {
@@ -150,7 +118,7 @@ func (t *term) handle(e events) error {
 		{e.topics, t.topics.readTopics},
 		{len(e.topicData) > 0, func() error { return t.topics.readAssignmentsUnlessOwnWrite(e.topicData) }},
 		{e.deletions, t.deleter.startRequested},
-		{e.preferred, t.elector.electPreferred},
+		{e.preferred, t.elector.electPreferredFromZnode},
 		{e.reassignments, t.mover.readZnodeRequests},
 		{e.logDirs, t.readLogDirEvents},
 		{e.isrChanges, t.isrs.readISRChanges},
@@ -179,155 +147,6 @@ func (t *term) handle(e events) error {
 	}
 	t.tasks.schedule()
 	return t.mover.writeZnodeRequests() // removes finished reassignments from the znode of old tools
-}
-
-// setUpFeatures marks the /feature znode as enabled, and gives it the current format (KIP-584). If the znode has finalized
-// features, it stays as it is. The controller adds none, because a Kafka broker that does not know one of them would stop.
-func (t *term) setUpFeatures() error {
-	const currentFormat = 2
-	f, _, exists, err := t.zk.Cluster.Feature(t.ctx, nil) // nil sets no watch
-	var malformed *zkmeta.MalformedError
-	switch {
-	case errors.As(err, &malformed):
-		t.logger.Error("cannot parse the /feature znode; it stays as it is", "err", err)
-		return nil
-	case err != nil:
-		return err
-	case exists && f.Enabled && f.Version == currentFormat:
-		return nil
-	case len(f.Features) > 0:
-		t.logger.Warn("the /feature znode has an older format and finalized features; it stays as it is", "features", f.Features)
-		return nil
-	}
-	_, err = t.zk.Cluster.SetFeature(t.ctx, zkmeta.Feature{Version: currentFormat, Enabled: true})
-	return err
-}
-
-// load reads brokers, topics and partition states, and arms the watches.
-func (t *term) load() error {
-	live, err := t.listBrokers()
-	if err != nil {
-		return err
-	}
-	for _, b := range live {
-		t.st.brokers[b.ID] = &broker{LiveBroker: b, offline: map[protocol.TopicPartition]bool{}}
-	}
-	all, err := t.topics.list.Next(t.ctx, t.watch.topics)
-	if err != nil {
-		return err
-	}
-	// In the first list, all topics count as created. Reads that set watches are slow, so with many topics the watches come later.
-	watchLater := len(all.Created) > topicsPerRead
-	for names := range slices.Chunk(all.Created, topicsPerRead) {
-		added, err := t.topics.loadTopics(names, watchLater)
-		if err != nil {
-			return err
-		}
-		for partitions := range slices.Chunk(added, statesPerRead) {
-			if err := t.loadStates(partitions); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// The numbers of znodes that a new controller reads at a time. They are large enough to fill the pipeline to ZooKeeper, and
-// small enough that the responses need little memory.
-const (
-	topicsPerRead = 1000
-	statesPerRead = 20_000
-)
-
-// loadStates reads the states of partitions that were just added.
-func (t *term) loadStates(added []*partition) error {
-	tps := make([]protocol.TopicPartition, len(added))
-	for i, p := range added {
-		tps[i] = p.TopicPartition
-	}
-	entries, err := t.zk.Topics.PartitionStates(t.ctx, tps)
-	if err != nil {
-		return err
-	}
-	for i, e := range entries {
-		switch {
-		case e.Err == nil:
-			t.st.setState(added[i], e.State, e.ZkVersion)
-			added[i].leaderStatus = election.LeaderUnconfirmed // until the leader has responded to this controller
-			added[i].mzxid = e.Mzxid
-		case errors.Is(e.Err, kerr.UnknownTopicOrPartition): // the partition is new
-		default:
-			t.logger.Error("cannot parse a partition's state in ZooKeeper; this controller ignores the partition",
-				"partition", e.TopicPartition, "err", e.Err)
-			t.st.excludeFromElections(added[i], statusUnreadable)
-		}
-	}
-	return nil
-}
-
-// startOutboxes starts the outbox of each broker, with the live brokers as its first update. updateLiveBrokers also calls
-// publish, so other goroutines see the term from then on.
-func (t *term) startOutboxes() error {
-	const justRegistered = false // these brokers registered before the term began
-	for _, b := range t.st.brokers {
-		t.startOutbox(b, justRegistered)
-	}
-	t.updateLiveBrokers()
-	return nil
-}
-
-// startReplicas elects missing leaders and sends every live broker the state of all
-// partitions. Then it removes offline replicas from the ISRs.
-//
-// The elections come first, so that the first updates already contain their results. The outboxes send no partition until
-// informAll has run, because a broker that has just started needs all partitions together.
-func (t *term) startReplicas() error {
-	var absent []int32
-	for id := range t.st.assigned {
-		if t.st.brokers[id] == nil {
-			absent = append(absent, id)
-		}
-	}
-	affected := t.st.hostedBy(absent...)
-	if err := t.replaceOfflineLeaders(affected); err != nil {
-		return err
-	}
-	t.informAll()
-	if _, err := t.shrinkISRs(affected, t.st.deadOrDirFailed); err != nil {
-		return err
-	}
-	t.deleter.block(t.st.deadOrDirFailed) // topic deletions must wait for the offline replicas
-	return nil
-}
-
-// informAll gives all brokers the first updates of the term: the LeaderAndIsr entries ("roles") of their own replicas, and the
-// "whole state", which is UpdateMetadata for all partitions.
-func (t *term) informAll() {
-	const mayCreateLog = false // the partitions exist already, so their replicas should have logs
-	var first brokerUpdates
-	for _, topic := range t.st.topicsInOrder() {
-		for _, p := range inOrder(topic.partitions) {
-			if p.inUse() {
-				first.addRoles(p, p.assignment.Replicas, mayCreateLog)
-			}
-		}
-	}
-	// Brokers often know most partition states already. They first get the partitions that probably differ. Checksums then show
-	// which other parts they lack, and those follow (see whole_state.go). These partitions probably differ:
-	//   - Those whose state this term has written.
-	//   - Those with an absent broker in their ISR. That broker is usually the last controller, so nobody has told the other
-	//     brokers that its replicas are offline.
-	probablyDiffers := func(p *partition) bool {
-		absent := func(id int32) bool { return t.st.brokers[id] == nil }
-		written := p.state.ControllerEpoch == t.claim.Epoch
-		hasLeader := p.state.Leader != zkmeta.NoLeader
-		return written || (hasLeader && slices.ContainsFunc(p.state.ISR, absent))
-	}
-	var partitionsToOmit map[*partition]bool // none
-	whole := t.encodeWholeState(partitionsToOmit, probablyDiffers)
-	for id, b := range t.st.brokers {
-		b.editOutbox(func(updates *pendingUpdates) { updates.begin(whole, first.roles[id]) })
-	}
 }
 
 // publish updates what other goroutines can read of this term.

@@ -11,23 +11,7 @@ import (
 )
 
 // This file divides the updates that one broker has not received yet into requests. The sender calls take, sends the batch,
-// and then calls delivered, or putBack after a failure. There are four kinds of updates:
-//
-//   - A "role" is one partition's entry in LeaderAndIsr.
-//   - A "stop" is one partition's entry in StopReplica. If a partition gets both a role and a stop, only the newer one is sent.
-//   - A "change" has new states of some partitions of one topic, or the topic's deletion, for UpdateMetadata.
-//   - The "whole state" has the states of all partitions, also for UpdateMetadata. A broker gets it first, and again if it
-//     falls far behind.
-//
-// Kafka's brokers treat their first LeaderAndIsr request as the complete list of their partitions. So each whole state comes with
-// one LeaderAndIsr request that has no size limit, and takes every pending role. It is called the request with "all roles".
-//
-// These flags of pendingUpdates steer the order:
-//
-//   - initialStateQueued: the first whole state has been queued. Before that, there are no partitions to send.
-//   - allRolesDue: the request with all roles is still to be sent.
-//   - justRegistered: the broker has just registered, and knows no topic yet.
-//   - brokersChanged: the broker lacks the latest list of live brokers.
+// and then calls delivered, or putBack after a failure.
 
 // requestKind is the kind of a request to a broker.
 type requestKind int
@@ -35,7 +19,7 @@ type requestKind int
 const (
 	kindNone       requestKind = iota
 	kindBrokers                // UpdateMetadata with live brokers and deleted partitions, sent before all others
-	kindWholeState             // UpdateMetadata with a whole state, or a part of it
+	kindWholeState             // UpdateMetadata with the states of all partitions, or a part of them
 	kindLeaderAndISR
 	kindChanges // UpdateMetadata with changes
 	kindStopReplica
@@ -48,13 +32,18 @@ const maxBatchPartitions = 10_000
 
 // updateBatch is the content of one request to a broker.
 type updateBatch struct {
-	kind        requestKind
-	roles       []role
-	hasAllRoles bool // the batch comes from takeAllRoles
-	changes     []*stateChange
-	stops       []entry[protocol.TopicPartition, stop]
-	wholeState  *transfer              // the progress of sending the whole state
-	part        updatemetadata.Encoded // the part of the whole state that this request carries
+	kind requestKind
+
+	roles       []role // the partitions' entries in LeaderAndIsr
+	hasAllRoles bool   // roles has all pending entries, without the usual size limit
+
+	stops []entry[protocol.TopicPartition, stop] // the partitions' entries in StopReplica
+
+	// UpdateMetadata carries either changes, or the states of all partitions. A broker gets that "whole state" first, and again if
+	// it falls far behind.
+	changes    []*stateChange         // each has new states of some partitions of one topic, or the topic's deletion
+	wholeState *transfer              // the progress of sending the whole state
+	part       updatemetadata.Encoded // the part of the whole state that this request carries
 }
 
 // hasEntries reports whether the batch has a role, a change or a stop.
@@ -71,11 +60,11 @@ func (p *pendingUpdates) take() updateBatch {
 	if b, due := p.takeBrokers(); due {
 		return b
 	}
-	if !p.initialStateQueued {
+	if !p.initialStateQueued { // no partition is sent before the first whole state
 		return updateBatch{}
 	}
 	if p.wholeState != nil {
-		return p.takeWhole()
+		return p.takeWhileWholeStateIsPending()
 	}
 	for range 3 { // try each of the three kinds once
 		if b := p.takeNextKind(); b.hasEntries() {
@@ -126,12 +115,12 @@ func (p *pendingUpdates) takeBrokers() (b updateBatch, due bool) {
 	return b, due
 }
 
-// takeWhole takes the next request while a whole state is pending.
+// takeWhileWholeStateIsPending takes the next request while a whole state is pending.
 //
-// Usually the request with all roles goes first. The whole state comes next, ahead of any roles that are queued meanwhile, so that
+// Usually one LeaderAndIsr with all pending roles goes first. The whole state follows, ahead of roles that are queued meanwhile, so that
 // clients learn the new leaders soon. But a broker that has just registered gets the state before its roles. If it knew only its own
 // partitions, its clients would believe that the other topics do not exist.
-func (p *pendingUpdates) takeWhole() updateBatch {
+func (p *pendingUpdates) takeWhileWholeStateIsPending() updateBatch {
 	if p.allRolesDue && !p.justRegistered {
 		if b := p.takeRoles(); b.hasEntries() {
 			return b
@@ -140,44 +129,6 @@ func (p *pendingUpdates) takeWhole() updateBatch {
 	p.brokersChanged = false // the request also carries the live brokers
 	p.nextKind = kindLeaderAndISR
 	return updateBatch{kind: kindWholeState, wholeState: p.wholeState, part: p.wholeState.next()}
-}
-
-// takeRoles takes the roles for a LeaderAndIsr request. New partitions come first, because clients wait for their leaders.
-func (p *pendingUpdates) takeRoles() updateBatch {
-	if p.allRolesDue {
-		return p.takeAllRoles()
-	}
-	b := updateBatch{kind: kindLeaderAndISR}
-	n := p.maxRolesOrStops()
-	for _, e := range p.newPartitions.take(n) { // p.newPartitions has the keys of the new partitions in p.roles
-		if r, waiting := p.roles.get(e.key); waiting {
-			p.roles.remove(e.key)
-			b.roles = append(b.roles, r)
-		}
-	}
-	for _, e := range p.roles.take(n - len(b.roles)) {
-		b.roles = append(b.roles, e.value)
-	}
-	return b
-}
-
-// takeAllRoles takes all pending roles: p.initialRoles, which came with the first whole state, and the later ones in p.roles.
-func (p *pendingUpdates) takeAllRoles() updateBatch {
-	roles := p.initialRoles
-	p.initialRoles = nil
-	if p.roles.len()+p.stops.len() > 0 {
-		// Later updates may replace some of the initial roles. Merge them in p.roles, and take the result from there.
-		p.mergeOlderRoles(roles)
-		roles = make([]role, 0, p.roles.len())
-		for _, e := range p.roles.take(math.MaxInt) {
-			roles = append(roles, e.value)
-		}
-	}
-	p.newPartitions = orderedMap[protocol.TopicPartition, struct{}]{}
-	if len(roles) > 0 { // an empty batch is not sent, so the request with all roles stays due in that case
-		p.allRolesDue = false
-	}
-	return updateBatch{kind: kindLeaderAndISR, hasAllRoles: true, roles: roles}
 }
 
 // delivered records the response to a batch: the broker's speed for maxRolesOrStops, and the progress of the whole state.
@@ -214,42 +165,6 @@ func (p *pendingUpdates) putBack(b updateBatch) {
 		p.mergeOlderStops(b.stops)
 		p.nextKind = b.kind
 	}
-}
-
-// mergeOlderRoles puts roles at the front of p.roles, except those that a newer stop has replaced.
-//
-// A role with mayCreateLog tells the broker that the replica is new. If a stop replaces that role before it is sent, the broker
-// has still not created the log. So the stop remembers the flag in roleMayCreateLog, for a later role that replaces the stop.
-func (p *pendingUpdates) mergeOlderRoles(roles []role) {
-	kept := make([]entry[protocol.TopicPartition, role], 0, len(roles))
-	for _, r := range roles {
-		if s, waiting := p.stops.get(r.key()); waiting {
-			s.roleMayCreateLog = s.roleMayCreateLog || r.mayCreateLog
-			p.stops.put(r.key(), s)
-			continue
-		}
-		kept = append(kept, entry[protocol.TopicPartition, role]{r.key(), r})
-	}
-	p.roles.putFront(kept, newerRole)
-}
-
-// mergeOlderStops puts stops at the front of p.stops, except those that a newer role has replaced. No role replaces a topic's deletion.
-func (p *pendingUpdates) mergeOlderStops(stops []entry[protocol.TopicPartition, stop]) {
-	kept := stops[:0]
-	for _, e := range stops {
-		r, hasNewerRole := p.roles.get(e.key)
-		switch {
-		case !hasNewerRole:
-			kept = append(kept, e)
-		case e.value.deletesTopic(): // the stop wins
-			p.roles.remove(e.key)
-			kept = append(kept, e)
-		default: // the role wins
-			r.mayCreateLog = r.mayCreateLog || e.value.roleMayCreateLog
-			p.roles.put(e.key, r)
-		}
-	}
-	p.stops.putFront(kept, newerStop)
 }
 
 func requestName(k requestKind) string {

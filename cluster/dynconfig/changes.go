@@ -98,22 +98,11 @@ func (w *Watcher) addPending(changed []zkmeta.ConfigEntity) {
 	}
 }
 
-// apply reads the pending entities, including those that Reload and ReloadAll have requested, and applies those that concern
-// this broker. After an error, the entities that were not applied stay pending.
+// apply reads the pending entities, and applies those that concern this broker. After an error, unapplied ones stay pending.
 func (w *Watcher) apply(ctx context.Context) error {
-	w.mu.Lock()
-	requested := w.requested
-	w.requested = nil
-	w.mu.Unlock()
-	w.addPending(requested)
-	if w.clients.missed && w.cfg.Entity != nil { // without the callback, nobody needs the configurations of clients
-		all, err := w.clients.all(ctx, w.zk)
-		if err != nil {
-			return err
-		}
-		w.addPending(all)
+	if err := w.collectPending(ctx); err != nil {
+		return err
 	}
-	w.clients.missed = false
 	if len(w.pending) > 0 {
 		entries, err := w.zk.GetAll(ctx, w.pending)
 		if err != nil {
@@ -134,6 +123,24 @@ func (w *Watcher) apply(ctx context.Context) error {
 		}
 		w.brokerConfigChanged = false
 	}
+	return nil
+}
+
+// collectPending adds the entities that Reload and ReloadAll have requested, and all clients if their changes may have been missed.
+func (w *Watcher) collectPending(ctx context.Context) error {
+	w.mu.Lock()
+	requested := w.requested
+	w.requested = nil
+	w.mu.Unlock()
+	w.addPending(requested)
+	if w.clients.missed && w.cfg.Entity != nil { // without the callback, nobody needs the configurations of clients
+		all, err := w.clients.all(ctx, w.zk)
+		if err != nil {
+			return err
+		}
+		w.addPending(all)
+	}
+	w.clients.missed = false
 	return nil
 }
 

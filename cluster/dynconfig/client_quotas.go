@@ -13,8 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// An "entity" is what a quota applies to: a user, a client id, a pair of both, or an IP address. It consists of one or two parts,
-// also called components. Each part has a name or stands for the default. Each entity has a znode with its quotas.
+// An "entity" is what a quota applies to: a user, a client id, a pair of both, or an IP address. It consists of one or two parts.
+// Each part has a name or stands for the default. Each entity has a znode with its quotas.
 
 // ClientQuotas reads and changes the quotas of users, client ids and addresses in ZooKeeper. Any broker may do this, not
 // only the controller.
@@ -22,94 +22,6 @@ type ClientQuotas struct {
 	ZooKeeper *zkmeta.Configs
 	// Resolve returns an error if a host name has no address.
 	Resolve func(ctx context.Context, host string) error
-}
-
-// QuotaFilter selects entities by their components: user, client id and address. A nil component matches all entities, or, if
-// Strict is set, only those that lack this component.
-type QuotaFilter struct {
-	User, ClientID, IP *QuotaMatch
-	Strict             bool
-}
-
-// QuotaMatch is a component of a filter. If Any is set, it matches every part. If Default is set, it matches the default part.
-// Otherwise it matches the part with this Name.
-type QuotaMatch struct {
-	Name         string
-	Default, Any bool
-}
-
-func (f *QuotaFilter) component(kind zkmeta.EntityType) *QuotaMatch {
-	switch kind {
-	case zkmeta.UserEntities:
-		return f.User
-	case zkmeta.ClientEntities:
-		return f.ClientID
-	}
-	return f.IP
-}
-
-func (f *QuotaFilter) matches(parts []zkmeta.EntityPart) bool {
-	for _, kind := range []zkmeta.EntityType{zkmeta.UserEntities, zkmeta.ClientEntities, zkmeta.IPEntities} {
-		i := slices.IndexFunc(parts, func(p zkmeta.EntityPart) bool { return p.Type == kind })
-		hasPart := i >= 0
-		m := f.component(kind)
-		if m == nil {
-			if f.Strict && hasPart {
-				return false
-			}
-			continue
-		}
-		if !hasPart {
-			return false
-		}
-		sameName := m.Default == parts[i].Default && m.Name == parts[i].Name
-		if !m.Any && !sameName {
-			return false
-		}
-	}
-	return true
-}
-
-// singleEntity returns the one entity that the filter can match, so that Describe need not list all. ok is false if it can match more.
-func (f *QuotaFilter) singleEntity() (entity zkmeta.ConfigEntity, ok bool) {
-	var parts []zkmeta.EntityPart
-	for _, kind := range []zkmeta.EntityType{zkmeta.UserEntities, zkmeta.ClientEntities, zkmeta.IPEntities} {
-		m := f.component(kind)
-		if m == nil {
-			continue
-		}
-		if m.Any {
-			return entity, false
-		}
-		parts = append(parts, zkmeta.EntityPart{Type: kind, Name: m.Name, Default: m.Default})
-	}
-	// Without Strict, a user or a client id alone also matches pairs of both.
-	alsoMatchesPairs := len(parts) == 1 && !f.Strict && f.IP == nil
-	if len(parts) == 0 || alsoMatchesPairs {
-		return entity, false
-	}
-	return entityOf(parts), true
-}
-
-// entityOf returns the entity with these parts. If there are two, the first is a user and the second is a client id.
-func entityOf(parts []zkmeta.EntityPart) (e zkmeta.ConfigEntity) {
-	for i, p := range parts {
-		switch {
-		case i > 0 && p.Default:
-			e = e.WithDefaultClient()
-		case i > 0:
-			e = e.WithClient(p.Name)
-		case p.Default:
-			e = zkmeta.DefaultConfig(p.Type)
-		case p.Type == zkmeta.UserEntities:
-			e = zkmeta.UserConfig(p.Name)
-		case p.Type == zkmeta.ClientEntities:
-			e = zkmeta.ClientConfig(p.Name)
-		default:
-			e = zkmeta.IPConfig(p.Name)
-		}
-	}
-	return e
 }
 
 // EntityQuotas are the quotas of one entity.
@@ -268,4 +180,25 @@ func quotaEdit(allowed []quota.Property, ops []QuotaOp) (func(map[string]string)
 		maps.Copy(values, set)
 		return nil
 	}, nil
+}
+
+// entityOf returns the entity with these parts. If there are two, the first is a user and the second is a client id.
+func entityOf(parts []zkmeta.EntityPart) (e zkmeta.ConfigEntity) {
+	for i, p := range parts {
+		switch {
+		case i > 0 && p.Default:
+			e = e.WithDefaultClient()
+		case i > 0:
+			e = e.WithClient(p.Name)
+		case p.Default:
+			e = zkmeta.DefaultConfig(p.Type)
+		case p.Type == zkmeta.UserEntities:
+			e = zkmeta.UserConfig(p.Name)
+		case p.Type == zkmeta.ClientEntities:
+			e = zkmeta.ClientConfig(p.Name)
+		default:
+			e = zkmeta.IPConfig(p.Name)
+		}
+	}
+	return e
 }

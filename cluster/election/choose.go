@@ -8,13 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file has Choose, which maps each kind of event to its rule. It uses these terms:
-//
-//   - The ELR (eligible leader replicas, KIP-966) are outside of the ISR, but have all committed records.
-//   - A link is the network path between two brokers. It is broken if one of them cannot reach the other.
-//   - An evicted broker has lost its registration in ZooKeeper because others could not reach it. Its process may still run.
-//   - A replica that is asked for its log sends only a description of it, so that the most complete log can be found.
-
 // Kind says what has happened to a partition.
 type Kind int
 
@@ -31,7 +24,7 @@ const (
 	LeaderStopping
 	// LeaderReassigned: the leader must not be one of the replicas that a reassignment removes.
 	LeaderReassigned
-	// LeaderInDoubt: the elected leader may have lost records, as in a power failure, and has asked the other replicas for their logs.
+	// LeaderInDoubt: the elected leader may have lost records, as in a power failure, and has asked the other replicas about their logs.
 	LeaderInDoubt
 	// ReplicasOffline: brokers or log directories have failed.
 	ReplicasOffline
@@ -43,7 +36,8 @@ const (
 	ISRProposed
 	// MinInSyncChanged: min.insync.replicas may have changed.
 	MinInSyncChanged
-	// LinksBroken: the partition may depend on a broken link, or on an evicted broker.
+	// LinksBroken: the partition may depend on a broken network link between two brokers, or on a broker that has lost its
+	// registration because others could not reach it.
 	LinksBroken
 )
 
@@ -75,7 +69,7 @@ type Decision struct {
 	// Only LeaderInDoubt sets it.
 	Confirmed bool
 
-	// NeedsLogs means that the caller must ask the online replicas for their logs, and call Choose again.
+	// NeedsLogs means that the caller must ask the online replicas to describe their logs, and call Choose again.
 	NeedsLogs bool
 
 	// Absent lists the replicas that may have more records, and have not responded. If Decided is false, the partition waits
@@ -86,8 +80,8 @@ type Decision struct {
 	Remaining time.Duration
 }
 
-// Choose decides who leads a partition after an event, and which replicas are in its ISR and ELR. It does not change its
-// arguments, and the result shares no memory with them.
+// Choose decides who leads a partition after an event, and which replicas are in its ISR and ELR (eligible leader replicas, KIP-966).
+// It does not change its arguments, and the result shares no memory with them.
 func Choose(p Partition, e Event) Decision {
 	d := p.chooseLeaderAndISR(e)
 	if d.Decided {

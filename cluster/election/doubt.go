@@ -38,8 +38,12 @@ func (p *Partition) compareLogs() Decision {
 	if len(absent) == 0 {
 		return p.electMostComplete(responded)
 	}
-	// An absent replica may have more records, so the partition waits for it. There is no wait if the operator allows unclean
-	// elections, and all absent replicas are offline or stopping.
+	return p.waitOrGiveUp(responded, absent)
+}
+
+// waitOrGiveUp decides whether the partition waits for absent replicas, which may have more records. There is no wait if the operator
+// allows unclean elections, and all absent replicas are offline or stopping.
+func (p *Partition) waitOrGiveUp(responded, absent []int32) Decision {
 	remaining := p.WaitLimit - p.waited()
 	operatorSkipsWait := p.Unclean && !slices.ContainsFunc(absent, p.available)
 	if !operatorSkipsWait {

@@ -22,14 +22,6 @@ func EnoughReplicas(inSync, minInSync int) bool {
 	return minInSync > 0 && inSync >= max(2, minInSync)
 }
 
-// Needs reports whether a broker is in a partition's ISR, and the other members would not be enough without it.
-func Needs(p Partition, broker int32) bool {
-	others := lists.Filter(p.State.ISR, func(id int32) bool {
-		return id != broker && p.available(id) && !p.Replica(id).Unreachable
-	})
-	return p.inISR(broker) && !EnoughReplicas(len(others), p.MinInSync)
-}
-
 // avoidBrokenLinks moves the leadership or shrinks the ISR, so that the partition does not depend on broken links. It does
 // so only as far as that is safe.
 func (p *Partition) avoidBrokenLinks() Decision {
@@ -46,7 +38,7 @@ func (p *Partition) avoidBrokenLinks() Decision {
 	isr := p.State.ISR
 	// Drop followers only if enough remain, and if the leader certainly has all committed records. After a power failure, a
 	// follower may have records that the leader has lost.
-	if p.canCommit(leader) && !p.mayLackRecords(leader) {
+	if p.canCommitNow(leader) && !p.mayLackRecords(leader) {
 		isr = p.workingISR(leader)
 	}
 	if leader == p.State.Leader && len(isr) == len(p.State.ISR) {
@@ -60,25 +52,24 @@ func (p *Partition) workingISR(leader int32) []int32 {
 	return lists.Filter(p.State.ISR, func(id int32) bool { return p.Replica(id).Online && !p.Links.IsBroken(leader, id) })
 }
 
-// canCommit reports whether a leader could commit records safely now. It must reach enough in-sync replicas (see EnoughReplicas).
-func (p *Partition) canCommit(leader int32) bool {
+// canCommitNow reports whether a leader could commit records safely now. It must reach enough in-sync replicas (see EnoughReplicas).
+func (p *Partition) canCommitNow(leader int32) bool {
 	return EnoughReplicas(len(lists.Filter(p.workingISR(leader), p.available)), p.MinInSync)
 }
 
-// canRecover reports whether a leader could commit records safely, now or later. Unlike canCommit, it also counts the followers
-// outside the ISR, which can still catch up.
-func (p *Partition) canRecover(leader int32) bool {
+// canCommitAfterCatchUp is like canCommitNow, but also counts the followers outside the ISR, which can still catch up.
+func (p *Partition) canCommitAfterCatchUp(leader int32) bool {
 	linked := lists.Filter(p.Replicas, func(id int32) bool { return p.available(id) && !p.Links.IsBroken(leader, id) })
 	return EnoughReplicas(len(linked), p.MinInSync)
 }
 
 // bestSuccessor returns the in-sync follower that would lead best, or zkmeta.NoLeader. The criteria are, in this order:
-// canRecover, not being demoted, and the largest working ISR.
+// being able to commit records, not being demoted, and the largest working ISR.
 func (p *Partition) bestSuccessor() int32 {
 	candidates := lists.Filter(p.Replicas, func(id int32) bool {
 		return id != p.State.Leader && p.availableInISR(id) && !p.Replica(id).Unreachable
 	})
-	candidates = prefer(candidates, p.canRecover)
+	candidates = prefer(candidates, p.canCommitAfterCatchUp)
 	candidates = prefer(candidates, p.isNotDemoted)
 	if len(candidates) == 0 {
 		return zkmeta.NoLeader
@@ -94,9 +85,9 @@ func (p *Partition) leadsBetter(successor int32) bool {
 	switch {
 	case leader.Down:
 		return true // any successor is better than a leader that serves no client
-	case !p.canRecover(successor):
+	case !p.canCommitAfterCatchUp(successor):
 		return false // the successor could not commit records
-	case !p.canRecover(p.State.Leader):
+	case !p.canCommitAfterCatchUp(p.State.Leader):
 		return true // only the successor can commit records
 	}
 	// Both can commit records, so only a demotion is a reason to move.
@@ -124,7 +115,7 @@ func (p *Partition) mayLeadAsPreferred(id int32) bool {
 	if p.Links.AllWork() {
 		return true
 	}
-	if !p.canRecover(p.State.Leader) {
+	if !p.canCommitAfterCatchUp(p.State.Leader) {
 		return true // the current leader cannot commit records, so it is not worth keeping
 	}
 	return p.isNotDemoted(id) && len(p.workingISR(id)) >= len(p.workingISR(p.State.Leader))
@@ -138,4 +129,12 @@ func prefer(ids []int32, fits func(int32) bool) []int32 {
 		return ids
 	}
 	return lists.Filter(ids, fits)
+}
+
+// Needs reports whether a broker is in a partition's ISR, and the other members would not be enough without it.
+func Needs(p Partition, broker int32) bool {
+	others := lists.Filter(p.State.ISR, func(id int32) bool {
+		return id != broker && p.available(id) && !p.Replica(id).Unreachable
+	})
+	return p.inISR(broker) && !EnoughReplicas(len(others), p.MinInSync)
 }

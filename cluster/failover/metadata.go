@@ -2,7 +2,6 @@ package failover
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
@@ -112,44 +111,4 @@ func (a *Agent) hasNewerRole(s *cluster.Snapshot) bool {
 	}
 	p, known := s.Partition(r.partition)
 	return known && p.LeaderEpoch < r.epoch
-}
-
-// hasStaleMetadata reports whether this broker's metadata names a broker in doubt as the leader of a partition that another
-// replica could take over.
-func (a *Agent) hasStaleMetadata(brokersInDoubt []int32) bool {
-	return slices.ContainsFunc(brokersInDoubt, a.cfg.View.Snapshot().HasMovableLeadership)
-}
-
-// roundFindsStale waits for a round of probes, and reports whether this broker or a neighbour has stale metadata.
-// Concurrent callers share the probes.
-func (a *Agent) roundFindsStale(ctx context.Context) bool {
-	began := a.now()
-	probesRequested := false
-	for {
-		a.mu.Lock()
-		brokersInDoubt := a.machine.InDoubt(a.now())
-		pendingNeighbours, neighbourIsStale := a.machine.Round(began) // pending: no response yet to a probe sent since began
-		if !probesRequested {
-			for _, id := range pendingNeighbours {
-				if p := a.probers[id]; p != nil {
-					async.Signal(p.due) // makes the prober send its next probe at once
-				}
-			}
-			probesRequested = true
-		}
-		if a.changed == nil {
-			a.changed = make(chan struct{})
-		}
-		changed := a.changed // it is closed after the state machine's next input, such as the answer to a probe
-		a.mu.Unlock()
-		switch {
-		case a.running.Stopped():
-			return false
-		case len(pendingNeighbours) == 0:
-			return neighbourIsStale || a.hasStaleMetadata(brokersInDoubt)
-		}
-		if async.Wait(ctx, changed) != nil {
-			return false
-		}
-	}
 }

@@ -105,22 +105,29 @@ func (a *Allocator) Next(ctx context.Context) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.cfg.MaxWait)
 	defer cancel()
 	for {
-		id, ok, needsBlock, arrived := a.take()
-		if needsBlock {
+		got := a.take()
+		if got.needsBlock {
 			async.Signal(a.wanted)
 		}
-		if ok {
-			return id, nil
+		if got.hasID {
+			return got.id, nil
 		}
-		if async.Wait(ctx, arrived) != nil {
+		if async.Wait(ctx, got.blockArrived) != nil {
 			return 0, fmt.Errorf("no block of producer ids yet: %w", kerr.CoordinatorLoadInProgress)
 		}
 	}
 }
 
-// take returns an id. If none is left, ok is false, and the channel arrived is closed when the next block has come.
-// needsBlock says that the caller must request another block, because the ids are used up, or soon will be.
-func (a *Allocator) take() (id int64, ok, needsBlock bool, arrived <-chan struct{}) {
+// takeResult is the result of an attempt to take an id.
+type takeResult struct {
+	id           int64
+	hasID        bool
+	needsBlock   bool            // the ids are used up, or soon will be, so the caller must request another block
+	blockArrived <-chan struct{} // only without an id: closed when the next block has come
+}
+
+// take takes the next id, if one is left.
+func (a *Allocator) take() takeResult {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, b := range []*block{&a.current, &a.reserve} {
@@ -134,12 +141,11 @@ func (a *Allocator) take() (id int64, ok, needsBlock bool, arrived <-chan struct
 	}
 	b := &a.current
 	if b.isUsedUp() {
-		return 0, false, true, a.arrived
+		return takeResult{needsBlock: true, blockArrived: a.arrived}
 	}
-	id = b.next
+	id := b.next
 	b.next++
-	needsBlock = id == b.prefetchAt()
-	return id, true, needsBlock, nil
+	return takeResult{id: id, hasID: true, needsBlock: id == b.prefetchAt()}
 }
 
 func (a *Allocator) run(ctx context.Context) {

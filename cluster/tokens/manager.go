@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,7 +32,7 @@ type Manager struct {
 	// tokens is the copy in memory. Its method put adds or replaces a token. Its method update only replaces one, so that a token
 	// that was deleted meanwhile does not come back. Both take the zxid of the token's last change, and ignore older versions.
 	tokens   *store
-	listener *zkmeta.Listener // keeps the copy current, by calling load and apply
+	listener *zkmeta.Listener // keeps the copy current
 	changes  loglimit.Limit   // limits the log lines about tokens that clients create and delete
 	expiring async.Group      // the goroutine that deletes expired tokens
 }
@@ -72,70 +71,6 @@ func (m *Manager) Start(ctx context.Context, active func() bool) error {
 func (m *Manager) Stop(ctx context.Context) error {
 	m.expiring.Stop()
 	return m.listener.Stop(ctx)
-}
-
-// load makes the copy in memory equal to ZooKeeper. It removes the tokens that ZooKeeper lacks, and reads those that it has.
-func (m *Manager) load(ctx context.Context) error {
-	ids, err := m.zk.IDs(ctx)
-	if err != nil {
-		return err
-	}
-	stored := make(map[string]bool, len(ids))
-	for _, id := range ids {
-		stored[id] = true
-	}
-	for _, e := range m.tokens.all() {
-		if !stored[e.ID] {
-			m.tokens.remove(e.ID)
-		}
-	}
-	return m.read(ctx, ids)
-}
-
-// apply rereads the tokens that some broker has changed. The data of each notification is the id of such a token.
-func (m *Manager) apply(ctx context.Context, notifications []zkmeta.Notification) error {
-	var ids []string
-	for _, n := range notifications {
-		id := string(n.Data)
-		if !validID(id) {
-			m.logger.Warn("a change notification names no delegation token", "notification", n.Name)
-		} else if !slices.Contains(ids, id) {
-			ids = append(ids, id)
-		}
-	}
-	return m.read(ctx, ids)
-}
-
-// validID reports whether a text can be the id of a token. The id is also the name of the token's znode.
-func validID(id string) bool {
-	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
-	isForbidden := func(r rune) bool { return !strings.ContainsRune(allowed, r) }
-	return id != "" && !strings.ContainsFunc(id, isForbidden)
-}
-
-// read copies tokens from ZooKeeper.
-func (m *Manager) read(ctx context.Context, ids []string) error {
-	read, err := m.zk.Get(ctx, ids)
-	if err != nil {
-		return err
-	}
-	for _, t := range read {
-		m.updateCopy(t, m.tokens.put)
-	}
-	return nil
-}
-
-// updateCopy passes a token that was read from ZooKeeper to keep, which stores it in this broker's copy. If the token is gone or
-// unreadable, updateCopy removes it from the copy instead.
-func (m *Manager) updateCopy(t zkmeta.StoredToken, keep func(t zkmeta.DelegationToken, changed int64)) {
-	if t.Err == nil {
-		keep(t.DelegationToken, t.Changed)
-		return
-	}
-	m.tokens.remove(t.ID)
-	if !errors.Is(t.Err, session.ErrNoNode) {
-		m.logger.Error("nobody can authenticate with a delegation token that cannot be read", "err", t.Err)
-	}
 }
 
 // log logs what a client has done.
@@ -247,45 +182,4 @@ func (m *Manager) Credential(mechanism scram.Mechanism, id string) (scram.Token,
 		return scram.Token{}, false
 	}
 	return scram.Token{Credential: c, Owner: e.Owner, Expires: time.UnixMilli(e.ExpiresMS)}, true
-}
-
-// deleteExpired deletes the tokens that have expired. Another broker, whose clock may differ, can renew or delete a token
-// at the same time. That broker's change wins, because a token is deleted here only if it is unchanged since it was read.
-func (m *Manager) deleteExpired(ctx context.Context) {
-	var ids []string
-	for _, e := range m.tokens.all() {
-		if expired(&e.DelegationToken, time.Now()) {
-			ids = append(ids, e.ID)
-		}
-	}
-	deleted, err := m.deleteIfExpired(ctx, ids)
-	if err != nil && ctx.Err() == nil {
-		m.logger.Warn("cannot delete expired delegation tokens; the next check tries again", "err", err)
-	} else if deleted > 0 {
-		m.logger.Info("deleted expired delegation tokens", "number", deleted)
-	}
-}
-
-// deleteIfExpired reads tokens again, because the copy in memory may have missed a renewal, and deletes those that have expired.
-func (m *Manager) deleteIfExpired(ctx context.Context, ids []string) (deleted int, deleteErr error) {
-	read, err := m.zk.Get(ctx, ids)
-	if err != nil {
-		return 0, err
-	}
-	for _, t := range read {
-		m.updateCopy(t, m.tokens.update)
-		if deleteErr != nil { // after a failed deletion, delete no more, but go on updating the copy
-			continue
-		}
-		if t.Err != nil || !expired(&t.DelegationToken, time.Now()) {
-			continue
-		}
-		var gone bool
-		gone, deleteErr = m.zk.DeleteUnchanged(ctx, t)
-		if gone {
-			m.tokens.remove(t.ID)
-			deleted++
-		}
-	}
-	return deleted, deleteErr
 }

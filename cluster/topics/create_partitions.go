@@ -58,31 +58,7 @@ var errValidated = errors.New("validated")
 func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequest,
 	registered func() ([]brokerMetadata, error), validateOnly bool,
 ) (first int32, err error) {
-	if !isValidPath(req.Name) {
-		return 0, kerr.UnknownServerError // Kafka's response: its ZooKeeper client rejects the path
-	}
-	if protocol.ValidateTopicName(req.Name) != nil { // no topic can have this name
-		return 0, apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", req.Name)
-	}
-	// The topic that lists the remote segments of tiered storage must keep its number of partitions.
-	if err := checkTieringTopicExpansion(req.Name); err != nil {
-		return 0, err
-	}
-	if err := m.cfg.CheckNewPartitions(req.Name); err != nil { // the broker's hook, which can forbid new partitions for now
-		return 0, err
-	}
-	deleting, err := m.zk.Topics.DeletionRequested(ctx, req.Name)
-	if err != nil {
-		return 0, err
-	}
-	if deleting {
-		return 0, apierror.New(kerr.InvalidTopicException, "The topic is queued for deletion.")
-	}
-	// Relay topics (which route and delay records) and mirrored topics are allowed to grow only in certain states.
-	if err := m.checkRelayExpansion(ctx, req); err != nil {
-		return 0, err
-	}
-	if err := m.checkMirroredExpansion(ctx, req); err != nil {
+	if err := m.checkMayGrow(ctx, req); err != nil {
 		return 0, err
 	}
 	brokers, err := registered()
@@ -122,6 +98,35 @@ func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequ
 	}
 	m.cfg.Logger.Debug("added partitions to a topic", "topic", req.Name, "partitions", req.Count)
 	return first, nil
+}
+
+// checkMayGrow returns an error unless the topic can get more partitions now.
+func (m *Manager) checkMayGrow(ctx context.Context, req CreatePartitionsRequest) error {
+	if !isValidPath(req.Name) {
+		return kerr.UnknownServerError // Kafka's response: its ZooKeeper client rejects the path
+	}
+	if protocol.ValidateTopicName(req.Name) != nil { // no topic can have this name
+		return apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", req.Name)
+	}
+	// The topic that lists the remote segments of tiered storage must keep its number of partitions.
+	if err := checkTieringTopicExpansion(req.Name); err != nil {
+		return err
+	}
+	if err := m.cfg.CheckNewPartitions(req.Name); err != nil { // the broker's hook, which can forbid new partitions for now
+		return err
+	}
+	deleting, err := m.zk.Topics.DeletionRequested(ctx, req.Name)
+	if err != nil {
+		return err
+	}
+	if deleting {
+		return apierror.New(kerr.InvalidTopicException, "The topic is queued for deletion.")
+	}
+	// Relay topics (which route and delay records) and mirrored topics are allowed to grow only in certain states.
+	if err := m.checkRelayExpansion(ctx, req); err != nil {
+		return err
+	}
+	return m.checkMirroredExpansion(ctx, req)
 }
 
 // isValidPath reports whether a topic name can be part of a znode's path.

@@ -32,42 +32,49 @@ func (m *Manager) guardMirrorSettings(ctx context.Context, topic string, replace
 		if err := edit(overrides); err != nil {
 			return err
 		}
-		after := overrides
-		oldStateSettings := mirrorconfig.TopicOf(before)
-		copied := m.settingsFromMirror(oldStateSettings)
+		oldState := mirrorconfig.TopicOf(before)
+		copied := m.settingsFromMirror(oldState)
 		if replacesAll {
-			for name, value := range before {
-				_, repeated := after[name]
-				mirrorControlsIt := mirrorconfig.IsTopicSetting(name) || slices.Contains(copied, name)
-				if !repeated && mirrorControlsIt {
-					after[name] = value
-				}
-			}
-			if mirrorconfig.TopicOf(after) != oldStateSettings { // only an incremental edit may ask for a transition
+			keepMirrorSettings(before, overrides, copied)
+			if mirrorconfig.TopicOf(overrides) != oldState { // only an incremental edit may ask for a transition
 				return errMirrorSetting(mirrorconfig.TopicState)
 			}
 		}
 		for _, name := range copied {
 			was, had := before[name]
-			is, has := after[name]
+			is, has := overrides[name]
 			if is != was || has != had {
 				return apierror.New(kerr.PolicyViolation, "The topic '%s' gets %s from the mirror '%s'. "+
-					"Change it at the source, or with --config of gracchus mirror create.", topic, name, oldStateSettings.Mirror)
+					"Change it at the source, or with --config of gracchus mirror create.", topic, name, oldState.Mirror)
 			}
 		}
-		// Transition checks that a client is allowed to make this change. It returns the state settings to store, which can include more
-		// than the client has set. It also returns the level of the feature mirror.version that all brokers must support, or 0 if
-		// checkState has nothing to check, for example because the state stays.
-		next, level, err := mirrorconfig.Transition(mirrorconfig.Client, oldStateSettings, mirrorconfig.TopicOf(after))
-		if err != nil {
-			return refuseConfig("%v", err)
-		}
-		next.WriteTo(after)
-		if level == 0 {
-			return nil
-		}
-		return m.checkState(ctx, topic, after, level)
+		return m.applyTransition(ctx, topic, oldState, overrides)
 	}
+}
+
+// keepMirrorSettings puts the state settings and the copied settings back into after, if the client has left them out.
+func keepMirrorSettings(before, after map[string]string, copied []string) {
+	for name, value := range before {
+		_, repeated := after[name]
+		mirrorControlsIt := mirrorconfig.IsTopicSetting(name) || slices.Contains(copied, name)
+		if !repeated && mirrorControlsIt {
+			after[name] = value
+		}
+	}
+}
+
+// applyTransition checks that a client may take a topic from oldState to the state in overrides. It then writes the complete state
+// settings to overrides, which can be more than the client has set.
+func (m *Manager) applyTransition(ctx context.Context, topic string, oldState mirrorconfig.Topic, overrides map[string]string) error {
+	next, featureLevel, err := mirrorconfig.Transition(mirrorconfig.Client, oldState, mirrorconfig.TopicOf(overrides))
+	if err != nil {
+		return refuseConfig("%v", err)
+	}
+	next.WriteTo(overrides)
+	if featureLevel == 0 { // there is nothing more to check, for example because the state stays
+		return nil
+	}
+	return m.checkState(ctx, topic, overrides, featureLevel)
 }
 
 // settingsFromMirror returns the settings that a topic gets from the source, or from the definition of its mirror.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -15,78 +14,12 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
-// This file checks changes to the settings of relay topics. A relay topic passes copies of its records on to other topics, its
-// "targets". A "route" is a setting that has a target in its name, and a filter for the records in its value. A few other settings
-// have a target as their value, such as the "failed topic", which gets the records that cannot be passed on. A "half message" is
-// a record that waits for its producer's commit or rollback.
+// This file checks changes to the settings of relay topics. A relay topic passes copies of its records on to other topics, its "targets".
 
 // RelayRights authorizes the client that requests a change. It returns an error unless the client is allowed to decide where
 // the records of relayTopic go, and to have them copied to targets. The Manager calls it in the goroutine of its own caller.
 // A nil RelayRights allows everything.
 type RelayRights func(relayTopic string, targets []string) error
-
-// overridesChange is a change of the overrides of any topic, whether or not it is a relay topic.
-type overridesChange struct {
-	topic         string
-	before, after map[string]string // before is nil for a new topic; each value in after has been validated
-	rights        RelayRights
-	// planned holds the topics that the same request would create. It is filled only with validateOnly, when those topics are
-	// not really created. The value says whether the topic is a relay topic.
-	planned map[string]bool
-}
-
-// makesRelay reports whether the topic becomes a relay topic.
-func (c overridesChange) makesRelay() bool {
-	return relayconfig.Enabled(c.after) && !relayconfig.Enabled(c.before)
-}
-
-// neededLevel returns the level of the relay feature that every broker needs for the change, or 0. Any new value of the
-// deduplication window needs level 2, even the value 0, because level 1 does not know the setting.
-func (c overridesChange) neededLevel() int16 {
-	if window, set := c.after[relayconfig.DedupWindowMS]; set && window != c.before[relayconfig.DedupWindowMS] {
-		return 2
-	}
-	if c.makesRelay() {
-		return 1
-	}
-	return 0
-}
-
-// changesRouting reports whether the change can affect where records go. That includes the removal of a route, and a shorter wait
-// for the commit or rollback of a half message. Both can send records to the failed topic.
-func (c overridesChange) changesRouting() bool {
-	// Every relay topic has some fixed values. Add them to both maps, so that omitting them is no change.
-	withFixedValues := func(overrides map[string]string) map[string]string {
-		values := relayconfig.Required()
-		maps.Copy(values, overrides)
-		return values
-	}
-	return relayconfig.SteersDifferently(withFixedValues(c.before), withFixedValues(c.after))
-}
-
-// targets returns two sorted lists of target topics. settings is the parsed form of c.after.
-//   - changed has the targets of all settings that the change adds or alters. The client needs rights for them.
-//   - newlyNamed has the targets that must exist: the same ones, except those of existing routes that only get another filter.
-func (c overridesChange) targets(settings *relayconfig.Settings) (changed, newlyNamed []string) {
-	for name, target := range settings.NamedTopics() {
-		oldValue, existed := c.before[name]
-		isNew := !existed || c.makesRelay() // in a new relay topic, all settings count as new
-		switch {
-		case isNew:
-			changed = append(changed, target)
-			newlyNamed = append(newlyNamed, target)
-		case oldValue == c.after[name]: // the setting stays as it is
-		case strings.HasPrefix(name, relayconfig.RoutePrefix): // a route gets another filter
-			changed = append(changed, target)
-		case strings.TrimSpace(oldValue) != target: // the value is the target, and it differs in more than white space
-			changed = append(changed, target)
-			newlyNamed = append(newlyNamed, target)
-		}
-	}
-	slices.Sort(changed)
-	slices.Sort(newlyNamed)
-	return slices.Compact(changed), slices.Compact(newlyNamed)
-}
 
 func invalidRelay(format string, args ...any) error {
 	return apierror.New(kerr.InvalidConfig, "Invalid relay settings: %s.", fmt.Sprintf(format, args...))
@@ -109,7 +42,7 @@ func (m *Manager) checkRelay(ctx context.Context, c overridesChange) error {
 		// With an error, the settings are invalid. Without one, this is an ordinary topic, and there is nothing to check.
 		return err
 	}
-	changed, newlyNamed := c.targets(settings)
+	changed, newlyNamed := c.targets(settings) // the targets of all altered settings, and those among them that are new
 	if c.rights != nil && c.changesRouting() {
 		if err := c.rights(c.topic, changed); err != nil {
 			return err
@@ -147,7 +80,7 @@ func (m *Manager) checkTargets(ctx context.Context, c overridesChange, targets [
 		return err
 	}
 	for i, target := range targets {
-		isRelay, isPlanned := c.planned[target]
+		isRelay, isPlanned := c.planned[target] // planned: the same request would create the target, but only validates
 		if !isPlanned {
 			isRelay = relayconfig.Enabled(configs[i].Values)
 		}

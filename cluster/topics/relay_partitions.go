@@ -46,6 +46,11 @@ func (m *Manager) checkRelayExpansion(ctx context.Context, req CreatePartitionsR
 	if !isRelay {
 		return nil
 	}
+	return m.checkNoObstacles(ctx, topic)
+}
+
+// checkNoObstacles returns an error unless the leaders of all partitions rule out both cases of checkRelayExpansion.
+func (m *Manager) checkNoObstacles(ctx context.Context, topic *cluster.Topic) error {
 	const effect = "With more partitions, a commit, rollback or cancel would go to another partition than its record."
 	// A partition may have no leader yet, or its leader may still read the log. So the leaders are asked again until the timeout.
 	ctx, cancel := context.WithTimeout(ctx, emptyCheckTimeout)
@@ -56,15 +61,15 @@ func (m *Manager) checkRelayExpansion(ctx context.Context, req CreatePartitionsR
 	}
 	var unknown error // why the state of some partition is unknown
 	for {
-		decidable, ids, err := m.countObstacles(ctx, req.Name, unchecked)
+		decidable, ids, err := m.countObstacles(ctx, topic.Name, unchecked)
 		switch {
 		case decidable > 0:
 			return apierror.New(kerr.PolicyViolation, "The relay topic %s has half messages or timers with an id (%d). %s "+
-				"Wait until they are finished, or create a new relay topic with the same routes for new records.", req.Name, decidable, effect)
+				"Wait until they are finished, or create a new relay topic with the same routes for new records.", topic.Name, decidable, effect)
 		case ids > 0:
 			return apierror.New(kerr.PolicyViolation, "The relay topic %s remembers ids against duplicates (%d). With more partitions, a duplicate "+
 				"would go to another partition than its first record. Pause the producers for %s, which you can lower first.",
-				req.Name, ids, relayconfig.DedupWindowMS)
+				topic.Name, ids, relayconfig.DedupWindowMS)
 		case len(unchecked) == 0:
 			return nil
 		}
@@ -74,7 +79,7 @@ func (m *Manager) checkRelayExpansion(ctx context.Context, req CreatePartitionsR
 		}
 		if async.Sleep(ctx, emptyCheckBackoff) != nil {
 			return apierror.New(kerr.PolicyViolation, "It is unknown whether the relay topic %s has half messages or timers with an id (%v). %s "+
-				"Pause its producers, and try again when gracchus relay describe shows no problem.", req.Name, unknown, effect)
+				"Pause its producers, and try again when gracchus relay describe shows no problem.", topic.Name, unknown, effect)
 		}
 	}
 }

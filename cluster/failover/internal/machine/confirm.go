@@ -1,7 +1,7 @@
 package machine
 
 // A leader needs a "lease" to acknowledge a record that no other replica has: an assurance that nobody is about to replace it.
-// Normally the responses to its probes renew the lease (see lease.go). This file decides when the broker reads ZooKeeper instead.
+// Normally the responses to its probes renew the lease (lease_probes.go). This file decides when the broker reads ZooKeeper instead.
 //
 // The Machine is a state machine that does no I/O. It returns a Confirm to its caller, who checks in ZooKeeper that this broker has
 // not been replaced, and then calls Confirmed. A Confirm is returned as a Write, the type of all work in ZooKeeper.

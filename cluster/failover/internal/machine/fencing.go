@@ -1,17 +1,9 @@
 package machine
 
-import (
-	"time"
-
-	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
-)
-
-// This file decides when a broker stops serving clients because others may have replaced it, and how it rejoins. A broker's
-// "roles" say which partitions it leads and follows. The controller sends them after each registration.
+// This file decides when a broker stops serving clients because others may have replaced it.
 //
-// A "member" is a broker that takes part in fail-over, and the other members are its "peers" (m.peers.ring). Members probe each
-// other. They store "votes" in ZooKeeper against a member that is silent, and enough votes end that member's registration.
-// "The timeout" is gracchus.failover.timeout.ms.
+// The brokers that take part in fail-over ("members") probe each other, and vote against a member that is silent for the timeout. Enough
+// votes end that member's registration. After each registration, the controller sends a broker its "roles" in LeaderAndIsr.
 
 // State says whom the broker serves.
 //
@@ -35,70 +27,12 @@ func (s State) String() string {
 	return [...]string{"starting", "serving", "isolated", "fenced", "returning", "registered"}[s]
 }
 
-// returnBackoff is the wait before a broker registers again, if its last registrations ended before it got its roles.
-var returnBackoff = backoff.Policy{First: 2 * time.Second, Max: 30 * time.Second}
-
-const (
-	// abstainTimeouts is the number of timeouts for which a broker does not vote after it was isolated. The whole network may
-	// have failed, and the others need a moment to notice the repair.
-	abstainTimeouts = 3
-	// unprobedTimeouts is the number of timeouts for which a broker without roles waits to be probed. After that, it considers
-	// itself cut off.
-	unprobedTimeouts = 3
-)
-
-// rejoinProgress is the progress of a broker whose registration has ended, on its way back to Serving.
-type rejoinProgress struct {
-	sinceFenced time.Duration // the time since the broker was fenced
-	sinceProbed time.Duration // the time since it last registered or got a probe
-	hasRoles    bool          // the controller has sent the roles for the present registration
-	failures    int           // the number of registrations in a row that have ended before the broker served
-}
-
-// elapse records that the time d has passed.
-func (w *rejoinProgress) elapse(d time.Duration) {
-	w.sinceFenced += d
-	w.sinceProbed += d
-}
+// abstainTimeouts is the number of timeouts for which a broker does not vote after it was isolated. The whole network may
+// have failed, and the others need a moment to notice the repair.
+const abstainTimeouts = 3
 
 // State returns the broker's state.
 func (m *Machine) State() State { return m.state }
-
-// Ready records that the broker has started. hasController says whether a controller has reached it.
-func (m *Machine) Ready(now Time, hasController bool) {
-	m.renewLease(now)
-	// advance sets m.isMember, but not in the state Starting. The broker therefore goes to Serving first, even if it cannot stay there.
-	m.state = Serving
-	m.advance(now)
-	// Without a controller the broker knows no topic, so a member waits for its roles before it serves clients.
-	if m.isMember && !hasController {
-		m.beginWaitForRoles()
-	}
-}
-
-// RecordRegistration records that the broker has registered again in ZooKeeper, with the new broker epoch.
-func (m *Machine) RecordRegistration(epoch int64) {
-	m.self.Epoch = epoch
-	m.beginWaitForRoles()
-}
-
-func (m *Machine) beginWaitForRoles() {
-	m.state = Registered
-	m.rejoin.sinceProbed = 0
-	m.rejoin.hasRoles = false
-}
-
-// fence makes a member Fenced, because its registration has ended.
-func (m *Machine) fence() {
-	if !m.isMember || m.state == Fenced || m.state == Returning {
-		return
-	}
-	if m.state == Registered { // the registration has ended before the broker could serve
-		m.rejoin.failures++
-	}
-	m.state = Fenced
-	m.rejoin.sinceFenced = 0
-}
 
 // advance makes the transition that is due, if any. It is called after each input.
 func (m *Machine) advance(now Time) {
@@ -152,34 +86,26 @@ func (m *Machine) isIsolated() bool {
 	return halfIsSilent && m.zkState.Expiring // Expiring: the session has expired, or is about to
 }
 
-// getsNoProbes reports whether this broker waits for its roles in vain, because the others cannot connect to it.
-func (m *Machine) getsNoProbes() bool {
-	return m.state == Registered && len(m.peers.ring) > 0 && m.rejoin.sinceProbed >= unprobedTimeouts*m.Timeout()
+// fence makes a member Fenced, because its registration has ended.
+func (m *Machine) fence() {
+	if !m.isMember || m.state == Fenced || m.state == Returning {
+		return
+	}
+	if m.state == Registered { // the registration has ended before the broker could serve
+		m.rejoin.failures++
+	}
+	m.state = Fenced
+	m.rejoin.sinceFenced = 0
 }
 
-// canGetRoles reports whether this fenced broker reaches the controller, or enough members to elect another controller.
-func (m *Machine) canGetRoles(now Time) bool {
-	if !m.hasZooKeeper() {
-		return false
+// Ready records that the broker has started. hasController says whether a controller has reached it.
+func (m *Machine) Ready(now Time, hasController bool) {
+	m.renewLease(now)
+	// advance sets m.isMember, but not in the state Starting. The broker therefore goes to Serving first, even if it cannot stay there.
+	m.state = Serving
+	m.advance(now)
+	// Without a controller the broker knows no topic, so a member waits for its roles before it serves clients.
+	if m.isMember && !hasController {
+		m.beginWaitForRoles()
 	}
-	if m.seesOwnRegistration() {
-		return false // a peer has reported the end of the old registration, but this broker's reads of ZooKeeper do not show it yet
-	}
-	controller := m.peers.byBroker[m.membership.Controller]
-	reachesController := controller != nil && m.peers.respondedRecently(now, controller)
-	return reachesController || m.peers.reachesMajority(now)
-}
-
-// RejoinDelay returns how long this fenced broker waits before it registers again.
-func (m *Machine) RejoinDelay() time.Duration {
-	if !m.On() || m.rejoin.failures == 0 {
-		return 0
-	}
-	membersWithoutRegistration := len(m.membership.Members) - len(m.ballot.active) // an active member is still registered
-	anotherIsGone := membersWithoutRegistration > 1                                // this fenced broker is one of them
-	if len(m.ballot.votes) > 0 || anotherIsGone {
-		// The cluster has another fault, so it may need this broker soon.
-		return returnBackoff.First
-	}
-	return returnBackoff.After(m.rejoin.failures)
 }

@@ -9,11 +9,10 @@ import (
 // peer is what this broker knows about another broker that takes part in fail-over. This broker sends it probes, and votes
 // against it in ZooKeeper if they fail. A time that is not set equals the constant never, which is before all other times.
 //
-// A peer is "in doubt" from a failed probe or a short silence until its next response. Recent times in doubt are added up. When the
-// sum reaches a limit, the link has an "interruption". Two interruptions in a short time make the link "unreliable".
+// A peer is "in doubt" from a failed probe or a short silence until its next response.
 type peer struct {
 	zkmeta.Member
-	*history
+	*history // whether the link has ever worked, and when it was interrupted
 
 	isNeighbour bool // it is near this broker in the ring of all brokers, which decides who probes whom
 	// isWatched means that the peer is probed at each tick, and that this broker is allowed to vote against it. An unwatched peer is
@@ -42,45 +41,6 @@ type probing struct {
 
 func newProbing() probing {
 	return probing{inDoubtSince: never, lastAnsweredProbeAt: never, confirmedAt: never}
-}
-
-// history is what this broker knows about its link to the peer's process. It is kept if that process registers in ZooKeeper again.
-type history struct {
-	firstSeenAt       Time // when this broker first saw the process
-	everResponded     bool // a probe has had a response
-	lastInterruptedAt Time // the last moment at which the link was interrupted
-	wasRepeated       bool // the latest interruption followed soon after another one
-}
-
-// interruptionMemory is how long an interruption of a link is remembered. A second interruption within this time makes the
-// link unreliable, until the link has worked for this long without an interruption.
-const interruptionMemory = 30 * time.Second
-
-func (h *history) isUnreliable(now Time) bool {
-	return h.wasRepeated && now-h.lastInterruptedAt < interruptionMemory
-}
-
-// interrupt counts a new interruption.
-func (h *history) interrupt(now Time) {
-	h.wasRepeated = now-h.lastInterruptedAt < interruptionMemory
-	h.lastInterruptedAt = now
-}
-
-// addUpTimeInDoubt lets the time d pass. timeInDoubt grows by d while the peer is in doubt, and shrinks by d/2 while the link
-// works. An interruption begins when it reaches limit, whether through one long silence or many short ones.
-func (p *peer) addUpTimeInDoubt(now Time, d, limit time.Duration) {
-	switch {
-	case !p.isInDoubt(): // the link works
-		p.timeInDoubt = max(0, p.timeInDoubt-d/2)
-	case p.isInterrupted: // the interruption goes on
-		p.lastInterruptedAt = now
-	case p.timeInDoubt+d < limit:
-		p.timeInDoubt += d
-	default:
-		p.timeInDoubt = 0
-		p.isInterrupted = true
-		p.interrupt(now)
-	}
 }
 
 // elapse adds the elapsed time d to the peer's silence. A peer that has been silent for doubtAfter is in doubt.

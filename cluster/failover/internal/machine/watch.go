@@ -14,6 +14,19 @@ import (
 // them. A peer is "in doubt" from a failed probe or a short silence until its next response. It is "suspected" if it refuses
 // connections or stays silent. Its link is "unreliable" after repeated interruptions.
 
+// choosePeersToProbe decides which members this broker probes. It probes the unwatched ones too, less often, but only as long as
+// it may need to know whether it reaches a majority.
+func (m *Machine) choosePeersToProbe(now Time, stalled []int32) {
+	// Only a broker that reaches a majority is allowed to act on votes: to report faults, evict a broker or replace the controller.
+	// The controller must be ready to act on all votes. Any other broker must be ready for the votes against its neighbours.
+	mayActOnVote := slices.ContainsFunc(m.ballot.votes, func(v standingVote) bool {
+		return m.isController() || m.peers.isNeighbour(v.Suspect)
+	})
+	probeAll := mayActOnVote || m.zkState.Silent || m.state == Fenced
+	m.peers.chooseWatched(now, stalled, m.ballot.hasVotesAgainst)
+	m.peers.chooseProbed(now, probeAll)
+}
+
 // chooseWatched decides which peers this broker watches. stalled has the brokers that have left a fetch or another request
 // without a response.
 func (ps *peers) chooseWatched(now Time, stalled []int32, hasVotesAgainst func(zkmeta.MemberID) bool) {
@@ -29,6 +42,21 @@ func (ps *peers) chooseWatched(now Time, stalled []int32, hasVotesAgainst func(z
 	}
 	ps.watchNearest(now, slices.All(ps.ring))
 	ps.watchNearest(now, slices.Backward(ps.ring))
+}
+
+// watchNearest watches the neighbours on one side of the ring. A suspected neighbour cannot watch the members behind it, so
+// this broker watches one more member for each suspected one.
+func (ps *peers) watchNearest(now Time, side iter.Seq2[int, *peer]) {
+	working := 0
+	for _, p := range side {
+		p.isWatched = true
+		if !ps.suspects(now, p) {
+			working++
+		}
+		if working == neighboursPerSide {
+			return
+		}
+	}
 }
 
 // chooseProbed decides which peers this broker probes: the watched ones, or all. It probes all if the caller asks for that, or if
@@ -47,21 +75,6 @@ func (ps *peers) chooseProbed(now Time, probeAll bool) {
 		}
 		if p.isProbed {
 			ps.probed = append(ps.probed, p)
-		}
-	}
-}
-
-// watchNearest watches the neighbours on one side of the ring. A suspected neighbour cannot watch the members behind it, so
-// this broker watches one more member for each suspected one.
-func (ps *peers) watchNearest(now Time, side iter.Seq2[int, *peer]) {
-	working := 0
-	for _, p := range side {
-		p.isWatched = true
-		if !ps.suspects(now, p) {
-			working++
-		}
-		if working == neighboursPerSide {
-			return
 		}
 	}
 }

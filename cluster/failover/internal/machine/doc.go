@@ -1,0 +1,16 @@
+// Package machine decides whom a broker probes and suspects, what it reports to the controller, and whether the broker
+// itself may serve clients.
+//
+// It is a pure state machine: it has no goroutine, clock or I/O. Its inputs are ticks, the results of probes, and what was
+// read from ZooKeeper. Its outputs follow from its state: [Machine.State] says what the listeners must do, [Machine.Next]
+// what to do in ZooKeeper, and [Machine.Report] what the controller must know. A write that fails needs no handling,
+// because Next proposes it again as long as it makes sense.
+//
+// A "member" is a broker that takes part in fail-over. The members form a ring, in which each probes its neighbours. A
+// member whose probes fail stores a "vote" against the suspect in ZooKeeper. "The timeout" is gracchus.failover.timeout.ms.
+//
+// Read machine.go and inputs.go first. fencing.go has the states of a broker, and writes.go its operations in ZooKeeper.
+//
+// A wrong decision costs time, but loses no committed record: brokers must cope with the end of a registration at any
+// moment anyway.
+package machine

@@ -1,0 +1,78 @@
+package machine
+
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// This file concludes from a broker's probes which of the other brokers (its peers) it reaches. It suspects a peer that refuses
+// connections or stays silent for too long, and can then vote against it.
+
+// suspects reports whether this broker cannot reach a peer although it should. A link that has never worked gets some time first.
+func (ps *peers) suspects(now Time, p *peer) bool { return ps.evidence(p) != "" && p.shouldWork(now) }
+
+// evidence returns why this broker cannot reach a peer, or "".
+func (ps *peers) evidence(p *peer) zkmeta.Evidence {
+	switch {
+	case p.failure == Refused:
+		return zkmeta.Refused
+	case p.failure == Inconclusive: // for example, authentication has failed, so something at the peer's address still works
+		return ""
+	case p.silence >= ps.patience():
+		return zkmeta.Silent
+	}
+	return ""
+}
+
+// patience returns how long a peer may be silent. Normally that is the fail-over timeout. Two signs of overload extend it: late
+// ticks of this broker's own timer, and late responses to its probes.
+func (ps *peers) patience() time.Duration {
+	return max(ps.strictPatience(), ps.responseDelays.patience(ps.timeout))
+}
+
+// strictPatience is like patience, but only this broker's own late ticks extend it, and not late responses.
+func (ps *peers) strictPatience() time.Duration { return ps.tickDelays.patience(ps.timeout) }
+
+// silentBrokers returns the peers that are suspected because of silence, and not because they refuse connections.
+func (ps *peers) silentBrokers(now Time) (brokers []int32) {
+	for _, p := range ps.probed {
+		if ps.evidence(p) == zkmeta.Silent && p.shouldWork(now) {
+			brokers = append(brokers, p.Broker)
+		}
+	}
+	return brokers
+}
+
+// countSilent counts the peers that have been silent for the strict patience. If many are, this broker may be cut off, and they
+// may be voting against it. This broker must notice that no later than the peers do. So it does not wait for its ordinary patience,
+// which late responses may have made longer than the time for which the peers wait.
+func (ps *peers) countSilent() int {
+	patience := ps.strictPatience()
+	return ps.count(func(p *peer) bool { return p.failure != Refused && p.failure != Inconclusive && p.silence >= patience })
+}
+
+// majority returns the smallest number that is more than half of the peers and this broker together.
+func (ps *peers) majority() int { return (len(ps.ring)+1)/2 + 1 }
+
+// reachesMajority reports whether this broker and the peers that respond are a majority. Only then does it act on votes.
+func (ps *peers) reachesMajority(now Time) bool {
+	return 1+ps.count(func(p *peer) bool { return ps.respondedRecently(now, p) }) >= ps.majority()
+}
+
+// respondedRecently reports whether a peer's probes work. It ignores an old response, which may be from before a pause of this broker.
+func (ps *peers) respondedRecently(now Time, p *peer) bool {
+	return p.isResponsive() && now-p.lastAnsweredProbeAt < 2*ps.timeout
+}
+
+// suspectsTooMany reports whether this broker suspects so many peers that it cannot reach a majority. While probes are under
+// way, both this and reachesMajority can be false.
+func (ps *peers) suspectsTooMany(now Time) bool {
+	suspected := ps.count(func(p *peer) bool { return ps.suspects(now, p) })
+	return 1+len(ps.ring)-suspected < ps.majority()
+}
+
+// reachesNobody reports whether there are peers, and the links to all of them fail.
+func (ps *peers) reachesNobody() bool {
+	return len(ps.ring) > 0 && ps.count(func(p *peer) bool { return ps.evidence(p) != "" }) == len(ps.ring)
+}

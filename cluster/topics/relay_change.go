@@ -1,0 +1,76 @@
+package topics
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+)
+
+// This file works out what a change of settings means for a relay topic, which passes copies of its records on to "target" topics.
+// A "route" is a setting with a target in its name, and a filter for the records in its value. A few other settings have a target as
+// their value, such as the topic for the records that cannot be passed on.
+
+// overridesChange is a change of the overrides of any topic, whether or not it is a relay topic.
+type overridesChange struct {
+	topic         string
+	before, after map[string]string // before is nil for a new topic; each value in after has been validated
+	rights        RelayRights
+	// planned holds the topics that the same request would create. It is filled only with validateOnly, when those topics are
+	// not really created. The value says whether the topic is a relay topic.
+	planned map[string]bool
+}
+
+// makesRelay reports whether the topic becomes a relay topic.
+func (c overridesChange) makesRelay() bool {
+	return relayconfig.Enabled(c.after) && !relayconfig.Enabled(c.before)
+}
+
+// neededLevel returns the level of the relay feature that every broker needs for the change, or 0. Any new value of the
+// deduplication window needs level 2, even the value 0, because level 1 does not know the setting.
+func (c overridesChange) neededLevel() int16 {
+	if window, set := c.after[relayconfig.DedupWindowMS]; set && window != c.before[relayconfig.DedupWindowMS] {
+		return 2
+	}
+	if c.makesRelay() {
+		return 1
+	}
+	return 0
+}
+
+// changesRouting reports whether the change can affect where records go. That includes the removal of a route, and a shorter wait
+// for a producer's commit or rollback. Both can send records to the topic for failed ones.
+func (c overridesChange) changesRouting() bool {
+	// Every relay topic has some fixed values. Add them to both maps, so that omitting them is no change.
+	withFixedValues := func(overrides map[string]string) map[string]string {
+		values := relayconfig.Required()
+		maps.Copy(values, overrides)
+		return values
+	}
+	return relayconfig.SteersDifferently(withFixedValues(c.before), withFixedValues(c.after))
+}
+
+// targets returns two sorted lists of target topics. settings is the parsed form of c.after.
+//   - changed has the targets of all settings that the change adds or alters. The client needs rights for them.
+//   - newlyNamed has the targets that must exist: the same ones, except those of existing routes that only get another filter.
+func (c overridesChange) targets(settings *relayconfig.Settings) (changed, newlyNamed []string) {
+	for name, target := range settings.NamedTopics() {
+		oldValue, existed := c.before[name]
+		isNew := !existed || c.makesRelay() // in a new relay topic, all settings count as new
+		switch {
+		case isNew:
+			changed = append(changed, target)
+			newlyNamed = append(newlyNamed, target)
+		case oldValue == c.after[name]: // the setting stays as it is
+		case strings.HasPrefix(name, relayconfig.RoutePrefix): // a route gets another filter
+			changed = append(changed, target)
+		case strings.TrimSpace(oldValue) != target: // the value is the target, and it differs in more than white space
+			changed = append(changed, target)
+			newlyNamed = append(newlyNamed, target)
+		}
+	}
+	slices.Sort(changed)
+	slices.Sort(newlyNamed)
+	return slices.Compact(changed), slices.Compact(newlyNamed)
+}
