@@ -2,17 +2,11 @@ package zkmeta
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"sort"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
-
-// changeExpiration is how long a change notification is kept. All brokers use this value, each with its own clock.
-const changeExpiration = 15 * time.Minute
 
 // ChangesNode is a node whose children are change notifications: persistent sequential
 // nodes that name something that has changed. Brokers then read the changed thing itself.
@@ -41,11 +35,6 @@ type Changes struct {
 	previousCount childCount      // how many children had been created and deleted at the last call of Next
 	seen          map[string]bool // the names of the children that earlier calls have handled
 	expiry        []expiring      // the notifications in seen, sorted by their time
-}
-
-type expiring struct {
-	name      string
-	createdMS int64
 }
 
 // changes returns a reader whose first Next returns all existing notifications.
@@ -77,8 +66,7 @@ func (n *Changes) Next(ctx context.Context, w *session.Watch) (NewChanges, error
 	}
 	for _, f := range found.Notifications {
 		n.seen[f.Name] = true
-		at := sort.Search(len(n.expiry), func(i int) bool { return n.expiry[i].createdMS > f.stat.Ctime })
-		n.expiry = slices.Insert(n.expiry, at, expiring{f.Name, f.stat.Ctime})
+		n.scheduleExpiry(f)
 	}
 	n.deleteExpired(ctx)
 	return found, nil
@@ -159,30 +147,4 @@ func (n *Changes) readByList(ctx context.Context, w *session.Watch) (NewChanges,
 	n.seen = nextSeen
 	n.expiry = slices.DeleteFunc(n.expiry, func(e expiring) bool { return !n.seen[e.name] })
 	return found, nil
-}
-
-// deleteExpired deletes expired notifications, and forgets them. Every broker does so. If a deletion
-// fails, the next call tries again.
-func (n *Changes) deleteExpired(ctx context.Context) {
-	oldest := time.Now().Add(-changeExpiration).UnixMilli()
-	var deletes []session.Op
-	for _, e := range n.expiry {
-		if e.createdMS >= oldest {
-			break
-		}
-		deletes = append(deletes, session.Delete(n.node.Path+"/"+e.name, session.AnyVersion))
-	}
-	if len(deletes) == 0 {
-		return
-	}
-	var failed []expiring
-	for i, r := range n.tree.zk.Do(ctx, n.tree.session, deletes...) { // deletes[i] belongs to n.expiry[i]
-		if r.Err == nil || errors.Is(r.Err, session.ErrNoNode) {
-			delete(n.seen, n.expiry[i].name)
-		} else {
-			failed = append(failed, n.expiry[i])
-		}
-	}
-	unexpired := n.expiry[len(deletes):]
-	n.expiry = slices.Insert(unexpired, 0, failed...)
 }

@@ -62,15 +62,15 @@ func (s *Election) Epoch(ctx context.Context) (epoch, zkVersion int32, ok bool, 
 func (s *Election) Claim(ctx context.Context, id session.ID, brokerID int32) (claim Claim, won bool, err error) {
 	inSession := &Election{s.inSession(id)} // its operations fail if that session has ended
 	for {
-		epoch, zkVersion, taken, err := inSession.prepareClaim(ctx, id)
+		before, err := inSession.prepareClaim(ctx, id)
 		if err != nil {
 			return Claim{}, false, fmt.Errorf("become the controller: %w", err)
 		}
-		if taken {
+		if before.isTaken {
 			return Claim{}, false, nil
 		}
-		claim = Claim{Session: id, BrokerID: brokerID, Epoch: epoch + 1}
-		r, err := inSession.tryClaim(ctx, claim, zkVersion)
+		claim = Claim{Session: id, BrokerID: brokerID, Epoch: before.epoch + 1}
+		r, err := inSession.tryClaim(ctx, claim, before.epochZkVersion)
 		switch {
 		case err == nil:
 			claim.EpochZkVersion = r.Multi[1].Stat.Version // the multi's second operation has written the epoch
@@ -94,37 +94,44 @@ func (s *Election) Claim(ctx context.Context, id session.ID, brokerID int32) (cl
 	}
 }
 
-// prepareClaim returns the controller epoch and the version of its node. If another session has /controller, it returns only
-// taken = true. If this session has /controller, it deletes the node. If /controller_epoch is missing, it creates it with the epoch 0.
+// electionState is what a candidate finds before an election.
+type electionState struct {
+	isTaken        bool // another session has /controller; the other fields are then zero
+	epoch          int32
+	epochZkVersion int32 // the version of /controller_epoch
+}
+
+// prepareClaim reads the state. If this session has /controller, it deletes the node. If /controller_epoch is missing, it creates it.
 // It reads both nodes in one request to spare ZooKeeper, because in an election all brokers do this at the same time.
-func (s *Election) prepareClaim(ctx context.Context, id session.ID) (epoch, zkVersion int32, taken bool, err error) {
+func (s *Election) prepareClaim(ctx context.Context, id session.ID) (state electionState, err error) {
 	results := s.getAll(ctx, []string{ControllerPath, ControllerEpochPath}, nil)
 	controller := results[0]
 	stored := results[1] // the epoch
 	switch {
 	case errors.Is(controller.Err, session.ErrNoNode): // there is no controller
 	case controller.Err != nil:
-		return 0, 0, false, controller.Err
+		return electionState{}, controller.Err
 	case session.ID(controller.Stat.EphemeralOwner) != id:
-		return 0, 0, true, nil
+		return electionState{isTaken: true}, nil
 	default: // this session has the node from an earlier call
 		_, err = s.doOne(ctx, session.Delete(ControllerPath, session.AnyVersion))
 		if err != nil && !errors.Is(err, session.ErrNoNode) {
-			return 0, 0, false, err
+			return electionState{}, err
 		}
 	}
 	if errors.Is(stored.Err, session.ErrNoNode) {
 		_, err = s.doOne(ctx, session.Create(ControllerEpochPath, EncodeControllerEpoch(0), session.Persistent))
 		if err != nil && !errors.Is(err, session.ErrNodeExists) {
-			return 0, 0, false, err
+			return electionState{}, err
 		}
 		return s.prepareClaim(ctx, id) // read again, because another broker may have created the node first
 	}
 	if stored.Err != nil {
-		return 0, 0, false, stored.Err
+		return electionState{}, stored.Err
 	}
-	epoch, err = DecodeControllerEpoch(stored.Data)
-	return epoch, stored.Stat.Version, false, err
+	state.epochZkVersion = stored.Stat.Version
+	state.epoch, err = DecodeControllerEpoch(stored.Data)
+	return state, err
 }
 
 // tryClaim sends the multi of an election. It fails if /controller exists, if the epoch's node no longer has zkVersion, or if the
@@ -153,7 +160,7 @@ func (s *Election) verifyClaim(ctx context.Context, claim Claim) (zkVersion int3
 	return zkVersion, won, hasController, err
 }
 
-// matchClaim reports whether the node /controller and the stored epoch are those of claim.
+// matchClaim reports whether the node /controller and the stored epoch are those of claim. zkVersion is that of the epoch's node.
 func (s *Election) matchClaim(ctx context.Context, controller session.Result, claim Claim) (zkVersion int32, won bool, err error) {
 	if session.ID(controller.Stat.EphemeralOwner) != claim.Session {
 		return 0, false, nil

@@ -132,13 +132,26 @@ func (l *Listener) run(ctx context.Context) {
 	}
 }
 
-// read applies the changes since the last call, and sets the watch. The watch is set before
-// Load reads, so that no later change is missed.
+// read applies the changes, and records its start and its success for CatchUp.
 func (l *Listener) read(ctx context.Context) error {
 	l.mu.Lock()
 	l.begun++
 	number := l.begun
 	l.mu.Unlock()
+	if err := l.applyChanges(ctx); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.applied = number
+	close(l.progress)
+	l.progress = make(chan struct{})
+	return nil
+}
+
+// applyChanges applies the changes since the last call, and sets the watch. The watch is set before Load reads, so that no later
+// change is missed.
+func (l *Listener) applyChanges(ctx context.Context) error {
 	found, err := l.changes.Next(ctx, l.watch)
 	if err != nil {
 		return err
@@ -165,10 +178,5 @@ func (l *Listener) read(ctx context.Context) error {
 	}
 	l.reload = false
 	l.pending = nil
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.applied = number
-	close(l.progress)
-	l.progress = make(chan struct{})
 	return nil
 }

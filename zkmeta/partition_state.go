@@ -110,21 +110,13 @@ func plainPartitionState(data []byte) (s PartitionState, ok bool) {
 	if !ok || !json.Valid(data) {
 		return s, false
 	}
-	// Each pass takes one "key":value from rest. A number ends before the next "," or "}". The ISR has commas itself, and ends
-	// with its "]".
 	var hasLeader, hasLeaderEpoch, hasControllerEpoch bool
 	for ok && len(rest) > 0 {
 		var key, value []byte
-		key, rest, _ = bytes.Cut(rest, []byte(":"))
-		end := bytes.IndexAny(rest, ",}")
-		if string(key) == `"isr"` {
-			end = bytes.IndexByte(rest, ']') + 1
-		}
-		if end <= 0 || end == len(rest) { // there is no value, or no "," or "}" after it
+		key, value, rest = cutStateField(rest)
+		if value == nil {
 			return s, false
 		}
-		value = rest[:end]
-		rest = rest[end+1:]
 		switch string(key) {
 		case `"isr"`:
 			s.ISR, ok = plainInt32s(value)
@@ -145,6 +137,20 @@ func plainPartitionState(data []byte) (s PartitionState, ok bool) {
 	}
 	hasRequiredFields := hasLeader && hasLeaderEpoch && hasControllerEpoch && s.ISR != nil
 	return s, ok && hasRequiredFields
+}
+
+// cutStateField cuts the first field from the JSON of a state. It splits `"isr":[1,2],"leader":1}` into `"isr"`, `[1,2]` and
+// `"leader":1}`. The results are nil if there is no value, or nothing after it.
+func cutStateField(fields []byte) (key, value, rest []byte) {
+	key, rest, _ = bytes.Cut(fields, []byte(":"))
+	end := bytes.IndexAny(rest, ",}")
+	if string(key) == `"isr"` { // the list has commas itself
+		end = bytes.IndexByte(rest, ']') + 1
+	}
+	if end <= 0 || end == len(rest) {
+		return nil, nil, nil
+	}
+	return key, rest[:end], rest[end+1:]
 }
 
 // Equal reports whether two states are equal, including the order of the ISR and the ELR.

@@ -108,7 +108,7 @@ func (f *Fenced) writeStates(ctx context.Context, parents [][]session.Op, entrie
 ) ([]PartitionEntry, error) {
 	results := make([]PartitionEntry, len(entries))
 	var ops []session.Op
-	var sent []int // for each of ops, its index in entries
+	var sent []*PartitionEntry // the result for each of ops
 	for i, e := range entries {
 		if e.State.ControllerEpoch != f.claim.Epoch {
 			return nil, fmt.Errorf("partition %v: state of controller epoch %d written in epoch %d",
@@ -123,54 +123,54 @@ func (f *Fenced) writeStates(ctx context.Context, parents [][]session.Op, entrie
 			continue
 		}
 		ops = append(ops, makeOp(e, data))
-		sent = append(sent, i)
+		sent = append(sent, &results[i])
 	}
 	written, err := f.writeGroups(ctx, append(parents, f.groups(ops)...))
 	if err != nil {
 		return nil, err
 	}
 	written = written[len(written)-len(ops):] // keep only the results of the states
-	var rejected []int                        // indexes of the entries whose write was rejected
-	for k, r := range written {
-		i := sent[k]
-		results[i].Err = r.Err
+	var rejected []*PartitionEntry
+	for i, r := range written {
+		result := sent[i]
+		result.Err = r.Err
 		switch {
 		case r.Err == nil:
-			results[i].ZkVersion = r.Stat.Version // 0 after a create, which has no Stat in a multi
+			result.ZkVersion = r.Stat.Version // 0 after a create, which has no Stat in a multi
 		case errors.Is(r.Err, session.ErrBadVersion), errors.Is(r.Err, session.ErrNodeExists):
-			rejected = append(rejected, i)
+			rejected = append(rejected, result)
 		}
 	}
 	if len(rejected) == 0 {
 		return results, nil
 	}
-	return results, f.resolveRejected(ctx, entries, results, rejected)
+	return results, f.resolveRejected(ctx, rejected)
 }
 
-// resolveRejected reads the states whose write was rejected, and updates their results. rejected has their indexes.
+// resolveRejected reads the states whose write was rejected, and updates their results. These come with the wanted states.
 //
 // After a lost connection a write is sent again, and is rejected if the first attempt has succeeded. The stored state then
 // equals the wanted one, and the result's error is cleared. Otherwise the result keeps its error, and gets the stored state.
-func (f *Fenced) resolveRejected(ctx context.Context, wanted, results []PartitionEntry, rejected []int) error {
+func (f *Fenced) resolveRejected(ctx context.Context, rejected []*PartitionEntry) error {
 	partitions := make([]protocol.TopicPartition, len(rejected))
-	for k, i := range rejected {
-		partitions[k] = results[i].TopicPartition
+	for i, result := range rejected {
+		partitions[i] = result.TopicPartition
 	}
 	stored, err := f.topics.PartitionStates(ctx, partitions)
 	if err != nil {
 		return err
 	}
-	for k, i := range rejected {
-		switch s := stored[k]; {
+	for i, result := range rejected {
+		switch s := stored[i]; {
 		case s.Err != nil:
-			results[i].Err = fmt.Errorf("read the stored state: %w", s.Err)
+			result.Err = fmt.Errorf("read the stored state: %w", s.Err)
 		case s.State.ControllerEpoch > f.claim.Epoch:
 			return fmt.Errorf("partition %v was written in epoch %d: %w", s.TopicPartition, s.State.ControllerEpoch, ErrNotController)
-		case s.State.Equal(wanted[i].State):
-			results[i] = s
+		case s.State.Equal(result.State):
+			*result = s
 		default:
-			results[i].State = s.State
-			results[i].ZkVersion = s.ZkVersion
+			result.State = s.State
+			result.ZkVersion = s.ZkVersion
 		}
 	}
 	return nil

@@ -9,22 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// Client.Do wraps each operation in a value of the type call. It waits for a connection (Client.await), and sends the calls on it in
-// groups (Client.attempt). If the connection is lost, it repeats both steps for the calls without a result. Each call in flight
-// holds a slot of the semaphore Client.slots.
-
-// Limits of a group, the operations of a Do that are sent together.
-const (
-	maxGroupOps   = 64
-	maxGroupBytes = 256 << 10
-)
-
-// maxLostConns limits the attempts of a request that may itself be breaking the connection, because sending it again forever
-// would block all other requests. There are two such kinds of requests:
-//   - A request above ZooKeeper's default packet limit. A server with that limit closes the connection when it receives one.
-//   - A multiRead, whose response may take longer than the connection's timeout.
-const maxLostConns = 3
-
 // Do sends ops in order, without waiting for responses in between. It returns one result per
 // operation, in the same order. When the connection is lost, it waits for the next one and
 // sends the outstanding operations again; see Result.Resent.
@@ -38,18 +22,7 @@ func (c *Client) Do(ctx context.Context, session ID, ops ...Op) []Result {
 	begun := time.Now()
 	defer func() { c.counts.waited.Add(int64(time.Since(begun))) }()
 	results := make([]Result, len(ops))
-	calls := make([]*call, 0, len(ops))
-	for i := range ops {
-		body, err := ops[i].record(&c.cfg) // checks the operation, and builds the body of its request
-		if err == nil && ops[i].Size() > c.cfg.MaxPacketBytes {
-			err = &TooLargeError{Size: ops[i].Size(), Limit: c.cfg.MaxPacketBytes}
-		}
-		if err != nil {
-			results[i].Err = ops[i].wrapError(err)
-			continue
-		}
-		calls = append(calls, &call{op: &ops[i], body: body, index: i})
-	}
+	calls := c.newCalls(ops, results)
 	for len(calls) > 0 {
 		cn, id, err := c.await(ctx, session)
 		if err != nil {
@@ -63,10 +36,9 @@ func (c *Client) Do(ctx context.Context, session ID, ops ...Op) []Result {
 		for _, k := range done {
 			results[k.index] = k.outcome()
 		}
-		calls = calls[:0]        // the array is free again, because conn.send has copied the pointers that the connection needs
-		for _, k := range rest { // send these again, unless a call may be what keeps breaking the connections
-			mayBreakConns := k.op.Size() > zkproto.DefaultMaxFrame || k.op.kind == zkproto.OpMultiRead
-			if k.lostConns >= maxLostConns && mayBreakConns {
+		calls = calls[:0] // the array is free again, because the connection has copied the pointers that it needs
+		for _, k := range rest {
+			if k.keepsBreakingConns() {
 				results[k.index] = k.failed(&TooLargeError{Size: k.op.Size()})
 				continue
 			}
@@ -80,6 +52,34 @@ func (c *Client) Do(ctx context.Context, session ID, ops ...Op) []Result {
 func (c *Client) Do1(ctx context.Context, session ID, op Op) (Result, error) {
 	r := c.Do(ctx, session, op)[0]
 	return r, r.Err
+}
+
+// newCalls returns a call for each valid operation. A call tracks the operation until it has a result. The errors of the invalid
+// operations go into results.
+func (c *Client) newCalls(ops []Op, results []Result) []*call {
+	calls := make([]*call, 0, len(ops))
+	for i := range ops {
+		body, err := ops[i].record(&c.cfg) // checks the operation, and builds the body of its request
+		if err == nil && ops[i].Size() > c.cfg.MaxPacketBytes {
+			err = &TooLargeError{Size: ops[i].Size(), Limit: c.cfg.MaxPacketBytes}
+		}
+		if err != nil {
+			results[i].Err = ops[i].wrapError(err)
+			continue
+		}
+		calls = append(calls, &call{op: &ops[i], body: body, index: i})
+	}
+	return calls
+}
+
+// maxLostConns limits the attempts of a request that may itself be breaking the connection.
+const maxLostConns = 3
+
+// keepsBreakingConns reports whether a call must be given up, because sending it again forever would block all other requests.
+func (k *call) keepsBreakingConns() bool {
+	mayBeRefused := k.op.Size() > zkproto.DefaultMaxFrame // a server with the default packet limit closes the connection
+	mayTimeOut := k.op.kind == zkproto.OpMultiRead        // its response may take longer than the connection's timeout
+	return k.lostConns >= maxLostConns && (mayBeRefused || mayTimeOut)
 }
 
 // await waits for a connection of the given session, and returns it with the session's id. Session 0 means the
@@ -115,22 +115,7 @@ func (c *Client) await(ctx context.Context, session ID) (*conn, ID, error) {
 // attempt sends calls on one connection. It returns the calls that got a result, and the remaining ones in order. Calls remain only
 // if the connection or ctx has ended.
 func (c *Client) attempt(ctx context.Context, cn *conn, calls []*call) (done, rest []*call) {
-	var sent []*group
-	for len(calls) > 0 {
-		n := c.takeSlots(ctx, cn, groupSize(calls))
-		if n == 0 {
-			break
-		}
-		g := newGroup(calls[:n:n], c.freeSlot)
-		if !cn.send(g) {
-			for range n {
-				c.freeSlot()
-			}
-			break
-		}
-		sent = append(sent, g)
-		calls = calls[n:]
-	}
+	sent, unsent := c.sendInGroups(ctx, cn, calls)
 	for _, g := range sent {
 		select {
 		case <-g.done:
@@ -150,7 +135,27 @@ func (c *Client) attempt(ctx context.Context, cn *conn, calls []*call) (done, re
 			}
 		}
 	}
-	return done, append(rest, calls...)
+	return done, append(rest, unsent...)
+}
+
+// sendInGroups sends calls, several at a time, until the connection or ctx ends. Each call in flight holds a slot of c.slots.
+func (c *Client) sendInGroups(ctx context.Context, cn *conn, calls []*call) (sent []*group, unsent []*call) {
+	for len(calls) > 0 {
+		n := c.takeSlots(ctx, cn, groupSize(calls))
+		if n == 0 {
+			break
+		}
+		g := newGroup(calls[:n:n], c.freeSlot)
+		if !cn.send(g) {
+			for range n {
+				c.freeSlot()
+			}
+			break
+		}
+		sent = append(sent, g)
+		calls = calls[n:]
+	}
+	return sent, calls
 }
 
 // takeSlots waits for one free slot, and then takes further slots that are free at that moment, up to the given total. It returns
@@ -174,50 +179,3 @@ func (c *Client) takeSlots(ctx context.Context, cn *conn, most int) int {
 }
 
 func (c *Client) freeSlot() { <-c.slots }
-
-func newGroup(calls []*call, release func()) *group {
-	g := &group{calls: calls, unfinished: len(calls), release: release, done: make(chan struct{})}
-	for _, k := range calls {
-		k.group = g
-	}
-	return g
-}
-
-// groupSize returns how many of calls make up the next group. It is at least one.
-func groupSize(calls []*call) int {
-	size := 0
-	for i, k := range calls {
-		size += k.op.Size()
-		if i == maxGroupOps || (i > 0 && size > maxGroupBytes) {
-			return i
-		}
-	}
-	return len(calls)
-}
-
-// Size estimates the size of the request in bytes.
-func (op *Op) Size() int {
-	const overhead = 128 // for the header, the fixed fields and an ACL
-	size := overhead + len(op.path) + len(op.data)
-	for i := range op.multi {
-		size += op.multi[i].Size()
-	}
-	return size
-}
-
-// outcome returns the result of a call with a response.
-func (k *call) outcome() Result {
-	r := k.result
-	r.Resent = k.lostConns > 0
-	if e, ok := r.Err.(*OpError); ok {
-		e.Resent = r.Resent
-	}
-	return r
-}
-
-// failed returns the result of a call that will get no response.
-func (k *call) failed(err error) Result {
-	e := k.op.wrapError(err)
-	e.Resent = k.lostConns > 0
-	return Result{Err: e, Resent: e.Resent}
-}

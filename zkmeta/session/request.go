@@ -190,3 +190,13 @@ func (op *Op) absolutePath(chroot string) string {
 	}
 	return absolute(chroot, op.path)
 }
+
+// Size estimates the size of the request in bytes.
+func (op *Op) Size() int {
+	const overhead = 128 // for the header, the fixed fields and an ACL
+	size := overhead + len(op.path) + len(op.data)
+	for i := range op.multi {
+		size += op.multi[i].Size()
+	}
+	return size
+}

@@ -73,23 +73,36 @@ func (ws watches) disarm(event zkproto.EventType, path string) []*Watch {
 // rearm returns the requests that set all watches again on a new connection. The server
 // sends events for nodes that have changed after zxid.
 func (ws watches) rearm(zxid int64) []zkproto.SetWatchesRequest {
-	var requests []zkproto.SetWatchesRequest
-	size := setWatchesBatch // counts as full, so the first path begins a request
-	// add appends the paths of one kind to the last request. list selects the request's field for that kind.
-	add := func(kind map[string][]*Watch, list func(*zkproto.SetWatchesRequest) *[]string) {
-		for path := range kind {
-			pathSize := pathLengthBytes + len(path)
-			if size+pathSize > setWatchesBatch {
-				requests = append(requests, zkproto.SetWatchesRequest{RelativeZxid: zxid})
-				size = 0
-			}
-			size += pathSize
-			l := list(&requests[len(requests)-1])
-			*l = append(*l, path)
-		}
+	b := setWatchesBuilder{zxid: zxid}
+	for path := range ws.data {
+		r := b.makeRoomFor(path)
+		r.Data = append(r.Data, path)
 	}
-	add(ws.data, func(r *zkproto.SetWatchesRequest) *[]string { return &r.Data })
-	add(ws.exist, func(r *zkproto.SetWatchesRequest) *[]string { return &r.Exist })
-	add(ws.child, func(r *zkproto.SetWatchesRequest) *[]string { return &r.Child })
-	return requests
+	for path := range ws.exist {
+		r := b.makeRoomFor(path)
+		r.Exist = append(r.Exist, path)
+	}
+	for path := range ws.child {
+		r := b.makeRoomFor(path)
+		r.Child = append(r.Child, path)
+	}
+	return b.requests
+}
+
+// setWatchesBuilder divides paths among setWatches requests.
+type setWatchesBuilder struct {
+	zxid     int64
+	requests []zkproto.SetWatchesRequest
+	room     int // the bytes that are left in the last request
+}
+
+// makeRoomFor returns the request to which the caller must add path. It begins a new one if the path does not fit.
+func (b *setWatchesBuilder) makeRoomFor(path string) *zkproto.SetWatchesRequest {
+	size := pathLengthBytes + len(path)
+	if size > b.room {
+		b.requests = append(b.requests, zkproto.SetWatchesRequest{RelativeZxid: b.zxid})
+		b.room = setWatchesBatch
+	}
+	b.room -= size
+	return &b.requests[len(b.requests)-1]
 }

@@ -61,37 +61,14 @@ func (l *loop) fixACL(given []zkproto.ACL, identities []identity) ([]zkproto.ACL
 			continue
 		}
 		seen[a] = struct{}{}
-		switch a.Scheme {
-		case "world":
-			if a.ID != "anyone" {
+		switch {
+		case a.Scheme == "auth":
+			entries := aclOfAuthenticated(identities, a.Perms)
+			if len(entries) == 0 { // the client has not authenticated, so auth would stand for nobody
 				return nil, zkproto.ErrInvalidACL
 			}
-			out = append(out, a)
-		case "auth":
-			before := len(out)
-			for _, w := range identities {
-				if w.scheme != "ip" { // an address does not count as an authenticated identity
-					out = append(out, zkproto.ACL{Perms: a.Perms, Scheme: w.scheme, ID: w.id})
-				}
-			}
-			if len(out) == before { // the client has not authenticated, so auth would stand for nobody
-				return nil, zkproto.ErrInvalidACL
-			}
-		case "digest":
-			_, hash, ok := strings.Cut(a.ID, ":") // the id must be "user:hash"
-			if !ok || hash == "" || strings.Contains(hash, ":") {
-				return nil, zkproto.ErrInvalidACL
-			}
-			out = append(out, a)
-		case "sasl":
-			if l.cfg.SASL == nil || a.ID == "" {
-				return nil, zkproto.ErrInvalidACL
-			}
-			out = append(out, a)
-		case "ip":
-			if _, ok := parseIPRange(a.ID); !ok {
-				return nil, zkproto.ErrInvalidACL
-			}
+			out = append(out, entries...)
+		case l.supportsACL(a):
 			out = append(out, a)
 		default:
 			return nil, zkproto.ErrInvalidACL
@@ -101,6 +78,33 @@ func (l *loop) fixACL(given []zkproto.ACL, identities []identity) ([]zkproto.ACL
 		return nil, zkproto.ErrInvalidACL
 	}
 	return out, nil
+}
+
+// aclOfAuthenticated returns an entry with perms for each authenticated identity. An address does not count as one.
+func aclOfAuthenticated(identities []identity, perms int32) (acl []zkproto.ACL) {
+	for _, who := range identities {
+		if who.scheme != "ip" {
+			acl = append(acl, zkproto.ACL{Perms: perms, Scheme: who.scheme, ID: who.id})
+		}
+	}
+	return acl
+}
+
+// supportsACL reports whether an entry has a scheme that can be stored, and an id that is valid for that scheme.
+func (l *loop) supportsACL(a zkproto.ACL) bool {
+	switch a.Scheme {
+	case "world":
+		return a.ID == "anyone"
+	case "digest":
+		_, hash, ok := strings.Cut(a.ID, ":") // the id must be "user:hash"
+		return ok && hash != "" && !strings.Contains(hash, ":")
+	case "sasl":
+		return l.cfg.SASL != nil && a.ID != ""
+	case "ip":
+		_, ok := parseIPRange(a.ID)
+		return ok
+	}
+	return false
 }
 
 // parseIPRange reads an IPv4 address with an optional prefix length ("/24").

@@ -1,47 +1,13 @@
 package zkserver
 
 import (
-	"bufio"
-	"encoding/binary"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/sasl"
-	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
-
-// Limits of the memory for one connection, not counting its watches.
-const (
-	inboundBytes  = 1 << 20 // requests that are not served yet; the last frame can exceed it
-	outboundBytes = 1 << 20 // responses that are not sent yet; the last response can exceed it
-	eventBacklog  = 8 << 20 // unread watch events; a client that exceeds it is disconnected
-	// externalDivisor reduces these limits for external connections, because there may be many. A connection is internal
-	// if it comes from the process that embeds the server.
-	externalDivisor = 8
-)
-
-// limit returns a limit for this connection.
-func (c *conn) limit(bound int) int {
-	if c.internal {
-		return bound
-	}
-	return bound / externalDivisor
-}
-
-// request is a decoded frame, or a four-letter word: one of ZooKeeper's text commands, such as "ruok".
-type request struct {
-	header         zkproto.RequestHeader
-	body           zkproto.Record
-	malformed      bool     // the body could not be decoded
-	fourLetterWord string   // set if the client has sent a four-letter word instead of a frame
-	auth           saslStep // for a SASL request: the result, which the reading goroutine has computed already
-	size           int
-	at             time.Time
-}
 
 // conn is one connection.
 //
@@ -67,8 +33,7 @@ type conn struct {
 	mu            sync.Mutex
 	queue         []request
 	queueBytes    int
-	scheduled     bool // in the inbox, or being served by the loop
-	paused        bool // has requests, but too many responses are unsent
+	queueState    queueState
 	out           []byte
 	outEventBytes int  // number of bytes in out that are events
 	sending       int  // number of bytes that the writer is sending
@@ -95,6 +60,15 @@ type conn struct {
 	watchBytes       int
 }
 
+// queueState says whether the loop is going to serve a connection's requests.
+type queueState int
+
+const (
+	queueIdle      queueState = iota // there are no requests
+	queueScheduled                   // the connection is in the inbox, or the loop is serving it
+	queuePaused                      // there are requests, but too many responses are unsent
+)
+
 func newConn(nc net.Conn, cfg *Config, in *inbox, clk clock) *conn {
 	return &conn{
 		nc: nc, cfg: cfg, inbox: in, clock: clk,
@@ -115,75 +89,22 @@ func (c *conn) close() {
 	})
 }
 
-// read reads requests until the connection ends. Any error closes the connection, and a ZooKeeper
-// client then reconnects.
-func (c *conn) read() {
-	defer c.close()
-	in := bufio.NewReaderSize(c.nc, 16<<10)
-	if c.nc.SetReadDeadline(time.Now().Add(handshakeTimeout)) != nil {
-		return
-	}
-	if !c.readFirst(in) {
-		return
-	}
-	if c.nc.SetReadDeadline(time.Time{}) != nil {
-		return
-	}
-	limit := c.cfg.MaxRequestBytes
-	if c.internal {
-		limit = LargestRequest
-	}
-	for c.waitForRoom() {
-		frame, err := zkproto.ReadFrame(in, limit, nil)
-		if err != nil {
-			return
-		}
-		if s := c.session.Load(); s != nil {
-			s.touch(c.clock.now()) // restarts the session's timeout
-		}
-		r := request{size: len(frame), at: time.Now()}
-		var body []byte
-		if r.header, body, err = zkproto.ParseRequest(frame); err != nil {
-			return
-		}
-		r.body = zkproto.NewRequest(r.header.Op)
-		if r.body != nil { // nil if the operation is unknown or not supported
-			r.malformed = zkproto.Unmarshal(body, r.body) != nil
-		}
-		if token, ok := r.body.(*zkproto.SASLToken); ok && !r.malformed {
-			r.auth = c.authenticate(token.Token)
-		}
-		c.enqueue(r)
-	}
-}
+// Limits of the memory for one connection, not counting its watches.
+const (
+	inboundBytes  = 1 << 20 // requests that are not served yet; the last frame can exceed it
+	outboundBytes = 1 << 20 // responses that are not sent yet; the last response can exceed it
+	eventBacklog  = 8 << 20 // unread watch events; a client that exceeds it is disconnected
+	// externalDivisor reduces these limits for external connections, because there may be many. A connection is internal
+	// if it comes from the process that embeds the server.
+	externalDivisor = 8
+)
 
-// readFirst reads the connect request or a four-letter word. A word is sent in place of the
-// frame length. readFirst returns true if further requests may follow.
-func (c *conn) readFirst(in *bufio.Reader) bool {
-	var head [4]byte
-	if _, err := io.ReadFull(in, head[:]); err != nil {
-		return false
+// limit returns a limit for this connection.
+func (c *conn) limit(bound int) int {
+	if c.internal {
+		return bound
 	}
-	if word := string(head[:]); isFourLetterWord(word) {
-		c.enqueue(request{fourLetterWord: word, at: time.Now()})
-		// The client sends nothing more. The connection is closed after the response.
-		<-c.ended
-		return false
-	}
-	n := int(int32(binary.BigEndian.Uint32(head[:])))
-	if n < 0 || n > c.cfg.MaxRequestBytes {
-		return false
-	}
-	frame, err := zkproto.ReadBody(in, n, nil)
-	if err != nil {
-		return false
-	}
-	connect := &zkproto.ConnectRequest{}
-	if zkproto.Unmarshal(frame, connect) != nil {
-		return false
-	}
-	c.enqueue(request{header: zkproto.RequestHeader{Op: zkproto.OpCreateSession}, body: connect, size: len(frame), at: time.Now()})
-	return true
+	return bound / externalDivisor
 }
 
 // enqueue queues a request, and puts the connection into the inbox unless it is there already or paused.
@@ -192,20 +113,14 @@ func (c *conn) enqueue(r request) {
 	c.mu.Lock()
 	c.queue = append(c.queue, r)
 	c.queueBytes += r.size
-	schedule := !c.scheduled && !c.paused
+	schedule := c.queueState == queueIdle
 	if schedule {
-		c.scheduled = true
+		c.queueState = queueScheduled
 	}
 	c.mu.Unlock()
 	if schedule {
-		c.wakeLoop()
+		c.inbox.putReady(c)
 	}
-}
-
-// wakeLoop puts the connection into the inbox, as one that has requests.
-func (c *conn) wakeLoop() {
-	const disconnected = false
-	c.inbox.put(c, disconnected)
 }
 
 // waitForRoom waits until another request may be read. It returns false if the connection
@@ -233,14 +148,13 @@ func (c *conn) next() (request, bool) {
 	defer c.mu.Unlock()
 	if len(c.queue) == 0 {
 		c.queue = nil
-		c.scheduled = false
+		c.queueState = queueIdle
 		return request{}, false
 	}
 	// A disconnected connection is never paused: it has no writer that could resume it, and its requests must still be served.
 	unsent := len(c.staged) + len(c.out) + c.sending
 	if !c.disconnected && unsent >= c.limit(outboundBytes) {
-		c.paused = true
-		c.scheduled = false
+		c.queueState = queuePaused
 		return request{}, false
 	}
 	r := c.queue[0]
@@ -256,82 +170,7 @@ func (c *conn) next() (request, bool) {
 func (c *conn) schedule() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	changed := !c.scheduled
-	c.scheduled = true
-	c.paused = false
+	changed := c.queueState != queueScheduled
+	c.queueState = queueScheduled
 	return changed
-}
-
-// flush passes the staged output to the writer. If finish is set, the connection is closed
-// once that output is sent. If the client has too many unread events, flush does nothing and
-// returns false.
-func (c *conn) flush(finish bool) bool {
-	c.mu.Lock()
-	// One burst of events may exceed the limit. The client is too slow only if earlier events still wait, too.
-	if c.outEventBytes > 0 && c.outEventBytes+c.stagedEventBytes > c.limit(eventBacklog) {
-		c.mu.Unlock()
-		return false
-	}
-	c.out = append(c.out, c.staged...)
-	c.outEventBytes += c.stagedEventBytes
-	c.closeWhenSent = c.closeWhenSent || finish
-	c.mu.Unlock()
-	c.stagedEventBytes = 0
-	if cap(c.staged) > c.limit(outboundBytes) {
-		c.staged = nil // do not keep a large buffer
-	}
-	c.staged = c.staged[:0]
-	async.Signal(c.hasOutput)
-	return true
-}
-
-// write sends the output until the connection ends.
-func (c *conn) write() {
-	defer c.close()
-	var spare []byte // the buffer of the previous write, for reuse
-	for {
-		c.mu.Lock()
-		batch := c.out
-		finishing := c.closeWhenSent
-		if len(batch) > 0 {
-			c.out = spare[:0]
-			c.outEventBytes = 0
-			c.sending = len(batch)
-		}
-		c.mu.Unlock()
-		if len(batch) == 0 {
-			if finishing {
-				return
-			}
-			select {
-			case <-c.hasOutput:
-				continue
-			case <-c.ended:
-				return
-			}
-		}
-		if finishing { // a client that does not read must not keep the connection open
-			if c.nc.SetWriteDeadline(time.Now().Add(handshakeTimeout)) != nil {
-				return
-			}
-		}
-		if _, err := c.nc.Write(batch); err != nil {
-			return
-		}
-		spare = batch
-		if cap(spare) > c.limit(outboundBytes) {
-			spare = nil // do not keep a large buffer
-		}
-		c.mu.Lock()
-		c.sending = 0
-		resume := c.paused && len(c.out) < c.limit(outboundBytes) // there is room for responses again
-		if resume {
-			c.paused = false
-			c.scheduled = true
-		}
-		c.mu.Unlock()
-		if resume {
-			c.wakeLoop()
-		}
-	}
 }

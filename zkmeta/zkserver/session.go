@@ -2,7 +2,6 @@ package zkserver
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/rand"
 	"crypto/subtle"
 	"fmt"
@@ -35,7 +34,7 @@ type session struct {
 	conn      *conn // nil while the client is not connected
 	lastHeard atomic.Int64
 
-	// extendedAt is when the method expire last restarted the session's timeout by setting lastHeard, or -1 if it never did.
+	// extendedAt is when the server last restarted the timeout after a pause of its own, or -1 if it never did.
 	extendedAt time.Duration
 }
 
@@ -77,11 +76,10 @@ func decodeSession(key string, value []byte) (*session, error) {
 // connect serves the first request of a connection. It creates or resumes a session.
 func (l *loop) connect(c *conn, r *zkproto.ConnectRequest) {
 	c.handshakeDone = true
-	client := c.nc.RemoteAddr().String()
 	if r.LastZxidSeen > l.zxid {
 		// The client has seen a transaction that this store does not have. It was connected
 		// to another server, or the store was replaced.
-		l.log.Warn("zkserver: rejecting a client that has seen a later transaction", "client", client,
+		l.log.Warn("zkserver: rejecting a client that has seen a later transaction", "client", c.nc.RemoteAddr().String(),
 			"client_zxid", r.LastZxidSeen, "zxid", l.zxid)
 		l.closeWhenSent(c)
 		return
@@ -89,54 +87,67 @@ func (l *loop) connect(c *conn, r *zkproto.ConnectRequest) {
 	timeout := min(max(time.Duration(r.TimeoutMS)*time.Millisecond, l.cfg.MinSessionTimeout), l.cfg.MaxSessionTimeout)
 	timeout = max(timeout.Truncate(time.Millisecond), time.Millisecond) // it is sent and stored in whole milliseconds
 	var s *session
-	if r.SessionID == 0 { // the client wants a new session
-		// The limit does not apply to the process that embeds the server, so that other clients cannot lock it out.
-		if !c.internal && len(l.sessions) >= l.cfg.MaxSessions {
-			if l.refusals.Allow() {
-				l.log.Warn("zkserver: too many sessions", "limit", l.cfg.MaxSessions,
-					"refused", client, "others_refused", l.refusals.Suppressed())
-			}
-			l.closeWhenSent(c)
-			return
-		}
-		if !l.acceptsWrites() { // the disk is full, so the session could not be stored
-			l.closeWhenSent(c)
-			return
-		}
-		l.zxid++
-		s = &session{id: sessionBase + l.zxid, password: make([]byte, passwordBytes), timeout: timeout, extendedAt: -1}
-		_, _ = rand.Read(s.password) // never fails
-		l.sessions[s.id] = s
-		l.dirtySessions[s.id] = struct{}{}
-		l.log.Debug("zkserver: new session", "session", sessionKey(s.id), "timeout", timeout, "client", client)
+	if r.SessionID == 0 {
+		s = l.createSession(c, timeout)
 	} else {
-		s = l.sessions[r.SessionID]
-		if s == nil || subtle.ConstantTimeCompare(s.password, r.Password) != 1 {
-			l.log.Debug("zkserver: session has expired, or the password is wrong", "session", sessionKey(r.SessionID), "client", client)
-			// A response with the session id 0 and the timeout 0 tells the client that its session has expired.
-			l.respondToConnect(c, r, &zkproto.ConnectResponse{Password: make([]byte, passwordBytes)})
-			l.closeWhenSent(c)
-			return
-		}
-		if s.timeout != timeout && !l.acceptsWrites() {
-			timeout = s.timeout // another timeout could not be stored, so the session keeps its old one
-		}
-		if s.timeout != timeout {
-			s.timeout = timeout
-			l.dirtySessions[s.id] = struct{}{}
-		}
-		if old := s.conn; old != nil && old != c {
-			l.drop(old)
-		}
-		l.log.Debug("zkserver: session resumed", "session", sessionKey(s.id), "timeout", timeout, "client", client)
+		s = l.resumeSession(c, r, timeout)
+	}
+	if s == nil {
+		l.closeWhenSent(c)
+		return
 	}
 	s.touch(l.clock.now())
-	l.nextCheck = min(l.nextCheck, s.deadline()) // when the loop calls expire
+	l.nextCheck = min(l.nextCheck, s.deadline()) // when the loop looks for expired sessions
 	s.conn = c
 	c.session.Store(s)
 	l.respondToConnect(c, r, &zkproto.ConnectResponse{
-		TimeoutMS: int32(timeout.Milliseconds()), SessionID: s.id, Password: s.password,
+		TimeoutMS: int32(s.timeout.Milliseconds()), SessionID: s.id, Password: s.password,
 	})
+}
+
+// createSession returns a new session, or nil if the server refuses one.
+func (l *loop) createSession(c *conn, timeout time.Duration) *session {
+	client := c.nc.RemoteAddr().String()
+	// The limit does not apply to the process that embeds the server, so that other clients cannot lock it out.
+	if !c.internal && len(l.sessions) >= l.cfg.MaxSessions {
+		if l.refusals.Allow() {
+			l.log.Warn("zkserver: too many sessions", "limit", l.cfg.MaxSessions,
+				"refused", client, "others_refused", l.refusals.Suppressed())
+		}
+		return nil
+	}
+	if !l.acceptsWrites() { // the disk is full, so the session could not be stored
+		return nil
+	}
+	l.zxid++
+	s := &session{id: sessionBase + l.zxid, password: make([]byte, passwordBytes), timeout: timeout, extendedAt: -1}
+	_, _ = rand.Read(s.password) // never fails
+	l.sessions[s.id] = s
+	l.dirtySessions[s.id] = struct{}{}
+	l.log.Debug("zkserver: new session", "session", sessionKey(s.id), "timeout", timeout, "client", client)
+	return s
+}
+
+// resumeSession returns the session that r names, and closes its previous connection. If there is no such session, it tells the
+// client so, and returns nil.
+func (l *loop) resumeSession(c *conn, r *zkproto.ConnectRequest, timeout time.Duration) *session {
+	client := c.nc.RemoteAddr().String()
+	s := l.sessions[r.SessionID]
+	if s == nil || subtle.ConstantTimeCompare(s.password, r.Password) != 1 {
+		l.log.Debug("zkserver: session has expired, or the password is wrong", "session", sessionKey(r.SessionID), "client", client)
+		// A response with the session id 0 and the timeout 0 tells the client that its session has expired.
+		l.respondToConnect(c, r, &zkproto.ConnectResponse{Password: make([]byte, passwordBytes)})
+		return nil
+	}
+	if s.timeout != timeout && l.acceptsWrites() { // while the disk is full, the session keeps its old timeout
+		s.timeout = timeout
+		l.dirtySessions[s.id] = struct{}{}
+	}
+	if old := s.conn; old != nil && old != c {
+		l.drop(old)
+	}
+	l.log.Debug("zkserver: session resumed", "session", sessionKey(s.id), "timeout", s.timeout, "client", client)
+	return s
 }
 
 func (l *loop) respondToConnect(c *conn, r *zkproto.ConnectRequest, resp *zkproto.ConnectResponse) {
@@ -153,52 +164,4 @@ func (l *loop) endSession(s *session) {
 	delete(l.sessions, s.id)
 	l.dirtySessions[s.id] = struct{}{}
 	l.fireAllWatches()
-}
-
-// expire ends the sessions whose clients have sent nothing for the session timeout.
-//
-// The parameter late says how long this call is overdue. If that is more than a tick, the process was suspended or had no CPU
-// time, and requests could be waiting unread. Each session's timeout then starts again. A session gets no second
-// such extension before its client has sent something, so a dead client's session still expires.
-func (l *loop) expire(now, late time.Duration) {
-	if late > l.cfg.TickTime {
-		l.log.Warn("zkserver: the process was suspended or had no CPU time; sessions get another timeout", "for", late)
-		for _, s := range l.sessions {
-			heardSinceExtension := s.lastHeard.Load() != int64(s.extendedAt)
-			if heardSinceExtension {
-				s.touch(now)
-				s.extendedAt = now
-			}
-		}
-	}
-	var due []*session
-	for _, s := range l.sessions {
-		if s.deadline() <= now {
-			due = append(due, s)
-		}
-	}
-	slices.SortFunc(due, func(a, b *session) int { return cmp.Compare(a.id, b.id) })
-	for _, s := range due {
-		l.log.Info("zkserver: session expired", "session", sessionKey(s.id), "timeout", s.timeout)
-		c := s.conn
-		l.endSession(s)
-		if c != nil {
-			l.drop(c)
-		}
-	}
-}
-
-// reapContainers deletes the container nodes whose last child was deleted. A container that has never had a child stays.
-func (l *loop) reapContainers(now time.Duration) {
-	if now < l.nextContainerCheck {
-		return
-	}
-	l.nextContainerCheck = now + containerInterval
-	for _, path := range slices.Sorted(maps.Keys(l.tree.containers)) {
-		if n := l.tree.get(path); n.childrenCreated > 0 && len(n.children) == 0 {
-			l.zxid++
-			l.removeNode(path, n)
-			l.fireAllWatches()
-		}
-	}
 }

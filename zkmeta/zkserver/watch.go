@@ -2,9 +2,6 @@ package zkserver
 
 import "github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 
-// This file has the watches of the embedded ZooKeeper server. The type loop holds the server's state, and only one goroutine uses it.
-// An event is not sent at once. It is "staged": appended to its connection's buffer c.staged, which is sent when the change is durable.
-
 // watchBits are the watches of one connection on one path. There are one-shot, persistent
 // and recursive persistent watches, each for the node's data and for its children.
 type watchBits uint8
@@ -25,7 +22,7 @@ const (
 // watchCost is the approximate memory for a watch in bytes, without its path.
 const watchCost = 300
 
-// watchTable holds the watches of all connections. The loop owns it. A watch belongs to a
+// watchTable holds the watches of all connections. One goroutine owns it. A watch belongs to a
 // connection, not to a session: it ends with the connection, and clients set it again.
 //
 // Different kinds of watches on one path are independent, as in ZooKeeper 3.9. In 3.8 a
@@ -111,141 +108,33 @@ func (w *watchTable) drop(c *conn) {
 // below its path. It gets no EventNodeChildrenChanged, because it gets the event of the created or
 // deleted child instead.
 func (w *watchTable) trigger(path string, kind watchBits, event zkproto.EventType) map[*conn]struct{} {
-	var hit map[*conn]struct{}
-	add := func(c *conn) {
-		if hit == nil {
-			hit = map[*conn]struct{}{}
-		}
-		hit[c] = struct{}{}
+	firing := kind
+	if event == zkproto.EventNodeChildrenChanged {
+		firing &^= recursive
 	}
-	recursiveFires := event != zkproto.EventNodeChildrenChanged
-	for c, bits := range w.byPath[path] {
-		ofKind := bits & kind
-		hasPlain := ofKind&^recursive != 0 // a one-shot or persistent watch
-		hasRecursive := ofKind&recursive != 0
-		if hasPlain || (hasRecursive && recursiveFires) {
-			add(c)
-		}
-	}
+	hit := w.addWatchers(nil, path, firing)
 	for c := range hit { // one-shot watches end when they fire
 		w.remove(c, path, kind&(dataOnce|childOnce))
 	}
-	if w.recursive > 0 && recursiveFires {
-		// Look for recursive watches on all ancestors.
-		for p := path; p != "/" && p != ""; {
-			p, _, _ = splitPath(p) // the parent
-			for c, bits := range w.byPath[p] {
-				if bits&kind&recursive != 0 {
-					add(c)
-				}
-			}
+	if w.recursive > 0 && firing&recursive != 0 {
+		for ancestor := path; ancestor != "/" && ancestor != ""; {
+			ancestor, _, _ = splitPath(ancestor)
+			hit = w.addWatchers(hit, ancestor, firing&recursive)
 		}
 	}
 	return hit
 }
 
-// watchEvent is a change of the tree. Its watches fire after the whole transaction has been
-// applied. The ACLs are those at the time of the change: clients that may not read the node
-// get no event.
-type watchEvent struct {
-	event     zkproto.EventType // created, deleted or data changed
-	path      string
-	acl       []zkproto.ACL
-	parentACL []zkproto.ACL
-}
-
-// fireWatches stages the events of a change for all connections that watch it.
-func (l *loop) fireWatches(change watchEvent) {
-	var nobody map[*conn]struct{}
-	dataWatchers := l.watches.trigger(change.path, dataWatches, change.event)
-	l.stageEvents(dataWatchers, nobody, change.event, change.path, change.acl)
-	if change.event == zkproto.EventNodeDataChanged {
-		return
-	}
-	if change.event == zkproto.EventNodeDeleted {
-		// A deletion also fires the watches for the node's list of children. A connection with both kinds gets only one event.
-		childWatchers := l.watches.trigger(change.path, childWatches, change.event)
-		l.stageEvents(childWatchers, dataWatchers, change.event, change.path, change.acl)
-	}
-	// The node was created or deleted, so the children of its parent have changed.
-	parent, _, _ := splitPath(change.path)
-	parentWatchers := l.watches.trigger(parent, childWatches, zkproto.EventNodeChildrenChanged)
-	l.stageEvents(parentWatchers, nobody, zkproto.EventNodeChildrenChanged, parent, change.parentACL)
-}
-
-// stageEvents stages an event for each connection in the set to. It skips those in the set except, and those that the node's
-// acl does not allow to read.
-func (l *loop) stageEvents(to, except map[*conn]struct{}, event zkproto.EventType, path string, acl []zkproto.ACL) {
-	for c := range to {
-		if _, skip := except[c]; !skip && permitted(acl, zkproto.PermRead, c.identities) {
-			l.stageEvent(c, event, path)
+// addWatchers adds the connections that have one of these watches on path to a set, and returns the set. Like append, it accepts nil.
+func (w *watchTable) addWatchers(set map[*conn]struct{}, path string, wanted watchBits) map[*conn]struct{} {
+	for c, bits := range w.byPath[path] {
+		if bits&wanted == 0 {
+			continue
 		}
-	}
-}
-
-func (l *loop) stageEvent(c *conn, event zkproto.EventType, path string) {
-	e := zkproto.WatcherEvent{Type: event, State: zkproto.StateSyncConnected, Path: path}
-	before := len(c.staged)
-	const noZxid = -1
-	l.stage(c, func(b []byte) []byte { return zkproto.AppendEvent(b, noZxid, e) })
-	c.stagedEventBytes += len(c.staged) - before
-}
-
-// setWatches sets a client's watches again after it has reconnected. RelativeZxid is the id of the last transaction that the
-// client has seen. If a node has changed since, and the client may read it, the client gets the event at once instead of the watch.
-// mzxid is the transaction that has last changed a node's data, and pzxid the one that has last changed its list of children.
-func (l *loop) setWatches(c *conn, r *zkproto.SetWatchesRequest) {
-	readable := func(n *node) bool { return permitted(*n.acl, zkproto.PermRead, c.identities) }
-	for _, path := range r.Data {
-		switch n := l.tree.get(path); {
-		case n == nil:
-			l.stageEvent(c, zkproto.EventNodeDeleted, path)
-		case n.mzxid > r.RelativeZxid && readable(n):
-			l.stageEvent(c, zkproto.EventNodeDataChanged, path)
-		default:
-			l.watches.add(c, path, dataOnce)
+		if set == nil {
+			set = map[*conn]struct{}{}
 		}
+		set[c] = struct{}{}
 	}
-	for _, path := range r.Exist { // these nodes did not exist when the client set its watches
-		if n := l.tree.get(path); n != nil && readable(n) {
-			l.stageEvent(c, zkproto.EventNodeCreated, path)
-		} else {
-			l.watches.add(c, path, dataOnce)
-		}
-	}
-	for _, path := range r.Child {
-		switch n := l.tree.get(path); {
-		case n == nil:
-			l.stageEvent(c, zkproto.EventNodeDeleted, path)
-		case n.pzxid > r.RelativeZxid && readable(n):
-			l.stageEvent(c, zkproto.EventNodeChildrenChanged, path)
-		default:
-			l.watches.add(c, path, childOnce)
-		}
-	}
-}
-
-func (l *loop) addWatch(c *conn, path string, mode zkproto.AddWatchMode) error {
-	switch mode {
-	case zkproto.AddWatchPersistent:
-		l.watches.add(c, path, dataPersistent|childPersistent)
-	case zkproto.AddWatchPersistentRecursive:
-		l.watches.add(c, path, recursive)
-	default:
-		return zkproto.ErrMarshalling // as ZooKeeper responds
-	}
-	return nil
-}
-
-// watcherBits converts the watcher type in a request that checks or removes watches.
-func watcherBits(t zkproto.WatcherType) (watchBits, error) {
-	switch t {
-	case zkproto.WatcherChildren:
-		return childWatches, nil
-	case zkproto.WatcherData:
-		return dataWatches, nil
-	case zkproto.WatcherAny:
-		return dataWatches | childWatches, nil
-	}
-	return 0, zkproto.ErrMarshalling
+	return set
 }

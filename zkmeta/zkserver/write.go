@@ -9,38 +9,12 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// This file serves the requests that change the tree. The methods transact and multi each run one transaction. They increment l.zxid,
-// the id of the latest transaction, and decrement it again after an error. So, unlike in ZooKeeper, a failed request uses no zxid.
-//
-// The single operations (create, delete, setData and setACL) first make all checks, and then change the tree. The order of the
-// checks is ZooKeeper's, because it determines which error a client gets. The operations collect their events in l.watchEvents,
-// and the watches fire only when the whole transaction has succeeded.
+// This file has the operations that change the tree. Each runs within a transaction, whose number is l.zxid. It first makes all checks,
+// and then changes the tree. The order of the checks is ZooKeeper's, because it determines which error a client gets. The operations
+// collect their events in l.watchEvents, and the watches fire only when the whole transaction has succeeded.
 //
 // The fields of a node are ZooKeeper's: czxid, mzxid and pzxid are the transactions of its creation, of the last change of its
 // data, and of the last change of its list of children. aversion is the version of its ACL.
-
-// transact runs f as one transaction.
-func (l *loop) transact(f func() (zkproto.Record, error)) (zkproto.Record, error) {
-	if !l.acceptsWrites() { // the disk is full
-		return nil, zkproto.ErrQuotaExceeded
-	}
-	l.zxid++
-	body, err := f()
-	if err != nil {
-		l.zxid--
-		return nil, err
-	}
-	l.fireAllWatches()
-	return body, nil
-}
-
-func (l *loop) fireAllWatches() {
-	for _, h := range l.watchEvents {
-		l.fireWatches(h)
-	}
-	clear(l.watchEvents)
-	l.watchEvents = l.watchEvents[:0]
-}
 
 // write serves one write, alone or as part of a multi.
 func (l *loop) write(c *conn, op zkproto.Op, body zkproto.Record) (zkproto.Record, error) {
@@ -210,57 +184,4 @@ func (l *loop) check(c *conn, r *zkproto.CheckVersionRequest) error {
 		return zkproto.ErrBadVersion
 	}
 	return nil
-}
-
-// multi applies all operations of a request, or none of them. Each operation sees the changes of
-// those before it. Errors are in the results, not in the response's header.
-func (l *loop) multi(c *conn, r *zkproto.MultiRequest) (zkproto.Record, error) {
-	// An invalid create mode, or a read among the operations, fails the whole request as if it could not be parsed.
-	for _, o := range r.Ops {
-		switch req := o.Request.(type) {
-		case *zkproto.CreateRequest:
-			if !req.Mode.Valid() {
-				return nil, zkproto.ErrMarshalling
-			}
-		case *zkproto.PathWatchRequest: // the body of a read, such as getData
-			return nil, zkproto.ErrMarshalling
-		}
-	}
-	if !l.acceptsWrites() {
-		return nil, zkproto.ErrQuotaExceeded
-	}
-	resp := &zkproto.MultiResponse{Results: make([]zkproto.Result, 0, len(r.Ops))}
-	l.zxid++
-	l.tree.beginMulti()
-	for i, o := range r.Ops {
-		body, err := l.write(c, o.Op, o.Request)
-		if err == nil {
-			resp.Results = append(resp.Results, zkproto.Result{Op: o.Op, Response: body})
-			continue
-		}
-		l.tree.rollbackMulti()
-		clear(l.watchEvents)
-		l.watchEvents = l.watchEvents[:0]
-		l.zxid--
-		return failedMulti(len(r.Ops), i, err), nil
-	}
-	l.tree.commitMulti()
-	l.fireAllWatches()
-	return resp, nil
-}
-
-// failedMulti returns the results of a failed multi. Operations before the failed one have
-// error 0. Those after it were not tried, and have ErrRuntimeInconsistency.
-func failedMulti(ops, failed int, err error) *zkproto.MultiResponse {
-	resp := &zkproto.MultiResponse{Results: make([]zkproto.Result, ops)}
-	for i := range resp.Results {
-		resp.Results[i].Op = zkproto.OpError
-		switch {
-		case i == failed:
-			resp.Results[i].Err = errorCode(err)
-		case i > failed:
-			resp.Results[i].Err = zkproto.ErrRuntimeInconsistency
-		}
-	}
-	return resp
 }
