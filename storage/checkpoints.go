@@ -1,9 +1,7 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"sync"
 
@@ -23,10 +21,6 @@ const (
 )
 
 var checkpointFiles = [checkpointKinds]string{recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile}
-
-// maxCheckpointBytes is the largest checkpoint file that is read. It has room for more than a
-// million lines with the longest topic names.
-const maxCheckpointBytes = 512 << 20
 
 // noEntry, in place of an offset, means that the log has no entry in a checkpoint file. The cleaner offset of a log that was never
 // compacted is also -1, so such a log gets no entry.
@@ -55,50 +49,6 @@ type checkpoints struct {
 	// Buffers that every write reuses.
 	next []int64 // the entry to write for each element of logs
 	buf  []byte
-}
-
-// readCheckpoint reads and parses a checkpoint file.
-func readCheckpoint(fsys vfs.FS, path string) (map[protocol.TopicPartition]int64, error) {
-	data, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
-	if err != nil {
-		return nil, err
-	}
-	return parseCheckpoint(data)
-}
-
-// load reads a checkpoint file. All entries are stale until their log is added. A missing file
-// has no entries. If a power failure has damaged the file, its complete lines are used. Damaged
-// recovery points are the exception: all of them are dropped, so that recovery checks each log as a whole.
-func (c *checkpoints) load(kind checkpointKind) (map[protocol.TopicPartition]int64, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.stale[kind] = map[protocol.TopicPartition]struct{}{}
-	data, err := vfs.ReadFile(c.dir.fs, c.dir.join(checkpointFiles[kind]), maxCheckpointBytes)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	offsets, err := parseCheckpoint(data)
-	if err != nil {
-		salvaged, ok := salvageCheckpoint(data)
-		if !ok {
-			return nil, fmt.Errorf("%s: %w", checkpointFiles[kind], err)
-		}
-		if kind == recoveryPoints {
-			salvaged = nil
-		}
-		c.dir.logger.Warn("a checkpoint file is damaged, probably by a power failure: "+
-			"its complete lines are used, and the logs are recovered",
-			"file", c.dir.join(checkpointFiles[kind]), "lines", len(salvaged), "err", err)
-		offsets = salvaged
-		c.damaged[kind] = true
-	}
-	for tp := range offsets {
-		c.stale[kind][tp] = struct{}{}
-	}
-	return offsets, nil
 }
 
 // add registers a log, so that later writes include its entries. It writes nothing. pl.savedOffsets

@@ -1,21 +1,12 @@
 package storage
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
 	"sync"
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
-
-// reserveFile is the name of the reserve: a file that holds disk space for the time when the disk is full.
-// Kafka ignores unknown plain files in a log directory, so it can still take the directory over.
-const reserveFile = "gracchus-reserve"
 
 const (
 	// reserveStep is how much of the reserve is released at a time, so that other users of the
@@ -32,15 +23,10 @@ const (
 // Reading, deleting, starting and stopping write little, and they use the reserve, a file that holds
 // disk space. A write that finds no space releases a part of the reserve, and is tried again.
 //
-// Appends use the reserve only if their commitlog.Priority is above Ordinary, and only a part of it (see priorityLimits). The
-// default reserve of 16 MiB is what a clean stop writes for a thousand partitions: about three blocks for
-// each partition that was written to, and the checkpoints.
-//
 // The directory counts as full from the first operation that finds no space. Ordinary appends are then
 // refused before they touch the disk, because they would take the space that the reserve releases. This ends
 // when three things hold: the reserve is complete again, the same amount of space is free beside it
-// (the "headroom"), and the checkpoints that had to wait are written. The directory's
-// background maintenance checks that; see maintenance.freeSpace.
+// (the "headroom"), and the checkpoints that had to wait are written. The directory's background maintenance checks that.
 //
 // Concurrency: any goroutine may call the methods, with any lock held. mu is held only during operations
 // on the reserve.
@@ -56,85 +42,6 @@ type diskSpace struct {
 
 	mu        sync.Mutex
 	heldBytes int64 // the current size of the reserve
-}
-
-func (s *diskSpace) reservePath() string { return s.dir.join(reserveFile) }
-
-// priorityLimit says how much space the appends of one priority must leave for higher priorities, and for small files.
-type priorityLimit struct {
-	floorEighths int64  // how much of the reserve the appends must leave, in eighths; this is their "floor"
-	minFree      int64  // how many free bytes the appends must leave on the disk once the reserve is down to their floor
-	workName     string // names the work that has this priority, for the log line that says that it must wait
-}
-
-// priorityLimits is indexed by priority, from low to high. Ordinary has no entry, because it gets nothing of the reserve.
-var priorityLimits = [...]priorityLimit{
-	commitlog.Draining:       {floorEighths: 6, minFree: 4 * reserveStep, workName: "dead letters and relay topics"},
-	commitlog.GroupState:     {floorEighths: 4, minFree: 2 * reserveStep, workName: "groups and queues"},
-	commitlog.Unblocking:     {floorEighths: 2, minFree: reserveStep, workName: "the ends of transactions"},
-	commitlog.RemoteMetadata: {floorEighths: 1, minFree: 0, workName: "uploads to tiered storage"},
-}
-
-// floor returns how many bytes of the reserve the appends with a priority above Ordinary must leave.
-func (s *diskSpace) floor(p commitlog.Priority) int64 {
-	return s.reserveSize / 8 * priorityLimits[p].floorEighths
-}
-
-// Check is called before each append, and returns an error if there is no room for it. It implements commitlog.Space.
-func (s *diskSpace) Check(p commitlog.Priority, bytes int) error {
-	if !s.full.Load() || s.hasRoom(p, int64(bytes)) {
-		return nil
-	}
-	s.noteRefusal(p)
-	return fmt.Errorf("log directory %s is full: %w", s.dir.path, vfs.ErrNoSpace)
-}
-
-// hasRoom reports whether an append may be tried in a full directory.
-func (s *diskSpace) hasRoom(p commitlog.Priority, bytes int64) bool {
-	switch p {
-	case commitlog.Ordinary:
-		return false
-	case commitlog.RemoteMetadata: // always try: the append may fit into the last block of its file, and need no new space
-		return true
-	}
-	if aboveFloor := s.reserveLeft() - s.floor(p); aboveFloor > 0 {
-		if bytes <= aboveFloor { // the reserve alone has room, so the system call for the free space is not needed
-			return true
-		}
-		return bytes <= aboveFloor+s.freeBytes()
-	}
-	// This priority has used up its part of the reserve. It is only allowed to take free space, and must leave some of that too.
-	return bytes <= s.freeBytes()-priorityLimits[p].minFree
-}
-
-// Release is called after an append has found no space. It frees a part of the reserve if the priority allows
-// that, and reports whether it did. It implements commitlog.Space.
-func (s *diskSpace) Release(p commitlog.Priority, err error) bool {
-	if p != commitlog.Ordinary {
-		released := s.shrinkReserve(err, s.floor(p))
-		if released {
-			return true
-		}
-	}
-	s.noteRefusal(p)
-	return false
-}
-
-// noteRefusal logs that a priority has no more room, once while the directory is full.
-func (s *diskSpace) noteRefusal(p commitlog.Priority) {
-	if p == commitlog.Ordinary {
-		return // markFull has logged that producers wait
-	}
-	alreadyLogged := s.refused[p].Swap(true)
-	if !alreadyLogged {
-		s.logWaiting(priorityLimits[p].workName)
-	}
-}
-
-func (s *diskSpace) logWaiting(who string) {
-	s.dir.logger.Error("a full log directory has too little of its reserve left: "+who+" wait for room. "+
-		"Delete topics or records, or enlarge the disk. For the next time, raise gracchus.log.reserve.bytes",
-		"dir", s.dir.path, "free", s.freeBytes(), "reserve", s.reserveLeft())
 }
 
 // markFull marks the directory as full.
@@ -170,86 +77,6 @@ func (s *diskSpace) shrinkReserve(err error, floor int64) bool {
 	return released
 }
 
-// truncateReserve reduces the size of the reserve. The caller holds mu.
-func (s *diskSpace) truncateReserve(size int64) error {
-	f, err := s.fs.OpenFile(s.reservePath(), os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := f.Truncate(size); err != nil {
-		return err
-	}
-	s.heldBytes = size
-	return nil
-}
-
-// readReserve finds out how much of the reserve an earlier process has left.
-func (s *diskSpace) readReserve() {
-	if info, err := s.fs.Stat(s.reservePath()); err == nil {
-		s.heldBytes = info.Size()
-	}
-}
-
-// createReserve is called at the broker's start. If there is no space for the whole reserve, the directory is full.
-func (s *diskSpace) createReserve() error {
-	s.mu.Lock()
-	const noExtra = 0
-	err := s.allocateWithExtra(noExtra)
-	s.mu.Unlock()
-	if vfs.IsNoSpace(err) {
-		s.markFull(err)
-		return nil
-	}
-	return err
-}
-
-// restoreReserveIfRoom is called while the directory is full. It completes the reserve if there is space for that and for the headroom,
-// and reports whether it did. To be sure of the headroom it allocates that too for a moment, because the free space that
-// statfs reports ignores disk quotas.
-func (s *diskSpace) restoreReserveIfRoom() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	usable, _, err := s.fs.Space(s.dir.path)
-	if err == nil && usable < s.reserveSize-s.heldBytes+s.headroom() {
-		return false // do not take the last blocks from others, even for a moment
-	}
-	return s.allocateWithExtra(s.headroom()) == nil
-}
-
-// allocateWithExtra allocates the whole reserve, provided that the disk has room for reserveSize+extra bytes. To find that
-// out, it allocates that sum, and then truncates the file to reserveSize. The caller holds mu.
-func (s *diskSpace) allocateWithExtra(extra int64) error {
-	if s.reserveSize+extra == 0 {
-		return s.removeReserve()
-	}
-	f, err := s.fs.OpenFile(s.reservePath(), os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	size := s.reserveSize
-	if err = f.Allocate(s.reserveSize + extra); err != nil {
-		size = min(s.heldBytes, s.reserveSize) // give back what the failed allocation has taken
-	}
-	truncateErr := f.Truncate(size)
-	err = errors.Join(err, truncateErr)
-	s.heldBytes = size
-	if err == nil && s.reserveSize == 0 { // no reserve is wanted; the file only served the check
-		return s.removeReserve()
-	}
-	return err
-}
-
-func (s *diskSpace) removeReserve() error {
-	err := s.fs.Remove(s.reservePath())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	s.heldBytes = 0
-	return nil
-}
-
 // markAvailable ends the full state: appends are accepted again.
 func (s *diskSpace) markAvailable() {
 	if s.full.Swap(false) {
@@ -267,12 +94,6 @@ func (s *diskSpace) headroom() int64 { return max(s.reserveSize, minHeadroom) }
 // bytesNeeded returns how many bytes must be free for the full state to end: the missing part of the reserve, and the headroom.
 func (s *diskSpace) bytesNeeded() int64 { return s.reserveSize - s.reserveLeft() + s.headroom() }
 
-func (s *diskSpace) reserveLeft() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.heldBytes
-}
-
 // freeBytes returns the free space in bytes, or −1 if it is unknown.
 func (s *diskSpace) freeBytes() int64 {
 	usable, _, err := s.fs.Space(s.dir.path)
@@ -280,4 +101,10 @@ func (s *diskSpace) freeBytes() int64 {
 		return -1
 	}
 	return usable
+}
+
+func (s *diskSpace) logWaiting(who string) {
+	s.dir.logger.Error("a full log directory has too little of its reserve left: "+who+" wait for room. "+
+		"Delete topics or records, or enlarge the disk. For the next time, raise gracchus.log.reserve.bytes",
+		"dir", s.dir.path, "free", s.freeBytes(), "reserve", s.reserveLeft())
 }

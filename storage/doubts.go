@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"sync"
@@ -111,46 +110,6 @@ func (d *Doubts) save(dir *directory) error {
 	file.matchesSavedCount = true
 	file.savedChangeCount.Store(changeCount)
 	return nil
-}
-
-// load finds the doubts about the logs that the loader has opened at the broker's start. Call save afterwards, before the
-// checkpoints are rewritten, because their old entries are the evidence for the doubts.
-// doubtsFile.read uses fileID to find out whether the host has rebooted since the file was written.
-func (d *Doubts) load(l *loader, fileID func(path string) (string, error)) {
-	mayHaveLostWrites := map[*directory]bool{}
-	saved := map[protocol.TopicPartition]replicastatus.Doubt{}
-	for dir := range d.dirs.online() {
-		logs, sameBoot, err := dir.doubtsFile.read(dir, fileID)
-		if errors.Is(err, errDoubtsFile) {
-			dir.logger.Warn("a file is damaged; the logs in its directory are compared with other replicas before they lead",
-				"file", dir.join(doubtsFileName), "err", err)
-		} else if err != nil {
-			dir.fail(err)
-		}
-		// Unsynced records can be lost only if the host has rebooted without a clean stop of the broker. If only the process has
-		// died, the kernel still has all that was written.
-		uncleanReboot := !dir.lastStopClean && !sameBoot
-		mayHaveLostWrites[dir] = uncleanReboot || err != nil // without a readable file, assume the worst
-		for tp, doubt := range logs {
-			saved[tp] = max(saved[tp], doubt)
-		}
-	}
-	// Only the open logs get their saved doubts back. The logs of an offline directory are not open, so the next save drops their
-	// doubts from the files of the online directories. The offline directory's file is not rewritten, and keeps them.
-	for _, pl := range l.table.snapshot(nil) { // all open logs, each with its partition and directory
-		d.raise(pl.tp, saved[pl.tp])
-		if mayHaveLostWrites[pl.dir] {
-			d.raise(pl.tp, replicastatus.Rebooted)
-		}
-		// A log has lost records if it ends before its saved recovery point or high watermark. LostBelow is positive if the log has
-		// ended before its saved high watermark.
-		savedRecoveryPoint := l.onDisk[pl.dir][recoveryPoints][pl.tp] // as read from the checkpoint file
-		endsBeforeRecoveryPoint := pl.log.EndOffset() < savedRecoveryPoint
-		lostCommittedRecords := pl.log.LostBelow() > 0
-		if lostCommittedRecords || endsBeforeRecoveryPoint {
-			d.raise(pl.tp, replicastatus.Short)
-		}
-	}
 }
 
 // count returns the number of logs with each doubt.

@@ -77,7 +77,7 @@ func (w *world) retireFailed() (failed []*directory) {
 	for {
 		select {
 		case d := <-w.store.Monitor.failed:
-			for _, h := range w.store.table.snapshot(d) {
+			for _, h := range w.store.table.logsIn(d) {
 				w.parts[h.tp].lost = true
 			}
 			w.store.Monitor.handleFailure(d)

@@ -62,7 +62,7 @@ func TestIdleLogIsMaintainedAfterChange(t *testing.T) {
 		}
 		time.Sleep(2 * time.Minute)
 		fill(t, log, 20)
-		time.Sleep(2 * sealedSyncInterval)
+		time.Sleep(2 * defaultPollInterval)
 		synctest.Wait()
 		if log.SegmentCount() == 1 || log.Flusher.SealedUnsynced() {
 			t.Errorf("%d segments, some unsynced: %v; want several, and the sealed ones synced", log.SegmentCount(), log.Flusher.SealedUnsynced())
@@ -159,7 +159,7 @@ func TestFlusherFollowsTheTable(t *testing.T) {
 		cfg.FlushMS = ms
 		s.SetTopicConfig(topic, cfg)
 	}
-	expect("at first", 1, sealedSyncInterval)
+	expect("at first", 1, defaultPollInterval)
 	mustCreate(t, s, tp("a", 0))
 	mustCreate(t, s, tp("b", 0))
 	flushAfter("a", 40)
@@ -168,7 +168,7 @@ func TestFlusherFollowsTheTable(t *testing.T) {
 	must(t, s.Delete(tp("a", 0)))
 	expect("after a deletion", 0, 100*time.Millisecond)
 	flushAfter("b", time.Hour.Milliseconds())
-	expect("with a long flush.ms", 1, sealedSyncInterval)
+	expect("with a long flush.ms", 1, defaultPollInterval)
 }
 
 // A truncation writes the checkpoints only if the log's own entries are in the way.

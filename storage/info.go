@@ -41,7 +41,7 @@ func (s *Store) describe(d *directory) DirInfo {
 	info := DirInfo{Path: d.path}
 	info.Usable, info.Total = d.diskSize()
 	// The list has the directory's current logs, followed by the future logs of the moves to it.
-	logs := s.table.snapshot(d)
+	logs := s.table.logsIn(d)
 	firstFuture := len(logs)
 	for _, m := range s.table.allMoves() {
 		if m.to.dir == d {

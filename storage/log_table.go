@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"errors"
 	"iter"
 	"maps"
 	"slices"
@@ -13,21 +12,17 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// errStopped is returned after Stop.
-var errStopped = errors.New("the log directories have been closed")
-
-// logTable holds the open logs: the log that each partition uses, and the future logs. A future log is the copy that a
-// move to another log directory builds (see Move). In this file, pl is a log together with its partition and directory. A log
-// is "in use" if it is in the map logs. To "claim" a partition means to lock it for a creation, deletion or move.
+// logTable holds the broker's open logs. Each partition has one log in use. While it moves to another log directory, it also has a
+// future log: the copy that is being built there.
 //
 // It is safe for concurrent use. In the lock order, mu comes after the locks of a log, of the checkpoints and of the Placement.
 type logTable struct {
 	stopped atomic.Bool // Stop has begun, so claim fails
 
 	mu        sync.RWMutex
-	logs      map[string]map[int32]*partitionLog        // by topic and partition
+	logs      map[string]map[int32]*partitionLog        // the logs in use, by topic and partition
 	moves     map[protocol.TopicPartition]*Move         // partitions with a future log
-	claims    map[protocol.TopicPartition]chan struct{} // see claim; a channel is closed when its claim is released
+	claims    map[protocol.TopicPartition]chan struct{} // partitions that are being created, deleted or moved
 	compacted map[*partitionLog]struct{}                // the logs in use with cleanup.policy=compact
 	// changedWhileLoading has the configurations that setConfig has received during Load, by topic; otherwise it is nil.
 	// addLoaded applies them to the logs that were not in the table yet.
@@ -71,33 +66,25 @@ func (t *logTable) partitionsOf(topic string) (partitions []protocol.TopicPartit
 // isCurrent reports whether pl is still the log of its partition.
 func (t *logTable) isCurrent(pl *partitionLog) bool { return t.get(pl.tp) == pl }
 
-// snapshot returns the logs in use that are in d, or in any online directory if d is nil.
-func (t *logTable) snapshot(d *directory) (logs []*partitionLog) {
+// logsIn returns the logs in use that are in d.
+func (t *logTable) logsIn(d *directory) []*partitionLog {
+	return t.logsWhere(func(other *directory) bool { return other == d })
+}
+
+// onlineLogs returns the logs in use whose directory is online.
+func (t *logTable) onlineLogs() []*partitionLog { return t.logsWhere((*directory).online) }
+
+func (t *logTable) logsWhere(match func(*directory) bool) (logs []*partitionLog) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for _, partitions := range t.logs {
 		for _, pl := range partitions {
-			if d == pl.dir || (d == nil && pl.dir.online()) {
+			if match(pl.dir) {
 				logs = append(logs, pl)
 			}
 		}
 	}
 	return logs
-}
-
-// withFutures yields the given logs and all future logs, if their directories are online.
-func (t *logTable) withFutures(logs []*partitionLog) iter.Seq[*commitlog.Log] {
-	return func(yield func(*commitlog.Log) bool) {
-		all := slices.Clip(logs) // so that append does not write into the caller's array
-		for _, m := range t.allMoves() {
-			all = append(all, m.to)
-		}
-		for _, pl := range all {
-			if pl.dir.online() && !yield(pl.log) {
-				return
-			}
-		}
-	}
 }
 
 // add makes pl the log of its partition.
@@ -139,21 +126,6 @@ func (t *logTable) compactedLogs() iter.Seq[*commitlog.Log] {
 	return t.withFutures(slices.Collect(maps.Keys(t.compacted)))
 }
 
-// addLoaded adds a log that Load has opened. A future log belongs to an interrupted move. Its Move has only the target for now,
-// and the source log is looked up when the move is continued, after the load.
-func (t *logTable) addLoaded(pl *partitionLog, future bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if newer, changed := t.changedWhileLoading[pl.tp.Topic]; changed {
-		pl.log.SetConfig(newer)
-	}
-	if future {
-		t.moves[pl.tp] = &Move{table: t, to: pl}
-	} else {
-		t.addLocked(pl)
-	}
-}
-
 // remove undoes add.
 func (t *logTable) remove(pl *partitionLog) {
 	t.mu.Lock()
@@ -174,38 +146,41 @@ func (t *logTable) removeLocked(pl *partitionLog) {
 	}
 }
 
-// moveOf returns the move of a partition that has a future log, or nil.
-func (t *logTable) moveOf(tp protocol.TopicPartition) *Move {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.moves[tp]
-}
-
-func (t *logTable) allMoves() []*Move {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return slices.Collect(maps.Values(t.moves))
-}
-
-func (t *logTable) addMove(m *Move) {
+// removeLogsOf removes all logs of the failed directory d from the table, including future logs, and returns them. The second
+// result has the partitions of those that were in use.
+func (t *logTable) removeLogsOf(d *directory) (gone []*partitionLog, served []protocol.TopicPartition) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.moves[m.to.tp] = m
+	for _, partitions := range t.logs {
+		for _, pl := range partitions {
+			if pl.dir == d {
+				gone = append(gone, pl)
+				served = append(served, pl.tp)
+				t.removeLocked(pl)
+			}
+		}
+	}
+	futures := t.endMovesOf(d)
+	return append(gone, futures...), served
 }
 
-func (t *logTable) removeMove(m *Move) {
+// removeAllLogs removes all logs and returns them.
+func (t *logTable) removeAllLogs() map[*directory][]*partitionLog {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.moves, m.to.tp)
-}
-
-// switchLogs ends a move. Its future log becomes the log of the partition.
-func (t *logTable) switchLogs(m *Move) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.moves, m.to.tp)
-	t.removeLocked(m.from)
-	t.addLocked(m.to)
+	logs := map[*directory][]*partitionLog{}
+	for _, m := range t.moves {
+		logs[m.to.dir] = append(logs[m.to.dir], m.to)
+	}
+	for _, partitions := range t.logs {
+		for _, pl := range partitions {
+			logs[pl.dir] = append(logs[pl.dir], pl)
+		}
+	}
+	t.logs = nil
+	t.moves = nil
+	clear(t.compacted)
+	return logs
 }
 
 // setConfig gives all logs of a topic a new configuration, and returns them.
@@ -228,89 +203,30 @@ func (t *logTable) setConfig(topic string, cfg *config.Topic) []*partitionLog {
 	return logs
 }
 
-// setLoading starts or stops collecting the configuration changes for logs that are being
-// opened.
-func (t *logTable) setLoading(loading bool) {
+// beginLoading makes setConfig remember its changes until endLoading. addLoaded applies them to the logs that are opened meanwhile.
+func (t *logTable) beginLoading() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if loading {
-		t.changedWhileLoading = map[string]*config.Topic{}
+	t.changedWhileLoading = map[string]*config.Topic{}
+}
+
+func (t *logTable) endLoading() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.changedWhileLoading = nil
+}
+
+// addLoaded adds a log that Load has opened. A future log belongs to an interrupted move. Its Move has only the target for now,
+// and the source log is looked up when the move is continued, after the load.
+func (t *logTable) addLoaded(pl *partitionLog, future bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if newer, changed := t.changedWhileLoading[pl.tp.Topic]; changed {
+		pl.log.SetConfig(newer)
+	}
+	if future {
+		t.moves[pl.tp] = &Move{table: t, to: pl}
 	} else {
-		t.changedWhileLoading = nil
+		t.addLocked(pl)
 	}
-}
-
-// claim waits until no other goroutine creates, deletes or moves tp. It then locks tp until release is called. It returns the
-// partition's log, or nil.
-func (t *logTable) claim(tp protocol.TopicPartition) (release func(), pl *partitionLog, err error) {
-	for {
-		t.mu.Lock()
-		if t.stopped.Load() {
-			t.mu.Unlock()
-			return nil, nil, errStopped
-		}
-		wait, taken := t.claims[tp]
-		if !taken {
-			break // with mu still held
-		}
-		t.mu.Unlock()
-		<-wait
-	}
-	done := make(chan struct{})
-	t.claims[tp] = done
-	pl = t.logs[tp.Topic][tp.Partition]
-	t.mu.Unlock()
-	return func() {
-		t.mu.Lock()
-		delete(t.claims, tp)
-		t.mu.Unlock()
-		close(done)
-	}, pl, nil
-}
-
-// removeLogsOf removes all logs of the failed directory d from the table, including future logs, and returns them. The second
-// result has the partitions of those that were in use.
-func (t *logTable) removeLogsOf(d *directory) (gone []*partitionLog, served []protocol.TopicPartition) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, partitions := range t.logs {
-		for _, pl := range partitions {
-			if pl.dir == d {
-				gone = append(gone, pl)
-				served = append(served, pl.tp)
-				t.removeLocked(pl)
-			}
-		}
-	}
-	for tp, m := range t.moves {
-		if m.to.dir == d {
-			gone = append(gone, m.to)
-			delete(t.moves, tp)
-			m.abandonCopy() // the move has lost its target
-		} else if m.from != nil && m.from.dir == d {
-			// The move has lost its source. A new Move keeps the future log until the broker's next start. The old Move is no longer
-			// in the table, so it counts as ended for the goroutine that copies.
-			t.moves[tp] = &Move{table: t, to: m.to}
-		}
-	}
-	return gone, served
-}
-
-// removeAllLogs removes all logs and returns them.
-func (t *logTable) removeAllLogs() map[*directory][]*partitionLog {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	logs := map[*directory][]*partitionLog{}
-	for _, m := range t.moves {
-		logs[m.to.dir] = append(logs[m.to.dir], m.to)
-	}
-	for _, partitions := range t.logs {
-		for _, pl := range partitions {
-			logs[pl.dir] = append(logs[pl.dir], pl)
-		}
-	}
-	t.logs = nil
-	t.moves = nil
-	clear(t.compacted)
-	return logs
 }

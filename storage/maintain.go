@@ -2,8 +2,6 @@ package storage
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -25,8 +23,6 @@ const (
 	// fullRetentionInterval is how often retention runs while a directory is full. Uploads to tiered storage, DeleteRecords and
 	// new settings can make segments deletable, but the space is not freed until retention runs.
 	fullRetentionInterval = 5 * time.Second
-	// defaultDeleteDelay is the default of Kafka's log.segment.delete.delay.ms.
-	defaultDeleteDelay = time.Minute
 )
 
 // task is periodic work of a directory.
@@ -34,6 +30,13 @@ type task struct {
 	every time.Duration // ≤ 0: only on request
 	next  time.Time     // zero: not scheduled
 	run   func(now time.Time) error
+}
+
+// request schedules the task to run after delay, unless it is scheduled already.
+func (t *task) request(delay time.Duration) {
+	if t.next.IsZero() {
+		t.next = time.Now().Add(delay)
+	}
 }
 
 // after returns the time d from now, or zero if d is not positive.
@@ -67,50 +70,56 @@ func (s *Store) newMaintenance(d *directory) maintenance {
 	}
 }
 
-// run works until ctx ends or the directory fails. It keeps a list of tasks, sleeps until the earliest one is due, and runs
-// all that are due. A request on a channel only schedules its task.
+// maintenanceTasks are the tasks of one directory.
+type maintenanceTasks struct {
+	all []*task // in the order in which they run if several are due
+
+	// These tasks have no interval. They are scheduled when they are needed.
+	updateCheckpoints, saveUrgent, removeDeleted, freeSpace, retryWhileFull *task
+}
+
+func (m maintenance) newTasks(now time.Time) maintenanceTasks {
+	d, cfg := m.dir, m.cfg
+	t := maintenanceTasks{
+		updateCheckpoints: &task{run: func(time.Time) error { return d.checkpoints.updateAll() }},
+		saveUrgent:        &task{run: m.saveUrgent},
+		removeDeleted:     &task{run: func(now time.Time) error { return d.removeDeleted(now, cfg.FileDeleteDelay()) }},
+		freeSpace:         &task{run: m.freeSpace},
+		retryWhileFull:    &task{run: m.retryWhileFull},
+	}
+	periodic := func(every time.Duration, run func(time.Time) error) *task {
+		return &task{every: every, next: after(now, every), run: run}
+	}
+	checkpoint := func(kind checkpointKind, every, initialDelay time.Duration) *task {
+		update := func(time.Time) error { return d.checkpoints.updateIfMoved(kind) }
+		return &task{every: every, next: after(now, initialDelay+every), run: update}
+	}
+	t.all = []*task{
+		checkpoint(highWatermarks, cfg.HWCheckpointInterval, 0),
+		checkpoint(recoveryPoints, cfg.RecoveryCheckpointInterval, cfg.InitialTaskDelay),
+		checkpoint(logStarts, cfg.StartCheckpointInterval, cfg.InitialTaskDelay),
+		periodic(cfg.ProducerExpirationCheck, m.expireProducers),
+		periodic(purgeInterval, func(now time.Time) error { return m.purgeSegments(now, purgeOnlyDue) }),
+		periodic(purgeInterval, d.aside.expire), // removes old records that truncations have set aside
+		t.updateCheckpoints, t.saveUrgent, t.removeDeleted, t.freeSpace, t.retryWhileFull,
+	}
+	return t
+}
+
+// run works until ctx ends or the directory fails. It sleeps until the earliest task is due, and runs all that are due. A request on
+// a channel only schedules its task.
 func (m maintenance) run(ctx context.Context) {
 	d := m.dir
-	// checkpoint returns the work of a task that updates one checkpoint file.
-	checkpoint := func(kind checkpointKind) func(time.Time) error {
-		return func(time.Time) error { return d.checkpoints.updateIfMoved(kind) }
-	}
-	now := time.Now()
-	initialDelay := m.cfg.InitialTaskDelay // log.initial.task.delay.ms
-	// These five tasks have no interval. The loop below schedules them when they are needed.
-	checkpointsTask := &task{run: func(time.Time) error { return d.checkpoints.updateAll() }}
-	saveTask := &task{run: m.saveUrgent}
-	removalTask := &task{run: func(now time.Time) error { return d.removeDeleted(now, m.cfg.FileDeleteDelay()) }}
-	freeSpaceTask := &task{run: m.freeSpace}
-	retryTask := &task{run: m.retryWhileFull}
-	periodic := func(every, first time.Duration, run func(time.Time) error) *task {
-		return &task{every: every, next: after(now, first), run: run}
-	}
-	cfg := m.cfg
-	tasks := []*task{
-		periodic(cfg.HWCheckpointInterval, cfg.HWCheckpointInterval, checkpoint(highWatermarks)),
-		periodic(cfg.RecoveryCheckpointInterval, initialDelay+cfg.RecoveryCheckpointInterval, checkpoint(recoveryPoints)),
-		periodic(cfg.StartCheckpointInterval, initialDelay+cfg.StartCheckpointInterval, checkpoint(logStarts)),
-		periodic(cfg.ProducerExpirationCheck, cfg.ProducerExpirationCheck, m.expireProducers),
-		periodic(purgeInterval, purgeInterval, func(now time.Time) error { return m.purgeSegments(now, purgeOnlyDue) }),
-		periodic(purgeInterval, purgeInterval, d.aside.expire), // removes old records that truncations have set aside
-		checkpointsTask,
-		saveTask,
-		removalTask,
-		freeSpaceTask,
-		retryTask,
-	}
+	tasks := m.newTasks(time.Now())
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		_, removalTask.next = d.removals.peek(m.cfg.FileDeleteDelay()) // when the oldest deleted partition may be removed
-		if freeSpaceTask.next.IsZero() && d.space.full.Load() {
-			freeSpaceTask.next = time.Now().Add(fullCheckInterval)
+		_, tasks.removeDeleted.next = d.removals.peek(m.cfg.FileDeleteDelay()) // when the oldest deleted partition may be removed
+		if d.space.full.Load() {
+			tasks.freeSpace.request(fullCheckInterval)
+			tasks.retryWhileFull.request(fullRetentionInterval)
 		}
-		if retryTask.next.IsZero() && d.space.full.Load() {
-			retryTask.next = time.Now().Add(fullRetentionInterval)
-		}
-		if due := earliest(tasks); due.IsZero() {
+		if due := earliest(tasks.all); due.IsZero() {
 			timer.Stop()
 		} else {
 			timer.Reset(time.Until(due))
@@ -119,37 +128,37 @@ func (m maintenance) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-d.checkpointRequest:
-			if checkpointsTask.next.IsZero() {
-				checkpointsTask.next = time.Now().Add(checkpointDelay)
-			}
-			continue
+			tasks.updateCheckpoints.request(checkpointDelay)
 		case <-d.urgentSaveRequest:
-			if saveTask.next.IsZero() {
-				saveTask.next = time.Now().Add(urgentDelay)
-			}
-			continue
+			tasks.saveUrgent.request(urgentDelay)
 		case <-d.space.becameFull:
 			m.retainSoon()
-			continue
 		case <-timer.C:
-		}
-		now := time.Now()
-		for _, t := range tasks {
-			if t.next.IsZero() || t.next.After(now) {
-				continue
-			}
-			t.next = after(now, t.every)
-			if err := t.run(now); err != nil {
-				if !d.online() {
-					return // handleFailure logs it
-				}
-				if vfs.IsNoSpace(err) {
-					continue // logged when the directory became full
-				}
-				d.logger.Error("maintenance of a log directory failed", "dir", d.path, "err", err)
+			if dirFailed := m.runDue(tasks.all, time.Now()); dirFailed {
+				return
 			}
 		}
 	}
+}
+
+// runDue runs the tasks that are due. It stops at an error if the directory is offline.
+func (m maintenance) runDue(tasks []*task, now time.Time) (dirFailed bool) {
+	for _, t := range tasks {
+		if t.next.IsZero() || t.next.After(now) {
+			continue
+		}
+		t.next = after(now, t.every)
+		err := t.run(now)
+		switch {
+		case err == nil:
+		case !m.dir.online(): // the Monitor logs the failure
+			return true
+		case vfs.IsNoSpace(err): // logged when the directory became full
+		default:
+			m.dir.logger.Error("maintenance of a log directory failed", "dir", m.dir.path, "err", err)
+		}
+	}
+	return false
 }
 
 // saveUrgent saves the doubts and the high watermarks.
@@ -171,96 +180,8 @@ func earliest(tasks []*task) time.Time {
 	return first
 }
 
-// removeDeleted removes the deleted partitions whose delay is over.
-func (d *directory) removeDeleted(now time.Time, delay time.Duration) error {
-	for {
-		path, found := d.removals.pop(now, delay)
-		if !found {
-			return nil
-		}
-		if err := d.removePartition(path); err != nil {
-			d.removals.add(path, now, nil) // try again after another delay
-			return fmt.Errorf("remove a deleted partition: %w", storageError(err))
-		}
-		d.logger.Debug("files of a deleted partition removed", "dir", path)
-	}
-}
-
-// freeSpace tries to end the full state of a directory. A directory keeps some space in a reserve file, which it gives up when the
-// disk is full. The full state ends when that file can be allocated again.
-//
-// freeSpace first removes all deleted files without delay. If that is not enough, it removes the records that truncations have set
-// aside, the oldest first. Once the reserve is back, it saves the doubts and the checkpoints, and appends are accepted again.
-func (m maintenance) freeSpace(now time.Time) error {
-	removeErr := m.dir.removeDeleted(now, 0)
-	purgeErr := m.purgeSegments(now, purgeAtOnce)
-	if err := errors.Join(removeErr, purgeErr); err != nil {
-		return err
-	}
-	for {
-		restored := m.dir.space.restoreReserveIfRoom()
-		if restored {
-			break
-		}
-		removed, err := m.dir.aside.removeOldest()
-		if err != nil {
-			return err
-		}
-		if !removed {
-			return nil // nothing is left to remove, so the directory stays full until a later run
-		}
-	}
-	if err := m.doubts.save(m.dir); err != nil {
-		return err
-	}
-	if err := m.dir.checkpoints.updateAll(); err != nil {
-		return err
-	}
-	m.dir.space.markAvailable()
-	m.spaceAvailable()
-	return nil
-}
-
-// retryWhileFull requests retention, which may end the full state. As soon as there is some room, it also retries the
-// creation of partitions, because uploads to tiered storage and consumer groups need their internal topics.
-func (m maintenance) retryWhileFull(time.Time) error {
-	m.retainSoon()
-	if m.dir.space.freeBytes() >= minHeadroom {
-		m.spaceAvailable()
-	}
-	return nil
-}
-
-// The values of the parameter force of purgeSegments.
-const (
-	purgeOnlyDue = false
-	purgeAtOnce  = true
-)
-
-// purgeSegments removes the files of deleted segments whose delay is over, or all of them if force is
-// set.
-func (m maintenance) purgeSegments(now time.Time, force bool) error {
-	var failed error
-	seen := map[*partitionLog]bool{}
-	for _, tp := range m.dir.changes.deletedFiles.take() { // the partitions that may have such files
-		pl := m.table.getInDir(m.dir, tp)
-		if pl == nil || seen[pl] {
-			continue
-		}
-		seen[pl] = true
-		waiting, err := pl.log.Retention.PurgeDeleted(now, force)
-		if waiting > 0 || err != nil {
-			m.dir.changes.deletedFiles.add(tp) // some files are left, so the next purge must look at the partition again
-		}
-		if err != nil && failed == nil && m.table.isCurrent(pl) { // an error does not count if the log was deleted or moved meanwhile
-			failed = fmt.Errorf("remove dropped segments of %v: %w", tp, err)
-		}
-	}
-	return failed
-}
-
 func (m maintenance) expireProducers(now time.Time) error {
-	for _, pl := range m.table.snapshot(m.dir) {
+	for _, pl := range m.table.logsIn(m.dir) {
 		pl.log.Producers.Expire(now, m.cfg.ProducerExpiration())
 	}
 	return nil

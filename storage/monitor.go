@@ -108,7 +108,7 @@ func (m *Monitor) stallChanged(d *directory) {
 		d.logger.Info("log directory completes writes again and is back in use", "dir", d.path)
 	}
 	var partitions []protocol.TopicPartition
-	for _, pl := range m.table.snapshot(d) {
+	for _, pl := range m.table.logsIn(d) {
 		partitions = append(partitions, pl.tp)
 	}
 	for _, f := range m.onStall.all() {

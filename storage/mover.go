@@ -23,6 +23,53 @@ type Mover struct {
 	opener logOpener
 }
 
+// Begin begins to move a partition to the log directory path, and returns the move. A move to
+// another directory that is under way is cancelled. If the partition is in this directory already,
+// there is nothing to do, and the result is nil.
+//
+// Errors wrap kerr.LogDirNotFound, InvalidTopicException if the name is too long for a future log,
+// UnknownTopicOrPartition if the partition is not here, or KafkaStorageError: a log directory is
+// offline, or the target has no room.
+func (mv *Mover) Begin(tp protocol.TopicPartition, path string) (*Move, error) {
+	if err := CheckFutureName(tp); err != nil {
+		return nil, err
+	}
+	target, err := mv.dirs.named(path)
+	if err != nil {
+		return nil, fmt.Errorf("move %v: %w", tp, err)
+	}
+	release, current, err := mv.table.claim(tp)
+	if err != nil {
+		return nil, fmt.Errorf("move %v: %w", tp, err)
+	}
+	defer release()
+	if current == nil {
+		return nil, fmt.Errorf("move %v: %w", tp, kerr.UnknownTopicOrPartition)
+	}
+	if m := mv.table.moveOf(tp); m != nil {
+		if m.to.dir == target {
+			return m, nil
+		}
+		if err := m.dropFuture(); err != nil {
+			return nil, fmt.Errorf("cancel the move of %v to %s: %w", tp, m.to.dir.path, err)
+		}
+	}
+	if current.dir == target {
+		return nil, nil
+	}
+	m, err := mv.createFuture(current, target)
+	if err != nil {
+		return nil, fmt.Errorf("move %v to %s: %w", tp, path, err)
+	}
+	return m, nil
+}
+
+// Moving returns the move of a partition. ok is false if there is none, or if its future log still waits for the current log.
+func (mv *Mover) Moving(tp protocol.TopicPartition) (m *Move, ok bool) {
+	m = mv.table.moveOf(tp)
+	return m, m != nil && m.from != nil
+}
+
 // createFuture creates a future log in target, and begins to copy current to it. The caller has claimed the partition.
 func (mv *Mover) createFuture(current *partitionLog, target *directory) (*Move, error) {
 	if mv.dirs.anyOffline() {
@@ -83,6 +130,15 @@ func (mv *Mover) attach(future, current *partitionLog) (*Move, error) {
 	return m, nil
 }
 
+// continueMoves connects the future logs that were found on the disks at the start with the current logs.
+func (mv *Mover) continueMoves() {
+	for _, m := range mv.table.allMoves() {
+		if current := mv.table.get(m.to.tp); current != nil {
+			mv.continueMove(current)
+		}
+	}
+}
+
 // continueMove is called for a partition's log that has just been loaded or created. It continues the partition's move, if a future
 // log from before the restart waits for that log.
 func (mv *Mover) continueMove(current *partitionLog) {
@@ -104,60 +160,4 @@ func (mv *Mover) continueMove(current *partitionLog) {
 func (m *Move) warnAbandoned(err error) {
 	m.to.dir.logger.Warn("the move of a partition to another log directory has ended",
 		"partition", m.to.tp.String(), "to", m.to.dir.path, "err", err)
-}
-
-// continueMoves connects the future logs that were found on the disks at the start with the current logs.
-func (mv *Mover) continueMoves() {
-	for _, m := range mv.table.allMoves() {
-		if current := mv.table.get(m.to.tp); current != nil {
-			mv.continueMove(current)
-		}
-	}
-}
-
-// Begin begins to move a partition to the log directory path, and returns the move. A move to
-// another directory that is under way is cancelled. If the partition is in this directory already,
-// there is nothing to do, and the result is nil.
-//
-// Errors wrap kerr.LogDirNotFound, InvalidTopicException if the name is too long for a future log,
-// UnknownTopicOrPartition if the partition is not here, or KafkaStorageError: a log directory is
-// offline, or the target has no room.
-func (mv *Mover) Begin(tp protocol.TopicPartition, path string) (*Move, error) {
-	if err := CheckFutureName(tp); err != nil {
-		return nil, err
-	}
-	target, err := mv.dirs.named(path)
-	if err != nil {
-		return nil, fmt.Errorf("move %v: %w", tp, err)
-	}
-	release, current, err := mv.table.claim(tp)
-	if err != nil {
-		return nil, fmt.Errorf("move %v: %w", tp, err)
-	}
-	defer release()
-	if current == nil {
-		return nil, fmt.Errorf("move %v: %w", tp, kerr.UnknownTopicOrPartition)
-	}
-	if m := mv.table.moveOf(tp); m != nil {
-		if m.to.dir == target {
-			return m, nil
-		}
-		if err := m.dropFuture(); err != nil {
-			return nil, fmt.Errorf("cancel the move of %v to %s: %w", tp, m.to.dir.path, err)
-		}
-	}
-	if current.dir == target {
-		return nil, nil
-	}
-	m, err := mv.createFuture(current, target)
-	if err != nil {
-		return nil, fmt.Errorf("move %v to %s: %w", tp, path, err)
-	}
-	return m, nil
-}
-
-// Moving returns the move of a partition. ok is false if there is none, or if its future log still waits for the current log.
-func (mv *Mover) Moving(tp protocol.TopicPartition) (m *Move, ok bool) {
-	m = mv.table.moveOf(tp)
-	return m, m != nil && m.from != nil
 }

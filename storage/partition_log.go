@@ -24,7 +24,7 @@ type partitionLog struct {
 	inUse atomic.Bool // the store's table of partitions has this log as the current one for tp
 
 	// Only the flusher of dir, which syncs logs in the background, uses these.
-	listed                  bool      // the log is in the flusher's list of logs to look after
+	inFlusherList           bool      // the log is in the flusher's list of logs to look after
 	unsyncedSince           time.Time // the time of the oldest unsynced append, or earlier; zero if everything is synced
 	lastCheckpointAt        time.Time // when the flusher last called Checkpoint, or when the log was opened
 	checkpointSkippedOffset int64     // the end offset at which a Checkpoint was last skipped, because there were too few new records

@@ -353,7 +353,7 @@ func (w *world) leftover(p *part, log *commitlog.Log) bool {
 
 // logs returns the logs in the order of their names.
 func (w *world) logs() []*partitionLog {
-	logs := w.store.table.snapshot(nil)
+	logs := w.store.table.onlineLogs()
 	slices.SortFunc(logs, func(a, b *partitionLog) int { return a.tp.Compare(b.tp) })
 	return logs
 }

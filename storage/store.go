@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"log/slog"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,41 +18,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
-
-// Config holds the settings of a Store.
-type Config struct {
-	config.Storage // Dirs, and the intervals of the periodic work
-
-	ProducerExpiration      func() time.Duration // producer.id.expiration.ms, which may change
-	ProducerExpirationCheck time.Duration        // producer.id.expiration.check.interval.ms; ≤ 0 means no checks
-	VerifyTransactions      func() bool          // the current transaction.partition.verification.enable; nil verifies nothing
-	// OldProducerIDBound is optional, and is only passed on to the logs. A mirror copies batches from another cluster with their
-	// producer ids, which could clash with local ids. From its first mirror on, a cluster therefore takes new ids from a random
-	// range. The function returns the upper bound of the ids from before that time, which can still clash.
-	OldProducerIDBound func() int64
-
-	// FileDeleteDelay returns how long the files of a deleted partition stay
-	// (log.segment.delete.delay.ms). It is called each time, because the setting can change.
-	// nil means Kafka's default of a minute.
-	FileDeleteDelay func() time.Duration
-
-	// Compaction returns the settings of log compaction. It is called each time, because they
-	// can change. nil disables compaction.
-	Compaction func() config.Cleaner
-
-	// FileID returns an id for a file. The id changes when the host reboots. So it distinguishes a crash of the process from one of
-	// the host, which can lose unsynced records (see Doubts). Without FileID, or after an error, every crash counts as a reboot.
-	FileID func(path string) (string, error)
-
-	// AppendBytes is how many bytes of clients' records may wait for one log directory. 0 selects a value for a small host.
-	AppendBytes int64
-
-	// Workers is how many logs are normally opened at a time. 0 selects a value for a small host. Recovering and closing logs have
-	// limits of their own, recoveryWorkers and closeWorkers.
-	Workers int
-	// LoadWorkers, if it is not 0, replaces all three limits: Workers, recoveryWorkers and closeWorkers.
-	LoadWorkers int
-}
 
 // Store holds the logs in a broker's log directories. It is safe for concurrent use, but its
 // methods must be called in this order: Open, Identify, Load, Start, Stop.
@@ -96,28 +59,15 @@ type Store struct {
 // After an error nothing is locked. After success [Store.Stop] must be called.
 func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logger) (*Store, error) {
 	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
-	if len(cfg.Dirs) == 0 {
-		return nil, errors.New("log.dirs names no directory")
+	paths, err := cfg.absoluteDirs()
+	if err != nil {
+		return nil, err
 	}
-	if cfg.ProducerExpiration == nil {
-		cfg.ProducerExpiration = func() time.Duration { return 0 }
-	}
-	if cfg.FileDeleteDelay == nil {
-		cfg.FileDeleteDelay = func() time.Duration { return defaultDeleteDelay }
-	}
+	cfg.setDefaults()
 	var dirs Directories
 	table := newLogTable()
 	failed := make(chan *directory, len(cfg.Dirs)) // a directory that fails sends itself to the Monitor
-	seen := map[string]bool{}
-	for _, name := range cfg.Dirs {
-		path, err := filepath.Abs(name)
-		if err != nil {
-			return nil, fmt.Errorf("log directory %q: %w", name, err)
-		}
-		if seen[path] {
-			return nil, fmt.Errorf("log.dirs names %s twice", path)
-		}
-		seen[path] = true
+	for _, path := range paths {
 		// Retrying wraps fsys, so that an operation is repeated if the process has run out of file descriptors.
 		d := newDirectory(path, files.Retrying(fsys), cfg.ReserveBytes, failed, logger)
 		d.table = table
@@ -134,19 +84,22 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	s.Doubts = Doubts{dirs: dirs}
 	s.Mover = Mover{dirs: dirs, table: table, opener: s.opener}
 	s.Monitor = Monitor{dirs: dirs, table: table, failed: failed, stallTimeout: cfg.StallTimeout}
-	// snapshot(nil) returns the logs of all online directories. The cleaner also gets the future logs, which are the copies that
-	// the Mover is writing in other directories.
-	allLogs := func() iter.Seq[*commitlog.Log] { return table.withFutures(table.snapshot(nil)) }
-	s.cleaner = cleaner.New(cleaner.Config{
-		InitialDelay:  cfg.InitialTaskDelay,
-		CheckInterval: cfg.RetentionCheck,
-		Compaction:    cfg.Compaction,
-		CompactedLogs: table.compactedLogs,
+	s.cleaner = s.newCleaner()
+	return s, nil
+}
+
+func (s *Store) newCleaner() *cleaner.Cleaner {
+	// The cleaner also gets the future logs, which are the copies that the Mover is writing in other directories.
+	allLogs := func() iter.Seq[*commitlog.Log] { return s.table.withFutures(s.table.onlineLogs()) }
+	return cleaner.New(cleaner.Config{
+		InitialDelay:  s.cfg.InitialTaskDelay,
+		CheckInterval: s.cfg.RetentionCheck,
+		Compaction:    s.cfg.Compaction,
+		CompactedLogs: s.table.compactedLogs,
 		// The cleaner has just synced the log. With the recovery point saved, no recovery reads the part that it is about to replace.
 		BeforeReplace: func(log *commitlog.Log) error { return s.checkpoint(log, recoveryPoints) },
 		OnCleaned:     func(log *commitlog.Log) error { return s.checkpoint(log, cleanerOffsets) },
-	}, allLogs, logger)
-	return s, nil
+	}, allLogs, s.logger)
 }
 
 // checkpoint updates a checkpoint file of the log's directory.
@@ -174,7 +127,7 @@ func (s *Store) Log(tp protocol.TopicPartition) (*commitlog.Log, bool) {
 // Logs yields all logs in use, in no order, as they are when the iteration begins.
 func (s *Store) Logs() iter.Seq2[protocol.TopicPartition, *commitlog.Log] {
 	return func(yield func(protocol.TopicPartition, *commitlog.Log) bool) {
-		for _, pl := range s.table.snapshot(nil) {
+		for _, pl := range s.table.onlineLogs() {
 			if !yield(pl.tp, pl.log) {
 				return
 			}

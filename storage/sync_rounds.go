@@ -2,6 +2,7 @@ package storage
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -75,4 +76,21 @@ func (r *syncRounds) run() {
 			return
 		}
 	}
+}
+
+// smallSyncBudget is how many more bytes can be written to a file before its next sync is too large to join a round. A newly opened
+// file has no budget, because it may have any amount of unsynced data.
+type smallSyncBudget struct{ bytes atomic.Int32 }
+
+// spend counts n written bytes. To keep the int32 from overflowing, it limits n, and leaves an empty budget alone.
+func (b *smallSyncBudget) spend(n int64) {
+	if b.bytes.Load() > 0 {
+		b.bytes.Add(-int32(min(n, maxSmallSync)))
+	}
+}
+
+// refill is called when a sync begins. It reports whether less than maxSmallSync bytes were written since the last one.
+func (b *smallSyncBudget) refill() (isSmall bool) {
+	remaining := b.bytes.Swap(maxSmallSync)
+	return remaining > 0
 }

@@ -23,12 +23,15 @@
 // The files of the package:
 //
 //	cleaner.go       background work and retention
-//	compactor.go     choose the next log and handle the result
+//	threads.go       the goroutines that compact one log after the other
+//	compactor.go     choose the next log, and remember failures
 //	budgets.go       how often threads and memory were short
 //	status.go        the status of compaction
 //	plan.go          how dirty a log is, where compaction must end, groups of segments
-//	pass.go          one compaction of one log: first find the newest record of each key …
-//	copier.go        … then copy the records that stay
+//	pass.go          one compaction of one log
+//	pass_keys.go     its first half: find the newest record of each key
+//	copier.go        its second half: write the new segments
+//	filter.go        which records of a batch stay
 //	keys.go          key → newest offset, in bounded memory
 //	transactions.go  aborted records, and markers that are no longer needed
 //	throttle.go      limit of bytes per second

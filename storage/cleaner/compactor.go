@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -54,93 +53,6 @@ func (k *compactor) update(log *commitlog.Log, change func(*state)) {
 		k.states[log] = &state{}
 	}
 	change(k.states[log])
-}
-
-// runFirstThread is the first thread, which never ends by itself. Before each log it starts further threads, up to the present
-// value of log.cleaner.threads.
-func (c *Cleaner) runFirstThread(ctx context.Context) {
-	c.runThread(ctx, func() bool {
-		c.compactor.mu.Lock()
-		defer c.compactor.mu.Unlock()
-		for c.compactor.extraThreads < c.wantedExtraThreads() {
-			c.compactor.extraThreads++
-			c.running.Go(func() { c.runThread(ctx, c.threadNeeded) })
-		}
-		return true
-	})
-}
-
-// wantedExtraThreads returns how many threads should run besides the first one.
-func (c *Cleaner) wantedExtraThreads() int { return c.cfg.Compaction().Threads - 1 }
-
-// threadNeeded reports whether a thread other than the first one should go on. If the setting was lowered, it takes the calling
-// thread out of the count, and returns false.
-func (c *Cleaner) threadNeeded() bool {
-	c.compactor.mu.Lock()
-	defer c.compactor.mu.Unlock()
-	wanted := c.compactor.extraThreads <= c.wantedExtraThreads()
-	if !wanted {
-		c.compactor.extraThreads--
-	}
-	return wanted
-}
-
-// runThread is the loop of a thread. It compacts one log after the other, and pauses when no
-// log is dirty enough. It calls goOn before each log, and ends if that returns false.
-func (c *Cleaner) runThread(ctx context.Context, goOn func() bool) {
-	for ctx.Err() == nil && goOn() {
-		skipPause := c.CompactNext(ctx)
-		if skipPause {
-			continue
-		}
-		async.Sleep(ctx, max(c.cfg.Compaction().Backoff, time.Millisecond))
-	}
-}
-
-// CompactNext compacts the log with the greatest dirty ratio. It reports whether the thread should go on without a
-// pause, which is false if there is nothing to do or the compaction has failed. If the log's disk hangs, it returns true without
-// waiting, so that the thread can go on with logs on other disks. That compaction continues in the background.
-func (c *Cleaner) CompactNext(ctx context.Context) bool {
-	limits := c.cfg.Compaction()
-	next, ok := c.choose(ctx, time.Now())
-	if !ok {
-		return false
-	}
-	ended := make(chan bool, 1)
-	c.running.Go(func() { ended <- c.compact(ctx, next, limits) })
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
-	for {
-		select {
-		case succeeded := <-ended:
-			return succeeded
-		case <-ticker.C:
-			if next.log.Disk().Hangs() {
-				return true
-			}
-		}
-	}
-}
-
-// compact compacts a log that choose has marked as busy, and clears that mark. It reports whether it has succeeded.
-func (c *Cleaner) compact(ctx context.Context, next candidate, limits config.Cleaner) bool {
-	// A pass is one compaction. It calls cfg.BeforeReplace, which writes a checkpoint, before it replaces any segment.
-	stats, err := newPass(next, limits, &c.compactor.throttle, time.Now()).run(ctx, c.cfg.BeforeReplace)
-	if stats.KeysFull {
-		c.compactor.fullKeys.CountRefusal() // for the metrics: the key map had no room for more keys
-	}
-	if err == nil && c.cfg.OnCleaned != nil {
-		err = c.cfg.OnCleaned(next.log) // writes the checkpoint of the cleaned offset
-	}
-	if err != nil && ctx.Err() == nil {
-		c.fail(next.log, err, time.Now(), limits) // before another thread can take the log
-	}
-	c.compactor.update(next.log, func(s *state) { s.busy = false })
-	if err == nil {
-		attrs := append([]any{"partition", next.log.Partition().String()}, stats.attrs()...)
-		c.logger.Info("compacted a log", attrs...)
-	}
-	return err == nil
 }
 
 // choose returns the log that needs compaction most, and marks it as busy.
@@ -226,7 +138,7 @@ func (k *compactor) endScan(now time.Time, ratio float64) {
 func (c *Cleaner) fail(log *commitlog.Log, err error, now time.Time, limits config.Cleaner) {
 	partition := log.Partition().String()
 	switch {
-	case errors.Is(err, commitlog.ErrCompactionObsolete), errors.Is(err, errPolicyChanged): // the segments or cleanup.policy changed meanwhile
+	case errors.Is(err, commitlog.ErrCompactionObsolete), errors.Is(err, errPolicyChanged): // the segments or cleanup.policy changed
 		c.logger.Debug("a compaction was abandoned", "partition", partition, "err", err)
 	case vfs.IsNoSpace(err):
 		c.logger.Warn("the disk is too full to compact a log", "partition", partition, "err", err)

@@ -3,7 +3,6 @@ package cleaner
 import (
 	"bytes"
 	"context"
-	"math"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -15,11 +14,10 @@ import (
 // that are obsolete. The first half has filled pass.keys, the map from each key to its newest offset.
 //
 // The method copyBatch gets each batch, and appends what stays of it to the buffer c.out. The method flush writes that buffer.
-// Tombstones and transaction markers stay until their "delete horizon", a time that compaction writes into their batch.
 type copier struct {
 	*pass               // has the log, the key map and the buffers; it also reads segments (eachBatch) and throttles (account)
 	txns  *transactions // tracks the transactions of the batches so far
-	// The old (legacy) message formats have no delete horizon. Their tombstones are removed if their segment was last
+	// The old (legacy) message formats cannot store when a tombstone expires. Their tombstones are removed if their segment was last
 	// written before legacyHorizon.
 	legacyHorizon time.Time
 
@@ -33,13 +31,6 @@ type copier struct {
 	// turns out to be the end of the old segments, appendEnd puts its header back.
 	dropped    [record.HeaderSize]byte
 	hasDropped bool
-}
-
-// producersLastBatch is a producer's newest batch. A restart rebuilds the producer's state from it. So
-// the batch must stay while the producer has a state.
-type producersLastBatch struct {
-	offset int64 // the batch's last offset, or −1 if the producer's state has no batch and depends only on a marker
-	epoch  int16
 }
 
 // run copies the segments into a new one, and replaces them with it.
@@ -80,39 +71,6 @@ func (c *copier) run(ctx context.Context, compaction *commitlog.Compaction, segm
 	}
 	c.stats.Replaced += len(segments)
 	return c.to.Finish(modified)
-}
-
-// appendEnd is called if the last batch of the old segments was removed. It appends an empty batch, so that the new
-// segment ends at the same offset. Otherwise the log could lose its end, or segments would seem to be missing.
-//
-// The empty batch is normally a "filler" without a producer. With a producer it would belong to a transaction, whose marker could
-// then not be removed.
-//
-// The exception is the very last batch of the compacted part of the log, which ends at c.limit. It keeps its producer, as in Kafka.
-// A later compaction has a higher limit, and treats it like any other batch.
-func (c *copier) appendEnd() {
-	start := len(c.out)
-	dropped := record.Batch(c.dropped[:])
-	if dropped.NextOffset() == c.limit {
-		c.out = record.AppendEmpty(c.out, dropped)
-	} else {
-		c.out = record.AppendFiller(c.out, dropped)
-	}
-	if !bytes.Equal(c.out[start:], dropped) { // they are equal if an earlier compaction has left this empty batch
-		c.differs = true
-	}
-}
-
-func lastBatches(states []producerstate.Producer) map[int64]producersLastBatch {
-	producers := make(map[int64]producersLastBatch, len(states))
-	for _, p := range states {
-		last := producersLastBatch{offset: -1, epoch: p.Epoch}
-		if b, ok := p.LastBatch(); ok {
-			last.offset = b.LastOffset
-		}
-		producers[p.ID] = last
-	}
-	return producers
 }
 
 // copySegment copies what stays of one old segment.
@@ -157,84 +115,25 @@ func (c *copier) copyBatch(b record.Batch, lastOffset int64) error {
 	return nil
 }
 
-// appendNeededRecords appends a batch to c.out, with only the records that are still needed. It appends nothing if there are none.
-func (c *copier) appendNeededRecords(b record.Batch) (record.Retained, error) {
-	if b.Magic() < 2 { // an old message format
-		return c.appendIf(b, record.Horizon{}, c.isNeededFunc(c.retainLegacy))
+// appendEnd is called if the last batch of the old segments was removed. It appends an empty batch, so that the new
+// segment ends at the same offset. Otherwise the log could lose its end, or segments would seem to be missing.
+//
+// The empty batch is normally a "filler" without a producer. With a producer it would belong to a transaction, whose marker could
+// then not be removed.
+//
+// The exception is the very last batch of the compacted part of the log, which ends at c.limit. It keeps its producer, as in Kafka.
+// A later compaction has a higher limit, and treats it like any other batch.
+func (c *copier) appendEnd() {
+	start := len(c.out)
+	dropped := record.Batch(c.dropped[:])
+	if dropped.NextOffset() == c.limit {
+		c.out = record.AppendEmpty(c.out, dropped)
+	} else {
+		c.out = record.AppendFiller(c.out, dropped)
 	}
-	horizonMS, hasHorizon := b.DeleteHorizon()
-	horizonHasPassed := hasHorizon && horizonMS <= c.now.UnixMilli()
-	if b.IsControl() {
-		return c.appendMarker(b, horizonHasPassed)
+	if !bytes.Equal(c.out[start:], dropped) { // they are equal if an earlier compaction has left this empty batch
+		c.differs = true
 	}
-	aborted := c.txns.addData(b)
-	if aborted {
-		c.stats.RecordsRead += int64(b.Count())
-		return record.Retained{}, nil
-	}
-	keepTombstones := !horizonHasPassed
-	return c.appendIf(b, record.Horizon{MS: c.newHorizonMS()}, c.isNeededFunc(keepTombstones))
-}
-
-// appendMarker is appendNeededRecords for a transaction marker. A marker gets a delete horizon when no batch of its transaction is
-// left, and is removed after that time.
-func (c *copier) appendMarker(b record.Batch, horizonHasPassed bool) (record.Retained, error) {
-	transactionIsGone, err := c.txns.addMarker(b)
-	c.stats.RecordsRead += int64(b.Count())
-	if err != nil {
-		return record.Retained{}, err
-	}
-	if transactionIsGone && horizonHasPassed {
-		return record.Retained{}, nil
-	}
-	horizon := record.Horizon{
-		MS:     c.newHorizonMS(),
-		Marker: transactionIsGone, // whether a marker gets this horizon
-	}
-	return c.appendIf(b, horizon, func(record.Outline) bool { return true })
-}
-
-// appendIf appends b to c.out, with only the records for which isNeeded is true. The batch gets h if it needs a delete horizon and
-// has none.
-func (c *copier) appendIf(b record.Batch, h record.Horizon, isNeeded func(record.Outline) bool) (kept record.Retained, err error) {
-	c.out, kept, err = c.batchFilter.Retain(c.out, b, c.maxDecompressedSize(b), h, isNeeded)
-	return kept, err
-}
-
-// isNeededFunc returns the function that decides whether a record stays. That function also counts the records.
-func (c *copier) isNeededFunc(keepTombstones bool) func(record.Outline) bool {
-	return func(r record.Outline) bool {
-		c.stats.RecordsRead++
-		switch {
-		case r.Offset > c.keys.last:
-			return true // the key map ends before this record, so nothing shows that it is obsolete
-		case r.Key == nil:
-			return false // a record without a key was written before the topic became a compacted one
-		case r.Offset < c.keys.offset(r.Key):
-			return false // the key has a newer record
-		}
-		return r.HasValue || keepTombstones
-	}
-}
-
-// newHorizonMS returns the delete horizon for the tombstones and markers that this compaction finds for the first time:
-// the time in ms until which they stay.
-func (c *copier) newHorizonMS() int64 {
-	now := c.now.UnixMilli()
-	return now + min(c.cfg.DeleteRetentionMS, math.MaxInt64-now) // min prevents an overflow
-}
-
-// producerNeeds reports whether its producer's state depends on this batch.
-func (c *copier) producerNeeds(b record.Batch, lastOffset int64) bool {
-	p, ok := c.producers[b.ProducerID()]
-	switch {
-	case !ok || !b.HasProducerID():
-		return false
-	case p.offset >= 0:
-		return lastOffset == p.offset
-	}
-	// The producer's state has no batch of records, and depends only on a marker of its current epoch.
-	return b.IsControl() && b.ProducerEpoch() == p.epoch
 }
 
 // flush writes the batches in c.out to the new segment.
@@ -251,4 +150,36 @@ func (c *copier) flush(ctx context.Context) error {
 		c.out = nil
 	}
 	return c.account(ctx, n) // may wait for the cleaner's limit of bytes per second
+}
+
+// producersLastBatch is a producer's newest batch. A restart rebuilds the producer's state from it. So
+// the batch must stay while the producer has a state.
+type producersLastBatch struct {
+	offset int64 // the batch's last offset, or −1 if the producer's state has no batch and depends only on a marker
+	epoch  int16
+}
+
+func lastBatches(states []producerstate.Producer) map[int64]producersLastBatch {
+	producers := make(map[int64]producersLastBatch, len(states))
+	for _, p := range states {
+		last := producersLastBatch{offset: -1, epoch: p.Epoch}
+		if b, ok := p.LastBatch(); ok {
+			last.offset = b.LastOffset
+		}
+		producers[p.ID] = last
+	}
+	return producers
+}
+
+// producerNeeds reports whether its producer's state depends on this batch.
+func (c *copier) producerNeeds(b record.Batch, lastOffset int64) bool {
+	p, ok := c.producers[b.ProducerID()]
+	switch {
+	case !ok || !b.HasProducerID():
+		return false
+	case p.offset >= 0:
+		return lastOffset == p.offset
+	}
+	// The producer's state has no batch of records, and depends only on a marker of its current epoch.
+	return b.IsControl() && b.ProducerEpoch() == p.epoch
 }

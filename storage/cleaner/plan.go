@@ -41,37 +41,47 @@ func examine(log *commitlog.Log, now time.Time, logger *slog.Logger) (candidate,
 		c.limit = c.firstDirty
 		return c, nil
 	}
-	// Compaction must end before the active segment, and before the last stable offset.
-	c.limit = min(log.LastStableOffset(), sealed[len(sealed)-1].NextOffset)
-	// It must also end before the first dirty segment that has a record younger than min.compaction.lag.ms.
-	if cfg.MinCompactionLagMS > 0 {
-		for _, s := range segmentsFrom(sealed, c.firstDirty) {
-			newest, err := s.NewestTimestamp()
-			if err != nil {
-				return c, err
-			}
-			if newest > now.UnixMilli()-cfg.MinCompactionLagMS {
-				c.limit = min(c.limit, s.BaseOffset)
-				break
-			}
-		}
+	dirty := segmentsFrom(sealed, c.firstDirty)
+	// Compaction must end before the last stable offset, the active segment, and records that are too young.
+	limit := min(log.LastStableOffset(), sealed[len(sealed)-1].NextOffset)
+	limit, err := limitByMinLag(limit, dirty, now, cfg)
+	if err != nil {
+		return c, err
 	}
-	c.limit = segmentBase(sealed, max(c.limit, c.firstDirty)) // rounds down, because only whole segments are compacted
-	for _, s := range sealed {
-		if s.BaseOffset < c.firstDirty {
-			c.clean += s.Size
-		}
-	}
+	c.limit = segmentBase(sealed, max(limit, c.firstDirty)) // rounds down, because only whole segments are compacted
+	c.clean = sizeBelow(sealed, c.firstDirty)
 	if c.firstDirty < c.limit {
-		for _, s := range segmentsFrom(sealed, c.firstDirty) {
-			if s.BaseOffset < c.limit {
-				c.dirty += s.Size
-			}
+		c.dirty = sizeBelow(dirty, c.limit)
+	}
+	c.overdue, err = overdue(dirty, now, cfg)
+	return c, err
+}
+
+// limitByMinLag lowers limit to the first segment that has a record younger than min.compaction.lag.ms.
+func limitByMinLag(limit int64, dirty []commitlog.Sealed, now time.Time, cfg *config.Topic) (int64, error) {
+	if cfg.MinCompactionLagMS <= 0 {
+		return limit, nil
+	}
+	for _, s := range dirty {
+		newest, err := s.NewestTimestamp()
+		if err != nil {
+			return 0, err
+		}
+		if newest > now.UnixMilli()-cfg.MinCompactionLagMS {
+			return min(limit, s.BaseOffset), nil
 		}
 	}
-	var err error
-	c.overdue, err = overdue(segmentsFrom(sealed, c.firstDirty), now, cfg)
-	return c, err
+	return limit, nil
+}
+
+// sizeBelow returns the size of the segments that begin below offset.
+func sizeBelow(sealed []commitlog.Sealed, offset int64) (bytes int64) {
+	for _, s := range sealed {
+		if s.BaseOffset < offset {
+			bytes += s.Size
+		}
+	}
+	return bytes
 }
 
 // firstDirty returns the log's cleaned offset, or its start offset if it was never compacted. A cleaned offset outside of the log

@@ -8,7 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// A Copy (copy.go) copies one log, the source (c.from), to another log on the same broker. This file appends to that target.
+// A Copy (copy.go) copies one log, the source (c.source), to another log on the same broker. This file appends to that target.
 //
 // Errors are of two kinds. status.storageError fails only this append. status.fail stops the target log for good, because the
 // state of its files is unknown. status.failUnlessFull is storageError on a full disk, and fail otherwise.
@@ -16,7 +16,7 @@ import (
 // appendCopy appends a range of one of the source's segments. It copies the bytes from file to file, and then reads the batch
 // headers to update the target's state. It returns how many bytes it has appended. That is 0 if the source was truncated meanwhile.
 func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
-	sourceSegmentEnd := c.from.segments.nextBase(r.segment, c.from.EndOffset())
+	sourceSegmentEnd := c.source.segments.nextBase(r.segment, c.source.EndOffset())
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err := a.status.checkOpen(); err != nil {
@@ -40,7 +40,7 @@ func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
 	}
 	defer s.file.release()
 	err = vfs.Copy(file, position, r.File.(vfs.File), r.Pos, int64(r.Len))
-	sourceTruncated := c.truncated.Load() != notTruncated
+	sourceTruncated := c.truncation.isPending()
 	if err != nil || sourceTruncated {
 		// Remove the copied bytes. After an error they are incomplete. A truncated source may have been overwritten while it was read.
 		if terr := file.Truncate(position); terr != nil {
@@ -60,7 +60,7 @@ func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
 			return 0, a.status.fail("copying", err)
 		}
 	}
-	err = a.metadata.copyEpochsUpToEnd(&c.from.Metadata)
+	err = a.metadata.copyEpochsUpToEnd(&c.source.Metadata)
 	return int(end - position), err
 }
 

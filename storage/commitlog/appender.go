@@ -34,13 +34,13 @@ func (a *appender) checkSpace(p Priority, bytes int) error {
 	return nil
 }
 
-// write appends whole batches with one write, and makes them visible to readers. x has their offsets and their
+// write appends whole batches with one write, and makes them visible to readers. span has their offsets and their
 // highest timestamp.
 //
 // A full disk must fail the append without stopping the log. The steps that need disk space therefore come first: the
 // metadata files, a new segment, and the batches. The later updates, such as index entries, can stay in memory until
 // there is space.
-func (a *appender) write(batches []byte, x batchRange, p Priority) (AppendInfo, error) {
+func (a *appender) write(batches []byte, span batchRange, p Priority) (AppendInfo, error) {
 	if err := a.dir.cache.awaitDescriptors(); err != nil { // waits while too many files are in use
 		return AppendInfo{}, a.status.storageError("append", err)
 	}
@@ -48,15 +48,36 @@ func (a *appender) write(batches []byte, x batchRange, p Priority) (AppendInfo, 
 	if err := a.metadata.write(); err != nil { // writes only the files that are outdated
 		return AppendInfo{}, a.status.failUnlessFull("writing the metadata", err)
 	}
-	if err := a.rollIfNeeded(len(batches), x); err != nil {
+	if err := a.rollIfNeeded(len(batches), span); err != nil {
 		return AppendInfo{}, err
 	}
 	s := a.segments.active()
 	position := s.size.Load()
+	if err := a.writeToFile(s, batches, position, p); err != nil {
+		return AppendInfo{}, err
+	}
+	if err := a.updateState(s, batches, position); err != nil {
+		return AppendInfo{}, err
+	}
+	// These two stores make the batches visible to readers.
+	s.size.Store(position + int64(len(batches)))
+	a.offsets.end.Store(span.last + 1)
+	return AppendInfo{
+		FirstOffset:    span.first,
+		LastOffset:     span.last,
+		MaxTimestamp:   span.maxTimestamp,
+		LogStartOffset: a.offsets.start.Load(),
+		Bytes:          len(batches),
+	}, nil
+}
+
+// writeToFile writes batches at a position of the segment's file. After an error, it removes what it has written.
+func (a *appender) writeToFile(s *segment, batches []byte, position int64, p Priority) error {
 	file, err := s.file.acquire()
 	if err != nil {
-		return AppendInfo{}, a.status.storageError("append", err)
+		return a.status.storageError("append", err)
 	}
+	defer s.file.release()
 	s.allocateAhead(file, int64(len(batches)), int64(a.cfg.Load().SegmentBytes)) // preallocates disk blocks for large appends
 	_, err = file.WriteAt(batches, position)
 	for vfs.IsNoSpace(err) { // try again as long as a part of the reserve can be freed
@@ -66,34 +87,15 @@ func (a *appender) write(batches []byte, x batchRange, p Priority) (AppendInfo, 
 		}
 		_, err = file.WriteAt(batches, position)
 	}
-	if err != nil {
-		// Remove the part of the batches that was written. Without the truncation, a later, shorter write would leave some of these
-		// bytes after the end of the log. Without the sync, a power loss could bring whole batches back.
-		truncateErr := file.Truncate(position)
-		syncErr := file.Sync()
-		if undoErr := errors.Join(truncateErr, syncErr); undoErr != nil {
-			err = a.status.fail("taking back a failed append", errors.Join(err, undoErr))
-		} else {
-			err = a.status.storageError("append", err)
-		}
+	if err == nil {
+		return nil
 	}
-	s.file.release()
-	if err != nil {
-		return AppendInfo{}, err
+	truncateErr := file.Truncate(position) // or a later, shorter write would leave some of these bytes after the end of the log
+	syncErr := file.Sync()                 // or a power loss could bring whole batches back
+	if undoErr := errors.Join(truncateErr, syncErr); undoErr != nil {
+		return a.status.fail("taking back a failed append", errors.Join(err, undoErr))
 	}
-	if err := a.updateState(s, batches, position); err != nil {
-		return AppendInfo{}, err
-	}
-	// These two stores make the batches visible to readers.
-	s.size.Store(position + int64(len(batches)))
-	a.offsets.end.Store(x.last + 1)
-	return AppendInfo{
-		FirstOffset:    x.first,
-		LastOffset:     x.last,
-		MaxTimestamp:   x.maxTimestamp,
-		LogStartOffset: a.offsets.start.Load(),
-		Bytes:          len(batches),
-	}, nil
+	return a.status.storageError("append", err)
 }
 
 // updateState updates indexes, leader epochs, producers and tail after batches were written at

@@ -48,12 +48,17 @@ func (l *Log) SetAsideAndTruncateTo(offset int64, assumeCommitted bool) error {
 	if err := l.aside.Begin(); err != nil {
 		return l.status.storageError("setting records aside", err)
 	}
+	return l.truncateSettingAside(offset, firstAside, committed)
+}
 
+// truncateSettingAside truncates the log to offset, and saves the records from firstAside on. committed is the log's CommittedOffset.
+// The caller holds syncMu and mu.
+func (l *Log) truncateSettingAside(offset, firstAside, committed int64) error {
 	// Moving a segment's file is cheaper than copying its records. But an ordinary truncation keeps the file of the oldest affected
 	// segment, even if it empties that file. So this segment can be moved only if the log loses all of its segments.
 	list := l.segments.list()
-	affected := list[max(0, floor(list, firstAside)):] // from the segment that contains firstAside
-	unsaved := l.describeRemoved(affected)             // the batches that are not set aside yet, by segment
+	affected := segmentsFrom(list, firstAside)
+	unsaved := l.describeRemoved(affected) // the batches that are not set aside yet, by segment
 	oldest := affected[0]
 	canMoveOldest := l.losesAllSegments(offset) && firstAside == oldest.base
 	if !canMoveOldest {

@@ -77,8 +77,7 @@ func (f *Flusher) dropCheckpointed(end int64) error {
 	if old == 0 || old >= end { // there was no checkpoint before, or the log has not grown since
 		return nil
 	}
-	list := f.segments.list()
-	if i := floor(list, old); i >= 0 && list[i].base == old { // floor finds the segment that has the offset
+	if hasSegmentAt(f.segments.list(), old) {
 		return nil
 	}
 	if err := f.producers.snapshots.drop(old); err != nil {

@@ -3,19 +3,14 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
-// This file has the part of compaction that belongs to the log. The cleaner reads "sealed" segments, which take no more appends,
-// and decides which records stay. It writes one new segment to replace several old ones (see Replacement). This code makes sure
-// that readers find either the old or the new segments, never a mix. The same holds for a restart after any crash.
-//
-// Two locks of the log matter here. mu guards its state, and this code holds it only briefly, because appends need it. syncMu is taken
-// first, and is held while segments are replaced or removed.
+// This file has the part of compaction that belongs to the log: how far the log is compacted, whether it may be compacted now, and
+// whether a running compaction is still valid. Package cleaner decides which records stay, and writes them to a Replacement.
 
 // notCleaned is the cleaned offset of a log that was never compacted.
 const notCleaned = -1
@@ -27,7 +22,7 @@ var ErrCompactionObsolete = errors.New("the log has changed during its compactio
 // Compactor is the part of a log that replaces sealed segments with compacted ones, and knows how
 // far the log is compacted.
 type Compactor struct {
-	*core
+	*core     // the log's state, and its locks mu and syncMu
 	producers *Producers
 	flusher   *Flusher
 	deleted   *deletedFiles
@@ -131,115 +126,6 @@ func (c *Compaction) checkUnchanged() error {
 	}
 	if c.compactor.truncations != c.truncations {
 		return fmt.Errorf("%s was truncated: %w", c.compactor.status.partition, ErrCompactionObsolete)
-	}
-	return nil
-}
-
-// swap replaces the old segments with s, whose files are complete and durable and still have the suffix .cleaned. The steps are:
-//
-//  1. Rename the files of s to .swap, and sync the directory. After a crash, the next start finishes the replacement if all
-//     files have these names, and otherwise undoes it.
-//  2. Publish s to readers.
-//  3. Mark the old files as deleted, and give the new ones their final names (swapNames).
-//
-// Appends go on meanwhile, because they use none of these files.
-func (c *Compaction) swap(s *segment, old []*segment) error {
-	compactor := c.compactor
-	compactor.syncMu.Lock()
-	defer compactor.syncMu.Unlock()
-	if compactor.tierState.enabled() {
-		return fmt.Errorf("%s is tiered: %w", compactor.status.partition, ErrCompactionObsolete)
-	}
-	// This list only shows that the replacement is possible. It is built again before it is published, because appends may add
-	// segments meanwhile.
-	compactor.mu.Lock()
-	list, err := c.replaceInList(old, s)
-	compactor.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	// Drop the producer snapshots below the segment that follows s. Such a snapshot may show a transaction as open, while compaction
-	// has removed the marker that ends it. After a restart from that snapshot, the transaction would stay open for ever.
-	next := list[floor(list, s.base)+1].base // floor returns the index of the segment that has an offset
-	if err := compactor.producers.snapshots.dropBefore(next); err != nil {
-		return compactor.status.failUnlessFull("removing producer snapshots", err)
-	}
-	if err := renameFiles(s, swapSuffix); err != nil {
-		return compactor.status.failUnlessFull("replacing segments", err)
-	}
-	if err := compactor.dir.syncOrFail(); err != nil {
-		return err
-	}
-	// Publish the new segment before the old files are renamed. Readers can open it under any of its names.
-	compactor.mu.Lock()
-	list, err = c.replaceInList(old, s)
-	if err == nil {
-		compactor.segments.publish(list)
-	}
-	compactor.mu.Unlock()
-	if err != nil {
-		return err // not reached: segments are removed only with syncMu held
-	}
-	if err := compactor.swapNames(s, old); err != nil {
-		return compactor.status.fail("replacing segments", err)
-	}
-	for _, o := range old {
-		o.discard() // closes its files
-	}
-	compactor.mu.Lock()
-	compactor.flusher.advanceRecoveryPoint() // the new segment is durable, so the recovery point may be able to pass it
-	compactor.mu.Unlock()
-	return nil
-}
-
-// swapNames renames the old files and gives the new ones their final names. Each step is
-// durable before the next one. Otherwise a power loss could leave the new segment beside some
-// of the segments that it replaces.
-func (c *Compactor) swapNames(s *segment, old []*segment) error {
-	var files []*cachedFile
-	for _, o := range old {
-		files = append(files, o.files()...)
-	}
-	set, err := c.deleted.rename(files)
-	c.mu.Lock()
-	c.deleted.add(set) // for their later removal; also after an error, because some may have been renamed
-	c.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	if err := c.dir.syncOrFail(); err != nil {
-		return err
-	}
-	if err := renameFiles(s, ""); err != nil {
-		return err
-	}
-	return c.dir.syncOrFail()
-}
-
-// replaceInList returns the list of segments with s in place of old. The caller holds mu.
-func (c *Compaction) replaceInList(old []*segment, s *segment) ([]*segment, error) {
-	if err := c.checkUnchanged(); err != nil {
-		return nil, err
-	}
-	list := c.compactor.segments.list()
-	i := floor(list, old[0].base)
-	// The old segments must still be in the list, and must not include the last one, which takes the appends.
-	if i < 0 || i+len(old) >= len(list) || !slices.Equal(list[i:i+len(old)], old) {
-		return nil, fmt.Errorf("the segments of %s have changed: %w", c.compactor.status.partition, ErrCompactionObsolete)
-	}
-	return slices.Replace(slices.Clone(list), i, i+len(old), s), nil
-}
-
-// renameFiles gives the files of a segment an extra suffix such as ".swap", or their final names if it is "".
-func renameFiles(s *segment, extraSuffix string) error {
-	for _, f := range s.files() {
-		isTxnIndex := f == &s.indexes().txns.file
-		if isTxnIndex && !s.indexes().txns.exists() { // not every segment has a transaction index
-			continue
-		}
-		if err := f.rename(extraSuffix); err != nil {
-			return err
-		}
 	}
 	return nil
 }

@@ -14,21 +14,22 @@ import (
 // cachedFile is a segment's file that is opened on demand, because a broker has more files than descriptors. Users call acquire
 // and release. After the last release the file stays open, until the FileCache needs room for another one.
 //
-// Concurrency: refs is −1 while the file is closed, otherwise the number of users. It changes
-// from −1 upward and from 0 to −1 only with mu held.
+// Concurrency: using a file that is open changes only refs and used. Opening and closing it need mu.
 type cachedFile struct {
 	dir *logDir
 
-	refs      atomic.Int32
-	used      atomic.Bool // it was used since FileCache last considered closing it
-	discarded atomic.Bool // close for good after the last use
-	slot      int32       // its index in FileCache.ring; guarded by dir.cache.mu
+	refs      atomic.Int32 // the number of users, or refsOfClosedFile
+	used      atomic.Bool  // it was used since FileCache last considered closing it
+	discarded atomic.Bool  // close for good after the last use
+	slot      int32        // its index in FileCache.ring; guarded by dir.cache.mu
 
 	mu     sync.Mutex
 	base   int64 // base and ending make up the file's name
 	ending unique.Handle[nameEnding]
 	file   vfs.File
 }
+
+const refsOfClosedFile = -1
 
 // nameEnding is the end of a file's name: a suffix such as ".log", and a state such as ".deleted" (see rename). The values
 // are interned to save memory, because each segment has four files.
@@ -44,7 +45,7 @@ func (f *cachedFile) init(dir *logDir, base int64, suffix string) {
 	f.dir = dir
 	f.base = base
 	f.ending = unique.Make(nameEnding{suffix: suffix})
-	f.refs.Store(-1)
+	f.refs.Store(refsOfClosedFile)
 }
 
 // acquire returns the open file. It stays open until release. Once a discarded file has been closed, the error is
@@ -84,7 +85,7 @@ func (f *cachedFile) acquireWithFlag(flag int) (vfs.File, error) {
 func (f *cachedFile) pin() bool {
 	for {
 		n := f.refs.Load()
-		if n < 0 {
+		if n <= refsOfClosedFile {
 			return false
 		}
 		if f.refs.CompareAndSwap(n, n+1) {
@@ -107,7 +108,7 @@ func (f *cachedFile) release() {
 // detach marks the file as closed and returns it for closing. It returns nil if the file is in use, or closed already.
 // The caller holds mu.
 func (f *cachedFile) detach() vfs.File {
-	if !f.refs.CompareAndSwap(0, -1) {
+	if !f.refs.CompareAndSwap(0, refsOfClosedFile) {
 		return nil
 	}
 	file := f.file

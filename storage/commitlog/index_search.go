@@ -50,7 +50,7 @@ func (x *indexFile) search(below func(entry []byte) bool, dst []byte) (int, erro
 func (x *indexFile) searchTail(below func(entry []byte) bool, dst []byte) (i, inFile int) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	inFile = x.count - len(x.tail)/x.width
+	inFile = x.entriesInFile()
 	if len(x.tail) == 0 || !below(x.tail[:x.width]) {
 		return -1, inFile
 	}
@@ -77,59 +77,36 @@ func (x *indexFile) searchFile(file vfs.File, inFile int, below func(entry []byt
 		x.firsts.CompareAndSwap(nil, new(blockFirsts))
 		firsts = x.firsts.Load()
 	}
-	// Step 3 finds the last block for which below(first entry) is true. That is block lo−1 after the loop.
+	// This is step 3.
 	blockCount := (inFile + perBlock - 1) / perBlock
+	found, err := x.findBlock(file, firsts, blockCount, below, block[:x.width])
+	if err != nil || found < 0 {
+		return -1, err
+	}
+	i, _, err := x.searchBlock(file, found*perBlock, inFile, below, block, dst)
+	return i, err
+}
+
+// findBlock returns the number of the last block for whose first entry below is true, or −1. entry is a buffer for one entry.
+func (x *indexFile) findBlock(file vfs.File, firsts *blockFirsts, blockCount int, below func([]byte) bool, entry []byte) (int, error) {
+	perBlock := blockSize / x.width
 	lo, hi := 0, blockCount
 	for lo < hi {
 		mid := lo + (hi-lo)/2
-		first := block[:x.width]
-		known := firsts.get(mid, first)
+		known := firsts.get(mid, entry)
 		if !known {
-			if err := readFull(file, first, int64(mid*perBlock*x.width)); err != nil {
+			if err := readFull(file, entry, int64(mid*perBlock*x.width)); err != nil {
 				return -1, err
 			}
-			firsts.put(mid, first)
+			firsts.put(mid, entry)
 		}
-		if below(first) {
+		if below(entry) {
 			lo = mid + 1
 		} else {
 			hi = mid
 		}
 	}
-	if lo == 0 {
-		return -1, nil
-	}
-	i, _, err := x.searchBlock(file, (lo-1)*perBlock, inFile, below, block, dst)
-	return i, err
-}
-
-// blockFirsts remembers the first entries of the blocks of an index that searches have read. With
-// them a search reads only one block, wherever its entry is. The cache takes at most 1/300 of the file's size.
-type blockFirsts struct {
-	mu      sync.Mutex
-	entries []byte // by block. Zeros mean that the entry is unknown.
-}
-
-// get copies the first entry of a block to dst, if it is known.
-func (f *blockFirsts) get(block int, dst []byte) (known bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	at := block * len(dst)
-	if at >= len(f.entries) {
-		return false
-	}
-	copy(dst, f.entries[at:])
-	return slices.Max(dst) != 0
-}
-
-func (f *blockFirsts) put(block int, entry []byte) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	at := block * len(entry)
-	if missing := at + len(entry) - len(f.entries); missing > 0 {
-		f.entries = append(f.entries, make([]byte, missing)...)
-	}
-	copy(f.entries[at:], entry)
+	return lo - 1, nil
 }
 
 // searchBlock searches only the block of entries that begins with entry number start. final is false if the true result might be
@@ -159,4 +136,33 @@ func (x *indexFile) searchBlock(
 // the first i for which below(entry i+1) is false, or else the last entry.
 func searchEntries(entries []byte, width int, below func([]byte) bool) int {
 	return sort.Search(len(entries)/width-1, func(i int) bool { return !below(entries[(i+1)*width:][:width]) })
+}
+
+// blockFirsts remembers the first entries of the blocks of an index that searches have read. With
+// them a search reads only one block, wherever its entry is. The cache takes at most 1/300 of the file's size.
+type blockFirsts struct {
+	mu      sync.Mutex
+	entries []byte // by block. Zeros mean that the entry is unknown.
+}
+
+// get copies the first entry of a block to dst, if it is known.
+func (f *blockFirsts) get(block int, dst []byte) (known bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	at := block * len(dst)
+	if at >= len(f.entries) {
+		return false
+	}
+	copy(dst, f.entries[at:])
+	return slices.Max(dst) != 0
+}
+
+func (f *blockFirsts) put(block int, entry []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	at := block * len(entry)
+	if missing := at + len(entry) - len(f.entries); missing > 0 {
+		f.entries = append(f.entries, make([]byte, missing)...)
+	}
+	copy(f.entries[at:], entry)
 }

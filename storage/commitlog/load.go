@@ -1,12 +1,7 @@
 package commitlog
 
 import (
-	"errors"
-	"fmt"
-	"math"
 	"slices"
-
-	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
 // Open opens the log in o.Dir. It creates a new log if the directory does not exist or is
@@ -36,8 +31,7 @@ type loader struct {
 // load reads the log's files, recovers the segments that need it, and makes sure that the log has a segment. Only then is the
 // log's end known, so adjusting everything else to that end comes last.
 func (ld *loader) load() error {
-	l, o := ld.log, ld.options
-	found, err := l.dir.list()
+	found, err := ld.log.dir.list()
 	if err != nil {
 		return err
 	}
@@ -56,15 +50,8 @@ func (ld *loader) load() error {
 		return err
 	}
 	ld.needsSync = len(ld.toRecover) > 0 // toRecover still lists the segments that have just been recovered
-	if len(l.segments.list()) == 0 {
-		if err := l.startEmpty(o.StartOffset); err != nil {
-			return err
-		}
-		// The new, empty log needs a sync too if it replaces an older one:
-		//   - A saved recovery point describes the old files, and not the new segment.
-		//   - A crash may have interrupted the removal of the old files, and only a sync keeps removed files from coming back.
-		replacesOlderLog := o.RecoveryPoint > 0 || len(found.files) > 0
-		ld.needsSync = ld.needsSync || replacesOlderLog
+	if err := ld.ensureSegment(found); err != nil {
+		return err
 	}
 	if err := ld.initPartsAtLogEnd(); err != nil {
 		return err
@@ -156,6 +143,23 @@ func (ld *loader) dropAllSegmentsIfUnusable() error {
 	return nil
 }
 
+// ensureSegment starts an empty log if there is no segment.
+func (ld *loader) ensureSegment(found listing) error {
+	if len(ld.log.segments.list()) > 0 {
+		return nil
+	}
+	if err := ld.log.startEmpty(ld.options.StartOffset); err != nil {
+		return err
+	}
+	// The new log needs a sync if it replaces an older one.
+	hasOldRecoveryPoint := ld.options.RecoveryPoint > 0 // it describes the old files, and not the new segment
+	hadOldFiles := len(found.files) > 0                 // only a sync keeps removed files from coming back
+	if hasOldRecoveryPoint || hadOldFiles {
+		ld.needsSync = true
+	}
+	return nil
+}
+
 // initPartsAtLogEnd sets up what depends on the log's end offset: the leader epochs, the synced offset, the high watermark, the
 // progress of compaction and the producers' state. It removes the epochs and snapshots beyond that end.
 func (ld *loader) initPartsAtLogEnd() error {
@@ -207,122 +211,4 @@ func (ld *loader) isUnused(found listing) bool {
 	}
 	hasNoBytes := ld.log.segments.size() == 0
 	return hasNoBytes && ld.options.RecoveryPoint == 0 && ld.options.StartOffset == 0
-}
-
-// loadSegments creates the list of segments, and finds those that must be recovered.
-func (ld *loader) loadSegments(files []diskFile) error {
-	l, o := ld.log, ld.options
-	present := map[string]bool{}
-	for _, f := range files {
-		present[f.name()] = true
-	}
-	ld.toRecover = map[int64]recoveryKind{}
-	var list []*segment
-	for _, f := range files {
-		if f.suffix == snapshotSuffix {
-			continue
-		}
-		if !present[fileName(f.base, logSuffix)] {
-			if err := l.dir.removeFile(f, "an index without a log"); err != nil {
-				return err
-			}
-			continue
-		}
-		if f.suffix != logSuffix {
-			continue
-		}
-		s := l.segments.newSegment(f.base, present[fileName(f.base, txnSuffix)])
-		info, err := l.dir.fs.Stat(l.dir.join(f.name()))
-		if err != nil {
-			return err
-		}
-		if info.Size() > math.MaxInt32 { // the positions in an index have 32 bits
-			return fmt.Errorf("%s has %d bytes", l.dir.join(f.name()), info.Size())
-		}
-		s.size.Store(info.Size())
-		// Assume that the segment is complete and durable. The recovery corrects that where it is wrong.
-		s.sealed = true
-		s.synced = true
-		// newSegment has set firstAppendMS to the present time. But the first append was no later than the file's last write.
-		s.firstAppendMS = min(s.firstAppendMS, info.ModTime().UnixMilli())
-		list = append(list, s)
-		if !present[fileName(f.base, indexSuffix)] {
-			l.status.logger().Warn("a segment has no index", "file", l.dir.join(f.name()))
-			ld.toRecover[f.base] = rebuildIndexes
-		} else if err := s.checkTxnIndex(); err != nil {
-			l.status.logger().Warn("a segment has a damaged transaction index", "file", l.dir.join(f.name()), "err", err)
-			ld.toRecover[f.base] = rebuildIndexes
-		} else if !present[fileName(f.base, timeSuffix)] {
-			// A missing time index is replaced by an empty one, and causes no recovery.
-			if err := s.indexes().times.reset(); err != nil {
-				return err
-			}
-			l.dir.changed = true
-		}
-	}
-	l.segments.publish(list)
-	if o.Clean || len(list) == 0 {
-		return nil
-	}
-	// After a crash, recover the segment that contains the recovery point (floor returns its index), and all later ones.
-	for i := max(0, floor(list, o.RecoveryPoint)); i < len(list); i++ {
-		if _, listed := ld.toRecover[list[i].base]; !listed {
-			ld.toRecover[list[i].base] = checkFromRecoveryPoint
-		}
-	}
-	return nil
-}
-
-// dropStraySnapshots removes the snapshots of producers that belong to no segment, as Kafka does. It keeps three kinds:
-//   - a snapshot at the base offset of a segment
-//   - the newest one, if it lies in the last segment or beyond; a clean stop writes it at the end of the log
-//   - after a crash, the one at the recovery point
-//
-// After a crash, a kept snapshot that may not be durable is checked, and removed if it is damaged. That applies to the snapshots from
-// the recovery point on. It also applies to the second kind, even below the recovery point: if the log has lost records, an earlier
-// load may have written a new snapshot at the lower end offset.
-func (ld *loader) dropStraySnapshots() error {
-	l, o := ld.log, ld.options
-	offsets, err := l.Producers.snapshots.list()
-	if err != nil {
-		return err
-	}
-	list := l.segments.list()
-	for i, at := range offsets {
-		j := floor(list, at)
-		atSegmentBase := j >= 0 && list[j].base == at
-		isNewest := i == len(offsets)-1
-		newestNearEnd := isNewest && len(list) > 0 && at >= list[len(list)-1].base
-		atRecoveryPoint := !o.Clean && at == o.RecoveryPoint
-		if atRecoveryPoint { // Flusher.Checkpoint has written this snapshot, and its next call replaces it
-			l.Flusher.lastCheckpointOffset = at
-		}
-		keep := atSegmentBase || newestNearEnd || atRecoveryPoint
-		maybeNotDurable := !o.Clean && (at >= o.RecoveryPoint || newestNearEnd)
-		if keep && maybeNotDurable {
-			if keep, err = ld.verifySnapshot(at); err != nil {
-				return err
-			}
-		}
-		if !keep {
-			if err := l.Producers.snapshots.drop(at); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// verifySnapshot reads a snapshot that may not be durable. If it is intact, it is listed for the log's next sync.
-func (ld *loader) verifySnapshot(offset int64) (intact bool, err error) {
-	sn := &ld.log.Producers.snapshots
-	_, err = sn.read(offset)
-	if errors.Is(err, producerstate.ErrSnapshot) { // its content is damaged
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	sn.unsynced = append(sn.unsynced, offset)
-	return true, nil
 }

@@ -43,8 +43,8 @@ func (ld *loader) dropEmptySegmentsAfterLoss() error {
 // list[firstEmpty:] are empty.
 func (ld *loader) lostSyncedRecords(list []*segment, firstEmpty int) (bool, error) {
 	point := ld.options.RecoveryPoint
-	pointIndex := floor(list, point) // the index of the segment in which the recovery point lies
-	if pointIndex < firstEmpty {     // the point lies before the empty segments, or the log has none
+	pointIndex := indexOfSegment(list, point) // the index of the segment in which the recovery point lies
+	if pointIndex < firstEmpty {              // the point lies before the empty segments, or the log has none
 		return false, nil // the recovery checks everything from the point on, and removes the segments after a loss
 	}
 	if list[pointIndex].base < point {

@@ -1,14 +1,7 @@
 package commitlog
 
 import (
-	"errors"
-	"fmt"
-	"math"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // recovery checks the segments that a crash may have damaged, and finds the end of the log. It
@@ -86,7 +79,7 @@ func (rc *recovery) firstUnsyncedIndex(all []*segment) int {
 	if rc.options.Clean {
 		return len(all)
 	}
-	return max(0, floor(all, rc.options.RecoveryPoint)) // floor finds the segment in which the offset lies, or returns −1
+	return max(0, indexOfSegment(all, rc.options.RecoveryPoint))
 }
 
 // keepAll ends a recovery that has removed no segment. The last one becomes the active segment.
@@ -123,16 +116,6 @@ func (rc *recovery) loadEndAfterCleanStop(s *segment) error {
 	return err
 }
 
-// nextLoadTrustsIndexes reports whether the next load would use index entries of s without a check, if a crash interrupted this
-// recovery. It would use those below the recovery point, or all of them after a clean stop.
-func (rc *recovery) nextLoadTrustsIndexes(s *segment) bool {
-	trustedBelow := rc.options.RecoveryPoint
-	if rc.options.Clean {
-		trustedBelow = math.MaxInt64
-	}
-	return s.base < trustedBelow
-}
-
 // hasGapBefore reports whether records were lost before s, because s does not begin where the previous segment ends. Call it right
 // after the recovery of the previous segment, while rc.offsets.end still is the end of that segment.
 //
@@ -164,144 +147,3 @@ func (rc *recovery) removeFrom(list []*segment, i int) error {
 	}
 	return nil
 }
-
-// recoverSegment checks the batches of a segment, beginning at the offset checkFrom. It truncates the segment before the first
-// damaged batch, and updates its indexes. It moves the log's end offset to the segment's end, and updates the producers' state.
-func (rc *recovery) recoverSegment(s *segment, checkFrom int64) (truncated bool, err error) {
-	rc.dir.changed = true // the next sync must include the directory
-	if rc.logIsUnused {
-		s.recoverEmpty()
-		return false, nil
-	}
-	// rc.resume sets the indexes and the log's end offset back to checkFrom, and returns the position of that offset in the file. If
-	// it cannot use the indexes, it empties them and returns 0.
-	startPosition, err := rc.resume(s, checkFrom)
-	if err != nil {
-		return false, err
-	}
-	// Bring the producers' state to the same offset. At offset 0 it is always rebuilt, because a state that was never loaded
-	// reports that offset too.
-	if at := rc.offsets.end.Load(); rc.producers.state.EndOffset() != at || at == 0 {
-		if err := rc.producers.rebuild(at); err != nil {
-			return false, err
-		}
-	}
-	size := s.size.Load()
-	validSize, damage, err := rc.replay(s, startPosition, size)
-	if err != nil {
-		return false, err
-	}
-	if validSize < size {
-		truncated = true
-		rc.status.logger().Warn("truncating the damaged end of a log",
-			"file", s.file.path(), "offset", rc.offsets.end.Load(), "position", validSize, "bytes", size-validSize, "reason", damage)
-		// Make it durable, or the damaged part could reappear behind new data.
-		truncateErr := s.file.truncate(validSize)
-		syncErr := s.file.sync()
-		if err := errors.Join(truncateErr, syncErr); err != nil {
-			return false, err
-		}
-		s.size.Store(validSize)
-	}
-	indexesWereRebuilt := startPosition == 0 // rc.resume returns 0 only after it has emptied them
-	if indexesWereRebuilt && rc.nextLoadTrustsIndexes(s) {
-		if err := rc.makeTimeAndTxnIndexesDurable(s); err != nil {
-			return truncated, err
-		}
-	}
-	return truncated, s.seal()
-}
-
-// makeTimeAndTxnIndexesDurable syncs two rebuilt indexes of a segment whose indexes the next load will trust. Call it before s.seal.
-//
-// A load assumes that all three indexes are complete if the file of the offset index exists. So a rebuild begins by removing the
-// offset index (see emptyOffsetIndex), and s.seal writes it again at the end. If the other two indexes were not durable by then,
-// a crash could leave them incomplete, and the next load would not notice.
-func (rc *recovery) makeTimeAndTxnIndexesDurable(s *segment) error {
-	if err := s.sealTimeAndTxnIndexes(); err != nil {
-		return err
-	}
-	if err := s.syncTimeAndTxnIndexes(); err != nil {
-		return err
-	}
-	return rc.dir.fs.SyncDir(rc.dir.join(""))
-}
-
-// recoverEmpty recovers a segment without batches, and opens no file. It empties the indexes, in which a power loss may have
-// left entries.
-func (s *segment) recoverEmpty() {
-	s.synced = false
-	s.setMaxTimestamp(timestampOffset{record.NoTimestamp, s.base})
-	s.indexes().offsets.resetLater()
-	s.indexes().times.resetLater()
-}
-
-// replay reads a segment from a position on and repeats what the append of its batches did. It returns the size of the valid part.
-// damage says what ends that part, or is nil. err is a failure of the recovery itself.
-func (rc *recovery) replay(s *segment, startPosition, size int64) (validSize int64, damage, err error) {
-	file, err := s.file.acquire()
-	if err != nil {
-		return 0, nil, err
-	}
-	defer s.file.release()
-	last := rc.offsets.end.Load() - 1
-	batches := batchReader{
-		read:  func(p []byte, off int64) error { return readFull(file, p, off) },
-		pos:   startPosition,
-		end:   size,
-		chunk: recoveryBuffer,
-	}
-	for {
-		h, b, err := batches.next()
-		switch {
-		case errors.Is(err, kerr.CorruptMessage), errors.Is(err, record.ErrTruncated):
-			return h.position, err, nil
-		case err != nil:
-			return 0, nil, err
-		case b == nil: // the end of the segment
-			return h.position, nil, nil
-		}
-		if damage := checkOffsets(s.base, last, h); damage != nil {
-			return h.position, damage, nil
-		}
-		if damage := checkCRC(b); damage != nil {
-			return h.position, damage, nil
-		}
-		if err := rc.updateRecoveredState(s, h, b); err != nil {
-			return 0, nil, err
-		}
-		last = h.last
-		rc.offsets.end.Store(h.nextOffset())
-	}
-}
-
-// checkOffsets returns an error if the offsets of a batch are not above the previous batch's last offset, or are too far from the
-// segment's base offset for its indexes.
-func checkOffsets(base, last int64, h header) error {
-	if h.base <= last || !fits(base, h.last) {
-		return fmt.Errorf("offsets %d to %d after %d: %w", h.base, h.last, last, kerr.CorruptMessage)
-	}
-	return nil
-}
-
-// updateRecoveredState adds a valid batch to the indexes, the leader epochs and the producers' state.
-func (rc *recovery) updateRecoveredState(s *segment, h header, b []byte) error {
-	if err := s.addToIndexes(h, rc.options.Config.IndexIntervalBytes); err != nil {
-		return err
-	}
-	if h.magic < 2 { // the old formats have neither leader epochs nor producers
-		return nil
-	}
-	wrote, err := rc.metadata.epochs.assignAndWrite(h.epoch, h.base)
-	// handleEpochsWrite notes that the directory needs a sync if the file was written. It returns err, unless the disk is only full.
-	if err := rc.metadata.handleEpochsWrite(wrote, err); err != nil {
-		return err
-	}
-	if ended := rc.producers.state.Append(b); ended != nil && ended.Aborted {
-		return s.indexes().txns.addCompleted(ended)
-	}
-	return nil
-}
-
-// recoveryBuffer is how much of a segment is read at once, unless a batch is larger.
-const recoveryBuffer = 1 << 20

@@ -43,17 +43,7 @@ func (d *logDir) finishReplacement(files []diskFile) (kept []diskFile, err error
 			return nil, errors.Join(err, syncErr)
 		}
 	}
-	// Step 2 renames the .cleaned files to .swap files, the last one first. So a .swap file at or above the first .cleaned file
-	// belongs to a replacement that stopped during step 2. A .swap file below it belongs to a replacement that has completed step 2;
-	// the .cleaned files are then those of the next replacement.
-	var incomplete, complete []diskFile
-	for _, f := range swaps {
-		if f.base >= firstCleaned {
-			incomplete = append(incomplete, f)
-		} else {
-			complete = append(complete, f)
-		}
-	}
+	complete, incomplete := classifySwaps(swaps, firstCleaned)
 	// Only the .cleaned files show that a replacement is incomplete, so they must stay until its .swap files are gone.
 	incompleteErr := d.removeFiles(incomplete, "left over")
 	if err := errors.Join(err, incompleteErr); err != nil {
@@ -65,7 +55,26 @@ func (d *logDir) finishReplacement(files []diskFile) (kept []diskFile, err error
 	if len(complete) == 0 {
 		return kept, nil
 	}
-	// Do steps 3 and 4 for the complete .swap files.
+	return d.installSwaps(complete, kept)
+}
+
+// classifySwaps tells which .swap files belong to a replacement that has completed step 2. That step renames the last file first. So a
+// .swap file at or above the first .cleaned file is incomplete. One below it is complete: the .cleaned files are then those of the next
+// replacement.
+func classifySwaps(swaps []diskFile, firstCleaned int64) (complete, incomplete []diskFile) {
+	for _, f := range swaps {
+		if f.base >= firstCleaned {
+			incomplete = append(incomplete, f)
+		} else {
+			complete = append(complete, f)
+		}
+	}
+	return complete, incomplete
+}
+
+// installSwaps does steps 3 and 4 for the complete .swap files. kept has the directory's other files. The result is the files that the
+// directory has afterwards.
+func (d *logDir) installSwaps(complete, kept []diskFile) ([]diskFile, error) {
 	isReplaced, err := d.replacedBy(complete)
 	if err != nil {
 		return nil, err

@@ -101,18 +101,12 @@ func (r *Retention) deleteExpired(now time.Time) (int, error) {
 	if n == 0 {
 		return 0, nil
 	}
-	list := r.segments.list()
-	if n == len(list) {
-		// The active segment is removed, too, so begin a new one.
-		err := r.appender.roll(r.offsets.end.Load())
-		onlyLacksRoom := vfs.IsNoSpace(err) && r.status.err() == nil // the failed roll has left the log usable
-		if onlyLacksRoom && n > 1 {
-			n-- // keep the active segment, and delete the older ones
-		} else if err != nil {
+	if n == len(r.segments.list()) {
+		if n, err = r.rollToDeleteAll(n); err != nil {
 			return 0, err
 		}
-		list = r.segments.list()
 	}
+	list := r.segments.list()
 	// Move the start offset before the segments leave the list, so that no reader looks for an offset in a missing segment.
 	if err := r.beginAt(list[n].base, limits.tiered); err != nil {
 		return 0, err
@@ -122,6 +116,20 @@ func (r *Retention) deleteExpired(now time.Time) (int, error) {
 		return 0, r.status.fail("applying retention", err)
 	}
 	return n, nil
+}
+
+// rollToDeleteAll begins a new segment, so that all n present ones can be deleted. If the disk is too full for that, the active
+// segment stays. The result is the number of segments to delete.
+func (r *Retention) rollToDeleteAll(n int) (int, error) {
+	err := r.appender.roll(r.offsets.end.Load())
+	if err == nil {
+		return n, nil
+	}
+	onlyLacksRoom := vfs.IsNoSpace(err) && r.status.err() == nil // the failed roll has left the log usable
+	if onlyLacksRoom && n > 1 {
+		return n - 1, nil
+	}
+	return 0, err
 }
 
 // beginAt moves the start offset to base, the offset of the first segment that stays. In a tiered log, only the local start
@@ -147,91 +155,6 @@ func (r *Retention) beginAt(base int64, tiered bool) (err error) {
 		r.advanceStart(base)
 	}
 	return nil
-}
-
-// retentionLimits limit the segments on the disk.
-type retentionLimits struct {
-	ms, bytes int64 // negative: no limit
-	tiered    bool
-}
-
-func (r *Retention) limits() retentionLimits {
-	cfg := r.cfg.Load()
-	tiered := r.tier.tierState.enabledWith(cfg)
-	switch {
-	case !cfg.Delete: // cleanup.policy does not include delete
-		return retentionLimits{ms: -1, bytes: -1, tiered: tiered}
-	case tiered:
-		return retentionLimits{ms: cfg.LocalRetentionMS, bytes: cfg.LocalRetentionBytes, tiered: true}
-	}
-	return retentionLimits{ms: cfg.RetentionMS, bytes: cfg.RetentionBytes}
-}
-
-// expired returns how many segments at the beginning of the log are below the start offset or exceed the limits.
-func (r *Retention) expired(limits retentionLimits, now time.Time) (int, error) {
-	list := r.segments.list()
-	bytesOverLimit := int64(-1) // of the remaining segments; stays negative without a limit
-	if limits.bytes >= 0 {
-		bytesOverLimit = r.segments.size() - limits.bytes
-	}
-	for i, s := range list {
-		isActive := i == len(list)-1
-		next := r.offsets.end.Load() // the offset after s
-		size := s.size.Load()
-		if !isActive {
-			next = list[i+1].base
-		} else if size == 0 {
-			return i, nil // an empty active segment would only be replaced by another empty one
-		}
-		if next > r.offsets.highWatermark.Load() {
-			return i, nil
-		}
-		belowStart := next <= r.offsets.start.Load()
-		// An active segment below the start offset normally stays until an append rolls it. A full disk refuses appends, so there
-		// it is dropped now.
-		drop := belowStart && (!isActive || r.diskIsFull())
-		bytesOverLimit -= size // as if s were gone
-		if !drop {
-			var err error
-			if drop, err = r.exceedsRetention(s, limits, now, bytesOverLimit); err != nil {
-				return 0, err
-			}
-		}
-		if !drop {
-			return i, nil
-		}
-	}
-	return len(list), nil
-}
-
-// diskIsFull reports whether the disk is too full for the appends of producers.
-func (r *Retention) diskIsFull() bool { return r.appender.space.Check(Ordinary, 0) != nil }
-
-// exceedsRetention reports whether a segment is too old, or the log would still be at or over its size limit without it.
-// bytesOverLimit is the size of the log without the segment, minus that limit.
-func (r *Retention) exceedsRetention(s *segment, limits retentionLimits, now time.Time, bytesOverLimit int64) (bool, error) {
-	if bytesOverLimit >= 0 {
-		return true, nil
-	}
-	if limits.ms < 0 {
-		return false, nil
-	}
-	newest, err := s.maxTimestampSoFar()
-	if err != nil {
-		return false, err
-	}
-	ms := newest.timestamp
-	hasNoTimestamps := ms < 0
-	// In a tiered log, a timestamp in the future must not keep a copied segment on the disk.
-	ignoresTimestamp := limits.tiered && ms > now.UnixMilli()
-	if hasNoTimestamps || ignoresTimestamp { // use the file's time instead
-		info, err := r.dir.fs.Stat(s.file.path())
-		if err != nil {
-			return false, err
-		}
-		ms = info.ModTime().UnixMilli()
-	}
-	return now.UnixMilli()-ms > limits.ms, nil
 }
 
 // PurgeDeleted removes the files that were deleted at least file.delete.delay.ms ago, or all

@@ -3,9 +3,9 @@ package commitlog
 import "time"
 
 // rollIfNeeded begins a new segment if the next append should not go into the active one; see shouldRoll. That append has
-// n bytes, and the offsets from x.first to x.last. The caller holds mu.
-func (a *appender) rollIfNeeded(n int, x batchRange) error {
-	roll, err := a.shouldRoll(n, x)
+// n bytes, and the offsets from span.first to span.last. The caller holds mu.
+func (a *appender) rollIfNeeded(n int, span batchRange) error {
+	roll, err := a.shouldRoll(n, span)
 	if err != nil {
 		return a.status.fail("reading a segment", err)
 	}
@@ -17,19 +17,19 @@ func (a *appender) rollIfNeeded(n int, x batchRange) error {
 	// recovery can detect a missing one.
 	base := a.offsets.end.Load()
 	// The exception is a huge gap. A segment stores its offsets as 32-bit distances from its base, and fits checks that range.
-	if !fits(base, x.last) {
-		base = x.first
+	if !fits(base, span.last) {
+		base = span.first
 	}
 	return a.roll(base)
 }
 
 // shouldRoll applies Kafka's rules. A new segment is needed if the active one would exceed
 // segment.bytes, is older than segment.ms, has a full index, or cannot store the offset.
-func (a *appender) shouldRoll(n int, x batchRange) (bool, error) {
+func (a *appender) shouldRoll(n int, span batchRange) (bool, error) {
 	cfg := a.cfg.Load()
 	s := a.segments.active()
 	size := s.size.Load()
-	if !fits(s.base, x.last) {
+	if !fits(s.base, span.last) {
 		return true, nil
 	}
 	if size == 0 { // a new segment would be no better than this empty one
@@ -49,7 +49,7 @@ func (a *appender) shouldRoll(n int, x batchRange) (bool, error) {
 	}
 	var age int64
 	if hasTimestamps := ok && first >= 0; hasTimestamps {
-		age = x.maxTimestamp - first
+		age = span.maxTimestamp - first
 	} else {
 		age = time.Since(s.created).Milliseconds()
 	}

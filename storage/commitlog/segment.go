@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -95,47 +93,6 @@ func (s *segment) discard() {
 	}
 }
 
-// maxTimestampSoFar returns the greatest timestamp in the segment and the last offset of its
-// batch. For a loaded segment, this is the last entry of the time index. If that is empty, the
-// batches are read.
-func (s *segment) maxTimestampSoFar() (timestampOffset, error) {
-	s.maxTimestampMu.Lock()
-	defer s.maxTimestampMu.Unlock()
-	if !s.maxTimestampKnown {
-		last, err := s.indexes().times.last()
-		if err == nil && last.timestamp < 0 { // the index is empty
-			err = s.file.eachHeader(0, s.size.Load(), func(h header) {
-				if h.maxTimestamp > last.timestamp {
-					last = timestampOffset{h.maxTimestamp, h.last}
-				}
-			})
-		}
-		if err != nil && !errors.Is(err, kerr.CorruptMessage) { // at a damaged batch, use the greatest timestamp so far
-			return timestampOffset{}, err
-		}
-		s.maxTimestamp = last
-		s.maxTimestampKnown = true
-	}
-	return s.maxTimestamp, nil
-}
-
-func (s *segment) setMaxTimestamp(st timestampOffset) {
-	s.maxTimestampMu.Lock()
-	s.maxTimestamp = st
-	s.maxTimestampKnown = true
-	s.maxTimestampMu.Unlock()
-}
-
-// raiseMaxTimestamp updates the segment's greatest timestamp for the batch h. The caller passes the
-// current value in greatest, and gets the new one.
-func (s *segment) raiseMaxTimestamp(greatest timestampOffset, h header) timestampOffset {
-	if h.maxTimestamp > greatest.timestamp {
-		greatest = timestampOffset{h.maxTimestamp, h.last}
-		s.setMaxTimestamp(greatest)
-	}
-	return greatest
-}
-
 // addToIndexes updates indexes and timestamps for a batch that is in the file. The indexes are sparse: they get an entry only
 // after more than indexInterval bytes.
 func (s *segment) addToIndexes(h header, indexInterval int32) error {
@@ -159,26 +116,6 @@ func (s *segment) addToIndexes(h header, indexInterval int32) error {
 	}
 	s.bytesSinceEntry += h.size
 	return nil
-}
-
-// firstTimestamp returns the timestamp from which segment.ms counts; ok is false if the segment
-// is empty.
-func (s *segment) firstTimestamp() (ts int64, ok bool, err error) {
-	if s.size.Load() == 0 {
-		return 0, false, nil
-	}
-	if !s.firstBatchTimestampKnown {
-		h, found, err := s.headerAtPosition(0, s.size.Load())
-		if err != nil {
-			return 0, false, err
-		}
-		if !found {
-			return 0, false, nil
-		}
-		s.firstBatchTimestamp = h.maxTimestamp
-		s.firstBatchTimestampKnown = true
-	}
-	return s.firstBatchTimestamp, true, nil
 }
 
 // headerAtPosition reads the header of the batch that begins at position. found is false if that batch reaches past the position end.
@@ -287,19 +224,4 @@ func (s *segment) truncate(end, size int64) error {
 		s.firstBatchTimestampKnown = false
 	}
 	return s.findMaxTimestamp(size)
-}
-
-// findMaxTimestamp sets the greatest timestamp of a truncated segment. It is that of the last entry
-// of the time index, unless a later batch has a greater one.
-func (s *segment) findMaxTimestamp(size int64) error {
-	greatest, err := s.indexes().times.last()
-	if err != nil {
-		return err
-	}
-	_, from, err := s.indexes().offsets.lookup(greatest.offset)
-	if err != nil {
-		return err
-	}
-	s.setMaxTimestamp(greatest)
-	return s.file.eachHeader(from, size, func(h header) { greatest = s.raiseMaxTimestamp(greatest, h) })
 }

@@ -81,36 +81,38 @@ func (sl *segmentList) eachBatch(from, upTo int64, visit func(s *segment, h head
 	if from >= upTo {
 		return nil // do not search for from: its segment may have no complete batch yet
 	}
-	// Begin in the segment that has offset from, or in the first segment if from lies before it.
-	for i := max(0, floor(list, from)); i < len(list) && list[i].base < upTo; i++ {
-		s := list[i]
-		start := int64(0) // the position in the file at which the visits begin
-		if from > s.base {
-			h, found, err := s.findByOffset(from, s.size.Load())
-			if err != nil {
-				return err
-			}
-			if !found { // all batches of s end before from
-				continue
-			}
-			start = h.position
+	for _, s := range segmentsFrom(list, from) {
+		if s.base >= upTo {
+			break
 		}
-		var visitErr error
-		_, _, err := s.file.findBatch(start, s.size.Load(), func(h header, raw []byte) (stop bool) {
-			if h.base >= upTo {
-				return true
-			}
-			visitErr = visit(s, h, raw)
-			return visitErr != nil
-		})
-		if err != nil {
+		if err := s.eachBatch(from, upTo, visit); err != nil {
 			return err
-		}
-		if visitErr != nil {
-			return visitErr
 		}
 	}
 	return nil
+}
+
+func (s *segment) eachBatch(from, upTo int64, visit func(s *segment, h header, raw record.Batch) error) error {
+	startPosition := int64(0)
+	if from > s.base {
+		h, found, err := s.findByOffset(from, s.size.Load())
+		if err != nil || !found {
+			return err
+		}
+		startPosition = h.position
+	}
+	var visitErr error
+	_, _, err := s.file.findBatch(startPosition, s.size.Load(), func(h header, raw []byte) (stop bool) {
+		if h.base >= upTo {
+			return true
+		}
+		visitErr = visit(s, h, raw)
+		return visitErr != nil
+	})
+	if err != nil {
+		return err
+	}
+	return visitErr
 }
 
 // undoCreate removes the files of a segment whose creation failed with err. They must not stay,
@@ -140,15 +142,26 @@ func (sl *segmentList) newSegment(base int64, hasTxns bool) *segment {
 	return s
 }
 
-// floor returns the index of the last segment whose base offset is ≤ offset, or −1.
-func floor(list []*segment, offset int64) int {
+// indexOfSegment returns the index of the last segment whose base offset is ≤ offset, or −1.
+func indexOfSegment(list []*segment, offset int64) int {
 	return sort.Search(len(list), func(i int) bool { return list[i].base > offset }) - 1
+}
+
+// segmentsFrom returns the segment that contains offset, and all later ones. If offset lies before the first one, it returns them all.
+func segmentsFrom(list []*segment, offset int64) []*segment {
+	return list[max(0, indexOfSegment(list, offset)):]
+}
+
+// hasSegmentAt reports whether a segment begins exactly at base.
+func hasSegmentAt(list []*segment, base int64) bool {
+	i := indexOfSegment(list, base)
+	return i >= 0 && list[i].base == base
 }
 
 // nextBase returns the base offset of the segment after s, or end if there is none.
 func (sl *segmentList) nextBase(s *segment, end int64) int64 {
 	list := sl.list()
-	if i := floor(list, s.base) + 1; i < len(list) {
+	if i := indexOfSegment(list, s.base) + 1; i < len(list) {
 		return list[i].base
 	}
 	return end

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -42,32 +41,42 @@ func Summarize(fsys vfs.FS, dir string) (Summary, error) {
 	if err != nil && !missingOrEmpty {
 		return Summary{}, fmt.Errorf("%w: %w", err, kerr.CorruptMessage)
 	}
-	entries, err := fsys.ReadDir(dir)
+	logFiles, err := listLogFiles(fsys, dir)
 	if err != nil {
 		return Summary{}, err
 	}
-	// Find the base offsets of the first and the last segment. A file with an extra suffix (f.state), such as ".deleted", is ignored.
-	var lastName string
-	var lastBase int64
-	for _, e := range entries { // in ascending order
-		if f, ok := parseFileName(e.Name()); ok && f.suffix == logSuffix && f.state == "" {
-			if lastName == "" { // this is the first segment
-				s.history.start = f.base
-			}
-			lastName = e.Name()
-			lastBase = f.base
-		}
-	}
-	if lastName == "" { // there is no segment, so the log is empty; a crash can lose files whose directory was not synced yet
+	if len(logFiles) == 0 { // the log is empty; a crash can lose files whose directory was not synced yet
 		return s, nil
 	}
-	s.history.end, s.damaged, err = endOfSegment(fsys, d.join(lastName), lastBase, leaderEpochs)
+	first, last := logFiles[0], logFiles[len(logFiles)-1]
+	s.history.start = first.base
+	s.history.end, s.damaged, err = endOfSegment(fsys, d.join(last.name), last.base, leaderEpochs)
 	s.history.epochs = leaderEpochs.entries
 	if len(leaderEpochs.entries) > 0 && IsTiered(fsys, dir) {
 		// The log's records in tiered storage count too. The first leader epoch shows where they begin.
 		s.history.start = min(s.history.start, leaderEpochs.entries[0].offset)
 	}
 	return s, err
+}
+
+type listedLogFile struct {
+	name string
+	base int64
+}
+
+// listLogFiles returns the .log files of a directory in ascending order. It leaves out those with an extra suffix, such as ".deleted".
+func listLogFiles(fsys vfs.FS, dir string) ([]listedLogFile, error) {
+	entries, err := fsys.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	var files []listedLogFile
+	for _, e := range entries {
+		if f, ok := parseFileName(e.Name()); ok && f.suffix == logSuffix && f.state == "" {
+			files = append(files, listedLogFile{name: e.Name(), base: f.base})
+		}
+	}
+	return files, nil
 }
 
 // endOfSegment returns the offset after the last whole batch of a segment, or base if it has none.
@@ -102,9 +111,6 @@ func endOfSegment(fsys vfs.FS, name string, base int64, leaderEpochs *epochs) (e
 	}
 }
 
-// isBlank reports whether b has only zeros, as a preallocated file does.
-func isBlank(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }
-
 // Supersedes reports whether this log makes another log of the same partition unnecessary. That is the case if this
 // log ends in a later leader epoch, because that epoch's leader had all committed records. If both end in the same
 // epoch, the longer log has everything.
@@ -127,5 +133,3 @@ func (s Summary) Supersedes(other Summary) bool {
 	}
 	return last > otherLast || (last == otherLast && s.history.end >= other.history.end)
 }
-
-func (h history) isEmpty() bool { return h.start == h.end }

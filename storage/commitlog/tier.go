@@ -71,25 +71,26 @@ type Backlog struct {
 // Backlog returns what remains to be copied. It never waits for the disk.
 func (t *Tier) Backlog() Backlog {
 	var b Backlog
-	list := t.segments.list()
+	all := t.segments.list()
 	from := max(t.offsets.tierCopiedEnd.Load(), t.offsets.start.Load()) // the first offset to copy
-	first := max(0, floor(list, from))                                  // the index of the segment with that offset
-	for i := first; i < len(list)-1; i++ {                              // the last segment is the active one
-		if list[i].size.Load() == 0 { // an empty segment needs no copy of its own: the next segment's copy covers its offsets
+	uncopied := segmentsFrom(all, from)
+	sealed, active := uncopied[:len(uncopied)-1], uncopied[len(uncopied)-1]
+	for i, s := range sealed {
+		if s.size.Load() == 0 { // an empty segment needs no copy of its own: the next segment's copy covers its offsets
 			continue
 		}
 		if b.Segments == 0 {
-			b.Since = time.UnixMilli(list[i].rolledMS.Load())
-			b.Unstable = list[i+1].base > t.producers.lastStableOffset()
+			b.Since = time.UnixMilli(s.rolledMS.Load())
+			b.Unstable = uncopied[i+1].base > t.producers.lastStableOffset()
 		}
 		b.Segments++
-		b.SealedBytes += list[i].size.Load()
+		b.SealedBytes += s.size.Load()
 	}
 	b.UncopiedBytes = b.SealedBytes
 	b.Base = from
 	if from < t.offsets.end.Load() { // otherwise everything is copied, and the active segment adds nothing
-		b.UncopiedBytes += list[len(list)-1].size.Load()
-		b.Base = list[first].base
+		b.UncopiedBytes += active.size.Load()
+		b.Base = uncopied[0].base
 	}
 	return b
 }

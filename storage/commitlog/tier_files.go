@@ -76,7 +76,7 @@ func (t *Tier) candidate(from int64) (s Sealed, base int64, ok bool) {
 	list := t.segments.list()
 	stable := t.producers.lastStableOffset()
 	from = max(from, t.offsets.start.Load())
-	first := max(0, floor(list, from)) // the index of the segment that contains this offset
+	first := max(0, indexOfSegment(list, from)) // the index of the segment that contains this offset
 	// Segment i is sealed if it has a successor, and is stable if that successor begins at or below the last stable offset.
 	for i := first; i+1 < len(list) && list[i+1].base <= stable; i++ {
 		if s := sealedAt(&t.dir, list, i); s.Size > 0 {

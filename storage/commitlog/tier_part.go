@@ -30,8 +30,8 @@ func (t *Tier) OpenStablePart(from int64, now time.Time) (*SealedFiles, error) {
 	if from >= stable {
 		return nil, nil
 	}
-	candidates := list[max(0, floor(list, from)):] // they begin with the segment that contains the offset from
-	uploadBase := candidates[0].base               // the upload also covers the offsets of the empty segments that are skipped
+	candidates := segmentsFrom(list, from)
+	uploadBase := candidates[0].base // the upload also covers the offsets of the empty segments that are skipped
 	i := slices.IndexFunc(candidates, func(s *segment) bool { return s.size.Load() > 0 })
 	if i < 0 {
 		return nil, nil
@@ -42,10 +42,7 @@ func (t *Tier) OpenStablePart(from int64, now time.Time) (*SealedFiles, error) {
 	if err != nil {
 		return nil, err
 	}
-	keepMS := t.appender.cfg.Load().LocalRetentionMS // negative: records never become too old for the disk
-	age := now.UnixMilli() - oldest
-	tooYoung := age >= 0 && age <= keepMS // a timestamp in the future does not hold the upload back
-	if keepMS < 0 || tooYoung {
+	if t.keepsLocally(oldest, now) {
 		return nil, nil
 	}
 	part, err := s.batchesBelow(stable)
@@ -60,6 +57,16 @@ func (t *Tier) OpenStablePart(from int64, now time.Time) (*SealedFiles, error) {
 	s.NextOffset = part.lastBatch.nextOffset()
 	s.Size = part.lastBatch.position + part.lastBatch.size
 	return t.syncAndOpen(s, uploadBase, &part)
+}
+
+// keepsLocally reports whether local.retention.ms keeps a record with this timestamp on the disk.
+func (t *Tier) keepsLocally(timestampMS int64, now time.Time) bool {
+	keepMS := t.cfg.Load().LocalRetentionMS
+	if keepMS < 0 { // there is no limit
+		return true
+	}
+	age := now.UnixMilli() - timestampMS
+	return age >= 0 && age <= keepMS // a timestamp in the future does not hold the upload back
 }
 
 // batchesBelow describes the segment's batches that end below an offset.
@@ -88,7 +95,7 @@ func (b *firstBatches) trim(f *SealedFiles, base int64) {
 		return offset < f.Next
 	})
 	f.TxnIndex = entriesWhile(f.TxnIndex, txnEntrySize, func(e []byte) bool {
-		markerOffset := wire.Int64(e[18:]) // it follows the version (2 bytes), the producer id (8) and the first offset (8)
+		markerOffset := ParseAbortedTxn(e).LastOffset
 		return markerOffset < f.Next
 	})
 	f.TimeIndex = entriesWhile(f.TimeIndex, timeEntrySize, func(e []byte) bool {

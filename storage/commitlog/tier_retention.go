@@ -18,20 +18,15 @@ import (
 func (t *Tier) selectForDeletion(expiredCount int) (int, error) {
 	list := t.segments.list()
 	end := t.offsets.end.Load()
-	copiedEnd := t.offsets.tierCopiedEnd.Load()
-	// An epoch that the file of the leader epochs lacks is stored only in the batches. So write that file before they are deleted.
-	if err := t.metadata.write(); vfs.IsNoSpace(err) {
-		// Each sync writes this file too, so the epochs of the synced records are already in the file. Delete only those records.
-		copiedEnd = min(copiedEnd, t.flusher.SyncedOffset())
-	} else if err != nil {
-		return 0, t.status.fail("writing the metadata", err)
+	keepFrom, err := t.saveEpochsAndFindFirstNeeded()
+	if err != nil {
+		return 0, err
 	}
-	keepFrom := max(copiedEnd, t.offsets.start.Load()) // the disk need not keep the records below this offset
-	if keepFrom >= end {                               // the disk need not keep any record
+	if keepFrom >= end { // the disk need not keep any record
 		return expiredCount, nil // if that includes the active segment, the caller rolls the log
 	}
-	// floor returns the index of the segment that contains an offset. That is also the number of segments before it.
-	unneededCount := max(0, floor(list, keepFrom))
+	// The index of a segment is also the number of segments before it.
+	unneededCount := max(0, indexOfSegment(list, keepFrom))
 	deleteCount := min(expiredCount, unneededCount)
 
 	// The active segment is never copied. If it has expired, and no sealed segment waits for its copy, roll the log. The segment can
@@ -48,6 +43,19 @@ func (t *Tier) selectForDeletion(expiredCount int) (int, error) {
 		}
 	}
 	return deleteCount, nil
+}
+
+// saveEpochsAndFindFirstNeeded returns the offset below which the disk need not keep the records.
+func (t *Tier) saveEpochsAndFindFirstNeeded() (int64, error) {
+	copiedEnd := t.offsets.tierCopiedEnd.Load()
+	// An epoch that the file of the leader epochs lacks is stored only in the batches. So write that file before they are deleted.
+	if err := t.metadata.write(); vfs.IsNoSpace(err) {
+		// Each sync writes this file too, so the epochs of the synced records are already in the file. Delete only those records.
+		copiedEnd = min(copiedEnd, t.flusher.SyncedOffset())
+	} else if err != nil {
+		return 0, t.status.fail("writing the metadata", err)
+	}
+	return max(copiedEnd, t.offsets.start.Load()), nil
 }
 
 // prepareDeletion is called before the local segments below base are deleted. It writes the files that the log needs to
@@ -67,7 +75,7 @@ func (t *Tier) prepareDeletion(base int64) error {
 	list := t.segments.list()
 	// The first local segment needs a producer snapshot at its base offset, because the records before it cannot be replayed.
 	// list[0] is the first one now. After a crash during the deletion, any later segment up to the one at base may be the first.
-	mayBecomeFirst := list[1 : floor(list, base)+1]
+	mayBecomeFirst := list[1 : indexOfSegment(list, base)+1]
 	for _, s := range mayBecomeFirst {
 		err := t.producers.makeSnapshotDurable(s.base)
 		if vfs.IsNoSpace(err) || errors.Is(err, kerr.CorruptMessage) { // a full disk or damaged data must not prevent the deletion

@@ -90,7 +90,7 @@ func (p *Producers) makeSnapshotDurable(base int64) error {
 // file is missing or damaged. The error is errRemoved if no segment begins there. The caller holds syncMu.
 func (p *Producers) stateAtSegmentBase(base int64) (data []byte, built bool, err error) {
 	list := p.segments.list()
-	i := floor(list, base) // the last segment that begins at or below base
+	i := indexOfSegment(list, base) // the last segment that begins at or below base
 	if i < 0 || list[i].base != base {
 		return nil, false, errRemoved
 	}

@@ -2,29 +2,16 @@ package commitlog
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"slices"
 	"sync"
 
-	"github.com/gracchus-mq/gracchus/protocol/wire"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// AbortedTxn is a transaction that a read_committed consumer must skip.
-type AbortedTxn struct {
-	ProducerID  int64
-	FirstOffset int64
-	LastOffset  int64 // offset of the ABORT marker
-	// LastStableOffset is where the oldest transaction begins that was still open after the marker.
-	// If there was none, it is LastOffset + 1.
-	LastStableOffset int64
-}
-
 // txnIndex lists the transactions whose ABORT marker is in this segment, in the order of the
-// markers. An entry has 34 bytes: i16 version 0, and the four fields of AbortedTxn as i64. The
-// file is created with the first entry. On a full disk, entries wait in memory until there is
+// markers. The file is created with the first entry. On a full disk, entries wait in memory until there is
 // space or the segment is sealed. After a crash the active segment's index is rebuilt.
 //
 // Concurrency: one appender, many readers. mu guards the fields below it.
@@ -39,20 +26,12 @@ type txnIndex struct {
 	tail []byte
 }
 
-const (
-	txnEntrySize   = 34
-	txnVersionSize = 2 // the fields follow the version
-)
-
 // These are the special values of txnIndex.fileEntries.
 const (
 	txnNoFile = 0
 	// txnCountFromFileSize means that the file exists, and that its size gives the number of entries. The file may be empty.
 	txnCountFromFileSize = -1
 )
-
-// errTxnIndex means that a transaction index is damaged. It is rebuilt from the log.
-var errTxnIndex = errors.New("transaction index is corrupt")
 
 // init sets up the index of the segment that begins at base. exists says whether its file exists.
 func (x *txnIndex) init(dir *logDir, base int64, exists bool) {
@@ -90,23 +69,6 @@ func (x *txnIndex) add(t AbortedTxn) error {
 		return nil
 	}
 	return err
-}
-
-func appendTxn(dst []byte, t AbortedTxn) []byte {
-	var e [txnEntrySize]byte
-	for i, v := range []int64{t.ProducerID, t.FirstOffset, t.LastOffset, t.LastStableOffset} {
-		wire.PutInt64(e[txnVersionSize+8*i:], v)
-	}
-	return append(dst, e[:]...)
-}
-
-// bytes returns all entries, or nil if there are none.
-func (x *txnIndex) bytes() (data []byte, err error) {
-	err = x.each(func(_ int, t AbortedTxn) bool {
-		data = appendTxn(data, t)
-		return true
-	})
-	return data, err
 }
 
 // hasUnwritten reports whether some entries are only in memory. The file may not exist then.
@@ -152,118 +114,6 @@ func (x *txnIndex) countFileEntries(file vfs.File) (int, error) {
 	}
 	size, err := file.Size()
 	return int(size) / txnEntrySize, err
-}
-
-func parseTxn(e []byte) (AbortedTxn, error) {
-	if v := wire.Int16(e); v != 0 {
-		return AbortedTxn{}, fmt.Errorf("%w: version %d", errTxnIndex, v)
-	}
-	return ParseAbortedTxn(e), nil
-}
-
-// ParseAbortedTxn reads the fields of an entry of a .txnindex. It does not check the version.
-func ParseAbortedTxn(e []byte) AbortedTxn {
-	field := func(i int) int64 { return wire.Int64(e[txnVersionSize+8*i:]) }
-	return AbortedTxn{ProducerID: field(0), FirstOffset: field(1), LastOffset: field(2), LastStableOffset: field(3)}
-}
-
-// each calls yield for the entries in the file and then for those in tail, until yield returns false.
-func (x *txnIndex) each(yield func(i int, t AbortedTxn) bool) error {
-	x.mu.Lock()
-	count := x.fileEntries
-	tail := x.tail
-	x.mu.Unlock()
-	if count != txnNoFile {
-		n, more, err := x.eachInFile(count, yield)
-		if err != nil || !more {
-			return err
-		}
-		count = n
-	}
-	_, err := eachTxn(count, tail, yield) // the entries of tail are numbered after those of the file
-	return err
-}
-
-// eachInFile calls yield for the entries in the file, and returns their number. count is that number,
-// or txnCountFromFileSize. more is false if yield returned false.
-func (x *txnIndex) eachInFile(count int, yield func(i int, t AbortedTxn) bool) (n int, more bool, err error) {
-	file, err := x.file.acquire()
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, true, nil
-	}
-	if err != nil {
-		return 0, false, err
-	}
-	defer x.file.release()
-	n = count
-	if n == txnCountFromFileSize {
-		size, err := file.Size()
-		if err != nil {
-			return 0, false, err
-		}
-		n = int(size) / txnEntrySize
-	}
-	block := blocks.Get().(*[blockSize]byte)
-	defer blocks.Put(block)
-	const perBlock = blockSize / txnEntrySize
-	for i := 0; i < n; i += perBlock {
-		entries := block[:min(perBlock, n-i)*txnEntrySize]
-		if err := readFull(file, entries, int64(i*txnEntrySize)); err != nil {
-			return 0, false, err
-		}
-		if more, err := eachTxn(i, entries, yield); err != nil || !more {
-			return 0, false, err
-		}
-	}
-	return n, true, nil
-}
-
-// eachTxn calls yield for entries. The first one has number i.
-func eachTxn(i int, entries []byte, yield func(i int, t AbortedTxn) bool) (more bool, err error) {
-	for len(entries) > 0 {
-		t, err := parseTxn(entries)
-		if err != nil {
-			return false, err
-		}
-		if !yield(i, t) {
-			return false, nil
-		}
-		i++
-		entries = entries[txnEntrySize:]
-	}
-	return true, nil
-}
-
-// collect appends the transactions that overlap [from, upper) to dst. done means that no later
-// segment has such a transaction.
-func (x *txnIndex) collect(dst []AbortedTxn, from, upper int64) (_ []AbortedTxn, done bool, err error) {
-	err = x.each(func(_ int, t AbortedTxn) bool {
-		if t.LastOffset >= from && t.FirstOffset < upper {
-			dst = append(dst, t)
-		}
-		// All transactions that began below LastStableOffset had ended by this marker. So if LastStableOffset has reached upper,
-		// no later entry can begin below upper.
-		done = t.LastStableOffset >= upper
-		return !done
-	})
-	return dst, done, err
-}
-
-// check returns errTxnIndex if the entries cannot belong to a segment that begins at base.
-func (x *txnIndex) check(base int64) error {
-	last := base - 1
-	var bad error
-	err := x.each(func(i int, t AbortedTxn) bool {
-		if t.LastOffset <= last || t.FirstOffset > t.LastOffset {
-			bad = fmt.Errorf("%w: entry %d has offsets %d to %d", errTxnIndex, i, t.FirstOffset, t.LastOffset)
-		}
-		last = t.LastOffset
-		return bad == nil
-	})
-	if err != nil {
-		return err
-	}
-	return bad
 }
 
 // truncate removes the transactions whose marker is at offset or above.

@@ -21,13 +21,13 @@ import (
 // exception to the removal: a verification for the producer's next transaction survives the marker of the previous transaction. See
 // GuardVersion2Marker.
 type Verification struct {
-	epoch       int16
-	lowest      int32 // lowest sequence number of the batches that wait for the response
-	pending     int   // the number of requests that wait for a response
-	verified    bool
-	requestedMS int64
-	version2    bool   // BeginAdd has begun it, for a version 2 transaction
-	period      Period // only for version 2: becomes Producer.addedInPeriod when the batch is appended
+	epoch          int16
+	lowestSequence int32 // lowest sequence number of the batches that wait for the response
+	pending        int   // the number of requests that wait for a response
+	verified       bool
+	requestedMS    int64
+	version2       bool   // BeginAdd has begun it, for a version 2 transaction
+	period         Period // only for version 2: becomes Producer.addedInPeriod when the batch is appended
 }
 
 // RequireVerification makes Check reject the first batch of a transaction that was not
@@ -55,13 +55,13 @@ func (s *State) begin(id int64, epoch int16, sequence int32, nowMS int64) *Verif
 		// The epoch is outdated. Return a verification that is not in s.verifying, so that its response has no effect.
 		return &Verification{epoch: epoch, pending: 1}
 	case v == nil || epoch > v.epoch:
-		v = &Verification{epoch: epoch, lowest: sequence}
+		v = &Verification{epoch: epoch, lowestSequence: sequence}
 		if s.verifying == nil {
 			s.verifying = map[int64]*Verification{}
 		}
 		s.verifying[id] = v
 	}
-	v.lowest = min(v.lowest, sequence)
+	v.lowestSequence = min(v.lowestSequence, sequence)
 	v.pending++
 	v.requestedMS = nowMS
 	return v
@@ -98,7 +98,7 @@ func (s *State) checkNotOvertaking(b record.Batch) error {
 	if v == nil || v.epoch != b.ProducerEpoch() || s.isInOpenTransaction(b.ProducerID(), v.epoch) {
 		return nil
 	}
-	lowest := v.lowest
+	lowest := v.lowestSequence
 	p, known := s.producers.get(b.ProducerID())
 	// In version 2, the marker that ends a transaction clears the producer's cached batches, because it has a new epoch. So an empty
 	// cache means that the current transaction has no batch in the log yet.

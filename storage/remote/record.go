@@ -12,8 +12,11 @@ import (
 )
 
 // This file encodes and decodes the records of __remote_log_metadata, in Kafka's format. They say which segments are in
-// tiered storage. The format is a flexible one (KIP-482), so each structure ends with tagged fields. This file writes none, and
-// skips those that it reads (in.Tags). In the calls of package wire, the argument true selects the flexible format.
+// tiered storage.
+
+// The format is a flexible one (KIP-482), so each structure ends with tagged fields. This file writes none, and
+// skips those that it reads (in.Tags).
+const flexible = true
 
 // A value begins with three varints: the version of this header, the record's type, and the type's version.
 const (
@@ -61,12 +64,12 @@ func (r Record) Encode() []byte {
 		kind = typeSegment
 	}
 	b := append(make([]byte, 0, 128), headerVersion, kind, typeVersion)
-	b = wire.AppendString(b, r.Partition.Topic, true)
+	b = wire.AppendString(b, r.Partition.Topic, flexible)
 	b = append(b, r.Partition.TopicID[:]...)
 	b = wire.AppendInt32(b, r.Partition.Partition)
-	b = wire.AppendNoTags(b, true)
+	b = wire.AppendNoTags(b, flexible)
 	b = append(b, r.ID[:]...)
-	b = wire.AppendNoTags(b, true)
+	b = wire.AppendNoTags(b, flexible)
 	if kind == typeSegment {
 		b = r.appendSegment(b)
 	} else {
@@ -76,10 +79,10 @@ func (r Record) Encode() []byte {
 	if r.Custom == nil {
 		b = wire.AppendUvarint(b, 0) // null
 	} else {
-		b = wire.AppendBytes(b, r.Custom, true)
+		b = wire.AppendBytes(b, r.Custom, flexible)
 	}
 	b = append(b, byte(r.State))
-	return wire.AppendNoTags(b, true)
+	return wire.AppendNoTags(b, flexible)
 }
 
 func (r *Record) appendSegment(b []byte) []byte {
@@ -88,18 +91,18 @@ func (r *Record) appendSegment(b []byte) []byte {
 	b = wire.AppendInt32(b, r.Broker)
 	b = wire.AppendInt64(b, r.MaxTimestamp)
 	b = wire.AppendInt64(b, r.EventTimestamp)
-	b = wire.AppendArrayLen(b, len(r.Epochs), true)
+	b = wire.AppendArrayLen(b, len(r.Epochs), flexible)
 	for _, e := range r.Epochs {
 		b = wire.AppendInt32(b, e.Epoch)
 		b = wire.AppendInt64(b, e.Start)
-		b = wire.AppendNoTags(b, true)
+		b = wire.AppendNoTags(b, flexible)
 	}
 	return wire.AppendInt32(b, r.Size)
 }
 
 // Decode parses and checks a record's bytes. The result does not refer to them.
 func Decode(value []byte) (Record, error) {
-	in := wire.NewReader(value, true)
+	in := wire.NewReader(value, flexible)
 	header := in.Uvarint()
 	kind := in.Uvarint()
 	version := in.Uvarint()

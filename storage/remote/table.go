@@ -3,7 +3,6 @@ package remote
 import (
 	"bytes"
 	"cmp"
-	"iter"
 	"slices"
 	"sort"
 	"sync"
@@ -14,9 +13,6 @@ import (
 //
 // A segment goes through the states CopyStarted, CopyFinished, DeleteStarted and DeleteFinished, in this order. A "finished copy"
 // is a segment in the state CopyFinished.
-//
-// The "lineage" of a log or a segment says which leader epoch wrote which offsets. After an unclean election, the table can have
-// segments of another history, whose records are no longer in the log. Their lineage tells them apart.
 type Table struct {
 	partition Partition
 
@@ -28,7 +24,7 @@ type Table struct {
 	// widest is the largest End − Start so far. It limits the search for the segments that have an offset.
 	widest  int64
 	highest int64           // the highest End of a finished copy so far, or −1
-	deleted map[int32]int64 // for each epoch, the highest offset of a finished copy that was deleted; for WasDeleted and AfterDeleted
+	deleted map[int32]int64 // for each epoch, the highest offset of a finished copy that was deleted
 	totals  Totals
 }
 
@@ -88,15 +84,20 @@ func (t *Table) update(old *Segment, state State, custom []byte) {
 	case old.State == CopyFinished: // the deletion of a finished copy begins
 		t.totals.Segments--
 		t.totals.Bytes -= int64(s.Size)
-		if t.deleted == nil {
-			t.deleted = map[int32]int64{}
-		}
-		for i, e := range s.Epochs {
-			firstInEpoch := max(s.Start, e.Start)
-			lastInEpoch := s.lineage().lastOffsetOfEntry(i)
-			if firstInEpoch <= lastInEpoch { // the segment has records of this epoch
-				t.deleted[e.Epoch] = max(t.deleted[e.Epoch], lastInEpoch)
-			}
+		t.noteDeleted(&s)
+	}
+}
+
+// noteDeleted raises t.deleted for each leader epoch in which s has records.
+func (t *Table) noteDeleted(s *Segment) {
+	if t.deleted == nil {
+		t.deleted = map[int32]int64{}
+	}
+	for i, e := range s.Epochs {
+		firstInEpoch := max(s.Start, e.Start)
+		lastInEpoch := s.lineage().lastOffsetOfEntry(i)
+		if firstInEpoch <= lastInEpoch { // the segment has records of this epoch
+			t.deleted[e.Epoch] = max(t.deleted[e.Epoch], lastInEpoch)
 		}
 	}
 }
@@ -161,71 +162,9 @@ func (t *Table) Segments() []*Segment {
 	return slices.Clone(t.ordered)
 }
 
-// Totals counts the finished copies, including those that overlap or belong to another history (see Lineage).
+// Totals counts the finished copies, including those that overlap or that an unclean election has discarded.
 func (t *Table) Totals() Totals {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.totals
-}
-
-// Lookup returns a finished copy that has the offset in this epoch, or nil.
-func (t *Table) Lookup(epoch int32, offset int64) *Segment {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.lookup(epoch, offset)
-}
-
-func (t *Table) lookup(epoch int32, offset int64) *Segment {
-	if epoch < 0 || offset > t.highest {
-		return nil
-	}
-	for s := range t.copiesOf(offset) {
-		if epochInCopy, _ := s.lineage().EpochAt(offset); epochInCopy == epoch {
-			return s
-		}
-	}
-	return nil
-}
-
-// copiesOf yields the finished copies that contain offset, whatever its leader epoch in the copy. The caller holds mu.
-func (t *Table) copiesOf(offset int64) iter.Seq[*Segment] {
-	return func(yield func(*Segment) bool) {
-		above := sort.Search(len(t.ordered), func(i int) bool { return t.ordered[i].Start > offset })
-		for _, s := range slices.Backward(t.ordered[:above]) {
-			if offset-s.Start > t.widest {
-				return // no segment that starts this early can reach the offset
-			}
-			epoch, _ := s.lineage().EpochAt(offset)
-			lacksOffset := epoch < 0
-			if lacksOffset || s.State != CopyFinished {
-				continue
-			}
-			if !yield(s) {
-				return
-			}
-		}
-	}
-}
-
-// Find returns a finished copy that has a log's record at this offset, or nil. l is the log's lineage. Find also returns the last
-// offset of the segment that belongs to the log. After an unclean election, the segment's higher offsets can be of another history.
-func (t *Table) Find(l Lineage, offset int64) (s *Segment, last int64) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.find(l, offset)
-}
-
-func (t *Table) find(l Lineage, offset int64) (s *Segment, last int64) {
-	epoch, _ := l.EpochAt(offset)
-	s = t.lookup(epoch, offset)
-	if s != nil {
-		return s, l.LastShared(s)
-	}
-	if epoch < 0 || offset > t.highest { // the lineage does not cover the offset, or no copy reaches it
-		return nil, -1
-	}
-	// No copy has the offset in the epoch that the log assumes. But the log's lineage may place the start of an epoch too late: a
-	// replica takes the start from the first batch that it receives in that epoch, and compaction may have removed the epoch's
-	// earlier batches. So a copy that has the offset in another epoch can still belong to the log.
-	return t.findAcrossGap(l, offset)
 }

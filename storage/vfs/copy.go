@@ -24,34 +24,43 @@ const copyBuffer = 64 << 10
 // that, and may let both files share the disk blocks. After an error some bytes may have been written.
 // If src is too short, the error is io.ErrUnexpectedEOF.
 func Copy(dst File, off int64, src File, from, n int64) error {
-	kernel, _ := dst.(RangeCopier)
-	var buf []byte
-	for n > 0 {
-		copied := int64(0)
-		if kernel != nil {
-			copied = kernel.CopyRange(off, src, from, n)
-		}
+	done := copyInKernel(dst, off, src, from, n)
+	if done >= n {
+		return nil
+	}
+	return copyThroughBuffer(dst, off+done, src, from+done, n-done)
+}
+
+// copyInKernel returns how many bytes the kernel has copied before its first failure.
+func copyInKernel(dst File, off int64, src File, from, n int64) (done int64) {
+	kernel, ok := dst.(RangeCopier)
+	if !ok {
+		return 0
+	}
+	for done < n {
+		copied := kernel.CopyRange(off+done, src, from+done, n-done)
 		if copied <= 0 {
-			// Copy through a buffer from now on. If a file is broken, ReadAt or WriteAt returns the error of that file.
-			kernel = nil
-			if buf == nil {
-				buf = make([]byte, min(n, copyBuffer))
-			}
-			part := buf[:min(n, int64(len(buf)))]
-			if read, err := src.ReadAt(part, from); read < len(part) {
-				if err == nil || errors.Is(err, io.EOF) {
-					err = io.ErrUnexpectedEOF
-				}
-				return err
-			}
-			if _, err := dst.WriteAt(part, off); err != nil {
-				return err
-			}
-			copied = int64(len(part))
+			break
 		}
-		off += copied
-		from += copied
-		n -= copied
+		done += copied
+	}
+	return done
+}
+
+// copyThroughBuffer reads and writes the bytes. If a file is broken, it returns the error of that file.
+func copyThroughBuffer(dst File, off int64, src File, from, n int64) error {
+	buf := make([]byte, min(n, copyBuffer))
+	for done := int64(0); done < n; done += copyBuffer {
+		part := buf[:min(n-done, copyBuffer)]
+		if read, err := src.ReadAt(part, from+done); read < len(part) {
+			if err == nil || errors.Is(err, io.EOF) {
+				return io.ErrUnexpectedEOF
+			}
+			return err
+		}
+		if _, err := dst.WriteAt(part, off+done); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -11,14 +10,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
-
-// uploadSuffix ends the name of a file that Put has not finished.
-const uploadSuffix = ".gracchus-upload"
 
 // folder is a Bucket in a directory. The key of an object is the path of its file below the root, as in the
 // FileSystemStorage of Aiven's tiered storage plugin.
@@ -70,55 +65,6 @@ func (f *folder) mkdirAllDurably(dir string) error {
 	return f.fs.SyncDir(parent)
 }
 
-// checkRoot returns ErrNoBucket if the whole folder is missing, for example because its volume was unmounted.
-func (f *folder) checkRoot() error {
-	info, err := f.fs.Stat(f.root)
-	if errors.Is(err, fs.ErrNotExist) || (err == nil && !info.IsDir()) {
-		return fmt.Errorf("%w: there is no directory %s", ErrNoBucket, f.root)
-	}
-	return err
-}
-
-// confirmMissing is called when a path was not found. It returns nil if the path is really missing. It returns an error if
-// the whole folder is gone, or if a symbolic link on the path has no target. The objects could then be on a volume that is
-// not mounted.
-func (f *folder) confirmMissing(key string) error {
-	// Go up to the nearest parent that can be listed. If it lists the next element of the path, that may be a dangling link.
-	for child := path.Clean(key); child != "."; child = path.Dir(child) {
-		parent, name := path.Dir(child), path.Base(child)
-		entries, listErr := f.fs.ReadDir(f.path(parent)) // even after an error, there may be some entries
-		if errors.Is(listErr, fs.ErrNotExist) {
-			continue
-		}
-		if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == name }); i >= 0 {
-			return f.checkLink(child, entries[i])
-		}
-		return listErr // nil if the parent could be listed: the path is then really missing
-	}
-	return f.checkRoot()
-}
-
-// checkLink returns an error if an entry is a symbolic link without a target.
-func (f *folder) checkLink(key string, entry fs.DirEntry) error {
-	if entry.Type()&fs.ModeSymlink == 0 {
-		return nil
-	}
-	_, err := f.fs.Stat(f.path(key))
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: the symbolic link %s leads nowhere", ErrNoBucket, f.path(key))
-	}
-	return err
-}
-
-// confirmNoFile is confirmMissing for a file. It avoids listing the file's own directory, which can have many segments.
-func (f *folder) confirmNoFile(key string) error {
-	_, err := f.fs.Stat(f.path(path.Dir(key)))
-	if errors.Is(err, fs.ErrNotExist) {
-		return f.confirmMissing(path.Dir(key))
-	}
-	return err
-}
-
 func (f *folder) String() string { return "file://" + f.root }
 
 func (f *folder) Close() {}
@@ -140,76 +86,6 @@ func (f *folder) wrapError(operation, key string, err error) error {
 		err = fmt.Errorf("%w: %w", ErrDenied, err)
 	}
 	return failed(f, operation, key, err)
-}
-
-func (f *folder) Put(ctx context.Context, key string, body io.Reader, size int64) error {
-	// sizeChecker also marks the body's errors with ErrSource. pausingReader slows the upload down if the caller has
-	// asked for that in ctx (see WithPause).
-	err := f.put(ctx, key, &sizeChecker{body: pausingReader{ctx, body}, size: size})
-	return f.wrapError("upload", key, err)
-}
-
-// put writes a temporary file, syncs it, and renames it. Readers thus see the whole object or none.
-func (f *folder) put(ctx context.Context, key string, body io.Reader) error {
-	if err := errors.Join(ctx.Err(), checkFileKey(key), f.checkRoot()); err != nil {
-		return err
-	}
-	temporary := key + "." + rand.Text() + uploadSuffix
-	file, err := f.create(temporary)
-	if err != nil {
-		return err
-	}
-	_, err = copyAll(limitedWriter{ctx, io.NewOffsetWriter(file, 0)}, body)
-	if err == nil {
-		err = file.Sync()
-	}
-	closeErr := file.Close()
-	err = errors.Join(err, closeErr)
-	if err == nil {
-		err = f.fs.Rename(f.path(temporary), f.path(key))
-	}
-	if err != nil {
-		_ = f.remove(temporary) // AbortUploads tries again
-		return err
-	}
-	// Sync all parent directories. Another process may have created one of them without syncing it yet.
-	dir := key
-	for dir != "." {
-		dir = path.Dir(dir)
-		if err := f.fs.SyncDir(f.path(dir)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// create makes a file and its directories. It tries again if a deletion removes an empty directory meanwhile.
-func (f *folder) create(key string) (file vfs.File, err error) {
-	const attempts = 10
-	for range attempts {
-		err = f.fs.MkdirAll(f.path(path.Dir(key)), 0o755)
-		if err == nil {
-			file, err = f.fs.OpenFile(f.path(key), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-		}
-		// MkdirAll returns ErrExist if it finds a directory that is then removed before it can check it.
-		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
-			break
-		}
-	}
-	return file, err
-}
-
-// limitedWriter waits before each write until the rate limiter in the context allows the bytes.
-type limitedWriter struct {
-	ctx context.Context
-	to  io.Writer
-}
-
-func (w limitedWriter) Write(p []byte) (int, error) {
-	if err := waitForLimiter(w.ctx, int64(len(p))); err != nil {
-		return 0, err
-	}
-	return w.to.Write(p)
 }
 
 func (f *folder) GetRange(ctx context.Context, key string, position, length int64) (io.ReadCloser, error) {
@@ -279,16 +155,6 @@ func (f *folder) remove(key string) error {
 		return err
 	}
 	return f.fs.SyncDir(f.root)
-}
-
-func (f *folder) AbortUploads(ctx context.Context, prefix string) error {
-	err := f.walk(ctx, prefix, func(key string, _ fs.FileInfo) error {
-		if !strings.HasSuffix(key, uploadSuffix) {
-			return nil
-		}
-		return f.remove(key)
-	})
-	return f.wrapError("abort the uploads of", prefix, err)
 }
 
 func (f *folder) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {

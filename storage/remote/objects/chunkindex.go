@@ -129,24 +129,39 @@ func (c *chunkIndex) decode(j chunkIndexJSON, z *zstdPool) error {
 	case c.compressed && c.count() > maxChunks:
 		return fmt.Errorf("it has %d chunks, but at most %d are supported", c.count(), maxChunks)
 	}
-	// Each of these cases returns nil if j matches. Everything else gets the error at the end.
-	switch {
-	case c.compressed && j.Type == variableChunks:
-		const headerBytes, maxWidth = 4 + 4 + 1, 4 // see encodeSizes
-		sizes, err := z.decompress(make([]byte, headerBytes+maxWidth*c.count()), j.Sizes)
-		if err != nil {
-			return fmt.Errorf("the list of chunk sizes: %w", err)
-		}
-		valid := c.decodeSizes(sizes)
-		if valid {
-			return nil
-		}
-	case !c.compressed && j.Type == fixedChunks && j.StoredBytes != nil && j.LastBytes != nil:
-		if *j.StoredBytes == c.chunkBytes+c.overhead && *j.LastBytes == c.storedSize(c.count()-1) {
-			return nil
-		}
+	if c.compressed {
+		return c.decodeVariable(j, z)
 	}
-	return errors.New("its chunk index does not match its size, compression and encryption")
+	return c.checkFixed(j)
+}
+
+var errChunkIndexMismatch = errors.New("its chunk index does not match its size, compression and encryption")
+
+// checkFixed checks the index of an uncompressed segment. Its sizes follow from what is known already.
+func (c *chunkIndex) checkFixed(j chunkIndexJSON) error {
+	if j.Type != fixedChunks || j.StoredBytes == nil || j.LastBytes == nil {
+		return errChunkIndexMismatch
+	}
+	if *j.StoredBytes != c.chunkBytes+c.overhead || *j.LastBytes != c.storedSize(c.count()-1) {
+		return errChunkIndexMismatch
+	}
+	return nil
+}
+
+// decodeVariable reads the sizes of compressed chunks.
+func (c *chunkIndex) decodeVariable(j chunkIndexJSON, z *zstdPool) error {
+	if j.Type != variableChunks {
+		return errChunkIndexMismatch
+	}
+	const headerBytes, maxWidth = 4 + 4 + 1, 4 // see encodeSizes
+	sizes, err := z.decompress(make([]byte, headerBytes+maxWidth*c.count()), j.Sizes)
+	if err != nil {
+		return fmt.Errorf("the list of chunk sizes: %w", err)
+	}
+	if valid := c.decodeSizes(sizes); !valid {
+		return errChunkIndexMismatch
+	}
+	return nil
 }
 
 // decodeSizes reads the result of encodeSizes into c.ends, and reports whether it is valid.

@@ -120,17 +120,23 @@ func (s *Store) DeleteTopic(ctx context.Context, topic string, id protocol.Topic
 		return err
 	}
 	// Delete the manifests first, so that a segment with a manifest is always complete.
-	for _, manifestsOnly := range []bool{true, false} {
-		for object, err := range s.list(ctx, prefix) {
-			if err != nil {
-				return err
-			}
-			if manifestsOnly && object.Suffix != ManifestSuffix {
-				continue
-			}
-			if err := s.bucket.Delete(ctx, object.Key); err != nil {
-				return err
-			}
+	if err := s.deleteListed(ctx, prefix, ManifestSuffix); err != nil {
+		return err
+	}
+	return s.deleteListed(ctx, prefix, ManifestSuffix, IndexesSuffix, LogSuffix)
+}
+
+// deleteListed deletes the objects below a prefix that have one of the suffixes.
+func (s *Store) deleteListed(ctx context.Context, prefix string, suffixes ...string) error {
+	for object, err := range s.list(ctx, prefix) {
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(suffixes, object.Suffix) {
+			continue
+		}
+		if err := s.bucket.Delete(ctx, object.Key); err != nil {
+			return err
 		}
 	}
 	return nil

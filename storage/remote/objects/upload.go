@@ -15,9 +15,6 @@ import (
 // A segment is stored as three objects: its log, its indexes, and a JSON manifest that describes both. The manifest is uploaded
 // last, so a segment with a manifest is complete. The log is divided into chunks. If the settings ask for it, each chunk is
 // compressed, and encrypted ("sealed") with a data key of the segment's own. A log with neither is "plain".
-//
-// Sealing puts a nonce of nonceBytes before the data, and a tag after it. Both together are sealBytes. The chunk index, which says where
-// each chunk is in the log object, has that number as its "overhead", or 0 without encryption.
 
 // Files has the content of a segment.
 type Files struct {
@@ -85,7 +82,7 @@ func (s *Store) putBytes(ctx context.Context, objectKey string, data []byte) err
 func (s *Store) putLog(ctx context.Context, objectKey string, log *io.SectionReader, key *dataKey) (*chunkIndex, error) {
 	c := &chunkIndex{fileBytes: log.Size(), chunkBytes: int64(s.settings.ChunkBytes)}
 	if key != nil {
-		c.overhead = sealBytes
+		c.overhead = sealBytes // what encryption adds to each chunk
 	}
 	size := c.position(c.count()) // the size of the object, unless it is compressed
 	compress := s.settings.Compress && log.Size() > 0
@@ -142,60 +139,4 @@ func joinIndexes(files Files, key *dataKey) (object []byte, _ indexesJSON, _ *in
 		places.Txn = add(TxnIndex, files.TxnIndex)
 	}
 	return object, places, &sums
-}
-
-// chunkEncoder turns a segment's file into stored chunks, and adds compressed ones to the chunk index.
-type chunkEncoder struct {
-	log     io.ReaderAt
-	chunks  *chunkIndex
-	key     *dataKey
-	zstd    *zstdPool
-	buffers chunkBuffers
-
-	done  int64  // the number of encoded chunks
-	ready []byte // encoded, but not read yet
-}
-
-func (e *chunkEncoder) Read(p []byte) (n int, err error) {
-	if len(e.ready) == 0 {
-		e.ready, err = e.next()
-	}
-	n = copy(p, e.ready)
-	e.ready = e.ready[n:]
-	return n, err
-}
-
-// next returns the next chunk as it is stored. It builds the chunk in e.buffers.stored, behind nonceBytes of room in which the
-// method seal puts the nonce. If e.key is nil, seal only cuts that room off.
-func (e *chunkEncoder) next() ([]byte, error) {
-	c := e.chunks
-	if e.done == c.count() {
-		return nil, io.EOF
-	}
-	size := c.originalSize(e.done)
-	var stored []byte
-	if c.compressed {
-		original := e.buffers.original[:size]
-		if err := e.readChunk(original); err != nil {
-			return nil, err
-		}
-		stored = e.zstd.compress(e.buffers.stored[:nonceBytes], original)
-		c.add(int64(len(stored)) - nonceBytes + c.overhead) // the chunk's size after seal
-	} else {
-		stored = e.buffers.stored[:nonceBytes+size]
-		if err := e.readChunk(stored[nonceBytes:]); err != nil {
-			return nil, err
-		}
-	}
-	e.done++
-	return e.key.seal(stored), nil
-}
-
-// readChunk fills dst with the next chunk of the segment's file.
-func (e *chunkEncoder) readChunk(dst []byte) error {
-	position := e.done * e.chunks.chunkBytes
-	if n, err := e.log.ReadAt(dst, position); n < len(dst) {
-		return fmt.Errorf("at byte %d of %d: %w", position+int64(n), e.chunks.fileBytes, err)
-	}
-	return nil
 }

@@ -1,0 +1,105 @@
+package commitlog
+
+import (
+	"errors"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// A Copy of a log to another log directory continues after a restart. Its target then has records already, but the source may have
+// been truncated since they were copied. This file finds where the two logs diverge, and cuts the target back to there.
+
+// removeDifference removes everything from the target that the source does not have. If the target's beginning does not fit the
+// source, it empties the target. Otherwise it truncates the target where the two logs diverge.
+func (c *Copy) removeDifference() error {
+	// A history consists of a log's leader epochs, a start offset and the end offset. BaseOffset is where a log's first segment
+	// begins. That segment may still have records below the log start offset, and the target's history includes those records.
+	sourceHistory := c.source.Metadata.history(c.source.StartOffset())
+	targetHistory := c.target.Metadata.history(min(c.target.BaseOffset(), c.target.StartOffset()))
+	sourceLocalStart := c.source.LocalStartOffset() // the first offset that is readable from the disk, and not only from remote storage
+
+	// There are two reasons to empty the target. First, the source may have been emptied at, say, offset 500, while the target
+	// begins below 500.
+	sourceHasNoLocalRecords := c.source.BaseOffset() == sourceHistory.end
+	targetIsOutdated := sourceHasNoLocalRecords && targetHistory.start < sourceHistory.end
+
+	// Second, the target may lack the source's first records. That can happen if a crash has set the source's start offset back.
+	targetBeginsLater := c.target.StartOffset() > sourceHistory.start || c.target.LocalStartOffset() > sourceLocalStart
+
+	if targetIsOutdated || targetBeginsLater {
+		return c.target.TruncateFullyAndStartAt(sourceHistory.start)
+	}
+	endByEpochs := commonEnd(sourceHistory, targetHistory, c.source.HighWatermark())
+	sharedEnd, err := c.lowerToSharedBatch(sourceLocalStart, endByEpochs)
+	if err != nil {
+		return err
+	}
+	if sharedEnd >= targetHistory.end { // the source has all records of the target
+		return nil
+	}
+	c.target.status.logger().Info("the copy differs from the log and is truncated", "from", targetHistory.end, "to", sharedEnd)
+	return c.target.TruncateTo(sharedEnd)
+}
+
+// lowerToSharedBatch lowers end until the target's last batch below it also exists in the source, and returns the new end. It looks no
+// further back than start.
+//
+// This finds a difference that the leader epochs miss. For example, both logs have offsets 0 to 9 in epoch 1. The source, a
+// follower, is truncated to 5, and then fetches epoch 2 from offset 10 on, because compaction has left a gap on the leader.
+// By their epochs the logs still agree up to 10, but only the target has the offsets 5 to 9.
+func (c *Copy) lowerToSharedBatch(start, end int64) (int64, error) {
+	for {
+		h, found, err := c.target.lastBatchBelow(end)
+		if err != nil {
+			return end, err
+		}
+		if !found || h.last < start { // no batch is left to compare
+			return end, nil
+		}
+		// Read only the source's first batch at or above this offset. minOneBatch lets that batch exceed the limit of 1 byte.
+		const maxBytes, minOneBatch = 1, true
+		r, err := c.source.Reader.Read(max(h.base, start), maxBytes, math.MaxInt64, minOneBatch)
+		if errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, ErrRemote) {
+			return end, nil // retention has removed it meanwhile
+		}
+		if err != nil {
+			return end, err
+		}
+		inSource := r.Len > 0 && r.BaseOffset <= h.last
+		r.Release()
+		if inSource {
+			return end, nil
+		}
+		end = h.base
+	}
+}
+
+// lastBatchBelow returns the last batch that ends below an offset. Nobody may change the log meanwhile.
+func (l *Log) lastBatchBelow(offset int64) (last header, found bool, err error) {
+	list := l.segments.list()
+	// Begin with the segment that contains offset-1, and go back while no batch is found.
+	for i := indexOfSegment(list, offset-1); i >= 0 && !found; i-- {
+		last, found, err = list[i].lastBatchBelow(offset)
+		if err != nil {
+			return header{}, false, l.status.storageError("reading", err)
+		}
+	}
+	return last, found, nil
+}
+
+func (s *segment) lastBatchBelow(offset int64) (last header, found bool, err error) {
+	_, position, err := s.indexes().offsets.lookup(offset - 1)
+	if err != nil {
+		return header{}, false, err
+	}
+	_, _, err = s.file.findBatch(position, s.size.Load(), func(h header, _ []byte) (stop bool) {
+		if h.last >= offset {
+			return true
+		}
+		last = h
+		found = true
+		return false
+	})
+	return last, found, err
+}

@@ -1,0 +1,80 @@
+package commitlog
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// loadTopicID reads the topic's id. If the file is damaged, as after a power failure, it is
+// removed. The controller sends the id again in LeaderAndIsr, and SetTopicID stores it.
+// Kafka 3.9.2 is stricter: it does not start if the file is empty, and takes the whole log directory offline
+// if a line is damaged.
+func (m *Metadata) loadTopicID() error {
+	path := m.dir.join(metadataFile)
+	data, err := vfs.ReadFile(m.dir.fs, path, maxCheckpointBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	id, err := parseMetadata(data)
+	if err != nil {
+		m.status.logger().Warn("partition.metadata is damaged, probably by a power failure: "+
+			"it is removed, and written again when the controller sends the topic's id",
+			"file", path, "bytes", len(data), "err", err)
+		m.dir.changed = true
+		return m.dir.fs.Remove(path)
+	}
+	m.topicID.Store(&id)
+	m.idSaved = true
+	return nil
+}
+
+// loadEpochs reads the leader epochs. If their file is missing or damaged, it collects them
+// from the batches.
+func (m *Metadata) loadEpochs(segments *segmentList, fileExists bool) error {
+	err := fs.ErrNotExist
+	if fileExists {
+		err = m.epochs.load()
+	}
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, errEmptyEpochsFile) && segments.size() == 0:
+		return nil // an empty file is right for an empty log, and Kafka creates it so
+	case errors.Is(err, errInvalidEpochsFile), errors.Is(err, errEmptyEpochsFile):
+		m.status.logger().Warn("collecting the leader epochs from the log", "err", err)
+	case errors.Is(err, fs.ErrNotExist): // collect the epochs without a warning
+	default:
+		return err
+	}
+	m.epochs.dirty = true // this file must be written anew
+	m.writePending = true
+	if err := m.collectEpochs(segments); err != nil {
+		m.status.logger().Warn("cannot collect all leader epochs", "err", err) // recovery will report more, if it is needed
+	}
+	return nil
+}
+
+// collectEpochs builds the list of leader epochs from the headers of all batches.
+func (m *Metadata) collectEpochs(segments *segmentList) error {
+	last := int64(-1) // the last offset of the previous batch
+	torn := false
+	for _, s := range segments.list() {
+		err := s.file.eachHeader(0, s.size.Load(), func(h header) {
+			// After a batch with impossible offsets, ignore the rest. Recovery will truncate the log there.
+			torn = torn || checkOffsets(s.base, last, h) != nil
+			if !torn {
+				m.epochs.addUnsaved(h.epoch, h.base)
+				last = h.last
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

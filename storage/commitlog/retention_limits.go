@@ -1,0 +1,87 @@
+package commitlog
+
+import (
+	"time"
+)
+
+// This file decides which segments have expired. The callers hold the log's locks, so the segments do not change meanwhile.
+
+// retentionLimits limit the segments on the disk.
+type retentionLimits struct {
+	ms, bytes int64 // negative: no limit
+	tiered    bool  // the log copies its segments to remote storage, so its local.retention.* settings apply
+}
+
+func (r *Retention) limits() retentionLimits {
+	cfg := r.cfg.Load()
+	tiered := r.tier.tierState.enabledWith(cfg)
+	switch {
+	case !cfg.Delete: // cleanup.policy does not include delete
+		return retentionLimits{ms: -1, bytes: -1, tiered: tiered}
+	case tiered:
+		return retentionLimits{ms: cfg.LocalRetentionMS, bytes: cfg.LocalRetentionBytes, tiered: true}
+	}
+	return retentionLimits{ms: cfg.RetentionMS, bytes: cfg.RetentionBytes}
+}
+
+// expired returns how many segments at the beginning of the log are below the start offset or exceed the limits.
+func (r *Retention) expired(limits retentionLimits, now time.Time) (int, error) {
+	list := r.segments.list()
+	bytesAfter := r.segments.size() // in the loop: the size of the segments after s
+	for i, s := range list {
+		size := s.size.Load()
+		bytesAfter -= size
+		isActive := i == len(list)-1
+		if isActive && size == 0 {
+			return i, nil // it would only be replaced by another empty one
+		}
+		segmentEnd := r.offsets.end.Load()
+		if !isActive {
+			segmentEnd = list[i+1].base
+		}
+		if segmentEnd > r.offsets.highWatermark.Load() {
+			return i, nil
+		}
+		// An active segment below the start offset normally stays until an append rolls it. A full disk refuses appends, so there
+		// it is dropped now.
+		isBelowStart := segmentEnd <= r.offsets.start.Load() && (!isActive || r.diskIsFull())
+		exceedsSize := limits.bytes >= 0 && bytesAfter >= limits.bytes
+		if isBelowStart || exceedsSize {
+			continue
+		}
+		tooOld, err := r.isTooOld(s, limits, now)
+		if err != nil {
+			return 0, err
+		}
+		if !tooOld {
+			return i, nil
+		}
+	}
+	return len(list), nil
+}
+
+// diskIsFull reports whether the disk is too full for the appends of producers.
+func (r *Retention) diskIsFull() bool { return r.appender.space.Check(Ordinary, 0) != nil }
+
+// isTooOld reports whether the newest record of a segment is older than the time limit.
+func (r *Retention) isTooOld(s *segment, limits retentionLimits, now time.Time) (bool, error) {
+	if limits.ms < 0 {
+		return false, nil
+	}
+	newest, err := s.maxTimestampSoFar()
+	if err != nil {
+		return false, err
+	}
+	ms := newest.timestamp
+	hasNoTimestamps := ms < 0
+	// In a tiered log, a timestamp in the future must not keep a copied segment on the disk.
+	ignoresTimestamp := limits.tiered && ms > now.UnixMilli()
+	if hasNoTimestamps || ignoresTimestamp { // use the file's time instead
+		info, err := r.dir.fs.Stat(s.file.path())
+		if err != nil {
+			return false, err
+		}
+		ms = info.ModTime().UnixMilli()
+	}
+	return now.UnixMilli()-ms > limits.ms, nil
+}

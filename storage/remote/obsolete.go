@@ -1,0 +1,70 @@
+package remote
+
+// Obsolete returns the segments that the leader can delete, in the order of their offsets.
+func (t *Table) Obsolete(log Log, r Retention) []*Segment {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	var obsolete []*Segment
+	for _, s := range t.ordered {
+		unfinished := s.State == CopyStarted
+		if s.State == DeleteStarted || isOutdated(s, log, r) || (unfinished && t.isRedundant(s, log)) {
+			obsolete = append(obsolete, s)
+		}
+	}
+	return obsolete
+}
+
+// isOutdated reports whether the log has left a segment behind, so that the segment can be deleted. The rule compares the segment's
+// highest leader epoch with the log's first epoch, which is the epoch at the log start offset:
+//
+//   - Higher: the segment stays. Normally it simply lies after the log start offset. If it lies below, this broker could be an
+//     outdated leader, whose successor has written the segment.
+//   - Equal: the segment goes if it ends below the log start offset.
+//   - Lower: the segment goes if it ends below the log start offset, or if its retention time is over.
+//
+// A lower epoch alone is no reason to delete. Suppose that the only replica has lost its disk, and the log has begun again at offset
+// 0 with a higher epoch. The segments with lower epochs are then the last copies of the lost records.
+func isOutdated(s *Segment, log Log, r Retention) bool {
+	if len(log.Epochs) == 0 {
+		return false
+	}
+	newest := s.Epochs[len(s.Epochs)-1].Epoch
+	first := log.Epochs[0].Epoch
+	if newest > first {
+		return false
+	}
+	if newest == first {
+		return s.End < log.Start
+	}
+	return s.End < log.Start || r.isTooOld(s)
+}
+
+// isRedundant reports whether finished copies have all records of the unfinished copy s. Another broker could be finishing s right
+// now, after which the replicas delete their local segments. So s may be deleted only if other copies have its records.
+func (t *Table) isRedundant(s *Segment, log Log) bool {
+	// The other copies must have the offsets from firstNeeded to s.End. A reader finds a record by its leader epoch, so the offsets
+	// for which s lists no epoch are not needed. Nor are those that this log has deleted.
+	firstNeeded := s.firstOffsetWithEpoch()
+	if isDeletedBelowStart(s, log) { // the part of s below the log start offset is not needed
+		firstNeeded = max(firstNeeded, log.Start)
+	}
+	// If all of s is below the log start offset, there is nothing to look for in other copies. Obsolete leaves such a segment to
+	// isOutdated.
+	if firstNeeded > s.End {
+		return false
+	}
+	// firstMissing returns the lowest offset from firstNeeded on that no finished copy has.
+	return t.firstMissing(s.lineage(), firstNeeded) > s.End
+}
+
+// isDeletedBelowStart reports whether the records of s below the log start offset count as deleted. They do if their epoch is at
+// most the log's first one. Records with a newer epoch could have been written by a successor of this leader. The result is also
+// true if s has no records below the log start offset.
+func isDeletedBelowStart(s *Segment, log Log) bool {
+	if len(log.Epochs) == 0 { // there is nothing to compare with
+		return false
+	}
+	lastBelowStart := min(log.Start-1, s.End)
+	epoch, _ := s.lineage().EpochAt(lastBelowStart) // −1 if s has no record below the log start offset
+	return epoch <= log.Epochs[0].Epoch
+}
