@@ -1,40 +1,18 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
-	"math"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file appends a batch on the leader. req.Origin says whether a client or a coordinator in this broker has sent the batch.
-// req.Writer names the special kinds of sender within each origin, such as a client that is itself a broker.
-//
-// The append validates the batch without a lock, writes it, wakes the waiting requests, and syncs the log if the topic asks for that.
-// A "role" is a snapshot of this replica's part in the partition: whether it leads, in which epoch, with which ISR and which log.
-// The write holds p.roleState.logMu, so no role with another leader epoch can begin meanwhile. But a broker whose disk hangs
-// can resign at any time, and role.leads then returns false.
-
-// Values of acks in a Produce request.
-const (
-	AcksNone   int16 = 0
-	AcksLeader int16 = 1
-	AcksAll    int16 = -1
-)
-
-// ValidAcks reports whether acks is one of these three values. Kafka rejects a whole request that has
-// another value, with kerr.InvalidRequiredAcks.
-func ValidAcks(acks int16) bool {
-	return acks == AcksNone || acks == AcksLeader || acks == AcksAll
-}
+// This file appends a batch on the leader. It validates the batch without a lock, writes it, wakes the waiting requests, and
+// syncs the log if the topic asks for that.
 
 // AppendResult says where a batch is in the log.
 type AppendResult struct {
@@ -102,29 +80,39 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 			return AppendResult{}, fmt.Errorf("append to %v: %w", p.tp, err)
 		}
 		disk := r.log.Disk()
-		if err := disk.BeginAppend(len(b)); err != nil {
-			// The disk refuses appends for now, for example because too many bytes wait for it. If the topic is also read-only,
-			// because of mirroring between clusters, return that error instead. With the disk's error the producer would retry in vain.
-			if refusal := p.roleState.checkWritable(r.log, b); refusal != nil {
-				err = refusal
-			}
-			return AppendResult{}, fmt.Errorf("append to %v: %w", p.tp, err)
+		if err := disk.BeginAppend(len(b)); err != nil { // fails, for example, if too many bytes wait for the disk
+			return AppendResult{}, p.diskRefusal(r.log, b, err)
 		}
 		defer disk.EndAppend(len(b))
 	}
-	info, current, watermarkMoved, err := p.appendUnderLock(b, req)
+	return p.appendValidated(b, appendTime, cfg, req)
+}
+
+// diskRefusal returns the error for a batch that the disk refuses for now. If a mirror has also made the topic read-only, the
+// producer gets that error instead, because it would retry in vain.
+func (p *Partition) diskRefusal(log *commitlog.Log, b record.Batch, diskErr error) error {
+	if err := p.roleState.checkWritable(log, b); err != nil {
+		return fmt.Errorf("append to %v: %w", p.tp, err)
+	}
+	return fmt.Errorf("append to %v: %w", p.tp, diskErr)
+}
+
+// appendValidated writes a batch that has passed validation, wakes the waiting requests, and applies flush.messages.
+func (p *Partition) appendValidated(b record.Batch, appendTime int64, cfg *config.Topic, req AppendRequest) (AppendResult, error) {
+	written, err := p.appendUnderLock(b, req)
 	if err != nil {
 		return AppendResult{}, err
 	}
+	info := &written.info
 	switch {
 	case info.Duplicate: // the log has not changed
-	case watermarkMoved:
-		p.Committer.announce(current, allChanges, req.Wakeups) // wakes the waiting requests; Wakeups collects the fetches among them
+	case written.watermarkMoved:
+		p.Committer.announce(written.role, allChanges, req.Wakeups) // wakes the waiting requests; Wakeups collects the fetches among them
 	default:
 		p.watchers.notify(Appends, req.Wakeups)
 	}
 	// A duplicate waits for the disk, too: the original may not be there yet.
-	if err := p.flush(current, cfg, info.LastOffset+1, req.Acks); err != nil {
+	if err := p.flush(written.role, cfg, info.LastOffset+1, req.Acks); err != nil {
 		return AppendResult{}, err
 	}
 	result := AppendResult{
@@ -133,7 +121,7 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 		AppendTimeMS: appendTime,
 		LogStart:     info.LogStartOffset,
 		Duplicate:    info.Duplicate,
-		LeaderEpoch:  current.leaderEpoch,
+		LeaderEpoch:  written.role.leaderEpoch,
 	}
 	if info.Duplicate {
 		result.AppendTimeMS = info.MaxTimestamp
@@ -141,30 +129,18 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 	return result, nil
 }
 
-// validate checks the records of an append. It returns them as one batch, and the batch's append time.
-func (p *Partition) validate(records []byte, cfg *config.Topic, req AppendRequest) (b record.Batch, appendTime int64, err error) {
-	if req.Writer == relayStateWriter { // this broker has built the control batch to store its own state, so it needs no check
-		return records, record.NoTimestamp, nil
-	}
-	b, appendTime, err = record.ValidateForLeader(records, leaderRules(p.tp, cfg, req, time.Now().UnixMilli()))
-	// With Oversize, a batch that a broker writes, such as a dead letter, is allowed to exceed max.message.bytes.
-	if req.Oversize && errors.Is(err, kerr.MessageTooLarge) {
-		return record.ValidateForLeader(records, oversizeRules(p.tp, cfg, req, time.Now().UnixMilli()))
-	}
-	return b, appendTime, err
-}
-
-// roleForAppend returns the role if it allows the append.
+// roleForAppend returns this broker's role, with the leader epoch, the ISR and the log, if that role allows the append.
 func (p *Partition) roleForAppend(req AppendRequest) (*role, error) {
 	r := p.roleState.Load()
-	const needLeader = true
-	if err := r.checkRequest(p.tp, needLeader, NoEpoch); err != nil {
-		return nil, err
+	var err error
+	if req.Origin == record.Coordinator {
+		// A coordinator's state is valid only if this broker has led without interruption since the coordinator began.
+		err = r.checkAppendSince(p.tp, req.LedSince)
+	} else {
+		err = r.checkLeader(p.tp, NoEpoch)
 	}
-	// A coordinator's state is valid only if this broker has led without interruption since the coordinator began.
-	if req.Origin == record.Coordinator && !r.hasLedSince(req.LedSince) {
-		return nil, fmt.Errorf("append to %v: the leadership that began in epoch %d has ended: %w",
-			p.tp, req.LedSince, kerr.NotLeaderForPartition)
+	if err != nil {
+		return nil, err
 	}
 	if req.Acks == AcksAll && !r.enoughInSync() {
 		return nil, fmt.Errorf("append to %v: in-sync replicas %v, min.insync.replicas is %d: %w",
@@ -173,28 +149,33 @@ func (p *Partition) roleForAppend(req AppendRequest) (*role, error) {
 	return r, nil
 }
 
-// appendUnderLock appends while the leader epoch cannot change. After a success, current is the role at the end of the append.
-func (p *Partition) appendUnderLock(
-	b record.Batch, req AppendRequest,
-) (info commitlog.AppendInfo, current *role, watermarkMoved bool, err error) {
+// writtenBatch is the result of appendUnderLock.
+type writtenBatch struct {
+	info           commitlog.AppendInfo
+	role           *role // at the end of the append
+	watermarkMoved bool
+}
+
+// appendUnderLock appends while the leader epoch cannot change.
+func (p *Partition) appendUnderLock(b record.Batch, req AppendRequest) (writtenBatch, error) {
 	p.roleState.logMu.RLock()
 	defer p.roleState.logMu.RUnlock()
 	r, err := p.roleForAppend(req)
 	if err != nil {
-		return info, r, false, err
+		return writtenBatch{}, err
 	}
 	if req.Origin == record.Client {
 		if err := p.roleState.checkWritable(r.log, b); err != nil {
-			return info, r, false, fmt.Errorf("append to %v: %w", p.tp, err)
+			return writtenBatch{}, fmt.Errorf("append to %v: %w", p.tp, err)
 		}
 	}
 	// RetryExpected means that an earlier batch of this producer has failed, and will be sent again. If the log does not know the
 	// producer yet, it would accept any sequence number, and b would overtake the earlier batch. So refuse b too.
 	if req.RetryExpected && !r.log.Producers.Has(b.ProducerID()) {
-		return info, r, false, fmt.Errorf("append to %v: producer %d sent sequence number %d before the retry of an earlier batch: %w",
+		return writtenBatch{}, fmt.Errorf("append to %v: producer %d sent sequence number %d before the retry of an earlier batch: %w",
 			p.tp, b.ProducerID(), b.BaseSequence(), kerr.OutOfOrderSequenceNumber)
 	}
-	info, err = req.write(r.log.WithPriority(commitlog.Ordinary), b, r.leaderEpoch)
+	info, err := req.write(r.log.WithPriority(commitlog.Ordinary), b, r.leaderEpoch)
 	if err != nil && vfs.IsNoSpace(err) {
 		// Important batches, such as transaction markers, have a higher priority, which lets them use the disk's reserved space.
 		if priority := leaderPriority(r.log, b, req); priority != commitlog.Ordinary {
@@ -202,18 +183,18 @@ func (p *Partition) appendUnderLock(
 		}
 	}
 	if err != nil {
-		return info, r, false, p.roleState.translateLogError(err)
+		return writtenBatch{}, p.roleState.translateLogError(err)
 	}
-	if !r.leads() { // the broker has resigned during the write
-		return info, r, false, fmt.Errorf("append to %v: other replicas lead since this broker's disk hung: %w",
+	if !r.leads() { // a broker whose disk hangs gives up its leadership without waiting for the lock
+		return writtenBatch{}, fmt.Errorf("append to %v: other replicas lead since this broker's disk hung: %w",
 			p.tp, kerr.NotLeaderForPartition)
 	}
 	if !info.Duplicate {
 		r.followers.appended(info.FirstOffset) // notes that the followers with all earlier records were caught up until now
 	}
 	// current has the leader epoch of r. Its ISR can be newer, because a change of the ISR does not wait for logMu.
-	current, watermarkMoved = p.Committer.advance()
-	return info, current, watermarkMoved, nil
+	current, watermarkMoved := p.Committer.advance()
+	return writtenBatch{info: info, role: current, watermarkMoved: watermarkMoved}, nil
 }
 
 // write calls the log's method for this kind of request.
@@ -251,47 +232,4 @@ func (p *Partition) flush(r *role, cfg *config.Topic, upTo int64, acks int16) er
 	}
 	p.Committer.updateHighWatermark()
 	return nil
-}
-
-// leaderRules returns the validation rules that follow from a topic's configuration.
-func leaderRules(tp protocol.TopicPartition, cfg *config.Topic, req AppendRequest, nowMS int64) record.LeaderRules {
-	rules := record.LeaderRules{
-		Origin:          req.Origin,
-		ProduceVersion:  req.ProduceVersion,
-		Partition:       tp,
-		MaxMessageBytes: cfg.MaxMessageBytes,
-		MaxRecordBytes:  cfg.MaxRecordBytes,
-		SegmentBytes:    cfg.SegmentBytes,
-		Compacted:       cfg.Compact,
-		TimestampType:   record.TimestampType(cfg.MessageTimestampType),
-		BeforeMaxMS:     cfg.TimestampBeforeMaxMS,
-		AfterMaxMS:      cfg.TimestampAfterMaxMS,
-		NowMS:           nowMS,
-		TargetCodec:     record.CompressionProducer,
-		TargetLevel:     record.DefaultLevel,
-		Full:            cfg.FullValidation,
-		BuiltHere:       req.Writer.isThisBroker(),
-	}
-	if codec, ok := record.ParseCodec(cfg.CompressionType); ok { // "producer" is not a codec
-		rules.TargetCodec = codec
-		switch codec {
-		case record.Gzip:
-			rules.TargetLevel = int(cfg.CompressionGzipLevel)
-		case record.LZ4:
-			rules.TargetLevel = int(cfg.CompressionLZ4Level)
-		case record.Zstd:
-			rules.TargetLevel = int(cfg.CompressionZstdLevel)
-		}
-	}
-	return rules
-}
-
-// oversizeRules returns the rules for a batch that exceeds max.message.bytes and is allowed to. The batch keeps its
-// codec, because another codec can make it a thousand times as large.
-func oversizeRules(tp protocol.TopicPartition, cfg *config.Topic, req AppendRequest, nowMS int64) record.LeaderRules {
-	rules := leaderRules(tp, cfg, req, nowMS)
-	rules.MaxMessageBytes = math.MaxInt32
-	rules.MaxDecompressed = math.MaxInt32
-	rules.TargetCodec = record.CompressionProducer
-	return rules
 }

@@ -66,3 +66,16 @@ func (k WriterKind) isThisBroker() bool { return k == ThisBroker || k == ThisBro
 func (k WriterKind) mayBeTieredStorage() bool {
 	return k == KafkaTiering || k == OtherBroker || k == ThisBrokerTiering
 }
+
+// Values of acks in a Produce request.
+const (
+	AcksNone   int16 = 0
+	AcksLeader int16 = 1
+	AcksAll    int16 = -1
+)
+
+// ValidAcks reports whether acks is one of these three values. Kafka rejects a whole request that has
+// another value, with kerr.InvalidRequiredAcks.
+func ValidAcks(acks int16) bool {
+	return acks == AcksNone || acks == AcksLeader || acks == AcksAll
+}

@@ -10,9 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A partition's "role" says whether this broker leads or follows, in which epoch, and with which log. This broker becomes
-// leader or follower only while it holds the lock p.roleState.logMu.
-
 // HighWatermark is a special offset for DeleteRecords. It deletes all records below the partition's high watermark.
 const HighWatermark int64 = -1
 
@@ -50,16 +47,20 @@ func (p *Partition) deleteRecords(offset int64, ledSince int32) (target, lowWate
 			return -1, -1, err
 		}
 	}
-	defer func() { // notify the waiting fetches; this is deferred first, so that it runs after the lock is released
-		if err == nil {
-			p.watchers.notify(allChanges, nil)
-		}
-	}()
+	target, lowWatermark, err = p.advanceLogStart(offset, ledSince)
+	if err != nil {
+		return -1, -1, err
+	}
+	p.watchers.notify(allChanges, nil)
+	return target, lowWatermark, nil
+}
+
+// advanceLogStart is the part of deleteRecords during which this broker must stay the leader.
+func (p *Partition) advanceLogStart(offset int64, ledSince int32) (target, lowWatermark int64, err error) {
 	p.roleState.logMu.RLock() // the role must not change while the log start offset moves
 	defer p.roleState.logMu.RUnlock()
 	r := p.roleState.Load()
-	const needLeader = true
-	if err := r.checkRequest(p.tp, needLeader, NoEpoch); err != nil { // NoEpoch: any leader epoch will do
+	if err := r.checkLeader(p.tp, NoEpoch); err != nil { // NoEpoch: any leader epoch will do
 		return -1, -1, err
 	}
 	fromClient := ledSince == NoEpoch
@@ -105,16 +106,15 @@ func (t *followerTracker) lowWatermark(r *role) int64 {
 // no longer leads the partition. If ctx ends first, the error wraps kerr.RequestTimedOut.
 func (p *Partition) AwaitLowWatermark(ctx context.Context, target int64) (int64, error) {
 	const (
-		token      = 0 // tells a watcher's partitions apart, and there is only one
-		noAppends  = 0 // do not wake for appends and commits; a new log start offset or role wakes every watcher
-		needLeader = true
+		token     = 0 // tells a watcher's partitions apart, and there is only one
+		noAppends = 0 // do not wake for appends and commits; a new log start offset or role wakes every watcher
 	)
 	moved := make(signal, 1)
 	p.Watch(moved, token, noAppends)
 	defer p.Unwatch(moved, token)
 	for {
 		r := p.roleState.Load()
-		if err := r.checkRequest(p.tp, needLeader, NoEpoch); err != nil {
+		if err := r.checkLeader(p.tp, NoEpoch); err != nil {
 			return -1, err
 		}
 		if low := p.tracker.lowWatermark(r); low >= target {

@@ -10,8 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/cluster/election"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
@@ -19,24 +17,16 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
-	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// If a replica that has lost records led at once, its followers would truncate their logs where its log ends. To prevent that,
-// an elected replica whose log is in doubt (it may have lost records, see doubt.go) first asks all other replicas where their
-// logs end. It passes the answers to election.Choose. Then it leads, waits, or declines in favour of another replica (decline.go).
+// If a replica that has lost records led at once, its followers would truncate their logs where its log ends. So an elected
+// replica whose log is in doubt, for example after a power failure, first asks the other replicas where their logs end. Then it
+// leads, waits, or declines in favour of a better replica, its successor.
 //
-// A "role" is this broker's part in a partition, leader or follower, for one leader epoch. The controller sends roles in
-// LeaderAndIsr requests, and the error code in the response tells it how the election stands:
+// Only the elected replica decides, so this works with Kafka's controller too. The controller learns the outcome from the
+// response to a LeaderAndIsr request. To report a new outcome, the broker asks it to send that request again.
 //
-//   - LeaderNotAvailable: the replica still asks or waits.
-//   - No error: it leads.
-//   - ErrDeclined: it has declined, normally after proposing an ISR with the better replica, its "successor". This is a storage
-//     error, so the controller treats the replica as offline and elects another leader.
-//
-// To report a new code, the broker needs a new request to respond to. So it asks the controller to send the roles again.
-//
-// Only the elected replica decides, and the controller needs no support for this. So it works with Kafka's controller, too.
+// This file has the loop that asks. election_decision.go acts on the answers.
 
 // elections are the partitions in which this broker was elected but does not lead yet, and
 // those in which it declined.
@@ -154,34 +144,6 @@ func (e *elections) round(ctx context.Context) time.Duration {
 	return e.nextDelay(waiting)
 }
 
-// decide lets this broker lead where it can. It returns the partitions that must go on waiting, and those that have a better
-// leader. responses says where the logs of the other replicas end.
-func (e *elections) decide(
-	pending map[*Partition]*electionState, view *cluster.Snapshot, responses map[protocol.TopicPartition]map[int32]logend.Response,
-) (waiting map[*Partition]replicastatus.Wait, successions []succession) {
-	waiting = map[*Partition]replicastatus.Wait{}
-	for p, state := range pending {
-		r := state.role
-		if r.log.Disk().Hangs() {
-			continue // do not let the other partitions wait for this disk
-		}
-		facts := e.collectFacts(p, r, view, responses[p.tp])
-		d := election.Choose(facts, election.Event{Kind: election.LeaderInDoubt})
-		switch {
-		case !d.Decided:
-			waiting[p] = e.trackWait(p, facts, d)
-		case d.State.Leader != e.shared.broker: // another replica is the better leader
-			successions = append(successions, succession{partition: p, state: state, decision: d, logs: facts.Logs})
-		case state.hasProposed: // this broker could lead, but has already proposed a successor
-			e.decline(p, r)
-		default:
-			e.warnIfReplicasAbsent(p, d)
-			e.becomeLeader(p, r, d)
-		}
-	}
-	return waiting, successions
-}
-
 // nextDelay returns the pause after a round in which these partitions have waited.
 func (e *elections) nextDelay(waiting map[*Partition]replicastatus.Wait) time.Duration {
 	e.mu.Lock()
@@ -216,10 +178,11 @@ func (e *elections) stillPending() map[*Partition]*electionState {
 	return pending
 }
 
+// logEndResponses has the answers of the other replicas, by partition and broker.
+type logEndResponses = map[protocol.TopicPartition]map[int32]logend.Response
+
 // askReplicas asks the other live replicas of the partitions, including those outside of the ISR, where their logs end.
-func (e *elections) askReplicas(
-	ctx context.Context, pending map[*Partition]*electionState,
-) map[protocol.TopicPartition]map[int32]logend.Response {
+func (e *elections) askReplicas(ctx context.Context, pending map[*Partition]*electionState) logEndResponses {
 	asked := map[int32][]protocol.TopicPartition{}
 	for p, state := range pending {
 		for _, id := range state.role.replicas {
@@ -233,76 +196,8 @@ func (e *elections) askReplicas(
 	return logend.AskAll(ctx, e.peers, peer.ForLeaderCheck, asked)
 }
 
-// collectFacts returns what this broker knows about a partition in which it was elected.
-func (e *elections) collectFacts(p *Partition, r *role, view *cluster.Snapshot, responses map[int32]logend.Response) election.Partition {
-	facts := election.Partition{
-		State:     zkmeta.PartitionState{Leader: e.shared.broker, LeaderEpoch: r.leaderEpoch, ISR: r.pendingElection.ISR},
-		Replicas:  r.replicas,
-		MinInSync: int(r.log.Config().MinInsyncReplicas),
-		Unclean:   r.log.Config().UncleanLeaderElection,
-		Logs:      map[int32]logend.Log{e.shared.broker: describeLog(p, r.log)},
-		WaitLimit: e.waitLimit,
-	}
-	metadata, found := view.Partition(p.tp)
-	if !found || metadata.PartitionEpoch != r.partitionEpoch {
-		// The metadata does not show this election. Without it, the ELR is empty, and every registered replica counts as online.
-		metadata = &cluster.Partition{}
-	}
-	facts.State.ELR = metadata.ELR // the eligible leader replicas (KIP-966)
-	for id, response := range responses {
-		if response.Err == nil {
-			facts.Logs[id] = response.Log
-		}
-	}
-	facts.Replica = func(id int32) election.Replica {
-		_, registered := view.Broker(id)
-		return election.Replica{Registered: registered, Online: view.IsOnline(metadata, id), RefusesLogQuery: isRefusal(responses[id].Err)}
-	}
-	return facts
-}
-
-// isRefusal reports whether err means that a broker will never say where its log ends.
-func isRefusal(err error) bool {
-	return err == kerr.TopicAuthorizationFailed || err == kerr.ClusterAuthorizationFailed || err == kerr.UnsupportedVersion
-}
-
-// warnIfReplicasAbsent warns of a decision that was made although some replicas have not said where their logs end.
-func (e *elections) warnIfReplicasAbsent(p *Partition, d election.Decision) {
-	if len(d.Absent) > 0 {
-		e.logger.Warn("a partition no longer waits for absent replicas; records that only they have are given up",
-			"partition", p.tp.String(), "brokers", d.Absent, "leader", d.State.Leader)
-	}
-}
-
-// becomeLeader makes this broker the leader that it was elected to be. It does nothing if the partition has a newer role by now.
-func (e *elections) becomeLeader(p *Partition, elected *role, d election.Decision) {
-	defer e.events.deliver() // notifies the subscribers of role changes, after changeMu is released
-	p.roleState.changeMu.Lock()
-	defer p.roleState.changeMu.Unlock()
-	next, err := p.setRole(func(current *role) (*role, error) {
-		if current != elected {
-			return nil, nil // keep the newer role
-		}
-		if d.Confirmed { // an intact replica has shown that this log lacks no committed record
-			e.shared.doubts.clear(elected.log)
-		} else {
-			e.shared.doubts.acceptAsLeader(elected.log, e.logger) // also ends the doubt, but logs what is lost
-		}
-		change := elected.pendingElection // the controller's RoleChange
-		leaderRole := *elected            // a copy, because roles are immutable
-		leaderRole.pendingElection = nil
-		return leaderRole.lead(elected, change, e.logger)
-	})
-	if err != nil {
-		e.logger.Error("cannot lead a partition", "partition", p.tp.String(), "err", err)
-	}
-	if next != nil {
-		e.events.announce(p.tp, next)
-		e.mustAskForRoles = true // the controller has got electionError for this role, and must learn that the broker leads now
-	}
-}
-
-// electionError is this broker's response to the controller for a partition in which it was elected, but does not lead.
+// electionError is the LeaderAndIsr result for a partition in which this broker was elected, but does not lead. ErrDeclined is a
+// storage error, so the controller treats the replica as offline, and elects another leader.
 func (r *role) electionError(tp protocol.TopicPartition) error {
 	if r.declined {
 		return fmt.Errorf("%v: %w", tp, ErrDeclined)

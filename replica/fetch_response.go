@@ -13,15 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file applies the leader's fetch responses to a follower's logs. Its terms:
-//
-//   - A log's position is its end offset, last epoch and start offset. A fetch request tells them to the leader.
-//   - A role is the replica's state under the present leader, with its log and the leader epoch.
-//   - A partition's copier writes to its log what the fetcher has received.
-//   - The session is the incremental fetch session. A request lists only the partitions that were passed to session.add.
-//   - To delay a partition means to leave it out of the session for a while.
-//   - A log is in doubt if it may have lost records, for example in a power failure. The doubt ends when the log is known
-//     to match the leader's, and has caught up with it. watchDoubt starts these checks, and checkDoubts ends the doubt.
+// This file applies the leader's fetch responses to a follower's logs.
 
 // apply applies f.response to each partition. Afterwards it does the work that the partitions have queued: it syncs logs
 // (f.unsynced), saves log start offsets (f.startMoved), and resets logs (f.outOfRange). If flush.messages requires a sync, it must
@@ -46,7 +38,7 @@ func (f *fetcher) apply(ctx context.Context) error {
 	if err := f.handleOutOfRange(ctx); err != nil {
 		return err
 	}
-	return f.checkDoubts(ctx)
+	return f.checkDoubts(ctx) // a log that may have lost records is trusted again once it matches the leader's, and has caught up
 }
 
 // applyOne applies the response for one partition.
@@ -80,7 +72,7 @@ func (f *fetcher) applyData(fp *fetchedPartition, resp *kmsg.FetchResponseTopicP
 		f.handleResult(fp, err)
 		return
 	}
-	if check := f.inDoubt[fp]; check != nil {
+	if check := f.inDoubt[fp]; check != nil { // the log may have lost records
 		check.logsMatch = true // the leader has accepted the fetch
 	}
 	// While producers are active, a partition that lags is copied with pauses, so that it does not slow them down. Such a
@@ -106,7 +98,7 @@ func (f *fetcher) truncateDiverging(fp *fetchedPartition, d Divergence) {
 			"partition", fp.partition.tp.String(), "records", fp.sentPosition.offset-end, "from", end,
 			"lastEpoch", fp.sentPosition.lastEpoch, "leaderEpoch", d.Epoch, "leaderEnd", d.EndOffset)
 	}
-	f.watchDoubt(fp) // if the log is in doubt, the checks that end the doubt start over
+	f.watchDoubt(fp) // if the log may have lost records, its comparison with the leader's log starts over
 	f.handleResult(fp, fp.checkProgress(err))
 }
 
@@ -134,8 +126,8 @@ func (f *fetcher) appendRecords(fp *fetchedPartition, resp *kmsg.FetchResponseTo
 	return err
 }
 
-// checkProgress returns err, the result of applying a response. It turns a success into an error if the follower's position
-// has not changed. Otherwise the follower would send the same request again at once, and get the same response.
+// checkProgress returns err, the result of applying a response. It turns a success into an error if the follower's position,
+// which is its offsets and last epoch, has not changed. Otherwise the follower would repeat the same request in a busy loop.
 func (fp *fetchedPartition) checkProgress(err error) error {
 	if err == nil && fp.role.position() == fp.sentPosition {
 		err = fmt.Errorf("the leader's response does not change the fetch position %+v", fp.sentPosition)
@@ -143,61 +135,8 @@ func (fp *fetchedPartition) checkProgress(err error) error {
 	return err
 }
 
-// handleOutOfRange resets the partitions whose logs end outside of the leader's log. It sends
-// requests on the same connection, which reuse the buffer of the response. So it is called
-// after the response has been written to the logs. An error means that the connection has failed.
-func (f *fetcher) handleOutOfRange(ctx context.Context) error {
-	defer func() {
-		clear(f.outOfRange)
-		f.outOfRange = f.outOfRange[:0]
-	}()
-	for _, fp := range f.outOfRange {
-		if err := f.resetOffset(ctx, fp); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// resetOffset brings a log's end offset back into the leader's range. If it is above the leader's end offset, the log is truncated.
-// If it is below the leader's start offset, the log starts over there. Only a failed connection is returned as an error.
-func (f *fetcher) resetOffset(ctx context.Context, fp *fetchedPartition) error {
-	end, err := f.leaderOffset(ctx, fp, Latest)
-	start := int64(0)
-	if err == nil && end >= fp.sentPosition.offset { // a truncation does not need the leader's start offset
-		start, err = f.leaderOffset(ctx, fp, Earliest)
-	}
-	if err != nil {
-		if f.conn.IsClosed() {
-			return err
-		}
-		f.handleResult(fp, err) // the leader has refused only this partition, so it is delayed
-		return nil
-	}
-	f.logger.Info("the log ends outside of the leader's log",
-		"partition", fp.partition.tp.String(), "end", fp.sentPosition.offset, "leaderStart", start, "leaderEnd", end)
-	err = fp.partition.copier.applyOffsetReset(fp.role, start, end)
-	f.handleResult(fp, fp.checkProgress(err))
-	f.watchDoubt(fp)
-	return nil
-}
-
-// leaderOffset asks the leader for its log start offset (timestamp is Earliest) or its log end offset (Latest).
-func (f *fetcher) leaderOffset(ctx context.Context, fp *fetchedPartition, timestamp int64) (int64, error) {
-	req := listOffsetRequest(f.pool.broker, fp.partition.tp, fp.role.leaderEpoch, timestamp)
-	resp := kmsg.NewPtrListOffsetsResponse()
-	resp.Version = req.Version
-	const extraTime = 0 // unlike a fetch, this request does not wait at the leader
-	if err := f.conn.RoundTrip(ctx, req, resp, extraTime); err != nil {
-		f.conn.Close()
-		return -1, err
-	}
-	offset, _, err := listedOffset(resp)
-	return offset, err
-}
-
 // handleResult takes the result of changing a partition's log. After a success it prepares the next request. After a
-// failure it delays the partition.
+// failure it leaves the partition out of the requests for a while.
 func (f *fetcher) handleResult(fp *fetchedPartition, err error) {
 	offsetsApplied := err == nil || vfs.IsNoSpace(err) // a log on a full disk still takes the leader's log start offset
 	if offsetsApplied && fp.role.log.StartOffset() > fp.sentPosition.start {

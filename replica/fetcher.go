@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -13,20 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
-
-// This file has the loop in which a follower fetches. A partition's "role" says whom it follows, and in which leader epoch. Other
-// goroutines hand partitions to a fetcher through queueChange, and the loop picks them up between two requests.
-//
-// Most partitions are in the fetch session. Two kinds are left out at times:
-//
-//   - A delayed partition waits after an error, or because of a replication throttle. fetcher.delays has these partitions.
-//   - A partition that is "catching up" copies a large backlog, for example after a reassignment. fetcher.backlogs has these
-//     partitions. A limited number of them are "active": they are in the session, except during pauses that protect producers.
-//     The others are queued, outside of the session.
 
 // fetcher copies partitions from one leader to one log directory. It has one connection, one
 // fetch session and one request under way. The next request tells the leader what has arrived,
@@ -40,6 +28,7 @@ type fetcher struct {
 	fetcherID               // the leader, and this fetcher's number
 	logger    *slog.Logger
 
+	// Other goroutines add and remove partitions through changes. The loop applies them between two requests.
 	changesMu sync.Mutex // guards changes and cancel
 	changes   map[*Partition]assignment
 	wakeup    chan struct{}      // ends a pause of the loop; holds at most one signal
@@ -55,27 +44,28 @@ type fetcher struct {
 	requests      metrics.Counter
 	rate          metrics.Rate // requests per second
 
-	delays             delays
-	session            fetchSession
-	sessionBrokerEpoch int64 // the broker epoch that the session's requests carry
-	partitions         map[*Partition]*fetchedPartition
-	byTarget           map[fetchTarget]*fetchedPartition // by topic id or name and partition, as responses identify them
-	lagging            map[*fetchedPartition]struct{}    // partitions that lacked committed records after their last response
-	inDoubt            map[*fetchedPartition]*doubtCheck // partitions whose logs may have lost records
-	withoutTopicID     int                               // number of partitions whose topic has no id
-	conn               peer.FetchConn
-	response           kmsg.FetchResponse        // reused
-	unsynced           []*fetchedPartition       // reused: partitions to sync before the next request
-	startMoved         []protocol.TopicPartition // reused: partitions whose log start offset has moved
-	outOfRange         []*fetchedPartition       // reused: partitions whose logs end outside of the leader's log
-	failures           int                       // consecutive failures of connections or requests
-	backlogs           backlogs
-}
+	// The partitions.
+	partitions     map[*Partition]*fetchedPartition
+	byTarget       map[fetchTarget]*fetchedPartition // by topic id or name and partition, as responses identify them
+	lagging        map[*fetchedPartition]struct{}    // those that lacked committed records after their last response
+	inDoubt        map[*fetchedPartition]*doubtCheck // those whose logs may have lost records
+	withoutTopicID int                               // the number of those whose topic has no id
 
-// assignment gives a fetcher a partition, or takes it away.
-type assignment struct {
-	role       *role // nil: stop fetching the partition
-	wasFetched bool  // another fetcher has already fetched the partition in this role
+	// These partitions are left out of the session at times.
+	delays   delays   // they wait after an error, or because of a replication throttle
+	backlogs backlogs // they are far behind, and are copied with pauses that protect producers
+
+	// The exchange with the leader.
+	conn               peer.FetchConn
+	session            fetchSession
+	sessionBrokerEpoch int64              // the broker epoch that the session's requests carry
+	response           kmsg.FetchResponse // reused
+	failures           int                // consecutive failures of connections or requests
+
+	// The work that a response leaves to do before the next request. The slices are reused.
+	unsynced   []*fetchedPartition       // partitions to sync
+	startMoved []protocol.TopicPartition // partitions whose log start offset has moved
+	outOfRange []*fetchedPartition       // partitions whose logs end outside of the leader's log
 }
 
 func newFetcher(g *fetcherGroup, number int, pool *fetcherPool) *fetcher {
@@ -101,20 +91,6 @@ func newFetcher(g *fetcherGroup, number int, pool *fetcherPool) *fetcher {
 			ClientID: "broker-" + strconv.Itoa(int(pool.broker)) + "-fetcher-" + strconv.Itoa(number),
 			Timeout:  pool.settings.SocketTimeout,
 		},
-	}
-}
-
-// queueChange gives a partition another role, or takes it away. A new role ends the fetcher's pause after a failure.
-//
-// A request that is waiting at the leader is not interrupted, although it lacks the new partition. That causes little delay:
-// a broker that has just become a leader ends the waiting fetches of the partition's in-sync followers (expected_followers.go).
-func (f *fetcher) queueChange(p *Partition, a assignment) {
-	f.changesMu.Lock()
-	f.changes[p] = a
-	f.changesMu.Unlock()
-	// A removal does not wake the fetcher. Otherwise it would dial a dead leader again for each partition that moves away.
-	if a.role != nil {
-		async.Signal(f.wakeup)
 	}
 }
 
@@ -172,130 +148,26 @@ func (f *fetcher) fetchUntilDone(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			f.failures++
-			f.pool.lastFailure.Store(new(time.Now()))
-			f.logger.Debug("a fetch has failed", "err", err, "times", f.failures)
-			f.conn.Close()
-			f.restartSession()
-			select {
-			case <-time.After(f.backoff(f.failures)):
-			case <-f.wakeup:
-				f.failures = 0
-			case <-ctx.Done():
-			}
+			f.backOffAfterFailure(ctx, err)
 			continue
 		}
 		f.failures = 0
 	}
 }
 
-// applyRoleChanges updates the fetched partitions to their new roles.
-func (f *fetcher) applyRoleChanges() {
-	var changes map[*Partition]assignment
-	f.changesMu.Lock()
-	if len(f.changes) > 0 {
-		changes = f.changes
-		f.changes = map[*Partition]assignment{}
+// backOffAfterFailure gives up the connection and the session, and pauses. A new assignment ends the pause.
+func (f *fetcher) backOffAfterFailure(ctx context.Context, err error) {
+	f.failures++
+	f.pool.lastFailure.Store(new(time.Now()))
+	f.logger.Debug("a fetch has failed", "err", err, "times", f.failures)
+	f.conn.Close()
+	f.restartSession()
+	select {
+	case <-time.After(f.backoff(f.failures)):
+	case <-f.wakeup:
+		f.failures = 0
+	case <-ctx.Done():
 	}
-	f.changesMu.Unlock()
-	for p, a := range changes {
-		if old := f.partitions[p]; old != nil {
-			f.drop(old)
-		}
-		if a.role != nil {
-			f.add(p, a)
-		}
-	}
-	f.numPartitions.Store(int64(len(f.partitions)))
-	// A session identifies all topics by id, or all by name. If that changes, it must begin again.
-	if byName := f.withoutTopicID > 0; byName != f.session.useTopicNames {
-		f.session.useTopicNames = byName
-		clear(f.byTarget)
-		for _, fp := range f.partitions {
-			fp.target = f.targetOf(fp)
-			f.byTarget[fp.target] = fp
-		}
-		f.restartSession()
-	}
-}
-
-func (f *fetcher) add(p *Partition, a assignment) {
-	r := a.role
-	// r.adding means that a reassignment is adding this replica, which then has a whole log to copy.
-	fp := &fetchedPartition{partition: p, role: r, id: r.log.Metadata.TopicID(), catchingUp: r.adding}
-	fp.target = f.targetOf(fp)
-	f.partitions[p] = fp
-	f.byTarget[fp.target] = fp
-	if fp.id.IsZero() {
-		f.withoutTopicID++
-	}
-	f.watchDoubt(fp) // adds it to inDoubt if its log may have lost records
-	// beginFollowing may truncate the log to its high watermark. It must run only once for a role: a second call could truncate
-	// records that the leader has committed since the first.
-	if !a.wasFetched {
-		if err := p.copier.beginFollowing(r); err != nil {
-			f.handleResult(fp, err) // usually delays the partition
-			return
-		}
-	}
-	f.addOrQueue(fp)
-}
-
-// addOrQueue adds a partition to the session, or queues it if it has to catch up.
-func (f *fetcher) addOrQueue(fp *fetchedPartition) {
-	if fp.catchingUp {
-		f.backlogs.queued = append(f.backlogs.queued, fp)
-	} else {
-		f.session.add(fp)
-	}
-}
-
-func (f *fetcher) drop(fp *fetchedPartition) {
-	if fp.remoteStart != nil { // a background task is moving the log past the records that only tiered storage has
-		fp.remoteStart.cancel()
-	}
-	f.leaveOut(fp)
-	delete(f.partitions, fp.partition)
-	delete(f.delays.dueAt, fp)
-	delete(f.lagging, fp)
-	delete(f.inDoubt, fp)
-	if f.byTarget[fp.target] == fp { // another partition may have taken over the entry
-		delete(f.byTarget, fp.target)
-	}
-	if fp.id.IsZero() {
-		f.withoutTopicID--
-	}
-}
-
-func (f *fetcher) targetOf(fp *fetchedPartition) fetchTarget {
-	t := fetchTarget{partition: fp.partition.tp.Partition}
-	if f.session.useTopicNames {
-		t.topic = fp.partition.tp.Topic
-	} else {
-		t.id = fp.id
-	}
-	return t
-}
-
-// leaveOut removes a partition from the session and from the active backlogs.
-func (f *fetcher) leaveOut(fp *fetchedPartition) {
-	f.session.remove(fp)
-	delete(f.backlogs.active, fp)
-}
-
-// restartSession begins a new session with all partitions that are neither delayed nor queued.
-func (f *fetcher) restartSession() {
-	f.session.reset(func(yield func(*fetchedPartition) bool) {
-		for fp := range maps.Values(f.partitions) {
-			_, delayed := f.delays.dueAt[fp]
-			if delayed || !f.backlogs.mayFetch(fp) {
-				continue
-			}
-			if !yield(fp) {
-				return
-			}
-		}
-	})
 }
 
 // idle waits until there may be something to fetch: the assignments change, or the first pause or delay ends.
@@ -335,20 +207,8 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	}
 	req := f.session.request(f.pool.broker, f.sessionBrokerEpoch, &f.pool.settings)
 	sentAt := time.Now()
-	// The three limit methods lower the size or the waiting time that the request asks for.
-	f.pool.limitForMemory(req)
-	memoryShare := req.MaxBytes // this fetcher's share of the broker's memory for responses
-	f.limitForCatchUp(req, sentAt)
-	f.limitForRetries(req, sentAt)
-	f.response.Version = req.Version
-	if err := f.conn.RoundTrip(ctx, req, &f.response, f.pool.settings.FetchWait); err != nil {
+	if err := f.roundTrip(ctx, req, sentAt); err != nil {
 		return err
-	}
-	f.silence.Responded()
-	f.requests.Inc()
-	limitedByMemory := memoryShare < f.pool.settings.ResponseMaxBytes && FillsMemoryShare(&f.response, int64(memoryShare))
-	if limitedByMemory {
-		f.pool.memoryShortages.CountRefusal() // for the metrics: more memory would have made the response larger
 	}
 	switch err := kerr.ErrorForCode(f.response.ErrorCode); err {
 	case nil:
@@ -367,6 +227,25 @@ func (f *fetcher) fetch(ctx context.Context) error {
 		f.restartSession() // the leader has not created a session, so the next request must name all partitions again
 	}
 	f.pauseCatchUp(sentAt)
+	return nil
+}
+
+// roundTrip lowers the size and the waiting time of a request where needed, sends it, and reads the response into f.response.
+func (f *fetcher) roundTrip(ctx context.Context, req *kmsg.FetchRequest, sentAt time.Time) error {
+	f.pool.limitForMemory(req)
+	memoryShare := req.MaxBytes // this fetcher's share of the broker's memory for responses
+	f.limitForCatchUp(req, sentAt)
+	f.limitForRetries(req, sentAt)
+	f.response.Version = req.Version
+	if err := f.conn.RoundTrip(ctx, req, &f.response, f.pool.settings.FetchWait); err != nil {
+		return err
+	}
+	f.silence.Responded()
+	f.requests.Inc()
+	limitedByMemory := memoryShare < f.pool.settings.ResponseMaxBytes && FillsMemoryShare(&f.response, int64(memoryShare))
+	if limitedByMemory {
+		f.pool.memoryShortages.CountRefusal() // for the metrics: more memory would have made the response larger
+	}
 	return nil
 }
 

@@ -8,10 +8,7 @@ import (
 )
 
 // A leader does not change the ISR itself. It proposes a new ISR to the controller (AlterPartition), and applies the result.
-//
-// A followerTracker (t) is the part of a partition that tracks the followers while this broker leads. A role is a snapshot of this
-// broker's state in a partition. It has the ISR, and the pending proposal (proposedISR). t.roleState.Load returns the current role.
-// A role is immutable: to change it, a goroutine locks t.roleState.swapMu, and stores a changed copy.
+// The ISR and the pending proposal are part of the leader's role. A role is immutable, so each step stores a changed copy.
 
 // mayProposeISR reports whether this broker leads, has followers, and has no pending proposal.
 func (r *role) mayProposeISR() bool { return r.leads() && r.proposedISR == nil && r.followers != nil }
@@ -23,21 +20,27 @@ func (t *followerTracker) proposeISR(decide func(r *role) []int32) {
 	if t.shared.isrProposals == nil {
 		return // no controller to ask
 	}
-	t.roleState.swapMu.Lock()
-	r := t.roleState.Load()
-	var next []int32
-	if r.mayProposeISR() {
-		next = decide(r)
-	}
-	if next != nil {
-		withProposal := *r
-		withProposal.proposedISR = next
-		t.roleState.Store(&withProposal)
-	}
-	t.roleState.swapMu.Unlock()
-	if next != nil {
+	if t.storeProposal(decide) {
 		t.shared.isrProposals.submit(t)
 	}
+}
+
+// storeProposal puts the ISR that decide returns into the role, and reports whether there is such a proposal.
+func (t *followerTracker) storeProposal(decide func(r *role) []int32) bool {
+	t.roleState.swapMu.Lock()
+	defer t.roleState.swapMu.Unlock()
+	r := t.roleState.Load()
+	if !r.mayProposeISR() {
+		return false
+	}
+	isr := decide(r)
+	if isr == nil {
+		return false
+	}
+	withProposal := *r
+	withProposal.proposedISR = isr
+	t.roleState.Store(&withProposal)
+	return true
 }
 
 // maybeShrinkISR proposes an ISR without the members that lag, if there are any.
@@ -123,13 +126,27 @@ func (t *followerTracker) applyISRResult(proposed *role, result isrResult, isr [
 	case isrAccepted:
 		t.shared.isrLog.changed(t, proposed, isr)
 	}
-	t.roleState.swapMu.Lock()
-	r := t.roleState.Load()
-	// Stop if the role no longer holds this proposal. The slices' addresses are compared, because a later proposal can have the same
-	// members.
-	if len(r.proposedISR) == 0 || &r.proposedISR[0] != &proposed.proposedISR[0] {
-		t.roleState.swapMu.Unlock()
+	next, watermarkMoved := t.endProposal(proposed, result, isr, partitionEpoch)
+	if next == nil {
 		return
+	}
+	if watermarkMoved {
+		t.committer.announce(next, Commits, nil) // wakes the waiting requests
+	}
+	// During a planned change of the leader, produces with acks=1 wait until the ISR has their records. A smaller ISR may have them.
+	t.committer.completeCopiedProduces()
+	if result == isrAccepted {
+		t.maybeExpandISR() // other followers may have fetched meanwhile
+	}
+}
+
+// endProposal stores a role without the proposal, and returns it. It returns nil if the result is outdated.
+func (t *followerTracker) endProposal(proposed *role, result isrResult, isr []int32, partitionEpoch int32) (_ *role, watermarkMoved bool) {
+	t.roleState.swapMu.Lock()
+	defer t.roleState.swapMu.Unlock()
+	r := t.roleState.Load()
+	if !r.holdsProposalOf(proposed) {
+		return nil, false
 	}
 	next := *r
 	next.proposedISR = nil
@@ -138,14 +155,11 @@ func (t *followerTracker) applyISRResult(proposed *role, result isrResult, isr [
 		next.partitionEpoch = partitionEpoch
 	}
 	t.roleState.Store(&next)
-	watermarkMoved := t.committer.advanceLocked(&next) // with fewer members the high watermark can rise
-	t.roleState.swapMu.Unlock()
-	if watermarkMoved {
-		t.committer.announce(&next, Commits, nil) // wakes the waiting requests
-	}
-	// During a planned change of the leader, produces with acks=1 wait until the ISR has their records. A smaller ISR may have them.
-	t.committer.completeCopiedProduces()
-	if result == isrAccepted {
-		t.maybeExpandISR() // other followers may have fetched meanwhile
-	}
+	watermarkMoved = t.committer.advanceLocked(&next) // with fewer members the high watermark can rise
+	return &next, watermarkMoved
+}
+
+// holdsProposalOf compares the addresses of the proposed ISRs, because a later proposal can have the same members.
+func (r *role) holdsProposalOf(proposed *role) bool {
+	return len(r.proposedISR) > 0 && &r.proposedISR[0] == &proposed.proposedISR[0]
 }

@@ -16,9 +16,19 @@ import (
 type leaderAcks struct {
 	end            atomic.Int64 // records below this offset may have been acknowledged without waiting for followers
 	waitBelowEpoch atomic.Int32 // produces in a leader epoch below this one wait for the followers
-	doneBelowEpoch atomic.Int32 // set and read by handover.go: the hand-overs of the epochs below this one are done
+	doneBelowEpoch atomic.Int32 // the hand-overs of the epochs below this one are done
 	waiters        waiters      // the produces that wait
 }
+
+// beginHandOver makes the produces of this leader epoch wait for the followers from now on.
+func (a *leaderAcks) beginHandOver(epoch int32) { a.waitBelowEpoch.Store(epoch + 1) }
+
+func (a *leaderAcks) handOverHasBegun(epoch int32) bool { return epoch < a.waitBelowEpoch.Load() }
+
+// finishHandOver records that the next leader has all records that were acknowledged in this leader epoch.
+func (a *leaderAcks) finishHandOver(epoch int32) { a.doneBelowEpoch.Store(epoch + 1) }
+
+func (a *leaderAcks) handOverIsFinished(epoch int32) bool { return epoch < a.doneBelowEpoch.Load() }
 
 // AcknowledgeNow reports whether a produce with acks=1 may get its response at once. If not, the leadership is
 // about to move, and the caller waits with NotifyCopied.
@@ -31,7 +41,7 @@ func (c *Committer) AcknowledgeNow(result *AppendResult) bool {
 		switch {
 		case c.shared.stopping.Load(): // the broker is shutting down, so all its leaderships will move
 			return false
-		case result.LeaderEpoch < c.acks.waitBelowEpoch.Load(): // a hand-over has begun
+		case c.acks.handOverHasBegun(result.LeaderEpoch):
 			return false
 		case end > result.LastOffset: // a later hand-over will wait for these records
 			return true

@@ -14,8 +14,45 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file lets a leader make sure that it has not been replaced without knowing it. ConfirmLeader, at the end, is the entry
-// point. It asks the other in-sync replicas for the leader epoch that they know, with OffsetForLeaderEpoch requests.
+// ConfirmLeader returns nil if no other broker had taken over the partition when the call began.
+// In that case this leader has the newest committed data. A leader that was paused or cut off may not
+// know that it was replaced. A successor would come from the ISR, so it is enough to ask the in-sync
+// replicas, as in Raft's ReadIndex. No clocks are compared. A leader that is the only in-sync
+// replica asks nobody. The check can miss an unclean election, whose winner was not in sync.
+//
+// Coordinators call ConfirmLeader before they return committed offsets, because a consumer that starts from an old
+// offset would process records twice. Kafka has no such check. The check costs a round trip
+// to the followers, so reading offsets takes as long as committing them.
+//
+// If a replica does not respond, ConfirmLeader repeats the check, since the ISR may have
+// changed. The error wraps kerr.NotLeaderForPartition if this broker has not led without
+// interruption since epoch, or if ctx ends before the check succeeds.
+func (p *Partition) ConfirmLeader(ctx context.Context, epoch int32) error {
+	for {
+		r := p.roleState.Load()
+		if !r.hasLedSince(epoch) {
+			return fmt.Errorf("%v: leader epoch %d has ended: %w", p.tp, epoch, kerr.NotLeaderForPartition)
+		}
+		if p.shared.leadershipChecks == nil {
+			return nil // there are no other brokers to ask
+		}
+		err := p.shared.leadershipChecks.confirm(ctx, p.tp, r)
+		switch {
+		case err == nil:
+			return nil
+		case errors.Is(err, errNewerLeader):
+			return err // another attempt would not help
+		}
+		if async.Sleep(ctx, confirmRetryDelay) != nil {
+			return fmt.Errorf("%v: cannot confirm that leader epoch %d is the latest: %w: %w",
+				p.tp, r.leaderEpoch, err, kerr.NotLeaderForPartition)
+		}
+	}
+}
+
+// confirmRetryDelay is the pause before the check is repeated, with the in-sync replicas at
+// that time.
+const confirmRetryDelay = 50 * time.Millisecond
 
 // leadershipChecks asks followers whether they know a newer leader. While a request to a broker
 // is under way, further checks wait for the next request: a response only counts for checks
@@ -153,44 +190,4 @@ func leadershipCheckResults(resp *kmsg.OffsetForLeaderEpochResponse) map[protoco
 		}
 	}
 	return results
-}
-
-// confirmRetryDelay is the pause before the check is repeated, with the in-sync replicas at
-// that time.
-const confirmRetryDelay = 50 * time.Millisecond
-
-// ConfirmLeader returns nil if no other broker had taken over the partition when the call began.
-// In that case this leader has the newest committed data. A leader that was paused or cut off may not
-// know that it was replaced. A successor would come from the ISR, so it is enough to ask the in-sync
-// replicas, as in Raft's ReadIndex. No clocks are compared. A leader that is the only in-sync
-// replica asks nobody. The check can miss an unclean election, whose winner was not in sync.
-//
-// Coordinators call ConfirmLeader before they return committed offsets, because a consumer that starts from an old
-// offset would process records twice. Kafka has no such check. The check costs a round trip
-// to the followers, so reading offsets takes as long as committing them.
-//
-// If a replica does not respond, ConfirmLeader repeats the check, since the ISR may have
-// changed. The error wraps kerr.NotLeaderForPartition if this broker has not led without
-// interruption since epoch, or if ctx ends before the check succeeds.
-func (p *Partition) ConfirmLeader(ctx context.Context, epoch int32) error {
-	for {
-		r := p.roleState.Load()
-		if !r.hasLedSince(epoch) {
-			return fmt.Errorf("%v: leader epoch %d has ended: %w", p.tp, epoch, kerr.NotLeaderForPartition)
-		}
-		if p.shared.leadershipChecks == nil {
-			return nil // there are no other brokers to ask
-		}
-		err := p.shared.leadershipChecks.confirm(ctx, p.tp, r)
-		switch {
-		case err == nil:
-			return nil
-		case errors.Is(err, errNewerLeader):
-			return err // another attempt would not help
-		}
-		if async.Sleep(ctx, confirmRetryDelay) != nil {
-			return fmt.Errorf("%v: cannot confirm that leader epoch %d is the latest: %w: %w",
-				p.tp, r.leaderEpoch, err, kerr.NotLeaderForPartition)
-		}
-	}
 }

@@ -12,8 +12,11 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A mirror copies topics between clusters. Before a topic moves to the other cluster, the mirror "fences" it here: the topic becomes
-// read-only. Its log then grows only by the markers of transactions that are still open. That lets the other cluster copy all of it.
+// A mirror copies topics between clusters. Clients cannot write to a topic in two cases:
+//
+//   - The topic is a copy that follows the other cluster.
+//   - The topic is fenced, because it moves to the other cluster. Its log then grows only by the markers of transactions that
+//     are still open. That lets the other cluster copy all of it.
 
 // checkWritable returns an error if a client's batch is refused, because the topic is fenced or is itself a mirror's copy. The
 // caller holds logMu.
@@ -31,31 +34,25 @@ func (s *roleState) fencedError() error {
 	return apierror.New(kerr.PolicyViolation, "The topic '%s' is fenced, because it moves to another cluster. Write there.", s.tp.Topic)
 }
 
-// checkFencedMarker refuses a transaction marker in a fenced log, unless the producer has an open transaction there. Without
-// one, the transaction's records were refused, and each new attempt of the producer would make the log grow by another marker.
-//
-// The coordinator does not repeat a marker after fencedError. That error is therefore only returned when it is certain that the
-// marker is not needed. A running append may still open the transaction. And an uncommitted marker may get lost in a change of
-// leaders, which opens the transaction again. In these cases the error is NotEnoughReplicas, which makes the coordinator try again.
-func (s *roleState) checkFencedMarker(log *commitlog.Log, producerID int64) error {
-	idle := s.isIdle() // first, so that the next check sees all earlier appends
-	if log.Producers.TransactionStart(producerID) >= 0 {
-		return nil
+// checkMirrorAllowsWrites returns an error while only a mirror may append.
+func (s *roleState) checkMirrorAllowsWrites(log *commitlog.Log) error {
+	switch state := log.MirrorState(); {
+	case state.IsCopy() && !state.TakesWrites(): // a copy takes writes only in a drill
+		return apierror.New(kerr.PolicyViolation, "The topic '%s' follows another cluster through the mirror '%s'. "+
+			"Write there, or switch with gracchus mirror promote.", s.tp.Topic, log.Config().Mirror)
+	case s.mirroring.Load(): // the state allows writes already, but EndMirror has not run yet; this error makes clients retry
+		return fmt.Errorf("%v is about to end its copy of another cluster: %w", s.tp, kerr.NotLeaderForPartition)
 	}
-	if !idle || log.HighWatermark() < log.EndOffset() {
-		return fmt.Errorf("%v has not committed all records from before its fence: %w", s.tp, kerr.NotEnoughReplicas)
-	}
-	return s.fencedError()
+	return nil
 }
 
-// isIdle reports whether all appends that had begun before the call have ended. Appends hold logMu shared, so the exclusive lock
-// can be taken only if none is running. isIdle only tries that lock, because an append may wait long for the disk.
-func (s *roleState) isIdle() bool {
-	if !s.logMu.TryLock() {
-		return false
+// checkMirrorAllowsDeletion returns an error if clients must not delete records, because the topic is a mirror's copy.
+func (s *roleState) checkMirrorAllowsDeletion(log *commitlog.Log) error {
+	if log.MirrorState() == mirrorconfig.Drill { // the copy pauses and clients may write, to test a fail-over
+		return apierror.New(kerr.PolicyViolation, "The topic '%s' is in a drill of the mirror '%s', so it keeps all records.",
+			s.tp.Topic, log.Config().Mirror)
 	}
-	s.logMu.Unlock()
-	return true
+	return s.checkMirrorAllowsWrites(log)
 }
 
 // IsReadOnly reports whether this replica knows that its topic is fenced, and no earlier append is still running.
@@ -66,4 +63,14 @@ func (r *Replicas) IsReadOnly(tp protocol.TopicPartition) bool {
 	}
 	log := p.roleState.Load().log
 	return log != nil && log.MirrorState() == mirrorconfig.Fenced && p.roleState.isIdle()
+}
+
+// isIdle reports whether all appends that had begun before the call have ended. Appends hold logMu shared, so the exclusive lock
+// can be taken only if none is running. isIdle only tries that lock, because an append may wait long for the disk.
+func (s *roleState) isIdle() bool {
+	if !s.logMu.TryLock() {
+		return false
+	}
+	s.logMu.Unlock()
+	return true
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -61,36 +62,49 @@ func (p *Partition) SearchOffsets(ctx context.Context, req ListOffsetsRequest) (
 	})
 }
 
-// listOffsets implements ListOffsets and SearchOffsets. search finds an ordinary timestamp below the offset upTo.
-func (p *Partition) listOffsets(req ListOffsetsRequest, search func(log TieredLog, upTo int64) (ListedOffset, error)) (ListedOffset, error) {
+// timestampSearch finds the first record at or after the request's timestamp, below the offset upTo.
+type timestampSearch func(log TieredLog, upTo int64) (ListedOffset, error)
+
+// visibleLog says how much of a log the sender of a request may see.
+type visibleLog struct {
+	end int64
+	// errLagging is set if end may be too low. A new leader's high watermark may be below one that the old leader has shown to
+	// clients, until it reaches the offset at which the new epoch began.
+	errLagging error
+}
+
+func (r *role) visibleTo(tp protocol.TopicPartition, req ListOffsetsRequest) visibleLog {
+	if !req.Client {
+		return visibleLog{end: r.log.EndOffset()}
+	}
+	hw := r.log.HighWatermark()
+	visible := visibleLog{end: hw}
+	if req.ReadCommitted {
+		visible.end = r.log.LastStableOffset()
+	}
+	if r.epochStart > hw {
+		visible.errLagging = fmt.Errorf("%v: high watermark %d is below %d, where leader epoch %d began: %w",
+			tp, hw, r.epochStart, r.leaderEpoch, kerr.OffsetNotAvailable)
+	}
+	return visible
+}
+
+// listOffsets implements ListOffsets and SearchOffsets.
+func (p *Partition) listOffsets(req ListOffsetsRequest, search timestampSearch) (ListedOffset, error) {
 	r := p.roleState.Load()
 	if err := r.checkRequest(p.tp, !req.FollowerAllowed, req.CurrentLeaderEpoch); err != nil {
 		return noListedOffset, err
 	}
 	log := r.log
-	hw := log.HighWatermark()
-	bound := log.EndOffset() // the sender may see only the records below this offset
-	// A new leader's high watermark may be below one that the old leader has already shown to clients. Until it reaches the offset
-	// at which the new leader's epoch began, a client gets errLagging in place of a result that may be too low.
-	var errLagging error
-	if req.Client {
-		bound = hw
-		if req.ReadCommitted {
-			bound = log.LastStableOffset()
-		}
-		if r.epochStart > hw {
-			errLagging = fmt.Errorf("%v: high watermark %d is below %d, where leader epoch %d began: %w",
-				p.tp, hw, r.epochStart, r.leaderEpoch, kerr.OffsetNotAvailable)
-		}
-	}
+	visible := r.visibleTo(p.tp, req)
 	// If a mirror copies the topic from another cluster, withSourceEpoch replaces a result's leader epoch by that of the source's
 	// records. For other topics it changes nothing.
 	switch req.Timestamp {
 	case Latest:
-		if errLagging != nil {
-			return noListedOffset, errLagging
+		if visible.errLagging != nil {
+			return noListedOffset, visible.errLagging
 		}
-		return r.withSourceEpoch(req, ListedOffset{Offset: bound, Timestamp: -1, LeaderEpoch: r.leaderEpoch}), nil
+		return r.withSourceEpoch(req, ListedOffset{Offset: visible.end, Timestamp: -1, LeaderEpoch: r.leaderEpoch}), nil
 	case Earliest:
 		return r.withSourceEpoch(req, withEpoch(log, log.StartOffset())), nil
 	case EarliestLocal:
@@ -103,24 +117,28 @@ func (p *Partition) listOffsets(req ListOffsetsRequest, search func(log TieredLo
 	case EarliestPendingUpload:
 		return withEpoch(log, firstNotUploaded(log)), nil
 	}
-	// MaxTimestamp and ordinary timestamps need a search on disk. Fail at once if the disk is known to hang.
+	return p.searchOnDisk(log, req.Timestamp, visible, search)
+}
+
+// searchOnDisk serves MaxTimestamp and ordinary timestamps. It fails at once if the disk is known to hang.
+func (p *Partition) searchOnDisk(log *commitlog.Log, timestamp int64, visible visibleLog, search timestampSearch) (ListedOffset, error) {
 	if err := p.roleState.checkDisk(log); err != nil {
 		return noListedOffset, err
 	}
 	var found ListedOffset
 	var err error
-	if req.Timestamp == MaxTimestamp {
+	if timestamp == MaxTimestamp {
 		found.Offset, found.Timestamp, found.LeaderEpoch, err = log.Reader.MaxTimestampOffset()
 	} else {
-		found, err = search(p.Tiered(log), bound)
+		found, err = search(p.Tiered(log), visible.end)
 	}
 	switch {
 	case err != nil:
 		return noListedOffset, p.roleState.translateLogError(err)
-	case found.Offset >= 0 && found.Offset < bound:
+	case found.Offset >= 0 && found.Offset < visible.end:
 		return found, nil
 	}
-	return noListedOffset, errLagging // the sender can see no such record, which is an error only if the high watermark lags
+	return noListedOffset, visible.errLagging // the sender can see no such record, which is an error only if the high watermark lags
 }
 
 // withEpoch returns the response for an offset, which may be −1.

@@ -10,10 +10,8 @@ import (
 
 // followerTracker tracks the followers of a partition that this broker leads, and changes the ISR.
 //
-// Its state is valid for one leader epoch only, so it is stored in the role. A role is an immutable value that says whether
-// this broker leads or follows the partition. A leader's role has the fields followers (their progress), isr, and proposedISR
-// (an ISR that was proposed to the controller, or nil). Within an epoch only the tracker changes isr and proposedISR, by
-// replacing the role under roleState.swapMu.
+// It has no state of its own. The followers' progress and the ISR are valid for one leader epoch only, so they are part of the
+// leader's role. Within an epoch only the tracker changes the ISR, by replacing the role under roleState.swapMu.
 type followerTracker struct {
 	shared    *shared    // what all partitions of the broker have in common
 	roleState *roleState // holds the current role
@@ -42,33 +40,46 @@ func (t *followerTracker) followerFetched(r *role, req *ReadRequest, leaderEnd i
 	if tracked == nil { // this broker is not the leader
 		return nil
 	}
-	now := time.Now()
-	tracked.mu.Lock()
-	f := tracked.find(req.ReplicaID)
-	if f == nil {
-		tracked.mu.Unlock()
-		return nil // not reached: the caller has checked that it is a replica
+	outcome, err := t.recordFetch(tracked, req, leaderEnd)
+	if err != nil {
+		return err
 	}
-	if epoch := req.Follower.BrokerEpoch; epoch >= 0 && epoch < f.brokerEpoch {
-		newest := f.brokerEpoch
-		tracked.mu.Unlock()
-		return fmt.Errorf("%v: broker %d fetches with broker epoch %d, but has already fetched with the newer epoch %d: %w",
-			t.roleState.tp, req.ReplicaID, epoch, newest, kerr.NotLeaderForPartition)
+	if !outcome.isReplica {
+		return nil // not reached: the caller has checked that
 	}
-	f.brokerEpoch = max(f.brokerEpoch, req.Follower.BrokerEpoch)
-	// A DeleteRecords request may be waiting for the follower's log start to move.
-	logStartChanged := f.start != req.Follower.LogStart
-	// f.end, the follower's log end offset, can fall by mistake. Suppose that a fetch waits at offset 100, and an abandoned fetch
-	// for 90 arrives late and sets f.end to 90. So wake the waiting fetch: it sees the mismatch and returns, and the follower's
-	// next request corrects f.end.
-	endFell := req.Offset < f.end
-	f.fetch(req.Follower.LogStart, req.Offset, leaderEnd, now)
-	tracked.mu.Unlock()
 	t.applyFollowerProgress(tracked, req.ReplicaID, req.Wakeups)
-	if logStartChanged || endFell {
+	if outcome.logStartChanged || outcome.endFell {
 		t.watchers.notify(allChanges, nil)
 	}
 	return nil
+}
+
+// recordedFetch says what a fetch has shown about its sender.
+type recordedFetch struct {
+	isReplica       bool
+	logStartChanged bool // a DeleteRecords request may be waiting for that
+	// endFell can be a mistake. Suppose that a fetch waits at offset 100, and an abandoned fetch for 90 arrives late. The
+	// waiting fetch must then be woken: it sees the mismatch, and the follower's next request corrects the offset.
+	endFell bool
+}
+
+// recordFetch stores the offsets and the broker epoch of a follower's fetch.
+func (t *followerTracker) recordFetch(tracked *followers, req *ReadRequest, leaderEnd int64) (recordedFetch, error) {
+	now := time.Now()
+	tracked.mu.Lock()
+	defer tracked.mu.Unlock()
+	f := tracked.find(req.ReplicaID)
+	if f == nil {
+		return recordedFetch{}, nil
+	}
+	if epoch := req.Follower.BrokerEpoch; epoch >= 0 && epoch < f.brokerEpoch {
+		return recordedFetch{}, fmt.Errorf("%v: broker %d fetches with broker epoch %d, but has already fetched with the newer epoch %d: %w",
+			t.roleState.tp, req.ReplicaID, epoch, f.brokerEpoch, kerr.NotLeaderForPartition)
+	}
+	f.brokerEpoch = max(f.brokerEpoch, req.Follower.BrokerEpoch)
+	outcome := recordedFetch{isReplica: true, logStartChanged: f.start != req.Follower.LogStart, endFell: req.Offset < f.end}
+	f.fetch(req.Follower.LogStart, req.Offset, leaderEnd, now)
+	return outcome, nil
 }
 
 // applyFollowerProgress updates the high watermark and the ISR after a fetch. It does nothing if tracked belongs to an earlier

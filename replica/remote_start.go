@@ -3,26 +3,17 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
-	"github.com/gracchus-mq/gracchus/storage/commitlog"
-	"github.com/gracchus-mq/gracchus/storage/remote"
 )
 
 // This file handles OFFSET_MOVED_TO_TIERED_STORAGE: the leader's disk no longer has a follower's next record. The
 // follower takes the leader epochs and the producers' state from a remote segment, and continues at its end.
 //
 // This "remote start" is slow, so each attempt runs in a goroutine of its own. The fetcher leaves the partition out of its fetches
-// meanwhile, and polls for the result. A "role" is the replica's state in one leader epoch. An attempt changes the log only if the
-// role in which it began is still the current one.
-
-// A RemoteStart function finds the remote segment that has the record at offset in this leader epoch. It returns the offset
-// after the segment, and the segment's leader epochs and producer snapshot. It may be slow.
-type RemoteStart func(ctx context.Context, p remote.Partition, epoch int32, offset int64) (next int64, epochs, snapshot []byte, err error)
+// meanwhile, and polls for the result.
 
 const (
 	maxRemoteStarts       = 8                     // attempts that run at a time in the whole broker
@@ -72,123 +63,4 @@ func (f *fetcher) pollRemoteStart(fp *fetchedPartition) time.Duration {
 	f.logger.Log(context.Background(), level, "cannot continue a replica after the records in remote storage; it will be tried again",
 		"partition", fp.partition.tp.String(), "err", err)
 	return backoff.Policy{First: firstBackoff, Max: maxRemoteStartBackoff}.After(fp.remoteStartFailures)
-}
-
-// remoteStarter does the slow part of the attempts. It is safe for concurrent use.
-type remoteStarter struct {
-	broker int32
-	peers  Peers
-	read   RemoteStart   // nil without tiered storage
-	slots  chan struct{} // a semaphore for maxRemoteStarts attempts
-	logger *slog.Logger
-}
-
-func newRemoteStarter(cfg Config) *remoteStarter {
-	return &remoteStarter{
-		broker: cfg.BrokerID,
-		peers:  cfg.Peers,
-		read:   cfg.RemoteStart,
-		slots:  make(chan struct{}, maxRemoteStarts),
-		logger: cfg.Logger,
-	}
-}
-
-// remoteState is the result of a RemoteStart.
-type remoteState struct {
-	next             int64
-	epochs, snapshot []byte
-}
-
-// run lets the log of a follower in role r continue after the leader's remote records.
-func (s *remoteStarter) run(ctx context.Context, p *Partition, r *role) error {
-	if s.read == nil {
-		return errors.New("this broker has tiered storage off: give it the leader's settings for remote storage")
-	}
-	if err := async.Acquire(ctx, s.slots); err != nil {
-		return err
-	}
-	defer func() { <-s.slots }()
-	ctx, cancel := context.WithTimeout(ctx, remoteStartTimeout)
-	defer cancel()
-	leader := leaderQueries{peers: s.peers, broker: s.broker, tp: p.tp, role: r}
-	state, err := s.find(ctx, leader)
-	if err != nil {
-		return err
-	}
-	leaderStart, _, err := leader.offset(ctx, Earliest)
-	if err != nil {
-		return err
-	}
-	err = p.copier.inRoleThenNotify(r, func(log *commitlog.Log) error {
-		if end := log.EndOffset(); state.next <= end {
-			return fmt.Errorf("the remote segment ends before offset %d, and the log already ends at %d", state.next, end)
-		}
-		// This empties the local log, which then continues at state.next.
-		return log.StartAt(state.next, min(leaderStart, state.next), state.epochs, state.snapshot)
-	})
-	if err == nil {
-		s.logger.Info("a replica continues after the records in remote storage",
-			"partition", p.tp.String(), "start", leaderStart, "localStart", state.next)
-	}
-	return err
-}
-
-// errForeignEnd means that a remote segment ends with records that an unclean election has removed. stateAfter puts the segment's
-// description in front of the text.
-var errForeignEnd = errors.New("the leader does not have its last records; the replica waits until the leader has copied a segment of its own")
-
-// find returns the state at the end of the remote segment that has the last record before the leader's local log.
-//
-// That can fail for two known reasons:
-//
-//   - The segment ends with records that the leader lacks (errForeignEnd).
-//   - The segment is not found under the epoch that the leader names. That can happen if compaction has removed its last records,
-//     because the leader and the broker that uploaded the segment may then disagree on the epoch of the removed records.
-//
-// If the segment cannot be used, for these or other reasons, find tries the leader's last remote segment, if that reaches further.
-func (s *remoteStarter) find(ctx context.Context, leader leaderQueries) (remoteState, error) {
-	offset, epoch, err := leader.beforeLocalStart(ctx)
-	if err != nil {
-		return remoteState{}, err
-	}
-	state, err := s.stateAfter(ctx, leader, epoch, offset)
-	if err == nil {
-		return state, nil
-	}
-	lastUploaded, lastUploadedEpoch, askErr := leader.offset(ctx, LatestTiered)
-	if askErr != nil || lastUploaded <= offset {
-		return remoteState{}, errors.Join(err, askErr)
-	}
-	return s.stateAfter(ctx, leader, lastUploadedEpoch, lastUploaded)
-}
-
-// stateAfter reads the state at the end of the remote segment that has this offset in this epoch. It makes sure that
-// the leader has the segment's last record, too.
-func (s *remoteStarter) stateAfter(ctx context.Context, leader leaderQueries, epoch int32, offset int64) (state remoteState, err error) {
-	failed := func(err error) (remoteState, error) {
-		return remoteState{}, fmt.Errorf("the remote segment with offset %d of leader epoch %d: %w", offset, epoch, err)
-	}
-	p := remote.Partition{TopicPartition: leader.tp, TopicID: leader.role.log.Metadata.TopicID()}
-	state.next, state.epochs, state.snapshot, err = s.read(ctx, p, epoch, offset)
-	if err != nil {
-		return failed(err)
-	}
-	epochs, err := commitlog.ParseEpochs(state.epochs)
-	if err != nil {
-		return failed(err)
-	}
-	lineage := remote.Lineage{Epochs: epochs, End: state.next}
-	if found, _ := lineage.EpochAt(offset); found != epoch {
-		return failed(fmt.Errorf("its list of leader epochs has epoch %d there", found))
-	}
-	// The leader has the segment's last record if it knows that record's epoch, and that epoch reaches state.next in the leader's log.
-	lastEpoch, _ := lineage.EpochAt(state.next - 1)
-	end, err := leader.epochEnd(ctx, lastEpoch)
-	if err != nil {
-		return remoteState{}, err
-	}
-	if end.Epoch != lastEpoch || end.EndOffset < state.next {
-		return failed(errForeignEnd)
-	}
-	return state, nil
 }

@@ -2,33 +2,18 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file applies LeaderAndIsr requests. A "role" is a partition's immutable state on this broker, as leader or follower
-// (role.go). Apply calls applyRole for each partition, which replaces the role with the result of prepareRole.
-//
-// Beyond what Kafka does, the file handles these cases:
-//
-//   - A disk may hang. Its partitions must not hold up the response. After a long hang, a "stall", their leaders resign so that
-//     other replicas can lead (hanging.go). The role of a resigned leader still has isAssignedLeader set, but its method leads
-//     returns false.
-//   - A log may be "in doubt": it may have lost records, for example in a power failure. If this broker is elected with such
-//     a log, it first asks the other replicas whether they have more. Until then its role has a pendingElection.
-//   - A planned change of leader, a "hand-over", waits until the new leader has copied the acknowledged records.
-//   - A mirror, which copies a topic from another cluster, can ask the leader to truncate its log when its next epoch begins.
-//   - Guards refuse the roles for logs that this broker must not change.
+// This file applies LeaderAndIsr requests, which give this broker its role in each partition: leader or follower.
 
 // RoleChange is one partition of a LeaderAndIsr request.
 type RoleChange struct {
@@ -94,7 +79,8 @@ func (r *Roles) Apply(ctx context.Context, controllerEpoch int32, changes []Role
 	if err := r.ObserveController(controllerEpoch); err != nil {
 		return nil, err
 	}
-	r.handOvers.beforeRoles(ctx, changes)
+	r.handOvers.beforeRoles(ctx, changes) // in a planned move, the next leader first copies the acknowledged records
+
 	configs := r.logs.readConfigsForNewLogs(ctx, changes) // reads ZooKeeper, so take no lock yet
 	// These two run after mu is released.
 	defer r.logs.refreshConfigs(configs) // a configuration may have changed before its new log existed
@@ -117,23 +103,6 @@ func (r *Roles) Apply(ctx context.Context, controllerEpoch int32, changes []Role
 	}.run()
 	r.receivedOnce.Do(func() { close(r.received) })
 	return errs, nil
-}
-
-// respondDuringHang returns the entry in errs for a partition whose disk hangs. The change itself is made when the disk responds
-// again, as if the request had come late. But if another broker leads now, this broker stops leading at once.
-func (r *Roles) respondDuringHang(c *RoleChange) error {
-	p := r.table.get(c.Partition)
-	if p == nil {
-		return nil // the partition is not here yet, so there is no leadership to give up
-	}
-	// If the disk has hung for long and other replicas can lead, refuseIfStalled resigns and returns an error.
-	if err := r.refuseIfStalled(p, c); err != nil {
-		return err
-	}
-	if c.Leader != r.shared.broker && c.LeaderEpoch > p.roleState.Load().leaderEpoch {
-		p.resign(c.LeaderEpoch - 1) // gives up all epochs before the new one
-	}
-	return nil
 }
 
 // Received returns a channel that is closed after the first call of Apply. A
@@ -160,34 +129,22 @@ func (r *Roles) checkController(epoch int32) error {
 
 // applyRole applies the change of one partition. configs has the configurations of the topics that need a new log.
 func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
-	if err := r.shared.guards.checkRole(c.Partition); err != nil {
+	if err := r.shared.guards.checkRole(c.Partition); err != nil { // refuses the logs that this broker must not change
 		return err
 	}
-	p := r.table.get(c.Partition)
-	if p == nil {
-		// prepareRole checks these too. Checking them here keeps a refused change from adding the partition to the table.
-		if err := r.logs.checkTopicID(c); err != nil {
-			return err
-		}
-		if !slices.Contains(c.Replicas, r.shared.broker) {
-			return notReplica(c)
-		}
-		p = r.table.getOrAdd(c.Partition, func() *Partition { return newPartition(c.Partition, r.shared) })
+	p, err := r.findOrAddPartition(c)
+	if err != nil {
+		return err
 	}
 	p.roleState.changeMu.Lock()
 	defer p.roleState.changeMu.Unlock()
-	if err := r.refuseIfStalled(p, c); err != nil {
+	if err := r.refuseIfStalled(p, c); err != nil { // after a long hang of the disk, other replicas take over
 		return err
 	}
-	// A change that repeats the current leader epoch is normally refused as stale. But a follower that was reported offline during
-	// a stall accepts the repetition, to report that it works again.
-	if current := p.roleState.Load(); c.LeaderEpoch == current.leaderEpoch && !current.isAssignedLeader {
-		wasOffline := p.roleState.reportedOffline.Swap(false)
-		if wasOffline {
-			return nil // it follows as before; a response without an error tells the controller that it is online again
-		}
+	if p.comeBackOnline(c) {
+		return nil
 	}
-	// A new role and an error can come together, as for a pending election. The role then applies, and the controller gets the error.
+	// A new role and an error can come together. The role then applies, and the controller gets the error.
 	next, err := p.setRole(func(current *role) (*role, error) {
 		return r.prepareRole(c, current, p.roleState.truncation.Load(), configs)
 	})
@@ -197,8 +154,7 @@ func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 	if next == nil {
 		return err // the role stays as it is
 	}
-	// If the disk hung during the change, another goroutine may have resigned the new epoch. The resigned epoch is stored outside
-	// of the role, and next.leads checks it.
+	// If the disk hung during the change, another goroutine may have given up the new leadership already.
 	resignedMeanwhile := next.isAssignedLeader && !next.leads()
 	r.startRole(p, next, c)
 	if resignedMeanwhile {
@@ -207,10 +163,36 @@ func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 	return err
 }
 
+// findOrAddPartition returns the partition that c changes. It adds no partition whose first role would be refused.
+func (r *Roles) findOrAddPartition(c *RoleChange) (*Partition, error) {
+	if p := r.table.get(c.Partition); p != nil {
+		return p, nil
+	}
+	if err := r.logs.checkTopicID(c); err != nil {
+		return nil, err
+	}
+	if !slices.Contains(c.Replicas, r.shared.broker) {
+		return nil, notReplica(c)
+	}
+	return r.table.getOrAdd(c.Partition, func() *Partition { return newPartition(c.Partition, r.shared) }), nil
+}
+
+// comeBackOnline clears the mark of a follower that was reported offline while its disk hung, if c repeats the follower's epoch.
+// It reports whether it did. A repeated epoch is normally refused as stale. But this follower accepts it, because a response
+// without an error tells the controller that the replica works again.
+func (p *Partition) comeBackOnline(c *RoleChange) bool {
+	current := p.roleState.Load()
+	if c.LeaderEpoch != current.leaderEpoch || current.isAssignedLeader {
+		return false
+	}
+	wasOffline := p.roleState.reportedOffline.Swap(false)
+	return wasOffline
+}
+
 // startRole starts the work that follows from the partition's new role next. The caller holds the partition's changeMu.
 func (r *Roles) startRole(p *Partition, next *role, c *RoleChange) {
-	r.fetchers.assign(p, next) // starts, moves or stops the fetching
-	if next.pendingElection != nil {
+	r.fetchers.assign(p, next)       // starts, moves or stops the fetching
+	if next.pendingElection != nil { // this broker was elected, but must first compare its log with the other replicas
 		r.elections.add(p, next)
 	}
 	if c.Recovering {
@@ -223,89 +205,4 @@ func (r *Roles) startRole(p *Partition, next *role, c *RoleChange) {
 	if move, ok := r.store.Mover.Moving(p.tp); ok {
 		r.mover.add(move) // the move was under way when the broker stopped
 	}
-}
-
-// prepareRole opens the partition's log, readies it for leading or following, and returns the new role. The results are:
-//
-//   - A role alone: the change has succeeded.
-//   - An error alone: the change is refused, and the current role stays.
-//   - Both: the role applies, but the controller gets the error. An election is pending, or the log directory has failed.
-//   - Neither: the current role stays, because the change is outdated or only brings the topic's id.
-//
-// mirrorTruncation is nil unless a mirror has prepared one.
-func (r *Roles) prepareRole(
-	c *RoleChange, current *role, mirrorTruncation *preparedTruncation, configs map[string]topicConfig,
-) (*role, error) {
-	if current.goneErr != nil {
-		const needLeader = false
-		return nil, current.checkRequest(c.Partition, needLeader, NoEpoch) // the error says why: a deletion, or a failed log directory
-	}
-	if err := r.logs.checkTopicID(c); err != nil {
-		return nil, err
-	}
-	switch {
-	case c.LeaderEpoch == current.leaderEpoch && c.bringsTopicID(current):
-		return nil, current.log.Metadata.SetTopicID(c.TopicID)
-	case c.LeaderEpoch == current.leaderEpoch && current.pendingElection != nil: // a repeated role while the election is pending
-		return nil, current.electionError(c.Partition)
-	case c.LeaderEpoch <= current.leaderEpoch:
-		return nil, &epochError{tp: c.Partition, requested: c.LeaderEpoch, current: current.leaderEpoch, code: kerr.StaleControllerEpoch}
-	case !slices.Contains(c.Replicas, r.shared.broker):
-		return nil, notReplica(c)
-	case c.PartitionEpoch < current.partitionEpoch:
-		r.logger.Debug("older partition state skipped",
-			"partition", c.Partition.String(), "version", c.PartitionEpoch, "known", current.partitionEpoch)
-		return nil, nil
-	}
-	log, err := r.logs.open(c, configs)
-	switch {
-	case vfs.IsNoSpace(err):
-		return nil, err // a later request can succeed
-	case errors.Is(err, kerr.KafkaStorageError):
-		return goneRole(current, kerr.KafkaStorageError), err // the log directory has failed, so the partition is not served any more
-	case err != nil:
-		return nil, err
-	}
-	next := &role{
-		log:            log,
-		leader:         c.Leader,
-		leaderEpoch:    c.LeaderEpoch,
-		partitionEpoch: c.PartitionEpoch,
-		replicas:       slices.Clone(c.Replicas),
-		reassigned:     c.Reassigned,
-		adding:         slices.Contains(c.Adding, r.shared.broker) && !slices.Contains(c.ISR, r.shared.broker),
-	}
-	// The tenure is the last range of epochs in which this broker has led, and the time at which that ended. A follower keeps it for
-	// the consumers that still send one of those epochs. For a leader, next.lead replaces this value.
-	next.tenure = current.tenure
-	if current.isAssignedLeader {
-		next.tenure.ended = time.Now()
-	}
-	if c.Leader != r.shared.broker {
-		// A broker that is shutting down cannot rejoin the ISR, so it does not fetch. If it did and caught up, the leader would expect
-		// it to join the ISR, and would hold back the high watermark for it.
-		next.stopped = r.shared.stopping.Load() && !slices.Contains(c.ISR, r.shared.broker)
-		return next.follow(current, r.shared.alive(c.Leader)), nil
-	}
-	if r.elections.mustAsk(log, c) { // the log is in doubt, and another replica may have more records
-		elected := *c
-		elected.ISR = slices.Clone(c.ISR)
-		next.pendingElection = &elected
-		return next, next.electionError(c.Partition)
-	}
-	r.shared.doubts.acceptAsLeader(log, r.logger) // the log is no longer in doubt: it leads as it is, and any lost records stay lost
-	if mirrorTruncation.isDue(current) {
-		return next.truncateAndLead(mirrorTruncation.offset, c, r.logger)
-	}
-	return next.lead(current, c, r.logger)
-}
-
-func notReplica(c *RoleChange) error {
-	return fmt.Errorf("%v: this broker is not one of the replicas %v: %w", c.Partition, c.Replicas, kerr.UnknownTopicOrPartition)
-}
-
-// bringsTopicID reports whether the change only adds the topic's id. An upgraded controller
-// sends ids without new epochs.
-func (c *RoleChange) bringsTopicID(current *role) bool {
-	return !c.TopicID.IsZero() && current.log != nil && current.log.Metadata.TopicID().IsZero()
 }

@@ -21,9 +21,8 @@ type Verification struct {
 // sequence is the batch's first sequence number, or record.NoSequence. If this broker does not lead the partition, the
 // error is the same as from Append.
 func (p *Partition) BeginVerification(producerID int64, epoch int16, sequence int32) (v Verification, needed bool, err error) {
-	const needLeader = true
 	r := p.roleState.Load()
-	if err := r.checkRequest(p.tp, needLeader, NoEpoch); err != nil {
+	if err := r.checkLeader(p.tp, NoEpoch); err != nil {
 		return Verification{}, false, err
 	}
 	pending := r.log.Producers.BeginVerification(producerID, epoch, sequence, time.Now())
@@ -40,9 +39,8 @@ func (p *Partition) BeginVerification(producerID int64, epoch int16, sequence in
 func (p *Partition) BeginAdd(
 	producerID int64, epoch int16, sequence int32, period producerstate.Period,
 ) (v Verification, needed bool, err error) {
-	const needLeader = true
 	r := p.roleState.Load()
-	if err := r.checkRequest(p.tp, needLeader, NoEpoch); err != nil {
+	if err := r.checkLeader(p.tp, NoEpoch); err != nil {
 		return Verification{}, false, err
 	}
 	pending, err := r.log.Producers.BeginAdd(producerID, epoch, sequence, period, time.Now())

@@ -1,0 +1,82 @@
+package replica
+
+import (
+	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// This file truncates a follower's log where it differs from the leader's. r is the role, with its leader epoch, in which the
+// follower fetches. inRole makes sure that the log changes only while r is still current.
+
+// beginFollowing prepares the log for the first fetch from a new leader. If the log has leader
+// epochs, the fetch finds out where the logs diverge. Without them, only committed records are
+// sure to be in the leader's log, so the log is truncated to the high watermark.
+func (c *copier) beginFollowing(r *role) error {
+	c.lag.Store(0)
+	c.failing.Store(false)
+	if _, ok := r.log.Metadata.LatestEpoch(); ok {
+		return nil
+	}
+	return c.inRole(r, func(log *commitlog.Log) error { return c.setAsideAndTruncate(log, log.HighWatermark()) })
+}
+
+// applyDivergence truncates the log to the point where it diverges from the leader's. The parameter leader is the diverging epoch
+// from the fetch response, with the offset at which it ends in the leader's log.
+func (c *copier) applyDivergence(r *role, leader Divergence) error {
+	return c.inRoleThenNotify(r, func(log *commitlog.Log) error {
+		epoch, end := log.Metadata.EndOffsetForEpoch(leader.Epoch)
+		inThisLog := Divergence{epoch, end} // the same epoch, or the latest one before it, in this log
+		offset := truncation(leader, inThisLog, log.EndOffset())
+		return c.truncateTo(log, r.leaderEpoch, offset)
+	})
+}
+
+// applyOffsetReset brings the log within the bounds of the leader's log.
+func (c *copier) applyOffsetReset(r *role, leaderStart, leaderEnd int64) error {
+	return c.inRoleThenNotify(r, func(log *commitlog.Log) error {
+		d := resetOffset(leaderStart, leaderEnd, log.EndOffset())
+		switch {
+		case d.truncate: // the log ends after the leader's log
+			return c.truncateTo(log, r.leaderEpoch, d.offset)
+		case d.startOver: // the leader has deleted all offsets of this log, so its records can simply be dropped
+			return log.TruncateFullyAndStartAt(d.offset)
+		}
+		return nil
+	})
+}
+
+// truncateTo truncates a follower's log. After the cluster's metadata was restored from a backup, the restore guard can refuse
+// that: records that are older than the restore must not be removed just because the leader lacks them. An operator must decide.
+func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64) error {
+	guard := c.shared.guards.restore
+	first := max(offset, log.StartOffset()) // the first record to remove
+	if guard != nil && first < log.EndOffset() {
+		if err := guard.CheckTruncation(c.roleState.tp, log.Metadata.EpochAt(first), leaderEpoch); err != nil {
+			return err
+		}
+	}
+	return c.setAsideAndTruncate(log, offset)
+}
+
+// setAsideAndTruncate truncates a follower's log. If that removes committed records, it first saves them in a file ("sets them
+// aside"), because they may exist nowhere else. The exception is a mirrored topic whose operator wants them discarded.
+func (c *copier) setAsideAndTruncate(log *commitlog.Log, offset int64) error {
+	if log.MirrorState().IsDiscarding() {
+		return log.TruncateTo(offset)
+	}
+	return log.SetAsideAndTruncateTo(offset, c.mayHaveGivenUpRecords(log))
+}
+
+// mayHaveGivenUpRecords reports whether an election may have dropped committed records that this log has. That is possible after
+// an unclean election. It is also possible while this log is suspected of having lost records, because it can then be passed
+// over in an election.
+//
+// A truncation then sets all removed records aside, even those above the log's high watermark, because they may be committed too.
+// A follower learns the high watermark one fetch late, and after a crash it only has the value of the last checkpoint.
+func (c *copier) mayHaveGivenUpRecords(log *commitlog.Log) bool {
+	state, known := c.shared.view.Snapshot().Partition(c.roleState.tp)
+	if known && state.AfterUnclean {
+		return true
+	}
+	return c.shared.doubts.of(log) != replicastatus.NoDoubt
+}

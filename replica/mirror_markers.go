@@ -1,0 +1,71 @@
+package replica
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// A mirror, which copies topics between clusters, can make a topic read-only. This file decides which transaction markers such a
+// topic still takes. The error matters: a coordinator gives a marker up after PolicyViolation, and repeats it after the others.
+
+// checkMarker returns an error if the partition must not take a marker from a coordinator of this cluster. A mirror's copy takes
+// the marker of a transaction that was written in this cluster, because that transaction would otherwise stay open for ever.
+func (s *roleState) checkMarker(producerID int64) error {
+	r := s.Load()
+	if !r.leads() {
+		return nil // the append will return the error
+	}
+	cfg := r.log.Config()
+	if r.log.MirrorState() == mirrorconfig.Fenced {
+		return s.checkFencedMarker(r.log, producerID)
+	}
+	refusal := s.checkMirrorAllowsWrites(r.log)
+	if refusal == nil {
+		return nil
+	}
+	firstOffset := r.log.Producers.TransactionStart(producerID)
+	if firstOffset < 0 { // the producer has no open transaction here
+		return refusal
+	}
+	if !r.isCopied(firstOffset) { // copied records have much lower leader epochs than this cluster's
+		return nil // perhaps the copy has ended, and this broker has not heard of that yet
+	}
+	topicWasCreatedByMirror := cfg.MirrorCreatedMS != 0
+	if r.log.MirrorState() == mirrorconfig.Following && !topicWasCreatedByMirror {
+		return s.checkAmbiguousMarker(cfg)
+	}
+	return refusal
+}
+
+// checkAmbiguousMarker decides on the marker of a transaction that looks copied, in a topic that existed before its mirror. The
+// transaction's low leader epoch proves nothing there: this cluster may have written it before the mirror raised the epoch.
+//
+// While the copy runs, a marker from the source may still end the transaction. So the marker is refused, but with an error after
+// which the coordinator tries again. If the copy has stopped on a problem, the marker is accepted. An operator may then need to read
+// this cluster's own records out of the topic, and an open transaction would hide them from read_committed consumers.
+func (s *roleState) checkAmbiguousMarker(cfg *config.Topic) error {
+	if copyHasStopped := cfg.MirrorStopped[s.tp.Partition] != ""; copyHasStopped {
+		return nil
+	}
+	return fmt.Errorf("%v may get this marker from its source: %w", s.tp, kerr.NotLeaderForPartition)
+}
+
+// checkFencedMarker is for a topic that is read-only because it moves to another cluster. It accepts only the markers of open
+// transactions. Otherwise each attempt of a producer whose records are refused would make the log grow by a marker.
+func (s *roleState) checkFencedMarker(log *commitlog.Log, producerID int64) error {
+	idle := s.isIdle() // first, so that the next check sees all earlier appends
+	if log.Producers.TransactionStart(producerID) >= 0 {
+		return nil
+	}
+	// The marker may yet be needed, so let the coordinator try again: a running append can open the transaction, and so can the
+	// loss of an uncommitted marker in a change of leaders.
+	if !idle || log.HighWatermark() < log.EndOffset() {
+		return fmt.Errorf("%v has not committed all records from before its fence: %w", s.tp, kerr.NotEnoughReplicas)
+	}
+	return s.fencedError()
+}
