@@ -2,32 +2,23 @@ package fetch
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// A full fetch names all its partitions, unlike an incremental fetch of a session. The broker builds a "set" for it, which has an
-// entry for each partition, and watches the partitions for new records. An entry's index in the set is its "token". Building a
-// set is costly, so a connection keeps its last one as a "spare" for the next fetch.
-
-// spareFor is the interval at which a connection checks whether its spare set is still in use. Without fetches, the set is
-// dropped after one to two intervals.
-const spareFor = 10 * time.Second
-
-// connection is what one client connection keeps between full fetches: its spare set, and the ids of the newest sessions that
-// these fetches have opened. It is safe for concurrent use.
+// connection is what one client connection keeps between full fetches, which name all their partitions. It is safe for
+// concurrent use.
 type connection struct {
 	ctx       context.Context
 	workSlots workSlots // limits how many large sets are worked on at a time, over all connections
 
 	mu sync.Mutex
-	// spare is the set of the last fetch without a session. A consumer without a session mostly names the same partitions
+	// spare is the partition set of the last fetch without a session. A consumer without a session mostly names the same partitions
 	// again. With the spare set, its next fetch need not look them up, watch them and count their memory anew. spare is nil
 	// while a fetch uses the set.
-	spare               *set
+	spare               *partitionSet
 	expiry              *time.Timer // runs while there is a spare set, and may be nil otherwise
 	usedSinceTimerStart bool        // a fetch has put the spare set back since then
 	newestSessions      [2]int32    // the ids of the last two sessions that were opened, the older one first
@@ -61,7 +52,7 @@ func (c *connection) pushSession(id int32) (droppedID int32) {
 }
 
 // takeSpare takes the spare set, and adapts it to the partitions of req. It returns nil if there is none, or if it does not suit req.
-func (c *connection) takeSpare(req *Request) *set {
+func (c *connection) takeSpare(req *Request) *partitionSet {
 	c.mu.Lock()
 	s := c.spare
 	c.spare = nil
@@ -73,8 +64,12 @@ func (c *connection) takeSpare(req *Request) *set {
 	return s
 }
 
+// spareFor is the interval at which a connection checks whether its spare set is still in use. Without fetches, the set is
+// dropped after one to two intervals.
+const spareFor = 10 * time.Second
+
 // keepSpare keeps a set for the next fetch. If it returns false, the caller closes the set.
-func (c *connection) keepSpare(s *set) bool {
+func (c *connection) keepSpare(s *partitionSet) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.spare != nil || c.ctx.Err() != nil {
@@ -118,56 +113,4 @@ func (c *connection) dropSpare() {
 	if s != nil {
 		c.workSlots.startIfLarge(s, s.close)
 	}
-}
-
-// reusable reports whether a set can become the spare. It can if each of its partitions was read without an error (an error clears
-// e.partition), and none waits for a download from tiered storage.
-func (s *set) reusable() bool {
-	for i := range s.entries {
-		if e := &s.entries[i]; e.used() && e.partition == nil {
-			return false
-		}
-	}
-	return s.lastDownload == nil
-}
-
-// renew replaces the partitions of a reusable set by those of another full request. It keeps the request's order, because
-// clients rotate that order to serve all partitions fairly. It returns false if the set is of no use for the request.
-func (s *set) renew(req *Request) bool {
-	mostlyUnneeded := len(s.entries) > 2*len(req.Partitions)
-	if s.byID != req.ByID || mostlyUnneeded { // a set names its topics either by id or by name
-		return false
-	}
-	s.subject = req.Subject
-	s.order = slices.Grow(s.order[:0], len(req.Partitions))
-	var checked *topic // the ACLs are checked again, once for each run of partitions of the same topic
-	for i := range req.Partitions {
-		p := &req.Partitions[i]
-		// Try the entry at the same index first, which saves a lookup. tokenFor finds the entry elsewhere, or adds one.
-		token := uint32(i)
-		samePosition := i < len(s.entries) && s.entries[i].used() && s.entries[i].key() == p.Key
-		if !samePosition {
-			token = s.tokenFor(p.Key)
-		}
-		e := &s.entries[token]
-		// The previous fetch has read every partition, which has cleared e.isNewlyRequested. So the flag is set only if this loop
-		// has met the partition before.
-		if isNamedTwice := e.isNewlyRequested; !isNamedTwice {
-			s.order = append(s.order, token)
-		}
-		e.data = p.PartitionData
-		e.isNewlyRequested = true
-		if e.topic != checked {
-			checked = e.topic
-			checked.denied = !s.mayRead(checked.name)
-		}
-	}
-	// Remove the partitions that the request does not name. s.size() counts the partitions of the set, and s.order has the named
-	// ones, so the two are equal once the last such partition is gone.
-	for token := 0; s.size() > len(s.order); token++ {
-		if e := &s.entries[token]; e.used() && !e.isNewlyRequested {
-			s.remove(e.key())
-		}
-	}
-	return true
 }

@@ -11,7 +11,7 @@ import "time"
 // fetch, so no two goroutines do that at the same time.
 type Delayed struct {
 	collector collector // reads the partitions, and holds the results
-	// buildResponse is called once, at the end of the fetch. It also releases the set, or the fetch session that owns the set.
+	// buildResponse is called once, at the end of the fetch. It also releases the set, or its session.
 	buildResponse func(results []Result, throttleTime time.Duration) Response
 	deliver       func(Response)
 	resume        func() // continues the fetch
@@ -91,112 +91,4 @@ func (d *Delayed) signal(flag *bool) {
 	if wasWaiting {
 		d.resume()
 	}
-}
-
-// step is the next step of a delayed fetch.
-type step int
-
-const (
-	stepWait    step = iota // set.delayed points to the fetch again, and another goroutine may continue it
-	stepRead                // read the partitions that have changed
-	stepRespond             // respond with the records that are available
-	stepExpire              // the timer has fired: respond, unless the wait is extended for tiered storage
-	stepDrop                // the client has disconnected
-)
-
-// next returns the next step. If that is stepWait, it sets set.delayed, and the caller must not touch the fetch any more.
-func (d *Delayed) next() step {
-	s := d.collector.set
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case d.disconnected:
-		return stepDrop
-	case d.ended || s.interrupted: // interrupted: no fetch of this set may wait any more
-		return stepRespond
-	case d.expired:
-		d.expired = false
-		return stepExpire
-	case s.changed:
-		return stepRead
-	}
-	s.delayed = d
-	return stepWait
-}
-
-// run continues the fetch until it has its response, or has to wait again. A waiting fetch keeps no results: c.postpone drops
-// them and remembers their partitions, and c.readForResponse reads those partitions for the response.
-func (d *Delayed) run() {
-	c := &d.collector
-	if d.timer == nil { // the first run
-		c.postpone()
-		d.timer = time.AfterFunc(c.req.MaxWait, func() { d.signal(&d.expired) })
-	}
-	for {
-		switch d.next() {
-		case stepWait:
-			return
-		case stepRead:
-			if enough := c.readChanged(); enough {
-				d.stopAndDeliver(d.conclude())
-				return
-			}
-			c.postpone()
-		case stepExpire:
-			c.readForResponse()
-			if !d.extend() {
-				d.stopAndDeliver(d.conclude())
-				return
-			}
-			c.postpone()
-		case stepRespond:
-			c.readForResponse()
-			d.stopAndDeliver(d.conclude())
-			return
-		case stepDrop:
-			c.set.enqueue(c.postponed...)             // their results were never sent, so the next fetch of the set must read them
-			d.stopAndDeliver(d.buildResponse(nil, 0)) // without results, and without throttling
-			return
-		}
-	}
-}
-
-// extend prolongs the wait of a fetch whose time is up, if it awaits a download from tiered storage. It reports whether it
-// did. The wait is prolonged only once, up to the total time that a fetch is allowed to wait for tiered storage (lastDownload.Wait).
-func (d *Delayed) extend() bool {
-	c := &d.collector
-	if !c.awaitsDownload() {
-		return false
-	}
-	timeLeft := c.set.lastDownload.Wait - max(c.req.MaxWait, 0)
-	if d.waitIsExtended || timeLeft <= 0 {
-		c.set.lastDownload.Expire() // counts the fetch as one that has waited in vain
-		return false
-	}
-	d.waitIsExtended = true
-	c.minBytes = 1 // the client's MaxWait is over, so any record ends the wait
-	d.timer.Reset(timeLeft)
-	return true
-}
-
-func (d *Delayed) stopAndDeliver(resp Response) {
-	d.timer.Stop()
-	if d.follower != nil {
-		d.follower.remove(d)
-	}
-	d.deliver(resp)
-}
-
-// conclude ends the fetch's use of its set. It returns the response with the collected results, or without them if the client is
-// throttled.
-func (d *Delayed) conclude() Response {
-	c := &d.collector
-	if c.req.Throttle != nil {
-		if pause := c.req.Throttle(c.results); pause > 0 {
-			c.leaveToNextFetch()
-			return d.buildResponse(nil, pause)
-		}
-	}
-	c.markResultsSent()
-	return d.buildResponse(c.results, 0)
 }

@@ -7,48 +7,41 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// This file serves full fetches, which name all their partitions, unlike the incremental fetches of a session (KIP-227).
-//
-// A "set" holds the partitions of a fetch. It can "watch" them, which means that it learns of new records. A collector reads the
-// set's partitions. If it finds too few bytes, the fetch waits as a Delayed. A set that waits or is kept must fit into a memory
-// budget: set.charge adds it to a budget, and set.discharge removes it. Both calls may be repeated, and count a set only once.
-
-// fullFetch is one full fetch. Afterwards its set becomes a session, stays with the connection as the "spare" set for the
-// next full fetch, or is closed.
-// To respond, the fetch calls Delayed.conclude, which applies the client's quota. conclude then builds the response through the
-// callback buildResponse, which here is the method finish.
+// fullFetch is a fetch that names all its partitions, unlike the incremental fetches of a session (KIP-227). Afterwards its
+// partition set becomes a session, stays with the connection as a spare for the next full fetch, or is closed.
 type fullFetch struct {
-	Delayed    // has the collector
+	Delayed    // has the collector, which reads the partitions
 	m          *Manager
 	connection *connection
 	session    *session // nil unless the fetch has opened one
 }
 
-// full serves a request that names all its partitions. It returns the response, or a Delayed if the fetch must wait. A request that
-// asks for a session gets one if there is room. A fetch that must wait tries to open the session before the wait. If there is no
-// session yet when the response is built, finish tries to open it.
+// full serves a request that names all its partitions. It returns the response, or a Delayed if the fetch must wait.
 func (m *Manager) full(ctx context.Context, req *Request) (Response, *Delayed) {
 	f := &fullFetch{m: m, connection: m.connectionOf(ctx)}
 	set, wasSpare := f.setFor(req)
 	set.recordTopics(req) // for the report of which client reads which topics
 	budgets := m.budgetsOf(req)
-	// Watching partitions is costly, and pays off if later fetches use the set again. That is likely if the set gets a session, or was
-	// the connection's spare set. Any other set begins to watch only when the fetch has to wait.
+	// Watching partitions for new records is costly, and pays off only if later fetches use the set again. Otherwise the set
+	// begins to watch only when the fetch has to wait.
 	asksForSession := req.SessionEpoch == InitialEpoch
 	sessionIsLikely := asksForSession && budgets.sessions.Left() >= set.cost()
 	reuseIsLikely := sessionIsLikely || wasSpare
 	f.collector = collector{set: set, lookup: m.lookup, req: req, isFullFetch: true, defersWatching: !reuseIsLikely}
-	f.buildResponse = f.finish
-	c := &f.collector
-	if done := c.run(); done {
+	f.buildResponse = f.finish // conclude calls it, after applying the client's quota
+	if done := f.collector.run(); done {
 		return f.conclude(), nil
 	}
-	// The fetch must wait. If it gets a session, its set counts in the budget of sessions. Otherwise it must fit into the budget
-	// of waiting fetches.
+	return f.prepareWait(budgets)
+}
+
+// prepareWait finds memory for the set of a fetch that must wait: in the budget of sessions, or else in that of waiting fetches.
+func (f *fullFetch) prepareWait(budgets *readerBudgets) (Response, *Delayed) {
+	c := &f.collector
 	active := c.bytes > 0
 	f.openSession(active)
 	if f.session == nil {
-		if fits := set.charge(&budgets.waiting.Counter); !fits {
+		if fits := c.set.charge(&budgets.waiting.Counter); !fits {
 			budgets.waiting.CountRefusal()
 			return f.waitLightly()
 		}
@@ -56,11 +49,11 @@ func (m *Manager) full(ctx context.Context, req *Request) (Response, *Delayed) {
 	if done := c.startWatching(); done { // records have arrived meanwhile
 		return f.conclude(), nil
 	}
-	return Response{}, m.delay(&f.Delayed)
+	return Response{}, f.m.delay(&f.Delayed)
 }
 
 // setFor returns a set with the partitions of a request: the spare set of the connection, or a new one.
-func (f *fullFetch) setFor(req *Request) (s *set, wasSpare bool) {
+func (f *fullFetch) setFor(req *Request) (s *partitionSet, wasSpare bool) {
 	// A consumer waits for the high watermark to rise, and a follower for any append. Only consumers have spare sets.
 	awaited := replica.Commits
 	if req.Reader.IsFollower() {
@@ -114,7 +107,7 @@ func (f *fullFetch) finish(results []Result, throttleTime time.Duration) Respons
 	resp := Response{Results: results, Throttled: throttleTime}
 	active := hasRecords(results)
 	if throttleTime == 0 {
-		f.openSession(active)
+		f.openSession(active) // does nothing if the fetch has opened one before its wait
 	}
 	switch {
 	case f.session == nil:
@@ -134,7 +127,7 @@ func (f *fullFetch) finish(results []Result, throttleTime time.Duration) Respons
 }
 
 // keepOrClose makes a consumer's set the spare set of its connection, if there is memory for it. Otherwise it closes the set. Spare
-// sets share one budget with the sets of waiting fetches.
+// sets share one budget with the sets of waiting fetches. A set that has waited is not charged twice.
 func (f *fullFetch) keepOrClose() {
 	s := f.collector.set
 	wanted := !f.collector.req.Reader.IsFollower() && s.reusable()

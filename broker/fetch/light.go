@@ -11,26 +11,15 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A fetch that finds no records usually waits with its "set": the list of its partitions and their offsets. This file has two
-// cheaper ways to wait, for when there is no memory for the set.
+// A fetch that finds no records usually keeps its partitionSet while it waits. Without memory for that, it does a light wait: it
+// forgets its offsets, and keeps only one bit for each partition. The bit selects a watch in a table that all such fetches share.
 //
-// In a "light wait", the fetch forgets its offsets. Light waits share a table of "watches", each of which reports the changes of one
-// partition. The table is divided into "blocks" of 64 watches. For each block with partitions of the fetch, the fetch keeps only
-// a uint64, with a bit for each of those partitions. When a partition changes or the time is up, the fetch gets a response without
-// records. The client's next fetch finds the new records, so they arrive one round trip later.
-//
-// If there is no memory for the bits either, the wait is "blind": the fetch watches nothing, and its response has no partitions.
+// When a partition changes or the time is up, the fetch gets a response without records. The client's next fetch finds the new
+// records, so they arrive one round trip later.
 
-const (
-	// maxLightWait limits a light wait. A watchTable only grows, so it is replaced regularly. The old table can be closed only when all
-	// the waits that use it have ended.
-	maxLightWait = 30 * time.Second
-	// maxBlindWait limits a blind wait, which new records do not end. It is the usual MaxWait of clients.
-	maxBlindWait = 500 * time.Millisecond
-	// blindThrottle is the throttle time in the response to a blind wait. That response has no partitions, and clients
-	// accept this only from a broker that throttles them.
-	blindThrottle = time.Millisecond
-)
+// maxLightWait limits a light wait. A watchTable only grows, so it is replaced regularly. The old table can be closed only when all
+// the waits that use it have ended.
+const maxLightWait = 30 * time.Second
 
 // lightWaits has the memory and the tables of all light waits. It is safe for concurrent use.
 type lightWaits struct {
@@ -45,7 +34,7 @@ func (l *lightWaits) init(bytes int64) {
 	l.followers.wakingChanges = replica.Appends // a follower waits for any append
 }
 
-// begin starts a light or blind wait for a fetch. c is the fetch's collector, which has read the partitions of the set and has found
+// begin starts a light wait for a fetch. c is the fetch's collector, which has read the partitions of the set and has found
 // too little (see hasEnough). If c has anything at all to send, mustWait is false, and the caller responds at once. If mustWait is
 // true, d waits in place of the fetch, and needs neither c nor its set.
 func (l *lightWaits) begin(c *collector) (d *Delayed, mustWait bool) {
@@ -94,8 +83,7 @@ type setWatches []*sharedWatch
 
 // ofResult returns the watch of the partition to which c.results[i] belongs.
 func (watches setWatches) ofResult(c *collector, i int) *sharedWatch {
-	indexInSet := c.resultTokens[i]
-	return watches[indexInSet]
+	return watches[c.resultIndexes[i]]
 }
 
 // delayedWithoutSet returns a waiting fetch that has no partitions. Every Delayed needs a collector with a set, so it gets empty ones.
@@ -118,11 +106,17 @@ func slimRequest(c *collector) *Request {
 	return &req
 }
 
-// waitBlindly limits the wait to maxBlindWait, and makes the response empty. Call it before the wait starts.
+// waitBlindly is for a fetch that has no memory even for a light wait. It watches nothing, so new records do not end the wait,
+// and its response has no partitions. Call it before the wait starts.
 func (d *Delayed) waitBlindly() {
 	d.collector.req.MaxWait = min(d.collector.req.MaxWait, maxBlindWait)
 	d.buildResponse = func([]Result, time.Duration) Response { return Response{Throttled: blindThrottle} }
 }
+
+const (
+	maxBlindWait  = 500 * time.Millisecond // the usual MaxWait of clients
+	blindThrottle = time.Millisecond       // clients accept a response without partitions only from a broker that throttles them
+)
 
 // lightWait is one fetch that waits lightly.
 type lightWait struct {
@@ -134,7 +128,7 @@ type lightWait struct {
 	throttle func([]Result) time.Duration // Request.Throttle, or nil
 }
 
-// blockBits selects some watches of a block, with one bit for each.
+// blockBits selects watches, with one bit for each. A table keeps its watches in blocks of 64.
 type blockBits struct {
 	block *watchBlock
 	bits  uint64

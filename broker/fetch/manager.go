@@ -15,7 +15,7 @@ import (
 )
 
 // A "full" fetch names all its partitions, and may open a session. An "incremental" fetch belongs to a session, and names only the
-// partitions that have changed. A "set" holds the partitions of a session, or of a fetch without one, and watches them for records.
+// partitions that have changed.
 
 // Special session epochs (KIP-227).
 const (
@@ -31,7 +31,7 @@ type Config struct {
 	ClientSessions       int   // how many sessions clients may have
 	ClientSessionBytes   int64 // the memory for all sessions of clients
 	FollowerSessionBytes int64 // the memory for all sessions of followers
-	// WaitingBytes is the memory for the sets of fetches without a session. Clients and followers each have this much.
+	// WaitingBytes is the memory for the partition sets of fetches without a session. Clients and followers each have this much.
 	WaitingBytes int64
 	// LightWaitBytes is the memory for "light waits". When WaitingBytes is used up, a fetch gives up its set while it waits,
 	// and keeps only one bit for each partition.

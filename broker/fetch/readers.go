@@ -1,7 +1,7 @@
 package fetch
 
 // The broker keeps a table of its clients, which shows operators who has recently read which topic. This file enters fetches
-// into that table. A set has the partitions of one fetch session, or of one request without a session.
+// into that table.
 
 // recordEvery is the interval, in seconds, at which all topics of a set are recorded as read. Recording only the topics that a
 // request names would not do: in a session, the requests of an idle consumer name none of its topics.
@@ -9,7 +9,7 @@ const recordEvery = 10
 
 // recordTopics records in the table of clients which topics the client reads. It records all topics of the set once per
 // interval. In between it records only new topics, so that the cost of a fetch does not depend on the size of its session.
-func (s *set) recordTopics(req *Request) {
+func (s *partitionSet) recordTopics(req *Request) {
 	client := req.Client // the connection's entry in the table, or nil
 	if client == nil {
 		return

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// This file has the fetch sessions (KIP-227). A session keeps a "set", which has its partitions and their fetch offsets, so that
+// This file has the fetch sessions (KIP-227). A session keeps its partitions and their fetch offsets, so that
 // an incremental request names only what has changed. A sessionCache limits the number and the memory of sessions, and evicts some
 // to make room. Clients and followers have separate caches.
 
@@ -29,7 +29,7 @@ type session struct {
 	follower  bool // the request that opened the session had UsesFollowerBudgets
 	replicaID int32
 	created   time.Time
-	set       *set
+	set       *partitionSet
 
 	// Only the fetch that uses the session changes size and cost, and it holds the cache's lock for that.
 	size int   // number of partitions
@@ -68,7 +68,7 @@ func (all *sessions) find(req *Request) *session {
 
 // open creates a session for a set, and marks it as busy. It returns nil if there is no room. active means that the fetch
 // has records. The cache takes that into account when it decides whether to evict other sessions for this one.
-func (all *sessions) open(ctx context.Context, cache *sessionCache, set *set, req *Request, active bool) *session {
+func (all *sessions) open(ctx context.Context, cache *sessionCache, set *partitionSet, req *Request, active bool) *session {
 	now := time.Now()
 	s := &session{
 		all:         all,

@@ -2,9 +2,8 @@ package fetch
 
 import "github.com/gracchus-mq/gracchus/internal/sys/budget"
 
-// A set holds the partitions of a fetch session, or of a fetch without a session. This file estimates the memory of a set, its
-// "cost". If the set belongs to a session, the sessionCache counts that cost in the budget of sessions. Otherwise the method charge
-// counts it in the budget of waiting fetches.
+// This file estimates the memory of a partitionSet, its cost. If the set belongs to a session, the sessionCache counts that cost
+// in the budget of sessions. Otherwise the method charge counts it in the budget of waiting fetches.
 
 // The bytes of the parts of a set. They include the watches on its partitions, and the fetch that waits for records.
 // TestFetchCostIsTheMemory in package api compares these numbers with the heap.
@@ -15,7 +14,7 @@ const (
 )
 
 // cost returns the memory of the set. Removed partitions count until new ones take their places.
-func (s *set) cost() int64 {
+func (s *partitionSet) cost() int64 {
 	return setBytes + int64(cap(s.entries))*partitionBytes + s.topicsCost
 }
 
@@ -29,7 +28,7 @@ const smallSetPartitions = FewResults
 // A small set always fits, even if it exceeds the budget. The excess is bounded, because a connection has only one set without
 // a session. And a refusal would save nothing: the fetch would then keep only a bit for each partition (see lightWaits), but that
 // kind of wait has a fixed cost near that of a small set.
-func (s *set) charge(b *budget.Counter) bool {
+func (s *partitionSet) charge(b *budget.Counter) bool {
 	more := s.cost() - s.charged
 	switch {
 	case more == 0:
@@ -47,7 +46,7 @@ func (s *set) charge(b *budget.Counter) bool {
 }
 
 // discharge undoes charge.
-func (s *set) discharge() {
+func (s *partitionSet) discharge() {
 	if s.charged > 0 {
 		s.budget.Add(-s.charged)
 		s.charged = 0

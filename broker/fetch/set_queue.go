@@ -6,12 +6,11 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// A set holds the partitions of a fetch session, or of a fetch without a session, and a token is the index of a partition in it (see
-// set.go). This file has the set's queue, which lists the partitions that the next read must look at. The set "watches" a partition
-// by subscribing to it. The partition then calls Changed after each change, which queues its token.
+// The queue of a partitionSet lists the partitions that the next read must look at, by their index in the set. A partition that
+// the set watches calls Changed after each change, which queues it.
 //
-// Only an "awaited" change also wakes a fetch that waits. A consumer awaits a higher high watermark. A follower awaits an append,
-// and can await the high watermark too. The fetch that waits is s.delayed.
+// Only a change that the reader awaits also wakes the waiting fetch, s.delayed. A consumer awaits a higher high watermark. A
+// follower awaits an append, and can await the high watermark too.
 
 // queueState says whether a partition is in the queue, and how urgently it needs a read.
 type queueState uint8
@@ -23,7 +22,7 @@ const (
 )
 
 // interrupt ends the wait of the fetch that uses the set. Any goroutine may call it.
-func (s *set) interrupt() {
+func (s *partitionSet) interrupt() {
 	s.mu.Lock()
 	d := s.delayed
 	s.delayed = nil
@@ -35,59 +34,65 @@ func (s *set) interrupt() {
 }
 
 // enqueue puts partitions into the queue. It does not wake a delayed fetch.
-func (s *set) enqueue(tokens ...uint32) {
+func (s *partitionSet) enqueue(indexes ...uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, t := range tokens {
-		if s.queueStates[t] == notQueued {
-			s.queue = append(s.queue, t)
+	for _, index := range indexes {
+		if s.queueStates[index] == notQueued {
+			s.queue = append(s.queue, index)
 		}
-		s.queueStates[t] = queuedDue
+		s.queueStates[index] = queuedDue
 	}
 }
 
 // markAllForReading replaces the queue by all partitions, in the order of the full request.
-func (s *set) markAllForReading() {
-	allTokens := s.takeAll(nil)
-	s.enqueue(allTokens...)
+func (s *partitionSet) markAllForReading() {
+	all := s.takeAll(nil)
+	s.enqueue(all...)
 }
 
 // requeue puts partitions that a fetch has taken, but not read, back at the front of the queue. A partition that was queued
 // again meanwhile keeps its place.
-func (s *set) requeue(tokens []uint32) {
+func (s *partitionSet) requeue(indexes []uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	tokens = slices.DeleteFunc(slices.Clone(tokens), func(t uint32) bool { return s.queueStates[t] != notQueued })
-	for _, t := range tokens {
-		s.queueStates[t] = queuedDue
+	indexes = slices.DeleteFunc(slices.Clone(indexes), func(index uint32) bool { return s.queueStates[index] != notQueued })
+	for _, index := range indexes {
+		s.queueStates[index] = queuedDue
 	}
-	s.queue = append(tokens, s.queue...)
+	s.queue = append(indexes, s.queue...)
 }
 
 // takeQueue empties the queue into a slice.
-func (s *set) takeQueue(into []uint32) []uint32 {
+func (s *partitionSet) takeQueue(into []uint32) []uint32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	into = append(into[:0], s.queue...)
-	for _, t := range into {
-		s.queueStates[t] = notQueued
-	}
-	s.queue = s.queue[:0]
-	s.changed = false // the caller reads the changed partitions
+	s.clearQueue()
 	return into
 }
 
-// takeAll empties the queue, and returns all tokens in the order of the full request. The result may include unused tokens,
+// clearQueue empties the queue. The caller holds mu, and will read the queued partitions.
+func (s *partitionSet) clearQueue() {
+	for _, index := range s.queue {
+		s.queueStates[index] = notQueued
+	}
+	s.queue = s.queue[:0]
+	s.changed = false
+}
+
+// takeAll empties the queue, and returns all indexes in the order of the full request. The result may include unused indexes,
 // which the collector skips.
-func (s *set) takeAll(into []uint32) []uint32 {
+func (s *partitionSet) takeAll(into []uint32) []uint32 {
 	into = slices.Grow(into[:0], len(s.entries))
-	into = s.takeQueue(into) // only to empty the queue
-	into = into[:0]          // the queued tokens are not needed, because all tokens are added below
+	s.mu.Lock()
+	s.clearQueue()
+	s.mu.Unlock()
 	if len(s.order) > 0 {
 		return append(into, s.order...)
 	}
-	for t := range s.entries {
-		into = append(into, uint32(t))
+	for index := range s.entries {
+		into = append(into, uint32(index))
 	}
 	return into
 }
@@ -98,19 +103,19 @@ func (s *set) takeAll(into []uint32) []uint32 {
 // If an awaited change finds the partition in the state queuedDue, nobody has read it since it became due. Changed then ends the
 // watch, so that sessions of consumers that no longer fetch do not slow down every append. No change is missed: the partition is in
 // the queue, and the next read watches it again.
-func (s *set) Changed(token uint32, isAwaited bool) (resume func()) {
+func (s *partitionSet) Changed(index uint32, isAwaited bool) (resume func()) {
 	var toUnwatch partition
 	s.mu.Lock()
-	if s.queueStates[token] == notQueued {
-		s.queueStates[token] = queuedNotDue
-		s.queue = append(s.queue, token)
+	if s.queueStates[index] == notQueued {
+		s.queueStates[index] = queuedNotDue
+		s.queue = append(s.queue, index)
 	}
 	if isAwaited {
-		if s.queueStates[token] == queuedDue {
-			toUnwatch = s.watched[token]
-			s.watched[token] = nil
+		if s.queueStates[index] == queuedDue {
+			toUnwatch = s.watched[index]
+			s.watched[index] = nil
 		}
-		s.queueStates[token] = queuedDue
+		s.queueStates[index] = queuedDue
 		s.changed = true
 		if s.delayed != nil {
 			resume = s.delayed.resume
@@ -119,9 +124,9 @@ func (s *set) Changed(token uint32, isAwaited bool) (resume func()) {
 	}
 	s.mu.Unlock()
 	if toUnwatch != nil {
-		// A fetch may have watched the partition again since the unlock. The partition then has two watches with this token, and
+		// A fetch may have watched the partition again since the unlock. The partition then has two watches with this index, and
 		// Unwatch removes only one of them.
-		toUnwatch.Unwatch(s, token)
+		toUnwatch.Unwatch(s, index)
 	}
 	return resume
 }
@@ -132,30 +137,30 @@ func (s *set) Changed(token uint32, isAwaited bool) (resume func()) {
 // The order of the last two steps matters. Changed can run at any time, and ends the watch that it finds in s.watched. If s.watched
 // were set before p.Watch, Changed could try to end a watch that has not begun. That watch would then begin, and nothing would end
 // it.
-func (s *set) watch(token uint32) bool {
-	p, wakingChanges := s.entries[token].partition, s.awaited
-	if s.entries[token].awaitsHighWatermark {
+func (s *partitionSet) watch(index uint32) bool {
+	p, wakingChanges := s.entries[index].partition, s.awaited
+	if s.entries[index].awaitsHighWatermark {
 		wakingChanges |= replica.Commits
 	}
 	s.mu.Lock()
-	was := s.watched[token]
+	was := s.watched[index]
 	s.mu.Unlock()
 	if was != nil {
 		return false
 	}
-	p.Watch(s, token, wakingChanges)
+	p.Watch(s, index, wakingChanges)
 	s.mu.Lock()
-	s.watched[token] = p
+	s.watched[index] = p
 	s.mu.Unlock()
 	return true
 }
 
-func (s *set) unwatch(token uint32) {
+func (s *partitionSet) unwatch(index uint32) {
 	s.mu.Lock()
-	p := s.watched[token]
-	s.watched[token] = nil
+	p := s.watched[index]
+	s.watched[index] = nil
 	s.mu.Unlock()
 	if p != nil {
-		p.Unwatch(s, token)
+		p.Unwatch(s, index)
 	}
 }

@@ -5,8 +5,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
-// manyPartitions is the number of partitions above which a set counts as large. A set has the partitions of one fetch or
-// fetch session.
+// manyPartitions is the number of partitions above which a partitionSet counts as large.
 const manyPartitions = 128
 
 // workSlots is a semaphore for background work on any client's large set: building the response of a fetch that has waited,
@@ -27,7 +26,7 @@ func (t workSlots) start(work func()) {
 }
 
 // startIfLarge passes work to start if the set is large. Otherwise it runs work at once. The caller owns the set.
-func (t workSlots) startIfLarge(s *set, work func()) {
+func (t workSlots) startIfLarge(s *partitionSet, work func()) {
 	if s.size() > manyPartitions {
 		t.start(work)
 		return
