@@ -3,7 +3,6 @@ package txn
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -97,16 +96,18 @@ func (s *addSender) send(ctx context.Context, to peer.Target, batch []*pendingAd
 func takeAdds(waiting []*pendingAdd) (batch, rest []*pendingAdd) {
 	partitions, size := 0, 0
 	ids := map[string]bool{}
-	rest = slices.DeleteFunc(waiting, func(a *pendingAdd) bool {
+	rest = waiting[:0]
+	for _, a := range waiting {
 		isFull := partitions >= maxMarkers || size >= maxMarkerBytes
 		if isFull || ids[a.txn.TransactionalID] {
-			return false // it stays in rest
+			rest = append(rest, a)
+			continue
 		}
 		ids[a.txn.TransactionalID] = true
 		partitions += a.partitions
 		size += a.size
 		batch = append(batch, a)
-		return true
-	})
+	}
+	clear(waiting[len(rest):])
 	return batch, rest
 }

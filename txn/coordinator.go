@@ -135,24 +135,3 @@ func (c *Coordinator) Stop() {
 	c.markers.tasks.Stop()
 	c.ids.Stop()
 }
-
-// do carries out an action of a transactional id's state machine.
-func (c *Coordinator) do(e *txnEntry, a action) {
-	switch {
-	case a.writeMarkers != nil:
-		c.markers.add(e, a.writeMarkers)
-	case a.needsProducerID != nil:
-		c.withNewProducerID(e.Partition, a.needsProducerID)
-	case a.timedOut != nil:
-		c.timeouts.log(e.Key, a.timedOut)
-	case a.again != nil:
-		// The request has reached a state machine that was removed meanwhile, so c.dispatch must look up its id again. That can append
-		// to the log, which a goroutine that is acknowledging a write must not do. This might be such a goroutine, so start a new one.
-		r := a.again
-		if err := e.Partition.Go(func(context.Context) { c.dispatch(r) }); err != nil {
-			r.refuse(err)
-		}
-	default:
-		a.respond(a.result)
-	}
-}

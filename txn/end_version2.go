@@ -2,14 +2,8 @@ package txn
 
 import "time"
 
-// The functions here are steps of the state machine of one transactional id. They do no I/O, but add responses and writes to the
-// effects fx. A change of state is a "transition": it is written to the log, and takes effect when that write has succeeded.
-// t.logValue is the state that is in the log, if t.inLog is set. A step passes a changed copy of it to transitionTo.
-// waitForTransition keeps a request until the id is no longer busy, and then it is handled again.
-//
-// A producer epoch has 16 bits. maxProducerEpoch is the highest one that a producer gets; the one above it is reserved for fencing.
-// When the epochs are used up, the producer goes on with a new producer id and epoch 0. The action needsProducerID fetches such an
-// id, and then has the request handled again with r.fetchedProducerID set.
+// These methods belong to the state machine of one transactional id. They do no I/O, but add responses and writes to fx. A change
+// of state, a transition, takes effect once it is in the log.
 
 // endVersion2 ends a transaction that follows version 2 of the transaction protocol (KIP-890). Such producers send EndTxn in request
 // version 5 or later. The end raises the epoch, and the producer uses the new epoch for its next transaction. A late request of the
@@ -18,7 +12,7 @@ func (t *transaction) endVersion2(now time.Time, r *request, fx *effects) {
 	err := t.checkProducer(r.producerID, r.epoch)
 	switch {
 	case t.pendingTransition != nil:
-		t.waitForTransition(now, r, fx)
+		t.waitForTransition(now, r, fx) // handles r again afterwards
 	case t.isForEndedTransaction(r): // before err, because checkProducer refuses the old epoch
 		t.handleLateEnd(now, r, fx)
 	case err != nil:
@@ -27,8 +21,8 @@ func (t *transaction) endVersion2(now time.Time, r *request, fx *effects) {
 		t.waitForTransition(now, r, fx)
 	case r.commit && t.state != Ongoing: // there is nothing to commit; an abort is allowed, see prepareVersion2
 		respond(fx, r, errTxnState)
-	case t.epoch >= maxProducerEpoch && r.fetchedProducerID == NoProducerID:
-		fx.Do(action{needsProducerID: r})
+	case t.epochsAreUsedUp() && r.fetchedProducerID == NoProducerID:
+		fx.Do(action{needsProducerID: r}) // sets r.fetchedProducerID in the background, and then handles r again
 	default:
 		t.prepareVersion2(now, r, fx)
 	}
@@ -44,34 +38,37 @@ func (t *transaction) prepareVersion2(now time.Time, r *request, fx *effects) {
 	if t.state != Ongoing { // no transaction is open, so it has no start time yet
 		to.startMS = now.UnixMilli()
 	}
-	if t.epoch >= maxProducerEpoch { // the epochs are used up, so the next transaction gets a new producer id
+	if t.epochsAreUsedUp() { // the next transaction gets a new producer id, in epoch 0
 		to.nextID = r.fetchedProducerID
 	}
-	to.epoch = min(t.epoch, maxProducerEpoch) + 1 // at most the epoch that is reserved for fencing
+	to.epoch = min(t.epoch, maxProducerEpoch) + 1 // at most fencingEpoch, which no producer gets
 	transition := t.transitionTo(now, to, r, fx)
 	transition.previousEpoch = to.epoch - 1 // remembered to recognize a retry after a lost response
 }
 
-// isForEndedTransaction reports whether the request is about a transaction that has already ended. The end of a version 2
-// transaction raises the epoch, so such a request has the epoch before the current one. If the current epoch is 0, the
-// one before it is maxProducerEpoch of the previous producer id.
+// isForEndedTransaction reports whether the request is about a transaction that has already ended. That end has either raised
+// the epoch, or replaced the producer id.
 func (t *transaction) isForEndedTransaction(r *request) bool {
 	if !t.inLog || r.producerID < 0 || r.epoch < 0 { // the id has no state yet, or the request names no producer
 		return false
 	}
 	if r.producerID == t.producerID {
-		// Suppose that the request has epoch 4, and the current epoch is 5. In version 2, the end of the transaction may have raised
-		// the epoch. In version 1, only a fence or an InitProducerId raises it, so the request is not a late end. The exception is a
-		// raise to the reserved epoch: no producer gets that epoch, so the sender is still the latest producer.
-		endMayHaveRaisedEpoch := t.version2 || t.epoch > maxProducerEpoch
-		return r.epoch == t.epoch-1 && endMayHaveRaisedEpoch
+		return r.epoch == t.epoch-1 && t.endMayHaveRaisedEpoch()
 	}
-	// The request has another producer id. That is a late end only if the request's id has just been replaced: the current id is in
-	// epoch 0, and no transaction has begun in that epoch. The state Empty shows this. In version 2 the prepared and complete states
-	// show it too, because their epoch is already the one for the next transaction.
+	return r.producerID == t.previousProducerID && r.epoch == maxProducerEpoch && t.producerIDIsUnused()
+}
+
+// endMayHaveRaisedEpoch reports whether the current epoch can stem from the end of the latest producer's transaction. In version 1,
+// a higher epoch means that the producer was fenced. But nobody gets fencingEpoch, so no other producer has taken over then.
+func (t *transaction) endMayHaveRaisedEpoch() bool {
+	return t.version2 || t.epoch == fencingEpoch
+}
+
+// producerIDIsUnused reports whether no transaction has begun with the current producer id.
+func (t *transaction) producerIDIsUnused() bool {
+	// In version 2, the prepared and complete states already have the epoch of the next transaction.
 	epochIsUnused := t.state == Empty || (t.version2 && t.state != Ongoing)
-	justReplaced := t.epoch == 0 && epochIsUnused
-	return justReplaced && r.producerID == t.previousProducerID && r.epoch == maxProducerEpoch
+	return t.epoch == 0 && epochIsUnused
 }
 
 // handleLateEnd handles an EndTxn request for a transaction that has ended. Either the first response was
@@ -85,21 +82,27 @@ func (t *transaction) handleLateEnd(now time.Time, r *request, fx *effects) {
 		t.waitForTransition(now, r, fx)
 	case t.state != complete: // the request wants a commit, and the transaction was aborted, or the reverse
 		respond(fx, r, errTxnState)
-	case t.epoch <= maxProducerEpoch: // the usual case: repeat the response
+	case t.epoch < fencingEpoch: // the usual case: repeat the response
 		t.respondEnded(r, fx)
-	case r.fetchedProducerID == NoProducerID:
-		// The current epoch is the reserved one, which no producer may get. So the producer needs a new producer id. Either a fence
-		// has used up the epochs, or Kafka 3.9 has completed the transaction and dropped the next producer id.
-		fx.Do(action{needsProducerID: r})
-	default: // the new producer id has been fetched; switch to it
-		to := t.logValue
-		to.producerID = r.fetchedProducerID
-		to.epoch = 0
-		to.setVersion2(true)
-		transition := t.transitionTo(now, to, r, fx)
-		transition.previousProducerID = t.producerID
-		transition.previousEpoch = maxProducerEpoch
+	default:
+		t.replaceProducerID(now, r, fx)
 	}
+}
+
+// replaceProducerID is for a transaction that has ended in fencingEpoch, which no producer may get. Either a fence has used up the
+// epochs, or Kafka 3.9 has completed the transaction and dropped the next producer id.
+func (t *transaction) replaceProducerID(now time.Time, r *request, fx *effects) {
+	if r.fetchedProducerID == NoProducerID {
+		fx.Do(action{needsProducerID: r})
+		return
+	}
+	to := t.logValue
+	to.producerID = r.fetchedProducerID
+	to.epoch = 0
+	to.setVersion2(true)
+	transition := t.transitionTo(now, to, r, fx)
+	transition.previousProducerID = t.producerID
+	transition.previousEpoch = maxProducerEpoch
 }
 
 // respondEnded responds with the producer id and epoch of the next transaction.

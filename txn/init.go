@@ -2,13 +2,8 @@ package txn
 
 import "time"
 
-// This file gives producer ids and epochs to the producers of a transactional id. The transaction t is the state of that id.
-// A change takes effect when it is in the log: transitionTo starts that write, and t.pendingTransition is set until it ends.
-// The functions do no I/O. They add responses, writes and other actions to the effects fx, which the caller carries out.
-//
-// maxProducerEpoch is the highest epoch that a producer gets. The one above it is reserved: an abort raises the epoch to fence the
-// producer, and needs room for that. t.previousEpoch and t.previousProducerID are what a producer sends if it repeats a request whose
-// response was lost. "Version 2" is the newer transaction protocol (KIP-890).
+// This file gives producer ids and epochs to the producers of a transactional id. The methods do no I/O, but add responses and
+// writes to fx. A change of state, a transition, takes effect once it is in the log.
 
 // init handles an InitProducerId request. It gives the producer a new epoch, which fences all
 // earlier producers of the transactional id. An open transaction is aborted first.
@@ -38,7 +33,7 @@ func (t *transaction) mayContinue(r *request) bool {
 	if r.producerID == NoProducerID || !t.inLog { // a new producer or a new transactional id has no earlier id to compare
 		return true
 	}
-	// When the epochs are used up, a version 2 EndTxn tells the producer its next producer id, before that id takes effect here.
+	// When the epochs are used up, a version 2 EndTxn (KIP-890) hands out the next producer id before it takes effect here.
 	if r.producerID == t.producerID || t.isNextProducer(r.producerID, r.epoch) {
 		return true
 	}
@@ -54,13 +49,13 @@ func (t *transaction) needsNewProducerID(r *request) bool {
 	}
 	isNewProducer := r.producerID == NoProducerID
 	wantsHigherEpoch := isNewProducer || r.epoch == t.epoch
-	if wantsHigherEpoch && t.epoch >= maxProducerEpoch { // no higher one is left
+	if wantsHigherEpoch && t.epochsAreUsedUp() {
 		return true
 	}
-	// A repeated request would get the current epoch, but no producer may get the reserved one.
+	// A request that is repeated after a lost response would get the current epoch. But no producer may get fencingEpoch, the
+	// highest one, because an abort could then not raise it.
 	isRepeat := r.epoch == t.previousEpoch
-	atReservedEpoch := t.epoch > maxProducerEpoch
-	if isRepeat && atReservedEpoch {
+	if isRepeat && t.epoch == fencingEpoch {
 		return true
 	}
 	// A mirror may have copied batches of another cluster's producers, whose ids are below r.minProducerID. If t.producerID is that
@@ -110,7 +105,7 @@ func (t *transaction) setProducer(now time.Time, r *request, producerID int64, e
 func (t *transaction) fenceAndAbort(now time.Time, r *request, fx *effects) {
 	to := t.logValue
 	to.state = PrepareAbort
-	if to.epoch <= maxProducerEpoch { // otherwise it is the reserved epoch already, which is the highest
+	if to.epoch < fencingEpoch {
 		to.epoch++
 	}
 	pending := t.transitionTo(now, to, r, fx)

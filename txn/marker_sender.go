@@ -3,7 +3,6 @@ package txn
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,17 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
-	"github.com/gracchus-mq/gracchus/protocol"
 )
-
-// In this file, "the view" is this broker's cached metadata of the cluster.
-//
-// Each transactional id belongs to one partition of the transaction log, whose leader coordinates the id. A txnEntry holds one id.
-// Its field Partition stands for a "leadership": one period in which this broker leads the id's partition of the transaction log.
-// Everywhere else in this file, a partition is one that a transaction has written to, and that gets a marker.
-
-// markerRetry is how long a marker that could not be written waits for the next attempt. A change of the view ends the wait early.
-const markerRetry = 100 * time.Millisecond
 
 // markerSender writes the markers that end transactions (phase two). It sends them to the leaders
 // of the partitions, and repeats that until each marker is written or its partition was deleted.
@@ -54,8 +43,8 @@ type markerSender struct {
 
 // pendingCompleteTxn is a transaction whose markers are being written. Kafka has the same name.
 type pendingCompleteTxn struct {
-	entry            *txnEntry
-	*logValue        // the state of the transaction in the transaction log, with its partitions
+	entry            *txnEntry // the transactional id
+	*logValue                  // the state of the transaction in the transaction log, with its partitions
 	coordinatorEpoch int32
 	partitionsLeft   atomic.Int64 // the number of partitions without a marker
 	done             atomic.Bool  // the transaction is complete, or is no longer coordinated here
@@ -79,10 +68,11 @@ func newMarkerSender(cfg Config, view *cluster.View, sender peer.Sender) *marker
 	return m
 }
 
-// add begins to write the markers of a transaction, unless the leadership has ended.
+// add begins to write the markers of a transaction, unless this broker is no longer its coordinator.
 func (m *markerSender) add(e *txnEntry, value *logValue) {
-	t := &pendingCompleteTxn{entry: e, logValue: value, coordinatorEpoch: e.Partition.Epoch}
-	if e.Partition.Resigned() || m.tasks.Stopped() {
+	statePartition := e.Partition // the id's partition of __transaction_state
+	t := &pendingCompleteTxn{entry: e, logValue: value, coordinatorEpoch: statePartition.Epoch}
+	if statePartition.Resigned() || m.tasks.Stopped() {
 		return
 	}
 	if len(value.partitions) == 0 {
@@ -93,8 +83,8 @@ func (m *markerSender) add(e *txnEntry, value *logValue) {
 	}
 	t.partitionsLeft.Store(int64(len(value.partitions)))
 	m.pending.Store(t, nil)
-	// Check again. If the leadership has ended just before the Store, m.drop has not seen t, and nothing else would remove t.
-	if e.Partition.Resigned() {
+	// Check again. If the coordinator has resigned just before the Store, m.drop has not seen t, and nothing else would remove t.
+	if statePartition.Resigned() {
 		m.forget(t)
 		return
 	}
@@ -107,10 +97,10 @@ func (m *markerSender) add(e *txnEntry, value *logValue) {
 
 // drop forgets the transactions of a partition of the transaction log that this broker no longer leads. The next coordinator writes
 // their markers again.
-func (m *markerSender) drop(leadership *partition) {
+func (m *markerSender) drop(statePartition *partition) {
 	for key := range m.pending.Range {
 		t := key.(*pendingCompleteTxn)
-		if t.entry.Partition == leadership {
+		if t.entry.Partition == statePartition {
 			m.forget(t)
 		}
 	}
@@ -134,6 +124,15 @@ func (m *markerSender) partitionDone(t *pendingCompleteTxn) {
 	}
 }
 
+// markersWritten tells the transaction's state machine that all markers are written, so that it completes the transaction.
+// e.Begin locks the entry. e.End unlocks it, and carries out the effects that the state machine has asked for.
+func markersWritten(e *txnEntry) {
+	var fx effects
+	t, now := e.Begin()
+	t.markersWritten(now, &fx)
+	e.End(&fx)
+}
+
 // route adds markers to the queues of their partitions' leaders.
 func (m *markerSender) route(markers []marker) {
 	view := m.view.Snapshot()
@@ -150,89 +149,10 @@ func (m *markerSender) route(markers []marker) {
 	}
 }
 
-// retry tries a partition again later.
-func (m *markerSender) retry(t *pendingCompleteTxn, tp protocol.TopicPartition) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.retries = append(m.retries, marker{t, tp})
-	if !m.retrying {
-		m.retrying = m.tasks.Go(m.retryLoop) // false if the sender has stopped
-	}
-}
-
-func (m *markerSender) retryLoop(ctx context.Context) {
-	for {
-		if err := m.view.Snapshot().Sleep(ctx, markerRetry); err != nil {
-			return
-		}
-		if more := m.retryAll(ctx); !more {
-			return
-		}
-	}
-}
-
-// retryAll adds all retries to the queues of the partitions' current leaders. It returns false if
-// there were no retries; retryLoop then ends, and the next call of retry starts it again.
-func (m *markerSender) retryAll(ctx context.Context) bool {
-	m.mu.Lock()
-	retries := m.retries
-	m.retries = nil
-	m.retrying = len(retries) > 0
-	m.mu.Unlock()
-	if len(retries) == 0 {
-		return false
-	}
-	retries = slices.DeleteFunc(retries, func(mk marker) bool { return mk.txn.done.Load() })
-	partitionCounts := m.countPartitionsOfUnknownTopics(ctx, retries)
-	var again []marker
-	for _, mk := range retries {
-		if n, counted := partitionCounts[mk.tp.Topic]; counted && mk.tp.Partition >= n { // the partition was deleted
-			m.partitionDone(mk.txn)
-		} else {
-			again = append(again, mk)
-		}
-	}
-	m.route(again)
-	return true
-}
-
-// countPartitionsOfUnknownTopics reads the number of partitions of topics that the view does not know. Such a
-// topic was deleted, or this broker has just started and was not told of it yet. In the second
-// case the marker is still needed: without it, read_committed consumers would wait for ever.
-// A deleted topic has the count 0. A topic whose count cannot be read is not in the result.
-func (m *markerSender) countPartitionsOfUnknownTopics(ctx context.Context, markers []marker) map[string]int32 {
-	unknown := map[string]bool{}
-	view := m.view.Snapshot()
-	for _, mk := range markers {
-		if _, known := view.Partition(mk.tp); !known {
-			unknown[mk.tp.Topic] = true
-		}
-	}
-	counts := map[string]int32{}
-	for topic := range unknown {
-		n, err := m.countPartitions(ctx, topic)
-		if err != nil {
-			m.warn("cannot find out whether a topic with an open transaction exists", "topic", topic, "err", err)
-			continue
-		}
-		counts[topic] = n
-	}
-	return counts
-}
-
 func (m *markerSender) warn(message string, args ...any) {
 	if !m.tasks.Stopped() && m.refusals.Allow() {
 		m.logger.Warn(message, args...)
 	}
-}
-
-// markersWritten tells the transaction's state machine that all markers are written, so that it completes the transaction.
-// e.Begin locks the entry. e.End unlocks it, and carries out the effects that the state machine has asked for.
-func markersWritten(e *txnEntry) {
-	var fx effects
-	t, now := e.Begin()
-	t.markersWritten(now, &fx)
-	e.End(&fx)
 }
 
 // logSuppressed logs how many warnings the limit in warn has suppressed.

@@ -3,16 +3,14 @@ package txn
 import (
 	"errors"
 	"fmt"
-	"slices"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// This file encodes and decodes the records of __transaction_state, and loads the transactional ids from them. The key of a
-// record is a transactional id, and its value is a logValue.
+// This file encodes and decodes the records of __transaction_state. The key of a record is a transactional id, and its value
+// is the state of that id.
 
 // errRecord says that a record of __transaction_state cannot be read.
 var errRecord = errors.New("record of __transaction_state is malformed")
@@ -31,50 +29,6 @@ const (
 	tagNextProducerID     = 1
 	tagTransactionVersion = 2
 )
-
-// logValue is Kafka's TransactionLogValue: the state of a transactional id in the log. Copies of a
-// logValue share the array behind the field partitions, so that array is never changed.
-type logValue struct {
-	producerID int64
-	epoch      int16
-	timeoutMS  int32
-	state      State
-	partitions []protocol.TopicPartition // sorted; empty if there is no open transaction
-	updateMS   int64                     // when the id came into this state, in ms since 1970
-	startMS    int64                     // when the transaction began, in ms since 1970; −1 if Empty
-
-	// version2 means that the transaction follows version 2 (KIP-890). In that version each transaction
-	// raises the epoch, and its PrepareCommit or PrepareAbort record already has the raised one. The two
-	// ids below are valid only with version2. They may be NoProducerID.
-	version2 bool
-	// loggedPreviousID is the producer id before this change of state. It differs from producerID if the change replaces an id whose
-	// epochs are used up. Because it is in the log, a coordinator that takes over recognizes a repeated EndTxn which has the old id.
-	loggedPreviousID int64
-	nextID           int64 // in a prepared state, the producer id that follows if the epochs are used up
-}
-
-// setVersion2 sets whether a transaction that is about to be written follows version 2, and resets the two ids.
-// Without version 2 they are unused. They are then set to 0, so that v equals what parseValue would read back.
-func (v *logValue) setVersion2(version2 bool) {
-	v.version2 = version2
-	v.loggedPreviousID = 0
-	v.nextID = 0
-	if version2 {
-		v.loggedPreviousID = NoProducerID
-		v.nextID = NoProducerID
-	}
-}
-
-// commit reports whether a prepared transaction will be committed.
-func (v *logValue) commit() bool { return v.state == PrepareCommit }
-
-// nextProducer returns the producer id and epoch for the next transaction. v must be in a prepared or complete state.
-func (v *logValue) nextProducer() (int64, int16) {
-	if v.version2 && v.nextID != NoProducerID {
-		return v.nextID, 0
-	}
-	return v.producerID, v.epoch
-}
 
 // keyIsFlexible tells package wire that keys have the classic encoding, and not the flexible one (KIP-482).
 const keyIsFlexible = false
@@ -109,15 +63,7 @@ func parseValue(b []byte) (v logValue, err error) {
 	v.epoch = reader.Int16()
 	v.timeoutMS = reader.Int32()
 	v.state = State(reader.Int8())
-	// The least sizes of an array's elements. With them the reader refuses a length that the remaining bytes cannot hold.
-	const minTopicBytes, partitionNumberBytes = 3, 4
-	for n := reader.NullableArrayLen(minTopicBytes); n > 0 && !reader.Failed(); n-- {
-		topic := string(reader.String())
-		for m := reader.ArrayLen(partitionNumberBytes); m > 0 && !reader.Failed(); m-- {
-			v.partitions = append(v.partitions, protocol.TopicPartition{Topic: topic, Partition: reader.Int32()})
-		}
-		reader.Tags(nil) // skips the topic's tagged fields
-	}
+	v.partitions = parsePartitions(&reader)
 	v.updateMS = reader.Int64()
 	v.startMS = reader.Int64()
 	parseTags(&reader, &v)
@@ -134,6 +80,20 @@ func parseValue(b []byte) (v logValue, err error) {
 	}
 	v.partitions = sorted(v.partitions)
 	return v, nil
+}
+
+// parsePartitions reads an array of topics, each with its partition numbers.
+func parsePartitions(reader *wire.Reader) (partitions []protocol.TopicPartition) {
+	// The least sizes of an array's elements. With them the reader refuses a length that the remaining bytes cannot hold.
+	const minTopicBytes, partitionNumberBytes = 3, 4
+	for n := reader.NullableArrayLen(minTopicBytes); n > 0 && !reader.Failed(); n-- {
+		topic := string(reader.String())
+		for m := reader.ArrayLen(partitionNumberBytes); m > 0 && !reader.Failed(); m-- {
+			partitions = append(partitions, protocol.TopicPartition{Topic: topic, Partition: reader.Int32()})
+		}
+		reader.Tags(nil) // skips the topic's tagged fields
+	}
+	return partitions
 }
 
 // parseTags reads the tagged fields at the end of a value.
@@ -163,12 +123,6 @@ func parseTags(reader *wire.Reader, v *logValue) {
 	v.version2 = true
 	v.loggedPreviousID = previousID
 	v.nextID = nextID
-}
-
-// sorted sorts partitions in place and removes duplicates.
-func sorted(partitions []protocol.TopicPartition) []protocol.TopicPartition {
-	slices.SortFunc(partitions, protocol.TopicPartition.Compare)
-	return slices.Compact(partitions)
 }
 
 // appendValue writes the value as Kafka does, except for the order of topics, which Kafka leaves
@@ -222,19 +176,28 @@ func appendPartitions(dst []byte, partitions []protocol.TopicPartition, flexible
 	return dst
 }
 
-// appendTags writes the tagged fields of a version 2 transaction.
+// appendTags writes the tagged fields of a version 2 transaction: their number, and then the tag, size and value of each.
 func appendTags(dst []byte, v *logValue) []byte {
-	countAt := len(dst)
-	dst = append(dst, 1) // the number of tags; so far only the version, which is always written
-	// The array is indexed by tag.
-	for tag, id := range [...]int64{tagPreviousProducerID: v.loggedPreviousID, tagNextProducerID: v.nextID} {
-		if id != NoProducerID {
-			dst[countAt]++
-			dst = append(dst, byte(tag), 8) // the tag and its size
-			dst = wire.AppendInt64(dst, id)
-		}
+	const int16Bytes, int64Bytes = 2, 8
+	hasPreviousID := v.loggedPreviousID != NoProducerID
+	hasNextID := v.nextID != NoProducerID
+	count := byte(1) // the version is always written
+	if hasPreviousID {
+		count++
 	}
-	dst = append(dst, tagTransactionVersion, 2) // the tag and its size
+	if hasNextID {
+		count++
+	}
+	dst = append(dst, count)
+	if hasPreviousID {
+		dst = append(dst, tagPreviousProducerID, int64Bytes)
+		dst = wire.AppendInt64(dst, v.loggedPreviousID)
+	}
+	if hasNextID {
+		dst = append(dst, tagNextProducerID, int64Bytes)
+		dst = wire.AppendInt64(dst, v.nextID)
+	}
+	dst = append(dst, tagTransactionVersion, int16Bytes)
 	return wire.AppendInt16(dst, Version2)
 }
 
@@ -249,74 +212,4 @@ func logValueSize(v *logValue) int {
 		n += 3 + len(tp.Topic) + 4 + 4 + 1
 	}
 	return n
-}
-
-// A transition is a new state of a transactional id that is being written to the log. tr.to is that state, and tr.timeMS is the
-// record's timestamp. The following methods make it a coordinator.Write.
-
-func (tr *transition) Size() int {
-	const overhead = 64 // lengths, varints, versions
-	if tr.tombstone {
-		return overhead + len(tr.id)
-	}
-	return overhead + len(tr.id) + logValueSize(&tr.to)
-}
-
-// Kind returns the zero Kind: the write is itself part of no transaction, and waits for the replicas as usual.
-func (tr *transition) Kind() coordinator.Kind { return coordinator.Kind{} }
-
-func (tr *transition) AppendTo(b *coordinator.BatchBuilder) {
-	b.Key = appendKey(b.Key[:0], tr.id)
-	if tr.tombstone {
-		b.AddTombstone(tr.timeMS)
-		return
-	}
-	b.Value = appendValue(b.Value[:0], &tr.to)
-	b.Add(tr.timeMS)
-}
-
-// loader reads a partition of __transaction_state. Add gets each record in turn, and keeps the last state of each
-// transactional id. Finish returns the result.
-type loader struct {
-	limits *Limits
-	ids    map[string]logValue
-}
-
-func newLoader(limits *Limits) *loader { return &loader{limits, map[string]logValue{}} }
-
-func (l *loader) Add(r coordinator.Record) error {
-	id, err := parseKey(r.Key)
-	if err != nil {
-		return err
-	}
-	if r.Value == nil {
-		delete(l.ids, string(id))
-		return nil
-	}
-	v, err := parseValue(r.Value)
-	if err != nil {
-		return err
-	}
-	if before := l.ids[string(id)]; before.version2 && !v.version2 && v.completes(&before) {
-		// A broker without version 2 has completed a version 2 transaction, and has dropped the tags. Restore the version,
-		// because the producer may still repeat its EndTxn of version 2.
-		v.setVersion2(true)
-	}
-	l.ids[string(id)] = v
-	return nil
-}
-
-// completes reports whether v is the record that completes a prepared transaction in the same epoch.
-func (v *logValue) completes(prepared *logValue) bool {
-	isComplete := v.state == CompleteCommit || v.state == CompleteAbort
-	sameProducer := v.producerID == prepared.producerID && v.epoch == prepared.epoch
-	return prepared.state.prepared() && isComplete && sameProducer
-}
-
-func (l *loader) Finish(time.Time) map[string]*transaction {
-	ids := make(map[string]*transaction, len(l.ids))
-	for id, v := range l.ids {
-		ids[id] = loadedTransaction(id, l.limits, v)
-	}
-	return ids
 }

@@ -23,8 +23,8 @@ const Version2 = 2
 // that producer.
 const maxProducerEpoch int16 = math.MaxInt16 - 1
 
-// transitionRetry is the pause before a failed write of a new state is repeated; see Written.
-const transitionRetry = 500 * time.Millisecond
+// fencingEpoch is that reserved epoch.
+const fencingEpoch = maxProducerEpoch + 1
 
 // transaction is the state of one transactional id: its producer, and the transaction that is
 // open or was the last.
@@ -55,24 +55,6 @@ type transaction struct {
 	room coordinator.Usage // the bytes and requests that the id may still add; SetRoom sets it before each step
 }
 
-// transition is a new state that is being written to the log. Kafka calls it TxnTransitMetadata.
-type transition struct {
-	id                 string
-	to                 logValue
-	tombstone          bool // remove the id
-	previousProducerID int64
-	previousEpoch      int16
-	timeMS             int64 // the record's timestamp, in ms since 1970
-	// request is the request that gets its response when the transition is written. It is nil if
-	// there is none, or if it has been answered. An InitProducerId that fences another producer
-	// goes on waiting until the markers are written.
-	request *request
-	// mayBeWritten says that the record may be in the log although an append has failed.
-	mayBeWritten bool
-	// retryAt is when the transition is written again; zero while it is being written.
-	retryAt time.Time
-}
-
 // newTransaction returns a transactional id that is not in the log.
 func newTransaction(id string, limits *Limits) *transaction {
 	return &transaction{
@@ -85,109 +67,11 @@ func newTransaction(id string, limits *Limits) *transaction {
 	}
 }
 
-// loadedTransaction returns a transactional id that was read from the log.
-func loadedTransaction(id string, limits *Limits, v logValue) *transaction {
-	t := newTransaction(id, limits)
-	t.logValue = v
-	t.inLog = true
-	// In version 2, EndTxn raises the epoch by one. So if the transaction is ending or has ended, its EndTxn had the epoch
-	// v.epoch-1. If v.epoch is 0, the epochs were used up and the producer id was replaced: the EndTxn came with the old id and
-	// maxProducerEpoch.
-	if v.version2 && v.state != Empty && v.state != Ongoing {
-		t.previousEpoch = v.epoch - 1
-		if v.epoch == 0 {
-			t.previousProducerID = v.loggedPreviousID
-			t.previousEpoch = maxProducerEpoch
-		}
-	}
-	return t
-}
-
-// transitionTo begins to write a new state. r is the request that causes it, or nil. The caller
-// is allowed to adjust the returned transition within the same step.
-func (t *transaction) transitionTo(now time.Time, to logValue, r *request, fx *effects) *transition {
-	to.updateMS = max(now.UnixMilli(), t.updateMS) // never goes back, even if the clock does
-	if to.version2 {
-		to.loggedPreviousID = t.producerID // goes into the log, so that loadedTransaction can restore previousProducerID
-	}
-	t.pendingTransition = &transition{
-		id:                 t.id,
-		to:                 to,
-		previousProducerID: t.previousProducerID,
-		previousEpoch:      t.previousEpoch,
-		timeMS:             now.UnixMilli(),
-		request:            r,
-	}
-	fx.Write(t.pendingTransition)
-	return t.pendingTransition
-}
-
-// Written is called when the write of a transition has succeeded or failed. A failed write is repeated if the transition
-// must succeed, or if its record might be in the log despite the failure. The repeated records are equal,
-// so another coordinator loads the same state from any of them.
-func (t *transaction) Written(now time.Time, w coordinator.Write, baseOffset int64, err error, fx *effects) {
-	tr := w.(*transition)
-	if t.pendingTransition != tr {
-		return // this coordinator has lost its partition meanwhile, and has dropped the transition
-	}
-	r := tr.request
-	tr.request = nil
-	if err != nil && maybeWritten(err) {
-		tr.mayBeWritten = true
-	}
-	if err != nil && r != nil { // the request fails now, even if the transition is written again
-		respond(fx, r, appendError(err))
-	}
-	switch {
-	case err == nil:
-		t.applyTransition(now, tr, r, fx)
-	case tr.mustSucceed() || tr.mayBeWritten:
-		tr.retryAt = now.Add(transitionRetry)
-		t.tickAt(tr.retryAt)
-		return
-	default: // the record is certainly not in the log, so the transition is given up
-		t.pendingTransition = nil
-		if !t.inLog { // the id's first record has failed, so the id is removed again
-			t.state = Dead
-		}
-	}
-	t.retryWaiting(now, fx)
-}
-
-// mustSucceed reports whether the transition cannot be given up, because the markers have already been written.
-func (tr *transition) mustSucceed() bool {
-	return tr.to.state == CompleteCommit || tr.to.state == CompleteAbort
-}
-
-// applyTransition makes the transition the state, and responds to its request.
-func (t *transaction) applyTransition(now time.Time, tr *transition, r *request, fx *effects) {
-	t.pendingTransition = nil
-	if tr.tombstone {
-		t.state = Dead
-		return
-	}
-	t.logValue = tr.to
-	t.inLog = true
-	t.previousProducerID = tr.previousProducerID
-	t.previousEpoch = tr.previousEpoch
-	if t.state.prepared() { // PrepareCommit or PrepareAbort
-		fx.Do(action{writeMarkers: new(t.logValue)})
-	}
-	switch {
-	case r == nil: // no request waits for this transition
-	case r.op == opInit && t.state == Empty: // the InitProducerId is complete
-		fx.Do(action{respond: r.respond, result: InitResult{ProducerID: t.producerID, Epoch: t.epoch}})
-	case r.op == opInit: // it has fenced another producer, and goes on when the markers of the aborted transaction are written
-		t.waitForTransition(now, r, fx)
-	case r.op == opEnd && r.version2: // this response also has the producer's next id and epoch
-		t.respondEnded(r, fx)
-	default:
-		respond(fx, r, nil) // success
-	}
-}
-
 // busy reports whether no transition is possible now.
 func (t *transaction) busy() bool { return t.pendingTransition != nil || t.state.prepared() }
+
+// epochsAreUsedUp reports whether the producer can get no higher epoch. It then goes on with a new producer id, in epoch 0.
+func (t *transaction) epochsAreUsedUp() bool { return t.epoch >= maxProducerEpoch }
 
 // contains reports whether all these partitions are in the transaction.
 func (t *transaction) contains(partitions ...protocol.TopicPartition) bool {

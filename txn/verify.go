@@ -12,7 +12,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/coordinator"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -120,69 +119,6 @@ func (v *Verifier) verifyOnce(ctx context.Context, id string, producerID int64, 
 		return err
 	}
 	return readVerified(resp.(*kmsg.AddPartitionsToTxnResponse), id, partitions)
-}
-
-// Add adds partitions to a transaction of version 2 (KIP-890, part two), and begins the transaction if none is open. It sets the
-// Err of each partition, unless that partition has certainly been added. The possible errors are:
-//
-//   - those of Coordinator.AddPartitions;
-//   - kerr.UnknownTopicOrPartition or OperationNotAttempted if the coordinator does not know a partition;
-//   - kerr.NetworkException if the coordinator does not respond.
-func (v *Verifier) Add(ctx context.Context, id string, producerID int64, epoch int16, partitions []Verified) {
-	deadline := time.Now().Add(v.retry.Max)
-	moveDeadline := time.Now().Add(maxMoveWait)
-	for chunk := range slices.Chunk(partitions, maxPartitionsPerRequest) {
-		for {
-			nextAttempt := time.Now().Add(v.retry.Backoff)
-			v.followCoordinator(ctx, moveDeadline, chunk, func() error { return v.addOnce(ctx, id, producerID, epoch, chunk) })
-			previousIsCompleting := errors.Is(chunk[0].Err, errConcurrent) // the producer's previous transaction
-			if !previousIsCompleting {
-				break
-			}
-			if !time.Now().Before(deadline) || nextAttempt.After(deadline) { // no time is left for another attempt
-				break
-			}
-			if err := async.Sleep(ctx, time.Until(nextAttempt)); err != nil {
-				break
-			}
-		}
-	}
-}
-
-// addOnce makes one attempt. Unless it returns an error, it sets the Err of all partitions.
-func (v *Verifier) addOnce(ctx context.Context, id string, producerID int64, epoch int16, partitions []Verified) error {
-	if err := checkID(id); err != nil {
-		return err
-	}
-	broker, err := v.client.Find(id)
-	switch {
-	case err != nil:
-		return err
-	case broker != v.brokerID: // the coordinator is on another broker; v.local.adds sends the request there
-		return v.local.adds.add(ctx, broker, id, producerID, epoch, partitions)
-	}
-	// The coordinator is on this broker. Submit the request to it, and wait for the result.
-	list := make([]protocol.TopicPartition, len(partitions))
-	for i := range partitions {
-		list[i] = partitions[i].TopicPartition
-		partitions[i].Err = nil
-	}
-	result := make(chan error, 1)
-	v.local.submit(&request{
-		op:         opAdd,
-		id:         id,
-		producerID: producerID,
-		epoch:      epoch,
-		partitions: sorted(list),
-		version2:   true,
-		respond:    func(r InitResult) { result <- r.Err },
-	})
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return kerr.NetworkException
-	}
 }
 
 func requestTransaction(id string, producerID int64, epoch int16, partitions []Verified) kmsg.AddPartitionsToTxnRequestTransaction {
