@@ -49,12 +49,7 @@ type appender struct {
 	current *batch        // the batch that is being appended
 	spare   []queuedWrite // the emptied slice of an earlier batch; a.take reuses it as the queue
 	closed  bool
-	// reporting has the base offsets of the acknowledged batches whose results are still being
-	// given to their entries. There can be several, because the next batch does not wait for that.
-	reporting []int64
-	// newestBase is the base offset of the newest acknowledged batch. Before the first batch, it is the
-	// log end offset at the load.
-	newestBase int64
+	reports resultReports // how far the entries have got their results
 }
 
 // queuedWrite is a write, with the entry that gets its result.
@@ -80,31 +75,37 @@ type batch struct {
 	timer  *time.Timer // limits the wait for the acknowledgement; nil before the log has the batch
 }
 
-// enqueue queues the writes of an entry. If callerMustRun is true, the caller must call run once
-// it holds no lock. If closed is true, nothing was queued, and the caller must fail the writes with
-// kerr.NotCoordinator.
-//
-// Two kinds of callers must not append: one that is in a callback of the log (inCallback), and one that a hanging disk would
-// block. For these, enqueue itself calls a.run in a new goroutine.
-func (a *appender) enqueue(e resultReceiver, writes []Write, inCallback bool) (callerMustRun, closed bool) {
+// enqueueResult says what the caller of enqueue must do once it holds no lock.
+type enqueueResult int
+
+const (
+	nothingToDo     enqueueResult = iota // another goroutine appends the writes
+	mustRunAppender                      // the appender was idle: call run
+	mustFailWrites                       // the appender is closed, and has queued nothing: fail the writes with kerr.NotCoordinator
+)
+
+// enqueue queues the writes of an entry. inCallback says that the caller is a callback of the log, which must not append.
+func (a *appender) enqueue(e resultReceiver, writes []Write, inCallback bool) enqueueResult {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed {
-		return false, true
+		return mustFailWrites
 	}
 	for _, w := range writes {
 		a.queue = append(a.queue, queuedWrite{e, w})
 	}
-	wasIdle := !a.busy
+	if a.busy {
+		return nothingToDo
+	}
 	a.busy = true
-	if wasIdle && (inCallback || a.log.Hangs(a.partition)) {
+	if inCallback || a.log.Hangs(a.partition) { // a hanging disk must not block the caller
 		a.spawn(func() {
 			growstack.ForAppend() // grows the new goroutine's stack once, instead of in several steps
 			a.run()
 		})
-		return false, false
+		return nothingToDo
 	}
-	return wasIdle, false
+	return mustRunAppender
 }
 
 // run appends the next batch.
@@ -128,6 +129,11 @@ func (a *appender) run() {
 		acks = 0
 	}
 	a.log.Append(a.partition, a.epoch, records, acks, func(base int64, err error) { a.finish(b, base, err) })
+	a.startTimeout(b)
+}
+
+// startTimeout limits the wait for the acknowledgement of a batch.
+func (a *appender) startTimeout(b *batch) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.current == b { // the batch is not acknowledged yet
@@ -139,8 +145,7 @@ func (a *appender) run() {
 	}
 }
 
-// take takes the writes of the next batch from the front of the queue: as many of one kind as fit
-// into maxBytes, and at least one. It returns nil if the queue is empty.
+// take takes the writes of the next batch from the front of the queue. It returns nil if the queue is empty.
 func (a *appender) take(maxBytes int) *batch {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -148,15 +153,7 @@ func (a *appender) take(maxBytes int) *batch {
 		a.busy = false
 		return nil
 	}
-	kind := a.queue[0].Kind()
-	size := record.HeaderSize + a.queue[0].Size()
-	n := 1
-	for ; n < len(a.queue) && a.queue[n].Kind() == kind; n++ {
-		size += a.queue[n].Size()
-		if size > maxBytes {
-			break
-		}
-	}
+	n := batchLength(a.queue, maxBytes)
 	b := &batch{}
 	if n == len(a.queue) { // the batch takes over the whole slice, without a copy
 		b.writes = a.queue
@@ -168,6 +165,20 @@ func (a *appender) take(maxBytes int) *batch {
 	}
 	a.current = b
 	return b
+}
+
+// batchLength returns how many writes from the front of the queue have one kind and fit into maxBytes. It is at least 1.
+func batchLength(queue []queuedWrite, maxBytes int) int {
+	kind := queue[0].Kind()
+	size := record.HeaderSize + queue[0].Size()
+	n := 1
+	for ; n < len(queue) && queue[n].Kind() == kind; n++ {
+		size += queue[n].Size()
+		if size > maxBytes {
+			break
+		}
+	}
+	return n
 }
 
 func (a *appender) build(b *batch, maxBytes int) (record.Batch, error) {
@@ -189,25 +200,9 @@ func (a *appender) markSent(b *batch) bool {
 
 // finish ends a batch, unless it has ended already, and reports the result to the entries.
 func (a *appender) finish(b *batch, base int64, err error) {
-	a.mu.Lock()
-	if a.current != b {
-		a.mu.Unlock()
+	if wasCurrent := a.endCurrent(b, base, err); !wasCurrent {
 		return
 	}
-	a.current = nil
-	if b.timer != nil {
-		b.timer.Stop()
-	}
-	if err == nil {
-		a.reporting = append(a.reporting, base)
-		a.newestBase = base
-	}
-	a.busy = len(a.queue) > 0
-	if a.busy {
-		// Use a new goroutine, because finish may run in a callback of the log, which must not append.
-		a.spawn(a.run)
-	}
-	a.mu.Unlock()
 	if err != nil && a.failures.Allow() {
 		a.logger.Warn("could not write a batch of a coordinator",
 			"topic", a.topic, "partition", a.partition, "writes", len(b.writes), "err", err)
@@ -215,34 +210,41 @@ func (a *appender) finish(b *batch, base int64, err error) {
 	for _, w := range b.writes {
 		w.entry.written(w.Write, base, err)
 	}
+	a.releaseReported(b, base, err)
+}
+
+// endCurrent ends the current batch, and starts the next one. It does nothing, and returns false, if b is no longer current.
+func (a *appender) endCurrent(b *batch, base int64, err error) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.current != b {
+		return false
+	}
+	a.current = nil
+	if b.timer != nil {
+		b.timer.Stop()
+	}
+	if err == nil {
+		a.reports.begin(base)
+	}
+	a.busy = len(a.queue) > 0
+	if a.busy {
+		a.spawn(a.run) // in a new goroutine, because this may be a callback of the log, which must not append
+	}
+	return true
+}
+
+// releaseReported is called when the entries have got the result of a batch. It keeps the batch's slice for reuse.
+func (a *appender) releaseReported(b *batch, base int64, err error) {
 	clear(b.writes)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err == nil {
-		a.reporting = slices.DeleteFunc(a.reporting, func(other int64) bool { return other == base })
+		a.reports.end(base)
 	}
 	if a.spare == nil && cap(b.writes) <= maxSpareWrites {
 		a.spare = b.writes[:0]
 	}
-}
-
-// loaded is called when the records below end have been loaded, before the first write.
-func (a *appender) loaded(end int64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.newestBase = end
-}
-
-// reportedBelow returns an offset below which every acknowledged record has been reported to its
-// state machine. The log start offset must not move beyond that offset: a state machine can only say
-// that it still needs a record after it has learned the record's offset.
-func (a *appender) reportedBelow() int64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if len(a.reporting) > 0 {
-		return a.reporting[0]
-	}
-	return a.newestBase // a safe bound: the appender does not keep the offset at which that batch ends
 }
 
 // close ends the appender. All writes that are not acknowledged yet fail with

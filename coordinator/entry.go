@@ -58,12 +58,10 @@ func (e *Entry[M, A]) End(fx *Effects[A]) { e.end(fx, false) }
 // log, which must not append; another goroutine then appends the writes.
 func (e *Entry[M, A]) end(fx *Effects[A], inCallback bool) {
 	p := e.Partition
-	// The partition's appender writes its queue to the log. A closed appender queues nothing, and this goroutine must then
-	// report the failure of the writes to the state machine.
-	mustRunAppender, appenderIsClosed := false, false
+	afterUnlock := nothingToDo
 	if len(fx.Writes) > 0 {
 		e.noteTransactions(fx.Writes)
-		mustRunAppender, appenderIsClosed = p.appender.enqueue(e, fx.Writes, inCallback)
+		afterUnlock = p.appender.enqueue(e, fx.Writes, inCallback)
 	}
 	dead := e.machine.Dead()
 	e.charge(dead)
@@ -85,10 +83,10 @@ func (e *Entry[M, A]) end(fx *Effects[A], inCallback bool) {
 	for _, a := range fx.Actions {
 		p.runtime.cfg.Do(e, a)
 	}
-	if mustRunAppender {
+	switch afterUnlock {
+	case mustRunAppender:
 		p.appender.run()
-	}
-	if appenderIsClosed {
+	case mustFailWrites: // the leadership has ended
 		for _, w := range fx.Writes {
 			const noOffset = -1
 			e.written(w, noOffset, kerr.NotCoordinator)
