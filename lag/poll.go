@@ -54,6 +54,7 @@ type polled[V any] struct {
 // round tracks the requests of one scrape. The poll's mutex guards it.
 type round[K comparable, V any] struct {
 	number      uint64
+	states      []*polled[V]     // one for each key of the scrape, in their order
 	open        map[K]openKey[V] // the keys that have no response yet
 	openNotLate int              // how many of the open keys were not late when the round began
 	progress    chan struct{}    // signalled by each response
@@ -69,28 +70,15 @@ type openKey[V any] struct {
 // The function send makes the requests. It must not block, and must call respond once for each of its keys, at once or later,
 // with ok false after an error.
 func (p *poll[K, V]) ask(keys []K, send func(keys []K, respond func(key K, value V, ok bool))) map[K]answer[V] {
-	r, states, asked := p.begin(keys)
+	r, asked := p.begin(keys)
 	send(asked, func(key K, value V, ok bool) { p.respond(r, key, value, ok) })
 	p.wait(r)
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, k := range r.open {
-		// This round has no response for the key. So the key is late, unless a later scrape has got a value meanwhile.
-		k.isLate = k.answeredRound < r.number
-	}
-	answers := make(map[K]answer[V], len(keys))
-	for i, k := range states {
-		if k.answeredRound > 0 {
-			answers[keys[i]] = answer[V]{value: k.value, at: k.at, stale: k.answeredRound < r.number}
-		}
-	}
-	return answers
+	return p.end(r, keys)
 }
 
-// begin begins a round. It returns the state of each key, and the keys to ask for. A late key is not asked for again
+// begin begins a round. It also returns the keys to ask for. A late key is not asked for again
 // while its request is under way, so that the requests for a silent broker do not pile up.
-func (p *poll[K, V]) begin(keys []K) (r *round[K, V], states []*polled[V], asked []K) {
+func (p *poll[K, V]) begin(keys []K) (r *round[K, V], asked []K) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rounds++
@@ -105,7 +93,7 @@ func (p *poll[K, V]) begin(keys []K) (r *round[K, V], states []*polled[V], asked
 			p.keys[key] = k
 		}
 		k.wantedRound = r.number
-		states = append(states, k)
+		r.states = append(r.states, k)
 		if k.isLate && k.pendingRequests > 0 {
 			continue
 		}
@@ -117,7 +105,7 @@ func (p *poll[K, V]) begin(keys []K) (r *round[K, V], states []*polled[V], asked
 		}
 	}
 	maps.DeleteFunc(p.keys, func(_ K, k *polled[V]) bool { return k.wantedRound != r.number })
-	return r, states, asked
+	return r, asked
 }
 
 // respond records the response to a request of round r. If a later round has already got a value, that newer value stays.
@@ -160,4 +148,21 @@ func (p *poll[K, V]) wait(r *round[K, V]) {
 			return
 		}
 	}
+}
+
+// end marks the keys that are late, and returns the latest value of each key that has one.
+func (p *poll[K, V]) end(r *round[K, V], keys []K) map[K]answer[V] {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, k := range r.open {
+		// This round has no response for the key. So the key is late, unless a later scrape has got a value meanwhile.
+		k.isLate = k.answeredRound < r.number
+	}
+	answers := make(map[K]answer[V], len(keys))
+	for i, k := range r.states {
+		if k.answeredRound > 0 {
+			answers[keys[i]] = answer[V]{value: k.value, at: k.at, stale: k.answeredRound < r.number}
+		}
+	}
+	return answers
 }

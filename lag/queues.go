@@ -5,11 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
@@ -19,8 +15,7 @@ type QueueReporter struct {
 	*Reporter
 	States   *state.Client
 	BrokerID int32
-	// Status returns a group's status in each partition that this broker leads, such as how many records are in flight. Such a
-	// list is the leader's "report" on the group.
+	// Status returns a group's status in each partition that this broker leads, such as how many records are in flight.
 	Status func(group string) []sharestatus.Partition
 }
 
@@ -108,97 +103,4 @@ func (l *Lag) setFromSummary(end int64, s state.Summary) {
 		done := int64(max(s.CompleteCount, 0)) // the records from the start offset on that are done already
 		l.Lag = max(end-s.StartOffset-done, 0)
 	}
-}
-
-// Totals returns the sums of the leaders' reports for each share group. A group's sum is nil if one of its leaders
-// has not reported before ctx ends. With ACLs, other leaders report only if the brokers' user has
-// DESCRIBE_CONFIGS on the group.
-func (r *QueueReporter) Totals(ctx context.Context) map[string]*sharestatus.Partition {
-	queues := r.Queues(ctx)
-	if len(queues) == 0 {
-		return nil
-	}
-	snapshot := r.View.Snapshot()
-	leaderOf := func(l Lag) int32 {
-		if p, known := snapshot.Partition(l.TopicPartition); known {
-			return p.Leader
-		}
-		return -1
-	}
-	groupsByLeader := map[int32][]string{} // for each leader, the groups that read one of its partitions
-	for _, q := range queues {
-		for _, l := range q.Lags {
-			leader := leaderOf(l)
-			groupsSoFar := groupsByLeader[leader]
-			alreadyAdded := len(groupsSoFar) > 0 && groupsSoFar[len(groupsSoFar)-1] == q.Group
-			if leader >= 0 && !alreadyAdded {
-				groupsByLeader[leader] = append(groupsSoFar, q.Group)
-			}
-		}
-	}
-	reports := r.reports(ctx, groupsByLeader)
-	totals := make(map[string]*sharestatus.Partition, len(queues))
-	for _, q := range queues {
-		total := &sharestatus.Partition{}
-		for _, l := range q.Lags {
-			report, reported := reports[leaderGroup{leaderOf(l), q.Group}]
-			if !reported {
-				total = nil
-				break
-			}
-			p, loaded := report[l.TopicPartition]
-			if !loaded { // the leader has not loaded the share-partition, so nothing is in flight, and the whole lag is ready
-				p.Ready = max(l.Lag, 0)
-			}
-			total.Ready += p.Ready
-			total.Unacknowledged += p.Unacknowledged
-			total.Waiting += p.Waiting
-			total.Accepted += p.Accepted
-			total.Redelivered += p.Redelivered
-			total.DeadLetters += p.DeadLetters
-			total.Discarded += p.Discarded
-		}
-		totals[q.Group] = total
-	}
-	return totals
-}
-
-// leaderGroup identifies the report of one leader on one group.
-type leaderGroup struct {
-	leader int32
-	group  string
-}
-
-// reports asks each leader in groupsByLeader about the groups listed for it, and returns the reports that arrive. This broker's own
-// reports need no request, so the method deletes this broker from the map.
-func (r *QueueReporter) reports(
-	ctx context.Context, groupsByLeader map[int32][]string,
-) map[leaderGroup]map[protocol.TopicPartition]sharestatus.Partition {
-	found := map[leaderGroup]map[protocol.TopicPartition]sharestatus.Partition{}
-	add := func(key leaderGroup, partitions []sharestatus.Partition) {
-		found[key] = make(map[protocol.TopicPartition]sharestatus.Partition, len(partitions))
-		for _, p := range partitions {
-			found[key][protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p
-		}
-	}
-	for _, group := range groupsByLeader[r.BrokerID] {
-		add(leaderGroup{r.BrokerID, group}, r.Status(group))
-	}
-	delete(groupsByLeader, r.BrokerID)
-	senderFor := func(leader int32) configreport.Send {
-		return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-			return r.Peers.Send(ctx, peer.Target{Broker: leader, Purpose: peer.ForReports}, req)
-		}
-	}
-	// A report travels as the value of a group setting, in a DescribeConfigs response.
-	byLeader := configreport.AskBrokers[[]sharestatus.Partition](
-		ctx, senderFor, kmsg.ConfigResourceTypeGroupConfig, sharestatus.ConfigName, groupsByLeader)
-	for leader, results := range byLeader {
-		for group, got := range results {
-			if got.Err == nil {
-				add(leaderGroup{leader, group}, got.Report)
-			}
-		}
-	}
-	return found
 }
