@@ -130,15 +130,7 @@ func (m *Manager) PreviewACLs(ctx context.Context, mirror string) (p mirrorstatu
 	const unknownClusterID = ""
 	s := aclSync{cfg: m.cfg, client: &source.Client{Config: m.cfg.source(mirror, unknownClusterID)}}
 	defer s.client.Close()
-	var plan *compare.ACLPlan
-	metadata, err := s.client.Metadata(ctx, []string{}) // only the brokers, and no topics
-	if err == nil && s.client.CopiesOurACLs(ctx) {
-		err = errors.New("the source copies the ACLs of this cluster, so both would undo each other's changes; leave out --acls")
-	}
-	if err == nil {
-		const isRequested = true // a command has requested the comparison
-		plan, err = s.plan(ctx, metadata, isRequested)
-	}
+	plan, err := s.planPreview(ctx)
 	if err != nil {
 		return mirrorstatus.ACLPreview{Error: err.Error()}
 	}
@@ -156,4 +148,16 @@ func (m *Manager) PreviewACLs(ctx context.Context, mirror string) (p mirrorstatu
 	slices.Sort(p.Restricting)
 	p.Error = errorText(plan.Err)
 	return p
+}
+
+func (s *aclSync) planPreview(ctx context.Context) (*compare.ACLPlan, error) {
+	metadata, err := s.client.Metadata(ctx, []string{}) // only the brokers, and no topics
+	if err != nil {
+		return nil, err
+	}
+	if s.client.CopiesOurACLs(ctx) {
+		return nil, errors.New("the source copies the ACLs of this cluster, so both would undo each other's changes; leave out --acls")
+	}
+	const isRequested = true // a command has requested the comparison
+	return s.plan(ctx, metadata, isRequested)
 }

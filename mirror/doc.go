@@ -13,8 +13,8 @@
 //
 // All state is in the logs and in the dynamic configuration (package mirrorconfig). There are four kinds of work:
 //
-//   - The leader of a partition copies its records (package copier). It ends the copy at a switch (leader.go), or truncates its
-//     log at a fork (truncation.go). In a drill, it only watches the lag (drill.go).
+//   - The leader of a partition copies its records (package copier). It ends the copy at a switch (copy_ending.go), or truncates
+//     its log at a fork (truncation.go). In a drill, it only watches the lag (drill.go).
 //   - The controller's broker creates topics, and gives them partitions, settings and leader epochs (topics.go). It also
 //     copies ACLs (acls.go).
 //   - The coordinator of a group copies its offsets (groups.go), and the settings of a queue (queues.go). It restores

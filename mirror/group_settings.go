@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/mirror/internal/compare"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -51,4 +52,26 @@ func (g *localGroup) alterSettings(ctx context.Context, changes []dynconfig.Op) 
 		}
 	}
 	return err
+}
+
+// deadLetterRights implements dynconfig.DeadLetterRights, which normally checks the ACLs of a client that sets a dead letter topic.
+// A mirror has no ACLs to check. Instead, the function decides to which topics dead letters may be written. All reads are allowed.
+type deadLetterRights func(topic string) error
+
+func (check deadLetterRights) CheckWrite(topic string) error { return check(topic) }
+
+func (deadLetterRights) CheckRead(context.Context, string) error { return nil }
+
+// checkDeadLetterTopic returns an error if a topic with the name of the source's dead letter topic exists here, but is not in the
+// mirror. It is then an unrelated topic, and its readers must not get the queue's records.
+func (c *Config) checkDeadLetterTopic(ctx context.Context, mirror, topic string) error {
+	_, exists := c.View.Snapshot().Topic(topic)
+	configs, err := c.Topics.Configs(ctx, []string{topic})
+	if err != nil {
+		return err
+	}
+	if exists && configs[0].Values[mirrorconfig.TopicMirror] != mirror {
+		return errOtherLetterTopic
+	}
+	return nil
 }

@@ -76,6 +76,8 @@ func (t *groupTopics) state(topic string) mirrorconfig.State {
 	return t.byName[topic].state
 }
 
+func (t *groupTopics) isInMirror(topic string) bool { return t.state(topic) != mirrorconfig.NoState }
+
 // inState returns the names of the topics that are in the given state, without duplicates.
 func (t *groupTopics) inState(state mirrorconfig.State, names []string) []string {
 	return slices.DeleteFunc(lists.Distinct(names), func(name string) bool { return t.state(name) != state })

@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -17,21 +16,9 @@ import (
 
 // A mirror copies topics from a source cluster to this one ("here"). This file has the periodic round in which it also copies
 // the source's groups. A round calls beginRound and finishRound. The other functions here are steps of finishRound.
-//
-//   - A group's "copy" is the source's offset as the mirror last saw it. The coordinator here stores it beside the group's own offset.
-//     Each round compares these two with the source's present offset, to decide whether to commit the source's offset here.
-//   - A "drill" is a rehearsal of a failover: the topics here take writes for a while, and the groups are reset to their copies
-//     afterwards.
-//   - A queue is a share group. Its offsets are the start offsets of its partitions, and only they show which topics it reads.
-//   - A name is "unlisted" if the source has group settings under it, but does not list it as a group. It may be a queue
-//     that has had no member yet.
 
 // parallelCommits is how many groups wait for their commits at a time.
 const parallelCommits = 64
-
-// deniedPause is how long the mirror waits before it repeats an optional request that the source has denied. The source logs
-// each denial.
-const deniedPause = time.Minute
 
 type offsets = map[protocol.TopicPartition]source.Offset
 
@@ -41,9 +28,9 @@ type groupSync struct {
 	cfg              *Config
 	client           *source.Client
 	topics           *groupTopics  // caches the mirror states of the topics here for one round
-	groupsWithCopies []*localGroup // as they were when this round began
-	absent           absences      // since when the source no longer lists a group that has copies
-	deniedAt         time.Time     // when the source last denied the search for unlisted names
+	groupsWithCopies []*localGroup // the groups with copied offsets or settings, as they were when this round began
+	absent           absences      // since when the source no longer lists such a group
+	deniedAt         time.Time     // when the source last denied the search for queues that have only settings
 
 	// These are true for a group if the round has compared all its offsets. While a group is not compared, its consumers may move
 	// to this cluster and make progress unnoticed. So after such a gap, the mirror may leave an offset here alone that is ahead of
@@ -55,7 +42,8 @@ type groupSync struct {
 func (s *groupSync) beginRound(ctx context.Context, r *mirrorstatus.Round) {
 	s.comparedLastRound = s.comparedThisRound
 	s.comparedThisRound = map[string]bool{}
-	s.applyTopicStates(ctx, r) // sets s.topics and s.groupsWithCopies, and resets the groups whose drill is ending
+	// This sets s.topics and s.groupsWithCopies. At the end of a drill (a rehearsed failover), it also resets the groups' offsets.
+	s.applyTopicStates(ctx, r)
 }
 
 // finishRound does the part of a round that reads the source: it copies the groups, and adds their status to r. If it cannot list
@@ -110,7 +98,7 @@ func (s *groupSync) prepareJobs(
 	jobs = s.readSource(ctx, sourceGroups)
 	for _, g := range jobs {
 		usedTopics = append(usedTopics, g.allTopics()...)
-		if !g.isUnlisted { // an unlisted name does not count as a group
+		if !g.isUnlisted { // a name under which the source has only settings does not count as a group
 			r.GroupsChecked++
 		}
 	}
@@ -148,72 +136,6 @@ func (s *groupSync) runJobs(ctx context.Context, jobs []*groupJob, reports leade
 	}
 }
 
-// list returns the source's groups that match the mirror's pattern. If the mirror also has a pattern for new topics, the
-// result includes the unlisted names, because they may be queues that will read such a new topic. r.QueuesHidden says that the
-// source does not allow the search for these names.
-func (s *groupSync) list(ctx context.Context, m *mirrorconfig.Mirror, r *mirrorstatus.Round) ([]source.Group, error) {
-	unmatched := func(g source.Group) bool { return !m.Groups.Matches(g.Name) }
-	listed, err := s.client.Groups(ctx)
-	listed = slices.DeleteFunc(listed, unmatched)
-	r.GroupsListed = len(listed)
-	if err != nil {
-		return listed, err
-	}
-	if m.Topics == (mirrorconfig.Pattern{}) { // there is no pattern for new topics
-		return listed, nil
-	}
-	if time.Since(s.deniedAt) < deniedPause {
-		r.QueuesHidden = true
-		return listed, nil
-	}
-	unlisted, err := s.client.UnlistedQueues(ctx, listed)
-	if source.StateOf(err) == mirrorstatus.Denied {
-		r.QueuesHidden = true
-		s.deniedAt = time.Now()
-		return listed, nil
-	}
-	return append(listed, slices.DeleteFunc(unlisted, unmatched)...), err
-}
-
-// readSource returns a job for each of the groups that this broker coordinates now. Each job has the group's offsets at the
-// source. The job of a queue also has the queue's settings there.
-func (s *groupSync) readSource(ctx context.Context, sourceGroups []source.Group) (jobs []*groupJob) {
-	var nonQueues, allQueues []string
-	var listedQueues []string // allQueues without the unlisted names, which have no start offsets
-	for _, g := range sourceGroups {
-		stored, err := s.cfg.Groups.Copied(g.Name) // what the coordinator here knows of the group, including its copies
-		if err != nil {                            // this broker is not the group's coordinator, or is still loading it
-			continue
-		}
-		job := &groupJob{
-			Group:             mirrorstatus.Group{Name: g.Name, MembersAtSource: g.HasMembers, MembersHere: stored.HasMembers},
-			localGroup:        *newLocalGroup(s.cfg, s.topics, g.Name, stored),
-			isUnlisted:        g.Unlisted,
-			comparedLastRound: s.comparedLastRound[g.Name],
-			isStreamsGroup:    g.Streams,
-		}
-		job.isQueueAtSource = g.Queue
-		jobs = append(jobs, job)
-		switch {
-		case !g.Queue:
-			nonQueues = append(nonQueues, g.Name)
-		case g.Unlisted:
-			allQueues = append(allQueues, g.Name)
-		default:
-			allQueues = append(allQueues, g.Name)
-			listedQueues = append(listedQueues, g.Name)
-		}
-	}
-	sourceOffsets := s.client.Offsets(ctx, nonQueues, listedQueues)
-	settings := s.client.QueueSettings(ctx, allQueues)
-	for _, g := range jobs {
-		g.sourceOffsets = sourceOffsets[g.Name].Offsets
-		g.Error = errorText(sourceOffsets[g.Name].Err)
-		g.sourceSettings = settings[g.Name]
-	}
-	return jobs
-}
-
 // withoutReplaced returns the topics that the source has neither deleted nor replaced by a new topic of the same name. Committed offsets
 // carry no topic id, so they could belong to a replacement that the leaders here have not noticed yet. Read the offsets first, and
 // call withoutReplaced afterwards: if the original topic still exists then, the offsets belong to it.
@@ -231,24 +153,4 @@ func (s *groupSync) withoutReplaced(ctx context.Context, topics []string) ([]str
 		localTopic, exists := view.Topic(name)
 		return !atSource || !exists || sourceTopic.Err != nil || !sourceTopic.IsOriginalOf(localTopic.ID)
 	}), nil
-}
-
-// readEndsBeforeDrill returns where the source's records end in the partitions of these topics, which are in a drill. It leaves
-// out replaced topics and diverged or stale partitions, because the source's offsets may refer to other records there. No leader
-// checks for that during a drill.
-func (s *groupSync) readEndsBeforeDrill(ctx context.Context, topics []string) (logEnds, error) {
-	topics, err := s.withoutReplaced(ctx, topics)
-	if err != nil {
-		return nil, err
-	}
-	ends := logEnds{}
-	for _, name := range topics {
-		maps.Copy(ends, s.topics.copiedEnds(name))
-	}
-	for tp := range ends {
-		if s.topics.isDivergedOrStale(tp) {
-			delete(ends, tp)
-		}
-	}
-	return ends, nil
 }

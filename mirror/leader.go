@@ -1,29 +1,20 @@
 package mirror
 
 import (
-	"context"
-	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 	"github.com/gracchus-mq/gracchus/mirror/internal/copier"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 	"github.com/gracchus-mq/gracchus/replica"
-	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
-
-// retryWaits are the pauses between the attempts to end a copy, or to prepare a truncation.
-var retryWaits = backoff.Policy{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
 // leader is this broker's work for one partition of a mirror, during one leadership. A mirror copies topics from another
 // cluster, the source. A leader has one of three jobs, which depends on the topic's mirrorconfig.State:
 //   - It copies the source's records, while the topic is Following.
 //   - It truncates the records that the source lacks, while the topic is about to follow again (State.IsDiscarding).
-//   - In all other states it "ends the copy" (endCopy). The topic then takes writes for good after a promotion, or on trial in a
+//   - In all other states it ends the copy. The topic then takes writes for good after a promotion, or on trial in a
 //     "drill", whose records are truncated afterwards. A fenced topic takes none, because another cluster takes over.
 //
 // A topic goes through its states in these orders:
@@ -34,19 +25,15 @@ var retryWaits = backoff.Policy{First: 100 * time.Millisecond, Max: 5 * time.Sec
 //
 // The states of package mirrorstatus are different: they are what a leader reports about its partition.
 type leader struct {
-	leadership    replica.Leadership
-	endCopyResult atomic.Pointer[endCopyResult] // nil before the first attempt of endCopy
+	leadership replica.Leadership
 
 	// Guarded by Manager.mu.
-	copier         *copier.Copier
-	partitionCopy  *copier.Partition  // nil if the mirror is not defined, or the topic has not followed in this leadership
-	cancelEndCopy  context.CancelFunc // nil until endCopy is started
-	stateAtEndCopy mirrorconfig.State // the topic's state when endCopy was started
-	drill          *drillLag          // the lag behind the source; nil unless endCopy was started in a drill
-	truncation     *truncation        // nil unless the topic is discarding
+	copier        *copier.Copier
+	partitionCopy *copier.Partition // nil if the mirror is not defined, or the topic has not followed in this leadership
+	ending        *copyEnding       // nil until the leader begins to end the copy
+	drill         *drillLag         // the lag behind the source; nil unless the copy was ended for a drill
+	truncation    *truncation       // nil unless the topic is discarding
 }
-
-func (l *leader) hasBegunEndCopy() bool { return l.cancelEndCopy != nil }
 
 // isObsolete reports whether the Manager must replace l with a new leader. A leader only moves forward: once it has begun to end
 // the copy or to truncate, it cannot copy again, or end a second copy. state is the topic's current state.
@@ -54,22 +41,15 @@ func (l *leader) isObsolete(state mirrorconfig.State) bool {
 	if l.truncation != nil { // this leader serves only the truncation
 		return !state.IsDiscarding()
 	}
-	if !l.hasBegunEndCopy() { // it can still take on any job
+	if l.ending == nil { // it can still take on any job
 		return false
 	}
 	if state.ExpectsSource() { // the topic follows again, or is being truncated so that it can follow again
 		return true
 	}
-	// A new drill needs a new endCopy. Usually the test above has replaced the leader between two drills. But a broker can miss
+	// A new drill needs a new ending. Usually the test above has replaced the leader between two drills. But a broker can miss
 	// states: it may end the copy in the state Drill, and next see the DrillStarting of the following drill.
-	return state == mirrorconfig.DrillStarting && l.stateAtEndCopy != mirrorconfig.DrillStarting
-}
-
-// endCopyResult is the result of the attempts to end the copy.
-type endCopyResult struct {
-	aborted           []mirrorstatus.Transaction // the transactions that were still open
-	offsetBeforeDrill int64                      // the log end offset without the drill's records; set only while a drill starts
-	err               error
+	return state == mirrorconfig.DrillStarting && l.ending.topicState != mirrorconfig.DrillStarting
 }
 
 // setCopier hands the partition to a copier. c is nil if nothing is to be copied, for example because the mirror is not defined.
@@ -95,61 +75,12 @@ func (l *leader) stopFetching() {
 // close stops all work of the leader.
 func (l *leader) close() {
 	l.stopFetching()
-	if l.cancelEndCopy != nil {
-		l.cancelEndCopy()
+	if l.ending != nil {
+		l.ending.cancel()
 	}
 	if l.truncation != nil {
 		l.truncation.cancel()
 	}
-}
-
-// endCopy aborts the transactions that are still open. Before a promotion or a drill, it also makes the log durable.
-// It retries until it succeeds or ctx ends. slots is a semaphore that limits how many partitions do this at a time.
-func (l *leader) endCopy(ctx context.Context, state mirrorconfig.State, slots chan struct{}, logger *slog.Logger) {
-	name := l.leadership.Partition().TopicPartition().String()
-	var result endCopyResult
-	for failures := 0; ; failures++ {
-		if err := async.Sleep(ctx, retryWaits.After(failures)); err != nil {
-			return
-		}
-		if err := async.Acquire(ctx, slots); err != nil {
-			return
-		}
-		aborted, err := l.leadership.EndMirror()
-		if err == nil {
-			err = l.sync()
-		}
-		if err == nil && state == mirrorconfig.DrillStarting {
-			result.offsetBeforeDrill, err = l.leadership.EndOffsetBeforeDrill() // only reads an end offset
-		}
-		<-slots
-		for _, p := range aborted {
-			logger.Warn("aborted a transaction that was open when the copy ended",
-				"partition", name, "producer", p.ID, "firstOffset", p.TxnFirstOffset)
-			result.aborted = append(result.aborted, mirrorstatus.Transaction{ProducerID: p.ID, FirstOffset: p.TxnFirstOffset})
-		}
-		result.err = err
-		l.endCopyResult.Store(new(result)) // publishes a copy, because the next attempt changes result
-		if err == nil {
-			return
-		}
-		if failures == 1 { // warn only once, at the second failed attempt
-			logger.Warn("cannot end the copy of a partition; it will be tried again", "partition", name, "err", err)
-		}
-	}
-}
-
-// sync flushes the log to disk if the copying is about to end (IsStopping), so that the topic can take writes. Once
-// the copy has ended, records that a crash loses would not be fetched from the source again.
-func (l *leader) sync() error {
-	log, err := l.leadership.Log()
-	if err != nil {
-		return err
-	}
-	if !log.MirrorState().IsStopping() {
-		return nil
-	}
-	return log.Flusher.Sync(log.EndOffset())
 }
 
 // stopReason returns why the copy of the partition has stopped by itself: "diverged" or "stale", or "" if it has not stopped.
@@ -190,13 +121,13 @@ func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
 	s.Copied = l.leadership.MirroredEnd() // the offset at which the copied records end
 	switch state := mirrorconfig.State(cfg.MirrorState); {
 	case state.IsDiscarding():
-		l.truncation.describe(&s, log) // accepts a nil receiver, like the describe of endCopyResult
+		l.truncation.describe(&s, log) // accepts a nil receiver, like l.ending.describe
 	case l.isObsolete(state): // the Manager is about to replace l
 		s.State = mirrorstatus.Starting
 		s.Reason = ""
 	case state != mirrorconfig.Following:
 		s.Stopped = l.stopReason(cfg)
-		l.endCopyResult.Load().describe(&s, state, log)
+		l.ending.describe(&s, state, log)
 		if l.drill != nil && state.InDrill() {
 			l.drill.describe(&s, time.Now())
 		}
@@ -212,36 +143,4 @@ func (l *leader) report() (s mirrorstatus.Partition, mirror string) {
 	}
 	_, s.OpenTransaction = log.Producers.OpenSince()
 	return s, cfg.Mirror
-}
-
-// describe sets the status of a partition that does not follow any more. e is nil before the first attempt to end the copy.
-// Before a promotion or a drill, the status is Stopping until the copy has ended and all its records are committed, and
-// then Ready.
-func (e *endCopyResult) describe(s *mirrorstatus.Partition, state mirrorconfig.State, log *commitlog.Log) {
-	s.State = mirrorstatus.Stopping
-	s.Reason = ""
-	s.LagMS = 0
-	if e == nil {
-		return
-	}
-	s.Aborted = e.aborted
-	switch {
-	case e.err != nil:
-		s.Reason = e.err.Error()
-	case state == mirrorconfig.Fenced:
-		s.State = mirrorstatus.Fenced
-		s.SourceEnd = -1 // unknown
-	case state == mirrorconfig.Drill:
-		s.State = mirrorstatus.Drill
-	case state.IsOrdinary():
-		s.State = mirrorstatus.Promoted
-	case log.HighWatermark() < log.EndOffset():
-		s.Reason = "too few replicas have the last records; start their brokers, or lower min.insync.replicas"
-	case state == mirrorconfig.DrillStarting:
-		s.State = mirrorstatus.Ready
-		// In this state, s.Copied tells the controller at which offset the log must be truncated after the drill.
-		s.Copied = e.offsetBeforeDrill
-	default:
-		s.State = mirrorstatus.Ready
-	}
 }

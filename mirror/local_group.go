@@ -129,11 +129,8 @@ func sourceOffsetOf(c group.Copy) source.Offset {
 	return source.Offset{Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata}
 }
 
-// change returns a change that stores value as the partition's copy, and gives the copy this state. The action says whether the
-// value also becomes the group's offset here (group.CommitCopy), or is only stored (group.RememberCopy).
-func (g *localGroup) change(
-	tp protocol.TopicPartition, value source.Offset, state group.CopyState, action group.CopyAction,
-) group.CopyChange {
+// storeOnly returns a change that stores value as the partition's copy. The group's offset here stays as it is.
+func (g *localGroup) storeOnly(tp protocol.TopicPartition, value source.Offset, state group.CopyState) group.CopyChange {
 	next := group.Copy{
 		Offset:      value.Offset,
 		LeaderEpoch: value.LeaderEpoch,
@@ -141,7 +138,14 @@ func (g *localGroup) change(
 		Queue:       g.isQueueAtSource,
 		State:       state,
 	}
-	return group.CopyChange{TopicPartition: tp, Copy: next, Action: action}
+	return group.CopyChange{TopicPartition: tp, Copy: next, Action: group.RememberCopy}
+}
+
+// storeAndCommit returns a change that stores value as the partition's copy, and also makes it the group's offset here.
+func (g *localGroup) storeAndCommit(tp protocol.TopicPartition, value source.Offset) group.CopyChange {
+	change := g.storeOnly(tp, value, group.CopyCurrent)
+	change.Action = group.CommitCopy
+	return change
 }
 
 // write stores the changes, except those that neither commit an offset nor alter the copy. The error wraps kerr.NonEmptyGroup
@@ -218,4 +222,25 @@ func (g *localGroup) alterStartOffsets(ctx context.Context, changes []group.Copy
 		}
 	}
 	return nil
+}
+
+// forget deletes the group's copies in the topics that selectsTopic selects. It also deletes the settings that were copied by
+// the mirrors that selectsMirror selects. It goes on after an error, and returns the first.
+func (g *localGroup) forget(ctx context.Context, selectsTopic, selectsMirror func(name string) bool) error {
+	var changes []group.CopyChange
+	for tp := range g.copies {
+		if selectsTopic(tp.Topic) {
+			changes = append(changes, group.CopyChange{TopicPartition: tp, Action: group.ForgetCopy})
+		}
+	}
+	err := g.cfg.Groups.WriteCopies(ctx, g.name, changes)
+	for mirror := range g.copiedSettings {
+		if selectsMirror(mirror) {
+			writeErr := g.cfg.Groups.WriteCopiedSettings(ctx, g.name, mirror, nil) // nil deletes them
+			if err == nil {
+				err = writeErr
+			}
+		}
+	}
+	return err
 }

@@ -7,7 +7,6 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/acls"
@@ -24,20 +23,13 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
 	"github.com/gracchus-mq/gracchus/mirror/internal/copier"
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/share/state"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// A mirror copies topics from another cluster, the "source". This file starts and stops the work for each mirror
-// (activeMirror), and for each of its partitions that this broker leads (leader). A partition's work depends on its topic's state:
-//
-//   - While the topic is following, the leader copies the source's records.
-//   - Before the topic takes writes here, the leader "ends the copy": it aborts the open transactions and makes the log
-//     durable. The topic is then promoted for good, or only for a test, which is called a drill.
-//   - While the topic is discarding, as at the end of a drill, the leader truncates the records that the source lacks.
+// A mirror copies topics from another cluster, the "source". This file starts and stops this broker's work for each mirror.
 
 // Config has the parts of a broker that mirrors need.
 type Config struct {
@@ -88,7 +80,7 @@ type Manager struct {
 
 	mu      sync.Mutex
 	mirrors map[string]*activeMirror
-	leaders map[string]map[int32]*leader // by topic and partition
+	leaders map[string]map[int32]*leader // the work for the partitions that this broker leads, by topic and partition
 }
 
 // activeMirror has this broker's work for one mirror.
@@ -185,84 +177,6 @@ func (m *Manager) spawn(work ...func(context.Context)) context.CancelFunc {
 		m.running.Go(func(context.Context) { f(ctx) })
 	}
 	return cancel
-}
-
-// TopicChanged must be called after a topic has got a new configuration.
-func (m *Manager) TopicChanged(topic string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if len(m.mirrors) == 0 && m.leaders[topic] == nil {
-		return
-	}
-	m.updateTopic(topic)
-	for _, active := range m.mirrors {
-		active.promoter.check(topic)
-	}
-}
-
-// updateTopic updates all partitions of a topic. The caller holds mu.
-func (m *Manager) updateTopic(topic string) {
-	// Two lists are needed. m.leaders lacks the partitions that have no work yet. Replicas.OfTopic uses the broker's metadata cache,
-	// which may lack the newest partitions. A partition in both lists is updated twice, which does no harm.
-	for partition := range m.leaders[topic] {
-		m.update(protocol.TopicPartition{Topic: topic, Partition: partition})
-	}
-	for tp := range m.cfg.Replicas.OfTopic(topic) {
-		m.update(tp)
-	}
-}
-
-// update starts or ends the work for a partition. The caller holds mu.
-func (m *Manager) update(tp protocol.TopicPartition) {
-	m.updates.Add(1)
-	leadership, topicCfg := m.cfg.Replicas.Leading(tp)
-	leads := topicCfg != nil
-	l := m.leaders[tp.Topic][tp.Partition]
-	if l != nil {
-		// Discard l if its leadership has ended, or if it does not fit the topic's new state (isObsolete). A leader that has
-		// begun to end the copying, or to truncate, cannot resume copying. A new leader must replace it.
-		leadershipEnded := !leads || l.leadership != leadership
-		if leadershipEnded || l.isObsolete(mirrorconfig.State(topicCfg.MirrorState)) {
-			l.close()
-			delete(m.leaders[tp.Topic], tp.Partition)
-			if len(m.leaders[tp.Topic]) == 0 {
-				delete(m.leaders, tp.Topic)
-			}
-			l = nil
-		}
-	}
-	if l == nil {
-		if !leads || topicCfg.Mirror == "" {
-			return // only the leader of a mirrored topic has work
-		}
-		l = &leader{leadership: leadership}
-		if m.leaders[tp.Topic] == nil {
-			m.leaders[tp.Topic] = map[int32]*leader{}
-		}
-		m.leaders[tp.Topic][tp.Partition] = l
-	}
-	active := m.mirrors[topicCfg.Mirror]
-	state := mirrorconfig.State(topicCfg.MirrorState)
-	switch {
-	case l.hasBegunEndCopy(), l.truncation != nil: // the leader already has its last job
-	case state.IsDiscarding():
-		l.setCopier(nil)
-		l.truncation = &truncation{leadership: leadership}
-		l.truncation.cancel = m.spawn(func(ctx context.Context) { l.truncation.prepare(ctx, m.cfg) })
-	case state != mirrorconfig.Following: // end the copy
-		l.stopFetching() // unlike setCopier(nil), this keeps the copy's last status for reports
-		l.stateAtEndCopy = state
-		if state.InDrill() {
-			l.drill = newDrillLag(l.copyReport(), time.Now()) // a drill copies nothing, but watchDrill still measures the lag
-		}
-		l.cancelEndCopy = m.spawn(func(ctx context.Context) {
-			l.endCopy(ctx, state, m.endCopySlots, m.cfg.Logger.With("mirror", topicCfg.Mirror))
-		})
-	case active == nil: // the topic names a mirror that is not defined, so nothing is copied
-		l.setCopier(nil)
-	default:
-		l.setCopier(active.copier)
-	}
 }
 
 // Budgets returns the usage of the memory for the responses of sources.

@@ -91,11 +91,13 @@ func (p *promoter) take() []string {
 }
 
 func (p *promoter) run(ctx context.Context) {
-	for wait := promoterWaits.First; ; wait = promoterWaits.Next(wait) {
+	wait := promoterWaits.First
+	for {
 		select {
 		case <-p.wake:
-			wait = 0 // so the next pause is the shortest one
+			wait = promoterWaits.First
 		case <-time.After(wait):
+			wait = promoterWaits.Next(wait)
 		case <-ctx.Done():
 			return
 		}

@@ -15,14 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/group"
 )
 
-// This file copies the settings of queues (share groups) from a mirror's source cluster to this cluster ("here"). Settings that
-// are copied "follow" the source. A groupJob is one periodic comparison of one queue. Its embedded localGroup changes the queue here.
-//
-// In a "drill", this cluster is tested for a while, and all changes are undone afterwards. For that, the coordinator also stores
-// the source's values (g.copiedSettings). A queue "has moved here" if its workers (members) now use this cluster. The source's
-// settings must then not overwrite the settings here.
-//
-// Each round copies the settings with followQueueSettings. The end of a drill resets them with restoreSettings.
+// This file copies the settings of a queue (share group) from a mirror's source cluster to this cluster ("here"), once in each
+// periodic round. A queue "has moved here" if its workers now use this cluster. The source's settings must then not overwrite its own.
 
 var (
 	errOtherTopics      = errors.New("it also reads topics outside of the mirror here")
@@ -30,23 +24,8 @@ var (
 		"if it is the right one, set it with gracchus group config")
 )
 
-// skipsRecords reports whether the queue's first worker here would skip records. That happens if a partition has records,
-// neither cluster has a start offset for it, and the queue does not start at the earliest offset.
-func (g *groupJob) skipsRecords(offsetsHere offsets, reports leaderReports) bool {
-	if g.sourceSettings.Values[groupconfig.AutoOffsetReset] == "earliest" {
-		return false
-	}
-	for tp, atSource := range g.sourceOffsets {
-		noStartOffset := atSource.Offset < 0 && offsetOf(offsetsHere, tp).Offset < 0
-		if noStartOffset && reports[tp].End > reports[tp].Start {
-			return true
-		}
-	}
-	return false
-}
-
-// followQueueSettings remembers the source's settings, and gives them to the queue unless it is in a drill.
-func (g *groupJob) followQueueSettings(ctx context.Context, inDrill bool) error {
+// followQueueSettings copies the settings, and decides which problems are errors and which are only warnings.
+func (g *groupJob) followQueueSettings(ctx context.Context) error {
 	// If the source's ACLs hide the settings from the mirror, only warn. storeAndApplySettings returns any other error in reading
 	// them.
 	if g.settingsAreDenied() {
@@ -62,7 +41,7 @@ func (g *groupJob) followQueueSettings(ctx context.Context, inDrill bool) error 
 			g.Warning = "its dead letter topic is missing here; let --topics of gracchus mirror create match it"
 		}
 	}
-	err := g.storeAndApplySettings(ctx, inDrill)
+	err := g.storeAndApplySettings(ctx)
 	if err == nil {
 		return nil
 	}
@@ -75,14 +54,14 @@ func (g *groupJob) followQueueSettings(ctx context.Context, inDrill bool) error 
 	return err
 }
 
-// storeAndApplySettings stores the source's values at the coordinator. Outside of a drill it also applies them, except for those
-// that settingsToLeaveAlone names.
-func (g *groupJob) storeAndApplySettings(ctx context.Context, inDrill bool) error {
+// storeAndApplySettings stores the source's values at the coordinator, and gives them to the queue, except for those that
+// settingsToLeaveAlone names. During a drill (a rehearsed failover) it only stores them, so that the end of the drill can apply them.
+func (g *groupJob) storeAndApplySettings(ctx context.Context) error {
 	if g.sourceSettings.Err != nil {
 		return g.sourceSettings.Err
 	}
 	next := &group.CopiedSettings{Values: g.sourceSettings.Values}
-	if !inDrill {
+	if !g.inDrill {
 		next.Kept = g.settingsToLeaveAlone()
 	}
 	if !next.Equal(g.copiedSettings[g.topics.mirror]) {
@@ -90,7 +69,7 @@ func (g *groupJob) storeAndApplySettings(ctx context.Context, inDrill bool) erro
 			return err
 		}
 	}
-	if inDrill {
+	if g.inDrill {
 		return nil
 	}
 	following := maps.Clone(next.Values)
@@ -122,19 +101,6 @@ func (g *groupJob) settingsToLeaveAlone() []string {
 	}
 	changedAtSource := func(name string) bool { return lastStored.Values[name] != g.sourceSettings.Values[name] }
 	return slices.DeleteFunc(kept, changedAtSource)
-}
-
-// restoreSettings gives a queue its copied settings again at the end of a drill, when its topics no longer take writes. It ignores
-// permanent errors, which later comparisons report.
-func (g *localGroup) restoreSettings(ctx context.Context) error {
-	copied := g.copiedSettings[g.topics.mirror]
-	if copied == nil || !g.isQueueAtSource {
-		return nil
-	}
-	if err := g.applyQueueSettings(ctx, copied.Values); err != nil && !needsOperator(err) {
-		return fmt.Errorf("restore its settings: %w", err)
-	}
-	return nil
 }
 
 // needsOperator reports whether an error of applyQueueSettings is permanent, so that a retry would not help.
@@ -191,25 +157,3 @@ func (g *localGroup) queueStates(ctx context.Context) (states []mirrorconfig.Sta
 	}
 	return states, nil
 }
-
-// checkDeadLetterTopic returns an error if a topic with the name of the source's dead letter topic exists here, but is not in the
-// mirror. It is then an unrelated topic, and its readers must not get the queue's records.
-func (c *Config) checkDeadLetterTopic(ctx context.Context, mirror, topic string) error {
-	_, exists := c.View.Snapshot().Topic(topic)
-	configs, err := c.Topics.Configs(ctx, []string{topic})
-	if err != nil {
-		return err
-	}
-	if exists && configs[0].Values[mirrorconfig.TopicMirror] != mirror {
-		return errOtherLetterTopic
-	}
-	return nil
-}
-
-// deadLetterRights implements dynconfig.DeadLetterRights, which normally checks the ACLs of a client that sets a dead letter topic.
-// A mirror has no ACLs to check. Instead, the function decides to which topics dead letters may be written. All reads are allowed.
-type deadLetterRights func(topic string) error
-
-func (check deadLetterRights) CheckWrite(topic string) error { return check(topic) }
-
-func (deadLetterRights) CheckRead(context.Context, string) error { return nil }

@@ -93,7 +93,7 @@ func (g *groupJob) internalTopicFollows() bool {
 
 // followStreamsSettings gives a streams group the source's settings, unless the application has begun to run in this cluster.
 // A value that this cluster refuses causes only a warning, because none of these settings changes an application's results.
-func (g *groupJob) followStreamsSettings(ctx context.Context, inDrill bool) error {
+func (g *groupJob) followStreamsSettings(ctx context.Context) error {
 	if g.settingsAreDenied() {
 		g.Warning = "its settings do not follow: " + g.sourceSettings.Err.Error()
 		return nil
@@ -109,7 +109,7 @@ func (g *groupJob) followStreamsSettings(ctx context.Context, inDrill bool) erro
 		state := mirrorconfig.State(t.State)
 		return t.IsInternal() && (state == mirrorconfig.Promoted || state == mirrorconfig.Drill) // for good, or on trial
 	}
-	mayRunHere := inDrill ||
+	mayRunHere := g.inDrill ||
 		g.MembersHere || // the group has members in this cluster
 		g.Ahead || // one of its offsets here is ahead of the source
 		slices.ContainsFunc(g.StreamsTopics, isPromotedInternalTopic)

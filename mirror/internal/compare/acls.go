@@ -41,56 +41,42 @@ func (p *ACLPlan) Steps() []ACLStep {
 	return slices.DeleteFunc(all, func(s ACLStep) bool { return len(s.ACLs) == 0 })
 }
 
+// aclPlanner builds an ACLPlan from the ACLs of the source (there) and of this cluster (here).
+type aclPlanner struct {
+	*ACLPlan
+	there    source.ACLs
+	here     *acl.Snapshot
+	aclsHere map[acl.Binding]bool // here, as a set
+	admins   map[string]bool
+	// lacksDeny says that a Deny of the source cannot be copied. Adding an Allow or removing a Deny could then allow more than the
+	// source does.
+	lacksDeny bool
+	// entriesAfter has the ACLs as they will be after the changes. A pattern that loses all its entries stays in
+	// the map with a nil slice, because a pattern that is left out would keep its old entries.
+	entriesAfter map[acl.Pattern][]acl.Entry
+}
+
 // ACLs compares the source's ACLs (there) with this cluster's (here), and returns the changes. there.Usable has the ACLs that can
 // be copied, and there.Unusable those that this cluster cannot store or enforce.
 func ACLs(there source.ACLs, here *acl.Snapshot) *ACLPlan {
-	p := &ACLPlan{Restricting: map[acl.Binding]bool{}}
 	aclsHere := bindings(here)
-	// entriesAfter gets the ACLs as they will be after the changes. A pattern that loses all its entries stays in
-	// the map with a nil slice, because a pattern that is left out would keep its old entries.
-	entriesAfter := map[acl.Pattern][]acl.Entry{}
-	admins := adminsOf(aclsHere)
-	// First find the ACLs to remove.
-	for b := range aclsHere {
-		entries := entriesAfter[b.Pattern]
-		isMirroredType := source.CopiesACLs(b.Type) // topics, groups and transactional ids
-		allowsAdmin := b.Permission == acl.Allow && admins[clientOf(b)]
-		switch {
-		case !isMirroredType, there.Usable[b], allowsAdmin:
-			// The ACL stays: the mirror does not manage its type, the source has it too, or an admin needs it.
-			entries = append(entries, b.Entry)
-		case b.Permission == acl.Allow:
-			p.removeAllows = append(p.removeAllows, b)
-		default:
-			p.removeDenies = append(p.removeDenies, b)
-		}
-		entriesAfter[b.Pattern] = entries
+	p := aclPlanner{
+		ACLPlan:      &ACLPlan{Restricting: map[acl.Binding]bool{}},
+		there:        there,
+		here:         here,
+		aclsHere:     aclsHere,
+		admins:       adminsOf(aclsHere),
+		lacksDeny:    hasUnusableDeny(there),
+		entriesAfter: map[acl.Pattern][]acl.Entry{},
 	}
+	p.planRemovals()
 	// So far the plan has only removals. As a precaution, drop them if the source lists no ACLs at all.
 	if len(there.Usable)+len(there.Unusable) == 0 && len(p.Steps()) > 0 {
 		return &ACLPlan{Err: conflict("the source lists no ACLs, so those here stay; if that is right, remove them with gracchus acl remove")}
 	}
-	// If a Deny of the source cannot be copied, then adding an Allow or removing a Deny could allow more than the source does.
-	lacksDeny := hasUnusableDeny(there)
-	// Then find the ACLs to add.
-	for b := range there.Usable {
-		switch {
-		case aclsHere[b]:
-			continue // this cluster has it already
-		case b.Permission == acl.Allow && lacksDeny:
-			continue // the missing Deny may have limited this Allow
-		case b.Permission == acl.Allow:
-			p.addAllows = append(p.addAllows, b)
-		default:
-			p.addDenies = append(p.addDenies, b)
-		}
-		entriesAfter[b.Pattern] = append(entriesAfter[b.Pattern], b.Entry)
-		deniesAdmins := b.Permission == acl.Deny && (b.Principal == acl.Everyone || admins[clientOf(b)])
-		closesResource := here.IsOpen(b.Pattern) // the first ACL of an open resource locks out all other clients
-		p.Restricting[b] = closesResource || deniesAdmins
-	}
+	p.planAdditions()
 	// All Denies here stay. They are not put back into entriesAfter, so keepClosed below may keep more ACLs than it has to.
-	if lacksDeny {
+	if p.lacksDeny {
 		p.removeDenies = nil
 	}
 	if len(there.Unusable) > 0 {
@@ -98,9 +84,46 @@ func ACLs(there source.ACLs, here *acl.Snapshot) *ACLPlan {
 			text.List(slices.Sorted(maps.Keys(there.Unusable)), listedACLs))
 	}
 	if len(p.Steps()) > 0 {
-		p.keepClosed(here.With(entriesAfter))
+		p.keepClosed(here.With(p.entriesAfter))
 	}
-	return p
+	return p.ACLPlan
+}
+
+func (p *aclPlanner) planRemovals() {
+	for b := range p.aclsHere {
+		entries := p.entriesAfter[b.Pattern]
+		isMirroredType := source.CopiesACLs(b.Type) // topics, groups and transactional ids
+		allowsAdmin := b.Permission == acl.Allow && p.admins[clientOf(b)]
+		switch {
+		case !isMirroredType, p.there.Usable[b], allowsAdmin:
+			// The ACL stays: the mirror does not manage its type, the source has it too, or an admin needs it.
+			entries = append(entries, b.Entry)
+		case b.Permission == acl.Allow:
+			p.removeAllows = append(p.removeAllows, b)
+		default:
+			p.removeDenies = append(p.removeDenies, b)
+		}
+		p.entriesAfter[b.Pattern] = entries
+	}
+}
+
+func (p *aclPlanner) planAdditions() {
+	for b := range p.there.Usable {
+		switch {
+		case p.aclsHere[b]:
+			continue // this cluster has it already
+		case b.Permission == acl.Allow && p.lacksDeny:
+			continue // the missing Deny may have limited this Allow
+		case b.Permission == acl.Allow:
+			p.addAllows = append(p.addAllows, b)
+		default:
+			p.addDenies = append(p.addDenies, b)
+		}
+		p.entriesAfter[b.Pattern] = append(p.entriesAfter[b.Pattern], b.Entry)
+		deniesAdmins := b.Permission == acl.Deny && (b.Principal == acl.Everyone || p.admins[clientOf(b)])
+		closesResource := p.here.IsOpen(b.Pattern) // the first ACL of an open resource locks out all other clients
+		p.Restricting[b] = closesResource || deniesAdmins
+	}
 }
 
 // hasUnusableDeny reports whether an ACL that cannot be copied is something other than an Allow.

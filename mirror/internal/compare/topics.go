@@ -53,7 +53,7 @@ type Plan struct {
 	Create      []NewTopic
 	Expand      map[string]int32                  // the new partition count by topic
 	Configure   map[string]map[string]string      // the settings to set, by topic
-	RaiseEpochs map[protocol.TopicPartition]int32 // the new leader epochs; see follow
+	RaiseEpochs map[protocol.TopicPartition]int32 // the new leader epochs; see planEpochs
 	Problems    []mirrorstatus.Problem
 	Follows     bool // at least one topic follows the mirror
 }
@@ -115,18 +115,29 @@ func (p *Plan) follow(m *mirrorconfig.Mirror, name string, original Original, ow
 	if original.partitionCount() > own.partitionCount() {
 		p.Expand[name] = int32(original.partitionCount())
 	}
-	// Copied batches keep the source's leader epochs. The partition's own leader epoch in this cluster must stay far above them, so
-	// that the epoch of a batch shows whether it was copied or written here. When the source's epoch comes too close, the own epoch
-	// is raised to the source's plus EpochDistance.
+	if err := p.planEpochs(name, original, own); err != nil {
+		p.Report(name, err)
+		return
+	}
+	p.planSettings(m, name, original, own)
+}
+
+// planEpochs keeps the leader epochs of this cluster far above the source's. Copied batches keep the source's epochs, so the epoch of
+// a batch then shows whether it was copied or written here.
+func (p *Plan) planEpochs(name string, original Original, own LocalTopic) error {
 	for i := range min(own.partitionCount(), original.partitionCount()) {
 		switch theirs := max(original.Leaders[i].Epoch, 0); {
 		case theirs > math.MaxInt32/2:
-			p.Report(name, source.Stop(mirrorstatus.Damaged, "the source's leader epoch %d leaves no room for those of this cluster", theirs))
-			return
-		case theirs > mirrorconfig.LastCopiedEpoch(own.Epochs[i]): // the highest epoch that still counts as copied
+			return source.Stop(mirrorstatus.Damaged, "the source's leader epoch %d leaves no room for those of this cluster", theirs)
+		case theirs > mirrorconfig.LastCopiedEpoch(own.Epochs[i]): // it has come too close to count as copied
 			p.RaiseEpochs[protocol.TopicPartition{Topic: name, Partition: int32(i)}] = theirs + mirrorconfig.EpochDistance
 		}
 	}
+	return nil
+}
+
+// planSettings gives the copy the settings that it lacks.
+func (p *Plan) planSettings(m *mirrorconfig.Mirror, name string, original Original, own LocalTopic) {
 	if original.Settings.Err != nil {
 		p.Report(name, fmt.Errorf("its settings do not follow: %w", original.Settings.Err))
 		return

@@ -1,7 +1,6 @@
 package copier
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,38 +33,6 @@ var (
 	// errMarkNotStored holds up an append until the topic's settings have the partition's unverifiedMark.
 	errMarkNotStored = source.Stop(mirrorstatus.Starting, "the leader stores that it has to verify this compacted partition")
 )
-
-const (
-	maxResponseStarts = 10_000
-	// unknownEpoch differs from every leader epoch of a source, so the verifier assumes that the source's leader has changed.
-	unknownEpoch = -2
-)
-
-// doubtfulGaps describes the gaps that are not verified yet.
-type doubtfulGaps struct {
-	lastReceivedAt time.Time
-	count          int
-	sourceEpoch    int32 // the source's leader epoch at the first gap; it shows the verifier whether the leader has changed since
-	// A transaction's marker can get lost between two fetch responses. For example, one response brings a transaction's
-	// batches up to offset 10. Compaction at the source then removes these batches and their marker at 11, so the next
-	// response has a gap at 11. The verifier therefore checks the transactions that were open when a response with a
-	// doubtful gap began. responseStarts has the first offsets of these responses.
-	responseStarts []int64 // sorted
-	mayLackStarts  bool    // responseStarts is incomplete, so every offset counts as a start
-}
-
-// hasResponseStartIn reports whether a response with a doubtful gap may have begun between the offsets from and to, inclusive.
-func (g doubtfulGaps) hasResponseStartIn(from, to int64) bool {
-	i, _ := slices.BinarySearch(g.responseStarts, from)
-	return g.mayLackStarts || (i < len(g.responseStarts) && g.responseStarts[i] <= to)
-}
-
-// gap is a doubtful gap that is about to be appended.
-type gap struct {
-	sourceEpoch   int32
-	responseStart int64 // the first offset of the fetch response that has the gap
-	inTransaction bool  // a transaction is open in the copy
-}
 
 // doubt is what a partition knows about its doubtful gaps. It is safe for concurrent use.
 type doubt struct {
@@ -104,17 +71,7 @@ func (d *doubt) add(g gap, isMarkStored bool, now time.Time) (mayAppend bool) {
 		d.ended = false
 		d.err = nil
 	}
-	gaps := d.gaps
-	gaps.lastReceivedAt = now
-	gaps.count++
-	switch {
-	case !g.inTransaction: // no marker can be missing
-	case gaps.hasResponseStartIn(g.responseStart, g.responseStart): // it is recorded already
-	case len(gaps.responseStarts) == maxResponseStarts:
-		gaps.mayLackStarts = true
-	default:
-		gaps.responseStarts = append(gaps.responseStarts, g.responseStart)
-	}
+	d.gaps.add(g, now)
 	return isMarkStored
 }
 

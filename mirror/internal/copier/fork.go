@@ -8,7 +8,6 @@ import (
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
-	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -16,10 +15,7 @@ import (
 // A mirror copies a log from another cluster, the source. If the source loses records that were copied, the two logs diverge.
 // This file finds the fork of such a log: the offset from which it differs from the source's log. It changes nothing. It only
 // makes a report (mirrorstatus.Fork), with which an operator can have the local log truncated at the fork.
-//
-// The search has two phases. First it goes back from the end of the log by leader epochs, as a follower does before it
-// truncates. Then it compares the last batch before the fork with the source's, because equal epochs do not prove equal records.
-// A search ends with the fork's Offset, with an Error, or with a Refusal, which says why a truncation cannot repair the log.
+// A forkSearch decides for one log. The code here sends the requests for many logs together.
 
 // ReplicaFork returns the part of the report that every replica gives: up to which offset the log may have been compacted. After
 // a crash the cleaner's checkpoint can be too low, so all sealed segments of a compacted topic count as compacted.
@@ -40,15 +36,6 @@ func sealedEnd(log *commitlog.Log) int64 {
 		return sealed[len(sealed)-1].NextOffset
 	}
 	return log.LocalStartOffset()
-}
-
-// forkSearch is the search in one log. Offset, End, Error and Refusal are fields of the embedded Fork. Offset is the fork as far as
-// it is known: it begins at the log's end (End), and falls until both logs agree below it.
-type forkSearch struct {
-	mirrorstatus.Fork
-	log         *commitlog.Log
-	sourceEpoch int32        // the partition's current leader epoch in the source
-	toCompare   record.Batch // the header of the batch before the fork, if phase two must compare it
 }
 
 // forkSearches are searches whose partitions have the same leader in the source. They share their requests.
@@ -89,9 +76,7 @@ func FindForks(ctx context.Context, from source.Config, led []replica.Leadership
 			byLeader[leader.Address] = forkSearches{}
 		}
 		byLeader[leader.Address][log.Partition()] = s
-		s.Offset = s.End
-		s.sourceEpoch = leader.Epoch
-		s.lowerToEndOfEpoch(leader.Epoch) // the source cannot have records of an epoch above its current one
+		s.begin(leader.Epoch)
 	}
 	var brokers sync.WaitGroup
 	for address, searches := range byLeader {
@@ -126,7 +111,7 @@ func (searches forkSearches) run(ctx context.Context, from source.Config, addres
 	if err != nil {
 		return err
 	}
-	// Phase one. compareEpochs removes a search from unfinished when its epochs agree with the source's.
+	// Phase one: go back by leader epochs, until they agree with the source's.
 	unfinished := maps.Clone(searches)
 	for len(unfinished) > 0 {
 		if err := unfinished.compareEpochs(ctx, conn); err != nil {
@@ -143,117 +128,18 @@ func (searches forkSearches) run(ctx context.Context, from source.Config, addres
 	return queries.run(ctx, conn)
 }
 
-// compareEpochs takes one step back in each log. It asks the source where the epoch of the last record before Offset ends, and
-// lowers Offset to there. If Offset does not move, the epochs show no earlier fork, and checkTruncation
-// takes over. Such a search is removed from searches, as is one that fails.
+// compareEpochs takes one step back in each log. It asks the source where the epoch of the last record before the fork so far
+// (s.Offset) ends. It removes the searches that need no further step.
 func (searches forkSearches) compareEpochs(ctx context.Context, conn *source.Conn) error {
 	queries := map[protocol.TopicPartition]source.LogQuery{}
 	for tp, s := range searches {
 		queries[tp] = source.LogQuery{CurrentLeaderEpoch: s.sourceEpoch, EndOfEpoch: s.log.Metadata.EpochAt(s.Offset - 1)}
 	}
-	// Even with an error, logs has an entry for each query.
-	logs, err := conn.Logs(ctx, queries)
-	maps.DeleteFunc(searches, func(tp protocol.TopicPartition, s *forkSearch) bool {
-		before, theirs := s.Offset, logs[tp]
-		if theirs.Err != nil {
-			s.fail(theirs.Err)
-			return true
+	logs, err := conn.Logs(ctx, queries) // even with an error, logs has an entry for each query
+	for tp, s := range searches {
+		if finished := s.stepBack(logs[tp]); finished {
+			delete(searches, tp)
 		}
-		// The source answers with the requested epoch or, if it lacks that one, with the next lower one. -1 means that it has none.
-		if theirs.Epoch >= 0 && theirs.EpochEnd >= 0 {
-			s.Offset = min(s.Offset, theirs.EpochEnd)
-			s.lowerToEndOfEpoch(theirs.Epoch)
-		}
-		if s.Offset < before { // another step is needed
-			return false
-		}
-		s.checkTruncation(theirs)
-		return true
-	})
+	}
 	return err
 }
-
-// lowerToEndOfEpoch moves the fork back to the first record that has a higher leader epoch than this one.
-func (s *forkSearch) lowerToEndOfEpoch(epoch int32) {
-	if _, end := s.log.Metadata.EndOffsetForEpoch(epoch); end >= 0 {
-		s.Offset = min(s.Offset, end)
-	}
-}
-
-// checkTruncation checks whether the log can be truncated at the fork that the epochs have shown. If the batch before the fork must
-// still be compared with the source's, it sets s.toCompare.
-func (s *forkSearch) checkTruncation(theirs source.Log) {
-	start := s.log.StartOffset()
-	// If no record below the fork is in both logs, none can be verified. The whole log must then go, unless that is refused below.
-	if s.Offset <= max(start, theirs.Start) {
-		s.Offset = start
-	}
-	remaining, err := tailAt(s.log, s.Offset) // the last epoch and the last batch that a truncation would leave
-	if err != nil {
-		s.fail(err)
-		return
-	}
-	emptiesLog := s.Offset == start
-	switch {
-	// The logs may have forked before this one starts. The copy would resume at start, and miss the source's records between the
-	// real fork and start.
-	case emptiesLog && theirs.Start < start:
-		s.Refusal = "both logs have no record in common, and the source's begins earlier"
-	case s.Offset < s.log.LocalStartOffset():
-		s.Refusal = "the fork is only in tiered storage"
-	case s.mayConfuseTieredRecords():
-		s.Refusal = "the source goes on in the leader epoch of records that may be in tiered storage"
-	case emptiesLog: // no batch stays, so there is nothing to compare
-	default:
-		s.planComparison(remaining, theirs)
-	}
-}
-
-// planComparison chooses the batch for phase two: the last one that the truncation would leave. The partition is known to have
-// diverged. So if neither the epochs nor that batch can show where, the logs differ in a way that this search cannot find, and
-// planComparison refuses the truncation.
-func (s *forkSearch) planComparison(remaining tail, theirs source.Log) {
-	if _, err := resumeAt(remaining, theirs); err != nil { // a fetcher would find even the truncated log diverged
-		s.refuseWithinEpoch()
-		return
-	}
-	// The epochs show no fork, and the last batch cannot be compared, because it is only in tiered storage.
-	if s.Offset == s.End && remaining.last == nil {
-		s.refuseWithinEpoch()
-		return
-	}
-	s.toCompare = remaining.last
-}
-
-// mayConfuseTieredRecords reports whether truncated records could later be read in place of the source's. Tiered storage identifies a
-// record by its offset and leader epoch. Suppose that offset 100 of epoch 5 was uploaded and is then truncated. If the source is
-// still in epoch 5, its record at offset 100 gets the same identity.
-func (s *forkSearch) mayConfuseTieredRecords() bool {
-	mayBeUploaded := s.log.Tier.Enabled() && s.Offset < sealedEnd(s.log)
-	return mayBeUploaded && s.log.Metadata.EpochAt(s.Offset) == s.sourceEpoch
-}
-
-// refuseWithinEpoch ends the search of a log that differs from the source's in a way that the epochs do not show.
-func (s *forkSearch) refuseWithinEpoch() {
-	s.Offset = -1
-	s.Refusal = "the logs differ within one leader epoch, so the fork cannot be found"
-}
-
-// compareBatch ends the search. theirs is the source's batch before the fork. The fork that the epochs have shown stays valid,
-// unless compareBatch sets an Error or a Refusal.
-func (s *forkSearch) compareBatch(theirs record.Batch, err error) {
-	switch {
-	case err != nil:
-		s.fail(err)
-	case theirs.BaseOffset() >= s.Offset && s.Offset < s.End:
-		// The source has sent a later batch, because its compaction has removed the requested one. The epochs have shown a fork
-		// (Offset is below End), so rely on them.
-	case !isSameBatch(s.toCompare, theirs, s.log.Config().Compact):
-		s.refuseWithinEpoch()
-	case s.Offset == s.End: // the logs agree up to the end; the Error tells the operator that there is nothing to truncate
-		s.Error = "the logs are equal again"
-	}
-}
-
-// fail records the error that has ended the search.
-func (s *forkSearch) fail(err error) { s.Error = err.Error() }

@@ -26,55 +26,34 @@ type progress struct {
 	trend       trend     // measures how fast the lag shrinks
 	missed      int64     // offsets that the source deleted before they were copied
 	beganAt     time.Time // when this broker began to copy the partition
-	// A partition is "complete" while it has all records of the source. completeAt is when it last was complete, or zero.
-	completeAt time.Time
-	// Fetch responses leave out a complete partition, so recordFetch is not called for it. Yet each successful fetch shows that
-	// the partition is still complete. fetcherSuccessAt therefore points to the time of the fetcher's last successful fetch. It is
-	// nil while the partition is not complete.
-	fetcherSuccessAt *atomic.Pointer[time.Time]
-	standstill       standstill // says whether the partition makes no progress, and why
+	caughtUp    caughtUpClock
+	standstill  standstill // says whether the partition makes no progress, and why
 }
 
 // lastCaughtUpAt returns when the partition last had all records of the source, or zero.
 func (p *progress) lastCaughtUpAt() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.updateCompleteAt()
-	return p.completeAt
-}
-
-// isComplete reports whether the partition has all records of the source, as far as is known. The caller holds mu.
-func (p *progress) isComplete() bool { return p.fetcherSuccessAt != nil }
-
-// updateCompleteAt copies the fetcher's time into completeAt, if the partition is complete. Call it before reading completeAt, and
-// before changing fetcherSuccessAt, which would lose that time. The caller holds mu.
-func (p *progress) updateCompleteAt() {
-	if p.isComplete() {
-		p.completeAt = later(p.completeAt, *p.fetcherSuccessAt.Load())
-	}
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
+	return p.caughtUp.lastTime()
 }
 
 // recordFetch records the partition's part of a successful fetch, and returns the previous state. nextOffset is the offset of the
-// next fetch. The caller passes nil as fetcherSuccessAt to say that the partition is not complete.
+// next fetch. fetcherSuccessAt is where the fetcher keeps the time of its last successful fetch.
 func (p *progress) recordFetch(part *responsePart, nextOffset int64, fetcherSuccessAt *atomic.Pointer[time.Time]) (was mirrorstatus.State) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.updateCompleteAt()
 	was = p.state
 	p.state = mirrorstatus.Following
 	p.reason = ""
 	p.sourceEnd = part.HighWatermark
-	p.fetcherSuccessAt = fetcherSuccessAt
+	if nextOffset < part.HighWatermark {
+		p.caughtUp.end()
+	} else {
+		p.caughtUp.begin(fetcherSuccessAt)
+	}
 	p.sourceStart = part.LogStartOffset
 	receivedOffsets := nextOffset - part.requestedOffset
-	if p.isComplete() || receivedOffsets != 0 {
+	if p.caughtUp.holds() || receivedOffsets != 0 {
 		p.standstill.withheld = false // the source is not withholding records; see markWithheld
 	}
 	lag := max(part.HighWatermark-nextOffset, 0)
@@ -86,11 +65,10 @@ func (p *progress) recordFetch(part *responsePart, nextOffset int64, fetcherSucc
 func (p *progress) recordError(err error) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.updateCompleteAt()
 	changed = p.state != source.StateOf(err)
 	p.state = source.StateOf(err)
 	p.reason = err.Error()
-	p.fetcherSuccessAt = nil
+	p.caughtUp.end()
 	p.standstill.activity = nil // the partition has no fetcher now
 	p.standstill.failure = p.reason
 	p.standstill.failedAt = time.Now()
@@ -109,8 +87,7 @@ func (p *progress) setFetcherActivity(fetcher *activity) {
 func (p *progress) leave() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.updateCompleteAt()
-	p.fetcherSuccessAt = nil
+	p.caughtUp.end()
 }
 
 // markWithheld records that the source withholds the partition's records: it has again sent none, although the partition was the first
@@ -125,14 +102,13 @@ func (p *progress) markWithheld() {
 func (p *progress) recordSourceEnd(sourceEnd, fetchOffset int64, askedAt time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.updateCompleteAt()
 	p.sourceEnd = sourceEnd
 	lag := max(sourceEnd-fetchOffset, 0)
 	p.trend.add(time.Now(), lag, 0, 0) // no offsets and no bytes were received
 	if fetchOffset < sourceEnd {
-		p.fetcherSuccessAt = nil // the partition is not complete
-	} else if p.isComplete() {
-		p.completeAt = later(p.completeAt, askedAt)
+		p.caughtUp.end()
+	} else {
+		p.caughtUp.confirm(askedAt)
 	}
 }
 
@@ -159,9 +135,8 @@ func (p *progress) addMissed(offsets int64) {
 func (p *progress) report(now time.Time) mirrorstatus.Partition {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.updateCompleteAt()
-	behindFor := now.Sub(later(p.beganAt, p.completeAt))
-	if p.isComplete() && behindFor < quietTime {
+	behindFor := now.Sub(later(p.beganAt, p.caughtUp.lastTime()))
+	if p.caughtUp.holds() && behindFor < quietTime {
 		behindFor = 0
 	}
 	s := mirrorstatus.Partition{

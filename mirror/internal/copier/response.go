@@ -2,7 +2,6 @@ package copier
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,20 +11,11 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A mirror copies partitions from another cluster, the source, and keeps their offsets. A fetcher fetches the partitions of one
-// broker of the source, in a fetch session (f.session). This file appends the responses to this broker's logs (the logs "here").
-//
-// Normally a fetch asks for the end offset of the log here, and its records are simply appended. The first fetch from a leader may
-// differ (see align). It asks for the last batch here again, to compare it with p.expectedHeader. Or it asks for a later offset,
-// because the source has deleted the records in between.
-//
-// f.drop and f.handOver take a partition out of the session, and give it back to the Copier, which later assigns it to a fetcher again.
+// A fetcher fetches the partitions of one broker of a mirror's source cluster, in a fetch session (f.session). This file applies
+// a response to this broker's logs (the logs "here"), and decides which partitions stay in the session.
 
-const (
-	maxAppendBytes = 128 << 10 // the size limit of one append
-	// parallelSyncs is how many partitions may wait for the disk at a time.
-	parallelSyncs = 16
-)
+// parallelSyncs is how many partitions may wait for the disk at a time.
+const parallelSyncs = 16
 
 // responsePart is the part of a response for one partition.
 type responsePart struct {
@@ -43,32 +33,13 @@ func (part *responsePart) hasAdvanced() bool {
 }
 
 // apply appends the records of a response, and returns the bytes of the partitions that have advanced.
-//
-// Appends normally run one after the other. But the first batch of a leader epoch makes a log sync a file, and when the source
-// has restarted, all partitions get such a batch at once. These appends therefore run in parallel, if they are small.
 func (f *fetcher) apply(ctx context.Context, resp *kmsg.FetchResponse) (bytes int64) {
 	all := f.partsOf(resp)
 	if f.conn.FetchesByName() {
 		all = f.dropRecreatedTopics(ctx, all) // without topic ids, the records could be from a new topic with the same name
 	}
 	f.activity.begin(awaitsAppend) // for reports on why a partition makes no progress
-	var syncs errgroup.Group
-	syncs.SetLimit(parallelSyncs)
-	for i := range all {
-		part := &all[i]
-		isSmall := len(part.RecordBatches) > 0 && len(part.RecordBatches) <= maxAppendBytes
-		// The append will probably sync a file if the last record here has another epoch than the source's leader.
-		if len(all) > 1 && isSmall && part.log.Metadata.EpochAt(part.logEndBefore-1) != part.partition.sourceEpoch {
-			syncs.Go(func() error {
-				part.err = f.appendPart(part, func(int) {}) // a small append needs no pause
-				return nil
-			})
-		} else {
-			// Pause between appends in favour of this broker's producers.
-			part.err = f.appendPart(part, func(bytes int) { f.giveWay(ctx, bytes) })
-		}
-	}
-	_ = syncs.Wait() // each part has its own error
+	f.appendParts(ctx, all)
 	for i := range all {
 		part := &all[i]
 		if part.hasAdvanced() {
@@ -80,7 +51,8 @@ func (f *fetcher) apply(ctx context.Context, resp *kmsg.FetchResponse) (bytes in
 	return bytes
 }
 
-// partsOf returns the parts that can be applied, at most one for each partition. It drops the partitions with an error.
+// partsOf returns the parts that can be applied, at most one for each partition. A partition with an error is dropped
+// from the session, and will be tried again later.
 func (f *fetcher) partsOf(resp *kmsg.FetchResponse) (all []responsePart) {
 	seen := map[*Partition]bool{}
 	for i := range resp.Topics {
@@ -121,59 +93,28 @@ func (f *fetcher) partsOf(resp *kmsg.FetchResponse) (all []responsePart) {
 	return all
 }
 
-// appendPart appends one partition's records, and calls afterAppend after each append. Then it raises the log start offset to the
-// source's. It does so even if an append has failed, because deleting old records can free space on a full disk.
-func (f *fetcher) appendPart(part *responsePart, afterAppend func(bytes int)) error {
-	// Normally the fetch offset is the end of the log here. After the first fetch from a leader, align has to move it there.
-	records, err := f.align(part)
-	if err != nil {
-		return err
-	}
-	p := part.partition
-	if p.fetchOffset != part.log.EndOffset() {
-		return nil // align needs a whole batch, and this response has none; a later one will
-	}
-	p.sourceStart = part.LogStartOffset
-	p.logEndBeforeResponse = p.fetchOffset // lets appendRun tell the records of earlier responses from the new ones
-	appendErr := part.appendInPieces(records, afterAppend)
-	startErr := p.raiseLogStart()
-	if appendErr != nil {
-		return appendErr
-	}
-	return startErr
-}
-
-// appendInPieces appends the records in pieces of at most maxAppendBytes, until no whole batch is left.
-func (part *responsePart) appendInPieces(records []byte, afterAppend func(bytes int)) error {
-	for {
-		n, err := part.partition.appendRun(part.log, records, part.HighWatermark, min(maxAppendBytes, int(part.log.Config().SegmentBytes)))
-		if err != nil || n == 0 {
-			return err
+// appendParts appends each part, and stores its error in it.
+//
+// Appends normally run one after the other. But the first batch of a leader epoch makes a log sync a file, and when the source
+// has restarted, all partitions get such a batch at once. These appends therefore run in parallel, if they are small.
+func (f *fetcher) appendParts(ctx context.Context, all []responsePart) {
+	var syncs errgroup.Group
+	syncs.SetLimit(parallelSyncs)
+	for i := range all {
+		part := &all[i]
+		isSmall := len(part.RecordBatches) > 0 && len(part.RecordBatches) <= maxAppendBytes
+		// The append will probably sync a file if the last record here has another epoch than the source's leader.
+		if len(all) > 1 && isSmall && part.log.Metadata.EpochAt(part.logEndBefore-1) != part.partition.sourceEpoch {
+			syncs.Go(func() error {
+				part.err = f.appendPart(part, func(int) {}) // a small append needs no pause
+				return nil
+			})
+		} else {
+			// Pause between appends in favour of this broker's producers.
+			part.err = f.appendPart(part, func(bytes int) { f.giveWay(ctx, bytes) })
 		}
-		records = records[n:]
-		afterAppend(n)
 	}
-}
-
-// align handles the first fetch from a leader of the source, whose offset may differ from the end of the log here. It moves the
-// partition's fetchOffset to the end of the log, and returns the records that are new.
-func (f *fetcher) align(part *responsePart) ([]byte, error) {
-	switch p := part.partition; {
-	case p.expectedHeader != nil && part.requestedOffset == part.logEndBefore-1:
-		// The fetch has asked for the last offset of the log here again. The source should have sent the same batch as the log has.
-		return p.skipExpected(part.log, part.RecordBatches)
-	case part.requestedOffset < part.logEndBefore:
-		return nil, errors.New("the log has grown during a fetch")
-	case part.requestedOffset > part.logEndBefore: // the source's log starts after the end of the log here
-		missed, err := p.skipDeleted(part.log, part.RecordBatches, part.HighWatermark)
-		if missed > 0 {
-			p.progress.addMissed(missed)
-			f.copier.logger.Warn("the source has deleted records before they were copied; the copy starts again behind them",
-				"partition", p.name.String(), "from", part.logEndBefore, "offsets", missed)
-		}
-		return part.RecordBatches, err
-	}
-	return part.RecordBatches, nil
+	_ = syncs.Wait() // each part has its own error
 }
 
 // planNextFetch decides whether the partition stays in the session, and updates its state.
@@ -188,24 +129,17 @@ func (f *fetcher) planNextFetch(part *responsePart) {
 	if part.hasAdvanced() {
 		f.session.put(p) // the next request names the new offset
 	}
-	awaitsComparison := p.expectedHeader != nil // no response has had the batch yet that p.skipExpected compares
+	awaitsComparison := p.expectedHeader != nil // the source has yet to send the batch that shows that both logs match
 	// An earlier failure of an append is over only when the log here has grown, or the source has no further records.
 	mayStillFail := p.appendFailed && part.log.EndOffset() == part.logEndBefore && part.logEndBefore < part.HighWatermark
 	if awaitsComparison || mayStillFail {
 		return // only a later response shows whether the partition can go on
 	}
 	p.appendFailed = false
-	// Once a partition has caught up, responses leave it out, and this method is not called for it. Yet each successful fetch shows
-	// that it is still up to date. So its status keeps a pointer to f.lastSuccessAt, and reads the current value from there.
-	lastSuccessAt := &f.lastSuccessAt
-	isBehind := p.fetchOffset < part.HighWatermark
-	if isBehind {
-		lastSuccessAt = nil // tells recordFetch that the partition has not caught up
-	}
-	previousState := p.progress.recordFetch(part, p.fetchOffset, lastSuccessAt)
+	previousState := p.progress.recordFetch(part, p.fetchOffset, &f.lastSuccessAt)
 	f.copier.recordSuccess(p, previousState)
 	switch {
-	case isBehind && p.awaitsFollowers(): // the leader here must not run so far ahead that its followers leave the ISR
+	case p.isBehind() && p.awaitsFollowers(): // the leader here must not run so far ahead that its followers leave the ISR
 		f.session.remove(p)
 		f.paused = append(f.paused, p)
 	case f.slow && p.fetchOffset > p.slowUntil:

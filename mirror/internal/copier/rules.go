@@ -2,11 +2,7 @@ package copier
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"strings"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/mirror/internal/source"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
@@ -80,77 +76,3 @@ func lacksRecords(b record.Batch) bool { return b.Count() <= b.LastOffsetDelta()
 
 // isCleaned reports whether compaction has rewritten a batch.
 func isCleaned(b record.Batch) bool { return lacksRecords(b) || b.HasDeleteHorizon() }
-
-// run is a sequence of whole batches that are appended together.
-type run struct {
-	batches   []byte
-	gaps      bool  // compaction has removed records before them or among them
-	timestamp int64 // the highest timestamp of the last batch, or 0
-	end       int64 // the offset after the last batch
-}
-
-// runLimits say which batches a run may have.
-type runLimits struct {
-	from, to int64 // our log end offset, and the source's high watermark
-	epoch    int32 // the highest leader epoch that a batch may have
-	bytes    int   // the largest size of the run; a run of one batch may exceed it
-}
-
-// allow reports whether a batch is within the limits, and begins at minBase or later.
-func (l runLimits) allow(b record.Batch, minBase int64) bool {
-	base := b.BaseOffset()
-	end := record.EntryEnd(b)
-	offsetsFit := minBase <= base && base < end && end <= l.to
-	return offsetsFit && (b.Magic() < 2 || b.LeaderEpoch() <= l.epoch) // formats 0 and 1 have no leader epoch
-}
-
-// nextRun takes batches from the front of records, as many as can be appended together. It returns an error if the first one is
-// damaged. It checks offsets and epochs itself, because the checksums that the log verifies cover neither.
-func nextRun(records []byte, l runLimits) (r run, _ error) {
-	next := l.from
-	rest := records
-	for next < l.to {
-		b, after, err := record.NextEntry(rest)
-		if err == nil && !l.allow(b, next) {
-			err = errors.New("its offsets or its leader epoch do not fit the log")
-		}
-		if errors.Is(err, record.ErrTruncated) {
-			break // records has no further whole batch
-		}
-		isFirst := r.batches == nil
-		if err != nil && isFirst {
-			return r, damagedAt(next, err)
-		}
-		if err != nil {
-			break // append the good batches first; the next run begins with this batch, and reports the error
-		}
-		if !isFirst && len(r.batches)+len(b) > l.bytes {
-			break // the run is full
-		}
-		r.gaps = r.gaps || b.BaseOffset() > next // whole batches are missing before b
-		if b.Magic() >= 2 {
-			r.gaps = r.gaps || lacksRecords(b)
-			r.timestamp = b.MaxTimestamp()
-		}
-		r.batches = records[:len(records)-len(after)]
-		next = record.EntryEnd(b)
-		rest = after
-		r.end = next
-	}
-	return r, nil
-}
-
-func damagedAt(offset int64, err error) error {
-	return source.Stop(mirrorstatus.Damaged, "the source's batch at offset %d is damaged (%s); let another replica lead there, "+
-		"or trim the topic there to the offset of the next batch, which deletes all earlier records in both clusters",
-		offset, strings.TrimSuffix(err.Error(), ": "+kerr.CorruptMessage.Error()))
-}
-
-// overtakenAt returns the error for a source whose log starts beyond the end of the log here. Normally the copy then empties the
-// log and goes on. This error is for a mirror with its own retention, which must keep the records here.
-func overtakenAt(end, sourceStart int64) error {
-	return source.Stop(mirrorstatus.Overtaken, "the source has deleted the offsets %d to %d before they were copied, and the earlier records "+
-		"stay by the mirror's own retention; keep them with gracchus mirror failover --topics, "+
-		"or save them and delete the topic here to copy it again",
-		end, sourceStart-1)
-}

@@ -105,7 +105,6 @@ func (s *standstill) isStalled() bool { return s.waitsFor != "" && s.waitsFor !=
 func (p *progress) watch(now time.Time, committed, end int64) (stall string, changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.updateCompleteAt() // p.completeAt is when the partition last had all records of the source
 	s := &p.standstill
 	switch {
 	case committed != s.committed:
@@ -114,7 +113,7 @@ func (p *progress) watch(now time.Time, committed, end int64) (stall string, cha
 	case committed == end:
 		// All records here are committed. A partition that has all records of the source has no reason to move, so that time does
 		// not count as a standstill.
-		s.movedAt = later(s.movedAt, p.completeAt)
+		s.movedAt = later(s.movedAt, p.caughtUp.lastTime())
 	}
 	wasStalled := s.isStalled()
 	stillFor := now.Sub(later(s.movedAt, p.beganAt)) // p.beganAt is when this broker began to copy the partition

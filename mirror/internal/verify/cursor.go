@@ -3,6 +3,7 @@ package verify
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -79,4 +80,12 @@ func (c *cursor) isAborted(b record.Batch) bool {
 	return slices.ContainsFunc(c.byProducer[b.ProducerID()], func(t commitlog.AbortedTxn) bool {
 		return t.FirstOffset <= b.LastOffset() && b.BaseOffset() < t.LastOffset
 	})
+}
+
+// endOf returns the offset after a batch. nil, which is the end of a log, sorts after all batches.
+func endOf(b record.Batch) int64 {
+	if b == nil {
+		return math.MaxInt64
+	}
+	return record.EntryEnd(b)
 }

@@ -1,0 +1,119 @@
+package mirror
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// copyEnding ends the copy of one mirrored partition that this broker leads. That is needed before the topic takes writes: for good
+// after a promotion, or on trial in a "drill". It is also needed when the topic is fenced, because another cluster takes over.
+type copyEnding struct {
+	leadership replica.Leadership
+	topicState mirrorconfig.State // when the ending began
+	cancel     context.CancelFunc
+	result     atomic.Pointer[endCopyResult] // nil before the first attempt
+}
+
+// endCopyResult is the result of the attempts to end the copy.
+type endCopyResult struct {
+	aborted           []mirrorstatus.Transaction // the transactions that were still open
+	offsetBeforeDrill int64                      // the log end offset without the drill's records; set only while a drill starts
+	err               error
+}
+
+// retryWaits are the pauses between the attempts to end a copy, or to prepare a truncation.
+var retryWaits = backoff.Policy{First: 100 * time.Millisecond, Max: 5 * time.Second}
+
+// run aborts the transactions that are still open. Before a promotion or a drill, it also makes the log durable.
+// It retries until it succeeds or ctx ends. slots is a semaphore that limits how many partitions do this at a time.
+func (e *copyEnding) run(ctx context.Context, slots chan struct{}, logger *slog.Logger) {
+	name := e.leadership.Partition().TopicPartition().String()
+	var result endCopyResult
+	for failures := 0; ; failures++ {
+		if err := async.Sleep(ctx, retryWaits.After(failures)); err != nil {
+			return
+		}
+		if err := async.Acquire(ctx, slots); err != nil {
+			return
+		}
+		aborted, err := e.leadership.EndMirror()
+		if err == nil {
+			err = e.sync()
+		}
+		if err == nil && e.topicState == mirrorconfig.DrillStarting {
+			result.offsetBeforeDrill, err = e.leadership.EndOffsetBeforeDrill() // only reads an end offset
+		}
+		<-slots
+		for _, p := range aborted {
+			logger.Warn("aborted a transaction that was open when the copy ended",
+				"partition", name, "producer", p.ID, "firstOffset", p.TxnFirstOffset)
+			result.aborted = append(result.aborted, mirrorstatus.Transaction{ProducerID: p.ID, FirstOffset: p.TxnFirstOffset})
+		}
+		result.err = err
+		e.result.Store(new(result)) // publishes a copy, because the next attempt changes result
+		if err == nil {
+			return
+		}
+		if failures == 1 { // warn only once, at the second failed attempt
+			logger.Warn("cannot end the copy of a partition; it will be tried again", "partition", name, "err", err)
+		}
+	}
+}
+
+// sync flushes the log to disk if the copying is about to end (IsStopping), so that the topic can take writes. Once
+// the copy has ended, records that a crash loses would not be fetched from the source again.
+func (e *copyEnding) sync() error {
+	log, err := e.leadership.Log()
+	if err != nil {
+		return err
+	}
+	if !log.MirrorState().IsStopping() {
+		return nil
+	}
+	return log.Flusher.Sync(log.EndOffset())
+}
+
+// describe sets the status of a partition that does not follow any more. e is nil before the ending has begun.
+// Before a promotion or a drill, the status is Stopping until the copy has ended and all its records are committed, and
+// then Ready.
+func (e *copyEnding) describe(s *mirrorstatus.Partition, state mirrorconfig.State, log *commitlog.Log) {
+	s.State = mirrorstatus.Stopping
+	s.Reason = ""
+	s.LagMS = 0
+	if e == nil {
+		return
+	}
+	result := e.result.Load()
+	if result == nil {
+		return
+	}
+	s.Aborted = result.aborted
+	switch {
+	case result.err != nil:
+		s.Reason = result.err.Error()
+	case state == mirrorconfig.Fenced:
+		s.State = mirrorstatus.Fenced
+		s.SourceEnd = -1 // unknown
+	case state == mirrorconfig.Drill:
+		s.State = mirrorstatus.Drill
+	case state.IsOrdinary():
+		s.State = mirrorstatus.Promoted
+	case log.HighWatermark() < log.EndOffset():
+		s.Reason = "too few replicas have the last records; start their brokers, or lower min.insync.replicas"
+	case state == mirrorconfig.DrillStarting:
+		s.State = mirrorstatus.Ready
+		// In this state, s.Copied tells the controller at which offset the log must be truncated after the drill.
+		s.Copied = result.offsetBeforeDrill
+	default:
+		s.State = mirrorstatus.Ready
+	}
+}

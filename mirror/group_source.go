@@ -1,0 +1,96 @@
+package mirror
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// This file reads the groups of a mirror's source cluster, and makes a job for each one that this broker has to copy. A queue is a
+// share group. Its offsets are the start offsets of its partitions, and only they show which topics it reads.
+
+// deniedPause is how long the mirror waits before it repeats an optional request that the source has denied. The source logs
+// each denial.
+const deniedPause = time.Minute
+
+// list returns the source's groups that match the mirror's pattern.
+//
+// The source does not list a queue that has had no member yet, but may have settings under its name. Such a queue may later read a
+// new topic. So if the mirror has a pattern for new topics, the result also has these "unlisted" names. r.QueuesHidden says that
+// the source does not allow the search for them.
+func (s *groupSync) list(ctx context.Context, m *mirrorconfig.Mirror, r *mirrorstatus.Round) ([]source.Group, error) {
+	unmatched := func(g source.Group) bool { return !m.Groups.Matches(g.Name) }
+	listed, err := s.client.Groups(ctx)
+	listed = slices.DeleteFunc(listed, unmatched)
+	r.GroupsListed = len(listed)
+	if err != nil {
+		return listed, err
+	}
+	if m.Topics == (mirrorconfig.Pattern{}) { // there is no pattern for new topics
+		return listed, nil
+	}
+	if time.Since(s.deniedAt) < deniedPause {
+		r.QueuesHidden = true
+		return listed, nil
+	}
+	unlisted, err := s.client.UnlistedQueues(ctx, listed)
+	if source.StateOf(err) == mirrorstatus.Denied {
+		r.QueuesHidden = true
+		s.deniedAt = time.Now()
+		return listed, nil
+	}
+	return append(listed, slices.DeleteFunc(unlisted, unmatched)...), err
+}
+
+// readSource returns a job for each of the groups that this broker coordinates now. Each job has the group's offsets at the
+// source. The job of a queue also has the queue's settings there.
+func (s *groupSync) readSource(ctx context.Context, sourceGroups []source.Group) (jobs []*groupJob) {
+	var nonQueues, allQueues []string
+	var listedQueues []string // allQueues without the unlisted names, which have no start offsets
+	for _, g := range sourceGroups {
+		stored, err := s.cfg.Groups.Copied(g.Name) // what the coordinator here knows of the group
+		if err != nil {                            // this broker is not the group's coordinator, or is still loading it
+			continue
+		}
+		job := &groupJob{
+			Group:             mirrorstatus.Group{Name: g.Name, MembersAtSource: g.HasMembers, MembersHere: stored.HasMembers},
+			localGroup:        *newLocalGroup(s.cfg, s.topics, g.Name, stored),
+			isUnlisted:        g.Unlisted,
+			comparedLastRound: s.comparedLastRound[g.Name],
+			isStreamsGroup:    g.Streams,
+		}
+		job.isQueueAtSource = g.Queue
+		jobs = append(jobs, job)
+		switch {
+		case !g.Queue:
+			nonQueues = append(nonQueues, g.Name)
+		case g.Unlisted:
+			allQueues = append(allQueues, g.Name)
+		default:
+			allQueues = append(allQueues, g.Name)
+			listedQueues = append(listedQueues, g.Name)
+		}
+	}
+	sourceOffsets := s.client.Offsets(ctx, nonQueues, listedQueues)
+	settings := s.client.QueueSettings(ctx, allQueues)
+	for _, g := range jobs {
+		g.sourceOffsets = sourceOffsets[g.Name].Offsets
+		g.Error = errorText(sourceOffsets[g.Name].Err)
+		g.sourceSettings = settings[g.Name]
+	}
+	return jobs
+}
+
+// mayReadMirror reports whether a queue whose topics are unknown might later read a topic of the mirror. For that, the mirror must
+// still select topics. And if this cluster has a group of the same name, that group must be a queue too.
+func (g *groupJob) mayReadMirror(m *mirrorconfig.Mirror) bool {
+	// An unlisted name could be a consumer group's. It counts as a queue only if it has queue settings, or its settings are unknown.
+	hasQueueSettings := g.sourceSettings.Own // the source has at least one value that is set for this group, and is no default
+	isQueue := !g.isUnlisted || hasQueueSettings || g.sourceSettings.Err != nil
+	selectsTopics := m.Topics != (mirrorconfig.Pattern{})
+	return isQueue && !g.hasOtherType() && selectsTopics
+}

@@ -1,0 +1,114 @@
+package copier
+
+import (
+	"errors"
+
+	"github.com/gracchus-mq/gracchus/mirror/internal/source"
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// A mirror normally fetches from the source cluster at the end offset of the log "here". The first fetch from a leader may differ:
+//
+//   - It asks for the last batch here again. If the source has another batch there, the partition is "diverged", and the copy stops.
+//   - It asks for a later offset, because the source has deleted the records in between.
+//
+// This file handles the response to such a fetch.
+
+// align moves the partition's fetchOffset to the end of the log, and returns the records that are new. If it needs a whole batch
+// for that and the response has none, it leaves fetchOffset as it is.
+func (f *fetcher) align(part *responsePart) ([]byte, error) {
+	switch p := part.partition; {
+	case p.expectedHeader != nil && part.requestedOffset == part.logEndBefore-1:
+		// The fetch has asked for the last offset of the log here again. The source should have sent the same batch as the log has.
+		return p.skipExpected(part.log, part.RecordBatches)
+	case part.requestedOffset < part.logEndBefore:
+		return nil, errors.New("the log has grown during a fetch")
+	case part.requestedOffset > part.logEndBefore: // the source's log starts after the end of the log here
+		missed, err := p.skipDeleted(part.log, part.RecordBatches, part.HighWatermark)
+		if missed > 0 {
+			p.progress.addMissed(missed)
+			f.copier.logger.Warn("the source has deleted records before they were copied; the copy starts again behind them",
+				"partition", p.name.String(), "from", part.logEndBefore, "offsets", missed)
+		}
+		return part.RecordBatches, err
+	}
+	return part.RecordBatches, nil
+}
+
+// skipExpected compares the first fetched batch with the last batch of the log here. It returns the batches that are new.
+func (p *Partition) skipExpected(log *commitlog.Log, records []byte) ([]byte, error) {
+	first, rest, err := record.NextEntry(records)
+	compacted := log.Config().Compact
+	switch {
+	case errors.Is(err, record.ErrTruncated):
+		return nil, nil // a later response has the whole batch
+	case err != nil:
+		return nil, damagedAt(p.fetchOffset, err)
+	case skipsOffset(first, p.fetchOffset, compacted):
+		// Compaction has removed the expected batch, so all records are new.
+		rest = records
+	case isSameBatch(p.expectedHeader, first, compacted):
+		p.divergedErr = nil
+	default:
+		return nil, divergedAt("the source has another record at offset %d", p.fetchOffset)
+	}
+	p.expectedHeader = nil
+	p.fetchOffset = log.EndOffset()
+	return rest, p.divergedErr // a diverged partition stays diverged, unless the batches were equal
+}
+
+// skipsOffset reports whether b, the first batch of a fetch at this offset, shows that compaction has removed the requested batch.
+// A BaseOffset above the offset shows that. In the formats 0 and 1 it can also mean that b is compressed, because such a batch has
+// the offset of its last record as BaseOffset. For these formats, skipsOffset assumes compaction only in a compacted topic.
+func skipsOffset(b record.Batch, offset int64, compacted bool) bool {
+	return b.BaseOffset() > offset && (b.Magic() >= 2 || compacted)
+}
+
+// skipDeleted handles a fetch at the source's log start offset, which lies after the end of the log here. It empties the log, lets
+// it begin with the source's first batch, and returns how many offsets were missed.
+func (p *Partition) skipDeleted(log *commitlog.Log, records []byte, highWatermark int64) (missed int64, _ error) {
+	oldEnd := log.EndOffset()
+	newStart := p.fetchOffset
+	first, _, err := record.NextEntry(records)
+	switch {
+	case err == nil:
+		newStart = min(newStart, first.BaseOffset()) // the source's start may be inside of a batch
+	case !errors.Is(err, record.ErrTruncated):
+		return 0, damagedAt(newStart, err)
+	case highWatermark > newStart: // the response has no whole batch, although the source has one at newStart
+		return 0, nil // a later response will show where that batch begins
+	}
+	isEmpty := log.StartOffset() == oldEnd
+	if isEmpty {
+		p.sourceStartWhenEmpty = p.fetchOffset
+	}
+	if newStart <= oldEnd { // the source's first batch directly continues the log here
+		p.fetchOffset = log.EndOffset()
+		return 0, nil
+	}
+	if !isEmpty && p.copier.ownRetention.Load() {
+		// With its own retention, the mirror must keep the records here, so the log cannot be emptied. Nor can it just skip
+		// the missing offsets: the recovery from a crash would end the log before them. The copy stops.
+		return 0, overtakenAt(oldEnd, newStart)
+	}
+	if err := p.leadership.RestartMirrored(newStart); err != nil {
+		return 0, err
+	}
+	isFirstCopy := oldEnd <= 0 && p.progress.lastCaughtUpAt().IsZero()
+	if !isFirstCopy { // a first copy misses nothing: it begins at the source's start
+		missed = newStart - oldEnd
+	}
+	p.fetchOffset = log.EndOffset()
+	return missed, nil
+}
+
+// overtakenAt returns the error for a source whose log starts beyond the end of the log here. Normally the copy then empties the
+// log and goes on. This error is for a mirror with its own retention, which must keep the records here.
+func overtakenAt(end, sourceStart int64) error {
+	return source.Stop(mirrorstatus.Overtaken, "the source has deleted the offsets %d to %d before they were copied, and the earlier records "+
+		"stay by the mirror's own retention; keep them with gracchus mirror failover --topics, "+
+		"or save them and delete the topic here to copy it again",
+		end, sourceStart-1)
+}
