@@ -9,7 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/storage/remote"
-	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
 
 // searchInterval is the time between two searches of the store for records that are missing.
@@ -19,7 +18,7 @@ const searchInterval = 10 * time.Minute
 var errNoCompleteSegment = errors.New("neither " + remoteconfig.MetadataTopicName + " nor the store has a complete segment")
 
 // reconciler makes sure that the table lists a copy of each record that is no longer on the leader's disk. The table is
-// the partition's list of remote segments. The "catalog" builds it from the topic __remote_log_metadata. A gap is a range of offsets
+// the partition's list of remote segments, from the topic __remote_log_metadata. A gap is a range of offsets
 // that are not on the disk and have no listed copy.
 //
 // Kafka raises the log start offset to the first listed segment. That gives up all remote records if the list is lost.
@@ -27,8 +26,7 @@ var errNoCompleteSegment = errors.New("neither " + remoteconfig.MetadataTopicNam
 // object store (the "store"), and adds the segments that it finds to the table. It reports the gaps that remain.
 //
 // A log's "lineage" says which leader epoch wrote which offsets. A remote segment is a copy of this log only where its epochs
-// match the lineage. Elsewhere it has records that an unclean election has removed. A log "lacks epochs" if its lineage
-// begins above its start offset. It then cannot recognize its oldest remote segments.
+// match the lineage. Elsewhere it has records that an unclean election has removed.
 type reconciler struct {
 	lastRunFoundNoGap bool
 	checkedUpTo       int64     // the table has no gap below this offset
@@ -60,7 +58,7 @@ func (rec *reconciler) run(ctx context.Context, r *round) error {
 		}
 		rec.searchedAt = time.Now()
 	}
-	// If the log lacks epochs, take them from a remote segment. If it still lacks them, let it start where its epochs begin.
+	// The log may lack the epochs of its oldest records. Take them from a remote segment, or else start where the epochs begin.
 	if err := restoreEpochs(ctx, r); err != nil {
 		return err
 	}
@@ -84,29 +82,6 @@ func raiseStartPastDeleted(r *round) error {
 	}
 	newStart := min(r.table.FirstPresent(lineage, start), localStart)
 	return r.raiseStart(newStart, "an earlier leader has deleted the remote segments")
-}
-
-// raiseStartToEpochs makes a log that lacks epochs start at its first offset with a known epoch.
-//
-// Usually the records below that offset were deleted on purpose, and a crash has only brought back an older start offset.
-//
-// But the table may still list finished copies of those records. Suppose that the known epochs begin at 200, and the table has a
-// copy of 0 to 99. restoreEpochs needs the segment with offset 199, and has found none. Raising the start to 200 would let retention
-// delete the copy of 0 to 99. So the function leaves the start alone, and returns an error that asks for the missing segment.
-func raiseStartToEpochs(r *round) error {
-	if !r.log.Tier.LacksEpochs() {
-		return nil
-	}
-	oldStart := r.log.StartOffset()
-	newStart := firstWithEpoch(r)
-	for _, s := range r.table.Segments() {
-		wouldBeDeleted := oldStart <= s.End && s.End < newStart
-		if s.State == remote.CopyFinished && wouldBeDeleted {
-			return fmt.Errorf("%w with the offset %d, from which the log would restore its leader epochs; "+
-				"bring back its objects, or delete the records before offset %d", errNoCompleteSegment, newStart-1, newStart)
-		}
-	}
-	return r.raiseStart(newStart, "its leader epochs begin there")
 }
 
 // checkGaps returns an error if an offset below the local start offset has no copy. It continues where the last call stopped.
@@ -134,16 +109,8 @@ func addSegmentsFromStore(ctx context.Context, r *round) error {
 	lineage := r.log.Tier.Lineage()
 	lacksEpochs := r.log.Tier.LacksEpochs()
 	isWanted := func(s *remote.Segment) bool {
-		// s is complete in the store. If the table lists s as finished or deleted, s is not wanted. If the table lists s as
-		// unfinished, its uploader may believe that the upload has failed, and delete s. So s is then wanted only if nothing else has
-		// its records.
-		if listed := r.table.Segment(s.ID); listed != nil {
-			if listed.State != remote.CopyStarted {
-				return false
-			}
-			if !fillsGap(r, s) {
-				return false
-			}
+		if !tableNeeds(r, s) {
+			return false
 		}
 		// LastShared is the highest offset at which s and the log have the same leader epoch.
 		matchesLineage := lineage.LastShared(s) >= start
@@ -153,49 +120,21 @@ func addSegmentsFromStore(ctx context.Context, r *round) error {
 	return r.segmentStore.addToCatalog(ctx, r.table.Partition(), isWanted)
 }
 
+// tableNeeds reports whether the table should take up s, which is complete in the store.
+func tableNeeds(r *round, s *remote.Segment) bool {
+	listed := r.table.Segment(s.ID)
+	switch {
+	case listed == nil:
+		return true
+	case listed.State == remote.CopyStarted:
+		// Its uploader may believe that the upload has failed, and delete s. So rely on s only if nothing else has its records.
+		return fillsGap(r, s)
+	}
+	return false // s is listed as finished or deleted
+}
+
 // fillsGap reports whether a segment has an offset that neither the disk nor a finished copy has.
 func fillsGap(r *round, s *remote.Segment) bool {
 	missing := r.table.FirstMissing(r.log.Tier.Lineage(), max(s.Start, r.log.StartOffset()))
 	return missing <= s.End && missing < r.log.LocalStartOffset()
-}
-
-// firstWithEpoch returns the first offset whose leader epoch the log knows, or the local start offset if that is lower.
-func firstWithEpoch(r *round) int64 {
-	first := r.log.LocalStartOffset()
-	if epochs := r.log.Tier.Lineage().Epochs; len(epochs) > 0 {
-		return min(first, epochs[0].Start)
-	}
-	return first
-}
-
-// restoreEpochs takes the leader epochs from a remote segment, if the log has lost its own.
-func restoreEpochs(ctx context.Context, r *round) error {
-	if !r.log.Tier.LacksEpochs() {
-		return nil
-	}
-	s := segmentBefore(r.table, r.log.Tier.Lineage(), firstWithEpoch(r))
-	if s == nil {
-		return nil
-	}
-	files, err := r.segmentStore.readIndexes(ctx, s, objects.Epochs)
-	if err != nil {
-		return fmt.Errorf("restore the leader epochs: %w", err)
-	}
-	return localError(r.log.Tier.RestoreEpochs(files[0]))
-}
-
-// segmentBefore returns a finished copy that has the record before offset. The log does not know that record's epoch, so
-// after unclean elections several copies can match. Epochs never decrease within a log, so the record's epoch cannot exceed the
-// first one in the log's own lineage. Among the copies that meet this limit, segmentBefore chooses the one with the highest epoch.
-func segmentBefore(table *remote.Table, logLineage remote.Lineage, offset int64) (best *remote.Segment) {
-	bestEpoch := int32(-1)
-	for _, s := range table.Segments() {
-		epoch, _ := remote.Lineage{Epochs: s.Epochs, End: s.End + 1}.EpochAt(offset - 1) // −1 if s lacks the record
-		meetsLimit := len(logLineage.Epochs) == 0 || epoch <= logLineage.Epochs[0].Epoch
-		if s.State == remote.CopyFinished && epoch > bestEpoch && meetsLimit {
-			best = s
-			bestEpoch = epoch
-		}
-	}
-	return best
 }

@@ -117,41 +117,25 @@ func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 
 // runRound does one round: it loads the table, and compares it with the log. A leader then uploads segments and applies
 // retention. The result more is true if the next round is due at once.
-//
-// t.report shows the result of a step in the partition's status, under one of four labels:
-//
-//   - tierstatus.Continue: letting a lost log continue after the remote records
-//   - tierstatus.Load: loading the table, completing the leader epochs, and comparing the table with the log
-//   - tierstatus.Copy: uploads
-//   - tierstatus.Delete: retention
 func (t *task) runRound(ctx context.Context) (more bool) {
 	r, err := t.beginRound(ctx)
 	// A replica whose log was lost starts with an empty log, and does not know the partition's end. A follower learns the end from
-	// its leader, but a leader must look in the remote store.
-	logIsLost := t.leads && t.partition.EndUnknown()
-	switch {
-	case err != nil && logIsLost:
+	// its leader, but a leader must first look in the remote store.
+	if t.leads && t.partition.EndUnknown() {
+		if err == nil {
+			err = t.continuer.run(ctx, r)
+		}
 		t.report(tierstatus.Continue, err)
-		return false
-	case err != nil:
+		return err == nil // after a success, the usual work follows at once
+	}
+	if err != nil {
 		t.report(tierstatus.Load, err)
 		return false
-	case logIsLost: // first find out where the remote records end; after a success, the usual work follows at once in the next round
-		err := t.continuer.run(ctx, r)
-		t.report(tierstatus.Continue, err)
-		return err == nil
 	}
-	// Remote records are found by their leader epochs, so the log needs an epoch for each of its offsets. A failure does not end the
-	// round. It is reported together with the result of the next step.
-	epochsErr := localError(r.log.Tier.CompleteEpochs())
-	r.updateCopied() // tells the log which of its records have a copy
+	t.report(tierstatus.Load, t.compareWithTable(ctx, r))
 	if !t.leads {
-		restoreErr := restoreEpochs(ctx, r) // takes lost leader epochs from a remote segment
-		t.report(tierstatus.Load, errors.Join(epochsErr, restoreErr))
 		return false
 	}
-	reconcileErr := t.reconciler.run(ctx, r)
-	t.report(tierstatus.Load, errors.Join(epochsErr, reconcileErr))
 	t.hasReconciled.Store(true)
 	if r.log.Tier.LacksEpochs() { // an upload needs all leader epochs of the log
 		return false
@@ -160,6 +144,17 @@ func (t *task) runRound(ctx context.Context) (more bool) {
 	t.report(tierstatus.Copy, err)
 	moreDeletions := t.expire(ctx, r)
 	return moreDeletions || moreCopies
+}
+
+// compareWithTable tells the log which of its records have a copy, and restores what the log or the table has lost.
+func (t *task) compareWithTable(ctx context.Context, r *round) error {
+	// Remote records are found by their leader epochs, so the log needs an epoch for each of its offsets.
+	epochsErr := localError(r.log.Tier.CompleteEpochs())
+	r.updateCopied()
+	if t.leads {
+		return errors.Join(epochsErr, t.reconciler.run(ctx, r))
+	}
+	return errors.Join(epochsErr, restoreEpochs(ctx, r))
 }
 
 // expire applies retention. The result more is true if stepTime was over before all work was done.
@@ -220,7 +215,7 @@ func (t *task) beginRound(ctx context.Context) (*round, error) {
 	return r, err
 }
 
-// report records the result of a step. It ignores the result if the role or the task has ended.
+// report shows the result of a step in the partition's status. It ignores the result if the role or the task has ended.
 func (t *task) report(operation string, err error) {
 	_, roleErr := t.currentLog() // fails once the role has ended
 	if roleErr == nil && t.ctx.Err() == nil {

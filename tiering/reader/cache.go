@@ -2,7 +2,6 @@ package reader
 
 import (
 	"container/list"
-	"context"
 	"iter"
 	"slices"
 	"sync"
@@ -14,20 +13,11 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
 
-// This file has the cache through which consumers read remote segments. Its words are:
-//
-//   - A run holds consecutive batches of one remote segment in memory, and knows how far its consumer has read (run.go).
-//   - A position counts bytes in a segment. A mark is a boundary between two batches: a position, and the offset there.
-//   - A load is one download that extends a run (load.go). Runs wait in queues until their loads can start (schedule.go).
-//   - The read-ahead starts loads before a consumer asks for their batches, also in the following segments (ahead.go).
-//   - A task is the state of one kind of background work, such as the loads of a run, with its last error (task.go).
-//   - A body is the store's response to a load. It may stay open, so that the next load can continue with it.
-//   - A lease lends a run's batches to a fetch response (lease.go). A run is "busy" while a task or a lease uses it.
-//
-// A periodic tick removes the runs that are no longer used (tick.go).
+// This file has the cache through which consumers read remote segments. Its entries are runs. A run holds consecutive batches of one
+// segment in memory, and knows how far its consumer has read. A load is one download that extends a run.
 
 const (
-	// idleAfter is how long a run or a lease must be unused before a waiting load is allowed to take its memory.
+	// idleAfter is how long a run, or the part of it that a response sends, must be unused before a load may take its memory.
 	idleAfter = time.Second
 
 	// The limit of runs is one for each budgetPerRun bytes of memory, but no lower than minRuns.
@@ -52,70 +42,19 @@ type cache struct {
 
 	memoryWaits, loadWaits budget.Shortages // how long consumers have waited for memory, and for a free download
 
-	mu              sync.Mutex
-	partitions      map[remote.Partition]*partition
-	runs            list.List // the least recently used one is the first
-	awaitedQueue    list.List // runs that wait for a load, and have a waiting consumer
-	aheadQueue      list.List // other runs that wait for a load
-	memory          memory
-	throttle        throttle
-	runningLoads    int
-	bodySlotsTaken  int               // a body needs a slot to stay open between loads
-	bodiesToClose   []*body           // the next tick closes them, without the lock
-	consumers       int               // the number of runs that were read lately
-	missedAt        time.Time         // when a consumer last had to wait
-	ticking         bool              // tickUntilEmpty runs
-	stalls          int               // how often no load could start for lack of memory or of a free download
-	lastStallMetric *budget.Shortages // memoryWaits or loadWaits, whichever has caused the last stall
-}
+	mu         sync.Mutex
+	partitions map[remote.Partition]*partition
+	runs       list.List // the least recently used one is the first
+	memory     memory
+	consumers  int  // the number of runs that were read lately
+	ticking    bool // a periodic tick runs, which removes unused runs
+	throttle   throttle
+	loadQueues
 
-// partition has the runs of a partition, and wakes the reads that wait for them.
-type partition struct {
-	runs        map[remote.SegmentID][]*run
-	lookupTask  task // background work that waits until the catalog lists a segment
-	usedAt      time.Time
-	wakeFetches func()        // may be nil
-	changed     chan struct{} // nil if nobody waits
+	// The store's response body may stay open after a load, so that the next load can continue with it.
+	bodySlotsTaken int     // the number of such bodies, including those that running loads may leave
+	bodiesToClose  []*body // the next tick closes them, without the lock
 }
-
-// nextWake returns a channel that the next wake closes.
-func (p *partition) nextWake() <-chan struct{} {
-	if p.changed == nil {
-		p.changed = make(chan struct{})
-	}
-	return p.changed
-}
-
-// wake wakes the reads that wait. Every read that must wait calls nextWake, even for a fetch that is woken through wakeFetches. So
-// nobody waits if p.changed is nil.
-func (p *partition) wake() {
-	if p.changed == nil {
-		return
-	}
-	close(p.changed)
-	p.changed = nil
-	if p.wakeFetches != nil {
-		p.wakeFetches()
-	}
-}
-
-// find returns a run that covers an offset, or nil. Of several runs, it takes the one whose last read was closest
-// below the offset, because that run probably belongs to the same consumer.
-func (p *partition) find(s *remote.Segment, offset int64) (best *run) {
-	for _, r := range p.runs[s.ID] {
-		if !r.covers(offset) {
-			continue
-		}
-		if best == nil || r.distanceFromLastRead(offset) < best.distanceFromLastRead(offset) {
-			best = r
-		}
-	}
-	return best
-}
-
-// distanceFromLastRead returns how far an offset is beyond the run's last read. For an offset before that read, the difference wraps
-// around to a huge number, so that find prefers other runs.
-func (r *run) distanceFromLastRead(offset int64) uint64 { return uint64(offset - r.lastReadOffset) }
 
 // partition finds or adds a partition.
 func (c *cache) partition(id remote.Partition) *partition {
@@ -132,7 +71,7 @@ func (c *cache) partition(id remote.Partition) *partition {
 }
 
 // addRun adds an empty run for a read at offset. If the cache has too many runs, the new one replaces the least recently used one.
-// addRun returns nil if that one is still in use.
+// addRun returns nil if that one was used lately, or is busy: background work or a fetch response uses it.
 func (c *cache) addRun(p *partition, s *remote.Segment, offset int64) *run {
 	now := time.Now()
 	if c.runs.Len() >= c.maxRuns {
@@ -143,7 +82,7 @@ func (c *cache) addRun(p *partition, s *remote.Segment, offset int64) *run {
 		}
 		c.remove(oldest)
 	}
-	start := mark{position: 0, offset: s.Start} // applyLayout moves the run closer to offset, once the offset index is read
+	start := mark{position: 0, offset: s.Start} // the segment's start; the run moves closer to offset once the offset index is read
 	r := &run{
 		partition:   p,
 		segment:     s,
@@ -202,15 +141,6 @@ func (c *cache) remove(r *run) {
 	}
 }
 
-// dropBody takes a run's open response away, for the next tick to close.
-func (c *cache) dropBody(r *run) {
-	if r.body != nil {
-		c.bodiesToClose = append(c.bodiesToClose, r.body)
-		r.body = nil
-		c.bodySlotsTaken--
-	}
-}
-
 // runsOf yields the runs of a list. The caller is allowed to remove the current run while it iterates.
 func runsOf(l *list.List) iter.Seq[*run] {
 	return func(yield func(*run) bool) {
@@ -221,39 +151,6 @@ func runsOf(l *list.List) iter.Seq[*run] {
 				return
 			}
 		}
-	}
-}
-
-// startTask makes one attempt of a task in a goroutine. It calls the function work without the lock, and then finish with the lock.
-// finish stores the result, and returns the error of the attempt.
-func (c *cache) startTask(p *partition, t *task, work func(context.Context) (finish func() error)) {
-	t.retrying = t.err != nil // the previous attempt has failed
-	t.running = c.goroutines.Go(func(ctx context.Context) {
-		finish := work(ctx)
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		t.running = false
-		err := finish()
-		t.recordResult(err)
-		c.startQueuedLoads()
-		p.wake()
-	})
-}
-
-// updateReadStatusAt is updateReadStatus for a single offset.
-func (c *cache) updateReadStatusAt(ctx context.Context, p remote.Partition, offset int64, err error) {
-	c.updateReadStatus(ctx, p, offset, offset, err)
-}
-
-// updateReadStatus records the result of an attempt to read the offsets first to last, for the metrics and the partition's status.
-// It needs no lock.
-func (c *cache) updateReadStatus(ctx context.Context, p remote.Partition, first, last int64, err error) {
-	switch {
-	case err == nil:
-		c.failures.succeeded(p, first, last)
-	case ctx.Err() == nil: // an attempt that was cancelled is no failure
-		c.stats.count(p.Topic, fetchErrors, 1)
-		c.failures.add(p, first, err)
 	}
 }
 

@@ -44,6 +44,16 @@ func (r *run) newChecker() checker {
 	}
 }
 
+// saveTo stores in r what the checker has learnt besides the marks. The caller holds the cache's lock.
+func (c *checker) saveTo(r *run) {
+	r.nextCheckEnd = c.nextCheckEnd
+	r.transactional = r.transactional || c.transactional
+	// Hand over the aborted transactions, up to a limit. They are compared with the transaction index later.
+	room := maxTracked - len(r.seenAborts)
+	r.seenAborts = append(r.seenAborts, c.txns.aborts[:min(len(c.txns.aborts), room)]...)
+	c.txns.aborts = nil
+}
+
 // advance checks the new batches in b, which has the bytes up to the position downloadedEnd. It appends to marks: one mark after
 // about every markInterval bytes, and one at the end of the valid batches. It returns marks even with an error.
 func (c *checker) advance(b *buffer, downloadedEnd int64, marks []mark) (_ []mark, err error) {
@@ -98,12 +108,7 @@ func (c *checker) next(b *buffer, downloadedEnd int64) (ok bool, err error) {
 	if c.nextCheckEnd > downloadedEnd {
 		return false, nil
 	}
-	sum, checksumStart := record.NewChecksum(headerBytes)
-	for at := start + int64(checksumStart); at < end; { // b consists of pages, so the batch comes in pieces
-		n, _ := sum.Write(b.piece(at, end))
-		at += int64(n)
-	}
-	if err := sum.Check(); err != nil {
+	if err := verifyChecksum(b, headerBytes, start, end); err != nil {
 		return false, err
 	}
 	if err := c.checkHeader(h); err != nil {
@@ -120,6 +125,16 @@ func (c *checker) next(b *buffer, downloadedEnd int64) (ok bool, err error) {
 	}
 	c.checkedEnd = c.checkedEnd.after(h)
 	return true, nil
+}
+
+// verifyChecksum checks the batch between the positions start and end.
+func verifyChecksum(b *buffer, headerBytes []byte, start, end int64) error {
+	sum, checksumStart := record.NewChecksum(headerBytes)
+	for at := start + int64(checksumStart); at < end; { // b consists of pages, so the batch comes in pieces
+		n, _ := sum.Write(b.piece(at, end))
+		at += int64(n)
+	}
+	return sum.Check()
 }
 
 // checkHeader checks the offsets and the leader epoch of the next batch.

@@ -3,25 +3,17 @@ package reader
 import (
 	"container/list"
 	"context"
-	"sort"
 	"sync"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
-	"github.com/gracchus-mq/gracchus/protocol/wire"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 )
 
-const (
-	// entryBytes is the memory of a cached entry without its value.
-	entryBytes = 256
-	// indexInterval is the least distance, in bytes of the segment, between the cached entries of an offset index.
-	indexInterval = 32 << 10
-	// The sizes of the entries of Kafka's indexes.
-	offsetEntrySize, timeEntrySize = 8, 12
-)
+// entryBytes is the memory of a cached entry without its value.
+const entryBytes = 256
 
 // indexes downloads the manifests and indexes of remote segments, and caches the parts that reads need. It is safe for
 // concurrent use. A segment's manifest describes how the segment and its indexes are stored.
@@ -187,65 +179,4 @@ func (x *indexes) read(ctx context.Context, s *remote.Segment, kind objects.Inde
 	})
 	x.forgetIfBadObject(s, err)
 	return err
-}
-
-// readLayout finds out how to read a segment from an offset on. The result's indexPosition, at which the download begins, is 0 if
-// the offset index is damaged, or useIndex is false.
-func (x *indexes) readLayout(ctx context.Context, s *remote.Segment, offset int64, useIndex bool) (*layout, error) {
-	m, err := x.manifest(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	l := &layout{alignment: m.Alignment(), scratch: m.ScratchBytes()}
-	// The index is of no use for a read from the start, or for a segment that the smallest download covers anyway.
-	indexHelps := offset > s.Start && s.Size > minLoad
-	if !useIndex || !indexHelps {
-		return l, nil
-	}
-	key := indexKey{s.ID, offsetsPart}
-	entries, ok := x.get(key).(offsetIndex)
-	if !ok {
-		err := x.read(ctx, s, objects.OffsetIndex, func(index []byte) error {
-			entries = parseOffsetIndex(index, s.Size)
-			x.put(key, entries, int64(cap(entries))*offsetEntrySize)
-			return nil
-		})
-		if err != nil && !isBadObject(err) { // a damaged or missing index leaves entries empty, which gives position 0
-			return nil, err
-		}
-	}
-	l.indexPosition = entries.positionBelow(offset - s.Start)
-	return l, nil
-}
-
-// offsetIndex has some entries of a segment's offset index. They may be wrong, because nothing has checked them against the
-// segment.
-type offsetIndex []offsetEntry
-
-// offsetEntry says that the batch at position ends at or below offset. offset is relative to the segment's start.
-type offsetEntry struct{ offset, position int32 }
-
-// parseOffsetIndex thins out an offset index: it keeps entries that are at least indexInterval apart. It skips entries that
-// do not ascend, or that point beyond the segment.
-func parseOffsetIndex(index []byte, segmentSize int32) (entries offsetIndex) {
-	var last offsetEntry
-	for ; len(index) >= offsetEntrySize; index = index[offsetEntrySize:] {
-		e := offsetEntry{wire.Int32(index), wire.Int32(index[4:])}
-		farEnough := int64(e.position)-int64(last.position) >= indexInterval
-		if e.offset > last.offset && farEnough && e.position < segmentSize {
-			entries = append(entries, e)
-			last = e
-		}
-	}
-	return entries
-}
-
-// positionBelow returns the position of a batch that ends below a relative offset, or 0. A read begins with such an
-// earlier batch on purpose. The index may be wrong, so checker.checkHeader verifies that this batch ends below the offset.
-// That proves that the download has skipped no wanted record.
-func (x offsetIndex) positionBelow(offset int64) int64 {
-	if i := sort.Search(len(x), func(i int) bool { return int64(x[i].offset) >= offset }); i > 0 {
-		return int64(x[i-1].position)
-	}
-	return 0
 }

@@ -1,19 +1,13 @@
 package reader
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
-
-// reloadTimeout is how long a response waits for batches that the cache has evicted and must download again.
-const reloadTimeout = 30 * time.Second
 
 // lease lends a range of downloaded batches to a response, without a copy. The batches are in a "run", the cached part of
 // a remote segment. A position counts bytes in the segment. A mark is a boundary between two batches: a position and an offset.
@@ -30,7 +24,7 @@ type lease struct {
 	readOffset int64   // the offset of the read that has created the lease
 	partial    bool    // the caller might use only the first batch, so Release must not mark the range as consumed
 
-	heldPosition int64 // the cache must keep the bytes from here on; sending does not advance it, but requestLoad does
+	heldPosition int64 // the cache must keep the bytes from here on; sending does not advance it, but a reload does
 	usedAt       time.Time
 	lending      bool // Lend is running its callback
 	sent         bool // the last byte was read
@@ -67,12 +61,23 @@ func (l *lease) Lend(position int64, n int, use func([]byte)) error {
 	if position < l.start.position || position >= l.end.position {
 		return io.EOF
 	}
+	b, err := l.beginLending(position, n)
+	if err != nil {
+		return err
+	}
+	defer l.endLending()
+	use(b)
+	return nil
+}
+
+// beginLending returns up to n bytes at a position. The cache does not evict them before endLending.
+func (l *lease) beginLending(position int64, n int) ([]byte, error) {
 	c := l.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !l.has(position) {
 		if err := l.reload(position); err != nil {
-			return fmt.Errorf("read %v again for a slow client: %w", l.run.segment, err)
+			return nil, fmt.Errorf("read %v again for a slow client: %w", l.run.segment, err)
 		}
 	}
 	b := l.run.piece(position, min(position+int64(n), l.end.position, l.run.checkedEnd().position))
@@ -81,80 +86,18 @@ func (l *lease) Lend(position int64, n int, use func([]byte)) error {
 	l.usedAt = l.run.usedAt
 	l.lending = true
 	l.sent = l.sent || position+int64(len(b)) == l.end.position
-	// use runs without the lock. The function below takes the lock again, and the first defer then releases it.
-	c.mu.Unlock()
-	defer func() {
-		c.mu.Lock()
-		l.lending = false
-	}()
-	use(b)
-	return nil
+	return b, nil
+}
+
+func (l *lease) endLending() {
+	l.cache.mu.Lock()
+	defer l.cache.mu.Unlock()
+	l.lending = false
 }
 
 // has reports whether the lease's run can serve the byte at position: it is in memory, and its batch has passed the checks for damage.
 func (l *lease) has(position int64) bool {
 	return position >= l.run.firstMark().position && position < l.run.checkedEnd().position
-}
-
-// reload waits until the lease's run has the byte at position again. It releases the cache's lock meanwhile.
-func (l *lease) reload(position int64) error {
-	c := l.cache
-	began := time.Now()
-	for !l.has(position) {
-		switch {
-		case c.goroutines.Stopped():
-			return errStopped
-		case time.Since(began) >= reloadTimeout:
-			return context.DeadlineExceeded
-		}
-		p := c.partition(*l.run.segment.Partition)
-		// An earlier private run will do if it is still in the cache and does not begin after position. Runs grow only forwards.
-		inCache := l.run.element != nil
-		hasRun := l.private && inCache && position >= l.run.firstMark().position
-		if !hasRun {
-			hasRun = l.moveToNewRun(p)
-		}
-		if hasRun {
-			l.requestLoad(position)
-			// Keep waiting while the download is under way, even if it is the retry of a failed one. pendingError returns
-			// ErrDownloading in those cases. Any other error means that the download has failed, and no retry has begun.
-			const callerAwaitsRetry = true
-			err := l.run.loadTask.pendingError(callerAwaitsRetry)
-			if !errors.Is(err, replica.ErrDownloading) {
-				return err
-			}
-		}
-		// Wait for the download, or for room for a new run.
-		changed := p.nextWake()
-		c.mu.Unlock()
-		<-changed // the cache's periodic tick closes it at the latest, so the timeout is checked in time
-		c.mu.Lock()
-	}
-	return nil
-}
-
-// requestLoad asks for the download of the lease's remaining batches into its private run.
-func (l *lease) requestLoad(position int64) {
-	c, r := l.cache, l.run
-	c.recordConsumerRead(r)
-	l.heldPosition = position
-	l.usedAt = r.usedAt
-	c.loadUpTo(r, l.end.position)
-}
-
-// moveToNewRun gives the lease an empty private run. It returns false if the cache has too many runs.
-func (l *lease) moveToNewRun(p *partition) (ok bool) {
-	r := l.cache.addRun(p, l.run.segment, l.readOffset)
-	if r == nil {
-		return false
-	}
-	l.leaveRun()
-	r.layout = l.layout
-	r.leases = []*lease{l}
-	r.restartAt(&l.cache.memory, l.start)
-	l.run = r
-	l.private = true
-	return true
 }
 
 func (l *lease) leaveRun() {
@@ -179,8 +122,7 @@ func (l *lease) Release() {
 	r := l.run
 	sentAll := l.sent && !l.partial
 	// The run's consumerMark says how far its consumer has got. The read that created the lease has set the mark to l.start. If the
-	// mark is elsewhere now, a later read has moved it, and Release leaves it alone. But in a private run it is requestLoad that has
-	// moved the mark, through cache.loadUpTo, so Release may move it further.
+	// mark is elsewhere now, a later read has moved it, and Release leaves it alone. In a private run, the lease itself is the consumer.
 	mayMoveConsumer := r.consumerMark == l.start || l.private
 	if sentAll && mayMoveConsumer && l.has(l.end.position-1) { // after an eviction, l.end may lie outside of the run
 		r.lastReadOffset = l.end.offset

@@ -29,46 +29,53 @@ func (c *cache) bytesToFree(r *run) int64 {
 
 // makeRoom frees memory for the next load of a run, and reports whether that was enough. mayEvictUnread also allows it to evict
 // batches that no consumer has read yet. Only the cache's periodic tick allows that.
-func (c *cache) makeRoom(r *run, mayEvictUnread bool) bool {
+func (c *cache) makeRoom(needy *run, mayEvictUnread bool) bool {
 	now := time.Now()
-	bytesToFree := c.bytesToFree(r)
-	// freeEach calls free for the runs, least recently used first, until enough memory is free.
-	freeEach := func(free func(*run)) {
-		for other := range runsOf(&c.runs) {
-			if bytesToFree <= 0 {
-				return
-			}
-			used := c.memory.used
-			free(other)
-			if c.memory.used != used || other == r { // a change of r itself may change its plan
-				bytesToFree = c.bytesToFree(r)
-			}
-		}
-	}
-	// First free the batches that consumers have already read.
-	freeEach(func(other *run) {
-		other.dropPassed(&c.memory, bytesToFree, now)
-		readToEnd := other.firstMark().offset > other.segment.End // all batches up to the segment's end have been read and freed
-		if readToEnd && other != r && !other.busy(now) {
-			c.remove(other)
-		}
-	})
-	// For a waiting consumer, then free the incomplete batches of other runs.
-	if bytesToFree > 0 && r.queue == &c.awaitedQueue {
+	missing := c.freeReadBatches(needy, c.bytesToFree(needy), now)
+	if missing > 0 && needy.queue == &c.awaitedQueue {
 		// The cache is stuck if even the tick lacks memory, and no load is running that could complete a batch.
 		stuck := mayEvictUnread && c.runningLoads == 0
-		c.dropIncomplete(r, stuck)
-		bytesToFree = c.bytesToFree(r)
+		c.dropIncomplete(needy, stuck)
+		missing = c.bytesToFree(needy)
 	}
-	// Last, evict batches that nobody has read yet.
 	if mayEvictUnread {
-		freeEach(func(other *run) {
-			if other.memoryBytes() > 0 && !other.busy(now) && c.mayEvict(other, r) {
-				c.evict(other)
-			}
-		})
+		missing = c.evictUnreadBatches(needy, missing, now)
 	}
-	return bytesToFree <= 0
+	return missing <= 0
+}
+
+// freeReadBatches frees batches that consumers have read, beginning with the least recently used run. missing is how many bytes
+// needy lacks. The result is how many it still lacks.
+func (c *cache) freeReadBatches(needy *run, missing int64, now time.Time) int64 {
+	for r := range runsOf(&c.runs) {
+		if missing <= 0 {
+			break
+		}
+		usedBefore := c.memory.used
+		r.dropPassed(&c.memory, missing, now)
+		readToEnd := r.firstMark().offset > r.segment.End // all batches up to the segment's end have been read and freed
+		if readToEnd && r != needy && !r.busy(now) {
+			c.remove(r)
+		}
+		if c.memory.used != usedBefore || r == needy { // a change of needy itself may change the size of its load
+			missing = c.bytesToFree(needy)
+		}
+	}
+	return missing
+}
+
+// evictUnreadBatches is like freeReadBatches, but empties whole runs.
+func (c *cache) evictUnreadBatches(needy *run, missing int64, now time.Time) int64 {
+	for r := range runsOf(&c.runs) {
+		if missing <= 0 {
+			break
+		}
+		if r.memoryBytes() > 0 && !r.busy(now) && c.mayEvict(r, needy) {
+			c.evict(r)
+			missing = c.bytesToFree(needy)
+		}
+	}
+	return missing
 }
 
 // mayEvict reports whether the unread batches of victim are allowed to be evicted for the run needy, which lacks memory.

@@ -29,7 +29,7 @@ type seenTxn struct {
 // txnTracker finds the aborted transactions in consecutive batches. The zero value is ready.
 type txnTracker struct {
 	producers map[int64]seenTxn // by producer id: the open transaction, which may yet be aborted
-	aborts    []seenTxn         // the result; load.publish empties it after each step of a download
+	aborts    []seenTxn         // the result; it is taken out after each step of a download
 }
 
 // add takes the next transactional batch. For a batch that is not a marker, b may be only the header.

@@ -1,11 +1,11 @@
 package reader
 
 import (
+	"context"
 	"errors"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
-	"github.com/gracchus-mq/gracchus/replica"
 )
 
 // The pause after a failure begins at minPause, and doubles with each further failure up to maxPause.
@@ -24,14 +24,26 @@ type task struct {
 // due reports whether an attempt may begin.
 func (t *task) due() bool { return !t.running && (t.err == nil || !time.Now().Before(t.retryAt)) }
 
-// pendingError returns the error for a read that needs the task's result, which is not there yet. That is the last error, or else
-// ErrDownloading, which means "try again soon". Set callerAwaitsRetry if the caller keeps waiting while it gets ErrDownloading.
-// It then also gets ErrDownloading during a retry, so that it learns the retry's result instead of the old error.
-func (t *task) pendingError(callerAwaitsRetry bool) error {
-	if t.err == nil || (callerAwaitsRetry && t.retrying) {
-		return replica.ErrDownloading
-	}
-	return t.err
+// job is the work of one attempt.
+type job interface {
+	// perform does the slow part, without the cache's lock.
+	perform(ctx context.Context) error
+	// finish stores the result, with the lock. It gets the error of perform, and returns the error of the attempt.
+	finish(err error) error
+}
+
+// startTask makes one attempt of a task in a goroutine, and then wakes the partition's reads. The caller holds the cache's lock.
+func (c *cache) startTask(p *partition, t *task, j job) {
+	t.retrying = t.err != nil // the previous attempt has failed
+	t.running = c.goroutines.Go(func(ctx context.Context) {
+		err := j.perform(ctx)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		t.running = false
+		t.recordResult(j.finish(err))
+		c.startQueuedLoads()
+		p.wake()
+	})
 }
 
 // errUnfinished is passed to recordResult if an attempt takes several steps, and more are to come. recordResult then changes nothing.

@@ -22,34 +22,42 @@ const (
 	worthCollecting = 16 << 20
 )
 
-// tickUntilEmpty calls tick at intervals while the cache has partitions. It then frees the cache's remaining memory, and ends.
-// It takes the lock.
+// tickUntilEmpty ticks at intervals while the cache has partitions. The caller does not hold the lock.
 func (c *cache) tickUntilEmpty(ctx context.Context) {
-	for {
-		if async.Sleep(ctx, tickInterval) != nil {
-			return
+	for async.Sleep(ctx, tickInterval) == nil {
+		result := c.lockAndTick()
+		closeBodies(result.bodiesToClose)
+		if !result.cacheIsEmpty {
+			continue
 		}
-		c.mu.Lock()
-		c.tick(time.Now())
-		unused := c.bodiesToClose
-		peak := c.memory.peak
-		c.bodiesToClose = nil
-		empty := len(c.partitions) == 0
-		if empty {
-			c.ticking = false
-			c.memory.free = nil
-			c.memory.peak = 0
-			c.indexes.clear()
+		if result.peakMemory >= worthCollecting {
+			debug.FreeOSMemory() // an idle broker collects its garbage only after minutes
 		}
-		c.mu.Unlock()
-		closeBodies(unused)
-		if empty {
-			if peak >= worthCollecting {
-				debug.FreeOSMemory() // an idle broker collects its garbage only after minutes
-			}
-			return
-		}
+		return
 	}
+}
+
+// tickResult describes the work that a tick leaves for the time after the lock is released.
+type tickResult struct {
+	bodiesToClose []*body
+	cacheIsEmpty  bool
+	peakMemory    int64
+}
+
+// lockAndTick calls tick. If that leaves the cache empty, it frees the remaining memory.
+func (c *cache) lockAndTick() tickResult {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tick(time.Now())
+	result := tickResult{bodiesToClose: c.bodiesToClose, cacheIsEmpty: len(c.partitions) == 0, peakMemory: c.memory.peak}
+	c.bodiesToClose = nil
+	if result.cacheIsEmpty {
+		c.ticking = false
+		c.memory.free = nil
+		c.memory.peak = 0
+		c.indexes.clear()
+	}
+	return result
 }
 
 // tick counts the active consumers, frees what idle runs hold, and wakes the waiting reads.

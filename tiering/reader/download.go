@@ -1,0 +1,132 @@
+package reader
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
+)
+
+// This file copies bytes from the store's response (l.body) into the memory pages of a run, which holds consecutive batches of one
+// remote segment. It checks each batch before consumers can see it. A position counts bytes in the segment. A mark is a boundary
+// between two batches: a position, and the offset there.
+
+// stepPages is how many pages a load reads at most in one step. Consumers get the batches after each step.
+const stepPages = 8
+
+// download reads up to the position l.plan.to. The caller does not hold the cache's lock.
+func (l *load) download(ctx context.Context) error {
+	if l.plan.verifyOnly { // the next batch claims to be huge, which may be damage; check it without keeping its bytes
+		position := l.checker.checkedEnd.position
+		if err := l.open(ctx, position); err != nil {
+			return err
+		}
+		return l.withKey(checkLength(l.body, position, l.plan.to-position))
+	}
+	for l.downloadedEnd < l.plan.to {
+		if l.body == nil || l.body.position == l.body.end {
+			if err := l.open(ctx, l.downloadedEnd); err != nil {
+				return err
+			}
+		}
+		if err := l.step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// open sends a request for the bytes from a position on.
+func (l *load) open(ctx context.Context, position int64) error {
+	l.closeBody()
+	c, s := l.cache, l.run.segment
+	manifest, err := c.indexes.manifest(ctx, s)
+	if err != nil {
+		return err
+	}
+	c.stats.count(s.Partition.Topic, fetchRequests, 1)
+	content, err := c.store.OpenLog(ctx, s, manifest, position, l.requestEnd-position)
+	if err == nil {
+		l.body = &body{ReadCloser: content, position: position, end: l.requestEnd}
+	}
+	return err
+}
+
+// step reads and checks some pages.
+func (l *load) step() error {
+	// Downloads take turns, so that they do not use all processors. turns.size() is how many bytes one turn may read: at most
+	// stepPages pages.
+	to := min(l.plan.to, l.body.end, l.downloadedEnd+l.cache.turns.size())
+	endTurn := l.cache.turns.take(to - l.downloadedEnd)
+	defer endTurn()
+	b := l.grow(to)
+	var readErr, checkErr error
+	l.marks = l.marks[:0]
+	for l.downloadedEnd < to && readErr == nil && checkErr == nil {
+		sysmon.Enter() // makes frequent system calls cheaper; see package sysmon
+		var n int
+		n, readErr = io.ReadFull(l.body, b.piece(l.downloadedEnd, to))
+		l.downloadedEnd += int64(n)
+		l.marks, checkErr = l.checker.advance(&b, l.downloadedEnd, l.marks)
+		l.work.Yield()
+	}
+	l.body.position = l.downloadedEnd
+	l.publish()
+	if readErr != nil && l.bodyIsReused { // the store may have closed the idle response; download then sends a new request
+		l.closeBody()
+		readErr = nil
+	}
+	if checkErr != nil {
+		return l.withKey(checkErr)
+	}
+	return readErr
+}
+
+// grow adds pages to the run until they reach the position to, and returns the run's buffer. The load must not touch the pages
+// before the end of the checked batches, because those can be freed at any time.
+func (l *load) grow(to int64) buffer {
+	// A reserved page is nil if no free one was at hand. Allocate those of this step before taking the lock.
+	for i, p := range l.spare[:min(len(l.spare), stepPages)] {
+		if p == nil {
+			l.spare[i] = new(page)
+		}
+	}
+	l.cache.mu.Lock()
+	defer l.cache.mu.Unlock()
+	r := l.run
+	n := pagesFor(to - r.pagesEnd())
+	r.pages = append(r.pages, l.spare[:n]...)
+	clear(l.spare[:n])
+	l.spare = l.spare[n:]
+	return r.buffer
+}
+
+// publish gives the checked batches to the consumers.
+func (l *load) publish() {
+	l.cache.mu.Lock()
+	defer l.cache.mu.Unlock()
+	r := l.run
+	wasAwaited := r.awaited() // a consumer waits for the next batch
+	r.marks = append(r.marks, l.marks...)
+	r.downloadedEnd = l.downloadedEnd
+	l.checker.saveTo(r)
+	// The download can begin well before the offset that the consumer has asked for. Until it reaches that offset, move the consumer
+	// along with it, so that the cache may free the batches on the way.
+	if r.checkedEnd().offset <= r.lastReadOffset {
+		r.consumerMark = r.checkedEnd()
+	}
+	if wasAwaited && !r.awaited() { // that batch has arrived
+		r.loadTask.err = nil // an earlier failure no longer matters to the consumer
+		l.cache.recordUse(r)
+		r.partition.wake()
+	}
+}
+
+// withKey adds the object's key to an error.
+func (l *load) withKey(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", l.cache.store.LogKey(l.run.segment), err)
+}
