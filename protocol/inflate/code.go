@@ -3,49 +3,8 @@ package inflate
 import "math/bits"
 
 // This file decodes the Huffman codes of DEFLATE (RFC 1951). The functions get the next bits of the compressed input in a uint64,
-// with the first bit in the lowest place. A code word has 1 to 15 bits. Short words, which are the frequent ones, are found with
-// one lookup in a table. Long words are searched by their length.
-
-// symbol is the meaning of a Huffman code word, packed into one number. In DEFLATE, a code word may
-// be followed by extra bits, which are added to the symbol's base to give its value. The bytes,
-// from the lowest:
-//
-//	0     the length in bits of the code word plus its extra bits
-//	1     the length in bits of the code word alone
-//	2     the kind
-//	3     unused
-//	4, 5  the mask of the extra bits
-//	6, 7  the base
-type symbol uint64
-
-// The kinds of symbols. An invalid symbol has none.
-const (
-	literal symbol = 1 << (16 + iota) // one byte of output
-	match                             // the length or the distance of a repetition of earlier output
-	endOfBlock
-)
-
-// newSymbol returns a symbol that has no code word yet, so its byte 0 counts only the extra bits. The mask has one bit set for
-// each extra bit: it is 0b111 for three.
-func newSymbol(kind symbol, base, extraBits int) symbol {
-	return symbol(base)<<48 | (1<<extraBits-1)<<32 | kind | symbol(extraBits)
-}
-
-// withWord returns s for a code word of the given length. It adds the length to the bytes 0 and 1.
-func (s symbol) withWord(length uint8) symbol { return s + symbol(length)<<8 + symbol(length) }
-
-func (s symbol) is(kind symbol) bool { return s&kind != 0 }
-
-// bits returns the number of input bits that the symbol takes. That is byte 0, whose value is always below 64.
-func (s symbol) bits() uint { return uint(s & 63) }
-func (s symbol) base() uint { return uint(s >> 48) }
-
-// value returns the base plus the extra bits. input begins with the code word.
-func (s symbol) value(input uint64) uint {
-	wordBits := s >> 8 & 63
-	mask := uint16(s >> 32)
-	return s.base() + uint(uint16(input>>wordBits)&mask)
-}
+// with the first bit in the lowest place. A code word has 1 to 15 bits, and stands for a symbol. Short words, which are the frequent
+// ones, are found with one lookup in a table. Long words are searched by their length.
 
 const (
 	maxWordBits = 15

@@ -201,3 +201,18 @@ func (b Batch) CheckCRC() error {
 	}
 	return nil
 }
+
+// ReplaceProducer replaces producer id, epoch and first sequence number of a finished batch.
+func (b Batch) ReplaceProducer(id int64, epoch int16, sequence int32) {
+	if id == b.ProducerID() && epoch == b.ProducerEpoch() && sequence == b.BaseSequence() {
+		return
+	}
+	b.putProducer(id, epoch, sequence)
+	b.updateCRC()
+}
+
+func (b Batch) putProducer(id int64, epoch int16, sequence int32) {
+	wire.PutInt64(b[posProducerID:], id)
+	wire.PutInt16(b[posProducerEpoch:], epoch)
+	wire.PutInt32(b[posBaseSequence:], sequence)
+}

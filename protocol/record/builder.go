@@ -21,10 +21,10 @@ type Builder struct {
 	records []byte           // uncompressed
 	lent    []byte           // the buffer that was given to Use; b.records begins in it, after room for the header
 
-	count      int32
-	first      int64 // the first record's timestamp
-	max        int64 // the highest timestamp so far
-	appendTime int64 // see SetLogAppendTime
+	count          int32
+	firstTimestamp int64
+	maxTimestamp   int64
+	appendTime     int64 // see SetLogAppendTime
 }
 
 // NewBuilder returns a Builder of an uncompressed CreateTime batch at offset 0, without leader
@@ -85,31 +85,16 @@ func (b *Builder) setAttribute(bits int16, on bool) *Builder {
 	return b
 }
 
-// ReplaceProducer replaces producer id, epoch and first sequence number of a finished batch.
-func (b Batch) ReplaceProducer(id int64, epoch int16, sequence int32) {
-	if id == b.ProducerID() && epoch == b.ProducerEpoch() && sequence == b.BaseSequence() {
-		return
-	}
-	b.putProducer(id, epoch, sequence)
-	b.updateCRC()
-}
-
-func (b Batch) putProducer(id int64, epoch int16, sequence int32) {
-	wire.PutInt64(b[posProducerID:], id)
-	wire.PutInt16(b[posProducerEpoch:], epoch)
-	wire.PutInt32(b[posBaseSequence:], sequence)
-}
-
 // Append adds a record at the next offset. Key, value and headers are copied;
 // nil means absent.
 func (b *Builder) Append(timestampMS int64, key, value []byte, headers ...Header) {
-	// b.open writes the part before the headers. It needs their size too, because a record begins with its total size.
-	end := b.open(timestampMS, key, value, wire.VarintSize(int64(len(headers)))+headersSize(headers))
+	// b.beginRecord writes the part before the headers. It needs their size too, because a record begins with its total size.
+	end := b.beginRecord(timestampMS, key, value, wire.VarintSize(int64(len(headers)))+headersSize(headers))
 	b.records = wire.AppendVarint(b.records, int64(len(headers)))
 	for _, h := range headers {
 		b.appendHeader(h)
 	}
-	b.close(end)
+	b.endRecord(end)
 }
 
 // AppendCopy adds a copy of r, a record of another batch. The copy has those headers of r that the function keep accepts,
@@ -123,7 +108,7 @@ func (b *Builder) AppendCopy(timestampMS int64, r *Record, keep func(name []byte
 			size += h.size()
 		}
 	}
-	end := b.open(timestampMS, r.Key, r.Value, wire.VarintSize(int64(count))+size)
+	end := b.beginRecord(timestampMS, r.Key, r.Value, wire.VarintSize(int64(count))+size)
 	b.records = wire.AppendVarint(b.records, int64(count))
 	for h := range r.Headers() {
 		if keep(h.Key) {
@@ -133,7 +118,7 @@ func (b *Builder) AppendCopy(timestampMS int64, r *Record, keep func(name []byte
 	for _, h := range more {
 		b.appendHeader(h)
 	}
-	b.close(end)
+	b.endRecord(end)
 }
 
 func (b *Builder) appendHeader(h Header) {
@@ -144,21 +129,21 @@ func (b *Builder) appendHeader(h Header) {
 
 // appendRecord adds a record of another batch with all its headers, which it copies in their encoded form.
 func (b *Builder) appendRecord(timestampMS int64, r *Record) {
-	end := b.open(timestampMS, r.Key, r.Value, wire.VarintSize(int64(r.HeaderCount))+len(r.headers))
+	end := b.beginRecord(timestampMS, r.Key, r.Value, wire.VarintSize(int64(r.HeaderCount))+len(r.headers))
 	b.records = wire.AppendVarint(b.records, int64(r.HeaderCount))
 	b.records = append(b.records, r.headers...)
-	b.close(end)
+	b.endRecord(end)
 }
 
-// open writes a record up to its headers, which will take headersSize bytes. It returns the size
+// beginRecord writes a record up to its headers, which will take headersSize bytes. It returns the size
 // that b.records must have after the headers.
-func (b *Builder) open(timestampMS int64, key, value []byte, headersSize int) int {
+func (b *Builder) beginRecord(timestampMS int64, key, value []byte, headersSize int) int {
 	if b.count == 0 {
-		b.first = timestampMS
-		b.max = timestampMS
+		b.firstTimestamp = timestampMS
+		b.maxTimestamp = timestampMS
 	}
-	b.max = max(b.max, timestampMS)
-	delta := timestampMS - b.first
+	b.maxTimestamp = max(b.maxTimestamp, timestampMS)
+	delta := timestampMS - b.firstTimestamp
 	// After its size, a record has a byte of attributes, the timestamp delta, the offset delta (b.count), key, value and headers.
 	size := 1 + wire.VarintSize(delta) + wire.VarintSize(int64(b.count)) + nullableSize(key) + nullableSize(value) + headersSize
 	b.records = wire.AppendVarint(b.records, int64(size))
@@ -171,8 +156,8 @@ func (b *Builder) open(timestampMS int64, key, value []byte, headersSize int) in
 	return end
 }
 
-// close ends the record that open has begun. end is the result of open.
-func (b *Builder) close(end int) {
+// endRecord counts the record. end is the result of beginRecord.
+func (b *Builder) endRecord(end int) {
 	if len(b.records) != end {
 		panic(fmt.Sprintf("record: a record ends at byte %d instead of %d", len(b.records), end))
 	}
@@ -243,13 +228,13 @@ func (b *Builder) finish(out []byte) error {
 	if int64(len(out)-LogOverhead) > math.MaxInt32 {
 		return fmt.Errorf("build a batch of %d bytes: %w", len(out), kerr.MessageTooLarge)
 	}
-	maxTimestamp := b.max
+	maxTimestamp := b.maxTimestamp
 	if Batch(out).TimestampType() == LogAppendTime {
 		maxTimestamp = b.appendTime
 	}
 	wire.PutInt32(out[posLength:], int32(len(out)-LogOverhead))
 	wire.PutInt32(out[posLastOffsetDelta:], max(b.count-1, 0))
-	wire.PutInt64(out[posBaseTimestamp:], b.first)
+	wire.PutInt64(out[posBaseTimestamp:], b.firstTimestamp)
 	wire.PutInt64(out[posMaxTimestamp:], maxTimestamp)
 	wire.PutInt32(out[posCount:], b.count)
 	Batch(out).updateCRC()
@@ -260,8 +245,8 @@ func (b *Builder) finish(out []byte) error {
 func (b *Builder) Reset() {
 	b.records = b.records[:0]
 	b.count = 0
-	b.first = NoTimestamp
-	b.max = NoTimestamp
+	b.firstTimestamp = NoTimestamp
+	b.maxTimestamp = NoTimestamp
 }
 
 func appendNullable(dst, v []byte) []byte {

@@ -2,9 +2,6 @@ package record
 
 import (
 	"fmt"
-	"math"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
@@ -51,27 +48,6 @@ func outline(b Batch, r *Record) Outline {
 	return Outline{Offset: b.Offset(*r), Key: r.Key, HasValue: r.Value != nil}
 }
 
-func (c *Compactor) messageOutlines(m Message, limit int, visit func(Outline) bool) error {
-	err := m.open(&c.payload, limit, func(w *messageWalker) error {
-		for {
-			r, more, err := w.next()
-			if err != nil {
-				return err
-			}
-			if !more {
-				return nil
-			}
-			if !visit(Outline{Offset: r.Offset, Key: r.Key, HasValue: r.Value != nil}) {
-				return nil
-			}
-		}
-	})
-	if err != nil {
-		return fmt.Errorf("message at offset %d: %w", m.Offset(), err)
-	}
-	return nil
-}
-
 // open passes the uncompressed records of a batch to the function use. They are valid only during that call. Even an uncompressed
 // batch waits for one of the slots that limit decompression, because compaction reads many batches in a row, and must leave a
 // processor free for produce and fetch requests.
@@ -116,28 +92,14 @@ func (c *Compactor) Retain(
 	if entry.Magic() < 2 {
 		return c.retainMessages(dst, Message(entry), maxDecompressed, keep)
 	}
-	out := dst
+	var out []byte
 	var kept Retained
 	err := c.open(entry, maxDecompressed, func(payload []byte) error {
 		s, err := c.filter(entry, payload, keep)
 		if err != nil {
 			return err
 		}
-		if s.count == 0 {
-			return nil // nothing stays, so nothing is appended
-		}
-		needsHorizon := !entry.HasDeleteHorizon() && (s.tombstones || horizon.Marker)
-		kept = Retained{Records: int(s.count), Whole: s.whole && !needsHorizon}
-		if kept.Whole {
-			out = append(dst, entry...)
-			return nil
-		}
-		if needsHorizon {
-			// A batch stores its horizon in place of its base timestamp. The records' timestamps are deltas from that field,
-			// so they must be written again.
-			s.bytes = c.shift(entry, s, horizon.MS)
-		}
-		out, err = rebuild(dst, entry, s, needsHorizon, horizon.MS)
+		out, kept, err = c.appendFiltered(dst, entry, s, horizon)
 		return err
 	})
 	if err != nil {
@@ -153,144 +115,6 @@ func (c *Compactor) dropLargeBuffers() {
 		c.kept = nil
 		c.shifted = nil
 	}
-}
-
-// filterResult is the result of filter.
-type filterResult struct {
-	bytes        []byte // the records that stay
-	count        int32
-	whole        bool // all records stay
-	tombstones   bool // a record that stays is a tombstone
-	maxTimestamp int64
-}
-
-// filter selects the records of a batch that stay. It copies nothing until it finds the first record
-// to remove.
-func (c *Compactor) filter(b Batch, payload []byte, keep func(Outline) bool) (filterResult, error) {
-	s := filterResult{whole: true, maxTimestamp: NoTimestamp}
-	c.kept = c.kept[:0]
-	w := walker{rest: payload, left: b.Count()}
-	copyFrom := 0 // the position in payload of the first record that stays and is not copied yet
-	var r Record
-	for {
-		at := len(payload) - len(w.rest)
-		if !w.next(&r) {
-			break
-		}
-		end := len(payload) - len(w.rest)
-		if !keep(outline(b, &r)) {
-			c.kept = append(c.kept, payload[copyFrom:at]...)
-			copyFrom = end
-			s.whole = false
-			continue
-		}
-		s.count++
-		s.tombstones = s.tombstones || r.Value == nil
-		s.maxTimestamp = max(s.maxTimestamp, b.Timestamp(r))
-	}
-	if err := w.err(); err != nil {
-		return filterResult{}, err
-	}
-	s.bytes = payload
-	if !s.whole {
-		c.kept = append(c.kept, payload[copyFrom:]...)
-		s.bytes = c.kept
-	}
-	return s, nil
-}
-
-// shift rewrites the records that stay, with timestamp deltas from base.
-func (c *Compactor) shift(b Batch, s filterResult, base int64) []byte {
-	c.shifted = c.shifted[:0]
-	w := walker{rest: s.bytes, left: s.count}
-	var r Record
-	for w.next(&r) {
-		c.shifted = appendRecord(c.shifted, b.Timestamp(r)-base, r.OffsetDelta, r.Key, r.Value, r.HeaderCount, r.headers)
-	}
-	return c.shifted
-}
-
-// appendRecord appends one record. headers has the encoded headers without their number.
-func appendRecord(dst []byte, timestampDelta int64, offsetDelta int32, key, value []byte, headerCount int32, headers []byte) []byte {
-	const attributesSize = 1
-	size := attributesSize + wire.VarintSize(timestampDelta) + wire.VarintSize(int64(offsetDelta)) +
-		nullableSize(key) + nullableSize(value) + wire.VarintSize(int64(headerCount)) + len(headers)
-	dst = wire.AppendVarint(dst, int64(size))
-	dst = append(dst, 0) // attributes
-	dst = wire.AppendVarint(dst, timestampDelta)
-	dst = wire.AppendVarint(dst, int64(offsetDelta))
-	dst = appendNullable(dst, key)
-	dst = appendNullable(dst, value)
-	dst = wire.AppendVarint(dst, int64(headerCount))
-	return append(dst, headers...)
-}
-
-// rebuild appends a batch with b's header and the records of s. It corrects the fields of the header that depend on the records.
-func rebuild(dst []byte, b Batch, s filterResult, setHorizon bool, horizonMS int64) ([]byte, error) {
-	start := len(dst)
-	out := append(dst, b[:HeaderSize]...)
-	out, err := Compress(out, s.bytes, b.Codec(), DefaultLevel)
-	if err != nil {
-		return dst, err
-	}
-	size := len(out) - start
-	if int64(size-LogOverhead) > math.MaxInt32 {
-		return dst, fmt.Errorf("batch of %d bytes after compaction: %w", size, kerr.MessageTooLarge)
-	}
-	n := Batch(out[start:])
-	wire.PutInt32(n[posLength:], int32(size-LogOverhead))
-	wire.PutInt32(n[posCount:], s.count)
-	wire.PutInt64(n[posMaxTimestamp:], s.maxTimestamp)
-	if setHorizon {
-		wire.PutInt16(n[posAttributes:], n.Attributes()|attrDeleteHorizon)
-		wire.PutInt64(n[posBaseTimestamp:], horizonMS)
-	}
-	n.updateCRC()
-	return out, nil
-}
-
-// retainMessages is Retain for formats 0 and 1, which have no horizon. An uncompressed message is a single record, so it stays
-// whole or not at all. A compressed message is a "wrapper" around inner messages. If only some of those stay, w writes a new
-// wrapper around them.
-func (c *Compactor) retainMessages(dst []byte, m Message, limit int, keep func(Outline) bool) ([]byte, Retained, error) {
-	w := messageWriter{dst: dst, magic: m.Magic(), codec: m.Codec(), timestamps: m.TimestampType(), inner: c.kept[:0]}
-	kept := 0
-	total := 0
-	last := int64(-1)
-	err := m.open(&c.payload, limit, func(in *messageWalker) error {
-		for {
-			r, more, err := in.next()
-			switch {
-			case err != nil:
-				return err
-			case !more && kept < total:
-				return w.finish() // some messages were dropped, so a new wrapper is needed
-			case !more:
-				return nil
-			}
-			if r.Offset <= last { // offsets must ascend, because a new wrapper stores them relative to the first one
-				return fmt.Errorf("a message with offset %d comes behind one with %d: %w", r.Offset, last, kerr.InvalidRecord)
-			}
-			total++
-			last = r.Offset
-			if keep(Outline{Offset: r.Offset, Key: r.Key, HasValue: r.Value != nil}) {
-				kept++
-				if w.codec != None { // an uncompressed message needs no wrapper, and is copied whole below
-					w.add(r.Offset, r.Timestamp, r.Key, r.Value)
-				}
-			}
-		}
-	})
-	c.kept = w.inner[:0] // keeps the buffer, which may have grown, for the next call
-	switch {
-	case err != nil:
-		return dst, Retained{}, fmt.Errorf("message at offset %d: %w", m.Offset(), err)
-	case kept == 0:
-		return dst, Retained{}, nil
-	case kept == total:
-		return append(dst, m...), Retained{Records: kept, Whole: true}, nil
-	}
-	return w.dst, Retained{Records: kept}, nil
 }
 
 // AppendEmpty appends a batch of format 2 without its records. It keeps offsets, sequence numbers,

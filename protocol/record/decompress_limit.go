@@ -110,29 +110,34 @@ func openPayload(buf *[]byte, src []byte, codec Codec, limit int, use func(paylo
 		err = openWithin(buf, src, codec, size, hint, use)
 	}
 	for errors.Is(err, ErrTooLarge) && size < limit {
-		// Try medium before large, so that payloads of medium size do not wait for each other.
-		scratch := &mediumScratch
-		if size < mediumPayload {
-			size = min(limit, mediumPayload)
-		} else {
-			// Go to LargePayload, and from there double the size. Do not go straight to the limit: Zstd may allocate all of size.
-			size = min(limit, max(LargePayload, 2*size))
-			scratch = &largeScratch
-		}
+		size = min(limit, nextBufferSize(size))
 		if hint <= size {
-			err = openLarge(scratch, src, codec, size, hint, use)
+			err = openLarge(src, codec, size, hint, use)
 		}
 	}
 	return err
 }
 
+// nextBufferSize returns the size to try after a buffer has been too small. Medium comes before large, so that payloads of medium
+// size do not wait for each other. From LargePayload on the size only doubles, because Zstd may allocate all of it.
+func nextBufferSize(tooSmall int) int {
+	if tooSmall < mediumPayload {
+		return mediumPayload
+	}
+	return max(LargePayload, 2*tooSmall)
+}
+
 // openLarge waits until size bytes are free within the limit for large payloads. Then it calls
 // openWithin with a buffer from the pool.
-func openLarge(scratch *sync.Pool, src []byte, codec Codec, size, hint int, use func(payload []byte) error) error {
+func openLarge(src []byte, codec Codec, size, hint int, use func(payload []byte) error) error {
 	memory := openBytes.Load()
 	share := min(int64(size), memory.limit) // a payload above memory.limit takes all the memory, and so runs alone
 	memory.acquire(share)
 	defer memory.release(share)
+	scratch := &mediumScratch
+	if size > mediumPayload {
+		scratch = &largeScratch
+	}
 	large := scratch.Get().(*[]byte)
 	defer scratch.Put(large)
 	return openWithin(large, src, codec, size, hint, use)

@@ -18,42 +18,51 @@ import (
 //
 // Like Kafka, it checks the size and checksum of every entry before it looks at any record.
 func (r *LeaderRules) checkSet(records []byte) (Batch, error) {
-	var first Batch
-	codec := None
-	entries := 0
-	for rest := records; ; entries++ {
-		b, next, err := nextEntry(rest)
-		if err != nil {
-			return nil, err
-		}
-		if b == nil {
-			break
-		}
-		c, err := r.checkEntry(b)
-		if err != nil {
-			return nil, err
-		}
-		if c != None {
-			codec = c
-		}
-		if entries == 0 {
-			first = b
-		}
-		rest = next
-	}
+	set, err := r.checkEntries(records)
 	switch {
-	case entries == 0:
+	case err != nil:
+		return nil, err
+	case set.entries == 0:
 		return nil, nil
-	case entries > 1 && (first.Magic() == 2 || codec != None): // a batch or a wrapper must be the only entry
-		return nil, fmt.Errorf("%d batches or compressed messages for a partition instead of one: %w", entries, kerr.InvalidRecord)
-	case first.Magic() < 2:
-		return r.convertSet(records, first.Magic(), codec)
+	case set.entries > 1 && (set.first.Magic() == 2 || set.codec != None): // a batch or a wrapper must be the only entry
+		return nil, fmt.Errorf("%d batches or compressed messages for a partition instead of one: %w", set.entries, kerr.InvalidRecord)
+	case set.first.Magic() < 2:
+		return r.convertSet(records, set.first.Magic(), set.codec)
 	}
 	// The set is one batch of format 2, which needs no conversion.
-	if err := r.checkHeader(first); err != nil {
+	if err := r.checkHeader(set.first); err != nil {
 		return nil, err
 	}
-	return r.checkRecords(first)
+	return r.checkRecords(set.first)
+}
+
+// setSummary describes the whole entries of a message set.
+type setSummary struct {
+	entries int
+	first   Batch
+	codec   Codec // of the last compressed entry, or None
+}
+
+// checkEntries calls checkEntry for each whole entry.
+func (r *LeaderRules) checkEntries(records []byte) (set setSummary, _ error) {
+	for {
+		b, rest, err := nextEntry(records)
+		if err != nil || b == nil {
+			return set, err
+		}
+		codec, err := r.checkEntry(b)
+		if err != nil {
+			return set, err
+		}
+		if codec != None {
+			set.codec = codec
+		}
+		if set.entries == 0 {
+			set.first = b
+		}
+		set.entries++
+		records = rest
+	}
 }
 
 // nextEntry splits the first entry off a message set. b is nil if no whole entry is left. Unlike the exported NextEntry, it
