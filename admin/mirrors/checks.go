@@ -11,14 +11,11 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// This file lists what a switch must still wait for. A switch promotes a mirror's topics: they stop following the source
-// cluster, and take writes here. The functions only inspect a Mirror, and send no requests.
-//
+// This file lists what keeps a mirror from copying ("following") everything of its source cluster. It sends no requests.
 // Obstacles.add appends an obstacle that can go away by itself, and Obstacles.addLasting appends one that needs an operator.
 //
-// There are two kinds of state. A topic's State (package mirrorconfig) is stored in its settings, and tells the leaders what to do.
-// A switch takes it from Following through Stopping, in which the leaders end the copy, to Promoted. A partition's State (package
-// mirrorstatus) is what its leader reports, and may lag behind: a topic can be Promoted while a partition takes no writes yet.
+// A topic's State (package mirrorconfig) tells its leaders what to do. A partition's State (package mirrorstatus) is what its
+// leader reports.
 
 func (t Topic) partitionName(i int) string { return t.Name + "-" + strconv.Itoa(i) }
 
@@ -68,75 +65,6 @@ func (m *Mirror) errorsOr(fallback string) string {
 	return cmp.Or(joined, fallback)
 }
 
-// completenessObstacles returns which of the source's records, group offsets and ACLs this cluster still lacks. It needs the
-// source's current log end offsets, so m must come from Refresh.
-func (m *Mirror) completenessObstacles() Obstacles {
-	// First look for problems with the copy as such. Only if there are none is it useful to compare offsets.
-	all := slices.Concat(
-		m.NotCompared(),
-		m.copyObstacles(),
-		m.truncationObstacles(),
-		m.DrillObstacles(),
-		m.logStartObstacles(),
-		m.streamsObstacles(),
-	)
-	if len(all) > 0 {
-		return all
-	}
-	for _, t := range m.Topics {
-		if t.State != mirrorconfig.Following {
-			continue
-		}
-		if len(t.SourceEnds) != len(t.Partitions) {
-			all.add(t.Name, "the source reports on %d partitions, and this cluster has %d", len(t.SourceEnds), len(t.Partitions))
-			continue
-		}
-		for i, p := range t.Partitions {
-			switch end := t.SourceEnds[i]; {
-			case end < 0:
-				all.add(t.partitionName(i), unknownEnd)
-			case end != p.End:
-				all.add(t.partitionName(i), "the source ends at offset %d, and this cluster at %d", end, p.End)
-			case p.OpenTransaction:
-				all.add(t.partitionName(i), "a transaction is open at the source")
-			}
-		}
-	}
-	return slices.Concat(all, m.groupOffsetObstacles(), m.ACLProblems())
-}
-
-const unknownEnd = "the source does not say where its log ends"
-
-// NotPromoted returns the partitions whose leaders take no writes yet. It looks at the topics in topicStates, or at all topics if
-// no state is given.
-func (m *Mirror) NotPromoted(topicStates ...mirrorconfig.State) (all Obstacles) {
-	for _, t := range m.Topics {
-		if len(topicStates) == 0 || slices.Contains(topicStates, t.State) {
-			all = append(all, t.partitionsNotIn(mirrorstatus.Promoted)...)
-		}
-	}
-	return all
-}
-
-// unfinishedPromotions returns the partitions whose promotion has begun, but that take no writes yet.
-func (m *Mirror) unfinishedPromotions() Obstacles { return m.NotPromoted(mirrorconfig.Stopping) }
-
-// UncopiedRecords returns the promoted topics for which the source has records that this cluster lacks.
-func (m *Mirror) UncopiedRecords() (all Obstacles) {
-	for _, t := range m.Topics {
-		if t.State != mirrorconfig.Promoted {
-			continue
-		}
-		switch n := t.uncopiedOffsets(); {
-		case t.Differs: // the copy had records that the source lacks (diverged), or lacked tombstones or markers (stale)
-			all.add(t.Name, "it was diverged or stale at its switch, so the source may have other records")
-		case n > 0:
-			all.add(t.Name, "only the source has %s; a producer may still write there", text.Count(n, "offset"))
-		}
-	}
-	return all
-}
-
 // logStartObstacles returns the partitions that start at a later offset than the source's, because this cluster has deleted
 // records. It returns nothing if the mirror has its own retention, because such a deletion is then intended.
 func (m *Mirror) logStartObstacles() (all Obstacles) {
@@ -155,7 +83,7 @@ func (m *Mirror) logStartObstacles() (all Obstacles) {
 }
 
 // NotSearching returns an obstacle if some topics follow, but the mirror no longer searches the source for new topics. A switch
-// ends the search by clearing the setting Topics, the pattern of the topics to copy.
+// of the clients to this cluster ends the search by clearing the setting Topics, the pattern of the topics to copy.
 func (m *Mirror) NotSearching() (all Obstacles) {
 	if m.Settings[mirrorconfig.Topics] == "" && len(m.Names(mirrorconfig.Following)) > 0 {
 		all.add("new topics", SearchEndedMessage)
@@ -182,29 +110,6 @@ func (m *Mirror) DeletedBeforeCopy() (all Obstacles) {
 	return all
 }
 
-// verificationObstacles returns what the last step of a switch must wait for. That step checks that the source has no records
-// beyond the copied ones. before describes the mirror at the start of the switch.
-func (m *Mirror) verificationObstacles(before *Mirror) Obstacles {
-	switchedStates := []mirrorconfig.State{mirrorconfig.Stopping, mirrorconfig.Promoted}
-	all := append(m.NotCompared(), m.NotPromoted(switchedStates...)...)
-	if !m.Compared {
-		return all
-	}
-	// The check needs the source's log end offset of each partition.
-	for _, t := range m.Topics {
-		if t.State == mirrorconfig.Following { // it is no part of the switch
-			continue
-		}
-		// If an earlier switch has promoted the topic, the source may have deleted it since, and then reports no ends for it.
-		mayBeDeletedAtSource := before.stateOf(t.Name) == mirrorconfig.Promoted
-		lacksEnds := len(t.SourceEnds) < len(t.Partitions) && !mayBeDeletedAtSource
-		if lacksEnds || slices.Contains(t.SourceEnds, -1) {
-			all.add(t.Name, unknownEnd)
-		}
-	}
-	return all
-}
-
 // truncationObstacles returns the topics in the state Discarding, and their partitions that are not truncated yet. Such a topic is
 // removing the records that the source does not have. It follows again only when a command finishes that truncation.
 func (m *Mirror) truncationObstacles() (all Obstacles) {
@@ -213,6 +118,19 @@ func (m *Mirror) truncationObstacles() (all Obstacles) {
 			all.addLasting(t.Name, "it is discarding, so nothing is copied; if the command has ended, "+
 				"repeat gracchus mirror follow %s --discard with the same --topics", m.Name)
 			all = append(all, t.partitionsNotIn(mirrorstatus.Discarded)...)
+		}
+	}
+	return all
+}
+
+// awaitingTurns returns the partitions that follow, but have got no records for a long time because others are copied first. That
+// is normal during a large first copy.
+func (m *Mirror) awaitingTurns() (all Obstacles) {
+	for _, t := range m.Topics {
+		for i, p := range t.Partitions {
+			if p.State == mirrorstatus.Following && p.Reason != "" { // in this state, a leader gives a reason only for such a wait
+				all.add(t.partitionName(i), "%s", p.Reason)
+			}
 		}
 	}
 	return all

@@ -114,18 +114,12 @@ func secondsLeft(all []mirrorstatus.Partition) (seconds int64, whyUnknown string
 	if slices.ContainsFunc(all, func(p mirrorstatus.Partition) bool { return isBehind(p) && p.Trend == nil }) {
 		return 0, notMeasured
 	}
-	var sizeSum, sizeCount float64 // of the known average record sizes
-	for _, p := range all {
-		if p.Trend != nil && p.Trend.OffsetBytes > 0 {
-			sizeSum += p.Trend.OffsetBytes
-			sizeCount++
-		}
-	}
+	usualSize := averageRecordSize(all)
 	var lag, gain float64 // in bytes, and in bytes a second
 	for _, p := range all {
 		if p.Trend != nil {
 			// A partition that has had no records so far gets the average size of the other partitions.
-			size := cmp.Or(p.Trend.OffsetBytes, sizeSum/max(sizeCount, 1))
+			size := cmp.Or(p.Trend.OffsetBytes, usualSize)
 			lag += size * float64(p.Lag())
 			gain += size * p.Trend.Gain
 		}
@@ -136,17 +130,16 @@ func secondsLeft(all []mirrorstatus.Partition) (seconds int64, whyUnknown string
 	return int64(math.Ceil(lag / gain)), ""
 }
 
-// awaitingTurns returns the partitions that follow, but have got no records for a long time because others are copied first. That
-// is normal during a large first copy.
-func (m *Mirror) awaitingTurns() (all Obstacles) {
-	for _, t := range m.Topics {
-		for i, p := range t.Partitions {
-			if p.State == mirrorstatus.Following && p.Reason != "" { // in this state, a leader gives a reason only for such a wait
-				all.add(t.partitionName(i), "%s", p.Reason)
-			}
+// averageRecordSize returns the average over the partitions that know their record size, or 0.
+func averageRecordSize(all []mirrorstatus.Partition) float64 {
+	var sizeSum, sizeCount float64
+	for _, p := range all {
+		if p.Trend != nil && p.Trend.OffsetBytes > 0 {
+			sizeSum += p.Trend.OffsetBytes
+			sizeCount++
 		}
 	}
-	return all
+	return sizeSum / max(sizeCount, 1)
 }
 
 // isStuck reports whether the copy has been behind for a minute, and does not catch up.

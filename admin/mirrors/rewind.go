@@ -37,27 +37,34 @@ func (e logEnds) add(topic string, partition int32, end int64) {
 	e[topic][partition] = end
 }
 
+type rewindMode int
+
+const (
+	checkOnly    rewindMode = iota // only check that no group which reads the logs has members
+	lowerOffsets                   // also change the offsets
+)
+
 // rewindGroups lowers every group offset that is above the end of a truncated log to that end. It fails if a group that reads these
-// logs has members. With validateOnly, it only checks for such members. After an error it tries again, until c.Patience has passed.
-func (c *Command) rewindGroups(ctx context.Context, ends logEnds, validateOnly bool) error {
+// logs has members. After an error it tries again, until c.Patience has passed.
+func (c *Command) rewindGroups(ctx context.Context, ends logEnds, mode rewindMode) error {
 	if len(ends) == 0 {
 		return nil
 	}
 	return Poll(ctx, After(c.Patience), func() error {
-		err := c.tryRewindGroups(ctx, ends, validateOnly)
+		err := c.tryRewindGroups(ctx, ends, mode)
 		c.waitsFor(err) // tells the user why the command waits
 		return err
 	})
 }
 
 // tryRewindGroups is one attempt of rewindGroups. After an error with one group, it still sets the other groups back.
-func (c *Command) tryRewindGroups(ctx context.Context, ends logEnds, validateOnly bool) (firstErr error) {
+func (c *Command) tryRewindGroups(ctx context.Context, ends logEnds, mode rewindMode) (firstErr error) {
 	groups, err := c.allGroups(ctx, slices.Collect(maps.Keys(ends)))
 	if err != nil {
 		return err
 	}
 	for some := range slices.Chunk(groups, parallelGroups) {
-		changed, errs := admin.AskAll(some, func(g admin.Group) (bool, error) { return c.rewindGroup(ctx, g, ends, validateOnly) })
+		changed, errs := admin.AskAll(some, func(g admin.Group) (bool, error) { return c.rewindGroup(ctx, g, ends, mode) })
 		for i, g := range some {
 			if errs[i] != nil && firstErr == nil {
 				firstErr = explain.For(errs[i], noBrokerMessage, "group %s", g.Name)
@@ -129,7 +136,7 @@ func (c *Command) coordinatorEpochs(ctx context.Context) (map[int32]int32, error
 // rewindGroup lowers the offsets of one group. A queue (share group) also remembers single finished records above its start
 // offset, and some of them may lie beyond the new end. It forgets them when its start offset is set. So rewindGroup sets the
 // start offset of a queue even if the value stays the same.
-func (c *Command) rewindGroup(ctx context.Context, g admin.Group, ends logEnds, validateOnly bool) (changed bool, _ error) {
+func (c *Command) rewindGroup(ctx context.Context, g admin.Group, ends logEnds, mode rewindMode) (changed bool, _ error) {
 	client := kadm.NewClient(c.Client)
 	committed, err := admin.GroupOffsets(ctx, client, g)
 	if err != nil {
@@ -151,7 +158,7 @@ func (c *Command) rewindGroup(ctx context.Context, g admin.Group, ends logEnds, 
 		return false, nil
 	case g.State != "Empty": // its members may have read beyond the committed offsets
 		return false, errors.New("it has members, which may have read records that are to be discarded; stop them")
-	case validateOnly || len(newOffsets) == 0:
+	case mode == checkOnly || len(newOffsets) == 0:
 		return false, nil
 	}
 	failed, err := admin.SetGroupOffsets(ctx, client, g, newOffsets)

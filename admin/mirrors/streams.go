@@ -10,19 +10,11 @@ import (
 )
 
 // A mirror copies topics and the offsets of groups from another cluster, the source, to this one ("here"). A topic that is being
-// copied "follows", and takes no writes here. A switch (promotion) ends the copy and lets clients write here. A drill is a trial of
-// a switch, whose writes are discarded afterwards.
+// copied "follows", and takes no writes here. A switch (promotion) ends the copy and lets clients write here. A drill is a trial of it.
 //
 // This file has the checks for Kafka Streams applications (streams groups). An application's state is in its internal topics,
-// and is correct only together with the group's offsets, so both must be switched together. The checks send no requests. They
-// return Obstacles, of which the "lasting" ones need an operator.
-//
-// A switch can miss a topic in two ways. A different flag --topics causes each:
-//
-//   - The topic is "unmirrored" (the field LeftOut): --topics of "mirror create" does not match it. Messages say "the mirror leaves out".
-//   - The topic is copied, but "unselected": --topics of the running command does not match it. Messages say "--topics leaves out".
-//
-// Mirror.Topics has only the selected topics.
+// and is correct only together with the group's offsets, so both must be switched together. A switch misses a topic if the mirror
+// does not copy it (LeftOut), or if the running command's --topics does not select it.
 
 // listedTopics is how many topics a line names.
 const listedTopics = 10
@@ -32,11 +24,11 @@ func (m *Mirror) StreamsNotes() []string {
 	var all Obstacles
 	for _, g := range m.applications() {
 		all = append(all, m.threatsToState(g)...)
-		if names := streamsTopics(g, isUnmirroredInput); len(names) > 0 {
+		if names := streamsTopics(g, isUncopiedInputTopic); len(names) > 0 {
 			all.add("group "+g.Name, "the mirror leaves out its input topics %s; let --topics of gracchus mirror create match them",
 				text.List(names, listedTopics))
 		}
-		if names := streamsTopics(g, m.isUnselectedState); len(names) > 0 {
+		if names := streamsTopics(g, m.isUnselectedInternalTopic); len(names) > 0 {
 			all.add("group "+g.Name, "--topics leaves out its internal topics %s, so the application cannot run here yet",
 				text.List(names, listedTopics))
 		}
@@ -50,7 +42,7 @@ func (m *Mirror) StreamsNotes() []string {
 func (m *Mirror) streamsObstacles() (all Obstacles) {
 	for _, g := range m.applications() {
 		all = append(all, m.threatsToState(g)...)
-		if names := streamsTopics(g, m.isUnselectedState); len(names) > 0 && g.MembersAtSource {
+		if names := streamsTopics(g, m.isUnselectedInternalTopic); len(names) > 0 && g.MembersAtSource {
 			all.add("group "+g.Name, "it still runs at the source, and --topics leaves out its internal topics %s; stop it, or take those too",
 				text.List(names, listedTopics))
 		}
@@ -67,7 +59,7 @@ func (m *Mirror) applications() []mirrorstatus.Group {
 
 // threatsToState returns why an application's state here would be missing or outdated.
 func (m *Mirror) threatsToState(g mirrorstatus.Group) (all Obstacles) {
-	if names := streamsTopics(g, isUnmirroredState); len(names) > 0 {
+	if names := streamsTopics(g, isUncopiedInternalTopic); len(names) > 0 {
 		all.addLasting("group "+g.Name, "the mirror leaves out its internal topics %s, "+
 			"so the application would begin here without its state; "+
 			"let --topics of gracchus mirror create match them, or leave the group out with --groups", text.List(names, listedTopics))
@@ -94,14 +86,14 @@ func streamsTopics(g mirrorstatus.Group, wanted func(mirrorstatus.StreamsTopic) 
 	return names
 }
 
-// isUnmirroredState reports whether t has state of the application, and is not copied.
-func isUnmirroredState(t mirrorstatus.StreamsTopic) bool { return t.LeftOut && t.IsInternal() }
+// isUncopiedInternalTopic reports whether t has state of the application, and is not copied.
+func isUncopiedInternalTopic(t mirrorstatus.StreamsTopic) bool { return t.LeftOut && t.IsInternal() }
 
-// isUnmirroredInput reports whether t is an input of the application, and is not copied.
-func isUnmirroredInput(t mirrorstatus.StreamsTopic) bool { return t.LeftOut && !t.IsInternal() }
+// isUncopiedInputTopic reports whether t is an input of the application, and is not copied.
+func isUncopiedInputTopic(t mirrorstatus.StreamsTopic) bool { return t.LeftOut && !t.IsInternal() }
 
-// isUnselectedState reports whether t is a copied internal topic that the command does not select, and that takes no writes here.
-func (m *Mirror) isUnselectedState(t mirrorstatus.StreamsTopic) bool {
+// isUnselectedInternalTopic reports whether t is a copied internal topic that the command does not select, and that takes no writes here.
+func (m *Mirror) isUnselectedInternalTopic(t mirrorstatus.StreamsTopic) bool {
 	if m.selects == nil || m.selects(t.Name) { // m.selects is the filter of --topics; nil means all topics
 		return false
 	}

@@ -2,10 +2,8 @@ package mirrors
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 )
@@ -14,24 +12,14 @@ import (
 // from the source to this cluster, and "promotes" the topics: they stop following, and take writes here. Its main steps are
 // AwaitComplete, Stop and Verify.
 //
-// A *Mirror describes the present state, and its methods return Obstacles: reasons why the switch cannot go on yet. An obstacle is
-// "lasting" if it needs an operator. The package's function Find reads a Mirror. Refresh does too, but first makes the brokers
-// compare both clusters again. Poll repeats a function until it returns nil or a deadline has passed.
-//
-// A Fence makes the source's topics refuse producers ("closes" them), so that no record is left behind.
-
-// lastingObstacleGrace is how long a switch keeps trying despite obstacles that are marked as lasting. The mark can be wrong for a
-// moment while a broker of the source starts.
-const lastingObstacleGrace = 7 * time.Second
-
-// errAwaitingLastRecords is no failure. It makes Poll try again, and its text tells the user what the switch is waiting for.
-var errAwaitingLastRecords = errors.New("the last records from before the fence")
+// A *Mirror describes the present state, and its methods return Obstacles: reasons why the switch cannot go on yet.
+// The package's function Find reads a Mirror. Refresh does too, but first makes the brokers compare both clusters again.
 
 // Switch promotes topics of a mirror. All of its state is in the cluster, so it can be repeated if it is interrupted after any step.
 type Switch struct {
 	Command
 	Topics    *mirrorconfig.Pattern // nil selects all topics; the mirror then stops copying new ones
-	Fence     *Fence                // nil if the operator stops the source's producers
+	Fence     *Fence                // makes the source refuse producers; nil if the operator stops them
 	KeepDrill bool                  // topics that take writes as a test (a drill) are promoted with the records of that test
 
 	// MovedAway has the topics that the switch leaves out, because an earlier switch has moved their clients away from this cluster.
@@ -62,90 +50,6 @@ func (s *Switch) CheckRights(ctx context.Context, m *Mirror) error {
 	return Poll(ctx, After(s.Patience), func() error {
 		return validateTopics(ctx, s.Client, m.Names(mirrorconfig.Following), toState(mirrorconfig.Stopping))
 	})
-}
-
-// AwaitComplete waits until this cluster has all records, settings and offsets of the source, and the source has got no record for
-// quietTime. Without a Fence, AwaitComplete changes only what the brokers' regular comparisons would change too. With a Fence, it
-// also ends the copy of ACLs and closes the source's topics, as soon as the lag is small.
-func (s *Switch) AwaitComplete(ctx context.Context, quietTime, timeout time.Duration) (*Mirror, error) {
-	beganAt := time.Now()
-	timeoutAt := beganAt.Add(timeout)
-	graceEndsAt := beganAt.Add(lastingObstacleGrace) // each attempt without a lasting obstacle postpones it
-	deadline := func() time.Time {
-		if graceEndsAt.Before(timeoutAt) {
-			return graceEndsAt
-		}
-		return timeoutAt
-	}
-	var m *Mirror
-	quiet := quietTracker{}
-	err := Poll(ctx, deadline, func() error {
-		var lasting Obstacles
-		var waitReason error
-		m, lasting, waitReason = s.compareAndClose(ctx, quiet, quietTime)
-		if len(lasting) > 0 {
-			return lasting
-		}
-		graceEndsAt = time.Now().Add(lastingObstacleGrace)
-		s.waitsFor(waitReason) // tells the user
-		return waitReason
-	})
-	return m, err
-}
-
-// compareAndClose is one attempt of AwaitComplete. It compares the clusters, and closes the source's topics if it is time for that.
-// waitReason is nil if the copy is complete.
-func (s *Switch) compareAndClose(
-	ctx context.Context, quiet quietTracker, quietTime time.Duration,
-) (m *Mirror, lasting Obstacles, waitReason error) {
-	askedAt := time.Now()
-	m, err := Refresh(ctx, s.Client, s.Mirror)
-	if err != nil {
-		return m, nil, err
-	}
-	m = s.selectTopics(m)
-	obstacles := m.completenessObstacles()
-	stillWritten := quiet.trackNotQuiet(m, askedAt, time.Now(), quietTime)
-	obstacles = append(obstacles, stillWritten...)
-	if err := s.closeSource(ctx, m); err != nil {
-		return m, obstacles.Lasting(), err
-	}
-	return m, obstacles.Lasting(), obstacles.Err()
-}
-
-// closeSource closes the source's topics once the lag is small, so that their producers are stopped only briefly. It returns what
-// the switch must wait for. That is nil if the switch has no Fence, or if the topics were already closed when m was read.
-func (s *Switch) closeSource(ctx context.Context, m *Mirror) error {
-	if s.Fence == nil {
-		return nil
-	}
-	toClose := s.Fence.unclosedTopics(m)
-	if len(toClose) == 0 {
-		return nil
-	}
-	// Do not stop the producers while anything else would hold up the switch.
-	obstacles := slices.Concat(
-		m.NotCompared(),
-		m.copyObstacles(),
-		m.truncationObstacles(),
-		m.DrillObstacles(),
-		m.logStartObstacles(),
-		m.groupFailures(),
-		m.ACLProblems(),
-		m.streamsObstacles(),
-	)
-	tooFarBehind := s.Fence.lag.trackLagging(m, time.Now())
-	obstacles = append(obstacles, tooFarBehind...)
-	if err := obstacles.Err(); err != nil {
-		return err
-	}
-	if err := s.EndACLs(ctx); err != nil { // the fence may be an ACL, which must not be copied to this cluster
-		return err
-	}
-	if err := s.Fence.set(ctx, toClose); err != nil {
-		return err
-	}
-	return errAwaitingLastRecords // m is older than the fence, so the caller must compare the clusters once more
 }
 
 // Stop stops copying the topics that wanted selects, and waits until their leaders take writes. This promotes the topics.
