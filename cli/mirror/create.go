@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -22,7 +21,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
 // A mirror copies topics from another cluster, the "source". Each broker finds the source's address and credentials in its file
@@ -185,11 +183,13 @@ func (n *creation) checkAndAsk(ctx context.Context, cl *kgo.Client, old *mirrors
 		questions = append(questions, "Without a retention of their own, its topics lose all records that the source has deleted.")
 	}
 	// A conflict is a matching topic that exists here, is not in this mirror yet, and has another id than in the source.
-	conflicts := slices.DeleteFunc(slices.Clone(matching), func(name string) bool {
+	var conflicts []string
+	for _, name := range matching {
 		_, canFollow := slices.BinarySearch(related, name)
-		isConflict := topicsHere.Has(name) && !old.Has(name) && !canFollow
-		return !isConflict
-	})
+		if topicsHere.Has(name) && !old.Has(name) && !canFollow {
+			conflicts = append(conflicts, name)
+		}
+	}
 	if len(conflicts) == len(matching) {
 		return exit.Errorf(exit.Exists, "all matching topics exist here already: %s; they have other ids than the source's, "+
 			"so delete them first", text.List(conflicts, maxListedNames))
@@ -207,92 +207,7 @@ func (n *creation) checkAndAsk(ctx context.Context, cl *kgo.Client, old *mirrors
 	return nil
 }
 
-// awaitStart waits until all topics follow, so that the user learns at once of a problem such as a missing permission. A large
-// mirror can take longer than timeout. awaitStart then fails, but the mirror goes on. Otherwise it prints the result and warnings.
-func (n *creation) awaitStart(ctx context.Context, cl *kgo.Client, timeout time.Duration) error {
-	var m *mirrors.Mirror
-	var waiting mirrors.Obstacles // the reasons why something does not follow yet; Obstacles is also an error
-	err := mirrors.Poll(ctx, mirrors.After(timeout), func() (err error) {
-		if m, err = mirrors.Refresh(ctx, cl, n.name); err != nil {
-			return err
-		}
-		// Waiting will not make topics in these states follow, so they only get a warning below.
-		ignoredStates := []mirrorstatus.State{mirrorstatus.Skipped, mirrorstatus.Conflict}
-		// NotCompared has an obstacle if the controller could not compare this cluster with the source.
-		waiting = slices.Concat(m.NotCompared(), m.NotFollowingExcept(ignoredStates...), m.ACLProblems())
-		nothingToWaitFor := len(waiting.Lasting()) == len(waiting) // a "lasting" obstacle needs an operator
-		if nothingToWaitFor {
-			return nil // ends the polling; the lasting obstacles are reported below
-		}
-		return waiting // Poll tries again after an error that is not permanent
-	})
-	if err == nil {
-		err = waiting.Err() // the obstacles that need an operator, or nil
-	}
-	if err != nil {
-		return failure(n.cmd, "mirror "+n.name+" is stored and keeps trying, but not everything follows yet", err)
-	}
-	following := m.Names(mirrorconfig.Following)
-	say(n.cmd, "mirror %s copies %s: %s", n.name, text.Count(len(following), "topic"), cmp.Or(text.List(following, maxListedNames), "none"))
-	warn(n.cmd, m.NotFollowingExcept().Lines()...) // with no exception, so the ignored states are included
-	if m.GroupsListed > 0 {                        // the source has groups to copy
-		n.warnOfStreams(ctx, cl, timeout)
-	}
-	if hasGroupPattern := n.groups != ""; hasGroupPattern && m.GroupsListed == 0 { // --groups matches no group
-		warn(n.cmd, noGroups)
-	}
-	n.warnOfCopiedRetention()
-	if n.replicas < 0 && len(following) > 0 { // without --replication-factor, the brokers' default applies
-		n.warnOfOneReplica(ctx, cl, following[0])
-	}
-	return nil
-}
-
-// warnOfStreams warns of Kafka Streams applications that could not continue in this cluster. The brokers find these when they
-// copy the offsets of the groups. warnOfStreams polls until they have looked at each group, because the coordinators of a new
-// cluster may still be loading.
-func (n *creation) warnOfStreams(ctx context.Context, cl *kgo.Client, timeout time.Duration) {
-	var notes []string
-	err := mirrors.Poll(ctx, mirrors.After(timeout), func() error {
-		m, err := mirrors.Refresh(ctx, cl, n.name)
-		if err != nil {
-			return err
-		}
-		notes = m.StreamsNotes()
-		if m.GroupsUnchecked > 0 {
-			return fmt.Errorf("no coordinator here has looked at %s yet", text.Count(m.GroupsUnchecked, "group"))
-		}
-		return nil
-	})
-	warn(n.cmd, notes...)
-	if err != nil {
-		warn(n.cmd, "not all groups are checked: "+err.Error())
-	}
-}
-
 // ownRetention reports whether --config gives the copies their own retention, so that they keep what the source deletes.
 func (n *creation) ownRetention() bool {
 	return mirrorconfig.HasOwnRetention(n.settings, mirrorconfig.ConfigPrefix)
-}
-
-// warnOfCopiedRetention warns if the user has set only one of retention.ms and retention.bytes, because the source's value of
-// the other still applies.
-func (n *creation) warnOfCopiedRetention() {
-	for _, name := range mirrorconfig.RetentionSettings() {
-		_, given := n.settings[mirrorconfig.ConfigPrefix+name]
-		if !given && n.ownRetention() {
-			warn(n.cmd, fmt.Sprintf("the source's %s also deletes records here; --config %s=-1 turns that off", name, name))
-		}
-	}
-}
-
-const noGroups = "the source lists no matching group; if it has some, check --groups, and that the mirror's user may describe them"
-
-// warnOfOneReplica warns if the copies have one replica although the cluster has several brokers. topic is any one of the copies.
-func (n *creation) warnOfOneReplica(ctx context.Context, cl *kgo.Client, topic string) {
-	own, err := kadm.NewClient(cl).Metadata(ctx, topic)
-	if err == nil && len(own.Brokers) > 1 && own.Topics[topic].Partitions.NumReplicas() == 1 {
-		warn(n.cmd, "the topics have one replica, because default.replication.factor is 1; add more with gracchus topic alter, "+
-			"and for new topics with -r")
-	}
 }

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -21,10 +20,6 @@ import (
 //
 //   - Writable topics take writes here. Those of them that this mirror had copied until a switch are also listed as Promoted.
 //   - Fenced topics neither take writes nor follow, because the other cluster has taken over from them.
-//
-// If a log has diverged from the source's log, its "fork" is the offset at which the two begin to differ. The log can follow only
-// after it is truncated there. The type mirrors.Fork has that offset in Offset, and the log's end in End. The plan also uses this
-// type for other ranges of offsets that would be deleted.
 
 func followCommand(c *connect.Flags) *cobra.Command {
 	var discard bool
@@ -55,7 +50,7 @@ type following struct {
 }
 
 // run plans the change, asks the user, and closes the topics. It then waits until the brokers have compared their logs with
-// the source's, and deals with the forks.
+// the source's, and deals with the forks: the offsets from which logs differ.
 func (f following) run(ctx context.Context) error {
 	plan, err := f.Plan(ctx)
 	if err != nil {
@@ -126,59 +121,10 @@ func (f following) checkAndAsk(plan *mirrors.FollowPlan) error {
 }
 
 // amount describes the size of ranges of offsets, such as "12 offsets in 2 partitions".
-func amount(ranges []mirrors.Fork) string {
+func amount(ranges []mirrors.OffsetRange) string {
 	var offsets int64
 	for _, r := range ranges {
 		offsets += r.End - r.Offset
 	}
 	return text.Count(offsets, "offset") + " in " + text.Count(len(ranges), "partition")
-}
-
-// resolveForks prints the forks. With --discard, it truncates the logs at their forks and compares them again. It leaves a whole
-// topic alone if any of its logs cannot be truncated. It returns the mirror's new state, and the forks that remain.
-func (f following) resolveForks(ctx context.Context, m *mirrors.Mirror, forks []mirrors.Fork) (*mirrors.Mirror, []mirrors.Fork, error) {
-	refused := map[string]bool{} // the topics with a log that cannot be truncated
-	for _, fork := range forks {
-		refused[fork.Topic] = refused[fork.Topic] || fork.Refusal != ""
-		if 0 <= fork.Offset && fork.Offset < fork.End { // Offset is −1 if the fork was not found
-			say(f.cmd, "%s: only this cluster has the offsets %d to %d", fork.TopicPartition, fork.Offset, fork.End-1)
-		}
-	}
-	truncations := slices.DeleteFunc(slices.Clone(forks), func(fork mirrors.Fork) bool { return refused[fork.Topic] })
-	unfinished := m.Names(mirrorconfig.Discarding) // only the topics in this state: an earlier command has begun to truncate them
-	if !f.Discard || len(truncations)+len(unfinished) == 0 {
-		return m, forks, nil
-	}
-	// With --yes no question waits for an answer, so the second comparison below is skipped too.
-	if yes, _ := f.cmd.Flags().GetBool("yes"); !yes && len(truncations) > 0 {
-		if err := cmdline.Agree(f.cmd, "Delete %s for good?", amount(truncations)); err != nil {
-			return m, forks, nil // the user has not agreed, so the caller reports the forks that remain
-		}
-		// The logs may have grown while the question waited. The command must delete only what the user has agreed to.
-		_, currentForks, err := f.Compare(ctx, m.Names())
-		if err != nil {
-			return nil, nil, err
-		}
-		if !slices.Equal(currentForks, forks) {
-			return nil, nil, errors.New("the logs have changed since the question")
-		}
-	}
-	if err := f.BeginTruncation(ctx, truncations); err != nil {
-		return nil, nil, err
-	}
-	if err := f.FinishTruncation(ctx, m.Names()); err != nil {
-		return nil, nil, err
-	}
-	if len(truncations) > 0 {
-		say(f.cmd, "discarded %s", amount(truncations))
-	}
-	sayRewound(f.cmd, f.Rewound())
-	return f.Compare(ctx, m.Names())
-}
-
-// sayRewound names the groups whose committed offsets were set back to a fork.
-func sayRewound(cmd *cobra.Command, groups []string) {
-	if len(groups) > 0 {
-		say(cmd, "set back %s: %s", text.Count(len(groups), "group"), text.List(groups, maxListedNames))
-	}
 }

@@ -1,0 +1,66 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// This file is the last step of "mirror follow". If a log differs from that of the mirror's source cluster, its "fork" is the offset
+// at which the two begin to differ. The mirror can copy again only after the log is truncated there.
+
+// resolveForks prints the forks. With --discard, it truncates the logs at their forks and compares them again. It leaves a whole
+// topic alone if any of its logs cannot be truncated. It returns the mirror's new state, and the forks that remain.
+func (f following) resolveForks(ctx context.Context, m *mirrors.Mirror, forks []mirrors.Fork) (*mirrors.Mirror, []mirrors.Fork, error) {
+	refused := map[string]bool{} // the topics with a log that cannot be truncated
+	for _, fork := range forks {
+		refused[fork.Topic] = refused[fork.Topic] || fork.Refusal != ""
+		if 0 <= fork.Offset && fork.Offset < fork.End { // Offset is −1 if the fork was not found
+			say(f.cmd, "%s: only this cluster has the offsets %d to %d", fork.TopicPartition, fork.Offset, fork.End-1)
+		}
+	}
+	truncations := slices.DeleteFunc(slices.Clone(forks), func(fork mirrors.Fork) bool { return refused[fork.Topic] })
+	unfinished := m.Names(mirrorconfig.Discarding) // only the topics in this state: an earlier command has begun to truncate them
+	if !f.Discard || len(truncations)+len(unfinished) == 0 {
+		return m, forks, nil
+	}
+	// With --yes no question waits for an answer, so the second comparison below is skipped too.
+	if yes, _ := f.cmd.Flags().GetBool("yes"); !yes && len(truncations) > 0 {
+		if err := cmdline.Agree(f.cmd, "Delete %s for good?", amount(truncations)); err != nil {
+			return m, forks, nil // the user has not agreed, so the caller reports the forks that remain
+		}
+		// The logs may have grown while the question waited. The command must delete only what the user has agreed to.
+		_, currentForks, err := f.Compare(ctx, m.Names())
+		if err != nil {
+			return nil, nil, err
+		}
+		if !slices.Equal(currentForks, forks) {
+			return nil, nil, errors.New("the logs have changed since the question")
+		}
+	}
+	if err := f.BeginTruncation(ctx, truncations); err != nil {
+		return nil, nil, err
+	}
+	if err := f.FinishTruncation(ctx, m.Names()); err != nil {
+		return nil, nil, err
+	}
+	if len(truncations) > 0 {
+		say(f.cmd, "discarded %s", amount(truncations))
+	}
+	sayRewound(f.cmd, f.Rewound())
+	return f.Compare(ctx, m.Names())
+}
+
+// sayRewound names the groups whose committed offsets were set back to a fork.
+func sayRewound(cmd *cobra.Command, groups []string) {
+	if len(groups) > 0 {
+		say(cmd, "set back %s: %s", text.Count(len(groups), "group"), text.List(groups, maxListedNames))
+	}
+}
