@@ -17,19 +17,23 @@ type Filter struct {
 // filter of the kind Match names a resource, and matches all patterns that apply to that resource. For "orders", these
 // include the literal "orders", the prefix "ord" and the wildcard "*".
 func (f *Filter) MatchesPattern(p Pattern) bool {
-	switch {
-	case f.Type != AnyType && f.Type != p.Type:
+	if f.Type != AnyType && f.Type != p.Type {
 		return false
-	case f.Kind != AnyKind && f.Kind != Match && f.Kind != p.Kind:
-		return false
-	case f.Name == nil || *f.Name == p.Name:
-		return true
-	case f.Kind != Match:
-		return false
-	case p.Kind == Prefixed:
-		return strings.HasPrefix(*f.Name, p.Name)
 	}
-	return p.Name == Any // the wildcard
+	sameName := f.Name == nil || *f.Name == p.Name
+	if f.Kind == Match {
+		return sameName || p.appliesToOtherName(*f.Name)
+	}
+	sameKind := f.Kind == AnyKind || f.Kind == p.Kind
+	return sameKind && sameName
+}
+
+// appliesToOtherName reports whether the pattern is a prefix of the name, or the wildcard.
+func (p Pattern) appliesToOtherName(name string) bool {
+	if p.Kind == Prefixed {
+		return strings.HasPrefix(name, p.Name)
+	}
+	return p.Name == Any
 }
 
 // MatchesEntry reports whether the filter matches the entry of an ACL. The caller checks the pattern with MatchesPattern.

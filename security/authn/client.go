@@ -1,20 +1,14 @@
 package authn
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/jaas"
 	"github.com/gracchus-mq/gracchus/security/kerberos"
 	"github.com/gracchus-mq/gracchus/security/oauth"
@@ -56,65 +50,6 @@ func NewClient(ctx context.Context, m config.Mechanism, host string, own Credent
 		return own.Kerberos.NewClient(ctx, m.Kerberos.Service, host)
 	}
 	return nil, fmt.Errorf("authenticate with %s: %w", m.Name, errUnknown)
-}
-
-// RoundTrip sends a request, whose version is set, and returns the response.
-type RoundTrip func(kmsg.Request) (kmsg.Response, error)
-
-// The versions of SaslHandshake and SaslAuthenticate that Kafka 3.9's brokers send to each other.
-const (
-	handshakeVersion    = 1
-	authenticateVersion = 2
-)
-
-// exchange authenticates a connection. lifetime is how long the session is valid. 0 means that it does not end.
-func exchange(client sasl.Client, send RoundTrip) (lifetime time.Duration, err error) {
-	handshake := kmsg.NewPtrSASLHandshakeRequest()
-	handshake.Version = handshakeVersion
-	handshake.Mechanism = client.Mechanism()
-	resp, err := send(handshake)
-	if err != nil {
-		return 0, err
-	}
-	offer := resp.(*kmsg.SASLHandshakeResponse)
-	if offer.ErrorCode == kerr.UnsupportedSaslMechanism.Code {
-		slices.Sort(offer.SupportedMechanisms)
-		return 0, fmt.Errorf("the other broker does not accept the mechanism %s, only %s: give all brokers the same sasl.enabled.mechanisms",
-			client.Mechanism(), strings.Join(offer.SupportedMechanisms, ", "))
-	}
-	if err := kerr.ErrorForCode(offer.ErrorCode); err != nil {
-		return 0, err
-	}
-	// Exchange tokens until the mechanism is done. Its last step may still have a token to send.
-	var response []byte
-	for {
-		token, done, err := client.Step(response)
-		if err != nil {
-			return 0, err
-		}
-		if done && token == nil {
-			return lifetime, nil
-		}
-		authenticate := kmsg.NewPtrSASLAuthenticateRequest()
-		authenticate.Version = authenticateVersion
-		authenticate.SASLAuthBytes = token
-		resp, err := send(authenticate)
-		if err != nil {
-			return 0, err
-		}
-		result := resp.(*kmsg.SASLAuthenticateResponse)
-		if err := kerr.ErrorForCode(result.ErrorCode); err != nil {
-			if result.ErrorMessage != nil {
-				return 0, fmt.Errorf("%w: %s", err, *result.ErrorMessage)
-			}
-			return 0, err
-		}
-		lifetime = time.Duration(result.SessionLifetimeMillis) * time.Millisecond
-		response = bytes.Clone(result.SASLAuthBytes)
-		if done {
-			return lifetime, nil
-		}
-	}
 }
 
 // Conn is a connection to a broker on which this broker has authenticated.
@@ -175,32 +110,4 @@ func (c *Conn) authenticate(ctx context.Context, send RoundTrip) error {
 		c.renew = begun.Add(lifetime / 100 * 85)
 	}
 	return err
-}
-
-// maxResponse is the size limit of the responses during authentication.
-const maxResponse = 1 << 20
-
-// RoundTripOn returns a function that sends requests on a connection that nobody else uses.
-func RoundTripOn(nc net.Conn, clientID string) RoundTrip {
-	id := int32(0)
-	return func(req kmsg.Request) (kmsg.Response, error) {
-		id++
-		if _, err := nc.Write(protocol.EncodeRequest(nil, id, clientID, req)); err != nil {
-			return nil, err
-		}
-		frame, err := protocol.ReadFrame(nc, maxResponse, nil)
-		if err != nil {
-			return nil, err
-		}
-		got, body, err := protocol.ParseResponseHeader(frame, protocol.APIKey(req.Key()), req.GetVersion())
-		if err != nil {
-			return nil, err
-		}
-		if got != id {
-			return nil, fmt.Errorf("the response has the correlation id %d, not %d", got, id)
-		}
-		resp := req.ResponseKind()
-		resp.SetVersion(req.GetVersion())
-		return resp, protocol.DecodeResponse(resp, body)
-	}
 }

@@ -132,24 +132,30 @@ func (t *tokenizer) quoted(quote rune) string {
 	}
 }
 
-// escaped reads the text after a backslash, and returns the character that it stands for. The text is one character, or an octal
-// number up to 377.
+// escaped reads the text after a backslash, and returns the character that it stands for.
 func (t *tokenizer) escaped() rune {
 	r := t.read()
-	if r < '0' || r > '7' {
-		if stands, ok := escapes[r]; ok {
-			return stands
-		}
-		return r
+	if isOctalDigit(r) {
+		return t.octal(r)
 	}
+	if control, ok := escapes[r]; ok {
+		return control
+	}
+	return r
+}
+
+func isOctalDigit(r rune) bool { return r >= '0' && r <= '7' }
+
+// octal reads the rest of an octal number up to 377, whose first digit has been read.
+func (t *tokenizer) octal(first rune) rune {
 	maxDigits := 2
-	if r <= '3' { // otherwise a third digit would exceed 377
+	if first <= '3' { // otherwise a third digit would exceed 377
 		maxDigits = 3
 	}
-	value := r - '0'
+	value := first - '0'
 	for digits := 1; digits < maxDigits; digits++ {
 		next, size := t.peek()
-		if next < '0' || next > '7' {
+		if !isOctalDigit(next) {
 			break
 		}
 		value = value*8 + (next - '0')
@@ -160,17 +166,13 @@ func (t *tokenizer) escaped() rune {
 
 // position describes a position for errors.
 func (t *tokenizer) position(at int) string {
-	before := []rune(t.all[:at])
+	before := t.all[:at]
 	if !t.syntax.lines {
-		return fmt.Sprintf("character %d", len(before)+1)
+		return fmt.Sprintf("character %d", utf8.RuneCountInString(before)+1)
 	}
-	line, column := 1, len(before)+1
-	for i, r := range before {
-		nextIsNewline := i+1 < len(before) && before[i+1] == '\n'
-		if r == '\n' || (r == '\r' && !nextIsNewline) { // \r\n counts as one line end
-			line++
-			column = len(before) - i // the distance from this line end
-		}
-	}
+	before = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(before)
+	lines := strings.Split(before, "\n")
+	line := len(lines)
+	column := utf8.RuneCountInString(lines[len(lines)-1]) + 1
 	return fmt.Sprintf("line %d, column %d", line, column)
 }

@@ -18,16 +18,12 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
-// This file is the server's side of SASL GSSAPI. The exchange, which server.Step drives, is:
-//
-//  1. The client sends an AP-REQ. It has the ticket, which only this service can decrypt and which contains a session key. It also
-//     has an "authenticator", which is encrypted with that key, and so proves that the ticket is the client's own.
-//  2. If the client wants to authenticate the server too, the server sends an AP-REP, and the client an empty token.
-//  3. The server offers its security layers, and the client chooses one. Both messages are signed.
+// This file checks the first token of a Kerberos client, the AP-REQ. It has the ticket, which only this service can decrypt and which
+// contains a session key. It also has an "authenticator", which is encrypted with that key, and so proves that the ticket is the
+// client's own. If the client wants to authenticate the server too, the server responds with an AP-REP.
 
 // accepted is the result of checking a client's first token, which has its ticket.
 type accepted struct {
@@ -55,17 +51,9 @@ func (a *Account) accept(token []byte, now time.Time) (*accepted, error) {
 	if err != nil {
 		return nil, err
 	}
-	encryptions := a.conf.acceptedEncryptions // the types of encryption that krb5.conf permits
-	secret, err := encryptions.decrypt(request.EncryptedAuthenticator, part.Key, keyusage.AP_REQ_AUTHENTICATOR)
+	proof, err := a.openAuthenticator(request.EncryptedAuthenticator, part)
 	if err != nil {
-		return nil, refuse("the client does not have the key of its ticket: %w", err)
-	}
-	var proof types.Authenticator
-	if err := proof.Unmarshal(secret); err != nil {
-		return nil, refuse("malformed authenticator: %w", err)
-	}
-	if !proof.CName.Equal(part.CName) || proof.CRealm != part.CRealm {
-		return nil, refuse("the ticket belongs to another client")
+		return nil, err
 	}
 	client, err := nameFrom(part.CName, part.CRealm)
 	if err != nil {
@@ -90,7 +78,7 @@ func (a *Account) accept(token []byte, now time.Time) (*accepted, error) {
 	if len(proof.SubKey.KeyValue) > 0 { // the client has chosen another key than the session key for the later messages
 		result.key = proof.SubKey
 	}
-	if err := encryptions.check(result.key); err != nil {
+	if err := a.conf.acceptedEncryptions.check(result.key); err != nil { // krb5.conf must permit its type
 		return nil, refuse("%w", err)
 	}
 	if flags&gssapi.ContextFlagMutual != 0 { // the client wants to authenticate the server too
@@ -124,6 +112,21 @@ func (a *Account) openTicket(t messages.Ticket, now time.Time) (part messages.En
 		return part, refuse("the ticket has expired at %v", part.EndTime)
 	}
 	return part, nil
+}
+
+// openAuthenticator decrypts an authenticator with the session key in a ticket, and checks that both name the same client.
+func (a *Account) openAuthenticator(encrypted types.EncryptedData, part messages.EncTicketPart) (proof types.Authenticator, err error) {
+	secret, err := a.conf.acceptedEncryptions.decrypt(encrypted, part.Key, keyusage.AP_REQ_AUTHENTICATOR)
+	if err != nil {
+		return proof, refuse("the client does not have the key of its ticket: %w", err)
+	}
+	if err := proof.Unmarshal(secret); err != nil {
+		return proof, refuse("malformed authenticator: %w", err)
+	}
+	if !proof.CName.Equal(part.CName) || proof.CRealm != part.CRealm {
+		return proof, refuse("the ticket belongs to another client")
+	}
+	return proof, nil
 }
 
 // serviceOf returns the service that a ticket names, for errors. It shortens and quotes the name, because a client can put any
@@ -176,64 +179,3 @@ func (r *accepted) respond(session types.EncryptionKey, proof types.Authenticato
 	r.response, err = frame(tokenAPRep, message)
 	return err
 }
-
-// noLayer is the SASL security layer that neither signs nor encrypts later messages. Kafka uses no other, and leaves signing
-// and encryption to TLS.
-const noLayer = 1
-
-// server is the server's side of one exchange.
-type server struct {
-	account *Account
-
-	accepted *accepted // nil until the client's ticket is accepted
-	offered  bool      // the server has sent its offer
-	identity sasl.Identity
-}
-
-// offer tells the client which security layers the server supports: only noLayer. The other three bytes are the largest
-// size of a message, with the value that Java's server sends.
-var offer = []byte{noLayer, 1, 0, 0}
-
-// Step handles up to three tokens of the client: its ticket, an empty token if it got an AP-REP, and its choice of a layer.
-func (s *server) Step(token []byte) (response []byte, done bool, err error) {
-	switch {
-	case s.accepted == nil:
-		if s.accepted, err = s.account.accept(token, time.Now()); err != nil {
-			return nil, false, err
-		}
-		if s.accepted.response != nil {
-			return s.accepted.response, false, nil
-		}
-	case !s.offered:
-		if len(token) > 0 {
-			return nil, false, refuse("the client has responded to the AP-REP with more than an empty token")
-		}
-	default:
-		err = s.finish(token)
-		return nil, err == nil, err
-	}
-	// The ticket has needed no AP-REP, or the client has acknowledged the AP-REP.
-	s.offered = true
-	response, err = s.accepted.wrap(offer)
-	return response, false, err
-}
-
-// finish checks the layer that the client has chosen. The token may also name a user as whom the client wants to act. Like
-// Kafka, the server ignores that name.
-func (s *server) finish(token []byte) error {
-	choice, err := s.accepted.unwrap(token)
-	if err != nil {
-		return refuse("%w", err)
-	}
-	if len(choice) < len(offer) || choice[0] != noLayer { // the choice begins with the same fields as the offer
-		return refuse("the client wants to sign or encrypt all messages, which was not offered")
-	}
-	short, err := s.account.rules.shortName(s.accepted.client)
-	if err != nil {
-		return err
-	}
-	s.identity.Principal = security.User(short)
-	return nil
-}
-
-func (s *server) Identity() sasl.Identity { return s.identity }

@@ -1,6 +1,7 @@
 package keystore
 
 import (
+	"bytes"
 	"encoding/asn1"
 	"errors"
 	"math/bits"
@@ -30,40 +31,59 @@ func toDER(ber []byte, depth int) (der, rest []byte, err error) {
 		return nil, nil, errStructure
 	}
 	tag := ber[0]
-	indefinite := ber[1] == 0x80
-	in := ber[2:] // the content; with an indefinite length, also all that follows it
-	if !indefinite {
-		if in, rest, err = cutContent(ber[1:]); err != nil {
-			return nil, nil, err
-		}
-	}
-	if tag&constructed == 0 {
-		if indefinite { // only a list may have an indefinite length
-			return nil, nil, errStructure
-		}
-		return encode(tag, in), rest, nil
-	}
-	// The content is a list of values. Convert them one by one.
+	isList := tag&constructed != 0
+	isIndefinite := ber[1] == 0x80
 	var content []byte
-	for indefinite || len(in) > 0 {
-		if indefinite && len(in) >= 2 && in[0] == 0 && in[1] == 0 {
-			rest = in[2:]
-			break
-		}
-		var child []byte
-		if child, in, err = toDER(in, depth+1); err != nil {
-			return nil, nil, err
-		}
-		content = append(content, child...)
+	switch {
+	case isList && isIndefinite:
+		content, rest, err = indefiniteListToDER(ber[2:], depth+1)
+	case isList:
+		content, rest, err = definiteListToDER(ber[1:], depth+1)
+	case isIndefinite: // only a list may have an indefinite length
+		err = errStructure
+	default:
+		content, rest, err = cutContent(ber[1:])
 	}
-	// A string with the constructed bit is split into parts.
-	if primitive := tag &^ constructed; primitive == asn1.TagOctetString || primitive == asn1.TagBMPString {
+	if err != nil {
+		return nil, nil, err
+	}
+	primitive := tag &^ constructed
+	isString := primitive == asn1.TagOctetString || primitive == asn1.TagBMPString
+	if isString && isList { // the string is split into parts
 		tag = primitive
 		if content, err = joinParts(content); err != nil {
 			return nil, nil, err
 		}
 	}
 	return encode(tag, content), rest, nil
+}
+
+// indefiniteListToDER converts values until it meets two zero bytes, and returns the bytes after these as rest.
+func indefiniteListToDER(ber []byte, depth int) (content, rest []byte, err error) {
+	for !bytes.HasPrefix(ber, []byte{0, 0}) {
+		var value []byte
+		if value, ber, err = toDER(ber, depth); err != nil {
+			return nil, nil, err
+		}
+		content = append(content, value...)
+	}
+	return content, ber[2:], nil
+}
+
+// definiteListToDER reads a length, and converts the values in that many bytes.
+func definiteListToDER(ber []byte, depth int) (content, rest []byte, err error) {
+	list, rest, err := cutContent(ber)
+	if err != nil {
+		return nil, nil, err
+	}
+	for len(list) > 0 {
+		var value []byte
+		if value, list, err = toDER(list, depth); err != nil {
+			return nil, nil, err
+		}
+		content = append(content, value...)
+	}
+	return content, rest, nil
 }
 
 // cutContent reads a definite length, and returns that many bytes.

@@ -78,12 +78,6 @@ const (
 	oidPBKDF2    = "1.2.840.113549.1.5.12"
 )
 
-// pbeParameters are the parameters of the older schemes of password-based encryption: those of PKCS #12, and oidMD5AndDES.
-type pbeParameters struct {
-	Salt       []byte
-	Iterations int
-}
-
 // decrypt decrypts data with a password. A wrong password usually gives ErrPassword. But most schemes notice it only by invalid
 // padding, so it can also give garbage without an error.
 func decrypt(algorithm pkix.AlgorithmIdentifier, data []byte, password string) ([]byte, error) {
@@ -93,34 +87,57 @@ func decrypt(algorithm pkix.AlgorithmIdentifier, data []byte, password string) (
 		return decryptJKS(data, password)
 	case oidPBES2:
 		return decryptPBES2(algorithm.Parameters.FullBytes, data, password)
+	case oidMD5AndDES:
+		return decryptPBES1(algorithm.Parameters.FullBytes, data, password)
 	}
-	c, known := pkcs12Ciphers[name]
-	if !known && name != oidMD5AndDES {
-		return nil, unsupported(name)
+	if c, known := pkcs12Ciphers[name]; known {
+		return decryptPKCS12(c, algorithm.Parameters.FullBytes, data, password)
 	}
-	var p pbeParameters
-	if err := unmarshal(algorithm.Parameters.FullBytes, &p); err != nil {
+	return nil, unsupported(name)
+}
+
+func unsupported(algorithm string) error {
+	return fmt.Errorf("the algorithm %s is not supported: write the file again with keytool or openssl", algorithm)
+}
+
+// pbeParameters are the parameters of the older schemes of password-based encryption: those of PKCS #12, and oidMD5AndDES.
+type pbeParameters struct {
+	Salt       []byte
+	Iterations int
+}
+
+func parsePBEParameters(parameters []byte) (p pbeParameters, err error) {
+	if err := unmarshal(parameters, &p); err != nil {
+		return p, err
+	}
+	return p, checkIterations(p.Iterations)
+}
+
+// decryptPBES1 decrypts with the scheme PBES1 (RFC 8018), with MD5 and DES.
+func decryptPBES1(parameters, data []byte, password string) ([]byte, error) {
+	p, err := parsePBEParameters(parameters)
+	if err != nil {
 		return nil, err
 	}
-	if err := checkIterations(p.Iterations); err != nil {
-		return nil, err
+	derived := md5.Sum(append([]byte(password), p.Salt...))
+	for range p.Iterations - 1 {
+		derived = md5.Sum(derived[:])
 	}
-	if name == oidMD5AndDES { // PBES1 (RFC 8018): the repeated digest has the key in its first half, and the IV in its second
-		derived := md5.Sum(append([]byte(password), p.Salt...))
-		for range p.Iterations - 1 {
-			derived = md5.Sum(derived[:])
-		}
-		return decryptCBC(blockCipher{keySize: 8, blockSize: des.BlockSize, new: des.NewCipher}, derived[:8], derived[8:], data)
+	key, iv := derived[:8], derived[8:]
+	return decryptCBC(blockCipher{keySize: 8, blockSize: des.BlockSize, new: des.NewCipher}, key, iv, data)
+}
+
+// decryptPKCS12 decrypts with one of the pkcs12Ciphers.
+func decryptPKCS12(c blockCipher, parameters, data []byte, password string) ([]byte, error) {
+	p, err := parsePBEParameters(parameters)
+	if err != nil {
+		return nil, err
 	}
 	const forKey, forIV = 1, 2 // the purposes for deriveKey
 	secret := bmpString(password)
 	key := deriveKey(sha1.New, forKey, secret, p.Salt, p.Iterations, c.keySize)
 	iv := deriveKey(sha1.New, forIV, secret, p.Salt, p.Iterations, c.blockSize)
 	return decryptCBC(c, key, iv, data)
-}
-
-func unsupported(algorithm string) error {
-	return fmt.Errorf("the algorithm %s is not supported: write the file again with keytool or openssl", algorithm)
 }
 
 // decryptPBES2 decrypts with the scheme PBES2. Its parameters name the function that derives the key, and the cipher.
@@ -182,52 +199,4 @@ func decryptCBC(c blockCipher, key, iv, data []byte) ([]byte, error) {
 		return nil, ErrPassword
 	}
 	return plain[:len(plain)-padding], nil
-}
-
-// bmpString returns a password as PKCS #12 uses it: in big-endian UTF-16, with a zero character at the end.
-func bmpString(password string) []byte { return append(utf16BE(password), 0, 0) }
-
-// deriveKey derives size bytes from a password, as in RFC 7292, appendix B.2. purpose is 1 for a key, 2 for an initialization vector
-// and 3 for a MAC. Each round hashes the purpose, the salt and the password for the given iterations, and yields one digest. If that
-// is not enough, the digest is mixed into the input for another round.
-func deriveKey(newHash func() hash.Hash, purpose byte, password, salt []byte, iterations, size int) []byte {
-	h := newHash()
-	block := h.BlockSize()
-	diversifier := bytes.Repeat([]byte{purpose}, block)
-	input := append(repeat(salt, block), repeat(password, block)...)
-	var key []byte
-	for {
-		h.Reset()
-		h.Write(diversifier)
-		h.Write(input)
-		sum := h.Sum(nil)
-		for range iterations - 1 {
-			h.Reset()
-			h.Write(sum)
-			sum = h.Sum(sum[:0])
-		}
-		key = append(key, sum...)
-		if len(key) >= size {
-			return key[:size]
-		}
-		// Add addend + 1 to each block of the input. Both count as big-endian numbers, which are added byte by byte from the end.
-		addend := repeat(sum, block)[:block]
-		for at := 0; at < len(input); at += block {
-			carry := 1
-			for i := block - 1; i >= 0; i-- {
-				carry += int(input[at+i]) + int(addend[i])
-				input[at+i] = byte(carry)
-				carry >>= 8
-			}
-		}
-	}
-}
-
-// repeat repeats b until it fills whole blocks.
-func repeat(b []byte, block int) []byte {
-	if len(b) == 0 {
-		return nil
-	}
-	size := (len(b) + block - 1) / block * block // len(b), rounded up to a multiple of block
-	return bytes.Repeat(b, size/len(b)+1)[:size]
 }

@@ -3,15 +3,10 @@ package keystore
 import (
 	"bytes"
 	"crypto/hmac"
-	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
-
-	"github.com/gracchus-mq/gracchus/security/internal/pki"
 )
 
 // The structures of PKCS #12 (RFC 7292). A file (pfx) has a list of "safes" (contentInfo), which may be encrypted, and a MAC that
@@ -43,36 +38,12 @@ type (
 			Data      asn1.RawValue `asn1:"tag:0,optional"` // in BER it can have several parts
 		}
 	}
-	safeBag struct {
-		Type       asn1.ObjectIdentifier
-		Value      asn1.RawValue  `asn1:"tag:0,explicit"`
-		Attributes []bagAttribute `asn1:"set,optional"`
-	}
-	bagAttribute struct {
-		Type   asn1.ObjectIdentifier
-		Values asn1.RawValue `asn1:"set"`
-	}
-	certificateBag struct {
-		Type asn1.ObjectIdentifier
-		Data []byte `asn1:"tag:0,explicit"`
-	}
 )
 
 var (
 	oidData          = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, 1}
 	oidSignedData    = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, 2}
 	oidEncryptedData = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, 6}
-
-	oidKeyBag          = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 10, 1, 1}
-	oidEncryptedKeyBag = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 10, 1, 2}
-	oidCertificateBag  = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 10, 1, 3}
-
-	oidFriendlyName = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 20}
-	oidLocalKeyID   = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 21}
-	// oidTrusted is Java's mark for a trusted certificate.
-	oidTrusted = asn1.ObjectIdentifier{2, 16, 840, 1, 113894, 746875, 1, 1}
-
-	oidX509Certificate = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 22, 1}
 )
 
 // unmarshal parses one value in BER format, which includes DER. Like Java, it ignores what follows.
@@ -160,33 +131,36 @@ func (s contentInfo) bags(password string) (bags []safeBag, err error) {
 	var plain []byte
 	switch {
 	case s.Type.Equal(oidData):
-		if err := unmarshal(s.Content.Bytes, &plain); err != nil {
-			return nil, err
-		}
+		err = unmarshal(s.Content.Bytes, &plain)
 	case s.Type.Equal(oidEncryptedData):
-		var e encryptedData
-		if err := unmarshal(s.Content.Bytes, &e); err != nil {
-			return nil, err
-		}
-		data := e.Content.Data.Bytes
-		if e.Content.Data.IsCompound { // BER has split the data into parts
-			if data, err = joinParts(data); err != nil {
-				return nil, err
-			}
-		}
-		plain, err = decrypt(e.Content.Algorithm, data, password)
-		// Without a password, decrypt has tried the empty one, which some files really have.
-		if password == "" && showsWrongPassword(plain, err) {
-			return nil, errors.New("its certificates are encrypted, and its password is not set")
-		}
-		if err != nil {
-			return nil, err
-		}
+		plain, err = decryptSafe(s.Content.Bytes, password)
 	default:
-		return nil, errors.New("a part of it is encrypted with a public key, which is not supported")
+		err = errors.New("a part of it is encrypted with a public key, which is not supported")
+	}
+	if err != nil {
+		return nil, err
 	}
 	err = unmarshal(plain, &bags)
 	return bags, err
+}
+
+func decryptSafe(content []byte, password string) (plain []byte, err error) {
+	var e encryptedData
+	if err := unmarshal(content, &e); err != nil {
+		return nil, err
+	}
+	data := e.Content.Data.Bytes
+	if e.Content.Data.IsCompound { // BER has split the data into parts
+		if data, err = joinParts(data); err != nil {
+			return nil, err
+		}
+	}
+	plain, err = decrypt(e.Content.Algorithm, data, password)
+	// Without a password, decrypt has tried the empty one, which some files really have.
+	if password == "" && showsWrongPassword(plain, err) {
+		return nil, errors.New("its certificates are encrypted, and its password is not set")
+	}
+	return plain, err
 }
 
 // showsWrongPassword reports whether the result of decrypting a safe shows that the password was wrong. A wrong password usually
@@ -197,95 +171,4 @@ func showsWrongPassword(plain []byte, decryptErr error) bool {
 	}
 	var bags []safeBag
 	return unmarshal(plain, &bags) != nil
-}
-
-// pkcs12Content is what was found in the bags so far.
-type pkcs12Content struct {
-	*reader
-	keys         []pkcs12Key
-	certificates []*x509.Certificate
-	ids          []string // ids[i] is the "local key id" of certificates[i]; the certificate's private key has the same id
-	trusted      []Entry
-}
-
-// pkcs12Key is the entry of a private key. When a trust store is read, keys are not decrypted, and Entry.Key stays nil.
-type pkcs12Key struct {
-	Entry
-	id string // the local key id
-}
-
-// add collects the certificate or private key of a bag.
-func (c *pkcs12Content) add(b safeBag) (err error) {
-	alias, id, trusted := b.attributes()
-	switch {
-	case b.Type.Equal(oidCertificateBag):
-		var bag certificateBag
-		if err := unmarshal(b.Value.Bytes, &bag); err != nil {
-			return err
-		}
-		if !bag.Type.Equal(oidX509Certificate) {
-			return nil // other kinds of certificates are ignored
-		}
-		certificate := c.parseCertificate(alias, bag.Data)
-		if certificate == nil { // it cannot be parsed, and the reader has added the error to c.skipped
-			return nil
-		}
-		if trusted {
-			c.trusted = append(c.trusted, Entry{Alias: alias, Chain: []*x509.Certificate{certificate}})
-		}
-		c.certificates = append(c.certificates, certificate)
-		c.ids = append(c.ids, id)
-	case b.Type.Equal(oidEncryptedKeyBag), b.Type.Equal(oidKeyBag):
-		k := pkcs12Key{Entry: Entry{Alias: alias}, id: id}
-		if c.readsKeys {
-			if b.Type.Equal(oidKeyBag) {
-				k.Key, err = parseKey(b.Value.Bytes)
-			} else {
-				k.Key, err = c.passwords.decryptKey(b.Value.Bytes)
-			}
-			if err != nil {
-				return fmt.Errorf("entry %q: %w", alias, err)
-			}
-		}
-		c.keys = append(c.keys, k)
-	}
-	return nil // other kinds of bags, with secret keys or revocation lists, are ignored
-}
-
-// attributes returns the attributes of a bag that matter.
-func (b safeBag) attributes() (alias, keyID string, trusted bool) {
-	for _, a := range b.Attributes {
-		switch {
-		case a.Type.Equal(oidFriendlyName):
-			var name asn1.RawValue
-			if _, err := asn1.Unmarshal(a.Values.Bytes, &name); err == nil {
-				alias = strings.ToLower(pki.DecodeBMP(name.Bytes)) // as in Java
-			}
-		case a.Type.Equal(oidLocalKeyID):
-			keyID = string(a.Values.Bytes)
-		case a.Type.Equal(oidTrusted):
-			trusted = true
-		}
-	}
-	return alias, keyID, trusted
-}
-
-// entries returns the trusted certificates, and each key with its certificates. The chain of a decrypted key is found by the
-// public key. In a trust store the key is not decrypted, so only its own certificate is found, by the local key id.
-func (c *pkcs12Content) entries() ([]Entry, error) {
-	entries := c.trusted
-	for _, k := range c.keys {
-		if k.Key != nil {
-			k.Chain = chainOf(k.Key, c.certificates)
-		} else if i := slices.Index(c.ids, k.id); i >= 0 && k.id != "" {
-			k.Chain = c.certificates[i : i+1]
-		}
-		if k.Chain == nil && k.Key != nil {
-			return nil, c.errorWithSkipped(fmt.Sprintf("entry %q: there is no certificate for the private key", k.Alias))
-		}
-		if k.Chain != nil { // in a trust store, a key without a certificate is just left out
-			entries = append(entries, k.Entry)
-		}
-	}
-	return entries, nil
 }

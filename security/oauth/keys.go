@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -16,52 +15,56 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 )
 
-// An OAuth token is signed by its issuer, and names the signing key by an id. This file keeps a copy of the issuer's public keys. An
-// "attempt" is one try to read all of them. A "lookup" is an attempt that an unknown key id causes, because the issuer may have a
-// new key. Clients that are not authenticated can make up ids, so lookups are limited in several ways.
-
 const (
 	// readTimeout limits one attempt to read the keys.
 	readTimeout = 40 * time.Second
-	// firstWait is how long keySet.start, or a client, waits for keys if there are none.
+	// firstWait is how long the broker's start, or a client, waits for keys if there are none.
 	firstWait = 10 * time.Second
-	// lookupWait is how long a client waits for a key that is not among the known ones.
-	lookupWait = time.Second
-	// lookupPause is how long an id causes no further lookup after a lookup has not found it.
-	lookupPause = time.Minute
 	// minPause is the least time between a successful attempt and the next one, however many key ids clients make up.
 	minPause = time.Second
-	// maxUnknownIDs is how many unknown key ids are remembered.
-	maxUnknownIDs = 1000
-	// maxKeyID is the length of the longest key id that is looked up. No real issuer has longer ones.
-	maxKeyID = 1000
 	// maxLoggedKeys is how many unusable keys of one attempt get a line in the log.
 	maxLoggedKeys = 20
 )
 
-// keySet has the public keys of an issuer of tokens. Between the calls of start and stop, a timer reads them regularly,
-// so that withdrawn keys stop working. A token that names an unknown key also causes a read.
+// keySet is a copy of the public keys with which an issuer signs its OAuth tokens. Between the calls of start and stop, a timer reads
+// them regularly, so that withdrawn keys stop working. A token that names an unknown key also causes a read (keys_find.go).
 type keySet struct {
 	cfg    config.OAuth
 	read   func(ctx context.Context) ([]byte, error)
 	logger *slog.Logger
 
-	mu      sync.Mutex
+	mu sync.Mutex
+
+	// What the attempts to read the keys have found.
 	keys    []jose.JSONWebKey
-	skipped []skippedKey         // the issuer's keys that cannot be used, with the reasons
-	loaded  bool                 // an attempt has succeeded
-	err     error                // why the last attempt has failed, nil after a success
-	next    time.Time            // no attempt begins earlier
-	pause   time.Duration        // the backoff after the last attempt, if it has failed
-	reading chan struct{}        // closed when the present attempt ends; nil if there is none
-	cancel  context.CancelFunc   // ends the present attempt
-	unknown map[string]time.Time // unknown key ids, with the time until which they are not looked up
-	timer   *time.Timer          // begins the next attempt; nil before start
-	stopped bool
+	skipped []skippedKey // the issuer's keys that cannot be used, with the reasons
+	unknown unknownIDs   // key ids that tokens have named, and that the issuer does not have
+	loaded  bool         // an attempt has succeeded
+	err     error        // why the last attempt has failed, nil after a success
+
+	// When attempts run.
+	running   *readAttempt  // nil between attempts
+	notBefore time.Time     // no attempt begins earlier
+	pause     time.Duration // the backoff after the last attempt, if it has failed
+	timer     *time.Timer   // begins the next attempt; nil before start
+	stopped   bool
+}
+
+// readAttempt is a goroutine that reads the keys.
+type readAttempt struct {
+	done   chan struct{} // closed when it has ended
+	cancel context.CancelFunc
+}
+
+// wait reports whether the attempt has ended within the limit.
+func (a *readAttempt) wait(ctx context.Context, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return async.Wait(ctx, a.done) == nil
 }
 
 func newKeySet(cfg config.OAuth, read func(context.Context) ([]byte, error), logger *slog.Logger) *keySet {
-	return &keySet{cfg: cfg, read: read, logger: logger, unknown: map[string]time.Time{}}
+	return &keySet{cfg: cfg, read: read, logger: logger, unknown: unknownIDs{}}
 }
 
 // start starts the timer, and waits for the first keys.
@@ -72,10 +75,10 @@ func (k *keySet) start(ctx context.Context) error {
 		defer k.mu.Unlock()
 		k.refresh()
 	})
-	done := k.refresh()
+	attempt := k.refresh()
 	k.mu.Unlock()
-	if done != nil {
-		await(ctx, done, firstWait)
+	if attempt != nil {
+		attempt.wait(ctx, firstWait)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -92,120 +95,48 @@ func (k *keySet) stop() {
 	if k.timer != nil {
 		k.timer.Stop()
 	}
-	done := k.reading
-	cancel := k.cancel
+	attempt := k.running
 	k.mu.Unlock()
-	if done != nil {
-		cancel()
-		<-done
+	if attempt != nil {
+		attempt.cancel()
+		<-attempt.done
 	}
 }
 
 // interval is the time from a successful attempt to the next one.
 func (k *keySet) interval() time.Duration { return max(k.cfg.KeysRefresh, minPause) }
 
-// find returns the keys with an id, or all keys if id is "". If it has no such key, it may first read the keys again, and wait.
-func (k *keySet) find(id string) ([]jose.JSONWebKey, error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if len(k.keys) == 0 {
-		k.awaitRefresh()
-	} else if len(k.withID(id)) == 0 && k.mayLookUp(id) {
-		refreshed := k.awaitRefresh()
-		if refreshed && len(k.withID(id)) == 0 { // the lookup has not found the id, so do not repeat it soon
-			k.unknown[id] = time.Now().Add(lookupPause)
-		}
+// refresh returns the running attempt, or begins one. It returns nil if it is too early for that, or after stop. The caller holds mu.
+func (k *keySet) refresh() *readAttempt {
+	if k.running != nil {
+		return k.running
 	}
-	if found := k.withID(id); len(found) > 0 {
-		return found, nil
-	}
-	if i := slices.IndexFunc(k.skipped, func(s skippedKey) bool { return s.id == id }); i >= 0 && id != "" {
-		return nil, fmt.Errorf("the token names the key %.100q, which cannot be used: %s", id, k.skipped[i].reason)
-	}
-	switch {
-	case len(k.keys) > 0:
-		return nil, fmt.Errorf("the token names the key %.100q, which the issuer does not have", id)
-	case k.err != nil:
-		return nil, fmt.Errorf("the keys of the issuer cannot be read: %w", k.err)
-	case !k.loaded:
-		return nil, fmt.Errorf("the keys of the issuer cannot be read: %s does not respond", redacted(k.cfg.KeysURL))
-	}
-	return nil, fmt.Errorf("%s has no usable key", redacted(k.cfg.KeysURL))
-}
-
-func (k *keySet) withID(id string) []jose.JSONWebKey {
-	if id == "" {
-		return k.keys
-	}
-	return slices.DeleteFunc(slices.Clone(k.keys), func(key jose.JSONWebKey) bool { return key.KeyID != id })
-}
-
-// mayLookUp reports whether an unknown key id may cause another read of the keys.
-func (k *keySet) mayLookUp(id string) bool {
-	now := time.Now()
-	until, seen := k.unknown[id]
-	lookedUpRecently := seen && now.Before(until)
-	if lookedUpRecently || id == "" || len(id) > maxKeyID {
-		return false
-	}
-	// If the list of unknown ids is full, drop its expired entries. If it is still full then, there is no lookup.
-	if len(k.unknown) >= maxUnknownIDs {
-		maps.DeleteFunc(k.unknown, func(_ string, until time.Time) bool { return !now.Before(until) })
-	}
-	return len(k.unknown) < maxUnknownIDs
-}
-
-// awaitRefresh reads the keys again and waits for them. It returns false if it is too early for another read, or if the
-// read does not end in time. The caller holds mu, which is released meanwhile.
-func (k *keySet) awaitRefresh() bool {
-	done := k.refresh()
-	if done == nil {
-		return false
-	}
-	wait := firstWait
-	if len(k.keys) > 0 {
-		wait = lookupWait
-	}
-	k.mu.Unlock()
-	defer k.mu.Lock()
-	return await(context.Background(), done, wait)
-}
-
-func await(ctx context.Context, done <-chan struct{}, limit time.Duration) bool {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	return async.Wait(ctx, done) == nil
-}
-
-// refresh begins to read the keys, unless a read is running already. It returns a channel that is closed when the read
-// ends. It returns nil if it is too early for another attempt, or after stop. The caller holds mu.
-func (k *keySet) refresh() <-chan struct{} {
-	if k.reading != nil {
-		return k.reading
-	}
-	if k.stopped || time.Now().Before(k.next) {
+	if k.stopped || time.Now().Before(k.notBefore) {
 		return nil
 	}
-	done := make(chan struct{})
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
-	k.reading = done
-	k.cancel = cancel
+	attempt := &readAttempt{done: make(chan struct{}), cancel: cancel}
+	k.running = attempt
 	go func() {
-		defer close(done)
+		defer close(attempt.done)
 		defer cancel()
-		data, err := k.read(ctx)
-		var set parsedKeys
-		if err == nil {
-			set, err = parseKeys(data)
-		}
+		set, err := k.readAndParse(ctx)
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		k.reading = nil
+		k.running = nil
 		if !k.stopped {
 			k.finish(set, err)
 		}
 	}()
-	return done
+	return attempt
+}
+
+func (k *keySet) readAndParse(ctx context.Context) (parsedKeys, error) {
+	data, err := k.read(ctx)
+	if err != nil {
+		return parsedKeys{}, err
+	}
+	return parseKeys(data)
 }
 
 // finish takes the result of an attempt, and schedules the next one. After a failure the old keys
@@ -237,7 +168,7 @@ func (k *keySet) finish(set parsedKeys, err error) {
 
 // schedule sets two delays from now: no attempt is allowed before earliest has passed, and the timer begins one when latest has passed.
 func (k *keySet) schedule(earliest, latest time.Duration) {
-	k.next = time.Now().Add(earliest)
+	k.notBefore = time.Now().Add(earliest)
 	if k.timer != nil {
 		k.timer.Reset(latest)
 	}

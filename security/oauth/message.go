@@ -37,47 +37,69 @@ func (m initial) encode() []byte {
 	return []byte(b.String())
 }
 
-func parseInitial(message []byte) (m initial, err error) {
-	fail := func(what string) (initial, error) {
-		return initial{}, fmt.Errorf("the client's first OAUTHBEARER message %s", what)
-	}
-	header, fields, found := strings.Cut(string(message), separator)
-	validHeader := len(header) >= len("n,,") && strings.HasPrefix(header, "n,") && strings.HasSuffix(header, ",")
-	if !found || !validHeader {
-		return fail("has no valid header")
-	}
-	if authzid := header[len("n,") : len(header)-1]; authzid != "" {
-		m.authzid, found = strings.CutPrefix(authzid, "a=")
-		if !found || m.authzid == "" || strings.Contains(m.authzid, ",") {
-			return fail("has an authorization id that is not valid")
-		}
-		m.authzid = strings.NewReplacer("=2C", ",", "=3D", "=").Replace(m.authzid) // undo the escapes
-	}
-	fields, found = strings.CutSuffix(fields, separator)
+func parseInitial(message []byte) (initial, error) {
+	header, rest, found := strings.Cut(string(message), separator)
 	if !found {
-		return fail("has no end")
+		return initial{}, badInitial("has no valid header")
 	}
-	m.extensions = map[string]string{}
-	for fields != "" {
-		var field string
-		field, fields, found = strings.Cut(fields, separator)
+	authzid, err := parseHeader(header)
+	if err != nil {
+		return initial{}, err
+	}
+	fields, err := parseFields(rest)
+	if err != nil {
+		return initial{}, err
+	}
+	scheme, token, _ := strings.Cut(fields["auth"], " ")
+	token = strings.TrimLeft(token, " ")
+	if !strings.EqualFold(scheme, "bearer") || !isToken(token) {
+		return initial{}, badInitial("has no bearer token")
+	}
+	delete(fields, "auth")
+	return initial{authzid: authzid, token: token, extensions: fields}, nil
+}
+
+func badInitial(what string) error {
+	return fmt.Errorf("the client's first OAUTHBEARER message %s", what)
+}
+
+// parseHeader returns "alice" for the header "n,a=alice,", and "" for "n,,".
+func parseHeader(header string) (authzid string, err error) {
+	middle, hasStart := strings.CutPrefix(header, "n,")
+	middle, hasEnd := strings.CutSuffix(middle, ",")
+	if !hasStart || !hasEnd {
+		return "", badInitial("has no valid header")
+	}
+	if middle == "" {
+		return "", nil
+	}
+	escaped, found := strings.CutPrefix(middle, "a=")
+	if !found || escaped == "" || strings.Contains(escaped, ",") {
+		return "", badInitial("has an authorization id that is not valid")
+	}
+	return strings.NewReplacer("=2C", ",", "=3D", "=").Replace(escaped), nil
+}
+
+// parseFields parses what follows the header, and returns the values by name.
+func parseFields(text string) (map[string]string, error) {
+	text, found := strings.CutSuffix(text, separator)
+	if !found {
+		return nil, badInitial("has no end")
+	}
+	fields := map[string]string{}
+	for text != "" {
+		field, rest, found := strings.Cut(text, separator)
 		if !found {
-			return fail("has no end")
+			return nil, badInitial("has no end")
 		}
 		name, value, _ := strings.Cut(field, "=")
 		if err := checkExtension(name, value); err != nil {
-			return fail("has a field that is not valid")
+			return nil, badInitial("has a field that is not valid")
 		}
-		m.extensions[name] = value
+		fields[name] = value
+		text = rest
 	}
-	auth := m.extensions["auth"] // the loop has stored the field auth among the extensions
-	delete(m.extensions, "auth")
-	scheme, token, _ := strings.Cut(auth, " ")
-	m.token = strings.TrimLeft(token, " ")
-	if !strings.EqualFold(scheme, "bearer") || !isToken(m.token) {
-		return fail("has no bearer token")
-	}
-	return m, nil
+	return fields, nil
 }
 
 // isToken reports whether a text can be a JSON web token.

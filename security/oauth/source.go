@@ -7,15 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
 )
 
 // Token is a token with which this broker authenticates to other brokers.
@@ -36,10 +33,9 @@ func (Token) GoString() string { return "[hidden]" }
 // Tokens come from the server at cfg.TokenURL, or from a file if that is a file URL. Without a URL, the Source makes unsigned
 // tokens itself.
 type Source struct {
-	cfg     config.OAuth
-	options map[string]string
-	read    func(ctx context.Context) (Token, error) // gets a new token
-	logger  *slog.Logger
+	cfg    config.OAuth
+	read   func(ctx context.Context) (Token, error) // gets a new token
+	logger *slog.Logger
 
 	busy  chan struct{} // a semaphore with one slot, which guards the fields below
 	token Token
@@ -49,33 +45,25 @@ type Source struct {
 // NewSource takes the settings of the listener on which the broker authenticates, and the options of its
 // OAuthBearerLoginModule. It requests no token yet.
 func NewSource(cfg config.OAuth, options map[string]string, client Client, logger *slog.Logger) (*Source, error) {
-	s := &Source{cfg: cfg, options: options, logger: logger, busy: make(chan struct{}, 1)}
+	s := &Source{cfg: cfg, logger: logger, busy: make(chan struct{}, 1)}
 	if cfg.TokenURL == "" {
 		s.read = func(context.Context) (Token, error) { return unsecuredToken(options, time.Now()) }
 		_, err := s.read(context.Background()) // only to check the options
 		return s, err
 	}
-	extensions := map[string]string{}
-	for name, value := range options {
-		if name, ok := strings.CutPrefix(name, "extension_"); ok {
-			if err := checkExtension(name, value); err != nil || name == "auth" { // the field "auth" carries the token itself
-				return nil, fmt.Errorf("the option extension_%s is not accepted: it takes a name of letters, and a value of ASCII characters", name)
-			}
-			extensions[name] = value
-		}
+	extensions, err := extensionsIn(options)
+	if err != nil {
+		return nil, err
 	}
 	var get func(context.Context) ([]byte, error) // returns the content of the file, or the response of the server
 	if _, isFile := filePath(cfg.TokenURL); isFile {
 		get = client.get(cfg.TokenURL)
 	} else {
-		for _, name := range []string{"clientId", "clientSecret"} {
-			if strings.TrimSpace(options[name]) == "" {
-				return nil, fmt.Errorf("the option %s is missing: it is needed to get tokens from %s", name, redacted(cfg.TokenURL))
-			}
+		endpoint, err := newTokenEndpoint(cfg, options, client)
+		if err != nil {
+			return nil, err
 		}
-		client.ConnectTimeout = cfg.LoginConnectTimeout
-		client.ReadTimeout = cfg.LoginReadTimeout
-		get = s.request(client.http())
+		get = endpoint.request
 	}
 	s.read = func(ctx context.Context) (Token, error) {
 		response, err := get(ctx)
@@ -87,6 +75,20 @@ func NewSource(cfg config.OAuth, options map[string]string, client Client, logge
 		return t, err
 	}
 	return s, nil
+}
+
+// extensionsIn returns the SASL extensions that options of the form extension_NAME set.
+func extensionsIn(options map[string]string) (map[string]string, error) {
+	extensions := map[string]string{}
+	for name, value := range options {
+		if name, ok := strings.CutPrefix(name, "extension_"); ok {
+			if err := checkExtension(name, value); err != nil || name == "auth" { // the field "auth" carries the token itself
+				return nil, fmt.Errorf("the option extension_%s is not accepted: it takes a name of letters, and a value of ASCII characters", name)
+			}
+			extensions[name] = value
+		}
+	}
+	return extensions, nil
 }
 
 // Token returns a valid token. If a new one cannot be had, it returns the old one until that expires.
@@ -127,69 +129,6 @@ func renewal(cfg config.OAuth, now, expires time.Time, jitter float64) time.Time
 		at = max(min(at, life-cfg.RefreshBuffer), cfg.RefreshMinPeriod)
 	}
 	return now.Add(at)
-}
-
-// errFinal marks errors that another attempt would get too.
-var errFinal = errors.New("the server refuses")
-
-// request returns a function that asks a server for a token, with the broker's client id and secret. The function tries
-// again until sasl.login.retry.backoff.max.ms have passed.
-func (s *Source) request(client *http.Client) func(ctx context.Context) ([]byte, error) {
-	form := url.Values{"grant_type": {"client_credentials"}}
-	if scope := strings.TrimSpace(s.options["scope"]); scope != "" {
-		form.Set("scope", scope)
-	}
-	return func(ctx context.Context) ([]byte, error) {
-		end := time.Now().Add(s.cfg.LoginRetryBackoffMax)
-		retry := backoff.Policy{First: max(s.cfg.LoginRetryBackoff, time.Millisecond), Max: s.cfg.LoginRetryBackoffMax}
-		for pause := retry.First; ; pause = retry.Next(pause) {
-			response, err := s.requestOnce(ctx, client, form)
-			if err == nil {
-				return response, nil
-			}
-			left := time.Until(end)
-			if errors.Is(err, errFinal) || left <= 0 {
-				return nil, err
-			}
-			if async.Sleep(ctx, min(pause, left)) != nil {
-				return nil, err // ctx has ended; the error of the last attempt says more than that
-			}
-		}
-	}
-}
-
-// requestOnce sends one request for a token. The error wraps errFinal if the server's status shows that a retry is useless.
-func (s *Source) requestOnce(ctx context.Context, client *http.Client, form url.Values) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.cfg.TokenURL, strings.NewReader(form.Encode()))
-	if err != nil {
-		return nil, err
-	}
-	request.Header.Set("Accept", "application/json")
-	request.Header.Set("Cache-Control", "no-cache")
-	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	request.SetBasicAuth(strings.TrimSpace(s.options["clientId"]), strings.TrimSpace(s.options["clientSecret"]))
-	status, body, err := do(client, request)
-	switch {
-	case err != nil:
-		return nil, err
-	case status == http.StatusOK || status == http.StatusCreated:
-		return body, nil
-	case status/100 == 5 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests: // a retry may succeed
-		return nil, fmt.Errorf("%s responds with the status %d%s", redacted(s.cfg.TokenURL), status, oauthError(body))
-	}
-	return nil, fmt.Errorf("%w: %s responds with the status %d%s", errFinal, redacted(s.cfg.TokenURL), status, oauthError(body))
-}
-
-// oauthError returns the end of an error message, with the error code in a server's response, such as invalid_client. It
-// returns "" if the response has no code, or one that is too long for a message.
-func oauthError(body []byte) string {
-	var response struct {
-		Error string `json:"error"`
-	}
-	if json.Unmarshal(body, &response) != nil || response.Error == "" || len(response.Error) > 100 {
-		return ""
-	}
-	return fmt.Sprintf(" and the error %q", response.Error)
 }
 
 // parse reads a token from a server's response, or from a file.

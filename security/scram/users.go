@@ -16,8 +16,7 @@ type Users struct {
 
 	mu     sync.RWMutex
 	byName map[string]credentials
-	// counts[i][n] is how many credentials of Mechanisms[i] have n iterations. A made-up credential gets the most common number.
-	counts [len(Mechanisms)]map[int]int
+	counts [len(Mechanisms)]iterationCounts // in the order of Mechanisms
 }
 
 // credentials are those of one user, in the order of Mechanisms. nil means that there is none. Mechanisms are numbered from 1, so
@@ -29,7 +28,7 @@ type credentials [len(Mechanisms)]*Credential
 func NewUsers(seed string) *Users {
 	u := &Users{seed: []byte(seed), byName: map[string]credentials{}}
 	for i := range u.counts {
-		u.counts[i] = map[int]int{}
+		u.counts[i] = iterationCounts{}
 	}
 	return u
 }
@@ -55,13 +54,10 @@ func (u *Users) Set(name string, config map[string]string) error {
 	before := u.byName[name]
 	for i := range Mechanisms {
 		if old := before[i]; old != nil {
-			u.counts[i][old.Iterations]--
-			if u.counts[i][old.Iterations] == 0 {
-				delete(u.counts[i], old.Iterations)
-			}
+			u.counts[i].remove(old.Iterations)
 		}
 		if now[i] != nil {
-			u.counts[i][now[i].Iterations]++
+			u.counts[i].add(now[i].Iterations)
 		}
 	}
 	if now == (credentials{}) {
@@ -91,16 +87,33 @@ func (u *Users) fakeCredential(m Mechanism, name string) Credential {
 	h.Write([]byte{byte(m)})
 	h.Write([]byte(name))
 	salt := text130(h.Sum(nil)[:17]) // a real salt is a number of 130 bits, written in base 36; text130 makes one from 17 bytes
-	c := Credential{Salt: []byte(salt), StoredKey: make([]byte, m.size()), ServerKey: make([]byte, m.size()), Iterations: MinIterations}
+	c := Credential{Salt: []byte(salt), StoredKey: make([]byte, m.size()), ServerKey: make([]byte, m.size())}
 	u.mu.RLock()
 	defer u.mu.RUnlock()
-	most := 0
-	for iterations, users := range u.counts[m-1] {
-		moreCommon := users > most || (users == most && iterations < c.Iterations) // in a tie, the lower number wins
-		if iterations >= MinIterations && moreCommon {
-			c.Iterations = iterations
-			most = users
+	c.Iterations = u.counts[m-1].commonest()
+	return c
+}
+
+// iterationCounts says how many credentials have each number of iterations.
+type iterationCounts map[int]int
+
+func (c iterationCounts) add(iterations int) { c[iterations]++ }
+
+func (c iterationCounts) remove(iterations int) {
+	c[iterations]--
+	if c[iterations] == 0 {
+		delete(c, iterations)
+	}
+}
+
+// commonest returns the most common number of iterations that is at least MinIterations. In a tie, the lower number wins.
+func (c iterationCounts) commonest() int {
+	best, bestCount := MinIterations, 0
+	for iterations, count := range c {
+		isBetter := count > bestCount || (count == bestCount && iterations < best)
+		if iterations >= MinIterations && isBetter {
+			best, bestCount = iterations, count
 		}
 	}
-	return c
+	return best
 }

@@ -117,15 +117,8 @@ func (e *Endpoint) next(settings config.TLS) (*state, error) {
 	wanted := old.settings
 	wanted.KeyStore = settings.KeyStore
 	wanted.TrustStore = settings.TrustStore
-	had := old.settings.KeyStore.Exists()
-	has := wanted.KeyStore.Exists()
-	switch {
-	case has && !had:
-		return nil, errors.New("a running listener without a key store cannot get one")
-	case had && !has:
-		return nil, errors.New("a running listener cannot lose its key store")
-	case wanted.TrustStore.Exists() && !old.settings.TrustStore.Exists():
-		return nil, errors.New("a running listener without a trust store cannot get one")
+	if err := checkStoresPresent(old.settings, wanted); err != nil {
+		return nil, err
 	}
 	content, err := readStores(wanted)
 	if err != nil {
@@ -146,14 +139,8 @@ func (e *Endpoint) next(settings config.TLS) (*state, error) {
 		return nil, fmt.Errorf("%s: %w", wanted.KeyStore.Properties, err)
 	}
 	if e.betweenBrokers {
-		// The brokers change their stores one after the other, so old and new stores must work together in both directions.
-		peer := old
-		if connect(old, old) != nil {
-			// The old stores no longer work at all, for example because a certificate has expired. Test only the new ones.
-			peer = s
-		}
-		if err := errors.Join(connect(peer, s), connect(s, peer)); err != nil {
-			return nil, fmt.Errorf("brokers with the old stores and brokers with the new ones could not connect to each other: %w", err)
+		if err := checkRollingChange(old, s); err != nil {
+			return nil, err
 		}
 	}
 	return s, nil

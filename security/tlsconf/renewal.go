@@ -2,23 +2,35 @@ package tlsconf
 
 import (
 	"bytes"
-	"crypto/tls"
+	"crypto/x509"
 	"encoding/asn1"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"os"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/security/internal/pki"
 	"github.com/gracchus-mq/gracchus/security/keystore"
 )
 
-// This file has the checks before a running listener switches to a new key store or trust store. They compare the new certificates
-// with the old ones, and try a handshake inside the process. The type state has the parsed content of a listener's two stores.
+// This file has the checks before a running listener switches to a new key store or trust store. The type state has the parsed
+// content of a listener's two stores.
+
+// checkStoresPresent refuses to add a store, or to remove the key store, as Kafka does.
+func checkStoresPresent(before, after config.TLS) error {
+	had := before.KeyStore.Exists()
+	has := after.KeyStore.Exists()
+	switch {
+	case has && !had:
+		return errors.New("a running listener without a key store cannot get one")
+	case had && !has:
+		return errors.New("a running listener cannot lose its key store")
+	case after.TrustStore.Exists() && !before.TrustStore.Exists():
+		return errors.New("a running listener without a trust store cannot get one")
+	}
+	return nil
+}
 
 // checkRenewal checks Kafka's rules for a new key store. Its certificates must have the same subjects as before, unless
 // allowSubjects is set. They must keep all alternative names, unless allowHosts is set.
@@ -36,18 +48,23 @@ func checkRenewal(before, after []keystore.Entry, allowSubjects, allowHosts bool
 			return fmt.Errorf("the new certificate is for %s, and the old one for %s (ssl.allow.dn.changes=true allows it)",
 				pki.DisplayName(is), pki.DisplayName(was))
 		}
-		if !allowHosts {
-			for _, name := range pki.AlternativeNames(was) {
-				isSame := func(n asn1.RawValue) bool { return bytes.Equal(n.FullBytes, name.FullBytes) }
-				if !slices.ContainsFunc(pki.AlternativeNames(is), isSame) {
-					return fmt.Errorf("the new certificate of %s lacks an alternative name of the old one, "+
-						"which is for %s (ssl.allow.san.changes=true allows it)",
-						pki.DisplayName(is), strings.Join(hostNames(was), ", "))
-				}
-			}
+		if !allowHosts && !keepsAlternativeNames(was, is) {
+			return fmt.Errorf("the new certificate of %s lacks an alternative name of the old one, "+
+				"which is for %s (ssl.allow.san.changes=true allows it)",
+				pki.DisplayName(is), strings.Join(hostNames(was), ", "))
 		}
 	}
 	return nil
+}
+
+func keepsAlternativeNames(before, after *x509.Certificate) bool {
+	for _, name := range pki.AlternativeNames(before) {
+		isSame := func(n asn1.RawValue) bool { return bytes.Equal(n.FullBytes, name.FullBytes) }
+		if !slices.ContainsFunc(pki.AlternativeNames(after), isSame) {
+			return false
+		}
+	}
+	return true
 }
 
 // checkNewDates returns an error if the new key store brings a certificate that is not valid now, because clients would refuse it.
@@ -70,71 +87,16 @@ func checkNewDates(before, after *state) error {
 	return nil
 }
 
-// connectTimeout bounds a handshake inside the process.
-const connectTimeout = 10 * time.Second
-
-// bufferedConn is an end of a pipe for such a handshake. Its writes do not wait for the other end. A plain pipe would block if both
-// ends refuse each other, because both then write an alert at the same time.
-type bufferedConn struct {
-	net.Conn
-	out chan []byte // the queued writes; closing it closes the pipe's end after they are sent
-}
-
-// maxWrites is more than the number of writes in a handshake.
-const maxWrites = 100
-
-func newBufferedConn(end net.Conn) bufferedConn {
-	e := bufferedConn{end, make(chan []byte, maxWrites)}
-	e.SetDeadline(time.Now().Add(connectTimeout))
-	go func() {
-		for b := range e.out {
-			_, _ = end.Write(b) // the handshake notices if something is missing
-		}
-		end.Close()
-	}()
-	return e
-}
-
-func (e bufferedConn) Write(p []byte) (int, error) {
-	e.out <- slices.Clone(p)
-	return len(p), nil
-}
-
-// connect tests whether a broker with the stores in client could connect to a broker with the stores in server. It makes a
-// handshake inside this process, and does not check host names.
-func connect(server, client *state) error {
-	near, far := net.Pipe()
-	accepting := newBufferedConn(near)
-	dialing := newBufferedConn(far)
-	defer near.Close()
-	dialed := make(chan error, 1)
-	go func() {
-		var hostsToCheck []string // none
-		dialed <- tls.Client(dialing, client.client(hostsToCheck)).Handshake()
-		close(dialing.out)
-	}()
-	serverError := tls.Server(accepting, server.server).Handshake()
-	close(accepting.out)
-	clientError := <-dialed
-	// Prefer the error of the side that has refused. The other side's error only says that it was refused. Explain adds advice.
-	switch {
-	case isLocal(serverError):
-		return Explain(serverError)
-	case clientError != nil:
-		return Explain(clientError)
+// checkRollingChange tries handshakes between the old stores and the new ones, in both directions. They must work together, because
+// the brokers change their stores one after the other.
+func checkRollingChange(before, after *state) error {
+	peer := before
+	if connect(before, before) != nil {
+		// The old stores no longer work at all, for example because a certificate has expired. Test only the new ones.
+		peer = after
 	}
-	return Explain(serverError) // nil if the handshake has succeeded
-}
-
-// isLocal reports whether an error of a handshake comes from this side, and not from the other one.
-func isLocal(err error) bool {
-	if err == nil {
-		return false
+	if err := errors.Join(connect(peer, after), connect(after, peer)); err != nil {
+		return fmt.Errorf("brokers with the old stores and brokers with the new ones could not connect to each other: %w", err)
 	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe) || errors.Is(err, os.ErrDeadlineExceeded) {
-		return false
-	}
-	opErr, ok := errors.AsType[*net.OpError](err)
-	isAlert := ok && opErr.Op == "remote error" // how crypto/tls reports an alert from the other side
-	return !isAlert
+	return nil
 }

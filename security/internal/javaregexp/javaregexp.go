@@ -40,8 +40,7 @@ type part struct {
 	group int
 }
 
-// ParseTemplate parses a replacement for matches of re. The number after $ includes further digits only as long as such a
-// group exists: with one group, $12 is the first group followed by "2".
+// ParseTemplate parses a replacement for matches of re.
 func ParseTemplate(re *regexp.Regexp, text string) (Template, error) {
 	matchAfterChar, err := Compile(`\A(?s:.)(?:` + re.String() + `)`)
 	if err != nil {
@@ -61,12 +60,8 @@ func ParseTemplate(re *regexp.Regexp, text string) (Template, error) {
 		case i+1 == len(text) || !isDigit(text[i+1]):
 			return t, fmt.Errorf("the replacement %q has a $ without the number of a group; write \\$ for the character", text)
 		default: // $ and the number of a group
-			i++
-			group := int(text[i] - '0')
-			for i+1 < len(text) && isDigit(text[i+1]) && group*10+int(text[i+1]-'0') <= re.NumSubexp() {
-				i++
-				group = group*10 + int(text[i]-'0')
-			}
+			group, digits := groupNumber(text[i+1:], re.NumSubexp())
+			i += digits
 			if group > re.NumSubexp() {
 				return t, fmt.Errorf("the replacement %q has the group $%d, but the regular expression has %d", text, group, re.NumSubexp())
 			}
@@ -76,6 +71,20 @@ func ParseTemplate(re *regexp.Regexp, text string) (Template, error) {
 	}
 	t.parts = append(t.parts, part{b.String(), -1})
 	return t, nil
+}
+
+// groupNumber reads the number at the beginning of text. It always takes the first digit, and further ones only as long as such a
+// group exists: with one group, $12 is the first group followed by "2".
+func groupNumber(text string, groups int) (number, digits int) {
+	for digits < len(text) && isDigit(text[digits]) {
+		longer := number*10 + int(text[digits]-'0')
+		if digits > 0 && longer > groups {
+			break
+		}
+		number = longer
+		digits++
+	}
+	return number, digits
 }
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
