@@ -33,11 +33,8 @@ const (
 // NewFuncWriter returns a Writer that writes nothing, and passes each sample to onSample.
 func NewFuncWriter(onSample func(*Sample)) *Writer { return &Writer{onSample: onSample} }
 
-// pass gives a sample of the current metric to the reader. It returns false if the Writer has no reader.
-func (w *Writer) pass(value float64, labels []string) bool {
-	if w.onSample == nil {
-		return false
-	}
+// pass gives a sample of the current metric to the reader.
+func (w *Writer) pass(value float64, labels []string) {
 	w.sample.Family = w.family
 	w.sample.Value = value
 	w.sample.Labels = append(w.sample.Labels[:0], labels...) // with this copy, the caller's slice need not escape to the heap
@@ -46,5 +43,4 @@ func (w *Writer) pass(value float64, labels []string) bool {
 	if w.passed%samplesPerPauseCheck == 0 {
 		w.pauseIfDue()
 	}
-	return true
 }

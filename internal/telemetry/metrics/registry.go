@@ -29,7 +29,7 @@ func (r *Registry) Write(to io.Writer) error { return r.write(NewWriter(to)) }
 
 // WriteTotals writes the metrics without those that exist for each partition.
 func (r *Registry) WriteTotals(to io.Writer) error {
-	return r.write(&Writer{out: to, totals: true})
+	return r.write(&Writer{out: to, withoutPartitions: true})
 }
 
 func (r *Registry) write(w *Writer) error {

@@ -3,9 +3,7 @@ package metrics
 import (
 	"io"
 	"strconv"
-	"strings"
 	"time"
-	"unicode/utf8"
 )
 
 // Kind is the type of a family in Prometheus' text format.
@@ -37,15 +35,19 @@ const (
 // A Writer from NewFuncWriter writes no text. It passes each sample to the callback w.onSample, for code that
 // uses the metrics within the process.
 type Writer struct {
-	out      io.Writer
-	buf      []byte
-	family   string // the name of the current family
-	totals   bool   // the output has only totals, and no samples with the label "partition"
-	err      error
+	family            string    // the name of the current family
+	withoutPartitions bool      // samples with the label "partition" are dropped
+	pausedAt          time.Time // the end of the last pause
+
+	// For text.
+	out io.Writer
+	buf []byte
+	err error // of the first write that has failed
+
+	// For NewFuncWriter.
 	onSample func(*Sample) // nil if the Writer writes text
-	sample   Sample        // reused for each call of w.onSample
-	passed   int           // the number of samples passed to w.onSample
-	pausedAt time.Time     // the end of the last pause
+	sample   Sample        // reused for each call of onSample
+	passed   int           // the number of samples that the method pass has given to onSample
 }
 
 // NewWriter returns a writer to out. The caller must call Flush at the end.
@@ -92,11 +94,11 @@ func OneIf(condition bool) int64 {
 
 // WantsPartitions reports whether the output includes samples with the label "partition". If not, the writer drops them, and the
 // caller can save the time of computing them.
-func (w *Writer) WantsPartitions() bool { return !w.totals }
+func (w *Writer) WantsPartitions() bool { return !w.withoutPartitions }
 
 // drops reports whether a sample with these labels is dropped.
 func (w *Writer) drops(labels []string) bool {
-	if w.totals {
+	if w.withoutPartitions {
 		for i := 0; i < len(labels); i += 2 {
 			if labels[i] == "partition" {
 				return true
@@ -111,7 +113,8 @@ func (w *Writer) Int(value int64, labels ...string) {
 	if w.drops(labels) {
 		return
 	}
-	if passed := w.pass(float64(value), labels); passed { // w.onSample has got the sample, so no text is needed
+	if w.onSample != nil {
+		w.pass(float64(value), labels)
 		return
 	}
 	w.begin(labels)
@@ -119,23 +122,11 @@ func (w *Writer) Int(value int64, labels ...string) {
 	w.end()
 }
 
-// Labels has the labels of a series, already formatted. That makes it twice as fast to write many samples
-// with the same labels.
-type Labels struct {
-	text  string
-	pairs []string
-}
-
-// NewLabels formats labels. They are names and values in turn.
-func NewLabels(labels ...string) Labels {
-	var buf [128]byte // on the stack
-	return Labels{string(appendLabels(buf[:0], labels)), labels}
-}
-
 // IntOf is like Int, with formatted labels. It never drops a sample, so a caller with the label "partition"
 // must check WantsPartitions itself.
 func (w *Writer) IntOf(value int64, labels Labels) {
-	if passed := w.pass(float64(value), labels.pairs); passed {
+	if w.onSample != nil {
+		w.pass(float64(value), labels.pairs)
 		return
 	}
 	w.buf = append(w.buf, w.family...)
@@ -150,7 +141,8 @@ func (w *Writer) Float(value float64, labels ...string) {
 	if w.drops(labels) {
 		return
 	}
-	if passed := w.pass(value, labels); passed {
+	if w.onSample != nil {
+		w.pass(value, labels)
 		return
 	}
 	w.begin(labels)
@@ -200,25 +192,6 @@ func (w *Writer) begin(labels []string) {
 	w.buf = append(appendLabels(w.buf, labels), ' ')
 }
 
-func appendLabels(to []byte, labels []string) []byte {
-	if len(labels) == 0 {
-		return to
-	}
-	for i := 0; i+1 < len(labels); i += 2 {
-		if i == 0 {
-			to = append(to, '{')
-		} else {
-			to = append(to, ',')
-		}
-		to = append(to, labels[i]...)
-		to = append(to, '=', '"')
-		const escapeQuotes = true
-		to = appendEscaped(to, labels[i+1], escapeQuotes)
-		to = append(to, '"')
-	}
-	return append(to, '}')
-}
-
 // end ends the line of a sample, and flushes a full buffer.
 func (w *Writer) end() {
 	w.buf = append(w.buf, '\n')
@@ -236,61 +209,3 @@ func (w *Writer) pauseIfDue() {
 		w.pausedAt = time.Now()
 	}
 }
-
-// appendEscaped escapes backslashes and line ends, and also quotation marks if quotes is true. It replaces
-// bytes that are not UTF-8, because Prometheus would refuse all metrics.
-func appendEscaped(to []byte, s string, quotes bool) []byte {
-	plain := true
-	for i := range len(s) {
-		if c := s[i]; c == '\n' || c == '\\' || c == '"' || c >= utf8.RuneSelf {
-			plain = false
-			break
-		}
-	}
-	if plain {
-		return append(to, s...)
-	}
-	s = toUTF8(s)
-	for i := range len(s) {
-		switch c := s[i]; {
-		case c == '\n':
-			to = append(to, '\\', 'n')
-		case c == '\\', c == '"' && quotes:
-			to = append(to, '\\', c)
-		default:
-			to = append(to, c)
-		}
-	}
-	return to
-}
-
-// toUTF8 makes a text valid UTF-8. It writes each invalid byte as U+FFFD followed by two hexadecimal digits. Different texts
-// stay different, so that no two series get the same labels.
-func toUTF8(s string) string {
-	const replacement = "\uFFFD"
-	if !strings.ContainsRune(s, utf8.RuneError) { // also finds invalid bytes
-		return s
-	}
-	var out strings.Builder
-	for len(s) > 0 {
-		r, size := utf8.DecodeRuneInString(s)
-		rest := s[size:]
-		// size is 1 for an invalid byte. A real U+FFFD is escaped too if two hexadecimal digits follow, because it would
-		// otherwise look like an escaped byte.
-		if r == utf8.RuneError && (size == 1 || beginsWithHexPair(rest)) {
-			for _, b := range []byte(s[:size]) {
-				out.WriteString(replacement)
-				out.WriteByte(hexDigits[b>>4])
-				out.WriteByte(hexDigits[b&15])
-			}
-		} else {
-			out.WriteString(s[:size])
-		}
-		s = rest
-	}
-	return out.String()
-}
-
-const hexDigits = "0123456789abcdef"
-
-func beginsWithHexPair(s string) bool { return len(s) >= 2 && strings.Trim(s[:2], hexDigits) == "" }

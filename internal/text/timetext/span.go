@@ -16,6 +16,11 @@ const (
 	TimeHelp  = PointHelp + `, or a time span such as 90m or 7d`
 )
 
+// MaxSpan is the limit for each part of a span. It is so low that the sum of the parts cannot overflow a time.Duration.
+const MaxSpan = 50 * 365 * 24 * time.Hour
+
+var errLongSpan = errors.New("is too long; a time span has at most 50 years")
+
 // ParseTimeOrAgo reads a point in time, or a span such as 90m, which means 90 minutes ago. A span that reaches back before 1970
 // gives the start of 1970.
 func ParseTimeOrAgo(text string, now time.Time) (time.Time, error) {
@@ -44,24 +49,32 @@ var (
 
 // ParseSpan reads a length of time. It accepts ISO 8601, as Kafka's tools do, and Go's durations, which may begin with days.
 func ParseSpan(text string) (time.Duration, error) {
+	parts := isoSpan().FindStringSubmatch(strings.ToUpper(text))
+	if parts != nil && len(text) > len("PT") { // isoSpan also matches "P" and "PT", which have no number
+		return parseISOSpan(text, parts[1:])
+	}
+	return parseGoSpan(text)
+}
+
+// parseISOSpan adds up the days, hours, minutes and seconds that isoSpan has found in text.
+func parseISOSpan(text string, numbers []string) (total time.Duration, _ error) {
+	for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
+		if numbers[i] == "" {
+			continue
+		}
+		n, err := strconv.ParseFloat(numbers[i], 64)
+		if err != nil || n > MaxSpan.Seconds()/unit.Seconds() {
+			return 0, fmt.Errorf("%q %w", text, errLongSpan)
+		}
+		total += time.Duration(n * float64(unit))
+	}
+	return total, nil
+}
+
+// parseGoSpan takes off the leading days, if any, and lets package time parse the rest.
+func parseGoSpan(text string) (time.Duration, error) {
 	wrong := fmt.Errorf("%q is no time span; write 90m, 12h, 7d or PT1H30M", text)
 	tooLong := fmt.Errorf("%q %w", text, errLongSpan)
-	// isoSpan also matches "P" and "PT", which have no number.
-	if parts := isoSpan().FindStringSubmatch(strings.ToUpper(text)); parts != nil && len(text) > len("PT") {
-		var total time.Duration
-		for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
-			if parts[i+1] == "" {
-				continue
-			}
-			n, err := strconv.ParseFloat(parts[i+1], 64)
-			if err != nil || n > MaxSpan.Seconds()/unit.Seconds() {
-				return 0, tooLong
-			}
-			total += time.Duration(n * float64(unit))
-		}
-		return total, nil
-	}
-	// It is not ISO 8601. Take off the leading days, if any, and let package time parse the rest.
 	var total time.Duration
 	if parts := days().FindStringSubmatch(text); parts != nil {
 		n, err := strconv.ParseFloat(parts[1], 64)
@@ -84,8 +97,3 @@ func ParseSpan(text string) (time.Duration, error) {
 	}
 	return total + rest, nil
 }
-
-// MaxSpan is the limit for each part of a span. It is so low that the sum of the parts cannot overflow a time.Duration.
-const MaxSpan = 50 * 365 * 24 * time.Hour
-
-var errLongSpan = errors.New("is too long; a time span has at most 50 years")
