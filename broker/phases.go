@@ -54,27 +54,6 @@ type lifecycle struct {
 	health  *health.Monitor
 }
 
-// errHangs means that a component has not stopped in time.
-var errHangs = errors.New("it does not stop, perhaps because a disk hangs, and is left behind")
-
-// within calls f. If f has not returned one second after ctx ends, within returns errHangs and leaves f running.
-func within(ctx context.Context, f func(context.Context) error) error {
-	ended := make(chan error, 1)
-	go func() { ended <- f(ctx) }()
-	select {
-	case err := <-ended:
-		return err
-	case <-ctx.Done():
-	}
-	const grace = time.Second
-	select {
-	case err := <-ended:
-		return err
-	case <-time.After(grace):
-		return errHangs
-	}
-}
-
 // start starts the phases in order. If one fails, start stops the earlier ones, and the error names
 // the failed phase.
 func (l *lifecycle) start(ctx context.Context) error {
@@ -123,6 +102,27 @@ func (l *lifecycle) runStep(ctx context.Context, p phase, verb string, step func
 		return fmt.Errorf("%s %s: %w", verb, p.name, err)
 	}
 	return nil
+}
+
+// errHangs means that a component has not stopped in time.
+var errHangs = errors.New("it does not stop, perhaps because a disk hangs, and is left behind")
+
+// within calls f. If f has not returned one second after ctx ends, within returns errHangs and leaves f running.
+func within(ctx context.Context, f func(context.Context) error) error {
+	ended := make(chan error, 1)
+	go func() { ended <- f(ctx) }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+	}
+	const grace = time.Second
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(grace):
+		return errHangs
+	}
 }
 
 // stopLimit returns the time limit for the stop of a phase.

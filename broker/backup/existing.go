@@ -130,6 +130,13 @@ func (e *Existing) readClusterID() (err error) {
 	return err
 }
 
+func (e *Existing) hasInterruptedRestore() bool { return e.marker.Source != "" }
+
+// hasInterruptedRestoreOtherThan reports whether a restore from another source must be finished first.
+func (e *Existing) hasInterruptedRestoreOtherThan(s source) bool {
+	return e.hasInterruptedRestore() && e.marker.Source != s
+}
+
 // openStopped opens the tree of a cluster in which no broker runs. If brokers run, it fails and names them.
 func openStopped(ctx context.Context, zk *session.Client) (*treeReader, error) {
 	const wholeTree = "" // the root path

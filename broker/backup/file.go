@@ -3,25 +3,12 @@ package backup
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
-	"fmt"
-	"hash"
 	"io"
 	"time"
-	"unicode"
 	"unicode/utf8"
-
-	"github.com/klauspost/compress/s2"
-
-	"github.com/gracchus-mq/gracchus/internal/sys/progress"
-	"github.com/gracchus-mq/gracchus/internal/text/bom"
-	"github.com/gracchus-mq/gracchus/zkmeta"
-	"github.com/gracchus-mq/gracchus/zkmeta/session"
-	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
 // A backup file has one JSON object per line: a header, one line for each znode, and a footer with the number of znodes
@@ -49,19 +36,6 @@ func (s *Summary) count(n Node) {
 	if _, ok := parseTopicPath(n.Path); ok {
 		s.Topics++
 	}
-}
-
-// Snapshot is a backup that was read and checked.
-//
-// A restore must not begin before it has seen the checksum, and a pipe can be read only once. A snapshot therefore keeps
-// the file in memory, compressed to about a tenth.
-type Snapshot struct {
-	Summary
-	// A restore must not reuse epochs and ids, so Read collects the following from the nodes.
-	highestEpoch int32  // the highest leader epoch or controller epoch
-	idCounters   []Node // the znodes that count the producer ids and the broker ids handed out so far, sorted by path
-
-	compressed []byte // the whole file
 }
 
 // The lines of the file.
@@ -128,159 +102,5 @@ func (s *Summary) write(w io.Writer, nodes func(add func(Node) error) error) err
 	return buffered.Flush()
 }
 
-// The errors of Read about the whole file.
-var (
-	errNoBackup   = errors.New("this is no backup of gracchus backup")
-	errCompressed = errors.New("the file is compressed: unpack it with gunzip first")
-	errCutOff     = errors.New("the backup is incomplete: its end is missing")
-	errChanged    = errors.New("the backup is damaged, or somebody has changed it: its checksum is wrong")
-)
-
 // IsBackup reports whether a file begins like a backup.
 func IsBackup(begin []byte) bool { return bytes.Contains(begin, []byte(`"kind":"`+kind+`"`)) }
-
-// Limits of Read.
-const (
-	maxHeaderBytes = 16 << 10
-	maxLineBytes   = 64 << 20 // far above the largest znode, also with JSON's escapes
-)
-
-// Read reads and checks a backup. It accepts what an editor may have done to the file: a byte order mark, UTF-16, or CRLF.
-// It refuses invalid input early: after at most maxHeaderBytes if the header is wrong, and otherwise at the first invalid line.
-func Read(ctx context.Context, r io.Reader) (*Snapshot, error) {
-	s := &Snapshot{}
-	var compressed bytes.Buffer
-	compressor := s2.NewWriter(&compressed, s2.WriterConcurrency(1))
-	var err error
-	const unknownTotal = 0
-	s.Summary, err = scan(ctx, "checking znodes", unknownTotal, io.TeeReader(r, compressor), func(n Node) error {
-		s.highestEpoch = max(s.highestEpoch, epochIn(n))
-		if n.Path == zkmeta.BrokerSequencePath || n.Path == zkmeta.ProducerIDBlockPath {
-			s.idCounters = append(s.idCounters, n)
-		}
-		return nil
-	})
-	if err := errors.Join(err, compressor.Close()); err != nil {
-		return nil, err
-	}
-	s.compressed = compressed.Bytes()
-	return s, nil
-}
-
-// each calls visit for each node, in the order of the file. The string names the work in reports of progress.
-func (s *Snapshot) each(ctx context.Context, what string, visit func(Node) error) error {
-	_, err := scan(ctx, what, s.Nodes, s2.NewReader(bytes.NewReader(s.compressed)), visit)
-	return err
-}
-
-// scan calls visit for each node of a file. The checksum comes last, so the nodes can be trusted only if scan returns no
-// error. The parameters what and total are for reports of progress.
-func scan(ctx context.Context, what string, total int, r io.Reader, visit func(Node) error) (Summary, error) {
-	const nodesPerReport = 10_000
-	in := bom.NewReader(r, maxHeaderBytes) // converts to UTF-8; the size of its buffer limits the header
-	sum := sha256.New()
-	s, err := readHeader(in, sum)
-	if err != nil {
-		return s, err
-	}
-	var text []byte
-	for number := 2; ; number++ { // the header was line 1
-		text, err = readLine(in, text[:0], number)
-		if err != nil {
-			return s, err
-		}
-		var l line
-		if err := json.Unmarshal(text, &l); err != nil {
-			if _, end := in.Peek(1); end == io.EOF { // the file ends in this line, or before it, without a footer
-				return s, errCutOff
-			}
-			return s, fmt.Errorf("line %d of the backup is damaged: %w", number, err)
-		}
-		if l.Path == "" { // the footer
-			if l.SHA256 != hex.EncodeToString(sum.Sum(nil)) || l.Nodes == nil || *l.Nodes != s.Nodes {
-				return s, errChanged
-			}
-			return s, checkEnd(in)
-		}
-		addToChecksum(sum, text)
-		if err := zkproto.CheckPath(l.Path); err != nil {
-			return s, fmt.Errorf("line %d of the backup: %w", number, err)
-		}
-		n := Node{Path: l.Path, Data: l.Base64, Stat: session.Stat{Version: l.Version}}
-		if l.Data != nil {
-			n.Data = []byte(*l.Data)
-		}
-		if err := visit(n); err != nil {
-			return s, err
-		}
-		s.count(n)
-		if s.Nodes%nodesPerReport == 0 {
-			progress.Report(ctx, progress.Step{What: what, Done: s.Nodes, Total: total})
-		}
-	}
-}
-
-// readHeader reads the first line, and adds it to the checksum.
-func readHeader(in *bufio.Reader, sum hash.Hash) (Summary, error) {
-	if begin, _ := in.Peek(2); bytes.Equal(begin, []byte{0x1f, 0x8b}) { // the magic number of gzip
-		return Summary{}, errCompressed
-	}
-	first, err := in.ReadSlice('\n')
-	switch {
-	case err == io.EOF && len(first) < len(kind): // the file is empty or nearly so, and the message should say that
-		return Summary{}, fmt.Errorf("%w: it has only %d bytes", errNoBackup, len(first))
-	case err == io.EOF, err == bufio.ErrBufferFull: // the line has no end; the JSON parser below decides whether it is a header
-	case err != nil:
-		return Summary{}, fmt.Errorf("read the backup: %w", err)
-	}
-	var h header
-	if err := json.Unmarshal(first, &h); err != nil || h.Kind != kind {
-		return Summary{}, errNoBackup
-	}
-	if h.Format != Format {
-		return Summary{}, fmt.Errorf("the backup has format %d, and this release reads format %d: use Gracchus %s, "+
-			"which wrote it, or a later one", h.Format, Format, h.Program)
-	}
-	addToChecksum(sum, first)
-	return Summary{Created: h.Created, Program: h.Program, Cluster: h.Cluster, Owner: h.Owner}, nil
-}
-
-// readLine appends the next line to text. At the end of the file, it appends nothing. number is the line's number, for
-// error messages.
-func readLine(in *bufio.Reader, text []byte, number int) ([]byte, error) {
-	for {
-		part, err := in.ReadSlice('\n')
-		text = append(text, part...)
-		switch {
-		case len(text) > maxLineBytes:
-			return nil, fmt.Errorf("line %d of the backup is damaged: it has more than %d MiB", number, maxLineBytes>>20)
-		case err == nil || err == io.EOF:
-			return text, nil
-		case err != bufio.ErrBufferFull:
-			return nil, fmt.Errorf("read the backup: %w", err)
-		}
-	}
-}
-
-// checkEnd makes sure that only white space follows the last line.
-func checkEnd(in *bufio.Reader) error {
-	for {
-		r, _, err := in.ReadRune()
-		switch {
-		case err == io.EOF:
-			return nil
-		case err != nil:
-			return fmt.Errorf("read the backup: %w", err)
-		case !unicode.IsSpace(r):
-			return errors.New("the backup goes on after its end: two files were probably joined")
-		}
-	}
-}
-
-// addToChecksum adds a line to the checksum. It counts every line ending as "\n", which write uses, so that a change to CRLF keeps
-// the checksum valid.
-func addToChecksum(sum hash.Hash, text []byte) {
-	text = bytes.TrimSuffix(text, []byte("\n"))
-	sum.Write(bytes.TrimSuffix(text, []byte("\r")))
-	sum.Write([]byte("\n"))
-}

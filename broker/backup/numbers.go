@@ -3,12 +3,9 @@ package backup
 import (
 	"fmt"
 	"math"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -86,18 +83,4 @@ func nextProducerIDs(now time.Time, used int64, nodeLists ...[]Node) ([]byte, er
 // replicas, because it is unknown which replicas have all records.
 func restoredState(epoch int32) ([]byte, error) {
 	return zkmeta.PartitionState{Leader: zkmeta.NoLeader, LeaderEpoch: epoch, ControllerEpoch: epoch}.Encode()
-}
-
-// statePartition parses the path of a partition's state, /brokers/topics/TOPIC/partitions/N/state. ok is false for other paths.
-func statePartition(path string) (tp protocol.TopicPartition, ok bool) {
-	below, ok := strings.CutPrefix(path, zkmeta.TopicsPath+"/")
-	if !ok || !strings.HasSuffix(below, "/state") {
-		return tp, false
-	}
-	parts := strings.Split(below, "/")
-	if len(parts) != 4 || parts[1] != "partitions" {
-		return tp, false
-	}
-	number, err := strconv.ParseInt(parts[2], 10, 32)
-	return protocol.TopicPartition{Topic: parts[0], Partition: int32(number)}, err == nil
 }

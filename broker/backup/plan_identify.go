@@ -2,10 +2,8 @@ package backup
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"fmt"
+	"maps"
 	"slices"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -15,14 +13,6 @@ import (
 // A topic's name can stand for several topics. Suppose that "orders" had the id A at the time of a backup, and was then deleted
 // and created again with the id B. After a restore, ZooKeeper has A (the "stored" topic), and the logs have B. If nothing shows
 // that A has records, B replaces it. Otherwise A keeps the name, and B's logs become a topic such as "orders.recovered-1a2b3c4d".
-//
-// This file makes these decisions for a Plan. They also depend on the review (p.reviewState), which has these parts:
-//
-//   - Topics has an entry for each topic of an earlier restore. entry.Describes(id) reports whether the entry is about the topic
-//     with that id. entry.Rebuilt means that the topic was found in logs, and not only in a backup.
-//   - Checked has the brokers that have compared all their logs with ZooKeeper.
-//   - Reports has what they found: Missing logs, and Strays, which are logs that do not fit the restored state. For example, a
-//     follower's log is a "diverged" stray if its records differ from the leader's.
 
 // identify decides which topic id keeps a name. The logs with other ids are left to Plan.separate.
 func (p *Plan) identify(name string, logs []foundLog) (*draft, error) {
@@ -63,24 +53,26 @@ func (p *Plan) identify(name string, logs []foundLog) (*draft, error) {
 	return t, nil
 }
 
-// commonestID returns the most frequent topic id in the logs, ignoring the id in the parameter except. One log with records
-// outweighs all empty logs. It returns zero if there is no other id.
-func commonestID(logs []foundLog, except protocol.TopicID) (id protocol.TopicID) {
-	weights := map[protocol.TopicID]int{}
+// commonestID returns the most frequent topic id in the logs, other than ignored. It returns zero if there is none.
+func commonestID(logs []foundLog, ignored protocol.TopicID) protocol.TopicID {
+	withRecords := map[protocol.TopicID]int{}
+	total := map[protocol.TopicID]int{}
 	for _, log := range logs {
-		if log.ID.IsZero() || log.ID == except {
+		if log.ID.IsZero() || log.ID == ignored {
 			continue
 		}
-		weights[log.ID]++
+		total[log.ID]++
 		if !log.Empty {
-			weights[log.ID] += len(logs) // more than all empty logs together
-		}
-		order := cmp.Or(cmp.Compare(weights[log.ID], weights[id]), slices.Compare(log.ID[:], id[:])) // the higher id wins a tie
-		if order > 0 {
-			id = log.ID
+			withRecords[log.ID]++
 		}
 	}
-	return id
+	if len(total) == 0 {
+		return protocol.TopicID{}
+	}
+	// The logs with records count first, then the empty ones. The higher id wins a tie.
+	return slices.MaxFunc(slices.Collect(maps.Keys(total)), func(a, b protocol.TopicID) int {
+		return cmp.Or(cmp.Compare(withRecords[a], withRecords[b]), cmp.Compare(total[a], total[b]), slices.Compare(a[:], b[:]))
+	})
 }
 
 // isDeleting reports whether the controller is to delete the topic with this name, with all logs that belong to it.
@@ -90,22 +82,19 @@ func (p *Plan) isDeleting(name string) bool {
 
 // wasFoundInLogs reports whether an earlier plan has found the topic with this id in log directories.
 func (p *Plan) wasFoundInLogs(name string, id protocol.TopicID) bool {
-	entry := p.reviewState.Topics[name]
-	return entry.Rebuilt && entry.Describes(id)
+	return p.wasRestored(name, id) && p.reviewState.Topics[name].Rebuilt
 }
 
 // isProvisionalID reports whether an earlier plan has made up this id, and the id is in no log yet. A broker clears InventedID before
 // it writes the id to its logs.
 func (p *Plan) isProvisionalID(name string, id protocol.TopicID) bool {
-	entry := p.reviewState.Topics[name]
-	return entry.InventedID && entry.Describes(id)
+	return p.wasRestored(name, id) && p.reviewState.Topics[name].InventedID
 }
 
-// idMayBeOutdated reports whether the topic has this id from a backup, and no plan has found the id in logs since. The topic may
-// then have been deleted and created again after the backup.
-func (p *Plan) idMayBeOutdated(name string, id protocol.TopicID) bool {
-	entry, inReview := p.reviewState.Topics[name]
-	return inReview && entry.Describes(id) && !entry.Rebuilt
+// wasRestored reports whether an earlier restore has written the topic with this id, from a backup or from logs.
+func (p *Plan) wasRestored(name string, id protocol.TopicID) bool {
+	entry, ok := p.reviewState.Topics[name]
+	return ok && entry.Describes(id)
 }
 
 // mayHaveRecords reports whether there is a sign that the topic in ZooKeeper has records on any broker. If it overlooks records,
@@ -119,22 +108,11 @@ func (p *Plan) mayHaveRecords(name string, stored zkmeta.TopicAssignment, logs [
 }
 
 // mayHaveLogsElsewhere reports whether a broker whose directories this plan has not read seems to have a log of the stored topic.
-// There are two signs of that. Either the broker is in a partition's ISR. Or the broker has compared its logs with ZooKeeper, and has
-// not reported the partition's log as missing.
 func (p *Plan) mayHaveLogsElsewhere(name string, stored zkmeta.TopicAssignment) bool {
 	for number, assigned := range stored.Partitions {
-		state, _ := p.existing.state(protocol.TopicPartition{Topic: name, Partition: number})
+		tp := protocol.TopicPartition{Topic: name, Partition: number}
 		for _, broker := range assigned.Replicas {
-			if p.inspectedBrokers[broker] {
-				continue
-			}
-			report := p.reviewState.Reports[name][broker]
-			if report.Strays[number] == review.OtherID {
-				continue // its log has another topic id
-			}
-			hasComparedAll := p.reviewState.Checked[broker]
-			hasLog := hasComparedAll && report.Missing[number] == nil
-			if hasLog || slices.Contains(state.isr, broker) {
+			if !p.inspectedBrokers[broker] && p.seemsToHaveLog(broker, tp) {
 				return true
 			}
 		}
@@ -142,71 +120,17 @@ func (p *Plan) mayHaveLogsElsewhere(name string, stored zkmeta.TopicAssignment) 
 	return false
 }
 
-// separate divides the logs with t's name. byPartition has those that belong to t. recovered has those that need a new topic, by the
-// name of that topic.
-func (p *Plan) separate(t *draft, logs []foundLog) (byPartition map[int32][]foundLog, recovered map[string][]foundLog) {
-	byPartition = map[int32][]foundLog{}
-	recovered = map[string][]foundLog{}
-	hasRecords := map[protocol.TopicID]bool{}
-	for _, log := range logs {
-		hasRecords[log.ID] = hasRecords[log.ID] || !log.Empty
+// seemsToHaveLog reports whether ZooKeeper has a sign that a replica's log exists.
+func (p *Plan) seemsToHaveLog(broker int32, tp protocol.TopicPartition) bool {
+	// At its first start after a restore, a broker compares its logs with ZooKeeper, and reports the differences.
+	hasCompared := p.reviewState.Checked[broker]
+	report := p.reviewState.Reports[tp.Topic][broker]
+	if report.Strays[tp.Partition] == review.OtherID { // its log has another topic id
+		return false
 	}
-	// A broker usually removes an empty log with another topic id, so such a log needs no recovered topic. But brokers keep such
-	// logs if the id in ZooKeeper may be outdated. The logs then need a recovered topic, or else they would remain strays.
-	brokersKeepEmptyLogs := !t.IsNew && p.idMayBeOutdated(t.Name, t.ID)
-	setAside := func(log foundLog) {
-		name := recoveredName(t.Name, log.ID)
-		recovered[name] = append(recovered[name], log)
+	if hasCompared && report.Missing[tp.Partition] == nil {
+		return true
 	}
-	for _, log := range logs {
-		hasOtherID := !log.ID.IsZero() && log.ID != t.ID
-		switch {
-		case hasOtherID:
-			if hasRecords[log.ID] || brokersKeepEmptyLogs {
-				setAside(log)
-			}
-		case !t.IsNew && p.mustStayApart(t, log):
-			log.ID = divergedID(t.ID, p.reviewState.Restored) // the recovered topic needs an id of its own
-			setAside(log)
-		default:
-			byPartition[log.Partition] = append(byPartition[log.Partition], log)
-		}
-	}
-	return byPartition, recovered
-}
-
-// mustStayApart reports whether a log with the topic's id cannot safely be a replica of its partition.
-func (p *Plan) mustStayApart(t *draft, log foundLog) bool {
-	if p.reviewState.Reports[t.Name][log.broker].Strays[log.Partition] == review.Diverged {
-		return true // its broker has reported that its records differ from the leader's
-	}
-	if log.Empty || slices.Contains(t.assignment.Partitions[log.Partition].Replicas, log.broker) {
-		return false // it has nothing to lose, or is a replica already
-	}
-	// The log has records, and would become a new replica. If the topic is about to be deleted, the log would be deleted with it. If
-	// the partition was created anew, its leader epochs repeat those in the log, so no follower could tell old records from new ones.
-	return p.isDeleting(t.Name) || p.isCreatedSinceRestore(t, log.Partition)
-}
-
-// isCreatedSinceRestore reports whether a partition of a restored topic was not in the backup, and has been created since. A restore
-// raises the leader epochs of all partitions in the backup to at least EpochMargin, so a lower epoch shows a new partition.
-func (p *Plan) isCreatedSinceRestore(t *draft, number int32) bool {
-	entry, inReview := p.reviewState.Topics[t.Name]
-	isRestoredTopic := inReview && entry.Describes(t.ID)
-	state, exists := p.existing.state(protocol.TopicPartition{Topic: t.Name, Partition: number})
-	return isRestoredTopic && exists && state.leaderEpoch < review.EpochMargin
-}
-
-// recoveredName returns the name for logs whose own name is taken. It is the same on the hosts of all brokers.
-func recoveredName(name string, id protocol.TopicID) string {
-	const longest = 220 // leaves room for the suffix and the partition's number in a directory's name
-	return fmt.Sprintf("%s.recovered-%x", name[:min(len(name), longest)], id[:4])
-}
-
-// divergedID returns a new topic id for logs that have diverged from their topic. It is a hash of the old id and the time of
-// the restore, so it is the same on the hosts of all brokers.
-func divergedID(id protocol.TopicID, restoredAt time.Time) protocol.TopicID {
-	sum := sha256.Sum256(fmt.Appendf(id[:], "%d", restoredAt.UnixNano()))
-	sum[0] &= 0x7f // an id must not begin with a dash in base64, and clearing the highest bit rules that out
-	return protocol.TopicID(sum[:16])
+	state, _ := p.existing.state(tp)
+	return slices.Contains(state.isr, broker)
 }

@@ -2,14 +2,11 @@ package backup
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
-	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -58,20 +55,25 @@ func (p *Plan) Rebuild(ctx context.Context, zk *session.Client, fsys vfs.FS, con
 	if err := putAll(ctx, zk, nodes); err != nil {
 		return err
 	}
-	// A new cluster must not generate the ids of the brokers that were found. Generated ids count up from reserved+1.
-	const reserved = 1000 // Kafka's default of reserved.broker.max.id
-	highest := int32(0)
-	for broker := range p.inspectedBrokers {
-		highest = max(highest, broker)
-	}
-	isNewCluster := p.existing.Cluster == ""
-	if isNewCluster && highest > reserved {
-		idsToSkip := highest - reserved
-		if err := skipBrokerIDs(ctx, zk, idsToSkip); err != nil {
+	if isNewCluster := p.existing.Cluster == ""; isNewCluster {
+		if err := p.skipIDsOfFoundBrokers(ctx, zk); err != nil {
 			return err
 		}
 	}
 	return m.finish(ctx, zk)
+}
+
+// skipIDsOfFoundBrokers keeps a new cluster from generating the id of a broker whose log directories were read.
+func (p *Plan) skipIDsOfFoundBrokers(ctx context.Context, zk *session.Client) error {
+	const reserved = 1000 // Kafka's default of reserved.broker.max.id; generated ids count up from reserved+1
+	highest := int32(0)
+	for broker := range p.inspectedBrokers {
+		highest = max(highest, broker)
+	}
+	if highest <= reserved {
+		return nil
+	}
+	return skipBrokerIDs(ctx, zk, highest-reserved)
 }
 
 // obsoleteNodes returns the znodes to delete before the topics are written.
@@ -101,10 +103,9 @@ func (p *Plan) changedReviewNodes() []Node {
 		root.Restored = time.Now().UTC()
 	}
 	changed := reviewNodes(root)
-	mended := map[string]map[int32]bool{} // by topic: the partitions whose logs are no longer stray after this plan
 	for _, t := range p.Topics {
-		entry, inReview := p.reviewState.Topics[t.Name]
-		if !inReview || !entry.Describes(t.ID) {
+		entry := p.reviewState.Topics[t.Name]
+		if !p.wasRestored(t.Name, t.ID) {
 			// The review does not know this topic yet. So its settings are not from a backup, and need no confirmation by the operator.
 			entry = review.Topic{Confirmed: true}
 		}
@@ -114,6 +115,14 @@ func (p *Plan) changedReviewNodes() []Node {
 			entry.InventedID = true
 		}
 		changed = append(changed, Node{Path: review.TopicPath(t.Name), Data: review.Encode(entry)})
+	}
+	return append(changed, p.changedReports()...)
+}
+
+// changedReports returns the znodes of the brokers' reports, without the stray logs that the plan accounts for.
+func (p *Plan) changedReports() (changed []Node) {
+	mended := map[string]map[int32]bool{} // by topic: the partitions whose logs are no longer stray after this plan
+	for _, t := range p.Topics {
 		for _, name := range []string{t.Name, t.From} { // the logs of a renamed topic were reported under its old name, t.From
 			if mended[name] == nil {
 				mended[name] = map[int32]bool{}
@@ -123,7 +132,6 @@ func (p *Plan) changedReviewNodes() []Node {
 			}
 		}
 	}
-	// Remove the mended partitions from the brokers' reports of stray logs.
 	for name, partitions := range mended {
 		for broker, r := range p.reviewState.Reports[name] {
 			if !p.inspectedBrokers[broker] { // the plan has not read this broker's logs, so they stay stray
@@ -178,43 +186,4 @@ func (p *Plan) nodesToWrite(configOf func(topic string) map[string]string) ([]No
 		}
 	}
 	return nodes, nil
-}
-
-// putAll creates nodes, or replaces their data.
-func putAll(ctx context.Context, zk *session.Client, nodes []Node) error {
-	const nodesPerStep = 5000
-	for some := range progress.Chunks(ctx, "writing znodes", nodes, nodesPerStep) {
-		if err := putAtOnce(ctx, zk, some); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// putAtOnce tries to create all nodes, and then writes the data of those that existed already.
-func putAtOnce(ctx context.Context, zk *session.Client, nodes []Node) error {
-	ops := make([]session.Op, len(nodes))
-	for i, n := range nodes {
-		ops[i] = session.Create(n.Path, n.Data, session.Persistent)
-	}
-	var again []session.Op
-	var paths []string
-	for i, r := range zk.Do(ctx, currentSession, ops...) {
-		n := nodes[i]
-		switch {
-		case errors.Is(r.Err, session.ErrNodeExists):
-			if n.Data != nil { // a node without data is only a parent, and stays as it is
-				again = append(again, session.Set(n.Path, n.Data, session.AnyVersion))
-				paths = append(paths, n.Path)
-			}
-		case r.Err != nil:
-			return fmt.Errorf("create the znode %s: %w", n.Path, r.Err)
-		}
-	}
-	for i, r := range zk.Do(ctx, currentSession, again...) {
-		if r.Err != nil {
-			return fmt.Errorf("write the znode %s: %w", paths[i], r.Err)
-		}
-	}
-	return nil
 }

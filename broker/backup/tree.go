@@ -1,13 +1,9 @@
 package backup
 
 import (
-	"cmp"
-	"container/heap"
 	"context"
 	"slices"
-	"strings"
 
-	"github.com/gracchus-mq/gracchus/broker/backup/review"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -17,34 +13,6 @@ import (
 //   - The trunk is the first two levels, such as /brokers and /brokers/topics.
 //   - A branch is a znode of the third level with all znodes below it, such as a topic with its partitions.
 //   - A part is a group of whole branches that are in memory at the same time.
-
-// Node is a znode.
-type Node struct {
-	Path string
-	Data []byte // nil and empty data are different
-	Stat session.Stat
-}
-
-// topLevelPaths lists the znodes of a cluster that lie directly below its root. Others in the same place, such as
-// /zookeeper, belong to other programs.
-var topLevelPaths = []string{
-	"/admin", "/brokers", "/cluster", "/config", "/consumers", zkmeta.ControllerPath, zkmeta.ControllerEpochPath, "/delegation_token",
-	zkmeta.FeaturePath, "/isr_change_notification", "/kafka-acl", "/kafka-acl-changes", "/kafka-acl-extended", "/kafka-acl-extended-changes",
-	zkmeta.ProducerIDBlockPath, "/log_dir_event_notification", "/migration", review.Path, zkmeta.RemoteDeletionsPath,
-}
-
-// Walk calls visit for each znode of a cluster, sorted by path. root is the path under which they are, "" for
-// the root of ZooKeeper. See [treeReader] for changes that happen meanwhile.
-func Walk(ctx context.Context, zk *session.Client, root string, visit func(Node)) error {
-	t, err := openTree(ctx, zk, root)
-	if err != nil {
-		return err
-	}
-	return t.inOrder(ctx, func(n Node) error {
-		visit(n)
-		return nil
-	})
-}
 
 const (
 	// trunkLevels is how many levels of znodes are read at the beginning. They have few nodes, such as /brokers/topics.
@@ -57,14 +25,7 @@ const (
 )
 
 // treeReader reads the znodes of a cluster in parts. It keeps the trunk, and the paths of the branches.
-//
-// ZooKeeper has no snapshots, so brokers can change some znodes while others are read. To get a usable state, the reader reads
-// each topic in this order:
-//
-//  1. The topic with its partitions.
-//  2. Its configuration. Brokers write that before they create the topic, so it exists by now.
-//  3. The request to delete the topic, if dropsDeleting is set.
-//  4. The topic's znode again. If the topic was deleted or replaced meanwhile, some partitions could be missing, so it is left out.
+// Brokers may run meanwhile. A topic that they delete or replace during the read is left out.
 type treeReader struct {
 	reader
 	trunk    []Node   // sorted
@@ -92,35 +53,6 @@ func openTree(ctx context.Context, zk *session.Client, root string) (*treeReader
 	slices.SortFunc(t.trunk, compareNodes)
 	slices.Sort(t.branches)
 	return t, nil
-}
-
-func compareNodes(a, b Node) int { return cmp.Compare(a.Path, b.Path) }
-
-// inOrder calls visit for each znode, sorted by path.
-// The znodes do not arrive in that order, so each is held in a heap until no later part can have a path before it. For
-// example, the configurations of topics are read with their topics, and are held until /config is due. The partitions of
-// topic "a" are held until topic "a-b" has been read, because "-" sorts before "/".
-func (t *treeReader) inOrder(ctx context.Context, visit func(Node) error) error {
-	waiting := nodeHeap(slices.Clone(t.trunk)) // a sorted list is a valid heap
-	flush := func(isDue func(path string) bool) error {
-		for len(waiting) > 0 && isDue(waiting[0].Path) {
-			first := heap.Pop(&waiting).(Node)
-			if err := visit(first); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	err := t.eachPart(ctx, "reading", func(part []Node, last string) error {
-		for _, n := range part {
-			heap.Push(&waiting, n)
-		}
-		return flush(func(path string) bool { return path <= last })
-	})
-	if err != nil {
-		return err
-	}
-	return flush(func(string) bool { return true })
 }
 
 // eachPart reads the parts, and passes each to the function use. A part includes the configurations of its topics, and has parents
@@ -166,6 +98,14 @@ func (t *treeReader) hasBranch(path string) bool {
 
 // readPart reads the descendants of some branches, and the configurations of the topics among them. It leaves out the
 // topics that are gone.
+//
+// ZooKeeper has no snapshots, so brokers can change some znodes while others are read. To get a usable state, the reader reads
+// each topic in this order:
+//
+//  1. The topic with its partitions.
+//  2. Its configuration. Brokers write that before they create the topic, so it exists by now.
+//  3. The request to delete the topic, if dropsDeleting is set.
+//  4. The topic's znode again. If the topic was deleted or replaced meanwhile, some partitions could be missing, so it is left out.
 func (t *treeReader) readPart(ctx context.Context, branches []Node) ([]Node, error) {
 	part, err := t.withDescendants(ctx, branches)
 	if err != nil {
@@ -230,37 +170,4 @@ func pathsOf(topics map[string]Node, path func(topic string) string) []string {
 	}
 	slices.Sort(paths)
 	return paths
-}
-
-// nodeHeap has the znode with the first path at index 0.
-type nodeHeap []Node
-
-func (h nodeHeap) Len() int           { return len(h) }
-func (h nodeHeap) Less(i, j int) bool { return h[i].Path < h[j].Path }
-func (h nodeHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *nodeHeap) Push(n any)        { *h = append(*h, n.(Node)) }
-
-func (h *nodeHeap) Pop() any {
-	last := len(*h) - 1
-	n := (*h)[last]
-	(*h)[last] = Node{}
-	*h = (*h)[:last]
-	return n
-}
-
-// parseTopicPath returns the topic whose own znode has this path.
-func parseTopicPath(path string) (string, bool) {
-	name, ok := strings.CutPrefix(path, zkmeta.TopicsPath+"/")
-	return name, ok && !strings.Contains(name, "/")
-}
-
-// owningTopic returns the topic to which a node below /brokers/topics or /config/topics belongs.
-func owningTopic(path string) (string, bool) {
-	for _, parent := range []string{zkmeta.TopicsPath, zkmeta.EntityTypePath(zkmeta.TopicEntities)} {
-		if below, ok := strings.CutPrefix(path, parent+"/"); ok {
-			name, _, _ := strings.Cut(below, "/")
-			return name, true
-		}
-	}
-	return "", false
 }

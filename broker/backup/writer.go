@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
@@ -114,4 +115,43 @@ func (c *creator) flush(ctx context.Context) error {
 	c.pending = nil
 	c.bytes = 0
 	return createAll(ctx, c.zk, nodes)
+}
+
+// putAll creates nodes, or replaces their data.
+func putAll(ctx context.Context, zk *session.Client, nodes []Node) error {
+	const nodesPerStep = 5000
+	for some := range progress.Chunks(ctx, "writing znodes", nodes, nodesPerStep) {
+		if err := putAtOnce(ctx, zk, some); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// putAtOnce tries to create all nodes, and then writes the data of those that existed already.
+func putAtOnce(ctx context.Context, zk *session.Client, nodes []Node) error {
+	ops := make([]session.Op, len(nodes))
+	for i, n := range nodes {
+		ops[i] = session.Create(n.Path, n.Data, session.Persistent)
+	}
+	var again []session.Op
+	var paths []string
+	for i, r := range zk.Do(ctx, currentSession, ops...) {
+		n := nodes[i]
+		switch {
+		case errors.Is(r.Err, session.ErrNodeExists):
+			if n.Data != nil { // a node without data is only a parent, and stays as it is
+				again = append(again, session.Set(n.Path, n.Data, session.AnyVersion))
+				paths = append(paths, n.Path)
+			}
+		case r.Err != nil:
+			return fmt.Errorf("create the znode %s: %w", n.Path, r.Err)
+		}
+	}
+	for i, r := range zk.Do(ctx, currentSession, again...) {
+		if r.Err != nil {
+			return fmt.Errorf("write the znode %s: %w", paths[i], r.Err)
+		}
+	}
+	return nil
 }

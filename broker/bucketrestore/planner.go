@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/gracchus-mq/gracchus/broker/backup"
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
@@ -16,16 +14,10 @@ import (
 	"github.com/gracchus-mq/gracchus/tiering/inventory"
 )
 
-// This file plans the restore of tiered topics from their bucket. A bucket can have several topics with one name and different
-// ids, if a topic was deleted and created again. Three methods make the plan: choose picks one topic for each name, admit
-// drops the topics that conflict with what the cluster has, and add plans the partitions of each remaining topic.
-//
-// An upload is one copy of a segment in the bucket, and its manifest is the object that describes the segment.
-
 // MaxPartitions is the most partitions of a restored topic. The assignment of that many partitions still fits into a znode.
 const MaxPartitions = 40_000
 
-// planner decides which topics come back, and with which partitions.
+// planner decides which tiered topics come back from their bucket, and with which partitions.
 type planner struct {
 	*Plan
 	from *source // the bucket, and the operator's options
@@ -48,7 +40,7 @@ func makePlan(ctx context.Context, from *source, to *target) (*Plan, error) {
 		Skipped:   []Skipped{},
 	}
 	p := planner{Plan: plan, from: from, to: to}
-	chosen, err := p.choose(ctx)
+	chosen, err := p.choose(ctx) // what the operator wants, with one topic for each name
 	if err != nil {
 		return nil, err
 	}
@@ -59,6 +51,7 @@ func makePlan(ctx context.Context, from *source, to *target) (*Plan, error) {
 	if len(candidates) == 0 {
 		return p.Plan, nil // the plan has at most skipped topics
 	}
+	// An upload is one copy of a segment in the bucket. Its manifest is the object that describes the segment.
 	var uploads []*inventory.Upload
 	for _, c := range candidates {
 		uploads = append(uploads, c.Uploads...)
@@ -77,75 +70,6 @@ func makePlan(ctx context.Context, from *source, to *target) (*Plan, error) {
 		}
 	}
 	return p.Plan, nil
-}
-
-// choose returns the topics that the operator wants and those of an interrupted restore, one for each name.
-func (p planner) choose(ctx context.Context) (chosen []*inventory.Topic, _ error) {
-	if err := p.checkNames(); err != nil {
-		return nil, err
-	}
-	wanted := p.from.options.Topics              // names or ids; empty means all topics
-	unfinished, _ := p.to.znodes.Unfinished()    // the topic ids of an interrupted restore; its broker is not needed
-	byName := map[string]*inventory.Topic{}      // the topic that gets each name
-	namesakes := map[string][]*inventory.Topic{} // all topics with each name
-	// A topic that is chosen by its id wins over the other topics with its name.
-	for _, t := range p.from.topics {
-		namesakes[t.Name] = append(namesakes[t.Name], t)
-		if id := t.ID.String(); slices.Contains(wanted, id) || slices.Contains(unfinished, id) {
-			if other := byName[t.Name]; other != nil {
-				return nil, fmt.Errorf("the topics %v and %v have the same name, %s: a cluster can take only one of them",
-					other.ID, t.ID, t.Name)
-			}
-			byName[t.Name] = t
-		}
-	}
-	// For each remaining wanted name, the newest topic with that name wins.
-	for _, t := range p.from.topics {
-		if byName[t.Name] == nil && (len(wanted) == 0 || slices.Contains(wanted, t.Name)) {
-			newest, err := p.newestOf(ctx, namesakes[t.Name])
-			if err != nil {
-				return nil, err
-			}
-			byName[t.Name] = newest
-		}
-		// Collect the winners, whether they have won by id or by name. List the losers as skipped.
-		if winner := byName[t.Name]; winner == t {
-			chosen = append(chosen, t)
-		} else if winner != nil {
-			p.skipTopic(t, reasonSameName, fmt.Sprintf("the topic with id %v gets this name; --topics %v chooses this one instead",
-				winner.ID, t.ID))
-		}
-	}
-	return chosen, nil
-}
-
-// checkNames returns an error if the options or an interrupted restore name a topic that the bucket does not have. It also
-// refuses a bucket that has one topic id under two names.
-func (p planner) checkNames() error {
-	names, ids := map[string]bool{}, map[string]bool{}
-	for _, t := range p.from.topics {
-		if ids[t.ID.String()] {
-			return fmt.Errorf("%v has the topic id %v under two names, one of which is %s: check the key prefix", p.from, t.ID, t.Name)
-		}
-		names[t.Name] = true
-		ids[t.ID.String()] = true
-	}
-	unfinished, _ := p.to.znodes.Unfinished() // the second result is a broker id
-	for _, id := range unfinished {
-		if !ids[id] {
-			return fmt.Errorf("an interrupted restore has begun with the topic id %s, which is not in %v: "+
-				"repeat it with the same bucket", id, p.from)
-		}
-	}
-	// Each word of --topics that is no known id must be a name, and so must each key of --partitions.
-	wantedNames := slices.DeleteFunc(slices.Clone(p.from.options.Topics), func(word string) bool { return ids[word] })
-	wantedNames = slices.AppendSeq(wantedNames, maps.Keys(p.from.options.Partitions))
-	for _, name := range wantedNames {
-		if !names[name] {
-			return fmt.Errorf("there is no topic %q in %v; it has %s", name, p.from, text.List(slices.Sorted(maps.Keys(names)), 10))
-		}
-	}
-	return nil
 }
 
 // admit returns the topics that the cluster can take. It lists the others in the plan as skipped, with the reason.

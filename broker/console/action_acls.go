@@ -3,28 +3,22 @@ package console
 import (
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/internal/lists"
-	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 // This file has the actions that add and remove ACLs. Each has up to three steps: a dialog is the form, dialog.plan returns
-// the preview (a plan), and plan.do makes the change after the user has confirmed it. A "lock-out" happens if the brokers lose
-// rights that they need, or the user loses the right to undo the change.
+// the preview (a plan), and the plan makes the change after the user has confirmed it.
 
 // The choices of the dialog that adds ACLs.
 const (
 	exactName  = "Exactly this name"
 	namePrefix = "Names that begin with it"
 )
-
-// aclsPerRequest is how many ACLs one request removes, so that it ends within the console's short timeout.
-const aclsPerRequest = 100
 
 var backToACLs = link("Show the ACLs", "/acls")
 
@@ -180,60 +174,4 @@ func removeACLs(r *request) (*dialog, error) {
 			Links: []linkView{backToACLs, link("Show the rights", "/rights", "principal", principal)}}
 		return p, nil
 	}}, nil
-}
-
-// maxShownACLs limits the ACLs in a preview, and in the line of the log.
-const maxShownACLs = 200
-
-// planACLs returns a plan that either adds or removes ACLs of one principal. One of added and removed is nil.
-func planACLs(r *request, added, removed []admin.ACL) *plan {
-	changed := slices.Concat(added, removed)
-	review := admin.ReviewACLs(r.Context(), r.client, r.ownBroker(), added, removed)
-	p := &plan{Sheet: newSheet(aclHeads...), Warnings: asWarnings(review.Warnings), details: aclDetails(changed)}
-	// review.Needed has the ACLs that would prevent a lock-out, and the warnings name them. If only one ACL is needed, the user can
-	// enter it in the form. If several are needed, the preview offers a command, because the form takes only one principal.
-	isAddition := len(added) > 0
-	if isAddition && len(review.Needed) > 1 {
-		p.warn("To avoid the lock-out, run this first: %s", review.Remedy())
-	}
-	for _, a := range changed[:min(len(changed), maxShownACLs)] {
-		p.Sheet.add(aclCells(a)...)
-	}
-	isRisky := len(removed) > 0 || len(review.Warnings) > 0 || changed[0].Binding().Permission == acl.Deny
-	if isRisky {
-		p.confirmByTyping(changed[0].Principal)
-	}
-	p.do = func(r *request) error {
-		newReview := admin.ReviewACLs(r.Context(), r.client, r.ownBroker(), added, removed)
-		if !slices.Equal(newReview.Warnings, review.Warnings) {
-			return errChanged // the warnings have changed since the preview
-		}
-		if isAddition {
-			return admin.CreateACLs(r.Context(), r.ownBroker(), added)
-		}
-		for _, batch := range admin.RemovalBatches(removed, aclsPerRequest) {
-			if err := admin.DeleteACLs(r.Context(), r.ownBroker(), batch); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	return p
-}
-
-// aclDetails describes ACLs of one principal for the log, so that an operator can undo their change.
-func aclDetails(acls []admin.ACL) []any {
-	first := acls[0]
-	var operations, texts []string
-	isUniform := true // the ACLs differ only in their operations, which allows a shorter form
-	for _, a := range acls {
-		operations = append(operations, a.Operation)
-		texts = append(texts, a.Describe())
-		isUniform = isUniform && a.Resource() == first.Resource() && a.Permission == first.Permission && a.Host == first.Host
-	}
-	if !isUniform {
-		return []any{"principal", first.Principal, "acls", text.List(texts, maxShownACLs)}
-	}
-	return []any{"principal", first.Principal, "permission", first.Permission, "operations", strings.Join(operations, ","),
-		"resource", first.ResourceType + ":" + first.PatternType + ":" + first.ResourceName, "host", first.Host}
 }

@@ -17,7 +17,7 @@ import (
 // guard protects the console's actions, which are the forms that change the cluster, from requests of other web sites.
 // readForm checks the origin and a CSRF token.
 //
-// That is not enough for visitors without a login. They have no cookie, and all share one session, whose id is the constant anonymous.
+// That is not enough for visitors without a login. They have no cookie, and all share one session.
 // By DNS rebinding, another site could read a token of that session. So checkHost also checks the Host header of an action, more
 // strictly than the broker's HTTP port does.
 type guard struct {
@@ -38,7 +38,7 @@ func (g *guard) checkHost(r *http.Request, s *session) error {
 	_, parseErr := netip.ParseAddr(host)
 	isAddress := parseErr == nil
 	isListed := host != "" && slices.ContainsFunc(g.hosts, func(name string) bool { return plain(name) == host })
-	if s.id != anonymous || isAddress || host == "localhost" || isListed {
+	if s.hasLogin() || isAddress || host == "localhost" || isListed {
 		return nil
 	}
 	return problem{
@@ -53,7 +53,7 @@ func (g *guard) checkHost(r *http.Request, s *session) error {
 // action that needs a right on the cluster resource, such as a change of users or ACLs. That includes the settings of brokers,
 // because the listeners' settings decide how clients are authenticated and where they send their passwords.
 func (r *request) isStranger() bool {
-	return r.session.id == anonymous && !r.local.isFromOwnHost(r.Request)
+	return !r.session.hasLogin() && !r.local.isFromOwnHost(r.Request)
 }
 
 var errStranger = problem{

@@ -32,6 +32,13 @@ type readingResult[T any] struct {
 	generation int // the cache's generation when the reading began
 }
 
+const (
+	// stepTimeout is how long a reading may go without reporting progress before it fails. It is below pageTimeout, so
+	// that a page still has time to say what is missing. getWithAdmission can allow more time.
+	stepTimeout = 4 * time.Second
+	keepTime    = 2 * time.Second // how long a reading is cached
+)
+
 // If a reading was slow enough to report progress, its result is kept for at least keepFactor times its duration. However often a
 // page is reloaded, the broker thus spends at most a quarter of its time on reading a large cluster.
 const keepFactor = 3

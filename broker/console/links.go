@@ -1,6 +1,7 @@
 package console
 
 import (
+	"maps"
 	"net/url"
 	"slices"
 
@@ -121,4 +122,36 @@ func actionLinks(r *request) (links []linkView) {
 		links = append(links, link("Delete records", "/actions/delete-records", "topic", topic))
 	}
 	return append(links, link("Delete the topic", "/actions/delete-topic", "topic", topic))
+}
+
+// linkView is a link, such as a tab or a button. Current marks the link to the page that is shown.
+type linkView struct {
+	Title, Address string
+	Current        bool
+}
+
+// address returns the URL of a path with the parameters in values, after some changes. A change is a name followed by its new
+// value, and "" removes the parameter. For example, the changes "sort", "lag", "page", "" set sort=lag and remove page.
+func address(path string, values url.Values, changes ...string) string {
+	q := url.Values{}
+	maps.Copy(q, values)
+	for i := 0; i < len(changes); i += 2 {
+		q.Del(changes[i])
+		if changes[i+1] != "" {
+			q.Set(changes[i], changes[i+1])
+		}
+	}
+	if len(q) == 0 {
+		return path
+	}
+	return path + "?" + q.Encode()
+}
+
+// withoutParameters returns a copy of a URL's parameters that lacks the named ones.
+func withoutParameters(values url.Values, names ...string) url.Values {
+	rest := maps.Clone(values)
+	for _, name := range names {
+		rest.Del(name)
+	}
+	return rest
 }

@@ -94,32 +94,6 @@ func paginate[T any](l *list, rows []T) []T {
 	return rows[first:end]
 }
 
-// address returns the URL of a path with the parameters in values, after some changes. A change is a name followed by its new
-// value, and "" removes the parameter. For example, the changes "sort", "lag", "page", "" set sort=lag and remove page.
-func address(path string, values url.Values, changes ...string) string {
-	q := url.Values{}
-	maps.Copy(q, values)
-	for i := 0; i < len(changes); i += 2 {
-		q.Del(changes[i])
-		if changes[i+1] != "" {
-			q.Set(changes[i], changes[i+1])
-		}
-	}
-	if len(q) == 0 {
-		return path
-	}
-	return path + "?" + q.Encode()
-}
-
-// withoutParameters returns a copy of a URL's parameters that lacks the named ones.
-func withoutParameters(values url.Values, names ...string) url.Values {
-	rest := maps.Clone(values)
-	for _, name := range names {
-		rest.Del(name)
-	}
-	return rest
-}
-
 // countOf says how many rows there are. countOf("topic") is "120 topics", for example, or "3 of 120 topics" after a search.
 func (l *list) countOf(what string) string {
 	if l.Search != "" {

@@ -2,13 +2,10 @@ package console
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -71,7 +68,7 @@ func (l *logins) session(r *http.Request) *session {
 // connect checks the password of a session again, and returns its client. The check is needed because brokers do not close
 // the connections of a deleted user.
 func (l *logins) connect(ctx context.Context, s *session) (client *kgo.Client, release func(), err error) {
-	if s.id != anonymous {
+	if s.hasLogin() {
 		if err := l.authenticate(s.user, s.password); err != nil {
 			return nil, nil, err
 		}
@@ -99,108 +96,4 @@ func (l *logins) refuse(w http.ResponseWriter, r *http.Request, v visitor) {
 func cookieName(r *http.Request) string {
 	_, port, _ := net.SplitHostPort(r.Host)
 	return "gracchus-session" + port
-}
-
-// cookie returns the session cookie. With age 0 it lasts until the browser closes, and a negative age deletes it.
-func cookie(r *http.Request, value string, age int) *http.Cookie {
-	return &http.Cookie{
-		Name:     cookieName(r),
-		Value:    value,
-		Path:     "/",
-		MaxAge:   age,
-		HttpOnly: true,
-		Secure:   r.TLS != nil,
-		SameSite: http.SameSiteStrictMode,
-	}
-}
-
-// loginForm is the page on which users log in.
-type loginForm struct {
-	User  string
-	To    string // the page that the user wanted to see
-	Error string
-}
-
-func (l *logins) showLogin(w http.ResponseWriter, r *http.Request) {
-	if !l.enabled {
-		http.Redirect(w, r, "/", http.StatusSeeOther)
-		return
-	}
-	l.loginPage(w, http.StatusOK, loginForm{To: ownPath(r.URL.Query().Get("to"))})
-}
-
-func (l *logins) loginPage(w http.ResponseWriter, status int, form loginForm) {
-	l.layout.write(w, status, visitor{}, page{title: "Log in", content: form.html()})
-}
-
-// maxLoginBytes is the size of a login form with the longest names that make sense.
-const maxLoginBytes = 16 << 10
-
-func (l *logins) logIn(w http.ResponseWriter, r *http.Request) {
-	r.Body = http.MaxBytesReader(w, r.Body, maxLoginBytes)
-	if err := r.ParseForm(); err != nil {
-		l.loginPage(w, http.StatusBadRequest, loginForm{To: "/", Error: "The form could not be read. Try again."})
-		return
-	}
-	form := loginForm{User: r.PostForm.Get("user"), To: ownPath(r.PostForm.Get("to"))}
-	password := r.PostForm.Get("password")
-	if !l.enabled || form.User == "" || password == "" {
-		form.Error = "Enter a user name and a password."
-		l.loginPage(w, http.StatusBadRequest, form)
-		return
-	}
-	end, err := l.attempts.Begin(r.Context(), r.RemoteAddr)
-	if err != nil {
-		form.Error = "There were too many failed logins. Try again in a minute."
-		l.loginPage(w, http.StatusTooManyRequests, form)
-		return
-	}
-	result := authlimit.Failed // the attempt counts against the limit, unless the code below changes its result
-	defer func() { end(result) }()
-	// Finish the check even if the browser hangs up. Otherwise a wrong password would end as Unchecked, and escape the limit.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), pageTimeout)
-	defer cancel()
-	client, err := l.sessions.dial(ctx, form.User, password)
-	switch {
-	case errors.Is(err, ErrLogin):
-		l.logger.Warn("login at the console failed", "user", fmt.Sprintf("%.100s", form.User), "client", r.RemoteAddr)
-		form.Error = "The user name or the password is wrong."
-		l.loginPage(w, http.StatusUnauthorized, form)
-		return
-	case err != nil:
-		result = authlimit.Unchecked // the password could not be checked, so this is no failed login
-		form.Error = "The cluster does not respond: " + explain(err) + "."
-		l.loginPage(w, http.StatusServiceUnavailable, form)
-		return
-	}
-	result = authlimit.Succeeded
-	if old := l.session(r); old != nil && old.id != anonymous { // the new login replaces this browser's previous one
-		l.sessions.end(old)
-	}
-	s := l.sessions.start(form.User, password, client)
-	const untilBrowserCloses = 0
-	http.SetCookie(w, cookie(r, s.id, untilBrowserCloses))
-	http.Redirect(w, r, form.To, http.StatusSeeOther)
-}
-
-func (l *logins) logOut(w http.ResponseWriter, r *http.Request) {
-	if s := l.session(r); s != nil && s.id != anonymous {
-		l.sessions.end(s)
-	}
-	http.SetCookie(w, cookie(r, "", -1)) // deletes the cookie
-	http.Redirect(w, r, "/", http.StatusSeeOther)
-}
-
-// ownPath returns its argument if that is a path on this server, and "/" otherwise. So a link to the login form cannot redirect
-// the user to another site.
-func ownPath(to string) string {
-	u, err := url.Parse(to)
-	if err != nil || u.Host != "" || u.Scheme != "" {
-		return "/"
-	}
-	// Browsers read two leading slashes as another host, and a backslash as a slash.
-	if !strings.HasPrefix(to, "/") || strings.HasPrefix(to, "//") || strings.Contains(to, `\`) {
-		return "/"
-	}
-	return to
 }

@@ -127,15 +127,7 @@ func (p *rightsPage) answer(a access, principal security.Principal, filter *acl.
 		if pattern.IsWildcard() && patternsOfType[pattern.Type] > 1 {
 			resource = "All others"
 		}
-		// Rights can depend on the client's host. The first entry is the general one, and each further one is for a single host.
-		general, ofSingleHosts := rights[0], rights[1:]
-		general.Host = "Other hosts"
-		if len(ofSingleHosts) == 0 {
-			general.Host = "Any host"
-		}
-		for _, right := range append(ofSingleHosts, general) {
-			p.Rights.add(pattern.Type.String(), resource, right.Host, cmp.Or(joinNames(right.Allowed), "Nothing"))
-		}
+		p.addRights(pattern, resource, rights)
 	}
 	for _, one := range a.acls {
 		b := one.Binding()
@@ -143,5 +135,18 @@ func (p *rightsPage) answer(a access, principal security.Principal, filter *acl.
 		if filter.MatchesPattern(b.Pattern) && appliesToPrincipal {
 			p.ACLs.add(aclCells(one)...)
 		}
+	}
+}
+
+// addRights adds the rows of one resource pattern.
+func (p *rightsPage) addRights(pattern acl.Pattern, resource string, rights []acl.Right) {
+	// Rights can depend on the client's host. The first entry is the general one, and each further one is for a single host.
+	general, ofSingleHosts := rights[0], rights[1:]
+	general.Host = "Other hosts"
+	if len(ofSingleHosts) == 0 {
+		general.Host = "Any host"
+	}
+	for _, right := range append(ofSingleHosts, general) {
+		p.Rights.add(pattern.Type.String(), resource, right.Host, cmp.Or(joinNames(right.Allowed), "Nothing"))
 	}
 }

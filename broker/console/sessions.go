@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -16,16 +15,6 @@ import (
 )
 
 // The web console has a session for each login. A session has its own Kafka client, so that it sees only what its user may see.
-// Closing a client can block. Functions that hold sessions.mu therefore only detach clients from their sessions and collect them
-// in a list, and closeAll closes them after the lock is released.
-
-const (
-	sessionIdle = time.Hour   // a login ends after this time without a request
-	clientIdle  = time.Minute // a session's Kafka client is closed earlier, because it keeps some megabytes in a large cluster
-	sweepEvery  = 20 * time.Second
-	maxSessions = 1000
-	maxClients  = 16 // above this number of open clients, idle ones are closed at once
-)
 
 // anonymous is the id of the session that all visitors without a login share.
 const anonymous = ""
@@ -52,6 +41,8 @@ type session struct {
 	lastUsed time.Time
 	ended    bool
 }
+
+func (s *session) hasLogin() bool { return s.id != anonymous }
 
 // dropCaches drops the cached values that may be outdated after the user has changed something in the cluster.
 func (s *session) dropCaches() {
@@ -119,7 +110,7 @@ func (all *sessions) add(id, user, password string, client *kgo.Client) *session
 	if all.sweeps == nil && !all.closed {
 		all.sweeps = time.AfterFunc(sweepEvery, all.sweep)
 	}
-	idle := all.trim()
+	idle := all.trim() // the clients above the limits
 	all.mu.Unlock()
 	closeAll(idle)
 	return s
@@ -133,145 +124,48 @@ func (all *sessions) connect(ctx context.Context, s *session) (client *kgo.Clien
 	}
 	defer func() { <-s.opening }()
 	release = func() { all.release(s) }
-	if client := all.take(s, nil); client != nil { // the session has an open client already
+	if client := all.useOpenClient(s); client != nil {
 		return client, release, nil
 	}
 	client, err = all.dial(ctx, s.user, s.password)
 	if err != nil {
 		return nil, nil, err
 	}
-	if taken := all.take(s, client); taken == nil { // the session has ended
+	if err := all.useNewClient(s, client); err != nil {
 		client.Close()
-		return nil, nil, errEnded
+		return nil, nil, err
 	}
 	return client, release, nil
 }
 
-// take returns the session's client and marks it as in use. fresh is a newly opened client or nil. If the session has no client,
-// fresh becomes its client. take returns nil if the session has ended, or still has no client.
-func (all *sessions) take(s *session, fresh *kgo.Client) *kgo.Client {
+// useOpenClient returns the session's client and marks it as in use. It returns nil if the session has ended or has no client.
+func (all *sessions) useOpenClient(s *session) *kgo.Client {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if s.ended || s.open == nil {
+		return nil
+	}
+	s.inUse++
+	return s.open
+}
+
+// useNewClient gives a client to a session that has none, and marks it as in use. It fails if the session has ended.
+func (all *sessions) useNewClient(s *session, client *kgo.Client) error {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if s.ended {
-		return nil
+		return errEnded
 	}
-	if s.open == nil {
-		s.open = fresh
-	}
-	if s.open != nil {
-		s.inUse++
-	}
-	return s.open
+	s.open = client
+	s.inUse++
+	return nil
 }
 
 func (all *sessions) release(s *session) {
 	all.mu.Lock()
 	s.inUse--
 	s.lastUsed = time.Now()
-	idle := all.trim()
+	idle := all.trim() // the clients above the limits
 	all.mu.Unlock()
 	closeAll(idle)
-}
-
-func (all *sessions) end(s *session) {
-	all.mu.Lock()
-	idle := all.remove(s, nil)
-	all.mu.Unlock()
-	closeAll(idle)
-}
-
-// remove ends a session, and appends its client to toClose. The caller holds mu.
-func (all *sessions) remove(s *session, toClose []*kgo.Client) []*kgo.Client {
-	s.ended = true
-	delete(all.byID, s.id)
-	return s.detach(toClose)
-}
-
-// detach takes the client from a session, and appends it to toClose. The caller holds sessions.mu.
-func (s *session) detach(toClose []*kgo.Client) []*kgo.Client {
-	if s.open == nil {
-		return toClose
-	}
-	toClose = append(toClose, s.open)
-	s.open = nil
-	return toClose
-}
-
-func closeAll(clients []*kgo.Client) {
-	for _, c := range clients {
-		c.Close()
-	}
-}
-
-// sweep ends idle sessions and closes idle clients.
-func (all *sessions) sweep() {
-	all.mu.Lock()
-	now := time.Now()
-	var idle []*kgo.Client
-	for id, s := range all.byID {
-		if s.inUse > 0 {
-			continue
-		}
-		if now.Sub(s.lastUsed) >= clientIdle {
-			idle = s.detach(idle)
-		}
-		isUnusedAnonymous := id == anonymous && s.open == nil // it has no login to keep, and the next visitor creates it again
-		if now.Sub(s.lastUsed) >= sessionIdle || isUnusedAnonymous {
-			idle = all.remove(s, idle)
-		}
-	}
-	if len(all.byID) == 0 || all.closed {
-		all.sweeps = nil
-	} else {
-		all.sweeps.Reset(sweepEvery)
-	}
-	all.mu.Unlock()
-	closeAll(idle)
-}
-
-// trim enforces maxSessions and maxClients. It ends the sessions, and detaches the clients, that have been idle longest.
-// It returns the detached clients. The caller holds mu.
-func (all *sessions) trim() (idle []*kgo.Client) {
-	clients := 0
-	for _, s := range all.byID {
-		if s.open != nil {
-			clients++
-		}
-	}
-	if clients <= maxClients && len(all.byID) <= maxSessions {
-		return nil
-	}
-	byUse := make([]*session, 0, len(all.byID))
-	for _, s := range all.byID {
-		if s.inUse == 0 {
-			byUse = append(byUse, s)
-		}
-	}
-	slices.SortFunc(byUse, func(a, b *session) int { return a.lastUsed.Compare(b.lastUsed) })
-	for _, s := range byUse {
-		if clients > maxClients && s.open != nil {
-			idle = s.detach(idle)
-			clients--
-		}
-		if len(all.byID) > maxSessions {
-			idle = all.remove(s, idle)
-		}
-	}
-	return idle
-}
-
-// close ends all sessions, and refuses later ones.
-func (all *sessions) close() {
-	all.mu.Lock()
-	all.closed = true
-	var open []*kgo.Client
-	for _, s := range all.byID {
-		open = all.remove(s, open)
-	}
-	if all.sweeps != nil {
-		all.sweeps.Stop()
-		all.sweeps = nil
-	}
-	all.mu.Unlock()
-	closeAll(open)
 }

@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"maps"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,6 +35,33 @@ type setting struct {
 	Default string
 	About   string
 	Edit    string // the URL of the form that changes it; "" if there is none
+}
+
+// settings returns the configuration of a resource, or nil and a note that says why it is missing.
+func (r *request) settings(of admin.Resource) (*settings, []string) {
+	values, err := r.configValues(of)
+	if errors.Is(err, kerr.RequestTimedOut) { // show the broker's message, which gives the reason, without the resource's name
+		return nil, []string{"The configuration is missing. " + sentence(strings.TrimPrefix(explainRefusal(err), of.String()+": "))}
+	} else if err != nil {
+		return nil, []string{"The configuration is missing: " + explain(err) + "."}
+	}
+	s := &settings{Mirrored: newMirroredTopic(values)}
+	r.mirrored = &s.Mirrored // for the other parts of the page
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		c := values[name]
+		one := newSetting(of, c)
+		edit := address("/actions/edit-setting", nil, r.kindOf(of), of.Name, "name", name)
+		// The console leaves some settings of a mirrored topic to its mirror. mayOpen checks the user's right to use the form.
+		if isEditable(c) && !s.Mirrored.locks(name) && r.mayOpen(edit) {
+			one.Edit = edit
+		}
+		if c.Source == kmsg.ConfigSourceDefaultConfig {
+			s.Defaults = append(s.Defaults, one)
+		} else {
+			s.Changed = append(s.Changed, one)
+		}
+	}
+	return s, nil
 }
 
 var sources = map[kmsg.ConfigSource]string{
@@ -92,14 +116,6 @@ func isEditable(c admin.ConfigValue) bool {
 	return !c.ReadOnly && !c.IsSensitive
 }
 
-// withHint returns a value with its meaning.
-func withHint(name, value string) string {
-	if meaning := hint(name, value); meaning != "" {
-		return value + " (" + meaning + ")"
-	}
-	return cmp.Or(value, "Empty")
-}
-
 // only keeps the settings whose name or value contains a text.
 func (s *settings) only(text string) {
 	text = strings.ToLower(text)
@@ -118,135 +134,4 @@ func (s *settings) onlyFor(groupTypes ...string) {
 func (s *settings) keep(wanted func(setting) bool) {
 	s.Changed = lists.Filter(s.Changed, wanted)
 	s.Defaults = lists.Filter(s.Defaults, wanted)
-}
-
-// timeUnits has the unit that the last word of a property's name stands for.
-var timeUnits = map[string]time.Duration{"ms": time.Millisecond, "seconds": time.Second, "minutes": time.Minute, "hours": time.Hour}
-
-// hint returns a number in a readable unit, such as "7 days", or "". The end of the property's name tells the number's unit.
-func hint(name, value string) string {
-	n, err := strconv.ParseInt(value, 10, 64)
-	if err != nil {
-		return ""
-	}
-	lastWord := name[strings.LastIndexByte(name, '.')+1:]
-	unit, isTime := timeUnits[lastWord]
-	isBufferSize := strings.HasSuffix(name, ".size") && strings.Contains(name, "buffer")
-	isSize := strings.HasSuffix(name, ".bytes") || isBufferSize
-	isRetention := strings.Contains(name, "retention")
-	switch {
-	case !isTime && !isSize:
-		return ""
-	case n == math.MaxInt64, n == -1 && isRetention:
-		return "no limit"
-	case isSize && n >= 1024:
-		return formatBytes(n)
-	case !isTime || n <= 0: // a size below 1 KiB, or a time that is not positive, needs no conversion
-		return ""
-	}
-	if isBelowSecond := unit == time.Millisecond && n < 1000; isBelowSecond {
-		if isRetention {
-			return "milliseconds" // name the unit, because the user may have meant days
-		}
-		return "" // the number is clear as it is
-	}
-	if fitsDuration := n < math.MaxInt64/int64(unit); !fitsDuration {
-		return ""
-	}
-	return formatDuration(time.Duration(n) * unit)
-}
-
-// kindOf returns the word that pages use for a resource. It is also the name of the URL's parameter for that resource.
-// Queues and other groups have the same resource type, so only the request's URL tells them apart.
-func (r *request) kindOf(of admin.Resource) string {
-	switch {
-	case of.Type == kmsg.ConfigResourceTypeTopic:
-		return "topic"
-	case of.Type == kmsg.ConfigResourceTypeBroker:
-		return "broker"
-	case r.URL.Query().Has("queue"):
-		return "queue"
-	}
-	return "group"
-}
-
-// selectResource returns the resource that the URL names, and selects the matching section of the menu. The default is this broker.
-func (r *request) selectResource() admin.Resource {
-	q := r.URL.Query()
-	switch {
-	case q.Has("topic"):
-		r.visitor.section = topicsSection
-		return admin.TopicResource(q.Get("topic"))
-	case q.Has("queue"):
-		r.visitor.section = queuesSection
-		return admin.GroupResource(q.Get("queue"))
-	case q.Has("group"):
-		r.visitor.section = groupsSection
-		return admin.GroupResource(q.Get("group"))
-	}
-	id, err := strconv.ParseInt(q.Get("broker"), 10, 32)
-	if err != nil { // the URL names no broker
-		id = int64(r.layout.brokerID)
-	}
-	return admin.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: strconv.FormatInt(id, 10)}
-}
-
-// brokerFor returns the broker that reads and changes the settings of a resource. Only a broker itself knows its own settings.
-// For all other resources, it is the broker that runs this console.
-func (r *request) brokerFor(of admin.Resource) kmsg.Requestor {
-	if id, err := strconv.Atoi(of.Name); err == nil && of.Type == kmsg.ConfigResourceTypeBroker {
-		return retrying{r.client.Broker(id)}
-	}
-	return r.ownBroker()
-}
-
-// configValues returns the settings of a resource with their defaults and descriptions.
-func (r *request) configValues(of admin.Resource) (admin.ConfigValues, error) {
-	values, err := of.DescribeDocumented(r.Context(), r.brokerFor(of))
-	if err != nil {
-		return values, err
-	}
-	if of.Type != kmsg.ConfigResourceTypeTopic || r.local.topicDefaults == nil {
-		return values, nil
-	}
-	// If a topic sets a property, DescribeConfigs sometimes lists only that value as a synonym, and not the default.
-	// Add this broker's default as the second synonym, where [newSetting] looks for it.
-	defaults := relayconfig.Defaults()
-	for _, e := range r.local.topicDefaults() {
-		defaults[e.Name] = e.Value
-	}
-	for name, value := range defaults {
-		if c := values[name]; c.IsOwn(of) && len(c.ConfigSynonyms) == 1 {
-			c.ConfigSynonyms = append(c.ConfigSynonyms, kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{Name: name, Value: &value})
-			values[name] = c
-		}
-	}
-	return values, nil
-}
-
-// settings returns the configuration of a resource, or nil and a note that says why it is missing.
-func (r *request) settings(of admin.Resource) (*settings, []string) {
-	values, err := r.configValues(of)
-	if errors.Is(err, kerr.RequestTimedOut) { // show the broker's message, which gives the reason, without the resource's name
-		return nil, []string{"The configuration is missing. " + sentence(strings.TrimPrefix(explainRefusal(err), of.String()+": "))}
-	} else if err != nil {
-		return nil, []string{"The configuration is missing: " + explain(err) + "."}
-	}
-	s := &settings{Mirrored: newMirroredTopic(values)}
-	r.mirrored = &s.Mirrored // for the other parts of the page
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		c := values[name]
-		one := newSetting(of, c)
-		edit := address("/actions/edit-setting", nil, r.kindOf(of), of.Name, "name", name)
-		// The console leaves some settings of a mirrored topic to its mirror. mayOpen checks the user's right to use the form.
-		if isEditable(c) && !s.Mirrored.locks(name) && r.mayOpen(edit) {
-			one.Edit = edit
-		}
-		if c.Source == kmsg.ConfigSourceDefaultConfig {
-			s.Defaults = append(s.Defaults, one)
-		} else {
-			s.Changed = append(s.Changed, one)
-		}
-	}
-	return s, nil
 }

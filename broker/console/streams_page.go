@@ -4,22 +4,16 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
-	"slices"
 
 	"github.com/a-h/templ"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/group/topology"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// This file has the pages of a Kafka Streams group. An instance is one process of the application, and the group's members are
-// its threads. A task is "moving" while its owners differ from those in the target assignment. In the code, an "address" is a URL.
-//
-// Each tab shows one long list. The function choose applies the URL's search text, order and page number to such a list. It
-// returns the rows to show, and a *list, from which the page draws its search field and paging. The last argument of choose
-// is the default order.
+// This file has what the tabs on the page of a Kafka Streams group share. An instance is one process of the application, and the
+// group's members are its threads. In the code, an "address" is a URL.
 
 // The tabs of a streams group, in the URL's parameter "view". Without the parameter, the overview lists the instances.
 const (
@@ -132,159 +126,3 @@ func (g streamsGroup) instanceLink(m *admin.GroupMember) linkView {
 // isBehind reports whether a member has not reached the epoch of the target assignment. This is the only sign that a member is
 // slow to give up a task, because brokers do not describe the tasks that they are revoking.
 func (g streamsGroup) isBehind(m *admin.GroupMember) bool { return m.Epoch < g.AssignmentEpoch }
-
-// streamsOverview has the numbers and the instances of a streams group.
-type streamsOverview struct {
-	admin.Group
-	Lag           lagSum
-	Tasks, Moving int
-	MovingAddress string
-	List          *list // of instances
-	Instances     []instanceRow
-	Plots         *plots
-}
-
-type instanceRow struct {
-	ProcessID, Endpoint, Host string
-	Members                   int
-	Behind                    bool // one of its members is behind, see [streamsGroup.isBehind]
-	Active, Standby           taskNames
-	Moving                    int    // the tasks that come, go, or change their member or role
-	Lag                       lagSum // the lag of its active tasks
-
-	TasksAddress, MembersAddress, MovingAddress string
-}
-
-// instanceSums is an instance with the sums of its tasks.
-type instanceSums struct {
-	admin.Instance
-	moving int
-	lag    lagSum
-}
-
-var instanceOrders = map[string]order[*instanceSums]{
-	"instance": {compare: func(a, b *instanceSums) int { return cmp.Compare(a.ProcessID, b.ProcessID) }},
-	"moving":   bySize(func(i *instanceSums) int64 { return int64(i.moving) }),
-	"lag":      bySize(func(i *instanceSums) int64 { return i.lag.Records }),
-}
-
-func (g streamsGroup) overview(plots *plots) streamsOverview {
-	tasks := g.allTasks()
-	p := streamsOverview{Group: g.Group, Lag: totalLag(g.lag), Tasks: len(tasks), Plots: plots}
-	p.MovingAddress = g.address(tasksTab, "moving", "1")
-	for _, t := range tasks {
-		if t.isMoving() {
-			p.Moving++
-		}
-	}
-	searchText := func(i *instanceSums) string {
-		m := i.Members[0]
-		return clip(m.ProcessID) + " " + clip(m.Endpoint) + " " + hostOf(*m)
-	}
-	var shown []*instanceSums
-	shown, p.List = choose("/group", g.query, sumByInstance(g.Instances(), tasks), searchText, instanceOrders, "instance")
-	p.List.SearchLabel = "Id or address contains"
-	for _, one := range shown {
-		p.Instances = append(p.Instances, g.instanceRow(one))
-	}
-	return p
-}
-
-// sumByInstance adds up, for each instance, the lag of its active tasks and the number of tasks that it gains or loses.
-func sumByInstance(instances []admin.Instance, tasks []*task) (sums []*instanceSums) {
-	byProcess := map[string]*instanceSums{}
-	for _, one := range instances {
-		sum := &instanceSums{Instance: one, lag: lagSum{Records: unknown}} // unknown until a known lag is added
-		byProcess[one.ProcessID] = sum
-		sums = append(sums, sum)
-	}
-	for _, t := range tasks {
-		if t.Active != nil {
-			byProcess[t.Active.ProcessID].lag.add(t.lag)
-		}
-		for _, id := range t.changingProcesses() {
-			byProcess[id].moving++
-		}
-	}
-	return sums
-}
-
-func (g streamsGroup) instanceRow(one *instanceSums) instanceRow {
-	first := one.Members[0] // gives the endpoint and the host of the instance
-	id := clip(one.ProcessID)
-	row := instanceRow{
-		ProcessID: id, Endpoint: clip(first.Endpoint), Host: hostOf(*first), Members: len(one.Members), Moving: one.moving, Lag: one.lag,
-		TasksAddress:   g.address(tasksTab, "instance", id),
-		MembersAddress: g.address(membersTab, "instance", id),
-		MovingAddress:  g.address(tasksTab, "instance", id, "moving", "1"),
-	}
-	var active, standby []admin.Task
-	for _, m := range one.Members {
-		row.Behind = row.Behind || g.isBehind(m)
-		active = append(active, m.Tasks.Active...)
-		standby = append(standby, m.Tasks.Standby...)
-	}
-	slices.SortFunc(active, admin.Task.Compare)
-	slices.SortFunc(standby, admin.Task.Compare)
-	row.Active = newTaskNames(active, row.TasksAddress)
-	row.Standby = newTaskNames(standby, row.TasksAddress)
-	return row
-}
-
-// streamsMembers lists the threads of all instances, or of one.
-type streamsMembers struct {
-	List   *list
-	Filter instanceFilter
-	Rows   []streamsMemberRow
-}
-
-type streamsMemberRow struct {
-	ID, Client      string
-	Instance        linkView
-	Epoch           int32
-	Behind          bool
-	Active, Standby taskNames
-}
-
-var memberOrders = map[string]order[*admin.GroupMember]{
-	"instance": {compare: func(a, b *admin.GroupMember) int { return cmp.Compare(a.ProcessID, b.ProcessID) }},
-	"epoch":    {compare: func(a, b *admin.GroupMember) int { return cmp.Compare(a.Epoch, b.Epoch) }},
-}
-
-func (g streamsGroup) members() streamsMembers {
-	p := streamsMembers{Filter: g.instanceFilter()}
-	var members []*admin.GroupMember
-	for i := range g.Members {
-		if p.Filter.matches(g.Members[i].ProcessID) {
-			members = append(members, &g.Members[i])
-		}
-	}
-	searchText := func(m *admin.GroupMember) string { return clip(m.Client) + " " + clip(m.ID) }
-	members, p.List = choose("/group", g.query, members, searchText, memberOrders, "instance")
-	p.List.SearchLabel = "Id contains"
-	for _, m := range members {
-		tasksLink := g.instanceLink(m)
-		p.Rows = append(p.Rows, streamsMemberRow{
-			ID: clip(m.ID), Client: clip(m.Client), Instance: tasksLink, Epoch: m.Epoch, Behind: g.isBehind(m),
-			Active: newTaskNames(m.Tasks.Active, tasksLink.Address), Standby: newTaskNames(m.Tasks.Standby, tasksLink.Address),
-		})
-	}
-	return p
-}
-
-// streamsTopology lists the topics of a streams group.
-type streamsTopology struct {
-	List   *list
-	Topics []admin.TopologyTopic
-}
-
-var topologyOrders = map[string]order[admin.TopologyTopic]{
-	"subtopology": {compare: func(a, b admin.TopologyTopic) int { return topology.CompareIDs(a.Subtopology, b.Subtopology) }},
-	"partitions":  {compare: func(a, b admin.TopologyTopic) int { return cmp.Compare(a.Partitions, b.Partitions) }},
-}
-
-func (g streamsGroup) topology() (p streamsTopology) {
-	name := func(t admin.TopologyTopic) string { return t.Name }
-	p.Topics, p.List = choose("/group", g.query, g.TopologyTopics(), name, topologyOrders, "subtopology")
-	return p
-}

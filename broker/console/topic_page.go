@@ -64,8 +64,15 @@ func (p topicPage) logTitle() string {
 	return "Log"
 }
 
-// showTopic serves the overview of a topic. It reads the page's parts from the cluster in parallel, and then builds a row for
-// each partition.
+// partitionFacts is what the brokers say about the partitions of a topic, beyond their metadata.
+type partitionFacts struct {
+	logs        admin.Logs // the start and end offsets
+	dirs        kadm.DescribedAllLogDirs
+	unreachable []int32 // the brokers that have not responded
+	waits       admin.Waits
+}
+
+// showTopic serves the overview of a topic.
 func showTopic(r *request) error {
 	name := r.URL.Query().Get("name")
 	topic, err := r.topic(name)
@@ -73,75 +80,80 @@ func showTopic(r *request) error {
 		return err
 	}
 	p := topicPage{Name: name, Internal: topic.IsInternal, Count: len(topic.Partitions), Records: unknown, Bytes: unknown}
-	var (
-		reads                             sync.WaitGroup
-		logs                              admin.Logs
-		dirs                              kadm.DescribedAllLogDirs
-		logNotes, sizeNotes, settingNotes []string
-		unreachable                       []int32
-		waits                             admin.Waits
-	)
-	reads.Go(func() { logs, logNotes = r.logs(name) })
+	facts := p.readParts(r, topic)
+	p.Waits = diagnose.Waits(facts.waits.Sorted())
+	rows := make([]partitionRow, 0, len(topic.Partitions))
+	for _, t := range topic.Partitions.Sorted() {
+		rows = append(rows, p.addPartition(t, facts))
+	}
+	p.List = &list{Path: "/topic", query: r.URL.Query()}
+	p.Partitions = paginate(p.List, rows) // only the page that the URL asks for
+	return r.show(page{title: name, scripts: []string{"plot.js"}, content: p.html()})
+}
+
+// readParts reads the parts of the page from the cluster in parallel. It returns what the table of partitions needs.
+func (p *topicPage) readParts(r *request, topic kadm.TopicDetail) (facts partitionFacts) {
+	name := p.Name
+	var reads sync.WaitGroup
+	var logNotes, sizeNotes, settingNotes []string
+	reads.Go(func() { facts.logs, logNotes = r.logs(name) })
 	reads.Go(func() {
 		var err error
 		partitions := kadm.TopicsSet{}
 		partitions.Add(name, topic.Partitions.Numbers()...)
-		if dirs, err = r.admin.DescribeAllLogDirs(r.Context(), partitions); err != nil {
+		if facts.dirs, err = r.admin.DescribeAllLogDirs(r.Context(), partitions); err != nil {
 			sizeNotes = []string{"The sizes of some logs are missing: " + explain(err) + "."}
-			unreachable = unreachableBrokers(err)
+			facts.unreachable = unreachableBrokers(err)
 		}
 	})
 	reads.Go(func() { p.Settings, settingNotes = r.settings(admin.TopicResource(name)) })
 	reads.Go(func() { p.Plots = r.topicPlots(name) })
 	reads.Go(func() { p.Readers = r.readers(name) })
 	reads.Go(func() { p.Tiers = r.tiers(name)[name] })
-	reads.Go(func() { waits = admin.WaitsOfTopics(r.Context(), r.client, name) })
+	reads.Go(func() { facts.waits = admin.WaitsOfTopics(r.Context(), r.client, name) })
 	reads.Wait()
-	p.Waits = diagnose.Waits(waits.Sorted())
 	p.Notes = slices.Concat(logNotes, sizeNotes, settingNotes)
+	return facts
+}
 
-	rows := make([]partitionRow, 0, len(topic.Partitions))
-	for _, t := range topic.Partitions.Sorted() {
-		row := partitionRow{
-			ID:     t.Partition,
-			Leader: t.Leader,
-			Start:  logs.Start(name, t.Partition),
-			End:    logs.End(name, t.Partition),
-			Bytes:  unknown,
-		}
-		if wait := waits.Of(name, t.Partition); wait != nil {
-			row.WaitsFor = wait.For
-		}
-		for _, id := range t.ISR {
-			if slices.Contains(unreachable, id) {
-				row.Unreachable = append(row.Unreachable, id)
-			} else {
-				row.InSync = append(row.InSync, id)
-			}
-		}
-		for _, id := range t.Replicas {
-			if !slices.Contains(t.ISR, id) {
-				row.Behind = append(row.Behind, id)
-			}
-			if log, ok := dirs[id].LookupPartition(name, t.Partition); ok {
-				p.Bytes = max(p.Bytes, 0) + log.Size // max replaces the initial unknown
-				if id == t.Leader {
-					row.Bytes = log.Size
-				}
-			}
-		}
-		p.Records = diagnose.AddKnown(p.Records, row.Records())
-		if len(row.Behind) > 0 {
-			p.Behind++
-		}
-		if row.Leader < 0 || len(row.WaitsFor) > 0 {
-			p.Offline++
-		}
-		rows = append(rows, row)
+// addPartition adds a partition to the sums of the page, and returns its row.
+func (p *topicPage) addPartition(t kadm.PartitionDetail, facts partitionFacts) partitionRow {
+	row := partitionRow{
+		ID:     t.Partition,
+		Leader: t.Leader,
+		Start:  facts.logs.Start(p.Name, t.Partition),
+		End:    facts.logs.End(p.Name, t.Partition),
+		Bytes:  unknown,
 	}
-	p.List = &list{Path: "/topic", query: r.URL.Query()}
-	p.Partitions = paginate(p.List, rows) // only the page that the URL asks for
-	return r.show(page{title: name, scripts: []string{"plot.js"}, content: p.html()})
+	if wait := facts.waits.Of(p.Name, t.Partition); wait != nil {
+		row.WaitsFor = wait.For
+	}
+	for _, id := range t.ISR {
+		if slices.Contains(facts.unreachable, id) {
+			row.Unreachable = append(row.Unreachable, id)
+		} else {
+			row.InSync = append(row.InSync, id)
+		}
+	}
+	for _, id := range t.Replicas {
+		if !slices.Contains(t.ISR, id) {
+			row.Behind = append(row.Behind, id)
+		}
+		if log, ok := facts.dirs[id].LookupPartition(p.Name, t.Partition); ok {
+			p.Bytes = max(p.Bytes, 0) + log.Size // max replaces the initial unknown
+			if id == t.Leader {
+				row.Bytes = log.Size
+			}
+		}
+	}
+	p.Records = diagnose.AddKnown(p.Records, row.Records())
+	if len(row.Behind) > 0 {
+		p.Behind++
+	}
+	if row.Leader < 0 || len(row.WaitsFor) > 0 {
+		p.Offline++
+	}
+	return row
 }
 
 // unreachableBrokers returns the brokers that sent no response, from the error of a request to several.

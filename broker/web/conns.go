@@ -1,30 +1,20 @@
 package web
 
 import (
-	"context"
-	"crypto/tls"
 	"net"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
-// This file has the connections of the broker's HTTP port. It limits their number, and it serves HTTP and HTTPS on the same port:
-// the first byte from a client shows which of the two it speaks.
+// This file limits the connections of the broker's HTTP port, and the requests that it handles at a time.
 
 const (
 	// maxConnections bounds the open connections. A browser has up to six.
 	maxConnections = 256
 	// maxRequests bounds the handlers that run at a time. The remaining connections leave room for health probes.
 	maxRequests = maxConnections / 2
-	// writeTimeout is how long a client may take to read writePiece bytes.
-	writeTimeout = 30 * time.Second
-	writePiece   = 64 << 10
 )
-
-// recordTypeHandshake is the first byte of every TLS client. No HTTP request begins with it.
-const recordTypeHandshake = 22
 
 // listener accepts connections for the HTTP server.
 type listener struct {
@@ -123,101 +113,4 @@ func (s *connections) endRequest(c *conn) {
 		*state = connState{since: time.Now()}
 		s.busy--
 	}
-}
-
-// conn is a connection with HTTP or HTTPS. Its first Read tells which from the first byte.
-type conn struct {
-	net.Conn
-	server *Server
-	known  bool                     // the first byte has been read; only the reading goroutine uses this
-	layer  atomic.Pointer[tls.Conn] // nil for plain HTTP
-}
-
-// connKey is the key under which withConn stores the connection in the context of its requests.
-type connKey struct{}
-
-func withConn(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, c)
-}
-
-// connOf returns the connection of a request.
-func connOf(r *http.Request) *conn { return r.Context().Value(connKey{}).(*conn) }
-
-// tlsState returns the state of the TLS connection of a request, or nil without TLS.
-func tlsState(r *http.Request) *tls.ConnectionState {
-	if layer := connOf(r).layer.Load(); layer != nil {
-		return new(layer.ConnectionState())
-	}
-	return nil
-}
-
-// Read reads only one byte in its first call. If that byte begins a TLS handshake and the port has a certificate, Read puts a TLS
-// layer on the connection, and hands the byte to that layer. From then on all reads and writes go through the layer.
-func (c *conn) Read(p []byte) (int, error) {
-	if !c.known && len(p) > 0 {
-		n, err := c.Conn.Read(p[:1])
-		if n == 0 {
-			return n, err
-		}
-		c.known = true
-		configuration := c.server.tls.Load()
-		if p[0] != recordTypeHandshake || configuration == nil {
-			return n, err
-		}
-		getConfig := *configuration
-		c.layer.Store(tls.Server(&withFirst{Conn: c.Conn, first: []byte{p[0]}}, getConfig()))
-	}
-	if layer := c.layer.Load(); layer != nil {
-		return layer.Read(p)
-	}
-	return c.Conn.Read(p)
-}
-
-// Write writes in pieces, so that the time-out does not depend on the size of the response.
-func (c *conn) Write(p []byte) (written int, err error) {
-	write := c.Conn.Write
-	if layer := c.layer.Load(); layer != nil {
-		write = layer.Write
-	}
-	for len(p) > 0 && err == nil {
-		var n int
-		c.SetWriteDeadline(time.Now().Add(writeTimeout))
-		n, err = write(p[:min(len(p), writePiece)])
-		written += n
-		p = p[n:]
-	}
-	return written, err
-}
-
-func (c *conn) Close() error {
-	if layer := c.layer.Load(); layer != nil {
-		return layer.Close()
-	}
-	return c.Conn.Close()
-}
-
-// CloseWrite lets the HTTP server end a connection so that the client still gets the response.
-func (c *conn) CloseWrite() error {
-	if layer := c.layer.Load(); layer != nil {
-		return layer.CloseWrite()
-	}
-	if tcp, ok := c.Conn.(*net.TCPConn); ok {
-		return tcp.CloseWrite()
-	}
-	return nil
-}
-
-// withFirst is a connection whose first byte was read already. Its first Read returns that byte again.
-type withFirst struct {
-	net.Conn
-	first []byte
-}
-
-func (c *withFirst) Read(p []byte) (int, error) {
-	if len(c.first) > 0 && len(p) > 0 {
-		n := copy(p, c.first)
-		c.first = nil
-		return n, nil
-	}
-	return c.Conn.Read(p)
 }

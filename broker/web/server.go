@@ -84,32 +84,13 @@ func New(cfg Config) *Server {
 	return s
 }
 
-// Start opens the port. Without a configured address, it takes the next free port.
-func (s *Server) Start(ctx context.Context) error {
-	settings := s.cfg.Settings
-	var err error
-	for {
-		s.socket, err = s.cfg.Listen(ctx, settings.Address())
-		tryNextPort := settings.AnyPort && errors.Is(err, syscall.EADDRINUSE) // AnyPort means that no address is configured
-		if !tryNextPort {
-			break
-		}
-		settings.Port++
-		if settings.Port > lastPort {
-			settings.Port = 0 // the kernel chooses one
-		}
-	}
+// Start opens the port.
+func (s *Server) Start(ctx context.Context) (err error) {
+	s.socket, err = s.listen(ctx)
 	if err != nil {
-		if op, ok := errors.AsType[*net.OpError](err); ok {
-			err = op.Err // the message below names the address already
-		}
-		hint := ""
-		if errors.Is(err, syscall.EADDRINUSE) {
-			hint = " (does another program listen there? Without metrics.listener, the broker takes the next free port)"
-		}
-		return fmt.Errorf("metrics.listener cannot listen on %s%s: %w", settings.Address(), hint, err)
+		return err
 	}
-	if s.Public() && settings.OpenConsole {
+	if s.Public() && s.cfg.Settings.OpenConsole {
 		s.cfg.Logger.Warn("everybody who reaches the HTTP port can use the console without HTTPS, because metrics.listener.console.open is "+
 			"true; use this only for development", "address", s.socket.Addr().String())
 	}
@@ -120,6 +101,35 @@ func (s *Server) Start(ctx context.Context) error {
 		}
 	}()
 	return nil
+}
+
+// listen opens the socket. Without a configured address (AnyPort), it takes the next free port.
+func (s *Server) listen(ctx context.Context) (net.Listener, error) {
+	settings := s.cfg.Settings
+	for {
+		socket, err := s.cfg.Listen(ctx, settings.Address())
+		if err == nil {
+			return socket, nil
+		}
+		if !settings.AnyPort || !errors.Is(err, syscall.EADDRINUSE) {
+			return nil, cannotListen(settings.Address(), err)
+		}
+		settings.Port++
+		if settings.Port > lastPort {
+			settings.Port = 0 // the kernel chooses one
+		}
+	}
+}
+
+func cannotListen(address string, err error) error {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		err = op.Err // the message below names the address already
+	}
+	hint := ""
+	if errors.Is(err, syscall.EADDRINUSE) {
+		hint = " (does another program listen there? Without metrics.listener, the broker takes the next free port)"
+	}
+	return fmt.Errorf("metrics.listener cannot listen on %s%s: %w", address, hint, err)
 }
 
 // Stop closes the port.

@@ -12,144 +12,116 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// After ZooKeeper's data was restored from a backup, it may be older than the brokers' logs. Each broker therefore compares the two at
-// its start, and writes a "report" for each topic that differs. This process is the "review". The type State has what ZooKeeper stores
-// about the review: the restored topics, the reports, and which brokers have compared all their logs (Checked). A topic is "rebuilt"
-// if its data in ZooKeeper was derived from the log directories.
-//
-// The restored settings may be outdated too. So at its first start, a broker also marks the topics whose settings the operator must
-// confirm, such as a retention that would delete records. settingsFacts has the data for that decision.
-//
-// A comparison (compare.go) holds the logs and the znodes of one topic, and computes the report from them.
-
-// checker compares the logs of a starting broker with ZooKeeper, and reports the differences.
+// checker runs while a broker starts after ZooKeeper was restored from a backup. The backup may be older than the broker's logs, so
+// the checker compares the two. For each topic that differs, it writes a Report to ZooKeeper.
 type checker struct {
 	Config
 	zk *zkmeta.Client
 }
 
-// run compares logs with the restored state, and writes this broker's reports. At the broker's first start after a
-// restore, it compares all logs. At later starts it compares only the topics that the broker has reported, because the
-// cluster has moved on and other differences have nothing to do with the restore.
 func (c checker) run(ctx context.Context, s *State) error {
-	isFirstStart := !s.Checked[c.BrokerID]
-	allDirsWork := !slices.ContainsFunc(c.Store.Dirs(), func(d storage.DirInfo) bool { return d.Err != nil })
-	comparisons := c.gatherLogs(s, isFirstStart, allDirsWork)
+	if s.Checked[c.BrokerID] {
+		return c.checkReportedTopics(ctx, s)
+	}
+	return c.checkAllTopics(ctx, s)
+}
+
+// checkAllTopics is for the broker's first start after the restore. It also marks the topics whose restored settings the operator
+// must confirm, such as a retention that would delete records.
+func (c checker) checkAllTopics(ctx context.Context, s *State) error {
+	allDirsWork := c.allDirsWork()
+	logs := c.localLogs()
+	topics := slices.AppendSeq(c.reportedTopics(s), maps.Keys(s.Topics))
+	for name := range logs {
+		if protocol.ValidateTopicName(name) == nil {
+			topics = append(topics, name)
+		}
+	}
+	comparisons := c.newComparisons(topics, logs, allDirsWork)
 	if err := c.addZnodes(ctx, comparisons); err != nil {
 		return err
 	}
-	if !isFirstStart && len(comparisons) == 0 {
-		return nil
-	}
-	var facts *settingsFacts // stays nil at later starts, which do not check the settings again
-	if isFirstStart {
-		var err error
-		if facts, err = c.readSettingsFacts(ctx, comparisons); err != nil {
-			return err
-		}
-	}
-	// The comparison also finds "leftovers": empty logs of a deleted topic whose name another topic now has.
-	emptyLeftovers, err := c.writeResults(ctx, comparisons, facts)
+	facts, err := c.readSettingsFacts(ctx, comparisons)
 	if err != nil {
 		return err
 	}
-	// A leftover would keep the current topic from creating its own log.
-	if err := c.Store.Delete(emptyLeftovers...); err != nil {
+	if err := c.applyResults(ctx, comparisons, facts); err != nil {
 		return err
 	}
-	// While a log directory has failed, some logs may not have been compared. The next start must then compare all again.
-	if isFirstStart && allDirsWork {
-		return c.markChecked(ctx)
+	if !allDirsWork { // some logs may not have been compared, so the next start must compare all again
+		return nil
 	}
-	return nil
+	return c.markChecked(ctx)
 }
 
-// writeResults stores this broker's report on each topic. Unless facts is nil, it also stores what the operator must confirm.
-// leftovers are the empty logs of earlier topics with the same names, which the caller deletes.
-func (c checker) writeResults(
-	ctx context.Context, comparisons map[string]*comparison, facts *settingsFacts,
-) (leftovers []protocol.TopicPartition, err error) {
-	// update passes the current State to the callback, and carries out the returned operations in ZooKeeper.
-	err = update(ctx, c.zk.Session(), func(s *State) (ops []session.Op, _ error) {
-		leftovers = nil // the callback runs again if another client has changed the znodes meanwhile
-		for name, comp := range comparisons {
-			topic, inReview := s.Topics[name]
-			// The topic may have been deleted since the restore, or replaced by a new one with the same name. Describes compares the
-			// ids.
-			isRestoredTopic := inReview && comp.assignment != nil && topic.Describes(comp.assignment.ID)
-			// An id from a backup may be outdated, because the topic may have been created again since the backup.
-			comp.idMayBeOutdated = isRestoredTopic && !topic.Rebuilt
-			comp.previous = s.Reports[name][c.BrokerID]
-			report, leftoverPartitions := comp.report()
-			ops = append(ops, s.putReport(name, c.BrokerID, report)...)
-			for _, partition := range leftoverPartitions {
-				leftovers = append(leftovers, protocol.TopicPartition{Topic: name, Partition: partition})
-			}
-			if facts == nil || !isRestoredTopic {
-				continue
-			}
-			// If a rebuild finds no topic id in the logs, it invents one and sets InventedID. The flag lets a later rebuild replace
-			// the id. This broker is about to write the id to its logs, so the id must not be replaced any more.
-			topic.InventedID = false
-			c.markForConfirmation(&topic, name, comp.assignment.ID, facts)
-			if isChanged := !slices.Equal(Encode(topic), Encode(s.Topics[name])); isChanged {
-				ops = append(ops, s.put(TopicPath(name), Encode(topic)))
-			}
-		}
-		return ops, nil
-	})
-	return leftovers, err
+// checkReportedTopics is for later starts. The cluster has moved on, so differences in other topics have nothing to do with the restore.
+func (c checker) checkReportedTopics(ctx context.Context, s *State) error {
+	allDirsWork := c.allDirsWork()
+	comparisons := c.newComparisons(c.reportedTopics(s), c.localLogs(), allDirsWork)
+	if err := c.addZnodes(ctx, comparisons); err != nil {
+		return err
+	}
+	if len(comparisons) == 0 {
+		return nil
+	}
+	return c.applyResults(ctx, comparisons, nil)
 }
 
-// markChecked creates the znode that sets State.Checked for this broker, so that its later starts do not count as the first.
-func (c checker) markChecked(ctx context.Context) error {
-	_, err := c.zk.Session().Do1(ctx, currentSession, session.Create(BrokerPath(c.BrokerID), nil, session.Persistent))
-	if err != nil && !errors.Is(err, session.ErrNodeExists) {
-		return fmt.Errorf("create the znode %s: %w", BrokerPath(c.BrokerID), err)
-	}
-	return nil
+func (c checker) allDirsWork() bool {
+	return !slices.ContainsFunc(c.Store.Dirs(), func(d storage.DirInfo) bool { return d.Err != nil })
 }
 
-// gatherLogs returns a comparison with the local logs for each topic to compare. At the first start those are all topics, and
-// later only those that this broker has reported.
-func (c checker) gatherLogs(s *State, isFirstStart, allDirsWork bool) map[string]*comparison {
-	comparisons := map[string]*comparison{}
-	add := func(name string) {
-		if comparisons[name] == nil {
-			comparisons[name] = &comparison{
-				broker:         c.BrokerID,
-				allDirsWork:    allDirsWork,
-				expectLogs:     c.ExpectLogs, // whether an absent log counts as missing
-				logs:           map[int32]localLog{},
-				restoredEpochs: map[int32]int32{},
-			}
-		}
-	}
+// reportedTopics returns the topics on which this broker has written a report.
+func (c checker) reportedTopics(s *State) (topics []string) {
 	for name, reports := range s.Reports {
 		if _, reported := reports[c.BrokerID]; reported {
-			add(name)
+			topics = append(topics, name)
 		}
 	}
-	if isFirstStart {
-		for name := range s.Topics {
-			add(name)
-		}
-	}
+	return topics
+}
+
+// logsByTopic has a broker's logs, by topic and partition.
+type logsByTopic map[string]map[int32]*commitlog.Log
+
+func (c checker) localLogs() logsByTopic {
+	logs := logsByTopic{}
 	for tp, log := range c.Store.Logs() {
-		if isFirstStart && protocol.ValidateTopicName(tp.Topic) == nil {
-			add(tp.Topic)
+		if logs[tp.Topic] == nil {
+			logs[tp.Topic] = map[int32]*commitlog.Log{}
 		}
-		if comp := comparisons[tp.Topic]; comp != nil {
+		logs[tp.Topic][tp.Partition] = log
+	}
+	return logs
+}
+
+// newComparisons returns a comparison for each topic. So far it has only the broker's side: the topic's logs.
+func (c checker) newComparisons(topics []string, logs logsByTopic, allDirsWork bool) map[string]*comparison {
+	comparisons := map[string]*comparison{}
+	for _, name := range topics {
+		if comparisons[name] != nil { // the topic is listed twice
+			continue
+		}
+		comp := &comparison{
+			broker:         c.BrokerID,
+			allDirsWork:    allDirsWork,
+			expectLogs:     c.ExpectLogs,
+			logs:           map[int32]localLog{},
+			restoredEpochs: map[int32]int32{},
+		}
+		for partition, log := range logs[name] {
 			epoch, hasEpoch := log.Metadata.LatestEpoch()
 			if !hasEpoch {
 				epoch = -1
 			}
-			comp.logs[tp.Partition] = localLog{id: log.Metadata.TopicID(), epoch: epoch, empty: log.EndOffset() == 0}
+			comp.logs[partition] = localLog{id: log.Metadata.TopicID(), epoch: epoch, empty: log.EndOffset() == 0}
 		}
+		comparisons[name] = comp
 	}
 	return comparisons
 }
@@ -188,6 +160,56 @@ func (c checker) addZnodes(ctx context.Context, comparisons map[string]*comparis
 		if leaderlessSinceRestore {
 			comparisons[e.Topic].restoredEpochs[e.Partition] = e.State.LeaderEpoch
 		}
+	}
+	return nil
+}
+
+// applyResults stores this broker's report on each topic. Unless facts is nil, it also stores what the operator must confirm.
+// It then deletes the empty logs of deleted topics whose names are in use again, so that the current topics can create their logs.
+func (c checker) applyResults(ctx context.Context, comparisons map[string]*comparison, facts *settingsFacts) error {
+	var emptyLogs []protocol.TopicPartition
+	err := update(ctx, c.zk.Session(), func(s *State) (ops []session.Op, _ error) {
+		emptyLogs = nil // the callback runs again if another client has changed the znodes meanwhile
+		for name, comp := range comparisons {
+			// The topic may have been deleted since the restore, or replaced by one with another id.
+			topic, wasRestored := s.Topics[name]
+			isRestoredTopic := wasRestored && comp.assignment != nil && topic.Describes(comp.assignment.ID)
+			comp.idMayBeOutdated = isRestoredTopic && !topic.Rebuilt // a rebuilt topic has its id from the logs, not from the backup
+			comp.previous = s.Reports[name][c.BrokerID]
+
+			report, emptyPartitions := comp.report()
+			ops = append(ops, s.putReport(name, c.BrokerID, report)...)
+			for _, partition := range emptyPartitions {
+				emptyLogs = append(emptyLogs, protocol.TopicPartition{Topic: name, Partition: partition})
+			}
+			if facts != nil && isRestoredTopic {
+				ops = append(ops, c.putCheckedTopic(s, name, comp.assignment.ID, facts)...)
+			}
+		}
+		return ops, nil
+	})
+	if err != nil {
+		return err
+	}
+	return c.Store.Delete(emptyLogs...)
+}
+
+// putCheckedTopic returns the operation that stores what the operator must confirm about a topic, or none if nothing would change.
+func (c checker) putCheckedTopic(s *State, name string, id protocol.TopicID, facts *settingsFacts) []session.Op {
+	topic := s.Topics[name]
+	topic.InventedID = false // this broker is about to write the id to its logs, so even a made-up id is final now
+	c.markForConfirmation(&topic, name, id, facts)
+	if slices.Equal(Encode(topic), Encode(s.Topics[name])) {
+		return nil
+	}
+	return []session.Op{s.put(TopicPath(name), Encode(topic))}
+}
+
+// markChecked creates the znode that sets State.Checked for this broker, so that its later starts do not count as the first.
+func (c checker) markChecked(ctx context.Context) error {
+	_, err := c.zk.Session().Do1(ctx, currentSession, session.Create(BrokerPath(c.BrokerID), nil, session.Persistent))
+	if err != nil && !errors.Is(err, session.ErrNodeExists) {
+		return fmt.Errorf("create the znode %s: %w", BrokerPath(c.BrokerID), err)
 	}
 	return nil
 }

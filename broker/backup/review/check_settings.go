@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -53,4 +55,24 @@ func (c checker) markForConfirmation(topic *Topic, name string, id protocol.Topi
 	topic.markRelay(hasRelaySettings, hasRelayLog)
 	queues := slices.Concat(facts.inLogs.queuesByID[id.String()], facts.inLogs.queuesByName[name])
 	topic.addQueues(queues, facts.groupHasSettings)
+}
+
+// deletingSettings lists the settings of a topic that can delete records, or returns "". The operator must confirm these
+// after a restore, because they may be outdated. internal means that the topic belongs to a coordinator.
+func deletingSettings(cfg *config.Topic, internal bool) string {
+	var all []string
+	if cfg.Delete && cfg.RetentionMS >= 0 {
+		all = append(all, fmt.Sprintf("retention.ms=%d", cfg.RetentionMS))
+	}
+	if cfg.Delete && cfg.RetentionBytes >= 0 {
+		all = append(all, fmt.Sprintf("retention.bytes=%d", cfg.RetentionBytes))
+	}
+	// Coordinators read only the latest record of each key, so their topics lose nothing by compaction.
+	if cfg.Compact && !internal {
+		all = append(all, "cleanup.policy=compact")
+	}
+	if cfg.UncleanLeaderElection {
+		all = append(all, "unclean.leader.election.enable=true")
+	}
+	return strings.Join(all, " ")
 }

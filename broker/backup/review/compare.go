@@ -1,11 +1,8 @@
 package review
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -26,9 +23,7 @@ type comparison struct {
 	logs   map[int32]localLog // by partition
 	// allDirsWork is false if a log directory has failed. The broker may then have more logs.
 	allDirsWork bool
-	// expectLogs means that an absent log counts as missing. The partition may have been reassigned after the backup, so that another
-	// broker has its records. This broker must then not lead it with an empty log. expectLogs is false if the log directories are new,
-	// or if there is no other broker.
+	// expectLogs is false if it is normal that logs are absent: the log directories are new, or there is no other broker.
 	expectLogs bool
 
 	assignment *zkmeta.TopicAssignment // nil if ZooKeeper does not have the topic
@@ -43,25 +38,11 @@ type comparison struct {
 // report returns the stray and the missing logs. leftovers are the partitions whose logs are empty and belong to an earlier
 // topic of this name. The caller deletes those logs, because they would otherwise keep the current topic from using the name.
 func (c *comparison) report() (r Report, leftovers []int32) {
-	r = Report{Strays: map[int32]Reason{}, Missing: map[int32][]int32{}}
-	for partition, log := range c.logs {
-		reason := c.whyStray(partition, log)
-		switch {
-		case reason == OtherID && log.empty && !c.idMayBeOutdated:
-			leftovers = append(leftovers, partition)
-		case reason != "":
-			r.Strays[partition] = reason
-		}
-	}
-	// Keep reporting an earlier stray log that is absent now, if it could be in a log directory that has failed.
-	for partition, reason := range c.previous.Strays {
-		if _, here := c.logs[partition]; !here && !c.allDirsWork {
-			r.Strays[partition] = reason
-		}
-	}
-	// Discard is the operator's decision to give up the stray logs. It covers only the logs and reasons of the previous report.
-	// If there are others now, the operator must decide again.
+	r.Strays, leftovers = c.findStrays()
+	// Discard is the operator's decision to give up the stray logs of the previous report. If there are other logs or reasons now,
+	// the operator must decide again.
 	r.Discard = c.previous.Discard && len(r.Strays) > 0 && isSubset(r.Strays, c.previous.Strays)
+	r.Missing = map[int32][]int32{}
 	for partition := range c.restoredEpochs {
 		if c.isMissing(partition) {
 			r.Missing[partition] = c.assignment.Partitions[partition].Replicas
@@ -69,6 +50,28 @@ func (c *comparison) report() (r Report, leftovers []int32) {
 		}
 	}
 	return r, leftovers
+}
+
+func (c *comparison) findStrays() (strays map[int32]Reason, leftovers []int32) {
+	strays = map[int32]Reason{}
+	for partition, log := range c.logs {
+		reason := c.whyStray(partition, log)
+		isOfEarlierTopic := reason == OtherID && !c.idMayBeOutdated
+		switch {
+		case isOfEarlierTopic && log.empty:
+			leftovers = append(leftovers, partition)
+		case reason != "":
+			strays[partition] = reason
+		}
+	}
+	if !c.allDirsWork { // a stray log that has vanished may be in the failed directory, so keep reporting it
+		for partition, reason := range c.previous.Strays {
+			if _, here := c.logs[partition]; !here {
+				strays[partition] = reason
+			}
+		}
+	}
+	return strays, leftovers
 }
 
 func isSubset(some, all map[int32]Reason) bool {
@@ -102,7 +105,8 @@ func (c *comparison) hasOtherID(log localLog) bool {
 	return !log.id.IsZero() && !c.assignment.ID.IsZero() && log.id != c.assignment.ID
 }
 
-// isMissing reports whether the log of a restored partition counts as missing.
+// isMissing reports whether the log of a restored partition counts as missing. The partition may have been reassigned after the
+// backup, so that another broker has its records. This broker must then not lead it with an empty log.
 func (c *comparison) isMissing(partition int32) bool {
 	wasMissing := c.previous.Missing[partition] != nil && c.previous.TopicID == c.assignment.ID.String()
 	log, here := c.logs[partition]
@@ -112,24 +116,4 @@ func (c *comparison) isMissing(partition int32) bool {
 	}
 	// The log is absent. While a log directory has failed, the log could be there, so only an earlier report makes it missing.
 	return wasMissing || (c.expectLogs && c.allDirsWork)
-}
-
-// deletingSettings lists the settings of a topic that can delete records, or returns "". The operator must confirm these
-// after a restore, because they may be outdated. internal means that the topic belongs to a coordinator.
-func deletingSettings(cfg *config.Topic, internal bool) string {
-	var all []string
-	if cfg.Delete && cfg.RetentionMS >= 0 {
-		all = append(all, fmt.Sprintf("retention.ms=%d", cfg.RetentionMS))
-	}
-	if cfg.Delete && cfg.RetentionBytes >= 0 {
-		all = append(all, fmt.Sprintf("retention.bytes=%d", cfg.RetentionBytes))
-	}
-	// Coordinators read only the latest record of each key, so their topics lose nothing by compaction.
-	if cfg.Compact && !internal {
-		all = append(all, "cleanup.policy=compact")
-	}
-	if cfg.UncleanLeaderElection {
-		all = append(all, "unclean.leader.election.enable=true")
-	}
-	return strings.Join(all, " ")
 }

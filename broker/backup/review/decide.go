@@ -10,54 +10,48 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// After the metadata in ZooKeeper was restored from a backup, it may be older than the logs on the brokers' disks. To lose no
-// records, the restored topics wait for the operator's decision. This file stores such decisions in the "review", a State in ZooKeeper.
-//
-// A "stray" log is one that the restored metadata does not account for. Each broker reports its stray logs in a znode.
-// The decisions go through update (state.go), which reads the State, and writes the operations that its callback returns. After a
-// conflict, it starts again.
-//
-// A relay topic passes its records on to other topics, and a queue is a share group. Their restored settings need the operator's
-// confirmation. Topic.Relay is set only while a relay topic waits for that confirmation, and Topic.QueuesWait only while the topic's
-// queues do.
+// A restored backup of ZooKeeper may be older than the logs on the brokers' disks. To lose no records, the restored topics wait for
+// the operator's decision. This file stores such decisions in ZooKeeper.
 
 var errNoReview = errors.New("this cluster was not restored, so nothing waits for a decision")
 
-// Confirm records that the operator accepts the settings of restored topics and of their queues, and that their
-// partitions without a log begin empty. It does not discard any stray log. If one name is wrong, it changes nothing.
+// Confirm records that the operator accepts the settings of restored topics and of their queues (share groups), and that their
+// partitions without a log begin empty. It does not discard any log. If one name is wrong, it changes nothing.
 func Confirm(ctx context.Context, zk *session.Client, topics []string) error {
 	return update(ctx, zk, func(s *State) (ops []session.Op, err error) {
 		if !s.Exists() {
 			return nil, errNoReview
 		}
 		for _, name := range lists.Distinct(topics) {
-			t, restored := s.Topics[name]
-			switch {
-			case !restored && s.hasStrays(name):
-				return nil, fmt.Errorf("topic %q is only in log directories: bring it back with gracchus restore --from-logs, "+
-					"or give its records up with --discard", name)
-			case !restored:
-				return nil, fmt.Errorf("topic %q was not restored: gracchus restore --pending lists the topics that wait", name)
-			case t.Relay == RelayLost && !s.hasSettings.relays[name]:
-				// The logs show a relay topic, but the backup lacked its settings, and nobody has set them since. As an ordinary
-				// topic, it would accept records and never pass them on.
-				return nil, fmt.Errorf("topic %q is a relay topic without its settings: "+
-					"first repeat gracchus relay create for it, or delete the topic with its pending records", name)
-			}
-			if err := s.checkDeadLetters(name); err != nil {
+			if err := s.checkConfirmable(name); err != nil {
 				return nil, err
 			}
-			// A confirmed topic waits again if it has since turned out to be a relay topic, or to have a further queue.
-			waitsAgain := t.Confirmed && t.needsConfirmation()
-			if !t.Confirmed || waitsAgain {
-				t.Confirmed = true
-				t.Relay = "" // ends the wait; the relay settings stay
-				t.QueuesWait = false
+			// A confirmed topic can need another confirmation, for example if a broker has since found a further queue.
+			if t := s.Topics[name]; !t.Confirmed || t.needsConfirmation() {
+				t.confirm()
 				ops = append(ops, s.put(TopicPath(name), Encode(t)))
 			}
 		}
 		return ops, nil
 	})
+}
+
+// checkConfirmable returns an error if the operator cannot confirm a topic, or must do something else first.
+func (s *State) checkConfirmable(name string) error {
+	t, restored := s.Topics[name]
+	switch {
+	case !restored && s.hasStrays(name):
+		return fmt.Errorf("topic %q is only in log directories: bring it back with gracchus restore --from-logs, "+
+			"or give its records up with --discard", name)
+	case !restored:
+		return fmt.Errorf("topic %q was not restored: gracchus restore --pending lists the topics that wait", name)
+	case t.Relay == RelayLost && !s.hasSettings.relays[name]:
+		// The logs show that the topic passed its records on to other topics, but the settings for that are still lost. As an
+		// ordinary topic, it would accept records and never pass them on.
+		return fmt.Errorf("topic %q is a relay topic without its settings: "+
+			"first repeat gracchus relay create for it, or delete the topic with its pending records", name)
+	}
+	return s.checkDeadLetters(name)
 }
 
 // checkDeadLetters returns an error if a queue of the topic seems to have lost its settings for dead letters. It seems so if the
@@ -75,11 +69,12 @@ func (s *State) checkDeadLetters(topic string) error {
 	return nil
 }
 
-// Discard records that the operator gives up the stray logs of topics. That concerns the logs that brokers
-// have reported so far. Each broker deletes them at once, or at its next start. If one name is wrong, Discard
+// Discard records that the operator gives up the stray logs of topics: the logs that the restored state does not account for, as
+// brokers have reported them so far. Each broker deletes them at once, or at its next start. If one name is wrong, Discard
 // changes nothing. If a broker rewrites its report meanwhile, Discard skips that report without an error.
 func Discard(ctx context.Context, zk *session.Client, topics []string) error {
-	var firstSeen *State // the state at the first attempt, which is what the operator can have seen
+	// update calls the function again after a conflict. The operator can have seen only the state of the first call.
+	var firstSeen *State
 	return update(ctx, zk, func(s *State) (ops []session.Op, err error) {
 		if !s.Exists() {
 			return nil, errNoReview

@@ -11,76 +11,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// After the cluster's metadata was restored from a backup, it may be older than the logs on the disks. A review (State) protects
-// those logs until the operator has decided about each topic. This file derives from the review what is pending: which topics and
-// partitions are protected, and what the operator has to decide. It uses these parts of the State:
-//
-//   - Topics has a Topic for each restored topic. It says which settings the operator must confirm: settings that delete records,
-//     relay settings, and the settings of the topic's queues. A relay topic passes its records on to other topics. A queue is a
-//     share group.
-//   - Reports says, by topic and broker, how the broker's logs differ from the restored metadata. In a report, Strays lists the logs
-//     that the metadata does not account for. Missing has the partitions that are assigned to the broker but had no log there, each
-//     with the list of all its replicas.
-//   - hasSettings says which relay topics and queues have settings now.
-
-// hasStrays reports whether a broker has a stray log of the topic that the operator has not given up.
-func (s *State) hasStrays(topic string) bool {
-	for _, r := range s.Reports[topic] {
-		if len(r.Strays) > 0 && !r.Discard {
-			return true
-		}
-	}
-	return false
-}
-
-// isOnHold reports whether a topic is on hold. Its settings, such as retention, are then not allowed to delete records. It is on
-// hold while its settings await the operator's confirmation, or while it has stray logs.
-func (s *State) isOnHold(topic string) bool {
-	return s.Topics[topic].needsConfirmation() || s.hasStrays(topic)
-}
-
-// lostRelay reports whether the logs show that a topic is a relay topic, and the backup lacks its relay settings.
-func (s *State) lostRelay(topic string) bool { return s.Topics[topic].Relay == RelayLost }
-
-// mustStayLeaderless reports whether a restored partition must get no leader. That is so if a stray log may have its records, or
-// if none of its replicas has a log. Otherwise new records would take the offsets of the old ones.
-func (s *State) mustStayLeaderless(tp protocol.TopicPartition) bool {
-	for _, r := range s.Reports[tp.Topic] {
-		if r.Discard { // the operator has given up this broker's stray logs
-			continue
-		}
-		for partition, reason := range r.Strays {
-			// OtherID means that the log is from another topic with the same name. That blocks all partitions of the topic.
-			if partition == tp.Partition || reason == OtherID {
-				return true
-			}
-		}
-	}
-	return s.waitsWithoutLog(tp)
-}
-
-// waitsWithoutLog reports whether no replica of a partition had a log, and the operator has not confirmed that it
-// begins empty.
-func (s *State) waitsWithoutLog(tp protocol.TopicPartition) bool {
-	if t, restored := s.Topics[tp.Topic]; !restored || t.Confirmed {
-		return false
-	}
-	reports := s.Reports[tp.Topic]
-	// First find out which replicas the partition has. Any broker that misses its log has listed them all in its report.
-	var replicas []int32
-	for _, r := range reports {
-		if replicas = r.Missing[tp.Partition]; len(replicas) > 0 {
-			break
-		}
-	}
-	// Then check that each of these replicas has reported its own log as missing.
-	for _, broker := range replicas {
-		if mayHaveLog := reports[broker].Missing[tp.Partition] == nil; mayHaveLog {
-			return false
-		}
-	}
-	return len(replicas) > 0
-}
+// After a restore from a backup, topics wait for the operator if their logs differ from the backup, or if their settings may be
+// outdated. This file describes these decisions, for "gracchus restore --pending".
 
 // Pending returns what waits for the operator, sorted by topic.
 func (s *State) Pending() (all []diagnose.PendingTopic) {
@@ -93,8 +25,17 @@ func (s *State) Pending() (all []diagnose.PendingTopic) {
 }
 
 // pendingOf returns the decisions that one topic waits for.
-func (s *State) pendingOf(topic string) (all []diagnose.PendingTopic) {
-	withoutLog := map[int32]bool{}
+func (s *State) pendingOf(topic string) []diagnose.PendingTopic {
+	aboutLogs := s.pendingStrayLogs(topic)
+	// The stray logs may be the missing ones. The advice to let the partitions begin empty would then be harmful.
+	if len(aboutLogs) == 0 {
+		aboutLogs = s.pendingMissingLogs(topic)
+	}
+	return append(aboutLogs, s.pendingSettings(topic)...)
+}
+
+// pendingStrayLogs returns a decision for each broker that has stray logs: logs that the backup does not account for.
+func (s *State) pendingStrayLogs(topic string) (all []diagnose.PendingTopic) {
 	for _, broker := range slices.Sorted(maps.Keys(s.Reports[topic])) {
 		r := s.Reports[topic][broker]
 		if len(r.Strays) > 0 && !r.Discard {
@@ -105,24 +46,34 @@ func (s *State) pendingOf(topic string) (all []diagnose.PendingTopic) {
 				Detail: describeStrays(broker, r.Strays),
 			})
 		}
+	}
+	return all
+}
+
+// pendingMissingLogs returns one decision about the partitions of which no replica has a log, if there are any.
+func (s *State) pendingMissingLogs(topic string) []diagnose.PendingTopic {
+	withoutLog := map[int32]bool{}
+	for _, r := range s.Reports[topic] {
 		for partition := range r.Missing {
 			if s.waitsWithoutLog(protocol.TopicPartition{Topic: topic, Partition: partition}) {
 				withoutLog[partition] = true
 			}
 		}
 	}
-	// Missing logs are reported only if there are no stray logs. The stray logs may be the missing ones, and the advice to
-	// let the partitions begin empty would then be harmful.
-	foundStrays := len(all) > 0
-	if len(withoutLog) > 0 && !foundStrays {
-		detail := "no replica has a log of " + partitionList(slices.Collect(maps.Keys(withoutLog)))
-		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: diagnose.MissingLogs, Detail: detail})
+	if len(withoutLog) == 0 {
+		return nil
 	}
+	detail := "no replica has a log of " + partitionList(slices.Collect(maps.Keys(withoutLog)))
+	return []diagnose.PendingTopic{{Topic: topic, Kind: diagnose.MissingLogs, Detail: detail}}
+}
+
+// pendingSettings returns the settings that the operator must confirm.
+func (s *State) pendingSettings(topic string) (all []diagnose.PendingTopic) {
 	t := s.Topics[topic]
 	add := func(kind diagnose.PendingKind, detail string) {
 		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: kind, Detail: detail})
 	}
-	// t.Relay is set only while a relay topic awaits the confirmation.
+	// The settings with which a relay topic passes its records on to other topics. The confirmation clears t.Relay.
 	switch {
 	case t.Relay == RelayLost && s.hasSettings.relays[topic]:
 		add(diagnose.RecreatedRelay, "it has its relay settings again")
@@ -131,13 +82,14 @@ func (s *State) pendingOf(topic string) (all []diagnose.PendingTopic) {
 	case t.Relay != "":
 		add(diagnose.OldRelay, "its routes and other relay settings are from the backup")
 	}
+	// The settings of the queues (share groups) that read the topic.
 	if lost := s.queuesWithoutSettings(topic); len(lost) > 0 {
 		add(diagnose.LostQueue, "queues without settings: "+text.List(lost, maxListed))
 	}
 	if detail := s.describeQueuesWithSettings(t); t.QueuesWait && detail != "" {
 		add(diagnose.OldQueues, detail)
 	}
-	// t.Deletes lists the restored settings that would delete records. It stays set after the confirmation.
+	// The settings that would delete records, such as a retention.
 	if t.Deletes != "" && !t.Confirmed {
 		add(diagnose.OldSettings, t.Deletes)
 	}

@@ -60,6 +60,13 @@ func (t Topic) needsConfirmation() bool {
 	return mayDelete || t.Relay != "" || t.QueuesWait
 }
 
+// confirm ends all waits for a confirmation. It changes no settings.
+func (t *Topic) confirm() {
+	t.Confirmed = true
+	t.Relay = ""
+	t.QueuesWait = false
+}
+
 // markRelay sets t.Relay if this is a relay topic that the operator must confirm. enabled says whether ZooKeeper has relay
 // settings for it, and inLogs whether one of its logs shows that it is a relay topic. Lost settings need a confirmation even if
 // the topic was confirmed before.

@@ -2,8 +2,6 @@ package review
 
 import (
 	"context"
-	"errors"
-	"math"
 
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -16,9 +14,8 @@ import (
 // queue is a share group. The settings of both are only in ZooKeeper, so they may be missing after a restore from an old backup.
 // But both write their state to logs, and these traces show which settings should exist.
 //
-// Each broker searches only its own logs, as it starts, and makes the topics that it finds wait for the operator's confirmation.
-// A queue's trace can be on another broker than its topic, namely on that of its share coordinator. Still, the queue cannot deliver
-// records with missing settings, because it delivers nothing until that broker has started.
+// Each broker searches only its own logs, as it starts. That is early enough: a queue's trace is on the broker of its share
+// coordinator, and the queue delivers nothing until that broker has started.
 type traces struct {
 	relays map[string]bool // by topic
 	// queuesByID has the share groups that read each topic id, from the log of the share coordinator.
@@ -125,55 +122,4 @@ func (t traces) addGroups(ctx context.Context, log *commitlog.Log, shareTopics S
 		}
 	}
 	return err
-}
-
-// eachRecord passes the records of a coordinator's log to the callback. It goes on after a batch that it cannot read.
-func eachRecord(ctx context.Context, log *commitlog.Log, use func(record.Record)) error {
-	var unreadable error
-	err := eachBatch(ctx, log, func(b record.Batch) bool {
-		if b.Magic() != 2 || b.IsControl() { // skip old message formats and transaction markers
-			return true
-		}
-		for r, err := range b.Records(record.MaxDecompressed(log.Config().MaxMessageBytes)) {
-			if err != nil {
-				unreadable = err
-				break
-			}
-			use(r)
-		}
-		return true
-	})
-	return errors.Join(err, unreadable)
-}
-
-// eachBatch passes the local batches of a log to the callback, in order, until the callback returns false.
-func eachBatch(ctx context.Context, log *commitlog.Log, use func(record.Batch) bool) error {
-	var buf []byte
-	from := log.LocalStartOffset()
-	size := int32(4 << 10) // most searches end at the first batch, so the reads begin small
-	for from < log.EndOffset() && ctx.Err() == nil {
-		const atLeastOneBatch = true // even if it is larger than size
-		r, err := log.Reader.Read(from, size, math.MaxInt64, atLeastOneBatch)
-		if err != nil {
-			return err
-		}
-		buf, err = r.AppendTo(buf[:0])
-		r.Release()
-		if err != nil {
-			return err
-		}
-		b, rest, err := record.NextEntry(buf)
-		if err != nil {
-			return err
-		}
-		for err == nil { // an incomplete batch ends the loop, and the next read begins with it
-			from = max(from+1, record.EntryEnd(b)) // always advances, even if a batch has wrong offsets
-			if !use(b) {
-				return nil
-			}
-			b, rest, err = record.NextEntry(rest)
-		}
-		size = min(4*size, 1<<20)
-	}
-	return nil
 }

@@ -1,8 +1,7 @@
 // Package history keeps one day of a broker's traffic, latency and lags, for the plots of the console.
 //
-// Every ten seconds, a "sample" reads counters that exist anyway. A "series" keeps the samples of the broker, a topic or a group
-// as "points" of 2 bytes. It has 120 points for each of three spans: the last 20 minutes, 2 hours and 24 hours. In the longer
-// spans, a point is the mean or the maximum of several samples. Each span is a ring buffer, so a series has a fixed size.
+// Every ten seconds, it takes a sample of counters that exist anyway. For the broker, and for each topic and group, a series of a
+// fixed size keeps the points of three plots: the last 20 minutes, 2 hours and 24 hours.
 //
 // Topics without traffic have no series. 10,000 busy topics take about 15 MB. A group
 // gets its series when its lag first changes, and a sample costs it nothing while the lag stays the same.
@@ -20,6 +19,8 @@ import (
 // Interval is the time between two samples.
 const Interval = 10 * time.Second
 
+// pointsPerSpan is the number of points in the plot of a span. In the longer spans, a point is the mean or the maximum of several
+// samples. The points take 2 bytes each, and are kept in a ring buffer.
 const pointsPerSpan = 120
 
 // Span is a period of time before now.
@@ -94,12 +95,6 @@ type History struct {
 	queues       map[string]*queue
 }
 
-type topic struct {
-	in, out      int64 // the counters at the last sample
-	seenInSample int   // the number of the last sample that had the topic
-	*series            // nil if there was no traffic for a day
-}
-
 // New returns a history without samples.
 func New(source Source) *History {
 	return &History{
@@ -147,18 +142,28 @@ func (h *History) Sample(ctx context.Context, now time.Time) {
 		return // the clock was set back
 	}
 	h.sampledAt = now
-	inRate, outRate, recordsTotal := h.sampleTopics(elapsedSeconds)
+	all := h.sampleTopics(elapsedSeconds)
 	h.freeIdleTopics()
-	produceP50, produceP99, fetchP99 := h.source.Latency()
-	recordRate := float64(max(recordsTotal-h.recordsTotal, 0)) / elapsedSeconds
-	h.recordsTotal = recordsTotal
-	h.broker.add(h.sampleCount, inRate, outRate, recordRate, produceP50.Seconds(), produceP99.Seconds(), fetchP99.Seconds())
+	h.sampleBroker(all, elapsedSeconds)
 	h.sampleQueues(queues, elapsedSeconds)
+	h.setTimeOfPoints(now)
+	h.sampleCount++
+}
+
+// sampleBroker adds a sample to the series of the broker as a whole.
+func (h *History) sampleBroker(all totalTraffic, elapsedSeconds float64) {
+	produceP50, produceP99, fetchP99 := h.source.Latency()
+	recordRate := float64(max(all.records-h.recordsTotal, 0)) / elapsedSeconds
+	h.recordsTotal = all.records
+	h.broker.add(h.sampleCount, all.inRate, all.outRate, recordRate, produceP50.Seconds(), produceP99.Seconds(), fetchP99.Seconds())
+}
+
+// setTimeOfPoints sets the time of the newest point in the ring buffer of each span.
+func (h *History) setTimeOfPoints(now time.Time) {
 	for span, samplesPerPoint := range samplesPerStep {
 		n := h.sampleCount / samplesPerPoint // the number of the point that this sample falls into
 		h.times[span][n%pointsPerSpan] = now.UnixMilli()
 	}
-	h.sampleCount++
 }
 
 // storeBaseline stores the counters from which the first sample computes its rates.
@@ -175,56 +180,4 @@ func (h *History) groupsDue() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.sampleCount%groupsEvery == 0
-}
-
-// sampleTopics adds a sample to each topic that the source reports. It returns the traffic of all topics in bytes per second, and
-// the running total of records.
-func (h *History) sampleTopics(elapsedSeconds float64) (allInRate, allOutRate float64, recordsTotal int64) {
-	recordsTotal = h.source.Topics(func(name string, in, out int64) {
-		t := h.topics[name]
-		if t == nil {
-			t = &topic{}
-			h.topics[name] = t
-		}
-		if in < t.in || out < t.out { // the topic was deleted and created again
-			t.in = 0
-			t.out = 0
-		}
-		inRate := float64(in-t.in) / elapsedSeconds
-		outRate := float64(out-t.out) / elapsedSeconds
-		t.in = in
-		t.out = out
-		t.seenInSample = h.sampleCount
-		allInRate += inRate
-		allOutRate += outRate
-		if t.series == nil && inRate+outRate > 0 {
-			t.series = newSeries(0, topicAggregators...) // all earlier points are 0
-		}
-		if t.series != nil {
-			t.series.add(h.sampleCount, inRate, outRate)
-		}
-	})
-	return allInRate, allOutRate, recordsTotal
-}
-
-// freeIdleTopics frees the series that are "idle", which means that all their points are zero. Call it after sampleTopics.
-//
-// sampleTopics adds nothing to the series of a deleted topic, so that series would never become idle. freeIdleTopics therefore adds a
-// sample of zero to it.
-//
-// The method idle reads the whole series. So a topic that still exists is tested only every 12 minutes, when a point of the span Day
-// begins.
-func (h *History) freeIdleTopics() {
-	startsDayPoint := h.sampleCount%samplesPerStep[Day] == 0
-	for name, t := range h.topics {
-		isGone := t.seenInSample != h.sampleCount // the source has not reported it for the present sample
-		switch {
-		case isGone && (t.series == nil || t.series.idle()):
-			delete(h.topics, name)
-		case isGone:
-			t.series.add(h.sampleCount, 0, 0)
-		case t.series != nil && startsDayPoint && t.series.idle():
-			t.series = nil
-		}
-	}
 }

@@ -64,23 +64,26 @@ func Merge(span Span, how []Combine, all ...*report.Series) Samples {
 		// made. The reports were made a few seconds apart at most, and rounding to Interval (10 s) removes that part of the difference.
 		skew := (time.Duration(s.NowMS-longest.NowMS) * time.Millisecond).Round(Interval).Milliseconds()
 		for i, at := range longest.TimesMS {
-			j, found := nearest(s.TimesMS, at+skew, step)
-			if !found {
-				continue
-			}
-			for q := range min(len(how), len(s.Values)) {
-				if j >= len(s.Values[q]) || s.Values[q][j] < 0 { // this broker has no value
-					continue
-				}
-				v := float64(s.Values[q][j])
-				if before := out.Values[q][i]; !math.IsNaN(before) {
-					v = how[q](before, v)
-				}
-				out.Values[q][i] = v
+			if j, found := nearest(s.TimesMS, at+skew, step); found {
+				combineSample(out, i, s, j, how)
 			}
 		}
 	}
 	return out
+}
+
+// combineSample combines sample j of one broker's series into sample i of out.
+func combineSample(out Samples, i int, s *report.Series, j int, how []Combine) {
+	for q := range min(len(how), len(s.Values)) {
+		if j >= len(s.Values[q]) || s.Values[q][j] < 0 { // this broker has no value
+			continue
+		}
+		v := float64(s.Values[q][j])
+		if before := out.Values[q][i]; !math.IsNaN(before) {
+			v = how[q](before, v)
+		}
+		out.Values[q][i] = v
+	}
 }
 
 // nearest returns the index of the time that is nearest to at, if one is near enough. A later time may be a step away. An

@@ -1,7 +1,6 @@
 package history
 
 import (
-	"math"
 	"slices"
 )
 
@@ -37,17 +36,28 @@ func (s *series) add(sample int, values ...float64) {
 	for q, v := range values {
 		s.ring(q, Minutes)[sample%pointsPerSpan] = pointOf(v)
 		for span := Hours; span < spanCount; span++ {
-			step := samplesPerStep[span]
-			shorterStep := samplesPerStep[span-1]
-			// Compute the span's newest point again from the next shorter span. For example, at sample 14, slot 2 of Hours is
-			// computed from the slots 12 to 14 of Minutes.
-			firstSample := sample / step * step // rounds down to the beginning of the step
-			firstShorterSlot := firstSample / shorterStep
-			lastShorterSlot := sample / shorterStep
-			parts := slots(s.ring(q, span-1), firstShorterSlot, lastShorterSlot)
-			s.ring(q, span)[sample/step%pointsPerSpan] = s.aggregators[q](parts) // sample/step is the sample's slot in this span
+			s.updateNewestPoint(q, span, sample)
 		}
 	}
+}
+
+// updateNewestPoint computes a span's newest point again from the next shorter span. For example, at sample 14, slot 2 of Hours is
+// computed from the slots 12 to 14 of Minutes.
+func (s *series) updateNewestPoint(quantity int, span Span, sample int) {
+	slot := span.slotOf(sample)
+	firstSample := slot * samplesPerStep[span]
+	shorter := span - 1
+	parts := slots(s.ring(quantity, shorter), shorter.slotOf(firstSample), shorter.slotOf(sample))
+	s.ring(quantity, span)[slot%pointsPerSpan] = s.aggregators[quantity](parts)
+}
+
+func (s Span) slotOf(sample int) int { return sample / samplesPerStep[s] }
+
+// slots returns the points from slot first to slot last, which are parts of one point of the next longer span. They never wrap
+// around the end of the ring, because such a point has 6 or 12 parts, and both numbers divide the ring's length.
+func slots(ring []point, first, last int) []point {
+	from := first % pointsPerSpan
+	return ring[from : from+last-first+1]
 }
 
 // addRange adds the point p for all samples from first to end-1. The series must have one quantity, whose aggregator is [highest].
@@ -71,68 +81,7 @@ func (s *series) addRange(first, end int, p point) {
 	}
 }
 
-// slots returns the points from slot first to slot last, which are parts of one point of the next longer span. They never wrap
-// around the end of the ring, because such a point has 6 or 12 parts, and both numbers divide the ring's length.
-func slots(ring []point, first, last int) []point {
-	from := first % pointsPerSpan
-	return ring[from : from+last-first+1]
-}
-
 // idle reports whether all points are 0.
 func (s *series) idle() bool {
 	return !slices.ContainsFunc(s.values, func(p point) bool { return p != 0 })
-}
-
-// point is a floating-point number in 16 bits, 8 for the exponent and 8 for the mantissa. It cannot be
-// negative. It is within 0.2% of the true value, and exact for whole numbers up to 512.
-//
-// It is a float32 without the sign bit and the low bits of the mantissa. Points therefore compare like their values.
-type point uint16
-
-// droppedMantissaBits is how many of the 23 bits of a float32's mantissa a point lacks.
-const droppedMantissaBits = 23 - 8
-
-// unknownPoint is a point without a value.
-const unknownPoint point = math.MaxUint16
-
-func pointOf(v float64) point {
-	if math.IsNaN(v) || v < 0 {
-		return unknownPoint
-	}
-	bits := math.Float32bits(float32(min(v, math.MaxFloat32/2))) // the limit keeps the rounding from reaching infinity
-	const half = 1 << (droppedMantissaBits - 1)                  // adding it makes the shift round to the nearest point
-	return point((bits + half) >> droppedMantissaBits)
-}
-
-func (p point) value() float64 {
-	if p == unknownPoint {
-		return math.NaN()
-	}
-	return float64(math.Float32frombits(uint32(p) << droppedMantissaBits))
-}
-
-// mean returns the mean of the points that have a value.
-func mean(values []point) point {
-	total, n := 0.0, 0
-	for _, p := range values {
-		if p != unknownPoint {
-			total += p.value()
-			n++
-		}
-	}
-	if n == 0 {
-		return unknownPoint
-	}
-	return pointOf(total / float64(n))
-}
-
-// highest returns the highest of the points that have a value.
-func highest(values []point) point {
-	top := unknownPoint
-	for _, p := range values {
-		if p != unknownPoint && (top == unknownPoint || p > top) {
-			top = p
-		}
-	}
-	return top
 }

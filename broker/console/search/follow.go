@@ -35,14 +35,7 @@ func (t *Topic) Follow(ctx context.Context, q Query, maxBacklog int64) (page *Pa
 	withBacklog := slices.DeleteFunc(slices.Clone(readers), (*reader).ended) // those with something to read
 	selectsAll := f.none()
 	if selectsAll && unreadOffsets > maxBacklog {
-		// Each of these partitions keeps an equal share of the backlog.
-		for _, r := range withBacklog {
-			backlogShare := max(maxBacklog/int64(len(withBacklog)), 1)
-			if excess := r.offsetsLeft() - backlogShare; excess > 0 {
-				r.seek(r.readPosition + excess)
-				skipped += excess
-			}
-		}
+		skipped += skipOlder(withBacklog, maxBacklog)
 	}
 	if len(withBacklog) > 0 {
 		err = readFairly(ctx, withBacklog, q.Limit, time.Now().Add(q.Time)) // q.Time is how long the search may take
@@ -62,6 +55,18 @@ func (t *Topic) Follow(ctx context.Context, q Query, maxBacklog int64) (page *Pa
 	// to further reads, so none is given.
 	err = page.merge(ctx, withBacklog, q.Limit, time.Time{})
 	return page, skipped, err
+}
+
+// skipOlder moves the readers forward, so that each has at most an equal share of maxBacklog left. It returns the offsets skipped.
+func skipOlder(readers []*reader, maxBacklog int64) (skipped int64) {
+	for _, r := range readers {
+		share := max(maxBacklog/int64(len(readers)), 1)
+		if excess := r.offsetsLeft() - share; excess > 0 {
+			r.seek(r.readPosition + excess)
+			skipped += excess
+		}
+	}
+	return skipped
 }
 
 // readFairly reads up to limit messages into the readers' lists r.ready. Each partition gets a share of the limit, and the partitions

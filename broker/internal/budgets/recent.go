@@ -89,6 +89,16 @@ func historyOf(current budget.Usage, samples [][]budget.Usage) []budget.Usage {
 	return append(history, current)
 }
 
+// usageOf returns the usage of the budget with this name. If there is none, the component that owns the budget had not started
+// at the time of the sample, and the result is zero.
+func usageOf(usages []budget.Usage, name string) budget.Usage {
+	i, found := search(usages, name)
+	if !found {
+		return budget.Usage{}
+	}
+	return usages[i]
+}
+
 // shortages is a sum of shortages of one budget.
 type shortages struct {
 	count  int64
@@ -100,33 +110,46 @@ func (s *shortages) add(more shortages) {
 	s.waited += more.waited
 }
 
-// harmfulShortages adds up the shortages that doctor reports. It looks for "stretches": consecutive intervals in which the budget
-// was full. The shortages of a stretch count only if the stretch lasts longer than b.HarmlessFor, and only if they are noticeable.
+// fullPeriod is a run of consecutive intervals in which a budget was full.
+type fullPeriod struct {
+	length time.Duration
+	shortages
+}
+
+// harmfulShortages adds up the shortages of the periods that have lasted longer than b.HarmlessFor.
 func harmfulShortages(b sizing.Budget, history []budget.Usage) (times int64, waited time.Duration) {
-	var (
-		harmful   shortages     // the result
-		lasted    time.Duration // how long the budget has been full without a break
-		uncounted shortages     // the noticeable shortages of that stretch that are not in the result yet
-	)
+	var harmful shortages
+	for _, p := range fullPeriods(b, history) {
+		if p.length > b.HarmlessFor {
+			harmful.add(p.shortages)
+		}
+	}
+	return harmful.count, harmful.waited
+}
+
+// fullPeriods returns the periods in which a budget was so full that clients have noticed it.
+func fullPeriods(b sizing.Budget, history []budget.Usage) (periods []fullPeriod) {
+	var current fullPeriod
 	for i := 1; i < len(history); i++ {
 		begin, end := history[i-1], history[i]
 		inInterval := shortages{count: end.Full - begin.Full, waited: end.Waited - begin.Waited}
 		// If long-running work holds the whole budget, no shortage shows yet, because a wait is counted only when it ends.
 		mayHideWaits := b.Waits && inInterval.count == 0 && end.Used >= end.Limit
-		if isNoticeable(b, inInterval) {
-			uncounted.add(inInterval)
-		} else if !mayHideWaits { // the stretch has ended
-			lasted = 0
-			uncounted = shortages{}
-			continue
-		}
-		lasted += interval
-		if lasted > b.HarmlessFor {
-			harmful.add(uncounted)
-			uncounted = shortages{}
+		switch {
+		case isNoticeable(b, inInterval):
+			current.length += interval
+			current.add(inInterval)
+		case mayHideWaits:
+			current.length += interval
+		case current.length > 0:
+			periods = append(periods, current)
+			current = fullPeriod{}
 		}
 	}
-	return harmful.count, harmful.waited
+	if current.length > 0 {
+		periods = append(periods, current)
+	}
+	return periods
 }
 
 // isNoticeable reports whether clients notice the shortages that a budget had in one interval. If the budget makes work wait,
@@ -136,14 +159,4 @@ func isNoticeable(b sizing.Budget, s shortages) bool {
 		return s.waited >= max(leastTotalWait, time.Duration(s.count)*leastMeanWait)
 	}
 	return s.count > b.HarmlessRate*int64(interval/time.Second)
-}
-
-// usageOf returns the usage of the budget with this name. If there is none, the component that owns the budget had not started
-// at the time of the sample, and the result is zero.
-func usageOf(usages []budget.Usage, name string) budget.Usage {
-	i, found := search(usages, name)
-	if !found {
-		return budget.Usage{}
-	}
-	return usages[i]
 }

@@ -45,30 +45,6 @@ type Table struct {
 	expired int64 // when Expire last did its work
 }
 
-// application is an entry of the table.
-type application struct {
-	table    *Table
-	identity clientstatus.Identity
-
-	// Requests use these without a lock.
-	topics         sync.Map      // of *topicUse, by name; entries come and go only under Table.mu
-	topicCount     atomic.Int64  // changes only under Table.mu
-	topicOmittedAt atomic.Int64  // when a topic was last left out because of a limit
-	oldRequests    atomic.Uint64 // a bit set of the request versions that it has used and Kafka 4.0 has removed; see oldBit
-
-	// Table.mu guards these.
-	first        *Connection // the head of the list of its open connections
-	closedCounts counts      // the sums of the connections that have left
-	lastCloseAt  int64       // when the last connection left, as recorded by keepCounts; 0 if none has
-	cost         int         // the bytes that it counts toward maxClosedBytes while it is closed
-}
-
-// counts are the bytes received and sent, and the throttle time, summed over connections.
-type counts struct {
-	in, out   int64
-	throttled time.Duration
-}
-
 // New returns an empty table. It keeps only the topics for which topicExists is true. That function must not wait.
 func New(topicExists func(string) bool, now time.Time) *Table {
 	return &Table{topicExists: topicExists, started: now.Unix(), expired: now.Unix(), all: map[clientstatus.Identity]*application{}}
@@ -84,47 +60,30 @@ func (t *Table) Len() int {
 // join adds a connection to the application with this identity. The caller holds mu.
 func (t *Table) join(c *Connection, id clientstatus.Identity) {
 	a := t.all[id]
-	switch {
-	case a == nil:
+	if a == nil {
 		id.User = strings.Clone(id.User) // the name may be a substring of a long token, which must not be kept alive
 		a = &application{table: t, identity: id}
 		t.all[id] = a
-	case a.first == nil: // a closed application becomes open again
+	} else if !a.isOpen() {
 		t.closed.remove(a)
 		t.openTopics.Add(a.topicCount.Load())
-	default: // the application is open, and c becomes the head of its list
-		a.first.previous = c
 	}
-	c.next = a.first
-	a.first = c
+	a.link(c)
 	c.application.Store(a)
 	// Use the application's strings, so that all its connections share one copy.
 	c.software = a.identity.Software
 	c.version = a.identity.Version
 }
 
-// leave takes a connection out of its application. The caller holds mu. There are two cases:
-//
-//   - Usually the caller first calls keepCounts, so that the application keeps the connection's counts. When its last connection
-//     has left, the application stays in the table as a closed one.
-//   - A new connection belongs to a provisional application until its first requests show who the client is. It then leaves
-//     without keepCounts, and takes its counts along. An application that has kept no counts is removed with its last connection.
+// leave takes a connection out of its application. An application without connections becomes closed. The caller holds mu.
 func (t *Table) leave(c *Connection) {
 	a := c.application.Swap(nil)
-	if c.previous == nil {
-		a.first = c.next
-	} else {
-		c.previous.next = c.next
-	}
-	if c.next != nil {
-		c.next.previous = c.previous
-	}
-	c.previous = nil
-	c.next = nil
-	if a.first != nil {
+	a.unlink(c)
+	if a.isOpen() {
 		return
 	}
 	t.openTopics.Add(-a.topicCount.Load())
+	// Without counts, the application was only the provisional identity of new connections, and is not worth keeping.
 	if hasKeptCounts := a.lastCloseAt != 0; !hasKeptCounts {
 		delete(t.all, a.identity)
 		return
@@ -134,14 +93,6 @@ func (t *Table) leave(c *Connection) {
 		evicted := t.closed.evict()
 		delete(t.all, evicted.identity)
 	}
-}
-
-// keepCounts moves the counts of a connection to its application, before it leaves. The caller holds Table.mu.
-func (a *application) keepCounts(c *Connection, now int64) {
-	a.closedCounts.in += c.in.Swap(0)
-	a.closedCounts.out += c.out.Swap(0)
-	a.closedCounts.throttled += time.Duration(c.throttled.Swap(0))
-	a.lastCloseAt = max(a.lastCloseAt, now)
 }
 
 // Expire frees the applications and topics that are too old. Frequent calls are cheap, because it works only every expirySeconds.
@@ -163,11 +114,3 @@ func (t *Table) Expire(at time.Time) {
 		a.expireTopics(now)
 	}
 }
-
-// isExpired reports whether the application has had no connection for too long. The caller holds Table.mu.
-func (a *application) isExpired(now int64) bool {
-	return a.first == nil && !isRecent(a.lastCloseAt, now)
-}
-
-// isRecent reports whether a time is set, and is at most keepSeconds ago.
-func isRecent(when, now int64) bool { return when != 0 && now-when <= keepSeconds }

@@ -89,8 +89,7 @@ func (a *application) expireTopics(now int64) {
 		}
 		a.topics.Delete(name)
 		a.topicCount.Add(-1)
-		hasConnections := a.first != nil // openTopics counts the topics only of such applications
-		if hasConnections {
+		if a.isOpen() { // openTopics counts only the topics of applications with connections
 			a.table.openTopics.Add(-1)
 		}
 	})

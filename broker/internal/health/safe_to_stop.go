@@ -17,7 +17,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/web"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
-	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -192,29 +191,3 @@ func (s *Safety) unresponsive(ctx context.Context, states []zkmeta.PartitionEntr
 	slices.Sort(silent)
 	return silent
 }
-
-func safetyText(report web.SafetyReport) string {
-	var b strings.Builder
-	if !report.Safe {
-		b.WriteString("not ")
-	}
-	b.WriteString("safe to stop: " + report.Reason + "\n")
-	if len(report.ZooKeeperFor) > 0 {
-		b.WriteString("while it is stopped, no leader can be elected, no topic can change, " +
-			"and new idempotent producers may be unable to start: stop it last, or start it again at once\n")
-	}
-	b.WriteString(waitingText(report))
-	for _, e := range report.Partitions {
-		fmt.Fprintf(&b, "%s-%d: the minimum is %d, and without this broker in sync are %s\n",
-			e.Topic, e.Partition, e.Minimum, brokerList(e.Left))
-	}
-	if more := report.PartitionCount - len(report.Partitions); more > 0 {
-		fmt.Fprintf(&b, "and %d more partitions\n", more)
-	}
-	if len(report.SilentBrokers) > 0 {
-		fmt.Fprintf(&b, "these brokers do not respond, and their replicas do not count: %s\n", brokerList(report.SilentBrokers))
-	}
-	return b.String()
-}
-
-func brokerList(ids []int32) string { return cmp.Or(text.Join(ids, ", "), "none") }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -128,20 +127,4 @@ func addWaiting(a *web.SafetyReport, waiting []web.Waiting) {
 	a.Reason = reason
 	a.WaitingCount = len(waiting)
 	a.Waiting = waiting[:min(len(waiting), maxAtRisk)]
-}
-
-// waitingText returns a line for each waiting partition that the report lists, and one that counts the rest.
-func waitingText(a web.SafetyReport) string {
-	var b strings.Builder
-	for _, w := range a.Waiting {
-		if w.Unconfirmed {
-			fmt.Fprintf(&b, "%v: its leader, broker %d, does not say whether it waits\n", partitionOf(w), w.Leader)
-		} else {
-			fmt.Fprintf(&b, "%v: it waits, and needs the log of this broker\n", partitionOf(w))
-		}
-	}
-	if more := a.WaitingCount - len(a.Waiting); more > 0 {
-		fmt.Fprintf(&b, "and %d more partitions that wait\n", more)
-	}
-	return b.String()
 }

@@ -62,3 +62,31 @@ func (t *tuner) started() {
 	defer t.mu.Unlock()
 	t.sizer.starting = false
 }
+
+// maxBurstGarbage is how many bytes of garbage a burst may leave. Without this bound, the few seconds of a fail-over would decide
+// how much memory a large broker needs. A live heap of 384 MiB or more gains nothing from a burst, because it is always allowed
+// to grow by a third.
+const maxBurstGarbage = 128 << 20
+
+// burst returns the settings for the first burstTime after a collection. They let a large heap double, but grow by at most
+// maxBurstGarbage. usual is the result of the last call of adapt.
+func (h *sizer) burst(use memory, usual settings) settings {
+	// The goal is the size to which the heap may usually grow before the next collection.
+	goal := h.dampedGoal.size
+	if h.starting { // adapt does not keep h.dampedGoal up to date yet
+		goal = h.heapGoal(use.live)
+	}
+	if goal <= largeHeapGoal {
+		return usual
+	}
+	// use.live may include a large request that is needed only for a moment, so estimate the live heap from the goal. The goal is
+	// at least 4/3 of the live heap, which makes this an upper estimate.
+	estimatedLive := goal * 3 / 4
+	garbage := min(estimatedLive, maxBurstGarbage)   // as much garbage as live heap doubles the heap
+	beyondGoal := max(estimatedLive+garbage-goal, 0) // the usual limit already has room for the goal
+	roomBelowMax := h.max - usual.limit              // both may be math.MaxInt64, so adding first could overflow
+	return settings{
+		percent: max(usual.percent, int(garbage*100/estimatedLive)),
+		limit:   usual.limit + min(beyondGoal, roomBelowMax),
+	}
+}

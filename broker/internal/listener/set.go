@@ -16,7 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // Config is what a Set needs.
@@ -27,6 +26,34 @@ type Config struct {
 	Authentication *Authentication
 	// OnAdvertise is called with the advertised endpoints after Bind, and whenever they change.
 	OnAdvertise func([]config.Listener)
+}
+
+// Bound is a listener with its socket.
+type Bound struct {
+	config.Listener                 // with the port that it got
+	configured      config.Listener // its port may be 0
+	socket          *socket
+	security        security // its certificates and SASL mechanisms
+}
+
+// Addr returns the address of the socket.
+func (b *Bound) Addr() net.Addr { return b.socket.Addr() }
+
+// matches reports whether l describes b. If b was configured with port 0, l can have either 0 or the port that the system has chosen.
+func (b *Bound) matches(l config.Listener) bool { return l == b.configured || l == b.Listener }
+
+// listen opens the socket of a listener.
+func listen(ctx context.Context, env hostenv.Env, l config.Listener) (Bound, error) {
+	b := Bound{Listener: l, configured: l}
+	open, err := env.Listen(ctx, l.Address())
+	if err != nil {
+		return b, err
+	}
+	b.socket = newSocket(open)
+	if tcp, ok := b.socket.Addr().(*net.TCPAddr); ok {
+		b.Port = tcp.Port
+	}
+	return b, nil
 }
 
 // Set is the open listeners of a broker. At its start, the broker calls Bind, Secure and Follow in this order. From Follow on, the
@@ -77,27 +104,6 @@ func (s *Set) Bind(ctx context.Context, cfg *config.Broker) error {
 	return nil
 }
 
-// Secure gives the listeners their certificates and SASL mechanisms, and returns them for the server. stored has the
-// SCRAM users and delegation tokens from ZooKeeper.
-func (s *Set) Secure(ctx context.Context, stored Credentials) (listeners []server.Listener, err error) {
-	auth := s.deps.Authentication
-	auth.begin(stored)
-	open, _ := s.Current()
-	for i := range open {
-		b := &open[i] // the set's own entry; it can be changed in place, because Secure runs during the start, before Follow
-		b.security.tls = s.deps.Certificates.Get(b.Name)
-		if settings, ok := s.initial.SASL[b.Name]; ok {
-			oauthValidator := auth.validators.get(b.Name)
-			if b.security.sasl, err = auth.newMechanisms(b.Name, settings, oauthValidator); err != nil {
-				return nil, err
-			}
-			auth.mechanisms.set(b.Name, b.security.sasl)
-		}
-		listeners = append(listeners, s.forServer(*b))
-	}
-	return listeners, nil
-}
-
 // Close closes the sockets. It is needed if the server, which normally closes them, has never started.
 func (s *Set) Close(context.Context) error {
 	all, _ := s.Current()
@@ -111,34 +117,6 @@ func closeSockets(all []Bound) {
 	}
 }
 
-// Bound is a listener with its socket.
-type Bound struct {
-	config.Listener                 // with the port that it got
-	configured      config.Listener // its port may be 0
-	socket          *socket
-	security        security // its certificates and SASL mechanisms
-}
-
-// Addr returns the address of the socket.
-func (b *Bound) Addr() net.Addr { return b.socket.Addr() }
-
-// matches reports whether l describes b. If b was configured with port 0, l can have either 0 or the port that the system has chosen.
-func (b *Bound) matches(l config.Listener) bool { return l == b.configured || l == b.Listener }
-
-// listen opens the socket of a listener.
-func listen(ctx context.Context, env hostenv.Env, l config.Listener) (Bound, error) {
-	b := Bound{Listener: l, configured: l}
-	open, err := env.Listen(ctx, l.Address())
-	if err != nil {
-		return b, err
-	}
-	b.socket = newSocket(open)
-	if tcp, ok := b.socket.Addr().(*net.TCPAddr); ok {
-		b.Port = tcp.Port
-	}
-	return b, nil
-}
-
 // recordBound records which sockets are open, and returns the endpoints that the broker advertises for them.
 func (s *Set) recordBound(ctx context.Context, cfg *config.Broker, all []Bound) []config.Listener {
 	endpoints := endpointsOf(ctx, s.deps.Env, cfg, all)
@@ -147,19 +125,6 @@ func (s *Set) recordBound(ctx context.Context, cfg *config.Broker, all []Bound) 
 	s.bound = all
 	s.endpoints = endpoints
 	return endpoints
-}
-
-// endpointsOf returns the endpoints that the broker advertises, with the ports that the listeners got.
-func endpointsOf(ctx context.Context, env hostenv.Env, cfg *config.Broker, all []Bound) []config.Listener {
-	ports := map[string]int{}
-	for _, b := range all {
-		ports[b.Name] = b.Port
-	}
-	var host string // for the endpoints that are advertised without a host name
-	if slices.ContainsFunc(cfg.Advertised, func(l config.Listener) bool { return l.Host == "" }) {
-		host = env.Hostname(ctx)
-	}
-	return cfg.Endpoints(ports, host)
 }
 
 // Current returns the open listeners, and the advertised endpoints. Callers other than Secure must not modify the returned slices.
@@ -184,15 +149,6 @@ func (s *Set) forServer(b Bound) server.Listener {
 	return l
 }
 
-// Registered returns endpoints as the broker registers them.
-func Registered(endpoints []config.Listener) []zkmeta.Endpoint {
-	var out []zkmeta.Endpoint
-	for _, e := range endpoints {
-		out = append(out, zkmeta.Endpoint{Listener: e.Name, SecurityProtocol: e.SecurityProtocol, Host: e.Host, Port: int32(e.Port)})
-	}
-	return out
-}
-
 // replaceSocket records that a listener has another socket at the same address.
 func (s *Set) replaceSocket(old, now *socket) {
 	s.mu.Lock()
@@ -202,29 +158,5 @@ func (s *Set) replaceSocket(old, now *socket) {
 		if s.bound[i].socket == old {
 			s.bound[i].socket = now
 		}
-	}
-}
-
-// LogAddresses logs the security protocols of the listeners, and the advertised endpoints. Most mistakes in a configuration are
-// in these two.
-func (s *Set) LogAddresses() {
-	open, endpoints := s.Current()
-	for _, l := range open {
-		if l.SecurityProtocol != "PLAINTEXT" && l.SecurityProtocol != l.Name { // a secure protocol that the name does not show
-			s.deps.Env.Logger.Info(fmt.Sprintf("listener %s uses %s on %s", l.Name, l.SecurityProtocol, l.Addr()))
-		}
-	}
-	for _, e := range endpoints {
-		s.logEndpoint(s.deps.Settings.Broker(), e)
-	}
-}
-
-// logEndpoint logs the address that a listener advertises to its clients. The line is a warning if that address is probably a
-// mistake, such as 0.0.0.0.
-func (s *Set) logEndpoint(cfg *config.Broker, endpoint config.Listener) {
-	if sentence, surprising := cfg.DescribeListener(endpoint); surprising {
-		s.deps.Env.Logger.Warn(sentence)
-	} else {
-		s.deps.Env.Logger.Info(sentence)
 	}
 }

@@ -3,19 +3,12 @@
 // It opens connections of its own. The connections of replication and of the controller would hide failures: they exist
 // only while they have work, they outlive a change of credentials, and they show a refused certificate or a missing
 // right only in later requests.
-//
-// Gracchus brokers probe each other, and "evict" a broker that they cannot reach: they remove its registration, although its
-// ZooKeeper session lives on. A failing login can thus cause an eviction.
 package logincheck
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
-	"maps"
 	"net"
-	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -29,12 +22,12 @@ import (
 )
 
 const (
-	// tick is the time between two rounds. It is short, because a new broker at which the others cannot log in is soon
-	// evicted, and the first attempt must come before that.
+	// tick is the time between two rounds. It is short, because brokers soon remove the registration of a new broker at which they
+	// cannot log in. The first attempt must come before that.
 	tick = time.Second
 	// retryTime is the least time between two attempts at the same listener, unless its broker has registered again.
 	retryTime = 3 * time.Second
-	// recheckTime is the least time after which a successful login is tried again. A large cluster waits longer; see takeDue.
+	// recheckTime is the least time after which a successful login is tried again. A large cluster waits longer.
 	recheckTime  = time.Minute
 	attemptLimit = 5 * time.Second // the time limit of one attempt
 	maxAttempts  = 8               // how many attempts run at a time
@@ -57,24 +50,7 @@ type Checker struct {
 	running async.Group
 	wake    chan struct{} // signalled when another part of the broker has dialed
 
-	mu              sync.Mutex
-	logins          map[key]login
-	dialedEndpoints map[cluster.Endpoint]bool // the endpoints that other parts have dialed since the last round
-}
-
-// key is a listener of another broker.
-type key struct {
-	broker   int32
-	listener string
-}
-
-// login is the result of the attempts at a listener.
-type login struct {
-	epoch     int64                 // the other broker's epoch at the last attempt
-	triedAt   time.Time             // when that attempt ended
-	worked    bool                  // whether that attempt has succeeded
-	wasDialed bool                  // another part has dialed since then
-	failure   *diagnose.FailedLogin // the last failure, or nil if no attempt has failed since the last success
+	logins loginTable
 }
 
 // target is a listener of another broker at which to log in.
@@ -87,7 +63,11 @@ type target struct {
 
 // New returns a checker that has not started.
 func New(cfg Config) *Checker {
-	return &Checker{cfg: cfg, wake: make(chan struct{}, 1), logins: map[key]login{}, dialedEndpoints: map[cluster.Endpoint]bool{}}
+	return &Checker{
+		cfg:    cfg,
+		wake:   make(chan struct{}, 1),
+		logins: loginTable{byKey: map[key]login{}, dialed: map[cluster.Endpoint]bool{}},
+	}
 }
 
 // Start begins the attempts.
@@ -122,34 +102,22 @@ func (c *Checker) Stop(ctx context.Context) error { return c.running.StopWithin(
 // Dial wraps Config.Dial for the other parts of the broker. They dial again after a failure, so each call is a hint that a
 // login may fail, and brings the next attempt forward.
 func (c *Checker) Dial(ctx context.Context, e cluster.Endpoint) (net.Conn, error) {
-	c.mu.Lock()
-	c.dialedEndpoints[e] = true
-	c.mu.Unlock()
+	c.logins.noteDial(e)
 	async.Signal(c.wake)
 	return c.cfg.Dial(ctx, e)
 }
 
 // Failures returns the logins that fail, by broker and listener.
-func (c *Checker) Failures() (all diagnose.FailedLogins) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, l := range c.logins {
-		if l.failure != nil {
-			all = append(all, *l.failure)
-		}
-	}
-	slices.SortFunc(all, func(a, b diagnose.FailedLogin) int {
-		return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.Listener, b.Listener))
-	})
-	return all
-}
+func (c *Checker) Failures() diagnose.FailedLogins { return c.logins.failures() }
 
 // round makes the attempts that are due.
 func (c *Checker) round(ctx context.Context, m *zkmeta.Membership) {
 	c.forgetStopped(m)
+	// The pause grows with the cluster, so that on average only one broker is rechecked in each retryTime.
+	recheck := max(recheckTime, retryTime*time.Duration(len(m.Brokers)))
 	var attempts errgroup.Group
 	attempts.SetLimit(maxAttempts)
-	for _, t := range c.takeDue(m) {
+	for _, t := range c.logins.takeDue(c.targets(m), recheck) {
 		attempts.Go(func() error {
 			err := c.attempt(ctx, t)
 			if ctx.Err() == nil {
@@ -161,51 +129,17 @@ func (c *Checker) round(ctx context.Context, m *zkmeta.Membership) {
 	_ = attempts.Wait() // each goroutine has passed its error to c.record
 }
 
-// forgetStopped forgets the brokers without a session. It keeps an evicted broker, which still has its session, because
-// the failed login may be the reason for the eviction.
+// forgetStopped forgets the brokers without a ZooKeeper session. It keeps a broker that has only lost its registration. The other
+// brokers remove that if they cannot reach the broker, and the failed login may be the reason.
 func (c *Checker) forgetStopped(m *zkmeta.Membership) {
 	hasSession := map[int32]bool{}
 	for _, b := range m.Brokers {
 		hasSession[b.ID] = true
 	}
-	for _, member := range m.Members { // unlike m.Brokers, this also lists the evicted brokers
+	for _, member := range m.Members { // unlike m.Brokers, this also lists the brokers without a registration
 		hasSession[member.Broker] = true
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	maps.DeleteFunc(c.logins, func(k key, _ login) bool { return !hasSession[k.broker] })
-}
-
-// markDialed marks the logins whose endpoints other parts have dialed, and forgets those endpoints. The caller holds mu.
-func (c *Checker) markDialed(targets []target) {
-	for _, t := range targets {
-		last := c.logins[t.key]
-		last.wasDialed = last.wasDialed || c.dialedEndpoints[t.endpoint]
-		c.logins[t.key] = last
-	}
-	clear(c.dialedEndpoints)
-}
-
-// takeDue returns the listeners that need an attempt.
-func (c *Checker) takeDue(m *zkmeta.Membership) (due []target) {
-	// The pause grows with the cluster, so that on average only one broker is rechecked in each retryTime.
-	recheck := max(recheckTime, retryTime*time.Duration(len(m.Brokers)))
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	targets := c.targets(m)
-	c.markDialed(targets)
-	for _, t := range targets {
-		last := c.logins[t.key]
-		pause := recheck
-		if last.wasDialed || !last.worked {
-			pause = retryTime
-		}
-		registeredAgain := last.epoch != t.epoch
-		if registeredAgain || time.Since(last.triedAt) >= pause {
-			due = append(due, t)
-		}
-	}
-	return due
+	c.logins.keepOnly(hasSession)
 }
 
 // targets returns the listeners of other brokers that this one uses, and that can refuse it.
@@ -228,26 +162,17 @@ func (c *Checker) targets(m *zkmeta.Membership) (all []target) {
 	return all
 }
 
-// record keeps the result of an attempt, and logs a change. A network error says nothing about the login, so it neither
-// counts as a failure nor clears an earlier one.
+// record keeps the result of an attempt, and logs a change.
 func (c *Checker) record(t target, err error) {
-	c.mu.Lock()
-	before := c.logins[t.key].failure
 	current := login{epoch: t.epoch, triedAt: time.Now(), worked: err == nil}
-	switch {
-	case err == nil:
-		current.failure = nil
-	case isNetworkError(err):
-		current.failure = before
-	default:
+	if err != nil && !isNetworkError(err) { // a network error says nothing about the login
 		current.failure = new(c.describe(t, err))
 	}
-	c.logins[t.key] = current
-	c.mu.Unlock()
+	before := c.logins.record(t.key, current)
 
 	causeChanged := current.failure != nil && (before == nil || before.Cause != current.failure.Cause)
 	switch {
-	case current.failure == nil && before != nil:
+	case current.worked && before != nil:
 		c.cfg.Logger.Info("this broker can authenticate at another one again", "broker", t.broker, "listener", t.listener)
 	case causeChanged:
 		c.cfg.Logger.Warn("this broker cannot authenticate at another one", "broker", t.broker, "listener", t.listener,

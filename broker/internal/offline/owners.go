@@ -30,29 +30,33 @@ func ownersOf(dirs []string) owners {
 		if err != nil {
 			continue
 		}
-		o := logDirOwner{dir: path}
-		// Go up to the nearest directory that exists, and take its owner.
-		for {
-			info, err := os.Stat(path)
-			if err == nil {
-				if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-					o.uid = int(stat.Uid)
-					o.gid = int(stat.Gid)
-				}
-				break
-			}
-			isTop := path == filepath.Dir(path)
-			if !errors.Is(err, fs.ErrNotExist) || isTop { // the owner cannot be found out, so o.uid stays 0
-				break
-			}
-			o.missing = append(o.missing, path)
-			path = filepath.Dir(path)
-		}
+		o := findOwner(path)
 		if o.uid != 0 { // otherwise root is the owner, or the owner is unknown, and nothing has to change
 			all = append(all, o)
 		}
 	}
 	return all
+}
+
+// findOwner returns the owner of a directory or, if that does not exist, of its nearest parent that does. The uid is 0 if the owner
+// cannot be found out.
+func findOwner(dir string) logDirOwner {
+	o := logDirOwner{dir: dir}
+	path := dir
+	info, err := os.Stat(path)
+	for errors.Is(err, fs.ErrNotExist) && path != filepath.Dir(path) {
+		o.missing = append(o.missing, path)
+		path = filepath.Dir(path)
+		info, err = os.Stat(path)
+	}
+	if err != nil {
+		return o
+	}
+	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+		o.uid = int(stat.Uid)
+		o.gid = int(stat.Gid)
+	}
+	return o
 }
 
 // giveFiles gives the newly created directories, and the named files in each log directory, to the owner of that log directory.

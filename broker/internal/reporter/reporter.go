@@ -16,13 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// A group's lag is reported as a problem if it has grown during the last lagPeriod. A group whose history is shorter than
-// leastPeriod is not judged.
-const (
-	lagPeriod   = 10 * time.Minute
-	leastPeriod = 3 * time.Minute
-)
-
 // Reporter writes reports from what the broker has in memory. It never waits for ZooKeeper or another broker.
 // It is safe for concurrent use.
 type Reporter struct {
@@ -50,20 +43,26 @@ func (r *Reporter) Report(q report.Query, mayDescribe describeCheck) any {
 	if past == nil {
 		return report.History{Off: true}
 	}
-	var samples history.Samples
-	hasHistory := true
 	switch q.Kind {
 	case report.Activity:
 		return activity(past, span, mayDescribe)
 	case report.Topic:
-		samples = past.Topic(q.Name, span)
+		samples := past.Topic(q.Name, span)
 		return report.History{Series: samples.Series(time.Now())}
-	case report.Group:
-		samples, hasHistory = past.Group(q.Name, span)
-	case report.Queue:
-		samples, hasHistory = past.Queue(q.Name, span)
 	}
-	// The user must also be allowed to describe the topics that the group or queue reads.
+	return r.groupHistory(past, q, mayDescribe)
+}
+
+// groupHistory returns the history of a group or a queue, if the user may also describe the topics that it reads.
+func (r *Reporter) groupHistory(past *history.History, q report.Query, mayDescribe describeCheck) report.History {
+	var samples history.Samples
+	hasHistory := true
+	switch q.Kind {
+	case report.Group:
+		samples, hasHistory = past.Group(q.Name, history.Span(q.Span))
+	case report.Queue:
+		samples, hasHistory = past.Queue(q.Name, history.Span(q.Span))
+	}
 	topics, err := r.Groups.TopicsRead(q.Name) // fails if the group has moved to another coordinator
 	if !hasHistory || err != nil {
 		return report.History{}
@@ -100,21 +99,7 @@ func (r *Reporter) findings(mayDescribe describeCheck) report.Findings {
 		f.Failover = local.Failover
 		f.Logins = local.Logins
 	}
-	listed, _ := r.Groups.List() // the list may lack groups that are still being loaded, but those have no history anyway
-	// visibleGroups has the groups that the user may see, each with the value for diagnose.Group.Members. The list has no numbers of
-	// members, so that value is 0 for an empty group, and diagnose.Unknown for any other.
-	visibleGroups := map[string]int{}
-	for _, g := range listed {
-		// Leave out queues and position groups. A position group only stores how far the failed records of a queue have been resent,
-		// so its lag is no sign of a slow consumer.
-		if g.Type == group.Share || admin.IsPositionGroup(g.Group) || !mayDescribe(acl.Group, g.Group) {
-			continue
-		}
-		visibleGroups[g.Group] = diagnose.Unknown
-		if g.State == group.Empty {
-			visibleGroups[g.Group] = 0
-		}
-	}
+	visibleGroups := r.groupsToWatch(mayDescribe)
 	past := r.History.Load()
 	if past == nil || len(visibleGroups) == 0 {
 		f.Unwatched = len(visibleGroups) > 0 // there are groups, but no history by which to judge their lag
@@ -128,15 +113,49 @@ func (r *Reporter) findings(mayDescribe describeCheck) report.Findings {
 		}
 		f.HiddenGroups = f.HiddenGroups || hidden
 	}
+	f.Growing = growingLags(past, visibleGroups)
+	return f
+}
+
+// memberCounts has a value for diagnose.Group.Members for each group: 0 if it is empty, and otherwise diagnose.Unknown.
+type memberCounts map[string]int
+
+// groupsToWatch returns the groups that the user may see, and whose lag would be a problem.
+func (r *Reporter) groupsToWatch(mayDescribe describeCheck) memberCounts {
+	listed, _ := r.Groups.List() // the list may lack groups that are still being loaded, but those have no history anyway
+	groups := memberCounts{}
+	for _, g := range listed {
+		// Leave out queues and position groups. A position group only stores how far the failed records of a queue have been resent,
+		// so its lag is no sign of a slow consumer.
+		if g.Type == group.Share || admin.IsPositionGroup(g.Group) || !mayDescribe(acl.Group, g.Group) {
+			continue
+		}
+		groups[g.Group] = diagnose.Unknown
+		if g.State == group.Empty {
+			groups[g.Group] = 0
+		}
+	}
+	return groups
+}
+
+// A group's lag is reported as a problem if it has grown during the last lagPeriod. A group whose history is shorter than
+// leastPeriod is not judged.
+const (
+	lagPeriod   = 10 * time.Minute
+	leastPeriod = 3 * time.Minute
+)
+
+// growingLags returns those of the groups whose lag has grown during the last lagPeriod.
+func growingLags(past *history.History, groups memberCounts) (growing []diagnose.Group) {
 	samples := int(lagPeriod / history.Interval)
 	past.Lags(samples, func(id string, lags []int64) {
 		over := time.Duration(len(lags)) * history.Interval
-		n, visible := visibleGroups[id]
+		n, visible := groups[id]
 		if visible && over >= leastPeriod && diagnose.Grows(lags) {
-			f.Growing = append(f.Growing, diagnose.Group{Name: id, Members: n, Lags: lags, Over: over})
+			growing = append(growing, diagnose.Group{Name: id, Members: n, Lags: lags, Over: over})
 		}
 	})
-	return f
+	return growing
 }
 
 // anyHidden reports whether the user lacks the right to describe one of a group's topics. The group's history must then be hidden

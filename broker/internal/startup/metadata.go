@@ -22,9 +22,6 @@ const (
 	partitionsPerWait = 100_000
 )
 
-// topicsPerRead bounds the memory for the assignments that are read at a time.
-const topicsPerRead = 500
-
 // MetadataWaiter waits for the first metadata from the controller.
 type MetadataWaiter struct {
 	BrokerID      int32
@@ -43,18 +40,6 @@ type expectedTopic struct {
 	partitions []int32 // in order; at least one
 }
 
-// errNoMetadata is the result of Check.
-var errNoMetadata = errors.New("the controller has not told this broker the topics; " +
-	"see the controller's log, and check that it can reach this broker's advertised listener for brokers")
-
-// Check returns an error if Wait has given up, and the controller has still not sent the topics. Call it only after Wait.
-func (w *MetadataWaiter) Check() error {
-	if w.lacksTopics && !w.HasPartitions() {
-		return errNoMetadata
-	}
-	return nil
-}
-
 // Wait returns when this broker knows every partition, and its roles as leader and follower. Before that, it would tell clients
 // that topics do not exist, or have fewer partitions. Wait learns from ZooKeeper which topics to expect. If the wait takes too long,
 // it logs a warning and returns nil.
@@ -66,9 +51,6 @@ func (w *MetadataWaiter) Wait(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, maxTopicWait*time.Duration(1+partitions/partitionsPerWait))
 	defer cancel()
 	missing, err := w.awaitMetadata(bounded, expected)
-	if err == nil && w.View.Snapshot().HasReplica(w.BrokerID) {
-		err = async.Wait(bounded, w.RolesReceived)
-	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -81,13 +63,8 @@ func (w *MetadataWaiter) Wait(ctx context.Context) error {
 	return ctx.Err() // nil, unless the start was cancelled meanwhile
 }
 
-// awaitMetadata waits for the topics, and then for their partitions. missing is for the log: how many the failed step still lacks.
-func (w *MetadataWaiter) awaitMetadata(ctx context.Context, expected []expectedTopic) (missing int, err error) {
-	if missingTopics, err := w.awaitTopics(ctx, expected); err != nil {
-		return missingTopics, err
-	}
-	return w.awaitPartitions(ctx, expected)
-}
+// topicsPerRead bounds the memory for the assignments that are read at a time.
+const topicsPerRead = 500
 
 // expectedTopics returns the topics that the controller will send, and the number of their partitions.
 func (w *MetadataWaiter) expectedTopics(ctx context.Context) (expected []expectedTopic, partitions int, err error) {
@@ -121,19 +98,19 @@ func (w *MetadataWaiter) expectedTopics(ctx context.Context) (expected []expecte
 	return expected, partitions, nil
 }
 
-// mayLackTopic reports whether the view lacks an expected topic whose first partition has a state in ZooKeeper. A partition without a
-// state has never had a leader, so the controller need not have sent it. If ZooKeeper cannot be read, mayLackTopic returns true.
-func (w *MetadataWaiter) mayLackTopic(ctx context.Context, expected []expectedTopic) bool {
-	s := w.View.Snapshot()
-	var missing []protocol.TopicPartition
-	for _, t := range expected {
-		if _, known := s.Topic(t.name); !known {
-			missing = append(missing, protocol.TopicPartition{Topic: t.name, Partition: t.partitions[0]})
-		}
+// awaitMetadata waits for the topics, their partitions, and this broker's roles. After an error, missing is the number of topics or
+// partitions that have not arrived.
+func (w *MetadataWaiter) awaitMetadata(ctx context.Context, expected []expectedTopic) (missing int, err error) {
+	if missingTopics, err := w.awaitTopics(ctx, expected); err != nil {
+		return missingTopics, err
 	}
-	states, err := w.ZooKeeper.PartitionStates(ctx, missing)
-	hasState := func(e zkmeta.PartitionEntry) bool { return e.Err == nil }
-	return err != nil || slices.ContainsFunc(states, hasState)
+	if missingPartitions, err := w.awaitPartitions(ctx, expected); err != nil {
+		return missingPartitions, err
+	}
+	if !w.View.Snapshot().HasReplica(w.BrokerID) { // so it gets no roles
+		return 0, nil
+	}
+	return 0, async.Wait(ctx, w.RolesReceived)
 }
 
 // awaitTopics waits until the cluster view has the topics and a controller. It returns the number
@@ -188,4 +165,31 @@ func (w *MetadataWaiter) awaitPartitions(ctx context.Context, expected []expecte
 		return len(awaited) == 0
 	})
 	return len(awaited), err
+}
+
+// mayLackTopic reports whether the view lacks an expected topic whose first partition has a state in ZooKeeper. A partition without a
+// state has never had a leader, so the controller need not have sent it. If ZooKeeper cannot be read, mayLackTopic returns true.
+func (w *MetadataWaiter) mayLackTopic(ctx context.Context, expected []expectedTopic) bool {
+	s := w.View.Snapshot()
+	var missing []protocol.TopicPartition
+	for _, t := range expected {
+		if _, known := s.Topic(t.name); !known {
+			missing = append(missing, protocol.TopicPartition{Topic: t.name, Partition: t.partitions[0]})
+		}
+	}
+	states, err := w.ZooKeeper.PartitionStates(ctx, missing)
+	hasState := func(e zkmeta.PartitionEntry) bool { return e.Err == nil }
+	return err != nil || slices.ContainsFunc(states, hasState)
+}
+
+// errNoMetadata is the result of Check.
+var errNoMetadata = errors.New("the controller has not told this broker the topics; " +
+	"see the controller's log, and check that it can reach this broker's advertised listener for brokers")
+
+// Check returns an error if Wait has given up, and the controller has still not sent the topics. Call it only after Wait.
+func (w *MetadataWaiter) Check() error {
+	if w.lacksTopics && !w.HasPartitions() {
+		return errNoMetadata
+	}
+	return nil
 }

@@ -91,18 +91,7 @@ func isOpen(ctx context.Context, env hostenv.Env, z config.ZooKeeper) bool {
 func canWrite(ctx context.Context, cfg session.Config) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	// A server that wants credentials closes the connection. Do not dial again then, so that its log gets only one refusal.
-	var connected atomic.Bool
-	dial := cfg.Dial
-	cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-		if connected.Load() {
-			cancel()
-			return nil, errors.New("the connection was closed")
-		}
-		conn, err := dial(ctx, address)
-		connected.Store(err == nil)
-		return conn, err
-	}
+	connectOnlyOnce(&cfg, cancel)
 	var reads []session.Op
 	for _, path := range securityPaths {
 		reads = append(reads, session.GetACL(cfg.Chroot+path))
@@ -126,6 +115,22 @@ func canWrite(ctx context.Context, cfg session.Config) bool {
 		}
 	}
 	return false
+}
+
+// connectOnlyOnce makes a session call giveUp instead of reconnecting. A server that wants credentials closes the connection, and its
+// log should get only one such refusal.
+func connectOnlyOnce(cfg *session.Config, giveUp func()) {
+	var connected atomic.Bool
+	dial := cfg.Dial
+	cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+		if connected.Load() {
+			giveUp()
+			return nil, errors.New("the connection was closed")
+		}
+		conn, err := dial(ctx, address)
+		connected.Store(err == nil)
+		return conn, err
+	}
 }
 
 // ExposureCheck logs a warning if OpenToAll finds something. It runs in the background while the broker starts.

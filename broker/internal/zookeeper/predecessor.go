@@ -21,10 +21,6 @@ import (
 // SessionFile has the id and password of the current ZooKeeper session. If this process dies
 // without closing the session, the next process on these log directories closes it. Otherwise the
 // next process would have to wait until the registration expires with the session.
-//
-// The session of a live process must not be closed. The process that wrote the file can still be alive, if someone has copied its
-// log directories to these. A process keeps its lock files locked as long as it lives. So the writer is certainly dead if this process
-// has locked the very same files. Process ids and paths would prove nothing, because they differ between containers.
 const SessionFile = "gracchus-zookeeper-session"
 
 // savedSession is the content of SessionFile. The connect string shows whether the session belongs
@@ -33,8 +29,8 @@ type savedSession struct {
 	Connect  string `json:"connect"`
 	ID       string `json:"id"`
 	Password string `json:"password"`
-	// Locks identifies the lock file of each log directory by boot id, device and inode, which differ for a copied file. Earlier
-	// releases did not write this field. Without it, there is no proof that the process is dead.
+	// Locks lets the next process prove that the writer is dead. It identifies the lock file of each log directory by boot id, device
+	// and inode, which differ for a copied file. Earlier releases did not write this field.
 	Locks []string `json:"locks,omitempty"`
 }
 
@@ -157,6 +153,10 @@ func (p *predecessor) closeSession(ctx context.Context) {
 
 // checkDead returns nil if the process that saved the session is dead, otherwise why it may be
 // alive.
+//
+// The session of a live process must not be closed. The process that wrote the file can still be alive, if someone has copied its
+// log directories to these. A process keeps its lock files locked as long as it lives. So the writer is certainly dead if this process
+// has locked the very same files. Process ids and paths would prove nothing, because they differ between containers.
 func (p *predecessor) checkDead(saved savedSession) error {
 	if p.embedded {
 		// Either the process has ended, or it runs its own ZooKeeper on a copy of the data. A close here cannot harm it.

@@ -3,9 +3,7 @@ package zookeeper
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -55,22 +53,13 @@ func NewRegistration(c *Connection) *Registration {
 // controller that name an older epoch.
 func (r *Registration) Epoch() int64 { return r.epoch.Load() }
 
-// Register registers the broker in a session. It first saves the session to disk, so that the next
-// process can close it if this one dies, and need not wait for the old registration to expire.
+// Register registers the broker in a session.
 func (r *Registration) Register(ctx context.Context, id session.ID) error {
 	if err := async.Acquire(ctx, r.registering); err != nil {
 		return err
 	}
 	defer func() { <-r.registering }()
-	current, password := r.session.SessionPassword()
-	if current == id && r.saved != id { // if id has been replaced already, the password belongs to another session
-		if err := r.predecessor.saveWithTimeout(ctx, id, password); err != nil {
-			r.logger.Warn("cannot save the ZooKeeper session to disk; after a crash the next start waits until the session expires",
-				"err", err)
-		} else {
-			r.saved = id
-		}
-	}
+	r.saveSession(ctx, id)
 	node := r.node.Load()
 	epoch, err := r.zk.Register(ctx, id, withTimestamp(node))
 	if err != nil {
@@ -82,6 +71,22 @@ func (r *Registration) Register(ctx context.Context, id session.ID) error {
 		return r.zk.Update(ctx, id, withTimestamp(latest))
 	}
 	return nil
+}
+
+// saveSession saves a session to disk, once. If this process dies, the next one can close that session, and need not wait for the
+// old registration to expire. The caller holds r.registering.
+func (r *Registration) saveSession(ctx context.Context, id session.ID) {
+	current, password := r.session.SessionPassword()
+	isReplaced := current != id // the password then belongs to another session
+	if isReplaced || r.saved == id {
+		return
+	}
+	if err := r.predecessor.saveWithTimeout(ctx, id, password); err != nil {
+		r.logger.Warn("cannot save the ZooKeeper session to disk; after a crash the next start waits until the session expires",
+			"err", err)
+		return
+	}
+	r.saved = id
 }
 
 func withTimestamp(node *zkmeta.BrokerRegistration) zkmeta.BrokerRegistration {
@@ -100,96 +105,6 @@ func (r *Registration) Update(ctx context.Context, endpoints []zkmeta.Endpoint) 
 		return nil // the broker is not registered now, and the next Register writes the new endpoints
 	}
 	return err
-}
-
-// checkAddresses returns an error if another broker has registered one of our addresses. Only one
-// broker can listen there, and it would get the requests for both.
-func (r *Registration) checkAddresses(ctx context.Context) error {
-	ours, by, err := r.Taken(ctx, r.node.Load().Endpoints)
-	if err == nil && ours != nil {
-		return fmt.Errorf("advertised listener %s at %s:%d is registered by broker %d already; "+
-			"advertise another address (a broker that was killed stays registered until its session expires)",
-			ours.Listener, ours.Host, ours.Port, by)
-	}
-	return err
-}
-
-// Taken returns the first endpoint that another broker has registered, and that broker's id. It returns
-// nil if there is none.
-func (r *Registration) Taken(ctx context.Context, endpoints []zkmeta.Endpoint) (taken *zkmeta.Endpoint, by int32, err error) {
-	live, _, err := r.zk.List(ctx, nil)
-	if err != nil {
-		return nil, 0, err
-	}
-	for _, b := range live {
-		if b.ID == r.node.Load().ID {
-			continue
-		}
-		for _, theirs := range b.Endpoints {
-			for i, ours := range endpoints {
-				if theirs.Host == ours.Host && theirs.Port == ours.Port {
-					return &endpoints[i], b.ID, nil
-				}
-			}
-		}
-	}
-	return nil, 0, nil
-}
-
-// Start registers the broker for the first time. It fails if another broker has registered one of its addresses.
-// If this broker id is registered already, the registration belongs to another running broker, or to a dead process whose
-// session could not be closed. The registration of a dead process expires within the session timeout, so Start waits for up to
-// that time and a small margin.
-func (r *Registration) Start(ctx context.Context, node zkmeta.BrokerRegistration) error {
-	r.node.Store(&node)
-	if err := r.checkAddresses(ctx); err != nil {
-		return err
-	}
-	deadline := time.Now().Add(r.maxWait)
-	logged := false
-	for {
-		err := r.Register(ctx, r.session.SessionID())
-		if err == nil {
-			r.running.Go(r.renew)
-			return nil
-		}
-		if !errors.Is(err, zkmeta.ErrBrokerIDInUse) {
-			return err
-		}
-		if !time.Now().Before(deadline) {
-			return fmt.Errorf("broker id %d is in use by another running broker (its registration outlasted the session "+
-				"timeout); give this one another broker.id: %w", r.node.Load().ID, err)
-		}
-		if !logged {
-			logged = true
-			r.logger.Warn("waiting for the registration of a previous process with this broker.id to expire",
-				"id", r.node.Load().ID, "at most", r.maxWait)
-		}
-		if err := r.awaitExpiry(ctx, deadline); err != nil {
-			return err
-		}
-	}
-}
-
-// awaitExpiry waits until the registration with this broker's id may be gone, or until the deadline.
-func (r *Registration) awaitExpiry(ctx context.Context, deadline time.Time) error {
-	changed := make(chan struct{}, 1)
-	watch := session.NewWatch(func(session.WatchEvent) { async.Signal(changed) })
-	live, unreadable, err := r.zk.List(ctx, watch)
-	if err != nil {
-		return err
-	}
-	idInUse := slices.ContainsFunc(live, func(b zkmeta.LiveBroker) bool { return b.ID == r.node.Load().ID })
-	if len(unreadable) == 0 && !idInUse { // an unreadable registration could be the one with this id
-		return nil
-	}
-	select {
-	case <-changed:
-	case <-time.After(time.Until(deadline)):
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	return nil
 }
 
 // renewBackoff is the pause after a failed registration.

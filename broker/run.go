@@ -1,0 +1,86 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/broker/internal/heap"
+	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// Run starts a broker on this host, and stops it when ctx ends. It returns nil after a clean
+// stop. An error means that the broker could not start, could not stop cleanly, or had to stop
+// because of a failure.
+//
+// report has the warnings and notes from config.Load, which Run logs.
+//
+// Run assumes that the broker is the main task of the process: it tunes the garbage collector, and sets the process-wide memory
+// limit for decompression. Use New to run a broker beside something else.
+func Run(ctx context.Context, settings *config.Settings, report config.Report, logger *slog.Logger) error {
+	return RunWith(ctx, settings, report, logger, RunOptions{})
+}
+
+// RunOptions is what a program can add to Run. All fields may be empty.
+type RunOptions struct {
+	Starting func(*Broker) // called before the start; Progress may be called from then on
+	Ready    func(*Broker) // called when the broker serves clients; Info may be called from then on
+}
+
+// RunWith is Run with more options.
+func RunWith(ctx context.Context, settings *config.Settings, report config.Report, logger *slog.Logger, options RunOptions) error {
+	env := HostEnv(logger)
+	heapBytes, endStartupTuning := heap.Limit(logger, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
+	env.HeapBytes = heapBytes
+	sysmon.Enable() // keeps the Go runtime's monitoring thread awake under load, which saves CPU time
+	logReport(logger, report)
+	b, err := New(settings, env)
+	if err != nil {
+		return err
+	}
+	record.SetDecompressedBytes(b.parts.sizes.DecompressedBytes())
+	b.parts.refusedSecrets = diagnose.RefusedSecretsOf(ctx) // in a Kubernetes pod: lists the Secrets that could not be applied
+	if options.Starting != nil {
+		options.Starting(b)
+	}
+	if err := b.Start(ctx); err != nil {
+		cancelled := ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)))
+		if cancelled { // the caller has asked for a stop during the start, which is no failure
+			logger.Info("stopped before it was ready", "while", err)
+			return nil
+		}
+		return err
+	}
+	b.announceReady(report, logger)
+	endStartupTuning() // the garbage collector now gets its settings for a running broker
+	if options.Ready != nil {
+		options.Ready(b)
+	}
+	return b.serveAndStop(ctx, logger)
+}
+
+// serveAndStop waits until ctx ends or the broker fails, and then stops the broker.
+func (b *Broker) serveAndStop(ctx context.Context, logger *slog.Logger) error {
+	var failure error
+	select {
+	case <-ctx.Done():
+		logger.Info("stopping")
+	case failure = <-b.Failed():
+		logger.Error("stopping, because the broker cannot go on", "err", failure)
+	}
+	hostenv.NotifySystemd(logger, daemon.SdNotifyStopping)
+	began := time.Now()
+	if err := b.Stop(context.WithoutCancel(ctx)); err != nil {
+		return errors.Join(failure, err)
+	}
+	logger.Info("stopped", "took", time.Since(began).Round(time.Millisecond))
+	return failure
+}
