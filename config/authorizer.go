@@ -77,8 +77,14 @@ func authorizerOf(v values, given map[string]string, java JVM, cluster *ZooKeepe
 		}
 		a.SuperUsers = append(a.SuperUsers, p)
 	}
-	// The ACLs can be in another ZooKeeper. To get its settings, copy both maps, and replace zookeeper.* by
-	// authorizer.zookeeper.* in the copies. zooKeeperOf can then read them like the settings of the cluster's ZooKeeper.
+	var err error
+	a.ZooKeeper, err = aclZooKeeperOf(v, given, java, cluster)
+	return a, err
+}
+
+// aclZooKeeperOf returns the settings of a separate ZooKeeper for the ACLs, or nil if they are in the cluster's. It copies both maps,
+// and replaces zookeeper.* by authorizer.zookeeper.* in the copies, so that zooKeeperOf can read them.
+func aclZooKeeperOf(v values, given map[string]string, java JVM, cluster *ZooKeeper) (*ZooKeeper, error) {
 	aclValues := maps.Clone(v)
 	aclGiven := maps.Clone(given)
 	replaced := false
@@ -90,7 +96,7 @@ func authorizerOf(v values, given map[string]string, java JVM, cluster *ZooKeepe
 				if p.kind == kindPassword {
 					value = hidden // the error must not show a password
 				}
-				return a, wrongValue(name, value, p.accepts())
+				return nil, wrongValue(name, value, p.accepts())
 			}
 			aclValues[base] = canonical
 			aclGiven[base] = value
@@ -98,25 +104,24 @@ func authorizerOf(v values, given map[string]string, java JVM, cluster *ZooKeepe
 		}
 	}
 	if !replaced {
-		return a, nil
+		return nil, nil
 	}
 	z, err := zooKeeperOf(aclValues, aclGiven, java)
 	if err != nil {
 		// The error must name the property that the user has written.
-		return a, errors.New(strings.ReplaceAll(err.Error(), "zookeeper.connect", "authorizer.zookeeper.url"))
+		return nil, errors.New(strings.ReplaceAll(err.Error(), "zookeeper.connect", "authorizer.zookeeper.url"))
 	}
 	// The address "embedded" means the ZooKeeper inside the broker. The broker runs one only if zookeeper.connect is "embedded" too.
 	if z.Embedded {
 		if v.string("zookeeper.connect") != embedded {
-			return a, wrongValue("authorizer.zookeeper.url", embedded, "host:port; the broker runs no ZooKeeper itself")
+			return nil, wrongValue("authorizer.zookeeper.url", embedded, "host:port; the broker runs no ZooKeeper itself")
 		}
-		return a, nil // the ACLs are in the cluster's ZooKeeper after all
+		return nil, nil // the ACLs are in the cluster's ZooKeeper after all
 	}
 	// zooKeeperOf does not set these two fields. Both ZooKeepers share them.
 	z.Login = cluster.Login
 	z.SetACL = cluster.SetACL
-	a.ZooKeeper = &z
-	return a, nil
+	return &z, nil
 }
 
 // warnings returns what is probably wrong with the settings.

@@ -1,8 +1,6 @@
 package config
 
 import (
-	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -180,71 +178,6 @@ func networkOf(v values) (Network, error) {
 	return n, nil
 }
 
-// zooKeeperOf reads zookeeper.connect. It has host:port of each server, and then optionally the
-// path of this cluster in ZooKeeper. As in ZooKeeper's own client, everything after the first slash
-// is the path. So h1:2181/kafka,h2:2181/kafka means one server and the path /kafka,h2:2181/kafka. Some clusters have such a path.
-func zooKeeperOf(v values, given map[string]string, java JVM) (ZooKeeper, error) {
-	z := ZooKeeper{
-		EmbeddedListen: v.string("gracchus.zookeeper.listen"),
-		SessionTimeout: v.millis("zookeeper.session.timeout.ms"),
-		ConnectTimeout: v.millis("zookeeper.session.timeout.ms"),
-		MaxInFlight:    int(v.int32("zookeeper.max.in.flight.requests")),
-	}
-	if _, isSet := v.lookup("zookeeper.connection.timeout.ms"); isSet {
-		z.ConnectTimeout = v.millis("zookeeper.connection.timeout.ms")
-	}
-	var err error
-	if z.MaxPacketBytes, err = maxPacketBytesOf(java); err != nil {
-		return z, err
-	}
-	const property = "zookeeper.connect"
-	text, _ := v.lookup(property)
-	if text == "" {
-		return z, errors.New(`zookeeper.connect is missing: give host:port of your ZooKeeper, or "embedded" to run one ` +
-			`inside this broker (which starts a new cluster if its data directory is empty)`)
-	}
-	if text == embedded {
-		z.Embedded = true
-		return z, nil
-	}
-	withJava, err := withJavaProperties(v, given, java) // the TLS settings may also be options of the JVM
-	if err != nil {
-		return z, err
-	}
-	if z.TLS, err = zooKeeperTLSOf(withJava); err != nil {
-		return z, err
-	}
-	servers, path, hasPath := strings.Cut(text, "/")
-	if hasPath {
-		z.Chroot = strings.TrimRight("/"+path, "/")
-		if strings.Contains(z.Chroot, "//") {
-			return z, wrongValue(property, text, "a path without empty names: host:port,host:port/path")
-		}
-	}
-	for _, server := range splitNonEmpty(servers) {
-		host, port, found := cutPort(server)
-		if !found {
-			port = "2181"
-		}
-		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" {
-			return z, wrongValue(property, server, "host:port, comma-separated, then optionally /path")
-		}
-		z.Servers = append(z.Servers, host+":"+port)
-	}
-	if len(z.Servers) == 0 {
-		return z, wrongValue(property, text, "host:port, comma-separated, then optionally /path")
-	}
-	return z, nil
-}
-
-// cutPort splits host:port, where the host may be an IPv6 address in brackets.
-func cutPort(server string) (host, port string, found bool) {
-	if colon := strings.LastIndex(server, ":"); colon >= 0 && !strings.HasSuffix(server, "]") {
-		return server[:colon], server[colon+1:], true
-	}
-	return server, "", false
-}
-
 func storageOf(v values) Storage {
 	dirs := v.list("log.dir")
 	if _, isSet := v.lookup("log.dirs"); isSet {
@@ -365,72 +298,4 @@ func transactionsOf(v values) Transactions {
 		Verify:            v.bool("transaction.partition.verification.enable"),
 		MemoryBytes:       v.int64("gracchus.transaction.memory.bytes"),
 	}
-}
-
-// checkRules checks Kafka's rules between properties. withKafkasWords attaches Kafka's text for the same mistake, for clients.
-func checkRules(b *Broker, v values) error {
-	shown := func(name string) string { return v.string(name) }
-	if v.int32("node.id") != b.ID {
-		return wrongValue("node.id", shown("node.id"), "the same number as broker.id, which is "+shown("broker.id"))
-	}
-	if b.ID < -1 || (b.ID == -1 && !b.IDGeneration) {
-		return wrongValue("broker.id", shown("broker.id"), "a whole number from 0; or -1 with broker.id.generation.enable=true")
-	}
-	if b.IDGeneration && b.ID > b.ReservedMaxID {
-		return wrongValue("broker.id", shown("broker.id"),
-			fmt.Sprintf("at most reserved.broker.max.id, which is %d, while broker.id.generation.enable is true", b.ReservedMaxID))
-	}
-	releaseNumber, _, _ := splitRelease(b.ProtocolVersion) // "3.9" also for "3.9-IV0" and "3.9.2"
-	if releaseNumber != "3.9" {
-		return notSupported("inter.broker.protocol.version", b.ProtocolVersion, "only 3.9 is supported")
-	}
-	if b.Log.SegmentMS < 1 {
-		err := wrongValue("log.roll.ms", shown("log.roll.ms"), "a whole number from 1")
-		return withKafkasWords(err, "requirement failed: log.roll.ms must be greater than or equal to 1")
-	}
-	if b.Log.SegmentJitterMS < 0 {
-		err := wrongValue("log.roll.jitter.ms", shown("log.roll.jitter.ms"), "a whole number from 0")
-		return withKafkasWords(err, "requirement failed: log.roll.jitter.ms must be greater than or equal to 0")
-	}
-	if b.Log.RetentionMS == 0 {
-		err := wrongValue("log.retention.ms", "0", "-1 for no limit, or a whole number from 1")
-		return withKafkasWords(err, "requirement failed: log.retention.ms must be unlimited (-1) or, greater than or equal to 1")
-	}
-	if b.Log.MinCompactionLagMS > b.Log.MaxCompactionLagMS {
-		return wrongValue("log.cleaner.min.compaction.lag.ms", shown("log.cleaner.min.compaction.lag.ms"),
-			"at most log.cleaner.max.compaction.lag.ms, which is "+shown("log.cleaner.max.compaction.lag.ms"))
-	}
-	if b.Cleaner.Threads < 1 {
-		return wrongValue("log.cleaner.threads", shown("log.cleaner.threads"),
-			"a whole number from 1; log.cleaner.enable=false for none")
-	}
-	if b.Cleaner.DedupeBytes/int64(b.Cleaner.Threads) <= 1<<20 {
-		err := wrongValue("log.cleaner.dedupe.buffer.size", shown("log.cleaner.dedupe.buffer.size"),
-			"more than 1048576 for each of log.cleaner.threads, which is "+shown("log.cleaner.threads"))
-		return withKafkasWords(err, "requirement failed: log.cleaner.dedupe.buffer.size must be at least 1MB per cleaner thread.")
-	}
-	if len(b.Storage.Dirs) == 0 {
-		return wrongValue("log.dirs", shown("log.dirs"), "at least one directory")
-	}
-	if acks := b.Offsets.RequiredAcks; acks < -1 || acks > 1 {
-		return wrongValue("offsets.commit.required.acks", shown("offsets.commit.required.acks"), "-1, 0 or 1")
-	}
-	fetchWait := v.int64("replica.fetch.wait.max.ms")
-	if fetchWait > v.int64("replica.socket.timeout.ms") || fetchWait > v.int64("replica.lag.time.max.ms") {
-		return wrongValue("replica.fetch.wait.max.ms", shown("replica.fetch.wait.max.ms"),
-			"at most replica.socket.timeout.ms and replica.lag.time.max.ms")
-	}
-	if queued := v.int64("queued.max.request.bytes"); queued > 0 && queued < v.int64("socket.request.max.bytes") {
-		return wrongValue("queued.max.request.bytes", shown("queued.max.request.bytes"),
-			"at least socket.request.max.bytes, which is "+shown("socket.request.max.bytes"))
-	}
-	if b.Network.MaxConnectionsPerIP == 0 && len(b.Network.MaxPerIPOverrides) == 0 {
-		err := wrongValue("max.connections.per.ip", "0", "0 only together with max.connections.per.ip.overrides")
-		return withKafkasWords(err,
-			"requirement failed: max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set.")
-	}
-	if v.string("controller.listener.names") != "" {
-		return wrongValue("controller.listener.names", shown("controller.listener.names"), "nothing: it is for KRaft")
-	}
-	return nil
 }

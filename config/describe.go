@@ -13,14 +13,6 @@ import (
 // server.properties, and the default in the table. The first three are layers.broker, layers.cluster and layers.static.
 // layers.values has the resulting values, and layers.current is the Broker that is built from these values.
 
-// Synonym is the value that one layer gives a property, under the property's name or an equivalent one.
-type Synonym struct {
-	Name   string
-	Value  string
-	Null   bool
-	Source kmsg.ConfigSource
-}
-
 // Entry is one property as DescribeConfigs shows it.
 type Entry struct {
 	Name      string
@@ -152,56 +144,6 @@ func (l *layers) describedAs(name string) (p *property, isReadOnly bool) {
 		return mirrorProperty(name), true
 	}
 	return dynamicOnly.byName[name], true // a property that cannot be set in the file, or nil
-}
-
-// rawValue returns the text that is set under exactly this name, from the strongest layer that has one.
-func (l *layers) rawValue(name string) (string, bool) {
-	for _, layer := range []map[string]string{l.broker, l.cluster, l.static} {
-		if value, ok := layer[name]; ok {
-			return value, true
-		}
-	}
-	return "", false
-}
-
-// synonymsOf lists the values of a broker property and of its synonyms in all layers, strongest
-// first. As in Kafka, the list begins at the strongest value under the property's own name. For example, if the file sets both
-// log.retention.ms and log.retention.hours, the list for log.retention.hours lacks the stronger log.retention.ms.
-func (l *layers) synonymsOf(name string, sensitive bool) []Synonym {
-	all := synonyms(name)
-	if base, ok := listenerOverride(name); ok {
-		all = []string{name, base}
-	}
-	var found []Synonym
-	add := func(layer map[string]string, source kmsg.ConfigSource) {
-		for _, synonym := range all {
-			if value, ok := layer[synonym]; ok {
-				found = append(found, Synonym{Name: synonym, Value: value, Null: sensitive, Source: source})
-			}
-		}
-	}
-	add(l.broker, kmsg.ConfigSourceDynamicBrokerConfig)
-	add(l.cluster, kmsg.ConfigSourceDynamicDefaultBrokerConfig)
-	add(l.static, kmsg.ConfigSourceStaticBrokerConfig)
-	for _, synonym := range all {
-		if p := brokerTable.byName[synonym]; p != nil && p.value != null && !p.unlisted { // it has a default
-			found = append(found, Synonym{Name: synonym, Value: p.value, Null: sensitive, Source: kmsg.ConfigSourceDefaultConfig})
-		}
-	}
-	first := slices.IndexFunc(found, func(s Synonym) bool { return s.Name == name })
-	if first < 0 {
-		return nil
-	}
-	return found[first:]
-}
-
-// finish sets Source and IsDefault from the synonyms.
-func (e Entry) finish() Entry {
-	if len(e.Synonyms) > 0 {
-		e.Source = e.Synonyms[0].Source
-	}
-	e.IsDefault = e.Source == kmsg.ConfigSourceDefaultConfig
-	return e
 }
 
 func byName(a, b Entry) int { return cmp.Compare(a.Name, b.Name) }

@@ -1,10 +1,7 @@
 package config
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,11 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/config/internal/imageenv"
 )
 
-// This file lets a container start with settings that were written for KRaft. With KRaft, the
-// controllers keep the state of the cluster. Here, the first of these controllers runs a ZooKeeper
-// for all brokers instead, at the address of its controller listener. The "first" controller is the one
-// with the lowest id, or the first in the list if the list has no ids. A container that is only a controller runs a ZooKeeper
-// even if it is not the first, but the brokers do not use that one.
+// This file lets a container start with settings that were written for KRaft. With KRaft, the controllers keep the state of the
+// cluster. Here, one of them runs a ZooKeeper for all brokers instead, at the address of its controller listener. Any other container
+// that is only a controller runs a ZooKeeper too, but the brokers do not use it.
 
 // The settings for KRaft that matter here.
 const (
@@ -62,24 +57,34 @@ func (o *OnlyZooKeeper) Error() string {
 func (c kraftSettings) convertToZooKeeper(dirs []string) error {
 	ownListeners := c.dropControllers()
 	if strings.EqualFold(trim(c.Properties[processRoles]), "controller") {
-		if len(ownListeners) == 0 {
-			// A controller needs a controller listener. The error reads: "... is not accepted here; it takes also a listener that ...".
-			accepted := "also a listener that " + c.Source(controllerNames) + " names"
-			return wrongValue(c.Source("listeners"), c.Properties["listeners"], accepted)
-		}
-		if len(dirs) == 0 {
-			return wrongValue(c.Source("log.dirs"), c.Properties["log.dirs"], "at least one directory")
-		}
-		if err := c.checkPlaintext(); err != nil {
-			return err
-		}
-		return &OnlyZooKeeper{Listen: ownListeners[0].Address(), Dir: dirs[0]}
+		return c.onlyZooKeeper(ownListeners, dirs)
 	}
 	if trim(c.Properties["zookeeper.connect"]) == "" {
 		if err := c.chooseZooKeeper(ownListeners); err != nil {
 			return err
 		}
 	}
+	c.removeKRaftSettings()
+	return nil
+}
+
+// onlyZooKeeper returns the *OnlyZooKeeper for a container that is only a controller, or else what is wrong with its settings.
+func (c kraftSettings) onlyZooKeeper(ownListeners []Listener, dirs []string) error {
+	if len(ownListeners) == 0 {
+		// A controller needs a controller listener. The error reads: "... is not accepted here; it takes also a listener that ...".
+		accepted := "also a listener that " + c.Source(controllerNames) + " names"
+		return wrongValue(c.Source("listeners"), c.Properties["listeners"], accepted)
+	}
+	if len(dirs) == 0 {
+		return wrongValue(c.Source("log.dirs"), c.Properties["log.dirs"], "at least one directory")
+	}
+	if err := c.checkPlaintext(); err != nil {
+		return err
+	}
+	return &OnlyZooKeeper{Listen: ownListeners[0].Address(), Dir: dirs[0]}
+}
+
+func (c kraftSettings) removeKRaftSettings() {
 	var removed []string
 	for _, name := range slices.Sorted(maps.Keys(c.Properties)) {
 		if isForKRaft(name) {
@@ -91,7 +96,6 @@ func (c kraftSettings) convertToZooKeeper(dirs []string) error {
 		c.Note("these settings are for KRaft and have no effect, because Gracchus keeps the state of the cluster in ZooKeeper: %s",
 			strings.Join(removed, ", "))
 	}
-	return nil
 }
 
 // dropControllers removes the controller listeners from listeners and advertised.listeners. It returns the ones that were in
@@ -117,91 +121,4 @@ func (c kraftSettings) dropControllers() (ownListeners []Listener) {
 		}
 	}
 	return ownListeners
-}
-
-// chooseZooKeeper decides which ZooKeeper this process uses if none is configured. ownListeners are its controller listeners.
-// The outcomes are:
-//
-//   - No controller is listed. The function sets nothing, so the broker runs an embedded ZooKeeper for itself, which opens no port.
-//   - This process is the only controller, and its address is loopback or needs TLS or SASL. The result is the same.
-//   - The controllers use TLS or SASL, and this process is not the only one. That is an error: the built-in ZooKeeper has neither.
-//   - This process is the first controller. It runs the ZooKeeper for all brokers, on its controller listener.
-//   - Another process is the first controller. The broker connects to that controller's address.
-func (c kraftSettings) chooseZooKeeper(ownListeners []Listener) error {
-	property := quorumVoters
-	controllers := splitNonEmpty(c.Properties[quorumVoters])
-	if len(controllers) == 0 {
-		property = quorumServers
-		controllers = splitNonEmpty(c.Properties[quorumServers])
-	}
-	if len(controllers) == 0 {
-		return nil
-	}
-	firstEntry := slices.MinFunc(controllers, func(a, b string) int { return cmp.Compare(voterID(a), voterID(b)) })
-	address := firstEntry[strings.Index(firstEntry, "@")+1:] // without "id@", if the entry has that
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return wrongValue(c.Source(property), c.Properties[property], "addresses such as 1@kafka-1:9093, comma-separated")
-	}
-	isFirst := len(ownListeners) > 0 && c.namesThisProcess(firstEntry, host)
-	isOnly := isFirst && len(controllers) == 1
-	if isOnly && (Listener{Host: host}).Loopback() {
-		return nil // no other broker could reach this controller, so the embedded ZooKeeper is enough
-	}
-	if err := c.checkPlaintext(); err != nil {
-		if isOnly {
-			return nil // the embedded ZooKeeper opens no port, so it needs no TLS or SASL
-		}
-		return err
-	}
-	if isFirst {
-		c.Properties["gracchus.zookeeper.listen"] = ownListeners[0].Address()
-		c.Note("this broker runs the ZooKeeper of the cluster on port %d, because it is the first in %s",
-			ownListeners[0].Port, c.Source(property))
-	} else {
-		c.Properties["zookeeper.connect"] = address
-		// The default timeout is long, because the containers start together and the ZooKeeper may not run yet.
-		c.Properties["zookeeper.connection.timeout.ms"] = cmp.Or(c.Properties["zookeeper.connection.timeout.ms"], "60000")
-		c.Note("the ZooKeeper of the cluster is at %s, the first address in %s", address, c.Source(property))
-	}
-	if len(controllers) > 1 {
-		c.Note("there is only one ZooKeeper for all brokers. For a cluster that survives the loss of any machine, " +
-			"set KAFKA_ZOOKEEPER_CONNECT to a ZooKeeper of your own")
-	}
-	return nil
-}
-
-// checkPlaintext returns an error if the controllers use TLS or SASL. The built-in ZooKeeper would let
-// everybody in at their port.
-func (c kraftSettings) checkPlaintext() error {
-	// Without a map, a listener uses TLS or SASL only if it is named after such a protocol.
-	const secureByName = "SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL"
-	protocols, err := protocolMap(cmp.Or(c.Properties["listener.security.protocol.map"], secureByName))
-	if err != nil {
-		return err
-	}
-	listenerName := cmp.Or(splitNonEmpty(c.Properties[controllerNames])...) // the first name in the list, or "" if it is empty
-	if protocol := protocols[strings.ToUpper(listenerName)]; protocol != "" && protocol != "PLAINTEXT" {
-		return fmt.Errorf("the controllers use %s, and the built-in ZooKeeper does not: "+
-			"set KAFKA_ZOOKEEPER_CONNECT to a ZooKeeper of your own", protocol)
-	}
-	return nil
-}
-
-// voterID returns the id in id@host:port, or 0.
-func voterID(voter string) int {
-	id, _, _ := strings.Cut(voter, "@")
-	n, _ := strconv.Atoi(id)
-	return n
-}
-
-// namesThisProcess reports whether an entry in the list of controllers means this process: by its id, or by its host if the entry
-// has no id. host is the host in the entry.
-func (c kraftSettings) namesThisProcess(entry, host string) bool {
-	if id, _, isVoter := strings.Cut(entry, "@"); isVoter {
-		return id == trim(cmp.Or(c.Properties["node.id"], c.Properties["broker.id"], "1")) // 1 is the default id of a container
-	}
-	// The host is this container if it is a loopback address, or if the container advertises it.
-	advertised := strings.ToLower(c.Properties["advertised.listeners"])
-	return Listener{Host: host}.Loopback() || strings.Contains(advertised, "://"+strings.ToLower(host)+":")
 }

@@ -13,82 +13,28 @@ import (
 // create.topic.policy.class.name: without it, clients may create any topic. Others matter only if the broker
 // uses a certain security feature: zookeeper.ssl.crl.enable matters only with TLS to ZooKeeper. Without that feature, the broker
 // starts, and logs once that the property has no effect.
-//
-// given has the properties as the operator wrote them. v has the parsed values of all broker properties, with their defaults.
 
-// features is a set of security features.
-type features uint8
-
-const (
-	tlsListeners features = 1 << iota
-	saslListeners
-	tlsToZooKeeper
-
-	noFeatures features = 0
-)
-
-// featureProperties says which features a property configures. A name with a dot at the end means all properties with this
-// prefix. The first match counts.
-var featureProperties = []struct {
-	name     string
-	features features
-}{
-	{"ssl.", tlsListeners},
-	{"sasl.", saslListeners},
-	{"connections.max.reauth.ms", saslListeners},
-	{"connection.failed.authentication.delay.ms", saslListeners},
-	{"delegation.token.", tlsListeners | saslListeners}, // only an authenticated client can have one
-	{"security.providers", tlsListeners | saslListeners},
-	{"zookeeper.ssl.client.enable", noFeatures}, // an exception to the next line: it switches that feature on, so it always matters
-	{"zookeeper.ssl.", tlsToZooKeeper},
-	{"zookeeper.clientCnxnSocket", tlsToZooKeeper},
-}
-
-// featuresConfiguredBy returns the security features that a property configures.
-func featuresConfiguredBy(name string) features {
-	for _, entry := range featureProperties {
-		if name == entry.name || (strings.HasSuffix(entry.name, ".") && strings.HasPrefix(name, entry.name)) {
-			return entry.features
+// checkRefused returns an error if this broker uses properties that are not supported yet. given has the properties as the operator
+// wrote them. v has the parsed values of all broker properties, with their defaults.
+func (b *Broker) checkRefused(given map[string]string, v values) error {
+	var wrong []string
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if err := b.checkSupportedIfUsed(name, given[name], v); err != nil {
+			wrong = append(wrong, err.Error())
 		}
 	}
-	return noFeatures
-}
-
-func configuresSecurity(name string) bool { return featuresConfiguredBy(name) != noFeatures }
-
-// isUnused reports whether a property configures security features, and none of them is in use.
-func isUnused(name string, inUse features) bool {
-	return configuresSecurity(name) && featuresConfiguredBy(name)&inUse == noFeatures
-}
-
-// unknownSecurityProperty is the row for unknown properties whose names are about security, such as those of a
-// later Kafka. Its kind is that of a password, so that errors do not show the value.
-var unknownSecurityProperty = property{kind: kindPassword, value: null, status: refused}
-
-// confluentScriptProperties are names that Confluent's containers put into server.properties for their own start
-// script. The script derives the properties of key stores from them, and writes those into the file
-// too. The broker can therefore ignore them, although they begin with "ssl.".
-var confluentScriptProperties = []string{
-	"ssl.keystore.filename", "ssl.keystore.credentials", "ssl.key.credentials",
-	"ssl.truststore.filename", "ssl.truststore.credentials",
-}
-
-// definitionOf returns the row of a broker property in the table. For an unknown name it returns unknownSecurityProperty if
-// the name is about security, and otherwise nil.
-func definitionOf(name string) *property {
-	if base := overriddenZooKeeperProperty(name); base != "" { // authorizer.zookeeper.X has the row of zookeeper.X
-		name = base
-	}
-	if p := brokerTable.byName[name]; p != nil {
-		return p
-	}
-	if slices.Contains(confluentScriptProperties, name) {
-		return nil
-	}
-	if configuresSecurity(name) || strings.HasSuffix(name, ".policy.class.name") {
-		return &unknownSecurityProperty
+	if len(wrong) > 0 {
+		return errors.New(strings.Join(wrong, "; "))
 	}
 	return nil
+}
+
+// checkSupportedIfUsed calls checkSupported with the features that this broker uses.
+func (b *Broker) checkSupportedIfUsed(name, value string, v values) error {
+	if inUse, ok := b.featuresInScopeOf(name, v); ok {
+		return checkSupported(name, value, inUse)
+	}
+	return nil // the property is for a listener that this broker does not have
 }
 
 // checkSupported returns an error if a given property is not supported and the broker must not ignore it.
@@ -117,26 +63,34 @@ func (p *property) isDefault(value string) bool {
 	return parseErr == nil && (canonical == "" || canonical == p.value)
 }
 
-// checkSupportedIfUsed calls checkSupported with the features that this broker uses.
-func (b *Broker) checkSupportedIfUsed(name, value string, v values) error {
-	if inUse, ok := b.featuresInScopeOf(name, v); ok {
-		return checkSupported(name, value, inUse)
+// definitionOf returns the row of a broker property in the table. For an unknown name it returns unknownSecurityProperty if
+// the name is about security, and otherwise nil.
+func definitionOf(name string) *property {
+	if base := overriddenZooKeeperProperty(name); base != "" { // authorizer.zookeeper.X has the row of zookeeper.X
+		name = base
 	}
-	return nil // the property is for a listener that this broker does not have
+	if p := brokerTable.byName[name]; p != nil {
+		return p
+	}
+	if slices.Contains(confluentScriptProperties, name) {
+		return nil
+	}
+	if configuresSecurity(name) || strings.HasSuffix(name, ".policy.class.name") {
+		return &unknownSecurityProperty
+	}
+	return nil
 }
 
-// featuresInScopeOf returns the features in use where a property applies: on its listener, or else in the whole broker. ok is false
-// if the property is for a listener that this broker does not have.
-func (b *Broker) featuresInScopeOf(name string, v values) (inUse features, ok bool) {
-	if !strings.HasPrefix(name, listenerPrefix) {
-		return b.featuresInUse(v), true
-	}
-	for _, l := range b.Listeners {
-		if strings.HasPrefix(name, l.ownProperty("")) {
-			return l.featuresInUse(), true
-		}
-	}
-	return noFeatures, false
+// unknownSecurityProperty is the row for unknown properties whose names are about security, such as those of a
+// later Kafka. Its kind is that of a password, so that errors do not show the value.
+var unknownSecurityProperty = property{kind: kindPassword, value: null, status: refused}
+
+// confluentScriptProperties are names that Confluent's containers put into server.properties for their own start
+// script. The script derives the properties of key stores from them, and writes those into the file
+// too. The broker can therefore ignore them, although they begin with "ssl.".
+var confluentScriptProperties = []string{
+	"ssl.keystore.filename", "ssl.keystore.credentials", "ssl.key.credentials",
+	"ssl.truststore.filename", "ssl.truststore.credentials",
 }
 
 // ignores reports whether the broker should log that a known property has no effect. That applies to a property of a feature that
@@ -161,84 +115,4 @@ func (b *Broker) ignores(name, value string, v values) bool {
 	isForListener := base != name
 	worksForListener := base == maxConnections || base == maxConnectionRate // the others work only for the whole broker
 	return isForListener && !worksForListener
-}
-
-// checkRefused returns an error if this broker uses properties that are not supported yet.
-func (b *Broker) checkRefused(given map[string]string, v values) error {
-	var wrong []string
-	for _, name := range slices.Sorted(maps.Keys(given)) {
-		if err := b.checkSupportedIfUsed(name, given[name], v); err != nil {
-			wrong = append(wrong, err.Error())
-		}
-	}
-	if len(wrong) > 0 {
-		return errors.New(strings.Join(wrong, "; "))
-	}
-	return nil
-}
-
-func (b *Broker) featuresInUse(v values) (all features) {
-	for _, l := range b.Listeners {
-		all |= l.featuresInUse()
-	}
-	// The HTTP port can use the general ssl.* properties even if no listener has TLS.
-	// b.Web.TLS names the listener whose certificate the port uses. The special name metricsListener selects the general properties.
-	webUsesGeneralTLS := b.Web.TLS == metricsListener
-	if webUsesGeneralTLS {
-		all |= tlsListeners
-	}
-	if v.bool("zookeeper.ssl.client.enable") || b.ZooKeeper.TLS != nil {
-		all |= tlsToZooKeeper
-	}
-	return all
-}
-
-func (l Listener) featuresInUse() (all features) {
-	if strings.HasSuffix(l.SecurityProtocol, "SSL") {
-		all |= tlsListeners
-	}
-	if strings.HasPrefix(l.SecurityProtocol, "SASL") {
-		all |= saslListeners
-	}
-	return all
-}
-
-// listenerPrefix is the prefix of properties for one listener: listener.name.<listener>.<property>, or
-// listener.name.<listener>.<mechanism>.sasl.<…>.
-const listenerPrefix = "listener.name."
-
-// ownProperty returns the name of a property that is set for this listener only.
-func (l Listener) ownProperty(name string) string {
-	return listenerPrefix + strings.ToLower(l.Name) + "." + name
-}
-
-// inLowerCase corrects the name of a property that is for one of the broker's listeners, but does
-// not have the listener's name in lower case. It returns other names as they are.
-func (b *Broker) inLowerCase(name string) string {
-	for _, l := range b.Listeners {
-		own := l.ownProperty("")
-		if len(name) > len(own) && strings.EqualFold(name[:len(own)], own) {
-			return own + name[len(own):]
-		}
-	}
-	return name
-}
-
-// baseProperty returns the general name of a property that is set for one listener. It returns
-// other names as they are.
-func baseProperty(name string) string {
-	base, ok := listenerOverride(name)
-	if !ok {
-		return name
-	}
-	// base is the name without listener.name.<listener>. It may still begin with a SASL mechanism, as in plain.sasl.jaas.config.
-	_, afterMechanism, ok := strings.Cut(base, ".")
-	if !ok {
-		return base
-	}
-	knownOnlyWithoutMechanism := brokerTable.byName[base] == nil && brokerTable.byName[afterMechanism] != nil
-	if strings.HasPrefix(afterMechanism, "sasl.") || knownOnlyWithoutMechanism {
-		return afterMechanism
-	}
-	return base
 }

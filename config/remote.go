@@ -2,11 +2,9 @@ package config
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
-	"github.com/gracchus-mq/gracchus/internal/sys/service"
 )
 
 // This file reads and checks the settings of tiered storage. Kafka configures it through two plugins, and Gracchus takes
@@ -165,39 +163,6 @@ func remoteMetadataOf(v values, given map[string]string) (remoteconfig.Metadata,
 		m.Replicas = rlmm.int16(rlmmReplicas)
 	}
 	return m, nil
-}
-
-// remoteFolder returns the folder that has the objects, and the property that names it.
-// It returns "" if the store is not a folder. l has the broker's settings from all their sources.
-func (l *layers) remoteFolder() (folder, property string) {
-	r := l.current.Remote
-	if r == nil || r.Store.Folder == "" {
-		return "", ""
-	}
-	folder = filepath.Join(r.Store.Folder, filepath.Dir(r.Objects.KeyPrefix)) // a key prefix such as "a/b-" adds the folder "a"
-	if l.values.string(remoteURLProperty) != "" {
-		return folder, remoteURLProperty
-	}
-	return folder, l.values.string(storagePrefixProperty) + rsmRoot
-}
-
-// checkRemoteFolder refuses a folder whose name was read in the wrong encoding. It also refuses a
-// folder inside a log directory, which the broker would take for a partition.
-func (l *layers) checkRemoteFolder() error {
-	folder, property := l.remoteFolder()
-	if folder == "" {
-		return nil
-	}
-	if hint := misreadHint(folder); hint != "" { // the folder does not exist, but one with the name in another encoding does
-		return fmt.Errorf("%s: %q does not exist%s", property, folder, hint)
-	}
-	for _, dir := range l.current.Storage.Dirs {
-		if below, err := filepath.Rel(service.Resolve(dir), service.Resolve(folder)); err == nil && filepath.IsLocal(below) {
-			return fmt.Errorf("%s: %s is in the log directory %s, which is only for partitions; choose a folder outside of log.dirs",
-				property, folder, dir)
-		}
-	}
-	return nil
 }
 
 // remoteWarnings names the settings of tiered storage that are obeyed, but put records at risk.

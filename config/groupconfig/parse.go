@@ -3,7 +3,6 @@ package groupconfig
 import (
 	"errors"
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -70,65 +69,6 @@ func parseOffsetReset(s *Settings, text string) (string, error) {
 		return "", errOffsetReset
 	}
 	return text, nil
-}
-
-// parseISODuration reads an ISO 8601 duration like java.time.Duration. P2DT3H4M5.5S is 2 days, 3 hours, 4 minutes and 5.5 seconds:
-// P begins the duration, and T its "clock" part. The whole text and each number may have a sign, but the result must not be
-// negative. A time that a time.Duration cannot hold becomes the longest duration.
-func parseISODuration(text string) (time.Duration, bool) {
-	text = strings.ToUpper(text)
-	sign := 1.0
-	if rest, negative := strings.CutPrefix(text, "-"); negative {
-		text = rest
-		sign = -1
-	} else {
-		text = strings.TrimPrefix(text, "+")
-	}
-	text, isPeriod := strings.CutPrefix(text, "P")
-	days, clock, hasClock := strings.Cut(text, "T")
-	if !isPeriod || text == "" || (hasClock && clock == "") {
-		return 0, false
-	}
-	// For each part, the loop cuts a number and its unit off the front of the string days or clock. Both must be empty at the end.
-	parts := []struct {
-		text    *string
-		unit    string
-		seconds float64 // of one unit
-	}{
-		{text: &days, unit: "D", seconds: 86400},
-		{text: &clock, unit: "H", seconds: 3600},
-		{text: &clock, unit: "M", seconds: 60},
-		{text: &clock, unit: "S", seconds: 1},
-	}
-	var seconds float64
-	for _, part := range parts {
-		number, rest, found := strings.Cut(*part.text, part.unit)
-		if !found {
-			continue
-		}
-		// The decimal mark may be a comma.
-		whole, fraction, hasFraction := strings.Cut(strings.Replace(number, ",", ".", 1), ".")
-		if _, err := strconv.ParseInt(whole, 10, 64); err != nil {
-			return 0, false
-		}
-		// Only seconds can have a fraction, with up to nine digits.
-		isValidFraction := part.unit == "S" && len(fraction) <= 9 && strings.Trim(fraction, "0123456789") == ""
-		if hasFraction && !isValidFraction {
-			return 0, false
-		}
-		// This cannot fail after the checks above. The "0" stands in for an empty fraction.
-		n, _ := strconv.ParseFloat(whole+"."+fraction+"0", 64)
-		seconds += n * part.seconds
-		*part.text = rest
-	}
-	seconds *= sign
-	if days != "" || clock != "" || seconds < 0 {
-		return 0, false
-	}
-	if nanos := math.Round(seconds * 1e9); nanos < math.MaxInt64 {
-		return time.Duration(nanos), true
-	}
-	return math.MaxInt64, true
 }
 
 func parseDeadLetterTopic(s *Settings, text string) (string, error) {

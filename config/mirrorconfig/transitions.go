@@ -3,8 +3,6 @@ package mirrorconfig
 import (
 	"fmt"
 	"slices"
-
-	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
 // A mirror copies topics from another cluster, the source. This file has the changes between the states of such a topic:
@@ -14,12 +12,6 @@ import (
 //   - DrillStarting, Drill, DrillEnding: it takes writes as a test, and then discards them.
 //   - Fenced: it refuses producers, because another cluster takes over from this one.
 //   - NoState: it is an ordinary topic.
-//
-// The type Topic holds a topic's mirror settings. Besides the state, it has three strings that list partitions:
-//
-//   - Forks has the first offsets to discard, as partition:offset: "0:17 3:0".
-//   - Ends has the offsets at which the copy has ended, for all partitions in their order: "17 0 250".
-//   - Stopped has the partitions that cannot be copied further. For example, a "diverged" one has records that the source lacks.
 
 // Actor is who asks for another state.
 type Actor int
@@ -51,14 +43,14 @@ var transitions = []transition{
 	// If the mirror has a retention of its own, that retention applies instead (see AppliesRetention).
 	{by: Client, from: []State{NoState, Promoted, Fenced}, asked: Following, level: 2, apply: follow},
 
-	// DELETES the records at and above the forks that the client names. Only diverged partitions can have a fork.
+	// DELETES the records at and above the forks: offsets that the client names, for partitions with records that the source lacks.
 	{by: Client, from: []State{Following}, asked: Discarding, level: 2, apply: discardFromForks},
 	{by: Client, from: []State{Discarding}, asked: Following, level: 2, apply: followAfterDiscard},
 
 	{by: Client, from: []State{Following}, asked: DrillStarting, level: 3, apply: setStateOnly},
 	{by: Controller, from: []State{DrillStarting}, asked: Drill, level: 0, apply: storeEnds},
 	{by: Client, from: []State{Drill}, asked: DrillStarting, level: 0, apply: ignoreRequest}, // a repeated command finds the drill begun
-	// DELETES the records that were written in the drill: those at and above the ends that the controller has stored.
+	// DELETES the records that were written in the drill: those at and above the offsets at which the copy has ended.
 	{by: Client, from: []State{Drill}, asked: DrillEnding, level: 3, apply: discardFromEnds},
 	{by: Client, from: []State{DrillEnding}, asked: Following, level: 3, apply: followAfterDrill},
 	{by: Client, from: []State{Drill}, asked: Promoted, level: 0, apply: setStateOnly}, // a fail-over keeps the records of the drill
@@ -99,16 +91,23 @@ func Transition(by Actor, before, wanted Topic) (next Topic, level int16, err er
 			return before, 0, err
 		}
 	}
-	// The actor cannot change other settings freely. For each one, it must ask for the old value, or for the value that the
-	// transition has produced.
+	if err := checkOtherSettings(before, wanted, next); err != nil {
+		return before, 0, err
+	}
+	return next, level, nil
+}
+
+// checkOtherSettings keeps an actor from changing settings freely. For each one but the state, it must ask for the old value, or for
+// the value that the transition has produced.
+func checkOtherSettings(before, wanted, next Topic) error {
 	old := before.settings()
 	result := next.settings()
 	for name, value := range wanted.settings() {
 		if name != TopicState && value != old[name] && value != result[name] {
-			return before, 0, &SettingError{name}
+			return &SettingError{name}
 		}
 	}
-	return next, level, nil
+	return nil
 }
 
 // Restored returns the topic as a restore creates it from a backup.
@@ -124,94 +123,4 @@ type SettingError struct{ Name string }
 
 func (e *SettingError) Error() string {
 	return fmt.Sprintf("Only a mirror sets %s. Use gracchus mirror create, follow, drill, promote or failover.", e.Name)
-}
-
-// setStateOnly takes the new state, and changes no other setting.
-func setStateOnly(t Topic, _ change) (Topic, error) { return t, nil }
-
-// ignoreRequest keeps the topic as it was, including its state.
-func ignoreRequest(_ Topic, c change) (Topic, error) { return c.before, nil }
-
-// follow makes the topic a copy in the mirror that was asked for. Of its earlier settings, only Stopped stays.
-func follow(t Topic, c change) (Topic, error) {
-	return Topic{Mirror: c.wanted.Mirror, State: Following, Stopped: t.Stopped}, nil
-}
-
-// discardFromForks stores the forks that the client names.
-func discardFromForks(t Topic, c change) (Topic, error) {
-	forks, err := ParseForks(c.wanted.Forks)
-	if err != nil {
-		return t, fmt.Errorf("%w; use gracchus mirror follow --discard", err)
-	}
-	stopped := parseStopped(t.Stopped)
-	for partition := range forks {
-		if stopped[partition] != string(mirrorstatus.Diverged) {
-			return t, fmt.Errorf("the partition %d is not diverged, so it has nothing to discard", partition)
-		}
-	}
-	t.Forks = c.wanted.Forks
-	return t, nil
-}
-
-// followAfterDiscard removes the truncated partitions from Stopped, so that they are copied again. The client must delete the
-// setting Forks in the same request. That is how it confirms that it has waited for the truncation.
-func followAfterDiscard(t Topic, c change) (Topic, error) {
-	if c.wanted.Forks != "" {
-		return t, &SettingError{TopicState}
-	}
-	forks, _ := ParseForks(t.Forks) // discardFromForks has checked them
-	truncated := map[int32]string{}
-	for partition := range forks {
-		truncated[partition] = "" // for WithStopped, an empty state removes the partition
-	}
-	t.Forks = ""
-	return t.WithStopped(truncated), nil
-}
-
-// discardFromEnds sets Forks to the offsets in Ends, so that all records above the copied ones are discarded.
-func discardFromEnds(t Topic, _ change) (Topic, error) {
-	forks := map[int32]int64{}
-	for partition, end := range parseEnds(t.Ends) {
-		forks[int32(partition)] = end
-	}
-	t.Forks = FormatForks(forks)
-	return t, nil
-}
-
-// followAfterDrill requires the same confirmation as followAfterDiscard. It leaves Stopped as it is, so a partition that had
-// stopped before the drill is still stopped.
-func followAfterDrill(t Topic, c change) (Topic, error) {
-	if c.wanted.Forks != "" {
-		return t, &SettingError{TopicState}
-	}
-	return dropForksAndEnds(t, c)
-}
-
-// storeEnds stores what the controller has learned from the leaders: where each copy has ended, and which have stopped.
-func storeEnds(t Topic, c change) (Topic, error) {
-	t.Ends = c.wanted.Ends
-	t.Stopped = c.wanted.Stopped
-	return t, nil
-}
-
-func dropForks(t Topic, _ change) (Topic, error) {
-	t.Forks = ""
-	return t, nil
-}
-
-func dropForksAndEnds(t Topic, _ change) (Topic, error) {
-	t.Forks = ""
-	t.Ends = ""
-	return t, nil
-}
-
-func fence(t Topic, c change) (Topic, error) {
-	t.StateBeforeFence = c.before.State
-	return t, nil
-}
-
-func unfence(t Topic, _ change) (Topic, error) {
-	t.State = t.StateBeforeFence
-	t.StateBeforeFence = NoState
-	return t, nil
 }

@@ -4,24 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/internal/java/jvm"
-	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
-// This file gives the SASL users in the variables of Bitnami's Kafka image (see accounts) to the listeners. Where a user goes
-// depends on the mechanism:
-//
-//   - PLAIN users are listed, with their passwords, in the listener's "login module". That is the JAAS entry in the property
-//     listener.name.<listener>.<mechanism>.sasl.jaas.config.
-//   - SCRAM needs a login module too, but its users are listed in the property gracchus.scram.users.
-//
-// On the inter-broker listener, the module also has the name and the password with which this broker logs in at the others.
-// No module is generated if the operator has set its property. The operator can also supply modules in a JAAS file
-// or a mounted server.properties. planUsers decides whether such a file or the variables win.
+// This file gives the SASL users in the variables of Bitnami's Kafka image to the listeners. Each mechanism of a listener needs a
+// JAAS login module, which is generated unless the operator has supplied one. The module for PLAIN lists its users. Those for SCRAM
+// are in the property gracchus.scram.users instead.
 
 const (
 	jaasFile           = "kafka_jaas.conf"
@@ -108,47 +99,32 @@ func (c *Container) addMechanismUsers(plan *userPlan, l listener, mechanism stri
 	if !isSCRAM && mechanism != "PLAIN" {
 		return nil
 	}
-	isForBrokers := c.isForBrokers(l, mechanism)
+	login := saslLogin{isSCRAM: isSCRAM, includesBroker: c.isForBrokers(l, mechanism)}
 	property := l.property(strings.ToLower(mechanism) + "." + jaasProperty)
-	keepsSuppliedModule := plan.modulesAreInFile || c.has(property)
-	if keepsSuppliedModule {
-		// The operator's module for PLAIN lists its users itself. One for SCRAM lists none, so the users are still added. The
-		// inter-broker user is added only if a variable is set for it, and its password has not fallen back to Bitnami's default.
-		if isSCRAM {
-			hasChosenBrokerUser := c.hasBrokerVariable() && !plan.accounts.brokerHasDefaultPassword
-			plan.acceptUsers(isSCRAM, isForBrokers && hasChosenBrokerUser)
+	operatorHasModule := plan.modulesAreInFile || c.has(property)
+	switch {
+	case !operatorHasModule:
+		if err := c.setLoginModule(property, plan.accounts.loginModule(login)); err != nil {
+			return err
 		}
-		return nil
+		plan.acceptUsers(login)
+	case isSCRAM:
+		// Unlike a module for PLAIN, the operator's module for SCRAM lists no users, so they are still added. That includes the
+		// inter-broker user only if the operator has chosen it.
+		hasChosenBrokerUser := c.hasBrokerVariable() && !plan.accounts.brokerHasDefaultPassword
+		login.includesBroker = login.includesBroker && hasChosenBrokerUser
+		plan.acceptUsers(login)
 	}
-	if err := c.setLoginModule(property, plan.accounts.loginModule(isSCRAM, isForBrokers)); err != nil {
-		return err
-	}
-	plan.acceptUsers(isSCRAM, isForBrokers)
 	return nil
 }
 
-// acceptUsers records that a listener accepts the clients, and also the inter-broker user if includesBroker is true.
-func (p *userPlan) acceptUsers(isSCRAM, includesBroker bool) {
+// acceptUsers records that a listener accepts users.
+func (p *userPlan) acceptUsers(login saslLogin) {
 	p.acceptsClients = true
-	p.acceptsBroker = p.acceptsBroker || includesBroker
-	if isSCRAM {
-		p.scramUsers = append(p.scramUsers, p.accounts.clients...)
-		if includesBroker {
-			p.scramUsers = append(p.scramUsers, p.accounts.broker)
-		}
+	p.acceptsBroker = p.acceptsBroker || login.includesBroker
+	if login.isSCRAM {
+		p.scramUsers = append(p.scramUsers, p.accounts.usersOf(login)...)
 	}
-}
-
-// setLoginModule sets a property to a generated module. Bitnami's image writes the module into a properties file, where a backslash
-// begins an escape: Kafka reads the password a\\b as a\b. valueAsKafkaReads resolves the escapes in the same way.
-func (c *Container) setLoginModule(property, module string) error {
-	const variableInErrors = clientPasswordsVar
-	unescaped, err := c.valueAsKafkaReads(variableInErrors, property, module)
-	if err != nil {
-		return err
-	}
-	c.Properties[property] = unescaped
-	return nil
 }
 
 // isForBrokers reports whether the inter-broker user may log in at this listener with this mechanism. The
@@ -177,51 +153,3 @@ func (c *Container) checkUsers(plan *userPlan) error {
 	}
 	return nil
 }
-
-// loginModule returns the value of sasl.jaas.config. If isForBrokers is true, the module includes the inter-broker user.
-func (a accounts) loginModule(isSCRAM, isForBrokers bool) string {
-	module := jaas.Plain
-	users := slices.Clone(a.clients)
-	var options string
-	if isForBrokers {
-		options = " username=" + quote(a.broker.Name) + " password=" + quote(a.broker.Password)
-		users = append(users, a.broker)
-	}
-	if isSCRAM {
-		module = jaas.Scram
-		users = nil // they go into gracchus.scram.users instead
-	}
-	for _, u := range users {
-		options += " " + quote("user_"+u.Name) + "=" + quote(u.Password)
-	}
-	return module + " required" + options + ";"
-}
-
-// quote puts text in quotes. A quote inside text is escaped twice, because two parsers read the module: a"b is written as a\\"b,
-// setLoginModule turns that into a\"b, and the JAAS parser into a"b.
-func quote(text string) string { return `"` + strings.ReplaceAll(text, `"`, `\\"`) + `"` }
-
-// addSCRAMUsers sets gracchus.scram.users. A user may be in users several times, but needs the same password each time.
-func (c *Container) addSCRAMUsers(users []User) error {
-	passwords := map[string]string{}
-	var list []string
-	for _, u := range users {
-		earlierPassword, seen := passwords[u.Name]
-		switch {
-		case !seen:
-			passwords[u.Name] = u.Password
-			list = append(list, escape(u.Name)+"="+escape(u.Password))
-		case earlierPassword != u.Password:
-			return fmt.Errorf("the user %s has two passwords in %s and %s, and SCRAM keeps only one",
-				u.Name, clientPasswordsVar, brokerPasswordVar)
-		}
-	}
-	if len(list) == 0 {
-		return nil
-	}
-	// If the property already has another value, the error says that clientUsersVar contradicts it.
-	return c.setForVariable(clientUsersVar, "gracchus.scram.users", strings.Join(list, ","))
-}
-
-// escape writes all special characters as %XX.
-func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 )
 
 // Gracchus can replace the Docker images of Apache, Confluent, Bitnami and wurstmeister. Each has its own default log
@@ -45,21 +44,9 @@ func (c *Container) Directories() ([]string, error) {
 		}
 		return named, nil
 	}
-	dir := c.path(standardData)
-	switch {
-	case len(withData) > 1:
-		return nil, fmt.Errorf("the data of a broker is in %s: set KAFKA_LOG_DIRS to the one that you mean",
-			strings.Join(withData, ", and in "))
-	case len(withData) == 1:
-		dir = withData[0]
-		if len(onVolumes) > 0 && dir == c.path(standardData) {
-			c.warn("the data is in %s, and not in the volume for %s: to keep it there, stop the broker and move it", dir, onVolumes[0])
-		}
-	case len(onVolumes) > 0:
-		dir = onVolumes[0]
-	case c.replacesBitnami && !c.onVolume(standardData) && exists(c.path("/bitnami")):
-		// The container is set up for Bitnami's image, and has no volume for data, not even at standardData.
-		dir = c.path(bitnamiData)
+	dir, err := c.chooseDefaultDirectory(onVolumes, withData)
+	if err != nil {
+		return nil, err
 	}
 	if strings.HasPrefix(dir, c.path(wurstmeisterData)) {
 		c.sampleDefaults = true // wurstmeister's image takes its defaults from Kafka's sample server.properties
@@ -69,6 +56,28 @@ func (c *Container) Directories() ([]string, error) {
 	}
 	c.Properties["log.dirs"] = dir
 	return []string{dir}, nil
+}
+
+// chooseDefaultDirectory prefers the default directory that has data, and then one on a volume.
+func (c *Container) chooseDefaultDirectory(onVolumes, withData []string) (string, error) {
+	switch {
+	case len(withData) > 1:
+		return "", fmt.Errorf("the data of a broker is in %s: set KAFKA_LOG_DIRS to the one that you mean",
+			strings.Join(withData, ", and in "))
+	case len(withData) == 1:
+		dir := withData[0]
+		if len(onVolumes) > 0 && dir == c.path(standardData) {
+			c.warn("the data is in %s, and not in the volume for %s: to keep it there, stop the broker and move it", dir, onVolumes[0])
+		}
+		return dir, nil
+	case len(onVolumes) > 0:
+		return onVolumes[0], nil
+	case c.replacesBitnami && !c.onVolume(standardData) && exists(c.path("/bitnami")):
+		// The container is set up for Bitnami's image, and has no volume for data, not even at standardData.
+		return c.path(bitnamiData), nil
+	default:
+		return c.path(standardData), nil
+	}
 }
 
 func directoriesIn(list string) (dirs []string) {
@@ -106,13 +115,18 @@ func (c *Container) defaultDirectories() (onVolumes, withData []string) {
 			onVolumes = append(onVolumes, current)
 		}
 	}
+	return onVolumes, distinctWithData(candidates)
+}
+
+// distinctWithData returns those of the candidates that have data.
+func distinctWithData(candidates []string) (withData []string) {
 	for _, dir := range candidates {
 		// One volume may be mounted at two of the paths.
 		if hasData(dir) && !slices.ContainsFunc(withData, func(other string) bool { return sameFile(dir, other) }) {
 			withData = append(withData, dir)
 		}
 	}
-	return onVolumes, withData
+	return withData
 }
 
 // wurstmeisterDirectories returns the log directory for the container's current host name, and the existing directories that may
@@ -144,31 +158,4 @@ func sameFile(a, b string) bool {
 	first, err1 := os.Stat(a)
 	second, err2 := os.Stat(b)
 	return err1 == nil && err2 == nil && os.SameFile(first, second)
-}
-
-// CheckOwner returns an error if the files in a log directory belong to the user of another image, so
-// that this process cannot change them. Bitnami's image runs as user 1001, and wurstmeister's as root.
-func CheckOwner(dir string) error {
-	const writable = 2 // W_OK of access(2)
-	// If dir does not exist yet, test its nearest existing parent, in which it would be created.
-	existing := dir
-	for !exists(existing) && existing != filepath.Dir(existing) {
-		existing = filepath.Dir(existing)
-	}
-	// Test the lock file too: a writable directory may still have another user's files.
-	for _, path := range []string{filepath.Join(dir, ".lock"), existing} {
-		info, err := os.Stat(path)
-		if err != nil || !errors.Is(syscall.Access(path, writable), fs.ErrPermission) {
-			continue // the path does not exist, or no permission is missing
-		}
-		stat, ok := info.Sys().(*syscall.Stat_t)
-		ofOtherUser := ok && int(stat.Uid) != os.Geteuid()
-		// If only a parent directory exists and belongs to root, that is no sign of another image.
-		if ofOtherUser && (stat.Uid != 0 || exists(dir)) {
-			return fmt.Errorf(`the log directory %s belongs to user %d, and the container runs as user %d: add user: `+
-				`"%[2]d" to the compose file or --user %[2]d to docker run, `+
-				"or change the owner of the files", dir, stat.Uid, os.Geteuid())
-		}
-	}
-	return nil
 }

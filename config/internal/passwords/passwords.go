@@ -122,35 +122,47 @@ func (e *Encoder) Decode(encoded string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var plain []byte
+	decrypt := v.decryptCBC
 	if v.cipher == gcm {
-		aead, err := v.gcm(block)
-		if err != nil {
-			return "", err
-		}
-		if plain, err = aead.Open(nil, v.iv, v.encrypted, nil); err != nil {
-			return "", errSecret
-		}
-	} else {
-		if len(v.iv) != aes.BlockSize || len(v.encrypted) == 0 || len(v.encrypted)%aes.BlockSize != 0 {
-			return "", errors.New("the encrypted password has a wrong length")
-		}
-		plain = make([]byte, len(v.encrypted))
-		cipher.NewCBCDecrypter(block, v.iv).CryptBlocks(plain, v.encrypted)
-		padding := int(plain[len(plain)-1]) // the padding must be n bytes with the value n
-		if padding == 0 || padding > aes.BlockSize {
-			return "", errSecret
-		}
-		if !strings.HasSuffix(string(plain), strings.Repeat(string(rune(padding)), padding)) {
-			return "", errSecret
-		}
-		plain = plain[:len(plain)-padding]
+		decrypt = v.decryptGCM
+	}
+	plain, err := decrypt(block)
+	if err != nil {
+		return "", err
 	}
 	// A wrong secret passes the test of the padding once in 256 times, so check the encoding and the stored length too.
 	if !utf8.Valid(plain) || javaLength(string(plain)) != v.length {
 		return "", errSecret
 	}
 	return string(plain), nil
+}
+
+func (v *value) decryptGCM(block cipher.Block) ([]byte, error) {
+	aead, err := v.gcm(block)
+	if err != nil {
+		return nil, err
+	}
+	plain, err := aead.Open(nil, v.iv, v.encrypted, nil)
+	if err != nil {
+		return nil, errSecret
+	}
+	return plain, nil
+}
+
+func (v *value) decryptCBC(block cipher.Block) ([]byte, error) {
+	if len(v.iv) != aes.BlockSize || len(v.encrypted) == 0 || len(v.encrypted)%aes.BlockSize != 0 {
+		return nil, errors.New("the encrypted password has a wrong length")
+	}
+	plain := make([]byte, len(v.encrypted))
+	cipher.NewCBCDecrypter(block, v.iv).CryptBlocks(plain, v.encrypted)
+	padding := int(plain[len(plain)-1]) // the padding must be n bytes with the value n
+	if padding == 0 || padding > aes.BlockSize {
+		return nil, errSecret
+	}
+	if !strings.HasSuffix(string(plain), strings.Repeat(string(rune(padding)), padding)) {
+		return nil, errSecret
+	}
+	return plain[:len(plain)-padding], nil
 }
 
 // javaLength returns the length that Java's String has, which counts UTF-16 code units.

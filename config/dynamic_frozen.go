@@ -1,0 +1,57 @@
+package config
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Most properties of a listener are frozen while it is open. A new value is accepted and stored, but the old one stays in effect
+// until the listener is opened again. l.effective has the properties that are in effect, and l.current the Broker built from them.
+
+// storeProperties are the properties of key stores and trust stores. They can change while a
+// listener is open.
+var storeProperties = []string{
+	"ssl.keystore.type", "ssl.keystore.location", "ssl.keystore.password", "ssl.key.password",
+	"ssl.keystore.key", "ssl.keystore.certificate.chain",
+	"ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.certificates",
+}
+
+// listenerLimits are the limits that a listener can have of its own. They can be set for one broker
+// or for all, and can change while the listener is open.
+var listenerLimits = []string{maxConnections, maxConnectionRate, "num.network.threads"}
+
+// frozenBy reports whether a property is frozen, and returns the open listener that it belongs to.
+func (l *layers) frozenBy(name string) (listener Listener, isFrozen bool) {
+	afterListener, ok := listenerOverride(name)
+	if !ok || !l.listenersAreOpen {
+		return Listener{}, false
+	}
+	canChange := slices.Contains(storeProperties, afterListener) || slices.Contains(listenerLimits, afterListener)
+	if canChange || brokerTable.byName[baseProperty(name)] == nil {
+		return Listener{}, false
+	}
+	return l.listenerOf(name)
+}
+
+// listenerOf returns the current listener that a property listener.name.<listener>.… belongs to.
+func (l *layers) listenerOf(name string) (Listener, bool) {
+	i := slices.IndexFunc(l.current.Listeners, func(o Listener) bool { return strings.HasPrefix(name, o.ownProperty("")) })
+	if i < 0 {
+		return Listener{}, false
+	}
+	return l.current.Listeners[i], true
+}
+
+// restoreFrozen resets the frozen properties in merged to the values that are in effect.
+func (l *layers) restoreFrozen(merged map[string]string) {
+	maps.DeleteFunc(merged, func(name, _ string) bool {
+		_, isFrozen := l.frozenBy(name)
+		return isFrozen
+	})
+	for name, value := range l.effective {
+		if _, isFrozen := l.frozenBy(name); isFrozen {
+			merged[name] = value
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package mirrorconfig
+
+import (
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
+)
+
+// These functions adjust the settings of a mirrored topic when its state changes. Each gets the topic with its new state.
+//
+// The type Topic holds a topic's mirror settings. Besides the state, it has three strings that list partitions:
+//
+//   - Forks has the first offsets to discard, as partition:offset: "0:17 3:0".
+//   - Ends has the offsets at which the copy has ended, for all partitions in their order: "17 0 250".
+//   - Stopped has the partitions that cannot be copied further. For example, a "diverged" one has records that the source lacks.
+
+// setStateOnly takes the new state, and changes no other setting.
+func setStateOnly(t Topic, _ change) (Topic, error) { return t, nil }
+
+// ignoreRequest keeps the topic as it was, including its state.
+func ignoreRequest(_ Topic, c change) (Topic, error) { return c.before, nil }
+
+// follow makes the topic a copy in the mirror that was asked for. Of its earlier settings, only Stopped stays.
+func follow(t Topic, c change) (Topic, error) {
+	return Topic{Mirror: c.wanted.Mirror, State: Following, Stopped: t.Stopped}, nil
+}
+
+// discardFromForks stores the forks that the client names.
+func discardFromForks(t Topic, c change) (Topic, error) {
+	forks, err := ParseForks(c.wanted.Forks)
+	if err != nil {
+		return t, fmt.Errorf("%w; use gracchus mirror follow --discard", err)
+	}
+	stopped := parseStopped(t.Stopped)
+	for partition := range forks {
+		if stopped[partition] != string(mirrorstatus.Diverged) {
+			return t, fmt.Errorf("the partition %d is not diverged, so it has nothing to discard", partition)
+		}
+	}
+	t.Forks = c.wanted.Forks
+	return t, nil
+}
+
+// followAfterDiscard removes the truncated partitions from Stopped, so that they are copied again. The client must delete the
+// setting Forks in the same request. That is how it confirms that it has waited for the truncation.
+func followAfterDiscard(t Topic, c change) (Topic, error) {
+	if c.wanted.Forks != "" {
+		return t, &SettingError{TopicState}
+	}
+	forks, _ := ParseForks(t.Forks) // discardFromForks has checked them
+	truncated := map[int32]string{}
+	for partition := range forks {
+		truncated[partition] = "" // for WithStopped, an empty state removes the partition
+	}
+	t.Forks = ""
+	return t.WithStopped(truncated), nil
+}
+
+// discardFromEnds sets Forks to the offsets in Ends, so that all records above the copied ones are discarded.
+func discardFromEnds(t Topic, _ change) (Topic, error) {
+	forks := map[int32]int64{}
+	for partition, end := range parseEnds(t.Ends) {
+		forks[int32(partition)] = end
+	}
+	t.Forks = FormatForks(forks)
+	return t, nil
+}
+
+// followAfterDrill requires the same confirmation as followAfterDiscard. It leaves Stopped as it is, so a partition that had
+// stopped before the drill is still stopped.
+func followAfterDrill(t Topic, c change) (Topic, error) {
+	if c.wanted.Forks != "" {
+		return t, &SettingError{TopicState}
+	}
+	return dropForksAndEnds(t, c)
+}
+
+// storeEnds stores what the controller has learned from the leaders: where each copy has ended, and which have stopped.
+func storeEnds(t Topic, c change) (Topic, error) {
+	t.Ends = c.wanted.Ends
+	t.Stopped = c.wanted.Stopped
+	return t, nil
+}
+
+func dropForks(t Topic, _ change) (Topic, error) {
+	t.Forks = ""
+	return t, nil
+}
+
+func dropForksAndEnds(t Topic, _ change) (Topic, error) {
+	t.Forks = ""
+	t.Ends = ""
+	return t, nil
+}
+
+func fence(t Topic, c change) (Topic, error) {
+	t.StateBeforeFence = c.before.State
+	return t, nil
+}
+
+func unfence(t Topic, _ change) (Topic, error) {
+	t.State = t.StateBeforeFence
+	t.StateBeforeFence = NoState
+	return t, nil
+}
