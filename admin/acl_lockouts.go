@@ -2,7 +2,6 @@ package admin
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -12,59 +11,35 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// This file finds the changes of ACLs that lock out the brokers, or the author: the user who makes the change. A "loser" is a
-// client that has a permission before the change, and lacks it afterwards.
+// This file finds the changes of ACLs that lock out the brokers, or the author: the user who makes the change. It compares r.before
+// and r.after, two snapshots of the ACLs. r.Brokers and r.Author are the principals that the brokers have reported.
 //
-// An aclReviewer has snapshots of the ACLs before and after the change. Its embedded Authorizer has what the brokers have reported
-// about themselves and the author, and its embedded ACLReview collects the results. A resource is "open" to everybody if it has no
-// ACL, and allow.everyone.if.no.acl.found is true.
-
-// Lockout says whether a change certainly stops the brokers, or leaves its author unable to undo it.
-type Lockout int
-
-// The kinds of lock-outs, from the harmless to the worst.
-const (
-	NoLockout Lockout = iota
-	// ReversibleLockout is a lock-out that somebody can undo: the author if the brokers are locked out, and another user if the
-	// author is. A command asks for confirmation only at a terminal; in a script it just makes the change.
-	ReversibleLockout
-	// IrreversibleLockout is a lock-out that nobody is known to be able to undo. Even a script must confirm it, with --yes.
-	IrreversibleLockout
-)
-
-// Remedy returns a command that adds the needed ACLs, or "" if none are needed. The command adds them in one request, because
-// the first of them alone could cause a lock-out itself.
-func (r ACLReview) Remedy() string {
-	if len(r.Needed) == 0 {
-		return ""
-	}
-	var flags []string
-	for _, a := range r.Needed {
-		flags = append(flags, "--allow-principal "+text.ShellWord(a.Principal), "--operation "+a.Binding().Operation.String())
-	}
-	return "gracchus acl add --cluster " + strings.Join(lists.Distinct(flags), " ")
-}
+// A resource is open to everybody if it has no ACL, and allow.everyone.if.no.acl.found is true.
 
 // reviewLockouts checks the permissions that the brokers and the administrators need.
 func (r *aclReviewer) reviewLockouts() {
-	losingBrokers := r.losers(r.Brokers.clients(), acl.TheCluster, acl.ClusterAction)
+	losingBrokers := r.clientsLosing(r.Brokers.clients(), acl.TheCluster, acl.ClusterAction)
 	r.reviewBrokers(losingBrokers)
 	if r.HasPolicyAndAuthor { // false with Apache Kafka, whose brokers do not report who the author is
 		r.reviewAuthor()
 	}
 	if r.before.IsOpen(acl.TheCluster) && !r.after.IsOpen(acl.TheCluster) {
-		r.warnOfUnknownLosers()
+		r.warnOfUnknownPrincipals()
 	}
 	// The ACLs can name further principals that lose ClusterAction. One of them could be a broker that has not reported its principal.
-	others := lists.Without(r.namedLosers(acl.ClusterAction), principalsOf(losingBrokers))
+	others := lists.Without(r.principalsLosing(acl.ClusterAction), principalsOf(losingBrokers))
 	r.warnIfAny("the change takes ClusterAction on the cluster from %s; a broker with such a principal stops replicating", others)
 	if !r.HasPolicyAndAuthor {
 		r.warnIfAny("the change takes Alter on the cluster from %s; if that is you, only another administrator can undo it",
-			r.namedLosers(acl.Alter))
+			r.principalsLosing(acl.Alter))
 	}
+	r.reviewTieredStorage()
+}
+
+func (r *aclReviewer) reviewTieredStorage() {
 	// With tiered storage, the brokers also use a topic. A broker that is alone in the cluster needs no rights for requests to itself.
 	if r.Brokers.Tiered && !r.Brokers.Alone {
-		losers := r.losers(r.Brokers.clients(), tieringTopic, acl.Read, acl.Write)
+		losers := r.clientsLosing(r.Brokers.clients(), tieringTopic, acl.Read, acl.Write)
 		r.warnIfAny("this stops tiered storage: the brokers are %s, and need Read and Write on topic "+tieringTopic.Name,
 			principalsOf(losers))
 	}
@@ -101,7 +76,7 @@ func (r *aclReviewer) reviewAuthor() {
 	if !allowed(r.before, r.Author, acl.TheCluster).Has(acl.Alter) {
 		return // the author is not allowed to change ACLs, so the brokers will refuse the change
 	}
-	r.AuthorCannotList = len(r.losers(author, acl.TheCluster, acl.Describe)) > 0
+	r.AuthorCannotList = len(r.clientsLosing(author, acl.TheCluster, acl.Describe)) > 0
 	keepsAlter := allowed(r.after, r.Author, acl.TheCluster).Has(acl.Alter)
 	var lost acl.Operation
 	switch {
@@ -129,9 +104,9 @@ func (r *aclReviewer) recordLockout(canBeUndone bool) {
 	}
 }
 
-// warnOfUnknownLosers is for a change that adds the first ACL on the cluster resource, which is then no longer open. It warns
+// warnOfUnknownPrincipals is for a change that adds the first ACL on the cluster resource, which is then no longer open. It warns
 // if the principals of the brokers or of the author are unknown, because nobody can check then that they keep their rights.
-func (r *aclReviewer) warnOfUnknownLosers() {
+func (r *aclReviewer) warnOfUnknownPrincipals() {
 	switch {
 	case !r.HasPolicyAndAuthor:
 		r.warn("if %s is true, this can lock out the brokers and you; unless they are super users, "+
@@ -163,17 +138,19 @@ func (r *aclReviewer) addNeededACLs(clients []accessstatus.Client, o acl.Operati
 	return "keep or add an ACL that allows " + text.List(principalsOf(clients), maxWarningNames) + " " + o.String() + " on the cluster"
 }
 
-// losers returns the clients that may do one of the operations before the change, but not after it.
-func (r *aclReviewer) losers(clients []accessstatus.Client, resource acl.Pattern, operations ...acl.Operation) []accessstatus.Client {
+// clientsLosing returns the clients that may do one of the operations before the change, but not after it.
+func (r *aclReviewer) clientsLosing(
+	clients []accessstatus.Client, resource acl.Pattern, operations ...acl.Operation,
+) []accessstatus.Client {
 	return lists.Filter(clients, func(c accessstatus.Client) bool {
 		lost := allowed(r.before, c, resource) &^ allowed(r.after, c, resource)
 		return lost&acl.SetOf(operations...) != 0
 	})
 }
 
-// namedLosers returns the principals that are named in an ACL on the cluster, and lose the operation on the cluster by the
-// change. Unlike losers, it counts only rights from ACLs or as a super user, not those that everybody has on an open resource.
-func (r *aclReviewer) namedLosers(o acl.Operation) (names []string) {
+// principalsLosing returns the principals that are named in an ACL on the cluster, and lose the operation on the cluster by the
+// change. Unlike clientsLosing, it counts only rights from ACLs or as a super user, not those that everybody has on an open resource.
+func (r *aclReviewer) principalsLosing(o acl.Operation) (names []string) {
 	isCertainlyOpenAfter := r.HasPolicyAndAuthor && r.after.IsOpen(acl.TheCluster)
 	if isCertainlyOpenAfter {
 		return nil // everybody may then do everything on the cluster

@@ -3,14 +3,9 @@ package admin
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
-	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security"
@@ -41,31 +36,47 @@ func (a ACL) CheckEffect() error {
 // mistakes checks the ACL's principal, resource name and host. It returns an error for each of them that can match nothing.
 func (a ACL) mistakes() (errs []error) {
 	b := a.Binding()
-	add := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	user := strings.TrimSpace(b.Principal.Name)
+	for _, err := range []error{a.principalMistake(b.Principal), a.resourceMistake(b.Pattern), a.hostMistake()} {
+		if err != nil {
+			errs = append(errs, err)
+		}
+	}
+	return errs
+}
+
+func (a ACL) principalMistake(parsed security.Principal) error {
+	user := strings.TrimSpace(parsed.Name)
 	switch {
-	case b.Principal != security.User(user): // the principal's type is not "User", or its name has spaces around it
-		add("the principal %q matches no client; write User:%s", a.Principal, user)
+	case parsed != security.User(user): // the principal's type is not "User", or its name has spaces around it
+		return fmt.Errorf("the principal %q matches no client; write User:%s", a.Principal, user)
 	case user != acl.Any && strings.HasSuffix(user, acl.Any):
-		add("the * in %s is no wildcard; write User:* for everybody, or name each user", a.Principal)
+		return fmt.Errorf("the * in %s is no wildcard; write User:* for everybody, or name each user", a.Principal)
 	}
+	return nil
+}
+
+func (a ACL) resourceMistake(p acl.Pattern) error {
 	switch {
-	case b.Kind == acl.Prefixed && b.Name == acl.Any:
-		add("a * is no wildcard as a prefix; for all names, make it the exact name")
-	case !b.IsWildcard() && strings.HasSuffix(a.ResourceName, acl.Any):
-		add("a * is a wildcard only as the whole, exact name; for %q, leave it out and make the name a prefix", a.ResourceName)
-	case b.Type == acl.Topic && !matchesSomeTopic(b.Pattern):
-		add("no topic can have the name %q; each topic needs its own ACL", a.ResourceName)
+	case p.Kind == acl.Prefixed && p.Name == acl.Any:
+		return errors.New("a * is no wildcard as a prefix; for all names, make it the exact name")
+	case !p.IsWildcard() && strings.HasSuffix(a.ResourceName, acl.Any):
+		return fmt.Errorf("a * is a wildcard only as the whole, exact name; for %q, leave it out and make the name a prefix", a.ResourceName)
+	case p.Type == acl.Topic && !matchesSomeTopic(p):
+		return fmt.Errorf("no topic can have the name %q; each topic needs its own ACL", a.ResourceName)
 	}
+	return nil
+}
+
+func (a ACL) hostMistake() error {
 	_, err := netip.ParseAddr(a.Host)
 	isAddress := err == nil
 	switch {
 	case !isAddress && a.Host != acl.Any:
-		add("the host %q matches no client; write one IP address, or * for all", a.Host)
+		return fmt.Errorf("the host %q matches no client; write one IP address, or * for all", a.Host)
 	case acl.Host(a.Host) != a.Host: // brokers compare the text with Java's spelling, which does not shorten IPv6 addresses
-		add("the host %q matches no client; write it as %s", a.Host, acl.Host(a.Host))
+		return fmt.Errorf("the host %q matches no client; write it as %s", a.Host, acl.Host(a.Host))
 	}
-	return errs
+	return nil
 }
 
 // matchesSomeTopic reports whether any valid topic name matches a pattern.
@@ -99,73 +110,6 @@ func (a ACL) doubt() string {
 	return ""
 }
 
-// CheckOperations returns an error if an ACL has an operation that its type of resource does not have, such as Write on a
-// group.
-func CheckOperations(acls []ACL) error { return errors.Join(missingOperations(acls)...) }
-
-func missingOperations(acls []ACL) (errs []error) {
-	missing := map[acl.ResourceType][]acl.Operation{}
-	for _, a := range acls {
-		if b := a.Binding(); !hasOperation(b) {
-			missing[b.Type] = append(missing[b.Type], b.Operation)
-		}
-	}
-	for _, t := range slices.Sorted(maps.Keys(missing)) {
-		errs = append(errs, errNoSuchOperations(t, lists.Distinct(missing[t])))
-	}
-	return errs
-}
-
-// hasOperation reports whether the operation of an ACL exists on its type of resource.
-func hasOperation(b acl.Binding) bool {
-	return b.Operation == acl.All || existsOn(b.Type, acl.SetOf(b.Operation))
-}
-
-// existsOn reports whether a type of resource has all operations of a set.
-func existsOn(t acl.ResourceType, set acl.Operations) bool {
-	supportedByType := set.List(t) // List leaves out the operations that t lacks
-	return acl.SetOf(supportedByType...) == set
-}
-
-// errNoSuchOperations says that a type of resource lacks some operations, and what their author probably wants.
-func errNoSuchOperations(t acl.ResourceType, operations []acl.Operation) error {
-	set := acl.SetOf(operations...)
-	var advice string
-	switch {
-	case t == acl.Cluster && existsOn(acl.Topic, set):
-		advice = "; the cluster does not include its topics, so write the ACL for the topic *"
-	case t == acl.Group && set.Has(acl.Write):
-		advice = "; a consumer needs Read on its group, also to commit"
-	case t == acl.Topic && set.Has(acl.IdempotentWrite):
-		advice = "; a producer needs Write on its topic"
-	default:
-		for _, other := range acl.ResourceTypes {
-			if existsOn(other, set) {
-				advice = "; write the ACL for " + withArticle(other)
-				break
-			}
-		}
-	}
-	return fmt.Errorf("%s %s no effect on %s, whose operations are %s%s",
-		joinOperations(operations), text.Plural(len(operations), "has", "have"),
-		withArticle(t), joinOperations(acl.SetOf(acl.All).List(t)), advice)
-}
-
-func joinOperations(operations []acl.Operation) string {
-	var names []string
-	for _, o := range operations {
-		names = append(names, o.String())
-	}
-	return strings.Join(names, ", ")
-}
-
-func withArticle(t acl.ResourceType) string {
-	if t == acl.Cluster {
-		return "the cluster"
-	}
-	return "a " + ResourceTypeName(t)
-}
-
 // aclMistakes returns a warning for each mistake that makes one of the ACLs ineffective. A mistake that many ACLs share
 // appears once.
 func aclMistakes(acls []ACL) (warnings []string) {
@@ -193,53 +137,4 @@ func aclMistakes(acls []ACL) (warnings []string) {
 		warnings = append(warnings, err.Error())
 	}
 	return warnings
-}
-
-// A user can write these names in place of an operation. Each stands for all operations that such a client needs.
-const (
-	AsProducer = "Producer"
-	AsConsumer = "Consumer"
-)
-
-// ParseOperations returns what a name stands for on a type of resource: one operation, or those of a producer or a consumer. It ignores
-// case. It accepts an operation even if the type lacks it, because a cluster can have such ACLs; [CheckOperations] finds them.
-func ParseOperations(name string, kind kmsg.ACLResourceType) ([]kmsg.ACLOperation, error) {
-	var meant []kmsg.ACLOperation
-	operation := acl.ParseOperation(name)
-	switch {
-	case strings.EqualFold(name, AsProducer):
-		meant = ProducerOperations(kind)
-	case strings.EqualFold(name, AsConsumer):
-		meant = ConsumerOperations(kind)
-	case operation >= acl.All: // the lower values are no operations: "unknown", and the "any" of filters
-		meant = []kmsg.ACLOperation{kmsg.ACLOperation(operation)}
-	}
-	if meant == nil {
-		t := acl.ResourceType(kind)
-		return nil, fmt.Errorf("%.100q is no operation on %s, whose operations are %s",
-			name, withArticle(t), joinOperations(acl.SetOf(acl.All).List(t)))
-	}
-	return meant, nil
-}
-
-// ProducerOperations returns the operations that a producer needs on a type of resource.
-func ProducerOperations(kind kmsg.ACLResourceType) []kmsg.ACLOperation {
-	switch kind {
-	case kmsg.ACLResourceTypeTopic:
-		return []kmsg.ACLOperation{kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate}
-	case kmsg.ACLResourceTypeTransactionalId:
-		return []kmsg.ACLOperation{kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe}
-	}
-	return nil
-}
-
-// ConsumerOperations returns the operations that a consumer needs on a type of resource.
-func ConsumerOperations(kind kmsg.ACLResourceType) []kmsg.ACLOperation {
-	switch kind {
-	case kmsg.ACLResourceTypeTopic:
-		return []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationDescribe}
-	case kmsg.ACLResourceTypeGroup:
-		return []kmsg.ACLOperation{kmsg.ACLOperationRead}
-	}
-	return nil
 }

@@ -80,13 +80,17 @@ func relayWarnings(ctx context.Context, q TopicQuery, deleted []string) (warning
 			}
 		}
 	}
-	// Warn of pending records in the relay topics that are deleted. The function Relays asks the leaders of all topics in q.Metadata,
-	// so narrow q.Metadata to these relay topics first.
+	return append(warnings, pendingRecordWarnings(ctx, q, doomed)...)
+}
+
+// pendingRecordWarnings warns of the pending records in the relay topics that are to be deleted.
+func pendingRecordWarnings(ctx context.Context, q TopicQuery, doomed map[string]bool) (warnings []string) {
+	// The function Relays asks the leaders of all topics in q.Metadata, so narrow that to these topics first.
 	only := *q.Metadata
 	only.Topics = slices.DeleteFunc(slices.Clone(only.Topics),
 		func(t kmsg.MetadataResponseTopic) bool { return !doomed[text.OrEmpty(t.Topic)] })
 	q.Metadata = &only
-	relays, _ = Relays(ctx, q)
+	relays, _ := Relays(ctx, q)
 	for _, relay := range relays {
 		if total, _ := relay.Total(); total.Pending() > 0 {
 			warnings = append(warnings, fmt.Sprintf("relay topic %s has %s, which will never be passed on.",
@@ -98,7 +102,7 @@ func relayWarnings(ctx context.Context, q TopicQuery, deleted []string) (warning
 
 // waitingRelayWarnings warns before the deletion of relay topics that wait after a restore from a backup. Such a topic waits for
 // the operator, because its settings may be missing or outdated. No leader counts its pending records meanwhile, so the count in
-// relayWarnings would miss them.
+// pendingRecordWarnings would miss them.
 func waitingRelayWarnings(ctx context.Context, cl *kgo.Client, deleted []string) (warnings []string) {
 	restored := RestoredTopics(ctx, cl, deleted...)
 	for _, name := range deleted {

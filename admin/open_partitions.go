@@ -36,6 +36,35 @@ type leaderReport struct {
 	producersErr error // why the producers of some partitions with an open transaction are unknown
 }
 
+// openPartitions finds the open transactions in all partitions of the metadata. It asks for the producers only
+// where the last stable offset is below the end offset, because a partition can have thousands of producers.
+func openPartitions(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse) leaderReport {
+	led := map[int32][]topicPartition{}
+	var leaderless error
+	for _, t := range metadata.Topics {
+		for _, p := range t.Partitions {
+			if p.Leader < 0 {
+				leaderless = fmt.Errorf("partition %s-%d has no leader", text.OrEmpty(t.Topic), p.Partition)
+				continue
+			}
+			led[p.Leader] = append(led[p.Leader], topicPartition{text.OrEmpty(t.Topic), p.Partition})
+		}
+	}
+	report := askLeaders(ctx, led, func(leader int32, partitions map[string][]int32) leaderReport {
+		unstable, ends, err := unstablePartitions(ctx, client.Broker(int(leader)), partitions)
+		if err != nil && !errors.As(err, new(*PartitionError)) { // a PartitionError already says where it has happened
+			err = fmt.Errorf("broker %d: %w", leader, err)
+		}
+		report := describeProducers(ctx, client, leader, unstable, ends)
+		report.offsetsErr = err
+		return report
+	})
+	if leaderless != nil {
+		report.offsetsErr = leaderless
+	}
+	return report
+}
+
 // askLeaders runs the callback for each leader, with that leader's partitions by topic. The map led has the partitions that each
 // broker leads. The joined report has the first error of each kind, and its open transactions are sorted by producer.
 func askLeaders(
@@ -67,35 +96,6 @@ func askLeaders(
 		return cmp.Or(cmp.Compare(a.producerID, b.producerID), strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return all
-}
-
-// openPartitions finds the open transactions in all partitions of the metadata. It asks for the producers only
-// where the last stable offset is below the end offset, because a partition can have thousands of producers.
-func openPartitions(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse) leaderReport {
-	led := map[int32][]topicPartition{}
-	var leaderless error
-	for _, t := range metadata.Topics {
-		for _, p := range t.Partitions {
-			if p.Leader < 0 {
-				leaderless = fmt.Errorf("partition %s-%d has no leader", text.OrEmpty(t.Topic), p.Partition)
-				continue
-			}
-			led[p.Leader] = append(led[p.Leader], topicPartition{text.OrEmpty(t.Topic), p.Partition})
-		}
-	}
-	report := askLeaders(ctx, led, func(leader int32, partitions map[string][]int32) leaderReport {
-		unstable, ends, err := unstablePartitions(ctx, client.Broker(int(leader)), partitions)
-		if err != nil && !errors.As(err, new(*PartitionError)) { // a PartitionError already says where it has happened
-			err = fmt.Errorf("broker %d: %w", leader, err)
-		}
-		report := describeProducers(ctx, client, leader, unstable, ends)
-		report.offsetsErr = err
-		return report
-	})
-	if leaderless != nil {
-		report.offsetsErr = leaderless
-	}
-	return report
 }
 
 // unstablePartitions returns the partitions of a leader whose last stable offset is below their end offset, so that they may have

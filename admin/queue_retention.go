@@ -36,68 +36,8 @@ func AddRetention(ctx context.Context, client *kgo.Client, queues []diagnose.Que
 	if len(r.lagging) == 0 {
 		return
 	}
-	// Step 1: read the topics' settings, and group the topics by their limits.
-	stepCtx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	described, err := describeTopics(stepCtx, client, slices.Collect(maps.Keys(r.lagging)), "cleanup.policy",
-		"retention.ms", "retention.bytes", remoteconfig.TopicEnable)
-	byTime := map[time.Duration][]string{} // the topics with each value of retention.ms
-	bySize := kadm.TopicsSet{}             // the partitions that retention.bytes limits
-	var tieredBySize []string              // the topics in bySize that use tiered storage
-	for topic, partitions := range r.lagging {
-		resource, found := described[topic]
-		if !found || resource.ErrorCode != 0 {
-			cause := kerr.ErrorForCode(resource.ErrorCode)
-			if cause == nil {
-				cause = whyUndescribed(err) // the request's error, or else one that says that the response lacks the topic
-			}
-			r.addTopicGap(topic, "the retention", cause)
-			continue
-		}
-		limits := retentionOf(valuesOf(resource))
-		if limits.Time >= 0 {
-			byTime[limits.Time] = append(byTime[limits.Time], topic)
-		}
-		if _, tiered := tierRetentionOf(resource); tiered && limits.Bytes >= 0 {
-			tieredBySize = append(tieredBySize, topic)
-		}
-		for _, p := range partitions {
-			p.Retention = new(limits)
-			if limits.Bytes >= 0 {
-				bySize.Add(topic, p.Partition)
-			}
-		}
-	}
-
-	// Step 2: measure the ages and the sizes, all at the same time. The topics with the same retention.ms share one request.
-	stepCtx, cancel = context.WithTimeout(ctx, patience)
-	defer cancel()
-	var requests sync.WaitGroup
-	for retention, topics := range byTime {
-		requests.Go(func() { r.countOld(stepCtx, time.Now().Add(-retention/2), topics) })
-	}
-	if len(bySize) > 0 {
-		r.readSizes(stepCtx, bySize)
-		r.readTieredSizes(stepCtx, client, tieredBySize)
-	}
-	requests.Wait()
-}
-
-// retentionOf reads the settings of a topic.
-func retentionOf(settings map[string]string) diagnose.QueueRetention {
-	policy := settings["cleanup.policy"]
-	limits := diagnose.QueueRetention{Time: -1, Bytes: -1, Compacted: strings.Contains(policy, "compact")}
-	if !strings.Contains(policy, "delete") {
-		return limits
-	}
-	const maxDurationMS = math.MaxInt64 / int64(time.Millisecond) // a longer retention fits no Duration, and counts as none
-	if ms, err := strconv.ParseInt(settings["retention.ms"], 10, 64); err == nil && ms >= 0 && ms < maxDurationMS {
-		limits.Time = time.Duration(ms) * time.Millisecond
-	}
-	if n, err := strconv.ParseInt(settings["retention.bytes"], 10, 64); err == nil {
-		limits.Bytes = n
-	}
-	return limits
+	limited := r.readLimits(ctx, client, patience)
+	r.measure(ctx, client, limited, patience)
 }
 
 type laggingPartition struct {
@@ -117,6 +57,79 @@ func (r *retentionReader) addTopicGap(topic, what string, err error) {
 	for _, p := range r.lagging[topic] {
 		r.gaps.addGap(p.queue, what, err)
 	}
+}
+
+// limitedTopics groups the lagging topics by their limits.
+type limitedTopics struct {
+	byTime       map[time.Duration][]string // the topics with each value of retention.ms
+	bySize       kadm.TopicsSet             // the partitions that retention.bytes limits
+	tieredBySize []string                   // the topics in bySize that use tiered storage
+}
+
+// readLimits reads the topics' settings, and gives each lagging partition its Retention.
+func (r *retentionReader) readLimits(ctx context.Context, client *kgo.Client, patience time.Duration) limitedTopics {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	described, err := describeTopics(ctx, client, slices.Collect(maps.Keys(r.lagging)), "cleanup.policy",
+		"retention.ms", "retention.bytes", remoteconfig.TopicEnable)
+	limited := limitedTopics{byTime: map[time.Duration][]string{}, bySize: kadm.TopicsSet{}}
+	for topic, partitions := range r.lagging {
+		resource, found := described[topic]
+		if !found || resource.ErrorCode != 0 {
+			cause := kerr.ErrorForCode(resource.ErrorCode)
+			if cause == nil {
+				cause = whyUndescribed(err) // the request's error, or else one that says that the response lacks the topic
+			}
+			r.addTopicGap(topic, "the retention", cause)
+			continue
+		}
+		limits := retentionOf(valuesOf(resource))
+		if limits.Time >= 0 {
+			limited.byTime[limits.Time] = append(limited.byTime[limits.Time], topic)
+		}
+		if _, tiered := tierRetentionOf(resource); tiered && limits.Bytes >= 0 {
+			limited.tieredBySize = append(limited.tieredBySize, topic)
+		}
+		for _, p := range partitions {
+			p.Retention = new(limits)
+			if limits.Bytes >= 0 {
+				limited.bySize.Add(topic, p.Partition)
+			}
+		}
+	}
+	return limited
+}
+
+// retentionOf reads the settings of a topic.
+func retentionOf(settings map[string]string) diagnose.QueueRetention {
+	policy := settings["cleanup.policy"]
+	limits := diagnose.QueueRetention{Time: -1, Bytes: -1, Compacted: strings.Contains(policy, "compact")}
+	if !strings.Contains(policy, "delete") {
+		return limits
+	}
+	const maxDurationMS = math.MaxInt64 / int64(time.Millisecond) // a longer retention fits no Duration, and counts as none
+	if ms, err := strconv.ParseInt(settings["retention.ms"], 10, 64); err == nil && ms >= 0 && ms < maxDurationMS {
+		limits.Time = time.Duration(ms) * time.Millisecond
+	}
+	if n, err := strconv.ParseInt(settings["retention.bytes"], 10, 64); err == nil {
+		limits.Bytes = n
+	}
+	return limits
+}
+
+// measure finds the ages and the sizes, all at the same time. The topics with the same retention.ms share one request.
+func (r *retentionReader) measure(ctx context.Context, client *kgo.Client, limited limitedTopics, patience time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	var requests sync.WaitGroup
+	for retention, topics := range limited.byTime {
+		requests.Go(func() { r.countOld(ctx, time.Now().Add(-retention/2), topics) })
+	}
+	if len(limited.bySize) > 0 {
+		r.readSizes(ctx, limited.bySize)
+		r.readTieredSizes(ctx, client, limited.tieredBySize)
+	}
+	requests.Wait()
 }
 
 // countOld counts, for each lagging partition, the unread offsets whose records are older than cutoff.

@@ -3,25 +3,19 @@ package admin
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/text"
-	"github.com/gracchus-mq/gracchus/protocol/configreport"
-	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // This file reads the state of queues. A queue is a share group, and its records are also called jobs. A record that fails for
@@ -41,21 +35,10 @@ func Queues(ctx context.Context, client *kgo.Client, groups []Group, patience ti
 		queues[i].Subscribed = g.subscribedTopics()
 		r.queues[g.Name] = &queues[i]
 	}
-	// The steps of one stage run at the same time. They need the results of the earlier stages.
-	stages := [][]func(context.Context){
-		{r.readOffsets, r.readSettings},
-		{r.readTopics, r.readOlderBrokers},
-		{r.readReports, r.readEnds, r.readDeadLetterTopics, r.countDead},
-	}
-	for _, steps := range stages {
-		limited, cancel := context.WithTimeout(ctx, patience)
-		var asking sync.WaitGroup
-		for _, step := range steps {
-			asking.Go(func() { step(limited) })
-		}
-		asking.Wait()
-		cancel()
-	}
+	// Each stage needs the results of the earlier ones.
+	runStage(ctx, patience, r.readOffsets, r.readSettings)
+	runStage(ctx, patience, r.readTopics, r.readOlderBrokers)
+	runStage(ctx, patience, r.readReports, r.readEnds, r.readDeadLetterTopics, r.countDead)
 	// If records were deleted from a log, the leader still reports them as ready for delivery until the queue's next fetch.
 	// Count them as lost instead.
 	for _, q := range r.queues {
@@ -70,6 +53,17 @@ func Queues(ctx context.Context, client *kgo.Client, groups []Group, patience ti
 		addHolders(limited, client, g, &queues[i])
 	}
 	return queues
+}
+
+// runStage runs steps at the same time, and waits for all of them.
+func runStage(ctx context.Context, timeout time.Duration, steps ...func(context.Context)) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var running sync.WaitGroup
+	for _, step := range steps {
+		running.Go(func() { step(ctx) })
+	}
+	running.Wait()
 }
 
 // VisibleQueues returns the queues that the user is allowed to see, and whose brokers respond in time. It leaves out all other
@@ -147,58 +141,6 @@ func (r *queueReader) readOffsets(ctx context.Context) {
 	}
 }
 
-// readSettings reads the group settings of each queue. It asks the queue's coordinator, because another broker might run Kafka
-// or an earlier release, and not know group settings.
-func (r *queueReader) readSettings(ctx context.Context) {
-	coordinated := map[int32][]string{}
-	for name, q := range r.queues {
-		coordinated[q.Coordinator] = append(coordinated[q.Coordinator], name)
-	}
-	var asking sync.WaitGroup
-	for coordinator, names := range coordinated {
-		asking.Go(func() {
-			send := r.client.Broker(int(coordinator)).Request
-			described, err := configreport.Describe(ctx, send, kmsg.ConfigResourceTypeGroupConfig, names, nil) // nil: all settings
-			for _, name := range names {
-				q := r.queues[name]
-				if resource, found := described[name]; found && resource.ErrorCode == 0 {
-					q.Settings = valuesOf(resource)
-					maps.DeleteFunc(q.Settings, func(name, _ string) bool { return !groupconfig.AppliesTo(ShareGroup, name) })
-					q.DeadLetterTopic = strings.TrimSpace(q.Settings[groupconfig.DeadLetterTopic])
-				} else {
-					cause := kerr.ErrorForCode(resource.ErrorCode)
-					if cause == nil { // the response has no entry for this queue
-						cause = whyUndescribed(err)
-					}
-					r.addGap(q, "the settings", cause)
-				}
-			}
-		})
-	}
-	asking.Wait()
-}
-
-// readOlderBrokers finds the brokers of an earlier release, which have share groups but ignore the newer settings for jobs. If
-// there are any, it also records which of these settings each queue uses, so that the user can be warned.
-func (r *queueReader) readOlderBrokers(ctx context.Context) {
-	support, err := FindQueueSupport(ctx, r.client)
-	if err != nil { // the result serves only a warning, so do without it
-		return
-	}
-	isMixed := support.HasJobSettings && len(support.Older) > 0 // some brokers know the newer settings, and others do not
-	if !isMixed {
-		return
-	}
-	// Ask support.Broker, which knows the newer settings, for all settings. The error is ignored: if the user is not allowed to
-	// see the settings, readSettings has already recorded that gap.
-	described, _ := configreport.Describe(ctx, support.Broker.Request, kmsg.ConfigResourceTypeGroupConfig,
-		slices.Collect(maps.Keys(r.queues)), nil)
-	for name, q := range r.queues {
-		q.OlderBrokers = support.Older
-		q.IgnoredSettings = groupconfig.JobSettings(valuesOf(described[name]))
-	}
-}
-
 // readTopics finds the leaders of the partitions, and the dead letter topics that do not exist.
 func (r *queueReader) readTopics(ctx context.Context) {
 	names := slices.AppendSeq(r.topics(), maps.Values(r.deadLetterTopics()))
@@ -249,69 +191,6 @@ func (r *queueReader) deadLetterTopics() map[string]string {
 	return topics
 }
 
-// errNoReport says why the states of a queue's records are unknown.
-var errNoReport = errors.New("only Gracchus reports them")
-
-// readReports asks the leaders how many records are ready for delivery, unacknowledged, and waiting for a retry. Kafka's protocol
-// has no request for that, so a leader returns its report as the value of a special group setting, sharestatus.ConfigName.
-func (r *queueReader) readReports(ctx context.Context) {
-	const what = "the states of the records"
-	led := map[int32][]string{} // for each leader: the queues that have partitions there
-	for name, q := range r.queues {
-		for i := range q.Partitions {
-			leader := q.Partitions[i].Leader
-			if leader < 0 {
-				r.addGap(q, what, kerr.LeaderNotAvailable)
-				continue
-			}
-			names := led[leader]
-			alreadyListed := len(names) > 0 && names[len(names)-1] == name // the current queue can only be the last entry
-			if !alreadyListed {
-				led[leader] = append(names, name)
-			}
-		}
-	}
-	to := func(leader int32) configreport.Send { return r.client.Broker(int(leader)).Request }
-	reports := configreport.AskBrokers[[]sharestatus.Partition](ctx, to, kmsg.ConfigResourceTypeGroupConfig, sharestatus.ConfigName, led)
-	for leader, results := range reports {
-		for name, got := range results {
-			if got.Err == nil {
-				addReports(r.queues[name], leader, got.Report)
-				continue
-			}
-			switch { // two errors get texts that suit the user better
-			case errors.Is(got.Err, configreport.ErrNotDescribed):
-				got.Err = errUndescribed
-			case errors.Is(got.Err, configreport.ErrMissing):
-				got.Err = errNoReport
-			}
-			r.addGap(r.queues[name], what, fmt.Errorf("broker %d: %w", leader, got.Err))
-		}
-	}
-}
-
-// addReports gives the partitions of one leader their reports. The leader reports nothing about a partition whose delivery state
-// it has not loaded. No member holds a record of such a partition, so its whole lag counts as ready.
-func addReports(q *diagnose.Queue, leader int32, reports []sharestatus.Partition) {
-	byPartition := map[topicPartition]*sharestatus.Partition{}
-	for i := range reports {
-		byPartition[topicPartition{reports[i].Topic, reports[i].Partition}] = &reports[i]
-	}
-	for i := range q.Partitions {
-		p := &q.Partitions[i]
-		if p.Leader != leader {
-			continue
-		}
-		if report := byPartition[topicPartition{p.Topic, p.Partition}]; report != nil {
-			p.Report = report
-			p.StartOffset = report.StartOffset
-			p.Lag = report.Lag()
-		} else if p.Lag >= 0 { // a negative lag is unknown
-			p.Report = &sharestatus.Partition{Ready: p.Lag}
-		}
-	}
-}
-
 // readEnds reads the start and end offsets of the partitions' logs.
 func (r *queueReader) readEnds(ctx context.Context) {
 	logs := ListLogs(ctx, r.admin, r.topics()...) // an offset that cannot be read is marked as unknown
@@ -321,22 +200,6 @@ func (r *queueReader) readEnds(ctx context.Context) {
 			p.LogStartOffset = logs.Start(p.Topic, p.Partition)
 			p.EndOffset = logs.End(p.Topic, p.Partition)
 		}
-	}
-}
-
-// readDeadLetterTopics finds the dead letter topics whose settings refuse dead letters. It ignores errors, such as a missing right
-// to read these settings. The user still learns of the problem, because the leaders report that they cannot write the letters.
-func (r *queueReader) readDeadLetterTopics(ctx context.Context) {
-	// Not every broker knows the topic setting groupconfig.TopicEnable, but each coordinator of a share group does. Pick any one.
-	var coordinator int32
-	for _, q := range r.queues {
-		coordinator = q.Coordinator
-	}
-	topics := slices.Compact(slices.Sorted(maps.Values(r.deadLetterTopics())))
-	described, _ := describeTopics(ctx, r.client.Broker(int(coordinator)), topics, groupconfig.TopicEnable)
-	for _, q := range r.queues {
-		enabled := valuesOf(described[q.DeadLetterTopic])[groupconfig.TopicEnable]
-		q.DeadLetterTopicDisabled = strings.EqualFold(strings.TrimSpace(enabled), "false")
 	}
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/progress"
-	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // This file finds the open transactions of a cluster, and those among them that hang. It takes three steps:
@@ -44,60 +43,77 @@ type Transactions struct {
 // HeldBack returns the transactions that are open in the partitions of a Metadata response, and so hold back records from
 // read_committed consumers. patience is the timeout of each of the three steps.
 func HeldBack(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, patience time.Duration) Transactions {
-	const all = false
-	return findTransactions(ctx, client, metadata, patience, all)
+	s := transactionSearch{client: client, patience: patience}
+	s.askLeaders(ctx, metadata)
+	if len(s.open) == 0 {
+		return s.found
+	}
+	s.describe(ctx, s.openProducers()) // an error only makes the orphans uncertain, and step 3 marks them as such
+	s.addHanging(ctx)
+	s.found.List = slices.DeleteFunc(s.found.List, func(t diagnose.Transaction) bool { return t.HeldBack() == 0 })
+	return s.found
 }
 
 // AllTransactions is like HeldBack, and also returns all other transactional ids.
 func AllTransactions(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, patience time.Duration) Transactions {
-	const all = true
-	return findTransactions(ctx, client, metadata, patience, all)
+	s := transactionSearch{client: client, patience: patience}
+	s.askLeaders(ctx, metadata)
+	s.describe(ctx, nil) // all producers
+	if s.found.Err == nil {
+		s.found.Err = s.listErr
+	}
+	s.addHanging(ctx)
+	return s.found
 }
 
-// findTransactions finds the open transactions at the leaders, and describes them at their coordinators. If all is true, it also
-// returns the transactional ids that hold back no records.
-func findTransactions(
-	ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, patience time.Duration, all bool,
-) Transactions {
-	// In a large cluster, step 1 asks the leaders in turns. Each turn reports progress, which restarts this timeout.
-	step, cancel := progress.WithTimeout(ctx, patience)
+// transactionSearch collects the results of the three steps.
+type transactionSearch struct {
+	client   *kgo.Client
+	patience time.Duration // the timeout of each step
+	found    Transactions
+	open     []openPartition // from the leaders, sorted by producer
+	listErr  error           // why found.List may lack transactional ids
+}
+
+// askLeaders is step 1.
+func (s *transactionSearch) askLeaders(ctx context.Context, metadata *kmsg.MetadataResponse) {
+	// In a large cluster, the leaders are asked in turns. Each turn reports progress, which restarts this timeout.
+	ctx, cancel := progress.WithTimeout(ctx, s.patience)
 	defer cancel()
-	fromLeaders := openPartitions(step, client, metadata)
-	found := Transactions{LeaderErr: fromLeaders.offsetsErr, Err: fromLeaders.producersErr}
-	var producers []int64 // the producers to ask the coordinators about; empty means all
-	if !all {
-		for _, o := range fromLeaders.open {
-			producers = append(producers, o.producerID)
-		}
-		producers = slices.Compact(producers) // fromLeaders.open is sorted by producer
-		if len(producers) == 0 {
-			return found
-		}
+	fromLeaders := openPartitions(ctx, s.client, metadata)
+	s.open = fromLeaders.open
+	s.found = Transactions{LeaderErr: fromLeaders.offsetsErr, Err: fromLeaders.producersErr}
+}
+
+// openProducers returns the producers that step 1 has found.
+func (s *transactionSearch) openProducers() (ids []int64) {
+	for _, o := range s.open {
+		ids = append(ids, o.producerID)
 	}
-	step, cancel = context.WithTimeout(ctx, patience)
+	return slices.Compact(ids)
+}
+
+// describe is step 2.
+func (s *transactionSearch) describe(ctx context.Context, producers []int64) {
+	ctx, cancel := context.WithTimeout(ctx, s.patience)
 	defer cancel()
-	list, listErr := askCoordinators(step, client, producers)
-	found.List = list
-	// After listErr, the list may lack transactional ids. That is an error if the caller wants all of them. Otherwise it only makes
-	// the orphans uncertain, and hangingTransactions marks them as such.
-	if all && found.Err == nil {
-		found.Err = listErr
+	s.found.List, s.listErr = askCoordinators(ctx, s.client, producers)
+}
+
+// addHanging is step 3.
+func (s *transactionSearch) addHanging(ctx context.Context) {
+	orphans := addOffsets(s.found.List, s.open)
+	if len(orphans) == 0 {
+		return
 	}
-	orphans := addOffsets(found.List, fromLeaders.open)
-	if len(orphans) > 0 {
-		step, cancel = context.WithTimeout(ctx, patience)
-		defer cancel()
-		orphans = withoutCopies(step, client, orphans)
-		openOrphans, err := stillOpen(step, client, orphans)
-		found.List = append(found.List, hangingTransactions(step, client, openOrphans, found.List, listErr)...)
-		if found.Err == nil {
-			found.Err = err
-		}
+	ctx, cancel := context.WithTimeout(ctx, s.patience)
+	defer cancel()
+	orphans = withoutCopies(ctx, s.client, orphans)
+	openOrphans, err := stillOpen(ctx, s.client, orphans)
+	s.found.List = append(s.found.List, hangingTransactions(ctx, s.client, openOrphans, s.found.List, s.listErr)...)
+	if s.found.Err == nil {
+		s.found.Err = err
 	}
-	if !all {
-		found.List = slices.DeleteFunc(found.List, func(t diagnose.Transaction) bool { return t.HeldBack() == 0 })
-	}
-	return found
 }
 
 // withoutCopies removes the partitions of read-only topics that a mirror copies from another cluster. Their transactions belong
@@ -198,13 +214,7 @@ func hangingTransactions(
 	doubt := "" // the explanation for UnknownOwner; empty if listed is complete
 	hasNoOwner := func(o openPartition) bool { return owners[o.producerID] == "" }
 	if slices.ContainsFunc(orphans, hasNoOwner) {
-		whyIncomplete := listErr
-		if whyIncomplete == nil {
-			whyIncomplete = checkNoneHidden(ctx, client)
-		}
-		if whyIncomplete != nil {
-			doubt = "its transactional id was not found, but " + whyHidden(whyIncomplete)
-		}
+		doubt = doubtAboutListing(ctx, client, listErr)
 	}
 	for _, o := range orphans {
 		if len(list) == 0 || list[len(list)-1].ProducerID != o.producerID {
@@ -229,85 +239,4 @@ func hangingTransactions(
 		}
 	}
 	return list
-}
-
-var errHiddenIDs = errors.New("ACLs may hide it from this user")
-
-func whyHidden(err error) string {
-	if errors.Is(err, errHiddenIDs) {
-		return err.Error()
-	}
-	return "not all coordinators have responded"
-}
-
-// checkNoneHidden returns nil if ListTransactions shows this user all transactional ids. That request silently leaves out the
-// ids without a coordinator, and those that the user may not describe.
-func checkNoneHidden(ctx context.Context, client *kgo.Client) error {
-	if err := checkNoneDenied(ctx, client); err != nil {
-		return err
-	}
-	metadata, err := Metadata(ctx, client, protocol.TransactionStateTopic)
-	if err != nil {
-		return err
-	}
-	for _, t := range metadata.Topics {
-		switch err := kerr.ErrorForCode(t.ErrorCode); {
-		case errors.Is(err, kerr.TopicAuthorizationFailed):
-			return errHiddenIDs
-		case errors.Is(err, kerr.UnknownTopicOrPartition): // without the topic, there are no transactional ids
-		case err != nil:
-			return err
-		}
-		for _, p := range t.Partitions { // the leaders of these partitions are the coordinators
-			if !slices.ContainsFunc(metadata.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == p.Leader }) {
-				return kerr.CoordinatorNotAvailable
-			}
-		}
-	}
-	return nil
-}
-
-// checkNoneDenied returns nil if the user may describe every transactional id. Ids that match the same ACLs get the same
-// decision, so it is enough to try one id for each pattern in the ACLs, and one id that matches no pattern.
-func checkNoneDenied(ctx context.Context, client *kgo.Client) error {
-	acls := kmsg.NewPtrDescribeACLsRequest()
-	acls.ResourceType = kmsg.ACLResourceTypeTransactionalId
-	acls.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
-	acls.Operation = kmsg.ACLOperationAny
-	acls.PermissionType = kmsg.ACLPermissionTypeAny
-	patterns, err := acls.RequestWith(ctx, client)
-	switch {
-	case err != nil:
-		return err
-	case patterns.ErrorCode == kerr.SecurityDisabled.Code:
-		return nil
-	case patterns.ErrorCode != 0: // without the ACLs, nothing can be ruled out
-		return errHiddenIDs
-	}
-	const unused = "~gracchus-check-of-rights" // an id that no ACL is expected to name
-	req := kmsg.NewPtrDescribeTransactionsRequest()
-	req.TransactionalIDs = []string{unused}
-	for _, r := range patterns.Resources {
-		if r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
-			r.ResourceName += unused // the bare prefix could also match a literal pattern
-		}
-		req.TransactionalIDs = append(req.TransactionalIDs, r.ResourceName)
-	}
-	for _, broker := range client.DiscoveredBrokers() { // any broker will do: each checks the permissions of all ids
-		var resp *kmsg.DescribeTransactionsResponse
-		resp, err = req.RequestWith(ctx, broker)
-		if err != nil {
-			continue
-		}
-		for _, t := range resp.TransactionStates {
-			if t.ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
-				return errHiddenIDs
-			}
-		}
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	return kerr.BrokerNotAvailable
 }

@@ -35,28 +35,11 @@ const (
 // add judges a letter, and either stops at it or adds it to the next transaction. It commits a transaction that is full.
 func (p *partitionRun) add(ctx context.Context, record *kgo.Record) error {
 	l := p.judge(record)
-	switch {
-	case p.Producer == nil: // without a producer the run is a preview, which never stops
-	case slices.Contains(p.Skip, l.Outcome): // the user has chosen to skip such letters
-	case l.Outcome == Old:
-		// The letter is so old that an earlier run, whose position has expired, may have sent it. Only a run that finds no position
-		// checks for old letters. So stop without a commit, which would store a position.
-		p.sentCount -= int64(len(p.batch.records)) // the collected records were counted, but are not sent now
-		return &StoppedError{l}
-	case l.Outcome == OtherTopic || l.Outcome == Superseded || l.Outcome == Undecided:
-		// The group does not read the target, or the letter could overwrite a newer value in a compacted target. The user must
-		// decide what to do. So commit the letters before this one, and stop.
-		if err := p.flush(ctx, l.Offset); err != nil {
-			return err
-		}
-		return &StoppedError{l}
+	if err := p.stopIfUserMustDecide(ctx, l); err != nil {
+		return err
 	}
-	size := len(record.Key) + len(record.Value)
-	for _, h := range record.Headers {
-		size += len(h.Key) + len(h.Value) + 2 // a header also stores two lengths
-	}
-	tooManyBytes := p.batch.letterBytes > 0 && p.batch.letterBytes+size > p.batchBytesLimit()
-	if len(p.batch.letters) >= maxLetters || tooManyBytes || p.batch.endsBytes >= p.endsBytesLimit() {
+	size := letterSize(record)
+	if p.batchIsFullFor(size) {
 		if err := p.flush(ctx, l.Offset); err != nil {
 			return err
 		}
@@ -77,6 +60,41 @@ func (p *partitionRun) add(ctx context.Context, record *kgo.Record) error {
 		return errEnough
 	}
 	return nil
+}
+
+// stopIfUserMustDecide returns a *StoppedError for a letter that the run may neither send nor skip.
+func (p *partitionRun) stopIfUserMustDecide(ctx context.Context, l Letter) error {
+	switch {
+	case p.Producer == nil: // without a producer the run is a preview, which never stops
+	case slices.Contains(p.Skip, l.Outcome): // the user has chosen to skip such letters
+	case l.Outcome == Old:
+		// The letter is so old that an earlier run, whose position has expired, may have sent it. Only a run that finds no position
+		// checks for old letters. So stop without a commit, which would store a position.
+		p.sentCount -= int64(len(p.batch.records)) // the collected records were counted, but are not sent now
+		return &StoppedError{l}
+	case l.Outcome == OtherTopic || l.Outcome == Superseded || l.Outcome == Undecided:
+		// The group does not read the target, or the letter could overwrite a newer value in a compacted target. The user must
+		// decide what to do. So commit the letters before this one, and stop.
+		if err := p.flush(ctx, l.Offset); err != nil {
+			return err
+		}
+		return &StoppedError{l}
+	}
+	return nil
+}
+
+// batchIsFullFor reports whether a letter of this size must go into the next batch.
+func (p *partitionRun) batchIsFullFor(size int) bool {
+	tooManyBytes := p.batch.letterBytes > 0 && p.batch.letterBytes+size > p.batchBytesLimit()
+	return len(p.batch.letters) >= maxLetters || tooManyBytes || p.batch.endsBytes >= p.endsBytesLimit()
+}
+
+func letterSize(record *kgo.Record) int {
+	size := len(record.Key) + len(record.Value)
+	for _, h := range record.Headers {
+		size += len(h.Key) + len(h.Value) + 2 // a header also stores two lengths
+	}
+	return size
 }
 
 // addRecord adds a record to send, and estimates by how much its partition makes the JSON of the ends grow.

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -74,44 +73,6 @@ type Resender struct {
 	seen       map[[sha256.Size]byte]bool // the hashes of the letters' records; see markSeen
 }
 
-// Decisions are the user's choices for the letters at which a run would otherwise stop. Old and Superseded are "send", "skip",
-// or "" to stop.
-type Decisions struct {
-	Old, Superseded string
-	SkipOtherTopics bool
-}
-
-// Decide sets OldBefore, SendSuperseded and Skip from the user's choices. It asks the group's coordinator for the retention of offsets.
-func (r *Resender) Decide(ctx context.Context, client *kadm.Client, coordinator int32, d Decisions) {
-	if d.Old != "send" {
-		r.OldBefore = time.Now().Add(-offsetsRetention(ctx, client, coordinator))
-	}
-	r.SendSuperseded = d.Superseded == "send"
-	if d.Old == "skip" {
-		r.Skip = append(r.Skip, Old)
-	}
-	if d.Superseded == "skip" {
-		r.Skip = append(r.Skip, Superseded)
-	}
-	if d.SkipOtherTopics {
-		r.Skip = append(r.Skip, OtherTopic)
-	}
-}
-
-// offsetsRetention returns how long a broker keeps committed offsets, or the default if the user may not ask.
-func offsetsRetention(ctx context.Context, client *kadm.Client, broker int32) time.Duration {
-	const maxMinutes = 50 * 365 * 24 * 60 // 50 years; the limit prevents an overflow of the Duration
-	described, _ := client.DescribeBrokerConfigs(ctx, broker)
-	for _, resource := range described {
-		for _, c := range resource.Configs {
-			if minutes, err := strconv.ParseInt(c.MaybeValue(), 10, 32); err == nil && c.Key == "offsets.retention.minutes" {
-				return time.Duration(min(minutes, maxMinutes)) * time.Minute
-			}
-		}
-	}
-	return 7 * 24 * time.Hour
-}
-
 // StoppedError is a letter at which a partition has stopped. The next run begins with it. Its Partition and Offset are those in
 // the dead letter topic, while its Topic is the target.
 type StoppedError struct{ Letter }
@@ -132,21 +93,25 @@ var errEnough = errors.New("all letters that were asked for are sent")
 
 // Run handles the letters that are there now. After a *StoppedError it goes on with the other partitions.
 // A preview does not stop. If ctx ends, Run finishes the open transaction.
-func (r *Resender) Run(ctx context.Context) (err error) {
+func (r *Resender) Run(ctx context.Context) error {
 	spans, err := r.readSpans(ctx)
 	if err != nil {
 		return err
 	}
-	if r.Producer != nil {
-		defer func() {
-			if err == nil {
-				r.awaitLastCommit(ctx)
-			}
-		}()
-	}
 	if err := r.describeTargets(ctx); err != nil {
 		return err
 	}
+	if err := r.runPartitions(ctx, spans); err != nil {
+		return err
+	}
+	if r.Producer != nil {
+		r.awaitLastCommit(ctx)
+	}
+	return nil
+}
+
+// runPartitions handles the letters of one partition after the other.
+func (r *Resender) runPartitions(ctx context.Context, spans []admin.Span) error {
 	r.sentCount = 0
 	r.seen = map[[sha256.Size]byte]bool{}
 	var stopped []error

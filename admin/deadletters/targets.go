@@ -10,15 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A "letter" is a record in a dead letter topic: the copy of an "original" record that a share group (a queue) has given up.
-// A Resender sends letters back to the topics of their originals, the "targets". A partitionRun does that for one partition of the
-// dead letter topic. It embeds the Resender, so the methods of both use the same fields.
-//
-// If a compacted target has got a newer value for a letter's key since the original, the letter is "superseded", and
-// sending it would overwrite that value. This file finds such letters, unless the user has set SendSuperseded.
+// A letter is a record in a dead letter topic: the copy of a record that a share group (a queue) has given up. A Resender sends
+// each letter back to the topic of that original record, its target. This file has what the Resender knows about the targets.
 
 // targetSettings are the settings of a topic that gets letters back.
 type targetSettings struct {
@@ -85,108 +80,6 @@ func (l Letter) target() targetPartition { return targetPartition{l.Topic, l.Sou
 
 // groupReads reports whether the share group reads a partition. Only such a partition may get letters back.
 func (r *Resender) groupReads(t targetPartition) bool { return r.Targets.Lookup(t.topic, t.partition) }
-
-// maxKeys is how many keys a run looks up in one pass over the targets.
-const maxKeys = 100_000
-
-// needsKeyLookup reports whether a letter goes to a compacted topic, where it must not overwrite a newer value of its key.
-func (p *partitionRun) needsKeyLookup(record *kgo.Record, l Letter) bool {
-	if p.SendSuperseded || !l.isToBeSent() || record.Key == nil {
-		return false
-	}
-	return p.groupReads(l.target()) && p.settings[l.Topic].compacted
-}
-
-// lookUpKeys prepares the check for superseded letters. It reads the letters from p.Next on, and collects the keys of those for
-// compacted targets. It then reads these targets, and stores in p.histories where each key occurs last. It covers at most maxKeys
-// letters of that kind, and returns the offset in the dead letter topic up to which the letters are covered.
-func (p *partitionRun) lookUpKeys(ctx context.Context) (end int64, err error) {
-	p.histories = map[targetPartition]*keyHistory{}
-	end = p.End
-	isCompacted := func(topic string) bool { return p.settings[topic].compacted }
-	if p.SendSuperseded || !slices.ContainsFunc(p.Targets.Topics(), isCompacted) {
-		return end, nil
-	}
-	keyCount := 0
-	err = p.Read(ctx, p.Topic, p.Partition, p.Next, p.End, func(records []*kgo.Record) error {
-		for _, record := range records {
-			l := parse(record, p.Group)
-			if !p.needsKeyLookup(record, l) {
-				continue
-			}
-			keyCount++
-			if keyCount > maxKeys {
-				end = record.Offset
-				return errEnough // only ends the reading
-			}
-			target := l.target()
-			if p.histories[target] == nil {
-				p.histories[target] = newKeyHistory()
-			}
-			p.histories[target].watch(record.Key, l.SourceOffset)
-		}
-		return nil
-	})
-	if err != nil && !errors.Is(err, errEnough) {
-		return 0, err
-	}
-	for target, history := range p.histories {
-		if err := p.readHistory(ctx, target, history); err != nil {
-			return 0, fmt.Errorf("looking for newer values in the compacted topic %s: %w", target.topic, err)
-		}
-	}
-	return end, nil
-}
-
-// readHistory shows the records of a target partition to h. h thus learns which keys have newer values, and which originals still
-// exist. It takes two scans:
-//
-//  1. The first reads with read_committed, up to the last stable offset. It finds the committed originals and the newer values
-//     (stateCommitted).
-//  2. The second reads with read_uncommitted, up to the end. Below the last stable offset, it finds the originals in aborted
-//     transactions, which a queue with read_uncommitted delivers too (stateMaybeAborted). From that offset on, it finds the records
-//     that may yet become newer values (stateUndecided).
-func (p *partitionRun) readHistory(ctx context.Context, target targetPartition, h *keyHistory) error {
-	listLastStableOffsets := p.Admin.ListCommittedOffsets // despite its name, it has nothing to do with the offsets of groups
-	stableOffsets, err := p.listOffsets(ctx, listLastStableOffsets, []string{target.topic})
-	if err != nil {
-		return err
-	}
-	endOffsets, err := p.listEnds(ctx, []string{target.topic})
-	if err != nil {
-		return err
-	}
-	lastStable := stableOffsets[target.topic][target.partition].Offset
-	end := endOffsets[target.topic][target.partition].Offset
-	// Newer values come after their originals. So each scan begins at the first original that h is still looking for, but no later
-	// than the last stable offset. The first scan thus begins at the oldest original. If it finds all originals, the second scan
-	// reads only from the last stable offset on.
-	scan := func(read ReadFunc, to int64, stateAt func(offset int64) recordState) error {
-		from := min(h.firstUnseen(), lastStable)
-		if from >= to {
-			return nil
-		}
-		return read(ctx, target.topic, target.partition, from, to, func(records []*kgo.Record) error {
-			for _, record := range records {
-				// An interrupted run may have sent a letter without storing its progress, so this run meets the letter again. The
-				// record that was sent then must not count as a newer value.
-				if _, isOfUnhandledLetter := p.unhandledLetterOf(record); !isOfUnhandledLetter {
-					h.see(record.Key, record.Offset, stateAt(record.Offset))
-				}
-			}
-			return nil
-		})
-	}
-	if err := scan(p.ReadStable, lastStable, func(int64) recordState { return stateCommitted }); err != nil {
-		return err
-	}
-	return scan(p.Read, end, func(offset int64) recordState {
-		if offset >= lastStable {
-			return stateUndecided
-		}
-		return stateMaybeAborted
-	})
-}
 
 // explainRefusal improves the error with which a target has refused a transaction. A compacted topic refuses a record without a
 // key, so if the transaction had such a letter, the new error names it. Such a letter is sent only if the run did not know that the

@@ -2,25 +2,17 @@ package declared
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 // Expected tracks the steps of a plan that have been taken. A plan makes the cluster match a file that declares topics, queues
 // (share groups), ACLs and quotas. Brokers learn of changes with a delay. So before the next step, checks make sure that each
 // broker shows the changes of the earlier steps.
-//
-// Each check is an [admin.BrokerCheck]. Its function Lacks returns a change that the broker does not show yet, or "". Its field
-// Entries estimates the size of the broker's response.
 type Expected struct {
 	plan       *Plan
 	acls       map[acl.Binding]admin.ACL // the ACLs that the principals named in the file have after the steps so far
@@ -127,114 +119,4 @@ func (e *Expected) lacksACL(ctx context.Context, broker kmsg.Requestor) (string,
 		}
 	}
 	return "", nil
-}
-
-// partitionsCheck looks for the new partitions of topics, and for their leaders.
-func partitionsCheck(topics []TopicChange) admin.BrokerCheck {
-	var names []string
-	entries := 0
-	for _, t := range topics {
-		names = append(names, t.Name)
-		entries += t.Partitions
-	}
-	return admin.BrokerCheck{
-		Entries: entries,
-		Lacks: func(ctx context.Context, broker kmsg.Requestor) (string, error) {
-			metadata, err := admin.Metadata(ctx, broker, names...)
-			if err != nil {
-				return "", err
-			}
-			shown := map[string]kmsg.MetadataResponseTopic{}
-			for _, t := range metadata.Topics {
-				shown[text.OrEmpty(t.Topic)] = t
-			}
-			for _, want := range topics {
-				t := shown[want.Name]
-				switch {
-				case t.ErrorCode == kerr.TopicAuthorizationFailed.Code:
-					return "", explain.Code(t.ErrorCode, nil, "topic %s", want.Name)
-				case len(t.Partitions) == 0:
-					return "topic " + want.Name, nil
-				case len(t.Partitions) < want.Partitions:
-					return "the new partitions of topic " + want.Name, nil
-				}
-				for _, p := range t.Partitions {
-					isNew := int(p.Partition) >= want.PartitionsBefore
-					if isNew && p.Leader < 0 {
-						return fmt.Sprintf("a leader of partition %d of topic %s", p.Partition, want.Name), nil
-					}
-				}
-			}
-			return "", nil
-		},
-	}
-}
-
-// settingsCheck looks for the new settings of topics or groups. It ignores those that a broker of another release does not know.
-func settingsCheck(kind kmsg.ConfigResourceType, changes map[string]Settings) admin.BrokerCheck {
-	const valuesPerResource = 40 // about how many settings a broker reports for a topic or group
-	var names []string
-	for name := range sorted(changes) {
-		names = append(names, name)
-	}
-	return admin.BrokerCheck{
-		Entries: valuesPerResource * len(names),
-		Lacks: func(ctx context.Context, broker kmsg.Requestor) (string, error) {
-			all, err := admin.DescribeConfigs(ctx, broker, kind, names)
-			if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) { // an unknown topic is reported as lacking below
-				return "", err
-			}
-			for _, name := range names {
-				resource := admin.Resource{Type: kind, Name: name}
-				if all[name] == nil {
-					return resource.String(), nil
-				}
-				for _, s := range changes[name] {
-					v, known := all[name][s.Name]
-					if known && !v.IsSensitive && !s.isShownBy(v) { // a broker hides sensitive values
-						return fmt.Sprintf("the change of %s of %s", s.Name, resource), nil
-					}
-				}
-			}
-			return "", nil
-		},
-	}
-}
-
-// isShownBy reports whether a broker's value v reflects the change. s.After is nil for a deletion. isOwn reports whether the value
-// is set for the topic or group itself, and is no default.
-func (s SettingChange) isShownBy(v admin.ConfigValue) bool {
-	if s.After == nil {
-		return !isOwn(v)
-	}
-	return isOwn(v) && hasValue(v, *s.After)
-}
-
-// quotasCheck looks for the new values of quotas.
-func quotasCheck(changes []QuotaChange) admin.BrokerCheck {
-	return admin.BrokerCheck{Entries: len(changes), Lacks: func(ctx context.Context, broker kmsg.Requestor) (string, error) {
-		all, err := admin.FindQuotas(ctx, broker)
-		if err != nil {
-			return "", err
-		}
-		present := map[string]map[string]float64{}
-		for _, q := range all {
-			present[q.Entity.String()] = q.Values
-		}
-		for _, c := range changes {
-			for _, s := range c.Settings {
-				value, isSet := present[c.Entity.String()][s.Name]
-				var isShown bool
-				if s.After == nil { // the change deletes the quota
-					isShown = !isSet
-				} else {
-					isShown = isSet && admin.FormatQuota(value) == *s.After
-				}
-				if !isShown {
-					return fmt.Sprintf("the change of %s of %s", s.Name, c.Entity), nil
-				}
-			}
-		}
-		return "", nil
-	}}
 }

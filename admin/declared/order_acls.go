@@ -39,6 +39,49 @@ type addition struct {
 	copiesToRemove []admin.ACL
 }
 
+// orderAddition returns the order in which to add new ACLs, given that those in base exist.
+func (s accessState) orderAddition(base, added []admin.ACL) (a addition) {
+	patternsWithACLs := patternsOf(base)
+	var closers []admin.ACL // the new ACLs whose patterns have resources that are still open
+	for _, one := range added {
+		switch {
+		case s.Policy.AllowUnlisted && !covers(patternsWithACLs, one.Binding().Pattern):
+			closers = append(closers, one)
+		case isDenial(one):
+			a.denials = append(a.denials, one)
+		default:
+			a.grants = append(a.grants, one)
+		}
+	}
+	patterns, byPattern := groupByPattern(closers)
+	for _, pattern := range patterns {
+		copies, depth := copyWiderACLs(pattern, byPattern)
+		for len(a.closing) <= depth {
+			a.closing = append(a.closing, nil)
+		}
+		a.closing[depth] = append(a.closing[depth], byPattern[pattern]...)
+		a.closing[depth] = append(a.closing[depth], copies...)
+		a.copiesToRemove = append(a.copiesToRemove, copies...)
+	}
+	slices.Reverse(a.closing) // a greater depth means a narrower pattern, which must come first
+	return a
+}
+
+// copyWiderACLs copies the ACLs of all wider patterns in byPattern to pattern, without duplicates. depth is the number of those
+// wider patterns.
+func copyWiderACLs(pattern acl.Pattern, byPattern map[acl.Pattern][]admin.ACL) (copies []admin.ACL, depth int) {
+	for wider := range widerPatterns(pattern) {
+		if len(byPattern[wider]) == 0 {
+			continue
+		}
+		narrowed := withPattern(byPattern[wider], pattern)
+		alreadyThere := slices.Concat(byPattern[pattern], copies)
+		copies = append(copies, withoutACLs(narrowed, alreadyThere)...)
+		depth++
+	}
+	return copies, depth
+}
+
 // removal is a safe order for removing ACLs: an addition run backwards. Its fields are the steps, in order. The first adds
 // temporary copies, and the other three remove ACLs.
 type removal struct {
@@ -46,6 +89,14 @@ type removal struct {
 	grants      []admin.ACL
 	opening     [][]admin.ACL // the last ACLs of resources, in steps from the widest patterns to the narrowest
 	denials     []admin.ACL
+}
+
+// orderRemoval returns the order in which to remove old ACLs, so that those in final remain. It computes how the old ACLs would be
+// added to final, and reverses that.
+func (s accessState) orderRemoval(final, removed []admin.ACL) removal {
+	a := s.orderAddition(final, removed)
+	slices.Reverse(a.closing)
+	return removal{copiesToAdd: a.copiesToRemove, grants: a.grants, opening: a.closing, denials: a.denials}
 }
 
 // aclOrder has the steps for the ACLs. They are taken in the order of its fields. The fields are separate so that [Plan.Order] can
@@ -100,51 +151,6 @@ func (s accessState) order(toAdd, toRemove, ownGrants []admin.ACL) aclOrder {
 	rest = append(rest, Step{RemoveACLs: removing.denials}, Step{AddACLs: addLast}, Step{RemoveACLs: removeLast})
 	o.rest = withoutEmpty(rest...)
 	return o
-}
-
-// orderAddition returns the order in which to add new ACLs, given that those in base exist.
-func (s accessState) orderAddition(base, added []admin.ACL) (a addition) {
-	patternsWithACLs := patternsOf(base)
-	var closers []admin.ACL // the new ACLs whose patterns have resources that are still open
-	for _, one := range added {
-		switch {
-		case s.Policy.AllowUnlisted && !covers(patternsWithACLs, one.Binding().Pattern):
-			closers = append(closers, one)
-		case isDenial(one):
-			a.denials = append(a.denials, one)
-		default:
-			a.grants = append(a.grants, one)
-		}
-	}
-	patterns, byPattern := groupByPattern(closers)
-	for _, pattern := range patterns {
-		ofPattern := byPattern[pattern]
-		var copies []admin.ACL
-		depth := 0 // how many wider patterns also close resources
-		for wider := range widerPatterns(pattern) {
-			if len(byPattern[wider]) > 0 {
-				narrowed := withPattern(byPattern[wider], pattern)
-				alreadyThere := slices.Concat(ofPattern, copies)
-				copies = append(copies, withoutACLs(narrowed, alreadyThere)...)
-				depth++
-			}
-		}
-		for len(a.closing) <= depth {
-			a.closing = append(a.closing, nil)
-		}
-		a.closing[depth] = append(append(a.closing[depth], ofPattern...), copies...)
-		a.copiesToRemove = append(a.copiesToRemove, copies...)
-	}
-	slices.Reverse(a.closing) // a greater depth means a narrower pattern, which must come first
-	return a
-}
-
-// orderRemoval returns the order in which to remove old ACLs, so that those in final remain. It computes how the old ACLs would be
-// added to final, and reverses that.
-func (s accessState) orderRemoval(final, removed []admin.ACL) removal {
-	a := s.orderAddition(final, removed)
-	slices.Reverse(a.closing)
-	return removal{copiesToAdd: a.copiesToRemove, grants: a.grants, opening: a.closing, denials: a.denials}
 }
 
 // mayLockOut reports whether new ACLs can take away the right to change or list ACLs. They can if the cluster resource is still

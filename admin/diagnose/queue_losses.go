@@ -84,71 +84,79 @@ func (p *QueuePartition) unfinishedBytes() int64 {
 	return int64(float64(p.Retention.LogBytes) * float64(fromStart) / float64(all)) // assumes that all records have the same size
 }
 
+type lossKind int
+
+const (
+	recordsLost    lossKind = iota // records were deleted
+	nearTimeLimit                  // unfinished records are older than half of retention.ms
+	nearSizeLimit                  // unfinished records take more than half of retention.bytes
+	mayBeCompacted                 // compaction may remove unfinished records
+)
+
+type lossCause struct {
+	kind  lossKind
+	topic string
+}
+
 // lossProblems finds the records that a queue has lost or may lose soon, for each of its topics.
 func lossProblems(q *Queue, now time.Time) []Problem {
-	type kind int
-	const (
-		lost      kind = iota // records were deleted
-		old                   // unfinished records are older than half of retention.ms
-		large                 // unfinished records take more than half of retention.bytes
-		compacted             // compaction may remove unfinished records
-	)
-	type cause struct {
-		kind
-		topic string
-	}
-	var found causes[cause] // groups the partitions, so that each cause becomes one problem
-	records := map[cause]int64{}
+	var found causes[lossCause] // groups the partitions, so that each cause becomes one problem
+	records := map[lossCause]int64{}
 	limits := map[string]*QueueRetention{} // by topic
 	for i := range q.Partitions {
 		p := &q.Partitions[i]
-		add := func(k kind, n int64) {
+		add := func(k lossKind, n int64) {
 			if n > 0 {
-				c := cause{k, p.Topic}
+				c := lossCause{k, p.Topic}
 				found.add(c, func() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) })
 				records[c] += n
 			}
 		}
-		add(lost, p.recentLosses(now))
+		add(recordsLost, p.recentLosses(now))
 		retention := p.Retention
 		if retention == nil {
 			continue
 		}
 		limits[p.Topic] = retention
 		remaining := p.Remaining()
-		add(old, min(retention.Old, remaining))
+		add(nearTimeLimit, min(retention.Old, remaining))
 		if retention.Bytes >= 0 && p.unfinishedBytes() > retention.Bytes/2 {
-			add(large, remaining)
+			add(nearSizeLimit, remaining)
 		}
 		if retention.Compacted {
-			add(compacted, remaining)
+			add(mayBeCompacted, remaining)
 		}
 	}
-	return found.problems(func(c cause, _ int) Problem {
-		n := number(int(records[c]), "unfinished record", "unfinished records")
-		p := Problem{Level: Warning, Check: CheckQueueNearRetention}
-		raise := "Start more workers, or keep the records for longer with gracchus config alter topic " + c.topic + " --add-config "
-		switch c.kind {
-		case lost:
-			p.Check = CheckQueueLostRecords
-			p.What = fmt.Sprintf("Queue %s has lost up to %s of topic %s to retention or DeleteRecords. "+
-				"The count includes transaction markers and aborted records.", q.Name, n, c.topic)
-			p.Do = "If jobs are missing, send them again, and start more workers or raise retention.ms and retention.bytes of the topic."
-		case old:
-			p.What = fmt.Sprintf("Queue %s has %s in topic %s with more than half the age at which retention.ms=%d deletes records.",
-				q.Name, n, c.topic, limits[c.topic].Time.Milliseconds())
-			p.Do = raise + "retention.ms=N."
-		case large:
-			p.What = fmt.Sprintf("Queue %s has %s in topic %s with more than half the size at which retention.bytes=%d deletes records.",
-				q.Name, n, c.topic, limits[c.topic].Bytes)
-			p.Do = raise + "retention.bytes=N."
-		default:
-			p.Check = CheckQueueCompactedTopic
-			p.What = fmt.Sprintf("Queue %s has %s in the compacted topic %s, where a later record with the same key removes an "+
-				"earlier one.", q.Name, n, c.topic)
-			p.Do = fmt.Sprintf("If workers must get every record, turn compaction off with gracchus config alter topic %s "+
-				"--add-config cleanup.policy=delete.", c.topic)
-		}
-		return p
+	return found.problems(func(c lossCause, _ int) Problem {
+		return c.problem(q.Name, records[c], limits[c.topic])
 	})
+}
+
+// problem describes the loss of some records of a queue. limits may be nil for recordsLost.
+func (c lossCause) problem(queue string, records int64, limits *QueueRetention) Problem {
+	n := number(int(records), "unfinished record", "unfinished records")
+	p := Problem{Level: Warning, Check: CheckQueueNearRetention}
+	raise := "Start more workers, or keep the records for longer with gracchus config alter topic " + c.topic + " --add-config "
+	switch c.kind {
+	case recordsLost:
+		p.Check = CheckQueueLostRecords
+		p.What = fmt.Sprintf("Queue %s has lost up to %s of topic %s to retention or DeleteRecords. "+
+			"The count includes transaction markers and aborted records.", queue, n, c.topic)
+		p.Do = "If jobs are missing, send them again, and start more workers or raise retention.ms and retention.bytes of the topic."
+	case nearTimeLimit:
+		p.What = fmt.Sprintf("Queue %s has %s in topic %s with more than half the age at which retention.ms=%d deletes records.",
+			queue, n, c.topic, limits.Time.Milliseconds())
+		p.Do = raise + "retention.ms=N."
+	case nearSizeLimit:
+		p.What = fmt.Sprintf("Queue %s has %s in topic %s with more than half the size at which retention.bytes=%d deletes records.",
+			queue, n, c.topic, limits.Bytes)
+		p.Do = raise + "retention.bytes=N."
+	default:
+		p.Check = CheckQueueCompactedTopic
+		p.What = fmt.Sprintf("Queue %s has %s in the compacted topic %s, where a later record with the same key removes an "+
+			"earlier one.", queue, n, c.topic)
+		p.Do = fmt.Sprintf("If workers must get every record, turn compaction off with gracchus config alter topic %s "+
+			"--add-config cleanup.policy=delete.", c.topic)
+	}
+	return p
 }

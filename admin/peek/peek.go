@@ -101,17 +101,19 @@ func List(ctx context.Context, client *kgo.Client, g admin.Group, queue *diagnos
 		if l.More && !l.ordered {
 			continue
 		}
-		if next, err := l.partition(ctx, p); err != nil {
-			what := fmt.Sprintf("the jobs of %s-%d", p.Topic, p.Partition)
-			if next > q.From {
-				what += fmt.Sprintf(" from offset %d on", next)
-			}
-			if ctx.Err() != nil {
-				l.Gaps = append(l.Gaps, diagnose.Gap{What: what + ", and those of later partitions", Err: err})
-				break
-			}
-			l.Gaps = append(l.Gaps, diagnose.Gap{What: what, Err: err})
+		next, err := l.partition(ctx, p)
+		if err == nil {
+			continue
 		}
+		what := fmt.Sprintf("the jobs of %s-%d", p.Topic, p.Partition)
+		if next > q.From {
+			what += fmt.Sprintf(" from offset %d on", next)
+		}
+		if ctx.Err() != nil {
+			l.Gaps = append(l.Gaps, diagnose.Gap{What: what + ", and those of later partitions", Err: err})
+			break
+		}
+		l.Gaps = append(l.Gaps, diagnose.Gap{What: what, Err: err})
 	}
 	return l.Result
 }
@@ -121,15 +123,8 @@ func List(ctx context.Context, client *kgo.Client, g admin.Group, queue *diagnos
 func (l *lister) partition(ctx context.Context, p diagnose.QueuePartition) (next int64, err error) {
 	q := sharestatus.JobsQuery{Topic: p.Topic, Partition: p.Partition, From: l.query.From, States: l.query.States}
 	q.Keys = l.ordered // also ask for the worst keys
-	for first := true; ; first = false {
-		switch {
-		case l.More: // an earlier partition has filled the result, so ask only for the worst keys
-			q.Limit = 0
-		case first && l.query.Key == nil: // one job more than is needed shows whether to set More
-			q.Limit = min(l.query.Limit-len(l.Jobs)+1, sharestatus.MaxJobs)
-		default: // many of the returned jobs may be filtered out, so ask for a full page
-			q.Limit = sharestatus.MaxJobs
-		}
+	q.Limit = l.firstPageSize()
+	for {
 		found, err := admin.AskJobs(ctx, l.client, p.Leader, l.group.Name, &q)
 		if err != nil {
 			return q.From, err
@@ -147,7 +142,20 @@ func (l *lister) partition(ctx context.Context, p diagnose.QueuePartition) (next
 			return q.From, nil
 		}
 		q.From = found.Jobs[len(found.Jobs)-1].Offset + 1
+		q.Limit = sharestatus.MaxJobs
 		q.Keys = false // the first page has brought the worst keys
+	}
+}
+
+// firstPageSize returns how many jobs the first request for a partition asks for.
+func (l *lister) firstPageSize() int {
+	switch {
+	case l.More: // an earlier partition has filled the result, so ask only for the worst keys
+		return 0
+	case l.query.Key != nil: // many of the returned jobs may be filtered out, so ask for a full page
+		return sharestatus.MaxJobs
+	default: // one job more than is needed shows whether to set More
+		return min(l.query.Limit-len(l.Jobs)+1, sharestatus.MaxJobs)
 	}
 }
 

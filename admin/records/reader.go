@@ -15,16 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
-
-// Reader.Read works in rounds. A round looks up the leaders of the partitions, and runs fetchFromLeader in one goroutine for each
-// leader. These goroutines fetch, advance their spans, and send each partition's raw batches (a boundedChunk) to the round's own
-// goroutine, which decodes them and delivers the records.
-//
-// With tiered storage, a leader may respond without records while it downloads them from its "remote store".
 
 // Span is a range of offsets in a partition.
 type Span struct {
@@ -72,13 +64,6 @@ func ReaderOptions() []kgo.Opt {
 // MaxResponse is the largest response that consumers accept. It is so high because a broker sends the first batch whatever its size.
 const MaxResponse = 1 << 30
 
-// The limits of a fetch. A larger batch still comes, alone.
-const (
-	fetchWait           = 500 * time.Millisecond
-	fetchBytes          = 16 << 20
-	fetchPartitionBytes = 1 << 20
-)
-
 const (
 	// leaderLookupInterval is how long a round may last. The next round looks up the partitions and their leaders again.
 	leaderLookupInterval = 30 * time.Second
@@ -91,7 +76,7 @@ const (
 )
 
 // Read calls deliver with the records of the spans until all are read, ctx ends or deliver returns an error.
-// Each call has records of one partition, which come in their order.
+// Each call has records of one partition, which come in their order. Read works in rounds, each of which looks up the leaders anew.
 func (r *Reader) Read(ctx context.Context, spans []Span, deliver func([]*kgo.Record) error) error {
 	todo := readState{partitionCount: len(spans)}
 	for _, s := range spans {
@@ -148,46 +133,8 @@ func (todo *readState) addNewPartitions(found kadm.TopicDetails) {
 	}
 }
 
-// IsLocal reports whether an error comes from the caller's own function or from the data, and not from a request.
-func IsLocal(err error) bool {
-	return errors.As(err, new(*deliveryError)) || errors.As(err, new(*dataError))
-}
-
-// isTemporary reports whether another attempt may succeed.
-func isTemporary(err error) bool {
-	if IsLocal(err) {
-		return false
-	}
-	refused, ok := errors.AsType[*kerr.Error](err)
-	return !ok || refused.Retriable // an error without a Kafka code, such as a broken connection, counts as temporary
-}
-
-// deliveryError is an error that the caller's function deliver has returned.
-type deliveryError struct{ error }
-
-func (e *deliveryError) Unwrap() error { return e.error }
-
-// dataError is a batch that cannot be read.
-type dataError struct{ error }
-
-func (e *dataError) Unwrap() error { return e.error }
-
-// OffsetGoneError means that a span begins after the end of its partition.
-type OffsetGoneError struct{ Span }
-
-func (e *OffsetGoneError) Error() string {
-	return fmt.Sprintf("partition %d of topic %s has no offset %d any more: it may have been deleted and created again",
-		e.Partition, e.Topic, e.Next)
-}
-
-// boundedChunk is a chunk of which only the offsets in [next, end) are to be delivered.
-type boundedChunk struct {
-	Chunk
-	next, end int64
-}
-
 // round asks which brokers lead the partitions, and reads from all of them at the same time. It ends when all
-// spans are done, a broker returns an error, or it is time to look for leaders again. madeProgress is true if any chunk has
+// spans are done, a broker returns an error, or it is time to look for leaders again. madeProgress is true if any batches have
 // arrived.
 func (r *Reader) round(ctx context.Context, todo *readState, deliver func([]*kgo.Record) error) (madeProgress bool, err error) {
 	topics := map[string]bool{}
@@ -206,6 +153,18 @@ func (r *Reader) round(ctx context.Context, todo *readState, deliver func([]*kgo
 	if leaderlessErr != nil {
 		deadline = time.Now().Add(leaderlessLookupInterval)
 	}
+	madeProgress, err = r.readFromLeaders(ctx, spansByLeader, deadline, deliver)
+	if err != nil {
+		return madeProgress, err
+	}
+	return madeProgress, leaderlessErr
+}
+
+// readFromLeaders starts one goroutine for each leader, which fetches raw batches and advances its spans. The calling goroutine
+// decodes the batches, and delivers their records. The first error stops all fetches.
+func (r *Reader) readFromLeaders(
+	ctx context.Context, spansByLeader map[int32][]*Span, deadline time.Time, deliver func([]*kgo.Record) error,
+) (madeProgress bool, err error) {
 	fetchCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	chunks := make(chan boundedChunk)
@@ -236,10 +195,7 @@ func (r *Reader) round(ctx context.Context, todo *readState, deliver func([]*kgo
 	if decodeErr != nil {
 		return madeProgress, decodeErr
 	}
-	if err := context.Cause(fetchCtx); err != nil {
-		return madeProgress, err
-	}
-	return madeProgress, leaderlessErr
+	return madeProgress, context.Cause(fetchCtx)
 }
 
 // leadersOf returns the spans by the brokers that lead their partitions. The error names a partition without a leader.
@@ -257,172 +213,4 @@ func leadersOf(spans []*Span, found kadm.TopicDetails) (leaders map[int32][]*Spa
 		}
 	}
 	return leaders, err
-}
-
-// fetchFromLeader fetches the spans of one leader until they are done, or the deadline has passed.
-func (r *Reader) fetchFromLeader(ctx context.Context, leader int32, spans []*Span, deadline time.Time, chunks chan<- boundedChunk) error {
-	noDownloadAt := time.Now() // the last time at which no span was waiting for the remote store
-	for len(spans) > 0 && time.Now().Before(deadline) {
-		req := newFetch(r.Committed, fetchBytes, fetchPartitionBytes, spans...)
-		req.MaxWaitMillis = int32(fetchWait.Milliseconds())
-		req.MinBytes = 1
-		resp, err := req.RequestWith(ctx, r.Client.Broker(int(leader)))
-		if err != nil {
-			return err
-		}
-		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-			return err
-		}
-		outcome, err := r.forwardResponse(ctx, leader, spans, resp, chunks)
-		if err != nil {
-			return err
-		}
-		downloading, err := askWhichAreRemote(ctx, r.Client.Broker(int(leader)), slices.Collect(maps.Keys(outcome.unserved))...)
-		if err != nil {
-			return err
-		}
-		endCompactedSpans(outcome.unserved, downloading)
-		if len(downloading) == 0 {
-			noDownloadAt = time.Now()
-		} else if time.Since(noDownloadAt) > slowDownload { // the remote store has delivered nothing for too long
-			return &RemoteError{*downloading[0], leader}
-		}
-		// The spans that have advanced come last in the next request, so that all have their turn.
-		hasAdvanced := func(s *Span) bool { return outcome.advanced[s] }
-		spans = slices.Concat(lists.WithoutFunc(spans, hasAdvanced), lists.Filter(spans, hasAdvanced))
-		spans = slices.DeleteFunc(spans, (*Span).done)
-	}
-	return nil
-}
-
-// fetchOutcome says what one response has brought for each span.
-type fetchOutcome struct {
-	advanced map[*Span]bool
-	// unserved has the high watermarks of the spans that got nothing although they are behind. It is filled only if the whole
-	// response is empty. Otherwise the records of other partitions may just have left no room for these spans.
-	unserved map[*Span]int64
-}
-
-// forwardResponse calls forwardBatches for each partition of a response. A partition that fails does not hold up the others: the
-// first error is returned at the end.
-func (r *Reader) forwardResponse(
-	ctx context.Context, leader int32, spans []*Span, resp *kmsg.FetchResponse, chunks chan<- boundedChunk,
-) (_ fetchOutcome, firstErr error) {
-	type place struct {
-		topic     string
-		partition int32
-	}
-	asked := map[place]*Span{}
-	for _, s := range spans {
-		asked[place{s.Topic, s.Partition}] = s
-	}
-	responseIsEmpty := !slices.ContainsFunc(resp.Topics, hasBatches)
-	outcome := fetchOutcome{advanced: map[*Span]bool{}, unserved: map[*Span]int64{}}
-	for _, t := range resp.Topics {
-		for i := range t.Partitions {
-			p := &t.Partitions[i]
-			s := asked[place{t.Topic, p.Partition}]
-			if s == nil {
-				continue
-			}
-			fetchOffset := s.Next
-			if err := r.forwardBatches(ctx, s, p, chunks); err != nil {
-				if firstErr == nil {
-					firstErr = blameStore(ctx, r.Client, leader, s, err) // a *RemoteError if the remote store is the cause, or else err
-				}
-				continue
-			}
-			if s.Next > fetchOffset {
-				outcome.advanced[s] = true
-			} else if responseIsEmpty && s.Next < p.HighWatermark {
-				outcome.unserved[s] = p.HighWatermark
-			}
-		}
-	}
-	return outcome, firstErr
-}
-
-// endCompactedSpans marks as done the unserved spans for which no record can come any more. If such a span is not waiting for a
-// download, compaction has removed its records up to the high watermark.
-func endCompactedSpans(unserved map[*Span]int64, downloading []*Span) {
-	for s, highWatermark := range unserved {
-		if s.End != Follow && s.End <= highWatermark && !slices.Contains(downloading, s) {
-			s.Next = s.End
-		}
-	}
-}
-
-func hasBatches(t kmsg.FetchResponseTopic) bool {
-	return slices.ContainsFunc(t.Partitions, func(p kmsg.FetchResponseTopicPartition) bool { return len(p.RecordBatches) > 0 })
-}
-
-// forwardBatches sends the batches of one partition to chunks, and advances its span.
-func (r *Reader) forwardBatches(ctx context.Context, s *Span, p *kmsg.FetchResponseTopicPartition, chunks chan<- boundedChunk) error {
-	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-		if errors.Is(err, kerr.OffsetOutOfRange) {
-			return r.skipDeleted(ctx, s)
-		}
-		return fmt.Errorf("partition %d of topic %s: %w", s.Partition, s.Topic, err)
-	}
-	batches, next, err := wholeBatches(p.RecordBatches)
-	if err != nil {
-		return &dataError{fmt.Errorf("partition %d of topic %s at offset %d: %w", s.Partition, s.Topic, s.Next, err)}
-	}
-	if len(batches) > 0 {
-		c := Chunk{
-			Topic:     s.Topic,
-			Partition: s.Partition,
-			Batches:   batches,
-			Aborted:   p.AbortedTransactions,
-			Decided:   r.Committed, // a read_committed fetch returns only transactions that have ended
-		}
-		select {
-		case chunks <- boundedChunk{Chunk: c, next: s.Next, end: s.End}:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	s.Next = max(s.Next, next)
-	return nil
-}
-
-// skipDeleted moves a span to the first record that still exists.
-func (r *Reader) skipDeleted(ctx context.Context, s *Span) error {
-	starts, err := kadm.NewClient(r.Client).ListStartOffsets(ctx, s.Topic)
-	if err != nil {
-		return err
-	}
-	start, ok := starts.Lookup(s.Topic, s.Partition)
-	if !ok || start.Err != nil {
-		return fmt.Errorf("partition %d of topic %s: %w", s.Partition, s.Topic, kerr.LeaderNotAvailable)
-	}
-	if start.Offset <= s.Next { // the offset is not below the log's start, so it must be beyond its end
-		return &dataError{&OffsetGoneError{*s}}
-	}
-	s.Next = start.Offset
-	return nil
-}
-
-// newFetch returns a request for the next offsets of spans. The broker responds at once, unless the caller sets a wait.
-func newFetch(committed bool, responseBytes, partitionBytes int32, spans ...*Span) *kmsg.FetchRequest {
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes = responseBytes
-	if committed {
-		req.IsolationLevel = admin.ReadCommitted
-	}
-	topics := map[string]int{} // their places in the request
-	for _, s := range spans {
-		i, ok := topics[s.Topic]
-		if !ok {
-			i = len(req.Topics)
-			topics[s.Topic] = i
-			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: s.Topic})
-		}
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition = s.Partition
-		p.FetchOffset = s.Next
-		p.PartitionMaxBytes = partitionBytes
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
-	}
-	return req
 }

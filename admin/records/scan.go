@@ -54,22 +54,7 @@ func (t *Topic) Scan(ctx context.Context, s *Scan, deliver func([]Copy) error) e
 			return nil
 		}
 		c.skipAborted = s.Committed
-		var copies []Copy
-		size := 0
-		// Walk visits the records until the function returns false. It passes an unreadable batch as one record with Unreadable set.
-		next, err := c.Walk(s.Next, s.End, func(r *Record) bool {
-			unwanted := r.Unreadable == nil && s.Keep != nil && !s.Keep(r) // the caller always learns of an unreadable batch
-			if unwanted {
-				return ctx.Err() == nil
-			}
-			one := Copy{Info: r.Info}
-			if r.Unreadable == nil && r.HeaderCount <= maxCopiedHeaders {
-				one.Record = r.copy()
-				size += MemoryOf(one.Record)
-			}
-			copies = append(copies, one)
-			return size < s.DeliveryBytes && ctx.Err() == nil
-		})
+		copies, next, err := s.copyFrom(ctx, &c)
 		if err != nil {
 			return err
 		}
@@ -82,6 +67,26 @@ func (t *Topic) Scan(ctx context.Context, s *Scan, deliver func([]Copy) error) e
 		s.Next = next
 	}
 	return nil
+}
+
+// copyFrom copies the wanted records of a chunk, up to s.DeliveryBytes. next is the offset at which the scan goes on.
+func (s *Scan) copyFrom(ctx context.Context, c *Chunk) (copies []Copy, next int64, err error) {
+	size := 0
+	// Walk visits the records until the function returns false. It passes an unreadable batch as one record with Unreadable set.
+	next, err = c.Walk(s.Next, s.End, func(r *Record) bool {
+		unwanted := r.Unreadable == nil && s.Keep != nil && !s.Keep(r) // the caller always learns of an unreadable batch
+		if unwanted {
+			return ctx.Err() == nil
+		}
+		one := Copy{Info: r.Info}
+		if r.Unreadable == nil && r.HeaderCount <= maxCopiedHeaders {
+			one.Record = r.copy()
+			size += MemoryOf(one.Record)
+		}
+		copies = append(copies, one)
+		return size < s.DeliveryBytes && ctx.Err() == nil
+	})
+	return copies, next, err
 }
 
 // Read is like [Topic.Scan] for a caller that needs all records from next to before end. It is an error if one cannot

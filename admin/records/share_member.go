@@ -57,17 +57,9 @@ func (m *shareMember) run(ctx context.Context) error {
 	begun := time.Now()
 	for {
 		interval, err := m.heartbeat(ctx)
-		m.mu.Lock()
-		m.failure = err
-		switch {
-		case m.complete: // keep the interval that the coordinator has set
-		case time.Since(begun) < eagerTime:
+		if isEager := m.noteHeartbeat(err, begun); isEager {
 			interval = eagerInterval
-		case len(m.assigned) > 0:
-			// Stop waiting for the remaining topics, because other members may have all partitions of those.
-			m.complete = true
 		}
-		m.mu.Unlock()
 		groupWasDeleted := m.epoch > 0 && errors.Is(err, kerr.GroupIDNotFound)
 		switch {
 		case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.FencedMemberEpoch), groupWasDeleted:
@@ -82,6 +74,22 @@ func (m *shareMember) run(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// noteHeartbeat stores the result of a heartbeat. isEager is true while the member waits for its first partitions, within eagerTime.
+func (m *shareMember) noteHeartbeat(err error, begun time.Time) (isEager bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.failure = err
+	if m.complete {
+		return false
+	}
+	if time.Since(begun) < eagerTime {
+		return true
+	}
+	// Stop waiting for the remaining topics, because other members may have all partitions of those.
+	m.complete = len(m.assigned) > 0
+	return false
 }
 
 // heartbeat sends one heartbeat, and returns the time until the next one.

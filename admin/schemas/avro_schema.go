@@ -17,20 +17,9 @@ import (
 //  1. rewrite drops all that decoding does not need. It moves each named type (record, enum, fixed) to a list of definitions,
 //     and leaves an avroUse in its place.
 //  2. link numbers the definitions T0, T1 and so on, and points each avroUse to its definition.
-//  3. newAvro joins the definitions and the main type in one schema, and lets the library parse it.
+//  3. joinAvro joins the definitions and the main type in one schema, and lets the library parse it.
 
-// These attributes replace "logicalType" and "scale" in the simplified schema. The library ignores them, so it returns
-// plain numbers and bytes, which this package formats. If the library saw the logical types, it would refuse decimals that
-// Java's Avro library reads, lose their scale, and refuse times outside of its range.
-const (
-	logicalAttribute = "shownAs"
-	scaleAttribute   = "shownScale"
-)
-
-// newAvro parses a schema together with the schemas that it refers to. The library's own support for references takes
-// quadratic time and memory. So newAvro wraps everything in one Avro record with two fields:
-//   - "types" only defines the named types. It is a union with null, and avroCodec.decode supplies the byte that selects null.
-//   - "value" has the main type.
+// newAvro parses a schema together with the schemas that it refers to.
 func newAvro(s *sources) (codec, error) {
 	w := avroRewriter{firstIndex: map[string]int{}}
 	var mainType any
@@ -52,6 +41,14 @@ func newAvro(s *sources) (codec, error) {
 	if err != nil {
 		return nil, err
 	}
+	return joinAvro(typeDefinitions, mainType)
+}
+
+// joinAvro lets the library parse all types as one schema, because its own support for references takes quadratic time and memory.
+// That schema is a record with two fields:
+//   - "types" only defines the named types. It is a union with null, and avroCodec.decode supplies the byte that selects null.
+//   - "value" has the main type.
+func joinAvro(typeDefinitions []jsonObject, mainType any) (codec, error) {
 	text, err := json.Marshal(jsonObject{
 		"type": "record",
 		"name": "Whole",
@@ -185,16 +182,8 @@ func (w *avroRewriter) define(s jsonObject, kind, namespace string) (*avroUse, e
 			return nil, fmt.Errorf("the record %q has no list of fields", strings.TrimPrefix(name, "."))
 		}
 		recordNamespace := name[:strings.LastIndexByte(name, '.')]
-		for i := range fields {
-			field, _ := fields[i].(jsonObject)
-			if fieldName, _ := field["name"].(string); len(fieldName) > maxName {
-				return nil, errLongName
-			}
-			rewritten, err := w.rewrite(field["type"], recordNamespace)
-			if err != nil {
-				return nil, err
-			}
-			fields[i] = jsonObject{"name": field["name"], "type": rewritten}
+		if err := w.rewriteFields(fields, recordNamespace); err != nil {
+			return nil, err
 		}
 		slim["type"] = "record"
 		slim["fields"] = fields
@@ -204,6 +193,22 @@ func (w *avroRewriter) define(s jsonObject, kind, namespace string) (*avroUse, e
 	}
 	w.definitions = append(w.definitions, avroDefinition{name, slim})
 	return w.use("", name)
+}
+
+// rewriteFields simplifies the fields of a record in place.
+func (w *avroRewriter) rewriteFields(fields []any, namespace string) error {
+	for i := range fields {
+		field, _ := fields[i].(jsonObject)
+		if name, _ := field["name"].(string); len(name) > maxName {
+			return errLongName
+		}
+		rewritten, err := w.rewrite(field["type"], namespace)
+		if err != nil {
+			return err
+		}
+		fields[i] = jsonObject{"name": field["name"], "type": rewritten}
+	}
+	return nil
 }
 
 // link resolves each use of a type to its definition, and returns one field for each defined type. Several schemas may define
@@ -231,6 +236,14 @@ func (w *avroRewriter) link() ([]jsonObject, error) {
 	}
 	return fields, nil
 }
+
+// These attributes replace "logicalType" and "scale" in the simplified schema. The library ignores them, so it returns
+// plain numbers and bytes, which this package formats. If the library saw the logical types, it would refuse decimals that
+// Java's Avro library reads, lose their scale, and refuse times outside of its range.
+const (
+	logicalAttribute = "shownAs"
+	scaleAttribute   = "shownScale"
+)
 
 // keepLogicalType copies a schema's logical type to the simplified schema, if it suits the underlying type. It also copies a
 // decimal's scale. Any 32-bit scale is accepted, because Kafka Connect writes scales that are negative or exceed the precision.

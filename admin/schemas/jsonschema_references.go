@@ -229,12 +229,18 @@ func (d *documents) resourceAt(from *resource, address string) *resource {
 // array. In a key, "~1" stands for "/", and "~0" for "~".
 func follow(value any, pointer string) any {
 	for _, step := range strings.Split(pointer, "/")[1:] {
-		// At most one of these two is not nil. value becomes nil if the step leads nowhere.
-		items, _ := value.([]any)
-		members, _ := value.(jsonObject)
-		value = members[strings.ReplaceAll(strings.ReplaceAll(step, "~1", "/"), "~0", "~")]
-		if i, err := strconv.Atoi(step); err == nil && i >= 0 && i < len(items) {
-			value = items[i]
+		switch container := value.(type) {
+		case jsonObject:
+			key := strings.ReplaceAll(strings.ReplaceAll(step, "~1", "/"), "~0", "~")
+			value = container[key]
+		case []any:
+			i, err := strconv.Atoi(step)
+			if err != nil || i < 0 || i >= len(container) {
+				return nil
+			}
+			value = container[i]
+		default:
+			return nil
 		}
 	}
 	return value

@@ -1,0 +1,40 @@
+package records
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// deliveryError is an error that the caller's function deliver has returned.
+type deliveryError struct{ error }
+
+func (e *deliveryError) Unwrap() error { return e.error }
+
+// dataError is a batch that cannot be read.
+type dataError struct{ error }
+
+func (e *dataError) Unwrap() error { return e.error }
+
+// OffsetGoneError means that a span begins after the end of its partition.
+type OffsetGoneError struct{ Span }
+
+func (e *OffsetGoneError) Error() string {
+	return fmt.Sprintf("partition %d of topic %s has no offset %d any more: it may have been deleted and created again",
+		e.Partition, e.Topic, e.Next)
+}
+
+// IsLocal reports whether an error comes from the caller's own function or from the data, and not from a request.
+func IsLocal(err error) bool {
+	return errors.As(err, new(*deliveryError)) || errors.As(err, new(*dataError))
+}
+
+// isTemporary reports whether another attempt may succeed.
+func isTemporary(err error) bool {
+	if IsLocal(err) {
+		return false
+	}
+	refused, ok := errors.AsType[*kerr.Error](err)
+	return !ok || refused.Retriable // an error without a Kafka code, such as a broken connection, counts as temporary
+}

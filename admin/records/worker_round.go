@@ -1,0 +1,122 @@
+package records
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// round fetches once from each leader. A leader with a temporary error does not keep the worker from the others.
+// The result is an error that ends the worker, or else the first error that concerns only some partitions.
+func (w *Worker) round(ctx context.Context, assigned []sharePartition, reassignedAt time.Time) (partialErr error) {
+	leadersOutdated := reassignedAt.After(w.leadersFoundAt) || time.Since(w.leadersFoundAt) > leaderLookupInterval
+	if len(assigned) == 0 {
+		w.partitionsByLeader = nil
+	} else if leadersOutdated {
+		w.leadersFoundAt = time.Now()
+		partialErr = w.findLeaders(ctx, assigned)
+	}
+	wait := w.waitPerLeader()
+	for _, leader := range slices.Sorted(maps.Keys(w.partitionsByLeader)) {
+		if ctx.Err() != nil || w.hasHandledMax() {
+			break
+		}
+		err := w.fetchAndHandle(ctx, leader, wait)
+		if endsWorker(err) {
+			return err
+		}
+		if partialErr == nil {
+			partialErr = err
+		}
+	}
+	return partialErr
+}
+
+const (
+	// A worker begins with single records. If it handles the records of a fetch within quickFetch, it asks for twice as many
+	// next time, up to maxFetchSize. Otherwise it returns to single records.
+	quickFetch   = 250 * time.Millisecond
+	maxFetchSize = 512
+	// roundWait is how long all fetches of a round may wait for records together, if there are several leaders.
+	roundWait = 100 * time.Millisecond
+)
+
+// waitPerLeader returns how long a leader without records may delay its response. While one leader waits, another may have records.
+// Several leaders therefore share one short interval, and hardly wait at all if records have just come.
+func (w *Worker) waitPerLeader() time.Duration {
+	leaders := len(w.partitionsByLeader)
+	switch {
+	case leaders <= 1:
+		return fetchWait
+	case time.Since(w.handledAt) < roundWait:
+		return time.Millisecond
+	default:
+		return roundWait / time.Duration(leaders)
+	}
+}
+
+// findLeaders fills w.partitionsByLeader and w.names. If a partition has no leader, it returns an error, but still fills in the
+// other partitions.
+func (w *Worker) findLeaders(ctx context.Context, assigned []sharePartition) (partialErr error) {
+	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
+	defer cancel()
+	topics, err := kadm.NewClient(w.Reader.Client).ListTopicsWithInternal(ctx, w.member.topics...)
+	if err != nil {
+		return err
+	}
+	w.names = map[[16]byte]string{}
+	w.partitionsByLeader = map[int32][]sharePartition{}
+	for _, t := range topics {
+		w.names[t.ID] = t.Topic
+	}
+	for _, p := range assigned {
+		name, known := w.names[p.topicID]
+		detail, found := topics[name].Partitions[p.partition]
+		switch {
+		case !known:
+			partialErr = fmt.Errorf("an assigned topic: %w", kerr.UnknownTopicOrPartition)
+		case !found || detail.Leader < 0:
+			partialErr = fmt.Errorf("partition %d of topic %s: %w", p.partition, name, kerr.LeaderNotAvailable)
+		default:
+			w.partitionsByLeader[detail.Leader] = append(w.partitionsByLeader[detail.Leader], p)
+		}
+	}
+	return partialErr
+}
+
+// fetchAndHandle fetches from one leader, and handles and acknowledges what it gets.
+func (w *Worker) fetchAndHandle(ctx context.Context, leader int32, wait time.Duration) error {
+	s := w.sessions[leader]
+	if s == nil {
+		s = &shareSession{broker: w.Reader.Client.Broker(int(leader)), group: w.Group, member: w.member.id}
+		w.sessions[leader] = s
+	}
+	most := w.fetchSize // the number of records to ask for
+	if w.Max > 0 {
+		most = min(most, w.Max-w.handledTotal)
+	}
+	// The fetch does not use ctx. Cancelling a request closes the connection, and with it the session that gives records back.
+	asking, cancel := context.WithTimeout(w.lingerCtx, w.Timeout+wait)
+	defer cancel()
+	got, fetchErr := s.fetch(asking, w.partitionsByLeader[leader], int32(most), wait)
+	if len(got) == 0 { // otherwise go on even after an error, which then concerns only some partitions
+		return fetchErr
+	}
+	begun := time.Now()
+	err := w.handleAll(ctx, s, &fetched{all: got})
+	w.handledAt = time.Now()
+	if time.Since(begun) > quickFetch {
+		w.fetchSize = 1
+	} else {
+		w.fetchSize = min(2*w.fetchSize, maxFetchSize)
+	}
+	if err != nil {
+		return err
+	}
+	return fetchErr
+}

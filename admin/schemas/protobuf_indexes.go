@@ -1,0 +1,88 @@
+package schemas
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// messageOf returns the message type of a Protobuf record, and the message's bytes. payload begins with a list of indexes that name
+// the type: [1, 0] is the first nested message of the file's second message.
+func (c *protobufCodec) messageOf(payload []byte) (m protoreflect.MessageDescriptor, rest []byte, err error) {
+	if c.messages.Len() == 0 {
+		return nil, nil, schemaFault{errors.New("it has no message")}
+	}
+	count, rest := cutVarint(payload)
+	if count < 0 || count > maxDepth {
+		return nil, nil, errors.New("it lacks the indexes that name its message")
+	}
+	indexes := make([]int64, max(count, 1)) // a count of 0 is short for the list [0]
+	for i := range count {
+		indexes[i], rest = cutVarint(rest)
+	}
+	m, err = c.findMessage(indexes)
+	return m, rest, err
+}
+
+// cutVarint reads the number with which b begins. It returns −1 and all of b if there is none.
+func cutVarint(b []byte) (n int64, rest []byte) {
+	n, size := binary.Varint(b)
+	if size <= 0 {
+		return -1, b
+	}
+	return n, b[size:]
+}
+
+// findMessage returns the message that the indexes name. The parser generates a synthetic message for each map or group in a .proto
+// text, and writers disagree on whether the indexes count those. So findMessage tries three numberings. One is probably wrong if it
+// leads to no message, or to the entry type of a map. If all seem wrong, the result is that of the first.
+func (c *protobufCodec) findMessage(indexes []int64) (protoreflect.MessageDescriptor, error) {
+	isPlausible := func(m protoreflect.MessageDescriptor) bool { return m != nil && !c.traits(m).isMapEntry }
+
+	// Confluent's Java deserializer skips the synthetic messages.
+	usual, usualErr := c.messageAt(indexes, func(t *traits) bool { return !t.isSynthetic })
+	if isPlausible(usual) {
+		return usual, nil
+	}
+	// Count all messages.
+	if m, _ := c.messageAt(indexes, func(*traits) bool { return true }); isPlausible(m) {
+		return m, nil
+	}
+	// Count groups, but skip all entry types of maps. In a binary descriptor, or if written by hand, those are not marked as synthetic.
+	if m, _ := c.messageAt(indexes, func(t *traits) bool { return !t.isMapEntry }); isPlausible(m) {
+		return m, nil
+	}
+	return usual, usualErr
+}
+
+// messageAt follows the indexes through the nested messages. An index that could not be read is −1, and matches none.
+func (c *protobufCodec) messageAt(indexes []int64, isCounted func(*traits) bool) (found protoreflect.MessageDescriptor, err error) {
+	messages := c.messages
+	for _, index := range indexes {
+		found, err = c.nthMessage(messages, index, isCounted)
+		if err != nil {
+			return nil, err
+		}
+		messages = found.Messages()
+	}
+	return found, nil
+}
+
+func (c *protobufCodec) nthMessage(
+	messages protoreflect.MessageDescriptors, index int64, isCounted func(*traits) bool,
+) (protoreflect.MessageDescriptor, error) {
+	var counted int64
+	for i := range messages.Len() {
+		m := messages.Get(i)
+		if !isCounted(c.traits(m)) {
+			continue
+		}
+		if counted == index {
+			return m, nil
+		}
+		counted++
+	}
+	return nil, fmt.Errorf("it names the message with the index %d, and the schema has %d there", index, counted)
+}
