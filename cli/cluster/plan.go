@@ -141,16 +141,6 @@ func (f *PlanFlags) run(cmd *cobra.Command, c *connect.Flags, job moveJob) error
 	})
 }
 
-func (f *PlanFlags) fewerRacksText(partitions []plan.ID) string {
-	why := "The rack of a broker that does not run is unknown, so the plan may lose a rack."
-	if f.ignoreRacks {
-		why = "With --ignore-racks, the plan does not keep them apart."
-	}
-	return fmt.Sprintf("warning: replicas will share a rack in %s, such as %s, so the failure of that rack takes several copies at once. "+
-		"%s When a broker runs in another rack, gracchus cluster balance separates them.",
-		text.Count(len(partitions), "partition"), partitions[0], why)
-}
-
 func (f *PlanFlags) makePlan(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, job moveJob) (plan.Plan, error) {
 	if err := cl.CheckIdle(ctx); err != nil { // fails if partitions are moving already
 		return plan.Plan{}, err
@@ -185,17 +175,7 @@ func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 		return err
 	}
 	result.Executed = true
-	// Preferred leaders are normally elected at the end of the moves, perhaps by a later "cluster resume". But a move that only
-	// reorders replicas ends at once, and "cluster resume" would not see it. Elect the leaders of such moves now.
-	var reordered []plan.Move
-	for _, m := range result.Moves {
-		if len(m.From) == len(m.To) && len(m.Added()) == 0 {
-			reordered = append(reordered, m)
-		}
-	}
-	if len(reordered) > 0 && cl.Confirm(progressCtx, reordered) == nil { // Confirm waits until all brokers know the new order
-		_ = cl.Elect(progressCtx, idsOfMoves(reordered)) // finishMoves tries again, and reports errors
-	}
+	electReordered(progressCtx, cl, result.Moves)
 	erase()
 	if f.noWait && len(result.Moves) > 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), "The moves have begun. Run gracchus cluster resume to follow them and to remove the throttle.")
@@ -216,52 +196,18 @@ func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 	return job.check(s)
 }
 
-// shownMoves is how many moves of a plan a terminal shows.
-const shownMoves = 30
-
-// printPlan prints the moves. The summary goes to the standard error, so that a pipe gets only one table.
-func printPlan(cmd *cobra.Command, p plan.Plan, rate int64) error {
-	out := cmd.ErrOrStderr()
-	if len(p.Moves) == 0 {
-		fmt.Fprintln(out, "Nothing needs to move.")
-		return nil
-	}
-	table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "FROM", "TO", "COPY")
-	copies := 0
-	incoming := map[int32]int64{} // the bytes that each broker receives
-	isTerminal := table.Width != 0
-	for i, m := range p.Moves {
-		if !isTerminal || i < shownMoves {
-			table.Add(m.Topic, m.Partition, plan.List(m.From), plan.List(m.To), bytesCell(table, &m.Bytes))
-		}
-		added := m.Added()
-		for _, id := range added {
-			copies++
-			incoming[id] += m.Bytes / int64(len(added)) // m.Bytes is the sum for all new replicas
+// electReordered elects the preferred leaders of the moves that only reorder replicas. Leaders are normally elected at the end of the
+// moves, perhaps by a later "cluster resume". But these moves end at once, so that command would not see them.
+func electReordered(ctx context.Context, cl moves.Cluster, all []plan.Move) {
+	var reordered []plan.Move
+	for _, m := range all {
+		if len(m.From) == len(m.To) && len(m.Added()) == 0 {
+			reordered = append(reordered, m)
 		}
 	}
-	if err := table.Print(); err != nil {
-		return err
+	if len(reordered) > 0 && cl.Confirm(ctx, reordered) == nil { // Confirm waits until all brokers know the new order
+		_ = cl.Elect(ctx, idsOfMoves(reordered)) // finishMoves tries again, and reports errors
 	}
-	if more := len(p.Moves) - len(table.Rows); more > 0 {
-		fmt.Fprintf(out, "… and %d more; a pipe or --json gets all.\n", more)
-	}
-	var lines [][2]string
-	var most int64 // the most bytes that any broker receives
-	for _, b := range p.Brokers {
-		most = max(most, incoming[b.ID])
-		change := fmt.Sprintf("%s → %s, replicas %d → %d, leaders %d → %d",
-			plan.Size(b.Before.Bytes), plan.Size(b.After.Bytes), b.Before.Replicas, b.After.Replicas, b.Before.Leaders, b.After.Leaders)
-		lines = append(lines, [2]string{fmt.Sprint("broker ", b.ID), change})
-	}
-	fmt.Fprintf(out, "\n%s\nThe plan changes %s, and copies %s with %s.",
-		output.Columns(lines), text.Count(len(p.Moves), "partition"), text.Count(copies, "replica"), plan.Size(p.Bytes))
-	// The throttle is per broker, so the busiest broker decides the time. A time of a second or less is not mentioned.
-	if rate > 0 && most > rate {
-		fmt.Fprintf(out, " With a throttle of %s/s, that takes about %s or more.", plan.Size(rate), secondsText(most/rate))
-	}
-	fmt.Fprintln(out)
-	return nil
 }
 
 func idsOfMoves(all []plan.Move) []plan.ID {

@@ -74,11 +74,7 @@ With --all it also shows the values from the files of the brokers, and the defau
 				if err := checkBrokerIsAlive(ctx, cl, e[0]); err != nil {
 					return err
 				}
-				read := readConfigs
-				if e.hasQuotas() {
-					read = readQuotas
-				}
-				described, err := read(ctx, cl, e, all) // after an error, still print what was read
+				described, err := readEntity(ctx, cl, e, all) // after an error, still print what was read
 				table := configTable(cmd.OutOrStdout(), described, e.hasQuotas())
 				printErr := cmdline.PrintResult(cmd, described, table.Print)
 				return errors.Join(err, printErr)
@@ -121,6 +117,13 @@ func entityText(names map[string]*string) string {
 		}
 	}
 	return e.String()
+}
+
+func readEntity(ctx context.Context, cl connect.Cluster, e entity, all bool) ([]Described, error) {
+	if e.hasQuotas() {
+		return readQuotas(ctx, cl, e)
+	}
+	return readConfigs(ctx, cl, e, all)
 }
 
 // readConfigs returns the configurations of topics, groups or brokers, or the levels of loggers. If e has no name, it reads all
@@ -185,7 +188,7 @@ func allNames(ctx context.Context, cl connect.Cluster, kind string) ([]string, e
 }
 
 // readQuotas returns the quotas of all entities that have the parts of e.
-func readQuotas(ctx context.Context, cl connect.Cluster, e entity, _ bool) ([]Described, error) {
+func readQuotas(ctx context.Context, cl connect.Cluster, e entity) ([]Described, error) {
 	const exact, every = 0, 2 // the match types of DescribeClientQuotas: one name, or any name
 	var components []kmsg.DescribeClientQuotasRequestComponent
 	for _, p := range e {

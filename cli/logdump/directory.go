@@ -81,7 +81,7 @@ func hasFile(dir string, accept func(fileName) bool) bool {
 	entries, _ := os.ReadDir(dir)
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
 		f := parseName(e.Name())
-		return f.state == "" && accept(f)
+		return f.state == inUse && accept(f)
 	})
 }
 

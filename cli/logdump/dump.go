@@ -8,8 +8,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -66,38 +64,6 @@ type Totals struct {
 
 func (t Totals) problems() int64 { return t.Damaged + t.Unread }
 
-// The suffixes of a segment's files, in the order in which they are examined.
-var suffixes = []string{".log", ".index", ".timeindex", ".txnindex", ".snapshot"}
-
-// fileName is the name of a file of a log.
-type fileName struct {
-	base   int64  // −1 if the name has no offset
-	suffix string // one of suffixes, or "" if the file does not belong to a log
-	state  string // ".deleted", ".cleaned", ".swap", or "" for a file in use
-}
-
-// String returns the name of a file that has an offset.
-func (f fileName) String() string { return fmt.Sprintf("%020d%s%s", f.base, f.suffix, f.state) }
-
-func parseName(name string) fileName {
-	f := fileName{base: -1}
-	for _, state := range []string{".deleted", ".cleaned", ".swap"} {
-		if rest, found := strings.CutSuffix(name, state); found {
-			name = rest
-			f.state = state
-		}
-	}
-	if suffix := filepath.Ext(name); slices.Contains(suffixes, suffix) {
-		f.suffix = suffix
-	}
-	// The base offset has exactly 20 digits. Parsing it with 63 bits refuses a number that does not fit into an int64.
-	digits := strings.TrimSuffix(name, f.suffix)
-	if base, err := strconv.ParseUint(digits, 10, 63); err == nil && len(digits) == 20 {
-		f.base = int64(base)
-	}
-	return f
-}
-
 // Path examines a file, the directory of a partition, or a log directory. It returns an error if the path is none of these,
 // or if Show fails. It passes all other errors to Show as problems.
 func (d *Dump) Path(path string) error {
@@ -117,8 +83,7 @@ func (d *Dump) Path(path string) error {
 	case !info.Mode().IsRegular() || parseName(info.Name()).suffix == "":
 		return fmt.Errorf("%s is no file of a log: their names end with %s", path, strings.Join(suffixes, ", "))
 	default:
-		const inDirectoryDump = false
-		d.examineFile(path, inDirectoryDump)
+		d.examineFile(path, singleFile)
 		// An index of aborted transactions can look sound, but lack entries. Only its segment shows that.
 		if strings.HasSuffix(path, ".txnindex") && d.Totals.problems() == before.problems() {
 			d.checkAbortsOfIndex(path)
@@ -127,16 +92,24 @@ func (d *Dump) Path(path string) error {
 	return d.showErr
 }
 
-// examineFile examines one file, and reports whether it could be opened. inDirectoryDump is true if the file comes from a
-// directory listing. A broker may have deleted such a file since, which is not reported.
-func (d *Dump) examineFile(path string, inDirectoryDump bool) (found bool) {
+// dumpScope says whether a file is examined together with the other files of its directory.
+type dumpScope int
+
+const (
+	singleFile dumpScope = iota
+	wholeDirectory
+)
+
+// examineFile examines one file, and reports whether it could be opened. A broker may have deleted a file since its directory was
+// listed, which is not reported.
+func (d *Dump) examineFile(path string, scope dumpScope) (found bool) {
 	if d.showErr != nil {
 		return false
 	}
 	d.path = path
 	f, err := openFileReader(path)
 	if err != nil {
-		mayBeDeleted := inDirectoryDump && errors.Is(err, os.ErrNotExist)
+		mayBeDeleted := scope == wholeDirectory && errors.Is(err, os.ErrNotExist)
 		if !mayBeDeleted {
 			d.reportUnexamined(0, "%v", err)
 			return false
@@ -153,11 +126,11 @@ func (d *Dump) examineFile(path string, inDirectoryDump bool) (found bool) {
 	name := parseName(filepath.Base(path))
 	switch name.suffix {
 	case ".log":
-		d.examineSegment(f, name.base, inDirectoryDump)
+		d.examineSegment(f, name.base, scope)
 	case ".snapshot":
 		d.examineSnapshot(f)
 	default:
-		d.examineIndex(f, name, inDirectoryDump)
+		d.examineIndex(f, name, scope)
 	}
 	if f.err != nil {
 		d.reportUnexamined(f.errAt, "%v", f.err)
@@ -214,4 +187,32 @@ func lastOffsetOf(base int64) int64 {
 		return math.MaxInt64 - 1
 	}
 	return base + math.MaxInt32
+}
+
+// checkAbortsOfIndex is for a .txnindex that the user has named without its segment. Only the segment tells which entries
+// are missing, so the function examines the segment, and shows only the problems that concern the index.
+func (d *Dump) checkAbortsOfIndex(path string) {
+	scratch := d.scratchDump(func(problem Item) {
+		if problem.Fields[0].Value == path { // the first field of a problem is its path
+			d.Totals.Damaged++
+			d.show(Problems, problem.Type, problem.Fields...)
+		}
+	})
+	scratch.examineFile(strings.TrimSuffix(path, ".txnindex")+".log", singleFile)
+}
+
+// isIndexDamaged reports whether a dump of the whole directory finds a problem when it examines this index. It shows and counts
+// nothing.
+func (d *Dump) isIndexDamaged(path string) bool {
+	scratch := d.scratchDump(func(Item) {})
+	scratch.examineFile(path, wholeDirectory)
+	return scratch.Totals.problems() != 0
+}
+
+// scratchDump returns a separate Dump with totals of its own. It passes each problem to onProblem, and shows nothing.
+func (d *Dump) scratchDump(onProblem func(Item)) *Dump {
+	return &Dump{To: math.MaxInt64, Topic: d.Topic, MaxBatch: d.MaxBatch, Show: func(problem Item) error {
+		onProblem(problem)
+		return nil
+	}}
 }

@@ -6,13 +6,10 @@
 package moves
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -25,6 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/backoff"
+	"github.com/gracchus-mq/gracchus/internal/sys/progress"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -33,208 +31,6 @@ type Cluster struct {
 	Client *kgo.Client
 	// Timeout is how long a step waits for brokers. A whole move may take much longer.
 	Timeout time.Duration
-}
-
-// State is the metadata of a cluster, with the sizes of its replicas.
-type State struct {
-	ClusterID  string
-	Controller int32
-	Brokers    []*Broker        // the running brokers, sorted by id
-	Partitions []plan.Partition // sorted by topic and number
-	// Incomplete is the error of a topic whose partitions are missing from Partitions, or nil.
-	Incomplete error
-}
-
-// Broker is a running broker. Its id, rack and free space (Free, MostFreeInOneDir) are in the embedded plan.Broker.
-type Broker struct {
-	plan.Broker
-	Address string
-	// Logs are sorted by partition. If the broker has not reported them, Err says why.
-	Logs []Log
-	Err  error
-}
-
-// unknownFreeBytes is the value of a broker's field Free if the free space on its disks is unknown.
-const unknownFreeBytes = -1
-
-// Log is the log of a replica.
-type Log struct {
-	plan.ID
-	Bytes int64
-}
-
-// size returns the bytes of a log, and whether the broker has it.
-func (b *Broker) size(id plan.ID) (bytes int64, has bool) {
-	i, has := slices.BinarySearchFunc(b.Logs, id, func(l Log, id plan.ID) int { return l.Compare(id) })
-	if !has {
-		return 0, false
-	}
-	return b.Logs[i].Bytes, true
-}
-
-// Broker returns a broker, or nil if it does not run.
-func (s *State) Broker(id int32) *Broker {
-	if i, runs := slices.BinarySearchFunc(s.Brokers, id, func(b *Broker, id int32) int { return cmp.Compare(b.ID, id) }); runs {
-		return s.Brokers[i]
-	}
-	return nil
-}
-
-// Topics returns the names of all topics.
-func (s *State) Topics() []string {
-	var names []string
-	for _, p := range s.Partitions {
-		if len(names) == 0 || names[len(names)-1] != p.Topic {
-			names = append(names, p.Topic)
-		}
-	}
-	return names
-}
-
-// partition returns a partition, or nil if it does not exist.
-func (s *State) partition(id plan.ID) *plan.Partition {
-	if i, ok := slices.BinarySearchFunc(s.Partitions, id, func(p plan.Partition, id plan.ID) int { return p.Compare(id) }); ok {
-		return &s.Partitions[i]
-	}
-	return nil
-}
-
-// ForPlan returns the state as input for package plan. It fails unless all brokers have reported the sizes of their logs.
-func (s *State) ForPlan() (plan.Cluster, error) {
-	c := plan.Cluster{Partitions: s.Partitions}
-	for _, b := range s.Brokers {
-		if b.Err != nil {
-			return c, fmt.Errorf("broker %d has not reported the sizes of its partitions: %w", b.ID, b.Err)
-		}
-		c.Brokers = append(c.Brokers, b.Broker)
-	}
-	return c, nil
-}
-
-// Read returns the state of the cluster.
-func (c Cluster) Read(ctx context.Context) (*State, error) {
-	s, err := c.metadata(ctx, c.Client)
-	if err != nil {
-		return nil, err
-	}
-	replicas := map[int32]int{}  // the number of replicas on each broker
-	names := map[string]string{} // interns the names of topics
-	for _, p := range s.Partitions {
-		names[p.Topic] = p.Topic
-		for _, id := range p.Replicas {
-			replicas[id]++
-		}
-	}
-	replicaCount := func(b *Broker) int { return replicas[b.ID] }
-	readSizes := func(b *Broker) (*Broker, error) { return b, c.readSizes(ctx, b, names) }
-	// A response grows with the broker's replicas. In a large cluster, AskInTurns therefore asks only some brokers at a time.
-	_, errs := admin.AskInTurns(ctx, "asking brokers for the sizes of logs", s.Brokers, replicaCount, readSizes)
-	for i, b := range s.Brokers {
-		b.Err = errs[i]
-	}
-	// The size of a partition is that of its leader's log, or else that of its largest replica.
-	for i := range s.Partitions {
-		p := &s.Partitions[i]
-		for _, id := range p.Replicas {
-			if b := s.Broker(id); b != nil {
-				size, has := b.size(p.ID)
-				if has && id == p.Leader {
-					p.Bytes = size
-					break
-				}
-				p.Bytes = max(p.Bytes, size)
-			}
-		}
-	}
-	return s, nil
-}
-
-// metadata returns the state without sizes, as one broker knows it. If no topics are named, the state has all topics.
-func (c Cluster) metadata(ctx context.Context, from kmsg.Requestor, topics ...string) (*State, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	resp, err := admin.Metadata(ctx, from, topics...)
-	if err != nil {
-		return nil, err
-	}
-	s := &State{ClusterID: text.OrEmpty(resp.ClusterID), Controller: resp.ControllerID}
-	for _, b := range resp.Brokers {
-		broker := plan.Broker{ID: b.NodeID, Rack: text.OrEmpty(b.Rack), Free: unknownFreeBytes}
-		s.Brokers = append(s.Brokers, &Broker{Broker: broker, Address: address(b.Host, b.Port)})
-	}
-	if len(s.Brokers) == 0 { // a broker that has just started knows nothing yet
-		return nil, kerr.BrokerNotAvailable
-	}
-	count := 0
-	for _, t := range resp.Topics {
-		count += len(t.Partitions)
-	}
-	s.Partitions = make([]plan.Partition, 0, count)
-	for _, t := range resp.Topics {
-		err := kerr.ErrorForCode(t.ErrorCode)
-		failed := err != nil && err != kerr.UnknownTopicOrPartition // a topic that does not exist has no replicas to miss
-		if failed && len(t.Partitions) == 0 {
-			s.Incomplete = fmt.Errorf("the replicas of topic %s are unknown: %w", text.OrEmpty(t.Topic), err)
-		}
-		for _, p := range t.Partitions {
-			id := plan.ID{Topic: text.OrEmpty(t.Topic), Partition: p.Partition}
-			s.Partitions = append(s.Partitions, plan.Partition{ID: id, Replicas: p.Replicas, ISR: p.ISR, Leader: p.Leader})
-		}
-	}
-	slices.SortFunc(s.Brokers, func(a, b *Broker) int { return cmp.Compare(a.ID, b.ID) })
-	slices.SortFunc(s.Partitions, func(a, b plan.Partition) int { return a.Compare(b.ID) })
-	return s, nil
-}
-
-// logDirs returns the log directories of a broker, with their logs. It waits only half of Timeout, so a broker that does not
-// respond does not use up all the time of a step.
-func (c Cluster) logDirs(ctx context.Context, broker int32) ([]kmsg.DescribeLogDirsResponseDir, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout/2)
-	defer cancel()
-	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, c.broker(broker))
-	if err != nil {
-		return nil, err
-	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, err
-	}
-	if len(resp.Dirs) == 0 { // this is how brokers before Kafka 3.2 refuse
-		return nil, kerr.ClusterAuthorizationFailed
-	}
-	return resp.Dirs, nil
-}
-
-// readSizes sets the logs and the free space of a broker. It takes the topics' names from names, so that the logs of all
-// brokers share one string for each topic.
-func (c Cluster) readSizes(ctx context.Context, b *Broker, names map[string]string) error {
-	dirs, err := c.logDirs(ctx, b.ID)
-	if err != nil {
-		return err
-	}
-	var logs []Log
-	b.Free = 0
-	for _, d := range dirs {
-		if d.ErrorCode != 0 {
-			continue // the directory is offline
-		}
-		if d.UsableBytes < 0 || b.Free < 0 {
-			b.Free = unknownFreeBytes // one directory without a figure makes the sum unknown
-		} else {
-			b.Free += d.UsableBytes
-			b.MostFreeInOneDir = max(b.MostFreeInOneDir, d.UsableBytes) // a replica must fit into one directory
-		}
-		for _, t := range d.Topics {
-			name := cmp.Or(names[t.Topic], t.Topic)
-			for _, p := range t.Partitions {
-				if !p.IsFuture { // a future log is the unfinished copy of a replica that moves to another directory
-					logs = append(logs, Log{plan.ID{Topic: name, Partition: p.Partition}, p.Size})
-				}
-			}
-		}
-	}
-	slices.SortFunc(logs, func(x, y Log) int { return x.Compare(y.ID) })
-	b.Logs = slices.Clone(logs) // without spare capacity
-	return nil
 }
 
 // broker returns a requestor for one broker.
@@ -327,4 +123,37 @@ func errorOf(code int16, message *string) error {
 	return fmt.Errorf("%s (%w)", strings.TrimSuffix(*message, "."), err)
 }
 
-func address(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
+// awaitBrokers repeats a check until it succeeds for each broker that runs.
+func (c Cluster) awaitBrokers(ctx context.Context, check func(id int32) error) error {
+	passed := map[int32]bool{}
+	return c.retry(ctx, func() error {
+		ids, err := c.runningBrokers(ctx)
+		if err != nil {
+			return err
+		}
+		for _, id := range ids {
+			if !passed[id] {
+				if err := check(id); err != nil {
+					return err
+				}
+				passed[id] = true
+				progress.Report(ctx, progress.Step{What: "waiting for brokers", Done: len(passed), Total: len(ids)})
+			}
+		}
+		return nil
+	})
+}
+
+// runningBrokers returns the ids of the brokers that run, sorted.
+func (c Cluster) runningBrokers(ctx context.Context) ([]int32, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	resp, err := admin.Brokers(ctx, c.Client)
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Brokers) == 0 { // a broker that has just started knows nothing yet
+		return nil, kerr.BrokerNotAvailable
+	}
+	return admin.BrokerIDs(resp), nil
+}

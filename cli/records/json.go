@@ -2,12 +2,10 @@ package records
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"time"
 	"unicode/utf16"
@@ -31,8 +29,6 @@ var recordFields = []string{
 	// These only explain the bytes of the key and the value, and are ignored too.
 	"keySchema", "keyDecoded", "valueSchema", "valueDecoded",
 }
-
-var headerFields = []string{"name", "nameBase64", "key", "value", "valueBase64"}
 
 // parseJSONRecord reads a line of --format json.
 func parseJSONRecord(line []byte) (*kgo.Record, error) {
@@ -73,124 +69,32 @@ func parseJSONRecord(line []byte) (*kgo.Record, error) {
 
 // hasLoneSurrogate reports whether valid JSON has a \u escape with only one half of a surrogate pair.
 func hasLoneSurrogate(text []byte) bool {
-	// unit returns the UTF-16 code unit of the \uXXXX at the beginning of b, or 0 if b begins otherwise.
-	unit := func(b []byte) rune {
-		if !bytes.HasPrefix(b, []byte(`\u`)) {
-			return 0
-		}
-		n, _ := strconv.ParseUint(string(b[2:6]), 16, 16) // the JSON is valid
-		return rune(n)
-	}
 	for {
 		i := bytes.IndexByte(text, '\\')
-		switch {
-		case i < 0:
+		if i < 0 {
 			return false
-		case !utf16.IsSurrogate(unit(text[i:])):
+		}
+		first, rest := cutCodeUnit(text[i:])
+		if !utf16.IsSurrogate(first) {
 			text = text[i+2:] // skips the backslash and the escaped character, which may be a backslash too
-		case utf16.DecodeRune(unit(text[i:]), unit(text[i+6:])) == utf8.RuneError:
+			continue
+		}
+		second, rest := cutCodeUnit(rest)
+		if utf16.DecodeRune(first, second) == utf8.RuneError {
 			return true
-		default:
-			text = text[i+12:] // skips both escapes of the pair
 		}
+		text = rest
 	}
 }
 
-// eachField calls visit for the fields of a valid JSON object, in their order.
-func eachField(object json.RawMessage, visit func(name string, value json.RawMessage) error) error {
-	decoder := json.NewDecoder(bytes.NewReader(object))
-	if _, err := decoder.Token(); err != nil { // the opening brace
-		return err
+// cutCodeUnit reads the UTF-16 code unit of the \uXXXX with which b begins. It returns 0 if b begins otherwise.
+func cutCodeUnit(b []byte) (unit rune, rest []byte) {
+	digits, isEscape := bytes.CutPrefix(b, []byte(`\u`))
+	if !isEscape {
+		return 0, b
 	}
-	for decoder.More() {
-		name, err := decoder.Token()
-		if err != nil {
-			return err
-		}
-		var value json.RawMessage
-		if err := decoder.Decode(&value); err != nil {
-			return err
-		}
-		if err := visit(name.(string), value); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// jsonObject has the fields of an object by their names.
-type jsonObject map[string]json.RawMessage
-
-// parseObject reads a valid JSON object that may have the known fields, each at most once.
-func parseObject(object json.RawMessage, known []string) (jsonObject, error) {
-	o := jsonObject{}
-	err := eachField(object, func(name string, value json.RawMessage) error {
-		switch {
-		case !slices.Contains(known, name):
-			return fmt.Errorf("it has the unknown field %.100q", name)
-		case o[name] != nil:
-			return fmt.Errorf("it has %q twice", name)
-		}
-		o[name] = value
-		return nil
-	})
-	return o, err
-}
-
-func isNull(value json.RawMessage) bool { return value == nil || string(value) == "null" }
-
-// stringBytes returns the bytes of a JSON string. They are nil for null, and if the value is missing.
-func stringBytes(what string, value json.RawMessage) ([]byte, error) {
-	if isNull(value) {
-		return nil, nil
-	}
-	var text string
-	if err := json.Unmarshal(value, &text); err != nil {
-		return nil, fmt.Errorf("%s must be a string or null", what)
-	}
-	return []byte(text), nil
-}
-
-func (o jsonObject) text(name string) ([]byte, error) {
-	return stringBytes(strconv.Quote(name), o[name])
-}
-
-func (o jsonObject) base64(name string) ([]byte, error) {
-	text, err := o.text(name)
-	if err != nil {
-		return nil, err
-	}
-	if text == nil { // the field is null or missing
-		return nil, nil
-	}
-	decoded, err := base64.StdEncoding.AppendDecode([]byte{}, text) // an empty result is not nil, which would mean null
-	if err != nil {
-		return nil, fmt.Errorf("%q: %w", name, err)
-	}
-	return decoded, nil
-}
-
-// checkNotBoth returns an error if both fields have a value.
-func (o jsonObject) checkNotBoth(a, b string) error {
-	if isNull(o[a]) || isNull(o[b]) {
-		return nil
-	}
-	return bothFieldsError(a, b)
-}
-
-func bothFieldsError(a, b string) error {
-	return fmt.Errorf("it has both %q and %q; keep one of them", a, b)
-}
-
-// content returns the bytes of a field, such as "key", or else the decoded bytes of its twin, such as "keyBase64".
-func (o jsonObject) content(name string) ([]byte, error) {
-	if err := o.checkNotBoth(name, name+"Base64"); err != nil {
-		return nil, err
-	}
-	if isNull(o[name]) {
-		return o.base64(name + "Base64")
-	}
-	return o.text(name)
+	n, _ := strconv.ParseUint(string(digits[:4]), 16, 16) // valid JSON has four digits here
+	return rune(n), digits[4:]
 }
 
 // recordValue returns the value of a record. A tombstone needs an explicit "value":null, because it deletes data.
@@ -260,108 +164,4 @@ func (o jsonObject) tsField() (time.Time, error) {
 		return time.Time{}, errors.New(`"ts" must be a whole number of ms since 1970`)
 	}
 	return time.UnixMilli(ms), nil
-}
-
-// parseHeaders reads headers in one of three forms: [{"name":"h","value":"x"}], kcat's ["h","x"], and
-// {"h":"x"} or {"h":["x","y"]}.
-func parseHeaders(value json.RawMessage) ([]kgo.RecordHeader, error) {
-	if isNull(value) {
-		return nil, nil
-	}
-	if value[0] == '{' {
-		return parseHeaderObject(value)
-	}
-	var list []json.RawMessage
-	if err := json.Unmarshal(value, &list); err != nil {
-		return nil, errors.New(`"headers" must be a list such as [{"name": …, "value": …}]`)
-	}
-	return parseHeaderList(list)
-}
-
-// parseHeaderObject reads {"h":"x"} or {"h":["x","y"]}.
-func parseHeaderObject(object json.RawMessage) (headers []kgo.RecordHeader, err error) {
-	err = eachField(object, func(name string, value json.RawMessage) error {
-		var values []json.RawMessage
-		if err := json.Unmarshal(value, &values); err != nil || len(values) == 0 {
-			values = []json.RawMessage{value} // a single value or null; newHeader refuses anything else, also an empty list
-		}
-		for _, v := range values {
-			h, err := newHeader(name, v)
-			if err != nil {
-				return err
-			}
-			headers = append(headers, h)
-		}
-		return nil
-	})
-	return headers, err
-}
-
-// parseHeaderList reads a list in which each header is an object, or a name that is followed by its value.
-func parseHeaderList(list []json.RawMessage) (headers []kgo.RecordHeader, _ error) {
-	for len(list) > 0 {
-		if list[0][0] == '{' {
-			h, err := parseHeader(list[0])
-			if err != nil {
-				return nil, fmt.Errorf("header %d: %w", len(headers)+1, err)
-			}
-			headers = append(headers, h)
-			list = list[1:]
-			continue
-		}
-		var name string
-		if err := json.Unmarshal(list[0], &name); err != nil || isNull(list[0]) {
-			return nil, fmt.Errorf("header %d has no name", len(headers)+1)
-		}
-		if len(list) == 1 {
-			return nil, fmt.Errorf("the header %.100q has no value", name)
-		}
-		h, err := newHeader(name, list[1])
-		if err != nil {
-			return headers, err
-		}
-		headers = append(headers, h)
-		list = list[2:]
-	}
-	return headers, nil
-}
-
-// newHeader returns a header whose value is a JSON string or null.
-func newHeader(name string, value json.RawMessage) (kgo.RecordHeader, error) {
-	content, err := stringBytes(fmt.Sprintf("the header %.100q", name), value)
-	return kgo.RecordHeader{Key: name, Value: content}, err
-}
-
-// parseHeader reads {"name":"h","value":"x"}. "key" may stand for "name". For a name that is not UTF-8, consume writes the exact
-// bytes in "nameBase64", and a readable form (LossyName) in "name". If both are there, they must agree.
-func parseHeader(object json.RawMessage) (h kgo.RecordHeader, err error) {
-	o, err := parseObject(object, headerFields)
-	if err != nil {
-		return h, err
-	}
-	if err := o.checkNotBoth("name", "key"); err != nil {
-		return h, err
-	}
-	field := "name"
-	if !isNull(o["key"]) {
-		field = "key"
-	}
-	name, err := o.text(field)
-	if err != nil {
-		return h, err
-	}
-	exact, err := o.base64("nameBase64")
-	switch {
-	case err != nil:
-		return h, err
-	case exact == nil && name == nil:
-		return h, errors.New(`it has no name; write {"name": …, "value": …}`)
-	case exact == nil:
-		exact = name
-	case name != nil && string(name) != recordjson.LossyName(string(exact)):
-		return h, bothFieldsError(field, "nameBase64")
-	}
-	h.Key = string(exact)
-	h.Value, err = o.content("value")
-	return h, err
 }

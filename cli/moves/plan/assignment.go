@@ -50,35 +50,11 @@ const smallDivisor = 100
 // is unknown: no running broker has that id, and no partition has a replica there.
 func newAssignment(c Cluster, idsToValidate []int32, chosen func(ID) bool) (*assignment, error) {
 	a := &assignment{cluster: c, byID: map[int32]*node{}}
-	for _, b := range c.Brokers {
-		if c.IgnoreRacks {
-			b.Rack = ""
-		} else if first := c.Brokers[0]; (b.Rack == "") != (first.Rack == "") {
-			return nil, fmt.Errorf("only one of the brokers %d and %d has a rack: set broker.rack on all brokers, or add --ignore-racks",
-				first.ID, b.ID)
-		}
-		a.byID[b.ID] = &node{Broker: b, alive: true}
+	if err := a.addRunningBrokers(); err != nil {
+		return nil, err
 	}
-	var total int64
-	for _, p := range c.Partitions {
-		total += p.Bytes
-	}
-	weightOf := func(p *Partition) int64 {
-		average := total / int64(len(c.Partitions))
-		if p.Bytes < average/smallDivisor {
-			return 0
-		}
-		return p.Bytes
-	}
-	for i := range c.Partitions {
-		p := &c.Partitions[i]
-		for _, id := range p.Replicas {
-			if a.byID[id] == nil { // c.Brokers has only the brokers that run
-				a.byID[id] = &node{Broker: Broker{ID: id}}
-			}
-			a.byID[id].weight += weightOf(p)
-		}
-	}
+	averageBytes := averageSize(c.Partitions)
+	a.weighBrokers(averageBytes)
 	for _, id := range idsToValidate {
 		if a.byID[id] == nil {
 			return nil, UnknownBroker(id)
@@ -92,9 +68,49 @@ func newAssignment(c Cluster, idsToValidate []int32, chosen func(ID) bool) (*ass
 	sorted := largestFirst(c.Partitions, chosen)
 	a.partitions = make([]*partition, 0, len(sorted))
 	for _, sized := range sorted {
-		a.add(sized.partition, weightOf(sized.partition))
+		a.add(sized.partition, weightOf(sized.bytes, averageBytes))
 	}
 	return a, nil
+}
+
+func (a *assignment) addRunningBrokers() error {
+	for _, b := range a.cluster.Brokers {
+		if a.cluster.IgnoreRacks {
+			b.Rack = ""
+		} else if first := a.cluster.Brokers[0]; (b.Rack == "") != (first.Rack == "") {
+			return fmt.Errorf("only one of the brokers %d and %d has a rack: set broker.rack on all brokers, or add --ignore-racks",
+				first.ID, b.ID)
+		}
+		a.byID[b.ID] = &node{Broker: b, alive: true}
+	}
+	return nil
+}
+
+// weighBrokers adds the weight of each replica in the cluster to its broker. It creates the nodes of the brokers that do not run.
+func (a *assignment) weighBrokers(averageBytes int64) {
+	for _, p := range a.cluster.Partitions {
+		for _, id := range p.Replicas {
+			if a.byID[id] == nil {
+				a.byID[id] = &node{Broker: Broker{ID: id}}
+			}
+			a.byID[id].weight += weightOf(p.Bytes, averageBytes)
+		}
+	}
+}
+
+func averageSize(partitions []Partition) int64 {
+	var total int64
+	for _, p := range partitions {
+		total += p.Bytes
+	}
+	return total / int64(max(len(partitions), 1))
+}
+
+func weightOf(bytes, averageBytes int64) int64 {
+	if bytes < averageBytes/smallDivisor {
+		return 0
+	}
+	return bytes
 }
 
 // sizedPartition has a copy of a partition's size, so that sorting need not follow the pointer.
@@ -214,13 +230,6 @@ func (p *partition) hasNewLeader() bool { return p.assigned[0] != p.before[0] }
 
 func (p *partition) hasChanged() bool { return !slices.Equal(p.assigned, p.before) }
 
-// needsElection reports whether the preferred leader does not lead, although it is in sync and is one of the plan's targets.
-// A pinned partition gets no election.
-func (p *partition) needsElection() bool {
-	preferred := p.assigned[0]
-	return !p.pinned && preferred.isTarget && p.presentLeader != preferred.ID && slices.Contains(p.ISR, preferred.ID)
-}
-
 // countInRack counts the replicas in a rack. If except is not nil, the replica on that broker does not count.
 func (p *partition) countInRack(rack string, except *node) (count int) {
 	for _, n := range p.assigned {
@@ -255,150 +264,4 @@ func (p *partition) canMove(from, to *node) bool {
 // The new rack must not have more of the partition's other replicas than the present rack has.
 func (p *partition) keepsRacks(from *node, rack string) bool {
 	return p.countInRack(rack, from) <= p.countInRack(from.Rack, from)
-}
-
-// plan returns the moves that turn the cluster's present assignment into this one. It fails if partition.check refuses a move.
-// If elections is true, it includes the partitions that only need an election of their preferred leader.
-func (a *assignment) plan(elections bool) (Plan, error) {
-	plan := Plan{Moves: []Move{}}
-	changes := a.unchangedLoads()
-	for _, p := range a.partitions {
-		isIncluded := p.hasChanged() || (elections && p.needsElection())
-		if !isIncluded {
-			continue
-		}
-		if err := p.check(); err != nil {
-			return Plan{}, err
-		}
-		m := Move{ID: p.ID, From: p.Replicas, To: ids(p.assigned)}
-		m.Bytes = p.Bytes * int64(len(m.Added()))
-		plan.Moves = append(plan.Moves, m)
-		plan.Bytes += m.Bytes
-		changes.move(p)
-	}
-	slices.SortFunc(plan.Moves, func(x, y Move) int { return x.Compare(y.ID) })
-	plan.Brokers = make([]Change, len(a.nodes))
-	for i, n := range a.nodes {
-		plan.Brokers[i] = *changes[n.ID]
-	}
-	plan.FewerRacks = a.cluster.fewerRacks(plan.Moves)
-	return plan, nil
-}
-
-// check returns an error if the move of a partition could not end, or would lose a rack.
-func (p *partition) check() error {
-	if p.presentLeader < 0 {
-		return fmt.Errorf("partition %s has no leader to copy from: start one of its brokers (%s), or see gracchus topic elect --help",
-			p.ID, List(p.Replicas))
-	}
-	for _, n := range p.assigned {
-		if !n.alive {
-			return fmt.Errorf("partition %s would keep its replica on broker %d, which does not run, so its move would not end: "+
-				"start or decommission that broker", p.ID, n.ID)
-		}
-	}
-	racksBefore := countKnownRacks(p.before)
-	racksAfter := countKnownRacks(p.assigned)
-	if racksAfter < min(racksBefore, len(p.assigned)) { // with fewer replicas than before, fewer racks are unavoidable
-		return fmt.Errorf("too few racks: partition %s is in %d racks, and the brokers that can have it are in %d: "+
-			"add a broker in another rack, or add --ignore-racks", p.ID, racksBefore, racksAfter)
-	}
-	return nil
-}
-
-// fewerRacks returns, for a warning, the partitions that might be in fewer racks after their moves. partition.check lets such a
-// move pass in two cases: racks are ignored, or a former replica is on a broker that does not run. The rack of that broker
-// is unknown, so fewerRacks counts it as a rack of its own.
-func (c Cluster) fewerRacks(moves []Move) (partitions []ID) {
-	if !slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Rack != "" }) {
-		return nil
-	}
-	rackOf := map[int32]string{}
-	for _, b := range c.Brokers {
-		rackOf[b.ID] = b.Rack
-	}
-	countPossibleRacks := func(ids []int32) int {
-		known := map[string]bool{}
-		unknown := 0
-		for _, id := range ids {
-			if rack, runs := rackOf[id]; runs {
-				known[rack] = true
-			} else {
-				unknown++
-			}
-		}
-		return len(known) + unknown
-	}
-	for _, m := range moves {
-		if countPossibleRacks(m.To) < min(countPossibleRacks(m.From), len(m.To)) {
-			partitions = append(partitions, m.ID)
-		}
-	}
-	return partitions
-}
-
-// loadChanges has, by broker, the load before and after the plan: its bytes, replicas and leaderships.
-type loadChanges map[int32]*Change
-
-// unchangedLoads returns the loads for a plan without moves.
-func (a *assignment) unchangedLoads() loadChanges {
-	all := loadChanges{}
-	for _, n := range a.nodes {
-		all[n.ID] = &Change{ID: n.ID}
-	}
-	for _, p := range a.cluster.Partitions {
-		for _, id := range p.Replicas {
-			all[id].Before.Add(p.Bytes, id == p.Leader)
-		}
-	}
-	for _, c := range all {
-		c.After = c.Before
-	}
-	return all
-}
-
-// move counts a partition on its assigned brokers instead of its former ones.
-func (all loadChanges) move(p *partition) {
-	for _, n := range p.before {
-		all[n.ID].After.remove(p.Bytes, n.ID == p.presentLeader)
-	}
-	for _, n := range p.assigned {
-		all[n.ID].After.Add(p.Bytes, n == p.assigned[0])
-	}
-}
-
-func (l *Load) remove(bytes int64, leads bool) {
-	l.Bytes -= bytes
-	l.Replicas--
-	if leads {
-		l.Leaders--
-	}
-}
-
-// Add counts a replica.
-func (l *Load) Add(bytes int64, leads bool) {
-	l.Bytes += bytes
-	l.Replicas++
-	if leads {
-		l.Leaders++
-	}
-}
-
-// countKnownRacks counts the racks of those brokers that run. The others have no known rack.
-func countKnownRacks(nodes []*node) (count int) {
-	for i, n := range nodes {
-		hasSameRack := func(earlier *node) bool { return earlier.alive && earlier.Rack == n.Rack }
-		if n.alive && !slices.ContainsFunc(nodes[:i], hasSameRack) {
-			count++
-		}
-	}
-	return count
-}
-
-func ids(nodes []*node) []int32 {
-	all := make([]int32, len(nodes))
-	for i, n := range nodes {
-		all[i] = n.ID
-	}
-	return all
 }

@@ -60,46 +60,48 @@ func (a *assignment) chooseAdditional(p *partition, factor int, better preferenc
 // replaced is the broker that will lose its replica in exchange, or nil. That replica does not count for the racks. factor is the
 // number of replicas that the partition needs, for the error message.
 func (a *assignment) choose(p *partition, replaced *node, factor int, better preference) (*node, error) {
-	var best *node
-	var bestSameRack int
-	var bestFits bool
+	var best brokerCandidate
 	for _, n := range a.targets {
 		if p.isOn(n) {
 			continue
 		}
-		sameRack := p.countInRack(n.Rack, replaced) // how many replicas the rack has already
-		fits := n.hasRoom(p)
-		var isBetter bool
-		switch {
-		case best == nil:
-			isBetter = true
-		case sameRack != bestSameRack:
-			isBetter = sameRack < bestSameRack
-		case fits != bestFits:
-			isBetter = fits
-		default:
-			isBetter = better(p, n, best) < 0
-		}
-		if isBetter {
-			best = n
-			bestSameRack = sameRack
-			bestFits = fits
+		c := brokerCandidate{node: n, sameRack: p.countInRack(n.Rack, replaced), fits: n.hasRoom(p)}
+		if best.node == nil || c.beats(best, p, better) {
+			best = c
 		}
 	}
 	switch {
-	case best == nil:
+	case best.node == nil:
 		return nil, fmt.Errorf("too few brokers: partition %s needs %d, and only %d can have it: "+
 			"add a broker, or choose a lower replication factor", p.ID, factor, len(p.assigned))
-	case !bestFits && p.Bytes <= best.Free && !best.fitsOneDirectory(p): // there is enough space only in total
+	case !best.fits && p.Bytes <= best.Free && !best.fitsOneDirectory(p): // there is enough space only in total
 		return nil, fmt.Errorf("no room for partition %s (%s): no log directory of broker %d has more than %s free, "+
 			"and no other broker that suits has room: add disks or brokers, or delete records",
 			p.ID, Size(p.Bytes), best.ID, Size(best.MostFreeInOneDir))
-	case !bestFits:
+	case !best.fits:
 		return nil, fmt.Errorf("no room for partition %s (%s): broker %d has %s free, must keep a tenth of that, "+
 			"and already gets %s by this plan; no other broker that suits has room: add disks or brokers, or delete records",
 			p.ID, Size(p.Bytes), best.ID, Size(best.Free), Size(best.incoming))
 	}
-	return best, nil
+	return best.node, nil
+}
+
+// brokerCandidate is a broker that could get a new replica of a partition.
+type brokerCandidate struct {
+	*node
+	sameRack int  // how many replicas of the partition its rack has already
+	fits     bool // its disks have room
+}
+
+func (c brokerCandidate) beats(other brokerCandidate, p *partition, better preference) bool {
+	switch {
+	case c.sameRack != other.sameRack:
+		return c.sameRack < other.sameRack
+	case c.fits != other.fits:
+		return c.fits
+	default:
+		return better(p, c.node, other.node) < 0
+	}
 }
 
 // balanceRacks moves replicas that share a rack to racks with fewer replicas of their partition, if there is room.

@@ -1,0 +1,112 @@
+package moves
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// This file reads and writes the settings of replication throttles, and the notes. A note saves a value that the operator had set
+// before a move. It is a property in the configuration that all brokers share.
+
+// readReplicaLists returns the lists of throttled replicas of topics.
+func (c Cluster) readReplicaLists(ctx context.Context, topics []string) (map[string]configs, error) {
+	return c.describe(ctx, c.Client, topicConfig, topics, listName(sides[0]), listName(sides[1]))
+}
+
+// readRates returns the rates that are set for this one broker, by the name of the setting.
+func (c Cluster) readRates(ctx context.Context, id int32) (map[string]string, error) {
+	name := strconv.Itoa(int(id))
+	found, err := c.describe(ctx, c.broker(id), brokerConfig, []string{name}, rateName(sides[0]), rateName(sides[1]))
+	if err != nil {
+		return nil, err
+	}
+	rates := map[string]string{}
+	for _, value := range found[name] {
+		if value.Source != kmsg.ConfigSourceDynamicBrokerConfig {
+			continue
+		}
+		if value.Value == nil { // a broker reports no value for a setting that it treats as sensitive
+			return nil, fmt.Errorf("broker %d hides its %s, so it could not be restored: delete it, or use --throttle off", id, value.Name)
+		}
+		rates[value.Name] = strings.TrimSpace(*value.Value)
+	}
+	return rates, nil
+}
+
+var errNotApplied = errors.New("the brokers have not applied a change of their configuration in time")
+
+// setRates changes the rates of brokers, and waits until the brokers show them. Without the wait, the next move could read an
+// outdated rate and save it as the operator's.
+func (c Cluster) setRates(ctx context.Context, changes map[string]edits) error {
+	if err := c.alter(ctx, brokerConfig, changes); err != nil {
+		return err
+	}
+	return c.awaitBrokers(ctx, func(id int32) error {
+		wanted := changes[strconv.Itoa(int(id))]
+		if len(wanted) == 0 {
+			return nil
+		}
+		currentRates, err := c.readRates(ctx, id)
+		if err != nil {
+			return err
+		}
+		for name, value := range wanted {
+			if currentRates[name] != value {
+				return errNotApplied
+			}
+		}
+		return nil
+	})
+}
+
+// readNotes returns the notes that a broker knows.
+func (c Cluster) readNotes(ctx context.Context, from kmsg.Requestor) (all notes, err error) {
+	found, err := c.describe(ctx, from, brokerConfig, []string{allBrokers})
+	for name := range found[allBrokers] {
+		if n, ok := parseNote(name); ok {
+			all = append(all, n)
+		}
+	}
+	return all, err
+}
+
+func (c Cluster) writeNotes(ctx context.Context, added notes) error {
+	return c.setNoteProperties(ctx, added, "true") // any text would do, because a note's content is in the property's name
+}
+
+func (c Cluster) deleteNotes(ctx context.Context, obsolete notes) error {
+	return c.setNoteProperties(ctx, obsolete, "")
+}
+
+// setNoteProperties gives the properties of notes a value, or deletes them if value is "". It waits until all brokers show that.
+func (c Cluster) setNoteProperties(ctx context.Context, changed notes, value string) error {
+	if len(changed) == 0 {
+		return nil
+	}
+	change := edits{}
+	for _, n := range changed {
+		change[n.name()] = value
+	}
+	if err := c.alter(ctx, brokerConfig, map[string]edits{allBrokers: change}); err != nil {
+		return err
+	}
+	return c.awaitBrokers(ctx, func(id int32) error {
+		storedNotes, err := c.readNotes(ctx, c.broker(id))
+		if err != nil {
+			return err
+		}
+		shouldExist := value != ""
+		for _, n := range changed {
+			if slices.Contains(storedNotes, n) != shouldExist {
+				return errNotApplied
+			}
+		}
+		return nil
+	})
+}
