@@ -2,31 +2,29 @@ package share
 
 import (
 	"errors"
-	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
 // This file acquires records for a fetch from one share-partition (the type partition): the delivery state of one group in one
 // partition. Its state machine says which offsets are available. After a change, partition.step starts the work that is due.
-//
-//   - A record's "last delivery" is the final one that the delivery limit allows. Such a record may crash its consumer, so it is
-//     sent alone. A fetch that has records already therefore skips it.
-//   - An "extra delivery" can follow a failed last delivery. The record was alone in its response, but the member may still have held
-//     records from earlier fetches. One of those may have caused the failure, so the record gets one more chance. Only a fetch
-//     with the filter onlyExtraDelivery can take such a record.
-//   - The leader has a "lease": it delivers records only for a short time after the share coordinator has confirmed it.
 
 // recordFilter says which of the available records a fetch accepts.
 type recordFilter int8
 
 const (
-	anyRecord          recordFilter = iota // take all records, except those that need an extra delivery
-	skipLastDeliveries                     // leave out the records that are in their last delivery
-	onlyExtraDelivery                      // take a single record, and only one that needs an extra delivery
+	// anyRecord takes all records within the delivery limit.
+	anyRecord recordFilter = iota
+	// skipLastDeliveries leaves out the records that have only one delivery left. Such a record may crash its consumer, so it is
+	// sent alone.
+	skipLastDeliveries
+	// onlyExtraDelivery takes a single record that gets one delivery beyond the limit. A record gets that chance if its last delivery
+	// has failed while the member also held other records, which may have been the cause.
+	onlyExtraDelivery
 )
 
 // acquireLimits say what a fetch may still take from a share-partition.
@@ -46,7 +44,7 @@ type acquisition struct {
 	recordCount       int64
 	isLastDelivery    bool // the result is one record in its last delivery
 	withheld          bool // the filter has left out a last delivery or an extra delivery
-	renewsLease       bool // the leader has asked the share coordinator to renew its lease
+	renewsLease       bool // the leader must not deliver until the share coordinator confirms it again, and has asked for that
 	awaitsCoordinator bool // deliveries were waiting for a response of the share coordinator; beginAcquire sets it
 	needsStep         bool // the share-partition has changed, so partition.step must run
 }
@@ -55,9 +53,7 @@ type acquisition struct {
 func (p *partition) acquire(s *session, limits *acquireLimits, got *acquisition) {
 	got.PartitionID = p.id()
 	p.acquiring.Lock()
-	// A read of records in tiered storage starts a download and fails, and the share-partition then waits for the download. If the
-	// download ends during the read, its end must not be missed. So note before the read which notification will end the wait.
-	nextChangeNumber := p.downloadWait.beforeRead()
+	nextChangeNumber := p.downloadWait.beforeRead() // the read may start a download from tiered storage, whose end must not be missed
 	for {
 		again, err := p.acquireOnce(s, limits, got)
 		got.Err = err
@@ -109,14 +105,21 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 		return false, nil
 	}
 	p.rangeBuffer = lookup.Ranges // keeps the memory for the next acquisition
+	return p.readAndLock(s, &lookup, limits, rules, got)
+}
 
+// readAndLock looks up the offsets of lookup in the log, and locks the records that are there for the session. Its results are those of
+// acquireOnce.
+func (p *partition) readAndLock(
+	s *session, lookup *machine.Lookup, limits *acquireLimits, rules *queue.Rules, got *acquisition,
+) (again bool, err error) {
 	log, err := p.leadership.Log()
 	if err != nil {
 		return false, err
 	}
 	// selected.Ranges has all offsets that the read has got through, including gaps and expired records. selected.recordCount
 	// counts only the records to deliver, so it can be 0 although there are ranges.
-	selected, batches, err := p.reader.read(log, &lookup, limits, rules)
+	selected, batches, err := p.reader.read(log, lookup, limits, rules)
 	if len(selected.Ranges) > 0 && errors.Is(err, replica.ErrNotLoaded) {
 		// The read has found some offsets, and has then stopped at records that must still be downloaded from tiered storage. Use
 		// the found offsets now. They may come from an earlier download, which may soon be dropped from memory.
@@ -130,10 +133,9 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 	}
 	// The read may have found records that cannot be delivered, such as expired ones. In a group that keeps the order of each key,
 	// findSuccessors adds the later records of their keys that cannot be delivered either, so that they are all finished at once.
-	p.findSuccessors(log, &lookup, &selected.Found, rules)
+	p.findSuccessors(log, lookup, &selected.Found, rules)
 
-	// Nothing is acquired so far. endAcquire locks the records for the session. selected.Found has the ranges that the read has found.
-	got.Deliveries = p.endAcquire(s, &lookup, &selected.Found)
+	got.Deliveries = p.endAcquire(s, lookup, &selected.Found)
 	got.Records = batches
 	if len(got.Deliveries) == 0 {
 		got.Release()
@@ -144,28 +146,4 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 	got.isLastDelivery = lookup.LastDelivery
 	got.needsStep = true
 	return false, nil
-}
-
-// bytesAhead estimates how many bytes a waiting fetch could get, to compare them with its MinBytes. If it cannot tell, it returns
-// its argument "enough", a number large enough to end the wait. The fetch then reads the records, or reports the error.
-func (p *partition) bytesAhead(enough int64) int64 {
-	offsets, ok, err := p.nextFetchRange()
-	if err == nil && !ok { // no record is available
-		return 0
-	}
-	log, logErr := p.leadership.Log()
-	if err != nil || logErr != nil {
-		return enough
-	}
-	end := offsets.Last + 1
-	const atLeastOneBatch = true
-	r, err := log.Reader.Read(offsets.First, math.MaxInt32, end, atLeastOneBatch)
-	defer r.Release() // does nothing if r has no file, so it is safe after an error
-	if err != nil {   // for example, the records are only in tiered storage
-		return enough
-	}
-	if p.leadership.Partition().Continues(r, end) { // r covers one segment only, and more records follow in the next one
-		return enough
-	}
-	return int64(r.Len)
 }

@@ -15,7 +15,7 @@ type clientTraits struct {
 	//
 	//   - A broker without records responds at once, or after a short wait, to a member that seems to get work elsewhere.
 	//     A long wait would keep the member from the brokers that have records (round_robin.go).
-	//   - The member's locks keep their normal duration. Longer locks (long_jobs.go) are only for clients in which a record can
+	//   - The member's locks keep their normal duration. Longer locks (stretch_locks.go) are only for clients in which a record can
 	//     wait behind the records of other brokers.
 	fetchesRoundRobin bool
 

@@ -7,7 +7,7 @@ import (
 )
 
 // This file passes events to the state machine of a share-partition: its life cycle, appends, waiting fetches, responses of
-// the share coordinator, and dead letters. events_records.go has the events about records. Package machine documents each
+// the share coordinator, and dead letters. The files events_*.go have the events about records. Package machine documents each
 // event. Most methods here take the lock, pass their event, and carry out the effects when they unlock.
 //
 // p.input() gives the state machine the current time, settings and log offsets. A Call is a ShareFetch request in progress.

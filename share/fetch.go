@@ -1,50 +1,33 @@
 package share
 
 import (
-	"slices"
 	"time"
 )
 
-// This file acquires the records for a ShareFetch request. The caller calls fetch.prepare once, and then alternates between
-// fetch.attempt and fetch.register, which arranges a wake-up, until an attempt ends the fetch. The terms are:
-//
-//   - A record is in its "last delivery" if both of these hold: it has been delivered at least twice before, and it has reached the
-//     group's delivery limit. The record might crash its consumer, so it is kept apart from others: it is the only record of its
-//     response, and a member holds only one such record from each broker.
-//   - A broker "claims" a member to test whether a record crashes it. The member gets that one record, and no other from any broker
-//     (exclusive.go).
-//   - A "job queue" is a share group with settings for jobs. Its "prefetch" limits how many records a member holds.
+// maxOpenFiles limits the ranges of log files in one response.
+const maxOpenFiles = 64
 
-const (
-	// maxOpenFiles limits the ranges of log files in one response.
-	maxOpenFiles = 64
-	// withheldWait limits the wait of a fetch from which records were withheld. For example, the member may already hold a record in
-	// its last delivery, and clients acknowledge that record only after they have got the response to this fetch.
-	withheldWait = 20 * time.Millisecond
-	// A leader delivers records only while it has a lease: a recent confirmation from the share coordinator. A fetch that renews the
-	// lease waits up to leaseRenewalWait, even if its MaxWait is shorter (see Call.firstAttempt).
-	leaseRenewalWait = 250 * time.Millisecond
-)
-
-// fetch is the part of a call that acquires records. One goroutine at a time uses it.
+// fetch acquires the records for a ShareFetch request. Its Call runs prepare once, and then attempt until the fetch is over. Between
+// two attempts, the fetch waits (fetch_wait.go). One goroutine at a time uses it.
 type fetch struct {
-	call        *Call
-	session     *session // nil unless wantsRecords
-	limits      Limits
-	began       time.Duration
-	parts       []*partition // in the order in which the fetch tries them
-	results     []Result
-	firstRanges []partitionDelivery // the first range of each result that has records, for exclusive.go
-	prefetch    *prefetch           // nil unless the group is a job queue
+	call     *Call
+	session  *session // nil unless wantsRecords
+	limits   Limits
+	began    time.Duration
+	parts    []*partition // the share-partitions, in the order in which the fetch tries them
+	prefetch *prefetch    // limits the records that the member holds; nil unless the group has settings for jobs
 
-	records, bytes int64 // acquired so far
-	files          int   // the number of ranges of log files in the results, see maxOpenFiles
-	isFull         bool  // the response takes no more records
-	mustRespond    bool  // the response must be sent now: it has records or a new error
-	// withheld means that the latest attempt has held back records: a last delivery, records of a low priority, or all records
-	// because a broker has claimed the member. The fetch then waits for at most withheldWait.
-	withheld     bool
-	renewsLease  bool // the fetch has made a leader renew its lease at the share coordinator
+	// The response so far.
+	results        []Result
+	firstRanges    []partitionDelivery // the first range of each result that has records
+	records, bytes int64
+	files          int  // the number of ranges of log files
+	isFull         bool // it takes no more records
+	mustRespond    bool // it must be sent now: it has records or a new error
+
+	// These fields steer the wait.
+	withheld     bool // the latest attempt has held back records, so the wait is short
+	renewsLease  bool // the share coordinator must first confirm that this broker still leads a partition
 	isRegistered bool // register has been called
 }
 
@@ -97,21 +80,6 @@ func (f *fetch) reportTopics(req *Request) {
 	}
 }
 
-// remainingWait returns how long the fetch may still wait.
-func (f *fetch) remainingWait() time.Duration {
-	if !f.wantsRecords() {
-		return f.limits.MaxWait
-	}
-	left := f.limits.MaxWait - (f.session.manager.now() - f.began)
-	if f.prefetch != nil {
-		left = min(left, f.prefetch.wait(f.session.manager.now()))
-	}
-	if f.withheld {
-		return min(left, withheldWait)
-	}
-	return left
-}
-
 // attempt acquires the available records, and reports whether the fetch is over. isFinal is true if the fetch cannot wait any
 // longer. Such an attempt acquires records even if there are fewer than MinBytes.
 func (f *fetch) attempt(isFinal bool) (isOver bool) {
@@ -123,7 +91,7 @@ func (f *fetch) attempt(isFinal bool) (isOver bool) {
 		return false
 	}
 	f.withheld = false
-	f.acquireUnlessClaimed() // calls acquireOrdinarily, unless a broker has claimed the member
+	f.acquireUnlessClaimed() // calls acquireOrdinarily, unless the member is reserved for a single record (exclusive.go)
 	hasNoPartitions := len(f.parts) == 0 && len(f.results) == 0
 	return isFinal || f.mustRespond || hasNoPartitions
 }
@@ -137,54 +105,11 @@ func (f *fetch) acquireOrdinarily() {
 	}
 }
 
-// applyPrefetch applies the settings of a job queue to a prepared fetch. The caller holds the session's lock.
-func (f *fetch) applyPrefetch(p *prefetch) {
-	f.prefetch = p
-	if f.session.client.fetchesRoundRobin {
-		// The client fetches from one broker at a time. A long wait here would keep it from the brokers that have records.
-		brokers := len(f.session.manager.cfg.View.Snapshot().Brokers())
-		f.limits.MaxWait = min(f.limits.MaxWait, p.roundRobin.begin(brokers, f.began))
-	}
-	if p.rules.Prefetch != 0 || p.rules.OrderByKey { // these rules could keep the member from ever getting MinBytes
-		f.limits.MinBytes = 1
-	}
-	if len(p.rules.TopicPriority) > 0 {
-		sortByPriority(f.parts, p.rules.TopicPriority, f.session.rotation)
-	}
-}
-
-// acquireJobs acquires records of a job queue, within the member's prefetch. Topics can have priorities, and the partitions of
-// one priority form a "level". A response has records of only one level, because clients may reorder its topics.
-func (f *fetch) acquireJobs() {
-	prefetch := f.prefetch
-	prefetch.mu.Lock()
-	defer prefetch.mu.Unlock()
-	limits := prefetch.narrow(f.limits, f.session.manager.now())
-	for rest := f.parts; len(rest) > 0 && !prefetch.atLimit; {
-		level := rest[:levelLength(rest, prefetch.rules.TopicPriority)]
-		rest = rest[len(level):]
-		awaitedCoordinator := f.acquireFrom(level, &limits)
-		if f.records > 0 {
-			prefetch.pace.Delivered(f.records, f.session.manager.now()) // an automatic prefetch follows the member's speed
-			return
-		}
-		if len(rest) == 0 {
-			return
-		}
-		// Do not go on to a lower priority if this level may have records in a moment. That is the case if it was waiting for the share
-		// coordinator during acquireFrom, or if it is waiting now.
-		if awaitedCoordinator || slices.ContainsFunc(level, waitsBriefly) {
-			f.withheld = true
-			return
-		}
-	}
-}
-
-// waitsBriefly reports whether a share-partition has recently begun to wait for tiered storage or for the share coordinator.
-func waitsBriefly(p *partition) bool { return p.downloadWait.isShort() || p.awaitsCoordinator() }
-
 // acquireFrom acquires from share-partitions in their order, until the response is full. It reports whether one
 // of them was waiting for its coordinator.
+//
+// A record is in its "last delivery" if it was delivered at least twice before, and now reaches the group's delivery limit. It might
+// crash its consumer. So it is the only record of its response, and a member holds only one such record from each broker.
 func (f *fetch) acquireFrom(parts []*partition, limits *Limits) (awaitedCoordinator bool) {
 	holdsLastDelivery := f.session.holdsLastDelivery()
 	for _, p := range parts {
@@ -234,53 +159,4 @@ func (f *fetch) acquire(p *partition, limits *Limits, filter recordFilter) (awai
 		f.session.lastDelivery.Store(p)
 	}
 	return false
-}
-
-// enoughBytes estimates whether the partitions have MinBytes. It acquires nothing.
-func (f *fetch) enoughBytes() bool {
-	left := int64(min(f.limits.MinBytes, f.limits.MaxBytes))
-	for _, p := range f.parts {
-		left -= p.bytesAhead(left)
-		if left <= 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// register asks the share-partitions to wake the fetch when they have records. It returns true if records may have come since
-// the last attempt, so that the caller should try again at once.
-func (f *fetch) register() (changed bool) {
-	isFirstCall := !f.isRegistered
-	f.isRegistered = true
-	for _, p := range f.parts {
-		switch {
-		case f.limits.MinBytes > 1: // this registration lasts for the whole fetch, so it is made only once
-			if isFirstCall {
-				p.awaitMinBytes(f.call)
-				changed = true // records may have come before the registration
-			}
-		case f.cannotTakeRecords(): // new records need not wake the fetch; its timer ends the wait at the latest
-			p.leave(f.call) // cancels an earlier registration
-		default:
-			ready := p.await(f.call)
-			changed = changed || ready
-		}
-	}
-	return changed
-}
-
-// cannotTakeRecords reports whether the latest attempt has held back records, or has found the member's prefetch used up.
-func (f *fetch) cannotTakeRecords() bool {
-	return f.withheld || (f.prefetch != nil && f.prefetch.atLimit)
-}
-
-// unregister undoes register.
-func (f *fetch) unregister() {
-	if !f.isRegistered {
-		return
-	}
-	for _, p := range f.parts {
-		p.leave(f.call)
-	}
 }

@@ -14,7 +14,7 @@ import (
 // crashes, only that record is blamed. To arrange this, the delivering broker sends a "claim" to all other brokers, which asks them to
 // give the member no records. Each of them responds whether the member is "free", that is, holds no records from it.
 //
-// This file receives the claims of other brokers. At its end is a helper for the sending side, which is in exclusive.go.
+// This file receives the claims of other brokers. claim_sender.go is the sending side.
 // Times are durations since a fixed moment, as Manager.now returns them.
 
 // claimLease is how long a claim holds unless its broker repeats it.
@@ -113,37 +113,4 @@ func (s *session) claimedBy(broker int32) sharestatus.Claimed {
 	s.exclusive.unlock()
 	report.Free = report.Free && s.held() == 0
 	return report
-}
-
-const (
-	// silenceLimit is how long this broker's own claims wait for a broker that does not respond. Then they go ahead without it.
-	silenceLimit = 10 * time.Second
-	// forgetSilence is the time after which a failed request is forgotten. The next failure then begins a new silence.
-	forgetSilence = time.Minute
-)
-
-// silences has the brokers that have not responded to this broker's last claim.
-type silences struct {
-	mu       sync.Mutex
-	byBroker map[int32]silence
-}
-
-// silence has the times of the first and the last of a broker's failures in a row.
-type silence struct{ since, last time.Duration }
-
-// record takes the result of sending a claim to a broker. It reports whether the broker has been silent for silenceLimit.
-func (t *silences) record(broker int32, failed bool, now time.Duration) (tooLong bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !failed {
-		delete(t.byBroker, broker)
-		return false
-	}
-	s, known := t.byBroker[broker]
-	if !known || now-s.last > forgetSilence {
-		s.since = now
-	}
-	s.last = now
-	t.byBroker[broker] = s
-	return now-s.since >= silenceLimit
 }

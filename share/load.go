@@ -98,16 +98,8 @@ func (s *source) loadOnce(ctx context.Context, leaderEpoch int32) (stored state.
 	stored = result
 	logEnd := log.EndOffset()
 	if stored.StartOffset == state.NoOffset {
-		start, err := firstOffset(ctx, s.leadership.Partition(), s.rules())
-		if err != nil {
-			return stored, false, err
-		}
-		// Store the offset now. Otherwise a later leader would choose a later offset, and skip the records in between. The
-		// state is read again, because an earlier attempt may have stored another offset.
-		u := state.Update{StateEpoch: stored.StateEpoch, LeaderEpoch: leaderEpoch, StartOffset: start}
-		return stored, true, await(ctx, func(done func(error)) {
-			store.Write(s.key, u, func(_ bool, err error) { done(err) })
-		})
+		// Read the state again afterwards, because an earlier attempt may have stored another offset.
+		return stored, true, s.storeFirstOffset(ctx, stored.StateEpoch, leaderEpoch)
 	}
 	end := stored.StartOffset // becomes the offset after the last one that the state knows
 	for b := range stored.All() {
@@ -125,6 +117,19 @@ func (s *source) loadOnce(ctx context.Context, leaderEpoch int32) (stored state.
 	s.warn("the state of a share-partition is past the end of its log, so the group goes back",
 		"state_end", end, "log_end", logEnd, "start_offset", start)
 	return stored, true, await(ctx, func(done func(error)) { store.Replace(s.key, sameStateEpoch, start, done) })
+}
+
+// storeFirstOffset stores the offset at which the group begins. If that were left to the first acknowledgement, a later leader could
+// choose a later offset, and skip the records in between.
+func (s *source) storeFirstOffset(ctx context.Context, stateEpoch, leaderEpoch int32) error {
+	start, err := firstOffset(ctx, s.leadership.Partition(), s.rules())
+	if err != nil {
+		return err
+	}
+	u := state.Update{StateEpoch: stateEpoch, LeaderEpoch: leaderEpoch, StartOffset: start}
+	return await(ctx, func(done func(error)) {
+		s.cfg.Store.Write(s.key, u, func(_ bool, err error) { done(err) })
+	})
 }
 
 // firstOffset returns the offset at which a group begins, according to share.auto.offset.reset.

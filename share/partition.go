@@ -40,7 +40,7 @@ func (s *source) warn(msg string, args ...any) {
 // partition is a share-partition: one partition that this broker leads, as one share group consumes it.
 //
 // Its state is in a pure state machine. Requests, appends, the timer and responses pass their events to it through the
-// methods in events.go and events_records.go. The state machine does no I/O, but asks for effects, such as a request to the share
+// methods in events.go and events_*.go. The state machine does no I/O, but asks for effects, such as a request to the share
 // coordinator or the wake-up of a fetch. The goroutine of an event also carries out these effects, with the methods in this file.
 type partition struct {
 	source

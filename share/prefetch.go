@@ -62,18 +62,6 @@ func (s *session) newPrefetch(rules *queue.Rules) *prefetch {
 	return &prefetch{memberPace: s.pace, holder: s.holder, rules: rules, oldestAcked: queue.Never}
 }
 
-// attached returns the share-partitions of the session. It leaves out the entries that have no share-partition, for example after
-// an error. The caller holds the session's lock.
-func (s *session) attached() []*partition {
-	parts := make([]*partition, 0, len(s.entries))
-	for _, e := range s.entries {
-		if e.part != nil {
-			parts = append(parts, e.part)
-		}
-	}
-	return parts
-}
-
 // acknowledge passes acknowledgements to a share-partition, and keeps what recordProgress needs to know of them. The
 // caller holds the session's lock.
 func (p *prefetch) acknowledge(part *partition, acks []Ack, pending pendingAck) error {

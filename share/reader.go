@@ -6,27 +6,18 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// The state machine of a share-partition knows which offsets a fetch may acquire (machine.Lookup), but not what the log
-// has there. This file looks them up, and collects the batches for the response. The terms are:
+// logReader looks up offsets in the log. The state machine of a share-partition knows which offsets a fetch may acquire
+// (machine.Lookup), but not what the log has there.
 //
-//   - A run is a range of consecutive offsets of one kind: deliverable, expired, or to skip. Gaps, control batches and aborted
-//     records are skipped.
-//   - A job queue is a share group with settings for jobs, such as an order by key. Its acquirable offsets are often scattered.
-//   - A trimmed batch is a copy in memory with only the records that the fetch takes. Only job queues get such batches.
-//   - A Part of the response is a range of a log file, or trimmed batches.
+// The reader divides these offsets into runs. A run is a range of consecutive offsets of one kind: records to deliver, expired records,
+// or offsets to skip (gaps, control batches and aborted records). It also collects the batches for the response.
 //
-// A read has two results: a list of all runs that it has found, for the state machine, and the batches for the response.
-//
-// A batchScanner walks through the log's batches, and collects those for the response. To "keep" a batch means to add it to that
-// collection. A batch is usually kept as soon as the fetch takes a record from it. In a job queue, a batch is kept only when the read
-// moves on from it, because trimming must know all records that are taken.
-
-// logReader looks up acquirable offsets in the log. It reads only the headers of the batches, unless the
-// group needs keys, timestamps or trimmed batches, or a batch has gaps. It is not safe for concurrent use.
+// It reads only the headers of the batches, unless the group needs keys, timestamps or parts of batches, or a batch has gaps. It is
+// not safe for concurrent use.
 type logReader struct {
-	scanner   batchScanner // its cursor saves the file position of the first record that was never delivered, for the next read
+	scanner   batchScanner // moves through the log's batches, and keeps those for the response
 	decoder   batchDecoder
-	keyCursor commitlog.Cursor // the file position at which readKeys (keys.go) continues
+	keyCursor commitlog.Cursor // the file position at which readKeys (reader_keys.go) continues
 
 	// These fields belong to one read.
 	selected  selection
@@ -34,10 +25,10 @@ type logReader struct {
 	// maxExcess is how many records a fetch is allowed to take beyond its limit, to finish a batch. Without such a bound, one
 	// compressed batch could put millions of records in flight.
 	maxExcess     int64
-	expiredBefore int64 // records with an earlier timestamp have expired; in ms since 1970, or 0 without a TTL
-	expiredCount  int64 // the number of expired records that the read has found
-	isJobQueue    bool
-	trim          trimmer
+	expiredBefore int64   // records with an earlier timestamp have expired; in ms since 1970, or 0 without a TTL
+	expiredCount  int64   // the number of expired records that the read has found
+	isJobQueue    bool    // the group has settings for jobs, such as an order by key, so its offsets are often scattered
+	trim          trimmer // cuts the batches of a job queue down to the records that the fetch takes
 }
 
 // selection lists the runs that a read has found, deliverable or not.
@@ -57,6 +48,23 @@ func (rd *logReader) read(
 	log *commitlog.Log, lookup *machine.Lookup, limits *acquireLimits, rules *queue.Rules,
 ) (*selection, []Part, error) {
 	rd.selected.reset()
+	rd.setLimits(lookup, limits, rules)
+	rd.begin(log, lookup, rules)
+	err := rd.selectRuns(lookup, limits)
+	rd.keepCurrentIfTaken() // in a job queue, the last batch is not in the response yet
+	batches := rd.finish()
+	return &rd.selected, batches, err
+}
+
+// readExpired is a read without a fetch, which lets records expire while no member fetches. It finds the expired and skipped runs
+// at the beginning of lookup.Ranges, and ends at the first deliverable record. An error of the disk is left to the next fetch.
+func (rd *logReader) readExpired(log *commitlog.Log, lookup *machine.Lookup, rules *queue.Rules) *machine.Found {
+	selected, _, _ := rd.read(log, lookup, &acquireLimits{findsExpiredOnly: true}, rules) // such a read keeps no batches
+	return &selected.Found
+}
+
+// setLimits sets the fields that limit one read.
+func (rd *logReader) setLimits(lookup *machine.Lookup, limits *acquireLimits, rules *queue.Rules) {
 	rd.batchSize = 0
 	rd.maxExcess = 0
 	// A fetch may exceed its number of records to finish a batch, unless the state machine or the fetch asks for an exact limit.
@@ -72,18 +80,6 @@ func (rd *logReader) read(
 	} else {
 		rd.trim.bytesLeft = otherPartitionTrimBudget
 	}
-	rd.begin(log, lookup, rules)
-	err := rd.selectBatches(lookup, limits)
-	rd.keepCurrentIfTaken() // the read leaves its last batch
-	batches := rd.finish()
-	return &rd.selected, batches, err
-}
-
-// readExpired is a read without a fetch, which lets records expire while no member fetches. It finds the expired and skipped runs
-// at the beginning of lookup.Ranges, and ends at the first deliverable record. An error of the disk is left to the next fetch.
-func (rd *logReader) readExpired(log *commitlog.Log, lookup *machine.Lookup, rules *queue.Rules) *machine.Found {
-	selected, _, _ := rd.read(log, lookup, &acquireLimits{findsExpiredOnly: true}, rules) // such a read keeps no batches
-	return &selected.Found
 }
 
 // begin starts a scan of the log.
@@ -100,64 +96,79 @@ func (rd *logReader) finish() []Part {
 	return rd.scanner.finish()
 }
 
-// maxSelectionSteps limits the runs that one read looks at. A long range without deliverable records thus takes several reads.
-const maxSelectionSteps = 10_000
+// maxRunsPerRead limits the runs that one read looks at. A long range without deliverable records thus takes several reads.
+const maxRunsPerRead = 10_000
 
-// selectBatches goes through lookup.Ranges, run by run, until the fetch has enough records or the response is full.
-func (rd *logReader) selectBatches(lookup *machine.Lookup, limits *acquireLimits) error {
-	steps := 0
-	for _, r := range lookup.Ranges {
-		insideBatch := false               // the previous run has ended in the middle of a batch, which the fetch may finish
-		for ; r.First <= r.Last; steps++ { // r shrinks: r.First is the next offset to look at
-			// With MaxRecords 10, maxExcess 5 and 12 records taken, wanted is −2, and 3 more are allowed to finish the batch.
-			wanted := lookup.MaxRecords - rd.selected.recordCount
-			allowed := wanted + rd.maxExcess // the most records that the fetch can still take
-			takesMore := wanted > 0 || (insideBatch && allowed > 0)
-			hasWorkedEnough := steps == maxSelectionSteps || rd.expiredCount >= maxExpired
-			if !takesMore || hasWorkedEnough {
+// selectRuns goes through lookup.Ranges, run by run, until the fetch has enough records or the response is full.
+func (rd *logReader) selectRuns(lookup *machine.Lookup, limits *acquireLimits) error {
+	runCount := 0
+	for _, rest := range lookup.Ranges {
+		insideBatch := false // the previous run has ended in the middle of a batch
+		for rest.First <= rest.Last {
+			wanted := lookup.MaxRecords - rd.selected.recordCount // negative if the fetch has exceeded its limit
+			mayFinishBatch := insideBatch && wanted+rd.maxExcess > 0
+			if wanted <= 0 && !mayFinishBatch {
 				return nil
 			}
-			b, ok, err := rd.seek(r.First, wanted)
-			if err != nil {
+			if runCount == maxRunsPerRead || rd.expiredCount >= maxExpired {
+				return nil
+			}
+			run, ok, err := rd.selectFirstRun(rest, wanted, limits)
+			if err != nil || !ok {
 				return err
 			}
-			if !ok { // the log has no whole batch from here on; GapFrom makes fetches stop here until the log grows
-				rd.selected.GapFrom = r.First
-				return nil
-			}
-			// readExpired ends at the first deliverable record. If the header already shows one, the batch need not be decoded.
-			if limits.findsExpiredOnly && rd.hasUnexpiredRecord(&b, r.First) {
-				return nil
-			}
-			run, err := rd.firstRun(r, allowed)
-			if err != nil {
-				return err
-			}
-			switch {
-			case run.Expired:
-				rd.expiredCount += run.Len()
-			case run.Skip: // the response needs nothing for these offsets
-			case limits.findsExpiredOnly:
-				return nil
-			default:
-				taken := rd.take(run.Range, limits)
-				if !taken {
-					return nil
-				}
-			}
-			rd.add(run) // every kind of run goes into the selection
-			r.First = run.Last + 1
-			insideBatch = r.First <= b.last
-			// Save the file position of r.First in the scanner's cursor, so that the next fetch of new records needs no search. The
-			// scanner knows that position only if r.First is in b or directly after it, and not if it is in a gap before b.
-			hasReachedNewRecords := run.Last >= lookup.NewFrom // the records from NewFrom on were never delivered
-			isInGap := r.First < b.first
-			if hasReachedNewRecords && !isInGap {
-				rd.scanner.setCursor(r.First)
+			runCount++
+			rest.First = run.Last + 1
+			insideBatch = rest.First <= rd.scanner.current.last
+			if run.Last >= lookup.NewFrom { // the read has reached the records that were never delivered
+				rd.savePosition(rest.First)
 			}
 		}
 	}
 	return nil
+}
+
+// selectFirstRun adds the run that begins at r.First to the selection. wanted is the number of records that the fetch still
+// needs. ok is false if the read must end before this run.
+func (rd *logReader) selectFirstRun(r Range, wanted int64, limits *acquireLimits) (run queue.LogRange, ok bool, err error) {
+	b, hasBatch, err := rd.seek(r.First, wanted)
+	if err != nil {
+		return run, false, err
+	}
+	if !hasBatch {
+		rd.selected.GapFrom = r.First // makes fetches stop here until the log grows
+		return run, false, nil
+	}
+	// readExpired ends at the first deliverable record. If the header already shows one, the batch need not be decoded.
+	if limits.findsExpiredOnly && rd.hasUnexpiredRecord(&b, r.First) {
+		return run, false, nil
+	}
+	run, err = rd.firstRun(r, wanted+rd.maxExcess)
+	if err != nil {
+		return run, false, err
+	}
+	switch {
+	case run.Expired:
+		rd.expiredCount += run.Len()
+	case run.Skip: // the response needs nothing for these offsets
+	case limits.findsExpiredOnly:
+		return run, false, nil
+	default:
+		fitsResponse := rd.take(run.Range, limits)
+		if !fitsResponse {
+			return run, false, nil
+		}
+	}
+	rd.add(run)
+	return run, true, nil
+}
+
+// savePosition remembers where an offset is in the log's file, so that the next read from there needs no search.
+func (rd *logReader) savePosition(offset int64) {
+	isInGap := offset < rd.scanner.current.first // the scanner knows no position for such an offset
+	if !isInGap {
+		rd.scanner.setCursor(offset)
+	}
 }
 
 // hasUnexpiredRecord reports whether offset is in b, and b has a record that can be delivered because it has not expired.
@@ -172,41 +183,6 @@ func (rd *logReader) hasUnexpiredRecord(b *batch, offset int64) bool {
 	return !skip
 }
 
-// seek makes the batch at or after offset the scanner's current batch. wanted is the number of records that the fetch still
-// needs. For the scattered offsets of a job queue, seekNear steps over a few batches instead of searching.
-func (rd *logReader) seek(offset, wanted int64) (b batch, ok bool, err error) {
-	if rd.isJobQueue {
-		return rd.seekNear(offset, wanted)
-	}
-	return rd.scanner.seek(offset, wanted)
-}
-
-// take takes the records r of the current batch for the fetch. It returns false if the response has no room for the batch.
-func (rd *logReader) take(r Range, limits *acquireLimits) bool {
-	sc := &rd.scanner
-	if rd.isJobQueue && sc.bytesSkippedBeforeCurrent() >= minSavedBytes {
-		sc.split() // a new part leaves the skipped batches out of the response
-	}
-	hasTakenFromBatch := len(rd.trim.takenFromCurrent) > 0 || sc.isCurrentKept()
-	if !hasTakenFromBatch && !rd.currentFits(limits) {
-		return false
-	}
-	if rd.isJobQueue {
-		rd.trim.takenFromCurrent = append(rd.trim.takenFromCurrent, r) // for keepCurrentIfTaken (trim.go)
-	} else {
-		sc.keepCurrent()
-	}
-	rd.selected.recordCount += r.Len()
-	return true
-}
-
-// currentFits reports whether the response has room for the scanner's current batch.
-func (rd *logReader) currentFits(limits *acquireLimits) bool {
-	bytes, files := rd.scanner.sizeWithCurrent()
-	isFirstBatch := limits.responseIsEmpty && rd.selected.recordCount == 0 // the first batch may exceed the limit of bytes
-	return (bytes <= limits.bytes || isFirstBatch) && files <= limits.files
-}
-
 // add adds a range to the selection. It extends the previous range if that is of the same kind and below the batch size.
 func (rd *logReader) add(r queue.LogRange) {
 	if n := len(rd.selected.Ranges); n > 0 {
@@ -219,32 +195,4 @@ func (rd *logReader) add(r queue.LogRange) {
 		}
 	}
 	rd.selected.Ranges = append(rd.selected.Ranges, r)
-}
-
-// abortedCache has the aborted transactions of a range of offsets below the last stable offset. They never
-// change.
-type abortedCache struct {
-	from, upTo int64
-	list       []commitlog.AbortedTxn
-}
-
-// abortedAhead is the number of offsets for which one look-up finds the aborted transactions.
-const abortedAhead = 2048
-
-// has reports whether a batch below the last stable offset belongs to an aborted transaction.
-func (c *abortedCache) has(log *commitlog.Log, b batch) (bool, error) {
-	if b.first < c.from || b.first >= c.upTo {
-		upTo := min(b.first+abortedAhead, log.LastStableOffset())
-		list, err := log.Reader.AbortedTransactions(b.first, upTo)
-		if err != nil {
-			return false, err
-		}
-		*c = abortedCache{from: b.first, upTo: upTo, list: list}
-	}
-	for _, t := range c.list {
-		if t.ProducerID == b.producerID && t.FirstOffset <= b.first && b.first <= t.LastOffset {
-			return true, nil
-		}
-	}
-	return false, nil
 }

@@ -13,7 +13,7 @@ import (
 
 // This file lets a queue (a share group) deliver records that are only in tiered storage. The reads in this file never block on
 // a download. A read that needs a download starts it and fails with replica.ErrNotLoaded, and the queue reads again when the download has
-// ended. The read of a record for a dead letter does wait (dead_letter.go).
+// ended. The read of a record for a dead letter does wait (dead_letter_read.go).
 
 const (
 	// tieredRangeBytes is how many bytes of tiered records a batchScanner, which walks through the log, holds at a time.

@@ -6,10 +6,6 @@ import "sync"
 // of such a group often takes only a few records of a large batch. The response then gets a new batch with just these records,
 // in memory, instead of the whole batch from the file.
 //
-// A logReader moves a scanner through the batches of the log. The scanner also collects the response, in sc.kept, as a list of
-// "parts". A part is either a trimmed batch, or a range of consecutive batches in a file. The last range is the "growing part": it is
-// extended as long as the next batch is sent whole.
-//
 // A trimmed batch is sent only if it has at most 3/4 of the batch's size. How it is made depends on the share of taken records:
 //
 //	up to 1/8 ("few")       it is compressed if it would otherwise be too large
@@ -27,70 +23,12 @@ const (
 	otherPartitionTrimBudget = 64 << 10
 )
 
-var trimBuffers = sync.Pool{New: func() any { return new([]byte) }}
-
-// takeBuffer returns an empty buffer of trimBuffers.
-func takeBuffer() *[]byte {
-	b := trimBuffers.Get().(*[]byte)
-	*b = (*b)[:0]
-	return b
-}
-
 // trimmer is the state of a read for a job queue. Such a read decides how to send a batch only when it knows all the
 // records that the fetch takes from it.
 type trimmer struct {
 	takenFromCurrent []Range // the offsets that the fetch takes from the scanner's current batch
 	bytesLeft        int     // what is left of the partition's budget
-	maxParts         int     // limits the parts of a response with a trimmed batch, because a part can keep a file open
-}
-
-// keepCurrentIfTaken adds the taken records of the current batch to the response: as a trimmed batch, or else as the whole batch.
-func (rd *logReader) keepCurrentIfTaken() {
-	if len(rd.trim.takenFromCurrent) == 0 {
-		return
-	}
-	sc := &rd.scanner
-	data := takeBuffer()
-	useTrimmed := rd.trimInto(data)
-	if useTrimmed {
-		// A trimmed batch is a part of its own, so split must end the growing part first. split returns false if the log has just
-		// replaced or deleted the segment, and then the whole batch is sent.
-		useTrimmed = sc.split()
-	}
-	if useTrimmed {
-		rd.trim.bytesLeft -= len(*data)
-		sc.kept.addData(data)
-	} else {
-		trimBuffers.Put(data)
-		sc.keepCurrent()
-	}
-	rd.trim.takenFromCurrent = rd.trim.takenFromCurrent[:0]
-}
-
-// shouldTrim reports whether trimming the current batch is worth a try, as far as its header shows.
-func (rd *logReader) shouldTrim(takenCount int64, takesFew bool) bool {
-	sc := &rd.scanner
-	b := &sc.current
-	takesMost := 2*takenCount > b.records
-	if b.old || b.size < minSavedBytes || takesMost { // a message of format 0 or 1 cannot be trimmed
-		return false
-	}
-	// A fetch that may exceed its limit to finish a batch usually takes all that earlier fetches have left of the batch. For such a
-	// fetch, decompressing the batch pays only if few records are taken, for example because the others are locked.
-	mayFinishBatch := rd.maxExcess > 0
-	if b.compressed && mayFinishBatch && !takesFew {
-		return false
-	}
-	// If the response already ends with a file range that is larger than this batch, trimming would save little of the whole.
-	growingPartBytes := sc.kept.to - sc.kept.from
-	if growingPartBytes > b.size {
-		return false
-	}
-	parts := len(sc.kept.parts) + 1 // the parts that the response has with the trimmed batch
-	if sc.kept.isGrowing() {
-		parts++
-	}
-	return parts <= rd.trim.maxParts
+	maxParts         int     // limits the parts (file ranges and trimmed batches) of a response, as each can keep a file open
 }
 
 // trimInto writes a copy of the current batch with only the taken records to data. It returns false if the whole batch
@@ -132,38 +70,37 @@ func (rd *logReader) trimInto(data *[]byte) (ok bool) {
 	return err == nil && len(*data) <= maxTrimmedBytes
 }
 
-// seekNear moves the scanner to the first batch that ends at offset or later. wanted is the number of records that the fetch
-// still needs. The offsets that a job queue takes are often scattered. If only a few small batches lie before offset, seekNear
-// steps through them one by one. A search would cost more, and would begin another part of the response.
-func (rd *logReader) seekNear(offset, wanted int64) (b batch, ok bool, err error) {
+// shouldTrim reports whether trimming the current batch is worth a try, as far as its header shows.
+func (rd *logReader) shouldTrim(takenCount int64, takesFew bool) bool {
 	sc := &rd.scanner
-	if offset > sc.current.last { // the scanner leaves the current batch
-		rd.keepCurrentIfTaken()
+	b := &sc.current
+	takesMost := 2*takenCount > b.records
+	if b.old || b.size < minSavedBytes || takesMost { // a message of format 0 or 1 cannot be trimmed
+		return false
 	}
-	skipFromPos := sc.current.endPos()                      // the byte position at which the skipped batches begin
-	for sc.current.size > 0 && offset > sc.current.last+1 { // the size is 0 before the first seek
-		if !sc.isNear(offset, skipFromPos) {
-			break
-		}
-		// Step to the next batch. The skipped offsets count as wanted, so that the scanner reads far enough ahead.
-		last := sc.current.last
-		b, ok, err = sc.seek(last+1, wanted+offset-last)
-		if err != nil || !ok {
-			return b, ok, err
-		}
+	// A fetch that may exceed its limit to finish a batch usually takes all that earlier fetches have left of the batch. For such a
+	// fetch, decompressing the batch pays only if few records are taken, for example because the others are locked.
+	mayFinishBatch := rd.maxExcess > 0
+	if b.compressed && mayFinishBatch && !takesFew {
+		return false
 	}
-	return sc.seek(offset, wanted)
+	// If the response already ends with a file range that is larger than this batch, trimming would save little of the whole.
+	lastFileRangeBytes := sc.kept.to - sc.kept.from
+	if lastFileRangeBytes > b.size {
+		return false
+	}
+	parts := len(sc.kept.parts) + 1 // the parts that the response has with the trimmed batch
+	if sc.kept.isGrowing() {        // the last file range is not in sc.kept.parts yet
+		parts++
+	}
+	return parts <= rd.trim.maxParts
 }
 
-// isNear reports whether the scanner can step on towards offset, and will probably have skipped less than minSavedBytes from
-// skipFromPos on. It assumes that all batches up to offset are like the current one.
-func (sc *batchScanner) isNear(offset int64, skipFromPos int) bool {
-	current := &sc.current
-	offsetsPerBatch := current.offsets()
-	batchesAhead := (offset - current.last - 1) / offsetsPerBatch
-	batchesAhead = min(batchesAhead, minSavedBytes) // keeps the product below from overflowing; so many batches are far anyway
-	skippedBytes := int64(current.endPos()-skipFromPos) + batchesAhead*int64(current.size)
-	// Positions count from the start of openRange, which has the bytes that can be read without a search.
-	hasNextBatch := current.endPos() < sc.openRange.Len
-	return skippedBytes < minSavedBytes && hasNextBatch
+var trimBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// takeBuffer returns an empty buffer of trimBuffers.
+func takeBuffer() *[]byte {
+	b := trimBuffers.Get().(*[]byte)
+	*b = (*b)[:0]
+	return b
 }

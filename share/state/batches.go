@@ -33,6 +33,30 @@ type tally struct {
 	final int64 // the number of offsets in final batches
 }
 
+func (t *tally) add(b Batch) {
+	t.count++
+	if b.State.Final() {
+		t.final += b.Last - b.First + 1
+	}
+}
+
+func (t *tally) subtract(b Batch) {
+	t.count--
+	if b.State.Final() {
+		t.final -= b.Last - b.First + 1
+	}
+}
+
+// exchange counts the batches in made instead of those in old.
+func (t *tally) exchange(old, made []Batch) {
+	for _, b := range old {
+		t.subtract(b)
+	}
+	for _, b := range made {
+		t.add(b)
+	}
+}
+
 // all iterates over the batches in order.
 func (l *batchList) all() iter.Seq[Batch] { return l.from(0) }
 
@@ -47,7 +71,8 @@ func (l *batchList) from(offset int64) iter.Seq[Batch] {
 			return yield(b)
 		}
 		if l.packed != nil {
-			l.packed.from(offset)(visit) // runs the iterator with visit; the loop below then has no chunks
+			l.packed.from(offset)(visit)
+			return
 		}
 		for _, chunk := range l.chunks {
 			for _, b := range chunk {
@@ -96,25 +121,18 @@ func (l *batchList) fit(limit int) {
 	*l = other
 }
 
-// tallyBatch adds a batch to the counts if sign is 1, and subtracts it if sign is −1.
-func (l *tally) tallyBatch(b Batch, sign int) {
-	l.count += sign
-	if b.State.Final() {
-		l.final += int64(sign) * (b.Last - b.First + 1)
-	}
-}
-
 // dropBelow removes the offsets below start.
 func (l *batchList) dropBelow(start int64) {
 	if l.packed != nil {
 		l.packed.dropBelow(start, &l.tally)
+		return
 	}
 	for len(l.chunks) > 0 && l.chunks[0][0].First < start {
 		b := &l.chunks[0][0]
-		l.tallyBatch(*b, -1)
+		l.tally.subtract(*b)
 		if b.Last >= start {
 			b.First = start
-			l.tallyBatch(*b, 1)
+			l.tally.add(*b)
 			continue
 		}
 		l.chunks[0] = l.chunks[0][1:]
@@ -133,35 +151,19 @@ func (l *batchList) put(b Batch) {
 	}
 	if len(l.chunks) == 0 {
 		l.chunks = [][]Batch{{b}}
-		l.tallyBatch(b, 1)
+		l.tally.add(b)
 		return
 	}
-	// Collect in one chunk all batches that overlap b or are adjacent to it ("touch" it), by joining l.chunks[fromChunk:toChunk]. To keep
-	// small chunks from accumulating, the loop also joins chunks that do not touch b, as long as the result stays within chunkSize.
 	fromChunk := l.findChunk(b.First - 1)
-	chunk := l.chunks[fromChunk]
-	toChunk := fromChunk + 1
-	for ; toChunk < len(l.chunks); toChunk++ {
-		next := l.chunks[toChunk]
-		touches := next[0].First <= b.Last+1
-		if !touches && len(chunk)+len(next) > chunkSize {
-			break
-		}
-		chunk = append(chunk, next...)
-	}
-	// chunk[from:to] are the batches that overlap or touch b.
+	chunk, toChunk := l.joinChunks(fromChunk, b.Last+1)
+	// chunk[from:to] are the batches that overlap b or are adjacent to it.
 	from := sort.Search(len(chunk), func(i int) bool { return chunk[i].Last >= b.First-1 })
 	to := sort.Search(len(chunk), func(i int) bool { return chunk[i].First > b.Last+1 })
 
 	// Replace those batches by the result of laying b over them.
 	var memory [8]Batch // saves an allocation for the usual, short result
 	merged := overlay(memory[:0], chunk[from:to], b, l.count >= joinFinalFrom)
-	for _, old := range chunk[from:to] {
-		l.tallyBatch(old, -1)
-	}
-	for _, made := range merged {
-		l.tallyBatch(made, 1)
-	}
+	l.tally.exchange(chunk[from:to], merged)
 	l.replace(fromChunk, toChunk, slices.Replace(chunk, from, to, merged...))
 }
 
@@ -169,6 +171,20 @@ func (l *batchList) put(b Batch) {
 func (l *batchList) findChunk(offset int64) int {
 	lastChunk := len(l.chunks) - 1 // sort.Search returns this index if no earlier chunk fits
 	return sort.Search(lastChunk, func(i int) bool { return l.chunks[i][len(l.chunks[i])-1].Last >= offset })
+}
+
+// joinChunks returns the batches of l.chunks[fromChunk:toChunk] as one chunk. It takes all chunks that begin at offset or earlier. To
+// keep small chunks from accumulating, it takes further ones as long as the result stays within chunkSize.
+func (l *batchList) joinChunks(fromChunk int, offset int64) (joined []Batch, toChunk int) {
+	joined = l.chunks[fromChunk]
+	for toChunk = fromChunk + 1; toChunk < len(l.chunks); toChunk++ {
+		next := l.chunks[toChunk]
+		if next[0].First > offset && len(joined)+len(next) > chunkSize {
+			break
+		}
+		joined = append(joined, next...)
+	}
+	return joined, toChunk
 }
 
 // replace replaces l.chunks[fromChunk:toChunk] by chunk. It splits a chunk that is too long, and copies one that wastes memory.
@@ -186,45 +202,4 @@ func (l *batchList) replace(fromChunk, toChunk int, chunk []Batch) {
 		parts = append(parts, slices.Clone(part))
 	}
 	l.chunks = slices.Replace(l.chunks, fromChunk, toChunk, parts...)
-}
-
-// overlay lays b over the sorted batches old, and appends the resulting batches to dst. With joinFinal, adjacent final
-// batches become one even if they differ.
-func overlay(dst, old []Batch, b Batch, joinFinal bool) []Batch {
-	// add appends the offsets from first to last with the state of like. It extends the last batch of dst if it can.
-	add := func(like Batch, first, last int64) {
-		if first > last {
-			return
-		}
-		if n := len(dst); n > 0 && dst[n-1].Last+1 == first {
-			before := &dst[n-1]
-			same := before.State == like.State && before.Count == like.Count && before.Cause == like.Cause && before.DueMS == like.DueMS
-			bothFinal := before.State.Final() && like.State.Final()
-			if same || (joinFinal && bothFinal) {
-				before.Last = last
-				return
-			}
-		}
-		like.First = first
-		like.Last = last
-		dst = append(dst, like)
-	}
-	next := b.First // the first offset of b that is not in dst yet
-	for _, o := range old {
-		if o.State.Final() && !b.State.Final() { // o keeps its state, and b fills only the gap before it
-			add(b, next, min(b.Last, o.First-1))
-			add(o, o.First, o.Last)
-			next = max(next, o.Last+1)
-			continue
-		}
-		// b replaces the offsets that it shares with o. The parts of o before and after b stay.
-		add(o, o.First, min(o.Last, b.First-1))
-		if o.Last > b.Last {
-			add(b, next, b.Last)
-			add(o, max(o.First, b.Last+1), o.Last)
-			next = b.Last + 1
-		}
-	}
-	add(b, next, b.Last)
-	return dst
 }

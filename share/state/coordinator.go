@@ -188,17 +188,17 @@ func partitionOf(s *cluster.Snapshot, k Key) (*cluster.Partition, bool) {
 
 // do carries out an action of a state machine.
 func (c *Coordinator) do(e *entry, a action) {
-	switch {
-	case a.request == nil:
-		// An action without a request announces that a large snapshot is complete. Older records of the log may now be unnecessary.
+	switch a.kind {
+	case trimLog:
+		// A large snapshot is complete. Older records of the log may now be unnecessary.
 		// If the goroutine cannot start, the periodic maintenance does this work.
 		_ = e.Partition.Go(func(ctx context.Context) { c.trimLogAfterSnapshot(ctx, e, a.snapshot) })
-	case a.again: // the request has reached a state machine that was removed meanwhile, and must look up its key again
+	case lookUpAgain: // the request has reached a state machine that was removed meanwhile
 		err := e.Partition.Go(func(context.Context) { c.handle(e.Key, a.request) })
 		if err != nil {
 			a.request.Respond(Result{Err: err})
 		}
-	default:
+	case sendResponse:
 		a.request.Respond(a.result)
 	}
 }

@@ -106,6 +106,6 @@ func (m *machine) commitPart(w *write, logOffset int64, fx *effects) {
 		m.snapshotOffset = p.firstPartOffset // this state no longer needs the records before that offset
 		m.unfinishedSnapshot = nil
 		// Tell the coordinator, which then deletes the records of its log that no state needs (trimLogAfterSnapshot).
-		fx.Do(action{snapshot: finishedSnapshot{reason: p.reason, batchCount: int32(m.batches.count)}})
+		fx.Do(action{kind: trimLog, snapshot: finishedSnapshot{reason: p.reason, batchCount: int32(m.batches.count)}})
 	}
 }

@@ -6,16 +6,11 @@
 // Before an exclusive delivery, a broker "claims" the member. It gives the member no other records, and asks all other brokers
 // to do the same (claim.go).
 //
-// In a cluster with one broker, a delivery can also be exclusive by chance, without a claim: a member holds just one record, and
-// that record is in its last allowed delivery. Such a record is a "sole record". The caller marks it as exclusive in its
-// share-partition. If a marked record loses its lock, the group gives up on it without a further delivery.
-//
 // [Machine] is a pure state machine: it has no lock, goroutine, clock or I/O. Each method is an event, and returns what the caller
 // must do. Times are durations since any fixed moment. The files in testdata show typical sequences.
 package member
 
 import (
-	"slices"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
@@ -69,7 +64,7 @@ type Machine[F, P comparable] struct {
 	firstResponse []PartitionDelivery[P]
 	// firstWasExclusive means that firstResponse was an exclusive delivery for Need.Abandoned.
 	firstWasExclusive bool
-	// soleRecordIn is the share-partition of the member's sole record, or the zero value if it has none.
+	// soleRecordIn is the share-partition of a delivery that is exclusive by chance (response.go), or the zero value.
 	soleRecordIn P
 
 	// extraUnacknowledged means that the member has acknowledged nothing since an extra delivery. It may hang on that record, so it
@@ -119,40 +114,6 @@ func (m *Machine[F, P]) Eligible(now time.Duration) Need {
 		Extra:     !m.extraUnacknowledged && now >= m.cooldownEnd,
 		Abandoned: m.isNew(), // only a new member can test a record that another member has abandoned
 	}
-}
-
-// Response describes the records that one attempt has acquired.
-type Response[P comparable] struct {
-	// Deliveries has the lowest range of acquired records from each share-partition that has given some. It is not empty.
-	Deliveries []PartitionDelivery[P]
-	// Need is the reason for an exclusive delivery under a claim. It is the zero value for a normal delivery.
-	Need Need
-	// SoleRecordIn is the share-partition in which this response gives the member a sole record, or the zero value.
-	SoleRecordIn P
-}
-
-// DeliveryEffects is what the caller must do after RecordResponse, in this order. The zero value of P means nothing to do.
-type DeliveryEffects[P comparable] struct {
-	// UnmarkSoleRecord is the share-partition in which the member had a sole record before this response. Remove its mark there.
-	UnmarkSoleRecord P
-	// MarkSoleRecord is the share-partition in which the member has a sole record now. Mark that record as exclusive.
-	MarkSoleRecord P
-	// ClearAbandoned tells the caller to clear Need.Abandoned in the share-partitions of this response. It is set for the member's
-	// first response from this broker, exclusive or not. If this member abandons its first record too, the need arises again.
-	ClearAbandoned bool
-}
-
-// RecordResponse records that an attempt has acquired records.
-func (m *Machine[F, P]) RecordResponse(r Response[P]) DeliveryEffects[P] {
-	effects := DeliveryEffects[P]{UnmarkSoleRecord: m.soleRecordIn, MarkSoleRecord: r.SoleRecordIn}
-	m.soleRecordIn = r.SoleRecordIn
-	if m.history != servedHere {
-		m.history = servedHere
-		m.firstResponse = slices.Clone(r.Deliveries)
-		m.firstWasExclusive = r.Need.Abandoned
-		effects.ClearAbandoned = true
-	}
-	return effects
 }
 
 // Acknowledged records that a request of the member has acknowledged records.

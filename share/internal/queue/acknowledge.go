@@ -9,64 +9,12 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// This file checks and applies the acknowledgements of a share group's members. A Queue has the delivery states of one partition's
-// records, from the start offset q.start to below q.end. The group is done with all records below the start offset. The states are
-// kept in spans: ranges of offsets with the same state. A span's phase is available, acquired (locked by a holder, which is a
-// member's session), acknowledged, or archived (given up). If the group has a dead letter topic, a record that is given up is first
-// copied there, and its phase is archiving until then.
+// This file applies the acknowledgements of a share group's members, in two steps. Acknowledge marks the records with their next
+// state, or "phase". applyAck changes the phase once a write has stored it at the share coordinator.
 //
-// An ordinary lock expires at span.due. Some groups have "session locks" instead, which last as long as the session. If the client may
-// have forgotten a record, its session lock becomes "timed": it then expires like an ordinary lock.
-//
-// Acknowledgements take effect in two steps. The method Acknowledge marks the spans with their next phase. applyAck changes the
-// phase once a "write" has stored the new phase at the share coordinator.
+// The queue keeps the phases in spans, which are ranges of offsets. The group is done with all records below the start offset q.start.
 
-// The types of acknowledgements. The numbers are those of the protocol.
-const (
-	Gap     = 0 // the offset has no record
-	Accept  = 1 // the record is done
-	Release = 2 // the record may be delivered again
-	Reject  = 3 // the record must not be delivered again
-	Renew   = 4 // the acquisition lock begins again
-)
-
-// Ack acknowledges a range of offsets. Types has either one type for all offsets, or one type for each offset.
-type Ack struct {
-	Range
-	Types []byte
-}
-
-// CheckAcks checks the form of the acknowledgements for one partition. renew says whether the request may renew locks.
-// Errors wrap kerr.InvalidRecordState or kerr.InvalidRequest.
-func CheckAcks(acks []Ack, renew bool) error {
-	previous := int64(-1) // the last offset of the previous acknowledgement
-	for _, a := range acks {
-		hasValidTypes := len(a.Types) == 1 || int64(len(a.Types)) == a.Len()
-		switch {
-		case a.First < 0 || a.First > a.Last:
-			return apierror.New(kerr.InvalidRequest, "The offsets %d to %d are no range.", a.First, a.Last)
-		case a.First == previous: // Kafka has this error code here, because it finds the offset already acknowledged
-			return apierror.New(kerr.InvalidRecordState, "The request acknowledges offset %d twice.", a.First)
-		case a.First < previous:
-			return apierror.New(kerr.InvalidRequest, "The acknowledgements overlap or are out of order at offset %d.", a.First)
-		case !hasValidTypes:
-			return apierror.New(kerr.InvalidRequest,
-				"The offsets %d to %d have %d acknowledge types. Send one, or one for each offset.", a.First, a.Last, len(a.Types))
-		}
-		for _, t := range a.Types {
-			if t == Renew && !renew {
-				return apierror.New(kerr.InvalidRequest, "A request that renews locks needs version 2 and IsRenewAck.")
-			}
-			if t > Renew {
-				return apierror.New(kerr.InvalidRequest, "The acknowledge type %d is unknown.", int8(t))
-			}
-		}
-		previous = a.Last
-	}
-	return nil
-}
-
-// Acknowledge marks the records that a holder acknowledges. The acknowledgements take effect when the next write has
+// Acknowledge marks the records that the session h acknowledges. The acknowledgements take effect when the next write has
 // stored them. After an error, no record is marked. acks must have passed CheckAcks. If mustWrite is true, the response
 // must wait for the next write.
 //
@@ -75,18 +23,14 @@ func (q *Queue) Acknowledge(h Holder, acks []Ack, rules *Rules, now time.Duratio
 	q.Expire(rules, now) // a lock that has expired by now must not pass the check below
 	for _, a := range acks {
 		if err := q.checkHeld(h, a, rules); err != nil {
-			// A client forgets the records of a refused acknowledgement. With session locks, nobody would get these records until the
-			// session ends. So make their locks timed.
+			// A client forgets the records of a refused acknowledgement. In a group whose locks last as long as the session, nobody
+			// would get these records until the session ends. So let their locks expire.
 			q.timeLocksOfRefusedAcks(h, acks, rules, now)
 			return false, err
 		}
 	}
 	for _, a := range acks {
-		// Offsets below the start offset are done, and are skipped. But the share coordinator may still have a lower start offset,
-		// q.storedStart. For offsets between the two, the response waits for a write, or a new leader could deliver them again.
-		lastSkipped := min(a.Last, q.start-1)
-		skipsUnstoredOffsets := a.First <= lastSkipped && lastSkipped >= q.storedStart
-		if skipsUnstoredOffsets {
+		if q.coversUnstoredStart(a.Range) {
 			mustWrite = true
 		}
 		for first := max(a.First, q.start); first <= a.Last; {
@@ -104,17 +48,10 @@ func (q *Queue) Acknowledge(h Holder, acks []Ack, rules *Rules, now time.Duratio
 	return mustWrite, nil
 }
 
-// typeRun returns the type of an offset, and the last of the consecutive offsets that have the same type.
-func (a *Ack) typeRun(offset int64) (ackType byte, last int64) {
-	if len(a.Types) == 1 {
-		return a.Types[0], a.Last
-	}
-	ackType = a.Types[offset-a.First]
-	last = offset
-	for last < a.Last && a.Types[last+1-a.First] == ackType {
-		last++
-	}
-	return ackType, last
+// coversUnstoredStart reports whether r has offsets that the start offset has passed, but the stored start offset has not. They need
+// no mark. But the response must wait for a write, or a new leader could deliver them again.
+func (q *Queue) coversUnstoredStart(r Range) bool {
+	return max(r.First, q.storedStart) <= min(r.Last, q.start-1)
 }
 
 // checkHeld returns an error unless h holds all offsets of a. It ignores the offsets below the start offset.
@@ -148,7 +85,7 @@ func (q *Queue) markAck(s *span, ackType byte, rules *Rules, now time.Duration) 
 	switch ackType {
 	case Renew:
 		s.due = now + rules.LockDuration
-		s.isTimedSessionLock = false // the client still knows the record, so a session lock needs no time limit
+		s.isTimedSessionLock = false // the client still knows the record, so its lock may last as long as the session
 		q.Counters.Renewed += s.len()
 		return
 	case Gap:
@@ -156,7 +93,7 @@ func (q *Queue) markAck(s *span, ackType byte, rules *Rules, now time.Duration) 
 	case Accept:
 		s.phaseWhenStored = acknowledged
 	case Reject:
-		s.phaseWhenStored = archivePhase(rules)
+		s.phaseWhenStored = archivePhase(rules) // archiving if a dead letter must be written first, or else archived
 	case Release:
 		s.phaseWhenStored = available
 		if s.deliveryCount >= rules.DeliveryLimit {

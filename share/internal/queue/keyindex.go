@@ -2,9 +2,7 @@ package queue
 
 import (
 	"iter"
-	"math/bits"
 	"sort"
-	"unsafe"
 )
 
 // This file has the key index of an ordered queue, a share-partition that delivers the records of each key in order (order.go).
@@ -49,75 +47,40 @@ func (r *keyedRecord) isDone() bool { return r.state == doneEarly || r.state == 
 // keyIndex chains the unfinished records that have the same key. It knows only the hashes of the keys. Two keys with
 // the same hash share a chain, which may delay their records but never breaks their order. The zero value is empty.
 type keyIndex struct {
-	records         []keyedRecord // sorted by offset; those that are done stay until the next rebuild
+	records         []keyedRecord // sorted by offset; those that are done stay until the method rebuild drops them
 	front           int           // all records before this position are unlinked
 	unfinishedCount int           // the number of records that are not done
 	blockedCount    int64         // the number of records in the state blocked
 
-	// slots is a hash table with linear probing, which finds the end of each chain. A slot is 0 if it is empty. Otherwise
-	// it is 1 + the position of a key's last record.
-	slots     []uint32
-	usedSlots int // one for each key
+	slots     []keySlot // a hash table that finds the last record of each chain (keyindex_table.go)
+	usedSlots int       // one for each key
 }
 
-// Done records stay in keyIndex.records until the method rebuild drops them, and fills both records and slots anew.
-const (
-	minSlots = 16 // the smallest size of the hash table
-	// toleratedDone is a number of done records that is too small to be worth a rebuild.
-	toleratedDone = 16
-	// A rebuild replaces an oversized array by a smaller one. The slacks are numbers of spare elements that it tolerates in any
-	// case, so that a small index keeps its arrays.
-	recordsSlack = 64
-	slotsSlack   = 128
-	// maxIndexRecords keeps the positions within 32 bits. At this size, the queue reads no more keys (order.go).
-	maxIndexRecords = 1 << 31
-	// noSpareKeys is the argument of a rebuild that reserves no room for further keys.
-	noSpareKeys = 0
-)
-
-// bytes returns the memory that the index takes.
-func (x *keyIndex) bytes() int64 {
-	const slotBytes = 4
-	return int64(cap(x.records))*int64(unsafe.Sizeof(keyedRecord{})) + slotBytes*int64(cap(x.slots))
-}
+// maxIndexRecords keeps the positions within 32 bits. At this size, the queue reads no more keys.
+const maxIndexRecords = 1 << 31
 
 // add adds a record with a higher offset than all others. It reports whether the record must wait for an earlier one.
 func (x *keyIndex) add(r keyedRecord) (isBlocked bool) {
-	if 2*x.usedSlots >= len(x.slots) { // the hash table is half full
-		// Make room for 50 % more keys. The size is a power of two, so the table usually doubles. It grows less or not at all if
-		// many keys have only done records, because the rebuild drops those keys.
-		x.rebuild(x.usedSlots / 2)
-	}
+	x.growIfHalfFull()
 	return x.link(r)
 }
 
 // link appends a record to the chain of its key. The hash table must have a free slot.
 func (x *keyIndex) link(r keyedRecord) (isBlocked bool) {
 	position := uint32(len(x.records))
-	// Find the key's slot, or else an empty one. The size of the table is a power of two, so "& mask" is the remainder.
-	mask := uint64(len(x.slots) - 1)
-	slot := r.hash & mask
-	for x.slots[slot] != 0 && x.records[x.slots[slot]-1].hash != r.hash {
-		slot = (slot + 1) & mask
-	}
-	// r is linked as firstOfKey, or as blocked if its key has an unfinished record. A rebuild also passes records in the state
-	// endedEarly. Such a record is linked like any other, and if that leaves it blocked, markEndedEarly restores its state.
-	hadEndedEarly := r.state == endedEarly
 	r.next = 0
 	r.state = firstOfKey
-	if x.slots[slot] == 0 {
+	slot := x.slotFor(r.hash)
+	if slot.isEmpty() {
 		x.usedSlots++
-	} else if last := &x.records[x.slots[slot]-1]; last.state != unlinked { // the key's chain is not empty
+	} else if last := &x.records[slot.position()]; last.state != unlinked { // the key's chain is not empty
 		last.next = position
 		r.state = blocked
 		x.blockedCount++
 	}
-	x.slots[slot] = position + 1
+	slot.set(position)
 	x.records = append(x.records, r)
 	x.unfinishedCount++
-	if hadEndedEarly && r.state == blocked {
-		x.markEndedEarly(x.lastAdded())
-	}
 	return r.state == blocked
 }
 
@@ -136,36 +99,6 @@ func (x *keyIndex) successors(r *keyedRecord) iter.Seq[*keyedRecord] {
 			if successor := &x.records[next]; successor.state == blocked && !yield(successor) {
 				return
 			}
-		}
-	}
-}
-
-// rebuild drops the records that are done, and chains the rest again. The new hash table has room for spareKeys more
-// keys. It reuses the old arrays unless their size no longer fits.
-func (x *keyIndex) rebuild(spareKeys int) {
-	old := x.records[x.front:]
-	recordCount := x.unfinishedCount
-	// An unfinished record that is not blocked is either firstOfKey or endedEarly. Each key has one firstOfKey record, so the number
-	// of records that are not blocked is at least the number of keys.
-	maxKeyCount := recordCount - int(x.blockedCount) + spareKeys
-	slotCount := max(minSlots, 1<<bits.Len(uint(2*maxKeyCount))) // the next power of two, so the table is at most half full
-	// The records are linked again into the array from which they are read. That is safe, because a record never moves to a later
-	// position.
-	*x = keyIndex{records: x.records[:0], slots: x.slots}
-	// Replace an array by a smaller one only if it is far too large, so that an index of steady size allocates nothing.
-	recordsTooLarge := cap(x.records) > 2*recordCount+recordsSlack
-	slotsTooLarge := len(x.slots) > 4*slotCount+slotsSlack
-	if recordsTooLarge {
-		x.records = make([]keyedRecord, 0, recordCount+recordCount/4)
-	}
-	if len(x.slots) < slotCount || slotsTooLarge {
-		x.slots = make([]uint32, slotCount)
-	} else {
-		clear(x.slots)
-	}
-	for _, r := range old {
-		if !r.isDone() {
-			x.link(r)
 		}
 	}
 }
@@ -219,14 +152,6 @@ func (x *keyIndex) removeFirst(r *keyedRecord, unblocked func(*keyedRecord)) {
 			return
 		}
 		r.state = unlinked // it was done early
-	}
-}
-
-// dropDoneIfMany frees the memory of the records that are done, if they are many.
-func (x *keyIndex) dropDoneIfMany() {
-	doneCount := len(x.records) - x.unfinishedCount
-	if doneCount > max(toleratedDone, x.unfinishedCount/2) {
-		x.rebuild(noSpareKeys)
 	}
 }
 

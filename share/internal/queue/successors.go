@@ -32,9 +32,6 @@ const (
 	maxSuccessorDistance = 16 << 10
 )
 
-// Undeliverable reports whether the offsets have no records (Skip), or only expired ones.
-func (r LogRange) Undeliverable() bool { return r.Skip || r.Expired }
-
 // Successors returns the sorted offsets of the successors of the undeliverable records in nextRecords, within the limits above. It
 // considers only records that are the first of their keys.
 func (k Keys) Successors(nextRecords []LogRange, rules *Rules) []Range {

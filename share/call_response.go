@@ -1,0 +1,67 @@
+package share
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+)
+
+// This file builds the response to a ShareFetch or ShareAcknowledge request (a Call).
+
+// Response returns the response if the call does not have to wait. Then the call is over.
+func (c *Call) Response() (resp Response, ok bool) {
+	if c.mustWait || c.unfinished.Load() > 1 { // above 1, some acknowledgements are not stored yet
+		return Response{}, false
+	}
+	return c.collect(), true
+}
+
+// collect builds the response, and ends the call.
+func (c *Call) collect() Response {
+	resp := c.response
+	resp.Results = c.mergeResults()
+	// The session keeps a reference to its last call, so the call must drop what it no longer needs.
+	c.acks = nil
+	c.fetch.results = nil
+	c.fetch.parts = nil
+	c.fetch.firstRanges = nil
+	if f := &c.fetch; f.prefetch != nil {
+		f.prefetch.roundRobin.end(f.session.manager.now()) // the time of this response helps to choose the wait of the member's next fetch
+		f.prefetch = nil
+	}
+	return resp
+}
+
+// mergeResults merges the results of the acknowledgements and of the fetch into one for each partition.
+func (c *Call) mergeResults() []Result {
+	all := c.acks
+	if all == nil {
+		all = c.fetch.results // saves a copy
+	} else {
+		all = append(all, c.fetch.results...)
+	}
+	slices.SortStableFunc(all, func(a, b Result) int {
+		return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Partition, b.Partition))
+	})
+	// Results for the same partition are now neighbours. Merge them in place.
+	joined := all[:0]
+	for _, r := range all {
+		n := len(joined)
+		if n == 0 || joined[n-1].PartitionID != r.PartitionID {
+			joined = append(joined, r)
+			continue
+		}
+		last := &joined[n-1]
+		if last.Err == nil {
+			last.Err = r.Err
+		}
+		if last.AckErr == nil {
+			last.AckErr = r.AckErr
+		}
+		if len(r.Records) > 0 {
+			last.Records = r.Records
+			last.Deliveries = r.Deliveries
+		}
+	}
+	return joined
+}

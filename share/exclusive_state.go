@@ -1,0 +1,92 @@
+package share
+
+import (
+	"context"
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/share/internal/member"
+)
+
+// A delivery is exclusive if the member holds no other record on any broker. If the member then crashes, that record is the cause. A
+// broker prepares such a delivery with a claim, which asks all brokers to hold back other records (exclusive.go).
+//
+// This file keeps the member's state machine informed of its fetches, acknowledgements and deliveries.
+
+// exclusiveState is the state machine that decides on the exclusive deliveries to a session's member, with its lock.
+type exclusiveState struct {
+	mu      sync.Mutex // no other lock is taken while it is held, except that of foreignClaims
+	machine member.Machine[*Call, *partition]
+	// stopRepeating ends the goroutine that repeats this broker's claim. It is nil without a claim.
+	stopRepeating context.CancelFunc
+}
+
+func (es *exclusiveState) lock() { es.mu.Lock() }
+
+// unlock releases mu. If the claim has ended while mu was held, it first stops the goroutine that repeats the claim.
+func (es *exclusiveState) unlock() {
+	state, _ := es.machine.CurrentClaim()
+	if state == member.Unclaimed && es.stopRepeating != nil {
+		es.stopRepeating()
+		es.stopRepeating = nil
+	}
+	es.mu.Unlock()
+}
+
+func (es *exclusiveState) beginAttempt() member.Plan {
+	es.lock()
+	defer es.unlock()
+	return es.machine.BeginAttempt()
+}
+
+func (es *exclusiveState) endAttempt() {
+	es.lock()
+	defer es.unlock()
+	es.machine.EndAttempt()
+}
+
+func (es *exclusiveState) acknowledged() {
+	es.lock()
+	defer es.unlock()
+	es.machine.Acknowledged()
+}
+
+// partitionDelivery is a range of acquired records, with its share-partition.
+type partitionDelivery = member.PartitionDelivery[*partition]
+
+// recordDeliveries passes the records of an attempt to the member's state machine, and carries out the effects. need is
+// the reason for an exclusive delivery, or the zero value.
+func (f *fetch) recordDeliveries(need member.Need) {
+	if f.records == 0 {
+		return
+	}
+	s := f.session
+	response := member.Response[*partition]{Deliveries: f.firstRanges, Need: need}
+	// A "sole record" is at its delivery limit, and is all that the member holds. It counts as exclusive until the member gets more.
+	if f.gotSoleRecord() {
+		response.SoleRecordIn = f.firstRanges[0].Partition
+	}
+	s.exclusive.lock()
+	effects := s.exclusive.machine.RecordResponse(response)
+	s.exclusive.unlock()
+
+	if p := effects.UnmarkSoleRecord; p != nil { // the member's earlier sole record is no longer its only one
+		p.setExclusive(s.holder, false)
+	}
+	if p := effects.MarkSoleRecord; p != nil {
+		p.setExclusive(s.holder, true)
+	}
+	if effects.ClearAbandoned { // this is the member's first response from this broker
+		for _, d := range f.firstRanges {
+			d.Partition.endPoisonSuspicion(s.holder) // the next new member need not begin with a single record
+		}
+	}
+}
+
+// gotSoleRecord reports whether the fetch has got a "sole record": a record at its delivery limit that happens to be all that the member
+// holds, in a cluster of one broker. Such a delivery is exclusive without a claim. The fetch must have records.
+func (f *fetch) gotSoleRecord() bool {
+	s := f.session
+	deliveryCount := f.firstRanges[0].Count // firstRanges has the first acquired range of each share-partition
+	isLastDelivery := f.records == 1 && deliveryCount == s.rules().DeliveryLimit
+	return isLastDelivery && !s.manager.hasPeers() && s.held() == 1
+}

@@ -1,0 +1,103 @@
+package pace
+
+import (
+	"math"
+	"time"
+)
+
+// speed chooses the limit of a member: how many records it may hold. It learns from rounds. In a round of size 8, the member begins
+// with 8 records, and finishes 8. A job is the processing of one record.
+type speed struct {
+	singleRoundTime time.Duration // a low estimate of the length of a round with one record
+
+	// A member with one record at a time occasionally gets two, as a trial of whether it runs jobs concurrently.
+	roundsSinceTrial   int // counts only the rounds with one record
+	trialsSinceSuccess int // the trials that have begun since the last round that showed concurrency
+
+	slowestJobTime time.Duration // the longest recent time for one record, in rounds in which the member has accepted a record
+	failedRecords  int64         // the number of finished records since the last round with an accepted one
+}
+
+const (
+	// At its slowest recent pace, a member must be able to finish its records within 1/lockFraction of the lock duration.
+	lockFraction = 4
+	// While a member accepts no record, its limit can grow only up to the number of failures divided by failuresPerStep.
+	failuresPerStep = 32
+	// maxGrowth is the largest factor by which a limit can grow beyond the size of the last round.
+	maxGrowth = 4
+	// A trial comes after roundsBeforeTrial rounds. That number doubles with each trial that fails, at most maxTrialDoublings times.
+	roundsBeforeTrial = 32
+	maxTrialDoublings = 5
+)
+
+// endRound returns the limit after the round r. lock is the duration of the group's acquisition locks.
+func (s *speed) endRound(r round, took time.Duration, oldLimit int64, lock time.Duration) int64 {
+	if r.size == 1 {
+		s.measureSingleRound(took)
+	}
+	limit := s.nextLimit(r.size, took, oldLimit)
+	if r.accepted {
+		fadedMaximum := s.slowestJobTime - s.slowestJobTime/8
+		s.slowestJobTime = max(took/time.Duration(r.size), fadedMaximum)
+		s.failedRecords = 0
+	} else { // a quick failure says little about the time of a job that succeeds, so the limit grows only slowly
+		s.failedRecords += r.size
+		ceiling := max(r.size, s.failedRecords/failuresPerStep)
+		limit = min(limit, ceiling)
+	}
+	if s.slowestJobTime > 0 { // the member must finish its records well before their locks expire
+		limit = min(limit, int64(lock/lockFraction/s.slowestJobTime))
+	}
+	return limit
+}
+
+// measureSingleRound takes the duration of a round with one record. The estimate falls at once, but rises by an eighth at most.
+func (s *speed) measureSingleRound(took time.Duration) {
+	s.roundsSinceTrial++
+	if s.singleRoundTime == 0 {
+		s.singleRoundTime = took
+	}
+	s.singleRoundTime = min(took, s.singleRoundTime+s.singleRoundTime/8)
+}
+
+// nextLimit returns the limit after a round with this size and duration. It also begins and ends trials.
+func (s *speed) nextLimit(size int64, took time.Duration, oldLimit int64) int64 {
+	if took >= resetAfter { // the round was so long that locks might have expired
+		return 1
+	}
+	trialIsDue := s.roundsSinceTrial >= roundsBeforeTrial<<s.trialsSinceSuccess // each failed trial doubles the rounds
+	if size == 1 && trialIsDue {
+		s.roundsSinceTrial = 0
+		s.trialsSinceSuccess = min(s.trialsSinceSuccess+1, maxTrialDoublings)
+		return 2
+	}
+	bySpeed := limitForSpeed(size, took)
+	aboutOneRecordTime := s.singleRoundTime + s.singleRoundTime/4 // the length of a round with one record, with some tolerance
+	if size > 1 && took <= aboutOneRecordTime {
+		// Several records took about as long as one. The member runs them concurrently, or the network dominates the time. In both
+		// cases it should get more records: between 2 and maxGrowth times as many.
+		s.trialsSinceSuccess = 0
+		atLeastDouble := max(bySpeed, 2*size)
+		return min(atLeastDouble, maxGrowth*size)
+	}
+	// Estimate how many jobs the member runs at once, and give it at least that many. If 8 records took twice as long as one record,
+	// it runs about 4.
+	concurrentJobs := size * int64(aboutOneRecordTime) / int64(took)
+	wanted := max(bySpeed, concurrentJobs)
+	// Bound the growth. But a round that was small only because few records were available must not lower the limit.
+	ceiling := max(maxGrowth*size, oldLimit)
+	return min(wanted, ceiling)
+}
+
+// limitForSpeed returns how many records suit a member, given the size and the duration of its last round. The shorter its jobs are,
+// the more a request costs in relation to them. So a faster member gets more milliseconds of work at once, in proportion to the
+// square root of its speed. Jobs of 25 ms give 25 ms of work, or one record. Jobs of 1 ms give 125 ms of work, or 125 records.
+func limitForSpeed(size int64, took time.Duration) int64 {
+	const (
+		oneRecordJobTime = 25 * time.Millisecond  // a member whose jobs take this long gets one record
+		maxWorkTime      = 250 * time.Millisecond // no member gets more work than this at once
+	)
+	job := float64(took) / float64(size)
+	work := min(float64(oneRecordJobTime)*math.Sqrt(float64(oneRecordJobTime)/job), float64(maxWorkTime))
+	return int64(work / job)
+}
