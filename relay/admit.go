@@ -59,6 +59,11 @@ func (r *Relay) admit(p *replica.Partition, cfg *config.Topic, b record.Batch) e
 	case w == nil: // without a worker, there are no counts to compare with the limits
 		return nil
 	}
+	return r.checkLimits(p, w, settings, b, newCount)
+}
+
+// checkLimits refuses a batch with newCount new records if the partition or the broker has no room for them.
+func (r *Relay) checkLimits(p *replica.Partition, w *worker, settings *relayconfig.Settings, b record.Batch, newCount int64) error {
 	log, err := p.Log()
 	if err != nil {
 		return err

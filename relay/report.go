@@ -22,12 +22,11 @@ import (
 // with counts, but without the lists.
 const listsTimeout = time.Second
 
-// report is the status of one relay partition, with its worker. The embedded field Partition is the whole status. Within the
-// status, the field Partition is the partition's number.
+// report is the status of one relay partition, with its worker.
 type report struct {
-	tp protocol.TopicPartition
-	w  *worker
-	relaystatus.Partition
+	tp     protocol.TopicPartition
+	w      *worker
+	status relaystatus.Partition
 }
 
 // fillCounts fills in the current counts, unless the leadership has ended.
@@ -39,7 +38,7 @@ func (p *report) fillCounts() (stillLeads bool) {
 	status := p.w.gauge.report(log.EndOffset())
 	status.Partition = p.tp.Partition
 	status.MemoryFull = p.w.relay.refusals.recent(nowMS()) // the broker has lately refused records for lack of memory
-	p.Partition = status
+	p.status = status
 	return true
 }
 
@@ -75,19 +74,19 @@ func (r *Relay) Status(ctx context.Context, topic string) []relaystatus.Partitio
 	defer cancel()
 	partitions := []relaystatus.Partition{}
 	for _, p := range r.reports(topic) {
-		if p.State == relaystatus.Running {
+		if p.status.State == relaystatus.Running {
 			response := make(chan relaystatus.Partition, 1)
 			select {
 			case p.w.requests <- response: // a worker that takes the request always responds
 				lists := <-response
 				p.fillCounts() // the counts must not be older than the lists
-				p.Blocked = lists.Blocked
-				p.Next = lists.Next
+				p.status.Blocked = lists.Blocked
+				p.status.Next = lists.Next
 			case <-p.w.done:
 			case <-ctx.Done():
 			}
 		}
-		partitions = append(partitions, p.Partition)
+		partitions = append(partitions, p.status)
 	}
 	return partitions
 }
@@ -139,6 +138,6 @@ func (r *Relay) WriteMetrics(w *metrics.Writer) {
 func writeEach(reports []report, write func(p *relaystatus.Partition, labels ...string)) {
 	for i := range reports {
 		r := &reports[i]
-		write(&r.Partition, "topic", r.tp.Topic, "partition", strconv.Itoa(int(r.tp.Partition)))
+		write(&r.status, "topic", r.tp.Topic, "partition", strconv.Itoa(int(r.tp.Partition)))
 	}
 }

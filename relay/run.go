@@ -78,27 +78,35 @@ func (r *runner) loop(ctx context.Context) error {
 			settings = current
 			r.machine.SetSettings(settings)
 		}
-		began := time.Now()
-		now := began.UnixMilli()
-		e, err := r.machine.Step(now)
-		if err != nil {
+		if err := r.step(ctx, settings, timer); err != nil {
 			return err
-		}
-		r.startEffects(ctx, &e)
-		r.publishCounts()
-		r.blockedLogger.update(r.machine, settings, now)
-		timer.Stop()
-		if e.WakeMS != 0 { // the state machine wants its next step at this time
-			timer.Reset(time.Until(time.UnixMilli(e.WakeMS)))
-		}
-		if isSmall(&e, now) {
-			time.Sleep(linger - time.Since(began))
 		}
 		if err := r.wait(ctx, timer); err != nil {
 			return err
 		}
 	}
 	return r.machine.Save(nowMS()) // stores the state, so that the next leader does not send the last batches again
+}
+
+// step takes one step, starts its effects, and sets the timer for the next one. After a small step, it lingers.
+func (r *runner) step(ctx context.Context, settings *relayconfig.Settings, timer *time.Timer) error {
+	began := time.Now()
+	now := began.UnixMilli()
+	e, err := r.machine.Step(now)
+	if err != nil {
+		return err
+	}
+	r.startEffects(ctx, &e)
+	r.publishCounts()
+	r.blockedLogger.update(r.machine, settings, now)
+	timer.Stop()
+	if e.WakeMS != 0 { // the state machine wants its next step at this time
+		timer.Reset(time.Until(time.UnixMilli(e.WakeMS)))
+	}
+	if isSmall(&e, now) {
+		time.Sleep(linger - time.Since(began))
+	}
+	return nil
 }
 
 // publishCounts shows the state machine's counts to other goroutines, and adds its memory to the usage of the whole broker. Then it

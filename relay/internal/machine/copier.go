@@ -3,7 +3,6 @@ package machine
 import (
 	"container/heap"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -12,14 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// A relay topic passes its records on to target partitions. This file builds the batches that are sent to them.
-//
-//   - A copy is a record as it is written to a target. Until then, the target's queue has a reference to the original (state.Copy).
-//   - The first copies of a queue form its "open batch", which already has its producer id and sequence number.
-//   - A target's lane (lane.go) is the state of the attempts to send to it. The lane gets the built batch.
-//   - A Send asks the state machine's caller to write a built batch. Targets whose open batches have the same copies share one
-//     built batch and one Send. Only one of their lanes gets the batch, with a list of the other targets.
-//   - A half message is a record that waits for its producer's commit or rollback. A "check" is a copy that asks for that decision.
+// A relay topic passes its records on to target partitions, as "copies". Each target has a queue with references to the originals
+// (state.Copy). The first ones form its "open batch", which already has a producer id and a sequence number. This file builds the
+// bytes of these batches. A draft is one such batch while it is being built.
 
 // copier builds the open batches of queues. It reads each copy's record, and adds the broker's headers.
 type copier struct {
@@ -41,38 +35,11 @@ func (c *copier) overhead() int {
 	return len(c.sourcePrefix) + besidesPrefix
 }
 
-// builtBatch is what a lane keeps of its batch of copies.
-type builtBatch struct {
-	batch  record.Batch     // nil if the target shares the Send of another lane
-	also   []Recipient      // further targets of the same batch
-	checks []checkedMessage // the half messages whose checks are in the batch
-}
-
-// checkedMessage identifies the half message that a check asks about.
-type checkedMessage struct {
-	id           state.ID
-	sourceOffset int64 // where the producer appended it to the relay's log
-}
-
-// draft is the batch of one target while it is being built.
-type draft struct {
-	queue   *state.Queue
-	lane    *lane // gets the batch
-	builder *record.Builder
-	merged  []draft // drafts with the same copies for other targets
-}
-
-// copies returns the copies of the open batch.
-func (d *draft) copies() []state.Copy { return d.queue.Copies[:d.queue.Open.Count] }
-
-// next returns the first copy that is not in the builder yet.
-func (d *draft) next() state.Copy { return d.queue.Copies[d.builder.Count()] }
-
 // build builds the open batch of each draft's queue. It builds all batches side by side, in the order of the relay's log, so that it
 // reads each batch of that log only once, even if several queues need it. For this, list is a heap: on top is the draft whose next
 // copy comes first in the log.
 func (c *copier) build(list drafts, nowMS int64) error {
-	list = list.distinct()
+	list = list.distinct() // targets with the same copies share one batch
 	for i := range list {
 		open := list[i].queue.Open
 		list[i].builder = record.NewBuilder().SetProducer(open.ProducerID, open.Epoch, open.Sequence)
@@ -101,32 +68,6 @@ func (c *copier) build(list drafts, nowMS int64) error {
 	return nil
 }
 
-// finish gives the built batch to the draft's lane. The targets of the merged drafts become further
-// recipients.
-func (d *draft) finish() (err error) {
-	built := &d.lane.built
-	for _, other := range d.merged {
-		open := other.queue.Open
-		built.also = append(built.also, Recipient{
-			Target:     other.queue.Target,
-			ProducerID: open.ProducerID,
-			Epoch:      open.Epoch,
-			Sequence:   open.Sequence,
-		})
-		other.lane.built.checks = built.checks // when its write has succeeded, each lane updates the half messages that were checked
-	}
-	built.batch, err = d.builder.Take()
-	if err != nil {
-		return err
-	}
-	if b := built.batch; b.Codec() != record.None && cap(b) > 2*len(b) {
-		// The buffer was sized for the uncompressed copies. Exchange it for a smaller one.
-		built.batch = append(newBuffer(len(b)), b...)
-		Recycle(b)
-	}
-	return nil
-}
-
 var (
 	sourceKey = []byte(header.Source)
 	checkKey  = []byte(header.Check)
@@ -147,7 +88,7 @@ func (c *copier) add(d *draft, m *message, nowMS int64) {
 	c.headers = append(c.headers[:0], record.Header{Key: sourceKey, Value: c.text})
 	switch next.Kind() {
 	case state.Routed: // an ordinary copy needs no further header
-	case state.Check:
+	case state.Check: // the copy asks a producer to commit or roll back the record
 		c.headers = append(c.headers, record.Header{Key: checkKey, Value: strconv.AppendInt(nil, int64(next.CheckCount()), 10)})
 		h, _ := header.Parse(m.Record) // the headers were validated when the relay first read the record
 		d.lane.built.checks = append(d.lane.built.checks, checkedMessage{state.IDOf(h.ID), m.sourceOffset})
@@ -159,50 +100,4 @@ func (c *copier) add(d *draft, m *message, nowMS int64) {
 	}
 	keepsHeader := header.Copied // selects the original's headers that the copy keeps
 	d.builder.AppendCopy(nowMS, &m.Record, keepsHeader, c.headers...)
-}
-
-// drafts is a heap, ordered by the location of the next copy.
-type drafts []draft
-
-// distinct merges drafts that have the same copies, so that their batch is built and compressed only once. It keeps the first such
-// draft, and moves the others into its field merged. Merged drafts share one Send. So their lanes must also wait for the same high
-// watermark of the relay's log, and must either all retry or all make a first attempt.
-func (h *drafts) distinct() drafts {
-	// A slice cannot be a map key. So a draftKey finds the candidate, and slices.Equal confirms it.
-	type draftKey struct {
-		first, last          state.Copy
-		count                int
-		awaitedHighWatermark int64
-		retry                bool // the lane's last attempt has failed
-	}
-	result := (*h)[:0]
-	seen := map[draftKey]int{} // indexes into result
-	for _, d := range *h {
-		copies := d.copies()
-		key := draftKey{
-			first:                copies[0],
-			last:                 copies[len(copies)-1],
-			count:                len(copies),
-			awaitedHighWatermark: d.lane.awaitedHighWatermark,
-			retry:                d.lane.err != nil,
-		}
-		if i, ok := seen[key]; ok && slices.Equal(result[i].copies(), copies) {
-			result[i].merged = append(result[i].merged, d)
-			continue
-		}
-		seen[key] = len(result)
-		result = append(result, d)
-	}
-	return result
-}
-
-func (h *drafts) Len() int           { return len(*h) }
-func (h *drafts) Less(i, j int) bool { return (*h)[i].next().Location < (*h)[j].next().Location }
-func (h *drafts) Swap(i, j int)      { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
-func (h *drafts) Push(x any)         { *h = append(*h, x.(draft)) }
-
-func (h *drafts) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return last
 }

@@ -1,19 +1,10 @@
 package machine
 
 import (
-	"bytes"
 	"math"
 
 	"github.com/gracchus-mq/gracchus/relay/header"
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
-)
-
-const (
-	// idsPerStep is the most ids that one Step of the relay's state machine forgets or renews. It is more than a Step can add,
-	// so forgetting keeps up.
-	idsPerStep = 1 << 16
-	// clockSkewMS is an upper bound of the difference between the clocks of two leaders.
-	clockSkewMS = 60_000
 )
 
 // dedup drops duplicates. A record is ready when it is to be passed on: at once, at its commit, or when its timer is due. dedup drops a
@@ -75,72 +66,9 @@ func (d *dedup) claimID(id []byte, readyMS, searchEndMS int64) bool {
 	return true
 }
 
-// isDuplicateOf reports whether a new record, whose headers are h, is a duplicate of a pending record (one that is not ready yet).
-// The caller has found that both have the same header relay.id, by which a commit or a cancel names its record. A duplicate must
-// also have the same deduplication id, and the same action: for example, both wait for a commit. The caller drops a duplicate,
-// and fails any other record whose relay.id is taken.
-func isDuplicateOf(h *header.Values, pending *message) bool {
-	pendingHeaders, _ := header.Parse(pending.Record) // it was checked when the record became pending
-	return bytes.Equal(pendingHeaders.DedupID, h.DedupID) && pendingHeaders.Action == h.Action
-}
-
 // drop counts a duplicate, and asks the state to save the read position. The next leader must not read the
 // record again: the window may be shorter by then, and the record would pass.
 func (d *dedup) drop() {
 	d.duplicates++
 	d.state.SavePosition()
-}
-
-// forget removes the ids that are too old to match any record that is still unread or overdue. logEnd is the log end offset at
-// nowMS. The time for the next call is requested through e.
-func (d *dedup) forget(logEnd, nowMS int64, e *Effects) error {
-	ids := &d.state.Window
-	windowMS := d.router.settings.DedupWindowMS
-	if ids.Len() == 0 {
-		return nil
-	}
-	hasReadAll := d.state.Position >= logEnd
-	// All records that became ready before handledUntilMS have been handled. Unread records and overdue timers hold it back.
-	handledUntilMS := nowMS
-	if !hasReadAll {
-		handledUntilMS = min(handledUntilMS, d.readMS)
-	}
-	if _, next, ok := d.state.Records.Next(); ok { // the pending record that is due first
-		handledUntilMS = min(handledUntilMS, next.Due)
-	}
-	forgetBeforeMS := handledUntilMS - windowMS
-	if windowMS == 0 { // deduplication was switched off, so all ids can go
-		forgetBeforeMS = math.MaxInt64
-	}
-	forgotten := ids.Forget(forgetBeforeMS, idsPerStep)
-	renewed := 0
-	if hasReadAll {
-		var err error
-		if renewed, err = d.renewFutureIDs(idsPerStep-forgotten, nowMS); err != nil {
-			return err
-		}
-	}
-	if forgotten+renewed == idsPerStep {
-		e.wakeAt(nowMS) // more work may be left
-	} else if ids.Len() > 0 {
-		// Wake when the oldest id expires. But sleep at least clockCheckIntervalMS (one second), so as not to wake for
-		// every id, and at most clockSkewMS, so as to notice a jump of the clock.
-		wakeMS := max(ids.FirstTimeMS()+windowMS, nowMS+clockCheckIntervalMS)
-		e.wakeAt(min(wakeMS, nowMS+clockSkewMS))
-	}
-	return nil
-}
-
-// renewFutureIDs repairs up to limit ids after the clock has gone back. Ids are forgotten in order, so an id with a future time would
-// block all ids behind it. Such an id gets the current time, and moves to the end.
-func (d *dedup) renewFutureIDs(limit int, nowMS int64) (count int, _ error) {
-	ids := &d.state.Window
-	for count < limit && ids.Len() > 0 && ids.FirstTimeMS() > nowMS+clockSkewMS {
-		ids.RenewFirst(nowMS)
-		if err := d.journal.saveIfFull(nowMS); err != nil {
-			return count, err
-		}
-		count++
-	}
-	return count, nil
 }

@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
@@ -10,22 +9,13 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// This file reads what producers have appended to a relay partition. An ordinary record is routed
-// to its targets at once. A half message (which waits for a commit) and a timer (which waits for
-// its due time) are added to the state as pending records. A decision commits, rolls back or
-// cancels a pending record, which it names by the id in the header relay.id.
+// This file reads what producers have appended to a relay partition, and passes each record to intake.apply (intake_apply.go).
 //
 // The relay works in calls of Machine.Step, each of which does a bounded amount of work. It stores the changes of its state in the
-// same partition, in control batches. A record that cannot be handled goes to the relay's "failed topic".
-//
-// A pending record may be "moved": appended to the log again, inside a control batch. Its "location" is the offset at which it is
-// now. Its "source" offset, at which the producer appended it, stays the same and identifies it.
+// same partition, in control batches, which the intake skips.
 
 // errEnough ends a loop over batches when the work of one Step is done.
 var errEnough = errors.New("enough for one step")
-
-// noTargetAtFault tells router.fail that a record has failed by itself, and not because a target has refused it.
-const noTargetAtFault = ""
 
 // intake reads the records of producers as a read_committed consumer does, and applies them to the state.
 type intake struct {
@@ -39,13 +29,7 @@ type intake struct {
 
 	budget int           // the work that is left in this Step, in bytes
 	parsed []incoming    // the next records of the batch that is being read
-	toMove []plannedMove // see moveOutOfLargeBatches
-}
-
-// plannedMove is a record of a large batch that became pending in this Step.
-type plannedMove struct {
-	message
-	slot state.Slot // its place in state.Records
+	toMove []plannedMove // pending records of large batches, which read appends again in small ones (intake_moves.go)
 }
 
 // read applies the next records below the last stable offset, which is the parameter stable.
@@ -71,25 +55,16 @@ func (in *intake) readBatches(stable, nowMS int64) error {
 	from := in.state.Position
 	// If the last Step has stopped inside a producer's batch, go on with the cached, decompressed copy of that batch. A batch that
 	// has not been begun (from == cached.base) takes the path below, which checks whether its transaction was aborted.
-	cached := in.payloads.cached(from)
-	isProducerBatch := cached != nil && !cached.hasMovedRecords // a batch with moved records is a control batch, and is skipped
+	cached := in.payloads.cache.find(from)
+	isProducerBatch := cached != nil && !cached.hasMovedRecords // only the relay's own control batches have moved records
 	if isProducerBatch && from > cached.base {
 		return in.readRecords(cached, nowMS)
 	}
-	var aborted []Aborted
-	haveAborted := false // the aborted transactions are looked up once, for all of buf, and only if a batch needs them
-	return in.payloads.readBatches(from, stable, in.budget, func(buf []byte, b record.Batch) (err error) {
-		skip := b.Magic() == 2 && b.IsControl()
-		if !skip && b.Magic() == 2 && b.IsTransactional() {
-			if !haveAborted {
-				if aborted, err = in.log.Aborted(from, lastOffset(buf)+1); err != nil {
-					return err
-				}
-				haveAborted = true
-			}
-			skip = slices.ContainsFunc(aborted, func(a Aborted) bool {
-				return a.ProducerID == b.ProducerID() && a.First <= b.BaseOffset() && b.BaseOffset() <= a.Last
-			})
+	filter := committedFilter{log: in.log, from: from}
+	return in.payloads.readBatches(from, stable, in.budget, func(buf []byte, b record.Batch) error {
+		skip, err := filter.skips(b, buf)
+		if err != nil {
+			return err
 		}
 		if in.budget <= 0 {
 			return errEnough
@@ -106,18 +81,6 @@ func (in *intake) readBatches(stable, nowMS int64) error {
 		}
 		return in.readRecords(batch, nowMS)
 	})
-}
-
-// lastOffset returns the last offset of the whole batches in buf.
-func lastOffset(buf []byte) (last int64) {
-	for {
-		b, rest, err := record.NextEntry(buf)
-		if err != nil {
-			return last
-		}
-		last = record.EntryEnd(b) - 1
-		buf = rest
-	}
 }
 
 // incoming is a record with its parsed headers.
@@ -181,186 +144,4 @@ func (in *intake) parseNext(batch *indexedBatch) error {
 	}
 	in.state.Records.Prefetch(ids)
 	return nil
-}
-
-// apply applies one record to the state. batchBytes is the decompressed size of the record's batch.
-func (in *intake) apply(next *incoming, batchBytes int, nowMS int64) error {
-	m := &next.message
-	h := &next.headers
-	id := next.id
-	settings := in.router.settings
-	if !next.valid {
-		in.router.fail(m, state.Invalid, noTargetAtFault)
-		return nil
-	}
-	if h.Action.IsDecision() {
-		return in.decide(m, h.Action, id, nowMS)
-	}
-	if h.ID != nil {
-		if _, holder, taken := in.state.Records.Find(id); taken {
-			return in.refuseTaken(next, holder.Location)
-		}
-	}
-	// r is what the state keeps if the record has to wait. A record that is ready at once is passed on, and leaves no entry.
-	r := state.Record{
-		Source:   m.sourceOffset,
-		Location: m.location,
-		Size:     m.size(),
-		ID:       id,
-		Stage:    state.Waiting,
-		Due:      h.Due(m.appendMS, settings),
-	}
-	switch {
-	case h.Action == header.Half:
-		r.Stage = state.Undecided
-		r.Due = m.appendMS + settings.Backoff(0) // the time of the first check, if no decision has come by then
-	case in.isReady(r.Due, m, m.appendMS, nowMS):
-		in.dedup.routeOrDrop(m, h, m.appendMS)
-		return nil
-	}
-	if h.DedupID != nil {
-		// An older version of Gracchus, without deduplication, would misread this pending record. Marking the deduplication
-		// window as used makes the relay store its state in a newer format.
-		in.state.Window.MarkUsed()
-	}
-	slot := in.state.Records.Add(r)
-	// To read this record later would mean to decompress its whole batch. If the batch is large, and the record is less than a
-	// quarter of it, the record is moved to a small batch.
-	isSmallPartOfLargeBatch := batchBytes > in.limits.LargeBatch && batchBytes > 4*len(m.encoded)
-	if isSmallPartOfLargeBatch && in.journal.canMove(m.size()) {
-		in.toMove = append(in.toMove, plannedMove{message: *m, slot: slot})
-	}
-	return nil
-}
-
-// refuseTaken handles a record whose relay.id is already used by the pending record at location. It
-// drops a duplicate of that record, and sends any other record to the failed topic.
-func (in *intake) refuseTaken(next *incoming, location int64) error {
-	if next.headers.DedupID != nil {
-		var holder message
-		if err := in.payloads.read(location, &holder); err != nil {
-			return err
-		}
-		in.budget -= len(holder.encoded)
-		if isDuplicateOf(&next.headers, &holder) {
-			in.dedup.drop()
-			return nil
-		}
-	}
-	in.router.fail(&next.message, state.DuplicateID, noTargetAtFault)
-	return nil
-}
-
-// isReady reports whether m can be passed on at once, or else must wait as a timer. The log has been read up to the time
-// readUntilMS. For a new record, that is m's own append time. For a half message, it is the append time of the commit.
-//
-// A record without a delay is ready. A record with a delay normally waits, but a half message may be committed after its due time.
-// So a record with a delay is ready if all of these hold:
-//   - It is due by the clock.
-//   - It was due before readUntilMS. Otherwise the unread part of the log could have a cancel that came in time.
-//   - No pending record is due earlier or at the same time, because that record must go first.
-func (in *intake) isReady(dueMS int64, m *message, readUntilMS, nowMS int64) bool {
-	hasDelay := dueMS != m.appendMS
-	if !hasDelay {
-		return true
-	}
-	_, earliest, hasPending := in.state.Records.Next()
-	isFirstInLine := !hasPending || dueMS < earliest.Due
-	return dueMS < nowMS && dueMS < readUntilMS && isFirstInLine
-}
-
-// decide applies a commit, rollback or cancel.
-func (in *intake) decide(decision *message, verb header.Verb, id state.ID, nowMS int64) error {
-	slot, r, pending := in.state.Records.Find(id)
-	// outcome has the earlier decisions about this id, as a set of bits. A rollback or a cancel removes its record. So if the
-	// record is still pending, the only possible earlier decision is a commit.
-	var outcome state.Outcome
-	switch {
-	case !pending:
-		outcome = in.state.History.Outcome(id)
-	case r.Stage == state.Committed:
-		outcome = state.WasCommitted
-	}
-	isUndecided := pending && r.Stage.IsHalf() // IsHalf is false once the half message is committed
-	switch {
-	case pending && verb == header.Cancel:
-		in.state.Records.Remove(slot)
-		in.state.History.Remember(id, outcome|state.WasCancelled)
-	case isUndecided && verb == header.Rollback:
-		in.state.Records.Remove(slot)
-		in.state.History.Remember(id, state.WasRolledBack)
-	case isUndecided: // a commit
-		return in.commit(slot, r, decision.appendMS, nowMS)
-	case outcome&repeats[verb] != 0: // a repeated decision has no effect
-	case outcome&contradicts[verb] != 0:
-		in.router.fail(decision, state.Conflict, noTargetAtFault)
-	default:
-		in.router.fail(decision, state.UnknownID, noTargetAtFault)
-	}
-	return nil
-}
-
-// For each decision, these tables have the earlier outcomes that it repeats, and those that it
-// contradicts.
-var (
-	repeats     = [...]state.Outcome{header.Commit: state.WasCommitted, header.Rollback: state.WasRolledBack, header.Cancel: state.WasCancelled}
-	contradicts = [...]state.Outcome{
-		header.Commit:   state.WasRolledBack | state.WasCancelled | state.WasExpired,
-		header.Rollback: state.WasCommitted | state.WasExpired,
-		header.Cancel:   0,
-	}
-)
-
-// commit passes a half message on, or keeps it pending if it must still wait for its due time.
-func (in *intake) commit(slot state.Slot, r state.Record, commitMS, nowMS int64) error {
-	var m message
-	if err := in.payloads.read(r.Location, &m); err != nil {
-		return err
-	}
-	in.budget -= len(m.encoded)
-	h, _ := header.Parse(m.Record) // it was checked when the record became pending
-	in.state.History.Remember(r.ID, state.WasCommitted)
-	r.Stage = state.Committed
-	r.Due = h.Due(m.appendMS, in.router.settings)
-	if in.isReady(r.Due, &m, commitMS, nowMS) {
-		in.state.Records.Remove(slot)
-		in.dedup.routeOrDrop(&m, &h, commitMS)
-	} else {
-		if h.DedupID != nil {
-			// When the timer fires, dedup takes r.Due as the time at which the record became ready. It was not ready before its commit.
-			r.Due = max(r.Due, commitMS)
-		}
-		in.state.Records.Update(slot, r)
-	}
-	return nil
-}
-
-// moveOutOfLargeBatches appends the records in toMove to the log again, in small batches and in the
-// order in which they are due. Otherwise passing on each of them would later read and decompress
-// its whole original batch.
-func (in *intake) moveOutOfLargeBatches(nowMS int64) error {
-	moves := make([]*plannedMove, 0, len(in.toMove))
-	for i := range in.toMove {
-		move := &in.toMove[i]
-		// A decision may have removed the record meanwhile, and another record may have got its slot.
-		r, ok := in.state.Records.Get(move.slot)
-		if !ok || r.Source != move.sourceOffset {
-			continue
-		}
-		// For an undecided half message, dueMS stays 0, because the time of its commit is unknown.
-		if isUndecided := r.Stage.IsHalf(); !isUndecided {
-			move.message.dueMS = r.Due
-		}
-		moves = append(moves, move)
-	}
-	in.toMove = nil
-	slices.SortFunc(moves, func(a, b *plannedMove) int {
-		return cmp.Or(cmp.Compare(a.dueMS, b.dueMS), cmp.Compare(a.sourceOffset, b.sourceOffset))
-	})
-	messages := make([]message, len(moves))
-	for i, move := range moves {
-		messages[i] = move.message
-	}
-	updateLocation := func(i int, location int64) { in.state.Records.Move(moves[i].slot, location) }
-	return in.journal.move(messages, nowMS, updateLocation)
 }

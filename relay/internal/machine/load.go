@@ -18,9 +18,6 @@ import (
 // that still have to be written to target partitions. It does not contain a record's bytes (its "payload"), but only their
 // offset in the log (Location).
 
-// loadChunkBytes is about how much of the log is read at a time.
-const loadChunkBytes = 1 << 20
-
 // loaded is the state that a new leader finds in its log.
 type loaded struct {
 	state                *state.State
@@ -139,59 +136,4 @@ func (l *loaded) dropDeleted(start int64) {
 		// the operations. The caller of load writes a checkpoint instead.
 		s.TakeOperations()
 	}
-}
-
-// scanner reads ranges of the log with one buffer.
-type scanner struct {
-	log Log
-	buf []byte
-}
-
-// allocate returns s.buf, emptied and with room for size bytes. Log.Read calls it to get its buffer.
-func (s *scanner) allocate(size int) []byte { return slices.Grow(s.buf[:0], size) }
-
-// each passes every batch of the offsets [from, end) to the function use.
-func (s *scanner) each(ctx context.Context, from, end int64, use func(record.Batch) error) (err error) {
-	for from < end {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if s.buf, err = s.log.Read(s.allocate, from, end, loadChunkBytes); err != nil {
-			return err
-		}
-		err = eachBatch(s.buf, from, func(b record.Batch) error {
-			from = record.EntryEnd(b)
-			return use(b)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// lastControl finds the last step or part of a checkpoint in the log, and returns it without its
-// operations. It searches backwards, and doubles the range each time.
-func (s *scanner) lastControl(ctx context.Context, offsets Offsets) (last control, found bool, err error) {
-	end := offsets.End
-	width := int64(16) // the number of offsets to search next; the last control batch is usually near the end
-	for end > offsets.Start && !found {
-		from := max(end-width, offsets.Start)
-		first := from // becomes the base offset of the batch that contains from
-		err := s.each(ctx, from, end, func(b record.Batch) error {
-			first = min(first, b.BaseOffset())
-			c, ok, err := parseControl(b)
-			if ok {
-				last = control{kind: c.kind, checkpoint: c.checkpoint}
-				found = true
-			}
-			return err
-		})
-		if err != nil {
-			return last, false, err
-		}
-		end = first
-		width *= 2
-	}
-	return last, found, nil
 }

@@ -83,7 +83,7 @@ func (m *Machine) Counts() Counts {
 		Duplicates:     m.dedup.duplicates,
 		HandledOffsets: s.Position + m.journal.ownRecordCount,
 		Memory:         s.Memory(),
-		Cached:         int64(m.payloads.bytes()),
+		Cached:         int64(m.payloads.cache.bytes()),
 		CopiesByKind:   m.dispatcher.copiesByKind,
 	}
 	if _, r, ok := s.Records.Next(); ok { // the timer or half message that is due first

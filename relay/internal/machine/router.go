@@ -73,7 +73,7 @@ func (r *router) route(m *message, routingKey []byte) {
 	if r.settings.AlternateTopic != "" {
 		r.push(r.settings.AlternateTopic, m, c)
 	} else {
-		r.fail(m, state.Unrouted, "")
+		r.fail(m, state.Unrouted, noTargetAtFault)
 	}
 }
 
@@ -98,10 +98,13 @@ func (r *router) check(m *message, number int) {
 	r.push(r.settings.CheckTopic, m, state.NewCopy(m.location, m.size(), state.Check, number))
 }
 
-// fail queues a copy for the failed topic. target is "" if no target is at fault.
+// noTargetAtFault tells router.fail that a record has failed by itself, and not because a target has refused it.
+const noTargetAtFault = ""
+
+// fail queues a copy for the failed topic. target is the topic that has not taken the record, or noTargetAtFault.
 func (r *router) fail(m *message, why state.Kind, target string) {
 	targetNumber := 0 // a copy stores a number in place of the topic's name; 0 means none
-	if target != "" {
+	if target != noTargetAtFault {
 		targetNumber = r.queues.NameNumber(target)
 	}
 	r.push(r.settings.FailedTopic, m, state.NewCopy(m.location, m.size(), why, targetNumber))

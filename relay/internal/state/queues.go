@@ -10,66 +10,8 @@ import (
 // The leader of a relay partition forwards the partition's records to target topics. This file has the queues of copies. A
 // copy is a record that has yet to be written to one target partition.
 //
-// A half message is a record that is held back until its producer commits it or rolls it back. If that decision is late, a
-// "check" asks for it: a copy of the half message goes to the check topic. Records that cannot be delivered go to the failed topic.
-//
 // Each exported method that changes the queues also encodes the change as an operation, in Queues.ops. The operations are
 // appended to the partition's log, and the next leader replays them.
-
-// Kind says why a copy is written. The numbers are stored.
-type Kind uint8
-
-// Routed is a copy for a route's target. Check is a copy of a half message for the check topic. The
-// kinds from Conflict on are copies for the failed topic, and each names a reason for the failure.
-const (
-	Routed Kind = iota
-	Check
-	Conflict
-	UnknownID
-	DuplicateID
-	Expired
-	Unrouted
-	NoTarget
-	TooLarge
-	Refused
-	Invalid
-
-	Kinds // the number of kinds
-)
-
-var errorNames = [Kinds]string{
-	Conflict:    "conflict",
-	UnknownID:   "unknown-id",
-	DuplicateID: "duplicate-id",
-	Expired:     "expired",
-	Unrouted:    "unrouted",
-	NoTarget:    "no-target",
-	TooLarge:    "too-large",
-	Refused:     "refused",
-	Invalid:     "invalid",
-}
-
-// ErrorName returns the value of the header relay.error, or "" for a copy that has not failed.
-func (k Kind) ErrorName() string { return errorNames[k] }
-
-// Copy is a queued copy, in 16 bytes. It does not hold the record's bytes (the payload), but only their offset in the log.
-type Copy struct {
-	Location int64 // the offset of the payload
-	Size     int32 // of the payload, in bytes
-	tag      tag   // packs the kind and the number; see NewCopy
-}
-
-// NewCopy returns a copy. The meaning of number depends on the kind. For a check, it counts the half message's checks. For a
-// copy to the failed topic, it is the Queues.NameNumber of the target that is at fault. Otherwise it is 0.
-func NewCopy(location int64, size int32, kind Kind, number int) Copy {
-	return Copy{Location: location, Size: size, tag: tagOf(uint8(kind), number)}
-}
-
-// Kind says why the copy is written.
-func (c Copy) Kind() Kind { return Kind(c.tag.kind()) }
-
-// CheckCount returns, for a copy of the kind Check, how many checks its half message has had, including this one.
-func (c Copy) CheckCount() int { return c.tag.number() }
 
 // Unassigned stands for the target partition while the partitions of the target topic are not known yet.
 const Unassigned int32 = -1
@@ -98,16 +40,16 @@ type Queue struct {
 // Queues are the queues of all target partitions.
 type Queues struct {
 	ops   *encoder
-	usage *Usage // counts the payloads that are still needed, so that their segments are not deleted
+	usage *Usage // counts the payloads (the bytes of records in the log) that are still needed, so that their segments stay
 
 	byTarget map[protocol.TopicPartition]*Queue
 	created  []protocol.TopicPartition // see TakeCreated
 	copies   int                       // the number of copies in all queues
-	// ready counts the copies of each record that is ready for delivery, by the record's location. Checks are not counted, because
-	// a half message is not ready before its producer has decided.
+	// ready counts the copies of each record that is ready for delivery, by the record's location. Copies of the kind Check are not
+	// counted: they only ask a producer to commit or roll back a record, which is not ready until then.
 	ready copyCounts
 
-	// Operations, and copies to the failed topic, refer to topics by numbers, which begin at 1.
+	// Operations and copies refer to topics by numbers (topic_numbers.go).
 	names   []string
 	numbers map[string]int
 }
@@ -133,34 +75,6 @@ func (qs *Queues) TakeCreated() []protocol.TopicPartition {
 	created := qs.created
 	qs.created = created[:0]
 	return created
-}
-
-// NameNumber returns the number that stands for a topic. It assigns the next free number to a topic that has none.
-func (qs *Queues) NameNumber(topic string) int {
-	if qs.numbers[topic] == 0 {
-		qs.ops.addTopic(topic)
-		qs.addName(topic)
-	}
-	return qs.numbers[topic]
-}
-
-func (qs *Queues) topicName(number int) string { return qs.names[number-1] }
-
-// TargetAtFault returns, for a copy to the failed topic, the topic that has not taken the record. ok is false if none is at fault.
-func (qs *Queues) TargetAtFault(c Copy) (topic string, ok bool) {
-	if c.tag.number() == 0 {
-		return "", false
-	}
-	return qs.topicName(c.tag.number()), true
-}
-
-// ForgetNames frees the numbers of all topics. It does nothing while any copy is queued, because that copy may use a number.
-func (qs *Queues) ForgetNames() {
-	if qs.copies == 0 && len(qs.names) > 0 {
-		qs.ops.op(opForgetTopics)
-		qs.names = nil
-		qs.numbers = map[string]int{}
-	}
 }
 
 // Push adds a copy at the end of a target's queue, and returns that queue.
@@ -207,11 +121,6 @@ func (qs *Queues) Move(q *Queue, i int, location int64) {
 	qs.unlink(q.Copies[i])
 	q.Copies[i].Location = location
 	qs.link(q.Copies[i])
-}
-
-func (qs *Queues) addName(topic string) {
-	qs.names = append(qs.names, topic)
-	qs.numbers[topic] = len(qs.names)
 }
 
 func (qs *Queues) create(target protocol.TopicPartition, topicNumber int) *Queue {

@@ -1,0 +1,58 @@
+package machine
+
+import (
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// A Machine leads one relay partition. It holds records back (they are "pending"), and then sends a copy of each to its target topics.
+// It works in calls of Machine.Step.
+
+// Config has what a Machine needs.
+type Config struct {
+	Partition protocol.TopicPartition
+	Settings  *relayconfig.Settings
+	Log       Log
+	// Partitions returns the number of partitions of a topic, or 0 if this broker does not know it.
+	Partitions func(topic string) int32
+	// Pressure reports which memory limits of the broker are exceeded. growth is by how many bytes this partition's cache has
+	// grown in the current Step. The broker's usage does not include them yet; the broker learns of them from Counts.
+	Pressure func(growth int64) Pressure
+	// Reserve waits until this Step may hold records of the given size. The Machine calls it before
+	// it decompresses or compresses, and for records above UnreservedBytes. A reservation lasts
+	// until the end of the Step.
+	Reserve func(bytes int) error
+	// Limits has the sizes of the work. Its zero value means DefaultLimits.
+	Limits Limits
+}
+
+// Pressure says which limits all relay partitions of a broker have exceeded together.
+type Pressure struct {
+	// Pending means that pending records and copies use too much memory. A Machine with at least manyCopies unwritten copies
+	// then makes no new ones. That is rare, because the broker refuses new records long before this limit. But copies can still
+	// pile up in two ways. One record can have many failing targets. And the broker accepts decisions even beyond its limits, while
+	// a decision with an unknown id, or one that contradicts an earlier one, becomes a copy for the failed topic.
+	Pending bool
+	// Cached means that cached payloads use too much memory. A Machine then drops its cache after
+	// each Step.
+	Cached bool
+}
+
+// manyCopies is the number of unwritten copies that a partition may have under any pressure.
+const manyCopies = 1 << 14
+
+// Limits are sizes in bytes, and the resolution of timers. Tests lower them.
+type Limits struct {
+	WorkBytes   int   // the size of the records that one call of Step reads or moves
+	ChangeBytes int   // the size of the changes of the state in one control record
+	Batch       int   // the size of a batch of copies
+	LargeBatch  int   // a pending record is moved out of a batch whose decompressed size exceeds this
+	Checkpoint  int64 // the minimum growth of the log between two checkpoints
+	// TickMS is the resolution of timers. Those that are due in one tick share a control batch and a batch of copies.
+	TickMS int64
+}
+
+// DefaultLimits returns the limits of a broker.
+func DefaultLimits() Limits {
+	return Limits{WorkBytes: 1 << 20, ChangeBytes: 256 << 10, Batch: 512 << 10, LargeBatch: 32 << 10, Checkpoint: 64 << 20, TickMS: 10}
+}

@@ -1,0 +1,167 @@
+package machine
+
+import (
+	"errors"
+
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+// The relay has a queue of copies (records to pass on) for each target partition, and a "lane" with the state of its attempts to send
+// them. This file "opens" the next batch of each lane: it fixes the batch's copies and producer sequence, and saves that choice in the
+// relay's own log. The lane then waits in d.committing until the choice is committed, so that a new leader would send the same batch.
+
+const (
+	// The bytes of the batches under way are limited to batchesUnderWay * Limits.Batch, separately for first attempts and for retries.
+	batchesUnderWay = 16
+	// stepNotSaved is the awaitedHighWatermark of a lane from the opening of its batch until the journal has saved that change.
+	stepNotSaved = 0
+)
+
+// openBatches opens and builds the next batches, and saves the changes of the state that they need.
+func (d *dispatcher) openBatches(nowMS int64, e *Effects) error {
+	d.resumePaused(nowMS)
+	d.activate() // makes the lanes of new queues runnable
+	toBuild, err := d.prepareRunnable(nowMS, e)
+	if err != nil {
+		return err
+	}
+	if activated := d.activate(); activated { // copies have just moved to new queues
+		e.wakeAt(nowMS)
+	}
+	for _, l := range d.paused {
+		e.wakeAt(l.retryAtMS)
+	}
+	if len(toBuild) == 0 {
+		return nil
+	}
+	if err := d.journal.saveIfChanged(nowMS); err != nil {
+		return err
+	}
+	for i := range toBuild {
+		l := toBuild[i].lane
+		// A newly opened batch waits for the change that was just saved. A repeated batch keeps its value.
+		if l.awaitedHighWatermark == stepNotSaved {
+			l.awaitedHighWatermark = d.journal.endOffset
+		}
+	}
+	return d.copier.build(toBuild, nowMS)
+}
+
+// prepareRunnable divides the room for batches among the runnable lanes, and returns those that have got a batch.
+func (d *dispatcher) prepareRunnable(nowMS int64, e *Effects) (drafts, error) {
+	lanes := d.runnable
+	d.runnable = nil
+	var toBuild drafts
+	for i, l := range lanes {
+		l.byteCounter = d.byteCounterFor(l)
+		room := batchesUnderWay*d.limits.Batch - *l.byteCounter
+		if room <= 0 { // the lane waits until the result of some Send frees bytes
+			d.runnable = append(d.runnable, l)
+			continue
+		}
+		equalShare := room / (len(lanes) - i) // among the remaining lanes
+		leastBytes := d.limits.Batch / 32     // with many lanes, the batches would otherwise become tiny
+		maxBytes := max(equalShare, leastBytes)
+		q, err := d.prepare(l, maxBytes, nowMS, e)
+		if err != nil {
+			return nil, err
+		}
+		if q != nil {
+			toBuild = append(toBuild, draft{queue: q, lane: l})
+		}
+		if err := d.journal.saveIfFull(nowMS); err != nil {
+			return nil, err
+		}
+	}
+	return toBuild, nil
+}
+
+// byteCounterFor returns the counter for the next batch of a lane. The batch's size is added to it in addToCommitting, and is
+// subtracted when the batch has a result or has become stale.
+func (d *dispatcher) byteCounterFor(l *lane) *int {
+	if l.err != nil {
+		return &d.retryBytes
+	}
+	return &d.firstAttemptBytes
+}
+
+// prepare decides what a runnable lane does next: it becomes inactive, pauses, asks whether its
+// target exists, or gets a batch of at most maxBytes. It returns the lane's queue if a batch is to
+// be built, and otherwise nil.
+func (d *dispatcher) prepare(l *lane, maxBytes int, nowMS int64, e *Effects) (*state.Queue, error) {
+	q := d.state.Queues.Get(l.target)
+	if q != nil && q.Open.Count == 0 {
+		// No batch is open, so copies can move to other queues: for example the first l.rejectedCount, which the target has not taken.
+		done, err := d.redirect(l, q, nowMS)
+		switch {
+		case err != nil:
+			return nil, err
+		case !done: // redirect goes on in the next call
+			d.runnable = append(d.runnable, l)
+			e.wakeAt(nowMS)
+			return nil, nil
+		}
+	}
+	partitions := d.router.partitions(l.target.Topic) // 0 if this broker does not know the topic
+	switch {
+	case q == nil || len(q.Copies) == 0:
+		l.active = false
+		l.rejectedCount = 0
+		l.stuck = nil
+		d.clearFailure(l)
+	case l.rejectedCount > 0 && (l.rejectReason == TooLarge || l.rejectReason == Refused):
+		// The target has refused these copies, and redirect has found no other queue for them.
+		return nil, d.letOthersPass(l, q, nowMS, e)
+	case l.rejectedCount > 0:
+		// The target does not exist, and redirect has found no other queue for the first copy. Try again later.
+		l.rejectedCount = 0
+		d.pause(l, l.err, nowMS)
+	case l.target.Topic == "": // this lane holds checks, and no check topic is set
+		d.pause(l, errNoCheckTopic, nowMS)
+	case l.target.Partition == state.Unassigned || l.target.Partition >= partitions:
+		// The target is not known here. A Send without a batch asks whether it exists.
+		l.queueLenAtSend = len(q.Copies) // the copies to which the result applies
+		e.Sends = append(e.Sends, Send{Target: l.target})
+	case q.Open.Count > 0: // the open batch must be sent again
+		d.addToCommitting(l, q, nowMS)
+		return q, nil
+	default:
+		if opened := d.openNewBatch(l, q, maxBytes, e); opened {
+			d.addToCommitting(l, q, nowMS)
+			return q, nil
+		}
+	}
+	return nil, nil
+}
+
+// errNoCheckTopic pauses a lane of checks. A "check" asks an application to commit or roll back a held record, a "half message".
+var errNoCheckTopic = errors.New("half messages wait for their checks, but " + relayconfig.CheckTopic + " is not set")
+
+// openNewBatch opens a batch of at most maxBytes. If the dispatcher has no producer id yet, openNewBatch asks the caller for one
+// instead, and returns false. It does the same if the lane has reached the last producer epoch; each batch that is given up costs one.
+func (d *dispatcher) openNewBatch(l *lane, q *state.Queue, maxBytes int, e *Effects) bool {
+	count := l.batchSize(q.Copies, maxBytes, d.copier.overhead())
+	b, hasEpoch := l.takeSequence(d.producerID, count) // harmless without an id: the sequence starts over with each new id
+	if !hasEpoch || d.producerID == noProducerID {
+		d.producerID = noProducerID
+		e.NeedProducerID = true
+		d.runnable = append(d.runnable, l)
+		return false
+	}
+	d.state.Queues.SetOpenBatch(q, b)
+	l.awaitedHighWatermark = stepNotSaved
+	return true
+}
+
+// addToCommitting counts the bytes of a queue's open batch, and lets its lane wait for the commit.
+func (d *dispatcher) addToCommitting(l *lane, q *state.Queue, nowMS int64) {
+	l.built = builtBatch{}
+	l.builtMS = nowMS
+	l.batchBytes = 0
+	for _, c := range q.Copies[:q.Open.Count] {
+		l.batchBytes += int(c.Size) + d.copier.overhead()
+	}
+	*l.byteCounter += l.batchBytes
+	d.committing = append(d.committing, l)
+}

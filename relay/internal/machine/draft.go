@@ -1,0 +1,115 @@
+package machine
+
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+// Each target partition of a relay has a queue of copies: the records that it has yet to get. The first ones form its "open batch",
+// which already has a producer id and a sequence number. The target's lane, the state of the attempts to send, gets the built batch.
+//
+// Targets whose open batches have the same copies share one built batch, and one Send (the request to write it).
+
+// draft is the batch of one target while it is being built.
+type draft struct {
+	queue   *state.Queue
+	lane    *lane // gets the batch
+	builder *record.Builder
+	merged  []draft // drafts with the same copies for other targets
+}
+
+// copies returns the copies of the open batch.
+func (d *draft) copies() []state.Copy { return d.queue.Copies[:d.queue.Open.Count] }
+
+// next returns the first copy that is not in the builder yet.
+func (d *draft) next() state.Copy { return d.queue.Copies[d.builder.Count()] }
+
+// drafts is a heap, ordered by the offset of the next copy's record in the relay's log.
+type drafts []draft
+
+// distinct merges drafts that have the same copies, so that their batch is built and compressed only once. It keeps the first such
+// draft, and moves the others into its field merged. Merged drafts share one Send. So their lanes must also wait for the same high
+// watermark of the relay's log, and must either all retry or all make a first attempt.
+func (h *drafts) distinct() drafts {
+	// A slice cannot be a map key. So a draftKey finds the candidate, and slices.Equal confirms it.
+	type draftKey struct {
+		first, last          state.Copy
+		count                int
+		awaitedHighWatermark int64
+		retry                bool // the lane's last attempt has failed
+	}
+	result := (*h)[:0]
+	seen := map[draftKey]int{} // indexes into result
+	for _, d := range *h {
+		copies := d.copies()
+		key := draftKey{
+			first:                copies[0],
+			last:                 copies[len(copies)-1],
+			count:                len(copies),
+			awaitedHighWatermark: d.lane.awaitedHighWatermark,
+			retry:                d.lane.err != nil,
+		}
+		if i, ok := seen[key]; ok && slices.Equal(result[i].copies(), copies) {
+			result[i].merged = append(result[i].merged, d)
+			continue
+		}
+		seen[key] = len(result)
+		result = append(result, d)
+	}
+	return result
+}
+
+// builtBatch is what a lane keeps of its batch of copies.
+type builtBatch struct {
+	batch  record.Batch     // nil if the target shares the Send of another lane
+	also   []Recipient      // further targets of the same batch
+	checks []checkedMessage // the records for which the batch asks a producer to commit or roll back
+}
+
+// checkedMessage identifies a half message: a record that waits for a commit or a rollback.
+type checkedMessage struct {
+	id           state.ID
+	sourceOffset int64 // where the producer appended it to the relay's log
+}
+
+// finish gives the built batch to the draft's lane. The targets of the merged drafts become further
+// recipients.
+func (d *draft) finish() (err error) {
+	built := &d.lane.built
+	for _, other := range d.merged {
+		open := other.queue.Open
+		built.also = append(built.also, Recipient{
+			Target:     other.queue.Target,
+			ProducerID: open.ProducerID,
+			Epoch:      open.Epoch,
+			Sequence:   open.Sequence,
+		})
+		other.lane.built.checks = built.checks // when its write has succeeded, each lane updates the half messages that were checked
+	}
+	built.batch, err = d.builder.Take()
+	if err != nil {
+		return err
+	}
+	if b := built.batch; b.Codec() != record.None && cap(b) > 2*len(b) {
+		// The buffer was sized for the uncompressed copies. Exchange it for a smaller one.
+		built.batch = append(newBuffer(len(b)), b...)
+		Recycle(b)
+	}
+	return nil
+}
+
+func (h *drafts) Len() int { return len(*h) }
+
+func (h *drafts) Less(i, j int) bool { return (*h)[i].next().Location < (*h)[j].next().Location }
+
+func (h *drafts) Swap(i, j int) { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
+
+func (h *drafts) Push(x any) { *h = append(*h, x.(draft)) }
+
+func (h *drafts) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
+}
