@@ -67,15 +67,15 @@ func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, past origi
 	if !past.isNewOnBroker && s.Directories.anyOffline() {
 		return nil, errMayBeOffline
 	}
-	// If the partition's earlier log is lost, a checkpoint may still have its high watermark. The new log gets that offset, which
-	// shows that committed records are missing.
-	committed := s.Placement.takeLostHighWatermark(tp)
 	if past.isNewOnBroker {
 		// Anything that is known about a lost log belongs to an earlier topic of this name. That includes a "doubt", the mark of a
 		// log that may have lost acknowledged records.
-		committed = 0
+		s.Placement.forgetLostLog(tp)
 		s.Doubts.Clear(tp)
 	}
+	// If the partition's earlier log is lost, a checkpoint may still have its high watermark. The new log gets that offset, which
+	// shows that committed records are missing.
+	committed := s.Placement.lostHighWatermark(tp)
 	var noRoom error
 	var tried []*directory
 	for {
@@ -86,6 +86,7 @@ func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, past origi
 		pl, err := s.createIn(d, tp, cfg, commitlog.Options{HighWatermark: committed, PartitionExisted: past.partitionExisted})
 		if err == nil {
 			s.table.add(pl)
+			s.Placement.forgetLostLog(tp)
 			pl.checkFlushInterval()          // wakes the goroutine that syncs logs, if flush.ms is short
 			s.Placement.forgetPreference(tp) // drops the directory that a client has requested for this log, if any
 			s.Mover.continueMove(pl)         // continues a move to another directory from before the restart, if there is one

@@ -280,3 +280,23 @@ func TestMissingPartitionLacksRecords(t *testing.T) {
 		stop(t, s)
 	}
 }
+
+// The new log also knows that it lacks records if a full disk has refused the first attempt to create it.
+func TestMissingPartitionOnAFullDisk(t *testing.T) {
+	mem := vfstest.NewMem()
+	put(t, mem, "/a/"+highWatermarkFile, "0\n1\nt 0 8\n")
+	s := loaded(t, mem, "/a")
+	defer stop(t, s)
+	mem.SetCapacity(1)
+	if _, err := s.Create(tp("t", 0), protocol.TopicID{}, smallTopic(), false); err == nil {
+		t.Fatal("the log was created on a full disk")
+	}
+	mem.SetCapacity(1 << 40)
+	log, err := s.Create(tp("t", 0), protocol.TopicID{}, smallTopic(), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if log.LostBelow() != 8 {
+		t.Errorf("lost below %d, want 8", log.LostBelow())
+	}
+}

@@ -95,14 +95,18 @@ func (p *Placement) setMissing(missing map[protocol.TopicPartition]int64) {
 	p.missing = missing
 }
 
-// takeLostHighWatermark returns and forgets the high watermark of a partition whose directory is missing. It returns 0 for other
-// partitions. It is called when the partition's log is created.
-func (p *Placement) takeLostHighWatermark(tp protocol.TopicPartition) int64 {
+// lostHighWatermark returns the high watermark of a partition whose directory is missing. It returns 0 for other partitions.
+func (p *Placement) lostHighWatermark(tp protocol.TopicPartition) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	offset := p.missing[tp]
+	return p.missing[tp]
+}
+
+// forgetLostLog drops the high watermark of a partition whose directory was missing.
+func (p *Placement) forgetLostLog(tp protocol.TopicPartition) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	delete(p.missing, tp)
-	return offset
 }
 
 // OnSpaceAvailable calls f when a log directory is no longer full and some partitions could not
