@@ -19,23 +19,22 @@ type txnIndex struct {
 	file cachedFile // use it only between acquire (or create) and release
 
 	mu sync.Mutex
-	// fileEntries is the number of entries in the file. Two values are special: txnNoFile (0) and txnCountFromFileSize (−1).
+	// hasFile is true if the start has found the file, or if a write or truncation has succeeded. The file may be empty.
+	hasFile bool
+	// fileEntries is the number of entries in the file, or txnCountFromFileSize. A failed write can leave further bytes after them.
 	fileEntries int
 	// tail has the entries that are not in the file yet. Readers use it after they have released mu,
 	// so its bytes are never overwritten.
 	tail []byte
 }
 
-// These are the special values of txnIndex.fileEntries.
-const (
-	txnNoFile = 0
-	// txnCountFromFileSize means that the file exists, and that its size gives the number of entries. The file may be empty.
-	txnCountFromFileSize = -1
-)
+// txnCountFromFileSize means that the file is as the start has found it, so its size gives the number of entries.
+const txnCountFromFileSize = -1
 
 // init sets up the index of the segment that begins at base. exists says whether its file exists.
 func (x *txnIndex) init(dir *logDir, base int64, exists bool) {
 	x.file.init(dir, base, txnSuffix)
+	x.hasFile = exists
 	if exists {
 		x.fileEntries = txnCountFromFileSize
 	}
@@ -45,7 +44,7 @@ func (x *txnIndex) init(dir *logDir, base int64, exists bool) {
 func (x *txnIndex) exists() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.fileEntries != txnNoFile || len(x.tail) > 0
+	return x.hasFile || len(x.tail) > 0
 }
 
 // addCompleted is add for a transaction that the producers' state has just ended.
@@ -99,9 +98,11 @@ func (x *txnIndex) flushLocked() error {
 	if err != nil {
 		return err
 	}
+	x.fileEntries = n // a full disk may take a part of tail, and the next write must begin at the same position
 	if _, err := file.WriteAt(x.tail, int64(n*txnEntrySize)); err != nil {
 		return err
 	}
+	x.hasFile = true
 	x.fileEntries = n + len(x.tail)/txnEntrySize
 	x.tail = nil
 	return nil
@@ -109,7 +110,7 @@ func (x *txnIndex) flushLocked() error {
 
 // countFileEntries returns the number of entries in the file. The caller holds mu.
 func (x *txnIndex) countFileEntries(file vfs.File) (int, error) {
-	if x.fileEntries >= 0 { // the number is known; txnNoFile is 0, which is the right number too
+	if x.fileEntries != txnCountFromFileSize {
 		return x.fileEntries, nil
 	}
 	size, err := file.Size()
@@ -165,8 +166,6 @@ func (x *txnIndex) truncateEntries(n int) error {
 		x.tail = nil
 	}
 	x.fileEntries = keptInFile
-	if keptInFile == 0 {
-		x.fileEntries = txnCountFromFileSize // the empty file stays, and 0 would mean txnNoFile
-	}
+	x.hasFile = true
 	return file.Truncate(int64(keptInFile * txnEntrySize))
 }

@@ -15,7 +15,7 @@ func (x *txnIndex) each(yield func(i int, t AbortedTxn) bool) error {
 	count := x.fileEntries
 	tail := x.tail
 	x.mu.Unlock()
-	if count != txnNoFile {
+	if count != 0 {
 		n, more, err := x.eachInFile(count, yield)
 		if err != nil || !more {
 			return err
