@@ -34,7 +34,7 @@ func (c *Compaction) swap(s *segment, old []*segment) error {
 	if err := compactor.producers.snapshots.dropBefore(nextBase); err != nil {
 		return compactor.status.failUnlessFull("removing producer snapshots", err)
 	}
-	if err := renameFiles(s, swapSuffix); err != nil {
+	if err := markAsSwap(s); err != nil {
 		return compactor.status.failUnlessFull("replacing segments", err)
 	}
 	if err := compactor.dir.syncOrFail(); err != nil {
@@ -111,15 +111,30 @@ func (c *Compactor) swapNames(s *segment, old []*segment) error {
 	if err := c.dir.syncOrFail(); err != nil {
 		return err
 	}
-	if err := renameFiles(s, ""); err != nil {
+	// The .log file goes first. While it has the suffix .swap, a start takes an index without that suffix for an old one, and removes it.
+	if err := s.file.rename(""); err != nil {
+		return err
+	}
+	if err := c.dir.syncOrFail(); err != nil {
+		return err
+	}
+	if err := renameIndexes(s, ""); err != nil {
 		return err
 	}
 	return c.dir.syncOrFail()
 }
 
-// renameFiles gives the files of a segment an extra suffix such as ".swap", or their final names if it is "".
-func renameFiles(s *segment, extraSuffix string) error {
-	for _, f := range s.files() {
+// markAsSwap gives all files of a segment the suffix .swap.
+func markAsSwap(s *segment) error {
+	if err := s.file.rename(swapSuffix); err != nil {
+		return err
+	}
+	return renameIndexes(s, swapSuffix)
+}
+
+// renameIndexes gives the indexes of a segment an extra suffix such as ".swap", or their final names if it is "".
+func renameIndexes(s *segment, extraSuffix string) error {
+	for _, f := range s.indexes().files() {
 		isTxnIndex := f == &s.indexes().txns.file
 		if isTxnIndex && !s.indexes().txns.exists() { // not every segment has a transaction index
 			continue

@@ -12,7 +12,7 @@ import (
 //  1. It writes the new segments as .cleaned files.
 //  2. It renames them to .swap, from the last segment backward.
 //  3. It marks the old segments as .deleted.
-//  4. It removes the suffix .swap.
+//  4. It removes the suffix .swap, first from the .log files and then from the indexes.
 
 // finishReplacement cleans up after a crash, when a log is loaded. It removes the .deleted files. A replacement that still has
 // .cleaned files has not completed step 2, and is undone. Any other replacement is finished. The result is the
@@ -89,18 +89,35 @@ func (d *logDir) installSwaps(complete, kept []diskFile) ([]diskFile, error) {
 		return nil, err
 	}
 	kept = slices.DeleteFunc(kept, isReplaced)
-	for _, swap := range complete {
+	// The .log files go first, and each rename is durable before the next. Otherwise a power loss could leave a new file with its final
+	// name beside a .log.swap file. The next start would take that new file for an old one, and remove it.
+	for _, swap := range logFilesFirst(complete) {
 		renamed := swap
 		renamed.state = ""
 		if err := d.fs.Rename(d.join(swap.name()), d.join(renamed.name())); err != nil {
 			return nil, err
 		}
+		if err := d.fs.SyncDir(d.join("")); err != nil {
+			return nil, err
+		}
 		kept = slices.DeleteFunc(kept, func(f diskFile) bool { return f == renamed }) // the rename may have overwritten a file
 		kept = append(kept, renamed)
 	}
-	d.changed = true // the log's next sync must include the directory
 	slices.SortFunc(kept, func(a, b diskFile) int { return strings.Compare(a.name(), b.name()) })
 	return kept, nil
+}
+
+// logFilesFirst returns the .log files, followed by the other files.
+func logFilesFirst(files []diskFile) []diskFile {
+	var logs, others []diskFile
+	for _, f := range files {
+		if f.suffix == logSuffix {
+			logs = append(logs, f)
+		} else {
+			others = append(others, f)
+		}
+	}
+	return append(logs, others...)
 }
 
 // replacedBy returns a function that reports whether a file belongs to the segments that the

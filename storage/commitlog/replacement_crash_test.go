@@ -61,12 +61,7 @@ func TestInterruptedReplacementAfterKill(t *testing.T) {
 func TestInterruptedReplacementAfterPowerLoss(t *testing.T) {
 	race.SkipSequential(t)
 	draws := 10 / race.Every(t) // of what is left, for each operation
-	mem := vfstest.NewMem()
-	faults := vfstest.NewFaults(mem)
-	o := compactedOptions(faults)
-	must(t, faults.MkdirAll(o.Dir, 0o755))
-	must(t, faults.SyncDir("/logs"))
-	must(t, faults.SyncDir("/"))
+	mem, faults, o := durableLogDir(t)
 	l := newCompacted(t, o)
 	before := readAll(t, l, 0, l.EndOffset())
 	c := begin(t, l)
@@ -145,16 +140,80 @@ func TestReplacementAfterKillAndPowerLoss(t *testing.T) {
 	}
 }
 
+// The power fails while a new segment gets its final names, in the compaction or in the start after kill -9. The segment must keep
+// its aborted transactions. Otherwise read_committed consumers would get their records.
+func TestReplacementKeepsAbortedTransactionsAfterPowerLoss(t *testing.T) {
+	race.SkipSequential(t)
+	mem, faults, o := durableLogDir(t)
+	l := newCompacted(t, o)
+	compaction := begin(t, l)
+	old := l.Sealed()[1]
+	r, err := compaction.Replace([]Sealed{old})
+	must(t, err)
+	in, err := old.Open(old.BaseOffset, 300, nil)
+	must(t, err)
+	batch, last, err := in.Next()
+	must(t, err)
+	must(t, r.Append(batch))
+	in.Close()
+	must(t, r.AddAborted(AbortedTxn{ProducerID: 7, FirstOffset: old.BaseOffset, LastOffset: last, LastStableOffset: last + 1}))
+
+	rng := rand.New(rand.NewPCG(1, 1))
+	var killed *vfstest.Mem
+	crashes := map[string][]*vfstest.Mem{}
+	crashAfterRenames := func(when string, disk *vfstest.Mem) func(vfstest.Call) error {
+		afterRename := false
+		return func(c vfstest.Call) error {
+			for i := 0; afterRename && i < 40; i++ {
+				crashes[when] = append(crashes[when], disk.Crash(rng))
+			}
+			afterRename = c.Op == vfstest.OpRename && strings.HasSuffix(c.Name, swapSuffix)
+			if afterRename && killed == nil {
+				killed = disk.Kill()
+			}
+			return nil
+		}
+	}
+	faults.Inject(crashAfterRenames("compaction", mem))
+	must(t, r.Finish(time.Now()))
+	faults.Inject(nil)
+	o.RecoveryPoint = l.Flusher.RecoveryPoint()
+	restart := vfstest.NewFaults(killed)
+	restart.Inject(crashAfterRenames("start", killed))
+	openOn(t, restart, o).Abandon()
+
+	for _, when := range []string{"compaction", "start"} {
+		lost := 0
+		for _, disk := range crashes[when] {
+			openOn(t, disk, o).Abandon()
+			info, err := disk.Stat(o.Dir + "/" + fileName(old.BaseOffset, txnSuffix))
+			if err != nil || info.Size() != txnEntrySize {
+				lost++
+			}
+		}
+		if lost > 0 || len(crashes[when]) == 0 {
+			t.Errorf("the transaction index is gone after %d of %d power losses in the %s", lost, len(crashes[when]), when)
+		}
+	}
+}
+
+// durableLogDir returns a disk with an empty log directory that survives a power loss, and the options of a compacted log there.
+func durableLogDir(t *testing.T) (*vfstest.Mem, *vfstest.Faults, Options) {
+	t.Helper()
+	mem := vfstest.NewMem()
+	faults := vfstest.NewFaults(mem)
+	o := compactedOptions(faults)
+	must(t, faults.MkdirAll(o.Dir, 0o755))
+	must(t, faults.SyncDir("/logs"))
+	must(t, faults.SyncDir("/"))
+	return mem, faults, o
+}
+
 // killedReplacement returns the disk after kill -9 during a replacement, and the records before and after that replacement.
 // The kill precedes the first operation for which killAt returns true. renamed is the number of .cleaned files renamed so far.
 func killedReplacement(t *testing.T, killAt func(c vfstest.Call, renamed int) bool) (disk *vfstest.Mem, o Options, before, after []string) {
 	t.Helper()
-	mem := vfstest.NewMem()
-	faults := vfstest.NewFaults(mem)
-	o = compactedOptions(faults)
-	must(t, faults.MkdirAll(o.Dir, 0o755))
-	must(t, faults.SyncDir("/logs"))
-	must(t, faults.SyncDir("/"))
+	mem, faults, o := durableLogDir(t)
 	l := newCompacted(t, o)
 	before = readAll(t, l, 0, l.EndOffset())
 	compaction := begin(t, l)
