@@ -22,7 +22,7 @@ const (
 
 // coder packs or unpacks consecutive batches.
 type coder struct {
-	next    int64 // the offset after the previous batch
+	gapBase int64 // the offset after the previous batch, from which the next gap counts
 	dueBase int64 // due times are stored relative to this time
 }
 
@@ -34,9 +34,9 @@ func (c *coder) append(dst []byte, b Batch) []byte {
 		head = byte(Available)
 	}
 	dst = append(dst, 0) // a place for the head, which is complete only at the end
-	if b.First != c.next {
+	if b.First != c.gapBase {
 		head |= hasGap
-		dst = binary.AppendUvarint(dst, uint64(b.First-c.next))
+		dst = binary.AppendUvarint(dst, uint64(b.First-c.gapBase))
 	}
 	if b.Last != b.First {
 		head |= hasLength
@@ -55,7 +55,7 @@ func (c *coder) append(dst []byte, b Batch) []byte {
 	}
 	head |= byte(min(count, largeCount)) << countShift
 	dst[headAt] = head
-	c.next = b.Last + 1
+	c.gapBase = b.Last + 1
 	return dst
 }
 
@@ -64,7 +64,7 @@ func (c *coder) append(dst []byte, b Batch) []byte {
 func (c *coder) read(data []byte, at int, b *Batch) (end int) {
 	head := data[at]
 	end = at + 1
-	*b = Batch{First: c.next, State: DeliveryState(head & stateMask), Count: int16(head >> countShift)}
+	*b = Batch{First: c.gapBase, State: DeliveryState(head & stateMask), Count: int16(head >> countShift)}
 	var v uint64
 	if head&hasGap != 0 {
 		v, end = uvarint(data, end)
@@ -88,7 +88,7 @@ func (c *coder) read(data []byte, at int, b *Batch) (end int) {
 			b.Cause = Cause(detail)
 		}
 	}
-	c.next = b.Last + 1
+	c.gapBase = b.Last + 1
 	return end
 }
 

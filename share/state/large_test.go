@@ -196,7 +196,7 @@ func TestLargeStateIsReadAndDrained(t *testing.T) {
 			t.Fatal("the state has changed, or is full")
 		}
 
-		l.clients[0].local.limits.brokersSupportLarge = func() bool { return false }
+		l.clients[0].local.limits.brokersAreUpgraded = func() bool { return false }
 		if !check(c) {
 			t.Error("the state is not full without the feature")
 		}
@@ -287,7 +287,7 @@ func TestNoPartsWithoutTheFeature(t *testing.T) {
 	race.SkipSequential(t)
 	bubble(t, func(l *lab) {
 		c := l.clients[0]
-		c.local.limits.brokersSupportLarge = func() bool { return false }
+		c.local.limits.brokersAreUpgraded = func() bool { return false }
 		l.open(c, keyOf(0))
 		l.write(c, keyOf(0), 0, everyTenth(0, 10_000)...)
 		l.write(c, keyOf(0), 1, everyTenth(10_000, 10_000)...)

@@ -7,13 +7,14 @@ import "slices"
 // how much memory the coordinator has left.
 //
 // This file limits the size of states. A state that nears its limit is "full": the leader is told to deliver no new
-// records. At the limit, the coordinator refuses writes that only add new records (see mayGrow).
+// records. At the limit, the coordinator refuses writes that only add new records (see mayGrow). It still accepts those
+// that may finish records, so a state can exceed its limit.
 
 const (
 	// These are sizes of a state, counted in batches.
 
 	sizeLimit = 40_000_000
-	// legacySizeLimit applies instead while some broker runs an older release, without support for large states (queue.version).
+	// legacySizeLimit applies instead while some broker runs an older release, without the feature queue.version.
 	legacySizeLimit = 40_000
 	// legacyReadLimit is the most that a leader with such a release accepts in a read.
 	legacyReadLimit = 2 * legacySizeLimit
@@ -27,12 +28,12 @@ const (
 type limits struct {
 	updatesPerSnapshot  int
 	reserveBytes        int         // when less memory than this is left, states begin to count as full; see isFull
-	brokersSupportLarge func() bool // reports whether all brokers support large states
+	brokersAreUpgraded func() bool // reports whether all brokers have the feature queue.version
 
 	packAbove      int // a state with more batches is kept in memory in a compact encoding
 	splitAbove     int // a state with more batches has its snapshots written in several parts
 	batchesPerPart int
-	// A leader reads a large state in pages. The first page is small, because one response can have the first pages of many
+	// A leader reads a long list of batches in pages. The first page is small, because one response can have the first pages of many
 	// states. Later pages are larger, because a response has only a few of them.
 	firstPageBytes, pageBytes int
 }
@@ -41,15 +42,15 @@ func limitsOf(cfg Config) *limits {
 	l := &limits{
 		updatesPerSnapshot:  int(cfg.UpdatesPerSnapshot),
 		reserveBytes:        int(cfg.MemoryBytes / 4),
-		brokersSupportLarge: cfg.LargeStates,
+		brokersAreUpgraded: cfg.LargeStates,
 		packAbove:           8192,
 		splitAbove:          16_384,
 		batchesPerPart:      4096,
 		firstPageBytes:      8 << 10,
 		pageBytes:           1 << 20,
 	}
-	if l.brokersSupportLarge == nil {
-		l.brokersSupportLarge = func() bool { return true }
+	if l.brokersAreUpgraded == nil {
+		l.brokersAreUpgraded = func() bool { return true }
 	}
 	return l
 }
@@ -59,25 +60,26 @@ func (l *limits) fits(batches int) bool {
 	if batches <= legacySizeLimit {
 		return true
 	}
-	return batches <= sizeLimit && l.brokersSupportLarge()
+	return batches <= sizeLimit && l.brokersAreUpgraded()
 }
 
-// isLarge reports whether the state has too many batches for a snapshot in one record. The threshold depends on the brokers:
-//   - If all of them support large states, it is splitAbove. A larger state has its snapshots written in parts.
-//   - Otherwise it is the higher legacySizeLimit, because an older broker cannot read parts. A larger state must wait for its next
-//     regular snapshot until all brokers are upgraded.
+// isLarge reports whether the state has too many batches for a snapshot in one record. It then needs a snapshot in parts, which can be
+// written only when all brokers are upgraded, because an older one cannot read parts.
 func (m *machine) isLarge() bool {
-	n := m.batches.count
-	if n <= m.limits.splitAbove {
+	switch n := m.batches.count; {
+	case n <= m.limits.splitAbove:
 		return false
+	case n <= legacySizeLimit: // one record still serves as long as parts cannot be written
+		return m.limits.brokersAreUpgraded()
+	default:
+		return true
 	}
-	return n > legacySizeLimit || m.limits.brokersSupportLarge()
 }
 
 // isFull reports whether the leader should deliver no new records. As the memory runs out, the larger states become full first:
 // those above smallSize when only reserveBytes are left, and those above guaranteedSize when only a quarter of that is left.
 //
-// A state is also full at three quarters of the size limit, which leaves room for the records that are already delivered.
+// A state is also full if it could not grow by a third within the size limit. That leaves room for the records already delivered.
 func (m *machine) isFull() bool {
 	n := m.batches.count
 	switch {
@@ -86,7 +88,8 @@ func (m *machine) isFull() bool {
 	case n > smallSize && m.room.Bytes < m.limits.reserveBytes:
 		return true
 	}
-	return !m.limits.fits(n + n/3) // n is three quarters of n + n/3
+	grownSize := n + n/3
+	return !m.limits.fits(grownSize)
 }
 
 // mayGrow reports whether the coordinator accepts a write. An ordinary write must respect both the size limit and the free memory.
@@ -100,9 +103,10 @@ func (m *machine) mayGrow(r *Request) bool {
 	}
 	var hasRoom bool
 	if r.StartOffset > m.startOffset {
-		// The write moves the start offset, and so may drop batches, which worstSize still includes. They are not counted here. As a
-		// rough allowance, the state may reach twice the size limit, and the memory is not checked.
-		hasRoom = m.limits.fits(worstSize / 2)
+		// The write drops the batches below its start offset. Instead of counting them, assume that half of the state goes, and that
+		// the write needs no more memory.
+		sizeAfterDrop := worstSize / 2
+		hasRoom = m.limits.fits(sizeAfterDrop)
 	} else {
 		hasRoom = m.limits.fits(worstSize) && mostAdded*batchBytes <= m.room.Bytes
 	}

@@ -9,14 +9,14 @@ import (
 // loader builds the state machines of one partition of __share_group_state, one for each share-partition.
 //
 // The log has a snapshot record for each share-partition, followed by update records. Both list "batches": ranges of offsets
-// with their delivery states. A large snapshot is written in parts (parts.go). Its first part is a snapshot record without
-// batches. Its later parts are update records, between which ordinary updates may come. machine.unfinishedSnapshot is set from the
-// first part to the last one.
+// with their delivery states. A large snapshot is written in parts. Its first part is a snapshot record without batches. Its later
+// parts are update records, which repeat the state's batches. For example:
 //
-// The parts normally only repeat what the earlier records have given. But those earlier records may have been deleted with the start of
-// the log. In that case the loader takes the batches from the parts.
+//	offset:  0         1       2           3       4            5
+//	record:  snapshot  update  first part  update  middle part  last part
 //
-// machine.snapshotOffset is the lowest offset of the log that a state still needs.
+// If the log still begins at 0, the snapshot and the updates give the whole state, and the loader ignores the batches in the parts.
+// If the log's start has been deleted up to 2, the loader must take the batches from the parts (loadsBatchesFromParts).
 type loader struct {
 	limits   *limits
 	machines map[Key]*machine
@@ -41,49 +41,63 @@ func (l *loader) Add(r coordinator.Record) error {
 	if err != nil {
 		return err
 	}
-	m := l.machines[key]
 	u := Update{LeaderEpoch: h.leaderEpoch, StartOffset: h.startOffset, Batches: batches}
-	switch {
-	case recordType == snapshotRecord && h.part == firstPart && m != nil:
-		m.beginPartsOfKnownState(h, u, r.BatchOffset)
-	case recordType == snapshotRecord: // a whole snapshot, or a first part without earlier records
-		m = newMachine(key, l.limits)
-		m.loadAsNewState(h, u, r.BatchOffset)
-		l.machines[key] = m
-	case m == nil:
-		// Skip the update. Its snapshot has been deleted from the log, so a newer snapshot follows.
-	case h.part != noPart && m.unfinishedSnapshot != nil:
-		m.loadLaterPart(h.part, u)
-	default: // an ordinary update, or a part whose first part was not seen
-		m.applyLoggedUpdate(u)
+	if recordType == snapshotRecord {
+		l.addSnapshotRecord(key, h, u, r.BatchOffset)
+	} else {
+		l.addUpdateRecord(key, h.part, u)
 	}
 	return nil
 }
 
-// loadAsNewState fills a new state machine from a snapshot record. The state uses no earlier record, so snapshotOffset is set at
-// once, even if this record is only a first part.
+// addSnapshotRecord applies a whole snapshot or a first part.
+func (l *loader) addSnapshotRecord(key Key, h header, u Update, logOffset int64) {
+	if known := l.machines[key]; known != nil && h.part == firstPart {
+		known.beginPartsOfKnownState(h, u, logOffset)
+		return
+	}
+	m := newMachine(key, l.limits)
+	m.loadAsNewState(h, u, logOffset)
+	l.machines[key] = m
+}
+
+// loadAsNewState fills a new state machine from a whole snapshot, or from a first part whose earlier records have been deleted.
 func (m *machine) loadAsNewState(h header, u Update, logOffset int64) {
-	if h.part == firstPart {
+	if h.part == firstPart { // the snapshot is unfinished until its last part
 		m.unfinishedSnapshot = &snapshotProgress{firstPartOffset: logOffset, loadsBatchesFromParts: true}
 	}
 	h.part = noPart // this field describes the record, not the state
 	m.header = h
 	m.exists = true
-	m.snapshotOffset = logOffset
-	m.applyInMemory(u)
+	m.snapshotOffset = logOffset // the state needs no record before this offset
+	m.applyAndPack(u)
 }
 
-// beginPartsOfKnownState begins a snapshot in parts for a state that earlier records have built. The log may end before the last
-// part. So the state keeps its batches, and snapshotOffset moves only when the last part arrives. The state also has its header
-// already, and takes from h only the fields that are new with each snapshot.
+// beginPartsOfKnownState applies a first part that follows earlier records of its state. The log may end before the last part, so the
+// state keeps what those records have given. It takes from h only the fields that are new with each snapshot.
 func (m *machine) beginPartsOfKnownState(h header, u Update, logOffset int64) {
-	previous := m.unfinishedSnapshot // not nil if an earlier snapshot in parts was interrupted
+	// Normally the state has all its batches by now. The exception is a state that began with the first part of another snapshot,
+	// whose last part never came.
+	previous := m.unfinishedSnapshot
 	stillLacksBatches := previous != nil && previous.loadsBatchesFromParts
 	m.unfinishedSnapshot = &snapshotProgress{firstPartOffset: logOffset, loadsBatchesFromParts: stillLacksBatches}
 	m.snapshotEpoch = h.snapshotEpoch
 	m.writtenMS = h.writtenMS
-	m.sinceSnapshot = writeCounts{}
-	m.applyInMemory(u)
+	m.resetSnapshotSchedule()
+	m.applyAndPack(u)
+}
+
+// addUpdateRecord applies an ordinary update or a later part.
+func (l *loader) addUpdateRecord(key Key, p part, u Update) {
+	m := l.machines[key]
+	switch {
+	case m == nil:
+		// Skip the update. Its snapshot has been deleted from the log, so a newer snapshot follows.
+	case p != noPart && m.unfinishedSnapshot != nil:
+		m.loadLaterPart(p, u)
+	default: // an ordinary update, or a part whose first part was not seen
+		m.applyLoggedUpdate(u)
+	}
 }
 
 // loadLaterPart applies a middle part or the last part.
@@ -91,11 +105,11 @@ func (m *machine) loadLaterPart(p part, u Update) {
 	if !m.unfinishedSnapshot.loadsBatchesFromParts {
 		u.Batches = nil // the state has them already
 	}
-	if p == lastPart {
+	if p == lastPart { // the state no longer needs the records before the first part
 		m.snapshotOffset = m.unfinishedSnapshot.firstPartOffset
 		m.unfinishedSnapshot = nil
 	}
-	m.applyInMemory(u)
+	m.applyAndPack(u)
 }
 
 // Finish implements coordinator.Loader.

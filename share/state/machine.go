@@ -43,6 +43,7 @@ type machine struct {
 
 	stored                   // the state: its header, with the epochs and the start offset, and its batches
 	exists             bool  // stored is valid
+	snapshotRequested  bool  // the next update should write a snapshot, even after few updates
 	snapshotOffset     int64 // the offset of the newest snapshot in the coordinator's log
 	sinceSnapshot      writeCounts
 	unfinishedSnapshot *snapshotProgress // nil unless a snapshot in parts is planned or under way

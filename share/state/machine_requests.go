@@ -9,6 +9,11 @@ import (
 
 // This file handles the requests to the share coordinator's state machine of one share-partition. The state has a start offset and
 // "batches": ranges of offsets with the same delivery state. The methods do no I/O, but add writes and responses to fx.
+//
+// A write that has failed may be in the coordinator's log nevertheless. One of two fields then makes the log agree with the memory again:
+//
+//   - m.logMayDiffer is for a state that fits into one record. The next write stores the whole state, and so overrides the failed one.
+//   - m.writeToRepeat is for a larger state whose deletion or replacement has failed. That write is repeated before any other.
 
 // maxWaiting is the number of requests that may wait for the write of one share-partition.
 const maxWaiting = 256
@@ -38,7 +43,7 @@ func fail(fx *effects, r *Request, err error) {
 // begin responds to a request, or begins its write.
 func (m *machine) begin(now time.Time, r *Request, fx *effects) {
 	if m.writeToRepeat != nil && !r.writesNothing() {
-		// A failed write is repeated first. The request is the next one after it.
+		// The request is the next one after the repeated write.
 		m.waiting = slices.Insert(m.waiting, 0, r)
 		m.repeatFailedWrite(now, fx)
 		return
@@ -70,7 +75,7 @@ func (m *machine) begin(now time.Time, r *Request, fx *effects) {
 
 // keepState responds to a request once the log is known to have the existing state.
 func (m *machine) keepState(now time.Time, r *Request, fx *effects) {
-	if m.logMayDiffer { // a failed write may be in the log nevertheless
+	if m.logMayDiffer {
 		m.startWrite(&write{request: r, snapshot: m.encodeSnapshot(now)}, now, fx)
 		return
 	}

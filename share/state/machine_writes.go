@@ -10,8 +10,12 @@ import (
 // The share coordinator's state machine for a share-partition has one write in flight at a time. Its state in memory changes only
 // when that write is durable.
 //
-// The log has a snapshot of the state, followed by updates. If the state is too large for one record, its snapshot is written in
-// several "parts", between the writes of requests.
+// The log has a snapshot of the state, followed by updates. A write is one of these:
+//
+//   - an update, a snapshot of the existing state, or a snapshot and then an update;
+//   - a replacement, which is the snapshot of a new state;
+//   - a tombstone, which deletes the state;
+//   - one "part" of a snapshot that is too large for one record. The parts are written between the writes of requests.
 
 func (m *machine) startWrite(w *write, now time.Time, fx *effects) {
 	w.key = m.key
@@ -43,10 +47,11 @@ func (m *machine) Written(now time.Time, _ coordinator.Write, logOffset int64, e
 	m.markDeadIfEmpty()
 }
 
-// beginNextWrite lets the parts of a snapshot and the waiting requests take turns.
+// beginNextWrite lets the parts of a snapshot and the waiting requests take turns. After a part, the requests come first, and otherwise
+// the next part does. writePart does nothing unless a part is due and no write is in flight.
 func (m *machine) beginNextWrite(now time.Time, previous *write, fx *effects) {
 	if previous.part == noPart {
-		m.writePart(now, fx) // does nothing unless a part is due and no write is in flight
+		m.writePart(now, fx)
 	}
 	for len(m.waiting) > 0 && m.pending == nil {
 		r := m.waiting[0]
@@ -72,14 +77,11 @@ func (m *machine) commit(w *write, logOffset int64, fx *effects) {
 	case w.replacement != nil:
 		m.exists = true
 		m.stored = *w.replacement
+		m.commitSnapshot(logOffset)
 	case w.snapshot != nil: // a snapshot of the existing state
 		m.snapshotEpoch++
 		m.writtenMS = w.timeMS
-	}
-	if w.snapshot != nil { // a replacement is written as a snapshot too
-		m.snapshotOffset = logOffset
-		m.sinceSnapshot = writeCounts{}
-		m.unfinishedSnapshot = nil
+		m.commitSnapshot(logOffset)
 	}
 	if w.hasUpdate {
 		m.applyLoggedUpdate(w.update)
@@ -89,15 +91,22 @@ func (m *machine) commit(w *write, logOffset int64, fx *effects) {
 	}
 }
 
+// commitSnapshot notes that the record at logOffset has the whole state.
+func (m *machine) commitSnapshot(logOffset int64) {
+	m.snapshotOffset = logOffset
+	m.resetSnapshotSchedule()
+	m.unfinishedSnapshot = nil // no further parts are needed
+}
+
 // applyLoggedUpdate applies an update that is in the log, and counts it towards the next snapshot.
 func (m *machine) applyLoggedUpdate(u Update) {
-	m.applyInMemory(u)
+	m.applyAndPack(u)
 	m.sinceSnapshot.updates++
 	m.sinceSnapshot.batches += max(1, len(u.Batches))
 }
 
-// applyInMemory applies the batches and offsets of an update, a snapshot or a part to the state in memory.
-func (m *machine) applyInMemory(u Update) {
-	m.apply(u)
+// applyAndPack applies the batches and offsets of an update, a snapshot or a part to the state in memory.
+func (m *machine) applyAndPack(u Update) {
+	m.stored.apply(u)
 	m.batches.fit(m.limits.packAbove) // packs a long list into a compact encoding, or unpacks a short one
 }

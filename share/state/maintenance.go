@@ -9,11 +9,9 @@ import (
 
 // This file keeps the log of __share_group_state short. Each share-partition has a "state" there: a snapshot, followed by
 // updates. The log's start can move only up to the oldest snapshot that is still needed. A "rewrite" gives a state a new snapshot,
-// so that its old one no longer holds the log's start back. The "age" of a snapshot is the number of records from it to the log's end.
+// so that its old one no longer holds the log's start back.
 //
-// A state is a list of "batches", which are ranges of offsets. The snapshot of a large state takes several records, its "parts".
-// In memory, each state is a state machine (m) in an entry (e). Lock and Unlock enclose a read of it. Begin and End enclose
-// a change, and End carries out the writes that the change has added to fx. m.dead means that the entry is being removed.
+// The size of a state is its number of "batches", which are ranges of offsets. The snapshot of a large state takes several records.
 
 // maintain periodically deletes the states of deleted topics and rewrites old snapshots, until ctx ends. Both let the
 // start of the log move forward.
@@ -26,7 +24,8 @@ func (c *Coordinator) maintain(ctx context.Context) {
 	})
 }
 
-// rewriteOld writes a new snapshot of each state whose last write has failed, or whose snapshot is old.
+// rewriteOld writes a new snapshot of each state whose last write has failed, or whose snapshot is old. The age of a snapshot is
+// the number of records from it to the log's end.
 func (c *Coordinator) rewriteOld(p *partition) {
 	_, end, err := c.log.Bounds(p.Number)
 	if err != nil || p.Loading() { // the next round tries again
@@ -36,7 +35,7 @@ func (c *Coordinator) rewriteOld(p *partition) {
 	usualMaxAge := c.maxSnapshotAge(entries)
 	for _, e := range entries {
 		var fx effects
-		m, now := e.Begin()
+		m, now := e.Begin() // locks the entry's state machine; End unlocks it, and carries out the writes in fx
 		maxAge := usualMaxAge
 		if m.isLarge() { // rewriting a large state is expensive, so its snapshot may be some records older
 			const batchesPerExtraRecord = 16
@@ -44,7 +43,7 @@ func (c *Coordinator) rewriteOld(p *partition) {
 		}
 		isOld := m.exists && end-m.snapshotOffset > maxAge
 		lastWriteFailed := m.logMayDiffer || m.writeToRepeat != nil
-		if !m.dead && (isOld || lastWriteFailed) {
+		if !m.dead && (isOld || lastWriteFailed) { // a dead state machine is being removed
 			m.rewrite(now, &fx)
 		}
 		e.End(&fx)
@@ -58,14 +57,14 @@ func (c *Coordinator) maxSnapshotAge(entries []*entry) int64 {
 	age := int64(c.cfg.UpdatesPerSnapshot)
 	for _, e := range entries {
 		m := e.Lock()
-		parts := m.batches.count / c.limits.batchesPerPart
+		parts := m.batches.count / c.limits.batchesPerPart // the further records of a large snapshot
 		e.Unlock()
 		age += int64(recordsPerWrite + parts)
 	}
 	return age
 }
 
-// trimLogAfterSnapshot moves the start of the log after the state of largeEntry has written a snapshot in parts. Such snapshots make
+// trimLogAfterSnapshot moves the start of the log after the state of largeEntry has written a large snapshot. Such snapshots make
 // the log grow fast, and a new coordinator must read all of it, so this work does not wait for the next round of maintain.
 func (c *Coordinator) trimLogAfterSnapshot(ctx context.Context, largeEntry *entry, snapshot finishedSnapshot) {
 	entries := largeEntry.Partition.Entries()
@@ -85,14 +84,14 @@ func (c *Coordinator) trimLogAfterSnapshot(ctx context.Context, largeEntry *entr
 // rewriteIfSnapshotsPileUp is called when another state has written a large snapshot. Such snapshots pile up in the log, because
 // nothing after this state's own snapshot can be deleted. The method adds up their sizes, counted in batches, and rewrites this
 // state when the sum reaches a threshold. stateCount is the number of states in the log.
-func (m *machine) rewriteIfSnapshotsPileUp(now time.Time, snapshot finishedSnapshot, stateCount int, fx *effects) {
-	if snapshot.reason == forRewrite || snapshot.batchCount == 0 { // a rewrite must not cause further rewrites
+func (m *machine) rewriteIfSnapshotsPileUp(now time.Time, otherSnapshot finishedSnapshot, stateCount int, fx *effects) {
+	if otherSnapshot.reason == forRewrite || otherSnapshot.batchCount == 0 { // a rewrite must not cause further rewrites
 		return
 	}
-	m.sinceSnapshot.otherStatesBatches += int(snapshot.batchCount)
-	// Rewrites should cost little compared with the snapshots that cause them. So the threshold has two terms. The first is the
-	// fixed cost of rewriting all states, because they all add up the same snapshots, and may be rewritten at the same time. The
-	// second makes sure that this state writes at most half as many batches as have piled up.
+	m.sinceSnapshot.otherStatesBatches += int(otherSnapshot.batchCount)
+	// Rewrites should cost little compared with the snapshots that cause them. One large snapshot can cause a rewrite of every state,
+	// so the pile must outweigh the fixed cost of them all, plus twice this state's size. For example, among 1,000 states, one with 50
+	// batches is rewritten when 16,100 batches have piled up.
 	const fixedCostInBatches = 16 // an estimate of what one rewrite costs apart from its batches
 	threshold := fixedCostInBatches*stateCount + 2*m.batches.count
 	if m.sinceSnapshot.otherStatesBatches >= threshold {

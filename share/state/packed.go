@@ -33,7 +33,7 @@ type place struct{ branch, index int }
 func (l *packedList) chunk(p place) *chunk { return &l.branches[p.branch][p.index] }
 
 // coder returns a coder that counts the gap of its first batch from the offset gapBase.
-func (l *packedList) coder(gapBase int64) coder { return coder{next: gapBase, dueBase: l.dueBase} }
+func (l *packedList) coder(gapBase int64) coder { return coder{gapBase: gapBase, dueBase: l.dueBase} }
 
 // find returns the first chunk that ends at offset or later, or else the last one. Both searches leave out the last element,
 // so they return its index if no other element fits.

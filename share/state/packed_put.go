@@ -1,7 +1,7 @@
 package state
 
 // This file changes the batches of a packedList. A Batch is a range of offsets with the same delivery state. The list keeps them packed,
-// in small chunks of bytes.
+// in small chunks of bytes. The chunks are grouped in branches, and a place names a chunk by its branch and its index there.
 //
 // The start of a packed batch is stored as a gap: after 10-19, the batch 25-29 has the gap 5, counted from the "gap base" 20. So a batch
 // must be packed again when its predecessor changes. The gap base of a chunk's first batch is chunk.first.
@@ -9,16 +9,19 @@ package state
 // These are the initial capacities of buffers for one packed batch, and for a few.
 const oneBatchCapacity, fewBatchesCapacity = 48, 128
 
+// firstPlace is the place of the list's first chunk.
+var firstPlace = place{branch: 0, index: 0}
+
 // put sets the offsets from b.First to b.Last to the state of b. Offsets in a final state keep that state, unless b is final
 // too. put keeps the counts in t up to date.
 func (l *packedList) put(b Batch, t *tally) {
-	if l.dueBase == 0 { // no batch has had a due time yet
+	if l.dueBase == 0 { // the ends of back-offs (DueMS) are packed relative to the first one that the list sees
 		l.dueBase = b.DueMS
 	}
 	if len(l.branches) == 0 { // begin with one empty chunk
 		l.branches = append(l.branches, nil)
 		l.bytes += branchOverhead
-		l.insertChunk(place{}, chunk{})
+		l.insertChunk(firstPlace, chunk{})
 	}
 	// Bring all batches that overlap or touch b into one chunk.
 	p := l.find(b.First - 1)
@@ -42,8 +45,8 @@ type section struct {
 	hasSuccessor bool // false at the end of the chunk
 }
 
-// bookmark is the position at which the last change began. A change of higher offsets in the same chunk can start
-// reading there. The zero value is no bookmark.
+// bookmark is the position at which the last change began; the list keeps it in l.recent. A change of higher offsets in the same
+// chunk can start reading there. The zero value is no bookmark.
 type bookmark struct {
 	place
 	position int   // in the chunk's data
@@ -68,7 +71,7 @@ func (l *packedList) findSection(p place, b Batch, scratch []Batch) (s section, 
 		switch {
 		case old.Last < b.First-1: // old is before b, so the section begins after it
 			s.from = position
-			s.gapBase = reader.next
+			s.gapBase = reader.gapBase
 		case old.First > b.Last+1:
 			s.successor = old
 			s.hasSuccessor = true
@@ -110,8 +113,8 @@ func (l *packedList) putInto(p place, b Batch, t *tally) {
 
 // dropBelow removes the offsets below start. It keeps t up to date.
 func (l *packedList) dropBelow(start int64, t *tally) {
-	for len(l.branches) > 0 && l.branches[0][0].first < start {
-		c := &l.branches[0][0]
+	for len(l.branches) > 0 && l.chunk(firstPlace).first < start {
+		c := l.chunk(firstPlace)
 		var b Batch
 		at := 0
 		reader := l.coder(c.first)
@@ -124,7 +127,7 @@ func (l *packedList) dropBelow(start int64, t *tally) {
 			}
 		}
 		if b.Last < start { // the whole chunk is below start
-			l.removeChunk(place{})
+			l.removeChunk(firstPlace)
 			continue
 		}
 		// The rest of b becomes the first batch of the chunk.

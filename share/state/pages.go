@@ -14,7 +14,7 @@ import (
 // collects them (pagedRead).
 //
 // A state is a list of batches: ranges of offsets with the same delivery state. A coder packs consecutive batches into bytes.
-// coder.next is the offset after the last batch that was packed or unpacked.
+// coder.gapBase is the offset after the last batch that was packed or unpacked.
 
 // pageTag is a tagged field that Gracchus adds to each partition in ReadShareGroupState. In the request it has the offset at which the
 // page should begin. In the response it has the page.
@@ -36,7 +36,7 @@ func (l *batchList) pageFrom(offset int64, maxBytes int) page {
 	var c coder
 	for b := range l.from(offset) {
 		if len(p.data) >= maxBytes {
-			p.next = c.next
+			p.next = c.gapBase
 			break
 		}
 		if c.dueBase == 0 {
@@ -65,7 +65,7 @@ func parsePage(field []byte) (p page, ok bool) {
 	var b Batch
 	var c coder
 	for at := 0; at < len(p.data); {
-		previousEnd := c.next
+		previousEnd := c.gapBase
 		at = c.read(p.data, at, &b)
 		isComplete := at <= len(p.data) // read returns a position past the end if the batch is truncated
 		isKnownState := b.State <= Archived
@@ -77,7 +77,7 @@ func parsePage(field []byte) (p page, ok bool) {
 	if p.next == 0 { // it is the last page
 		return p, true
 	}
-	return p, p.next == c.next // the next page must begin where this one ends
+	return p, p.next == c.gapBase // the next page must begin where this one ends
 }
 
 // parsePageOffset reads the field of a request. The offset is −1 if the field is malformed.

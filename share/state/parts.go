@@ -57,7 +57,7 @@ type snapshotProgress struct {
 // planParts plans a snapshot of a large state, unless one is under way. While some broker runs an older release without
 // support for large states, planParts plans nothing, and the log keeps all updates instead.
 func (m *machine) planParts(reason snapshotReason) {
-	if m.unfinishedSnapshot == nil && m.limits.brokersSupportLarge() {
+	if m.unfinishedSnapshot == nil && m.limits.brokersAreUpgraded() {
 		m.unfinishedSnapshot = &snapshotProgress{reason: reason}
 	}
 }
@@ -99,7 +99,7 @@ func (m *machine) commitPart(w *write, logOffset int64, fx *effects) {
 		*p = snapshotProgress{hasBegun: true, firstPartOffset: logOffset, end: m.batches.end(), reason: p.reason}
 		m.snapshotEpoch++
 		m.writtenMS = w.timeMS
-		m.sinceSnapshot = writeCounts{} // resets the count of updates, which decides when the next snapshot is due
+		m.resetSnapshotSchedule()
 	case middlePart:
 		p.next = w.update.Batches[len(w.update.Batches)-1].Last + 1
 	case lastPart:

@@ -12,7 +12,13 @@ import (
 )
 
 // This file is the sender's side of Kafka's requests to the share coordinator (API keys 83 to 87). Our Request is about one
-// share-partition, whereas a Kafka request has one group and many partitions. Gracchus's additions travel in tagged fields.
+// share-partition, whereas a Kafka request has one group and many partitions. Gracchus's additions travel in tagged fields:
+//
+//   - guardedTag (Request.Guarded) asks for stricter checks, so that a late initialization or write cannot damage a newer state.
+//   - resetTag turns a request for summaries into OpReset, for which Kafka has no request. It tells a partition's leader that the
+//     state was replaced or deleted.
+//   - fullTag (Result.Full) tells the leader that the state is near its size or memory limit.
+//   - pageTag lets a large state be read in pages, with one request for each.
 
 // encodeRequest combines requests into one Kafka request. They must agree in their group and in the fields Op and Guarded. It
 // sorts the slice by topic.
@@ -20,7 +26,7 @@ func encodeRequest(requests []*Request) kmsg.Request {
 	slices.SortFunc(requests, func(a, b *Request) int { return slices.Compare(a.Key.TopicID[:], b.Key.TopicID[:]) })
 	first := requests[0]
 	var tags kmsg.Tags
-	if first.Guarded {
+	if first.Guarded { // only an OpInitialize or an OpWrite is ever guarded
 		tags.Set(guardedTag, nil)
 	} else if first.Op == OpReset {
 		tags.Set(resetTag, nil)
@@ -45,7 +51,8 @@ func encodeRequest(requests []*Request) kmsg.Request {
 }
 
 // requestTopics builds the topics of a Kafka request. Consecutive requests with the same topic id share a topic. encode
-// builds the partition of one request. T is kmsg's type for a topic of that request, and P for a partition.
+// builds the partition of one request. T is kmsg's type for a topic of that request, and P for a partition. The constraint
+// ~topic[P] accepts each of kmsg's topic types, because they all have the same fields.
 func requestTopics[T ~topic[P], P any](requests []*Request, encode func(*Request) P) (topics []T) {
 	var partitions []P
 	for i, r := range requests {

@@ -5,7 +5,13 @@ import (
 )
 
 // This file is the receiver's side of Kafka's requests to the share coordinator (API keys 83 to 87). Our Request is about one
-// share-partition, whereas a Kafka request has one group and many partitions. Gracchus's additions travel in tagged fields.
+// share-partition, whereas a Kafka request has one group and many partitions. Gracchus's additions travel in tagged fields:
+//
+//   - guardedTag (Request.Guarded) asks for stricter checks, so that a late initialization or write cannot damage a newer state.
+//   - resetTag turns a request for summaries into OpReset, for which Kafka has no request. It tells a partition's leader that the
+//     state was replaced or deleted.
+//   - fullTag (Result.Full) tells the leader that the state is near its size or memory limit.
+//   - pageTag lets a large state be read in pages, with one request for each.
 
 // DecodeRequest returns a Request for each partition of one of Kafka's requests 83 to 87. The caller
 // sets the callback Respond of each.
@@ -83,12 +89,14 @@ func EncodeResponse(req kmsg.Request, results []Result, describe func(error) (in
 
 // responseTopics builds the topics of a Kafka response from those of the request. results has one element for each requested
 // partition. encode builds the response's partition from that partition and its result.
-// The type parameters are kmsg's types for the topics and partitions of the two messages.
+//
+// kmsg has separate types for the topics and partitions of each message, hence the four type parameters. All its topic types have the
+// same fields, those of topic[P], where P is the type of the partitions.
 func responseTopics[RespTopic ~topic[RespPart], ReqTopic ~topic[ReqPart], RespPart, ReqPart any](
 	asked []ReqTopic, results []Result, encode func(ReqPart, Result) RespPart,
 ) (topics []RespTopic) {
-	for _, t := range asked {
-		t := topic[ReqPart](t)
+	for _, askedTopic := range asked {
+		t := topic[ReqPart](askedTopic) // Go allows no access to fields through a type parameter
 		partitions := make([]RespPart, len(t.Partitions))
 		for i, p := range t.Partitions {
 			partitions[i] = encode(p, results[i])

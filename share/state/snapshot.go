@@ -4,15 +4,17 @@ import "time"
 
 // This file decides when the state machine of a share-partition writes a snapshot of its state to the coordinator's log. A state
 // is a list of "batches", which are ranges of offsets. The log has a snapshot of it, followed by updates; m.sinceSnapshot counts them.
-// A "large" state has too many batches for one record, so its snapshot is written in parts (parts.go).
+// The snapshot of a "large" state, one with very many batches, is split into several records, its parts (parts.go).
 //
-// A regular snapshot is due after many updates. The coordinator can also ask for an earlier one, a "rewrite", so that it can delete
-// the start of its log. After a failed write, m.logMayDiffer or m.writeToRepeat is set until the log has been corrected
-// (failed_write.go). m.pending is the write in flight.
+// A regular snapshot is due after many updates. The coordinator can also ask for an earlier one, a "rewrite". It does so to delete
+// the start of its log, or to correct the log after a failed write.
 
-// snapshotIsDue reports whether a state that is not large has had enough updates for a new snapshot. A state with more batches
-// needs more updates, so that the work for each update does not depend on the size of the state.
+// snapshotIsDue reports whether a state that is not large should write a snapshot with its next update. A state with more batches
+// waits for more updates, so that the work for each update does not depend on the size of the state.
 func (m *machine) snapshotIsDue() bool {
+	if m.snapshotRequested {
+		return true
+	}
 	n := m.batches.count
 	// A snapshot writes n batches. That is worthwhile after n updates, or after updates with 4n batches in total.
 	isWorthwhile := m.sinceSnapshot.updates >= n || m.sinceSnapshot.batches >= 4*n
@@ -28,20 +30,25 @@ func (m *machine) largeSnapshotIsDue() bool {
 
 // rewrite writes a snapshot ahead of time, now or with a later write, so that the state no longer needs its older records.
 func (m *machine) rewrite(now time.Time, fx *effects) {
-	if m.writeToRepeat != nil { // that write deletes or replaces the whole state, so it serves as the rewrite
+	switch {
+	case m.writeToRepeat != nil: // a deletion or replacement of the whole state has failed, and its repetition serves as the rewrite
 		m.repeatFailedWrite(now, fx)
-		return
-	}
-	// With logMayDiffer, even a large state is written in one record. The snapshot must override a failed write, and parts cannot do
-	// that: the loader ignores their batches if it has the earlier records. The state was not large yet when the flag was set.
-	if m.isLarge() && !m.logMayDiffer {
+	case m.logMayDiffer:
+		// A failed write may be in the log, and only a snapshot in one record overrides it. The state fits: the flag is set only for
+		// a state that fits into one record, and any change of the state clears it.
+		m.rewriteInOneRecord(now, fx)
+	case m.isLarge():
 		m.planParts(forRewrite)
 		m.writePart(now, fx)
-		return
+	default:
+		m.rewriteInOneRecord(now, fx)
 	}
+}
+
+func (m *machine) rewriteInOneRecord(now time.Time, fx *effects) {
 	switch {
 	case m.pending != nil: // a write is in flight, so leave the snapshot to the next update
-		m.makeSnapshotDue()
+		m.snapshotRequested = true
 	case m.exists:
 		m.startWrite(&write{snapshot: m.encodeSnapshot(now)}, now, fx)
 	case m.logMayDiffer: // there is no state, but a failed write may have left one in the log
@@ -49,12 +56,10 @@ func (m *machine) rewrite(now time.Time, fx *effects) {
 	}
 }
 
-// makeSnapshotDue makes the next update write a snapshot. snapshotIsDue is true once the count of updates has reached both
-// updatesPerSnapshot and the number of batches, so makeSnapshotDue raises the count that far.
-func (m *machine) makeSnapshotDue() {
-	// A state that is not large has at most legacySizeLimit batches. The factor is only a margin.
-	const plentyOfUpdates = 2 * legacySizeLimit
-	m.sinceSnapshot.updates = max(m.limits.updatesPerSnapshot, plentyOfUpdates)
+// resetSnapshotSchedule begins the count towards the next snapshot. It is called when a snapshot, or its first part, is in the log.
+func (m *machine) resetSnapshotSchedule() {
+	m.sinceSnapshot = writeCounts{}
+	m.snapshotRequested = false
 }
 
 // nextHeader returns the header of the next snapshot.

@@ -6,7 +6,7 @@ package machine
 // Oldest returns the lowest offsets whose records wait for a delivery: their first one, or a retry. These records expire first.
 func (m *Machine[F, A]) Oldest(in Input) Lookup {
 	end, _ := m.prepareFetch(in) // the error is left to the next fetch
-	if end == 0 {                // nothing may be acquired now
+	if end == nothingToFetch {
 		return Lookup{}
 	}
 	return Lookup{

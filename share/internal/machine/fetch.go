@@ -11,46 +11,55 @@ import (
 // m.queue has the state of each record, and is nil until it is loaded from the share coordinator.
 //
 // The state machine does not read the log, so an acquisition has three steps: BeginAcquire names offsets, the caller looks them up
-// in the log, and EndAcquire locks the records that were found.
+// in the log, and EndAcquire locks the records that were found. These events start no write or load. The caller starts that work
+// afterwards, by calling Step.
+//
+// A leader delivers records only during its lease: a short time after the share coordinator has confirmed its leadership.
 
 // errNothingHeld answers an acknowledgement that comes while no queue is loaded.
 var errNothingHeld = apierror.New(kerr.InvalidRecordState,
 	"The member holds no records of the partition. They are released when its leader changes.")
 
-// gap remembers that a lookup has found no whole batch between gap.from and gap.logEnd, which is the end of what the group may read. For
-// example, if a batch has the offsets 10 to 19 and logEnd is 15, the gap is 10 to 14. Fetches stop before it until logEnd moves.
-type gap struct{ from, logEnd int64 }
+// partialBatch is a record batch of which the group may read only the beginning. For example, the batch has the offsets 10 to 19, and
+// the group may read only below 15. Then from is 10 and logEnd is 15. Fetches stop before the batch until logEnd moves.
+type partialBatch struct{ from, logEnd int64 }
 
-// prepareFetch updates the queue with the log's start offset and with in.KeepStateSmall. It returns the offset below which a fetch
-// may acquire records now. The offset is 0 if the fetch may acquire none, or if there is an error.
-func (m *Machine[F, A]) prepareFetch(in Input) (int64, error) {
-	awaitsConfirmation := m.lease.suspended() // this broker has asked the share coordinator whether it is still the leader
-	if m.queue == nil || awaitsConfirmation {
-		return 0, m.closeErr // nil unless the share-partition has closed
+// nothingToFetch is the end offset for a fetch that may acquire no record.
+const nothingToFetch = 0
+
+// prepareFetch brings the queue up to date with in, and returns the offset below which a fetch may acquire records now.
+func (m *Machine[F, A]) prepareFetch(in Input) (end int64, err error) {
+	if m.queue == nil || m.lease.suspended() { // the lease is suspended while the leader awaits a confirmation
+		return nothingToFetch, m.closeErr // nil unless the share-partition has closed
 	}
 	if in.LogErr != nil {
-		return 0, in.LogErr
+		return nothingToFetch, in.LogErr
 	}
 	m.followLogStart(in)
 	if in.Rules.Paused || m.orderChanged(in) { // if the order by key was turned on or off, the queue must be loaded again first
-		return 0, nil
+		return nothingToFetch, nil
 	}
 	m.queue.KeepStateSmall = in.KeepStateSmall // an older coordinator stores only small states, which lowers the queue's limits
+	return m.fetchableEnd(in), nil
+}
+
+// fetchableEnd returns in.LogEnd, or a lower offset if the last batch is partial or memory is short.
+func (m *Machine[F, A]) fetchableEnd(in Input) int64 {
 	end := in.LogEnd
-	if end == m.gap.logEnd { // the log has not grown since the gap was found
-		end = m.gap.from
+	if end == m.partialBatch.logEnd { // the batch is still partial
+		end = m.partialBatch.from
 	}
 	if m.lacksMemory(in) { // offer only the records that the queue has already
 		end = min(end, m.queue.End())
 	}
-	return end, nil
+	return end
 }
 
 // NextFetchOffset returns the first offset that a fetch could acquire now, if there is one. An error is
 // the one that the fetch would get. It updates the queue as a fetch does, but locks no record.
 func (m *Machine[F, A]) NextFetchOffset(in Input) (offset int64, ok bool, err error) {
 	end, err := m.prepareFetch(in)
-	if end == 0 {
+	if end == nothingToFetch {
 		return 0, false, err
 	}
 	offset, ok = m.queue.NextFetchOffset(end, in.Rules)
@@ -64,8 +73,7 @@ type Lookup struct {
 	Start            int64 // the records below it are done
 	NewFrom          int64 // the records from here on were never delivered
 	LogEnd           int64 // Input.LogEnd at that moment
-	// RenewsLease means that Ranges is empty because the lease has expired. The lease is the short time for which a leader may deliver
-	// records after the share coordinator has confirmed its leadership. A request for a new confirmation has begun.
+	// RenewsLease means that Ranges is empty because the lease has expired. A request for a new confirmation has begun.
 	RenewsLease bool
 	// NeedsStep means that the queue has changes to write or must be loaded again. The caller must call Step, which starts that work.
 	NeedsStep bool
@@ -77,7 +85,7 @@ type Lookup struct {
 // ranges, look them up in the log, and call EndAcquire. Other events may come in between, but no other acquisition.
 func (m *Machine[F, A]) BeginAcquire(limits queue.Limits, scratch []queue.Range, in Input) (Lookup, error) {
 	end, err := m.prepareFetch(in)
-	if end == 0 {
+	if end == nothingToFetch {
 		needsReload := m.queue != nil && m.orderChanged(in) // Step begins that load
 		return Lookup{NeedsStep: needsReload}, err
 	}
@@ -111,13 +119,13 @@ type Found struct {
 	// gives it up without a delivery. Successors has the next records of the same key that have expired or were removed too. The
 	// queue gives them up in the same write. See Machine.Successors.
 	Successors []queue.LogRange
-	GapFrom    int64 // the log has no whole batch from this offset on
+	GapFrom    int64 // the offset from which the log has only a partial batch, or NoGap
 }
 
 // EndAcquire locks for the session h those of the found records that are still available. Call Step afterwards.
 func (m *Machine[F, A]) EndAcquire(h queue.Holder, lookup *Lookup, found Found, in Input) []queue.Delivery {
 	if found.GapFrom != NoGap {
-		m.gap = gap{found.GapFrom, lookup.LogEnd}
+		m.partialBatch = partialBatch{from: found.GapFrom, logEnd: lookup.LogEnd}
 	}
 	if !m.isCurrent(lookup.generation) || in.Rules.Paused {
 		return nil

@@ -5,7 +5,8 @@ import "github.com/gracchus-mq/gracchus/share/internal/queue"
 // An ordered queue delivers the records of each key one at a time, so it must know the key of a record before it delivers it. The
 // state machine does not read the log. It names an offset in a Lookup, and the caller reads the keys from there and calls AddKeys.
 //
-// m.queue is nil until it is loaded from the share coordinator. m.gap is the end of the log, if a read has found no whole batch there.
+// m.queue is nil until it is loaded from the share coordinator.
+// m.partialBatch is the range at the end of the log in which a read has found no whole batch.
 
 // KeysWanted lets the caller read keys in advance, outside of a fetch. The result has NeedsKeys and KeysFrom, and offers no records.
 // It asks for keys until the queue knows those of about wantedKeys undelivered records. It also works while the queue is paused.
@@ -18,8 +19,8 @@ func (m *Machine[F, A]) KeysWanted(wantedKeys int64, in Input) Lookup {
 	m.queue.KeepStateSmall = in.KeepStateSmall
 	from, ok := m.queue.Keys().NextKeyOffset(in.LogEnd, in.Rules)
 	lookup.KeysFrom = from
-	isAtGap := m.gap == gap{from, in.LogEnd}
-	lookup.NeedsKeys = ok && !isAtGap && m.queue.ReadAhead() < wantedKeys
+	isAtPartialBatch := m.partialBatch == partialBatch{from, in.LogEnd}
+	lookup.NeedsKeys = ok && !isAtPartialBatch && m.queue.ReadAhead() < wantedKeys
 	return lookup
 }
 
@@ -28,7 +29,7 @@ func (m *Machine[F, A]) KeysWanted(wantedKeys int64, in Input) Lookup {
 func (m *Machine[F, A]) AddKeys(lookup *Lookup, runs []queue.KeyRun, in Input) {
 	switch {
 	case len(runs) == 0:
-		m.gap = gap{lookup.KeysFrom, lookup.LogEnd}
+		m.partialBatch = partialBatch{lookup.KeysFrom, lookup.LogEnd}
 	case m.isCurrent(lookup.generation): // the queue has not been dropped or loaded again since the lookup
 		m.queue.Keys().AddKeys(runs, in.Rules)
 		m.setBytes(m.queue.Bytes()) // the next read must see the memory limit

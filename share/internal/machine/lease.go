@@ -15,27 +15,8 @@ import (
 // the leader sends a check: a request that asks the share coordinator whether the leader's epochs are still valid.
 
 // leaseDuration is how long a leader delivers records after the share coordinator has accepted its epochs.
-// A leader that was paused or cut off may have a successor, whose members have finished these records.
+// A leader that was stalled or cut off may have a successor, whose members have finished these records.
 const leaseDuration = time.Second
-
-// ShortWait is the longest time for which a share-partition that awaits its share coordinator holds up other topics. If a group has
-// given its topics priorities, a fetch takes nothing from topics of lower priority during that time.
-const ShortWait = time.Second
-
-// lease says whether the leader may deliver records. Each successful request to the share coordinator
-// renews it.
-type lease struct {
-	until                    time.Duration // the end of the lease
-	lastBeganAt, lastEndedAt time.Duration // the start and the end of the last successful request
-
-	checksInFlight int
-	pausedUntil    time.Duration // the end of the pause after a failed check with the reason leaseEnded, or 0
-
-	// waitingSinceIsFixed keeps further loads and checks from moving waitingSince. A load or check sets it, and a success clears it.
-	waitingSinceIsFixed bool
-	// waitingSince is the time from which ShortWait counts.
-	waitingSince time.Duration
-}
 
 // checkReason says why the leader sends a check.
 type checkReason int8
@@ -45,23 +26,25 @@ const (
 	leaseEnded                        // a fetch or the expiry of records needs a new lease
 )
 
-// startWaiting records the start of a load or a check.
-func (l *lease) startWaiting(now time.Duration) {
-	if !l.waitingSinceIsFixed {
-		l.waitingSinceIsFixed = true
-		l.waitingSince = now
-	}
+// lease says whether the leader may deliver records. Each successful request to the share coordinator renews it.
+type lease struct {
+	until                    time.Duration // the end of the lease
+	lastBeganAt, lastEndedAt time.Duration // the start and the end of the last successful request
+
+	checksInFlight int
+	backoffUntil   time.Duration // after a check has failed to get a new lease, the time of the next attempt; otherwise 0
+	wait           waitClock     // measures how long the leader has been waiting for the coordinator
 }
 
 // renew extends the lease after a successful request. The lease counts from the start of the request, because the
-// response may be old if this broker was paused.
+// response may be old if this broker was stalled.
 //
 // But if the coordinator always took longer than leaseDuration, each lease would be over before its response arrived, and nothing
 // would be delivered. So renew adds the coordinator's usual response time. It takes the shorter one of the last two requests,
-// so that a single pause of this broker does not raise it.
+// so that a single stall of this broker does not raise it.
 func (l *lease) renew(began, now time.Duration) {
 	usual := time.Duration(0)
-	if began >= l.lastEndedAt { // only if the two requests did not overlap, because one pause could have delayed both
+	if began >= l.lastEndedAt { // only if the two requests did not overlap, because one stall could have delayed both
 		thisDuration := now - began
 		previousDuration := l.lastEndedAt - l.lastBeganAt
 		usual = min(thisDuration, previousDuration)
@@ -69,22 +52,11 @@ func (l *lease) renew(began, now time.Duration) {
 	l.until = max(l.until, began+usual+leaseDuration)
 	l.lastBeganAt = began
 	l.lastEndedAt = now
-	// Restart the clock of ShortWait, in case another check is still in flight. The next load or check restarts it again.
-	l.waitingSinceIsFixed = false
-	l.waitingSince = now
+	l.wait.requestSucceeded(now)
 }
 
-// suspended reports whether deliveries wait for a check, or for the end of the pause after a failed check.
-func (l *lease) suspended() bool { return l.checksInFlight > 0 || l.pausedUntil != 0 }
-
-// AwaitsCoordinator reports whether deliveries wait for a load or a check, and have done so for less than ShortWait.
-func (m *Machine[F, A]) AwaitsCoordinator(now time.Duration) bool {
-	if m.closeErr != nil {
-		return false
-	}
-	isLoading := m.queue == nil
-	return (isLoading || m.lease.checksInFlight > 0) && now-m.lease.waitingSince < ShortWait
-}
+// suspended reports whether deliveries wait for a check, or for the end of the back-off after a failed check.
+func (l *lease) suspended() bool { return l.checksInFlight > 0 || l.backoffUntil != 0 }
 
 // Validate asks the share coordinator whether the loaded state is still valid. No records are acquired meanwhile. It is called when
 // a share session adds the partition, because the group's offsets may have been reset while it had no members.
@@ -97,7 +69,7 @@ func (m *Machine[F, A]) Validate(in Input) {
 // startCheck puts the request for a check into m.effects.
 func (m *Machine[F, A]) startCheck(now time.Duration, reason checkReason) {
 	m.lease.checksInFlight++
-	m.lease.startWaiting(now)
+	m.lease.wait.requestBegan(now)
 	m.request(OpCheck, now)
 	m.effects.Request.Token.checkReason = reason
 }
@@ -113,9 +85,9 @@ func (m *Machine[F, A]) CheckDone(t Token[A], err error, in Input) {
 		if m.isCurrent(t.generation) { // no other load has begun since the check
 			m.Reload(in)
 		}
-	case t.checkReason == leaseEnded: // without a pause, the waiting fetch would start the next check at once
-		m.lease.pausedUntil = in.Now + RetryPause
-		m.tickAt(m.lease.pausedUntil)
+	case t.checkReason == leaseEnded: // without a back-off, the waiting fetch would start the next check at once
+		m.lease.backoffUntil = in.Now + RetryPause
+		m.tickAt(m.lease.backoffUntil)
 		return
 	}
 	// No fetch could acquire records during the check, so wake the waiting fetches. Step does that, except for the fetches that wait
@@ -124,14 +96,14 @@ func (m *Machine[F, A]) CheckDone(t Token[A], err error, in Input) {
 	m.Step(in)
 }
 
-// endPause ends the pause after a failed check, or asks for a tick at its end.
-func (m *Machine[F, A]) endPause(now time.Duration) {
+// endCheckBackoff ends the back-off after a failed check, or asks for a tick at its end.
+func (m *Machine[F, A]) endCheckBackoff(now time.Duration) {
 	switch {
-	case m.lease.pausedUntil == 0: // there is no pause
-	case now < m.lease.pausedUntil:
-		m.tickAt(m.lease.pausedUntil)
+	case m.lease.backoffUntil == 0: // there is no back-off
+	case now < m.lease.backoffUntil:
+		m.tickAt(m.lease.backoffUntil)
 	default:
-		m.lease.pausedUntil = 0
+		m.lease.backoffUntil = 0
 		m.retryMinBytesFetches()
 	}
 }

@@ -13,21 +13,20 @@ import (
 type Machine[F comparable, A any] struct {
 	queue      *queue.Queue // the delivery states of the records; nil while they load, and after the close
 	origin     queue.Origin // returns the wall-clock time at which Input.Now was 0, because the stored state has Unix times
-	generation Generation
+	generation Generation   // grows each time that the queue is dropped
 	closeErr   error // why the share-partition has closed, or nil
 	bytes      int64 // the queue's memory, as far as the effects have reported it
 
 	sessions    int           // how many sessions are attached
-	unusedSince time.Duration // without sessions, KeepUnused counts from this time
+	unusedSince time.Duration // without sessions, the share-partition closes KeepUnused after this time
 
-	// The parts around the queue.
-	store   store[A]
-	lease   lease
-	waiters waiters[F]
-	letters deadLetters
-	losses  losses
-	limits  limits
-	gap     gap // a range at the end of the log in which a fetch has found no whole batch
+	store        store[A]     // the loads from the share coordinator, and the writes to it
+	lease        lease        // how long this leader may deliver records before it asks the coordinator whether it still leads
+	waiters      waiters[F]   // the fetches that wait for records
+	letters      deadLetters  // the copying of failed records to the dead letter topic
+	losses       losses       // counts lost records, which the log has deleted before the group was done with them
+	limits       limits       // whether the coordinator is too full to store a larger state
+	partialBatch partialBatch // a range at the end of the log in which a fetch has found no whole batch
 
 	effects Effects[F, A] // the effects of the current event
 }
@@ -62,11 +61,11 @@ func (m *Machine[F, A]) Step(in Input) {
 	}
 }
 
-// Tick is the timer's event. It ends what has expired: acquisition locks, the back-offs of failed records, and the pause after a
-// failed check with the share coordinator. It closes an idle share-partition that has had no session for KeepUnused.
+// Tick is the timer's event. It ends what has expired: acquisition locks, the back-offs of failed records, and the back-off after a
+// failed renewal of the lease. It closes an idle share-partition that has had no session for KeepUnused.
 func (m *Machine[F, A]) Tick(in Input) {
 	m.reportLosses(in.Now)
-	m.endPause(in.Now)
+	m.endCheckBackoff(in.Now)
 	if m.queue == nil {
 		return
 	}
@@ -90,7 +89,7 @@ func (m *Machine[F, A]) Close(err error) {
 	m.dropQueue(err)
 	m.effects.Closed = err
 	m.effects.RetryAll = m.waiters.all()
-	m.effects.Lost += m.losses.take()
+	m.effects.Lost += m.losses.take() // the lost records that no log line has reported yet
 }
 
 // dropQueue forgets the queue. The acknowledgements that wait for the next write get err.

@@ -100,7 +100,7 @@ func (m *Machine[F, A]) Reload(in Input) {
 	}
 	m.dropQueue(errReplaced)
 	m.store.loadFailures = 0
-	m.lease.startWaiting(in.Now)
+	m.lease.wait.requestBegan(in.Now)
 	m.request(OpLoad, in.Now)
 }
 

@@ -4,11 +4,18 @@ import (
 	"time"
 )
 
-// While a broker claims a member of a share group, all brokers hold back records from it. The claim first waits for the member to
-// finish the records that it holds, and then delivers one suspect record alone. This file decides when the claim ends.
+// To learn whether a record crashes its workers, a broker delivers it to a member that holds no other record. For that, the broker
+// "claims" the member: it asks the other brokers, again and again, to give the member no records. The claim is "granted" once they
+// report that the member holds none of theirs. This file decides when a claim ends.
+//
+// A claim has one or both of these reasons:
+//
+//   - Extra: a record lost the lock of its last allowed delivery, but its member also held other records. It gets one extra delivery.
+//   - Abandoned: a member stopped without finishing its very first record, which may make every worker exit. So the next new
+//     member, one that has never had a record, begins with a single record.
 
 const (
-	// abandonedHeadStart is the time allowed for a new member's first record to reach the client, before other records follow.
+	// abandonedHeadStart is the time that an abandoned record gets to reach the new member, before other records follow.
 	abandonedHeadStart = time.Second
 	// CooldownFactor sets how long a member gets no extra delivery after a claim has timed out. It is a multiple of
 	// that claim's timeout.
@@ -17,11 +24,12 @@ const (
 	maxDoublings = 12
 )
 
-// ReviewClaim is called before each request of a claim. It reports whether the claim goes on, and otherwise ends it. It reads
-// Now, LockDuration, Needed, HoldsRecords and SessionClosed.
+// ReviewClaim is called each time before this broker sends its claim to the other brokers. It reports whether the claim goes on, and
+// otherwise ends it. In facts, the caller must set Now, LockDuration, HoldsRecords, SessionClosed and Needed. Needed means that a
+// record still waits to be delivered alone, and that this member may get it.
 //
-// A claim waits for the member to finish its other jobs. One of them might hang, so the claim has a timeout. But the jobs might
-// also just be long, so after a claim has timed out, the member's next claim waits twice as long.
+// A claim waits for the member to finish the records that it holds. The member might hang on one, so the claim has a timeout. But it
+// might also just be slow, so after a timeout, its next claim waits twice as long.
 func (m *Machine[F, P]) ReviewClaim(id ClaimID, facts Facts) (goesOn bool) {
 	c := &m.claim
 	if !c.is(id) {
@@ -33,13 +41,13 @@ func (m *Machine[F, P]) ReviewClaim(id ClaimID, facts Facts) (goesOn bool) {
 	case facts.SessionClosed:
 		goesOn = false
 	case facts.HoldsRecords && c.deliveredFor.Extra:
-		// The member has a record in an extra delivery, beyond the delivery limit. It must get no other until it has finished this one.
+		// The member works on the extra delivery. It must get no other record until it has finished this one.
 		c.timerStartedAt = facts.Now
 		goesOn = true
 	case facts.HoldsRecords && c.deliveredFor.Abandoned:
-		// A new member has a record that may make workers exit as soon as they start. It only matters that this record comes first.
+		// The member has got the abandoned record. That record only has to arrive first, so others may follow soon.
 		goesOn = age < abandonedHeadStart
-	case m.attemptsUnderWay > 0 && c.isGranted(): // a fetch may have acquired the record, and not reported it yet
+	case m.attemptsUnderWay > 0 && c.isGranted(): // a running fetch may be acquiring the record right now
 		goesOn = true
 	case facts.Needed && age >= timeout:
 		m.startCooldown(facts.Now + CooldownFactor*timeout)
@@ -53,11 +61,11 @@ func (m *Machine[F, P]) ReviewClaim(id ClaimID, facts Facts) (goesOn bool) {
 	return goesOn
 }
 
-// startCooldown is called when a claim has timed out. The member gets no extra delivery until the given time.
-func (m *Machine[F, P]) startCooldown(end time.Duration) {
+// startCooldown keeps the member from being claimed again right after its claim has timed out.
+func (m *Machine[F, P]) startCooldown(cooldownEnd time.Duration) {
 	m.timeoutsInARow++
-	m.cooldownEnd = end
-	// The member may have had records from other brokers. Assume that it has, so that it is not claimed again as a new member.
+	m.cooldownEnd = cooldownEnd // until then, no claim has the reason Extra
+	// Only a new member is claimed for the reason Abandoned. Assume that this one is not new, but has had records from other brokers.
 	if m.isNew() {
 		m.history = servedElsewhere
 	}

@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// If a round, or a pause between rounds, lasts for resetAfter, the limit falls back to one. No group's acquisition locks are shorter.
+// If a round, or a pause between rounds, lasts for resetAfter, the limit falls back to one. The value is the shortest duration that
+// a group can set for its acquisition locks. In a longer round, locks might expire.
 const resetAfter = time.Second
 
 // Pace is the pace of a member. The zero value is that of a new member. It is not safe for concurrent use.
@@ -36,7 +37,7 @@ type round struct {
 
 // Delivered must be called when the member has got more records.
 func (p *Pace) Delivered(records int64, now time.Duration) {
-	p.limit = p.Limit(now)
+	p.limit = p.Limit(now) // applies resetAfter, before the timer restarts
 	p.held += records
 	p.job.restart(now)
 	if p.round.size == 0 {
@@ -68,7 +69,7 @@ func (p *Pace) Observe(held int64, lock, now time.Duration) {
 // Limit returns how many records the member may hold. It is 1 if the current round, or the pause since the last round, has lasted
 // for resetAfter.
 func (p *Pace) Limit(now time.Duration) int64 {
-	since := p.job.beganAt
+	since := p.job.beganAt // the start of the pause, because Observe restarts this timer whenever a job ends
 	if p.round.size > 0 {
 		since = p.round.beganAt
 	}

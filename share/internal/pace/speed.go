@@ -7,6 +7,9 @@ import (
 
 // speed chooses the limit of a member: how many records it may hold. It learns from rounds. In a round of size 8, the member begins
 // with 8 records, and finishes 8. A job is the processing of one record.
+//
+// A high limit saves requests, and keeps a member busy that runs jobs concurrently. But it withholds records from idle members, and
+// their locks may expire. So each round ends with a proposed limit, which two safety caps can then lower.
 type speed struct {
 	singleRoundTime time.Duration // a low estimate of the length of a round with one record
 
@@ -18,37 +21,41 @@ type speed struct {
 	failedRecords  int64         // the number of finished records since the last round with an accepted one
 }
 
-const (
-	// At its slowest recent pace, a member must be able to finish its records within 1/lockFraction of the lock duration.
-	lockFraction = 4
-	// While a member accepts no record, its limit can grow only up to the number of failures divided by failuresPerStep.
-	failuresPerStep = 32
-	// maxGrowth is the largest factor by which a limit can grow beyond the size of the last round.
-	maxGrowth = 4
-	// A trial comes after roundsBeforeTrial rounds. That number doubles with each trial that fails, at most maxTrialDoublings times.
-	roundsBeforeTrial = 32
-	maxTrialDoublings = 5
-)
-
 // endRound returns the limit after the round r. lock is the duration of the group's acquisition locks.
 func (s *speed) endRound(r round, took time.Duration, oldLimit int64, lock time.Duration) int64 {
+	s.measure(r, took)
+	limit := s.proposeLimit(r.size, took, oldLimit)
+	if !r.accepted {
+		limit = min(limit, s.capWhileFailing(r.size))
+	}
+	if s.slowestJobTime > 0 {
+		limit = min(limit, s.capForLocks(lock))
+	}
+	return limit
+}
+
+// capWhileFailing lets the limit grow only slowly while the member accepts no record. A quick failure says little about the time of a
+// job that succeeds.
+func (s *speed) capWhileFailing(roundSize int64) int64 {
+	const failuresPerRecord = 32
+	return max(roundSize, s.failedRecords/failuresPerRecord)
+}
+
+// capForLocks returns how many records the member finishes in a quarter of the lock duration, at its slowest recent pace.
+func (s *speed) capForLocks(lock time.Duration) int64 { return int64(lock / 4 / s.slowestJobTime) }
+
+// measure updates the estimates with a round that has ended.
+func (s *speed) measure(r round, took time.Duration) {
 	if r.size == 1 {
 		s.measureSingleRound(took)
 	}
-	limit := s.nextLimit(r.size, took, oldLimit)
-	if r.accepted {
-		fadedMaximum := s.slowestJobTime - s.slowestJobTime/8
-		s.slowestJobTime = max(took/time.Duration(r.size), fadedMaximum)
-		s.failedRecords = 0
-	} else { // a quick failure says little about the time of a job that succeeds, so the limit grows only slowly
+	if !r.accepted {
 		s.failedRecords += r.size
-		ceiling := max(r.size, s.failedRecords/failuresPerStep)
-		limit = min(limit, ceiling)
+		return
 	}
-	if s.slowestJobTime > 0 { // the member must finish its records well before their locks expire
-		limit = min(limit, int64(lock/lockFraction/s.slowestJobTime))
-	}
-	return limit
+	s.failedRecords = 0
+	fadedMaximum := s.slowestJobTime - s.slowestJobTime/8
+	s.slowestJobTime = max(took/time.Duration(r.size), fadedMaximum)
 }
 
 // measureSingleRound takes the duration of a round with one record. The estimate falls at once, but rises by an eighth at most.
@@ -60,9 +67,22 @@ func (s *speed) measureSingleRound(took time.Duration) {
 	s.singleRoundTime = min(took, s.singleRoundTime+s.singleRoundTime/8)
 }
 
-// nextLimit returns the limit after a round with this size and duration. It also begins and ends trials.
-func (s *speed) nextLimit(size int64, took time.Duration, oldLimit int64) int64 {
-	if took >= resetAfter { // the round was so long that locks might have expired
+const (
+	// A trial comes after roundsBeforeTrial rounds. That number doubles with each trial that fails, at most maxTrialDoublings times.
+	roundsBeforeTrial = 32
+	maxTrialDoublings = 5
+	// maxGrowth is the largest factor by which a limit can grow beyond the size of the last round.
+	maxGrowth = 4
+)
+
+// proposeLimit returns the limit that a round with this size and duration suggests. The first rule that fits applies:
+//
+//  1. After a very long round, the member starts again with one record.
+//  2. If a trial is due, it begins: the member gets two records.
+//  3. If several records took about as long as one, the member gets at least twice as many.
+//  4. Otherwise the limit follows from the member's speed, and from the number of jobs that it runs at once.
+func (s *speed) proposeLimit(size int64, took time.Duration, oldLimit int64) int64 {
+	if took >= resetAfter { // the shortest lock duration that any group can have
 		return 1
 	}
 	trialIsDue := s.roundsSinceTrial >= roundsBeforeTrial<<s.trialsSinceSuccess // each failed trial doubles the rounds
@@ -74,8 +94,7 @@ func (s *speed) nextLimit(size int64, took time.Duration, oldLimit int64) int64 
 	bySpeed := limitForSpeed(size, took)
 	aboutOneRecordTime := s.singleRoundTime + s.singleRoundTime/4 // the length of a round with one record, with some tolerance
 	if size > 1 && took <= aboutOneRecordTime {
-		// Several records took about as long as one. The member runs them concurrently, or the network dominates the time. In both
-		// cases it should get more records: between 2 and maxGrowth times as many.
+		// The member runs jobs concurrently, or the network dominates the time. More records help in both cases.
 		s.trialsSinceSuccess = 0
 		atLeastDouble := max(bySpeed, 2*size)
 		return min(atLeastDouble, maxGrowth*size)

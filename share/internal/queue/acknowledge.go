@@ -13,6 +13,9 @@ import (
 // state, or "phase". applyAck changes the phase once a write has stored it at the share coordinator.
 //
 // The queue keeps the phases in spans, which are ranges of offsets. The group is done with all records below the start offset q.start.
+//
+// A group can have "session locks", which are extended as long as the member's session lasts. But a client forgets a record whose
+// acknowledgement fails, and nobody would get it until the session ends. So such a lock is made "timed": it is no longer extended.
 
 // Acknowledge marks the records that the session h acknowledges. The acknowledgements take effect when the next write has
 // stored them. After an error, no record is marked. acks must have passed CheckAcks. If mustWrite is true, the response
@@ -23,9 +26,7 @@ func (q *Queue) Acknowledge(h Holder, acks []Ack, rules *Rules, now time.Duratio
 	q.Expire(rules, now) // a lock that has expired by now must not pass the check below
 	for _, a := range acks {
 		if err := q.checkHeld(h, a, rules); err != nil {
-			// A client forgets the records of a refused acknowledgement. In a group whose locks last as long as the session, nobody
-			// would get these records until the session ends. So let their locks expire.
-			q.timeLocksOfRefusedAcks(h, acks, rules, now)
+			q.letRefusedLocksExpire(h, acks, rules, now)
 			return false, err
 		}
 	}
@@ -34,7 +35,7 @@ func (q *Queue) Acknowledge(h Holder, acks []Ack, rules *Rules, now time.Duratio
 			mustWrite = true
 		}
 		for first := max(a.First, q.start); first <= a.Last; {
-			ackType, last := a.typeRun(first)
+			ackType, last := a.typeRun(first) // the offsets from first to last have the same type
 			spans := q.spansIn(first, last)
 			for i := range spans {
 				q.markAck(&spans[i], ackType, rules, now)
@@ -48,8 +49,8 @@ func (q *Queue) Acknowledge(h Holder, acks []Ack, rules *Rules, now time.Duratio
 	return mustWrite, nil
 }
 
-// coversUnstoredStart reports whether r has offsets that the start offset has passed, but the stored start offset has not. They need
-// no mark. But the response must wait for a write, or a new leader could deliver them again.
+// coversUnstoredStart reports whether r has offsets from q.storedStart to below q.start. These records are done and need no mark, but the
+// share coordinator does not know that yet. So the response must wait for a write, or a new leader could deliver them again.
 func (q *Queue) coversUnstoredStart(r Range) bool {
 	return max(r.First, q.storedStart) <= min(r.Last, q.start-1)
 }
@@ -85,7 +86,7 @@ func (q *Queue) markAck(s *span, ackType byte, rules *Rules, now time.Duration) 
 	switch ackType {
 	case Renew:
 		s.due = now + rules.LockDuration
-		s.isTimedSessionLock = false // the client still knows the record, so its lock may last as long as the session
+		s.isTimedSessionLock = false // the client still knows the record, so a session lock may be extended again
 		q.Counters.Renewed += s.len()
 		return
 	case Gap:

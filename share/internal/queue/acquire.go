@@ -76,3 +76,9 @@ func (q *Queue) Acquire(h Holder, ranges []LogRange, rules *Rules, now time.Dura
 	q.normalize(rules)
 	return deliveries
 }
+
+// endUndeliverable is Acquire for ranges that all have Skip or Expired. It locks nothing, and so needs no holder.
+func (q *Queue) endUndeliverable(ranges []LogRange, rules *Rules, now time.Duration) {
+	const noHolder = 0
+	q.Acquire(noHolder, ranges, rules, now)
+}

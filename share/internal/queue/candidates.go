@@ -2,16 +2,23 @@ package queue
 
 // This file chooses the offsets that a fetch may acquire. The available records in q.spans, the ranges of offsets with a delivery
 // state, come first. New records, from q.end on, come after them.
+//
+// A record that crashes its worker makes all records of its delivery fail. To single it out, deliveries shrink as failures add up:
+//
+//  1. A normal delivery has as many records as the fetch asks for.
+//  2. Records that have failed often are "throttled". They are kept apart from others, and each delivery has half as many.
+//  3. The "last delivery" within the delivery limit has only one record.
+//  4. If the worker then crashes while it also holds other records, the cause is still unclear. The record gets an "extra delivery"
+//     beyond the limit, to a member that holds nothing else.
 
 // Limits say what a fetch may acquire at most.
 type Limits struct {
 	MaxRecords int64
 	UpTo       int64 // the end of what the group may read
-	// NoLastDelivery leaves out the records whose next delivery is the last one within the delivery limit. Such a record must be
-	// delivered alone. The caller sets the flag if the fetch already has records, or the member holds a record in its last delivery.
+	// NoLastDelivery leaves out the records that are due for their last delivery. The caller sets it if the fetch already has records,
+	// or if the member still works on another last delivery.
 	NoLastDelivery bool
-	// A record gets an extra delivery, beyond the limit, if its worker has crashed while it also held other records (extra.go). Extra
-	// asks for just one such record. Without Extra, they are left out. The caller sets it when the member holds no other record.
+	// Extra asks for an extra delivery, and for nothing else. No other fetch gets one.
 	Extra bool
 }
 
@@ -20,10 +27,9 @@ type Candidates struct {
 	Ranges     []Range // sorted; the last range may have far more than MaxRecords offsets
 	MaxRecords int64   // limits the records of all ranges
 	Exact      bool    // if false, a fetch may exceed MaxRecords up to the end of a batch
-	// LastDelivery means that the fetch gets only one record, for its last regular delivery or for its extra delivery.
+	// LastDelivery means that this is a last or an extra delivery, so the fetch gets only one record.
 	LastDelivery bool
-	// Withheld means that an available record was left out, because it must be delivered alone. The caller then shortens the wait of
-	// the fetch.
+	// Withheld means that the Limits have ruled out a last or an extra delivery. The caller then shortens the wait of the fetch.
 	Withheld bool
 	// NeedsKeys is set only by a queue with an order by key. The caller must first read the keys from the offset KeysFrom
 	// on, and pass them to AddKeys. Ranges is empty then.
@@ -35,31 +41,26 @@ type Candidates struct {
 // ranges to scratch. Call Acquire next; no other fetch may acquire in between.
 func (q *Queue) Acquirable(limits Limits, rules *Rules, scratch []Range) Candidates {
 	q.refill(limits.MaxRecords, rules) // makes records available whose retry is due
-	result := Candidates{Ranges: scratch, MaxRecords: limits.MaxRecords}
 	extra, hasExtra := q.NextExtra(limits.UpTo, rules)
+	result := Candidates{Ranges: scratch, MaxRecords: limits.MaxRecords}
 	if limits.Extra {
-		if hasExtra {
-			result = Candidates{Ranges: append(scratch, Range{extra, extra}), MaxRecords: 1, Exact: true, LastDelivery: true}
+		if !hasExtra {
+			return result
 		}
-		return result
+		return Candidates{Ranges: append(scratch, Range{extra, extra}), MaxRecords: 1, Exact: true, LastDelivery: true}
 	}
 	result.Withheld = hasExtra
-	// The number of locks is limited. A queue with an order by key checks that for all records. Other queues check it only for new
-	// ones, because they reserve a lock for each available record.
 	if q.Ordered() {
-		result.MaxRecords = min(result.MaxRecords, q.freeLocks(rules))
+		return q.selectOrdered(result, limits, rules)
 	}
+	return q.selectUnordered(result, limits, rules)
+}
+
+// selectUnordered completes result for a queue without an order by key. Such a queue reserves a lock for each available record, so
+// the group's limit of locks restricts only the new ones.
+func (q *Queue) selectUnordered(result Candidates, limits Limits, rules *Rules) Candidates {
 	selected, mayAddNew := q.selectAvailable(&result, limits, rules)
 	if !mayAddNew {
-		return result
-	}
-	if q.Ordered() { // the keys of new records must be read first
-		from, canReadKeys := q.Keys().NextKeyOffset(limits.UpTo, rules)
-		// If very many records already wait for earlier ones with their keys, read more keys only for a fetch that would be empty.
-		wantsKeys := selected == 0 || !q.order.hasReadFarAhead()
-		if canReadKeys && wantsKeys { // the selected records stay available, so the caller's next call selects them again
-			return Candidates{Ranges: scratch, NeedsKeys: true, KeysFrom: from, Withheld: result.Withheld}
-		}
 		return result
 	}
 	if room := q.roomForNew(rules); room > 0 && q.end < limits.UpTo {
@@ -69,11 +70,29 @@ func (q *Queue) Acquirable(limits Limits, rules *Rules, scratch []Range) Candida
 	return result
 }
 
+// selectOrdered completes result for a queue with an order by key. Such a queue reserves no locks, and offers new records only after
+// their keys have been read.
+func (q *Queue) selectOrdered(result Candidates, limits Limits, rules *Rules) Candidates {
+	scratch := result.Ranges
+	result.MaxRecords = min(result.MaxRecords, q.freeLocks(rules))
+	selected, mayAddNew := q.selectAvailable(&result, limits, rules)
+	if !mayAddNew {
+		return result
+	}
+	from, canReadKeys := q.Keys().NextKeyOffset(limits.UpTo, rules)
+	// If very many records already wait for earlier ones with their keys, read more keys only for a fetch that would be empty.
+	wantsKeys := selected == 0 || !q.order.hasReadFarAhead()
+	if canReadKeys && wantsKeys { // the selected records stay available, so the caller's next call selects them again
+		return Candidates{Ranges: scratch, NeedsKeys: true, KeysFrom: from, Withheld: result.Withheld}
+	}
+	return result
+}
+
 // selectAvailable adds available spans to result.Ranges. It returns the number of their offsets, and whether the fetch is allowed to
 // add new records.
 //
-// Records that have failed often are "throttled": they get smaller deliveries, apart from other records. If the first selected span is
-// throttled, the fetch gets a lower result.MaxRecords, and no new records.
+// The first selected span decides which others may join the fetch. After a normal span, only normal ones may. After a throttled span,
+// only those with the same delivery count may, and no new records.
 func (q *Queue) selectAvailable(result *Candidates, limits Limits, rules *Rules) (selected int64, mayAddNew bool) {
 	var throttled *span // the first selected span, if it is throttled
 	for i := 0; i < len(q.spans) && q.countByPhase[available] > 0; i++ {
@@ -90,7 +109,7 @@ func (q *Queue) selectAvailable(result *Candidates, limits Limits, rules *Rules)
 		}
 		if selected == 0 && s.isThrottled(rules) {
 			throttled = s
-			result.throttle(s, rules)
+			result.throttle(s, rules) // lowers MaxRecords; for a last delivery, it lowers it to 1 and sets LastDelivery
 		}
 		if !s.mayJoinFetch(throttled, rules) {
 			return selected, false

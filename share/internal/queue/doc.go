@@ -14,7 +14,7 @@
 //   - The backlog has the records that wait for a retry (backlog.go). A fetch moves the due ones to the spans.
 //   - In an ordered queue, which has gracchus.order=key, the key index has the records that wait for an earlier
 //     record with their key (order.go).
-//   - An ordered queue that was just loaded keeps the stored records in order.unread, until it has read their keys.
+//   - An ordered queue that was just loaded keeps the stored records in order.awaitingKeys, until it has read their keys.
 //
 // A record is given up when it has failed as often as the delivery limit allows. If a member crashes or stops while it holds several
 // records, it is unclear which one was the cause. The queue therefore makes the deliveries smaller for records that have failed often

@@ -9,34 +9,30 @@ import (
 // This file applies the group's TTL while no member fetches. The queue does not know the age of records, so the caller
 // looks up the oldest ones in the log: it gets their offsets from Oldest, and passes the expired ones to ExpireRecords.
 //
-// The records that were delivered before are in q.spans, which are ranges of offsets with the same state, or in q.backlog while they
-// wait for a retry. New records begin at q.end.
-//
-// q.order is set if the queue keeps the order of each key. Such a queue cannot offer a new record until the caller has read its key
-// from the log, and has passed it to AddKeys. AddKeys gives the record an available span, unless an earlier record with the same key is
-// unfinished.
+// A record can expire in three places: in an available span (a range of offsets with the same state), in the backlog, where it waits
+// for a retry, or among the new records, which begin at q.end.
 
 // maxOldest limits the records that Oldest returns.
 const maxOldest = 1000
 
-// Oldest returns the lowest offsets below upTo that are available, new, or in the backlog. Call ExpireRecords next; no
-// fetch may acquire in between. If the result has NeedsKeys instead of offsets, add the keys, and call Oldest again.
+// Oldest returns the lowest offsets below upTo that can expire. Call ExpireRecords next; no fetch may acquire in between.
+//
+// A queue that keeps the order of each key offers new records only when it knows their keys. So its result may have NeedsKeys instead of
+// offsets. Then read the keys from the log, pass them to AddKeys, and call Oldest again.
 func (q *Queue) Oldest(upTo int64, rules *Rules) Candidates {
 	// The group limits the number of locked records. An expired record counts towards that limit until it is copied to the dead
 	// letter topic, so return no more records than the limit has room for.
 	limit := min(maxOldest, q.freeLocks(rules))
 	candidates := q.unheldRanges(limit)
-	takesNewRecords := q.order == nil && q.roomForNew(rules) > 0 // the same condition as for a fetch
-	if takesNewRecords {
-		candidates = append(candidates, Range{q.end, upTo - 1})
-	}
-	// An ordered queue gets more candidates by reading the keys of new records. It reads no keys while many records already wait for
-	// earlier records with the same key.
-	wantsMoreKeys := q.order != nil && !q.order.hasReadFarAhead()
-	if len(candidates) == 0 && wantsMoreKeys {
-		if from, canReadKeys := q.Keys().NextKeyOffset(upTo, rules); canReadKeys {
-			return Candidates{NeedsKeys: true, KeysFrom: from}
+	if q.Ordered() {
+		// Read no more keys while very many records already wait for earlier ones with their keys.
+		if len(candidates) == 0 && !q.order.hasReadFarAhead() {
+			if from, canReadKeys := q.Keys().NextKeyOffset(upTo, rules); canReadKeys {
+				return Candidates{NeedsKeys: true, KeysFrom: from}
+			}
 		}
+	} else if q.roomForNew(rules) > 0 { // a fetch could take new records too
+		candidates = append(candidates, Range{q.end, upTo - 1})
 	}
 	return Candidates{
 		Ranges:     lowestOffsets(candidates, limit, upTo),
@@ -77,19 +73,16 @@ func lowestOffsets(ranges []Range, limit, upTo int64) []Range {
 	return lowest
 }
 
-// ExpireRecords gives up offsets from the beginning of Oldest's result, without a delivery. Each range must be marked as Expired, or
+// ExpireRecords ends the records at the beginning of Oldest's result, without a delivery. Each range must be marked as Expired, or
 // as Skip if the log has nothing to deliver there.
 func (q *Queue) ExpireRecords(ranges []LogRange, rules *Rules, now time.Duration) {
 	q.moveFromBacklogToSpans(ranges)
-	// Despite its name, Acquire does the work here: it ends the available spans of ranges that are marked as Expired or Skip. All
-	// these ranges are marked, so no member gets a record.
-	const noHolder = 0
-	q.Acquire(noHolder, ranges, rules, now)
+	q.endUndeliverable(ranges, rules, now)
 }
 
 // moveFromBacklogToSpans turns the backlog's records in ranges into available spans.
 //
-// The backlog can only give up all its records below some offset. That works as long as a range is at the front of the backlog. But
+// The backlog can only remove all its records below some offset. That works as long as a range is at the front of the backlog. But
 // a lower record may have entered the backlog since the call of Oldest, for example after a release. The range is then left in the
 // backlog, and does not expire this time.
 func (q *Queue) moveFromBacklogToSpans(ranges []LogRange) {

@@ -20,20 +20,24 @@ type Locks struct {
 // LocksOf returns the locks of a holder.
 func (q *Queue) LocksOf(h Holder) Locks { return Locks{q, h} }
 
-// Any answers two questions in one pass: whether the holder has any acquired record, and whether it has any unacknowledged record in
+// Any reports whether the holder has any acquired record. holdsLastDelivery means that one of these records is unacknowledged, and in
 // its last allowed delivery.
 func (l Locks) Any(rules *Rules) (holdsRecords, holdsLastDelivery bool) {
 	for i := range l.q.spans {
 		if s := &l.q.spans[i]; s.phase == acquired && s.holder == l.holder {
 			holdsRecords = true
-			// nextDeliveryIsLast expects the count before a delivery, but s.deliveryCount already includes the running one.
-			isInLastDelivery := nextDeliveryIsLast(s.deliveryCount-1, rules)
-			if s.ackStage == noAck && isInLastDelivery {
+			if s.ackStage == noAck && s.isInLastDelivery(rules) {
 				holdsLastDelivery = true
 			}
 		}
 	}
 	return holdsRecords, holdsLastDelivery
+}
+
+// isInLastDelivery reports whether the running delivery of an acquired span is its last allowed one.
+func (s *span) isInLastDelivery(rules *Rules) bool {
+	countBeforeDelivery := s.deliveryCount - 1
+	return nextDeliveryIsLast(countBeforeDelivery, rules)
 }
 
 // Count returns the number of records that the holder has not acknowledged.
@@ -64,11 +68,11 @@ func (l Locks) Renew(deliveredSince time.Duration, rules *Rules, now time.Durati
 	})
 }
 
-// Stretch lets each lock last for times × the lock duration, counted from the record's delivery. It shortens no lock. A client that
-// gets records from several leaders at once may process the records of this broker last. So the caller passes the number of leaders as
-// times.
-func (l Locks) Stretch(times int, rules *Rules) {
-	l.change(rules, func(s *span) { s.due = max(s.due, s.acquiredAt+time.Duration(times)*rules.LockDuration) })
+// Stretch multiplies the duration of the holder's locks by factor. It shortens no lock. The caller passes the number of leaders from
+// which the client gets records at once, because the client may process the records of this broker last.
+func (l Locks) Stretch(factor int, rules *Rules) {
+	duration := time.Duration(factor) * rules.LockDuration
+	l.change(rules, func(s *span) { s.due = max(s.due, s.acquiredAt+duration) })
 }
 
 // MakeTimed turns the holder's session locks into timed locks. It leaves ordinary locks as they are.

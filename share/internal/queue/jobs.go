@@ -16,7 +16,7 @@ import (
 //     into the JobState that operators see.
 //   - The backlog stores further records compactly. They wait for the end of a back-off, or are ready for a fetch.
 //   - Queue.order exists only in an ordered queue, which delivers the records of each key in order. order.index (the key index) has
-//     the records that wait behind an earlier one with their key. order.unread has the records whose keys are not read yet.
+//     the records that wait behind an earlier one with their key. order.awaitingKeys has the records whose keys are not read yet.
 
 // Counts has the numbers of unfinished records below End, one for each [JobState].
 type Counts struct {
@@ -34,7 +34,7 @@ func (q *Queue) Counts() Counts {
 	if q.order != nil {
 		n.BehindKey = q.order.index.blockedCount
 	}
-	for s := range q.spansAndUnread() {
+	for s := range q.spansAndAwaitingKeys() {
 		switch s.jobState(q.now) {
 		case JobReady:
 			n.Available += s.len()
@@ -49,8 +49,8 @@ func (q *Queue) Counts() Counts {
 	return n
 }
 
-// spansAndUnread iterates in order over the unfinished spans, and then over the records whose keys are not read yet.
-func (q *Queue) spansAndUnread() iter.Seq[span] {
+// spansAndAwaitingKeys iterates in order over the unfinished spans, and then over the records whose keys are not read yet.
+func (q *Queue) spansAndAwaitingKeys() iter.Seq[span] {
 	return func(yield func(span) bool) {
 		for _, s := range q.spans {
 			if !s.phase.final() && !yield(s) {
@@ -60,8 +60,8 @@ func (q *Queue) spansAndUnread() iter.Seq[span] {
 		if q.order == nil {
 			return
 		}
-		for i := range q.order.unread {
-			u := &q.order.unread[i]
+		for i := range q.order.awaitingKeys {
+			u := &q.order.awaitingKeys[i]
 			if !yield(u.span(u.First, u.Last)) {
 				return
 			}
@@ -106,12 +106,12 @@ type Job struct {
 // Jobs returns the first unfinished records from an offset on, in order, and at most limit of them. The function keep selects the
 // states to list. The offsets in [End, logEnd) count as ready.
 func (q *Queue) Jobs(from, logEnd int64, limit int, keep func(JobState) bool) []Job {
-	// Collect from three sources: the spans together with order.unread, then the backlog, then the key index. Each source
+	// Collect from three sources: the spans together with order.awaitingKeys, then the backlog, then the key index. Each source
 	// contributes up to limit jobs, because any of them may have all the lowest offsets.
 	list := jobList{from: from, keep: keep, now: q.now}
 
 	list.room = limit
-	for s := range q.spansAndUnread() {
+	for s := range q.spansAndAwaitingKeys() {
 		list.addSpan(s)
 		if list.room <= 0 {
 			break

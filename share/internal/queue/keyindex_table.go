@@ -7,6 +7,9 @@ import (
 
 // A keyIndex has an array of records, in which the records of each key form a chain. This file has the hash table that finds the last
 // record of a key. Nothing is ever deleted from the array or the table. Instead, both are rebuilt from the unfinished records.
+//
+// Only the first record of a chain may be delivered. The later ones are "blocked", or have "ended early": they will never be delivered,
+// for example because they have expired. Any record is unfinished until it is acknowledged or archived, and then it is "done".
 
 // keySlot is an entry of the hash table: 1 + the position of a key's last record, or 0 if the slot is empty.
 type keySlot uint32
@@ -26,8 +29,8 @@ func (x *keyIndex) slotFor(hash uint64) *keySlot {
 	}
 }
 
-// growIfHalfFull makes room for 50 % more keys. The table usually doubles. It grows less or not at all if many keys have only done
-// records, because the rebuild drops those keys.
+// growIfHalfFull asks for room for 50 % more keys. The table's size is rounded up to a power of two, so it usually doubles. It grows less
+// or not at all if many keys have only done records, because the rebuild drops those keys.
 func (x *keyIndex) growIfHalfFull() {
 	if 2*x.usedSlots >= len(x.slots) {
 		x.rebuild(x.usedSlots / 2)
@@ -51,16 +54,19 @@ func (x *keyIndex) dropDoneIfMany() {
 
 // rebuild drops the records that are done, and chains the rest again. The new hash table has room for spareKeys more keys.
 func (x *keyIndex) rebuild(spareKeys int) {
-	old := x.records[x.front:]
-	maxKeyCount := x.unfinishedCount - int(x.blockedCount) // the first record of each key is not blocked
+	old := x.records[x.front:] // the records before x.front are all done
+	// Each key has at least one record that is not blocked: its first.
+	maxKeyCount := x.unfinishedCount - int(x.blockedCount)
 	x.reset(x.unfinishedCount, maxKeyCount+spareKeys)
 	// old and x.records may share an array. That is safe, because a record never moves to a later position.
 	for _, r := range old {
 		if r.isDone() {
 			continue
 		}
+		hadEndedEarly := r.state == endedEarly
+		// link appends a copy of r with a fresh state: first of its key, or blocked. So an early end must be marked again.
 		isBlocked := x.link(r)
-		if isBlocked && r.state == endedEarly { // the record will never be delivered, so it must not wait for its turn again
+		if isBlocked && hadEndedEarly {
 			x.markEndedEarly(x.lastAdded())
 		}
 	}

@@ -52,8 +52,8 @@ func New(stored state.State, rules *Rules, now time.Duration, origin Origin) *Qu
 // aside until it has read their keys from the log.
 func (q *Queue) load(u unfinishedRange, rules *Rules) {
 	if o := q.order; o != nil {
-		o.unread = append(o.unread, u)
-		o.unreadCap = cap(o.unread) // for the memory limit; reslicing unread later lowers its cap, but frees nothing
+		o.awaitingKeys = append(o.awaitingKeys, u)
+		o.awaitingKeysCap = cap(o.awaitingKeys) // for the memory limit; reslicing later lowers its cap, but frees nothing
 		return
 	}
 	s := u.span(u.First, u.Last) // one span for all of u; its phase is archiving if u has a cause

@@ -35,7 +35,7 @@ func (q *Queue) FollowLogStart(logStart int64, rules *Rules) (lost int64) {
 // a load. It returns their number.
 func (q *Queue) followLogStartInOrder(logStart int64) (lost int64) {
 	lost = q.order.index.dropBlockedBelow(logStart)
-	q.order.takeUnread(logStart, func(u *unfinishedRange, first, last int64) {
+	q.order.takeAwaitingKeys(logStart, func(u *unfinishedRange, first, last int64) {
 		if !u.needsDeadLetters() {
 			lost += last - first + 1
 		} else { // they still get their dead letters; their keys are gone, so they block no other record

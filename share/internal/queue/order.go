@@ -15,42 +15,42 @@ import (
 // order is the additional state of an ordered queue.
 type order struct {
 	index keyIndex
-	// unread has the records of the stored state whose keys a new leader has yet to read from the log. The ranges are sorted, and above
-	// all other unfinished records.
-	unread    []unfinishedRange
-	unreadCap int // the capacity of the whole array behind unread, for the memory limit
-	// lastRunUnreadable means that the reading of keys has come to a batch that cannot be decoded; see stoppedByUnreadable.
-	lastRunUnreadable bool
+	// awaitingKeys has the records of the stored state whose keys a new leader has yet to read from the log. The ranges are sorted, and
+	// above all other unfinished records.
+	awaitingKeys    []unfinishedRange
+	awaitingKeysCap int // the capacity of the whole array behind awaitingKeys, for the memory limit
+	// atUnreadableBatch is set when the reading of keys reaches a batch that cannot be decoded. The next readable batch clears it.
+	atUnreadableBatch bool
 }
 
 func (o *order) bytes() int64 {
-	return o.index.bytes() + int64(o.unreadCap)*int64(unsafe.Sizeof(unfinishedRange{}))
+	return o.index.bytes() + int64(o.awaitingKeysCap)*int64(unsafe.Sizeof(unfinishedRange{}))
 }
 
 // stoppedByUnreadable reports whether no keys may be added until all records in the index are done. An unreadable batch may have any
-// key, so it must be alone in the index. The reading of keys therefore stops twice: before the batch until the earlier records are
-// done, and after it until its own records are done.
-func (o *order) stoppedByUnreadable() bool { return o.lastRunUnreadable && o.index.unfinishedCount > 0 }
+// key, so it must be alone in the index. At first the index has the earlier records, and the batch waits for them. Then the index has
+// the batch's own records, and the later ones wait.
+func (o *order) stoppedByUnreadable() bool { return o.atUnreadableBatch && o.index.unfinishedCount > 0 }
 
 const maxBlockedAhead = 32 << 10
 
 // hasReadFarAhead reports whether very many records are blocked. A fetch then reads more keys only if it has found no record at all.
 func (o *order) hasReadFarAhead() bool { return o.index.blockedCount >= maxBlockedAhead }
 
-// takeUnread removes the unread records below an offset. It calls the callback once for every range, with the removed offsets.
-func (o *order) takeUnread(below int64, each func(u *unfinishedRange, first, last int64)) {
-	for len(o.unread) > 0 && o.unread[0].First < below {
-		u := &o.unread[0]
+// takeAwaitingKeys removes the offsets below a limit from awaitingKeys. It calls each for every range, with the removed offsets.
+func (o *order) takeAwaitingKeys(below int64, each func(u *unfinishedRange, first, last int64)) {
+	for len(o.awaitingKeys) > 0 && o.awaitingKeys[0].First < below {
+		u := &o.awaitingKeys[0]
 		each(u, u.First, min(u.Last, below-1))
 		if u.Last >= below {
 			u.First = below
 			return
 		}
-		o.unread = o.unread[1:]
+		o.awaitingKeys = o.awaitingKeys[1:]
 	}
-	if len(o.unread) == 0 {
-		o.unread = nil
-		o.unreadCap = 0
+	if len(o.awaitingKeys) == 0 {
+		o.awaitingKeys = nil
+		o.awaitingKeysCap = 0
 	}
 }
 
@@ -67,7 +67,7 @@ func (q *Queue) Ordered() bool { return q.order != nil }
 // ReadAhead returns the number of records whose keys were read, and which are available or blocked by an earlier record.
 func (q *Queue) ReadAhead() int64 { return q.countByPhase[available] + q.order.index.blockedCount }
 
-// unfinishedRange is a range of unfinished records that have no span yet. They are unread, or have just been unblocked.
+// unfinishedRange is a range of unfinished records that have no span yet. They await their keys, or have just been unblocked.
 type unfinishedRange struct {
 	Range
 	due           time.Duration // the end of the back-off, or 0

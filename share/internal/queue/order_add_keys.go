@@ -4,8 +4,11 @@ package queue
 // NextKeyOffset where to read keys in the log, and passes them to AddKeys. For the keys a, b, a, all three records go into the key
 // index. The first two also get a span, a range of offsets with a delivery state. The third is blocked, and has no span yet.
 //
-// The stored state has no keys. So after a load, the queue first needs the keys of its unfinished records (order.unread), and
+// The stored state has no keys. So after a load, the queue first needs the keys of its unfinished records (order.awaitingKeys), and
 // only then those of new records, from q.end on.
+//
+// A batch that cannot be decoded is "unreadable". It may have any key, so it waits until all earlier records in the index are done,
+// and all later records wait for it. During both waits, order.stoppedByUnreadable is true, and the queue takes no keys.
 
 const (
 	// KeysPerRead is about the number of offsets that one call of AddKeys should get.
@@ -21,8 +24,7 @@ type KeyRun struct {
 	Hashes []uint64
 	// Skip means that the offsets have nothing to deliver, for example because they are transaction markers.
 	Skip bool
-	// Unreadable means that the batch cannot be decoded, so the keys are unknown. These records wait for all earlier
-	// records, are delivered one at a time, and block all later records.
+	// Unreadable means that the batch cannot be decoded. Its records are delivered one at a time.
 	Unreadable bool
 }
 
@@ -38,8 +40,8 @@ func (k Keys) NextKeyOffset(upTo int64, rules *Rules) (offset int64, ok bool) {
 	if isFull || o.stoppedByUnreadable() {
 		return 0, false
 	}
-	if len(o.unread) > 0 {
-		return o.unread[0].First, o.unread[0].First < upTo
+	if len(o.awaitingKeys) > 0 {
+		return o.awaitingKeys[0].First, o.awaitingKeys[0].First < upTo
 	}
 	// New records make the stored state larger, so take them only while the share coordinator can store more.
 	return q.end, q.end < upTo && !q.stateIsFull(rules)
@@ -50,11 +52,11 @@ func (k Keys) NextKeyOffset(upTo int64, rules *Rules) (offset int64, ok bool) {
 func (k Keys) AddKeys(runs []KeyRun, rules *Rules) {
 	q := k.q
 	o := q.order
-	// Stop after the last unread record. For new records, NextKeyOffset must first check that the share coordinator can store more.
-	hadUnread := len(o.unread) > 0
+	// One call does not go on from loaded records to new ones. For those, NextKeyOffset must first check that the state may grow.
+	beganWithLoaded := len(o.awaitingKeys) > 0
 	for _, run := range runs {
-		hasFinishedUnread := hadUnread && len(o.unread) == 0
-		if hasFinishedUnread || o.stoppedByUnreadable() {
+		hasFinishedLoaded := beganWithLoaded && len(o.awaitingKeys) == 0
+		if hasFinishedLoaded || o.stoppedByUnreadable() {
 			break
 		}
 		if goOn := k.addRun(run); !goOn {
@@ -69,23 +71,23 @@ func (k Keys) addRun(run KeyRun) (goOn bool) {
 	q := k.q
 	o := q.order
 	next := q.end // the first offset without a known key
-	if len(o.unread) > 0 {
-		next = o.unread[0].First
+	if len(o.awaitingKeys) > 0 {
+		next = o.awaitingKeys[0].First
 	}
 	if run.Last < next { // these keys are known already
 		return true
 	}
-	// An unreadable run must wait until all earlier records are done. With the flag set, stoppedByUnreadable tests exactly that.
-	o.lastRunUnreadable = run.Unreadable
+	o.atUnreadableBatch = run.Unreadable // also if the run is refused, so that NextKeyOffset does not ask for it during its wait
+	waitsForEarlier := run.Unreadable && o.index.unfinishedCount > 0
 	leavesGap := run.First > next
-	if leavesGap || o.stoppedByUnreadable() {
+	if waitsForEarlier || leavesGap {
 		return false
 	}
 	if run.Unreadable { // each of its offsets gets an entry in the index, so limit how many one call adds
 		run.Last = min(run.Last, next+KeysPerRead-1)
 	}
-	if len(o.unread) > 0 {
-		o.takeUnread(run.Last+1, func(u *unfinishedRange, first, last int64) { k.addRecords(&run, u, first, last) })
+	if len(o.awaitingKeys) > 0 {
+		o.takeAwaitingKeys(run.Last+1, func(u *unfinishedRange, first, last int64) { k.addRecords(&run, u, first, last) })
 	} else {
 		neverDelivered := &unfinishedRange{} // the delivery state of new records
 		k.addRecords(&run, neverDelivered, q.end, run.Last)
@@ -103,9 +105,12 @@ func (k Keys) addRecords(run *KeyRun, u *unfinishedRange, first, last int64) {
 		q.spans = append(q.spans, s)
 		return
 	}
-	hasKeys := run.Hashes != nil || run.Unreadable
+	if run.Hashes == nil && !run.Unreadable { // no record has a key, so none is blocked
+		q.spans = append(q.spans, u.span(first, last))
+		return
+	}
 	spanStart := first // the records from here to the current offset form the next span
-	for offset := first; hasKeys && offset <= last; offset++ {
+	for offset := first; offset <= last; offset++ {
 		isBlocked := q.order.addKey(offset, run.hashAt(offset), u)
 		if !isBlocked {
 			continue
@@ -134,7 +139,8 @@ func (o *order) addKey(offset int64, hash uint64, u *unfinishedRange) (isBlocked
 		return false
 	}
 	followsEarlier := o.index.add(keyedRecord{offset: offset, hash: hash, deliveryCount: u.deliveryCount})
-	if followsEarlier && u.needsDeadLetters() { // the record will not be delivered again, so it need not wait
+	if followsEarlier && u.needsDeadLetters() {
+		// Only the record's dead letter is left to write, and that need not wait. The mark makes the index stop counting it as blocked.
 		o.index.markEndedEarly(o.index.lastAdded())
 		return false
 	}

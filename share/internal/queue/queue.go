@@ -32,9 +32,9 @@ type Queue struct {
 	backlog    backlog // the records that wait for a retry
 	order      *order  // nil unless the queue keeps the order of each key
 
-	// The method normalize, which ends each change, moves these records to the spans.
-	added     []span            // in any order
-	unblocked []unfinishedRange // records that have become the first of their keys
+	// A change collects records in these two buffers. It ends with a call of normalize, which moves them to q.spans.
+	added     []span            // new spans in any order, such as those of records that have left the backlog
+	unblocked []unfinishedRange // records that no longer wait for an earlier one with their key
 
 	now    time.Duration // the time of the last call of Expire or EndWrite
 	origin Origin        // converts the queue's times to the Unix times of the stored state
@@ -62,11 +62,12 @@ func (q *Queue) End() int64 { return q.end }
 
 // Deadline returns when the next lock or back-off ends, or Never.
 func (q *Queue) Deadline() time.Duration {
-	due := q.backlog.nextDue()
-	if due <= q.now { // records of the backlog that are already due need no timer; the next fetch takes them
-		return q.deadline
+	inSpans := q.spanSummary.deadline
+	inBacklog := q.backlog.nextDue()
+	if inBacklog <= q.now { // records of the backlog that are already due need no timer; the next fetch takes them
+		return inSpans
 	}
-	return min(q.deadline, due)
+	return min(inSpans, inBacklog)
 }
 
 // Bytes returns the memory that the state of the records takes.

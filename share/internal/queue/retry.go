@@ -33,26 +33,30 @@ func jitter(offset int64, maxJitter time.Duration) time.Duration {
 	return time.Duration(fraction * float64(maxJitter)).Truncate(time.Millisecond)
 }
 
-// moveToBacklog adds the records of a span to the backlog. If they wait for a back-off, each record gets its own jitter.
-func (q *Queue) moveToBacklog(s *span, rules *Rules) {
+// maxJitterOf returns the bound for the jitter of a span's records. It is 0 if they have no back-off left.
+func (q *Queue) maxJitterOf(s *span, rules *Rules) time.Duration {
 	maxJitter := rules.Wait(s.deliveryCount) / jitterDivisor
 	isOverdue := s.due+maxJitter <= q.now
 	if s.phase != waiting || isOverdue {
-		maxJitter = 0
+		return 0
 	}
+	return maxJitter
+}
+
+// moveToBacklog adds the records of a span to the backlog. If they wait for a back-off, each record gets its own jitter.
+func (q *Queue) moveToBacklog(s *span, rules *Rules) {
+	maxJitter := q.maxJitterOf(s, rules)
 	// An entry has one due time. Without a jitter all records share an entry, and with a jitter each needs its own.
 	recordsPerEntry := int64(math.MaxInt32)
 	if maxJitter >= time.Millisecond { // a shorter jitter is rounded down to 0
 		recordsPerEntry = 1
 	}
-	// A retry of records that fail often has at most half as many records as their last delivery, deliverySize. An entry has only an
-	// int16 for that size. Capping the size is harmless: it can only make the retry smaller.
-	e := entry{first: s.first, deliveryCount: s.deliveryCount, deliverySize: int16(min(s.deliverySize, math.MaxInt16))}
+	deliverySize := int16(min(s.deliverySize, math.MaxInt16)) // the cap is harmless: at worst, the retry delivers fewer records at once
+	e := entry{first: s.first, deliveryCount: s.deliveryCount, deliverySize: deliverySize}
 	for e.first <= s.last {
 		e.length = int32(min(recordsPerEntry, s.last-e.first+1))
 		e.due = s.due + jitter(e.first, maxJitter)
-		// A queue that keeps the order of each key has an index of keys, which also notes the records that compaction has removed.
-		// Such a record needs no back-off. The due time applies to the whole entry, so only an entry with one record is changed.
+		// A record that compaction has removed needs no back-off, unless it shares its entry with other records.
 		if e.length == 1 && q.Keys().isRemovedFromLog(e.first) {
 			e.due = 0
 		}
@@ -89,7 +93,7 @@ func (q *Queue) addAvailable(e entry) {
 // NextRetry returns when the next back-off ends, or Never.
 func (q *Queue) NextRetry() time.Duration {
 	_, next := q.backlog.due(q.now) // unlike backlog.nextDue, this ignores the records that are due already
-	for s := range q.spansAndUnread() {
+	for s := range q.spansAndAwaitingKeys() {
 		if s.phase == waiting && s.due > q.now {
 			next = min(next, s.due)
 		}

@@ -16,9 +16,9 @@ func (s *span) makeTimed(rules *Rules, now time.Duration) {
 	}
 }
 
-// timeLocksOfRefusedAcks is called after the acknowledgements of a request were refused. It applies makeTimed to the records
+// letRefusedLocksExpire is called after the acknowledgements of a request were refused. It applies makeTimed to the records
 // in acks that the session h holds. It leaves out those that the request wanted to renew, because the client still works on them.
-func (q *Queue) timeLocksOfRefusedAcks(h Holder, acks []Ack, rules *Rules, now time.Duration) {
+func (q *Queue) letRefusedLocksExpire(h Holder, acks []Ack, rules *Rules, now time.Duration) {
 	if !rules.SessionLock {
 		return
 	}

@@ -96,7 +96,7 @@ func (w *walk) knownKey(offset int64) uint64 {
 // checkCountsForOrder fails if an ordered queue keeps an offset that it knows to have no record.
 func (w *walk) checkCountsForOrder(job Job) {
 	o := w.q.order
-	if o == nil || w.isUnreadable(job.Offset) || len(o.unread) > 0 && job.Offset >= o.unread[0].First {
+	if o == nil || w.isUnreadable(job.Offset) || len(o.awaitingKeys) > 0 && job.Offset >= o.awaitingKeys[0].First {
 		return
 	}
 	if w.skipped[job.Offset] && !w.compacted[job.Offset] {

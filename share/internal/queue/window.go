@@ -4,8 +4,14 @@ import "github.com/gracchus-mq/gracchus/protocol/sharestatus"
 
 // This file applies share.partition.max.record.locks, the limit of locks. At that limit a queue delivers no new records.
 //
-// A Queue has the delivery states of one share-partition's records. Its "window" is the range of offsets from q.start to q.end.
-// q.order is nil unless the queue is ordered, which means that it delivers the records of each key one at a time.
+// A Queue has the delivery states, or "phases", of one share-partition's records. It counts its locks in one of three ways:
+//
+//   - An ordered queue (q.order is set), which delivers the records of each key one at a time, counts only the locks in use.
+//   - By Kafka's rule, each offset of the "window" from q.start to q.end counts as a lock, even that of a finished record.
+//   - Any other queue counts the locks in use, and reserves one for each record that is available for another delivery.
+//
+// q.KeepStateSmall is set while a share coordinator may run an older release, which can store only few waiting records. The same limit
+// then also bounds their number.
 
 // usedLocks returns the number of records that members hold (acquired), or whose dead letters are not written yet (archiving).
 func (q *Queue) usedLocks() int64 { return q.countByPhase[acquired] + q.countByPhase[archiving] }
@@ -23,15 +29,14 @@ func (q *Queue) waitingOrBlocked() int64 {
 	return n
 }
 
-// stateIsFull reports whether the share coordinator could not store more waiting records. q.KeepStateSmall is set while a share
-// coordinator may run an older release, which can store only few of them.
+// stateIsFull reports whether the share coordinator could not store more waiting records.
 func (q *Queue) stateIsFull(rules *Rules) bool {
 	return q.KeepStateSmall && q.waitingOrBlocked() >= int64(rules.MaxRecordLocks)
 }
 
-// locksWholeWindow reports whether Kafka's rule applies: each offset of the window counts as a lock, even that of a finished record.
-// With that rule, one record that stays unfinished for long stops the partition. So the rule does not apply to a job queue or a group
-// with back-offs. It is also suspended while a dead letter is unwritten, or while a back-off from earlier settings still runs.
+// locksWholeWindow reports whether Kafka's rule applies. With that rule, one record that stays unfinished for long stops the partition.
+// So it does not apply to a group with back-offs, or to a job queue: a group with extensions such as prefetch or session locks.
+// It is also suspended while a dead letter is unwritten, or while a back-off from earlier settings still runs.
 func (q *Queue) locksWholeWindow(rules *Rules) bool {
 	isPlainGroup := len(rules.Backoff) == 0 && !rules.IsJobQueue()
 	backoffRuns := q.countByPhase[waiting] > 0 || q.backlog.lastDue > q.now
@@ -68,8 +73,8 @@ func (q *Queue) Limit(rules *Rules) sharestatus.Limit {
 	case q.order == nil && q.locksWholeWindow(rules):
 		return sharestatus.LimitWindow // the start offset is too far behind
 	default:
-		// The waiting records have used up the limit. They count only because of q.KeepStateSmall, which is set while a broker lacks the
-		// feature queue.version.
+		// Locks are free, none is reserved for an available record, and Kafka's rule does not apply. That leaves only the bound of
+		// q.KeepStateSmall, which lasts until all brokers have the feature queue.version.
 		return sharestatus.LimitFeature
 	}
 }

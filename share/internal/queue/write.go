@@ -16,6 +16,9 @@ import (
 //     ackWriting, and s.phaseWhenStored has the phase that will follow.
 //   - Any other change, such as an expired lock, takes effect at once. s.dirty is set until a write with the change begins,
 //     and s.changeInFlight while that write is in flight.
+//
+// A failed record may have a back-off before its next delivery. It is in a span with the phase waiting until that is stored, and then
+// leaves the spans for q.backlog. The queue's times, such as now, are durations since the wall-clock time q.origin().
 
 // NeedsWrite reports whether the queue has changes that are neither stored nor in the write in flight.
 func (q *Queue) NeedsWrite() bool {
@@ -34,7 +37,7 @@ func (q *Queue) Writing() bool { return q.write.inFlight }
 func (q *Queue) BeginWrite(scratch []state.Batch, rules *Rules, now time.Duration) (start int64, batches []state.Batch) {
 	start = q.startAfterWrite()
 	batches = scratch
-	var origin time.Time // the wall-clock time at which the queue's time was 0; read on demand, because few writes need it
+	var origin time.Time // read on demand, because few writes need it
 	for i := range q.spans {
 		s := &q.spans[i]
 		if !s.needsWrite() {
@@ -45,10 +48,7 @@ func (q *Queue) BeginWrite(scratch []state.Batch, rules *Rules, now time.Duratio
 			continue
 		}
 		b := s.toBatch()
-		// A record that has failed may have to wait before its next delivery. The end of that back-off is stored as a Unix time.
-		isWaitingNow := s.phase == waiting // its back-off runs, even if the rules have changed since it began
-		hasBackoff := isWaitingNow || rules.Wait(b.Count) > 0
-		if b.State == state.Available && hasBackoff {
+		if b.State == state.Available && s.hasBackoff(b.Count, rules) { // the end of a back-off is stored as a Unix time
 			if origin.IsZero() {
 				origin = q.origin()
 			}
@@ -80,6 +80,11 @@ func (s *span) markInFlight() {
 	s.dirty = false
 }
 
+// hasBackoff reports whether a span has a back-off after this many deliveries. A running one counts even if the rules have changed.
+func (s *span) hasBackoff(deliveryCount int16, rules *Rules) bool {
+	return s.phase == waiting || rules.Wait(deliveryCount) > 0
+}
+
 // continues reports whether b directly follows a, and has the same state in all other fields.
 func continues(a, b state.Batch) bool {
 	sameState := a.State == b.State && a.Count == b.Count && a.Cause == b.Cause && a.DueMS == b.DueMS
@@ -88,7 +93,7 @@ func continues(a, b state.Batch) bool {
 
 // startAfterWrite returns the first offset that is unfinished when all marked acknowledgements have taken effect.
 func (q *Queue) startAfterWrite() int64 {
-	// Begin with the first unfinished record that is in no span. Such records wait for a retry, or have not been read yet.
+	// Begin with the first unfinished record that is in no span. Such records are in the backlog, or have not been read yet.
 	start := q.firstOutsideSpans()
 	for i := range q.spans {
 		if s := &q.spans[i]; !s.phaseAfterAck().final() {
