@@ -46,7 +46,7 @@ func (s *Store) Delete(partitions ...protocol.TopicPartition) error {
 		// s.Doubts marks the logs that may have lost records. It keeps the marks in memory, and copies them to a file in each online
 		// log directory. Until the sync above, a power failure could bring the deleted log back, so its mark is cleared only now.
 		//
-		// A disk error in the sync has taken that directory offline. Its file is then no longer rewritten, and keeps the mark.
+		// If the sync has failed with a disk error, that directory is offline now. Its file is no longer rewritten, and keeps the mark.
 		s.Doubts.Clear(tp)
 	}
 	return errors.Join(errs...)
@@ -54,9 +54,9 @@ func (s *Store) Delete(partitions ...protocol.TopicPartition) error {
 
 var errMayBeOffline = fmt.Errorf("its log may be in an offline log directory: %w", kerr.KafkaStorageError)
 
-// hasOldCopyOffline reports whether a partition has moved away from an offline directory, which may still
-// have its old log.
-func (ds Directories) hasOldCopyOffline(tp protocol.TopicPartition) bool {
+// mayHaveOldCopy reports whether a move between log directories may have left the partition's old log behind. A move notes the
+// partition in movedAway only if a disk error has kept it from deleting that log.
+func (ds Directories) mayHaveOldCopy(tp protocol.TopicPartition) bool {
 	return slices.ContainsFunc(ds, func(d *directory) bool {
 		_, left := d.movedAway.Load(tp)
 		return left
@@ -96,7 +96,7 @@ func (s *Store) delete(tp protocol.TopicPartition) (*directory, error) {
 		return nil, storageError(err)
 	}
 	s.logger.Debug("partition deleted", "partition", tp.String(), "dir", d.path)
-	if s.Directories.hasOldCopyOffline(tp) { // an older copy of the log could not be deleted
+	if s.Directories.mayHaveOldCopy(tp) {
 		return d, errMayBeOffline
 	}
 	return d, nil

@@ -97,8 +97,7 @@ func (d *Doubts) save(dir *directory) error {
 	d.mu.Lock()
 	changeCount := d.changeCount
 	// Equal counts are not enough to skip the write: both are 0 after a start, when the file is still that of an earlier process.
-	fileContentIsKnown := file.matchesSavedCount
-	if fileContentIsKnown && file.savedChangeCount.Load() == changeCount {
+	if file.contentIsKnown && file.savedChangeCount.Load() == changeCount {
 		d.mu.Unlock()
 		return nil
 	}
@@ -107,7 +106,7 @@ func (d *Doubts) save(dir *directory) error {
 	if err := file.write(dir, logs); err != nil {
 		return fmt.Errorf("write %s: %w", doubtsFileName, storageError(err))
 	}
-	file.matchesSavedCount = true
+	file.contentIsKnown = true
 	file.savedChangeCount.Store(changeCount)
 	return nil
 }

@@ -45,18 +45,19 @@ func (s *savedDoubts) byDoubt() map[replicastatus.Doubt]map[string][]int32 {
 
 // doubtsFile reads and writes the file of one directory.
 type doubtsFile struct {
-	mu        sync.Mutex // held while the file is written; guards ownLockID and matchesSavedCount
+	mu        sync.Mutex // held while the file is written; guards ownLockID and contentIsKnown
 	ownLockID string     // the id of the lock file in this process, or "" if it is unknown
-	// Doubts.save sets the next two fields after each write, and uses them to skip a write that would change nothing.
 
-	// savedChangeCount is how often the doubts in memory had changed at the last write.
+	// The next two fields describe the file on disk, so that a write that would change nothing can be skipped.
+
+	// contentIsKnown means that this process has written the file, or has found in it just what it would have written.
+	contentIsKnown bool
+	// savedChangeCount is how often the doubts in memory had changed at the last write. It is 0 before the first write.
 	savedChangeCount atomic.Int64
-	// matchesSavedCount means that the file on disk has ownLockID, and the doubts as they were after savedChangeCount changes.
-	matchesSavedCount bool
 }
 
 // read returns the doubts in the file. sameBoot is true if the lock file's id shows that the host has not rebooted since
-// the file was written, and that the directory is not a copy. A missing file has no doubts.
+// the file was written, and that the directory is not a copy. A missing file has no doubts. read also initializes f.
 func (f *doubtsFile) read(
 	dir *directory, fileID func(string) (string, error),
 ) (doubts map[protocol.TopicPartition]replicastatus.Doubt, sameBoot bool, err error) {
@@ -88,7 +89,7 @@ func (f *doubtsFile) read(
 	}
 	sameLock := saved.Lock == f.ownLockID
 	// A process starts without doubts. If the file has none either, and names the same lock, it need not be written until a doubt arises.
-	f.matchesSavedCount = sameLock && len(doubts) == 0
+	f.contentIsKnown = sameLock && len(doubts) == 0
 	sameBoot = sameLock && f.ownLockID != "" // two unknown ids prove nothing
 	return doubts, sameBoot, nil
 }

@@ -13,15 +13,16 @@ import (
 // When a partition has been copied to another log directory, the new log (Move.to, so far the future log) replaces the old one
 // (Move.from). As in Kafka, that takes three steps:
 //
-//  1. The new log's directory gets the partition's name. The partition uses it from here on.
+//  1. The new log's partition directory gets its final name, such as orders-0. The partition uses it from here on.
 //  2. All records, the log start offset and this name become durable.
-//  3. The old directory gets the suffix -delete. Requests can still read it for a while.
+//  3. The old partition directory gets the suffix -delete. Requests can still read it for a while.
 //
-// A crash after step 1 leaves two directories with the partition's name. At the next start, Load uses the complete one; Kafka does
+// A crash after step 1 leaves two partition directories with that name. At the next start, Load uses the complete one; Kafka does
 // not start until one of them is removed. After a power failure, either log might be chosen. So a record that only the new log has must
 // not count as durable before step 3. Steps 2 and 3 are therefore part of the new log's first Sync, whoever calls it.
+// That Sync makes the records durable, and then calls commitSwitch for the rest.
 
-// switchProgress is what the steps leave for Complete.
+// switchProgress is what Switch and commitSwitch leave for Complete, the last call of a move.
 type switchProgress struct {
 	releaseClaim func() // lets others create, delete or move the partition again
 	committed    bool   // step 2 is done, and step 3 has been tried
@@ -80,43 +81,8 @@ func (m *Move) promoteFuture() error {
 	return nil
 }
 
-// Complete makes sure that steps 2 and 3 are done, and ends the claim of Switch. It succeeds also if the new log directory has become
-// full. If that directory fails now, the old log stays on its disk, and the next start finds it.
-func (m *Move) Complete() error {
-	defer m.switching.releaseClaim()
-	m.to.checkFlushInterval() // tells the new directory's flusher if this log has a short flush.ms
-	m.from.dir.forget(m.from) // removes the old log from its directory's checkpoint files
-	err := m.syncNewLog()
-	async.Signal(m.to.dir.checkpointRequest) // asks for an update of the checkpoint files in the background
-	if err != nil {
-		m.abandonOld()
-		return storageError(err)
-	}
-	return nil
-}
-
-// syncNewLog syncs the new log, which runs commitSwitch unless an earlier Sync has done so. It returns an error if step 2 or step 3
-// has failed.
-func (m *Move) syncNewLog() error {
-	if err := m.to.log.Flusher.Sync(m.to.log.EndOffset()); err != nil {
-		// A full disk is harmless once the switch is durable. The log writes its small metadata files when there is room.
-		isHarmless := vfs.IsNoSpace(err) && m.switching.committed
-		if !isHarmless {
-			return err
-		}
-	}
-	if m.switching.deleteOldErr == nil {
-		return nil
-	}
-	// The old log could not be deleted, so the next start finds both. Store the new log's recovery point, which shows
-	// Load that this log is durable.
-	syncErr := m.to.log.Flusher.Checkpoint()
-	saveErr := m.to.dir.checkpoints.update(recoveryPoints)
-	return errors.Join(m.switching.deleteOldErr, syncErr, saveErr)
-}
-
-// commitSwitch does the rest of step 2, and step 3. A Sync of the new log calls it when the records are durable. An error that it
-// returns comes from the new log directory. An error of the old one is stored in deleteOldErr.
+// commitSwitch does the rest of step 2, and step 3. It returns only the errors of the destination disk to the Sync that calls it.
+// An error of the source disk is stored in deleteOldErr.
 func (m *Move) commitSwitch() error {
 	newDir := m.to.dir
 	// Store the log start offset, so that deleted records do not come back after a crash. If the disk is full, the move goes on
@@ -152,10 +118,45 @@ func (m *Move) deleteOld() error {
 	return d.fs.SyncDir(d.path)
 }
 
+// Complete makes sure that steps 2 and 3 are done, and ends the claim of Switch. It succeeds also if the destination disk has become
+// full. If that disk fails now, the old log stays on the source disk, and the next start finds it.
+func (m *Move) Complete() error {
+	defer m.switching.releaseClaim()
+	m.to.checkFlushInterval() // tells the destination's flusher if this log has a short flush.ms
+	m.from.dir.forget(m.from) // removes the old log from the source's checkpoint files
+	err := m.syncNewLog()
+	async.Signal(m.to.dir.checkpointRequest) // asks for an update of the checkpoint files in the background
+	if err != nil {
+		m.abandonOld()
+		return storageError(err)
+	}
+	return nil
+}
+
+// syncNewLog syncs the new log, which runs commitSwitch unless an earlier Sync has done so. It returns an error if step 2 or step 3
+// has failed.
+func (m *Move) syncNewLog() error {
+	if err := m.to.log.Flusher.Sync(m.to.log.EndOffset()); err != nil {
+		// A full disk is harmless once the switch is durable. The log writes its small metadata files when there is room.
+		isHarmless := vfs.IsNoSpace(err) && m.switching.committed
+		if !isHarmless {
+			return err
+		}
+	}
+	if m.switching.deleteOldErr == nil {
+		return nil
+	}
+	// The old log could not be deleted, so the next start finds both. Store the new log's recovery point, which shows
+	// Load that this log is durable.
+	syncErr := m.to.log.Flusher.Checkpoint()
+	saveErr := m.to.dir.checkpoints.update(recoveryPoints)
+	return errors.Join(m.switching.deleteOldErr, syncErr, saveErr)
+}
+
 // abandonOld gives up the old log after step 2 or step 3 has failed. Its files may still be on the disk.
 func (m *Move) abandonOld() {
 	oldDir := m.from.dir
-	oldDir.tainted.Store(true) // the log is not closed properly, so the directory must not get the marker of a clean shutdown
+	oldDir.tainted.Store(true) // the log is not closed properly, so its log directory must not get the marker of a clean shutdown
 	m.from.log.Abandon()
 	oldDir.movedAway.Store(m.to.tp, true) // tells a later deletion of the partition about the leftover files
 }

@@ -89,8 +89,8 @@ func (b *smallSyncBudget) spend(n int64) {
 	}
 }
 
-// refill is called when a sync begins. It reports whether less than maxSmallSync bytes were written since the last one.
-func (b *smallSyncBudget) refill() (isSmall bool) {
+// beginSync refills the budget. It reports whether less than maxSmallSync bytes were written since the last one.
+func (b *smallSyncBudget) beginSync() (isSmall bool) {
 	remaining := b.bytes.Swap(maxSmallSync)
 	return remaining > 0
 }

@@ -93,9 +93,9 @@ func (w *watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 		return nil, err
 	}
 	if osf, ok := f.(vfs.OSFiler); ok {
-		return &watchedOSFile{watchedFile{File: f, fs: w, records: holdsRecords(name)}, osf}, nil
+		return &watchedOSFile{watchedFile{File: f, dirFS: w, hasRecords: holdsRecords(name)}, osf}, nil
 	}
-	return &watchedFile{File: f, fs: w, records: holdsRecords(name)}, nil
+	return &watchedFile{File: f, dirFS: w, hasRecords: holdsRecords(name)}, nil
 }
 
 func (w *watchedFS) MkdirAll(name string, perm fs.FileMode) error {

@@ -8,13 +8,13 @@ import (
 )
 
 // watchedFile is a file in a log directory. Once the directory is offline, its operations fail without reaching the disk. They report
-// their writes to dir.writes, which detects a disk that hangs. They pass their errors to fs.check or fs.checkAllowingFull, which take the
+// their writes to dir.writes, which detects a disk that hangs. They pass their errors to check or checkAllowingFull, which take the
 // directory offline. The further arguments of those calls are errors that do not count as a failure of the disk.
 type watchedFile struct {
 	vfs.File
-	fs         *watchedFS
-	records    bool            // the file has records, as a segment does
-	syncBudget smallSyncBudget // tells whether the next sync has only a few bytes to write
+	dirFS      *watchedFS      // the file system of the log directory
+	hasRecords bool            // true for a segment, false for an index or a checkpoint
+	syncBudget smallSyncBudget // counts the unsynced bytes, to tell whether the next sync is small
 }
 
 // watchedOSFile is a watchedFile with a real file, which sendfile can use.
@@ -24,119 +24,119 @@ type watchedOSFile struct {
 }
 
 func (f *watchedFile) ReadAt(p []byte, off int64) (int, error) {
-	if err := f.fs.dir.err(); err != nil {
+	if err := f.dirFS.dir.err(); err != nil {
 		return 0, err
 	}
 	n, err := f.File.ReadAt(p, off)
 	if err != nil {
-		err = f.fs.check(err, io.EOF, fs.ErrClosed)
+		err = f.dirFS.check(err, io.EOF, fs.ErrClosed)
 	}
 	return n, err
 }
 
 func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
-	if err := f.fs.dir.err(); err != nil {
+	if err := f.dirFS.dir.err(); err != nil {
 		return 0, err
 	}
-	write := f.fs.dir.writes.begin()
+	write := f.dirFS.dir.writes.begin()
 	n, err := f.File.WriteAt(p, off)
 	f.syncBudget.spend(int64(n))
-	took := f.fs.dir.writes.end(write)
-	f.fs.dir.writeTimes.Observe(int64(took))
+	took := f.dirFS.dir.writes.end(write)
+	f.dirFS.dir.writeTimes.Observe(int64(took))
 	if vfs.IsNoSpace(err) { // write again with space that the directory keeps in reserve, if this file may use it
-		floor, mayUse := f.reserveFloor()
+		bytesToLeave, mayUse := f.reserveFloor() // a part of the reserve may be kept for more important writes
 		if !mayUse {
-			return n, f.fs.checkAllowingFull(err)
+			return n, f.dirFS.checkAllowingFull(err)
 		}
-		err = f.fs.withReserveAbove(floor, func() error {
+		err = f.dirFS.withReserveAbove(bytesToLeave, func() error {
 			n, err = f.File.WriteAt(p, off)
 			return err
 		})
 	}
 	if err != nil {
-		err = f.fs.checkAllowingFull(err, fs.ErrClosed)
+		err = f.dirFS.checkAllowingFull(err, fs.ErrClosed)
 	}
 	return n, err
 }
 
-// Sync syncs the file, in a round with other files if it has only a few new records. It then syncs the names in the log directory,
-// so that the file's partition directory can be found after a power loss.
+// Sync syncs the file. A file with only a few new records joins a "round", which syncs several files together at a lower cost.
+// Sync then syncs the names in the log directory, so that the file's partition directory can be found after a power loss.
 func (f *watchedFile) Sync() error {
-	if err := f.fs.dir.err(); err != nil {
+	if err := f.dirFS.dir.err(); err != nil {
 		return err
 	}
-	write := f.fs.dir.writes.begin()
+	write := f.dirFS.dir.writes.begin()
 	isSmall := false
-	if f.records {
-		isSmall = f.syncBudget.refill()
+	if f.hasRecords {
+		isSmall = f.syncBudget.beginSync() // also restarts the count of unsynced bytes
 	}
 	var err error
 	if isSmall { // a large sync would delay the other files of the round
-		err = f.fs.rounds.sync(f.File)
+		err = f.dirFS.rounds.sync(f.File)
 	} else {
 		err = f.File.Sync()
 	}
-	took := f.fs.dir.writes.end(write)
-	f.fs.dir.syncTimes.Observe(int64(took))
+	took := f.dirFS.dir.writes.end(write)
+	f.dirFS.dir.syncTimes.Observe(int64(took))
 	if err != nil {
-		return f.fs.check(err, fs.ErrClosed)
+		return f.dirFS.check(err, fs.ErrClosed)
 	}
-	return f.fs.check(f.fs.syncNames())
+	return f.dirFS.check(f.dirFS.syncNames())
 }
 
 // CopyRange implements vfs.RangeCopier. It reports no errors: vfs.Copy repeats what has failed with
 // ReadAt and WriteAt, which find out whose disk has the fault.
 func (f *watchedFile) CopyRange(off int64, src vfs.File, from, n int64) int64 {
 	kernel, ok := f.File.(vfs.RangeCopier)
-	if !ok || f.fs.dir.err() != nil {
+	if !ok || f.dirFS.dir.err() != nil {
 		return 0
 	}
-	write := f.fs.dir.writes.begin()
-	defer f.fs.dir.writes.end(write)
+	write := f.dirFS.dir.writes.begin()
+	defer f.dirFS.dir.writes.end(write)
 	f.syncBudget.spend(n)
 	return kernel.CopyRange(off, src, from, n)
 }
 
 // AllocateAhead implements vfs.AheadAllocator.
 func (f *watchedFile) AllocateAhead(off, n int64) {
-	if a, ok := f.File.(vfs.AheadAllocator); ok && f.fs.dir.err() == nil {
-		write := f.fs.dir.writes.begin()
-		defer f.fs.dir.writes.end(write)
+	if a, ok := f.File.(vfs.AheadAllocator); ok && f.dirFS.dir.err() == nil {
+		write := f.dirFS.dir.writes.begin()
+		defer f.dirFS.dir.writes.end(write)
 		a.AllocateAhead(off, n)
 	}
 }
 
 // FreeAhead implements vfs.AheadAllocator.
 func (f *watchedFile) FreeAhead() {
-	if a, ok := f.File.(vfs.AheadAllocator); ok && f.fs.dir.err() == nil {
-		write := f.fs.dir.writes.begin()
-		defer f.fs.dir.writes.end(write)
+	if a, ok := f.File.(vfs.AheadAllocator); ok && f.dirFS.dir.err() == nil {
+		write := f.dirFS.dir.writes.begin()
+		defer f.dirFS.dir.writes.end(write)
 		a.FreeAhead()
 	}
 }
 
 func (f *watchedFile) Truncate(size int64) error {
-	if err := f.fs.dir.err(); err != nil {
+	if err := f.dirFS.dir.err(); err != nil {
 		return err
 	}
-	err := f.fs.withReserve(func() error { return f.File.Truncate(size) })
-	return f.fs.checkAllowingFull(err, fs.ErrClosed)
+	err := f.dirFS.withReserve(func() error { return f.File.Truncate(size) })
+	return f.dirFS.checkAllowingFull(err, fs.ErrClosed)
 }
 
 func (f *watchedFile) Allocate(size int64) error {
-	if err := f.fs.dir.err(); err != nil {
+	if err := f.dirFS.dir.err(); err != nil {
 		return err
 	}
-	err := f.fs.track(func() error { return f.File.Allocate(size) })
-	return f.fs.checkAllowingFull(err, fs.ErrClosed)
+	err := f.dirFS.track(func() error { return f.File.Allocate(size) })
+	return f.dirFS.checkAllowingFull(err, fs.ErrClosed)
 }
 
 func (f *watchedFile) Size() (int64, error) {
-	if err := f.fs.dir.err(); err != nil {
+	if err := f.dirFS.dir.err(); err != nil {
 		return 0, err
 	}
 	n, err := f.File.Size()
-	return n, f.fs.check(err, fs.ErrClosed)
+	return n, f.dirFS.check(err, fs.ErrClosed)
 }
 
 // Close always closes the file. Data that was not synced was never promised to be durable, so
@@ -145,7 +145,7 @@ func (f *watchedFile) Size() (int64, error) {
 // Close does not wait for a directory that hangs. The cache of open files is shared, so a caller that works on a healthy directory
 // may have to close this file to make room.
 func (f *watchedFile) Close() error {
-	if f.fs.dir.Hangs() {
+	if f.dirFS.dir.Hangs() {
 		go f.File.Close()
 		return nil
 	}

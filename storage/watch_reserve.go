@@ -36,7 +36,7 @@ func (w *watchedFS) withReserveAbove(floor int64, op func() error) error {
 //   - Other writes of records get none here. After a failed append, the log itself asks for a part of the reserve, depending on the
 //     priority of the append (diskSpace.Release).
 func (f *watchedFile) reserveFloor() (floor int64, mayUse bool) {
-	if !f.records {
+	if !f.hasRecords {
 		return 0, true
 	}
 	if isCompaction := strings.HasSuffix(f.Name(), ".cleaned"); !isCompaction {
@@ -45,7 +45,7 @@ func (f *watchedFile) reserveFloor() (floor int64, mayUse bool) {
 	// Each priority of appends has a floor, and Draining is the lowest priority that may use the reserve at all. A compaction gets
 	// the same floor, so that it leaves the parts for the more important appends untouched.
 	const lowestWithReserve = commitlog.Draining
-	return f.fs.dir.space.floor(lowestWithReserve), true
+	return f.dirFS.dir.space.floor(lowestWithReserve), true
 }
 
 // holdsRecords reports whether a file has records. Only such files are large enough to use up the reserve. They are:
