@@ -12,23 +12,24 @@ import (
 	"github.com/twmb/avro"
 )
 
-// avroCodec decodes the Avro records of one schema to JSON.
+// avroCodec decodes the payloads of one Avro schema to JSON. A payload is the encoded key or value of a Kafka record.
 type avroCodec struct {
-	// schema is a wrapper around the registry's schema and its references, because the library would resolve the references too
-	// slowly. The wrapper is a record with two fields. The first field exists only to define the named types. Its type is a union of
-	// null and a record with all these types, and decode selects null. The second field, "value", has the type of the records.
+	// schema wraps the registry's schema and its references in one Avro record, because the library would resolve the references too
+	// slowly. The field "types" exists only to define the named types, and its value is always null:
+	//
+	//	record Whole { union { null, ALL_NAMED_TYPES } types; TYPE_OF_THE_PAYLOAD value; }
 	schema *avro.Schema
-	root   *avro.SchemaNode            // the type of a record
+	root   *avro.SchemaNode            // the type of a payload
 	named  map[string]*avro.SchemaNode // the definitions of the named types
 }
 
-// decode returns a record as JSON. If bytes are left over, it returns both the JSON and an error.
+// decode returns a payload as JSON. If bytes are left over, it returns both the JSON and an error.
 func (c *avroCodec) decode(payload []byte) ([]byte, error) {
-	if c.root.Type == "bytes" { // Confluent's serializers write a record of this type as it is, without Avro's length
+	if c.root.Type == "bytes" { // Confluent's serializers write a payload of this type as it is, without Avro's length
 		return marshal(c.toOutput(payload, c.root))
 	}
-	// Count the values first, because the library reserves memory for as many items as an array claims, so a small record could take
-	// any amount of memory. The counter also finds the field in which a record is malformed, and leaves the unread bytes in counter.rest.
+	// Count the values first, because the library reserves memory for as many items as an array claims, so a small payload could take
+	// any amount of memory. The counter also finds the field in which a payload is malformed, and leaves the unread bytes in counter.rest.
 	counter := avroCounter{named: c.named, rest: payload, left: maxValues}
 	const depth = 0
 	if err := counter.value(c.root, depth); err != nil {
@@ -37,7 +38,7 @@ func (c *avroCodec) decode(payload []byte) ([]byte, error) {
 		}
 		return nil, err
 	}
-	// Turn the payload into a wrapper record: the leading zero selects null for the wrapper's first field.
+	// Turn the payload into a Whole: the leading zero selects null for the field "types".
 	var whole map[string]any
 	if _, err := c.schema.Decode(append([]byte{0}, payload...), &whole, avro.AliasInput(), avro.TaggedUnions()); err != nil {
 		return nil, err
@@ -56,23 +57,8 @@ func (c *avroCodec) toOutput(value any, node *avro.SchemaNode) any {
 	// newAvro hides a logical type and a decimal's scale from the library. It stores both as strings in attributes of our own.
 	logicalType, _ := node.Props[logicalAttribute].(string)
 	switch v := value.(type) {
-	case map[string]any: // a union, a record or a map
-		if node.Type == "union" {
-			for tag, inner := range v { // this runs once: a union is a map with one entry, whose key (the tag) names the branch
-				return c.toOutput(inner, c.branch(node, tag))
-			}
-		}
-		o := make(orderedObject, 0, len(v))
-		for i := range node.Fields { // only a record has fields
-			f := &node.Fields[i]
-			o = append(o, member{f.Name, c.toOutput(v[f.Name], &f.Type)})
-		}
-		if node.Type == "map" {
-			for _, key := range slices.Sorted(maps.Keys(v)) {
-				o = append(o, member{key, c.toOutput(v[key], node.Values)})
-			}
-		}
-		return o
+	case map[string]any:
+		return c.membersToOutput(v, node)
 	case []any:
 		for i := range v {
 			v[i] = c.toOutput(v[i], node.Items)
@@ -93,6 +79,28 @@ func (c *avroCodec) toOutput(value any, node *avro.SchemaNode) any {
 		}
 	}
 	return value
+}
+
+// membersToOutput is toOutput for the three Avro types that the library decodes to a Go map: union, map and record.
+func (c *avroCodec) membersToOutput(members map[string]any, node *avro.SchemaNode) any {
+	if node.Type == "union" {
+		for tag, inner := range members { // a union has one member, whose key (the tag) names the branch
+			return c.toOutput(inner, c.branch(node, tag))
+		}
+	}
+	o := make(orderedObject, 0, len(members))
+	if node.Type == "map" {
+		for _, key := range slices.Sorted(maps.Keys(members)) {
+			o = append(o, member{key, c.toOutput(members[key], node.Values)})
+		}
+		return o
+	}
+	// The type is a record.
+	for i := range node.Fields {
+		f := &node.Fields[i]
+		o = append(o, member{f.Name, c.toOutput(members[f.Name], &f.Type)})
+	}
+	return o
 }
 
 // branch returns the branch of a union that a tag selects. For a named type the library's tag is its name, and otherwise a kind

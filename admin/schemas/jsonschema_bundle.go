@@ -26,8 +26,8 @@ type part struct {
 	patternSize int                // the size of the regular expression in the keyword "pattern"
 	byPattern   []patternProperty  // the entries of the keyword "patternProperties"
 	nameCost    int                // the survey's cost for the property names that the keywords list
-	// extraChecks are for the keywords that were left out, or that the library cannot apply to every value. Their parameter effect
-	// says what a mismatch of the value means for the whole record (see mismatchEffect).
+	// extraChecks are for the keywords that were left out, or that the library cannot apply to every value. A mismatchEffect tells
+	// a check whether the whole record fails if this value does not fit.
 	extraChecks []func(s *survey, value any, effect mismatchEffect)
 }
 
@@ -43,7 +43,7 @@ type bundler struct {
 	*bundle
 	documents       *documents // the original schema and its references
 	definitions     map[string]*jsonschema.Schema
-	definitionNames map[uintptr]string // the name in definitions of each target, by its identity
+	definitionNames map[uintptr]string // each target's name in definitions, by its identity: the pointer of its Go map
 	queue           []func()           // each function copies one target, and may queue more
 
 	// A schema may be hostile, so the work has two budgets.
@@ -51,15 +51,15 @@ type bundler struct {
 	schemasLeft      int // each copy costs 1, and long lists and paths cost extra; below 0, the whole schema is too large
 }
 
-// newBundle builds the bundle of the schema in s. It adds the bundle's memory to s.size, by which the cache of schemas is limited.
+// newBundle builds the bundle of the schema in s. It also raises s.size, so that the limit of the schema cache covers the bundle.
 func newBundle(s *sources) (*bundle, error) {
 	const (
 		mostSchemas      = 20_000
 		mostInstructions = 100_000
-		// Estimates in bytes of memory. s.size is in bytes of schema text, and one such byte stands for about 10 bytes of memory.
+		// Estimates of memory.
 		bytesPerInstruction = 40
 		bytesPerSchema      = 1000
-		bytesPerSizeUnit    = 10
+		bytesPerSizeUnit    = 10 // s.size counts bytes of schema text, each of which takes about this much memory
 	)
 	d, err := newDocuments(s.texts)
 	if err != nil {
@@ -81,7 +81,8 @@ func newBundle(s *sources) (*bundle, error) {
 		return nil, errSchemaSize
 	}
 	instructions := mostInstructions - max(b.instructionsLeft, 0)
-	s.size += (bytesPerInstruction*instructions + bytesPerSchema*len(b.parts)) / bytesPerSizeUnit
+	memory := bytesPerInstruction*instructions + bytesPerSchema*len(b.parts)
+	s.size += memory / bytesPerSizeUnit
 	b.root.Schema = "https://json-schema.org/draft/2020-12/schema"
 	b.root.Defs = b.definitions
 	b.resolved, err = b.root.Resolve(nil)
@@ -152,13 +153,13 @@ func (b *bundler) fill(to *jsonschema.Schema, from subschema, path string) {
 	}
 }
 
-// leaveOut adds an extra check that marks every value as not fully checked, with the given error as the reason.
-func (p *part) leaveOut(why error) {
+// markUnchecked adds an extra check that marks every value as not fully checked, with the given error as the reason.
+func (p *part) markUnchecked(why error) {
 	p.extraChecks = append(p.extraChecks, func(s *survey, _ any, effect mismatchEffect) { s.noteSkipped(effect, why) })
 }
 
-// leaveOutFor is like leaveOut, but only for values of type T.
-func leaveOutFor[T any](p *part, why error) {
+// markUncheckedFor is like markUnchecked, but only for values of type T.
+func markUncheckedFor[T any](p *part, why error) {
 	p.extraChecks = append(p.extraChecks, func(s *survey, value any, effect mismatchEffect) {
 		if _, is := value.(T); is {
 			s.noteSkipped(effect, why)

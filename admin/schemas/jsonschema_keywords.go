@@ -15,14 +15,18 @@ import (
 )
 
 // schemaCopy copies the keywords of one JSON Schema, of any draft, to the validation library's form of draft 2020-12. It drops those
-// with an argument of the wrong type. If it leaves out a keyword that the library cannot apply, it notes that in part, so that
-// records count as not fully checked.
+// with an argument of the wrong type. It also leaves out the keywords that the library cannot apply. It then calls markUnchecked, so
+// that the user learns that a record was not fully checked.
 type schemaCopy struct {
+	// The bundler copies the whole document, with one schemaCopy for each nested schema. It has two budgets against hostile documents:
+	// schemasLeft for the number of copies, and instructionsLeft for the size of the compiled regular expressions.
 	*bundler
-	keywords jsonObject
-	draft    draft
-	to       *jsonschema.Schema
-	part     *part
+	keywords jsonObject         // the original
+	draft    draft              // the draft of the original
+	to       *jsonschema.Schema // the copy
+	// part has our own notes on the copy: its path, the checks that we run ourselves, and sizes from which we estimate how long the
+	// library will take to validate a record.
+	part *part
 }
 
 func (c schemaCopy) copyKeywords() {
@@ -50,24 +54,24 @@ func (c schemaCopy) argument(keyword string, since draft) any {
 	return c.keywords[keyword]
 }
 
-// child copies a schema that is nested in this one. The path of the copy is this schema's path, followed by step.
-func (c schemaCopy) child(value any, step string) *jsonschema.Schema {
+// copyChild copies a schema that is nested in this one. The path of the copy is this schema's path, followed by step.
+func (c schemaCopy) copyChild(value any, step string) *jsonschema.Schema {
 	return c.copy(subschema{value, c.draft}, c.part.path+"/"+step)
 }
 
-// one copies the argument of a keyword that takes one schema, such as "not".
-func (c schemaCopy) one(keyword string, since draft) *jsonschema.Schema {
+// copySchemaOf copies the argument of a keyword that takes one schema, such as "not".
+func (c schemaCopy) copySchemaOf(keyword string, since draft) *jsonschema.Schema {
 	if c.argument(keyword, since) == nil {
 		return nil
 	}
-	return c.child(c.keywords[keyword], keyword)
+	return c.copyChild(c.keywords[keyword], keyword)
 }
 
-// list copies the argument of a keyword that takes a list of schemas, such as "allOf".
-func (c schemaCopy) list(keyword string, since draft) (copies []*jsonschema.Schema) {
+// copySchemaListOf copies the argument of a keyword that takes a list of schemas, such as "allOf".
+func (c schemaCopy) copySchemaListOf(keyword string, since draft) (copies []*jsonschema.Schema) {
 	items, _ := c.argument(keyword, since).([]any)
 	for i := 0; i < len(items) && c.schemasLeft >= 0; i++ {
-		copies = append(copies, c.child(items[i], keyword+"/"+strconv.Itoa(i)))
+		copies = append(copies, c.copyChild(items[i], keyword+"/"+strconv.Itoa(i)))
 	}
 	return copies
 }
@@ -75,12 +79,12 @@ func (c schemaCopy) list(keyword string, since draft) (copies []*jsonschema.Sche
 // In the budget bundler.schemasLeft, this many entries of a list or an object cost as much as one schema.
 const schemaEntriesPerCost = 20
 
-// each calls add for the members of a keyword, in the order of their names.
-func (c schemaCopy) each(keyword string, since draft, add func(name string, value any)) {
+// forEachMember calls add for the members of a keyword, in the order of their names.
+func (c schemaCopy) forEachMember(keyword string, since draft, add func(name string, value any)) {
 	members, _ := c.argument(keyword, since).(jsonObject)
 	c.schemasLeft -= len(members) / schemaEntriesPerCost
 	for _, name := range slices.Sorted(maps.Keys(members)) {
-		c.part.nameCost += 1 + len(name)/16 // the survey counts 16 bytes of text like one value
+		c.part.nameCost += 1 + len(name)/stepBytes // many or long names make a validation slower
 		add(name, members[name])
 	}
 }
@@ -97,9 +101,9 @@ func (c schemaCopy) texts(list any) (all []string) {
 	return all
 }
 
-// count returns the argument of a keyword such as "maxItems", or nil. A JSON number can have any size, so count clamps it to fit
+// sizeLimit returns the argument of a keyword such as "maxItems", or nil. A JSON number can have any size, so it is clamped to fit
 // into an int. All negative limits have the same effect, and become −1.
-func (c schemaCopy) count(keyword string, since draft) *int {
+func (c schemaCopy) sizeLimit(keyword string, since draft) *int {
 	given, has := c.argument(keyword, since).(json.Number)
 	if !has {
 		return nil
@@ -125,11 +129,11 @@ func (c schemaCopy) copyReference() (has bool) {
 		}
 	}
 	if why != nil {
-		c.part.leaveOut(why)
+		c.part.markUnchecked(why)
 		// The two "unevaluated" keywords apply to what no other keyword has checked. The missing target might have checked any
 		// item or property, so they get the schema true, which allows all.
-		c.to.UnevaluatedItems = c.child(true, "")
-		c.to.UnevaluatedProperties = c.child(true, "")
+		c.to.UnevaluatedItems = c.copyChild(true, "")
+		c.to.UnevaluatedProperties = c.copyChild(true, "")
 	}
 	return has
 }
@@ -143,7 +147,7 @@ func (c schemaCopy) copyType() {
 	to.Types = lists.Distinct(typeNames)
 	for _, name := range to.Types {
 		if !slices.Contains([]string{"null", "boolean", "integer", "number", "string", "array", "object"}, name) {
-			c.part.leaveOut(fmt.Errorf("the type %.100q is not known", name))
+			c.part.markUnchecked(fmt.Errorf("the type %.100q is not known", name))
 			to.Types = nil
 			break
 		}
@@ -186,14 +190,14 @@ func (c schemaCopy) copyNumberLimits() {
 
 func (c schemaCopy) copySizeLimits() {
 	to := c.to
-	to.MinLength = c.count("minLength", draft4)
-	to.MaxLength = c.count("maxLength", draft4)
-	to.MinItems = c.count("minItems", draft4)
-	to.MaxItems = c.count("maxItems", draft4)
-	to.MinContains = c.count("minContains", draft2019)
-	to.MaxContains = c.count("maxContains", draft2019)
-	to.MinProperties = c.count("minProperties", draft4)
-	to.MaxProperties = c.count("maxProperties", draft4)
+	to.MinLength = c.sizeLimit("minLength", draft4)
+	to.MaxLength = c.sizeLimit("maxLength", draft4)
+	to.MinItems = c.sizeLimit("minItems", draft4)
+	to.MaxItems = c.sizeLimit("maxItems", draft4)
+	to.MinContains = c.sizeLimit("minContains", draft2019)
+	to.MaxContains = c.sizeLimit("maxContains", draft2019)
+	to.MinProperties = c.sizeLimit("minProperties", draft4)
+	to.MaxProperties = c.sizeLimit("maxProperties", draft4)
 }
 
 func (c schemaCopy) copyPattern() {
@@ -203,7 +207,7 @@ func (c schemaCopy) copyPattern() {
 	}
 	p, err := translatePattern(given, &c.instructionsLeft)
 	if err != nil {
-		leaveOutFor[string](c.part, err)
+		markUncheckedFor[string](c.part, err) // a pattern applies only to strings, so other values are still fully checked
 		return
 	}
 	c.to.Pattern = p.text
@@ -213,36 +217,38 @@ func (c schemaCopy) copyPattern() {
 // copyApplicators copies the keywords that apply nested schemas to a value or to its items.
 func (c schemaCopy) copyApplicators() {
 	to := c.to
-	to.AllOf = c.list("allOf", draft4)
-	to.AnyOf = c.list("anyOf", draft4)
-	to.OneOf = c.list("oneOf", draft4)
-	to.Not = c.one("not", draft4)
-	to.If = c.one("if", draft7)
+	to.AllOf = c.copySchemaListOf("allOf", draft4)
+	to.AnyOf = c.copySchemaListOf("anyOf", draft4)
+	to.OneOf = c.copySchemaListOf("oneOf", draft4)
+	to.Not = c.copySchemaOf("not", draft4)
+	to.If = c.copySchemaOf("if", draft7)
 	if to.If != nil {
-		to.Then = c.one("then", draft7)
-		to.Else = c.one("else", draft7)
+		to.Then = c.copySchemaOf("then", draft7)
+		to.Else = c.copySchemaOf("else", draft7)
 	}
 	if _, isTuple := c.keywords["items"].([]any); isTuple { // the form before draft 2020-12, which has renamed both keywords
-		to.PrefixItems = c.list("items", draft4)
-		to.Items = c.one("additionalItems", draft4)
+		to.PrefixItems = c.copySchemaListOf("items", draft4)
+		to.Items = c.copySchemaOf("additionalItems", draft4)
 	} else {
-		to.PrefixItems = c.list("prefixItems", draft2020)
-		to.Items = c.one("items", draft4)
+		to.PrefixItems = c.copySchemaListOf("prefixItems", draft2020)
+		to.Items = c.copySchemaOf("items", draft4)
 	}
-	to.Contains = c.one("contains", draft6)
-	to.PropertyNames = c.one("propertyNames", draft6)
+	to.Contains = c.copySchemaOf("contains", draft6)
+	to.PropertyNames = c.copySchemaOf("propertyNames", draft6)
 	if to.UnevaluatedItems == nil { // otherwise copyReference has set both to allow all
-		to.UnevaluatedItems = c.one("unevaluatedItems", draft2019)
-		to.UnevaluatedProperties = c.one("unevaluatedProperties", draft2019)
+		to.UnevaluatedItems = c.copySchemaOf("unevaluatedItems", draft2019)
+		to.UnevaluatedProperties = c.copySchemaOf("unevaluatedProperties", draft2019)
 	}
 }
 
 // copyProperties copies the keywords about the properties of an object.
 func (c schemaCopy) copyProperties() {
 	to := c.to
-	c.each("properties", draft4, func(name string, value any) { put(&to.Properties, name, c.child(value, "properties/"+name)) })
+	c.forEachMember("properties", draft4, func(name string, value any) {
+		put(&to.Properties, name, c.copyChild(value, "properties/"+name))
+	})
 	var unusable error
-	c.each("patternProperties", draft4, func(given string, value any) {
+	c.forEachMember("patternProperties", draft4, func(given string, value any) {
 		p, err := translatePattern(given, &c.instructionsLeft)
 		if err == nil && to.PatternProperties[p.text] != nil {
 			err = fmt.Errorf("the pattern %.100q is there twice", given)
@@ -251,17 +257,17 @@ func (c schemaCopy) copyProperties() {
 			unusable = err
 			return
 		}
-		put(&to.PatternProperties, p.text, c.child(value, "patternProperties/"+p.text))
+		put(&to.PatternProperties, p.text, c.copyChild(value, "patternProperties/"+p.text))
 		c.part.byPattern = append(c.part.byPattern, patternProperty{
 			Regexp: regexp.MustCompile(p.text),
 			size:   p.size,
 			schema: to.PatternProperties[p.text],
 		})
 	})
-	to.AdditionalProperties = c.one("additionalProperties", draft4)
+	to.AdditionalProperties = c.copySchemaOf("additionalProperties", draft4)
 	if unusable != nil { // without all patterns, it is unknown which properties are additional
-		leaveOutFor[jsonObject](c.part, unusable)
-		to.AdditionalProperties = c.child(true, "")
+		markUncheckedFor[jsonObject](c.part, unusable)
+		to.AdditionalProperties = c.copyChild(true, "")
 	}
 }
 
@@ -272,12 +278,12 @@ func (c schemaCopy) copyDependencies() {
 		if _, isList := value.([]any); isList {
 			put(&to.DependentRequired, name, append(to.DependentRequired[name], c.texts(value)...))
 		} else {
-			put(&to.DependentSchemas, name, c.child(value, "dependentSchemas/"+name))
+			put(&to.DependentSchemas, name, c.copyChild(value, "dependentSchemas/"+name))
 		}
 	}
-	c.each("dependencies", draft4, depend)
-	c.each("dependentRequired", draft2019, depend)
-	c.each("dependentSchemas", draft2019, depend)
+	c.forEachMember("dependencies", draft4, depend)
+	c.forEachMember("dependentRequired", draft2019, depend)
+	c.forEachMember("dependentSchemas", draft2019, depend)
 }
 
 func put[V any](m *map[string]V, name string, value V) {

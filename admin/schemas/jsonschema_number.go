@@ -8,9 +8,12 @@ import (
 	"math/big"
 )
 
-// The library that validates JSON Schema compares numbers as float64, which rounds them. This file adds exact checks of bounds and
-// of multipleOf to a part, which stands for one subschema. These checks report the violations that the library will miss. They run
-// before the library validates a record, during a walk over the record that is called a survey.
+// The library that validates JSON Schema compares numbers as float64, which rounds them. So this file has exact checks for bounds and
+// for multipleOf. Each subschema has a *part, which keeps such extra checks. A *survey runs them on a record before the library does
+// its validation.
+//
+// A check reports only the violations that the library will miss. It leaves the others to the library, because only the library
+// can decide what a violation inside "anyOf" or "not" means for the whole record.
 
 // boundSide tells a lower bound from an upper one. Its value is the direction in which the forbidden numbers lie.
 type boundSide int
@@ -25,33 +28,36 @@ func (side boundSide) isBeyond(order int) bool { return order == int(side) }
 
 // addBound returns the float64 that the library gets for a bound, or nil. If a float64 cannot hold the bound exactly, the library
 // gets a slightly looser bound, and addBound adds an extra check that finds the values between the two.
+//
+// For example, with "maximum": 0.1 the library gets 0.10000000000000002. It refuses 0.2, but accepts 0.10000000000000001, which
+// the extra check reports.
 func (p *part) addBound(keyword string, argument any, side boundSide, exclusive bool) *float64 {
-	given, has := argument.(json.Number)
+	boundText, has := argument.(json.Number)
 	if !has {
 		return nil
 	}
-	exactBound := parseNumber(given)
-	nearest, _ := given.Float64()
-	if isExactFloat(given, nearest) {
+	exactBound := parseNumber(boundText)
+	nearest, _ := boundText.Float64()
+	if isExactFloat(boundText, nearest) {
 		return &nearest
 	}
 	libraryBound := math.Nextafter(nearest, math.Inf(int(side))) // moves the bound by one float64, so that it forbids fewer numbers
 	p.extraChecks = append(p.extraChecks, func(s *survey, value any, effect mismatchEffect) {
-		text, isNumber := value.(json.Number)
+		valueText, isNumber := value.(json.Number)
 		if !isNumber {
 			return
 		}
-		if ok := s.spend(1 + len(text)/16); !ok { // the survey's limit of work is used up
+		if ok := s.spend(1 + len(valueText)/stepBytes); !ok { // the survey's limit of work is used up
 			return
 		}
-		rounded, _ := text.Float64()
-		// A value equal to libraryBound counts as accepted, even if the bound is exclusive. At worst, the library and this check
-		// then both refuse the value.
-		libraryAccepts := !side.isBeyond(cmp.Compare(rounded, libraryBound))
-		order := parseNumber(text).compare(exactBound)
-		violates := side.isBeyond(order) || (order == 0 && exclusive)
-		if libraryAccepts && violates {
-			s.noteViolation(p, effect, fmt.Errorf("%s: the bound %.100s does not allow %.100s", keyword, given, text))
+		libraryValue, _ := valueText.Float64()
+		if side.isBeyond(cmp.Compare(libraryValue, libraryBound)) {
+			return // the library will refuse the value itself
+		}
+		// A value equal to an exclusive libraryBound gets here too. The library and this check then both refuse it.
+		order := parseNumber(valueText).compare(exactBound)
+		if side.isBeyond(order) || (order == 0 && exclusive) {
+			s.noteViolation(p, effect, fmt.Errorf("%s: the bound %.100s does not allow %.100s", keyword, boundText, valueText))
 		}
 	})
 	if math.IsInf(libraryBound, 0) { // the bound is outside the range of float64, so only the extra check applies it

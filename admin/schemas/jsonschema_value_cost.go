@@ -8,8 +8,12 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 )
 
-// This file estimates the work of the JSON Schema library for reading whole values. The unit is a step: about the work for one
-// value, or for stepBytes of text. The length of the library's error text, errorSize, is in steps too.
+// The JSON Schema library cannot be interrupted. So a survey first estimates the library's work for a record, and a record that would
+// take too long is not validated. The survey has a budget of steps. A step is about the work for one value, or for stepBytes of text.
+// survey.spend takes steps from the budget, and returns false once it is exceeded.
+//
+// This file counts the steps for reading whole values. A schemaVisit embeds the survey, and adds the current schema. Its errorSize is
+// the length of the error text that the library might build, also in steps.
 
 // countValueKeywords counts the work for the keywords that make the library read a whole value, such as enum. Their errors quote
 // the value and the keyword's argument.
@@ -21,8 +25,8 @@ func (v *schemaVisit) countValueKeywords(value any) {
 	}
 	// The library parses the numbers in a value again for each comparison, with an entry of enum or with another item.
 	if _, isString := value.(string); !isString {
-		// Each entry of enum counts as one more reading of the value. For uniqueItems, an array of n items may be read n times, but
-		// those readings count only at a discount.
+		// Each entry of enum counts as one more reading of the value. For uniqueItems, an array of n items is read n times only in the
+		// worst case, in which all items have the same hash. Those readings count at a discount.
 		const uniqueItemsDiscount = 32 // this many readings count as one
 		itemCount := itemsComparedInPairs(schema, value)
 		rereadings := len(schema.Enum) + itemCount/uniqueItemsDiscount

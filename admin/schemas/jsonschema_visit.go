@@ -6,13 +6,22 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 )
 
+// The JSON Schema library cannot be interrupted, and it gets some keywords wrong. So a survey walks each record with its schema first.
+// It estimates the library's work, to avoid a validation that would take too long. And it runs our own "extra checks" for those keywords.
+//
+// An extra check must know what it means for the whole record if a value does not fit. That is the mismatchEffect. It depends on the
+// keywords above the value's schema. In ascending order:
+//   - mismatchFatal: the record does not fit either, as below "allOf".
+//   - mismatchMayPass: the record may still fit, as below "anyOf".
+//   - mismatchMayHelp: the mismatch may be what makes the record fit, as below "not".
+//
+// Below several keywords, the greatest effect applies. An "anyOf" inside a "not" has mismatchMayHelp.
+
 // visit estimates the work of the validation library for one value and one JSON Schema, and spends it from s.stepsLeft. A step is
 // about the work for one value, or for stepBytes of text. All rates in this file are rough.
 //
 // Much of the work is for error texts: the library builds one for each mismatch, even in an alternative that it then drops. So visit
 // returns the length, in steps, of the longest error that the library might build.
-//
-// effect says what a mismatch of this value means for the whole record. It is only passed on to the schema's extra checks.
 func (s *survey) visit(schema *jsonschema.Schema, value any, effect mismatchEffect, depth int) (errorSize int) {
 	const (
 		stepsPerVisit    = 2
@@ -36,7 +45,7 @@ func (s *survey) visit(schema *jsonschema.Schema, value any, effect mismatchEffe
 type schemaVisit struct {
 	*survey
 	schema *jsonschema.Schema
-	part   *part
+	part   *part // our own notes on the schema, such as its path and its extra checks
 	effect mismatchEffect
 	depth  int
 	// errorSize is an upper estimate for the schema's error. The library returns only the first error of the subschemas, so only the
@@ -44,11 +53,10 @@ type schemaVisit struct {
 	errorSize int
 }
 
-// descend visits a value with each of the subschemas, which may be nil. ofKeyword is the effect of the keyword that has them.
-// Of two effects, the greater is the less certain, and prevails.
-func (v *schemaVisit) descend(ofKeyword mismatchEffect, value any, subschemas ...*jsonschema.Schema) {
+// descend visits a value with each of the subschemas of a keyword. They may be nil.
+func (v *schemaVisit) descend(keywordEffect mismatchEffect, value any, subschemas ...*jsonschema.Schema) {
 	for i := 0; i < len(subschemas) && v.stepsLeft >= 0; i++ {
-		size := v.visit(subschemas[i], value, max(v.effect, ofKeyword), v.depth+1)
+		size := v.visit(subschemas[i], value, max(v.effect, keywordEffect), v.depth+1)
 		v.errorSize = max(v.errorSize, size)
 	}
 }
@@ -75,7 +83,7 @@ func (v *schemaVisit) countKeywords(value any) {
 	v.descend(mismatchFatal, value, schema.AllOf...)
 	v.descend(mismatchMayPass, value, schema.Then, schema.Else)
 	v.descend(mismatchMayHelp, value, schema.Not, schema.If)
-	v.descend(mismatchMayHelp, value, schema.OneOf...) // all alternatives but one must differ
+	v.descend(mismatchMayHelp, value, schema.OneOf...) // the value must fail all alternatives but one
 	switch value := value.(type) {
 	case string:
 		const valueMatchWorkPerStep = 256 // the work of a regular expression is its size times the length of the string

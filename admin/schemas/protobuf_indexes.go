@@ -35,22 +35,26 @@ func cutVarint(b []byte) (n int64, rest []byte) {
 	return n, b[size:]
 }
 
-// findMessage returns the message that the indexes name. The parser generates a synthetic message for each map or group in a .proto
-// text, and writers disagree on whether the indexes count those. So findMessage tries three numberings. One is probably wrong if it
-// leads to no message, or to the entry type of a map. If all seem wrong, the result is that of the first.
+// findMessage returns the message that the indexes name. Writers disagree on whether the indexes count two kinds of messages:
+//   - A map entry is the type of the key-value pairs of a map.
+//   - A synthetic message is one that the parser has generated for a map or a group in a .proto text. A map entry is not synthetic
+//     if the text declares it, or if the schema came as a binary descriptor.
+//
+// So findMessage tries three numberings. One is probably wrong if it leads to no message, or to a map entry. If all seem wrong, the
+// result is that of the first.
 func (c *protobufCodec) findMessage(indexes []int64) (protoreflect.MessageDescriptor, error) {
 	isPlausible := func(m protoreflect.MessageDescriptor) bool { return m != nil && !c.traits(m).isMapEntry }
 
-	// Confluent's Java deserializer skips the synthetic messages.
+	// 1. Count all but the synthetic messages, as Confluent's Java deserializer does.
 	usual, usualErr := c.messageAt(indexes, func(t *traits) bool { return !t.isSynthetic })
 	if isPlausible(usual) {
 		return usual, nil
 	}
-	// Count all messages.
+	// 2. Count all messages.
 	if m, _ := c.messageAt(indexes, func(*traits) bool { return true }); isPlausible(m) {
 		return m, nil
 	}
-	// Count groups, but skip all entry types of maps. In a binary descriptor, or if written by hand, those are not marked as synthetic.
+	// 3. Count all but the map entries.
 	if m, _ := c.messageAt(indexes, func(t *traits) bool { return !t.isMapEntry }); isPlausible(m) {
 		return m, nil
 	}
