@@ -37,39 +37,22 @@ func (h *topicHandlers) deleteTopics(
 	places := map[string][]int{} // for each name, its indexes in the response; a request may repeat a topic
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		known, exists := lookUp(s, t)
-		if exists && t.Topic == nil { // the request has only the id; the response reveals the name only to a sender who may describe it
-			if !authorizeOne(r, acl.Describe, acl.Topic, known.Name) {
-				t.ErrorCode = kerr.TopicAuthorizationFailed.Code
-				continue
-			}
-			t.Topic = &known.Name
+		t.ErrorCode = resolveTopicToDelete(r, s, t)
+		if t.ErrorCode != 0 {
+			continue
 		}
-		hasName := t.Topic != nil
-		hasID := t.TopicID != [16]byte{}
-		switch {
-		case hasName && !authorizeOne(r, acl.Delete, acl.Topic, *t.Topic):
-			t.ErrorCode = kerr.TopicAuthorizationFailed.Code
-		case exists:
-			t.Topic = &known.Name
-			// A relay topic copies its records to target topics. If a target is deleted, the copies go to a topic for failed
-			// records instead. A sender without the right to read the target could delete it, and then read the copies in
-			// that other topic. checkNoLeak refuses such a deletion.
-			if err := relayTargets.checkNoLeak(known.Name); err != nil {
-				t.ErrorCode, t.ErrorMessage = h.codes.withMessage(err)
-				continue
-			}
-			if places[known.Name] == nil {
-				names = append(names, known.Name)
-			}
-			places[known.Name] = append(places[known.Name], i)
-		case hasID: // the id is unknown, so there is no name for which ACLs could be checked
-			t.ErrorCode = kerr.UnknownTopicID.Code
-		case !hasName: // the entry has neither a name nor an id
-			t.ErrorCode = kerr.TopicAuthorizationFailed.Code // as in Kafka
-		default:
-			t.ErrorCode = kerr.UnknownTopicOrPartition.Code
+		name := *t.Topic
+		// A relay topic copies its records to target topics. If a target is deleted, the copies go to a topic for failed
+		// records instead. A sender without the right to read the target could delete it, and then read the copies in
+		// that other topic. checkNoLeak refuses such a deletion.
+		if err := relayTargets.checkNoLeak(name); err != nil {
+			t.ErrorCode, t.ErrorMessage = h.codes.withMessage(err)
+			continue
 		}
+		if places[name] == nil {
+			names = append(names, name)
+		}
+		places[name] = append(places[name], i)
 	}
 	if len(names) == 0 {
 		return nil
@@ -115,13 +98,33 @@ func (h *topicHandlers) deleteRefusal(version int16, list []kmsg.DeleteTopicsRes
 	return 0
 }
 
-// lookUp finds a topic by its id, or else by its name.
-func lookUp(s *cluster.Snapshot, t *kmsg.DeleteTopicsResponseTopic) (*cluster.Topic, bool) {
-	if t.TopicID != [16]byte{} {
-		return s.TopicByID(t.TopicID)
+// resolveTopicToDelete returns an error code, or 0 if the entry's topic exists and the sender may delete it. If the entry has an id,
+// it fills in the topic's name, but only for a sender who may describe the topic.
+func resolveTopicToDelete(r *server.Request, s *cluster.Snapshot, t *kmsg.DeleteTopicsResponseTopic) int16 {
+	byID := t.TopicID != [16]byte{}
+	if byID {
+		known, exists := s.TopicByID(t.TopicID)
+		if !exists { // there is no name for which ACLs could be checked
+			return kerr.UnknownTopicID.Code
+		}
+		if !authorizeOne(r, acl.Describe, acl.Topic, known.Name) {
+			return kerr.TopicAuthorizationFailed.Code
+		}
+		t.Topic = &known.Name
 	}
-	if t.Topic == nil {
-		return nil, false
+	if t.Topic == nil { // the entry has neither a name nor an id
+		return kerr.TopicAuthorizationFailed.Code // as in Kafka
 	}
-	return s.Topic(*t.Topic)
+	if !authorizeOne(r, acl.Delete, acl.Topic, *t.Topic) {
+		return kerr.TopicAuthorizationFailed.Code
+	}
+	if byID {
+		return 0
+	}
+	known, exists := s.Topic(*t.Topic)
+	if !exists {
+		return kerr.UnknownTopicOrPartition.Code
+	}
+	t.Topic = &known.Name
+	return 0
 }

@@ -35,19 +35,13 @@ type (
 func (h *shareGroupHandlers) describeShareGroupOffsets(
 	ctx context.Context, r *server.Request, req *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse,
 ) error {
-	seen := map[string]bool{}
-	groupPartitionCount := 0 // all partitions of the groups that were described so far
 	groupID := func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID }
 	allowed := authorizeAll(r, acl.Describe, acl.Group, req.Groups, groupID)
-	requestedCount := 0 // the partitions that the request lists
-	for _, g := range req.Groups {
-		for _, t := range g.Topics {
-			requestedCount += len(t.Partitions)
-		}
-	}
-	tooMany := checkNamedPartitions(h.view.Snapshot(), requestedCount)
+	errTooManyNamed := checkNamedPartitions(h.view.Snapshot(), countNamedSharePartitions(req))
 	ctx, cancel := untilDraining(ctx, r)
 	defer cancel()
+	seen := map[string]bool{}
+	describedPartitions := 0 // all partitions of the groups that were described so far
 	for i := range req.Groups {
 		g := &req.Groups[i]
 		out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
@@ -55,18 +49,27 @@ func (h *shareGroupHandlers) describeShareGroupOffsets(
 		switch {
 		case !allowed.Allows(i):
 			err = kerr.GroupAuthorizationFailed
-		case tooMany != nil:
-			err = tooMany
-		case seen[g.GroupID] && groupPartitionCount > maxRepeatedPartitions:
+		case errTooManyNamed != nil:
+			err = errTooManyNamed
+		case seen[g.GroupID] && describedPartitions > maxRepeatedPartitions:
 			err = invalidRequest("Group %s is named too often", g.GroupID)
 		default:
-			out.Topics, err = h.describeOffsets(ctx, r, g, &groupPartitionCount)
+			out.Topics, err = h.describeOffsets(ctx, r, g, &describedPartitions)
 		}
 		seen[g.GroupID] = true
 		out.ErrorCode, out.ErrorMessage = h.codes.withDescription(err)
 		resp.Groups = append(resp.Groups, out)
 	}
 	return nil
+}
+
+func countNamedSharePartitions(req *kmsg.DescribeShareGroupOffsetsRequest) (count int) {
+	for _, g := range req.Groups {
+		for _, t := range g.Topics {
+			count += len(t.Partitions)
+		}
+	}
+	return count
 }
 
 // checkNamedPartitions limits how many partitions a request about the offsets of share groups names, because each one takes memory
@@ -78,15 +81,15 @@ func checkNamedPartitions(view *cluster.Snapshot, named int) error {
 	return nil
 }
 
-// describeOffsets returns the topics of one group. It adds the number of the group's partitions to groupPartitionCount.
+// describeOffsets returns the topics of one group. It adds the number of the group's partitions to describedPartitions.
 func (h *shareGroupHandlers) describeOffsets(
-	ctx context.Context, r *server.Request, g *kmsg.DescribeShareGroupOffsetsRequestGroup, groupPartitionCount *int,
+	ctx context.Context, r *server.Request, g *kmsg.DescribeShareGroupOffsetsRequestGroup, describedPartitions *int,
 ) ([]describedShareTopic, error) {
 	initialized, err := h.groups.Partitions(g.GroupID) // the partitions in which the group has a state
 	if err != nil {
 		return nil, err
 	}
-	*groupPartitionCount += len(initialized)
+	*describedPartitions += len(initialized)
 	var topics []describedShareTopic
 	if g.Topics == nil { // null asks for all topics of the group
 		topics = allShareTopics(r, initialized)
@@ -101,6 +104,8 @@ func (h *shareGroupHandlers) describeOffsets(
 
 // fillInOffsets sets the start offset and the lag of those partitions in topics that the group has initialized. Both stay unknown for
 // the others. It reads a summary of the group's state from the share coordinators, and the high watermarks from the leaders.
+//
+// Here and below, a group.ShareOffset only identifies a partition.
 func (h *shareGroupHandlers) fillInOffsets(
 	ctx context.Context, groupID string, topics []describedShareTopic, initialized []group.ShareOffset,
 ) error {

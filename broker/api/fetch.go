@@ -42,6 +42,9 @@ func (h *fetchRecords) budgets() []budget.Usage {
 // maxUncountedPartitions is the number of partitions up to which the memory of a fetch is not counted.
 const maxUncountedPartitions = 32
 
+// fetchCost is the memory in bytes for a partition of a Fetch request while its handler runs.
+const fetchCost = 700
+
 // fetchPartitions has empty buffers for requests of up to fetch.FewResults partitions.
 var fetchPartitions = sync.Pool{New: func() any { return new([fetch.FewResults]fetch.PartitionRequest) }}
 
@@ -84,7 +87,7 @@ func (h *fetchRecords) admitAndServe(ctx context.Context, r *server.Request, par
 		work = &h.followerWork
 	}
 	if parsed.partitionCount > maxUncountedPartitions {
-		cost := int64(fetchCost * parsed.partitionCount) // fetchCost is the bytes for one partition
+		cost := int64(fetchCost * parsed.partitionCount)
 		if hasRoom := work.Take(cost); hasRoom {
 			defer work.Add(-cost) // gives the memory back
 		} else {
@@ -118,7 +121,8 @@ func (h *fetchRecords) serve(ctx context.Context, r *server.Request, parsed *fet
 	}
 	limitFetch(r.Quota(), req) // applies the quota consumer_byte_rate
 
-	// If this fetch must wait, its goroutine is free, and runs one of the woken fetches itself.
+	// The woken fetches must continue however serve ends. If this fetch gets its response now, RunInBackground takes them all, after
+	// the response. If it must wait, this goroutine is free, so the deferred Run uses it for one of them.
 	defer wakeups.Run()
 	resp, delayed := h.sessions.Fetch(ctx, req) // delayed is nil unless the fetch must wait
 	if r.Restricted() && isConsumer {           // ACLs apply to this client
@@ -138,7 +142,7 @@ func (h *fetchRecords) serve(ctx context.Context, r *server.Request, parsed *fet
 	encoder.encode(frame, &resp)
 	r.Throttle(resp.Throttled)
 	r.Send(frame)
-	wakeups.RunInBackground() // after the response, so as not to delay it; leaves nothing for the deferred Run
+	wakeups.RunInBackground() // after the response, so as not to delay it
 }
 
 // recyclePartitions returns the buffer of req's partitions to its pool, and makes sure that req no longer refers to it.

@@ -46,8 +46,11 @@ const noResumeOffset = -1
 // convertRange returns a range with the stored records from fetchOffset on, converted. stored is released at once, or together with
 // the returned range. The error wraps kerr.UnsupportedCompressionType if the first records cannot be converted.
 //
-// If stored has complete batches, but none has records for the client, resumeOffset is the offset after those batches.
-// For example, they may all be transaction markers.
+// Without an error, there are three outcomes:
+//   - A batch has records for the client. The range begins with them.
+//   - No batch has any, for example because all are transaction markers. resumeOffset is the offset after them, where the caller
+//     should read on. The range has only filling, and is what the caller sends if the log has nothing more.
+//   - stored has no complete batch. The range is empty.
 func convertRange(
 	slots *budget.Slots, stored server.Range, magic int8, fetchOffset int64, countRecords func(n int),
 ) (converted server.Range, resumeOffset int64, err error) {
@@ -74,7 +77,6 @@ func convertRange(
 		return c.asRange(), noResumeOffset, nil
 	}
 	if hasSkippedBatches := c.nextPos > startPos; hasSkippedBatches {
-		// The client can use none of the batches, so the range has nothing but filling.
 		c.size = messageHeaderBytes
 		return c.asRange(), c.offsetAfterBatch, nil
 	}
@@ -230,14 +232,13 @@ const (
 )
 
 // filling returns bytes for the rest of a range, in the memory of dst. They begin a message that is larger than restBytes, so the
-// client takes it for incomplete and ignores it. The result may be longer than restBytes, and refill shortens it.
+// client takes it for incomplete and ignores it. The result has a whole message header even if restBytes is less, and refill cuts it.
 //
 // Like Kafka, filling makes at most maxFilling bytes at once. A further call writes another header, but that lies inside the
 // message that the client ignores.
 func filling(dst []byte, restBytes int64) []byte {
-	tooLarge := restBytes + 1
-	declaredSize := max(tooLarge, record.HeaderSize)
-	length := int(max(messageHeaderBytes, min(tooLarge, maxFilling))) // how much of that message to produce
+	declaredSize := max(restBytes+1, record.HeaderSize) // the same size as Kafka declares
+	length := int(max(messageHeaderBytes, min(restBytes, maxFilling)))
 	dst = slices.Grow(dst, length)[:length]
 	clear(dst)
 	binary.BigEndian.PutUint64(dst, math.MaxUint64) // the message's offset: −1

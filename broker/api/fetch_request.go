@@ -77,8 +77,7 @@ const (
 	noSessionEpoch = -1
 )
 
-// decode reads the fields of the request, and walks its arrays once to check them. It then rewinds the readers for the
-// caller's iteration.
+// decode reads the fields of the request, checks its arrays, and prepares the caller's iteration.
 func (f *fetchRequest) decode(version int16, body []byte) error {
 	*f = fetchRequest{
 		version:      version,
@@ -87,9 +86,9 @@ func (f *fetchRequest) decode(version int16, body []byte) error {
 		maxBytes:     1<<31 - 1,
 		sessionID:    noSession,
 		sessionEpoch: noSessionEpoch,
-		r:            wire.NewReader(body, version >= 12), // these versions are flexible: each structure ends with tagged fields
 	}
-	r := &f.r         // nextTopic and nextPartition advance this reader too
+	flexible := version >= 12 // each structure ends with tagged fields
+	r := wire.NewReader(body, flexible)
 	if version < 15 { // later versions have it in a tagged field
 		f.replicaID = r.Int32()
 	}
@@ -105,27 +104,14 @@ func (f *fetchRequest) decode(version int16, body []byte) error {
 		f.sessionID = r.Int32()
 		f.sessionEpoch = r.Int32()
 	}
-	topicCount := r.ArrayLen(minFetchTopic)
-	topicsStart := *r // a copy of a reader keeps its position, so it serves to rewind
-	f.topicsLeft = topicCount
-	for f.nextTopic() {
-		for f.nextPartition() {
-			f.partitionCount++
-		}
-	}
-	forgottenStart := wire.NewReader(nil, r.Flexible()) // empty, because older versions have no forgotten topics
-	forgottenTopicCount, forgottenPartitionCount := 0, 0
+	f.topicsLeft = r.ArrayLen(minFetchTopic)
+	f.r = r // a copy of a reader keeps its own position
+	f.partitionCount, r = f.countPartitions()
+	forgottenPartitionCount := 0
 	if version >= 7 {
-		forgottenTopicCount = r.ArrayLen(minForgottenTopic)
-		forgottenStart = *r
-		f.forgotten = forgottenStart
-		f.forgottenTopicsLeft = forgottenTopicCount
-		for f.nextForgottenTopic() {
-			for f.nextForgottenPartition() {
-				forgottenPartitionCount++
-			}
-		}
-		*r = f.forgotten // continue after the last forgotten topic
+		f.forgottenTopicsLeft = r.ArrayLen(minForgottenTopic)
+		f.forgotten = r
+		forgottenPartitionCount, r = f.countForgottenPartitions()
 	}
 	if version >= 11 {
 		f.rack = r.String()
@@ -134,16 +120,33 @@ func (f *fetchRequest) decode(version int16, body []byte) error {
 	if r.Failed() {
 		return r.Err()
 	}
-	elements := topicCount + f.partitionCount + forgottenTopicCount + forgottenPartitionCount/forgottenWeight
+	elements := f.topicsLeft + f.partitionCount + f.forgottenTopicsLeft + forgottenPartitionCount/forgottenWeight
 	if elements > maxElementsIn(len(body)) {
 		return tooManyElements(elements, len(body))
 	}
-	// Rewind both iterations.
-	f.r = topicsStart
-	f.topicsLeft = topicCount
-	f.forgotten = forgottenStart
-	f.forgottenTopicsLeft = forgottenTopicCount
 	return nil
+}
+
+// countPartitions walks the topics to fetch, without changing f. rest reads what follows them. It has failed if they are malformed.
+func (f *fetchRequest) countPartitions() (count int, rest wire.Reader) {
+	walk := *f
+	for walk.nextTopic() {
+		for walk.nextPartition() {
+			count++
+		}
+	}
+	return count, walk.r
+}
+
+// countForgottenPartitions is like countPartitions, for the forgotten topics.
+func (f *fetchRequest) countForgottenPartitions() (count int, rest wire.Reader) {
+	walk := *f
+	for walk.nextForgottenTopic() {
+		for walk.nextForgottenPartition() {
+			count++
+		}
+	}
+	return count, walk.forgotten
 }
 
 // readTag reads one tagged field of the request. If it returns false, the request fails.

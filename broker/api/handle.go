@@ -12,40 +12,19 @@ import (
 
 // This file decodes requests for their handlers, and limits the memory that a request can take. The cost of a request depends on
 // its elements: the structures and strings in its arrays, such as topics, partitions and names. Decoding, looking up and encoding
-// one element takes some hundreds of bytes, and a frame of 1 MiB has room for half a million of the smallest elements. So the
+// one element can take over a kilobyte, and a frame of 1 MiB has room for half a million of the smallest elements. So the
 // elements are counted before a request is decoded.
 
 // baseElementLimit is the number of elements that every request of a client is allowed to have, whatever its size. More are
 // allowed only if their average size is realistic; see minElementBytes.
 const baseElementLimit = 50_000
 
-// minElementBytes is the minimum average size of the elements in a request with more than
-// baseElementLimit. The smallest realistic ones are those of OffsetCommit: a topic with a name of five
-// letters and one partition are two elements in 26 bytes.
+// minElementBytes is the minimum average size of the elements in a request with more than baseElementLimit. It is just below the
+// smallest realistic size, 13 bytes: in OffsetCommit, a topic with a name of five letters and one partition are two elements in 26 bytes.
 const minElementBytes = 12
 
 // maxElementsIn returns how many elements a request may have whose body has this many bytes.
 func maxElementsIn(bodyBytes int) int { return max(baseElementLimit, bodyBytes/minElementBytes) }
-
-const (
-	// The memory in bytes that a request can need until its response is sent: for each element, for each number in an
-	// array, and for each byte of its body. The values were measured for the most expensive requests.
-	elementCost = 1300
-	numberCost  = 200
-	byteCost    = 4
-	// maxCostPerByte is the most memory that any request takes for each byte of its body. It caps the estimate from the three costs
-	// above, which is too high for a request of tiny elements: those cost less than elementCost each.
-	maxCostPerByte = 64
-	// smallBody is the size up to which no memory is reserved for a request.
-	smallBody = 4 << 10
-	// minControllerElementBytes is the minimum average size of an element in requests of the controller. It lies between forged
-	// and real elements. A forged topic without a name takes 3 bytes, and can take 400 bytes of memory if it has an unknown tagged
-	// field. The smallest real elements take 7 bytes: in StopReplica, a topic with a name of one letter and one partition is two
-	// elements in 14 bytes.
-	minControllerElementBytes = 4
-	// fetchCost is the memory for a partition of a Fetch request while its handler runs.
-	fetchCost = 700
-)
 
 // tooManyElements returns the error for a request with too many elements.
 func tooManyElements(n, bodyBytes int) error {
@@ -67,6 +46,9 @@ func decodedFromController[Q kmsg.Request, S kmsg.Response](handle func(context.
 }
 
 func maxControllerElementsIn(bodyBytes int) int {
+	// This average size refuses forged topics without a name, which take 3 bytes in the request and up to 400 in memory. It accepts
+	// the controller's smallest elements, 7 bytes on average: a topic with a name of one letter and its partition in StopReplica.
+	const minControllerElementBytes = 4
 	return baseElementLimit + bodyBytes/minControllerElementBytes
 }
 
@@ -88,6 +70,19 @@ func decodedWithin[Q kmsg.Request, S kmsg.Response](
 		return nil
 	}
 }
+
+const (
+	// The memory in bytes that a request can need until its response is sent: for each element, for each number in an
+	// array, and for each byte of its body. The values were measured for the most expensive requests.
+	elementCost = 1300
+	numberCost  = 200
+	byteCost    = 4
+	// maxCostPerByte is the most memory that any request takes for each byte of its body. It caps the estimate from the three costs
+	// above, which is too high for a request of tiny elements: those cost less than elementCost each.
+	maxCostPerByte = 64
+	// smallBody is the size up to which no memory is reserved for a request.
+	smallBody = 4 << 10
+)
 
 // decode decodes a request that may have at most elementLimit elements. It first checks all counts, and reserves
 // the memory that the request and its response need.

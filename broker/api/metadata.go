@@ -135,7 +135,7 @@ func (h *metadata) byName(
 			b = w.missingTopic(b, cmp.Or(code, kerr.UnknownTopicOrPartition.Code), &name, protocol.TopicID{})
 		}
 	}
-	return w.end(b)
+	return w.tail(b)
 }
 
 // maxAutoCreated bounds how many topics one request creates.

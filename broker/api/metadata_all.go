@@ -21,7 +21,7 @@ import (
 // copies the bytes from the MetadataCache.
 type allTopics struct {
 	cache  *MetadataCache
-	toSend atomic.Pointer[topicsToSend] // set to nil if the client is too slow; see abortLateResponses
+	toSend atomic.Pointer[topicsToSend] // the cache sets it to nil if a slow client keeps too much old metadata alive
 
 	subject acl.Subject
 	count   int // the number of topics that the client may describe
@@ -30,9 +30,10 @@ type allTopics struct {
 
 // topicsToSend is the state of the cluster that a response describes.
 type topicsToSend struct {
-	writer metadataWriter
+	writer metadataWriter // encodes for the request's version and listener; has the snapshot of the cluster
 	blocks *[topicBlockCount]*topicBlock
-	// replacedBytesAtStart lets the cache compute how much outdated metadata this response keeps in memory.
+	// When topics change, the cache replaces their blocks, and adds the old memory to a running total. replacedBytesAtStart is that
+	// total when the response began. The growth since then is the outdated metadata that this response may keep alive.
 	replacedBytesAtStart int64
 }
 
@@ -56,7 +57,7 @@ func (h *metadata) appendAllTopics(r *server.Request, w *metadataWriter, respons
 	if err != nil {
 		return err
 	}
-	response.Buf = w.end(response.Buf)
+	response.Buf = w.tail(response.Buf) // the fields after the topics
 	return nil
 }
 
@@ -66,9 +67,7 @@ func (c *MetadataCache) open(w *metadataWriter, subject acl.Subject) (a *allTopi
 	a = &allTopics{cache: c, subject: subject}
 	// The response is sent after the request has ended, so its writer must not refer to the request.
 	w.sender = nil
-	// register makes a copy of w, and gives that copy the newest snapshot. The caller's w needs the same snapshot.
-	toSend := c.register(a, *w)
-	w.snapshot = toSend.writer.snapshot
+	toSend := c.register(a, w) // sets w.snapshot
 	describesAll := subject.AllowsAll(acl.Describe, acl.Topic)
 	for i, block := range toSend.blocks {
 		part := &a.parts[i]
@@ -157,8 +156,8 @@ func (a *allTopics) readPart(dst []byte, toSend *topicsToSend, i, skip int) int 
 	e := a.cache.encode(*w, block)
 	// A client can ask which operations it is allowed on each topic. The cached bytes have the answer for a client that is allowed
 	// everything. For any other client, that field must be replaced.
-	ownOperations := w.topicOperations && !a.subject.Unrestricted()
-	if part.hidden == nil && !ownOperations {
+	replacesOperations := w.topicOperations && !a.subject.Unrestricted()
+	if part.hidden == nil && !replacesOperations {
 		return copy(dst, e.bytes[skip:])
 	}
 	out := skippingCopier{dst: dst, skip: skip}
@@ -167,16 +166,16 @@ func (a *allTopics) readPart(dst []byte, toSend *topicsToSend, i, skip int) int 
 			continue
 		}
 		topic := e.topic(j)
-		if !ownOperations || out.skip >= len(topic) { // a topic that is skipped entirely needs no change
+		if !replacesOperations || out.skip >= len(topic) { // a topic that is skipped entirely needs no change
 			out.add(topic)
 			continue
 		}
-		// The operations are at the end of a topic's bytes, and have a fixed size. Replace that end.
+		// The operations are in the tail of a topic's bytes, which has a fixed size. Replace that tail.
 		var buf [8]byte
 		operations := a.subject.Allowed(acl.Topic, block.topics[j].Name).Supported(acl.Topic)
-		end := w.topicEnd(buf[:0], int32(operations))
-		out.add(topic[:len(topic)-len(end)])
-		out.add(end)
+		tail := w.appendTopicTail(buf[:0], int32(operations))
+		out.add(topic[:len(topic)-len(tail)])
+		out.add(tail)
 	}
 	return out.copied
 }

@@ -81,7 +81,7 @@ func expectTopics(t *testing.T, w *metadataWriter, topics *allTopics, size int) 
 			}
 			want = w.topic(want, topic)
 			if w.topicOperations {
-				want = w.topicEnd(want[:len(want)-len(w.topicEnd(nil, 0))], int32(allowed.Supported(acl.Topic)))
+				want = w.appendTopicTail(want[:len(want)-len(w.appendTopicTail(nil, 0))], int32(allowed.Supported(acl.Topic)))
 			}
 		}
 	}

@@ -13,9 +13,9 @@ import (
 // A response is sent from the immutable snapshot and blocks with which it began, so a slow client keeps old metadata alive. To bound
 // that memory, c.replacedBytes adds up the size of everything that has been replaced.
 
-// register adds a response about all topics to c.sending, and gives it the newest snapshot with its blocks. w is the response's
-// encoder. Call unregister when the response has been sent.
-func (c *MetadataCache) register(response *allTopics, w metadataWriter) *topicsToSend {
+// register adds a response about all topics to c.sending. It sets w.snapshot to the newest snapshot, and gives the response a copy
+// of w and that snapshot's blocks. Call unregister when the response has been sent.
+func (c *MetadataCache) register(response *allTopics, w *metadataWriter) *topicsToSend {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.view.Snapshot()
@@ -24,7 +24,7 @@ func (c *MetadataCache) register(response *allTopics, w metadataWriter) *topicsT
 		c.abortLateResponses()
 	}
 	w.snapshot = c.snapshot
-	toSend := &topicsToSend{writer: w, blocks: c.blocks, replacedBytesAtStart: c.replacedBytes}
+	toSend := &topicsToSend{writer: *w, blocks: c.blocks, replacedBytesAtStart: c.replacedBytes}
 	response.toSend.Store(toSend)
 	c.sending[response] = struct{}{}
 	return toSend

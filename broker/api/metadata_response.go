@@ -64,8 +64,8 @@ func (w *metadataWriter) controller(b []byte, clusterID *string, id int32) []byt
 	return b
 }
 
-// end writes the fields after the topics.
-func (w *metadataWriter) end(b []byte) []byte {
+// tail writes the fields after the topics.
+func (w *metadataWriter) tail(b []byte) []byte {
 	if w.version >= 8 && w.version <= 10 {
 		b = wire.AppendInt32(b, w.clusterOperations)
 	}
@@ -102,9 +102,9 @@ func (w *metadataWriter) refusal(b []byte, topics []kmsg.MetadataRequestTopic, c
 			name = stringPtr("")
 		}
 		b = w.topicHead(b, code, name, t.TopicID, false, 0) // not internal, no partitions
-		b = w.topicEnd(b, noOperations)
+		b = w.appendTopicTail(b, noOperations)
 	}
-	return w.end(b)
+	return w.tail(b)
 }
 
 // byID describes topics by id, each of them once. It ignores names in the request.
@@ -130,7 +130,7 @@ func (w *metadataWriter) byID(r *server.Request, b []byte, topics []kmsg.Metadat
 			b = w.topic(b, known)
 		}
 	}
-	return w.end(b)
+	return w.tail(b)
 }
 
 // missingTopic writes a topic that does not exist. name is nil if the request has only its id.
@@ -138,15 +138,15 @@ func (w *metadataWriter) missingTopic(b []byte, code int16, name *string, id pro
 	internal := name != nil && coordinators.IsInternalTopic(*name)
 	b = w.topicHead(b, code, name, id, internal, 0) // no partitions
 	if name == nil {                                // Kafka sends no authorized operations then
-		return w.topicEnd(b, noOperations)
+		return w.appendTopicTail(b, noOperations)
 	}
-	return w.topicEnd(b, w.operations(*name))
+	return w.appendTopicTail(b, w.operations(*name))
 }
 
 // deniedTopic writes a topic that the sender may not describe. It reveals only what the request has named.
 func (w *metadataWriter) deniedTopic(b []byte, name *string, id protocol.TopicID, internal bool) []byte {
 	b = w.topicHead(b, kerr.TopicAuthorizationFailed.Code, name, id, internal, 0)
-	return w.topicEnd(b, noOperations)
+	return w.appendTopicTail(b, noOperations)
 }
 
 func (w *metadataWriter) topic(b []byte, t *cluster.Topic) []byte {
@@ -155,7 +155,7 @@ func (w *metadataWriter) topic(b []byte, t *cluster.Topic) []byte {
 	for i := range t.Partitions {
 		b = w.partition(b, &t.Partitions[i])
 	}
-	return w.topicEnd(b, w.operations(t.Name))
+	return w.appendTopicTail(b, w.operations(t.Name))
 }
 
 // topicHead writes the fields of a topic before its partitions, including their number.
@@ -174,7 +174,7 @@ func (w *metadataWriter) topicHead(b []byte, code int16, name *string, id protoc
 	return wire.AppendArrayLen(b, partitions, w.flexible)
 }
 
-func (w *metadataWriter) topicEnd(b []byte, operations int32) []byte {
+func (w *metadataWriter) appendTopicTail(b []byte, operations int32) []byte {
 	if w.version >= 8 {
 		b = wire.AppendInt32(b, operations)
 	}

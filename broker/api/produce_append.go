@@ -31,13 +31,13 @@ func (p *produceCall) produceToTopic(ctx context.Context) {
 		switch {
 		case p.refusal != nil:
 			out.message = message(p.refusal)
-			p.refuse(&out, p.refusal)
+			p.encodeRefusal(&out, p.refusal)
 		case denied:
-			p.refuse(&out, kerr.TopicAuthorizationFailed)
+			p.encodeRefusal(&out, kerr.TopicAuthorizationFailed)
 		case unknownID:
-			p.refuse(&out, kerr.UnknownTopicID)
+			p.encodeRefusal(&out, kerr.UnknownTopicID)
 		case !known:
-			p.refuse(&out, fmt.Errorf("topic %q: %w", p.req.topic, kerr.UnknownTopicOrPartition))
+			p.encodeRefusal(&out, fmt.Errorf("topic %q: %w", p.req.topic, kerr.UnknownTopicOrPartition))
 		default:
 			p.produceToPartition(ctx, topic, &out)
 		}
@@ -57,26 +57,27 @@ func (p *produceCall) mayWrite(topic *cluster.Topic) bool {
 func (p *produceCall) produceToPartition(ctx context.Context, topic *cluster.Topic, out *producePartition) {
 	tp := protocol.TopicPartition{Topic: topic.Name, Partition: p.req.partition}
 	if _, exists := topic.Partition(tp.Partition); !exists {
-		p.refuse(out, fmt.Errorf("%v: %w", tp, kerr.UnknownTopicOrPartition))
+		p.encodeRefusal(out, fmt.Errorf("%v: %w", tp, kerr.UnknownTopicOrPartition))
 		return
 	}
 	if err := p.verifyErrs[tp]; err != nil { // the partition could not be verified as part of the producer's transaction
 		err = produceErrorAfterVerify(err, p.req.version)
 		out.message = message(err)
-		p.refuse(out, err)
+		p.encodeRefusal(out, err)
 		return
 	}
 	part, result, err := p.appendTo(ctx, tp, topic.ID)
 	if err != nil {
-		p.fail(out, err)
-		p.describe(out, tp, part, err)
+		p.setError(out, err)
+		p.addErrorDetails(out, tp, part, err) // such as the current leader, or the invalid records
 		p.response.addPartition(out)
 		return
 	}
 	out.baseOffset = result.BaseOffset
 	out.appendTimeMS = result.AppendTimeMS
 	out.logStart = result.LogStart
-	codeAt := p.response.addPartition(out) // the position of the error code in the response, which the wait may still change
+	// The result is encoded as a success. If the response then waits for the replicas in vain, the error code at codeAt is overwritten.
+	codeAt := p.response.addPartition(out)
 	if p.needsReplicas(part, &result) {
 		p.awaitReplication(part, &result, codeAt)
 	}

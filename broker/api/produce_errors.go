@@ -12,14 +12,14 @@ import (
 
 // This file fills in the response for a partition of a Produce request that has failed. p.req is a cursor, and points at that partition.
 
-// refuse encodes a partition with an error.
-func (p *produceCall) refuse(out *producePartition, err error) {
-	p.fail(out, err)
+// encodeRefusal encodes a partition with an error.
+func (p *produceCall) encodeRefusal(out *producePartition, err error) {
+	p.setError(out, err)
 	p.response.addPartition(out)
 }
 
-// fail sets the error of a partition. After a retriable error, it records that a retry of the batch is expected.
-func (p *produceCall) fail(out *producePartition, err error) {
+// setError sets the error of a partition. After a retriable error, it records that a retry of the batch is expected.
+func (p *produceCall) setError(out *producePartition, err error) {
 	out.code = p.codes.of(err)
 	if kerr.IsRetriable(kerr.ErrorForCode(out.code)) {
 		p.retries.add(p.batch())
@@ -34,8 +34,8 @@ func (p *produceCall) fail(out *producePartition, err error) {
 // bytes, while a compressed record can take less than one byte of the request.
 const maxDescribed = 10_000
 
-// describe adds details for the client to an error: the current leader, the invalid records, a message, and the log start offset.
-func (p *produceCall) describe(out *producePartition, tp protocol.TopicPartition, part *replica.Partition, err error) {
+// addErrorDetails adds details for the client to an error: the current leader, the invalid records, a message, and the log start offset.
+func (p *produceCall) addErrorDetails(out *producePartition, tp protocol.TopicPartition, part *replica.Partition, err error) {
 	if p.req.version >= firstProduceWithHints && errors.Is(err, kerr.NotLeaderForPartition) {
 		out.currentLeader = p.hints.leader(tp, part)
 	}

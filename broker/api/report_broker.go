@@ -15,7 +15,7 @@ import (
 // brokerQuery parses the name of the requested setting as a query of package report, which asks for the broker's problems, its
 // clients, or the history of its metrics. ok is false if the request is no such query.
 func brokerQuery(res *describedResource) (query report.Query, ok bool) {
-	if res.reporter == nil || !res.mayGetLargeReport() {
+	if res.reporter == nil || !res.mayGetLargeReport() { // among other things, the request must name exactly one setting
 		return query, false
 	}
 	return report.Parse(res.ConfigNames[0])
@@ -23,6 +23,9 @@ func brokerQuery(res *describedResource) (query report.Query, ok bool) {
 
 // brokerReportRights checks the right to the topic, group or queue (share group) of a query, and that the query is for this broker.
 // Other queries need no right here, because brokerReport leaves out what the client may not describe.
+//
+// With grantOnlyReport, the client gets the report and no settings, and needs no DESCRIBE_CONFIGS on the broker. With useUsualCheck
+// it needs that right. An error refuses the resource, whatever the first result is.
 func brokerReportRights(res *describedResource) (reportAccess, error) {
 	query, ok := brokerQuery(res)
 	if !ok {

@@ -61,14 +61,14 @@ func (h *fromController) applyMetadata(r *server.Request, req updatemetadata.Req
 	update := req.Update(before)
 	topics := update.Topics
 	hasMoreThanDeletions := slices.ContainsFunc(topics, func(t cluster.TopicUpdate) bool { return !t.OnlyDeletes() })
-	gone := h.view.Apply(update)
+	gone := h.view.Apply(update) // the partitions that have left the view
 	// The coordinators must delete the offsets of deleted topics before the next request, which may create a topic of the
 	// same name.
 	after := h.view.Snapshot()
 	change := coordinator.MetadataChange{
 		Snapshot: after,
 		Created:  createdTopics(before, after, topics),
-		Deleted:  append(gone, unknownDeleted(after, topics)...),
+		Deleted:  append(gone, partitionsOfDeletedTopics(after, topics)...),
 	}
 	if len(change.Created)+len(change.Deleted) > 0 {
 		h.coordinators.MetadataChanged(change)
@@ -107,11 +107,11 @@ func createdTopics(before, after *cluster.Snapshot, topics []cluster.TopicUpdate
 	return names
 }
 
-// unknownDeleted returns the partitions that an update deletes, but only of the topics that s does not have. It is needed because
-// View.Apply reports only the partitions that were in the view. A broker that started during the deletion never had them.
-func unknownDeleted(s *cluster.Snapshot, topics []cluster.TopicUpdate) (gone []protocol.TopicPartition) {
+// partitionsOfDeletedTopics returns the partitions that an update deletes, of the topics that do not exist after it. View.Apply reports
+// only those that were in the view, and a broker that started during the deletion never had them. The two lists can overlap.
+func partitionsOfDeletedTopics(after *cluster.Snapshot, topics []cluster.TopicUpdate) (gone []protocol.TopicPartition) {
 	for _, t := range topics {
-		if _, exists := s.Topic(t.Name); exists { // it may be a newer topic of the same name
+		if _, exists := after.Topic(t.Name); exists { // it may be a newer topic of the same name
 			continue
 		}
 		for _, p := range t.Partitions {

@@ -47,6 +47,19 @@ type pendingCheck struct {
 	replica.Verification // the partition's record of this check; its method End gives the partition the coordinator's answer
 }
 
+// version2Period returns the number of the current "period": a stretch of time in which version 2 of transactions is on, and the
+// cluster's finalized features do not change. The result is NoPeriod while version 2 is off.
+//
+// A partition's leader asks the coordinator about the first batch of a transaction, and remembers the answer for later batches with
+// the same producer epoch. That is safe because version 2 gives each transaction a new epoch. But an operator can switch version 2
+// off and on again, and in between, transactions share an epoch. So the leader asks again if its answer is from another period.
+func version2Period(f feature.Finalized) producerstate.Period {
+	if f.Levels[feature.Transaction] < txn.Version2 {
+		return producerstate.NoPeriod
+	}
+	return producerstate.Period(f.Epoch + 1) // f.Epoch grows with each change of the features; add 1, because NoPeriod is 0
+}
+
 // begin adds the partition to pending if the coordinator must be asked about it. It ignores errors other than an outdated
 // producer epoch. For example, if this broker does not lead the partition, the append returns that error later.
 func (c *txnCheck) begin(tp protocol.TopicPartition, part *replica.Partition, sequence int32) {
@@ -79,17 +92,18 @@ func (c *txnCheck) finish(ctx context.Context, id string) {
 	for round := 1; len(c.pending) > 0; round++ {
 		list := c.pending
 		c.pending = nil
-		asked := c.askCoordinator(ctx, id, list)
+		answers := c.askCoordinator(ctx, id, list)
 		for i, p := range list {
-			isInTransaction := asked[i].Err == nil
+			isInTransaction := answers[i].Err == nil
 			isCurrent := p.Verification.End(isInTransaction) // false if the answer is outdated, for example by a marker
+			mustAskAgain := c.usesTxnV2 && !isCurrent        // in version 1, the append checks the transaction itself
 			switch {
-			case asked[i].Err != nil:
-				c.fail(p.tp, asked[i].Err)
-			case isCurrent: // the partition is in the transaction
-			case !c.usesTxnV2: // in version 1, do not ask again: the append checks the transaction itself
-			case round < maxAddRounds: // ask again in the next round
-				c.begin(p.tp, p.part, p.sequence)
+			case !isInTransaction:
+				c.fail(p.tp, answers[i].Err)
+			case !mustAskAgain:
+				continue
+			case round < maxAddRounds:
+				c.begin(p.tp, p.part, p.sequence) // puts the partition back into c.pending, for the next round
 			default:
 				c.fail(p.tp, kerr.ConcurrentTransactions)
 			}
@@ -99,16 +113,16 @@ func (c *txnCheck) finish(ctx context.Context, id string) {
 
 // askCoordinator returns the coordinator's answer for each partition of list.
 func (c *txnCheck) askCoordinator(ctx context.Context, id string, list []pendingCheck) []txn.Verified {
-	asked := make([]txn.Verified, len(list)) // the verifier sets the field Err of each
+	answers := make([]txn.Verified, len(list)) // the verifier sets the field Err of each
 	for i := range list {
-		asked[i].TopicPartition = list[i].tp
+		answers[i].TopicPartition = list[i].tp
 	}
 	if c.usesTxnV2 {
-		c.guard.verifier.Add(ctx, id, c.producerID, c.epoch, asked)
+		c.guard.verifier.Add(ctx, id, c.producerID, c.epoch, answers)
 	} else {
-		c.guard.verifier.Verify(ctx, id, c.producerID, c.epoch, asked)
+		c.guard.verifier.Verify(ctx, id, c.producerID, c.epoch, answers)
 	}
-	return asked
+	return answers
 }
 
 func (c *txnCheck) fail(tp protocol.TopicPartition, err error) {
@@ -116,17 +130,4 @@ func (c *txnCheck) fail(tp protocol.TopicPartition, err error) {
 		c.failed = map[protocol.TopicPartition]error{}
 	}
 	c.failed[tp] = err
-}
-
-// version2Period returns the number of the current "period": a stretch of time in which version 2 of transactions is on, and the
-// cluster's finalized features do not change. The result is NoPeriod while version 2 is off.
-//
-// A partition's leader asks the coordinator about the first batch of a transaction, and remembers the answer for later batches with
-// the same producer epoch. That is safe only while version 2 gives each transaction a new producer epoch. So the leader asks again
-// if its answer is from another period.
-func version2Period(f feature.Finalized) producerstate.Period {
-	if f.Levels[feature.Transaction] < txn.Version2 {
-		return producerstate.NoPeriod
-	}
-	return producerstate.Period(f.Epoch + 1) // f.Epoch grows with each change of the features; add 1, because NoPeriod is 0
 }

@@ -15,9 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Before a restore overwrites ZooKeeper, it reads what is there. A treeReader does the reading. Its "trunk" is the znodes of the
-// first two levels, such as /brokers/ids, and its "branches" are the paths right below those. While a restore runs, the znode
-// /cluster/id has a "marker" in place of the cluster's id, so that no broker starts.
+// Before a restore overwrites ZooKeeper, it reads what is there. While a restore runs, the znode /cluster/id has a "marker" in place
+// of the cluster's id, so that no broker starts.
 
 // Existing is what a restore finds in ZooKeeper.
 type Existing struct {
@@ -45,7 +44,7 @@ type storedState struct {
 // Inspect reads what is in ZooKeeper. It fails if brokers run, and names them. They must stop first,
 // because they would ignore the restored state.
 func Inspect(ctx context.Context, zk *session.Client) (*Existing, error) {
-	e, err := inspect(ctx, zk, (*Existing).keepForPlans)
+	e, err := readExisting(ctx, zk, (*Existing).keepForPlans)
 	if err != nil {
 		return nil, err
 	}
@@ -56,29 +55,31 @@ func Inspect(ctx context.Context, zk *session.Client) (*Existing, error) {
 	return e, nil
 }
 
-// Survey is like Inspect, but saves memory by keeping only the trunk. That is enough for [Restore], but not for a Plan.
+// Survey is like Inspect, but saves memory by keeping only the "trunk": the znodes of the first two levels, such as /cluster/id.
+// That is enough for [Restore], but not for a Plan.
 func Survey(ctx context.Context, zk *session.Client) (*Existing, error) {
-	return inspect(ctx, zk, func(e *Existing, n Node) {
+	return readExisting(ctx, zk, func(e *Existing, n Node) {
 		if kindOf(n.Path).level <= trunkLevels {
 			e.nodes = append(e.nodes, n)
 		}
 	})
 }
 
-// inspect reads all znodes in the order of their paths. keep decides what the result stores of each.
-func inspect(ctx context.Context, zk *session.Client, keep func(*Existing, Node)) (*Existing, error) {
+// readExisting reads all znodes in the order of their paths. keep decides what the result stores of each.
+func readExisting(ctx context.Context, zk *session.Client, keep func(*Existing, Node)) (*Existing, error) {
 	t, err := openStopped(ctx, zk)
 	if err != nil {
 		return nil, err
 	}
-	e := &Existing{Empty: true, states: map[string][]storedState{}}
+	e := &Existing{states: map[string][]storedState{}}
+	hasData := false
 	err = t.inOrder(ctx, func(n Node) error {
 		if _, ok := parseTopicPath(n.Path); ok {
 			e.Topics++
 		}
 		keep(e, n)
 		if len(n.Data) > 0 {
-			e.Empty = false
+			hasData = true
 		}
 		e.highestEpoch = max(e.highestEpoch, epochIn(n))
 		return nil
@@ -89,6 +90,9 @@ func inspect(ctx context.Context, zk *session.Client, keep func(*Existing, Node)
 	if err := e.readClusterID(); err != nil {
 		return nil, err
 	}
+	// An interrupted restore from a backup file leaves nothing of value. A restore from the bucket of tiered storage is
+	// different: it only adds topics, so ZooKeeper may still have other topics.
+	e.Empty = !hasData || e.marker.Source == fromFile
 	return e, nil
 }
 
@@ -111,7 +115,7 @@ func (e *Existing) keepForPlans(n Node) {
 	}
 }
 
-// readClusterID sets e.Cluster from /cluster/id. If that znode has a marker, it also sets e.marker and e.Empty.
+// readClusterID sets e.Cluster from /cluster/id. If that znode has a marker, it also sets e.marker.
 func (e *Existing) readClusterID() (err error) {
 	data := e.Data(zkmeta.ClusterIDPath)
 	if len(data) == 0 {
@@ -121,9 +125,6 @@ func (e *Existing) readClusterID() (err error) {
 	if restoring {
 		e.marker = m
 		e.Cluster = m.Cluster
-		// An interrupted restore from a backup file leaves nothing of value. A restore from the bucket of tiered storage is
-		// different: it only adds topics, so ZooKeeper may still have other topics.
-		e.Empty = m.Source == fromFile
 		return nil
 	}
 	e.Cluster, err = zkmeta.DecodeClusterID(data)
@@ -145,7 +146,7 @@ func openStopped(ctx context.Context, zk *session.Client) (*treeReader, error) {
 		return nil, err
 	}
 	var running []string
-	for _, path := range t.branches {
+	for _, path := range t.branches { // the paths of the third level, such as /brokers/ids/1
 		if id, ok := strings.CutPrefix(path, zkmeta.BrokerIDsPath+"/"); ok {
 			running = append(running, id)
 		}

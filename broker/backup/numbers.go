@@ -49,34 +49,39 @@ func highestLogEpoch(dirs []storage.InspectedDir) (highest int32) {
 	return highest
 }
 
-// nextProducerIDs returns the data for the znode with the last allocated block of producer ids. Brokers continue after
-// that block, so it must lie above all ids that were ever used. If a new producer got the id of an earlier one, brokers
-// would take its records for duplicates and drop them.
+// nextProducerIDs returns the data for the znode with the last allocated block of producer ids. Brokers continue after that block.
+// If a new producer got the id of an earlier one, brokers would take its records for duplicates and drop them. So the block lies
+// where the following ids are unused: usually above all earlier ids, and at a random point in a cluster that mirrors another one.
 //
-// used is the highest producer id in the logs. nodeLists has lists of znodes, such as the backup's and those now in ZooKeeper. Each list
-// may include the znode of an earlier block.
-func nextProducerIDs(now time.Time, used int64, nodeLists ...[]Node) ([]byte, error) {
-	// A client can invent a huge id. Cap used, so that enough ids remain above it.
-	used = min(used, math.MaxInt64/2)
-	// The cluster may have allocated ids after the backup that appear nowhere. To get above those too, take the number of
-	// microseconds since 1970 as a minimum. No cluster allocates a million ids each second, so its ids stay below that number.
-	last := max(now.UnixMicro(), used)
+// highestInLogs is the highest producer id in the logs. nodeLists has lists of znodes, such as the backup's and those now in ZooKeeper.
+func nextProducerIDs(now time.Time, highestInLogs int64, nodeLists ...[]Node) ([]byte, error) {
+	continueAt := estimateHighestProducerID(now, highestInLogs, nodeLists)
+	// A cluster that mirrors another one allocates its ids between 2⁵² (MovedProducerIDs) and 2⁵³. There the estimate cannot cover
+	// the ids that were allocated after the backup. But the range is so large that the ids after a random point are very probably unused.
+	inMirrorRange := continueAt >= zkmeta.MovedProducerIDs && continueAt < 2*zkmeta.MovedProducerIDs
+	if inMirrorRange {
+		continueAt = zkmeta.RandomProducerID()
+	}
+	first := continueAt - continueAt%zkmeta.ProducerIDBlockSize // the beginning of the block that contains continueAt
+	return zkmeta.ProducerIDBlock{First: first, Last: first + zkmeta.ProducerIDBlockSize - 1}.Encode()
+}
+
+// estimateHighestProducerID returns a generous estimate of the highest id that the cluster has allocated. It takes the maximum of
+// three sources: the logs, the clock and the znodes.
+func estimateHighestProducerID(now time.Time, highestInLogs int64, nodeLists [][]Node) int64 {
+	// A client can invent a huge id. Cap the id from the logs, so that enough ids remain above it.
+	highest := min(highestInLogs, math.MaxInt64/2)
+	// The cluster may have allocated ids after the backup that appear nowhere. No cluster allocates a million ids each second, so ids
+	// that are counted from 0 stay below the number of microseconds since 1970. Those of a mirroring cluster are far above it.
+	highest = max(highest, now.UnixMicro())
 	for _, nodes := range nodeLists {
 		if n := find(nodes, zkmeta.ProducerIDBlockPath); n != nil && n.Data != nil {
-			if b, err := zkmeta.DecodeProducerIDBlock(n.Data); err == nil {
-				last = max(last, b.Last+zkmeta.ProducerIDBlockSize)
+			if stored, err := zkmeta.DecodeProducerIDBlock(n.Data); err == nil {
+				highest = max(highest, stored.Last+zkmeta.ProducerIDBlockSize) // so that the new block comes after the stored one
 			}
 		}
 	}
-	// That minimum does not help a cluster that mirrors another one. Such a cluster allocates its ids between 2⁵² (MovedProducerIDs)
-	// and 2⁵³, far above the number of microseconds. So continue at a random point of that range. The point may be below last, but
-	// the range is so large that a collision is improbable.
-	inMirrorRange := last >= zkmeta.MovedProducerIDs && last < 2*zkmeta.MovedProducerIDs
-	if inMirrorRange {
-		last = zkmeta.RandomProducerID()
-	}
-	first := last - last%zkmeta.ProducerIDBlockSize // the beginning of the block that contains last
-	return zkmeta.ProducerIDBlock{First: first, Last: first + zkmeta.ProducerIDBlockSize - 1}.Encode()
+	return highest
 }
 
 // restoredState returns the state of a partition in a restored cluster. It has no leader and no in-sync

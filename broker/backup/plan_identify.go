@@ -10,11 +10,14 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
+// A Plan is what one run of "gracchus restore --from-logs" adds to ZooKeeper. The command often follows the restore of a backup, and
+// can be repeated on each broker's host. p.reviewState has what the earlier runs have restored, and the brokers' reports on their logs.
+//
 // A topic's name can stand for several topics. Suppose that "orders" had the id A at the time of a backup, and was then deleted
 // and created again with the id B. After a restore, ZooKeeper has A (the "stored" topic), and the logs have B. If nothing shows
 // that A has records, B replaces it. Otherwise A keeps the name, and B's logs become a topic such as "orders.recovered-1a2b3c4d".
 
-// identify decides which topic id keeps a name. The logs with other ids are left to Plan.separate.
+// identify decides which topic id keeps a name, and begins to plan that topic. The logs with other ids are left to Plan.separate.
 func (p *Plan) identify(name string, logs []foundLog) (*draft, error) {
 	t := &draft{PlannedTopic: PlannedTopic{Name: name, ChangedPartitions: map[int32][]int32{}}}
 	n := find(p.existing.nodes, zkmeta.TopicPath(name))
@@ -131,6 +134,8 @@ func (p *Plan) seemsToHaveLog(broker int32, tp protocol.TopicPartition) bool {
 	if hasCompared && report.Missing[tp.Partition] == nil {
 		return true
 	}
+	// The broker has not compared its logs yet, or had no log when it did. It may have got one since. A restore empties the ISR, so a
+	// broker that is in the ISR now has a log.
 	state, _ := p.existing.state(tp)
 	return slices.Contains(state.isr, broker)
 }

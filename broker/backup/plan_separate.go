@@ -10,12 +10,14 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// "gracchus restore --from-logs" can find logs that have a topic's name, but must not become its replicas. They have another topic
-// id, or their records conflict with the topic's. To keep their records, the plan makes a new topic of them, such as
-// "orders.recovered-1a2b3c4d".
+// A Plan is what one run of "gracchus restore --from-logs" adds to ZooKeeper. The command often follows the restore of a backup, and
+// can be repeated on each broker's host. p.reviewState has what the earlier runs have restored, and the brokers' reports on their logs.
+//
+// A plan can find logs that have a topic's name, but must not become its replicas. They have another topic id, or their records
+// conflict with the topic's. To keep their records, the plan makes a new topic of them, such as "orders.recovered-1a2b3c4d".
 
-// separate divides the logs with t's name. byPartition has those that belong to t. recovered has those that need a new topic, by the
-// name of that topic.
+// separate divides the logs with t's name. t is the topic that keeps the name. It is in ZooKeeper already, unless t.IsNew.
+// byPartition has the logs that belong to t. recovered has those that need a new topic, by the name of that topic.
 func (p *Plan) separate(t *draft, logs []foundLog) (byPartition map[int32][]foundLog, recovered map[string][]foundLog) {
 	byPartition = map[int32][]foundLog{}
 	recovered = map[string][]foundLog{}

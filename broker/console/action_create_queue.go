@@ -102,10 +102,9 @@ func parseNewQueue(r *request) (queues.Wish, error) {
 		Name:    r.field("name"),
 		Topics:  groupconfig.SplitList(r.field("topics")),
 		OnlyNew: r.field("start") == onlyNewRecords,
-		// The queue may exist already, with session locks, which last as long as their worker. Any entry in "Time for a job" asks
-		// for locks that expire instead. The entry "session" is the exception: it puts the kind of lock into wish.Set below, and
-		// PlanCreation then ignores TimedLock.
-		TimedLock: r.field("lock") != "",
+		// If the queue exists and its locks last as long as their worker ("session"), a time in this field must also switch it to
+		// locks that expire. TimedLock asks for that.
+		TimedLock: r.field("lock") != "" && r.field("lock") != "session",
 	}
 	settingFields := []struct {
 		name, label string

@@ -21,7 +21,7 @@ type dialogHandler struct {
 	kind    dialogKind // the action: its name, the right that it needs, and the function open, which builds its dialog
 }
 
-// serveDialogs registers the actions. Only they, the login and the logout accept a POST. A [route] is always a GET.
+// serveDialogs registers a GET and a POST handler for each action. Only the actions, the login and the logout accept a POST.
 func (c *Console) serveDialogs() {
 	a := c.actions
 	for _, kind := range dialogKinds {
@@ -102,21 +102,19 @@ func (h dialogHandler) submitFields(r *request) error {
 // confirm makes the change of the kept plan with this id. It wraps the plan in a [change] for actions.perform, which calls the
 // change's function do, logs how it has ended, and redirects the browser to the result.
 func (h dialogHandler) confirm(r *request, id string) error {
-	p := h.keptPlan(r, id) // nil if the plan has expired or was used; ch.do below then fails with errExpired
-	if p != nil && r.field("confirmation") != p.NameToType {
+	p := h.keptPlan(r, id) // nil if the plan has expired or was used
+	typedWrongName := p != nil && r.field("confirmation") != p.NameToType
+	if typedWrongName {
 		return h.askForNameAgain(r, p, id)
 	}
 	var input url.Values // ch.do sets it to the user's entries, to fill the form again after a failure
 	ch := h.newChange(nil)
 	// The checks are a part of the change, so that their failure is logged, and so that the second click of a double click skips them.
 	ch.do = func(r *request) (outcome, error) {
-		if p == nil {
-			return outcome{}, errExpired
+		if err := h.claimPlan(p, id); err != nil {
+			return outcome{}, err
 		}
-		if claimed := h.actions.plans.remove(id); !claimed { // a plan can be used only once
-			return outcome{}, errExpired
-		}
-		ch.details = p.details
+		ch.details = p.details // for the log line
 		input = p.input
 		if err := h.checkUnchanged(r, p); err != nil {
 			return outcome{}, err
@@ -136,6 +134,17 @@ func (h dialogHandler) keptPlan(r *request, id string) *plan {
 		return nil
 	}
 	return p
+}
+
+// claimPlan removes a kept plan, so that it is used only once. It fails if p is nil, or if another request has claimed it first.
+func (h dialogHandler) claimPlan(p *plan, id string) error {
+	if p == nil {
+		return errExpired
+	}
+	if claimed := h.actions.plans.remove(id); !claimed {
+		return errExpired
+	}
+	return nil
 }
 
 // askForNameAgain repeats the preview of a dangerous change, which the user must confirm by typing a name.

@@ -103,20 +103,9 @@ func (p *rightsPage) answer(a access, principal security.Principal, filter *acl.
 	}
 	// The table needs a row for each resource pattern on which the principal can have different rights. These patterns include the
 	// wildcard of each type, which stands for the resources that no other pattern covers.
-	decidingPatterns := snapshot.Deciding(principal)
-	var patterns []acl.Pattern
-	patternsOfType := map[acl.ResourceType]int{}
-	for _, pattern := range decidingPatterns {
-		if !filter.MatchesPattern(pattern) {
-			continue
-		}
-		if filter.Name != nil {
-			// The question is about one resource, so show that resource instead of each pattern that covers it. This makes
-			// duplicates, which slices.Compact removes below.
-			pattern.Kind = acl.Literal
-			pattern.Name = *filter.Name
-		}
-		patterns = append(patterns, pattern)
+	patterns := patternsToShow(snapshot.Deciding(principal), filter)
+	patternsOfType := map[acl.ResourceType]int{} // a wildcard is shown as "All others" if its type has further patterns
+	for _, pattern := range patterns {
 		patternsOfType[pattern.Type]++
 	}
 	p.Rights = newSheet("Type", "Resource", "From", "Allowed")
@@ -136,6 +125,22 @@ func (p *rightsPage) answer(a access, principal security.Principal, filter *acl.
 			p.ACLs.add(aclCells(one)...)
 		}
 	}
+}
+
+// patternsToShow returns the patterns that match a filter. If the filter names one resource, that resource takes the place of each
+// pattern that covers it, so the result can have duplicates.
+func patternsToShow(all []acl.Pattern, filter *acl.Filter) (shown []acl.Pattern) {
+	for _, pattern := range all {
+		if !filter.MatchesPattern(pattern) {
+			continue
+		}
+		if filter.Name != nil {
+			pattern.Kind = acl.Literal
+			pattern.Name = *filter.Name
+		}
+		shown = append(shown, pattern)
+	}
+	return shown
 }
 
 // addRights adds the rows of one resource pattern.

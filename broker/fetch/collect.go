@@ -6,7 +6,8 @@ import (
 )
 
 // collector reads the partitions of one fetch, and collects their results. The fetch first calls run. If the results are not
-// enough, it waits, and reads again (collect_waiting.go). At the end it calls markResultsSent.
+// enough, it waits, and reads again (collect_waiting.go). A waiting fetch keeps no records, so it drops its results first, and notes
+// their partitions as "postponed". At the end the fetch calls markResultsSent.
 type collector struct {
 	set    *partitionSet // the partitions of the fetch, with a queue of those that need a read
 	lookup lookup        // finds a partition on this broker
@@ -26,7 +27,7 @@ type collector struct {
 
 	// These lists name partitions by their index in set.entries.
 	resultIndexes []uint32 // the partition of each result
-	postponed     []uint32 // those whose results were dropped for a wait, oldest first
+	postponed     []uint32 // those to read again after the wait, oldest first
 	throttled     []uint32 // those whose records a replication throttle withholds from the follower
 	indexBuffer   []uint32 // reusable memory for the list that is being read
 }
@@ -41,7 +42,7 @@ func (c *collector) run() (done bool) {
 	c.maxBytes = int64(max(c.req.MaxBytes, 0))
 	c.minBytes = min(int64(c.req.MinBytes), c.maxBytes)
 	c.readForResponse()
-	if c.hasEnough() || c.set.size() == 0 {
+	if c.canRespond() || c.set.size() == 0 {
 		return true
 	}
 	return c.req.MaxWait <= 0 && !c.awaitsDownload() // even a request without a wait waits for a download
@@ -90,7 +91,7 @@ func (c *collector) readQueuedAndPostponed() {
 func (c *collector) addQueuedResults() { c.collectEach(c.set.takeQueue(c.indexBuffer)) }
 
 // collectEach collects the results of some partitions, in order. If an incremental response reaches its limit of bytes or of
-// partitions, the remaining partitions go back to the queue.
+// partitions, the remaining partitions go back to the front of the queue, so that the next fetch reads them first.
 func (c *collector) collectEach(indexes []uint32) {
 	c.indexBuffer = indexes
 	maxResults := c.maxResults()
@@ -100,12 +101,12 @@ func (c *collector) collectEach(indexes []uint32) {
 		}
 		atByteLimit := c.bytes >= c.maxBytes && c.bytes > 0 // even with maxBytes 0, the first batch is read
 		if !c.isFullFetch && atByteLimit {
-			c.set.requeue(indexes[i:])
+			c.set.putBackInFront(indexes[i:])
 			return
 		}
 		n := len(c.results)
 		if n == maxResults {
-			c.set.requeue(indexes[i:])
+			c.set.putBackInFront(indexes[i:])
 			c.mustRespondNow = true // the response has no room for more results, so waiting is useless
 			return
 		}
@@ -133,8 +134,8 @@ func (c *collector) maxResults() int {
 // fail-over. It then allocates room for all of them, because growing step by step would copy the results many times.
 const manyResults = 64
 
-// hasEnough reports whether the results are enough for a response.
-func (c *collector) hasEnough() bool {
+// canRespond reports whether the results are enough for a response.
+func (c *collector) canRespond() bool {
 	if c.mustRespondNow {
 		return true
 	}
@@ -144,6 +145,7 @@ func (c *collector) hasEnough() bool {
 	return c.bytes > 0 && c.atSegmentEnd()
 }
 
+// hasSomethingToSend reports whether the results have any records, however few, or something urgent such as an error.
 func (c *collector) hasSomethingToSend() bool { return c.bytes != 0 || c.mustRespondNow }
 
 // awaitsDownload reports whether the fetch has nothing to send, but needs records that must be downloaded from tiered storage.

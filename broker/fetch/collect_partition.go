@@ -9,27 +9,30 @@ import (
 
 // This file turns the read of one partition into a result of a fetch. The response to a full fetch has every partition. An
 // incremental response has only those with news.
+//
+// A fetch whose results have too few bytes waits for more, unless one of them sets c.mustRespondNow.
 
 // collectOne reads one partition, and adds the result if the response needs it.
 func (c *collector) collectOne(index uint32) {
-	e := &c.set.entries[index]
+	e := &c.set.entries[index] // has what the client has asked for (e.data), and the offsets in the previous response
 	read, readErr := c.readAndWatch(index)
 	recordBytes := read.Range.Len          // keepFileOrLoad may move the records out of the range
 	c.set.setDownload(index, read.Pending) // nil unless the records must first be downloaded from tiered storage
-	// The leader's record of a follower's offsets can differ from what the follower has requested in this fetch session. The mark
-	// makes the session's next fetch correct the leader's record.
+	// The leader may have noted a wrong offset for a follower, for example from an abandoned fetch that arrived late. The mark makes
+	// the session's next fetch report the right offset again.
 	if read.PositionDiffers {
 		c.set.markWrongPosition(index)
 	}
 
 	result := Result{Key: e.key(), Offset: e.data.Offset, MaxBytes: e.data.MaxBytes, Err: readErr, ReadResult: read}
-	if downloadFailed := read.Pending != nil && read.Pending.Err != nil; downloadFailed { // unlike other errors, it does not end the wait
+	if downloadFailed := read.Pending != nil && read.Pending.Err != nil; downloadFailed {
 		result.Err = read.Pending.Err
 		result.ReadResult = noResult
 	}
 	if isInLocalFile := !read.Range.IsRemote() && read.Range.File != nil; isInLocalFile {
 		c.keepFileOrLoad(&result, read.Range)
 	}
+	// A failed read is reported at once. After a failed download the fetch still waits, so that the client does not retry without a pause.
 	if readErr != nil || c.isUrgent(e, &read) {
 		c.mustRespondNow = true
 	}

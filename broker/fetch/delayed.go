@@ -18,8 +18,8 @@ type Delayed struct {
 	timer         *time.Timer
 	follower      *followerWaits // for a follower's fetch, the list of that broker's waiting fetches; nil if no list has this fetch
 	workSlots     workSlots      // limits how many fetches of clients with many partitions continue at a time
-	// waitsWithoutSet is true if there was no memory for the fetch's partitions. collector.set is then an empty stand-in, of which
-	// the fetch uses the lock and the field delayed. Other code notices changes of the partitions, and calls End (see lightWaits).
+	// waitsWithoutSet is true if there was no memory to keep the fetch's partitions, so that collector.set is empty. The fetch waits
+	// in the same way, but lightWaits watches the partitions for it, and calls End when one changes.
 	waitsWithoutSet bool
 
 	waitIsExtended bool // the fetch waits beyond its MaxWait for tiered storage
@@ -28,10 +28,6 @@ type Delayed struct {
 	ended        bool // guarded by set.mu: respond with the results so far
 	disconnected bool // guarded by set.mu: the client does not read the response
 }
-
-// A fetch that reads at most fewPartitions continues in the goroutine that has woken it, for example that of a produce request.
-// The next threshold is manyPartitions, in work_slots.go.
-const fewPartitions = 32
 
 // Start starts to wait. deliver is called once, before Start returns or later, and possibly in another goroutine. It must not block.
 //
@@ -44,28 +40,29 @@ func (d *Delayed) Start(deliver func(Response), protect func(func()) func()) {
 	}
 	d.deliver = deliver
 	d.resume = d.resumerOf(run)
-	// From now on, a read that wakes other fetches must resume them itself. It cannot leave them in the list req.Wakeups, because
-	// the request's handler goes through that list only once.
+	// A follower's read can raise the high watermark, and so wake the fetches of consumers. So far, req.Wakeups has collected those for
+	// the request's handler to resume. The handler will be gone during later reads. With nil, a read resumes them itself.
 	d.collector.req.Wakeups = nil
 	run()
 }
 
-// resumerOf returns a function that calls run in the right goroutine. An incremental fetch skips the unchanged partitions of its set,
-// and stays in the goroutine that wakes it. A full fetch with more than fewPartitions gets a new goroutine, so that it does not
-// hold that one up. A client's full fetch with more than manyPartitions also waits for one of workSlots, because one record can
-// wake thousands of them.
+// fewPartitions is the most partitions that a full fetch reads in the goroutine of another request.
+const fewPartitions = 32
+
+// resumerOf returns a function that calls run in the right goroutine. That depends on how much work the response is.
 func (d *Delayed) resumerOf(run func()) func() {
-	readsAll := d.collector.isFullFetch // a full response reads every partition
 	size := d.collector.set.size()
-	// A fetch that waits without its set counts as having many partitions, because its response still names them all.
-	countsAsLarge := d.waitsWithoutSet || (readsAll && size > manyPartitions)
-	switch {
-	case countsAsLarge && !d.collector.req.UsesFollowerBudgets: // a client's fetch
-		return func() { d.workSlots.start(run) }
-	case countsAsLarge || (readsAll && size > fewPartitions):
-		return func() { go run() }
+	// An incremental fetch skips its unchanged partitions. A fetch without its set has an unknown size, and counts as large.
+	isCheap := !d.waitsWithoutSet && (!d.collector.isFullFetch || size <= fewPartitions)
+	if isCheap {
+		return run // in the goroutine that wakes the fetch, such as that of a produce request
 	}
-	return run
+	isLarge := d.waitsWithoutSet || size > manyPartitions
+	isClient := !d.collector.req.UsesFollowerBudgets
+	if isLarge && isClient {
+		return func() { d.workSlots.start(run) } // one record can wake thousands of such fetches, so only a few run at a time
+	}
+	return func() { go run() } // so as not to hold up the goroutine that wakes the fetch
 }
 
 // End ends the wait: the response has the records that are available, or is empty if the

@@ -5,12 +5,12 @@ import "time"
 // A delayed fetch has no goroutine of its own. To wait, it stores itself in the field delayed of its partition set, and returns.
 // Whoever wakes it clears that field, and calls run again.
 
-// run continues the fetch until it has its response, or has to wait again. A waiting fetch keeps no results: c.postpone drops
-// them and remembers their partitions, and c.readForResponse reads those partitions for the response.
+// run continues the fetch until it has its response, or has to wait again. A waiting fetch keeps no results: c.postponeAndWatch
+// drops them and remembers their partitions, and c.readForResponse reads those partitions for the response.
 func (d *Delayed) run() {
 	c := &d.collector
 	if d.timer == nil { // the first run
-		c.postpone()
+		c.postponeAndWatch()
 		d.timer = time.AfterFunc(c.req.MaxWait, func() { d.signal(&d.expired) })
 	}
 	for {
@@ -22,14 +22,14 @@ func (d *Delayed) run() {
 				d.stopAndDeliver(d.conclude())
 				return
 			}
-			c.postpone()
+			c.postponeAndWatch()
 		case stepExpire:
 			c.readForResponse()
 			if !d.extend() {
 				d.stopAndDeliver(d.conclude())
 				return
 			}
-			c.postpone()
+			c.postponeAndWatch()
 		case stepRespond:
 			c.readForResponse()
 			d.stopAndDeliver(d.conclude())

@@ -9,6 +9,10 @@ import (
 
 // fullFetch is a fetch that names all its partitions, unlike the incremental fetches of a session (KIP-227). Afterwards its
 // partition set becomes a session, stays with the connection as a spare for the next full fetch, or is closed.
+//
+// Manager.full reads the partitions, and calls prepareWait if they have too little. With or without a wait, the fetch ends in
+// Delayed.conclude, which applies the client's quota and calls finish. A fetch that waits tries to open its session before the wait,
+// so that the session's memory covers the set. Otherwise finish opens it.
 type fullFetch struct {
 	Delayed    // has the collector, which reads the partitions
 	m          *Manager
@@ -28,7 +32,7 @@ func (m *Manager) full(ctx context.Context, req *Request) (Response, *Delayed) {
 	sessionIsLikely := asksForSession && budgets.sessions.Left() >= set.cost()
 	reuseIsLikely := sessionIsLikely || wasSpare
 	f.collector = collector{set: set, lookup: m.lookup, req: req, isFullFetch: true, defersWatching: !reuseIsLikely}
-	f.buildResponse = f.finish // conclude calls it, after applying the client's quota
+	f.buildResponse = f.finish
 	if done := f.collector.run(); done {
 		return f.conclude(), nil
 	}
@@ -115,9 +119,9 @@ func (f *fullFetch) finish(results []Result, throttleTime time.Duration) Respons
 	case throttleTime > 0: // the session was opened before the wait; the client does not get its id, and will ask for a new one
 		f.session.abort()
 	default:
-		// startWatching clears defersWatching. If it is still set, no partition is watched, and the session would miss new records.
-		// So the session's next fetch must read every partition, which starts the watches.
 		if c.defersWatching {
+			// The fetch has not waited, so nothing is watched yet, and the session would miss new records. Its next fetch must
+			// read every partition, which starts the watches.
 			c.set.markAllForReading()
 		}
 		resp.SessionID = f.session.id

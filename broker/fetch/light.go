@@ -11,8 +11,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// A fetch that finds no records usually keeps its partitionSet while it waits. Without memory for that, it does a light wait: it
-// forgets its offsets, and keeps only one bit for each partition. The bit selects a watch in a table that all such fetches share.
+// A fetch that finds no records usually waits with its partitionSet, which has an offset and a watch for each partition. A watch is a
+// subscription to the partition's changes. Without memory for the set, the fetch does a light wait: it forgets its offsets, and uses
+// the watches of a table that all such fetches share. The table has them in blocks of 64, so the fetch keeps one bit for each.
 //
 // When a partition changes or the time is up, the fetch gets a response without records. The client's next fetch finds the new
 // records, so they arrive one round trip later.
@@ -24,8 +25,8 @@ const maxLightWait = 30 * time.Second
 // lightWaits has the memory and the tables of all light waits. It is safe for concurrent use.
 type lightWaits struct {
 	memory    budget.Memory
-	consumers watchTables
-	followers watchTables
+	consumers watchTableSource
+	followers watchTableSource
 }
 
 func (l *lightWaits) init(bytes int64) {
@@ -34,27 +35,26 @@ func (l *lightWaits) init(bytes int64) {
 	l.followers.wakingChanges = replica.Appends // a follower waits for any append
 }
 
-// begin starts a light wait for a fetch. c is the fetch's collector, which has read the partitions of the set and has found
-// too little (see hasEnough). If c has anything at all to send, mustWait is false, and the caller responds at once. If mustWait is
-// true, d waits in place of the fetch, and needs neither c nor its set.
+// begin starts a light wait for the fetch whose partitions c has just read. It returns the waiting fetch, which needs neither c nor
+// its set. A light wait cannot return records. So if c has any, even less than minBytes, mustWait is false, and the caller responds now.
 func (l *lightWaits) begin(c *collector) (d *Delayed, mustWait bool) {
 	if c.hasSomethingToSend() {
 		return nil, false
 	}
 	d = delayedWithoutSet(slimRequest(c))
 
-	tables := &l.consumers
+	source := &l.consumers
 	if c.req.Reader.IsFollower() {
-		tables = &l.followers
+		source = &l.followers
 	}
-	table := tables.enter() // the current table, which this fetch uses until table.leave
+	table := source.enter() // the current table, which this fetch uses until table.leave
 	var watches setWatches = table.watchesOf(c.set)
 	w := &lightWait{
 		memory:   &l.memory,
 		table:    table,
 		delayed:  d,
 		blocks:   blocksOf(watches),
-		errs:     errorsOf(c, watches),
+		errs:     downloadErrorsOf(c, watches),
 		throttle: c.req.Throttle,
 	}
 	if fits := l.memory.Take(w.cost()); !fits {
@@ -124,11 +124,11 @@ type lightWait struct {
 	table    *watchTable
 	delayed  *Delayed
 	blocks   []blockBits
-	errs     map[*sharedWatch]error       // the errors that the response reports; see errorsOf
+	errs     map[*sharedWatch]error       // the failed downloads from tiered storage, which the response reports
 	throttle func([]Result) time.Duration // Request.Throttle, or nil
 }
 
-// blockBits selects watches, with one bit for each. A table keeps its watches in blocks of 64.
+// blockBits selects watches of one block, with one bit for each.
 type blockBits struct {
 	block *watchBlock
 	bits  uint64
@@ -145,9 +145,9 @@ func (w *lightWait) cost() int64 {
 	return lightWaitBytes + int64(len(w.blocks))*blockBitsBytes + int64(len(w.errs))*errorBytes
 }
 
-// errorsOf returns the errors in the results of c. They are failed downloads from tiered storage. After any other error, the
+// downloadErrorsOf returns the errors in the results of c. They are failed downloads from tiered storage. After any other error, the
 // collector has the fetch respond at once, so no wait begins.
-func errorsOf(c *collector, watches setWatches) (errs map[*sharedWatch]error) {
+func downloadErrorsOf(c *collector, watches setWatches) (errs map[*sharedWatch]error) {
 	for i := range c.results {
 		if c.results[i].Err == nil {
 			continue

@@ -16,6 +16,9 @@ import (
 
 // A "full" fetch names all its partitions, and may open a session. An "incremental" fetch belongs to a session, and names only the
 // partitions that have changed.
+//
+// A "set" (partitionSet) holds the partitions of a fetch, with their offsets, and watches them for new records. A session keeps its set
+// between fetches. Closing a set ends its watches.
 
 // Special session epochs (KIP-227).
 const (
@@ -44,13 +47,13 @@ type Config struct {
 // Manager serves fetches and keeps their sessions, like Kafka's FetchManager. It is safe for concurrent use, and
 // needs no stop.
 type Manager struct {
-	lookup        lookup // finds the replica of a partition
-	clientBudgets readerBudgets
-	followers     readerBudgets
-	sessions      sessions // finds the sessions of both clients and followers
-	connections   sync.Map // of *connection, by its context: what a connection keeps between full fetches
-	lightWaits    lightWaits
-	workSlots     workSlots // a semaphore with Config.WorkSlots slots
+	lookup          lookup // finds the replica of a partition
+	clientBudgets   readerBudgets
+	followerBudgets readerBudgets
+	sessions        sessions // finds the sessions of both clients and followers
+	connections     sync.Map // of *connection, by its context: what a connection keeps between full fetches
+	lightWaits      lightWaits
+	workSlots       workSlots // a semaphore with Config.WorkSlots slots
 	// waitingFollowers has the waiting fetches of followers. It ends such a wait early when this broker begins to lead more of that
 	// follower's partitions, so that the follower can ask for them. It is nil only in tests.
 	waitingFollowers *delayedFollowers
@@ -59,7 +62,7 @@ type Manager struct {
 // readerBudgets is the memory of all clients, or of all followers. Clients cannot take the memory of followers, nor followers that
 // of clients.
 type readerBudgets struct {
-	sessions sessionCache
+	sessions sessionCache  // limits their sessions, and chooses which to evict
 	waiting  budget.Memory // for the sets of fetches without a session
 }
 
@@ -84,16 +87,16 @@ func newManager(cfg Config, lookup lookup) (*Manager, error) {
 	m := &Manager{lookup: lookup, workSlots: workSlots{budget.NewSlots(cfg.WorkSlots)}}
 	m.sessions.workSlots = m.workSlots
 	m.clientBudgets.sessions.init(cfg.ClientSessions, cfg.ClientSessionBytes)
-	m.followers.sessions.init(AnySessions, cfg.FollowerSessionBytes)
+	m.followerBudgets.sessions.init(AnySessions, cfg.FollowerSessionBytes)
 	m.clientBudgets.waiting.Limit = cfg.WaitingBytes
-	m.followers.waiting.Limit = cfg.WaitingBytes
+	m.followerBudgets.waiting.Limit = cfg.WaitingBytes
 	m.lightWaits.init(cfg.LightWaitBytes)
 	return m, nil
 }
 
 func (m *Manager) budgetsOf(req *Request) *readerBudgets {
 	if req.UsesFollowerBudgets {
-		return &m.followers
+		return &m.followerBudgets
 	}
 	return &m.clientBudgets
 }
@@ -165,6 +168,6 @@ func (m *Manager) delay(d *Delayed) *Delayed {
 // Count returns the number of sessions and of partitions in them.
 func (m *Manager) Count() (sessions, partitions int) {
 	clients, clientPartitions := m.clientBudgets.sessions.count()
-	followers, followerPartitions := m.followers.sessions.count()
+	followers, followerPartitions := m.followerBudgets.sessions.count()
 	return clients + followers, clientPartitions + followerPartitions
 }

@@ -18,10 +18,10 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 func (m *Manager) Budgets() []budget.Usage {
 	return []budget.Usage{
 		m.clientBudgets.sessions.Usage("client_fetch_sessions"),
-		m.followers.sessions.Usage("follower_fetch_sessions"),
+		m.followerBudgets.sessions.Usage("follower_fetch_sessions"),
 		// The memory of fetches that wait without a session.
 		m.clientBudgets.waiting.Usage("client_waiting_fetches"),
-		m.followers.waiting.Usage("follower_waiting_fetches"),
+		m.followerBudgets.waiting.Usage("follower_waiting_fetches"),
 		// When that is used up, a fetch waits in a cheaper, "light" way, with only a bit for each partition.
 		m.lightWaits.memory.Usage("light_fetch_waits"),
 		// The goroutines that may build large responses at a time.

@@ -9,23 +9,24 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// readAndWatch reads one partition of a fetch. If the partition has no records at hand, it also starts to watch it, so that the
-// fetch learns of later changes.
+// readAndWatch reads one partition of a fetch. It also starts to watch the partition, so that the fetch learns of later changes.
+// A partition needs no watch if it needs another fetch anyway, for example because it has unread records.
 func (c *collector) readAndWatch(index uint32) (replica.ReadResult, error) {
 	e := &c.set.entries[index]
 	res, err := c.readWithRetry(index)
 	if err != nil {
 		return res, err
 	}
+	// A follower usually waits only for appends. If consumers read from it, a new high watermark must wake its fetch too.
 	if e.awaitsHighWatermark != res.AwaitsHighWatermark {
 		e.awaitsHighWatermark = res.AwaitsHighWatermark
-		c.set.unwatch(index) // the watch must begin anew, because it now needs other kinds of changes
+		c.set.unwatch(index) // what wakes the fetch is fixed when a watch begins, so it must begin anew
 	}
 	if c.defersWatching { // to save work, the watches begin only if the fetch has to wait (startWatching)
 		return res, nil
 	}
 	if needsAnotherFetch(e, &res) {
-		return res, nil // the next fetch reads the partition even without a change, so it needs no watch
+		return res, nil
 	}
 	if watchIsNew := c.set.watch(index); watchIsNew {
 		// The partition may have changed between the read and the watch, so read it again.

@@ -46,7 +46,8 @@ func (c *sessionCache) admit(s *session, active bool) (evicted []*session, ok bo
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.follower {
-		evicted = c.leftBehind(s) // these are of no use any more, so they are not counted as evictions
+		// Drop the abandoned sessions, and those from before this follower's restart. Nobody uses them, so they count as no evictions.
+		evicted = c.obsoleteSessions(s)
 	} else {
 		evicted = c.victims(s, active)
 		c.evictions.Add(int64(len(evicted)))
@@ -54,8 +55,11 @@ func (c *sessionCache) admit(s *session, active bool) (evicted []*session, ok bo
 	for _, victim := range evicted {
 		c.remove(victim)
 	}
-	if len(c.members) >= c.slots || !c.Memory.TryAdd(s.cost) {
+	if len(c.members) >= c.slots {
 		c.Memory.CountRefusal()
+		return evicted, false
+	}
+	if fits := c.Memory.Take(s.cost); !fits { // Take counts its own refusals
 		return evicted, false
 	}
 	c.members[s.id] = s

@@ -99,10 +99,10 @@ func (c *sessionCache) rank(now time.Time) {
 	}
 }
 
-// leftBehind is called with a new session of a follower, and returns the sessions that will not be used again. These are the
+// obsoleteSessions is called with a new session of a follower, and returns the sessions that will not be used again. These are the
 // abandoned ones, and those that the same follower had before a restart, which have an older broker epoch. A follower that has
 // lost power has closed neither its sessions nor their connections. The caller holds mu.
-func (c *sessionCache) leftBehind(added *session) (unused []*session) {
+func (c *sessionCache) obsoleteSessions(added *session) (unused []*session) {
 	for _, s := range c.members {
 		sameBroker := s.replicaID == added.replicaID
 		if s.worth(added.created) == abandoned || (sameBroker && s.hasBrokerEpochBelow(added.brokerEpoch)) {

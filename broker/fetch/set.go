@@ -20,23 +20,24 @@ type partitionSet struct {
 	awaited replica.Changes // the kinds of changes that wake a fetch
 
 	// The partitions. The fields after entries hold indexes into it.
-	entries        []entry
-	indexOf        map[partitionID]uint32
-	unused         []uint32            // those of removed partitions, for reuse
-	order          []uint32            // in the order in which a full request names them; empty means 0, 1, 2, …
-	wrongPositions map[uint32]struct{} // the partitions for which the leader has recorded a wrong offset of the follower
+	entries []entry
+	indexOf map[partitionID]uint32
+	unused  []uint32 // those of removed partitions, for reuse
+	order   []uint32 // in the order in which a full request names them; empty means 0, 1, 2, …
+	// wrongPositions has the partitions whose follower offset the next fetch must report to the leader again. The leader has noted
+	// another one, for example from an abandoned fetch that arrived late (set_update.go).
+	wrongPositions map[uint32]struct{}
 
-	// The topics.
-	topics         map[Key]*topic // by topicKey
-	serial         uint32         // the serial of the newest topic
-	recordedSerial uint32         // the serial of the newest topic that was entered into the broker's table of clients
-	recordedAt     int64          // when all topics were last entered there, in Unix seconds
+	// The topics. Each gets a serial number when it is added.
+	topics     map[Key]*topic // by topicKey
+	lastSerial uint32
+	recorded   recordedTopics // for the broker's report of which client reads which topics (readers.go)
 
 	// The downloads from tiered storage.
 	downloadCount int              // how many entries need one
 	lastDownload  *replica.Pending // nil if none does; it stands for all, because all have the same time limit
 
-	// The memory.
+	// The memory (set_cost.go).
 	topicsCost int64           // the sum of the costs of topics
 	budget     *budget.Counter // the memory budget that counts the set
 	charged    int64           // the bytes that budget counts for the set
@@ -115,8 +116,8 @@ func (s *partitionSet) topicKey(k Key) Key {
 func (s *partitionSet) findOrAdd(k Key) uint32 {
 	t := s.topics[s.topicKey(k)]
 	if t == nil {
-		s.serial++
-		t = &topic{name: k.Topic, id: k.ID, cost: topicCost(k.Topic), serial: s.serial, denied: !s.mayRead(k.Topic)}
+		s.lastSerial++
+		t = &topic{name: k.Topic, id: k.ID, cost: topicCost(k.Topic), serial: s.lastSerial, denied: !s.mayRead(k.Topic)}
 		s.topics[s.topicKey(k)] = t
 		s.topicsCost += t.cost
 	}

@@ -51,9 +51,9 @@ func (s *partitionSet) markAllForReading() {
 	s.enqueue(all...)
 }
 
-// requeue puts partitions that a fetch has taken, but not read, back at the front of the queue. A partition that was queued
+// putBackInFront puts partitions that a fetch has taken, but not read, back at the front of the queue. A partition that was queued
 // again meanwhile keeps its place.
-func (s *partitionSet) requeue(indexes []uint32) {
+func (s *partitionSet) putBackInFront(indexes []uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	indexes = slices.DeleteFunc(slices.Clone(indexes), func(index uint32) bool { return s.queueStates[index] != notQueued })

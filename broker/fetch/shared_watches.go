@@ -8,13 +8,17 @@ import (
 )
 
 // When memory is short, waiting fetches do not each subscribe to the changes of their partitions. They share a table, which has
-// one such subscription, a watch, for each partition. Consumers share one table, and followers another.
+// one such subscription, a watch, for each partition. Consumers share one table, and followers another. Such a "light" wait lasts
+// at most maxLightWait.
+//
+// The watches are stored in blocks of 64, so that a block can note in one uint64 which of them a fetch waits for. A watch also keeps
+// its partition's high watermark and other offsets, for the responses.
 
-// watchTables provides the current table of watches. A table only grows, and is closed when the last fetch that uses it has left.
+// watchTableSource provides the current table of watches. A table only grows, and is closed when the last fetch that uses it has left.
 // To get rid of deleted partitions, new fetches get a new table once the current one is older than maxLightWait. No fetch
 // uses a table longer than that, so at most one older table is still in use.
 // A table has only partitions that this broker hosts, so its size does not depend on the number of clients.
-type watchTables struct {
+type watchTableSource struct {
 	wakingChanges replica.Changes // the kinds of changes that end a wait
 
 	mu      sync.Mutex
@@ -23,9 +27,9 @@ type watchTables struct {
 
 // watchTable watches partitions for many fetches. It is safe for concurrent use.
 type watchTable struct {
-	tables  *watchTables
+	source  *watchTableSource
 	created time.Time
-	users   int // guarded by tables.mu
+	users   int // guarded by source.mu
 
 	mu      sync.RWMutex
 	watches map[watchKey]*sharedWatch
@@ -40,11 +44,11 @@ type watchKey struct {
 }
 
 // enter returns the table for a fetch. The fetch must call leave on it later.
-func (ts *watchTables) enter() *watchTable {
+func (ts *watchTableSource) enter() *watchTable {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	if ts.current == nil || time.Since(ts.current.created) > maxLightWait {
-		ts.current = &watchTable{tables: ts, created: time.Now(), watches: map[watchKey]*sharedWatch{}}
+		ts.current = &watchTable{source: ts, created: time.Now(), watches: map[watchKey]*sharedWatch{}}
 	}
 	ts.current.users++
 	return ts.current
@@ -52,7 +56,7 @@ func (ts *watchTables) enter() *watchTable {
 
 // leave ends one use of the table. The last user ends all its watches.
 func (t *watchTable) leave() {
-	ts := t.tables
+	ts := t.source
 	ts.mu.Lock()
 	t.users--
 	unused := t.users == 0
@@ -101,8 +105,8 @@ func (t *watchTable) add(k watchKey, responseKey Key) *sharedWatch {
 	w.block = t.last
 	w.bit = 1 << index
 	w.key = responseKey
-	w.store(&noResult) // all offsets are −1 so far
+	w.store(&noResult) // the offsets are −1 until a fetch stores what it has read
 	t.watches[k] = w
-	k.partition.Watch(w.block, index, t.tables.wakingChanges)
+	k.partition.Watch(w.block, index, t.source.wakingChanges)
 	return w
 }

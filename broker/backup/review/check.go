@@ -18,7 +18,11 @@ import (
 )
 
 // checker runs while a broker starts after ZooKeeper was restored from a backup. The backup may be older than the broker's logs, so
-// the checker compares the two. For each topic that differs, it writes a Report to ZooKeeper.
+// the checker compares the two. For each topic that differs, it writes a Report to ZooKeeper. A State is a copy of these reports and of
+// the list of restored topics.
+//
+// Some of those topics are not from the backup: "gracchus restore --from-logs" has rebuilt them from the log directories. If their
+// logs had no topic id, it has made one up.
 type checker struct {
 	Config
 	zk *zkmeta.Client
@@ -46,7 +50,7 @@ func (c checker) checkAllTopics(ctx context.Context, s *State) error {
 	if err := c.addZnodes(ctx, comparisons); err != nil {
 		return err
 	}
-	facts, err := c.readSettingsFacts(ctx, comparisons)
+	facts, err := c.readSettingsFacts(ctx, comparisons) // what ZooKeeper and the logs say about the topics' settings
 	if err != nil {
 		return err
 	}
@@ -165,7 +169,9 @@ func (c checker) addZnodes(ctx context.Context, comparisons map[string]*comparis
 }
 
 // applyResults stores this broker's report on each topic. Unless facts is nil, it also stores what the operator must confirm.
-// It then deletes the empty logs of deleted topics whose names are in use again, so that the current topics can create their logs.
+//
+// It then deletes the empty logs that have a topic's name, but the id of an earlier topic. They would keep the current topic from
+// creating its logs.
 func (c checker) applyResults(ctx context.Context, comparisons map[string]*comparison, facts *settingsFacts) error {
 	var emptyLogs []protocol.TopicPartition
 	err := update(ctx, c.zk.Session(), func(s *State) (ops []session.Op, _ error) {

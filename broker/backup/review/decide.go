@@ -12,6 +12,8 @@ import (
 
 // A restored backup of ZooKeeper may be older than the logs on the brokers' disks. To lose no records, the restored topics wait for
 // the operator's decision. This file stores such decisions in ZooKeeper.
+//
+// A "stray" is a log on a broker's disk that the restored state does not account for. Each broker reports its strays.
 
 var errNoReview = errors.New("this cluster was not restored, so nothing waits for a decision")
 
@@ -69,9 +71,9 @@ func (s *State) checkDeadLetters(topic string) error {
 	return nil
 }
 
-// Discard records that the operator gives up the stray logs of topics: the logs that the restored state does not account for, as
-// brokers have reported them so far. Each broker deletes them at once, or at its next start. If one name is wrong, Discard
-// changes nothing. If a broker rewrites its report meanwhile, Discard skips that report without an error.
+// Discard records that the operator gives up the stray logs of topics, as brokers have reported them so far. Each broker deletes them
+// at once, or at its next start. If one name is wrong, Discard changes nothing. If a broker rewrites its report meanwhile, Discard
+// skips that report without an error.
 func Discard(ctx context.Context, zk *session.Client, topics []string) error {
 	// update calls the function again after a conflict. The operator can have seen only the state of the first call.
 	var firstSeen *State

@@ -19,28 +19,12 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Config is what a Monitor needs.
-type Config struct {
-	BrokerID int32
-	// ExpectLogs means that this broker should have a log for each replica that the restored state assigns to it. A missing log
-	// then suggests that the partition has moved to another broker since the backup. It is false for new log directories, and if the
-	// cluster cannot have other brokers.
-	ExpectLogs bool
-	// IsInternal reports whether a topic belongs to a coordinator.
-	IsInternal  func(topic string) bool
-	ShareTopics ShareTopics
-	Settings    *config.Settings
-	Store       *storage.Store
-	Logger      *slog.Logger
-}
-
-// ShareTopics returns the share group and the topics that a record of __consumer_offsets names. Check uses it to find the
-// queues of a topic. The broker passes group.ShareTopicsOf.
-type ShareTopics func(key, value []byte) (group string, topics []string, ok bool)
-
 // Monitor protects one broker's logs after ZooKeeper was restored from a backup, which is older than these logs. It keeps a current
 // copy of the review: the list in ZooKeeper of what the operator has yet to decide. The broker's other parts ask the Monitor before
 // they delete or hide records. A cluster that was never restored has no review.
+//
+// A topic is "on hold" while the operator has yet to confirm its settings, or to decide about logs that the backup does not account
+// for. Its settings, such as retention, then delete no records.
 //
 // Call Open before the logs are opened, Check once they are open, and Start before the broker registers. The methods are safe for
 // concurrent use, and only those with a context wait for ZooKeeper.
@@ -62,6 +46,25 @@ type Monitor struct {
 	watch   *session.Watch
 	running async.Group
 }
+
+// Config is what a Monitor needs.
+type Config struct {
+	BrokerID int32
+	// ExpectLogs means that this broker should have a log for each replica that the restored state assigns to it. A missing log
+	// then suggests that the partition has moved to another broker since the backup. It is false for new log directories, and if the
+	// cluster cannot have other brokers.
+	ExpectLogs bool
+	// IsInternal reports whether a topic belongs to a coordinator.
+	IsInternal  func(topic string) bool
+	ShareTopics ShareTopics
+	Settings    *config.Settings
+	Store       *storage.Store
+	Logger      *slog.Logger
+}
+
+// ShareTopics returns the share group and the topics that a record of __consumer_offsets names. Check uses it to find the
+// share groups that read a topic. The broker passes group.ShareTopicsOf.
+type ShareTopics func(key, value []byte) (group string, topics []string, ok bool)
 
 // Open reads the review. If there is none, none can begin while this broker runs, because a restore needs all brokers stopped.
 func Open(ctx context.Context, cfg Config, zk *zkmeta.Client) (*Monitor, error) {
@@ -138,7 +141,7 @@ func (m *Monitor) Problems() []diagnose.Problem {
 	return nil
 }
 
-// Describe says which decisions of the operator each topic needs. If any topic seems to be on hold for a decision, it reads the
+// Describe says which decisions of the operator each topic needs. If any topic seems to be on hold, it reads the
 // review again first, because the operator may just have decided.
 func (m *Monitor) Describe(ctx context.Context, topics []string) map[string]diagnose.RestoredTopic {
 	if slices.ContainsFunc(topics, m.state.Load().isOnHold) {
@@ -157,18 +160,18 @@ func (m *Monitor) Describe(ctx context.Context, topics []string) map[string]diag
 func (m *Monitor) Forget(ctx context.Context, topics []string) error {
 	s := m.state.Load()
 	var ops []session.Op
-	wasPending := false
+	neededDecision := false
 	for _, name := range topics {
 		if t, restored := s.Topics[name]; restored {
 			ops = append(ops, session.Delete(TopicPath(name), session.AnyVersion))
-			waitsForLogs := !t.Confirmed && len(s.Reports[name]) > 0 // brokers have reported logs that differ from the backup
-			if t.needsConfirmation() || waitsForLogs {
-				wasPending = true
+			hasOpenReports := !t.Confirmed && len(s.Reports[name]) > 0 // brokers have reported logs that differ from the backup
+			if t.needsConfirmation() || hasOpenReports {
+				neededDecision = true
 			}
 		}
 	}
-	// The other brokers must read the review again if a topic was waiting for the operator. They watch Path, so write it unchanged.
-	if wasPending {
+	// The other brokers must read the review again if a topic still needed a decision. They watch Path, so write it unchanged.
+	if neededDecision {
 		ops = append(ops, session.Set(Path, Encode(s.Root), session.AnyVersion))
 	}
 	if len(ops) == 0 {

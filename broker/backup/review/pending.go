@@ -13,6 +13,9 @@ import (
 
 // After a restore from a backup, topics wait for the operator if their logs differ from the backup, or if their settings may be
 // outdated. This file describes these decisions, for "gracchus restore --pending".
+//
+// s.Reports has the differences that the brokers have found, by topic and broker. A "stray" log is on a disk, but the backup does not
+// account for it. A "missing" log is one that a broker should have according to the backup, but lacks.
 
 // Pending returns what waits for the operator, sorted by topic.
 func (s *State) Pending() (all []diagnose.PendingTopic) {
@@ -27,14 +30,15 @@ func (s *State) Pending() (all []diagnose.PendingTopic) {
 // pendingOf returns the decisions that one topic waits for.
 func (s *State) pendingOf(topic string) []diagnose.PendingTopic {
 	aboutLogs := s.pendingStrayLogs(topic)
-	// The stray logs may be the missing ones. The advice to let the partitions begin empty would then be harmful.
+	// For missing logs, the operator is asked to let the partitions begin empty. Do not ask that while there are stray logs, which may
+	// have the records of those partitions.
 	if len(aboutLogs) == 0 {
 		aboutLogs = s.pendingMissingLogs(topic)
 	}
 	return append(aboutLogs, s.pendingSettings(topic)...)
 }
 
-// pendingStrayLogs returns a decision for each broker that has stray logs: logs that the backup does not account for.
+// pendingStrayLogs returns a decision for each broker that has stray logs, unless the operator has discarded them.
 func (s *State) pendingStrayLogs(topic string) (all []diagnose.PendingTopic) {
 	for _, broker := range slices.Sorted(maps.Keys(s.Reports[topic])) {
 		r := s.Reports[topic][broker]
@@ -73,7 +77,8 @@ func (s *State) pendingSettings(topic string) (all []diagnose.PendingTopic) {
 	add := func(kind diagnose.PendingKind, detail string) {
 		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: kind, Detail: detail})
 	}
-	// The settings with which a relay topic passes its records on to other topics. The confirmation clears t.Relay.
+	// The settings with which a relay topic passes its records on to other topics. t.Relay says whether they are lost or
+	// from the backup. It is empty for other topics, and after the confirmation.
 	switch {
 	case t.Relay == RelayLost && s.hasSettings.relays[topic]:
 		add(diagnose.RecreatedRelay, "it has its relay settings again")
@@ -82,14 +87,14 @@ func (s *State) pendingSettings(topic string) (all []diagnose.PendingTopic) {
 	case t.Relay != "":
 		add(diagnose.OldRelay, "its routes and other relay settings are from the backup")
 	}
-	// The settings of the queues (share groups) that read the topic.
+	// The settings of the queues (share groups) that read the topic. t.QueuesWait is true until they are confirmed.
 	if lost := s.queuesWithoutSettings(topic); len(lost) > 0 {
 		add(diagnose.LostQueue, "queues without settings: "+text.List(lost, maxListed))
 	}
 	if detail := s.describeQueuesWithSettings(t); t.QueuesWait && detail != "" {
 		add(diagnose.OldQueues, detail)
 	}
-	// The settings that would delete records, such as a retention.
+	// The settings that would delete records. t.Deletes lists them, as in "retention.ms=3600000".
 	if t.Deletes != "" && !t.Confirmed {
 		add(diagnose.OldSettings, t.Deletes)
 	}

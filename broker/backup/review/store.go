@@ -12,7 +12,10 @@ import (
 )
 
 // This file reads and writes the review: the znodes below Path that list what the operator must decide after a restore.
-// Every change ends with a write of Path itself, so readers need to watch only that znode.
+// Every change ends with a write of Path itself, so readers need not watch the znodes below it.
+//
+// The operator may also have to give topics and share groups their lost settings again. So a read also finds out which of them have
+// settings by now (hasSettings). Settings are in other znodes, and change without a write of Path.
 
 // currentSession lets a request to ZooKeeper run in whichever session is current.
 const currentSession session.ID = 0
@@ -29,12 +32,12 @@ func readChanged(ctx context.Context, zk *session.Client, known *State, w *sessi
 	if err != nil {
 		return nil, err
 	}
-	// The settings of topics and groups are in other znodes, and can change without a write of Path.
 	hasSettings, err := readSettingsPresence(ctx, zk, stored.Topics, w)
 	if err != nil {
 		return nil, err
 	}
-	if stored == known && hasSettings.equal(known.hasSettings) {
+	sameZnodes := stored == known // readZnodes returns known itself if nobody has written Path since
+	if sameZnodes && hasSettings.equal(known.hasSettings) {
 		return known, nil
 	}
 	s := *stored // a copy, because stored may point to the caller's State (known), which must not change

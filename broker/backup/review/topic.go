@@ -23,13 +23,16 @@ type Topic struct {
 	InventedID bool `json:"invented_id,omitempty"`
 	// Deletes lists the settings that would delete records, such as "retention.ms=3600000".
 	Deletes string `json:"deletes,omitempty"`
-	// Confirmed means that the operator has confirmed the topic. One confirmation covers the settings in Deletes, the relay settings,
-	// and the queues that were found until then. It also lets a partition whose log is missing begin empty.
+	// Confirmed means that the operator has confirmed the topic at least once. That accepts the settings in Deletes for good, and lets
+	// a partition whose log is missing begin empty.
 	Confirmed bool `json:"confirmed,omitempty"`
+
+	// A confirmation also clears Relay and QueuesWait. A broker that starts later can set them again, if it finds more in its logs.
+	// The topic then needs another confirmation, although Confirmed stays true.
 
 	// Relay is set for a relay topic until the operator confirms it.
 	Relay RelayOrigin `json:"relay,omitempty"`
-	// Queues says for each share group that reads the topic whether the backup has the settings of that group.
+	// Queues has the share groups that read the topic as its keys. The value is true if the backup has the settings of that group.
 	Queues map[string]bool `json:"queues,omitempty"`
 	// QueuesWait means that the operator has not confirmed the topic since the last of its queues was found.
 	QueuesWait bool `json:"queues_wait,omitempty"`
@@ -67,15 +70,15 @@ func (t *Topic) confirm() {
 	t.QueuesWait = false
 }
 
-// markRelay sets t.Relay if this is a relay topic that the operator must confirm. enabled says whether ZooKeeper has relay
+// markRelay sets t.Relay if this is a relay topic that the operator must confirm. hasSettings says whether ZooKeeper has relay
 // settings for it, and inLogs whether one of its logs shows that it is a relay topic. Lost settings need a confirmation even if
 // the topic was confirmed before.
-func (t *Topic) markRelay(enabled, inLogs bool) {
+func (t *Topic) markRelay(hasSettings, inLogs bool) {
 	switch {
 	case t.Relay != "": // the topic waits for a confirmation already
-	case enabled && !t.Confirmed:
+	case hasSettings && !t.Confirmed:
 		t.Relay = RelayRestored
-	case !enabled && inLogs:
+	case !hasSettings && inLogs:
 		t.Relay = RelayLost
 	}
 }

@@ -1,10 +1,13 @@
 package history
 
+// A History takes samples at regular times. They are numbered from 0, and History.sampleCount is the number of the next one. A series
+// stores them as points, which are values rounded to 16 bits. It has a ring buffer of pointsPerSpan points for each quantity and each
+// Span of time. In the span Minutes, a point is one sample. In longer spans, a point covers several samples.
+
 // group is the history of one group's lag. Most groups of a large cluster are idle, so taking a sample writes nothing while
 // the lag stays the same. The skipped samples are added to the series when the lag changes, or when somebody reads it.
 //
-// Samples are numbered from 0, and History.sampleCount is the number of the next one. A series stores them as points, which are values
-// rounded to 16 bits. In the longer spans of time, one point covers several samples, and has their highest lag.
+// A group's series has one quantity, the lag. A point that covers several samples has their highest lag.
 type group struct {
 	lag   point   // the current lag
 	since int     // the number of the first sample with this lag
@@ -23,16 +26,16 @@ func (h *History) changeGroups(lags map[string]int64, gone []string) {
 		case g == nil:
 			h.groups[name] = &group{lag: next, since: h.sampleCount}
 		case g.lag != next:
-			g.past = g.upTo(h.sampleCount)
+			g.past = g.fillUpTo(h.sampleCount)
 			g.lag = next
 			g.since = h.sampleCount
 		}
 	}
 }
 
-// upTo returns the series of all samples before end. It writes the current lag for the skipped samples, into g.past if that
+// fillUpTo returns the series of all samples before end. It writes the current lag for the skipped samples, into g.past if that
 // exists, and otherwise into a new series. A later call may write the same samples again, which does no harm.
-func (g *group) upTo(end int) *series {
+func (g *group) fillUpTo(end int) *series {
 	s := g.past
 	if s == nil {
 		s = newSeries(unknownPoint, highest)
@@ -50,7 +53,7 @@ func (h *History) Group(name string, span Span) (s Samples, known bool) {
 		return Samples{}, false
 	}
 	const onlyLag = 1 // the number of quantities in the series
-	return h.read(g.upTo(h.sampleCount), onlyLag, span), true
+	return h.read(g.fillUpTo(h.sampleCount), onlyLag, span), true
 }
 
 // Lags calls yield for each group with its lags in the last n samples, the oldest first. It leaves out the groups whose lag
@@ -64,10 +67,8 @@ func (h *History) Lags(n int, yield func(group string, lags []int64)) {
 			continue
 		}
 		var lags []int64
-		// A series has a ring buffer for each quantity and each span of time. The ring of the span Minutes has one point for each
-		// sample, and its length is pointsPerSpan.
 		const lagQuantity = 0
-		ring := g.upTo(h.sampleCount).ring(lagQuantity, Minutes)
+		ring := g.fillUpTo(h.sampleCount).ring(lagQuantity, Minutes)
 		for sample := first; sample < h.sampleCount; sample++ {
 			if p := ring[sample%pointsPerSpan]; p != unknownPoint {
 				lags = append(lags, int64(p.value()))

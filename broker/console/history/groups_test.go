@@ -18,7 +18,7 @@ func TestGroupHasEverySample(t *testing.T) {
 			want.add(h.sampleCount, float64(lag))
 			h.sampleCount++
 		}
-		if r.IntN(2) == 0 && !slices.Equal(h.groups["g"].upTo(h.sampleCount).values, want.values) {
+		if r.IntN(2) == 0 && !slices.Equal(h.groups["g"].fillUpTo(h.sampleCount).values, want.values) {
 			t.Fatalf("the series differ after %d samples", h.sampleCount)
 		}
 	}

@@ -17,15 +17,15 @@ func (t *Topic) Follow(ctx context.Context, q Query, maxBacklog int64) (page *Pa
 	q.Back = false                                // read forwards
 	q.Start = Start{Positions: q.Start.Positions} // drop any other kind of start
 	f := q.filter()
-	// Each partition has a reader. Its fields low and high are the start and the end of the partition's log, and readPosition is the
-	// next offset to read. A reader keeps the messages that it has found in its list "ready".
+	// t.readers returns a reader for each partition, already placed at q.Start.Positions. A reader's fields low and high are the start
+	// and the end of the log, and readPosition is the next offset to read. It keeps the messages that it has found in its list "ready".
 	readers, err := t.readers(ctx, &q, f)
 	if err != nil {
 		return nil, 0, err
 	}
 	var unreadOffsets int64
 	for i, r := range readers {
-		if q.Start.Positions == nil {
+		if q.Start.Positions == nil { // the first call begins at the end
 			r.seek(r.high)
 		} else if i < len(q.Start.Positions) {
 			skipped += max(r.low-q.Start.Positions[i], 0) // deleted since the previous call
@@ -49,11 +49,8 @@ func (t *Topic) Follow(ctx context.Context, q Query, maxBacklog int64) (page *Pa
 	for _, r := range readers {
 		page.Next = append(page.Next, r.readPosition)
 		page.Left += max(r.high-r.readPosition, 0)
-		r.stopForward() // keeps r.ready, but lets merge read nothing beyond page.Next
 	}
-	// merge moves the messages that the readers have found into the page, in the order of their time. Its deadline applies only
-	// to further reads, so none is given.
-	err = page.merge(ctx, withBacklog, q.Limit, time.Time{})
+	err = page.mergeReady(ctx, withBacklog, q.Limit)
 	return page, skipped, err
 }
 
@@ -88,4 +85,14 @@ func readFairly(ctx context.Context, readers []*reader, limit int, until time.Ti
 		limit -= len(r.ready)
 	}
 	return nil
+}
+
+// mergeReady moves the messages that the readers have found so far into the page, in the order of their time.
+func (p *Page) mergeReady(ctx context.Context, readers []*reader, limit int) error {
+	// Page.merge would fetch more for a reader that runs out of messages. Prevent that by ending each reader where it is.
+	for _, r := range readers {
+		r.stopForward()
+	}
+	var noDeadline time.Time // it would apply only to fetches
+	return p.merge(ctx, readers, limit, noDeadline)
 }

@@ -83,8 +83,9 @@ func (t *Table) leave(c *Connection) {
 		return
 	}
 	t.openTopics.Add(-a.topicCount.Load())
-	// Without counts, the application was only the provisional identity of new connections, and is not worth keeping.
-	if hasKeptCounts := a.lastCloseAt != 0; !hasKeptCounts {
+	// A new connection has a provisional identity until its client has introduced itself. It then moves to its real application, and
+	// takes its counts along. Only a connection that leaves its counts behind sets lastCloseAt. If none has, there is nothing to report.
+	if wasOnlyProvisional := a.lastCloseAt == 0; wasOnlyProvisional {
 		delete(t.all, a.identity)
 		return
 	}
