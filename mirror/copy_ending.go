@@ -18,7 +18,7 @@ import (
 // after a promotion, or on trial in a "drill". It is also needed when the topic is fenced, because another cluster takes over.
 type copyEnding struct {
 	leadership replica.Leadership
-	topicState mirrorconfig.State // when the ending began
+	stateAtStart mirrorconfig.State // the topic's state when this work began
 	cancel     context.CancelFunc
 	result     atomic.Pointer[endCopyResult] // nil before the first attempt
 }
@@ -47,9 +47,9 @@ func (e *copyEnding) run(ctx context.Context, slots chan struct{}, logger *slog.
 		}
 		aborted, err := e.leadership.EndMirror()
 		if err == nil {
-			err = e.sync()
+			err = e.syncBeforeWrites()
 		}
-		if err == nil && e.topicState == mirrorconfig.DrillStarting {
+		if err == nil && e.stateAtStart == mirrorconfig.DrillStarting {
 			result.offsetBeforeDrill, err = e.leadership.EndOffsetBeforeDrill() // only reads an end offset
 		}
 		<-slots
@@ -69,23 +69,24 @@ func (e *copyEnding) run(ctx context.Context, slots chan struct{}, logger *slog.
 	}
 }
 
-// sync flushes the log to disk if the copying is about to end (IsStopping), so that the topic can take writes. Once
-// the copy has ended, records that a crash loses would not be fetched from the source again.
-func (e *copyEnding) sync() error {
+// syncBeforeWrites flushes the log to disk before a promotion or a drill, but not for a fence. Once the topic takes writes,
+// records that a crash loses would not be fetched from the source again.
+func (e *copyEnding) syncBeforeWrites() error {
 	log, err := e.leadership.Log()
 	if err != nil {
 		return err
 	}
-	if !log.MirrorState().IsStopping() {
+	isAboutToTakeWrites := log.MirrorState().IsStopping()
+	if !isAboutToTakeWrites {
 		return nil
 	}
 	return log.Flusher.Sync(log.EndOffset())
 }
 
-// describe sets the status of a partition that does not follow any more. e is nil before the ending has begun.
+// describe derives the partition's status (mirrorstatus) from its topic's current state (mirrorconfig). e is nil before the work begins.
 // Before a promotion or a drill, the status is Stopping until the copy has ended and all its records are committed, and
 // then Ready.
-func (e *copyEnding) describe(s *mirrorstatus.Partition, state mirrorconfig.State, log *commitlog.Log) {
+func (e *copyEnding) describe(s *mirrorstatus.Partition, topicState mirrorconfig.State, log *commitlog.Log) {
 	s.State = mirrorstatus.Stopping
 	s.Reason = ""
 	s.LagMS = 0
@@ -100,16 +101,16 @@ func (e *copyEnding) describe(s *mirrorstatus.Partition, state mirrorconfig.Stat
 	switch {
 	case result.err != nil:
 		s.Reason = result.err.Error()
-	case state == mirrorconfig.Fenced:
+	case topicState == mirrorconfig.Fenced:
 		s.State = mirrorstatus.Fenced
 		s.SourceEnd = -1 // unknown
-	case state == mirrorconfig.Drill:
+	case topicState == mirrorconfig.Drill:
 		s.State = mirrorstatus.Drill
-	case state.IsOrdinary():
+	case topicState.IsOrdinary():
 		s.State = mirrorstatus.Promoted
 	case log.HighWatermark() < log.EndOffset():
 		s.Reason = "too few replicas have the last records; start their brokers, or lower min.insync.replicas"
-	case state == mirrorconfig.DrillStarting:
+	case topicState == mirrorconfig.DrillStarting:
 		s.State = mirrorstatus.Ready
 		// In this state, s.Copied tells the controller at which offset the log must be truncated after the drill.
 		s.Copied = result.offsetBeforeDrill

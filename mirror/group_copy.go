@@ -14,27 +14,30 @@ import (
 // group's offsets at the source are committed here.
 //
 // The group's consumers may have moved to this cluster, and their offsets must then not be set back. So the coordinator stores the
-// source's offset of the last round (a group.Copy), and a round normally commits only if the source's offset has changed since.
+// source's offset of the last round, its "copy". A round normally commits only if the source's offset has changed since.
 // For example, the copy is 100 and the group is at 120 here. While the source stays at 100, nothing is committed. If an
 // operator resets the source to 50, then 50 is committed here.
+//
+// That holds for a copy in the normal state, CopyCurrent. In any other state, such as CopyDue, the source's offset has yet to
+// replace the offset here, whether it has changed or not.
 
-// followingChanges returns the changes in the topics whose records are being copied. reports describes their logs here.
+// copiedTopicChanges returns what to store and commit in the topics that follow the source. reports describes their logs here.
 // It also sets two fields of the group's status:
 //   - Behind lists the topics whose offsets cannot be copied in full yet.
 //   - Ahead says that the group has got further here than at the source.
-func (g *groupJob) followingChanges(offsetsHere offsets, reports leaderReports) (changes []group.CopyChange) {
+func (g *groupJob) copiedTopicChanges(offsetsHere offsets, reports leaderReports) (changes []group.CopyChange) {
 	var behind []string
 	for tp, atSource := range g.sourceOffsets {
 		if g.topics.state(tp.Topic) != mirrorconfig.Following {
 			continue
 		}
 		report := reports[tp]
-		if report.State != mirrorstatus.Following { // this partition is not being copied now
+		if report.State != mirrorstatus.Following { // this partition gets no records from the source now
 			behind = append(behind, tp.Topic)
 			continue
 		}
 		here := offsetOf(offsetsHere, tp)
-		target := g.targetOffset(tp)
+		target := g.targetOffset(tp) // the offset that the group should get here; normally atSource
 		newCopy, commit := g.compareOffsets(tp, target, here, report)
 		if newCopy != target && report.End < report.SourceEnd { // the records up to the target have not arrived yet
 			behind = append(behind, tp.Topic)
@@ -81,8 +84,8 @@ func (g *groupJob) hasConsumedOnlyHere(offsetsHere offsets, reports leaderReport
 // its start offset at the source.
 func (g *groupJob) targetOffset(tp protocol.TopicPartition) source.Offset {
 	atSource := g.sourceOffsets[tp]
-	if old, hasCopy := g.copies[tp]; hasCopy && atSource.Offset < 0 {
-		return sourceOffsetOf(old)
+	if stored, hasCopy := g.copies[tp]; hasCopy && atSource.Offset < 0 {
+		return sourceOffsetOf(stored)
 	}
 	return atSource
 }
@@ -91,13 +94,15 @@ func (g *groupJob) targetOffset(tp protocol.TopicPartition) source.Offset {
 // target, limited to the end of the log here. One of three rules decides about the commit:
 //   - RaiseOffset commits if the new copy is higher than the offset here.
 //   - ReplaceOffset commits if it differs from the offset here, even if it is lower.
-//   - FollowOffset commits if it has changed since the last round.
+//   - FollowOffset commits if it has changed since the last round. As an exception, a rise at the source does not set back a
+//     group that may have got further here unnoticed.
 func (g *groupJob) compareOffsets(
 	tp protocol.TopicPartition, target, here source.Offset, report mirrorstatus.Partition,
 ) (newCopy source.Offset, commit bool) {
-	old, hasCopy := g.copies[tp]
+	stored, hasCopy := g.copies[tp]
 	isFirstComparison := !hasCopy
-	// An offset here is no sign of a move if the group still works at the source, or if the offset may date from before the mirror.
+	// An offset here suggests that the group has moved here, if it has left the source and the mirror has created the topic.
+	// In an older topic, the offset may date from before the mirror.
 	mayHaveMovedHere := !g.MembersAtSource && !g.topics.predatesMirror(tp.Topic)
 	switch {
 	case g.isQueueAtSource && here.Offset <= report.Start:
@@ -107,14 +112,16 @@ func (g *groupJob) compareOffsets(
 		// The internal topics of this streams group are copied from the source, and only the source's offset matches their contents.
 		return compare.ReplaceOffset(target, here, report.End)
 	case isFirstComparison && mayHaveMovedHere:
+		// Keep the progress that the group may have made here.
 		return compare.RaiseOffset(target, here, report.End)
-	case isFirstComparison, old.State != group.CopyCurrent: // only a copy in the state CopyCurrent can show a change at the source
+	case isFirstComparison, stored.State != group.CopyCurrent:
+		// The source's offset has yet to replace the offset here.
 		return compare.ReplaceOffset(target, here, report.End)
 	}
-	oldCopy := sourceOffsetOf(old)
-	newCopy, commit = compare.FollowOffset(target, here, oldCopy, report.End)
+	lastSeen := sourceOffsetOf(stored)
+	newCopy, commit = compare.FollowOffset(target, here, lastSeen, report.End)
 	// The source's offset has advanced, but the offset here has advanced further. A commit would set the group back.
-	hasOvertaken := oldCopy.Offset < newCopy.Offset && newCopy.Offset < here.Offset
+	hasOvertaken := lastSeen.Offset < newCopy.Offset && newCopy.Offset < here.Offset
 	if hasOvertaken && g.mayHaveAdvancedUnseen() {
 		return newCopy, false
 	}

@@ -17,6 +17,9 @@ import (
 
 // groupJob copies one group from a mirror's source cluster to this cluster ("here"), in one periodic round. The group is a consumer
 // group, a streams group or a queue (share group). The offsets of a queue are its start offsets.
+//
+// The job compares each offset at the source with the one here, to decide whether to commit it. Either way, the coordinator here
+// stores the source's offset for the next round. g.copies has the offsets that earlier rounds have stored.
 type groupJob struct {
 	mirrorstatus.Group // the report that the round fills in; has the exported fields, such as Error, Behind and MembersHere
 	localGroup         // reads and changes the group here; its field local has the group's status in this cluster
@@ -35,12 +38,13 @@ type groupJob struct {
 // For each partition in a drill, endsBeforeDrill has the offset at which the copied records end.
 func (g *groupJob) copyOffsetsAndSettings(ctx context.Context, reports leaderReports, endsBeforeDrill logEnds) error {
 	topics := g.allTopics()
-	inMirror := slices.ContainsFunc(topics, g.topics.isInMirror)
-	if !inMirror && !g.isQueueWithoutSourceOffsets() { // the group's topics are known, and none belongs to the mirror
+	topicsAreUnknown := g.isQueueWithoutSourceOffsets()
+	mayConcernMirror := topicsAreUnknown || slices.ContainsFunc(topics, g.topics.isInMirror)
+	if !mayConcernMirror {
 		return nil
 	}
 	if g.hasOtherType() { // the name belongs to a share group in only one of the clusters
-		if g.isMirrored() {
+		if g.hasAnythingToCopy() {
 			return errOtherType
 		}
 		return nil // nothing would be copied, so the different types do no harm
@@ -59,14 +63,14 @@ func (g *groupJob) copyOffsetsAndSettings(ctx context.Context, reports leaderRep
 	switch {
 	case g.topologyErr != nil:
 		return fmt.Errorf("its topics are unknown: %w", g.topologyErr)
-	case !g.isMirrored():
+	case !g.hasAnythingToCopy(): // for example, all its topics have stopped following the source
 		return nil
 	case g.isStreamsGroup:
 		return g.followStreamsSettings(ctx)
 	case g.isQueueAtSource:
 		g.Unstarted = g.skipsRecords(offsetsHere, reports)
-		// A queue without members at the source may now work here, and must then keep its settings. Only a comparison of the
-		// offsets shows that. So if the topics lag too far for any comparison, the settings wait for a later round.
+		// If the queue has no workers at the source, they may have moved here, and it must then keep its settings. A higher offset
+		// here would show that. So if the topics lag too far to compare any offsets, the settings wait for a later round.
 		topicsLag := len(g.Behind) > 0
 		if topicsLag && !anyCompared && !g.MembersAtSource {
 			return nil
@@ -81,16 +85,18 @@ func (g *groupJob) copyOffsetsAndSettings(ctx context.Context, reports leaderRep
 func (g *groupJob) copyOffsets(
 	ctx context.Context, offsetsHere offsets, reports leaderReports, endsBeforeDrill logEnds,
 ) (anyCompared bool, _ error) {
-	changes := g.followingChanges(offsetsHere, reports)
+	changes := g.copiedTopicChanges(offsetsHere, reports)
 	changes = append(changes, g.writableTopicChanges(offsetsHere, endsBeforeDrill)...)
 	err := g.write(ctx, changes)
 	if errors.Is(err, kerr.NonEmptyGroup) {
 		// A member has just joined the group here, so no offset can be committed. Plan again with that knowledge.
 		g.MembersHere = true
 		g.copies = nil // what the coordinator had stored is outdated, because the failed write may have changed a part of it
-		err = g.write(ctx, g.followingChanges(offsetsHere, reports))
+		err = g.write(ctx, g.copiedTopicChanges(offsetsHere, reports))
 	}
-	return len(changes) > 0 || len(g.copies) > 0, err
+	comparedNow := len(changes) > 0 // each compared offset yields a change, even if nothing is committed
+	comparedEarlier := len(g.copies) > 0
+	return comparedNow || comparedEarlier, err
 }
 
 // sourceTopics returns the topics in which the group has offsets at the source.
@@ -112,8 +118,8 @@ func (g *groupJob) isQueueWithoutSourceOffsets() bool {
 	return g.isQueueAtSource && len(g.sourceOffsets) == 0 && g.Error == ""
 }
 
-// isMirrored reports whether the mirror copies any offsets or settings of the group, or will do so after a drill.
-func (g *groupJob) isMirrored() bool {
+// hasAnythingToCopy reports whether the mirror copies any offsets or settings of the group, or will do so after a drill.
+func (g *groupJob) hasAnythingToCopy() bool {
 	followsOrIsInDrill := func(topic string) bool {
 		state := g.topics.state(topic)
 		return state == mirrorconfig.Following || state.InDrill()

@@ -41,11 +41,11 @@ func (g *localGroup) endDrill(ctx context.Context, topics []string) error {
 	}
 	var changes []group.CopyChange
 	for tp, end := range ends {
-		old, hasCopy := g.copies[tp]
+		storedCopy, hasCopy := g.copies[tp]
 		offsetHere, hasOffsetHere := here[tp]
 		target := noSourceOffset // committing this deletes the offset here
 		if hasCopy {
-			target = compare.AtMost(sourceOffsetOf(old), end) // the source's group may have read beyond the records here
+			target = compare.AtMost(sourceOffsetOf(storedCopy), end) // the source's group may have read beyond the records here
 		}
 		isAtTarget := offsetHere == target // compares the offset, its leader epoch and its metadata
 		if !hasOffsetHere {
@@ -56,7 +56,8 @@ func (g *localGroup) endDrill(ctx context.Context, topics []string) error {
 			// The mirror has stopped copying this partition, and never read the source's offset. Leave the offset here alone.
 		case !isAtTarget || mustReset[tp]:
 			changes = append(changes, g.storeAndCommit(tp, target))
-		case hasCopy: // the offset here is right, so only store the copy
+		case hasCopy:
+			// The offset here is right. Only the copy changes: it is limited to the end, and no longer marked as in a drill.
 			changes = append(changes, g.storeOnly(tp, target, group.CopyCurrent))
 		}
 	}

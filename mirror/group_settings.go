@@ -11,7 +11,7 @@ import (
 )
 
 // This file copies the settings of queues (share groups) and streams groups from a mirror's source cluster. A localGroup is a
-// group in this cluster. A groupJob adds what was read about that group at the source, and the status that is reported for it.
+// group in this cluster. A groupJob embeds a localGroup, and adds what was read about that group at the source.
 
 // settingsAreDenied reports whether the source refuses to show the group's settings. That deserves only a warning, because the
 // offsets can be copied without that permission.
@@ -20,6 +20,7 @@ func (g *groupJob) settingsAreDenied() bool {
 }
 
 // settingChanges returns the changes that give the group in this cluster the effective settings that it has at the source.
+// Malformed settings here count as empty. Their error is returned only if there is nothing to write, so that it blocks no change.
 func (g *localGroup) settingChanges(ctx context.Context, atSource map[string]string) ([]dynconfig.Op, error) {
 	store := g.cfg.GroupConfigs
 	entries, err := store.OwnSettings(ctx, []string{g.name}) // reads the values that are set for the group, without defaults
@@ -28,10 +29,10 @@ func (g *localGroup) settingChanges(ctx context.Context, atSource map[string]str
 	}
 	stored := entries[0] // if the stored settings are malformed, it has Err and no values
 	changes := compare.GroupSettings(store.Limits, atSource, stored.Values)
-	if len(changes) == 0 {
-		return nil, stored.Err
+	if len(changes) > 0 {
+		return changes, nil
 	}
-	return changes, nil // without stored.Err, because an error would keep the caller from making the changes
+	return nil, stored.Err
 }
 
 // alterSettings makes as many of the changes as it can, and returns the first error. A value that this cluster refuses must not

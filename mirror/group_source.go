@@ -19,9 +19,9 @@ const deniedPause = time.Minute
 
 // list returns the source's groups that match the mirror's pattern.
 //
-// The source does not list a queue that has had no member yet, but may have settings under its name. Such a queue may later read a
-// new topic. So if the mirror has a pattern for new topics, the result also has these "unlisted" names. r.QueuesHidden says that
-// the source does not allow the search for them.
+// The source does not list a queue that has had no member yet, but may have settings under its name. Its first workers may start
+// in this cluster, and need those settings. So list also searches for these "unlisted" names, but only if the mirror has a topic
+// pattern: the queue's topics are unknown, and might match it. list sets r.QueuesHidden if the source denies the search.
 func (s *groupSync) list(ctx context.Context, m *mirrorconfig.Mirror, r *mirrorstatus.Round) ([]source.Group, error) {
 	unmatched := func(g source.Group) bool { return !m.Groups.Matches(g.Name) }
 	listed, err := s.client.Groups(ctx)
@@ -30,17 +30,17 @@ func (s *groupSync) list(ctx context.Context, m *mirrorconfig.Mirror, r *mirrors
 	if err != nil {
 		return listed, err
 	}
-	if m.Topics == (mirrorconfig.Pattern{}) { // there is no pattern for new topics
+	if m.Topics == (mirrorconfig.Pattern{}) { // there is no topic pattern
 		return listed, nil
 	}
-	if time.Since(s.deniedAt) < deniedPause {
+	if time.Since(s.searchDeniedAt) < deniedPause {
 		r.QueuesHidden = true
 		return listed, nil
 	}
 	unlisted, err := s.client.UnlistedQueues(ctx, listed)
 	if source.StateOf(err) == mirrorstatus.Denied {
 		r.QueuesHidden = true
-		s.deniedAt = time.Now()
+		s.searchDeniedAt = time.Now()
 		return listed, nil
 	}
 	return append(listed, slices.DeleteFunc(unlisted, unmatched)...), err
@@ -85,12 +85,12 @@ func (s *groupSync) readSource(ctx context.Context, sourceGroups []source.Group)
 	return jobs
 }
 
-// mayReadMirror reports whether a queue whose topics are unknown might later read a topic of the mirror. For that, the mirror must
-// still select topics. And if this cluster has a group of the same name, that group must be a queue too.
-func (g *groupJob) mayReadMirror(m *mirrorconfig.Mirror) bool {
+// mightConsumeMirroredTopic reports whether a queue whose topics are unknown might later read a topic of the mirror. For that, the
+// mirror must have a topic pattern. And if this cluster has a group of the same name, that group must be a queue too.
+func (g *groupJob) mightConsumeMirroredTopic(m *mirrorconfig.Mirror) bool {
 	// An unlisted name could be a consumer group's. It counts as a queue only if it has queue settings, or its settings are unknown.
 	hasQueueSettings := g.sourceSettings.Own // the source has at least one value that is set for this group, and is no default
 	isQueue := !g.isUnlisted || hasQueueSettings || g.sourceSettings.Err != nil
-	selectsTopics := m.Topics != (mirrorconfig.Pattern{})
-	return isQueue && !g.hasOtherType() && selectsTopics
+	hasTopicPattern := m.Topics != (mirrorconfig.Pattern{})
+	return isQueue && !g.hasOtherType() && hasTopicPattern
 }

@@ -17,7 +17,12 @@ import (
 // For each partition of a mirrored group, the coordinator stores a "copy": the offset that was last read from the source cluster,
 // or -1 if the source had none. This file updates the copies when their topic changes its state. It sends no request to the source.
 //
-// A topic stops following the source when it is promoted, or for a drill: a test whose writes and commits are undone afterwards.
+// A topic takes writes here for good once it is "promoted", or on trial in a "drill", whose writes and commits are undone afterwards.
+//
+//	the topic                 the copy's state  its meaning
+//	is promoted               CopyReleased      the group's offset may expire, which copies otherwise prevent
+//	is in a drill             CopyInDrill       the group's offset may change, and is reset to the copy afterwards
+//	follows the source again  CopyDue           the source's offset has yet to replace the group's
 
 // applyTopicStates resets the groups to their copies in the topics whose drill is ending. It also lets the offsets in promoted topics
 // expire from now on. It runs at the start of each periodic round of the mirror, and when a command ends a drill.
@@ -112,9 +117,9 @@ func (g *localGroup) updateCopiesAndEndDrill(ctx context.Context, m *mirrorconfi
 
 // copyStateFor returns the state that a copy needs in a topic with this state.
 func copyStateFor(topic mirrorconfig.State, old group.CopyState) group.CopyState {
-	followsSource := topic.IsCopy() // a topic in a drill counts too, but a promoted one does not
+	isIndependent := !topic.IsCopy() // of the source, as after a promotion
 	switch {
-	case !followsSource:
+	case isIndependent:
 		return group.CopyReleased // the copy no longer keeps the group's offset from expiring
 	case topic == mirrorconfig.DrillEnding: // endDrill changes the copy's state together with the offset
 		return old

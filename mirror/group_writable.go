@@ -11,7 +11,9 @@ import (
 
 // A mirrored topic takes writes in this cluster ("here") after it is promoted, or during a drill, which is a test that is undone
 // afterwards. The mirror then commits no offsets in it. It only stores the offsets of the source cluster's groups at the
-// coordinator, as "copies", for the time when the topic follows the source again.
+// coordinator, as "copies", for the time when the topic follows the source again. Such a copy has one of two states:
+//   - CopyInDrill: the group is reset to the copy when the drill ends.
+//   - CopyReleased: the topic is promoted. Unlike other copies, this one does not keep the offset here from expiring.
 
 // writableTopicChanges returns the copies to store for a group. endsBeforeDrill has an entry for each partition in a drill.
 func (g *groupJob) writableTopicChanges(offsetsHere offsets, endsBeforeDrill logEnds) (changes []group.CopyChange) {
@@ -19,7 +21,7 @@ func (g *groupJob) writableTopicChanges(offsetsHere offsets, endsBeforeDrill log
 	for tp := range g.sourceOffsets {
 		// The end of the drill truncates the log to the offset in endsBeforeDrill, so the copy must not lie beyond that offset.
 		if end, inDrill := endsBeforeDrill[tp]; inDrill {
-			value := compare.AtMost(g.targetOffset(tp), end)
+			value := compare.AtMost(g.targetOffset(tp), end) // the target is normally the source's offset
 			changes = append(changes, g.storeOnly(tp, value, group.CopyInDrill))
 		}
 	}
@@ -31,8 +33,7 @@ func (g *groupJob) writableTopicChanges(offsetsHere offsets, endsBeforeDrill log
 		switch {
 		case hasCopy: // nothing to do
 		case isAtSource && g.topics.state(tp.Topic) == mirrorconfig.Promoted:
-			// The topic may follow the source again one day. This copy then makes the source's offset replace the offset here.
-			// Until then, its state lets the offset here expire as usual.
+			// If the topic ever follows the source again, this copy tells the mirror to replace the offset here with the source's.
 			changes = append(changes, g.storeOnly(tp, atSource, group.CopyReleased))
 		case !isAtSource && inDrill && g.Error == "":
 			// Record that the source has no offset. After an error that would be uncertain, because g.sourceOffsets may be incomplete.
@@ -43,8 +44,9 @@ func (g *groupJob) writableTopicChanges(offsetsHere offsets, endsBeforeDrill log
 }
 
 // readEndsBeforeDrill returns where the source's records end in the partitions of these topics, which are in a drill. It leaves
-// out replaced topics and diverged or stale partitions, because the source's offsets may refer to other records there. No leader
-// checks for that during a drill.
+// out the partitions in which the source's offsets may refer to other records, because no leader checks for that during a drill:
+//   - The source has deleted the topic, or replaced it by a new one of the same name.
+//   - The log differs from the source's ("diverged"), or may lack tombstones or transaction markers ("stale").
 func (s *groupSync) readEndsBeforeDrill(ctx context.Context, topics []string) (logEnds, error) {
 	topics, err := s.withoutReplaced(ctx, topics)
 	if err != nil {

@@ -16,6 +16,8 @@ import (
 
 // A mirror copies topics from a source cluster to this one ("here"). This file has the periodic round in which it also copies
 // the source's groups. A round calls beginRound and finishRound. The other functions here are steps of finishRound.
+//
+// A "job" (groupJob) copies one group in one round. The mirror keeps the copied offsets from expiring while the source has the group.
 
 // parallelCommits is how many groups wait for their commits at a time.
 const parallelCommits = 64
@@ -30,11 +32,10 @@ type groupSync struct {
 	topics           *groupTopics  // caches the mirror states of the topics here for one round
 	groupsWithCopies []*localGroup // the groups with copied offsets or settings, as they were when this round began
 	absent           absences      // since when the source no longer lists such a group
-	deniedAt         time.Time     // when the source last denied the search for queues that have only settings
+	searchDeniedAt         time.Time     // when the source last refused to name the queues that have settings, but never had a member
 
 	// These are true for a group if the round has compared all its offsets. While a group is not compared, its consumers may move
-	// to this cluster and make progress unnoticed. So after such a gap, the mirror may leave an offset here alone that is ahead of
-	// the source's (see groupJob.mayHaveAdvancedUnseen).
+	// to this cluster and make progress unnoticed. So the round after such a gap takes care not to set that progress back.
 	comparedThisRound, comparedLastRound map[string]bool
 }
 
@@ -75,8 +76,8 @@ func (s *groupSync) finishRound(ctx context.Context, m *mirrorconfig.Mirror, met
 	return drillErr
 }
 
-// listAndForgetAbsent lists the source's groups. If the list is complete, it shows which groups the source has deleted, and their
-// offsets here are allowed to expire. Even with an error, the returned groups can be copied.
+// listAndForgetAbsent lists the source's groups. A complete list shows which groups the source has deleted. The mirror then stops
+// keeping their offsets here from expiring. Even with an error, the returned groups can be copied.
 func (s *groupSync) listAndForgetAbsent(
 	ctx context.Context, m *mirrorconfig.Mirror, metadata *source.Metadata, r *mirrorstatus.Round,
 ) ([]source.Group, error) {
@@ -106,7 +107,7 @@ func (s *groupSync) prepareJobs(
 		return nil, nil, err
 	}
 	// Only its offsets show which topics a queue reads. Keep a queue without offsets only if it might later read a mirrored topic.
-	jobs = slices.DeleteFunc(jobs, func(g *groupJob) bool { return g.isQueueWithoutSourceOffsets() && !g.mayReadMirror(m) })
+	jobs = slices.DeleteFunc(jobs, func(g *groupJob) bool { return g.isQueueWithoutSourceOffsets() && !g.mightConsumeMirroredTopic(m) })
 	if err := s.readStreams(ctx, m, jobs); err != nil { // adds topologies and settings to the jobs of Kafka Streams groups
 		return nil, nil, err
 	}
@@ -130,7 +131,7 @@ func (s *groupSync) runJobs(ctx context.Context, jobs []*groupJob, reports leade
 	for _, g := range jobs {
 		// g.Behind lists the topics whose offsets had to wait, because the records up to them have not arrived here yet.
 		s.comparedThisRound[g.Name] = g.Error == "" && len(g.Behind) == 0
-		if g.Error != "" || g.isMirrored() {
+		if g.Error != "" || g.hasAnythingToCopy() {
 			r.Groups = append(r.Groups, g.Group) // the job's embedded status report
 		}
 	}

@@ -11,17 +11,15 @@ import (
 )
 
 // leader is this broker's work for one partition of a mirror, during one leadership. A mirror copies topics from another
-// cluster, the source. A leader has one of three jobs, which depends on the topic's mirrorconfig.State:
-//   - It copies the source's records, while the topic is Following.
-//   - It truncates the records that the source lacks, while the topic is about to follow again (State.IsDiscarding).
-//   - In all other states it ends the copy. The topic then takes writes for good after a promotion, or on trial in a
-//     "drill", whose records are truncated afterwards. A fenced topic takes none, because another cluster takes over.
+// cluster, the source. A topic takes writes here for good after a "promotion", or on trial in a "drill", whose records are
+// truncated afterwards. The leader's job depends on the topic's mirrorconfig.State:
 //
-// A topic goes through its states in these orders:
-//
-//	promotion:       Following, Stopping, Promoted
-//	drill:           Following, DrillStarting, Drill, DrillEnding, Following
-//	following again: Discarding, Following
+//	state                    job
+//	Following                copy the source's records
+//	Stopping, then Promoted  end the copy, for a promotion
+//	DrillStarting, Drill     end the copy, for a drill
+//	Fenced                   end the copy; the topic refuses producers, because another cluster takes over
+//	Discarding, DrillEnding  truncate the records that the source lacks; the next state is Following
 //
 // The states of package mirrorstatus are different: they are what a leader reports about its partition.
 type leader struct {
@@ -39,17 +37,18 @@ type leader struct {
 // the copy or to truncate, it cannot copy again, or end a second copy. state is the topic's current state.
 func (l *leader) isObsolete(state mirrorconfig.State) bool {
 	if l.truncation != nil { // this leader serves only the truncation
-		return !state.IsDiscarding()
+		return !state.IsDiscarding() // neither Discarding nor DrillEnding
 	}
-	if l.ending == nil { // it can still take on any job
+	if l.ending == nil { // it has not begun to end the copy, so it can still take on any job
 		return false
 	}
-	if state.ExpectsSource() { // the topic follows again, or is being truncated so that it can follow again
+	if state.ExpectsSource() { // the job is now to copy again, or to truncate
 		return true
 	}
-	// A new drill needs a new ending. Usually the test above has replaced the leader between two drills. But a broker can miss
+	// Each drill must end the copy anew. Usually the test above has replaced the leader between two drills. But a broker can miss
 	// states: it may end the copy in the state Drill, and next see the DrillStarting of the following drill.
-	return state == mirrorconfig.DrillStarting && l.ending.topicState != mirrorconfig.DrillStarting
+	endedForThisDrill := l.ending.stateAtStart == mirrorconfig.DrillStarting
+	return state == mirrorconfig.DrillStarting && !endedForThisDrill
 }
 
 // setCopier hands the partition to a copier. c is nil if nothing is to be copied, for example because the mirror is not defined.

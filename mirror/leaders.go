@@ -111,7 +111,7 @@ func (m *Manager) beginEnding(l *leader, mirror string, state mirrorconfig.State
 		// A drill only rehearses a failover, so the lag behind the source is still measured.
 		l.drill = newDrillLag(l.copyReport(), time.Now())
 	}
-	ending := &copyEnding{leadership: l.leadership, topicState: state}
+	ending := &copyEnding{leadership: l.leadership, stateAtStart: state}
 	ending.cancel = m.spawn(func(ctx context.Context) { ending.run(ctx, m.endCopySlots, m.cfg.Logger.With("mirror", mirror)) })
 	l.ending = ending
 }

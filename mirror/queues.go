@@ -33,10 +33,9 @@ func (g *groupJob) followQueueSettings(ctx context.Context) error {
 		return nil
 	}
 	deadLetterTopic := strings.TrimSpace(g.sourceSettings.Values[groupconfig.DeadLetterTopic])
-	// Warn if the dead letter topic is missing here, but only for a queue that has start offsets at the source. Without start
-	// offsets, the queue's topics are unknown, and the queue may have nothing to do with the mirror.
-	hasSourceOffsets := !g.isQueueWithoutSourceOffsets()
-	if deadLetterTopic != "" && hasSourceOffsets {
+	// Without start offsets at the source, the queue's topics are unknown, so it may have nothing to do with the mirror.
+	mayBeUnrelated := g.isQueueWithoutSourceOffsets()
+	if deadLetterTopic != "" && !mayBeUnrelated {
 		if _, exists := g.cfg.View.Snapshot().Topic(deadLetterTopic); !exists {
 			g.Warning = "its dead letter topic is missing here; let --topics of gracchus mirror create match it"
 		}
@@ -46,8 +45,7 @@ func (g *groupJob) followQueueSettings(ctx context.Context) error {
 		return nil
 	}
 	err = fmt.Errorf("not all of its settings follow: %w", err)
-	// For a queue that may have nothing to do with the mirror, a permanent error is only a warning.
-	if g.isQueueWithoutSourceOffsets() && needsOperator(err) {
+	if mayBeUnrelated && needsOperator(err) { // a permanent error is then only a warning
 		g.Warning = err.Error()
 		return nil
 	}
@@ -55,14 +53,14 @@ func (g *groupJob) followQueueSettings(ctx context.Context) error {
 }
 
 // storeAndApplySettings stores the source's values at the coordinator, and gives them to the queue, except for those that
-// settingsToLeaveAlone names. During a drill (a rehearsed failover) it only stores them, so that the end of the drill can apply them.
+// settingsToKeep names. During a drill (a rehearsed failover) it only stores them, so that the end of the drill can apply them.
 func (g *groupJob) storeAndApplySettings(ctx context.Context) error {
 	if g.sourceSettings.Err != nil {
 		return g.sourceSettings.Err
 	}
 	next := &group.CopiedSettings{Values: g.sourceSettings.Values}
 	if !g.inDrill {
-		next.Kept = g.settingsToLeaveAlone()
+		next.Kept = g.settingsToKeep()
 	}
 	if !next.Equal(g.copiedSettings[g.topics.mirror]) {
 		if err := g.cfg.Groups.WriteCopiedSettings(ctx, g.name, g.topics.mirror, next); err != nil {
@@ -77,26 +75,27 @@ func (g *groupJob) storeAndApplySettings(ctx context.Context) error {
 	return g.applyQueueSettings(ctx, following)
 }
 
-// settingsToLeaveAlone returns the names of the settings that the mirror must not overwrite, because the queue has moved here. For
+// settingsToKeep returns the names of the settings that keep their values here, because the queue has moved here. For
 // example, a queue that was paused at the source for the move must not be paused here.
-func (g *groupJob) settingsToLeaveAlone() []string {
+func (g *groupJob) settingsToKeep() []string {
 	all := slices.Sorted(maps.Keys(g.sourceSettings.Values))
-	lastStored := g.copiedSettings[g.topics.mirror] // what the last comparison has stored; nil at the first one
+	lastStored := g.copiedSettings[g.topics.mirror] // what the last round has stored; nil at the first one
 	// g.Ahead means that an offset is higher here than at the source, which is a sign that the queue has moved here.
 	switch {
 	case g.MembersHere: // it has moved here
 		return all
 	case g.MembersAtSource: // it still runs at the source
 		return nil
-	case lastStored == nil && g.Ahead: // it has moved here before the first comparison
+	case lastStored == nil && g.Ahead: // it has moved here before the first round
 		return all
-	case lastStored == nil: // this is the first comparison, and nothing shows a move
+	case lastStored == nil: // this is the first round, and nothing shows a move
 		return nil
 	}
-	// The queue has no workers in either cluster. The settings that were left alone last time (Kept) are left alone again, unless
-	// the source has changed them since.
+	// The queue has no workers in either cluster. It keeps the same settings as in the last round, except for those that the
+	// source has changed since.
 	kept := slices.Clone(lastStored.Kept)
-	if g.Ahead && len(kept) == 0 { // workers may have come and gone here since the last comparison
+	mayHaveMovedUnseen := g.Ahead && len(kept) == 0 // the last round saw no move, but workers may have come and gone here since
+	if mayHaveMovedUnseen {
 		kept = all
 	}
 	changedAtSource := func(name string) bool { return lastStored.Values[name] != g.sourceSettings.Values[name] }
@@ -123,7 +122,7 @@ func (g *localGroup) applyQueueSettings(ctx context.Context, sourceValues map[st
 	}
 	const outsideOfMirror = mirrorconfig.NoState
 	isMirroredAndWritable := func(s mirrorconfig.State) bool { return s != outsideOfMirror && s.TakesWrites() }
-	states, err := g.queueStates(ctx)
+	states, err := g.freshTopicStates(ctx)
 	switch {
 	case err != nil:
 		return err
@@ -137,9 +136,9 @@ func (g *localGroup) applyQueueSettings(ctx context.Context, sourceValues map[st
 	return g.alterSettings(ctx, changes)
 }
 
-// queueStates returns the mirror states of the queue's topics. It does not use those in g.topics, because a topic may have begun
+// freshTopicStates returns the mirror states of the queue's topics. It does not use those in g.topics, because a topic may have begun
 // to take writes since they were read.
-func (g *localGroup) queueStates(ctx context.Context) (states []mirrorconfig.State, _ error) {
+func (g *localGroup) freshTopicStates(ctx context.Context) (states []mirrorconfig.State, _ error) {
 	partitions, err := g.cfg.Queues.Partitions(g.name)
 	if err != nil {
 		return nil, err

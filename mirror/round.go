@@ -18,7 +18,10 @@ type roundResult struct {
 }
 
 // round runs one comparison. On the controller's broker it copies ACLs and creates topics. On every broker it copies the offsets
-// of the groups that the broker coordinates. Records are copied elsewhere. With refresh, it skips nothing.
+// of the groups that the broker coordinates. Records are copied elsewhere.
+//
+// An ordinary round saves work: for example, it skips most topics that had no problem last time. A refresh is a round that an
+// operator's command waits for. It skips nothing.
 func (t *task) round(ctx context.Context, refresh bool) roundResult {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
@@ -49,8 +52,8 @@ func (t *task) round(ctx context.Context, refresh bool) roundResult {
 		r.Error = errorText(err)
 	}
 	copiesGroups := mirror.Groups != (mirrorconfig.Pattern{})
-	// After partitions were created, the groups are left to the next round, which follows at once.
-	if copiesGroups && (!created || refresh) {
+	postponesGroups := created && !refresh // after partitions were created, the next round follows at once
+	if copiesGroups && !postponesGroups {
 		r.GroupsError = errorText(t.groups.finishRound(ctx, mirror, metadata, &r))
 	}
 	return roundResult{report: r, createdPartitions: created}

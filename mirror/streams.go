@@ -55,7 +55,7 @@ func (s *groupSync) readStreams(ctx context.Context, m *mirrorconfig.Mirror, gro
 
 // internalTopicsMightFollow reports whether the internal topics of a streams group might follow, before its topology is known.
 func (g *groupJob) internalTopicsMightFollow(m *mirrorconfig.Mirror) bool {
-	if g.isMirrored() { // the group reads a topic that follows
+	if g.hasAnythingToCopy() { // the group reads a topic that follows
 		return true
 	}
 	// If an operator has promoted only the group's input topics, its internal topics may still follow. If the operator has

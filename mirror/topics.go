@@ -23,7 +23,7 @@ type topicSync struct {
 	client           *source.Client
 	logger           *slog.Logger
 	settled          settledTopics // the topics that had no problem last time; to save work, each round compares only a few of them
-	producerIDsMoved bool          // moveProducerIDs has succeeded
+	producerIDsMoved bool          // this cluster now allocates producer ids from another range than the source
 }
 
 // runRound compares the topics of both clusters, applies the differences, and fills in the report r. metadata
@@ -45,8 +45,8 @@ func (s *topicSync) runRound(
 		return false, err
 	}
 	plan := compare.Topics(m, there, here)
-	// The producer ids must be moved before any batch is copied. s.create does that for new topics. This call covers existing
-	// topics that begin to follow.
+	// Copied batches keep the source's producer ids. So before any batch is copied, this cluster must move on to a range of ids
+	// that cannot clash with them. s.create does that for new topics. This call covers existing topics that begin to follow.
 	anyTopicFollows := plan.Follows
 	if anyTopicFollows && !s.producerIDsMoved {
 		if err := s.moveProducerIDs(ctx); err != nil {

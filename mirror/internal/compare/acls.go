@@ -75,8 +75,7 @@ func ACLs(there source.ACLs, here *acl.Snapshot) *ACLPlan {
 		return &ACLPlan{Err: conflict("the source lists no ACLs, so those here stay; if that is right, remove them with gracchus acl remove")}
 	}
 	p.planAdditions()
-	// All Denies here stay. They are not put back into entriesAfter, so keepClosed below may keep more ACLs than it has to.
-	if p.lacksDeny {
+	if p.lacksDeny { // if a Deny cannot be copied, all Denies here stay
 		p.removeDenies = nil
 	}
 	if len(there.Unusable) > 0 {
@@ -84,6 +83,8 @@ func ACLs(there source.ACLs, here *acl.Snapshot) *ACLPlan {
 			text.List(slices.Sorted(maps.Keys(there.Unusable)), listedACLs))
 	}
 	if len(p.Steps()) > 0 {
+		// Drop the removals that would leave a resource open. entriesAfter lacks any Denies that were spared above, so this may
+		// keep more ACLs than it has to.
 		p.keepClosed(here.With(p.entriesAfter))
 	}
 	return p.ACLPlan

@@ -37,8 +37,8 @@ func (f *fetcher) admit(ctx context.Context, added []*Partition) error {
 		tails[p] = own
 		queries[p.name] = source.LogQuery{CurrentLeaderEpoch: p.sourceEpoch, EndOfEpoch: own.epoch}
 	}
-	// Ask the source for its offsets, and where the last leader epoch of each log here ends there. If the request fails, each
-	// unanswered partition has the error in its entry of logs. So the loop must run even then, to give those partitions back.
+	// Ask the source for its offsets, and for the end of each tail's leader epoch. If the request fails, each unanswered partition
+	// has the error in its entry of logs. So the loop must run even then, to give those partitions back.
 	logs, err := f.conn.Logs(ctx, queries)
 	for p, own := range tails {
 		f.join(p, own, logs[p.name])
@@ -49,7 +49,8 @@ func (f *fetcher) admit(ctx context.Context, added []*Partition) error {
 // prepare sets the partition's sourceEpoch, and returns the tail of its log here.
 func (f *fetcher) prepare(p *Partition, metadata *source.Metadata) (tail, error) {
 	leader, leaderErr := p.sourceLeader(metadata)
-	own, tailErr := p.shutOutClientsAndReadTail() // even if the source has no leader
+	// The topic may have taken writes until it began to follow. Those must end now, whatever state the source is in.
+	own, tailErr := p.shutOutClientsAndReadTail()
 	if leaderErr != nil {
 		return tail{}, leaderErr
 	}
@@ -102,34 +103,36 @@ func (f *fetcher) join(p *Partition, own tail, theirs source.Log) {
 	}
 	// Each broker of the source has a second, slow fetcher for the partitions whose next records are only in tiered storage.
 	p.updateSlowUntil(theirs)
-	if p.isSlow() != f.slow {
-		f.handOver(p)
+	if p.isSlow() != f.isSlow {
+		f.reassign(p)
 		return
 	}
 	f.session.add(p)
 }
 
 // resume compares the end of the log here with the source's log, and sets the offset of the first fetch from the source's leader.
+// If possible, that fetch requests the last batch here again. If the source sends another batch, the logs have diverged.
 func (p *Partition) resume(own tail, theirs source.Log) (err error) {
 	if theirs.Err != nil {
 		return theirs.Err
 	}
 	p.progress.recordConnection(theirs, own.end)
 	if p.doubt.provenStale.Load() {
-		return errStale // the copy has missed a tombstone or a marker, and must not go on
+		return errStale // the source's compaction has removed a tombstone or a transaction marker before it was copied
 	}
 	p.expectedHeader = nil
-	p.sourceStart = 0
+	p.sourceStart = 0 // follow none of the source's deletions until the logs are known to match
 	p.fetchOffset, err = resumeAt(own, theirs)
 	if err != nil {
 		return err
 	}
 	if own.last != nil && own.last.Magic() >= 2 { // only this format has MaxTimestamp
-		p.advanceUpToDateAt(own.last.MaxTimestamp())
+		p.advanceUpToDateAt(own.last.MaxTimestamp()) // the log has the tombstones that were written before its last batch
 	}
 	if p.fetchOffset < own.end { // the first fetch repeats the last batch here
 		p.expectedHeader = own.last
 		return nil
 	}
-	return p.divergedErr // without a batch to compare, a diverged partition stays diverged
+	// No batch can be compared, so an earlier finding stands. divergedErr is nil unless the logs were found to differ.
+	return p.divergedErr
 }

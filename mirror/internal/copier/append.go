@@ -9,6 +9,7 @@ import (
 )
 
 // This file appends one partition's part of a fetch response from a mirror's source cluster to the log "here", at the same offsets.
+// It splits the part into "runs" of whole batches, and makes one append for each run.
 
 // maxAppendBytes is the size limit of one append.
 const maxAppendBytes = 128 << 10
@@ -16,7 +17,8 @@ const maxAppendBytes = 128 << 10
 // appendPart appends one partition's records, and calls afterAppend after each append. Then it raises the log start offset to the
 // source's. It does so even if an append has failed, because deleting old records can free space on a full disk.
 func (f *fetcher) appendPart(part *responsePart, afterAppend func(bytes int)) error {
-	// Normally the fetch offset is the end of the log here. After the first fetch from a leader, align has to move it there.
+	// Normally the fetch offset is the end of the log here. But the first fetch from a leader repeats the last batch to compare it,
+	// or skips records that the source has deleted. align handles both, so that the two offsets agree again.
 	records, err := f.align(part)
 	if err != nil {
 		return err
@@ -27,7 +29,7 @@ func (f *fetcher) appendPart(part *responsePart, afterAppend func(bytes int)) er
 	}
 	p.sourceStart = part.LogStartOffset
 	p.logEndBeforeResponse = p.fetchOffset
-	appendErr := part.appendInPieces(records, afterAppend)
+	appendErr := part.appendRuns(records, afterAppend)
 	startErr := p.raiseLogStart()
 	if appendErr != nil {
 		return appendErr
@@ -35,8 +37,8 @@ func (f *fetcher) appendPart(part *responsePart, afterAppend func(bytes int)) er
 	return startErr
 }
 
-// appendInPieces appends the records in pieces of at most maxAppendBytes, until no whole batch is left.
-func (part *responsePart) appendInPieces(records []byte, afterAppend func(bytes int)) error {
+// appendRuns appends the records in runs of at most maxAppendBytes, until no whole batch is left.
+func (part *responsePart) appendRuns(records []byte, afterAppend func(bytes int)) error {
 	for {
 		n, err := part.partition.appendRun(part.log, records, part.HighWatermark, min(maxAppendBytes, int(part.log.Config().SegmentBytes)))
 		if err != nil || n == 0 {
@@ -51,9 +53,9 @@ func (part *responsePart) appendInPieces(records []byte, afterAppend func(bytes 
 // maxBytes. highWatermark is the source's.
 func (p *Partition) appendRun(log *commitlog.Log, records []byte, highWatermark int64, maxBytes int) (int, error) {
 	if p.doubt.provenStale.Load() {
-		return 0, errStale // the copy has missed a tombstone or a marker, and must not go on
+		return 0, errStale // the source's compaction has removed a tombstone or a transaction marker before it was copied
 	}
-	r, err := nextRun(records, runLimits{from: p.fetchOffset, to: highWatermark, epoch: p.lastCopiedEpoch(), bytes: maxBytes})
+	r, err := nextRun(records, runLimits{from: p.fetchOffset, to: highWatermark, epoch: p.maxCopyableEpoch(), bytes: maxBytes})
 	if len(r.batches) == 0 {
 		return 0, err // nil if records has no whole batch to append, and an error if the first batch is damaged
 	}
@@ -70,15 +72,15 @@ func (p *Partition) appendRun(log *commitlog.Log, records []byte, highWatermark 
 	case err != nil:
 		return 0, err
 	}
-	p.advanceUpToDateAt(r.timestamp)
+	p.advanceUpToDateAt(r.timestamp) // the log now has the tombstones that were written before this time
 	p.fetchOffset = log.EndOffset()
-	p.window.bytes += len(r.batches)
+	p.window.bytes += len(r.batches) // counts how far this leader runs ahead of its followers
 	return len(r.batches), nil
 }
 
 // raiseLogStart raises the log start offset to the source's, but not above the high watermark here. A mirror with its own retention
-// does not follow the source's deletions. It raises the start only to sourceStartWhenEmpty, because the first copied batch can
-// begin with records that the source had already deleted.
+// does not follow the source's deletions. It raises the start only to where the source's log started when the copying began
+// (sourceStartWhenEmpty), because the first copied batch can begin with records that the source had already deleted.
 func (p *Partition) raiseLogStart() error {
 	if p.doubt.provenStale.Load() {
 		return errStale

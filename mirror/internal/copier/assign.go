@@ -12,7 +12,7 @@ import (
 // route identifies a fetcher.
 type route struct {
 	address string
-	slow    bool // the fetcher is for partitions that the source reads from tiered storage
+	isSlow  bool // the fetcher is for partitions that the source reads from tiered storage
 }
 
 // assign hands partitions to the fetchers of their leaders. It returns the fetchers that are new.
@@ -37,7 +37,7 @@ func (c *Copier) assign(ctx context.Context, client *source.Client, due []*Parti
 		// This metadata is newer than what the partition has from the periodic refresh.
 		p.newestEpoch.Store(leader.Epoch)
 		p.replaced.Store(false)
-		to := route{address: leader.Address, slow: p.isSlow()}
+		to := route{address: leader.Address, isSlow: p.isSlow()}
 		byRoute[to] = append(byRoute[to], p)
 	}
 	return c.fillInboxes(byRoute)

@@ -42,6 +42,10 @@ func (l *Limits) Usage(name string) budget.Usage {
 
 // Copier copies the partitions of one mirror from the source cluster. It hands each partition to the fetcher for its leader there.
 // After any error the fetcher gives the partition back, and the Copier assigns it again after a pause. It is safe for concurrent use.
+//
+// Compaction at the source may remove a tombstone or a transaction marker before it is copied. If that may have happened, a
+// goroutine, the verifier, compares both logs. Meanwhile a "stop mark" in the topic's settings tells later leaders not to trust
+// the partition. A partition whose log differs from the source's gets a stop mark too.
 type Copier struct {
 	*Limits
 	source   source.Config
@@ -85,7 +89,7 @@ func (c *Copier) Add(l replica.Leadership) *Partition {
 	if log, err := l.Log(); err == nil {
 		// The log was empty when the mirror created the topic, so it needs no tombstone that was written before that time.
 		p.upToDateAt = time.UnixMilli(log.Config().MirrorCreatedMS)
-		// Take over what an earlier leader has stored in the topic's settings.
+		// Take over the stop mark that an earlier leader has stored in the topic's settings.
 		switch mirrorstatus.State(log.Config().MirrorStopped[p.name.Partition]) {
 		case mirrorstatus.Diverged:
 			p.divergedErr = divergedAt("an earlier leader has found that the logs differ")
@@ -109,7 +113,7 @@ func (c *Copier) SetOwnRetention(own bool) { c.ownRetention.Store(own) }
 func (c *Copier) Changes() int64 { return c.changes.Load() }
 
 // Urgent returns a channel that is signalled when the result of [Partition.StopMark] must be stored in a topic's settings at once.
-// A partition that may have missed a tombstone appends nothing until its mark is stored.
+// A partition that may have missed a tombstone appends nothing until its stop mark is stored.
 func (c *Copier) Urgent() <-chan struct{} { return c.urgent }
 
 func (c *Copier) signalUrgent() {

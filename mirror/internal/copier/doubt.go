@@ -14,14 +14,15 @@ import (
 // Compaction at the source leaves gaps in the offsets. A gap is "doubtful" if the source's cleaner has had enough time to
 // remove a tombstone or a transaction marker there, so that the copy may keep a record that should be deleted or aborted.
 //
-// Such a gap gives the partition a "doubt". Before the leader appends past the gap, it stores unverifiedMark for the partition in the
-// topic's settings. No later leader then trusts the copy, and the topic is not promoted (opened for producers) unchecked.
-// Copying goes on. When the copy has caught up, the verifier compares both logs in the background. It either clears the doubt, or
-// confirms that the copy is wrong ("stale").
+// Such a gap gives the partition a "doubt", which goes through these phases:
+//
+//  1. The appends wait until the topic's settings mark the partition as unverified, so that no later leader trusts the copy.
+//  2. The copying goes on. The lag keeps the topic from being promoted (opened for producers).
+//  3. The copy has caught up, and the verifier compares both logs. Reports show the state Starting, which blocks a promotion.
+//  4. If the copy is right, the doubt ends, and the mark is removed. If it is wrong ("stale"), the copying stops, and the mark stays.
 
-// unverifiedMark is a partition's value in the topic setting mirrorconfig.TopicStopped during a doubt. The value is "stale", the
-// same as for a partition that is proven stale. A new leader that finds the value cannot tell the two apart, so it goes on
-// copying, and verifies the partition again.
+// unverifiedMark is that mark: the partition's value in the topic setting mirrorconfig.TopicStopped. Unverified and stale
+// partitions share the setting and the value. A new leader cannot tell them apart, so it goes on copying, and verifies again.
 const unverifiedMark = string(mirrorstatus.Stale)
 
 var (
@@ -30,7 +31,8 @@ var (
 		"so this cluster may have "+
 		"deleted or aborted records; delete the topic here to copy it again, and first raise delete.retention.ms at the source "+
 		"above the time that a copy takes")
-	// errMarkNotStored holds up an append until the topic's settings have the partition's unverifiedMark.
+	// errMarkNotStored holds up an append until the topic's settings have the partition's unverifiedMark. The append is tried
+	// again after a pause, and reports show the state Starting meanwhile.
 	errMarkNotStored = source.Stop(mirrorstatus.Starting, "the leader stores that it has to verify this compacted partition")
 )
 
@@ -38,25 +40,24 @@ var (
 type doubt struct {
 	provenStale atomic.Bool // set by the verifier
 
-	mu   sync.Mutex
-	gaps *doubtfulGaps // nil without a doubt
-	// While the copy catches up, its lag prevents a promotion. Once mayHaveCaughtUp is set, the doubt must prevent the promotion
-	// instead, so reports show the state Starting.
-	mayHaveCaughtUp bool
-	ended           bool  // the doubt is cleared, and unverifiedMark is about to be removed from the topic's settings
-	err             error // of the last attempt to verify
+	mu              sync.Mutex
+	gaps            *doubtfulGaps // nil without a doubt
+	blocksPromotion bool          // the copy may have caught up, so no lag prevents a promotion any more
+	ended           bool          // the last doubt is cleared, but its mark may still be in the topic's settings
+	err             error         // of the last attempt to verify
 }
 
 // inherit begins a doubt when a new leader finds unverifiedMark in the settings. The leader knows nothing of the earlier gaps, and
-// so assumes the worst. inherit takes no lock, and must be called before other goroutines know the partition.
+// so assumes the worst: they may have come from another leader at the source, and may start anywhere (mayLackStarts).
+// inherit takes no lock, and must be called before other goroutines know the partition.
 func (d *doubt) inherit(now time.Time) {
 	d.gaps = &doubtfulGaps{lastReceivedAt: now, sourceEpoch: unknownEpoch, mayLackStarts: true}
-	d.mayHaveCaughtUp = true
+	d.blocksPromotion = true
 }
 
 // add records a gap, and reports whether the caller may append past it. That requires the unverifiedMark of this doubt in the
-// topic's settings, which another goroutine writes (see Copier.Urgent). Until then the caller repeats the call. Counting the gap
-// again is harmless, because the count only shows that something was added.
+// topic's settings, which another goroutine writes (see Copier.Urgent). Until then the caller repeats the call. It is harmless
+// to record a gap twice.
 func (d *doubt) add(g gap, isMarkStored bool, now time.Time) (mayAppend bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -67,7 +68,7 @@ func (d *doubt) add(g gap, isMarkStored bool, now time.Time) (mayAppend bool) {
 	}
 	if d.gaps == nil {
 		d.gaps = &doubtfulGaps{sourceEpoch: g.sourceEpoch}
-		d.mayHaveCaughtUp = false
+		d.blocksPromotion = false
 		d.ended = false
 		d.err = nil
 	}
@@ -79,7 +80,7 @@ func (d *doubt) add(g gap, isMarkStored bool, now time.Time) (mayAppend bool) {
 func (d *doubt) blockPromotion() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.mayHaveCaughtUp = true
+	d.blocksPromotion = true
 }
 
 // unverifiedGaps returns the gaps that wait for the verifier.
@@ -122,7 +123,7 @@ func (d *doubt) describe(s *mirrorstatus.Partition) {
 	case d.err != nil:
 		s.State = mirrorstatus.Retrying
 		s.Reason = "cannot verify that the copy has all tombstones and markers: " + d.err.Error()
-	case d.mayHaveCaughtUp:
+	case d.blocksPromotion:
 		s.State = mirrorstatus.Starting
 		s.Reason = "the leader verifies that the copy has all tombstones and markers"
 	}

@@ -29,14 +29,15 @@ type attempt struct {
 	maxWait    time.Duration
 	took       time.Duration
 	askedBytes int64      // the request's MaxBytes
-	tickBefore int64      // the fetcher's count of deliveries (serveClock) before the fetch
+	tickBefore int64      // fetcher.serveClock before the fetch; that clock ticks whenever a partition gets records
 	first      *Partition // the request's first partition, which must get a batch whatever the size limits; may be nil
 }
 
 // fetch sends one request, and applies its response.
 func (f *fetcher) fetch(ctx context.Context) error {
 	a := attempt{beganAt: f.activity.begin(awaitsResponse), tickBefore: f.serveClock} // begin returns the current time
-	// Three things limit the size of the response: this fetcher's share of the memory, the rate limit of mirrors, and f.sizes.
+	// Three things limit the size of the response: this fetcher's share of the memory, the rate limit of mirrors, and f.sizes,
+	// which shrink while the source fails to serve large fetches.
 	memoryShare := min(max(f.copier.MemoryBytes/f.copier.running.Load(), minFetchBytes), responseBytes)
 	maxBytes, rateWait := f.copier.Rate.Next(a.beganAt, minFetchBytes, memoryShare)
 	if rateWait > 0 {
@@ -46,7 +47,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 		return async.Sleep(ctx, min(max(rateWait, followerWait), maxWait))
 	}
 	a.maxWait = maxWait
-	if len(f.paused) > 0 {
+	if len(f.paused) > 0 { // these partitions wait for their followers here, and can rejoin only between fetches
 		a.maxWait = followerWait
 	}
 	a.askedBytes = min(maxBytes, f.sizes.total)

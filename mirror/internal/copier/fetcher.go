@@ -142,9 +142,9 @@ func (f *fetcher) drop(p *Partition, err error) {
 	f.copier.giveBack(err, p)
 }
 
-// handOver removes a partition from this fetcher, and gives it back to the Copier without an error. The Copier assigns it
+// reassign removes a partition from this fetcher, and gives it back to the Copier without an error. The Copier assigns it
 // to the right fetcher when Partition.dueAt has come.
-func (f *fetcher) handOver(p *Partition) {
+func (f *fetcher) reassign(p *Partition) {
 	f.session.remove(p)
 	p.progress.leave()
 	f.copier.enqueue(p)

@@ -12,6 +12,7 @@ import (
 // A mirror normally fetches from the source cluster at the end offset of the log "here". The first fetch from a leader may differ:
 //
 //   - It asks for the last batch here again. If the source has another batch there, the partition is "diverged", and the copy stops.
+//     Partition.divergedErr remembers that. The fetch is tried again after pauses, and only an equal batch clears the error.
 //   - It asks for a later offset, because the source has deleted the records in between.
 //
 // This file handles the response to such a fetch.
@@ -66,25 +67,26 @@ func skipsOffset(b record.Batch, offset int64, compacted bool) bool {
 	return b.BaseOffset() > offset && (b.Magic() >= 2 || compacted)
 }
 
-// skipDeleted handles a fetch at the source's log start offset, which lies after the end of the log here. It empties the log, lets
-// it begin with the source's first batch, and returns how many offsets were missed.
+// skipDeleted handles a fetch at the source's log start offset, which lies after the end of the log here. It returns how many
+// offsets were missed. There are three outcomes:
+//   - The source's log starts inside of a batch that directly continues the log here. Nothing is missing.
+//   - Offsets are missing. The log is emptied, and begins again with the source's first batch.
+//   - Offsets are missing, but the mirror must keep the records here. The copy stops.
 func (p *Partition) skipDeleted(log *commitlog.Log, records []byte, highWatermark int64) (missed int64, _ error) {
 	oldEnd := log.EndOffset()
-	newStart := p.fetchOffset
-	first, _, err := record.NextEntry(records)
-	switch {
-	case err == nil:
-		newStart = min(newStart, first.BaseOffset()) // the source's start may be inside of a batch
-	case !errors.Is(err, record.ErrTruncated):
-		return 0, damagedAt(newStart, err)
-	case highWatermark > newStart: // the response has no whole batch, although the source has one at newStart
-		return 0, nil // a later response will show where that batch begins
+	newStart, isKnown, err := firstBatchOffset(records, p.fetchOffset, highWatermark)
+	if err != nil {
+		return 0, err
+	}
+	if !isKnown {
+		return 0, nil // a later response will show it
 	}
 	isEmpty := log.StartOffset() == oldEnd
 	if isEmpty {
+		// The first batch may begin with records that the source has deleted. raiseLogStart deletes them here, up to this offset.
 		p.sourceStartWhenEmpty = p.fetchOffset
 	}
-	if newStart <= oldEnd { // the source's first batch directly continues the log here
+	if newStart <= oldEnd { // nothing is missing
 		p.fetchOffset = log.EndOffset()
 		return 0, nil
 	}
@@ -102,6 +104,22 @@ func (p *Partition) skipDeleted(log *commitlog.Log, records []byte, highWatermar
 	}
 	p.fetchOffset = log.EndOffset()
 	return missed, nil
+}
+
+// firstBatchOffset returns the offset from which the source's batches are copied. records is the response to a fetch at sourceStart,
+// the source's log start offset. The result is lower than sourceStart if that lies inside of a batch.
+func firstBatchOffset(records []byte, sourceStart, highWatermark int64) (offset int64, isKnown bool, _ error) {
+	first, _, err := record.NextEntry(records)
+	switch {
+	case err == nil:
+		return min(sourceStart, first.BaseOffset()), true, nil
+	case !errors.Is(err, record.ErrTruncated):
+		return 0, false, damagedAt(sourceStart, err)
+	case highWatermark > sourceStart: // the source has a batch, but has not sent all of it
+		return 0, false, nil
+	default: // the source has no batch
+		return sourceStart, true, nil
+	}
 }
 
 // overtakenAt returns the error for a source whose log starts beyond the end of the log here. Normally the copy then empties the

@@ -10,6 +10,9 @@ import (
 // forkSearch finds the fork of one mirrored log: the offset from which it differs from the log in the source cluster. The caller
 // sends the requests, and passes the source's answers to stepBack and compareBatch.
 //
+// The search runs only for a log that was found to differ earlier, so it expects a fork. Only an equal last batch can show that
+// this finding no longer holds.
+//
 // Phase one goes back from the end of the log by leader epochs, as a follower does before it truncates. Phase two compares the
 // last batch before the fork with the source's, because equal epochs do not prove equal records.
 type forkSearch struct {
@@ -29,8 +32,8 @@ func (s *forkSearch) begin(sourceEpoch int32) {
 	s.lowerToEndOfEpoch(sourceEpoch) // the source cannot have records of an epoch above its current one
 }
 
-// stepBack is one step of phase one. theirs says where the epoch of the last record before Offset ends in the source's log, and
-// stepBack lowers Offset to there. The phase is finished when Offset does not move.
+// stepBack is one step of phase one. theirs describes the source's log: where it starts, and where the epoch of the last local record
+// before Offset ends in it. stepBack lowers Offset to that end. The phase is finished when Offset does not move.
 func (s *forkSearch) stepBack(theirs source.Log) (finished bool) {
 	if theirs.Err != nil {
 		s.fail(theirs.Err)
@@ -45,7 +48,7 @@ func (s *forkSearch) stepBack(theirs source.Log) (finished bool) {
 	if s.Offset < before {
 		return false
 	}
-	s.checkTruncation(theirs)
+	s.finishPhaseOne(theirs)
 	return true
 }
 
@@ -56,24 +59,23 @@ func (s *forkSearch) lowerToEndOfEpoch(epoch int32) {
 	}
 }
 
-// checkTruncation checks whether the log can be truncated at the fork that the epochs have shown. If the batch before the fork must
-// still be compared with the source's, it sets s.toCompare.
-func (s *forkSearch) checkTruncation(theirs source.Log) {
-	start := s.log.StartOffset()
+// finishPhaseOne settles the Offset, and checks whether the log can be truncated there. If the batch before the fork must still be
+// compared with the source's, it sets s.toCompare.
+func (s *forkSearch) finishPhaseOne(theirs source.Log) {
+	ownStart := s.log.StartOffset()
 	// If no record below the fork is in both logs, none can be verified. The whole log must then go, unless that is refused below.
-	if s.Offset <= max(start, theirs.Start) {
-		s.Offset = start
+	if s.Offset <= max(ownStart, theirs.Start) {
+		s.Offset = ownStart
 	}
 	remaining, err := tailAt(s.log, s.Offset) // the last epoch and the last batch that a truncation would leave
 	if err != nil {
 		s.fail(err)
 		return
 	}
-	emptiesLog := s.Offset == start
+	emptiesLog := s.Offset == ownStart
 	switch {
-	// The logs may have forked before this one starts. The copy would resume at start, and miss the source's records between the
-	// real fork and start.
-	case emptiesLog && theirs.Start < start:
+	case emptiesLog && theirs.Start < ownStart:
+		// The real fork may lie before ownStart. The copy would resume at ownStart, and miss the source's records in between.
 		s.Refusal = "both logs have no record in common, and the source's begins earlier"
 	case s.Offset < s.log.LocalStartOffset():
 		s.Refusal = "the fork is only in tiered storage"
@@ -93,21 +95,22 @@ func (s *forkSearch) mayConfuseTieredRecords() bool {
 	return mayBeUploaded && s.log.Metadata.EpochAt(s.Offset) == s.sourceEpoch
 }
 
-// planComparison chooses the batch for phase two: the last one that the truncation would leave. The partition is known to have
-// diverged. So if neither the epochs nor that batch can show where, the logs differ in a way that this search cannot find, and
-// planComparison refuses the truncation.
+// planComparison chooses the batch for phase two: the last one that the truncation would leave. It refuses the truncation
+// if neither the epochs nor that batch can show where the logs differ.
 func (s *forkSearch) planComparison(remaining tail, theirs source.Log) {
 	if _, err := resumeAt(remaining, theirs); err != nil { // a fetcher would find even the truncated log diverged
 		s.refuseWithinEpoch()
 		return
 	}
-	// The epochs show no fork, and the last batch cannot be compared, because it is only in tiered storage.
-	if s.Offset == s.End && remaining.last == nil {
+	if !s.epochsShowFork() && remaining.last == nil { // the last batch is only in tiered storage, and cannot be compared
 		s.refuseWithinEpoch()
 		return
 	}
 	s.toCompare = remaining.last
 }
+
+// epochsShowFork reports whether phase one has lowered Offset.
+func (s *forkSearch) epochsShowFork() bool { return s.Offset < s.End }
 
 // compareBatch ends the search. theirs is the source's batch before the fork. The fork that the epochs have shown stays valid,
 // unless compareBatch sets an Error or a Refusal.
@@ -115,12 +118,11 @@ func (s *forkSearch) compareBatch(theirs record.Batch, err error) {
 	switch {
 	case err != nil:
 		s.fail(err)
-	case theirs.BaseOffset() >= s.Offset && s.Offset < s.End:
-		// The source has sent a later batch, because its compaction has removed the requested one. The epochs have shown a fork
-		// (Offset is below End), so rely on them.
+	case theirs.BaseOffset() >= s.Offset && s.epochsShowFork():
+		// The source has sent a later batch, because its compaction has removed the requested one. Rely on the epochs.
 	case !isSameBatch(s.toCompare, theirs, s.log.Config().Compact):
 		s.refuseWithinEpoch()
-	case s.Offset == s.End: // the logs agree up to the end; the Error tells the operator that there is nothing to truncate
+	case !s.epochsShowFork(): // the logs agree up to the end; the Error tells the operator that there is nothing to truncate
 		s.Error = "the logs are equal again"
 	}
 }

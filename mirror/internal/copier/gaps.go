@@ -11,9 +11,9 @@ import (
 // A mirror copies logs from another cluster, the source. Compaction there leaves gaps in the offsets. If a gap had a tombstone or a
 // transaction marker, the copy may keep a record that should be gone.
 //
-// The copy has all tombstones and markers that it needs from before Partition.upToDateAt. The source keeps the later ones for
-// delete.retention.ms. So a gap is harmless until that much time has passed since upToDateAt. A later gap raises a "doubt":
-// the copying goes on, but a verifier must compare both logs.
+// Partition.upToDateAt is a time: the tombstones and markers that were written before it are copied, or not needed. The source
+// keeps the later ones for delete.retention.ms. So a gap is harmless until that much time has passed since upToDateAt. A later gap
+// raises a "doubt": the copying goes on, but a verifier must compare both logs.
 
 // guardAgainstLostTombstones returns nil if the batches in r may be appended now. highWatermark is the source's.
 func (p *Partition) guardAgainstLostTombstones(log *commitlog.Log, r run, highWatermark int64) error {
@@ -42,7 +42,7 @@ func (p *Partition) admitGap(log *commitlog.Log) error {
 		return nil
 	}
 	_, inTransaction := log.Producers.OpenSince()
-	isMarkStored := cfg.MirrorStopped[p.name.Partition] == unverifiedMark
+	isMarkStored := cfg.MirrorStopped[p.name.Partition] == unverifiedMark // the setting lists unverified partitions as well as stopped ones
 	g := gap{sourceEpoch: p.sourceEpoch, responseStart: p.logEndBeforeResponse, inTransaction: inTransaction}
 	mayAppend := p.doubt.add(g, isMarkStored, time.Now())
 	async.Signal(p.copier.wakeVerifier)

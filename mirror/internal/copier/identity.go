@@ -38,33 +38,48 @@ func (f *fetcher) dropRecreatedTopics(ctx context.Context, parts []responsePart)
 }
 
 // checkOriginals returns an error for each partition whose topic may have been replaced at the source. It compares the topic
-// ids. If the source has no topic ids, it compares the last batch of the local log with the source's batch at that offset.
-// It first collects a query for each such batch, and then fetches them together.
+// ids. If the source has no topic ids, it compares batches instead.
 func (f *fetcher) checkOriginals(ctx context.Context, partitions []*Partition) map[*Partition]error {
-	errs, queries := map[*Partition]error{}, batchQueries{}
+	errs := map[*Partition]error{}
 	metadata, err := f.conn.Metadata(ctx, topicsOf(partitions))
+	if err != nil {
+		for _, p := range partitions {
+			errs[p] = err
+		}
+		return errs
+	}
+	var toCompare []*Partition
 	for _, p := range partitions {
-		if err != nil {
+		if _, err := metadata.Leader(p.name, p.id); err != nil { // Leader also checks that the source's topic has this id
 			errs[p] = err
 			continue
 		}
-		_, errs[p] = metadata.Leader(p.name, p.id) // fails if the source's topic has another id
 		lacksID := metadata.Topics[p.name.Topic].ID.IsZero()
-		// If the fetch has requested the last batch again, the append compares that batch with the local one, and no query is needed.
+		// If the fetch has requested the last batch again, the append compares that batch anyway.
 		refetchesLast := p.expectedHeader != nil
-		if errs[p] == nil && lacksID && !refetchesLast {
-			onCompared := func(result error) { errs[p] = result } // called during queries.run
-			if err := queries.addLastBatch(p, onCompared); err != nil {
-				errs[p] = err
-			}
+		if lacksID && !refetchesLast {
+			toCompare = append(toCompare, p)
 		}
 	}
-	err = queries.run(ctx, f.conn)
-	for tp := range queries { // run has removed the queries that got a result, so these have failed
-		p := f.session.members[tp]
+	f.compareLastBatches(ctx, toCompare, errs)
+	return errs
+}
+
+// compareLastBatches compares the last batch of each local log with the source's batch at that offset. It fetches those batches
+// together. It adds an error to errs for each partition whose batches differ, or cannot be read.
+func (f *fetcher) compareLastBatches(ctx context.Context, partitions []*Partition, errs map[*Partition]error) {
+	queries := batchQueries{}
+	for _, p := range partitions {
+		onCompared := func(result error) { errs[p] = result } // called during queries.run
+		if err := queries.addLastBatch(p, onCompared); err != nil {
+			errs[p] = err
+		}
+	}
+	err := queries.run(ctx, f.conn)
+	for unanswered := range queries { // run has removed the queries that got a result
+		p := f.session.members[unanswered]
 		errs[p] = err
 	}
-	return errs
 }
 
 // errOtherBatch does not yet mean that the logs have diverged. As after other errors, the copying of the

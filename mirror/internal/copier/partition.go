@@ -33,12 +33,13 @@ type Partition struct {
 	window followerWindow
 }
 
-// position is how far a partition has got in the source's log.
+// position is how far a partition has got in the source's log. The first fetch from a leader requests the last batch here again,
+// to check that both logs match.
 type position struct {
 	fetchOffset          int64        // of the next fetch
-	expectedHeader       record.Batch // the header of the batch with which the next records must begin, or nil
+	expectedHeader       record.Batch // the header of that last batch while the check is pending; otherwise nil
 	logEndBeforeResponse int64        // the log end offset here before the present response was appended
-	upToDateAt           time.Time    // the log here lacks no tombstone or marker that it needs from before this time
+	upToDateAt           time.Time    // the tombstones and markers that were written before this time are copied, or not needed
 
 	sourceEpoch          int32 // the epoch of the source's leader from which the partition fetches
 	sourceStart          int64 // the source's log start offset in the last response; 0 until the logs are known to match
@@ -57,7 +58,7 @@ type retryState struct {
 // scheduling keeps the partitions of one source broker from delaying each other.
 type scheduling struct {
 	slowUntil         int64         // a separate, slow fetcher has the partition until it has passed this offset; otherwise 0
-	servedTick        int64         // the value of its fetcher's counter of deliveries when the partition last got records
+	servedTick        int64         // when it last got records, on a clock that ticks whenever a partition of its fetcher does
 	lastSetAsidePause time.Duration // its last pause because the source sent nothing for it; 0 once it has got records
 }
 
@@ -88,18 +89,21 @@ func (p *Partition) StopMark(stored string) string {
 	return p.doubt.adjustMark(mark) // an open doubt sets "stale", and an ended doubt clears it
 }
 
-// lastCopiedEpoch returns the highest leader epoch that a copied batch may have now. The leader epoch here stays far above the
+// maxCopyableEpoch returns the highest leader epoch that a copied batch may have now. The leader epoch here stays far above the
 // source's, so that a batch's epoch shows which cluster wrote it.
-func (p *Partition) lastCopiedEpoch() int32 {
+func (p *Partition) maxCopyableEpoch() int32 {
 	_, epoch := p.leadership.Partition().Leader()
 	return mirrorconfig.LastCopiedEpoch(epoch)
 }
 
+// errEpochNotRaised makes a partition wait in the state Starting.
+var errEpochNotRaised = source.Stop(mirrorstatus.Starting, "the controller has not raised the leader epoch above the source's yet")
+
 // sourceLeader returns the leader from which the partition may copy.
 func (p *Partition) sourceLeader(m *source.Metadata) (source.Leader, error) {
 	leader, err := m.Leader(p.name, p.id)
-	if err == nil && max(leader.Epoch, 0) > p.lastCopiedEpoch() { // the source's batches would have too high an epoch
-		err = source.Stop(mirrorstatus.Starting, "the controller has not raised the leader epoch above the source's yet")
+	if err == nil && max(leader.Epoch, 0) > p.maxCopyableEpoch() { // the source's batches would have too high an epoch
+		err = errEpochNotRaised
 	}
 	return leader, err
 }

@@ -26,8 +26,11 @@ type progress struct {
 	trend       trend     // measures how fast the lag shrinks
 	missed      int64     // offsets that the source deleted before they were copied
 	beganAt     time.Time // when this broker began to copy the partition
-	caughtUp    caughtUpClock
 	standstill  standstill // says whether the partition makes no progress, and why
+
+	// caughtUp knows when the partition last had all records. Incremental fetch responses leave out a partition that has caught up.
+	// So from begin to end, while caughtUp "holds", its time is that of the fetcher's last successful fetch.
+	caughtUp caughtUpClock
 }
 
 // lastCaughtUpAt returns when the partition last had all records of the source, or zero.
@@ -136,7 +139,7 @@ func (p *progress) report(now time.Time) mirrorstatus.Partition {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	behindFor := now.Sub(later(p.beganAt, p.caughtUp.lastTime()))
-	if p.caughtUp.holds() && behindFor < quietTime {
+	if p.caughtUp.holds() && behindFor < quietTime { // behindFor is then merely the age of the last successful fetch
 		behindFor = 0
 	}
 	s := mirrorstatus.Partition{

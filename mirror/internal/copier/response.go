@@ -129,9 +129,11 @@ func (f *fetcher) planNextFetch(part *responsePart) {
 	if part.hasAdvanced() {
 		f.session.put(p) // the next request names the new offset
 	}
-	awaitsComparison := p.expectedHeader != nil // the source has yet to send the batch that shows that both logs match
-	// An earlier failure of an append is over only when the log here has grown, or the source has no further records.
-	mayStillFail := p.appendFailed && part.log.EndOffset() == part.logEndBefore && part.logEndBefore < part.HighWatermark
+	// The first fetch from a leader requests the last batch here again, to check that both logs match.
+	awaitsComparison := p.expectedHeader != nil // that batch has not come yet
+	hasGrown := part.log.EndOffset() != part.logEndBefore
+	sourceHasMore := part.logEndBefore < part.HighWatermark
+	mayStillFail := p.appendFailed && sourceHasMore && !hasGrown // no append has succeeded since the one that failed
 	if awaitsComparison || mayStillFail {
 		return // only a later response shows whether the partition can go on
 	}
@@ -142,10 +144,10 @@ func (f *fetcher) planNextFetch(part *responsePart) {
 	case p.isBehind() && p.awaitsFollowers(): // the leader here must not run so far ahead that its followers leave the ISR
 		f.session.remove(p)
 		f.paused = append(f.paused, p)
-	case f.slow && p.fetchOffset > p.slowUntil:
+	case f.isSlow && p.fetchOffset > p.slowUntil:
 		// A slow fetcher has the partitions that the source reads from tiered storage. This partition has passed the offset slowUntil,
 		// and so returns to an ordinary fetcher.
 		p.slowUntil = 0
-		f.handOver(p)
+		f.reassign(p)
 	}
 }

@@ -43,17 +43,17 @@ func (f *fetcher) review(ctx context.Context) error {
 	if len(members) == 0 {
 		return nil
 	}
-	_, err := f.refreshOffsets(ctx, members)
+	_, err := f.refreshAndReassign(ctx, members)
 	if slices.ContainsFunc(f.session.list(), (*Partition).isBehind) {
 		f.session.reset() // a new session begins with the member that has waited longest
 	}
 	return err
 }
 
-// refreshOffsets asks the source for the offsets of these members. It removes from the session those that get an error, and those
+// refreshAndReassign asks the source for the offsets of these members. It removes from the session those that get an error, and those
 // that turn out to belong to the other fetcher. Each broker of the source has two: an ordinary one, and a slow one for the
 // partitions that it must read from tiered storage.
-func (f *fetcher) refreshOffsets(ctx context.Context, members []*Partition) (removedAny bool, _ error) {
+func (f *fetcher) refreshAndReassign(ctx context.Context, members []*Partition) (removedAny bool, _ error) {
 	queries := make(map[protocol.TopicPartition]source.LogQuery, len(members))
 	for _, p := range members {
 		queries[p.name] = source.QueryAtEpoch(p.sourceEpoch)
@@ -73,8 +73,8 @@ func (f *fetcher) refreshOffsets(ctx context.Context, members []*Partition) (rem
 		p.sourceEnd = theirs.HighWatermark
 		p.progress.recordSourceEnd(theirs.HighWatermark, p.fetchOffset, began)
 		p.updateSlowUntil(theirs)
-		if p.isSlow() != f.slow {
-			f.handOver(p)
+		if p.isSlow() != f.isSlow {
+			f.reassign(p)
 			removedAny = true
 		}
 	}

@@ -9,7 +9,11 @@ import (
 
 // This file reacts to a "miss": a fetch response from a mirror's source cluster that lacks records which the source has. The usual
 // cause is that the source must read them from tiered storage. Such a read delays the whole response, and needs small fetches.
-// So the affected members of the fetch session move to a second fetcher for the same broker, the slow fetcher (fetcher.slow).
+// So the affected partitions move to a second fetcher for the same broker, the slow fetcher.
+//
+// A "member" is a partition in the fetch session. It is "unserved" if it is behind the source, and yet has got no records.
+// fetcher.reassign takes a member out of the session. The partition gets a fetcher again at its time dueAt: the slow one if its
+// slowUntil is set, and otherwise the ordinary one.
 
 // setAsideWaits are the growing pauses of setAside.
 var setAsideWaits = backoff.Policy{First: time.Second, Max: 20 * time.Second}
@@ -48,7 +52,7 @@ func (f *fetcher) handleMiss(ctx context.Context, a attempt, unserved []*Partiti
 	// After the reset, the next request lists all members. Its response then shows whether the first of them is at fault.
 	f.session.reset()
 	f.misses++
-	if f.slow {
+	if f.isSlow {
 		// The source has tried to read both the members that it has served and the unserved ones. onMiss needs their number.
 		servedCount := int(f.serveClock - a.tickBefore)
 		f.sizes.onMiss(time.Now(), a.askedBytes, servedCount+len(unserved))
@@ -69,7 +73,7 @@ func (f *fetcher) setAside(p *Partition) {
 	}
 	p.lastSetAsidePause = setAsideWaits.Next(p.lastSetAsidePause)
 	p.dueAt = time.Now().Add(p.lastSetAsidePause)
-	f.handOver(p)
+	f.reassign(p)
 	if f.sizes.isAtMinimum() {
 		f.sizes.restart() // the cause of the misses is gone, so the limits may be larger again
 	}
@@ -78,7 +82,7 @@ func (f *fetcher) setAside(p *Partition) {
 // moveToSlow moves members to the slow fetcher. If the source says that the next records of some are in tiered storage, only those
 // move. Otherwise the cause is unknown, and all move.
 func (f *fetcher) moveToSlow(ctx context.Context, members []*Partition) error {
-	removedAny, err := f.refreshOffsets(ctx, members) // moves those in tiered storage
+	removedAny, err := f.refreshAndReassign(ctx, members) // asks for the source's offsets, and moves those in tiered storage
 	if err != nil {
 		return err
 	}
@@ -87,7 +91,7 @@ func (f *fetcher) moveToSlow(ctx context.Context, members []*Partition) error {
 	}
 	for _, p := range members {
 		p.slowUntil = p.sourceEnd // it returns to the ordinary fetcher when it has passed this offset
-		f.handOver(p)
+		f.reassign(p)
 	}
 	return nil
 }

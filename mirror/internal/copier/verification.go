@@ -32,7 +32,8 @@ type verification struct {
 }
 
 // run makes one comparison, after all records that the copy has now are committed. The error wraps verify.ErrStale if the copy
-// is wrong. gaps describes the gaps in the offsets that may have had a tombstone or a marker.
+// is wrong. gaps describes the gaps in the offsets that may have had a tombstone or a marker. It also knows at which offsets the
+// fetch responses with those gaps began. A transaction that was open at such an offset may have lost its marker.
 func (v *verification) run(gaps doubtfulGaps) error {
 	end := v.log.EndOffset()
 	if err := v.awaitCommit(end); err != nil {
@@ -51,7 +52,7 @@ func (v *verification) run(gaps doubtfulGaps) error {
 		ReadSource:         v.readSource,
 		Aborted:            v.log.Reader.AbortedTransactions,
 		CatchUp:            v.catchUp,
-		DoubtfulResponseIn: gaps.hasResponseStartIn, // shows where a transaction may have lost its marker
+		DoubtfulResponseIn: gaps.hasResponseStartIn,
 		Start:              v.log.StartOffset(),
 		Stable:             v.log.LastStableOffset(),
 		End:                end,
@@ -65,7 +66,7 @@ func (v *verification) run(gaps doubtfulGaps) error {
 	}
 	result := check.Run()
 	// Trust the result only if the connection leads to the right topic. Another cluster or topic may have taken its place.
-	if _, err := v.p.askLeader(v.ctx, v.conn.Metadata); err != nil {
+	if _, err := v.p.leaderOfOriginal(v.ctx, v.conn.Metadata); err != nil {
 		return err
 	}
 	return result
@@ -82,7 +83,7 @@ func (v *verification) readCopy(offset int64) ([]byte, error) {
 		return nil, err
 	}
 	defer r.Release()
-	v.giveWay(v.ctx, r.Len)
+	v.giveWay(v.ctx, r.Len) // pauses in favour of this broker's producers
 	v.buffer, err = r.AppendTo(v.buffer[:0])
 	return v.buffer, err
 }

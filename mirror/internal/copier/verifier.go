@@ -86,7 +86,7 @@ func (v *verifier) verify(ctx context.Context, p *Partition, gaps doubtfulGaps) 
 	if err != nil {
 		return err
 	}
-	leader, err := p.askLeader(ctx, v.client.Metadata)
+	leader, err := p.leaderOfOriginal(ctx, v.client.Metadata)
 	if err != nil {
 		return err
 	}
@@ -112,8 +112,10 @@ func (v *verifier) verify(ctx context.Context, p *Partition, gaps doubtfulGaps) 
 	return c.run(gaps)
 }
 
-// askLeader returns the partition's leader at the source. The function ask fetches the metadata. A replaced topic is an error.
-func (p *Partition) askLeader(ctx context.Context, ask func(context.Context, []string) (*source.Metadata, error)) (source.Leader, error) {
+// leaderOfOriginal returns the partition's leader at the source. It fails if the source has replaced the topic. ask fetches the metadata.
+func (p *Partition) leaderOfOriginal(
+	ctx context.Context, ask func(context.Context, []string) (*source.Metadata, error),
+) (source.Leader, error) {
 	metadata, err := ask(ctx, []string{p.name.Topic})
 	if err != nil {
 		return source.Leader{}, err

@@ -8,24 +8,22 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A mirror copies topics from another cluster, the source. "We" are always this cluster. A copied batch keeps its offsets and its
-// leader epoch. But the cluster that holds the copy gives its own partition a leader epoch far above the original's. The epoch of
-// a batch therefore shows which cluster has written it: no batch that we have copied has an epoch above LastCopiedEpoch(our
-// epoch), which is our epoch minus 50,000.
+// This file helps to count the records that a mirror's source cluster has, and that we (this cluster) lack. When a topic is
+// "promoted", our copy ends, and the topic takes writes here. The source may then copy our new records in turn, and later take
+// writes again. The records that it has from us must not count.
 //
-// At a "switch", a topic is "promoted": our copy ends, and the topic takes writes here. The source may then copy from us in turn,
-// and may later be promoted again and take new writes. Its log then has up to three parts, for example:
+// The leader epoch of a batch shows who wrote it. A copied batch keeps its epoch, and a cluster that copies raises its own epoch
+// far above the other's. For example, if our epoch is 100,007, the source's log may have these three parts:
 //
-//	offsets   0 to  99: its old records   epochs up to LastCopiedEpoch(our epoch)
-//	offsets 100 to 149: our records       higher epochs, up to ours
-//	offsets 150 to 159: its later records epochs above ours
-//
-// Without our 50 records, this log would end at 110. Our copy has ended at 100, so we lack 10 records.
+//	offsets   0 to  99  epoch       7  its old records, which we have copied; at most LastCopiedEpoch(our epoch)
+//	offsets 100 to 149  epoch 100,007  our records, which it has copied
+//	offsets 150 to 159  epoch 200,007  its later records, the 10 that we lack
 
 // logParts has the source's answers about the first two parts of its log. The EpochEnd of each is where that part ends.
 type logParts struct{ old, ours Log }
 
 // findOurRecords returns the parts of the source's log, for those of the partitions that the source has copied from us.
+// here has our topics, with the leader epoch of each partition (Epochs) and the offset at which its copy has ended (CopiedEnds).
 func (c *Client) findOurRecords(
 	ctx context.Context, partitions iter.Seq[protocol.TopicPartition], here map[string]Watched, atSource map[string]Topic,
 ) map[protocol.TopicPartition]logParts {
@@ -33,7 +31,9 @@ func (c *Client) findOurRecords(
 	ourPartQueries := map[protocol.TopicPartition]LogQuery{}
 	for tp := range partitions {
 		local := here[tp.Topic]
-		if int(tp.Partition) >= len(local.Epochs) || local.CopiedEnds == nil { // we have written no records to this partition
+		existsHere := int(tp.Partition) < len(local.Epochs)
+		isPromoted := local.CopiedEnds != nil
+		if !existsHere || !isPromoted { // we have written no records to this partition
 			continue
 		}
 		ourEpoch := local.Epochs[tp.Partition]
@@ -55,8 +55,8 @@ func (c *Client) findOurRecords(
 	return found
 }
 
-// subtractOurRecords returns the source's end offset without the records that it has copied from us: 110 in the example above.
-// The result is −1 if the end of a part is unknown.
+// subtractOurRecords returns the source's end offset without the records that it has copied from us. With 100 old records,
+// 50 of ours and 10 later ones, that is 110. The result is −1 if the end of a part is unknown.
 func (w Watched) subtractOurRecords(partition int32, sourceEnd int64, parts logParts) int64 {
 	if parts.old.Err != nil || parts.ours.Err != nil || parts.old.EpochEnd < 0 || parts.ours.EpochEnd < 0 {
 		return -1
@@ -64,7 +64,7 @@ func (w Watched) subtractOurRecords(partition int32, sourceEnd int64, parts logP
 	sourceLogStart := parts.ours.Start // Start is that of the whole log
 	laterRecords := max(sourceEnd-parts.ours.EpochEnd, 0)
 	switch {
-	case int(partition) >= len(w.CopiedEnds): // we have added the partition after the switch, so it has no old records
+	case int(partition) >= len(w.CopiedEnds): // we have added the partition after the promotion, so it has no old records
 		return laterRecords
 	case parts.old.EpochEnd <= sourceLogStart:
 		// The source has deleted its old records, so its answer may be just its log start. Use the end of our copy instead.

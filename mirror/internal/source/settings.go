@@ -27,16 +27,21 @@ type Settings struct {
 func (c *Client) Settings(ctx context.Context, topics []string) map[string]Settings {
 	const deadLetterSetting = groupconfig.TopicEnable // lets a topic take dead letters
 	copiedNames := mirrorconfig.CopiedSettings()
-	names := append(copiedNames, relayconfig.Enable, mirrorconfig.TopicState, deadLetterSetting)
-	return c.describeSettings(ctx, kmsg.ConfigResourceTypeTopic, topics, names, func(name, value string) bool {
-		// Kafka 3.9 knows neither RecordLimitSetting nor deadLetterSetting. They are copied only if they differ from their
-		// defaults, so that a topic that does not use them stays compatible with that version.
-		if name == mirrorconfig.RecordLimitSetting {
+	isCopied := func(name, value string) bool {
+		// Kafka 3.9 knows neither of these two settings. They are copied only if they differ from their defaults, so that a topic
+		// that does not use them stays compatible with that version.
+		switch name {
+		case mirrorconfig.RecordLimitSetting:
 			return value != mirrorconfig.NoRecordLimit
+		case deadLetterSetting:
+			return value == "true"
+		default:
+			return slices.Contains(copiedNames, name)
 		}
-		acceptsDeadLetters := name == deadLetterSetting && value == "true"
-		return acceptsDeadLetters || slices.Contains(copiedNames, name)
-	})
+	}
+	// Enable and TopicState are not copied. They are requested only to fill in the fields Relay and State.
+	requested := append(copiedNames, relayconfig.Enable, mirrorconfig.TopicState, deadLetterSetting)
+	return c.describeSettings(ctx, kmsg.ConfigResourceTypeTopic, topics, requested, isCopied)
 }
 
 // QueueSettings returns the settings of each queue (share group).

@@ -10,10 +10,13 @@ import (
 // before it is copied. In the copy, that transaction would stay open, or end with the marker of its producer's next transaction.
 // This file looks for such transactions, while the caller goes through both logs batch by batch.
 //
-// Compaction removes a marker only after all batches of its transaction. So a marker is lost like this: the mirror fetches the
-// batches, and a long time passes until its next fetch. Meanwhile the source removes the batches and then the marker. A fetch
-// response that comes late enough for that is called "doubtful". A response "begins" at the end offset that the copy had when the
-// mirror sent the request.
+// Compaction removes a marker only after all batches of its transaction. So a marker is lost like this:
+//
+//  1. The mirror fetches a transaction's batches up to offset 10. Then a long time passes.
+//  2. The source removes these batches, and then their marker at 11.
+//  3. The mirror fetches at 11, and gets batches from 12 on.
+//
+// A response that comes late enough for that is called "doubtful". It "begins" at the requested offset, 11 in the example.
 
 // markerCheck tracks the open transactions of the copy.
 type markerCheck struct {
@@ -59,7 +62,8 @@ func (m *markerCheck) add(own, theirs record.Batch) error {
 }
 
 // checkGapBefore returns an error if the marker of an open transaction may have been in a gap before b, the copy's next batch, or
-// in b itself. It also records which transactions span a doubtful response.
+// in b itself. That is possible if the transaction was open when a doubtful response began, and the source has none of its
+// batches left. checkGapBefore also records which transactions span such a response.
 func (m *markerCheck) checkGapBefore(b record.Batch) error {
 	if len(m.openTxns) == 0 {
 		return nil

@@ -2,8 +2,9 @@
 // I/O of its own.
 //
 // A log cleaner removes a tombstone only after the older records of its key, and a transaction marker only after the batches
-// of its transaction. A missed tombstone or marker therefore matters only if the copy still holds a record that the source has
-// removed. Even such a record is harmless if a later record with its key replaces it.
+// of its transaction. Suppose that a key has a value at offset 5 and a tombstone at 9. If the source has removed the tombstone, it
+// has removed the value too. A copy that has missed the tombstone is wrong only if it still has that value, and no later record of
+// the key. So the check looks for records that the copy has, and that the source has removed.
 //
 // The check has two phases. First, compare reads both logs side by side. It checks the markers, and collects the "suspects":
 // the keys that the source may have deleted without the copy's knowledge. Then judge reads the copy again, and fails if such
@@ -122,6 +123,7 @@ func (p *pass) compare() error {
 		}
 		switch {
 		case isMarker(theirBatch):
+			// The source's tombstones in a transaction make their keys suspects only if this marker commits it.
 			err = p.suspects.endTransaction(theirBatch)
 		case batchEnd > p.Stable, own.isAborted(ownBatch):
 			// Skip the batch. Records that are not committed replace or delete no others.
