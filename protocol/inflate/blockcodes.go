@@ -67,39 +67,38 @@ var fixedCodes = sync.OnceValue(func() *blockCodes {
 	return codes
 })
 
-// A header gives the word lengths of the header code (see readCodes) for its symbols in this order.
+// The header of a dynamic block has the word lengths of the literal code and of the distance code. These lengths are themselves
+// encoded with a third code, the "header code". Its own word lengths come first, for its symbols in this order.
 var wordLengthOrder = [wordLengthSymbols]uint8{16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15}
 
 // readCodes reads the header of a dynamic block (section 3.2.7), and builds its codes. It returns
 // false if the header is invalid.
-//
-// The header has the word lengths of the literal code and of the distance code. These lengths are themselves
-// encoded with a third code, the header code, whose own word lengths come first.
 func (d *decoder) readCodes(codes *blockCodes) bool {
 	// How many word lengths the header gives for each of the three codes. d.take(n) reads a number of n bits.
-	literals := 257 + d.take(5)
-	distances := 1 + d.take(5)
-	described := 4 + d.take(4) // for the header code
-	if literals > validLiterals || distances > validDistances {
+	literalCount := 257 + d.take(5)
+	distanceCount := 1 + d.take(5)
+	headerCount := 4 + d.take(4)
+	if literalCount > validLiterals || distanceCount > validDistances {
 		return false
 	}
-	var lengths [validLiterals + validDistances]uint8 // used for the header code first, and then again for the other two codes
-	for _, i := range wordLengthOrder[:described] {
-		lengths[i] = uint8(d.take(3))
+	var headerWordLengths [wordLengthSymbols]uint8
+	for _, i := range wordLengthOrder[:headerCount] {
+		headerWordLengths[i] = uint8(d.take(3))
 	}
 	// The header code borrows the memory of the distance code, which is built last. It also borrows the
 	// literal alphabet, whose first symbols stand for the numbers 0 to 18.
 	header := &codes.distances
-	if ok := header.build(lengths[:wordLengthSymbols], literalAlphabet[:]); !ok {
+	if ok := header.build(headerWordLengths[:], literalAlphabet[:]); !ok {
 		return false
 	}
-	if ok := d.readWordLengths(lengths[:literals+distances], header); !ok {
+	var wordLengths [validLiterals + validDistances]uint8 // those of the literal code, directly followed by those of the distance code
+	if ok := d.readWordLengths(wordLengths[:literalCount+distanceCount], header); !ok {
 		return false
 	}
-	if ok := codes.literals.build(lengths[:literals], literalAlphabet[:]); !ok {
+	if ok := codes.literals.build(wordLengths[:literalCount], literalAlphabet[:]); !ok {
 		return false
 	}
-	return codes.distances.build(lengths[literals:][:distances], distanceAlphabet[:])
+	return codes.distances.build(wordLengths[literalCount:][:distanceCount], distanceAlphabet[:])
 }
 
 // The symbols of a header that stand for several lengths. A few bits after the symbol say how many.

@@ -8,7 +8,7 @@
 // A compressed block is a sequence of Huffman code words, and each stands for a symbol. A symbol is
 // a literal byte, the end of the block, or the length of a "match". A match repeats earlier output,
 // and a second symbol gives the distance back to it. "Extra bits" after a code word are added to the
-// symbol's base value.
+// symbol's base value. A symbol's "width" counts the bits of its code word and its extra bits.
 //
 // Two methods decode a code word. code.short looks up words of at most tableBits (10) bits in a table. It returns 0 for a
 // longer word, and code.long must then decode that word.
@@ -126,7 +126,7 @@ func (d *decoder) takeSymbol(c *code) (s symbol, value uint) {
 	if s == 0 {
 		s = c.long(bits)
 	}
-	d.read += s.bits()
+	d.read += s.width()
 	return s, s.value(bits)
 }
 
@@ -166,21 +166,22 @@ func decodeCommon(dst, src []byte, codes *blockCodes, read, written uint) (uint,
 		if s.is(literal) {
 			dst[written] = byte(s.base())
 			written++
-			read += s.bits()
-			s = codes.literals.short(bits >> s.bits())
+			read += s.width()
+			s = codes.literals.short(bits >> s.width())
 			continue
 		}
+		// Assume that s is the length of a match, and decode the distance after it. Nothing is consumed until that is checked.
 		length := s.value(bits)
-		bits >>= s.bits()
+		bits >>= s.width()
 		back := codes.distances.short(bits)
 		distance := back.value(bits)
-		// s was only assumed to be a length. Each kind of symbol is a flag bit, so s & back tests whether both
-		// have the kind match. A distance shorter than a chunk is left out: the copy would read bytes that it has yet to write.
+		// Each kind of symbol is a flag bit, so s & back tests whether both have the kind match.
+		// A distance shorter than a chunk is left out: the copy would read bytes that it has yet to write.
 		if !(s & back).is(match) || distance < chunk || distance > written {
 			break
 		}
-		read += s.bits() + back.bits()
-		s = codes.literals.short(bits >> back.bits())
+		read += s.width() + back.width()
+		s = codes.literals.short(bits >> back.width())
 		// The copy works in whole chunks, and may write past the match. Later symbols overwrite
 		// those bytes.
 		end := written + length

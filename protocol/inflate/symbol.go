@@ -30,8 +30,8 @@ func (s symbol) withWord(length uint8) symbol { return s + symbol(length)<<8 + s
 
 func (s symbol) is(kind symbol) bool { return s&kind != 0 }
 
-// bits returns the number of input bits that the symbol takes. That is byte 0, whose value is always below 64.
-func (s symbol) bits() uint { return uint(s & 63) }
+// width returns the number of input bits that the symbol takes. That is byte 0, whose value is always below 64.
+func (s symbol) width() uint { return uint(s & 63) }
 
 func (s symbol) base() uint { return uint(s >> 48) }
 

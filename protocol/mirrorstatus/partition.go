@@ -16,14 +16,16 @@ type Partition struct {
 	Stalled bool `json:"stalled,omitempty"`
 	// Missed counts the offsets that the source had deleted before this leader could copy them.
 	Missed int64 `json:"missed,omitempty"`
-	// Stopped is "diverged" if the copy differs from the source, "stale" if it may lack tombstones or markers, and otherwise "".
-	// The topic setting gracchus.mirror.stopped should store this value for the partition.
+	// Stopped says why the copying had stopped by itself: "diverged" if the log differs from the source's, "stale" if it may lack
+	// tombstones or markers, and otherwise "". It is set once the topic no longer follows the source, when State no longer shows
+	// that reason. The controller stores it in the topic setting gracchus.mirror.stopped.
 	Stopped         string        `json:"stopped,omitempty"`
 	OpenTransaction bool          `json:"openTransaction,omitempty"`
 	Aborted         []Transaction `json:"aborted,omitempty"` // the transactions that this leader aborted when copying ended
 
-	// A topic can discard the records that the source lacks. The "fork" is the offset from which the two logs differ.
-	HasFork     bool `json:"hasFork,omitempty"`     // the topic is discarding, and this partition is to be truncated at its fork
+	// An operator can have a topic discard the records that the source lacks, so that it can follow again. The leaders then
+	// truncate each log at its "fork", the offset from which it differs from the source's.
+	HasFork     bool `json:"hasFork,omitempty"`     // such a discard is under way, and this partition is to be truncated at its fork
 	AwaitsEpoch bool `json:"awaitsEpoch,omitempty"` // that truncation waits for the next leader epoch
 
 	SourceStart int64 `json:"sourceStart,omitempty"` // the source's log start offset as this leader last saw it

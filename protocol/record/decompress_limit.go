@@ -18,8 +18,8 @@ import (
 // of a batch, and it is open while it is held decompressed.
 //
 // A batch can decompress to a hundred times its size. Many clients together could fill the memory
-// with such batches, so all large payloads share one limit. When a payload is turned into a new batch, that work is done while
-// the payload is open, so the limit holds it back too.
+// with such batches, so all large payloads share one limit. Recompression and conversion run while their payload is
+// open, so the limit also bounds how many of them run at a time.
 //
 // A broker also calls SetDecompressors, to keep one processor free of decompression. If all processors decompress, the produce
 // requests of other clients wait for the scheduler, and take 100 ms on two cores instead of 15 to 30 ms.
@@ -43,9 +43,9 @@ func MaxDecompressed(maxMessageBytes int32) int {
 var (
 	// decompressors limits how many goroutines decompress at a time.
 	decompressors = budget.NewSlots(math.MaxInt32)
-	// openBytes limits the memory of the payloads above smallPayload.
-	openBytes atomic.Pointer[payloadMemory]
-	// memoryWaits counts the waits for openBytes.
+	// largePayloadMemory limits the memory of the payloads above smallPayload.
+	largePayloadMemory atomic.Pointer[payloadMemory]
+	// memoryWaits counts the waits for largePayloadMemory.
 	memoryWaits budget.Shortages
 	// There are two pools, so that payloads of medium size do not use the largest buffers.
 	mediumScratch = sync.Pool{New: func() any { return new([]byte) }}
@@ -68,12 +68,12 @@ func SetDecompressors(n int) { decompressors = budget.NewSlots(n) }
 // SetDecompressedBytes sets the memory for all large payloads of this process. The default is
 // LargePayload. Payloads that are already open still count against the earlier limit.
 func SetDecompressedBytes(limit int64) {
-	openBytes.Store(&payloadMemory{limit: limit, free: semaphore.NewWeighted(limit)})
+	largePayloadMemory.Store(&payloadMemory{limit: limit, free: semaphore.NewWeighted(limit)})
 }
 
 // Budgets returns the usage of the processors and the memory for decompression. All brokers of a process share them.
 func Budgets() []budget.Usage {
-	memory := openBytes.Load()
+	memory := largePayloadMemory.Load()
 	return []budget.Usage{
 		decompressors.Usage("decompressions"),
 		memoryWaits.Usage("decompressed_batches", memory.limit, memory.used.Load()),
@@ -97,17 +97,19 @@ func (m *payloadMemory) release(n int64) {
 
 // openPayload decompresses src to at most limit bytes, and calls use with the result, which is valid until use returns. buf is the
 // buffer for small payloads. use must not open another payload or wait for anything, because it runs while a processor and
-// memory are reserved. The errors are those of Decompress and of use. openPayload takes every ErrTooLarge for a buffer that is
-// too small, even one from use, and may then call use again.
+// memory are reserved. The errors are those of Decompress and of use. openPayload treats every ErrTooLarge, even one from use,
+// as meaning that the buffer was too small. So it may call use again.
 //
 // The decompressed size is not known in advance. So openPayload tries buffers of growing size, and skips
 // those that are smaller than an estimate (hint).
 func openPayload(buf *[]byte, src []byte, codec Codec, limit int, use func(payload []byte) error) error {
 	size := min(limit, smallPayload)
 	hint := sizeHint(src, codec, limit)
-	err := ErrTooLarge // means that the payload does not fit into size; assumed if the attempt is skipped
+	var err error
 	if hint <= size {
 		err = openWithin(buf, src, codec, size, hint, use)
+	} else {
+		err = ErrTooLarge // by the estimate, the payload does not fit into the small buffer
 	}
 	for errors.Is(err, ErrTooLarge) && size < limit {
 		size = min(limit, nextBufferSize(size))
@@ -130,7 +132,7 @@ func nextBufferSize(tooSmall int) int {
 // openLarge waits until size bytes are free within the limit for large payloads. Then it calls
 // openWithin with a buffer from the pool.
 func openLarge(src []byte, codec Codec, size, hint int, use func(payload []byte) error) error {
-	memory := openBytes.Load()
+	memory := largePayloadMemory.Load()
 	share := min(int64(size), memory.limit) // a payload above memory.limit takes all the memory, and so runs alone
 	memory.acquire(share)
 	defer memory.release(share)

@@ -174,7 +174,7 @@ func TestMoreMemoryOpensMoreLargePayloads(t *testing.T) {
 	defer SetDecompressedBytes(LargePayload)
 	synctest.Test(t, func(t *testing.T) {
 		SetDecompressedBytes(3 * LargePayload)
-		memory, before := openBytes.Load(), Budgets()[1]
+		memory, before := largePayloadMemory.Load(), Budgets()[1]
 		for range 3 {
 			memory.acquire(LargePayload)
 		}

@@ -65,21 +65,22 @@ func (s *recordStats) addPlain(w *walker, index int32, baseTimestamp int64) {
 	recordStart := 0           // like pos and recordEnd, a position in buf
 	for index < endIndex && recordStart <= len(buf)-wordBytes {
 		fields := binary.LittleEndian.Uint64(buf[recordStart:]) // the next unread byte is always the lowest one
-		zigLength, n := shortVarint(fields)                     // n is the size of the varint in bytes
-		pos := recordStart + n + 1                              // the position of the next field, after the attributes
-		recordEnd := recordStart + n + (zigLength >> 1)
-		if n == 0 || zigLength&1 != 0 || recordEnd > len(buf)-wordBytes {
+		zigLength, lengthSize := shortVarint(fields) // a size is in bytes, and 0 for a varint that is too long
+		pos := recordStart + lengthSize + 1 // the position of the next field, after the attributes
+		recordEnd := recordStart + lengthSize + (zigLength >> 1)
+		if lengthSize == 0 || zigLength&1 != 0 || recordEnd > len(buf)-wordBytes {
 			break
 		}
 		// Drop the length and the attributes from fields. At least five bytes are left, enough for both deltas. "& 63" tells
 		// the compiler that the shift is below 64 bits, so it adds no check.
-		fields >>= (8 * (n + 1)) & 63
-		zigTimestampDelta, n := shortVarint(fields)
-		if n == 0 {
+		fields >>= (8 * (lengthSize + 1)) & 63
+		zigTimestampDelta, timestampSize := shortVarint(fields)
+		if timestampSize == 0 {
 			break
 		}
-		pos += n
-		fields >>= (8 * n) & 63
+		pos += timestampSize
+		fields >>= (8 * timestampSize) & 63
+
 		// The offset delta, a varint of up to three bytes. The shifts close the gaps that the top bits leave: the second byte
 		// gives bits 7 to 13 (0x3f80), and the third gives bits 14 to 20 (0x1fc000).
 		zigOffsetDelta := uint32(fields & 0x7f)
@@ -100,23 +101,24 @@ func (s *recordStats) addPlain(w *walker, index int32, baseTimestamp int64) {
 			break
 		}
 		// The lengths of key and value. The only negative length that is accepted here is null.
-		zigKeyLength, n := shortVarint(binary.LittleEndian.Uint64(buf[pos:]))
-		if n == 0 || (zigKeyLength&1 != 0 && zigKeyLength != null) {
+		zigKeyLength, keyLengthSize := shortVarint(binary.LittleEndian.Uint64(buf[pos:]))
+		if keyLengthSize == 0 || (zigKeyLength&1 != 0 && zigKeyLength != null) {
 			break
 		}
-		pos += n + (zigKeyLength >> 1)
+		pos += keyLengthSize + (zigKeyLength >> 1)
 		if pos >= recordEnd { // likewise
 			break
 		}
-		zigValueLength, n := shortVarint(binary.LittleEndian.Uint64(buf[pos:]))
-		if n == 0 || (zigValueLength&1 != 0 && zigValueLength != null) {
+		zigValueLength, valueLengthSize := shortVarint(binary.LittleEndian.Uint64(buf[pos:]))
+		if valueLengthSize == 0 || (zigValueLength&1 != 0 && zigValueLength != null) {
 			break
 		}
-		pos += n + (zigValueLength >> 1)
+		pos += valueLengthSize + (zigValueLength >> 1)
 		if pos != recordEnd-1 || buf[pos] != 0 { // the last byte must be a header count of 0
 			break
 		}
 
+		// The record is plain. Add it to the statistics.
 		t := baseTimestamp + int64(wire.Unzigzag(uint32(zigTimestampDelta)))
 		minTimestamp = min(minTimestamp, t)
 		maxTimestamp = max(maxTimestamp, t)

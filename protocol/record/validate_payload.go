@@ -51,9 +51,9 @@ func (r *LeaderRules) withMaxTimestamp(b Batch, maxTimestamp int64) Batch {
 	return b
 }
 
-// needsRecords reports whether the records must be read. Uncompressed records are cheap to read, so they are always read.
-// Decompressing is most of a broker's work on a batch, so it is done only with r.Full, or if the header does not tell enough.
-// With r.BuiltHere, the records of any batch are read only if a rule needs them.
+// needsRecords reports whether the records must be read. A batch that this process has built (r.BuiltHere) is read only if a rule
+// needs its records. Any other batch is also read if it is uncompressed, which is cheap, or if r.Full demands that every batch is
+// checked, as Kafka does. Otherwise the header must do, because decompressing is most of a broker's work on a batch.
 func (r *LeaderRules) needsRecords(b Batch, target Codec) bool {
 	batchType, topicType := b.TimestampType(), r.TimestampType
 	switch {
