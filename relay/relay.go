@@ -142,15 +142,13 @@ func (r *Relay) worker(tp protocol.TopicPartition) *worker {
 	return r.workers[tp]
 }
 
-// pressure reports which of the broker's memory limits are exceeded if the cached payloads grow by
-// the given number of bytes. If that growth does not fit, it counts a refusal for the metrics.
+// pressure reports whether the pending records use far too much memory, and whether the cache lacks room for growth more bytes
+// of payloads. If that growth does not fit, it counts a refusal for the metrics.
 func (r *Relay) pressure(growth int64) machine.Pressure {
-	p := machine.Pressure{
-		// At MemoryBytes, the broker refuses the records of producers. The usage can still grow, because a worker queues a copy of a
-		// record for each of its targets. At twice MemoryBytes, the workers limit these copies too.
-		Pending: r.memory.pending.Used()/2 > r.cfg.MemoryBytes,
-		Cached:  growth > r.memory.cached.Left(),
-	}
+	// At MemoryBytes, the broker refuses the records of producers. The usage can still grow, because a worker queues a copy of a
+	// record for each of its targets. At twice MemoryBytes, the workers limit these copies too.
+	exceedsTwiceTheLimit := r.memory.pending.Used()/2 > r.cfg.MemoryBytes
+	p := machine.Pressure{Pending: exceedsTwiceTheLimit, Cached: growth > r.memory.cached.Left()}
 	if p.Cached && growth > 0 { // with a growth of 0, the caller only asks, so nothing was refused
 		r.memory.cached.CountRefusal()
 	}
