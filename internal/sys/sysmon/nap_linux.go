@@ -19,8 +19,6 @@ const (
 	napDuration = 8 * time.Millisecond
 	// recountAfter is the shortest time between two checks of how many processors the process may use.
 	recountAfter = time.Minute
-	// overloaded is an impossibly high number of processors in use. At this load, adjust allows no extra processor.
-	overloaded = 1e9
 )
 
 // napWhileBusy naps until a whole period passes with few system calls.
@@ -31,7 +29,7 @@ func (c *napControl) napWhileBusy(period time.Duration) {
 	callsToStart := uint64(burstCalls * period / burstDuration) // in one period
 	callsToEnd := callsToStart / 2
 	var meter usage
-	meter.sample(time.Now()) // starts the measurement
+	meter.sample(time.Now()) // starts the measurement; the first pass below measures only an instant, and later ones a period
 	for {
 		callsBefore := c.calls.Load()
 		processorsInUse := meter.sample(time.Now())
@@ -64,6 +62,9 @@ func sleep(length *syscall.Timespec) {
 //go:linkname yield runtime.goyield
 func yield()
 
+// overloaded is an impossibly high number of processors in use. It stands in for a measurement that has failed.
+const overloaded = 1e9
+
 // usage measures how many processors the process uses.
 type usage struct {
 	at  time.Time     // of the last sample
@@ -82,8 +83,8 @@ func (u *usage) sample(now time.Time) float64 {
 }
 
 // extraProcessor is the processor that is added to GOMAXPROCS during naps. Without it, the other goroutines would have one
-// processor less, and the monitoring thread would keep taking away the napping goroutine's processor. It is not added under a high
-// load: the monitoring thread is then awake anyway, and an extra processor would only make goroutines move between threads.
+// processor less. It is not added under a high load: the monitoring thread is then awake anyway, and an extra processor would only
+// make goroutines move between threads.
 var extraProcessor reservation
 
 // Processors returns how many processors Go uses for everything but the goroutine that naps.
@@ -103,12 +104,23 @@ type reservation struct {
 }
 
 // remove removes the extra processor, if it exists.
-func (r *reservation) remove() { r.adjust(overloaded) }
+func (r *reservation) remove() {
+	r.recountIfDue()
+	r.setAdded(false)
+}
 
 // adjust adds the extra processor if inUse is below 60 % of the usual number, and otherwise removes it. It reports whether the
 // extra processor exists now. Only one goroutine may call it at a time.
 func (r *reservation) adjust(inUse float64) bool {
-	// Read the usual number at the first call, and again from time to time, unless the environment fixes it.
+	r.recountIfDue()
+	hasRoom := inUse < 0.6*float64(r.usual)
+	r.setAdded(hasRoom)
+	return hasRoom
+}
+
+// recountIfDue reads the usual number at the first call, and again from time to time, unless the environment fixes it.
+// A recount drops the extra processor.
+func (r *reservation) recountIfDue() {
 	mayHaveChanged := time.Since(r.countedAt) > recountAfter && os.Getenv("GOMAXPROCS") == ""
 	if r.countedAt.IsZero() || mayHaveChanged {
 		if !r.countedAt.IsZero() {
@@ -120,13 +132,17 @@ func (r *reservation) adjust(inUse float64) bool {
 		r.usual = runtime.GOMAXPROCS(0)
 		r.isAdded.Store(false)
 	}
-	if want := inUse < 0.6*float64(r.usual); want != r.isAdded.Load() {
-		r.isAdded.Store(want)
-		n := r.usual
-		if want {
-			n++
-		}
-		runtime.GOMAXPROCS(n)
+}
+
+// setAdded sets GOMAXPROCS to the usual number, with or without the extra processor.
+func (r *reservation) setAdded(want bool) {
+	if want == r.isAdded.Load() {
+		return
 	}
-	return r.isAdded.Load()
+	r.isAdded.Store(want)
+	n := r.usual
+	if want {
+		n++
+	}
+	runtime.GOMAXPROCS(n)
 }
