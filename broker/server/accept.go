@@ -24,17 +24,11 @@ func (s *Server) accept(l *Listener) {
 
 // acceptWithinLimits accepts a connection whenever the limits have room. New connections wait in the kernel's queue meanwhile.
 func (s *Server) acceptWithinLimits(l *Listener) {
-	var pause time.Duration
-	for s.awaitRoom(l) {
-		nc, err := l.Accept()
-		if err != nil {
-			pause = acceptRetry.Next(pause)
-			if !s.pauseAfterAcceptError(l, err, pause) {
-				return
-			}
-			continue
+	for {
+		nc, ok := s.acceptNext(l, s.awaitRoom)
+		if !ok {
+			return
 		}
-		pause = 0
 		if !s.awaitDescriptor(l) { // borrows a file descriptor; fails only if the server or the listener ends
 			nc.Close()
 			return
@@ -46,22 +40,34 @@ func (s *Server) acceptWithinLimits(l *Listener) {
 // acceptBeyondLimits accepts all connections of the inter-broker listener at once, so that brokers do not queue behind clients.
 // s.overflow applies the limits later.
 func (s *Server) acceptBeyondLimits(l *Listener) {
-	var pause time.Duration
+	atOnce := func(*Listener) bool { return true }
 	for {
-		nc, err := l.Accept()
-		if err != nil {
-			pause = acceptRetry.Next(pause)
-			if !s.pauseAfterAcceptError(l, err, pause) {
-				return
-			}
-			continue
+		nc, ok := s.acceptNext(l, atOnce)
+		if !ok {
+			return
 		}
-		pause = 0
 		s.overflow.serve(newConn(s, l, nc))
 	}
 }
 
 var acceptRetry = backoff.Policy{First: 5 * time.Millisecond, Max: time.Second}
+
+// acceptNext returns the next connection, and tries again after errors. It calls awaitTurn before each attempt. ok is false if
+// awaitTurn returns false, the listener is closed, or the server stops.
+func (s *Server) acceptNext(l *Listener, awaitTurn func(*Listener) bool) (_ net.Conn, ok bool) {
+	var pause time.Duration
+	for awaitTurn(l) {
+		nc, err := l.Accept()
+		if err == nil {
+			return nc, true
+		}
+		pause = acceptRetry.Next(pause)
+		if !s.pauseAfterAcceptError(l, err, pause) {
+			break
+		}
+	}
+	return nil, false
+}
 
 // pauseAfterAcceptError logs the error and waits. It returns false if the listener is closed, or the server stops.
 func (s *Server) pauseAfterAcceptError(l *Listener, err error, pause time.Duration) (tryAgain bool) {

@@ -13,7 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
-// conn is the state of one connection. One goroutine, the reader, reads its requests (frames) and runs their handlers.
+// conn is the state of one connection. One goroutine, the reader, reads its requests (frames) and runs their handlers. A frame is
+// "large" if it does not fit the connection's small read buffer, the "chunk".
 //
 // Only the reader uses the fields that change, unless a field is atomic, has a lock of its own, or has a comment that says otherwise.
 // Every idle connection keeps this struct in memory, so TestConnSize limits its size.
@@ -46,13 +47,15 @@ type conn struct {
 	closeOnce sync.Once
 	responded atomic.Bool             // a response has been written; until then, the connection counts as new
 	client    *clienttable.Connection // the entry in the table of clients; its type says which goroutines may use it
+
 	// These three are times in Unix nanoseconds, which Server.sweep reads. A deadline is 0 if nothing is under way.
-	lastActive        atomic.Int64           // when bytes were last read or written
-	frameDeadline     atomic.Int64           // when the current large frame must be complete
-	handshakeDeadline atomic.Int64           // when the TLS handshake and SASL authentication must be complete
-	largeFrame        largeFrame             // the large frame that is being read
-	single            [1]*Response           // lets one response be passed as a slice without an allocation
-	closeReason       atomic.Pointer[string] // why the server has closed the connection
+	lastActive        atomic.Int64 // when bytes were last read or written
+	frameDeadline     atomic.Int64 // when the current large frame must be complete
+	handshakeDeadline atomic.Int64 // when the TLS handshake and SASL authentication must be complete
+
+	largeFrame  largeFrame             // the large frame that is being read
+	single      [1]*Response           // lets one response be passed as a slice without an allocation
+	closeReason atomic.Pointer[string] // why the server has closed the connection
 
 	hasHeldResponse  bool        // the kernel holds back the last response, to send it in one packet with the next; see shouldHold
 	knownAsBroker    bool        // the peer uses a broker's listener or address; see Request.FromBroker
@@ -96,7 +99,8 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	c.sender = sender{conn: nc, pool: s.pool, touch: c.frames.touch, transfer: &c.transfer, producers: s.cfg.Producers}
 	if !l.Internal {
 		c.frames.budgetsFor = c.frameBudgetsFor
-		// An enlarged read buffer counts against the clients' memory for large frames: against the part that no frame waits for.
+		// A connection may get a wider chunk than usual. The extra bytes come from the clients' memory for large frames. They are
+		// taken from its part "early", because no frame ever waits for that part.
 		c.frames.wideChunkBudget = s.clients.frames.early
 	}
 	if tcp, ok := nc.(*net.TCPConn); ok {

@@ -18,14 +18,16 @@ import (
 // which then leaves the overflow. But the connection's address may have exceeded a limit of its own. Such a connection stays in the
 // overflow until it is closed; see overflowState.
 //
-// If the overflow has too many connections, the server closes the one that is least likely to be a broker's. The type is safe for
-// concurrent use.
+// If the overflow has too many connections, the server closes the one that is least likely to be a broker's. There are two "signs"
+// of a broker: its address, and its requests. Each sign that a connection shows raises its "rank", and the lowest rank is closed first.
+//
+// The type is safe for concurrent use.
 type overflow struct {
 	srv       *Server
 	shortages sysbudget.Shortages // counts the connections that were closed because the overflow was full
 
 	mu              sync.Mutex
-	byRank          [ranks]list.List // the open connections that are not admitted; by how likely they are a broker's, oldest first
+	byRank          [ranks]list.List // the open connections that are not admitted; a list for each rank, oldest first
 	waiting         list.List        // the connections in stateWaiting, oldest first
 	nextAdmissionAt time.Time        // the limit on the connection rate admits no connection before this time
 	retrying        bool             // a goroutine is running the method retry
@@ -171,7 +173,8 @@ func (o *overflow) decideWaiting() (done bool) {
 		if !o.srv.borrowDescriptor(l) {
 			return false
 		}
-		o.nextAdmissionAt = time.Now().Add(o.srv.countForListenerRate(l))
+		pause := o.srv.countForListenerRate(l) // 0 unless this connection exceeds the rate
+		o.nextAdmissionAt = time.Now().Add(pause)
 		o.waiting.Remove(e.inWaiting)
 		o.decide(e)
 	}
@@ -183,7 +186,7 @@ func (o *overflow) decideWaiting() (done bool) {
 func (o *overflow) decide(e *overflowEntry) {
 	defer close(e.decided)
 	c := e.conn
-	if pause := o.srv.countForAddressRate(c.listener, c.host); pause != 0 {
+	if pause := o.srv.countForAddressRate(c.listener, c.host); pause != 0 { // its address connects too often
 		o.refuse(e, tooFastFromAddress, pause)
 		return
 	}

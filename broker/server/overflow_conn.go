@@ -10,8 +10,15 @@ import (
 // When the connection limits have no room, the inter-broker listener still accepts connections, and keeps them in the overflow. This
 // file makes sure that only brokers are served there. A client waits until its connection is admitted, or closed.
 //
-// c.overflowEntry is set while a connection is in the overflow. The overflow refuses a connection whose address has exceeded a limit
-// of its own. If a broker runs at that address, it "tolerates" the connection instead, until that sends a client's request.
+// c.overflowEntry is set while a connection is in the overflow. The entry begins in the first of these states. When the limits have
+// room, it changes to one of the other three, and its channel "decided" is closed.
+//
+//   - Waiting: a broker's requests are served, and a client's request waits.
+//   - Admitted: it is an ordinary connection now.
+//   - Refused: its address has too many connections, or connects too often. Nothing is served, and it will be closed.
+//   - Tolerated: it would be refused, but a broker runs at its address. A broker's requests are served, and a client's request closes it.
+//
+// A full overflow first closes the connections that show no sign of being a broker's. recordSign tells it about such signs.
 
 // waitBeforeLogin waits until a connection in the overflow may begin its TLS handshake or authentication. Both use the resources
 // that the limits are meant to protect, and both come before the first request shows who has connected. A connection that
@@ -27,7 +34,7 @@ func (c *conn) waitBeforeLogin() error {
 	// the registrations. The loop also ends when the connection is admitted, which sets c.overflowEntry to nil.
 	for pause := 10 * time.Millisecond; c.overflowEntry != nil; pause *= 2 {
 		if c.srv.isKnownBroker(c.host) {
-			c.srv.overflow.recordSign(c.overflowEntry, atBrokerAddress, true) // a full overflow closes other connections first
+			c.srv.overflow.recordSign(c.overflowEntry, atBrokerAddress, true)
 			return nil
 		}
 		if err := c.awaitAdmissionOrClose(time.After(pause)); err != nil {
@@ -45,7 +52,7 @@ func (c *conn) passOverflow(h *protocol.RequestHeader) error {
 		return nil
 	}
 	if e.state() == stateRefused {
-		return c.awaitAdmissionOrClose(nil)
+		return c.closeUnadmitted(nil)
 	}
 	// The connection is waiting or tolerated, so only a broker's requests pass at once.
 	if h.Key == protocol.SaslHandshake && c.session != nil {
@@ -59,11 +66,10 @@ func (c *conn) passOverflow(h *protocol.RequestHeader) error {
 	return c.awaitAdmissionOrClose(nil)
 }
 
-// awaitAdmissionOrClose waits for the decision about a connection that may be a client's. It has three outcomes:
+// awaitAdmissionOrClose treats the connection as a client's, which may go on only if it is admitted. It has three outcomes:
 //
 //   - The connection is admitted. The function sets c.overflowEntry to nil, and returns nil.
-//   - The connection is closed, or has to end. The function returns errClosed. It closes a refused connection itself, and also a
-//     tolerated one, because only brokers are tolerated.
+//   - The connection is refused or tolerated, and gets closed, or it ends for another reason. The function returns errClosed.
 //   - timeout fires first. The function returns nil, and c.overflowEntry stays set. A nil timeout never fires.
 func (c *conn) awaitAdmissionOrClose(timeout <-chan time.Time) error {
 	e := c.overflowEntry
@@ -74,8 +80,15 @@ func (c *conn) awaitAdmissionOrClose(timeout <-chan time.Time) error {
 		c.overflowEntry = nil
 		return nil
 	}
-	e.logAndClose()
-	_, err := c.awaitEvent(nil, timeout) // nil: waits only for the close, or the timeout
+	return c.closeUnadmitted(timeout)
+}
+
+// closeUnadmitted schedules the close of a refused or tolerated connection, unless that is done already. The close is delayed if the
+// address connects too often. The function waits for it and returns errClosed, or nil if timeout fires first.
+func (c *conn) closeUnadmitted(timeout <-chan time.Time) error {
+	c.overflowEntry.logAndClose()
+	var noEvent <-chan struct{}
+	_, err := c.awaitEvent(noEvent, timeout)
 	return err
 }
 

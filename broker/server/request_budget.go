@@ -10,8 +10,9 @@ import (
 // Some requests take much more memory while they are handled than their frames (their bytes on the wire) do. Their handlers
 // reserve this memory from the "work" budget before they allocate it, and wait if other requests use it.
 //
-// A request that needs more than the whole budget takes all of it, and so is handled alone. A request for the committed offsets
-// of 30,000 topics must succeed, but not many such requests at the same time. A request above MaxWorkBytes is refused at once.
+// The budget has WorkBytes, by default 64 MiB. A request that needs more takes the whole budget, and so is handled alone. A request
+// for the committed offsets of 30,000 topics must succeed, but not many such requests at the same time. Only a request above a second,
+// higher limit is refused: MaxWorkBytes, by default 1 GiB.
 //
 // Frames have a separate budget. With a shared one, frames could fill it, and their handlers would then wait for ever for
 // memory.
@@ -49,13 +50,13 @@ func (r *Request) Reserve(ctx context.Context, n int) error {
 func (r *Request) ReleaseReserved() { r.conn.admission.releaseReserved() }
 
 // Yield calls wait, and lets other requests run meanwhile. Only a limited number of requests of one API run at a time
-// (Route.MaxConcurrent), each in a "slot". Yield releases the request's slot, and waits for one again afterwards. It releases the
-// additional slot of an expensive fetch for good, because that slot covers only the beginning of a fetch (see fetchQueues).
+// (Route.MaxConcurrent), each in a "slot". Yield releases the request's slot, and waits for one again afterwards.
 // The request keeps its memory during the wait, and a drain of the server does not interrupt it.
 func (r *Request) Yield(wait func()) {
 	r.Pause() // the wait does not count for the quota request_percentage
 	defer r.Resume()
 	a := &r.conn.admission
+	// An expensive fetch holds a second slot, from fetchQueues. That one covers only the beginning of the fetch, so it is not taken again.
 	a.releaseFetchSlot()
 	if a.hasSlot {
 		a.releaseSlot()

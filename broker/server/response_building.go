@@ -2,12 +2,15 @@ package server
 
 import (
 	"time"
+
+	sysbudget "github.com/gracchus-mq/gracchus/internal/sys/budget"
 )
 
 // This file makes a request wait, before its handler builds the response, while the memory for responses is used up. A fetch also
 // waits while too many responses with records are being built.
 //
-// A lane stands for one API key. The lanes of fetches share the responseBudget for records, and all others share a second one.
+// A lane stands for one API key. The lanes of fetches share the responseBudget for records, and all others share a second one. Only
+// the budget for records limits how many responses are being built, in its fetchLimits. In the other, tryBeginBuilding always succeeds.
 
 const (
 	// The requests of an API key do not wait while its responses take less than 1/keyShare of the budget. Such a key is
@@ -15,20 +18,22 @@ const (
 	keyShare = 64
 	// responsePoll is the interval at which waiting requests look for stalled connections, whose clients have stopped reading.
 	responsePoll = 100 * time.Millisecond
+	// maxBuildWait is how long the first fetch of a queue waits for other responses to be built.
+	maxBuildWait = stalledAfter
 )
 
 // waitToBuild waits until a response for c may be built. If it returns nil, the caller must call endBuilding later.
 func (l *lane) waitToBuild(c *conn) error {
 	b := l.budget
 	limit, queueLock := b.limitAndQueueFor(c)
-	// The request goes on at once if there is memory, and not too many responses are being built. Otherwise it waits, and
-	// waitMetric counts the wait under its cause.
-	waitMetric := &b.shortages
-	if !l.lacksMemory(limit) {
-		if b.tryBeginBuilding() {
-			return nil
-		}
-		waitMetric = &b.fetchLimits.buildShortages // tryBeginBuilding fails only in the budget for records, which has fetchLimits
+	var waitMetric *sysbudget.Shortages // counts the wait under its cause
+	switch {
+	case l.lacksMemory(limit):
+		waitMetric = &b.shortages
+	case b.tryBeginBuilding():
+		return nil // the usual case: no wait
+	default: // a fetch, while too many responses are being built
+		waitMetric = &b.fetchLimits.buildShortages
 	}
 	begun := time.Now()
 	defer func() { waitMetric.CountWait(time.Since(begun)) }()
@@ -81,7 +86,7 @@ func (l *lane) waitAsFirst(c *conn, limit int64) error {
 			b.senders.closeStalled(stalledAfter, bytesToFree)
 		case b.tryBeginBuilding():
 			return nil
-		case time.Since(begun) >= stalledAfter:
+		case time.Since(begun) >= maxBuildWait:
 			// The responses that are being built probably wait for a disk that hangs. Stop counting them, so that other requests
 			// do not wait for that disk too.
 			b.fetchLimits.building.Store(0)

@@ -15,9 +15,9 @@ import (
 // Records are either copied into memory, or sent from their file with sendfile. However full the budget is, a response gets
 // the room minRoom, and at least one batch. It then needs only the smallest buffer (a "chunk"), and one file if the batch is larger.
 const (
-	// largeShare and smallShare are divisors: one response gets 1/4 of a free amount as a large share, or 1/128 as a small one.
-	largeShare = 4
-	smallShare = 128
+	// A response usually gets 1/4 of what is free. When memory is short, it gets 1/128.
+	usualDivisor   = 4
+	reducedDivisor = 128
 	// minRoom is the room of the smallest response. It leaves half of a chunk for the other fields of the response.
 	minRoom = chunkSize / 2
 	// manyFiles is the most files that one response keeps open. Package fetch reads further partitions into memory.
@@ -74,18 +74,18 @@ func (b *responseBudget) countShortages(wanted, roomInFiles int64) {
 // the budget are in use. That is the largest of three sizes.
 func (b *responseBudget) roomInMemory(used int64) int64 {
 	// The usual room shrinks to 0 when half of the budget is in use. With 10 of 100 MiB in use, it is (50-10)/4 = 10 MiB.
-	usual := (b.maxBytes/2 - used) / largeShare
-	// A few slow consumers can use that much. Later responses should still be worth a round trip, so they share the memory up to
-	// three quarters of the budget.
-	threeQuarters := b.maxBytesForNewConns // in a budget for records, this field is 3/4 of maxBytes
-	reduced := (threeQuarters - used) / smallShare
+	usual := (b.maxBytes/2 - used) / usualDivisor
+	// A few slow consumers can fill half of the budget. Later responses should still be worth a round trip, so they share the memory
+	// up to three quarters of the budget. Beyond that, new connections have to wait.
+	threeQuarters := b.maxBytes / 4 * 3
+	reduced := (threeQuarters - used) / reducedDivisor
 	return max(usual, reduced, minRoom)
 }
 
 // roomInFiles returns how many bytes of records the next response may have if it sends them all from files.
 func (b *responseBudget) roomInFiles() int64 {
 	freeFiles := b.fetchLimits.maxFiles - b.openFiles.Load()
-	allowedFiles := max(freeFiles/largeShare, 1)
+	allowedFiles := max(freeFiles/usualDivisor, 1)
 	if allowedFiles >= manyFiles { // no response needs more files, so only the memory limits it
 		return b.maxBytes
 	}

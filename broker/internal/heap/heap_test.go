@@ -88,7 +88,7 @@ func TestCollected(t *testing.T) {
 		{growDelay, 900, 0, 33, 1000}, // what there is
 	} {
 		now = now.Add(c.after)
-		percent, limit := h.adapt(memory{live: c.live * mib, overhead: c.overhead * mib}, now)
+		percent, limit := h.usualSettings(memory{live: c.live * mib, overhead: c.overhead * mib}, now)
 		if percent != c.percent || limit/mib != c.limit {
 			t.Errorf("step %d: %d %% and %d MiB, want %d and %d", i, percent, limit/mib, c.percent, c.limit)
 		}
@@ -98,14 +98,14 @@ func TestCollected(t *testing.T) {
 // A start loads thousands of logs. The limit does not hold it up, and then fits what it has loaded.
 func TestStart(t *testing.T) {
 	h, now := &sizer{max: 1000 * mib, minGarbage: 12 * mib, starting: true}, time.Unix(1, 0)
-	if percent, _ := h.adapt(memory{live: 5 * mib}, now); percent != 300 {
+	if percent, _ := h.usualSettings(memory{live: 5 * mib}, now); percent != 300 {
 		t.Errorf("a small heap may grow by %d %%, want 300", percent)
 	}
-	if percent, limit := h.adapt(memory{live: 60 * mib}, now); percent != 33 || limit != h.max {
+	if percent, limit := h.usualSettings(memory{live: 60 * mib}, now); percent != 33 || limit != h.max {
 		t.Errorf("during the start: %d %% and %d MiB, want 33 and 1000", percent, limit/mib)
 	}
 	h.starting = false
-	if percent, limit := h.adapt(memory{live: 60 * mib}, now); percent != 33 || limit != 80*mib {
+	if percent, limit := h.usualSettings(memory{live: 60 * mib}, now); percent != 33 || limit != 80*mib {
 		t.Errorf("after the start: %d %% and %d MiB, want 33 and 80", percent, limit/mib)
 	}
 }
@@ -190,7 +190,7 @@ func TestAfterCollectionWhileProcessorsChange(t *testing.T) {
 func TestRoomForStacks(t *testing.T) {
 	h := &sizer{max: 1000 * mib, minGarbage: 12 * mib}
 	use := memory{live: 60 * mib, overhead: 50 * mib, stacks: 40 * mib}
-	if _, limit := h.adapt(use, time.Unix(1, 0)); limit < h.heapGoal(use.live)+use.overhead+use.stacks {
+	if _, limit := h.usualSettings(use, time.Unix(1, 0)); limit < h.heapGoal(use.live)+use.overhead+use.stacks {
 		t.Errorf("the limit is %d MiB, want room for garbage and for stacks of twice the size", limit/mib)
 	}
 	if now := memoryUse(); now.stacks <= 0 || now.stacks > now.overhead {
@@ -201,10 +201,10 @@ func TestRoomForStacks(t *testing.T) {
 // A burst of new connections gets no room for their stacks, because garbage would fill it.
 func TestRoomForStacksFollowsLate(t *testing.T) {
 	h, begin := &sizer{max: 1000 * mib, minGarbage: 12 * mib}, time.Unix(1, 0)
-	h.adapt(memory{live: mib, overhead: 50 * mib, stacks: mib}, begin)
+	h.usualSettings(memory{live: mib, overhead: 50 * mib, stacks: mib}, begin)
 	burst := memory{live: mib, overhead: 50 * mib, stacks: 40 * mib}
-	_, first := h.adapt(burst, begin)
-	_, later := h.adapt(burst, begin.Add(growDelay))
+	_, first := h.usualSettings(burst, begin)
+	_, later := h.usualSettings(burst, begin.Add(growDelay))
 	if want := int64(stackGrowthFactor * 39 * mib); later-first != want {
 		t.Errorf("the limit is %d MiB at first and %d MiB later, want a difference of %d", first/mib, later/mib, want/mib)
 	}
@@ -228,7 +228,7 @@ func TestGrowingHeapHasTheSameLimitAtAnySpeed(t *testing.T) {
 		var limit int64
 		for live := int64(4 * mib); live <= 44*mib; live += 2 * mib {
 			now = now.Add(between)
-			_, limit = h.adapt(memory{live: live}, now)
+			_, limit = h.usualSettings(memory{live: live}, now)
 		}
 		if want := int64(44*mib + minHeadroom); limit != want {
 			t.Errorf("with %v between collections, the limit is %d MiB, want %d", between, limit/mib, want/mib)
@@ -254,7 +254,7 @@ func TestManyCoresCollectLessOften(t *testing.T) {
 		want  int64 // collections while 10 GiB are allocated beside 100 MiB of live data
 	}{{768 * mib, 2, 307}, {768 * mib, 64, 307}, {192 << 30, 2, 307}, {192 << 30, 64, 34}} {
 		h := &sizer{max: c.heap, minGarbage: sizing.Of(c.heap, c.cores).GarbageBytes()}
-		percent, limit := h.adapt(memory{live: 100 * mib}, time.Unix(1, 0))
+		percent, limit := h.usualSettings(memory{live: 100 * mib}, time.Unix(1, 0))
 		garbage := min(int64(percent)*mib, limit-100*mib)
 		if got := 10 << 30 / garbage; got < c.want || got > c.want+5 {
 			t.Errorf("a heap of %d bytes and %d cores: %d collections, want about %d", c.heap, c.cores, got, c.want)

@@ -37,27 +37,14 @@ func (h *sizer) heapGoal(live int64) int64 {
 	return max(goal, live*4/3) // a large heap may grow by a third
 }
 
-// adapt returns the values for GOGC and the memory limit.
-func (h *sizer) adapt(use memory, now time.Time) (percent int, limit int64) {
+// usualSettings returns the values for GOGC and the memory limit. It also updates the damped sizes.
+func (h *sizer) usualSettings(use memory, now time.Time) (percent int, limit int64) {
 	live := max(use.live, 1)
 	percent = int(h.heapGoal(live)*100/live) - 100 // GOGC is the allowed growth, in percent of the live heap
 	if h.starting {
 		return percent, h.max
 	}
 	return percent, min(h.max, h.neededMemory(use, now))
-}
-
-// stackGrowthFactor times the size of the stacks is added to the memory limit, as room for their growth. A collection shrinks
-// the stacks of waiting connections, and their next requests enlarge them again. With thousands of
-// connections, that alone would reach the memory limit and cause the next collection.
-const stackGrowthFactor = 2
-
-// neededMemory returns the memory for the heap, for the runtime outside of the heap, and for the growth of goroutine stacks.
-func (h *sizer) neededMemory(use memory, now time.Time) int64 {
-	goal := h.dampedGoal.follow(max(h.heapGoal(use.live), minHeapGoal), now)
-	heap := max(goal, use.live+headroom(goal))
-	stackGrowth := stackGrowthFactor * h.stacks.follow(use.stacks, now)
-	return heap + use.overhead + stackGrowth
 }
 
 // largeHeapGoal is the heap goal in bytes above which the heap counts as large.
@@ -73,4 +60,19 @@ const minHeadroom = 6 << 20
 func headroom(goal int64) int64 {
 	aboveLargeGoal := goal - largeHeapGoal
 	return max(minHeadroom, min(aboveLargeGoal, goal/4))
+}
+
+// stackGrowthFactor times the size of the stacks is added to the memory limit, as room for their growth. A collection shrinks
+// the stacks of waiting connections, and their next requests enlarge them again. With thousands of
+// connections, that alone would reach the memory limit and cause the next collection.
+const stackGrowthFactor = 2
+
+// neededMemory returns the memory for the heap, for the runtime outside of the heap, and for the growth of goroutine stacks.
+func (h *sizer) neededMemory(use memory, now time.Time) int64 {
+	wantedGoal := max(h.heapGoal(use.live), minHeapGoal) // the lower goal of a very small heap applies only to GOGC
+	goal := h.dampedGoal.follow(wantedGoal, now)
+	// While the damped goal lags behind, the live heap may have passed it. The heap still needs some room for garbage then.
+	heap := max(goal, use.live+headroom(goal))
+	stackGrowth := stackGrowthFactor * h.stacks.follow(use.stacks, now)
+	return heap + use.overhead + stackGrowth
 }

@@ -42,7 +42,7 @@ func (t *tuner) adapt(use memory) {
 	if t.burstEnd != nil {
 		t.burstEnd.Stop()
 	}
-	t.usual.percent, t.usual.limit = t.sizer.adapt(use, time.Now())
+	t.usual.percent, t.usual.limit = t.sizer.usualSettings(use, time.Now())
 	burst := t.sizer.burst(use, t.usual)
 	t.apply(burst)
 	if burst != t.usual {
@@ -64,16 +64,17 @@ func (t *tuner) started() {
 }
 
 // maxBurstGarbage is how many bytes of garbage a burst may leave. Without this bound, the few seconds of a fail-over would decide
-// how much memory a large broker needs. A live heap of 384 MiB or more gains nothing from a burst, because it is always allowed
-// to grow by a third.
+// how much memory a large broker needs. The usual settings let a large heap grow by a third. From a live heap of 384 MiB on, that
+// third reaches this bound, so a burst adds nothing.
 const maxBurstGarbage = 128 << 20
 
 // burst returns the settings for the first burstTime after a collection. They let a large heap double, but grow by at most
-// maxBurstGarbage. usual is the result of the last call of adapt.
+// maxBurstGarbage. For example, a live heap of 120 MiB may usually grow to 160 MiB, which is its "goal". A burst allows 120 MiB of
+// garbage, so the heap may reach 240 MiB. GOGC is then 100, and the memory limit is 80 MiB above the usual one.
 func (h *sizer) burst(use memory, usual settings) settings {
-	// The goal is the size to which the heap may usually grow before the next collection.
+	// The usual memory limit is based on the damped goal, which follows a growing heap only after a delay.
 	goal := h.dampedGoal.size
-	if h.starting { // adapt does not keep h.dampedGoal up to date yet
+	if h.starting { // there is no damped goal yet
 		goal = h.heapGoal(use.live)
 	}
 	if goal <= largeHeapGoal {
@@ -84,7 +85,8 @@ func (h *sizer) burst(use memory, usual settings) settings {
 	estimatedLive := goal * 3 / 4
 	garbage := min(estimatedLive, maxBurstGarbage)   // as much garbage as live heap doubles the heap
 	beyondGoal := max(estimatedLive+garbage-goal, 0) // the usual limit already has room for the goal
-	roomBelowMax := h.max - usual.limit              // both may be math.MaxInt64, so adding first could overflow
+	// The limit must not exceed h.max. Both may be math.MaxInt64, so adding first and capping afterwards could overflow.
+	roomBelowMax := h.max - usual.limit
 	return settings{
 		percent: max(usual.percent, int(garbage*100/estimatedLive)),
 		limit:   usual.limit + min(beyondGoal, roomBelowMax),

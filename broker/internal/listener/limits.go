@@ -47,6 +47,15 @@ func (l *Limits) Update(srv *server.Server) {
 	l.Rates.SetRates(connectionRates(cfg.Network))
 }
 
+// limitOf converts a setting for the server's fields MaxConnections and MaxPerIP. A setting of 0 allows no connection. These two
+// fields express that with a negative number, because their zero value means no limit.
+func limitOf(limit int32) int {
+	if limit == 0 {
+		return -1
+	}
+	return int(limit)
+}
+
 // connectionLimits converts the settings to the server's limits. The limit of a host name applies
 // to one address, the first that Java would use: an IPv4 address if there is one.
 func connectionLimits(ctx context.Context, n config.Network, find hostenv.Lookup) (server.Limits, error) {
@@ -54,7 +63,7 @@ func connectionLimits(ctx context.Context, n config.Network, find hostenv.Lookup
 		MaxConnections: limitOf(n.MaxConnections), MaxPerIP: limitOf(n.MaxConnectionsPerIP),
 		MaxPerIPOverrides: map[string]int{}, MaxPerListener: map[string]int{},
 	}
-	// The entries of the two maps are copied without limitOf. In these maps the server, like the settings, reads 0 as "no connection".
+	// The two maps need no conversion: an entry of 0 allows no connection, as in the settings.
 	for listener, limit := range n.MaxPerListener {
 		limits.MaxPerListener[listener] = int(limit)
 	}
@@ -66,15 +75,6 @@ func connectionLimits(ctx context.Context, n config.Network, find hostenv.Lookup
 		limits.MaxPerIPOverrides[address.String()] = int(limit)
 	}
 	return limits, nil
-}
-
-// limitOf converts a configured limit for the server. In the settings, 0 allows no connection. The server expresses that
-// with a negative number, because there 0 means no limit.
-func limitOf(limit int32) int {
-	if limit == 0 {
-		return -1
-	}
-	return int(limit)
 }
 
 func connectionRates(n config.Network) quota.Rates {
