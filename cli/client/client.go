@@ -82,7 +82,9 @@ func (cl *Client) Explain(err error) error {
 		return explained
 	}
 	if waits := cl.cfg.describeWaits(); waits != "" { // asks the brokers about their partitions
-		return &explain.Error{Text: fmt.Sprintf("%v; the cause may be %s", err, waits), Err: errors.Join(explained, errWaits)}
+		// The text leaves out an unreachable broker, so it begins with the plain err. errors.As still finds both causes.
+		text := fmt.Sprintf("%v; the cause may be %s", err, waits)
+		return &explain.Error{Text: text, Err: errors.Join(explained, errWaits)}
 	}
 	return explained
 }
@@ -101,7 +103,8 @@ func isOneOf(err error, causes ...error) bool {
 
 // addConnectionCause adds the cause to an error if a broker has lost ZooKeeper, or cannot be reached. Otherwise it returns err.
 func (cl *Client) addConnectionCause(err error) error {
-	// A bootstrap server that is down can cause only a network error. So it is a suspect only for such an error.
+	// Find the addresses at which a connection has failed. A bootstrap server that is down explains only a network error, so the
+	// bootstrap servers are left out for other errors.
 	withBootstrapServers := errors.As(err, new(*net.OpError))
 	failed := cl.brokers.failedAddresses(withBootstrapServers)
 	isResponse := errors.As(err, new(*kerr.Error)) || errors.As(err, new(*records.RemoteError))

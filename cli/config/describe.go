@@ -23,6 +23,8 @@ import (
 
 // An "entity" is what the arguments name. It is a list of parts, each with a kind and perhaps a name. "topic orders" has one part,
 // and "user alice client app" has two. Only quotas can have several parts, so the code for other kinds looks only at e[0].
+//
+// A part that is not named means all resources of its kind. A broker that is named "" means the settings that apply to all brokers.
 
 // Described is a resource of "config describe --json".
 type Described struct {
@@ -40,7 +42,7 @@ type DescribedValue struct {
 }
 
 func describeCommand(c *connect.Flags) *cobra.Command {
-	var all, isDefault bool
+	var withDefaults, isDefault bool
 	describe := cmdline.WithJSON(&cobra.Command{
 		Use:   "describe KIND [NAME]",
 		Short: "Show what is configured for a topic, group, broker, user, client or IP address",
@@ -65,7 +67,7 @@ With --all it also shows the values from the files of the brokers, and the defau
 					return exit.Usagef("--default works only as in: config describe broker --default; " +
 						"without a name, the command shows default quotas too")
 				}
-				e[0].named = true // with the empty name, which selects the settings that apply to all brokers
+				e[0].named = true // the name stays ""
 			}
 			if err := checkBrokerID(e[0]); err != nil {
 				return err
@@ -74,14 +76,14 @@ With --all it also shows the values from the files of the brokers, and the defau
 				if err := checkBrokerIsAlive(ctx, cl, e[0]); err != nil {
 					return err
 				}
-				described, err := readEntity(ctx, cl, e, all) // after an error, still print what was read
+				described, err := readEntity(ctx, cl, e, withDefaults) // after an error, still print what was read
 				table := configTable(cmd.OutOrStdout(), described, e.hasQuotas())
 				printErr := cmdline.PrintResult(cmd, described, table.Print)
 				return errors.Join(err, printErr)
 			})
 		},
 	})
-	describe.Flags().BoolVar(&all, "all", false, "show the values from files and the defaults too")
+	describe.Flags().BoolVar(&withDefaults, "all", false, "show the values from files and the defaults too")
 	describe.Flags().BoolVar(&isDefault, "default", false, "show only what is set for all brokers")
 	return describe
 }
@@ -119,16 +121,16 @@ func entityText(names map[string]*string) string {
 	return e.String()
 }
 
-func readEntity(ctx context.Context, cl connect.Cluster, e entity, all bool) ([]Described, error) {
+func readEntity(ctx context.Context, cl connect.Cluster, e entity, withDefaults bool) ([]Described, error) {
 	if e.hasQuotas() {
 		return readQuotas(ctx, cl, e)
 	}
-	return readConfigs(ctx, cl, e, all)
+	return readConfigs(ctx, cl, e, withDefaults)
 }
 
 // readConfigs returns the configurations of topics, groups or brokers, or the levels of loggers. If e has no name, it reads all
-// resources of the kind. Unless all is true, it returns only the values that were set in the cluster.
-func readConfigs(ctx context.Context, cl connect.Cluster, e entity, all bool) ([]Described, error) {
+// resources of the kind. Unless withDefaults is true, it returns only the values that were set in the cluster.
+func readConfigs(ctx context.Context, cl connect.Cluster, e entity, withDefaults bool) ([]Described, error) {
 	r := e.resource()
 	names := []string{r.Name}
 	if err := r.CheckSupport(ctx, cl); err != nil {
@@ -148,7 +150,7 @@ func readConfigs(ctx context.Context, cl connect.Cluster, e entity, all bool) ([
 			d.Entity[e[0].kind] = nil
 		}
 		for _, key := range slices.Sorted(maps.Keys(found[name])) {
-			if v := found[name][key]; all || v.Dynamic() {
+			if v := found[name][key]; withDefaults || v.Dynamic() {
 				d.Config = append(d.Config, DescribedValue{
 					Name:      v.Name,
 					Value:     v.Value,
@@ -224,9 +226,9 @@ func readQuotas(ctx context.Context, cl connect.Cluster, e entity) ([]Described,
 	return described, nil
 }
 
-// ShowGroupSettings prints the settings of a group. With all it prints the defaults too.
-func ShowGroupSettings(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, group string, all bool) error {
-	described, err := readConfigs(ctx, cl, entity{{kind: "group", name: group, named: true}}, all)
+// ShowGroupSettings prints the settings of a group. If withDefaults is true, it prints the defaults too.
+func ShowGroupSettings(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, group string, withDefaults bool) error {
+	described, err := readConfigs(ctx, cl, entity{{kind: "group", name: group, named: true}}, withDefaults)
 	if err != nil {
 		return err
 	}

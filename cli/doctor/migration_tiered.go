@@ -72,24 +72,28 @@ func lackingForKafka(settings *config.Settings) (lacking []string) {
 	for _, e := range settings.DescribeBroker() {
 		described[e.Name] = e
 	}
+	isSet := func(name string) bool {
+		e, listed := described[name]
+		return listed && !e.IsDefault
+	}
 	// need adds a property unless the file sets it. An empty value means that Kafka does not need it either.
 	need := func(name, value string) {
-		e, listed := described[name]
-		isSet := listed && !e.IsDefault
-		if value != "" && !isSet {
+		if value != "" && !isSet(name) {
 			lacking = append(lacking, name+"="+value)
 		}
 	}
-	if described["gracchus.remote.url"].Value != "" { // in Gracchus, the URL alone switches tiered storage on
+	usesURL := described["gracchus.remote.url"].Value != ""
+	if usesURL { // in Gracchus, the URL alone switches tiered storage on
 		lacking = append(lacking, "remote.log.storage.system.enable=true")
 	}
 	const plugin = "io.aiven.kafka.tieredstorage."
 	r := settings.Broker().Remote
 	rsm := described["remote.log.storage.manager.impl.prefix"].Value // the prefix of the plugin's properties
-	need("remote.log.storage.manager.class.name", plugin+"RemoteStorageManager")
-	// So far, lacking has entries only if the file uses gracchus.remote.url, or lacks the class name. Such a file was not written for
-	// the plugin, so list the class path and the listener too. A file that was written for the plugin may work without these two.
-	if notWrittenForPlugin := len(lacking) > 0; notWrittenForPlugin {
+	const className = "remote.log.storage.manager.class.name"
+	need(className, plugin+"RemoteStorageManager")
+	// A file that was written for the plugin may work without a class path and a listener.
+	isWrittenForPlugin := isSet(className) && !usesURL
+	if !isWrittenForPlugin {
 		need("remote.log.storage.manager.class.path", "PATH")
 		need("remote.log.metadata.manager.listener.name", "LISTENER")
 	}

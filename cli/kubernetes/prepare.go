@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/kubernetes/kubeapi"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // This file has the Kubernetes Job that Helm runs before an upgrade. An error of the Job refuses the upgrade. j.self is the Job's
@@ -73,25 +74,31 @@ func (j job) checkSubject(ctx context.Context) error {
 	if !j.spec.SubjectIsSuperUser() || j.spec.Maintenance {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
-	defer cancel()
-	// Find out whether the brokers deny "acl list". Try again while the cluster is unreachable, but only for the 15 seconds of ctx, not
-	// for the whole minute. If the cluster stays unreachable, denied is false, and the check passes.
-	denied, _ := retryForAMinute(ctx, func() (bool, error) {
-		const noInput = ""
-		_, err := j.runQuietly(ctx, noInput, "acl", "list")
-		if failed, ok := errors.AsType[*exit.Error](err); ok && failed.Code != exit.Unreachable {
-			isDenied := failed.Code == exit.Denied
-			return isDenied, nil // no error, because only an unreachable cluster is worth another attempt
-		}
-		return false, err // nil if the command has succeeded
-	})
-	if denied {
+	if j.isDeniedACLList(ctx) {
 		return errors.New("the upgrade is refused: a running broker gives no rights to the subject of the certificate in tls.secret. " +
 			"Put the earlier subject back, and delete each pod that has started with another one. " +
 			"To change the subject, upgrade with maintenance=true")
 	}
 	return nil
+}
+
+// isDeniedACLList reports whether the brokers deny "gracchus acl list". It returns false if they stay unreachable for 15 seconds.
+func (j job) isDeniedACLList(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	defer cancel()
+	for {
+		const noInput = ""
+		_, err := j.runQuietly(ctx, noInput, "acl", "list")
+		if err == nil {
+			return false
+		}
+		if failed, ok := errors.AsType[*exit.Error](err); ok && failed.Code != exit.Unreachable {
+			return failed.Code == exit.Denied
+		}
+		if interrupted := async.Sleep(ctx, 2*time.Second); interrupted != nil {
+			return false
+		}
+	}
 }
 
 // checkOrphans checks the pods that a new StatefulSet will adopt. A first installation has none. They exist if a user has

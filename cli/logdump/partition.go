@@ -12,7 +12,9 @@ import (
 )
 
 // partition examines the files of one log, and looks for segments that are missing. The Dump's chain follows the log's offsets:
-// chain.next is the offset that is expected next, and examineFile advances it through the batches of each segment.
+// chain.next is the offset that is expected next, and examineFile advances it through the batches of each segment. A segment that
+// begins after chain.next leaves a gap. Gaps are recorded only while chain.nextIsReliable is set. Damage or a missing segment clears
+// that flag, because the next offset is then unknown.
 type partition struct {
 	*Dump
 	dir          string
@@ -103,10 +105,10 @@ func (p *partition) examineIndexOrSnapshot(f fileName) {
 
 // addSegmentToChain records a gap before a segment, and examines the segment.
 func (p *partition) addSegmentToChain(f fileName) {
-	p.chain.noteSegmentStart(f.base)
+	p.chain.noteSegmentStart(f.base) // records the gap, if there is one
 	if isFirstSegment := f.base == p.segmentBases[0]; isFirstSegment {
-		// next was set to the start of the first leader epoch only for the gap check above. The first segment may have earlier
-		// records, and examineFile would report every batch below next as damage.
+		// The chain began at the first leader epoch, so that noteSegmentStart could find a gap before this segment. But the segment
+		// may also have records before that epoch, and examineFile would report every batch below next as damage.
 		p.chain.next = 0
 	}
 	problemsBefore := p.Totals.problems()

@@ -8,8 +8,10 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file decides whether segments of a log are lost. p.chain says where the examined segments end, and which gaps lie between
-// them. A broker may be changing the directory meanwhile, so each check looks at the disk again before it reports a loss.
+// This file decides whether segments of a log are lost. p.chain.next is where the examined segments end. p.chain.gaps has the
+// ranges of offsets [from, to) that are absent between two segments, or before the first one.
+//
+// A broker may be changing the directory meanwhile, so each check looks at the disk again before it reports a loss.
 
 // checkEnd reports a log that ends before an offset which it had reached.
 func (p *partition) checkEnd(saved storage.SavedOffsets) {
@@ -25,9 +27,11 @@ func (p *partition) checkEnd(saved storage.SavedOffsets) {
 	// A truncation lowers the start of the last epoch. A higher start belongs to records that came after the segments were examined.
 	p.lastEpochStart = min(p.lastEpochStart, lastEpochStartNow)
 	knownEnd := p.highestKnownEnd(saved)
-	// A new segment would begin in the absent offsets at the end of the log, or at knownEnd itself if the segment is still empty.
-	gapAtEnd := gap{from: p.chain.next, to: knownEnd + 1}
-	if knownEnd > p.chain.next && !p.hasNewSegment(gapAtEnd) && !isGone(p.dir) {
+	if knownEnd <= p.chain.next {
+		return
+	}
+	gapAtEnd := gap{from: p.chain.next, to: knownEnd + 1} // includes knownEnd, where a new and still empty segment would begin
+	if !p.hasNewSegment(gapAtEnd) && !isGone(p.dir) {
 		p.reportMissing(p.dir, "the end of the log is missing: its segments end before offset %d, "+
 			"but its checkpoints or snapshots have offset %d", p.chain.next, knownEnd)
 	}
@@ -60,7 +64,7 @@ func (p *partition) checkGaps(saved storage.SavedOffsets) {
 			// A broker has filled the gap meanwhile.
 		case p.listsSegment(awaitingSwap, func(base int64) bool { return base <= g.from }):
 			// A compacted segment is about to replace those of the gap.
-		case g.to == p.segmentBases[0]: // compaction never changes the base offset of the first segment
+		case g.to == p.segmentBases[0]: // the gap lies before the first segment, whose base offset compaction never changes
 			p.reportMissing(p.dir, "the first segment is missing: the leader epochs begin at offset %d, and the segments at %d", g.from, g.to)
 		case isCompacted:
 			p.Totals.Gaps++

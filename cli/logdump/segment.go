@@ -7,7 +7,8 @@ import (
 )
 
 // segment examines a .log file, batch by batch, and reports damage. After damage it searches for the next intact batch, and
-// continues there. The Dump's chain.next is the offset at which the next batch is expected.
+// continues there. The Dump's chain.next is the offset at which the next batch is expected. Each call of reportDamage clears
+// chain.nextIsReliable, because the damaged bytes may have held any number of offsets. The next intact batch sets it again.
 type segment struct {
 	*Dump
 	reader *fileReader // keeps the first error of the disk in reader.err
@@ -81,12 +82,15 @@ func (s *segment) examineAt(position int64) int64 {
 func (s *segment) examineDamagedBatch(h header, position int64, sum uint32) int64 {
 	cause := fmt.Sprintf("the batch at offset %d has the checksum %08x, and its bytes have %08x", h.base, h.crc, sum)
 	_, nextHeaderFlaw := s.reader.header(h.end())
-	// If garbage follows, the batch's length may be damaged too. If the budget is used up, skipDamage reports the rest of the file.
-	usesUpBudget := s.searchBudget < h.size
-	if usesUpBudget || s.isGarbageAt(h.end(), nextHeaderFlaw) {
+	if s.searchBudget < h.size {
+		s.searchBudget = -1 // used up: skipDamage does not search, and reports the rest of the file
+		return s.skipDamage(position, cause)
+	}
+	if s.isGarbageAt(h.end(), nextHeaderFlaw) { // the batch's length may be damaged too, so search from its start
 		s.searchBudget -= h.size // these bytes were checksummed in vain
 		return s.skipDamage(position, cause)
 	}
+	// The length seems right, so continue after the batch. That needs no search, and costs no budget.
 	s.reportDamage(s.reader, position, h.size, "%s", cause)
 	const intact = false
 	s.examineBatch(h, intact)
@@ -105,7 +109,7 @@ func (s *segment) checkOffsets(h header) {
 	fitsSegment := h.last <= lastOffsetOf(s.base)
 	// Absent offsets before the batch show only in format 2. The headers of older formats have only the last offset.
 	skipsOffsets := h.base > s.chain.next && h.magic == 2 && s.chain.nextIsReliable
-	s.chain.nextIsReliable = true // s.reportDamage, in the cases below, sets it to false again
+	s.chain.nextIsReliable = true // unless a case below reports damage
 	switch {
 	case h.base < s.chain.next:
 		s.reportDamage(s.reader, h.position, h.size, "the batch has offset %d, but the log had reached %d: one of the two is wrong",

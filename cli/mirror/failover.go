@@ -50,7 +50,8 @@ func runFailover(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, bef
 	if err := cmdline.Agree(cmd, "Records that were not copied will be lost. Switch %s?", topicList(before)); err != nil {
 		return err
 	}
-	// The end of a drill may have begun without completing. Its records must be gone before the topics take real writes.
+	// "mirror drill end" may have begun without completing. Before the topics take real writes, wait until the leaders have truncated
+	// the drill's records, and restore the groups' offsets from before the drill.
 	if ending := before.Names(mirrorconfig.DrillEnding); len(ending) > 0 && !s.KeepDrill {
 		drill := mirrors.Drill{Command: s.Command}
 		if err := drill.RestoreAfterTruncation(ctx, ending); err != nil {
@@ -59,10 +60,10 @@ func runFailover(ctx context.Context, cmd *cobra.Command, s *mirrors.Switch, bef
 		warn(cmd, "a replica that is away now will set the records of the drill aside, and doctor will name those files; "+
 			"delete them, and do not produce them again")
 	}
-	if err := s.EndACLs(ctx); err != nil {
+	if err := s.EndACLs(ctx); err != nil { // stops copying the source's ACLs
 		return err
 	}
-	if err := s.EndSearch(ctx); err != nil {
+	if err := s.EndSearch(ctx); err != nil { // stops looking for new topics at the source, if all topics are switched
 		return err
 	}
 	everyTopic := func(string) bool { return true }
@@ -81,9 +82,11 @@ func sayExpectedLosses(cmd *cobra.Command, before *mirrors.Mirror) {
 			say(cmd, "%s: %s", t.Name, lastLag(t))
 		}
 	}
-	warn(cmd, before.AheadNote()...)
-	warn(cmd, before.BacklogNotes()...)
-	warn(cmd, before.NotFollowingExcept().Lines()...)
+	warn(cmd, before.AheadNote()...)    // groups whose offsets are higher here than at the source
+	warn(cmd, before.BacklogNotes()...) // queues that may skip their backlog
+
+	notCopying := before.NotFollowingExcept() // all topics and partitions that do not follow the source, with no exception
+	warn(cmd, notCopying.Lines()...)
 	warn(cmd, before.DeletedBeforeCopy().Lines()...)
 	warn(cmd, before.GroupProblems().Lines()...)
 }

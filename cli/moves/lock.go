@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/lists"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
@@ -36,54 +37,64 @@ func (e lockedError) Error() string {
 		e.until.UTC().Format("15:04:05 UTC") + ", or with gracchus cluster cancel"
 }
 
+// commandLock is what a command remembers about its own lock between its attempts to take it.
+type commandLock struct {
+	name        string // "" until the first attempt to write it
+	mayBeStored bool   // the brokers may have the lock, so it must be removed at the end
+}
+
 // WithLock takes the lock, runs the function do, and releases the lock. While another command has the lock, c.retry repeats the
 // attempt until the timeout.
 //
 // A user without the right to change the brokers' configuration cannot write a lock. For such a user, WithLock runs the function
 // without one. Such a user cannot change a broker's throttle either, and so cannot disturb the throttle of another command.
 func (c Cluster) WithLock(ctx context.Context, do func() error) error {
-	var ownLock string   // the name of this command's lock; "" until the first attempt to write it
-	mayBeStored := false // the brokers may have ownLock, so it must be removed at the end
-	err := c.retry(ctx, func() error {
-		locks, err := c.readLocks(ctx, controller{c})
-		if err != nil {
-			return err
-		}
-		if err := checkLocks(locks, ownLock); err != nil {
-			return err
-		}
-		// The lock's lifetime begins only after the wait for other locks. Later attempts keep the name, so that they recognize
-		// a lock that an earlier attempt has left.
-		if ownLock == "" {
-			ownLock = fmt.Sprintf("%s%d/%016x", lockPrefix, time.Now().Add(lockLifetime).Unix(), rand.Uint64())
-		}
-		mayBeStored = true
-		err = c.writeLock(ctx, ownLock, locks) // checkLocks has shown that the locks of others have expired
-		if errors.As(err, new(lockedError)) {
-			// Two commands have written their locks at the same time. Each removes its own, and tries again after a random pause.
-			removeErr := c.removeLocks(ctx, ownLock)
-			mayBeStored = removeErr != nil
-			_ = async.Sleep(ctx, rand.N(500*time.Millisecond))
-		}
-		return err
-	})
+	var own commandLock
+	err := c.retry(ctx, func() error { return c.tryLock(ctx, &own) })
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) { // the user is not allowed to write a lock
 		return do()
 	}
 	if err == nil {
 		err = do()
 	}
-	if mayBeStored {
-		_ = c.removeLocks(context.WithoutCancel(ctx), ownLock) // if this fails, the lock expires
+	if own.mayBeStored {
+		_ = c.removeLocks(context.WithoutCancel(ctx), own.name) // if this fails, the lock expires
 	}
 	return err
 }
 
-// writeLock writes this command's lock, and removes the other locks of earlierLocks. It returns when all brokers show the new
+// tryLock makes one attempt to take the lock, and updates own.
+func (c Cluster) tryLock(ctx context.Context, own *commandLock) error {
+	locks, err := c.readLocks(ctx, controller{c})
+	if err != nil {
+		return err
+	}
+	if err := checkLocks(locks, own.name); err != nil {
+		return err
+	}
+	// The lock's lifetime begins only after the wait for other locks. Later attempts keep the name, so that they recognize
+	// a lock that an earlier attempt has left.
+	if own.name == "" {
+		own.name = fmt.Sprintf("%s%d/%016x", lockPrefix, time.Now().Add(lockLifetime).Unix(), rand.Uint64())
+	}
+	own.mayBeStored = true
+	expiredLocks := lists.Without(locks, []string{own.name}) // checkLocks has found no other valid lock
+	err = c.writeLock(ctx, own.name, expiredLocks)
+	if errors.As(err, new(lockedError)) {
+		// Two commands have written their locks at the same time. Each removes its own, and tries again after a random pause.
+		if removeErr := c.removeLocks(ctx, own.name); removeErr == nil {
+			own.mayBeStored = false
+		}
+		_ = async.Sleep(ctx, rand.N(500*time.Millisecond))
+	}
+	return err
+}
+
+// writeLock writes this command's lock, and removes the expired ones. It returns when all brokers show the new
 // lock, or with a lockedError when a broker shows the lock of another command.
-func (c Cluster) writeLock(ctx context.Context, ownLock string, earlierLocks []string) error {
+func (c Cluster) writeLock(ctx context.Context, ownLock string, expiredLocks []string) error {
 	change := edits{}
-	for _, name := range earlierLocks {
+	for _, name := range expiredLocks {
 		change[name] = "" // an empty value deletes the property
 	}
 	change[ownLock] = "true"
@@ -98,13 +109,11 @@ func (c Cluster) writeLock(ctx context.Context, ownLock string, earlierLocks []s
 			return nil // this attempt has failed, so do not wait for the remaining brokers
 		}
 		locks, err := c.readLocks(ctx, c.broker(id))
-		conflictErr = checkLocks(locks, ownLock)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case conflictErr != nil:
-			return nil
-		case !slices.Contains(locks, ownLock):
+		}
+		conflictErr = checkLocks(locks, ownLock)
+		if conflictErr == nil && !slices.Contains(locks, ownLock) {
 			return errNotApplied // this broker does not show the new lock yet
 		}
 		return nil

@@ -13,8 +13,9 @@ import (
 // This file sets the replication throttle of moves (partition reassignments). A throttle consists of a rate on each broker, and a
 // list of throttled replicas ("partition:broker") on each topic. Both exist for two sides: leader and follower.
 //
-// The operator may have set these values too, and gets them back after the moves. So a list keeps the operator's entries, and any
-// value that must be overwritten is first saved in a note, which is stored in the cluster's configuration.
+// The operator may have set these values too, and gets them back after the moves. So a list keeps the operator's entries. The
+// entries of moves follow between two marker entries, which joinList writes and splitList looks for. Any value that must be
+// overwritten is first saved in a note, which is stored in the cluster's configuration.
 
 // Throttle limits the copying for moves to a rate, in bytes per second for each broker. It can be repeated, also with
 // another rate. It saves the values that it replaces before it changes anything. The parameter moves must include every running move
@@ -84,7 +85,7 @@ func (c Cluster) planLists(ctx context.Context, change *throttleChange, entries 
 	for topic, values := range currentLists {
 		change.lists[topic] = edits{}
 		for i, side := range sides {
-			operatorsList, _, _ := splitList(text.OrEmpty(values[listName(side)].Value))
+			operatorsList, _, _ := splitList(text.OrEmpty(values[listName(side)].Value)) // drops the entries of earlier moves
 			newList := joinList(operatorsList, entries[topic][i])
 			switch {
 			case operatorsList == "*":

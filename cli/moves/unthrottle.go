@@ -11,7 +11,10 @@ import (
 )
 
 // This file removes the replication throttle of moves: a rate on each broker, and entries in each topic's lists of throttled replicas.
-// Where the throttle has overwritten a value of the operator, a note in the cluster's configuration has that value.
+// The operator's own values come back from two sources:
+//
+//   - A list usually still has the operator's entries. Those of moves stand between two marker entries, and splitList cuts them out.
+//   - A rate was overwritten, and so was a list that became too long. A "note" in the cluster's configuration has the old value.
 
 // Unthrottle restores the throttles that the operator had set before the moves. A broker's rate can be changed only while the
 // broker runs, so Unthrottle returns the stopped brokers, which keep the rate of the moves until a later call.
@@ -22,12 +25,11 @@ func (c Cluster) Unthrottle(ctx context.Context) (stillThrottled []int32, err er
 			return err
 		}
 		storedNotes, err := c.readNotes(ctx, c.Client)
-		// s lists only the running brokers, so this leaves the stopped ones. If readNotes has failed, the assignment still replaces
-		// the result of an earlier attempt.
-		stillThrottled = lists.Without(storedNotes.brokers(), s.ids())
 		if err != nil {
+			stillThrottled = []int32{} // drops the result of an earlier attempt
 			return err
 		}
+		stillThrottled = lists.Without(storedNotes.brokers(), s.ids()) // s lists only the running brokers
 		if len(storedNotes) == 0 {
 			return nil // Throttle writes its notes first, so no list has been changed either
 		}
@@ -60,6 +62,7 @@ func planRestore(s *State, currentLists map[string]configs, storedNotes notes) *
 			}
 		}
 	}
+	// The notes come second, so a note wins if a list has markers too.
 	for _, n := range storedNotes {
 		id, isBroker := n.broker()
 		switch {

@@ -31,10 +31,7 @@ type spanFinder struct {
 
 // spans returns the offsets to read of each partition. With --last they are whole partitions.
 func (r spanFinder) spans(ctx context.Context) ([]records.Span, error) {
-	ends, err := r.list(ctx, r.Admin.ListEndOffsets)
-	if err == nil && r.flags.readsCommitted() { // with read_committed, a partition ends at its last stable offset
-		ends, err = r.list(ctx, r.Admin.ListCommittedOffsets)
-	}
+	ends, err := r.readableEnds(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -71,6 +68,18 @@ func (r spanFinder) spans(ctx context.Context) ([]records.Span, error) {
 		spans = append(spans, s)
 	}
 	return spans, nil
+}
+
+// readableEnds returns where the partitions end for this reader: at the high watermark, or with read_committed at the last stable offset.
+func (r spanFinder) readableEnds(ctx context.Context) (kadm.ListedOffsets, error) {
+	highWatermarks, err := r.list(ctx, r.Admin.ListEndOffsets)
+	if err != nil {
+		return nil, err
+	}
+	if r.flags.readsCommitted() {
+		return r.list(ctx, r.Admin.ListCommittedOffsets)
+	}
+	return highWatermarks, nil
 }
 
 // checkPartitionsExist returns an error if a topic lacks a partition that the user has chosen.
@@ -140,9 +149,11 @@ func (r spanFinder) offsetsAtTime(ctx context.Context, flag, text string) (kadm.
 	return listed, explain.TimeSearch(err, strings.Join(r.topics, ", "))
 }
 
-// endAtOpenTransactions shortens the spans that reach beyond the last stable offset, which a reader with read_committed cannot pass,
-// and warns of each. It lists the last stable offsets anew, because they must be newer than the ends of the spans. Otherwise a record
-// that was produced between the two listings would look like an open transaction.
+// endAtOpenTransactions is for --until with read_committed. The offset at that time may lie beyond the last stable offset, which the
+// reader cannot pass. The function shortens such spans, and warns of each.
+//
+// It lists the last stable offsets anew, because they must be newer than the ends of the spans. Otherwise a record that was produced
+// between the two listings would look like an open transaction.
 func (r spanFinder) endAtOpenTransactions(ctx context.Context, spans []records.Span, warnings io.Writer) error {
 	stableOffsets, err := r.list(ctx, r.Admin.ListCommittedOffsets)
 	if err != nil {

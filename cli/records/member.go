@@ -121,11 +121,13 @@ func (m *member) run(ctx context.Context) error {
 		readBeganAt := time.Now()
 		m.mu.Unlock()
 
+		// read returns when it is interrupted, or with --exit at the ends of the partitions. It returns early, with a skipReason, if it
+		// cannot read a partition for now, for example because the partition's offsets cannot be listed.
 		skipReason, err := m.read(readCtx, next)
 		interrupted := readCtx.Err() != nil // the assignment has changed, or ctx has ended
 		cancelRead()
 		if interrupted && (err == nil || errors.Is(err, context.Canceled)) {
-			continue
+			continue // any other error counts even after an interruption
 		}
 		gone, isBeyondEnd := errors.AsType[*records.OffsetGoneError](err)
 		switch {
@@ -147,8 +149,9 @@ func (m *member) run(ctx context.Context) error {
 				return nil
 			}
 		}
-		const passesPerQuiet = 25
-		_ = async.Sleep(ctx, Quiet/passesPerQuiet) // the loop sees the end of ctx
+		// With --exit, the member ends after the time Quiet without records. The pause is a small part of that time.
+		pause := Quiet / 25
+		_ = async.Sleep(ctx, pause) // the loop sees the end of ctx
 	}
 	return ctx.Err()
 }

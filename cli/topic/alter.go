@@ -18,6 +18,11 @@ import (
 
 // alterCommand returns "topic alter", which makes one of three changes. The changes of tiered storage and of the replication
 // factor are in other files, and both refuse --partitions. Only the change of the number of partitions is made here.
+//
+// The help mentions two features of Gracchus:
+//   - A relay topic holds records back: a half message until it is committed, and a timer until it is due. Such records are found by
+//     their id, so the topic cannot get more partitions while it has any.
+//   - A plan lists the moves of replicas that a new replication factor needs. Flags such as --execute say how to carry it out.
 func alterCommand(c *connect.Flags) *cobra.Command {
 	var partitions, factor int
 	var planFlags *cluster.PlanFlags // set below, once the command exists

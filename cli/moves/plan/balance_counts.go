@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"iter"
 	"slices"
 )
 
@@ -23,7 +24,8 @@ func (a *assignment) evenBounds(count func(*node) int) bounds {
 // countRule gets the counts of two brokers, and reports whether the first should give a replica or a leadership to the second.
 type countRule func(fromCount, toCount int) bool
 
-// rules returns two rules, to be applied one after the other.
+// rules returns two rules, to be applied one after the other. The stricter one comes first, because its moves take no broker out of
+// the bounds. The second may do so, and a further move must then correct that.
 func (b bounds) rules() [2]countRule {
 	// Under this rule, a giver never falls below low, and a taker never rises above high.
 	towardsBounds := func(fromCount, toCount int) bool {
@@ -54,8 +56,8 @@ func (a *assignment) balanceReplicas(isSmallEnough func(*partition) bool) {
 // shedReplicas moves the smallest replicas of a broker to those with fewer. It reports whether it has moved one.
 func (a *assignment) shedReplicas(from *node, isSmallEnough func(*partition) bool, shouldMove countRule) (moved bool) {
 	hasEnoughReplicas := func(to *node) bool { return !shouldMove(from.replicas.count, to.replicas.count) }
-	takers := slices.DeleteFunc(slices.Clone(a.targets), hasEnoughReplicas)  // the moves below can only shorten this list
-	for i := range from.replicas.descendingBelow(int32(len(a.partitions))) { // all its partitions, the smallest first
+	takers := slices.DeleteFunc(slices.Clone(a.targets), hasEnoughReplicas) // the moves below can only shorten this list
+	for i := range a.smallestFirst(from) {
 		p := a.partitions[i]
 		if len(takers) == 0 || !isSmallEnough(p) {
 			break
@@ -74,6 +76,11 @@ func (a *assignment) shedReplicas(from *node, isSmallEnough func(*partition) boo
 		}
 	}
 	return moved
+}
+
+// smallestFirst returns the indexes in a.partitions of a broker's replicas. That list has the largest first, so it is read from its end.
+func (a *assignment) smallestFirst(n *node) iter.Seq[int32] {
+	return n.replicas.descendingBelow(int32(len(a.partitions)))
 }
 
 // balanceLeaders evens out how many partitions each target broker leads. The preferred leader is the first replica in
@@ -104,7 +111,7 @@ func (a *assignment) leaderCandidates(eligible func(*partition) bool) []*partiti
 	var unchanged []*partition
 	changed := make([]*partition, 0, len(a.partitions))
 	for _, p := range a.partitions {
-		if p.pinned || !p.assigned[0].isTarget || !eligible(p) {
+		if p.pinned || !p.assigned[0].isTarget || !eligible(p) { // pinned: it has no leader, or a replica on a stopped broker
 			continue
 		}
 		if p.hasChanged() {

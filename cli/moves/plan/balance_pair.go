@@ -7,10 +7,13 @@ import (
 
 // This file chooses the replicas that move from a fuller broker to an emptier one. The weight of a replica is its size, or 0 if it
 // is tiny. The weight of a broker (a node) is the sum over its replicas.
+//
+// A replica is "barred" from a rack if a move there would spread its partition less evenly over the racks. r.barred counts such
+// replicas for each broker and rack.
 
 // moveBetween shifts weight from one broker to another, by a move or else by a swap. It reports whether it could.
 func (r *balanceRound) moveBetween(from, to *node) bool {
-	if !r.barred.allowsAnyMove(from, to) {
+	if !r.barred.allowsAnyMove(from, to) { // a shortcut: all replicas are barred from the receiver's rack
 		return false
 	}
 	if moved := r.moveOne(from, to); moved {
@@ -22,10 +25,12 @@ func (r *balanceRound) moveBetween(from, to *node) bool {
 // moveOne moves the replica whose weight is nearest to the ideal one. It reports whether there is one that can move.
 func (r *balanceRound) moveOne(from, to *node) bool {
 	ideal := r.idealWeight(from, to)
-	// from.replicas is a set of indexes into r.partitions, which has the largest first. So ascending indexes lead to smaller replicas.
+	// r.partitions has the largest first, and from.replicas is a set of indexes into it. Search from the ideal weight in both directions.
 	idealIndex := int32(sort.Search(len(r.partitions), func(i int) bool { return r.partitions[i].weight <= ideal }))
-	smaller := r.firstMovable(from.replicas.ascendingFrom(idealIndex), from, to)
-	larger := r.firstMovable(from.replicas.descendingBelow(idealIndex), from, to)
+	towardsSmallest := from.replicas.ascendingFrom(idealIndex)
+	towardsLargest := from.replicas.descendingBelow(idealIndex)
+	smaller := r.firstMovable(towardsSmallest, from, to)
+	larger := r.firstMovable(towardsLargest, from, to)
 	best := smaller
 	if smaller == nil || (larger != nil && larger.weight-ideal < ideal-smaller.weight) {
 		best = larger

@@ -36,14 +36,15 @@ func (a *assignment) plan(elections bool) (Plan, error) {
 	return plan, nil
 }
 
-// needsElection reports whether the preferred leader does not lead, although it is in sync and is one of the plan's targets.
-// A pinned partition gets no election.
+// needsElection reports whether the preferred leader does not lead, although it is in sync and the plan may give its broker
+// replicas (isTarget). A partition is pinned, and gets no election, if it has no leader or a replica on a stopped broker.
 func (p *partition) needsElection() bool {
 	preferred := p.assigned[0]
 	return !p.pinned && preferred.isTarget && p.presentLeader != preferred.ID && slices.Contains(p.ISR, preferred.ID)
 }
 
-// check returns an error if the move of a partition could not end, or would lose a rack.
+// check returns an error if the move of a partition could not end, or would lose a rack. With --ignore-racks, all nodes have the
+// rack "", so no move loses one.
 func (p *partition) check() error {
 	if p.presentLeader < 0 {
 		return fmt.Errorf("partition %s has no leader to copy from: start one of its brokers (%s), or see gracchus topic elect --help",
@@ -75,9 +76,11 @@ func countKnownRacks(nodes []*node) (count int) {
 	return count
 }
 
-// fewerRacks returns, for a warning, the partitions that might be in fewer racks after their moves. partition.check lets such a
-// move pass in two cases: racks are ignored, or a former replica is on a broker that does not run. The rack of that broker
-// is unknown, so fewerRacks counts it as a rack of its own.
+// fewerRacks returns, for a warning, the partitions that might be in fewer racks after their moves. It finds two cases that
+// partition.check cannot see:
+//
+//   - Racks are ignored. Unlike the nodes, c.Brokers still has the real racks.
+//   - A former replica is on a broker that does not run. Its rack is unknown, so fewerRacks counts it as a rack of its own.
 func (c Cluster) fewerRacks(moves []Move) (partitions []ID) {
 	if !slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Rack != "" }) {
 		return nil
