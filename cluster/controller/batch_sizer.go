@@ -40,8 +40,9 @@ func (s *batchSizer) recordStep(items int, begin time.Time) {
 	shrinkAbove := stepTime
 	growBelow := stepTime / 2
 	if 2*s.roundTrip > stepTime {
-		// ZooKeeper is far away. A step takes one round trip plus the time for its items. With a round trip of 30 ms, a step
-		// shrinks above 60 ms, and doubles below 40 ms. It then takes at most 50 ms, which leaves a margin.
+		// ZooKeeper is far away. A step takes one round trip plus the time for its items. With a round trip of 30 ms, the size
+		// shrinks after a step above 60 ms, and doubles after one below 40 ms. Only the 10 ms for the items double, so the next step
+		// takes at most 30 + 2*10 = 50 ms, and does not shrink the size again.
 		shrinkAbove = 2 * s.roundTrip
 		growBelow = s.roundTrip * 4 / 3
 	}

@@ -77,28 +77,36 @@ func (b *broker) editOutbox(change func(updates *pendingUpdates)) {
 // informStarted queues the updates that are due because the brokers in ids have just registered.
 func (t *term) informStarted(ids []int32) {
 	hosted := t.st.hostedBy(ids...)
-	roles := rolesByBroker(hosted, ids)
+	roles := rolesByBroker(hosted, ids) // first, because the next call overwrites hosted
+	t.announceOnlineReplicas(hosted)
+	t.queueFirstUpdates(ids, roles)
 
-	// The partitions in hosted now have fewer offline replicas. Tell the brokers that were live before; enqueue skips the new ones
-	// until they have their whole state. A "deferred" partition is sent later, with the rest of a topic that is still being created.
-	fewerOffline := brokerUpdates{states: t.creator.withoutDeferred(hosted)}
-	fewerOffline.enqueue(t.st)
+	// Reassignments may have taken replicas away from the new brokers while these were offline.
+	var stops brokerUpdates
+	t.mover.deleteRemovedReplicasOn(&stops, ids)
+	stops.enqueue(t.st)
+}
 
-	// Each new broker gets the topics that are being deleted, the states of the other partitions (the "whole state"), and LeaderAndIsr.
+// announceOnlineReplicas tells the brokers that were live before that these partitions have fewer offline replicas. The outboxes of
+// the new brokers take no states yet. The function filters partitions in place.
+func (t *term) announceOnlineReplicas(partitions []*partition) {
+	// A partition is "deferred" while its topic is still being created. It is sent later, with the rest of that topic.
+	updates := brokerUpdates{states: t.creator.withoutDeferred(partitions)}
+	updates.enqueue(t.st)
+}
+
+// queueFirstUpdates gives each new broker the topics that are being deleted, the states of all other partitions (the "whole state"),
+// and its entries for LeaderAndIsr. From then on, its outbox takes all updates.
+func (t *term) queueFirstUpdates(ids []int32, roles map[int32][]role) {
 	beingDeleted := t.deleter.storedPartitions() // those with a state in ZooKeeper; brokers have not heard of any others
 	_, deletions := t.st.changesOf(beingDeleted) // the first result is for topics that stay, so it is empty here
 	whole := t.currentWholeState()
 	for _, id := range ids {
 		t.st.brokers[id].editOutbox(func(pending *pendingUpdates) {
 			pending.states.deletions = slices.Clone(deletions)
-			pending.begin(whole, roles[id]) // after this call, enqueue no longer skips the broker
+			pending.begin(whole, roles[id])
 		})
 	}
-
-	// Reassignments may have taken replicas away from the new brokers while these were offline.
-	var stops brokerUpdates
-	t.mover.deleteRemovedReplicasOn(&stops, ids)
-	stops.enqueue(t.st)
 }
 
 // rolesByBroker returns, for each broker in ids, the LeaderAndIsr entries ("roles") of its replicas of these partitions.

@@ -11,12 +11,17 @@ import (
 // This file takes part in the election of the controller. The broker that creates the ephemeral znode /controller wins. It gets a
 // "claim", which identifies the election, and begins a "term" as the controller. l.scope is the current ZooKeeper session.
 
-// tryElection reads who is the controller. If there is none, this broker stands for election.
+// A broker with broken connections or too little memory would be a poor controller. It therefore "yields": it waits for yieldTime,
+// so that another broker can be elected. If there is still no controller afterwards, it takes part in the election after all.
+const yieldTime = 2 * time.Second
+
+// tryElection reads who is the controller. If there is none, this broker stands for election. Once the result is known,
+// markDecided lets Controller.Start return.
 func (l *loop) tryElection() {
 	if l.retry != nil && l.term == nil {
-		return // the broker pauses after an error, or lets others go first; the timer starts the next attempt
+		return // the broker pauses after an error, or yields; the timer starts the next attempt
 	}
-	mayYield := !l.yielded // a broker does not let others go first twice in a row, or nobody might be elected
+	mayYield := !l.yielded // a broker does not yield twice in a row, or nobody might be elected
 	l.yielded = false
 	if resigned := l.resignOldClaim(); !resigned {
 		return
@@ -47,10 +52,6 @@ func (l *loop) tryElection() {
 	}
 }
 
-// A broker with broken connections or too little memory would be a poor controller. It therefore "yields": it waits for yieldTime,
-// so that another broker can be elected. If there is still no controller afterwards, it takes part in the election after all.
-const yieldTime = 2 * time.Second
-
 // prepareCandidacy reports whether this broker can stand for election now: it must be registered, and must not yield. Otherwise
 // a watch or the retry timer starts the next attempt.
 func (l *loop) prepareCandidacy(mayYield bool) (ready bool) {
@@ -73,8 +74,8 @@ func (l *loop) prepareCandidacy(mayYield bool) (ready bool) {
 
 // standForElection tries to create the /controller znode, and begins a term if that succeeds.
 //
-// The znode may be left over from an ended term of this broker, for example after somebody has written a controller epoch by hand. The
-// call below first deletes such a znode, if the current session owns it.
+// The current session may own the znode without a valid claim: the result of an earlier election was lost, or somebody has written a
+// controller epoch by hand. resignOldClaim needs a valid claim, so it cannot delete such a znode. Election.Claim does that first.
 func (l *loop) standForElection(znodeNamesThisBroker bool) {
 	claim, won, err := l.zk.Election.Claim(l.scope.ctx, l.scope.id, l.cfg.BrokerID)
 	switch {

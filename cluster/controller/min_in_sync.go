@@ -65,9 +65,7 @@ func (w *stateWriter) checkELRs(partitions []*partition) error {
 		return w.st.choose(p, election.Event{Kind: election.MinInSyncChanged})
 	}
 	// w.update reads the new setting, writes the changed states, and tells the brokers.
-	return w.update(partitions, next, func(b *brokerUpdates, p *partition) {
-		b.announce(p)
-	})
+	return w.update(partitions, next, (*brokerUpdates).announce)
 }
 
 // readMinInSync reads min.insync.replicas for the topics of these partitions. It skips topics whose value is cached, and

@@ -42,8 +42,5 @@ func (e *elector) raiseEpochs(names []protocol.TopicPartition, epochs map[protoc
 		next.LeaderEpoch = epochs[p.TopicPartition]
 		return next, next.LeaderEpoch > p.state.LeaderEpoch
 	}
-	tellBrokers := func(b *brokerUpdates, p *partition) {
-		b.announce(p)
-	}
-	return e.writer.update(partitions, raise, tellBrokers)
+	return e.writer.update(partitions, raise, (*brokerUpdates).announce)
 }

@@ -27,17 +27,18 @@ type move struct {
 	deletingBrokers map[int32]bool
 }
 
-// planMove returns the assignment that moves a partition to the target replicas, or back to its
-// original ones if target is nil. It also returns the abandoned replicas. The
-// assignment keeps them until they have left: one of them may lead, or be the only one in sync.
+// planMove returns the assignment that moves a partition to the target replicas, or back to its original ones if target is nil. It
+// also returns the abandoned replicas. The assignment keeps them until they have left: one of them may lead, or be the only one in sync.
 func (p *partition) planMove(target []int32) (next zkmeta.ReplicaAssignment, abandoned []int32) {
-	current := p.requested()
+	current := p.withoutAbandoned()
 	if target == nil {
 		target = current.Origin() // the replicas before the move
 	}
 	if !p.hasStateZnode {
 		return zkmeta.ReplicaAssignment{Replicas: target}, nil
 	}
+	// ReassignTo keeps the target and the original replicas. If a move from [1 2] to [1 3] gets the target [1 4], those are [1 4 2].
+	// The partition has [1 3 2] at present, so 3 is abandoned.
 	next = current.ReassignTo(target)
 	abandoned = lists.Without(p.assignment.Replicas, next.Replicas)
 	next.Replicas = slices.Concat(next.Replicas, abandoned)
@@ -45,14 +46,15 @@ func (p *partition) planMove(target []int32) (next zkmeta.ReplicaAssignment, aba
 	return next, abandoned
 }
 
-// requested returns the assignment as it was requested last, without the abandoned replicas.
-func (p *partition) requested() zkmeta.ReplicaAssignment {
+// withoutAbandoned returns p.assignment without the abandoned replicas.
+func (p *partition) withoutAbandoned() zkmeta.ReplicaAssignment {
 	if p.move == nil || len(p.move.abandoned) == 0 {
 		return p.assignment
 	}
 	return withoutLeavers(p.assignment, p.move.abandoned)
 }
 
+// withoutLeavers returns an assignment without the given replicas, which leave the partition.
 func withoutLeavers(a zkmeta.ReplicaAssignment, leavers []int32) zkmeta.ReplicaAssignment {
 	return zkmeta.ReplicaAssignment{
 		Replicas: lists.Without(a.Replicas, leavers),
@@ -87,21 +89,21 @@ func (s *state) moveTo(p *partition, next zkmeta.ReplicaAssignment, abandoned []
 // znodes show a move in two ways: a reassignment is in progress, or the leader or an ISR member is not in the assignment.
 // The second case arises if Kafka's controller stops being the controller while it cancels a reassignment.
 func (s *state) adoptMove(p *partition) {
-	znode := p.assignment                                 // p has no move yet, so its assignment is still the one in the znode
-	outside := lists.Without(p.state.ISR, znode.Replicas) // these count as abandoned
+	znode := p.assignment // p has no move yet, so its assignment is still the one in the znode
+	abandoned := lists.Without(p.state.ISR, znode.Replicas)
 	leader := p.state.Leader
-	if leader != zkmeta.NoLeader && !slices.Contains(znode.Replicas, leader) && !slices.Contains(outside, leader) {
-		outside = append(outside, leader)
+	if leader != zkmeta.NoLeader && !slices.Contains(znode.Replicas, leader) && !slices.Contains(abandoned, leader) {
+		abandoned = append(abandoned, leader)
 	}
-	if len(outside) == 0 && !znode.Reassigning() {
+	if len(abandoned) == 0 && !znode.Reassigning() {
 		return
 	}
 	s.setAssignment(p, zkmeta.ReplicaAssignment{
-		Replicas: slices.Concat(znode.Replicas, outside),
+		Replicas: slices.Concat(znode.Replicas, abandoned),
 		Adding:   znode.Adding,
-		Removing: slices.Concat(znode.Removing, outside),
+		Removing: slices.Concat(znode.Removing, abandoned),
 	})
-	p.move = &move{assignmentInZnode: znode, abandoned: outside, assignedInEpoch: p.state.LeaderEpoch}
+	p.move = &move{assignmentInZnode: znode, abandoned: abandoned, assignedInEpoch: p.state.LeaderEpoch}
 	s.queueMove(p)
 }
 

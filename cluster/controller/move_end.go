@@ -95,8 +95,10 @@ func (m *mover) takeMovesToWrite(topics []*topic) (partitions []*partition) {
 	return partitions
 }
 
-// onZnodeWritten ends a partition's move if it has reached its target. Otherwise the move has so far only removed the replicas
-// that a replaced move had added. It then takes its steps again, towards its own target.
+// onZnodeWritten ends a partition's move if it has reached its target.
+//
+// A move that has replaced a running one can come here twice. The first time, it has only removed the replicas that the earlier move
+// had added. It then takes its steps again, towards its own target.
 func (m *mover) onZnodeWritten(p *partition) {
 	p.move.assignmentInZnode = p.assignment
 	p.move.leaversAreRemoved = false

@@ -8,10 +8,13 @@ import (
 // state.undeleted holds all such replicas. The move itself waits only for the live brokers, which are in move.deletingBrokers.
 
 // removeLeavers removes replicas from the assignment, after they have left the ISR. Live brokers have to delete them
-// now, and the others when they are back.
+// now, and the others when they are back. There are two kinds of leavers:
+//
+//   - Original replicas leave when all target replicas are in sync. The move has then reached its target.
+//   - "Abandoned" replicas, which a cancelled or replaced move had added, leave at once. The move may then still have original
+//     replicas to remove, or target replicas that are not in sync.
 func (s *state) removeLeavers(p *partition, leavers []int32) {
 	s.setAssignment(p, withoutLeavers(p.assignment, leavers))
-	// If only the replicas of a cancelled or replaced move have left, the move goes on. Otherwise it has reached its target.
 	reachedTarget := len(p.assignment.Removing) == 0 && p.allInSync(p.assignment.Replicas)
 	if reachedTarget {
 		p.assignment.Adding = nil

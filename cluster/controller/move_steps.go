@@ -28,7 +28,7 @@ func (s moveStep) String() string {
 }
 
 // nextStep returns the next step of a partition's move. For stepElect and stepRemoveLeavers it also
-// returns the leavers. If several steps are possible, it returns the one that is furthest on.
+// returns the leavers. It tests the steps from the last to the first, so that a move skips those that it does not need.
 func (s *state) nextStep(p *partition) (step moveStep, leavers []int32) {
 	m := p.move
 	switch {
@@ -59,8 +59,8 @@ func (s *state) nextStep(p *partition) (step moveStep, leavers []int32) {
 
 // dueRemoval reports whether it is time to remove replicas, and which. If a move only adds replicas, its removal has no leavers.
 func (p *partition) dueRemoval() (leavers []int32, isDue bool) {
-	targetIsInSync := !p.assignment.Reassigning() || p.allInSync(p.assignment.Target())
-	if targetIsInSync {
+	keepsSameReplicas := !p.assignment.Reassigning() // for example, the move only changes their order
+	if keepsSameReplicas || p.allInSync(p.assignment.Target()) {
 		return p.assignment.Removing, true
 	}
 	// The replicas that a cancelled or replaced move has added need not wait for the target replicas.

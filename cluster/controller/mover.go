@@ -9,7 +9,12 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// mover carries out reassignments, which are called "moves" here. Only the controller's event loop uses it.
+// mover carries out reassignments, which are called "moves" here. Only the controller's event loop uses it. A move has four steps:
+//
+//  1. stepAnnounce tells the replicas the new assignment, so that the added ones start to copy.
+//  2. stepElect elects another leader, if the present one is among the "leavers": the replicas that the move removes.
+//  3. stepRemoveLeavers takes the leavers out of the ISR and the assignment. Their brokers then delete them.
+//  4. stepWriteZnode stores the result in the topic's znode.
 type mover struct {
 	*shared              // has the controller's state (st), and the client that writes to ZooKeeper (fenced)
 	writer  *stateWriter // changes leaders and ISRs in ZooKeeper
@@ -37,14 +42,16 @@ func (m *mover) continueMoves() error {
 	begin := time.Now()
 	due := m.st.dueMoves.take(m.stepSizer.size())
 	sortPartitions(due)
+	// The writer calls planStep for each partition, writes the state that it returns, and then calls onStateWritten. plans carries the
+	// chosen step from the first call to the second.
 	plans := make(map[*partition]plannedStep, len(due))
-	nextState := func(p *partition) (zkmeta.PartitionState, bool) {
+	planStep := func(p *partition) (zkmeta.PartitionState, bool) {
 		step, leavers := m.st.nextStep(p)
 		plans[p] = plannedStep{step: step, leavers: leavers}
 		return m.st.stateAfter(p, step, leavers) // false if the step leaves the leader and the ISR alone
 	}
 	onStateWritten := func(b *brokerUpdates, p *partition) { m.completeStep(b, p, plans[p]) }
-	if err := m.writer.update(due, nextState, onStateWritten); err != nil {
+	if err := m.writer.update(due, planStep, onStateWritten); err != nil {
 		return err
 	}
 	m.stepSizer.recordStep(len(due), begin)
@@ -109,6 +116,7 @@ func (m *mover) endMovesOfDeleted(topics []*topic) error {
 // oldAndNewReplicas returns an assignment with both the old and the new replicas of a move. It is for a partition whose topic is
 // being deleted, because all of them must be deleted.
 func (p *partition) oldAndNewReplicas() zkmeta.ReplicaAssignment {
+	// Between steps 3 and 4, the leavers are gone from p.assignment, but are still in the znode.
 	onlyInZnode := lists.Without(p.inZnode().Replicas, p.assignment.Replicas)
 	return zkmeta.ReplicaAssignment{Replicas: slices.Concat(p.assignment.Replicas, onlyInZnode)}
 }

@@ -1,12 +1,14 @@
 package controller
 
 // Brokers notify the controller by creating znodes. The controller reads these, acts on them, and deletes
-// them by their names. A term is the time during which this broker is the controller. The term and its isrChanger share these
-// fields: st is the controller's state in memory, and fenced makes writes to ZooKeeper that fail once another controller is elected.
+// them by their names. A term is the time during which this broker is the controller. Its field st is the controller's state in
+// memory, and fenced makes writes to ZooKeeper that fail once another controller is elected.
 
-// readLogDirEvents handles notifications of brokers whose replicas have changed state, for example because a
-// log directory has failed, or because a new leader has finished comparing its log with the others. It sends these brokers
-// LeaderAndIsr for all of their replicas. Their responses show which replicas are offline.
+// readLogDirEvents handles notifications of brokers whose replicas have changed state, for example because a log directory has failed.
+// It sends these brokers LeaderAndIsr for all of their replicas. Their responses show which replicas are offline.
+//
+// Gracchus uses the notification for one more case than Kafka. A new leader that may have lost records first compares its log with
+// those of the other replicas, and notifies the controller when it has finished.
 func (t *term) readLogDirEvents() error {
 	ids, names, err := t.zk.Requests.LogDirEvents(t.ctx, t.watch.logDirs)
 	if err != nil {
@@ -21,7 +23,8 @@ func (t *term) readLogDirEvents() error {
 			"or a log directory failed, hangs, or works again; asking it for their state", "broker", id)
 		var updates brokerUpdates
 		for _, p := range t.st.hostedBy(id) {
-			const mayCreateLog = false                     // the replicas were assigned earlier, so a missing log may be a lost one
+			// This is Kafka's IsNew. The replicas were assigned earlier, so the broker must not take a lost log for a new one.
+			const mayCreateLog = false
 			updates.addRoles(p, []int32{id}, mayCreateLog) // a LeaderAndIsr update for this broker alone
 		}
 		updates.enqueue(t.st)
@@ -34,7 +37,8 @@ func (t *term) readLogDirEvents() error {
 }
 
 // readISRChanges handles ISR changes that leaders with an inter-broker protocol before 2.7
-// wrote to ZooKeeper themselves. It reads the new states and sends them to all brokers.
+// wrote to ZooKeeper themselves. It reads the new states and sends them to all brokers. The isrChanger is the part of the term
+// that changes ISRs.
 func (x *isrChanger) readISRChanges() error {
 	tps, names, err := x.zk.Requests.ISRChanges(x.ctx, x.watch.isrChanges)
 	if err != nil {

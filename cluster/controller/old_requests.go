@@ -87,7 +87,7 @@ func (z *znodeRequests) removeIfFulfilled(p *partition) {
 // startZnodeRequests starts as many of the queued requests as one step of the event loop may handle.
 func (m *mover) startZnodeRequests() error {
 	queue := m.znodeRequests.queue
-	n := m.countForNextStep(queue)
+	n := m.nextBatchSize(queue)
 	m.znodeRequests.queue = queue[n:]
 	due := slices.DeleteFunc(queue[:n:n], func(r Reassignment) bool {
 		target, requested := m.znodeRequests.targets[r.TopicPartition]

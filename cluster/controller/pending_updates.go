@@ -15,6 +15,10 @@ import (
 // Whenever a broker has too many pending changes, a "whole state", which has the states of all partitions, replaces them.
 // The memory is therefore bounded by the number of partitions, including those deleted in the meantime.
 //
+// The roles are sent before a whole state, which must not direct clients to a leader that does not know its role yet. Only a broker
+// that has just registered gets the whole state first, as it would from Kafka's controller. If it knew only its own topics, its clients
+// would believe that the other topics do not exist, and consumers would stop reading them.
+//
 // update_batch.go takes the updates out as requests. pendingUpdates is not safe for concurrent use; its
 // owner, the broker's outbox, locks it.
 type pendingUpdates struct {
@@ -35,19 +39,13 @@ type pendingUpdates struct {
 	initialStateQueued bool
 	// initialRoles are kept apart from p.roles, because a list needs less memory, and a new controller holds them for all brokers at once.
 	initialRoles []role
-	// wholeState is the pending whole state with the progress of sending it, or nil. It is sent before all later changes.
-	wholeState *transfer
-	// justRegistered is set if the broker has just registered and knows no topic. It then gets the whole state before its
-	// roles, as it would from Kafka's controller. If it knew only some of the topics, its clients would believe that the other
-	// topics do not exist, and consumers would stop reading them.
+	// wholeTransfer is the pending whole state with the progress of sending it, or nil. It is sent before all later changes.
+	wholeTransfer *transfer
+	// justRegistered is set from the broker's registration until it has received a whole state.
 	justRegistered bool
-	// allRolesDue is set if the next LeaderAndIsr request must have all pending roles, without a size limit. It is set whenever a whole
-	// state is queued:
-	//
-	//   - A Kafka broker treats the first LeaderAndIsr request that it gets as the complete list of its partitions.
-	//     It checkpoints their high watermarks, and drops all others.
-	//   - A whole state must not direct clients to a leader that does not know its role yet. So the roles are sent before it,
-	//     unless justRegistered is set.
+	// allRolesDue is set whenever a whole state is queued. The next LeaderAndIsr request then has all pending roles, without a size
+	// limit. A Kafka broker also depends on that: it treats its first LeaderAndIsr request as the complete list of its partitions.
+	// It checkpoints their high watermarks, and drops all others.
 	allRolesDue bool
 }
 
@@ -60,7 +58,7 @@ func (p *pendingUpdates) begin(w *wholeState, roles []role) {
 
 // replaceStates replaces the pending changes by a whole state.
 func (p *pendingUpdates) replaceStates(w *wholeState) {
-	p.wholeState = newTransfer(w, p.inParts, p.batchPartitions)
+	p.wholeTransfer = newTransfer(w, p.inParts, p.batchPartitions)
 	p.states.dropUpTo(w.number) // w includes the changes up to this number
 	p.allRolesDue = true
 }

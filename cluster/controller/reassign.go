@@ -47,16 +47,16 @@ func (c *Controller) Reassign(ctx context.Context, requests []Reassignment) ([]e
 	for k, i := range order {
 		sorted[k] = requests[i]
 	}
-	// Split a large request into several steps of the loop, so that other events get their turn in between.
+	// Split a large request into batches, so that other events of the loop get their turn in between.
 	for handled := 0; handled < len(sorted); {
 		rest := sorted[handled:]
 		errs, err := runInLoop(ctx, c, func(t *term) ([]error, error) {
-			return t.mover.reassign(rest[:t.mover.countForNextStep(rest)], fromAPI)
+			return t.mover.reassign(rest[:t.mover.nextBatchSize(rest)], fromAPI)
 		})
 		if err != nil {
 			return nil, err
 		}
-		for _, err := range errs { // one for each request that the step has handled
+		for _, err := range errs { // one for each request of the batch
 			results[order[handled]] = err
 			handled++
 		}
@@ -67,10 +67,10 @@ func (c *Controller) Reassign(ctx context.Context, requests []Reassignment) ([]e
 	return results, nil
 }
 
-// countForNextStep returns how many of the requests the next step of the loop handles. They are sorted by topic. requestSizer suggests
-// a number, based on how long earlier steps took. But each step rewrites the whole znodes of its topics. To avoid writing a znode
-// many times, the step takes up to movesPerWrite further requests for its last topic.
-func (m *mover) countForNextStep(requests []Reassignment) int {
+// nextBatchSize returns how many of the requests form the next batch. They are sorted by topic. requestSizer suggests a number, based
+// on how long earlier batches took. But each batch rewrites the whole znodes of its topics. To avoid writing a znode many times, the
+// batch takes further requests for its last topic, up to as many as one write of that znode may start (movesPerWrite).
+func (m *mover) nextBatchSize(requests []Reassignment) int {
 	n := min(m.requestSizer.size(), len(requests))
 	if n == 0 {
 		return 0
@@ -96,7 +96,7 @@ func (c *Controller) awaitMoves(ctx context.Context, requests []Reassignment) {
 		}
 		type progress struct {
 			settledCount int             // how many requests at the front need not be awaited any more
-			nextStepDone <-chan struct{} // closed after the mover's next step
+			nextStepDone <-chan struct{} // closed when some moves have taken their next step
 		}
 		current, err := runInLoop(ctx, c, func(t *term) (progress, error) {
 			return progress{settledCount: t.st.settledMoves(requests), nextStepDone: t.mover.nextStepDone}, nil

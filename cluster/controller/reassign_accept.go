@@ -26,17 +26,20 @@ const (
 )
 
 // plannedMove is a valid request that changes an assignment.
+//
+// A request can cancel or replace a running move. The replicas that only that move wanted are then "abandoned". They stay in
+// p.assignment until they have left, but the validation of requests ignores them.
 type plannedMove struct {
 	request   int // the request's index
 	p         *partition
 	next      zkmeta.ReplicaAssignment
-	abandoned []int32 // the replicas that an earlier move has added, and that nobody wants any more
+	abandoned []int32
 }
 
 // reassign accepts requests, and returns an error or nil for each. It plans the new assignments, rewrites the znode of each topic
 // once, and then starts the moves in memory. It runs in the controller's event loop.
 func (m *mover) reassign(requests []Reassignment, source requestSource) ([]error, error) {
-	defer m.requestSizer.recordStep(len(requests), time.Now()) // measures this step, to size the next one
+	defer m.requestSizer.recordStep(len(requests), time.Now()) // measures this batch, to size the next one
 	plans, errs := m.planMoves(requests, source)
 	assignments := newAssignments{}
 	for _, plan := range plans {
@@ -92,7 +95,7 @@ var errNotReassigning = fmt.Errorf("No partition reassignment is in progress.: %
 func (m *mover) partitionToMove(r Reassignment, source requestSource) (*partition, error) {
 	p, known := m.st.partition(r.TopicPartition)
 	if r.Replicas == nil { // a cancellation
-		if !known || !p.requested().Reassigning() {
+		if !known || !p.withoutAbandoned().Reassigning() {
 			return nil, errNotReassigning
 		}
 	} else if err := m.checkTarget(p, r.Replicas, source); err != nil {
@@ -101,7 +104,7 @@ func (m *mover) partitionToMove(r Reassignment, source requestSource) (*partitio
 	if !known || p.status == statusDeleting {
 		return nil, errUnknownPartition
 	}
-	factor := len(p.requested().Target()) // the replication factor; during a move, that of the move's target
+	factor := len(p.withoutAbandoned().Target()) // the replication factor; during a move, that of the move's target
 	if r.KeepFactor && r.Replicas != nil && len(r.Replicas) != factor {
 		return nil, apierror.New(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", factor, len(r.Replicas))
 	}
@@ -124,17 +127,17 @@ func (m *mover) checkTarget(p *partition, target []int32, source requestSource) 
 	if slices.Min(target) < 0 {
 		return invalid("Invalid broker id in replica list: %s", listOf("ArrayBuffer", target))
 	}
-	unavailable := func(id int32) bool { return !m.st.brokerAvailable(id) }
 	if source == fromZnode {
 		return nil
 	}
+	unavailable := func(id int32) bool { return !m.st.brokerAvailable(id) }
 	if !slices.ContainsFunc(target, unavailable) {
 		return nil
 	}
 	// A target broker is unavailable. That is allowed if it has a replica already.
 	var current zkmeta.ReplicaAssignment
 	if p != nil {
-		current = p.requested()
+		current = p.withoutAbandoned()
 	}
 	adding := current.ReassignTo(target).Adding
 	if slices.ContainsFunc(adding, unavailable) {

@@ -21,7 +21,9 @@ func (e *elector) rebalance() error {
 	e.rebalanceAfter(leaders.ImbalanceCheck)
 	e.imbalanced = e.st.imbalanced(leaders.ImbalancePercentage)
 	if !leaders.ImbalanceCheckGiven {
-		e.st.updateReturning(e.imbalanced) // a broker that gets only some leaderships now will get the rest later
+		// Mark the brokers that get only some leaderships back now, because they are still outside the other ISRs. Later rebalances
+		// give such a "returning" broker the rest, even if its imbalance is below the percentage by then.
+		e.st.updateReturning(e.imbalanced)
 	}
 	if len(e.imbalanced) > 0 {
 		e.logger.Info("moving leaderships back to preferred replicas", "partitions", len(e.imbalanced))
@@ -63,8 +65,9 @@ const returnDelay = 3 * time.Second
 // operator who has set the interval gets rebalances only at that interval.
 func (e *elector) rebalanceSoon() {
 	e.st.wantsRebalanceSoon = false // this call fulfils that request
-	// A rebalance that is due within firstRebalance is soon enough. Scheduling it again could even delay it.
-	if !e.cfg.Settings.Broker().Leaders.ImbalanceCheckGiven && time.Until(e.rebalanceAt) > firstRebalance {
+	// A rebalance that is due within soonEnough keeps its time. Scheduling it again could even delay it.
+	const soonEnough = 5 * time.Second
+	if !e.cfg.Settings.Broker().Leaders.ImbalanceCheckGiven && time.Until(e.rebalanceAt) > soonEnough {
 		e.rebalanceAfter(returnDelay)
 	}
 }

@@ -11,15 +11,22 @@ import (
 )
 
 // This file divides the updates that one broker has not received yet into requests. The sender calls take, sends the batch,
-// and then calls delivered, or putBack after a failure.
+// and then calls delivered, or putBack after a failure. The requests have this order:
+//
+//  1. The live brokers and the deleted partitions. A follower needs its leader's address, and a new topic may have the name of a
+//     deleted one.
+//  2. The "whole state", if one is pending. It has the states of all partitions. A broker gets it at the start, and again if it falls
+//     far behind. Usually one LeaderAndIsr with all pending entries ("roles") precedes it.
+//  3. LeaderAndIsr, UpdateMetadata with changes, and StopReplica, in turns. In this order a broker becomes leader before clients
+//     learn of it, and many updates of one kind do not delay the others.
 
 // requestKind is the kind of a request to a broker.
 type requestKind int
 
 const (
-	kindNone       requestKind = iota
-	kindBrokers                // UpdateMetadata with live brokers and deleted partitions, sent before all others
-	kindWholeState             // UpdateMetadata with the states of all partitions, or a part of them
+	kindNone                requestKind = iota
+	kindBrokersAndDeletions             // UpdateMetadata with live brokers and deleted partitions
+	kindWholeState                      // UpdateMetadata with the whole state, or a part of it
 	kindLeaderAndISR
 	kindChanges // UpdateMetadata with changes
 	kindStopReplica
@@ -39,31 +46,24 @@ type updateBatch struct {
 
 	stops []entry[protocol.TopicPartition, stop] // the partitions' entries in StopReplica
 
-	// UpdateMetadata carries either changes, or the states of all partitions. A broker gets that "whole state" first, and again if
-	// it falls far behind.
-	changes    []*stateChange         // each has new states of some partitions of one topic, or the topic's deletion
-	wholeState *transfer              // the progress of sending the whole state
-	part       updatemetadata.Encoded // the part of the whole state that this request carries
+	// UpdateMetadata carries either changes, or a part of the whole state.
+	changes       []*stateChange         // each has new states of some partitions of one topic, or the topic's deletion
+	wholeTransfer *transfer              // the progress of sending the whole state
+	part          updatemetadata.Encoded // the part of the whole state that this request carries
 }
 
 // hasEntries reports whether the batch has a role, a change or a stop.
 func (b updateBatch) hasEntries() bool { return len(b.roles)+len(b.changes)+len(b.stops) > 0 }
 
-// take removes and returns the content of the next request. Its kind is kindNone if there
-// is nothing to send.
-//
-// Live brokers and deleted partitions go first. A follower needs its leader's address, and
-// a new topic may have the name of a deleted one. Then LeaderAndIsr, UpdateMetadata and
-// StopReplica take turns. In this order a broker becomes leader before clients learn of it,
-// and many updates of one kind do not delay the others.
+// take removes and returns the content of the next request. Its kind is kindNone if there is nothing to send.
 func (p *pendingUpdates) take() updateBatch {
-	if b, due := p.takeBrokers(); due {
+	if b, due := p.takeBrokersAndDeletions(); due {
 		return b
 	}
 	if !p.initialStateQueued { // no partition is sent before the first whole state
 		return updateBatch{}
 	}
-	if p.wholeState != nil {
+	if p.wholeTransfer != nil {
 		return p.takeWhileWholeStateIsPending()
 	}
 	for range 3 { // try each of the three kinds once
@@ -96,16 +96,16 @@ func (p *pendingUpdates) takeNextKind() updateBatch {
 // takes, and adapts the limit.
 func (p *pendingUpdates) maxRolesOrStops() int { return p.rolesAndStopsSizer.size() }
 
-// takeBrokers takes the list of live brokers and the deletions. due is false if neither must be sent now.
+// takeBrokersAndDeletions takes the list of live brokers and the deletions. due is false if neither must be sent now.
 //
 // Deletions usually go first. The exception is a topic that was deleted after the pending whole state was made. That state still
 // has the topic, and would bring it back, so this deletion stays queued until the state is delivered.
-func (p *pendingUpdates) takeBrokers() (b updateBatch, due bool) {
+func (p *pendingUpdates) takeBrokersAndDeletions() (b updateBatch, due bool) {
 	upTo := int64(math.MaxInt64) // changes and whole states are numbered in the order in which they were made
-	if p.wholeState != nil {
-		upTo = p.wholeState.state.number
+	if p.wholeTransfer != nil {
+		upTo = p.wholeTransfer.state.number
 	}
-	b = updateBatch{kind: kindBrokers, changes: p.states.takeDeletions(p.batchPartitions, upTo)}
+	b = updateBatch{kind: kindBrokersAndDeletions, changes: p.states.takeDeletions(p.batchPartitions, upTo)}
 	// A broker that has just registered needs no separate list, because it gets the list with the whole state.
 	brokersDue := p.brokersChanged && !p.justRegistered
 	due = b.hasEntries() || brokersDue
@@ -115,20 +115,19 @@ func (p *pendingUpdates) takeBrokers() (b updateBatch, due bool) {
 	return b, due
 }
 
-// takeWhileWholeStateIsPending takes the next request while a whole state is pending.
-//
-// Usually one LeaderAndIsr with all pending roles goes first. The whole state follows, ahead of roles that are queued meanwhile, so that
-// clients learn the new leaders soon. But a broker that has just registered gets the state before its roles. If it knew only its own
-// partitions, its clients would believe that the other topics do not exist.
+// takeWhileWholeStateIsPending takes the roles that precede the whole state, or else the next part of that state. Roles that are
+// queued later wait, so that clients learn the new leaders soon.
 func (p *pendingUpdates) takeWhileWholeStateIsPending() updateBatch {
-	if p.allRolesDue && !p.justRegistered {
+	// A broker that has just registered gets its roles after the state. If it knew only its own partitions, its clients would believe
+	// that the other topics do not exist.
+	if p.allRolesDue && !p.justRegistered { // allRolesDue is set with each whole state
 		if b := p.takeRoles(); b.hasEntries() {
 			return b
 		}
 	}
 	p.brokersChanged = false // the request also carries the live brokers
 	p.nextKind = kindLeaderAndISR
-	return updateBatch{kind: kindWholeState, wholeState: p.wholeState, part: p.wholeState.next()}
+	return updateBatch{kind: kindWholeState, wholeTransfer: p.wholeTransfer, part: p.wholeTransfer.next()}
 }
 
 // delivered records the response to a batch: the broker's speed for maxRolesOrStops, and the progress of the whole state.
@@ -137,12 +136,12 @@ func (p *pendingUpdates) delivered(b updateBatch, resp kmsg.Response, begin time
 	if replicas := len(b.roles) + len(b.stops); replicas > 0 && !b.hasAllRoles {
 		p.rolesAndStopsSizer.recordStep(replicas, begin)
 	}
-	if b.kind != kindWholeState || b.wholeState != p.wholeState { // a newer whole state may have replaced the batch's
+	if b.kind != kindWholeState || b.wholeTransfer != p.wholeTransfer { // a newer whole state may have replaced the batch's
 		return
 	}
-	done := p.wholeState.delivered(b.part, resp.(*kmsg.UpdateMetadataResponse))
+	done := p.wholeTransfer.delivered(b.part, resp.(*kmsg.UpdateMetadataResponse))
 	if done {
-		p.wholeState = nil
+		p.wholeTransfer = nil
 		p.justRegistered = false
 	}
 }
@@ -151,7 +150,7 @@ func (p *pendingUpdates) delivered(b updateBatch, resp kmsg.Response, begin time
 // part of a whole state needs no putBack, because it stays pending until it is delivered. The batch's kind keeps its turn.
 func (p *pendingUpdates) putBack(b updateBatch) {
 	switch b.kind {
-	case kindBrokers:
+	case kindBrokersAndDeletions:
 		p.brokersChanged = true
 		p.states.putBackDeletions(b.changes)
 	case kindLeaderAndISR:

@@ -15,13 +15,14 @@ import (
 //
 // The Doubt of a log says why it may have lost records, and is "proven" if the loss is certain. hadAllCommitted is true for
 // a replica that once acknowledged all committed records, such as a member of the ISR. It may have lost some of them since.
+// If its log has no doubt, it certainly still has them all, and is called "intact".
 
 // compareLogs decides whether the elected leader leads, another replica does, or the partition waits. The result's Absent lists
 // replicas that have not responded. If its Decided is false, the partition waits for them. Otherwise it goes on without them.
 func (p *Partition) compareLogs() Decision {
 	elected := p.State.Leader
 	refuses := func(id int32) bool { return p.inISR(id) && p.Replica(id).RefusesLogQuery }
-	if other := first(p.Replicas, refuses); other != zkmeta.NoLeader { // first returns NoLeader if no replica refuses
+	if other := first(p.Replicas, refuses); other != zkmeta.NoLeader { // some replica refuses
 		// The other replica will never describe its log, because its broker does not allow or support the request. So the logs
 		// cannot be compared. That replica is in sync, and leads in place of the one that may have lost records.
 		return p.elect(other, []int32{other}) // it alone forms the new ISR
@@ -74,7 +75,7 @@ func (p *Partition) mayBeComplete(best int32) bool {
 	if p.Logs[best].Doubt.Proven() {
 		return false
 	}
-	someMayBeIntact := false
+	someHasNoProvenLoss := false
 	for id, log := range p.Logs {
 		if !p.hadAllCommitted(id) {
 			continue
@@ -83,10 +84,10 @@ func (p *Partition) mayBeComplete(best int32) bool {
 			return false
 		}
 		if !log.Doubt.Proven() {
-			someMayBeIntact = true
+			someHasNoProvenLoss = true
 		}
 	}
-	return someMayBeIntact
+	return someHasNoProvenLoss
 }
 
 // waited returns how long the partition has waited for absent replicas, including the time under earlier leaders.
@@ -106,8 +107,8 @@ func (p *Partition) electMostComplete(candidates []int32) Decision {
 		same.ISR = slices.Clone(same.ISR)
 		return Decision{Decided: true, State: same}
 	}
-	lacksNothing := func(id int32) bool {
+	staysMember := func(id int32) bool {
 		return id != best && p.hasResponded(id) && (p.isIntact(id) || p.Logs[id].End == p.Logs[best].End)
 	}
-	return p.elect(best, append([]int32{best}, lists.Filter(p.State.ISR, lacksNothing)...))
+	return p.elect(best, append([]int32{best}, lists.Filter(p.State.ISR, staysMember)...))
 }

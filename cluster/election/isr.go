@@ -7,23 +7,62 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file has the rules by which replicas leave the ISR.
+// This file has the rules by which replicas leave the ISR. Each of these terms is a special case of the one before it:
 //
-// A replica is "evicted" if the other brokers have removed its broker's registration before the ZooKeeper session expired, because
-// they suspect that the broker has failed. They may be wrong.
+//   - A replica is "offline" if its log directory does not work, or if its broker is gone.
+//   - It is "unregistered" if its broker is gone from ZooKeeper.
+//   - It is "evicted" if the other brokers have removed that registration before the ZooKeeper session expired, because they
+//     suspect that the broker has failed. They may be wrong.
 
-// removeOffline takes the replicas that have just failed out of the ISR, as far as that is safe.
-func (p *Partition) removeOffline(failed func(int32) bool) Decision {
-	// A failed member can have to stay, for example because it may have records that the leader lacks.
-	stays := func(id int32) bool { return !failed(id) || p.staysInISR(p.State.Leader, id) }
+// staysInISR reports whether an offline member stays in the ISR under the given leader, which may be zkmeta.NoLeader.
+//
+// An evicted member stays if the ISR would be too small without it, because a wrong suspicion must not make records less
+// safe. An unregistered member stays while the leader may lack records, because the member may have the only copy of them.
+func (p *Partition) staysInISR(leader, member int32) bool {
+	if p.isEvicted(member) && !p.enoughWithoutEvicted() {
+		return true
+	}
+	return !p.Replica(member).Registered && p.mayLackRecords(leader)
+}
+
+func (p *Partition) isEvicted(id int32) bool { return p.Replica(id).Evicted }
+
+// enoughWithoutEvicted reports whether the ISR can do without its evicted members. That takes min.insync.replicas other members,
+// and at least two.
+func (p *Partition) enoughWithoutEvicted() bool {
+	remaining := lists.Filter(p.State.ISR, p.available) // online and not about to stop; an evicted member is offline
+	return EnoughReplicas(len(remaining), p.MinInSync)
+}
+
+// mayLackRecords reports whether candidate may lack committed records. The candidate is the present leader, a successor or
+// zkmeta.NoLeader.
+//
+// Being in the ISR is no proof: after a power failure of all brokers, any member may have lost records. That suspicion ends for the
+// whole partition once the present leader is "confirmed": the leader serves, or has been running since the ISR was written.
+func (p *Partition) mayLackRecords(candidate int32) bool {
+	if p.LeaderStatus == LeaderConfirmed {
+		return false // no loss is suspected, so a successor from the ISR is trusted as in any ordinary election
+	}
+	if candidate == p.State.Leader {
+		return true // the present leader is not confirmed
+	}
+	// A successor cannot have lost records if its broker has run without interruption since the ISR was written. NoLeader has no
+	// broker, so the result for it is true.
+	return !p.Replica(candidate).Uninterrupted
+}
+
+// removeOffline takes the replicas that have just gone offline out of the ISR, as far as that is safe.
+func (p *Partition) removeOffline(wentOffline func(int32) bool) Decision {
+	stays := func(id int32) bool { return !wentOffline(id) || p.staysInISR(p.State.Leader, id) }
 	isr := lists.Filter(p.State.ISR, stays)
 	online := func(id int32) bool { return p.Replica(id).Online }
-	if len(isr) > 0 && !slices.ContainsFunc(isr, online) {
-		// No member would be online. The members that staysInISR has kept may have fewer records than the ones that were dropped,
-		// so drop none.
+	onlyOfflineMembersStay := len(isr) > 0 && !slices.ContainsFunc(isr, online)
+	if onlyOfflineMembersStay {
+		// For example, all of [1 2 3] are offline, and only 3 would stay, because it is evicted. It may have fewer records than
+		// 1 and 2, so keep all three.
 		isr = p.State.ISR
 	}
-	return p.shrinkISR(isr, failed)
+	return p.shrinkISR(isr, wentOffline) // if no member stays at all, this keeps one, preferably the leader
 }
 
 // shrinkISR returns a decision that reduces the ISR to isr. If mustNotLead(leader) is true, the partition has no leader afterwards.
@@ -45,41 +84,4 @@ func (p *Partition) shrinkISR(isr []int32, mustNotLead func(int32) bool) Decisio
 		return Decision{}
 	}
 	return p.nextEpoch(leader, isr)
-}
-
-// staysInISR reports whether an offline member stays in the ISR under the given leader, which may be zkmeta.NoLeader.
-//
-// An evicted member stays if the ISR would be too small without it, because a wrong suspicion must not make records less
-// safe. An unregistered member stays while the leader may lack records, because the member may have the only copy of them.
-func (p *Partition) staysInISR(leader, member int32) bool {
-	if p.isEvicted(member) && !p.enoughWithoutEvicted() {
-		return true
-	}
-	return !p.Replica(member).Registered && p.mayLackRecords(leader)
-}
-
-// mayLackRecords reports whether candidate may lack committed records. The candidate is the present leader, a successor or
-// zkmeta.NoLeader.
-//
-// Being in the ISR is no proof: after a power failure of all brokers, any member may have lost records. That suspicion ends for the
-// whole partition once the present leader is "confirmed": the leader serves, or has been running since the ISR was written.
-func (p *Partition) mayLackRecords(candidate int32) bool {
-	if p.LeaderStatus == LeaderConfirmed {
-		return false // no loss is suspected, so a successor from the ISR is trusted as in any ordinary election
-	}
-	if candidate == p.State.Leader {
-		return true // the present leader is not confirmed
-	}
-	// A successor cannot have lost records if its broker has run without interruption since the ISR was written. NoLeader has no
-	// broker, so the result for it is true.
-	return !p.Replica(candidate).Uninterrupted
-}
-
-func (p *Partition) isEvicted(id int32) bool { return p.Replica(id).Evicted }
-
-// enoughWithoutEvicted reports whether the ISR can do without its evicted members. That takes min.insync.replicas other members,
-// and at least two.
-func (p *Partition) enoughWithoutEvicted() bool {
-	remaining := lists.Filter(p.State.ISR, p.available) // online and not about to stop; an evicted member is offline
-	return EnoughReplicas(len(remaining), p.MinInSync)
 }

@@ -38,7 +38,7 @@ type Agent struct {
 	confirmedUntil  atomic.Int64 // a lock-free copy of Machine.ConfirmedUntil
 	mustReleaseAcks atomic.Bool  // the broker has been confirmed again, so the next tick completes those requests
 
-	restriction atomic.Int32 // unrestricted, closedToClients or closedToAll; see listeners.go
+	restriction atomic.Int32 // unrestricted, openToBrokersOnly or closedToAll; see listeners.go
 	// newestRole is the last entry of LeaderAndIsr that the broker has got. Metadata requests wait until the metadata cache shows it.
 	newestRole atomic.Pointer[role]
 

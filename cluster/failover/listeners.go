@@ -14,7 +14,7 @@ import (
 // The values of Agent.restriction, from the weakest to the strongest. The field has no meaning before Ready.
 const (
 	unrestricted int32 = iota
-	closedToClients
+	openToBrokersOnly
 	closedToAll
 )
 
@@ -25,7 +25,7 @@ func (a *Agent) Ready() {
 	a.withMachine(func(now machine.Time) {
 		a.machine.Ready(now, hasController)
 		if a.machine.State() == machine.Registered { // the state in which a broker waits for its roles
-			a.restriction.Store(closedToClients)
+			a.restriction.Store(openToBrokersOnly)
 			return
 		}
 		a.host.Open()
@@ -41,7 +41,7 @@ func (a *Agent) adjustListeners(ctx context.Context, state machine.State) error 
 	case machine.Isolated, machine.Fenced: // the broker is cut off from the cluster, or its registration has ended
 		wanted = closedToAll
 	case machine.Returning, machine.Registered: // the broker registers again, or waits for its roles
-		wanted = closedToClients
+		wanted = openToBrokersOnly
 	}
 	// The host cannot close for clients alone. To become more restricted, it closes completely, and the next step opens it for
 	// brokers again if the state allows that.
@@ -53,10 +53,10 @@ func (a *Agent) adjustListeners(ctx context.Context, state machine.State) error 
 		if err := a.host.Listen(ctx); err != nil {
 			return err
 		}
-		a.restriction.Store(closedToClients)
+		a.restriction.Store(openToBrokersOnly)
 		async.Signal(a.writer.wake) // the writer registers the broker only once it listens
 	}
-	if a.restriction.Load() == closedToClients && wanted == unrestricted {
+	if a.restriction.Load() == openToBrokersOnly && wanted == unrestricted {
 		a.host.Open()
 		a.restriction.Store(unrestricted)
 	}

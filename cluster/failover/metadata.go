@@ -17,6 +17,9 @@ import (
 //
 // Each broker probes a few others, its neighbours, and stores a vote in ZooKeeper against one that stops responding. The state
 // machine a.machine thus knows which brokers may just have failed. These are "in doubt".
+//
+// A client can notice a crash a moment before the brokers do. In a small cluster, all other brokers are neighbours. There, some requests
+// wait for one probe to each of them although no failure is known. That is a "check".
 
 const (
 	maxMetadataWait = 2 * time.Second
@@ -45,16 +48,17 @@ func (a *Agent) MetadataWait() func(context.Context) {
 	now := a.now()
 	isProbing := len(a.probers) > 0 // fail-over is on, and there are other brokers
 	anyInDoubt := len(a.machine.InDoubt(now)) > 0
-	isSmallCluster := a.machine.WatchesAll() // all other brokers are neighbours
-	// A client can notice a crash a moment before the brokers do. In a small cluster, one round of probes reaches every broker, so some
-	// requests wait for such a round although no failure is known. That is a "check". A large cluster ignores isInCheck.
-	isInCheck := a.startOrJoinCheck(now)
+	isSmallCluster := a.machine.WatchesAll()
+	isTimeForCheck := a.startOrJoinCheck(now) // only keeps the time; awaitMetadata has the probes sent
 	a.mu.Unlock()
 	switch {
 	case !isProbing:
 		return nil
-	case anyInDoubt || (isSmallCluster && isInCheck) || a.hasNewerRole(a.cfg.View.Snapshot()):
-		// A broker is in doubt, or a check is due, or the metadata cache is behind.
+	case anyInDoubt:
+		return a.awaitMetadata
+	case isSmallCluster && isTimeForCheck:
+		return a.awaitMetadata
+	case a.hasNewerRole(a.cfg.View.Snapshot()): // the metadata cache is behind
 		return a.awaitMetadata
 	case !isSmallCluster && time.Since(a.cfg.Replicas.LastFetchFailure()) < voteDelay:
 		// This broker has just failed to fetch from a leader, which may have crashed. If that leader is no neighbour, this broker
@@ -94,7 +98,7 @@ func (a *Agent) awaitVotes(ctx context.Context) {
 func (a *Agent) awaitMetadata(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, maxMetadataWait)
 	defer cancel()
-	for a.roundFindsStale(ctx) {
+	for a.roundFindsStale(ctx) { // waits for a round of probes
 		if async.Sleep(ctx, roundPause) != nil {
 			break
 		}

@@ -80,7 +80,7 @@ func (a *Agent) tickInput() machine.Tick {
 	t := machine.Tick{Timeout: a.cfg.Settings.Broker().FailoverTimeout}
 	t.ZooKeeper = a.writer.zooKeeperState(t.Timeout)
 	a.addTraffic(&t)
-	if a.restriction.Load() == closedToClients { // the broker waits for the controller's LeaderAndIsr request
+	if a.restriction.Load() == openToBrokersOnly { // the broker waits for the controller's LeaderAndIsr request
 		t.RolesEpoch = a.host.RolesEpoch()
 	}
 	return t

@@ -15,7 +15,8 @@ import (
 
 // This file connects the state machine of fail-over with ZooKeeper. The "membership" is all that ZooKeeper holds about fail-over:
 // the brokers that take part ("members"), their votes against members that they cannot reach, and the evictions. An eviction
-// deletes a broker's registration. The evicted broker closes its listeners, and later registers again.
+// deletes a broker's registration. The evicted broker closes its listeners, and later registers again. A member is one
+// registration of a broker, with its broker epoch. So a broker that has registered again joins as a new member.
 
 // The pauses before the next attempt.
 const (
@@ -104,7 +105,7 @@ func (w *writer) step(ctx context.Context) error {
 	a.host.SetMember(isMember)
 	// Other brokers connect as soon as they see a registration. A broker therefore registers again only while its listeners are
 	// open for brokers, and still closed to clients. Agent.adjustListeners wakes the writer when it has opened them that far.
-	if _, registers := next.(machine.Register); registers && a.restriction.Load() != closedToClients {
+	if _, registers := next.(machine.Register); registers && a.restriction.Load() != openToBrokersOnly {
 		return nil
 	}
 	if next != nil {
@@ -160,8 +161,9 @@ func (w *writer) replaceController(ctx context.Context, membership *zkmeta.Membe
 	return nil
 }
 
-// confirm checks in ZooKeeper that this broker has not been evicted. With c.Roles, the broker also gives up the leaderships that
-// the controller has moved to other brokers.
+// confirm checks in ZooKeeper that this broker has not been evicted. Usually the responses to its probes assure a broker of that, and
+// this check replaces them when they are missing. With c.Roles, the broker also gives up the leaderships that the controller has moved
+// to other brokers.
 func (w *writer) confirm(ctx context.Context, c machine.Confirm) error {
 	a := w.agent
 	began := a.now()
@@ -183,8 +185,8 @@ func (w *writer) confirm(ctx context.Context, c machine.Confirm) error {
 	return nil
 }
 
-// register registers this broker again, in the given ZooKeeper session. First the old registration leaves the members, so that it can
-// no longer be evicted.
+// register registers this broker again, in the given ZooKeeper session. First it removes the member old, which stands for the
+// previous registration, so that this member can no longer be evicted.
 func (w *writer) register(ctx context.Context, sessionID session.ID, old zkmeta.MemberID) error {
 	if err := w.zk.Members.Leave(ctx, old); err != nil {
 		return err
