@@ -65,21 +65,21 @@ func place(brokers []brokerMetadata, partitions int32, replicas int, from placem
 		return nil, apierror.New(kerr.InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.",
 			replicas, len(brokers))
 	}
-	racks := map[string]bool{}
-	rackless := false // some broker has no rack
+	racks := map[string]bool{} // "no rack" and the rack named "" share the key ""
+	someHaveNoRack := false
 	for _, b := range brokers {
 		racks[b.rack] = true
 		if !b.hasRack() {
-			rackless = true
+			someHaveNoRack = true
 		}
 	}
-	// Either all brokers must have a rack, or none. As an exception, brokers without a rack may be mixed with brokers whose rack is
-	// named "". A rolling upgrade has such a mix, because earlier releases register an empty broker.rack as no rack.
-	if rackless && len(racks) > 1 {
+	// Either all brokers must have a rack, or none. A mix of "no rack" and the rack named "" passes, because it makes only one key.
+	// A rolling upgrade has such a mix: earlier releases register an empty broker.rack as no rack.
+	if someHaveNoRack && len(racks) > 1 {
 		return nil, apierror.New(kerr.UnknownServerError, "Not all brokers have rack information for replica rack aware assignment.")
 	}
 	// Without racks, all brokers count as being in the one rack "", and keep their order.
-	if !rackless {
+	if !someHaveNoRack {
 		brokers = alternateRacks(brokers)
 	}
 	placed := make([][]int32, partitions)
@@ -101,17 +101,17 @@ func placeOne(brokers []brokerMetadata, racks, replicas, first, shift int) []int
 	n := len(brokers)
 	assigned := make([]int32, 1, replicas)
 	assigned[0] = brokers[first].id
-	used := []string{brokers[first].rack} // the racks that have a replica
+	usedRacks := []string{brokers[first].rack} // the racks that have a replica
 	for step := 0; len(assigned) < replicas; step++ {
 		distance := 1 + (shift*racks+step)%(n-1) // from 1 to n-1, so it never selects the first broker
 		b := brokers[(first+distance)%n]
-		repeatsRackTooEarly := slices.Contains(used, b.rack) && len(used) < racks
+		repeatsRackTooEarly := slices.Contains(usedRacks, b.rack) && len(usedRacks) < racks
 		if repeatsRackTooEarly || slices.Contains(assigned, b.id) {
 			continue
 		}
 		assigned = append(assigned, b.id)
-		if !slices.Contains(used, b.rack) {
-			used = append(used, b.rack)
+		if !slices.Contains(usedRacks, b.rack) {
+			usedRacks = append(usedRacks, b.rack)
 		}
 	}
 	return assigned
@@ -120,18 +120,18 @@ func placeOne(brokers []brokerMetadata, racks, replicas, first, shift int) []int
 // alternateRacks sorts brokers so that neighbours are in different racks where possible:
 // the first broker of each rack, then the second of each, and so on.
 func alternateRacks(brokers []brokerMetadata) []brokerMetadata {
-	nextRound := map[string]int{}
+	seenInRack := map[string]int{}
 	type rankedBroker struct {
 		brokerMetadata
-		round int // 0 for the first broker of its rack, 1 for the second, and so on
+		rankInRack int // 0 for the first broker of its rack, 1 for the second, and so on
 	}
 	ranked := make([]rankedBroker, len(brokers))
 	for i, b := range brokers {
-		ranked[i] = rankedBroker{b, nextRound[b.rack]}
-		nextRound[b.rack]++
+		ranked[i] = rankedBroker{b, seenInRack[b.rack]}
+		seenInRack[b.rack]++
 	}
 	slices.SortStableFunc(ranked, func(a, b rankedBroker) int {
-		return cmp.Or(cmp.Compare(a.round, b.round), cmp.Compare(a.rack, b.rack))
+		return cmp.Or(cmp.Compare(a.rankInRack, b.rankInRack), cmp.Compare(a.rack, b.rack))
 	})
 	out := make([]brokerMetadata, len(brokers))
 	for i, s := range ranked {

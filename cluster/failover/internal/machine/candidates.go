@@ -8,24 +8,23 @@ import (
 
 // This file decides whether another broker would be a better controller than this one.
 //
-// The "members" are the brokers that take part in fail-over, and m.peers.ring has all but this one. They probe each other. A peer
-// is "in doubt" while its probes fail or are late. If that lasts, the broker stores a vote against it, and m.ballot has all votes.
-// A single vote makes one link broken. A broker that reaches too few others is "cut off", and votes against itself. That vote, or
-// a quorum of votes, makes a broker "faulty": all its links count as broken.
+// Brokers probe each other. A broker stores a vote against a peer that it cannot reach, and the link between the two then counts as
+// broken. A broker that reaches too few peers is "cut off", and votes against itself instead. m.ballot has the votes of all brokers.
 
-// hasBetterCandidate reports whether another member has fewer broken links than this broker. A controller must reach all
+// hasBetterCandidate reports whether a peer has fewer broken links than this broker. A controller must reach all
 // brokers, to tell them which partitions they lead and follow. Only votes that are at least minAge old count.
 func (m *Machine) hasBetterCandidate(minAge time.Duration) bool {
 	links := m.ballot.links(minAge)
 	brokenLinks := func(id int32) int {
-		if links.Faulty[id] {
+		if links.Faulty[id] { // it is cut off, or a quorum has voted against it
 			return math.MaxInt
 		}
 		return links.Count(id)
 	}
 	ownCount := brokenLinks(m.self.Broker)
 	return ownCount > 0 && slices.ContainsFunc(m.peers.ring, func(p *peer) bool {
-		return !p.isInDoubt() && brokenLinks(p.Broker) < ownCount
+		probesFailOrAreLate := p.isInDoubt()
+		return !probesFailOrAreLate && brokenLinks(p.Broker) < ownCount
 	})
 }
 
@@ -49,8 +48,8 @@ func (m *Machine) Yields() bool {
 	if m.state != Serving && m.peers.reachesNobody() {
 		return true
 	}
-	// The controller resigns when the vote about its broken link is minVoteAge old. The broker at the other end of that link must
-	// already yield by then. Each broker counts a vote's age from when it first saw the vote, so the ages differ a little.
-	// Half of minVoteAge leaves a margin for that.
+	// A controller with a broken link resigns when the vote about that link is minVoteAge old. The broker at the link's other end must
+	// yield by then, or it could be elected with the same broken link. It may have seen the vote a little later than the controller
+	// did, so it waits only half as long.
 	return m.hasBetterCandidate(m.minVoteAge() / 2)
 }

@@ -3,33 +3,36 @@ package machine
 // A leader needs a "lease" to acknowledge a record that no other replica has: an assurance that nobody is about to replace it.
 // Normally the responses to its probes renew the lease (lease_probes.go). This file decides when the broker reads ZooKeeper instead.
 //
-// The Machine is a state machine that does no I/O. It returns a Confirm to its caller, who checks in ZooKeeper that this broker has
-// not been replaced, and then calls Confirmed. A Confirm is returned as a Write, the type of all work in ZooKeeper.
-//
-// The controller may also "demote" a broker with broken links: it moves the broker's leaderships (its "roles") away. A Confirm with
-// Roles therefore also compares the leaderships with ZooKeeper. "The timeout" is gracchus.failover.timeout.ms.
+// The Machine does no I/O. It asks its caller for the read by returning a Confirm. The caller checks in ZooKeeper that this broker has
+// not been replaced, and then calls Confirmed. If Confirm.Roles is set, the caller also compares the broker's leaderships (its "roles")
+// with ZooKeeper. "The timeout" is gracchus.failover.timeout.ms.
 
 // readSpacing bounds the load on ZooKeeper while a broker keeps reading its leaderships. If a read takes 100 ms, the next one
 // begins at least readSpacing * 100 ms later.
 const readSpacing = 4
 
-// nextConfirm returns a Confirm if a read is due, and otherwise nil.
+// nextConfirm returns a Confirm if a read is due, and otherwise nil. Despite its name, the type Write covers this read too.
 func (m *Machine) nextConfirm() Write {
 	l := &m.lease
 	now := m.lastTick
 	if !m.isMember || m.zkState.Disconnected {
 		return nil
 	}
-	if l.mustVerifyRoles {
+	if l.mustVerifyRoles { // the broker may already have lost leaderships, and must compare them once
 		return Confirm{Roles: true}
 	}
+	// Probes and reads each give the lease an end of their own. The later one counts.
+	probesHaveExpired := now > l.byProbesUntil
+	lastReadHasExpired := now > l.byZooKeeperUntil
 	pause := m.Timeout() / 2 // a read confirms the broker for a whole timeout, so the next read comes in time
-	if m.replacementMayBeUnderWay(now) || now > l.byZooKeeperUntil {
-		// A confirmation is urgent, so read at each tick. The ticks of the state machine are one Interval apart.
+	if m.replacementMayBeUnderWay(now) || lastReadHasExpired {
+		// A confirmation is urgent, so read at each tick. A read begins a little after its tick, so a pause of the whole Interval
+		// between two ticks would miss the next one.
 		pause = m.Interval() / 2
 	}
+	renewalIsDue := probesHaveExpired && now >= l.lastReadAt+pause
+	// The controller may "demote" a broker with broken links: move its leaderships away. Such a broker keeps comparing them.
 	mayBeDemoted := m.mayBeDemoted()
-	renewalIsDue := now > l.byProbesUntil && now >= l.lastReadAt+pause
 	rolesCheckIsDue := mayBeDemoted && now >= l.lastReadAt+max(m.Timeout()/2, readSpacing*l.lastReadDuration)
 	if renewalIsDue || rolesCheckIsDue {
 		return Confirm{Roles: mayBeDemoted}
@@ -42,7 +45,7 @@ func (m *Machine) Confirmed(now, began Time, c Confirm) {
 	l := &m.lease
 	l.lastReadAt = began
 	l.lastReadDuration = now - began
-	if c.Roles && began >= l.mustVerifySince {
+	if c.Roles && began >= l.mustVerifySince { // an earlier read may have missed the loss of a leadership
 		l.mustVerifyRoles = false
 	}
 	switch {

@@ -9,9 +9,13 @@ import (
 
 // This file makes the report from which the controller moves leaderships and evicts brokers (deletes their registrations).
 //
-// Brokers probe each other, and vote against a peer whose probes fail. m.ballot has these votes. A single vote makes one link broken.
-// A quorum (a majority, but at most three) makes the peer "faulty": all its links count as broken. So does a "cut-off" vote, which a
-// broker casts against itself if it reaches too few others.
+// Brokers probe each other, and vote against a peer whose probes fail. A broker that reaches too few others casts a "cut-off" vote
+// against itself instead. m.ballot has these votes. A single vote makes one link broken. The report also lists brokers, in three degrees:
+//
+//   - Faulty: all its links count as broken. That takes a quorum of votes (a majority, but at most three), or its cut-off vote, or
+//     the controller's own vote that the link to it is down.
+//   - Unreachable: it is faulty, and the controller cannot reach it.
+//   - Down: it is unreachable, and has probably stopped working.
 
 // minVoteAge returns how old a vote must be before it counts as a broken link. The delay gives further votes time to arrive.
 // In a large cluster, the voter needs one more timeout to find out whether it is cut off itself.
@@ -56,7 +60,7 @@ func (m *Machine) listFaults() cluster.LinkReport {
 			report.Links.Faulty[p.Broker] = true
 			report.Unreachable[p.Broker] = true
 		}
-		if eviction, ok := m.evictionOf(p); ok {
+		if eviction, ok := m.proposedEviction(p); ok {
 			report.Evictions = append(report.Evictions, eviction)
 			report.Membership = m.membership
 		}

@@ -11,8 +11,8 @@ import (
 // Package failover delays metadata responses that would name such a broker as a leader, because the client would then back off.
 //
 // The brokers form a ring. A broker "watches" its neighbours in the ring, and any peer with which it has had trouble: it probes
-// them all the time. For the other peers it relies on the votes that their watchers write to ZooKeeper. A quorum of votes lets the
-// cluster replace a broker.
+// them all the time. If one is silent for the timeout (gracchus.failover.timeout.ms), the watcher stores a vote against it in ZooKeeper.
+// The other brokers learn of the failure from these votes. A quorum of votes lets the cluster replace a broker.
 
 // maxDoubt is the longest time for which the failure of a broker delays metadata responses. If its partitions have no new
 // leaders by then, they will not get them soon, and waiting is useless.
@@ -34,7 +34,7 @@ func (m *Machine) InDoubt(now Time) (brokers []int32) {
 	if m.peers.suspectsTooMany(now) {
 		return brokers // this broker is the one that is cut off, so the silent peers keep their partitions
 	}
-	// Replacing a broker takes up to two fail-over timeouts (settleTimeouts). A broker that is not replaced by then keeps its
+	// Replacing a broker takes up to two timeouts (settleTimeouts). A broker that is not replaced by then keeps its
 	// partitions, so the doubt ends too.
 	limit := min(maxDoubt, settleTimeouts*m.Timeout())
 	for _, p := range m.peers.probed {
@@ -52,8 +52,7 @@ func (m *Machine) InDoubt(now Time) (brokers []int32) {
 		if p.isWatched { // the loop above has judged it by this broker's own probes
 			continue
 		}
-		// The failure may be a whole timeout older than the vote, and the limit is normally two timeouts. A vote therefore counts for
-		// only half of the limit.
+		// The voter may have waited for one timeout before it voted. So one of the two timeouts may be over already.
 		isNew := v.age < limit/2
 		if v.isOutage() && isNew { // isOutage: the voter cannot reach the suspect now
 			brokers = append(brokers, p.Broker)
@@ -66,15 +65,15 @@ func (m *Machine) InDoubt(now Time) (brokers []int32) {
 // WatchesAll reports whether the cluster is so small that every peer is a neighbour. This broker's own probes then find each crash.
 func (m *Machine) WatchesAll() bool { return len(m.peers.ring) <= 2*neighboursPerSide }
 
-// Round reports on a "round": one probe of each neighbour, sent at the time since or later. Package failover waits for a round
-// to learn whether it should delay a metadata response. pending has the neighbours that have not yet responded. stale is true if
-// a response says that the neighbour's metadata names a leader that may be gone.
-func (m *Machine) Round(since Time) (pending []zkmeta.MemberID, stale bool) {
+// Round reports on a "round": one probe of each neighbour. The argument says when the round began; earlier probes do not count.
+// Package failover waits for a round to learn whether it should delay a metadata response. pending has the neighbours that have not yet
+// responded. stale is true if a response says that the neighbour's metadata names a leader that may be gone.
+func (m *Machine) Round(began Time) (pending []zkmeta.MemberID, stale bool) {
 	for _, p := range m.peers.probed {
 		switch {
 		case !p.isNeighbour: // a round probes only neighbours
 		case !p.everResponded || p.isInDoubt(): // it has never responded, or has stopped, so the round does not wait for it
-		case p.lastAnsweredProbeAt < since: // its latest response is for an earlier probe
+		case p.lastAnsweredProbeAt < began: // its latest response is for an earlier probe
 			pending = append(pending, p.MemberID)
 		case p.response&StaleView != 0:
 			stale = true

@@ -6,7 +6,10 @@ import (
 
 // The brokers that take part in fail-over ("members") vote against those that they cannot reach, and m.ballot has these votes. A broker
 // that reaches too few others votes against itself: it is "cut off". This file decides when the votes allow an eviction, which deletes
-// a broker's registration before its ZooKeeper session ends.
+// a broker's registration before its ZooKeeper session ends. There are two ways:
+//
+//   - A broker that has crashed is evicted directly, by any member that notices it (actOnVotes).
+//   - Any other eviction is only proposed to the controller, which carries it out unless a partition needs the broker (proposedEviction).
 
 // actOnVotes returns the write that evicts a broker whose process has ended, or that replaces a controller which cannot
 // work. It returns nil if neither is needed. All other faults are handled by the controller.
@@ -22,7 +25,7 @@ func (m *Machine) actOnVotes() Write {
 	// A controller must reach all brokers, so it resigns if the votes show that another member has fewer broken links. Votes that are
 	// younger than minVoteAge are ignored, because further votes may be on their way.
 	if m.isController() && m.hasBetterCandidate(m.minVoteAge()) {
-		return ReplaceController{}
+		return ReplaceController{} // without votes, it means a resignation
 	}
 	// Replace another broker as the controller if a quorum cannot reach it, or if it has voted against itself.
 	if controller := m.peers.byBroker[m.membership.Controller]; controller != nil {
@@ -45,13 +48,16 @@ func (m *Machine) crashVotes(p *peer) []zkmeta.Vote {
 	return m.ballot.quorumAgainst(p.MemberID, func(v standingVote) bool { return v.Evidence == zkmeta.Refused })
 }
 
-// mayEvict reports whether more than half of all members would still be registered after one more eviction. An evicted member
-// keeps its member node, so it still counts towards the total.
-func (m *Machine) mayEvict() bool { return len(m.ballot.active)-1 > len(m.membership.Members)/2 }
+// mayEvict reports whether more than half of all members would still be registered after one more eviction.
+func (m *Machine) mayEvict() bool {
+	registered := len(m.ballot.active)
+	all := len(m.membership.Members) // an evicted broker stays a member
+	return registered-1 > all/2
+}
 
-// evictionOf returns the eviction to propose to the controller, if any. That takes a quorum, or the peer's cut-off vote.
+// proposedEviction returns the eviction to propose to the controller, if any. That takes a quorum, or the peer's cut-off vote.
 // A peer that has lost only its link to the controller is not evicted, because it would register again at once.
-func (m *Machine) evictionOf(p *peer) (eviction zkmeta.Eviction, ok bool) {
+func (m *Machine) proposedEviction(p *peer) (eviction zkmeta.Eviction, ok bool) {
 	if !m.mayEvict() { // no majority of the members would remain
 		return zkmeta.Eviction{}, false
 	}

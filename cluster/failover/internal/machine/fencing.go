@@ -72,7 +72,7 @@ func (m *Machine) isIsolated() bool {
 		return false
 	}
 	// If ZooKeeper responds, it would tell this broker of its replacement. So would a peer that responds and is connected to ZooKeeper.
-	if !m.zkState.Silent || m.peers.count((*peer).hasZooKeeper) > 0 {
+	if !m.zkState.Silent || m.peers.countProbed((*peer).hasZooKeeper) > 0 {
 		return false
 	}
 	silent := m.peers.countSilent()
@@ -81,7 +81,7 @@ func (m *Machine) isIsolated() bool {
 	}
 	// Exactly half of the members, such as two of four, cannot vote this broker out. But its registration also ends when its ZooKeeper
 	// session expires, and the silent half can then take over its partitions without a vote.
-	members := len(m.peers.ring) + 1 // the peers and this broker
+	members := m.peers.brokerCount()
 	halfIsSilent := 2*silent >= members
 	return halfIsSilent && m.zkState.Expiring // Expiring: the session has expired, or is about to
 }

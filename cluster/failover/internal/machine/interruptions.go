@@ -33,13 +33,14 @@ func (h *history) interrupt(now Time) {
 
 // trackInterruptions looks for interruptions of single links, after the time d has passed. A silence of doubtAfter puts a peer in doubt.
 func (ps *peers) trackInterruptions(now Time, d, doubtAfter time.Duration) {
-	if ps.count((*peer).isResponsive) == 0 {
+	if ps.countProbed((*peer).isResponsive) == 0 {
 		return // no peer responds, so the fault is with this broker and not with single links
 	}
-	// With a timeout of 1 s, a silence of 1 s is an interruption. The peer is in doubt only for the last 0.7 s of that silence, so
-	// 0.7 s is the limit. strictPatience is the timeout, extended while this broker itself runs late. Late responses do not extend
-	// it, or a bad link would raise its own limit.
-	maxTimeInDoubt := ps.strictPatience() - doubtAfter
+	// A silence of one fail-over timeout is an interruption. strictPatience is that timeout, extended only while this broker itself runs
+	// late. So a slow link cannot raise its own limit.
+	maxSilence := ps.strictPatience()
+	// The first part of a silence is no time in doubt. If maxSilence is 1 s and doubtAfter is 0.3 s, then 0.7 s remain.
+	maxTimeInDoubt := maxSilence - doubtAfter
 	for _, p := range ps.probed {
 		// Only a watched peer is probed all the time. An inconclusive failure, as in authentication, says nothing about the link.
 		if p.isWatched && p.everResponded && p.failure != Inconclusive {
@@ -54,7 +55,7 @@ func (p *peer) addUpTimeInDoubt(now Time, d, limit time.Duration) {
 	switch {
 	case !p.isInDoubt(): // the link works
 		p.timeInDoubt = max(0, p.timeInDoubt-d/2)
-	case p.isInterrupted: // the interruption goes on
+	case p.isInterrupted: // the interruption goes on, until recordResponse ends it
 		p.lastInterruptedAt = now
 	case p.timeInDoubt+d < limit:
 		p.timeInDoubt += d
@@ -66,8 +67,7 @@ func (p *peer) addUpTimeInDoubt(now Time, d, limit time.Duration) {
 }
 
 // recordRejections records an interruption for each broker with which the set-up of a connection for a fetch or another request has
-// failed. That does not make the broker suspected. But the request did not get through, even if the probes work, so repeated
-// rejections make the link unreliable.
+// failed. The request did not get through, even if the probes work. So repeated rejections make the link unreliable.
 func (ps *peers) recordRejections(now Time, brokers []int32) {
 	for _, id := range brokers {
 		if p := ps.byBroker[id]; p != nil {

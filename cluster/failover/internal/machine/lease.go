@@ -8,11 +8,11 @@ import (
 // A confirmation is a lease, which expires unless it is renewed. Normally the responses to the broker's probes renew it
 // (lease_probes.go). If they do not, the broker renews it by reading ZooKeeper (confirm.go).
 
-// lease holds the confirmations of this broker.
+// lease says until when this broker is confirmed.
 type lease struct {
 	byProbesUntil           Time // when the confirmation by probes expires
 	byZooKeeperUntil        Time // when the confirmation by ZooKeeper expires
-	quorumStoppedConfirming bool // the brokers whose confirmations have expired are enough to replace this one
+	quorumStoppedConfirming bool // so many peers have stopped renewing the lease that their votes could replace this broker
 
 	// Brokers vote against one that they cannot reach. While there may be votes against this broker, it can lose leaderships (its
 	// "roles") without being told. When that danger ends, the broker must compare its leaderships with ZooKeeper once.
@@ -36,20 +36,22 @@ func (m *Machine) ConfirmedUntil() Time {
 	case len(m.peers.ring) == 0: // no other member could replace it
 		return Forever
 	}
-	othersHaveZooKeeper := m.peers.count((*peer).hasZooKeeper) > 0  // a member responds to probes, and is connected to ZooKeeper
-	zooKeeperRefuses := m.zkState.Disconnected && !m.zkState.Silent // it refuses connections, as opposed to not responding at all
+	othersHaveZooKeeper := m.peers.countProbed((*peer).hasZooKeeper) > 0 // a peer responds, and is connected to ZooKeeper
+	zooKeeperRefuses := m.zkState.Disconnected && !m.zkState.Silent      // it refuses connections, as opposed to being silent
 	switch {
 	case m.zkState.Expiring && othersHaveZooKeeper:
 		return never // its ZooKeeper session is about to expire, and the others will then replace it
 	case m.lease.mustVerifyRoles && (othersHaveZooKeeper || m.hasZooKeeper()):
 		return never // its leaderships may have moved, and ZooKeeper is up, so it must compare them first
 	case zooKeeperRefuses && !othersHaveZooKeeper:
-		return Forever // ZooKeeper is down, so nobody can be replaced
+		// ZooKeeper is down, so nobody can be replaced. Silence would not show that: this broker might be cut off from everybody.
+		return Forever
 	}
 	return max(m.lease.byProbesUntil, m.lease.byZooKeeperUntil)
 }
 
-// trackDangerToRoles requires a check of the leaderships at the end of a time in which this broker may have lost some.
+// trackDangerToRoles notes whether this broker can lose leaderships without being told. When that danger ends, it schedules the
+// comparison with ZooKeeper.
 func (m *Machine) trackDangerToRoles(now Time) {
 	l := &m.lease
 	// byProbesUntil is half a fail-over timeout after the last confirmation. After a whole timeout, the others may have voted.

@@ -25,13 +25,18 @@ func (m *Machine) renewLease(now Time) {
 	if len(expiries) == 0 || isStartingOrRejoining {
 		l.byProbesUntil = now + m.Timeout()/2
 		l.quorumStoppedConfirming = false
-		l.rolesWereInDanger = false
+		l.rolesWereInDanger = false // forget any earlier danger of losing leaderships
 		return
 	}
+	// The lease ends when the confirmations of enough neighbours have expired. That can be fewer than a quorum.
 	l.byProbesUntil = max(l.byProbesUntil, expiries.whenExpired(m.neighboursThatEndLease()))
+
+	// Once those of a whole quorum have expired, these neighbours may also vote this broker out.
 	quorum := m.ballot.quorum()
-	l.quorumStoppedConfirming = quorum <= len(expiries) && expiries.whenExpired(quorum) < now
-	m.trackDangerToRoles(now) // even without a quorum, the controller may move leaderships away
+	neighboursCanFormQuorum := len(expiries) >= quorum // not with two members: the quorum is 2, but there is only one neighbour
+	l.quorumStoppedConfirming = neighboursCanFormQuorum && expiries.whenExpired(quorum) < now
+
+	m.trackDangerToRoles(now) // even without a quorum, the controller may move this broker's leaderships (its roles) away
 }
 
 // expiryTimes says when the latest confirmation of each neighbour expires, in ascending order.
@@ -62,7 +67,7 @@ func (m *Machine) sortedExpiries(buf expiryTimes) expiryTimes {
 // The other half has too few votes for a quorum. But if this broker's ZooKeeper session expires, the other half takes over its
 // partitions without a vote, so the lease must have ended.
 func (m *Machine) neighboursThatEndLease() int {
-	members := len(m.peers.ring) + 1 // the peers and this broker
+	members := m.peers.brokerCount()
 	halfRoundedUp := (members + 1) / 2
 	return min(halfRoundedUp, maxQuorum)
 }

@@ -40,8 +40,10 @@ type Machine struct {
 	zkState    ZooKeeperState
 	supported  bool // there are other brokers, and all support fail-over
 
-	peers       peers          // the other members that are registered; none while fail-over is off
-	ballot      ballot         // the registered members and their votes
+	// These two are built from membership, and cover only the members that are registered.
+	peers  peers  // adds the results of this broker's probes; empty while fail-over is off
+	ballot ballot // adds the age of each vote
+
 	departedAt  map[int32]Time // when the registrations of other brokers ended
 	links       cluster.Links  // the links between brokers that are broken according to the votes
 	votesSeenAt Time           // the last tick at which there were votes
@@ -78,15 +80,16 @@ func (m *Machine) IsMember() bool { return m.isMember }
 // Membership returns the membership that was last passed to Observe.
 func (m *Machine) Membership() *zkmeta.Membership { return m.membership }
 
-// Links returns the links that are broken according to all votes. They are for the leaders of partitions; the controller uses Report.
+// Links returns the broken links for the leaders of partitions. A follower whose link to its leader is broken normally stays out of the
+// ISR: the controller removes it, and the leader does not add it.
 func (m *Machine) Links() cluster.Links { return m.links }
 
 // SilentBrokers returns the brokers that do not respond to this broker's own probes.
 func (m *Machine) SilentBrokers() []int32 { return m.peers.silentBrokers(m.lastTick) }
 
-// updateLinks updates the result of Links. When the last vote is gone, Report shows the repair to the controller at once, but the
-// leaders see the broken links for another half timeout. If the leaders learnt of the repair first, they would add followers to the
-// ISR, and the controller would remove them again.
+// updateLinks updates the result of Links. When the last vote is gone, the links stay broken for another half timeout. The controller
+// gets its links from Machine.Report, which has no such delay, so it learns of the repair first. Otherwise the leaders would add
+// followers to the ISR, and the controller would remove them again.
 func (m *Machine) updateLinks(now Time) {
 	switch {
 	case m.On() && len(m.ballot.votes) > 0:

@@ -8,16 +8,16 @@ import (
 
 // peer is what this broker knows about another broker that takes part in fail-over. This broker sends it probes, and votes
 // against it in ZooKeeper if they fail. A time that is not set equals the constant never, which is before all other times.
-//
-// A peer is "in doubt" from a failed probe or a short silence until its next response.
 type peer struct {
 	zkmeta.Member
-	*history // whether the link has ever worked, and when it was interrupted
+	*history // when the peer was first seen, whether it has ever responded, and the past failures of its link
 
-	isNeighbour bool // it is near this broker in the ring of all brokers, which decides who probes whom
-	// isWatched means that the peer is probed at each tick, and that this broker is allowed to vote against it. An unwatched peer is
-	// probed once per fail-over timeout, and only while this broker needs to know whether it can reach a majority of the brokers.
-	isWatched bool
+	// The brokers form a ring. This broker "watches" its neighbours in the ring, and any peer with which it has had trouble: it probes
+	// them all the time, and votes only against them.
+	isNeighbour bool
+	isWatched   bool
+
+	// Evidence against the peer that does not come from this broker's probes.
 	isStalled bool // it has left a fetch or another request without a response, and no probe has worked since
 	isAccused bool // some broker has voted against it
 
@@ -26,17 +26,24 @@ type peer struct {
 
 // probing is the state of the probes to a peer. It is reset whenever this broker starts or stops probing the peer.
 type probing struct {
-	isProbed      bool          // this broker sends probes to the peer
-	untilProbe    time.Duration // the time until the next probe of a peer that is not watched
-	silence       time.Duration // how long this broker has waited for the next response
-	failure       Failure       // the latest failure since the last response, or noFailure
-	inDoubtSince  Time          // when the peer came into doubt, or never
-	timeInDoubt   time.Duration // the recent time in doubt, which adds up to an interruption; see addUpTimeInDoubt
-	isInterrupted bool          // an interruption is going on; the next response ends it
+	// A watched peer is always probed. The others are probed with pauses, and only while this broker needs to know whether it reaches
+	// a majority.
+	isProbed   bool
+	untilProbe time.Duration // the rest of such a pause
+
+	// A peer is "in doubt" from a failed probe or a short silence until its next response.
+	failure      Failure       // the latest failure since the last response, or noFailure
+	silence      time.Duration // how long this broker has waited for the next response
+	inDoubtSince Time          // when the peer came into doubt, or never
+
+	// Too much time in doubt counts as an "interruption" of the link. After two interruptions in a short time, this broker votes
+	// against the peer even while the link works.
+	timeInDoubt   time.Duration // the sum of the recent times in doubt
+	isInterrupted bool          // the sum has reached its limit, and the peer has not responded since
 
 	response            Response // the latest response, a set of flags
 	lastAnsweredProbeAt Time     // when the probe for that response was sent
-	confirmedAt         Time     // like lastAnsweredProbeAt, but only for responses that renew this broker's lease (lease.go)
+	confirmedAt         Time     // the same, for the latest response which said that the peer does not suspect this broker
 }
 
 func newProbing() probing {

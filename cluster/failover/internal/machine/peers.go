@@ -9,15 +9,19 @@ import (
 
 // peers holds what this broker knows about the other registered brokers that take part in fail-over.
 //
-// The brokers form a ring, and the nearest two on each side are this broker's "neighbours". It "watches" them, and any peer with which
-// it has had trouble: it probes them at each tick of its timer. An unwatched peer is probed once per timeout, or not at all.
+// The brokers form a ring, and the nearest two on each side are this broker's "neighbours". It probes peers at two rates:
+//
+//   - It "watches" its neighbours, and any peer with which it has had trouble: it probes them at each tick of its timer.
+//   - It probes the others once per timeout, but only during a fault, when it must know whether it reaches a majority.
+//
+// A link has an "interruption" when its probes fail for about one timeout. Repeated interruptions lead to a vote against the peer.
 type peers struct {
 	timeout time.Duration // gracchus.failover.timeout.ms; 0 turns fail-over off
 
 	ring      []*peer // all peers, from the one after this broker to the one before it
 	byBroker  map[int32]*peer
 	probed    []*peer              // the part of ring that is probed now, watched or not
-	histories map[process]*history // what is known about the link to each process; it outlasts a new registration
+	histories map[process]*history // the past interruptions of each link; they outlast a new registration
 
 	tickDelays     delays // how late this broker's own ticks have been
 	responseDelays delays // how late the responses of its neighbours have been
@@ -35,9 +39,10 @@ const probesPerTimeout = 20
 // interval returns the time between two ticks. Each tick probes each neighbour, so more neighbours mean fewer ticks. With a timeout
 // of 1 s, the 20 probes allow a tick every 100 ms for up to two neighbours, and every 200 ms for three or four.
 func (ps *peers) interval() time.Duration {
-	probesPerTick := neighboursPerSide // 2, for one or two neighbours
-	if len(ps.ring) > neighboursPerSide {
-		probesPerTick = 2 * neighboursPerSide // 4, for three or four neighbours
+	const maxNeighbours = 2 * neighboursPerSide
+	probesPerTick := maxNeighbours
+	if len(ps.ring) <= maxNeighbours/2 {
+		probesPerTick = maxNeighbours / 2
 	}
 	return ps.timeout * time.Duration(probesPerTick) / probesPerTimeout
 }
@@ -90,8 +95,8 @@ func (ps *peers) isNeighbour(id zkmeta.MemberID) bool {
 	return p != nil && p.isNeighbour
 }
 
-// count returns the number of probed peers for which fits returns true.
-func (ps *peers) count(fits func(*peer) bool) (n int) {
+// countProbed returns the number of probed peers for which fits returns true.
+func (ps *peers) countProbed(fits func(*peer) bool) (n int) {
 	for _, p := range ps.probed {
 		if fits(p) {
 			n++

@@ -16,12 +16,12 @@ type Probe struct {
 // Response is what a broker responds to a probe.
 type Response uint8
 
-// The flags of a response. "Sender" and "receiver" refer to the probe.
+// The flags of a response. The probed broker sets them for the prober.
 const (
-	Replaced     Response = 1 << iota // the sender's registration has ended
-	Suspected                         // the receiver cannot reach the sender
-	HasZooKeeper                      // the receiver is connected to ZooKeeper
-	StaleView                         // the receiver's metadata names a leader that may be gone
+	Replaced     Response = 1 << iota // the prober's registration has ended
+	Suspected                         // the probed broker cannot reach the prober
+	HasZooKeeper                      // the probed broker is connected to ZooKeeper
+	StaleView                         // the probed broker's metadata names a leader that may be gone
 )
 
 // Failure is the reason why a probe got no response.
@@ -47,20 +47,13 @@ func (m *Machine) DueByPeer() map[zkmeta.MemberID]bool {
 	return due
 }
 
-// Responded records the response to a probe.
+// Responded records that a peer has responded to one of this broker's probes.
 func (m *Machine) Responded(now Time, probe Probe, r Response) {
 	p := m.peers.find(probe.To)
 	if p == nil || !p.isProbed { // this broker has stopped probing the peer meanwhile
 		return
 	}
-	// While responses are slow, this broker waits longer before it suspects a peer. It measures the delays only on working links to its
-	// neighbours, the few peers that it probes all the time.
-	hasRespondedBefore := p.lastAnsweredProbeAt != never
-	wasWorking := hasRespondedBefore && p.failure == noFailure
-	if m.state == Serving && p.isNeighbour && wasWorking {
-		// p.silence is how long this broker has waited for the response. It leaves out pauses of this broker's own process.
-		m.peers.responseDelays.add(now, p.silence, m.Timeout())
-	}
+	m.recordDelay(now, p)
 	m.peers.recordResponse(p, probe.Sent, r)
 	switch {
 	case probe.From != m.self: // the response is about an earlier registration
@@ -72,6 +65,17 @@ func (m *Machine) Responded(now Time, probe Probe, r Response) {
 		p.confirmedAt = probe.Sent
 	}
 	m.advance(now)
+}
+
+// recordDelay records how long this broker has waited for a response. Long delays make it slower to suspect its peers. Only working
+// links to its neighbours count, the few peers that it always probes. Call it before recordResponse, which resets p.silence.
+func (m *Machine) recordDelay(now Time, p *peer) {
+	hasRespondedBefore := p.lastAnsweredProbeAt != never
+	wasWorking := hasRespondedBefore && p.failure == noFailure
+	if m.state == Serving && p.isNeighbour && wasWorking {
+		delay := p.silence // leaves out pauses of this broker's own process
+		m.peers.responseDelays.add(now, delay, m.Timeout())
+	}
 }
 
 // Failed records the failure of a probe or of its connection. It reports whether the peer's state has changed.
@@ -95,7 +99,8 @@ func (m *Machine) Failed(now Time, to zkmeta.MemberID, f Failure) bool {
 	return true
 }
 
-// Respond returns the response to another broker's probe. It never sets StaleView, which is up to the caller.
+// Respond is the other side of a probe: here this broker is the probed one, and from is the prober. It never sets StaleView, which is
+// up to the caller.
 func (m *Machine) Respond(now Time, from zkmeta.MemberID) (r Response) {
 	m.rejoin.sinceProbed = 0 // if this grows long, the other brokers cannot reach this one
 	if m.hasZooKeeper() {

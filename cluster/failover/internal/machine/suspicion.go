@@ -8,6 +8,9 @@ import (
 
 // This file concludes from a broker's probes which of the other brokers (its peers) it reaches. It suspects a peer that refuses
 // connections or stays silent for too long, and can then vote against it.
+//
+// ps.ring has all peers, without this broker. ps.probed has those that it probes now: normally a few, but all of them whenever it must
+// know whether it reaches a majority.
 
 // suspects reports whether this broker cannot reach a peer although it should. A link that has never worked gets some time first.
 func (ps *peers) suspects(now Time, p *peer) bool { return ps.evidence(p) != "" && p.shouldWork(now) }
@@ -44,20 +47,22 @@ func (ps *peers) silentBrokers(now Time) (brokers []int32) {
 	return brokers
 }
 
-// countSilent counts the peers that have been silent for the strict patience. If many are, this broker may be cut off, and they
-// may be voting against it. This broker must notice that no later than the peers do. So it does not wait for its ordinary patience,
-// which late responses may have made longer than the time for which the peers wait.
+// countSilent counts the silent peers. If there are many, this broker may be cut off, and must notice that by the time they vote
+// against it. It therefore uses strictPatience: the peers do not wait longer just because this broker has seen late responses.
 func (ps *peers) countSilent() int {
 	patience := ps.strictPatience()
-	return ps.count(func(p *peer) bool { return p.failure != Refused && p.failure != Inconclusive && p.silence >= patience })
+	return ps.countProbed(func(p *peer) bool { return p.failure != Refused && p.failure != Inconclusive && p.silence >= patience })
 }
 
-// majority returns the smallest number that is more than half of the peers and this broker together.
-func (ps *peers) majority() int { return (len(ps.ring)+1)/2 + 1 }
+// brokerCount returns the number of the peers and this broker together.
+func (ps *peers) brokerCount() int { return len(ps.ring) + 1 }
+
+func (ps *peers) majority() int { return ps.brokerCount()/2 + 1 }
 
 // reachesMajority reports whether this broker and the peers that respond are a majority. Only then does it act on votes.
 func (ps *peers) reachesMajority(now Time) bool {
-	return 1+ps.count(func(p *peer) bool { return ps.respondedRecently(now, p) }) >= ps.majority()
+	responding := ps.countProbed(func(p *peer) bool { return ps.respondedRecently(now, p) })
+	return 1+responding >= ps.majority()
 }
 
 // respondedRecently reports whether a peer's probes work. It ignores an old response, which may be from before a pause of this broker.
@@ -68,11 +73,11 @@ func (ps *peers) respondedRecently(now Time, p *peer) bool {
 // suspectsTooMany reports whether this broker suspects so many peers that it cannot reach a majority. While probes are under
 // way, both this and reachesMajority can be false.
 func (ps *peers) suspectsTooMany(now Time) bool {
-	suspected := ps.count(func(p *peer) bool { return ps.suspects(now, p) })
-	return 1+len(ps.ring)-suspected < ps.majority()
+	suspected := ps.countProbed(func(p *peer) bool { return ps.suspects(now, p) })
+	return ps.brokerCount()-suspected < ps.majority()
 }
 
 // reachesNobody reports whether there are peers, and the links to all of them fail.
 func (ps *peers) reachesNobody() bool {
-	return len(ps.ring) > 0 && ps.count(func(p *peer) bool { return ps.evidence(p) != "" }) == len(ps.ring)
+	return len(ps.ring) > 0 && ps.countProbed(func(p *peer) bool { return ps.evidence(p) != "" }) == len(ps.ring)
 }

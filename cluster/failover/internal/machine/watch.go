@@ -7,45 +7,54 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// This file chooses the peers that a broker probes. The "members", the brokers that take part in fail-over, form a ring. ps.ring
-// has the other members, from the one after this broker to the one before it, so the neighbours are at both ends.
+// This file chooses the peers that a broker probes. The brokers form a ring. ps.ring has the peers, from the one after this broker to
+// the one before it, so the neighbours are at both ends.
 //
 // A broker "watches" its neighbours, and peers with which it has had trouble: it probes them all the time, and can vote against
-// them. A peer is "in doubt" from a failed probe or a short silence until its next response. It is "suspected" if it refuses
-// connections or stays silent. Its link is "unreliable" after repeated interruptions.
+// them. It "suspects" a peer that refuses connections or stays silent.
 
-// choosePeersToProbe decides which members this broker probes. It probes the unwatched ones too, less often, but only as long as
-// it may need to know whether it reaches a majority.
+// choosePeersToProbe decides which peers this broker probes. It probes the unwatched ones too, less often, but only as long as
+// it may need to know whether it reaches a majority. stalled has the peers that have left a fetch or another request without a response.
 func (m *Machine) choosePeersToProbe(now Time, stalled []int32) {
 	// Only a broker that reaches a majority is allowed to act on votes: to report faults, evict a broker or replace the controller.
 	// The controller must be ready to act on all votes. Any other broker must be ready for the votes against its neighbours.
 	mayActOnVote := slices.ContainsFunc(m.ballot.votes, func(v standingVote) bool {
 		return m.isController() || m.peers.isNeighbour(v.Suspect)
 	})
-	probeAll := mayActOnVote || m.zkState.Silent || m.state == Fenced
-	m.peers.chooseWatched(now, stalled, m.ballot.hasVotesAgainst)
+	mayBeIsolated := m.zkState.Silent    // ZooKeeper does not respond; if most peers do not either, this broker must stop serving
+	waitsToRegister := m.state == Fenced // it has lost its registration, and must first reach the controller or a majority
+	probeAll := mayActOnVote || mayBeIsolated || waitsToRegister
+	m.peers.recordOtherEvidence(stalled, m.ballot.hasVotesAgainst)
+	m.peers.chooseWatched(now)
 	m.peers.chooseProbed(now, probeAll)
 }
 
-// chooseWatched decides which peers this broker watches. stalled has the brokers that have left a fetch or another request
-// without a response.
-func (ps *peers) chooseWatched(now Time, stalled []int32, hasVotesAgainst func(zkmeta.MemberID) bool) {
+// recordOtherEvidence records the signs of trouble that do not come from this broker's probes. With such a sign, a peer can be suspected
+// even if its link is new and has never worked.
+func (ps *peers) recordOtherEvidence(stalled []int32, hasVotesAgainst func(zkmeta.MemberID) bool) {
 	for _, id := range stalled {
 		if p := ps.byBroker[id]; p != nil {
-			p.isStalled = true
+			p.isStalled = true // until its next response to a probe
 		}
 	}
 	for _, p := range ps.ring {
 		p.isAccused = hasVotesAgainst(p.MemberID)
-		stillInDoubt := p.isWatched && p.isInDoubt()
-		p.isWatched = p.isStalled || stillInDoubt || p.isUnreliable(now)
+	}
+}
+
+// chooseWatched decides which peers this broker watches.
+func (ps *peers) chooseWatched(now Time) {
+	for _, p := range ps.ring {
+		probesStillFail := p.isWatched && p.isInDoubt() // or are late
+		linkFailedRepeatedly := p.isUnreliable(now)
+		p.isWatched = p.isStalled || probesStillFail || linkFailedRepeatedly
 	}
 	ps.watchNearest(now, slices.All(ps.ring))
 	ps.watchNearest(now, slices.Backward(ps.ring))
 }
 
-// watchNearest watches the neighbours on one side of the ring. A suspected neighbour cannot watch the members behind it, so
-// this broker watches one more member for each suspected one.
+// watchNearest watches the neighbours on one side of the ring. A suspected neighbour cannot watch the peers behind it, so
+// this broker watches one more peer for each suspected one.
 func (ps *peers) watchNearest(now Time, side iter.Seq2[int, *peer]) {
 	working := 0
 	for _, p := range side {
