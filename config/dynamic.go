@@ -17,7 +17,7 @@ type reason string
 // The reasons for which a property is refused.
 const (
 	notDynamic    reason = "Cannot update these configs dynamically"
-	needsListener reason = "These security configs can be dynamically updated only per-listener using the listener prefix"
+	needsListenerPrefix reason = "These security configs can be dynamically updated only per-listener using the listener prefix"
 	needsBroker   reason = "Cannot update these configs at default cluster level, broker id must be specified"
 )
 
@@ -53,18 +53,18 @@ func (l *layers) checkDynamic(name, value string, forOneBroker bool) error {
 		return l.checkForListener(name, afterListener, value, forOneBroker)
 	}
 	p := brokerTable.byName[name]
-	// Only a property of brokerTable can be read-only. The rows of dynamicOnly leave mode at its zero value, which is readOnly too.
 	isReadOnly := p != nil && p.mode == readOnly
 	if p == nil {
-		p = dynamicOnly.byName[name] // the table of the properties that exist only in a dynamic configuration
+		// Some properties exist only in a dynamic configuration. Their table sets no modes, and they are never read-only.
+		p = dynamicOnly.byName[name]
 	}
 	switch {
 	case p == nil && l.changesStaticPluginProperty(name, value): // the plugins for tiered storage read only server.properties
 		return &dynamicError{reason: notDynamic, name: name, cause: remoteconfig.ErrOnlyInFile}
 	case p == nil:
 		return nil // like Kafka, keep unknown properties
-	case slices.Contains(storeProperties, name):
-		return &dynamicError{reason: needsListener, name: name}
+	case slices.Contains(tlsStoreProperties, name): // of a key store or trust store
+		return &dynamicError{reason: needsListenerPrefix, name: name}
 	case p.mode == perBroker && !forOneBroker:
 		return &dynamicError{reason: needsBroker, name: name}
 	case isReadOnly:

@@ -9,9 +9,9 @@ import (
 // Most properties of a listener are frozen while it is open. A new value is accepted and stored, but the old one stays in effect
 // until the listener is opened again. l.effective has the properties that are in effect, and l.current the Broker built from them.
 
-// storeProperties are the properties of key stores and trust stores. They can change while a
+// tlsStoreProperties are the properties of key stores and trust stores. They can change while a
 // listener is open.
-var storeProperties = []string{
+var tlsStoreProperties = []string{
 	"ssl.keystore.type", "ssl.keystore.location", "ssl.keystore.password", "ssl.key.password",
 	"ssl.keystore.key", "ssl.keystore.certificate.chain",
 	"ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.certificates",
@@ -23,12 +23,14 @@ var listenerLimits = []string{maxConnections, maxConnectionRate, "num.network.th
 
 // frozenBy reports whether a property is frozen, and returns the open listener that it belongs to.
 func (l *layers) frozenBy(name string) (listener Listener, isFrozen bool) {
-	afterListener, ok := listenerOverride(name)
-	if !ok || !l.listenersAreOpen {
+	// For listener.name.internal.plain.sasl.jaas.config, afterListener is plain.sasl.jaas.config, and the base property sasl.jaas.config.
+	afterListener, isForListener := listenerOverride(name)
+	if !isForListener || !l.listenersAreOpen {
 		return Listener{}, false
 	}
-	canChange := slices.Contains(storeProperties, afterListener) || slices.Contains(listenerLimits, afterListener)
-	if canChange || brokerTable.byName[baseProperty(name)] == nil {
+	canChange := slices.Contains(tlsStoreProperties, afterListener) || slices.Contains(listenerLimits, afterListener)
+	isUnknown := brokerTable.byName[baseProperty(name)] == nil // it has no effect that could be delayed
+	if canChange || isUnknown {
 		return Listener{}, false
 	}
 	return l.listenerOf(name)
@@ -43,7 +45,7 @@ func (l *layers) listenerOf(name string) (Listener, bool) {
 	return l.current.Listeners[i], true
 }
 
-// restoreFrozen resets the frozen properties in merged to the values that are in effect.
+// restoreFrozen resets the frozen properties to the values that are in effect. merged has all properties as they were set.
 func (l *layers) restoreFrozen(merged map[string]string) {
 	maps.DeleteFunc(merged, func(name, _ string) bool {
 		_, isFrozen := l.frozenBy(name)

@@ -28,7 +28,8 @@ func (s *Settings) ValidateDynamic(stored, next map[string]string, forOneBroker 
 	if combinationErr != nil {
 		return combinationErr
 	}
-	// Like Kafka, refuse to set up the listeners anew while a stored property of an open listener is not in effect yet.
+	// Most properties of an open listener, such as its ssl.client.auth, are "frozen": a new value waits until the listener is reopened.
+	// While one waits, Kafka refuses changes that set up the listeners anew, such as a change of advertised.listeners. Do the same.
 	if err := checkListenerSetup(stored, next, before, after); err != nil {
 		return refuse(invalidDynamic, err)
 	}
@@ -93,12 +94,12 @@ func firstRefusal(changed map[string]string, refused map[string]error) error {
 	refuseAll := func(r reason, collection string) error {
 		return refuse("%s: %s(%s)", r, collection, strings.Join(byReason[r], ", "))
 	}
-	// This is the order of Kafka's checks. A property that only waits for its listener to reopen is no reason to refuse the change.
+	// This is the order of Kafka's checks. The reason frozenByListener has no case, because such a value is accepted, and only waits.
 	switch {
 	case len(byReason[notDynamic]) > 0:
 		return refuseAll(notDynamic, "Set")
-	case len(byReason[needsListener]) > 0:
-		return refuseAll(needsListener, "HashSet")
+	case len(byReason[needsListenerPrefix]) > 0:
+		return refuseAll(needsListenerPrefix, "HashSet")
 	case len(others) > 0: // invalid values
 		return others[0]
 	case len(byReason[needsBroker]) > 0:

@@ -73,49 +73,61 @@ func parseNewTopics(list string) (all []NewTopic, configs map[string]map[string]
 	return all, configs, nil
 }
 
-// parseTopicConfigs reads the configurations of one topic, which the caller has split at the colons. An item is name=value, or
-// only a value of cleanup.policy. Commas separate the topics, so + stands for a comma in a list: compact+delete.
-//
-// A relay topic passes its records on to other topics, by routes: gracchus.relay.route.TARGET=CONDITION. A condition may have
-// colons, at which the caller has split it too. The items without "=" that follow a route are therefore joined to it again.
+// parseTopicConfigs reads the configurations of one topic, which the caller has split at the colons.
 func parseTopicConfigs(items []string) (map[string]string, error) {
 	configs := map[string]string{}
-	route := "" // the name of the previous item, if that is a route
-	for _, item := range items {
-		name, value, named := strings.Cut(item, "=")
-		if !named && route != "" {
-			configs[route] += ":" + item
-			continue
-		}
-		route = ""
-		if named && isRelayConfig(name) { // relayconfig.Parse checks these together, below
-			switch {
-			case strings.HasPrefix(name, relayconfig.RoutePrefix):
-				route = name
-			case name == relayconfig.CheckBackoffMS: // its value is a list
-				value = strings.ReplaceAll(value, "+", ",")
-			}
-			configs[name] = value
-			continue
-		}
-		if !named {
-			name = "cleanup.policy"
-			value = item
-		}
-		p := topicTable.byName[name]
-		if p == nil || item == "" {
-			return nil, fmt.Errorf("%q is no configuration of topics", item)
-		}
-		if p.kind == kindList {
-			value = strings.ReplaceAll(value, "+", ",")
-		}
-		if _, invalid := p.parse(value); invalid != nil {
-			return nil, invalid
+	for _, item := range rejoinRoutes(items) {
+		name, value, err := parseTopicConfigItem(item)
+		if err != nil {
+			return nil, err
 		}
 		configs[name] = value
 	}
-	if _, err := relayconfig.Parse(configs); err != nil {
+	if _, err := relayconfig.Parse(configs); err != nil { // checks the configurations gracchus.relay.* together
 		return nil, err
 	}
 	return configs, nil
+}
+
+// rejoinRoutes repairs the routes that were split at a colon. A route tells a relay topic which records to pass on to another topic.
+// For example, gracchus.relay.route.out=region:eu arrives as two items. Each item without "=" that follows a route is a part of it.
+func rejoinRoutes(items []string) (joined []string) {
+	isRoute := func(item string) bool { return strings.HasPrefix(item, relayconfig.RoutePrefix) && strings.Contains(item, "=") }
+	for _, item := range items {
+		last := len(joined) - 1
+		followsRoute := last >= 0 && isRoute(joined[last])
+		if followsRoute && !strings.Contains(item, "=") {
+			joined[last] += ":" + item
+		} else {
+			joined = append(joined, item)
+		}
+	}
+	return joined
+}
+
+// parseTopicConfigItem reads name=value, or only a value of cleanup.policy.
+func parseTopicConfigItem(item string) (name, value string, err error) {
+	name, value, hasName := strings.Cut(item, "=")
+	if !hasName {
+		name = "cleanup.policy"
+		value = item
+	}
+	asList := strings.ReplaceAll(value, "+", ",") // commas separate the topics, so a list is written as compact+delete
+	switch {
+	case name == relayconfig.CheckBackoffMS: // a relay configuration whose value is a list
+		return name, asList, nil
+	case isRelayConfig(name): // the caller checks these
+		return name, value, nil
+	}
+	p := topicTable.byName[name]
+	if p == nil || item == "" {
+		return "", "", fmt.Errorf("%q is no configuration of topics", item)
+	}
+	if p.kind == kindList {
+		value = asList
+	}
+	if _, invalid := p.parse(value); invalid != nil {
+		return "", "", invalid
+	}
+	return name, value, nil
 }

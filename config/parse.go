@@ -114,10 +114,10 @@ func checkOne(name, value string) error {
 		return err
 	}
 	if base != name {
-		return nil // a property of one listener; checkRefused checks it when the listeners are known
+		return nil // a property of one listener; checkAllSupported checks it when the listeners are known
 	}
 	// Some properties are refused only if the feature that they configure is in use, which is not known yet.
-	return checkSupported(name, value, noFeatures)
+	return checkSupportedWithFeatures(name, value, noFeatures)
 }
 
 // hidden replaces a value that is, or may be, a secret, because errors end up in logs.
@@ -137,7 +137,7 @@ func newSettings(static map[string]string, java func() (JVM, error)) (*Settings,
 	}
 	l.current.Throttles = l.throttles()
 	l.values, _ = brokerTable.parseAll(static)                       // cannot fail, because build has parsed the same properties
-	if err := l.current.checkRefused(static, l.values); err != nil { // properties that are not supported yet
+	if err := l.current.checkAllSupported(static, l.values); err != nil { // properties that are not supported yet
 		return nil, err
 	}
 	s := &Settings{checks: new([]func(current, next *Broker) error)} // AddCheck fills this list

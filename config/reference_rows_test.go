@@ -159,7 +159,7 @@ func changesOf(p *property) string {
 		return "yes"
 	case p.mode == readOnly:
 		return "no"
-	case slices.Contains(storeProperties, p.name):
+	case slices.Contains(tlsStoreProperties, p.name):
 		return "one listener"
 	case slices.Contains(listenerSetupProperties, p.name):
 		return "one broker"

@@ -14,12 +14,12 @@ import (
 // uses a certain security feature: zookeeper.ssl.crl.enable matters only with TLS to ZooKeeper. Without that feature, the broker
 // starts, and logs once that the property has no effect.
 
-// checkRefused returns an error if this broker uses properties that are not supported yet. given has the properties as the operator
-// wrote them. v has the parsed values of all broker properties, with their defaults.
-func (b *Broker) checkRefused(given map[string]string, v values) error {
+// checkAllSupported returns an error if this broker uses properties that are not supported yet. given has the properties as the
+// operator wrote them. v has the parsed values of all broker properties, with their defaults.
+func (b *Broker) checkAllSupported(given map[string]string, v values) error {
 	var wrong []string
 	for _, name := range slices.Sorted(maps.Keys(given)) {
-		if err := b.checkSupportedIfUsed(name, given[name], v); err != nil {
+		if err := b.checkOneSupported(name, given[name], v); err != nil {
 			wrong = append(wrong, err.Error())
 		}
 	}
@@ -29,32 +29,33 @@ func (b *Broker) checkRefused(given map[string]string, v values) error {
 	return nil
 }
 
-// checkSupportedIfUsed calls checkSupported with the features that this broker uses.
-func (b *Broker) checkSupportedIfUsed(name, value string, v values) error {
+// checkOneSupported does the same for one property.
+func (b *Broker) checkOneSupported(name, value string, v values) error {
 	if inUse, ok := b.featuresInScopeOf(name, v); ok {
-		return checkSupported(name, value, inUse)
+		return checkSupportedWithFeatures(name, value, inUse)
 	}
 	return nil // the property is for a listener that this broker does not have
 }
 
-// checkSupported returns an error if a given property is not supported and the broker must not ignore it.
+// checkSupportedWithFeatures returns an error if a given property is not supported and the broker must not ignore it.
 // inUse has the features in use that the property could affect.
-func checkSupported(name, value string, inUse features) error {
+func checkSupportedWithFeatures(name, value string, inUse features) error {
 	base := baseProperty(name) // without the prefix listener.name.<listener>.
 	p := definitionOf(base)
 	if p == nil || p.status != refused {
 		return nil
 	}
-	if isUnused(base, inUse) || p.isDefault(value) {
+	if configuresUnusedFeature(base, inUse) || p.isDefault(value) {
 		return nil
 	}
 	if p.kind == kindPassword {
 		value = hidden
 	}
-	if p.value == null || p.value == "" || p.kind == kindClass { // there is no default (p.value) to suggest instead
+	defaultValue := p.value
+	if defaultValue == null || defaultValue == "" || p.kind == kindClass { // there is no default to suggest instead
 		return notSupported(name, value, "remove it")
 	}
-	return notSupported(name, value, "only "+p.value+" is supported")
+	return notSupported(name, value, "only "+defaultValue+" is supported")
 }
 
 // isDefault reports whether a value is empty or the default, so that it changes nothing.
@@ -110,7 +111,7 @@ func (b *Broker) ignores(name, value string, v values) bool {
 	base := baseProperty(name)
 	if configuresSecurity(base) {
 		// A default value is not logged, because it would change nothing even if the feature were in use.
-		return isUnused(base, inUse) && !definitionOf(base).isDefault(value)
+		return configuresUnusedFeature(base, inUse) && !definitionOf(base).isDefault(value)
 	}
 	isForListener := base != name
 	worksForListener := base == maxConnections || base == maxConnectionRate // the others work only for the whole broker

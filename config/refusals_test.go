@@ -60,7 +60,7 @@ func TestSecurityThatSomethingUses(t *testing.T) {
 		{"no.such.thing", v, false},
 	} {
 		value := "verysecret"
-		err := b.checkSupportedIfUsed(c.name, value, c.v)
+		err := b.checkOneSupported(c.name, value, c.v)
 		if (err != nil) != c.refused || err != nil && !strings.HasPrefix(err.Error(), c.name+": ") {
 			t.Errorf("%s: error %v; want one that begins with the name: %v", c.name, err, c.refused)
 		}

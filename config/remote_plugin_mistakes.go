@@ -14,9 +14,9 @@ import (
 
 // reportPlugin adds a plugin's property to r, the report for the log, if it is ignored or unknown.
 func (b *Broker) reportPlugin(r *Report, name string, v values) (isForPlugin bool) {
-	if s, known := pluginStatus(name, v); known {
+	if support, known := pluginStatus(name, v); known {
 		tieringOff := b.Remote == nil
-		if s == noEffect || tieringOff {
+		if support == noEffect || tieringOff {
 			r.Ignored = append(r.Ignored, name)
 		}
 		return true
@@ -37,16 +37,17 @@ func misspelledPluginProperty(name string, v values) (meant string, isMisspelled
 	if isPluginProperty || hasDefinition {
 		return "", false
 	}
-	hasPluginPrefix := strings.HasPrefix(name, "rsm.") || strings.HasPrefix(name, "rlmm.")
-	for _, p := range plugins(v) {
-		if strings.HasPrefix(name, p.prefix) { // a configured prefix counts too, for this plugin and any later one
-			hasPluginPrefix = true
-		}
-		if meant = p.similarProperty(name, hasPluginPrefix); meant != "" {
-			return meant, true
-		}
+	storage, metadata := storagePlugin(v), metadataPlugin(v)
+	hasUsualPrefix := strings.HasPrefix(name, "rsm.") || strings.HasPrefix(name, "rlmm.") // whichever prefixes are configured
+	hasUsualOrStoragePrefix := hasUsualPrefix || strings.HasPrefix(name, storage.prefix)
+	if meant = storage.similarProperty(name, hasUsualOrStoragePrefix); meant != "" {
+		return meant, true
 	}
-	return "", hasPluginPrefix
+	hasAnyPrefix := hasUsualOrStoragePrefix || strings.HasPrefix(name, metadata.prefix)
+	if meant = metadata.similarProperty(name, hasAnyPrefix); meant != "" {
+		return meant, true
+	}
+	return "", hasAnyPrefix
 }
 
 // similarProperty returns the plugin's property for which name is probably a mistake, or "". hasPluginPrefix says that name begins
@@ -97,9 +98,10 @@ func checkCriticalProperties(v values, given map[string]string) error {
 // checkCriticalProperty refuses a critical property that the broker cannot obey: one that it does not
 // know, or one whose value still contains a reference ${...}, because no config provider has replaced it.
 func checkCriticalProperty(name, value string, v values) error {
-	s, _ := pluginStatus(name, v)
+	support, _ := pluginStatus(name, v)
+	isObeyed := support == effective
 	// remoteURLProperty is a short form of several critical properties, such as the bucket.
-	mustBeResolved := (s == effective && isCritical(name)) || name == remoteURLProperty
+	mustBeResolved := (isObeyed && isCritical(name)) || name == remoteURLProperty
 	if mustBeResolved && referencePattern.MatchString(value) {
 		return fmt.Errorf("%s: its reference ${...} has no value; check %s, and the variable or file that the reference names",
 			name, providersProperty)

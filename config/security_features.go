@@ -45,8 +45,8 @@ func featuresConfiguredBy(name string) features {
 
 func configuresSecurity(name string) bool { return featuresConfiguredBy(name) != noFeatures }
 
-// isUnused reports whether a property configures security features, and none of them is in use.
-func isUnused(name string, inUse features) bool {
+// configuresUnusedFeature reports whether a property configures security features, and none of them is in use.
+func configuresUnusedFeature(name string, inUse features) bool {
 	return configuresSecurity(name) && featuresConfiguredBy(name)&inUse == noFeatures
 }
 

@@ -8,6 +8,8 @@ import (
 
 // A broker's properties come from three layers: server.properties, the dynamic defaults of the cluster, and the dynamic configuration
 // of this broker. This file replaces one of the dynamic layers. A stored layers value never changes, so it works on a copy.
+//
+// Most properties of an open listener are "frozen": a new value is stored, but takes effect only when the listener is opened again.
 
 // SetClusterDefaults replaces the cluster-wide dynamic layer (/config/brokers/<default>).
 //
@@ -19,8 +21,8 @@ func (s *Settings) SetClusterDefaults(properties map[string]string) map[string]e
 }
 
 // SetBrokerOverrides replaces this broker's dynamic layer (/config/brokers/<id>). It works like
-// SetClusterDefaults. The passwords in properties must be encrypted, as they are in ZooKeeper. A property that is refused only
-// because its listener is open is stored all the same.
+// SetClusterDefaults. The passwords in properties must be encrypted, as they are in ZooKeeper. The result also lists the frozen
+// properties whose new values have to wait.
 func (s *Settings) SetBrokerOverrides(properties map[string]string) map[string]error {
 	const forOneBroker = true
 	return s.replace(properties, forOneBroker)
@@ -51,7 +53,7 @@ func (s *Settings) withLayer(properties map[string]string, forOneBroker bool) (*
 		next.cluster = layer
 	}
 	merged := next.merged()
-	old.restoreFrozen(merged) // the properties of an open listener that cannot change keep the values that are in effect
+	old.restoreFrozen(merged) // frozen properties keep the values that are in effect
 	current, err := build(merged, next.java)
 	if err != nil {
 		return nil, propertyErrs, err
@@ -78,11 +80,13 @@ func (s *Settings) newLayer(old *layers, properties map[string]string, forOneBro
 			propertyErrs[name] = notAllowed
 		}
 	}
+
+	// Take the new values that pass the checks.
 	layer := map[string]string{}
 	for name, value := range decrypted {
 		err := old.checkDynamic(name, value, forOneBroker)
 		if err == nil {
-			err = old.current.checkSupportedIfUsed(name, value, old.values)
+			err = old.current.checkOneSupported(name, value, old.values)
 		}
 		if err != nil {
 			propertyErrs[name] = err
@@ -91,6 +95,8 @@ func (s *Settings) newLayer(old *layers, properties map[string]string, forOneBro
 			layer[name] = value
 		}
 	}
+
+	// Keep the old values of the refused properties.
 	oldLayer := old.cluster
 	if forOneBroker {
 		oldLayer = old.broker

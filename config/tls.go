@@ -58,18 +58,19 @@ func listenerTLS(l Listener, v values, given map[string]string, java JVM) (TLS, 
 	if _, set := given[l.ownProperty("ssl.client.auth")]; !set && usesSASL {
 		own["ssl.client.auth"] = "none"
 	}
-	nameInErrors := func(property string) string {
+	// effectiveName returns the name under which a property is set: the listener's own, or else the general one.
+	effectiveName := func(property string) string {
 		if _, set := given[l.ownProperty(property)]; set {
 			return l.ownProperty(property)
 		}
 		return property
 	}
-	t, err := tlsOf(l.Name, own, nameInErrors)
+	t, err := tlsOf(l.Name, own, effectiveName)
 	if err != nil {
 		return TLS{}, err
 	}
 	if !t.TrustStore.Exists() {
-		if err := checkEmptyTrustStore(t, own, nameInErrors); err != nil {
+		if err := checkEmptyTrustStore(t, own, effectiveName); err != nil {
 			return TLS{}, err
 		}
 		t.TrustStore = defaultTrustStore(t, java)
@@ -77,16 +78,16 @@ func listenerTLS(l Listener, v values, given map[string]string, java JVM) (TLS, 
 	return t, nil
 }
 
-// checkEmptyTrustStore checks a listener that has no trust store. If such a listener asks for client certificates, it accepts those
-// of all the system's CAs. The operator can choose that by leaving the general properties unset, or by emptying the listener's own
-// property. A general property that is set and empty is refused.
-func checkEmptyTrustStore(t TLS, v values, nameInErrors func(string) string) error {
+// checkEmptyTrustStore checks a listener that asks for client certificates, but has no trust store. It refuses a general property that
+// is set and empty, such as "ssl.truststore.location=". Kafka does not start with that, and ignoring it would admit every certificate
+// of a public CA. The listener's own property may be empty: that is how a listener does without the general trust store.
+func checkEmptyTrustStore(t TLS, v values, effectiveName func(string) string) error {
 	if t.ClientAuth == "none" {
 		return nil
 	}
 	for _, property := range []string{"ssl.truststore.location", "ssl.truststore.certificates"} {
 		_, isSet := v.lookup(property) // if so, its value is empty, because the listener has no trust store
-		isGeneral := nameInErrors(property) == property
+		isGeneral := effectiveName(property) == property
 		if isSet && isGeneral {
 			return wrongValue(property, "",
 				"the CAs of the clients. Remove it to accept client certificates of all CAs that this machine trusts")
@@ -107,8 +108,8 @@ func defaultTrustStore(t TLS, java JVM) Store {
 
 const defaultEngineFactory = "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"
 
-// tlsOf reads the settings of a listener.
-func tlsOf(listener string, v values, nameInErrors func(string) string) (t TLS, err error) {
+// tlsOf reads the settings of a listener. Its errors and warnings call each property by its effectiveName.
+func tlsOf(listener string, v values, effectiveName func(string) string) (t TLS, err error) {
 	t = TLS{
 		ClientAuth:      v.string("ssl.client.auth"),
 		MappingRules:    v.string("ssl.principal.mapping.rules"),
@@ -121,23 +122,23 @@ func tlsOf(listener string, v values, nameInErrors func(string) string) (t TLS, 
 		t.MappingRules = noRules
 		if t.ClientAuth != "none" {
 			t.warnings = append(t.warnings, fmt.Sprintf("nobody can authenticate with a certificate on listener %s, "+
-				"because %s is empty: remove it, or write DEFAULT", listener, nameInErrors("ssl.principal.mapping.rules")))
+				"because %s is empty: remove it, or write DEFAULT", listener, effectiveName("ssl.principal.mapping.rules")))
 		}
 	}
 	const engine, endpoint = "ssl.engine.factory.class", "ssl.endpoint.identification.algorithm"
 	if class := v.string(engine); class != "" && class != defaultEngineFactory {
-		return t, notSupported(nameInErrors(engine), class, "only "+defaultEngineFactory+" is supported")
+		return t, notSupported(effectiveName(engine), class, "only "+defaultEngineFactory+" is supported")
 	}
 	switch algorithm := v.string(endpoint); {
 	case strings.EqualFold(algorithm, "https"):
 		t.CheckHostname = true
 	case algorithm != "":
-		return t, wrongValue(nameInErrors(endpoint), algorithm, "https, or nothing to accept every host name")
+		return t, wrongValue(effectiveName(endpoint), algorithm, "https, or nothing to accept every host name")
 	}
-	if t.KeyStore, err = keyStoreOf(v, nameInErrors); err != nil {
+	if t.KeyStore, err = keyStoreOf(v, effectiveName); err != nil {
 		return t, err
 	}
-	if t.TrustStore, err = trustStoreOf(v, nameInErrors); err != nil {
+	if t.TrustStore, err = trustStoreOf(v, effectiveName); err != nil {
 		return t, err
 	}
 	if !t.KeyStore.Exists() {
@@ -145,10 +146,10 @@ func tlsOf(listener string, v values, nameInErrors func(string) string) (t TLS, 
 			fmt.Sprintf("listener %s has no certificate, so that no client can connect: set ssl.keystore.location", listener))
 	}
 	const protocols, suites = "ssl.enabled.protocols", "ssl.cipher.suites"
-	if err := t.setVersions(nameInErrors(protocols), v.list(protocols)); err != nil {
+	if err := t.setVersions(effectiveName(protocols), v.list(protocols)); err != nil {
 		return t, err
 	}
-	err = t.setCipherSuites(nameInErrors(suites), v.list(suites))
+	err = t.setCipherSuites(effectiveName(suites), v.list(suites))
 	return t, err
 }
 

@@ -6,7 +6,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
-// These functions adjust the settings of a mirrored topic when its state changes. Each gets the topic with its new state.
+// These functions adjust the settings of a mirrored topic when its state changes. Each edits and returns t, which has the new
+// state, but still the stored values of the other settings. c.wanted is what the request asks for, and c.before the unchanged topic.
 //
 // The type Topic holds a topic's mirror settings. Besides the state, it has three strings that list partitions:
 //
@@ -41,13 +42,21 @@ func discardFromForks(t Topic, c change) (Topic, error) {
 	return t, nil
 }
 
-// followAfterDiscard removes the truncated partitions from Stopped, so that they are copied again. The client must delete the
-// setting Forks in the same request. That is how it confirms that it has waited for the truncation.
-func followAfterDiscard(t Topic, c change) (Topic, error) {
+// checkTruncationConfirmed refuses the change of state unless the same request deletes the setting Forks. That is how the client
+// confirms that it has waited for the truncation.
+func (c change) checkTruncationConfirmed() error {
 	if c.wanted.Forks != "" {
-		return t, &SettingError{TopicState}
+		return &SettingError{Name: TopicState} // tells the user to leave this change to the command "gracchus mirror"
 	}
-	forks, _ := ParseForks(t.Forks) // discardFromForks has checked them
+	return nil
+}
+
+// followAfterDiscard removes the truncated partitions from Stopped, so that they are copied again.
+func followAfterDiscard(t Topic, c change) (Topic, error) {
+	if err := c.checkTruncationConfirmed(); err != nil {
+		return t, err
+	}
+	forks, _ := ParseForks(t.Forks) // discardFromForks has checked and stored them
 	truncated := map[int32]string{}
 	for partition := range forks {
 		truncated[partition] = "" // for WithStopped, an empty state removes the partition
@@ -66,11 +75,11 @@ func discardFromEnds(t Topic, _ change) (Topic, error) {
 	return t, nil
 }
 
-// followAfterDrill requires the same confirmation as followAfterDiscard. It leaves Stopped as it is, so a partition that had
-// stopped before the drill is still stopped.
+// followAfterDrill ends a drill: a test in which the topic took writes, which are discarded by now. It leaves Stopped as it is, so a
+// partition that had stopped before the drill is still stopped.
 func followAfterDrill(t Topic, c change) (Topic, error) {
-	if c.wanted.Forks != "" {
-		return t, &SettingError{TopicState}
+	if err := c.checkTruncationConfirmed(); err != nil {
+		return t, err
 	}
 	return dropForksAndEnds(t, c)
 }
@@ -93,6 +102,7 @@ func dropForksAndEnds(t Topic, _ change) (Topic, error) {
 	return t, nil
 }
 
+// fence is for a topic that begins to refuse producers, because another cluster takes over. It saves the old state for unfence.
 func fence(t Topic, c change) (Topic, error) {
 	t.StateBeforeFence = c.before.State
 	return t, nil

@@ -12,6 +12,11 @@ import (
 //   - DrillStarting, Drill, DrillEnding: it takes writes as a test, and then discards them.
 //   - Fenced: it refuses producers, because another cluster takes over from this one.
 //   - NoState: it is an ordinary topic.
+//
+// Some transitions also store or drop two settings of the topic, which list offsets by partition:
+//
+//   - The "forks" are the first offsets to discard.
+//   - The "ends" are the offsets at which the copying has ended.
 
 // Actor is who asks for another state.
 type Actor int
@@ -43,14 +48,14 @@ var transitions = []transition{
 	// If the mirror has a retention of its own, that retention applies instead (see AppliesRetention).
 	{by: Client, from: []State{NoState, Promoted, Fenced}, asked: Following, level: 2, apply: follow},
 
-	// DELETES the records at and above the forks: offsets that the client names, for partitions with records that the source lacks.
+	// DELETES the records at and above the forks, which the client names for partitions with records that the source lacks.
 	{by: Client, from: []State{Following}, asked: Discarding, level: 2, apply: discardFromForks},
 	{by: Client, from: []State{Discarding}, asked: Following, level: 2, apply: followAfterDiscard},
 
 	{by: Client, from: []State{Following}, asked: DrillStarting, level: 3, apply: setStateOnly},
 	{by: Controller, from: []State{DrillStarting}, asked: Drill, level: 0, apply: storeEnds},
 	{by: Client, from: []State{Drill}, asked: DrillStarting, level: 0, apply: ignoreRequest}, // a repeated command finds the drill begun
-	// DELETES the records that were written in the drill: those at and above the offsets at which the copy has ended.
+	// DELETES the records that were written in the drill: those at and above the ends.
 	{by: Client, from: []State{Drill}, asked: DrillEnding, level: 3, apply: discardFromEnds},
 	{by: Client, from: []State{DrillEnding}, asked: Following, level: 3, apply: followAfterDrill},
 	{by: Client, from: []State{Drill}, asked: Promoted, level: 0, apply: setStateOnly}, // a fail-over keeps the records of the drill

@@ -3,7 +3,6 @@ package imageenv
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -11,8 +10,8 @@ import (
 )
 
 // This file gives the SASL users in the variables of Bitnami's Kafka image to the listeners. Each mechanism of a listener needs a
-// JAAS login module, which is generated unless the operator has supplied one. The module for PLAIN lists its users. Those for SCRAM
-// are in the property gracchus.scram.users instead.
+// JAAS login module, which is generated unless the operator has supplied one. The module for PLAIN lists its users. A module for SCRAM
+// does not: the SCRAM users are in the property gracchus.scram.users.
 
 const (
 	jaasFile           = "kafka_jaas.conf"
@@ -69,28 +68,39 @@ func (c *Container) planUsers() (*userPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The operator's modules can be in a JAAS file, in a mounted server.properties, or in properties. The Java options name the JAAS
-	// file. If it is mounted in one of Bitnami's folders, prepareBitnami has added it to these options.
-	optionsNameJAASFile := javaOptions.Properties[jvm.LoginFile] != ""
-	hasOperatorFile := optionsNameJAASFile || c.mountedPropertiesFile != ""
-	hasModuleProperty := slices.ContainsFunc(slices.Collect(maps.Keys(c.Properties)), func(property string) bool {
-		return strings.HasSuffix(property, "."+jaasProperty)
-	})
-	operatorHasModules := hasOperatorFile || hasModuleProperty
-	a, err := c.readAccounts(operatorHasModules) // adds no default client if the operator has modules
+	// The operator can supply modules in a file: a JAAS file that the Java options name, or a mounted server.properties.
+	hasFile := javaOptions.Properties[jvm.LoginFile] != "" || c.mountedPropertiesFile != ""
+	omitDefaultClient := hasFile || c.hasJAASProperty() // Bitnami's default client is only for an operator who supplies no module
+	a, err := c.readAccounts(omitDefaultClient)
 	if err != nil {
 		return nil, err
 	}
-	plan := &userPlan{accounts: a}
-	switch {
-	case c.mounted(jaasFile) != "": // a JAAS file in Bitnami's folders wins over the variables
-		plan.modulesAreInFile = true
-	case c.hasClientVariable() || c.hasBrokerVariable(): // the variables win over any other file
-		plan.modulesAreInFile = false
-	default: // a module in a property does not count here, because it covers only one mechanism of one listener
-		plan.modulesAreInFile = hasOperatorFile
+	return &userPlan{accounts: a, modulesAreInFile: c.takesModulesFromFile(hasFile)}, nil
+}
+
+// hasJAASProperty reports whether a property supplies the login module for some mechanism of some listener.
+func (c *Container) hasJAASProperty() bool {
+	for property := range c.Properties {
+		if strings.HasSuffix(property, "."+jaasProperty) {
+			return true
+		}
 	}
-	return plan, nil
+	return false
+}
+
+// takesModulesFromFile chooses between the operator's file and the variables. The first of these that exists wins:
+//
+//  1. kafka_jaas.conf in one of Bitnami's folders (prepareBitnami has added it to the Java options);
+//  2. users in the variables;
+//  3. any other file of the operator.
+func (c *Container) takesModulesFromFile(hasFile bool) bool {
+	switch {
+	case c.mounted(jaasFile) != "":
+		return true
+	case c.hasClientVariable() || c.hasBrokerVariable():
+		return false
+	}
+	return hasFile
 }
 
 // addMechanismUsers gives the users to one mechanism of a listener, if that is PLAIN or SCRAM.
@@ -101,9 +111,9 @@ func (c *Container) addMechanismUsers(plan *userPlan, l listener, mechanism stri
 	}
 	login := saslLogin{isSCRAM: isSCRAM, includesBroker: c.isForBrokers(l, mechanism)}
 	property := l.property(strings.ToLower(mechanism) + "." + jaasProperty)
-	operatorHasModule := plan.modulesAreInFile || c.has(property)
+	mustGenerateModule := !plan.modulesAreInFile && !c.has(property)
 	switch {
-	case !operatorHasModule:
+	case mustGenerateModule:
 		if err := c.setLoginModule(property, plan.accounts.loginModule(login)); err != nil {
 			return err
 		}

@@ -8,9 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
-// propertiesAsKafkaReads imitates an image, which writes the line property=value to a properties file in UTF-8. It returns the properties
-// that Kafka would read from there. In such a file a backslash is an escape character, and a newline ends the value. Further
-// lines of the value can therefore set other properties.
+// propertiesAsKafkaReads imitates a container image of Kafka. For an environment variable, such an image writes the line property=value
+// to a properties file in UTF-8. The result has the properties that Kafka would read from there. In that file a backslash is an escape
+// character, and a newline ends the value. Further lines of the value can therefore set other properties.
 func (c *Container) propertiesAsKafkaReads(variable, property, value string) (map[string]string, error) {
 	// Parse the first line under a placeholder key. Under the real key, a further line that sets the same property would overwrite it.
 	const placeholderKey = "-"
@@ -52,7 +52,7 @@ func (c *Container) keepRealProperties(variable, property string, furtherLines m
 		}
 	}
 	if hasLostLine {
-		// A backslash at the end of a line continues the value on the next line.
+		// A backslash at the end of a line continues the value on the next line. So every line except the last needs one.
 		const text = "%s has several lines, and Kafka's images take only the first: " +
 			"end the others but the last with a backslash, or write one line"
 		if concernsSecurityOrData(property) {
