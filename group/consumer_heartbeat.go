@@ -72,7 +72,7 @@ func (g *group) consumerHeartbeat(
 		}
 	}
 	result, ready = c.heartbeat(now, r, g.freeMemory, respond, fx)
-	c.endStep(now, fx)
+	c.endStep(now, fx) // flushes the journal, and logs the end of a rebalance
 	return result, ready
 }
 
@@ -85,7 +85,7 @@ func (c *consumerMembership) heartbeat(
 		return ConsumerHeartbeatResult{Err: err}, true
 	}
 	if err := c.checkAvailable(); err != nil { // for example, a write has failed, or too many records are unwritten
-		if m != nil && m.id == r.MemberID {
+		if m != nil && m.id == r.MemberID { // the ids differ if a static member returns with a new id
 			c.restartSession(m, now) // the request is refused, but it shows that the member is alive
 		}
 		return ConsumerHeartbeatResult{Err: err}, true
@@ -95,6 +95,7 @@ func (c *consumerMembership) heartbeat(
 		// the member an epoch that is not in the log.
 		c.adoptEpoch(m, r.Epoch)
 	}
+	// Add the member, or store its new profile: its subscription, rack and so on. resubscribed says that the subscription has changed.
 	m, resubscribed := c.update(now, m, r.MemberID, &profile, noClientReason, fx)
 	input := reconcileInput{report: r.report(), resubscribed: resubscribed}
 	if m.pattern != "" {
@@ -161,7 +162,8 @@ func (c *consumerMembership) leave(
 		return ConsumerHeartbeatResult{Err: err}, true
 	case r.Epoch == leaveEpoch:
 		c.removeAll([]*consumerMember{m}, []cause{m.cause(reasonLeft, noClientReason)}, fx)
-	case m.epoch != staticLeaveEpoch: // a static member leaves and will return; a repeated request changes nothing
+	case m.epoch == staticLeaveEpoch: // the static member has left already, so this is a repeated request
+	default: // a static member leaves, and will return
 		c.staticProcessEnded(m, staticLeaveEpoch)
 	}
 	response := &consumerResponse{respond: respond, result: ConsumerHeartbeatResult{MemberID: r.MemberID, Epoch: r.Epoch}}
@@ -181,16 +183,9 @@ func (g *group) becomeConsumerGroup(now time.Time, r *ConsumerHeartbeatRequest, 
 			"The consumer group protocol is off until all brokers of the cluster support it. Use group.protocol=classic.")
 	}
 	oldStatus := g.status()
-	// A group without members gets an empty membership. A classic group with members gets a converted one below.
-	c := newConsumerMembership(g.id, g.limits, firstGroupEpoch)
-	if err := c.checkAvailable(); err != nil { // for example, the broker does not know the cluster's topics yet
+	c, err := g.buildConsumerMembership(now)
+	if err != nil {
 		return nil, err
-	}
-	if classic, ok := g.membership.(*classicMembership); ok && oldStatus.members > 0 {
-		var err error
-		if c, err = upgradeClassic(classic, now); err != nil {
-			return nil, err
-		}
 	}
 	// Try the join on the new membership before that replaces the old one. The conversion itself takes memory too.
 	conversionBytes := max(c.size()-g.membership.size(), 0)
@@ -205,4 +200,16 @@ func (g *group) becomeConsumerGroup(now time.Time, r *ConsumerHeartbeatRequest, 
 		fx.Do(protocolChanged{from: Classic, to: Consumer, members: oldStatus.members})
 	}
 	return c, nil
+}
+
+// buildConsumerMembership returns a membership with the group's classic members, if it has any. It does not change the group.
+func (g *group) buildConsumerMembership(now time.Time) (*consumerMembership, error) {
+	empty := newConsumerMembership(g.id, g.limits, firstGroupEpoch)
+	if err := empty.checkAvailable(); err != nil { // for example, the broker does not know the cluster's topics yet
+		return nil, err
+	}
+	if classic, ok := g.membership.(*classicMembership); ok && g.status().members > 0 {
+		return upgradeClassic(classic, now)
+	}
+	return empty, nil
 }

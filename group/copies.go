@@ -173,9 +173,9 @@ func (g *group) dropCopy(tp protocol.TopicPartition, t *tombstones) {
 	}
 }
 
-// dropCopies removes the copies of a group that is being deleted. Copies in a drill stay, because the end of the
+// dropCopiesUnlessInDrill removes the copies of a group that is being deleted. Copies in a drill stay, because the end of the
 // drill restores the offsets from them. If any stay, the copied settings stay too.
-func (g *group) dropCopies(t *tombstones) {
+func (g *group) dropCopiesUnlessInDrill(t *tombstones) {
 	for tp, found := range g.copies.all() {
 		if found.State != CopyInDrill {
 			g.dropCopy(tp, t)

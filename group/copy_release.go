@@ -35,17 +35,17 @@ func (g *group) prepareRelease(w *copyWrite, change CopyChange) CopyChange {
 // postponeRelease returns a change that keeps the present copy unreleased. The caller of the write gets no error. A later round
 // of the mirror finds the unreleased copy, and can release it then.
 //
-// The topic may be mirrored again before that later round. The group may have moved its local offset meanwhile, so the
-// mirror must not take that offset as up to date. The state CopyDue makes the mirror replace it by the source's offset.
+// The change also marks the copy as CopyDue: the source's offset has yet to replace the local one. That matters if mirroring resumes
+// before the release, because the group may have moved its local offset by then.
 func (g *group) postponeRelease(tp protocol.TopicPartition) CopyChange {
 	kept, _ := g.copies.get(tp)
 	kept.State = CopyDue
 	return CopyChange{TopicPartition: tp, Copy: kept, Action: RememberCopy}
 }
 
-// restartRetention restarts the retention of an empty classic group if the write releases a copy. Committing again is not enough
-// for such a group, because its retention period begins when it became empty. So that time, c.stateMS, is set to now.
-func (g *group) restartRetention(now time.Time, w *copyWrite) {
+// resetEmptySince handles a write that releases a copy of an empty classic group. Committing again is not enough for such a group,
+// because its retention period begins when it became empty. So that time, c.stateMS, is set to now.
+func (g *group) resetEmptySince(now time.Time, w *copyWrite) {
 	c, isClassic := g.membership.(*classicMembership)
 	if !isClassic || c.state != Empty {
 		return

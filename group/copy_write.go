@@ -10,10 +10,14 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file writes copies. A Copy is the offset that a mirror has last seen for a group's partition in its source cluster,
-// together with a State. It is stored beside the "local offset", which is the group's committed offset in this cluster.
+// This file writes copies. A Copy is the offset that a mirror has last seen for a group's partition in its source cluster. It is stored
+// beside the "local offset", which is the group's committed offset in this cluster. The copy's State says, for example, whether the
+// local offset is up to date.
 //
-// beginCopyWrite checks the changes, and hands a copyWrite to the log. When that write has ended, copiesWritten applies it to the group.
+// A copy keeps the local offset from expiring, until the mirror "releases" the copy. The offset's retention time then begins anew.
+//
+// The group does no I/O, but leaves it to the coordinator through fx. beginCopyWrite checks the changes, and has them written with
+// fx.Write(w). When that write has ended, copiesWritten applies it to the group, and has the result reported with fx.Do(w).
 
 // CopyChange changes the copy of one partition.
 type CopyChange struct {
@@ -53,7 +57,7 @@ type copyWrite struct {
 	done func(error)
 }
 
-// run reports the result of the write to its caller. The coordinator calls run after a step has passed w to fx.Do.
+// run reports the result of the write to its caller. fx.Do(w) makes the coordinator call it.
 func (w *copyWrite) run(*Coordinator, *groupEntry) { w.done(w.err) }
 
 // beginCopyWrite skips each invalid change, writes the others, and reports the error of the last skipped one.
@@ -76,7 +80,7 @@ func (g *group) beginCopyWrite(now time.Time, w *copyWrite, fx *effects) {
 		fx.Do(w)
 		return
 	}
-	g.restartRetention(now, w) // may set w.metadata
+	g.resetEmptySince(now, w) // sets w.metadata if a release needs it
 	g.copies.writing++
 	g.offsets.beginCommit(&w.commit)
 	fx.Write(w)
@@ -91,7 +95,8 @@ func (g *group) addCopyChange(w *copyWrite, change CopyChange) error {
 	case change.commitsOffset():
 		value := OffsetValue{Offset: change.Offset, LeaderEpoch: change.LeaderEpoch, Metadata: change.Metadata}
 		w.commit.add(change.TopicPartition, value)
-	case g.releasesCopy(&change): // the copy will no longer keep the local offset from expiring
+	case g.releasesCopy(&change):
+		// Add the local offset to w.commit, to restart its retention. If that must wait, the returned change keeps the copy unreleased.
 		change = g.prepareRelease(w, change)
 	}
 	w.changes = append(w.changes, change)

@@ -8,8 +8,8 @@ import (
 
 // This file removes whole groups. A removal changes the memory at once, and writes tombstones to the log.
 //
-// A mirror stores copies of a group's offsets in another cluster (g.copies). A group that has nothing but such copies is hidden: it
-// stays in memory, but for clients it does not exist.
+// Besides its own offsets, a group can have "copies" (g.copies): offsets and settings that a mirror has fetched from another cluster
+// and stored here. A group that has nothing but copies is hidden: it stays in memory, but for clients it does not exist.
 
 // delete deletes a group without members, with all its offsets.
 func (g *group) delete(now time.Time, fx *effects) error {
@@ -21,7 +21,7 @@ func (g *group) delete(now time.Time, fx *effects) error {
 		if s.kind == Share {
 			return ErrShareGroup // tells the caller to use Shares.Delete
 		}
-		if s.busy {
+		if s.busy { // for example, a write is under way
 			return errLoading // makes the client try again
 		}
 		g.erase(now, fx)
@@ -32,16 +32,16 @@ func (g *group) delete(now time.Time, fx *effects) error {
 	return kerr.NonEmptyGroup
 }
 
-// erase removes all offsets and copies of a group that has no members, and ends the group.
-// It is for a deletion by an operator. Copies stay during a drill (a test of a fail-over), whose end restores the offsets from them.
+// erase carries out an operator's deletion of a group without members. It removes the offsets, and the copies that are not in a drill.
+// A drill is a test of a fail-over, and needs its copies to restore the offsets when it ends.
 func (g *group) erase(now time.Time, fx *effects) {
-	t := g.removeFromMemory(now, g.offsets.partitions())
-	g.dropCopies(t) // the copies of partitions that had no offset here, and the copied settings
+	t := g.removeFromMemory(now, g.offsets.partitions()) // t collects the tombstones
+	g.dropCopiesUnlessInDrill(t)
 	g.end(t, fx)
 }
 
-// end ends a group without members. The group becomes Dead, or hidden if mirrors still have copies
-// of it. end writes the tombstones t together with those of the membership.
+// end ends a group without members. The group becomes Dead, or hidden if it still has copies. end writes the tombstones t, and adds
+// those for the records of g.membership, the part of the group that keeps its members and assignments.
 func (g *group) end(t *tombstones, fx *effects) {
 	t.membershipKeys = g.takeRecordKeys()
 	g.dead = g.copies.empty()

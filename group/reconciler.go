@@ -13,7 +13,8 @@ import (
 const firstGroupEpoch = 1
 
 // reconciler is the part of a membership that consumer groups and streams groups have in common. A membership is the state
-// machine that has a group's members and assignments. Its steps add their writes and other actions, such as log lines, to fx.
+// machine that has a group's members and assignments. It does no I/O: its methods take a parameter fx, to which they add
+// writes and other actions, such as log lines.
 //
 // The coordinator computes a target assignment ("target") for each member, and each member moves
 // towards its target with its own heartbeats. An assignment consists of items of type T: partitions
@@ -28,7 +29,7 @@ const firstGroupEpoch = 1
 type reconciler[T assignable[T], M reconcilingMember[T]] struct {
 	kind    Type // Consumer or Streams
 	groupID string
-	limits  *Limits // the broker's settings; limits.Env gives access to the cluster's topics and the groups' settings
+	limits  *Limits // needed for limits.Env, which has the cluster's topics and the settings of the broker and groups
 
 	epoch            int32  // the group epoch
 	topicsHash       int64  // the hash of the group's topics at that epoch
@@ -52,13 +53,14 @@ type reconcilingMembership interface {
 	beginRenewal(now time.Time) bool
 }
 
+// newReconciler returns a reconciler without members. itemOwners will track which members hold each item; it is emptied first.
 func newReconciler[T assignable[T], M reconcilingMember[T]](
-	kind Type, groupID string, limits *Limits, epoch int32, o owners[T, M],
+	kind Type, groupID string, limits *Limits, epoch int32, itemOwners owners[T, M],
 ) reconciler[T, M] {
-	o.reset()
+	itemOwners.reset()
 	return reconciler[T, M]{
 		kind: kind, groupID: groupID, limits: limits, epoch: epoch,
-		members: reconcilingMembers[T, M]{byID: map[string]M{}, owners: o, targetEpoch: epoch},
+		members: reconcilingMembers[T, M]{byID: map[string]M{}, owners: itemOwners, targetEpoch: epoch},
 		journal: memberJournal[T, M]{groupID: groupID, keys: reconcilerKeys[kind]},
 	}
 }
@@ -95,18 +97,6 @@ func (r *reconciler[T, M]) removeMember(m M) {
 	}
 }
 
-// logRemovals logs the members that one step has removed. The caller must then raise the group epoch, with causes[0] as the cause.
-// If no rebalance is under way, raising the epoch logs the start of one, and that line names the first member. logRemovals then
-// skips the first member, so that it is not logged twice.
-func (r *reconciler[T, M]) logRemovals(causes []cause, fx *effects) {
-	for i, why := range causes {
-		startsRebalance := i == 0 && !r.rebalancing
-		if !startsRebalance {
-			fx.Do(memberRemoved{groupEpoch{r.kind, r.epoch}, why})
-		}
-	}
-}
-
 // pollTopicChanges reports whether a topic that the group uses may have changed since the last call.
 func (r *reconciler[T, M]) pollTopicChanges(usesTopic func(topic string) bool) bool {
 	changes := r.limits.Env.topicChanges()
@@ -118,13 +108,24 @@ func (r *reconciler[T, M]) pollTopicChanges(usesTopic func(topic string) bool) b
 	return slices.ContainsFunc(names, usesTopic)
 }
 
-// nextEpoch increments the group epoch, which means that the group needs new targets. The caller
-// writes the epoch. After MaxInt32 the epoch wraps around to 1, which is safe because epochs are
+// nextEpoch increments the group epoch, which means that the group needs new targets. It logs the start of a rebalance with its cause,
+// unless one is under way. The caller writes the epoch. After MaxInt32 the epoch wraps around to 1, which is safe because epochs are
 // only compared for equality.
 func (r *reconciler[T, M]) nextEpoch(why cause, fx *effects) {
 	r.epoch = r.epoch%math.MaxInt32 + 1
 	fx.Do(rebalanceStarted{epoch: groupEpoch{r.kind, r.epoch}, cause: why, silent: r.rebalancing})
 	r.rebalancing = true
+}
+
+// logRemovals logs removed members, one for each cause. The caller must then call nextEpoch with causes[0]. If that starts a rebalance,
+// its log line names the first member, so logRemovals skips that one.
+func (r *reconciler[T, M]) logRemovals(causes []cause, fx *effects) {
+	for i, why := range causes {
+		isLoggedByNextEpoch := i == 0 && !r.rebalancing
+		if !isLoggedByNextEpoch {
+			fx.Do(memberRemoved{groupEpoch{r.kind, r.epoch}, why})
+		}
+	}
 }
 
 // logRebalanceEnd logs the end of the current rebalance if state is Stable or Empty.
@@ -165,7 +166,7 @@ func (r *reconciler[T, M]) status() status {
 	return status{kind: r.kind, state: r.state(), protocolType: r.kind.String(), members: len(r.members.byID), busy: busy}
 }
 
-// loaded is called once the group has been read from the log, before any other step.
+// loaded is called once the group has been read from the log, before it handles any request.
 func (r *reconciler[T, M]) loaded(now time.Time, fx *effects) {
 	// The previous coordinator may have given a member an epoch up to the target epoch without storing it. loadedTargetEpoch
 	// makes the group accept such an epoch; see mayHaveEpoch. A member that uses the classic protocol does not need that, because

@@ -17,8 +17,11 @@ type memberReport[T assignable[T]] struct {
 // ownedItems are the items that a client says it has, as its request lists them.
 type ownedItems[T any] interface{ all() iter.Seq[T] }
 
-// acceptsEpoch reports whether the epoch in a heartbeat is valid for the member. The previous epoch is accepted only if the
-// response with the current one seems to have been lost.
+// acceptsEpoch reports whether the epoch in a heartbeat is valid for the member. These epochs are valid:
+//
+//   - that of a join, and the member's current one;
+//   - a later one that may have been lost when the group moved to this coordinator;
+//   - the previous one, if the response with the current one seems to have been lost.
 func (m *assignee[T]) acceptsEpoch(r *memberReport[T]) bool {
 	switch {
 	case r.epoch == joinEpoch, r.epoch == m.epoch, m.mayHaveEpoch(r.epoch):
@@ -34,10 +37,12 @@ func (m *assignee[T]) acceptsEpoch(r *memberReport[T]) bool {
 	return r.connection != m.confirmedConnection
 }
 
-// mayHaveEpoch reports whether the previous coordinator could have given the member this epoch, although the stored epoch is lower.
+// mayHaveEpoch matters after a fail-over of the coordinator. It reports whether the previous coordinator could have given the member
+// this epoch without storing it.
 //
-// A coordinator may send a member a new epoch before it stores the epoch, if the member's items stay the same. It does so only
-// after it has stored the target assignment of that epoch. The epoch is therefore at most the target epoch that was loaded.
+// A coordinator may send a member a new epoch before it stores the epoch, if the member's items stay the same. But it always stores
+// the target assignment of that epoch first. So the epoch is at most loadedTargetEpoch: that of the target assignment which this
+// coordinator found in the log.
 func (m *assignee[T]) mayHaveEpoch(epoch int32) bool {
 	return m.isReconciled() && m.epoch < epoch && epoch <= m.loadedTargetEpoch
 }

@@ -19,7 +19,7 @@ func (r *reconciler[T, M]) staysUnchanged(member M, report *memberReport[T]) boo
 	return member.common().stillRevoking(report) || r.members.nothingToReconcile(member)
 }
 
-// moveTo sets a member's progress to next, and writes it to the journal. It reports whether the
+// moveTo replaces a member's present progress by next, and writes it to the journal. It reports whether the
 // assigned items have changed.
 func (r *reconciler[T, M]) moveTo(now time.Time, member M, next memberProgress[T], report *memberReport[T]) bool {
 	m := member.common()
@@ -33,9 +33,11 @@ func (r *reconciler[T, M]) moveTo(now time.Time, member M, next memberProgress[T
 	} else {
 		next.previousEpoch = m.epoch // the client is joining, and knows no epoch
 	}
-	if next.state != mustRevoke {
+	switch {
+	case next.state != mustRevoke: // nothing is left to revoke
 		m.revokeDeadline = time.Time{}
-	} else if !m.stillRevoking(report) { // a new revocation begins; an unfinished one would keep its deadline
+	case m.stillRevoking(report): // an earlier revocation is unfinished, and keeps its deadline
+	default: // a new revocation begins
 		m.revokeDeadline = now.Add(member.revocationTimeout())
 	}
 	// If only the epoch changes, the response need not wait for the record. Should the record be lost, the next coordinator takes

@@ -84,15 +84,15 @@ func assignSharePool(assigned [][]partitionID, previous [][]ShareTopic, pool []s
 	p.keepPrevious()
 	p.fillQuotas()
 	p.giveOutRest()
-	for i, member := range members {
-		assigned[member] = append(assigned[member], p.got[i]...)
+	for rank, member := range members {
+		assigned[member] = append(assigned[member], p.got[rank]...)
 	}
 }
 
-// sharePool is the assignment of one pool while it is computed. In its methods, member i is members[i].
+// sharePool is the assignment of one pool while it is computed. A member's "rank" is its position in the field members.
 type sharePool struct {
 	topics   []shareOffer
-	members  []int          // indexes into previous
+	members  []int          // by rank: the member's index in the whole group
 	previous [][]ShareTopic // the previous targets of the whole group
 
 	// With 5 members and 3 partitions, for example, each partition gets 2 members. That makes 6 places: a quota of 1 for each
@@ -103,7 +103,7 @@ type sharePool struct {
 
 	candidates []partitionID       // the partitions that may still have a free place
 	freePlaces map[partitionID]int // how many more members each partition needs
-	got        [][]partitionID     // the partitions of each member so far
+	got        [][]partitionID     // by rank: the member's partitions so far
 }
 
 func newSharePool(topics []shareOffer, partitions []partitionID, members []int, previous [][]ShareTopic) sharePool {
@@ -126,52 +126,54 @@ func newSharePool(topics []shareOffer, partitions []partitionID, members []int, 
 	}
 }
 
-// give gives a partition to member i, unless the partition is full or the member has it already.
-func (p *sharePool) give(i int, partition partitionID) bool {
+// give gives a partition to a member, unless the partition is full or the member has it already.
+func (p *sharePool) give(rank int, partition partitionID) bool {
 	if p.freePlaces[partition] == 0 {
 		return false
 	}
-	isShared := p.membersPerPartition > 1 // otherwise, nobody has a partition with a free place
-	if isShared && slices.Contains(p.got[i], partition) {
+	// isShared only saves the search: if a partition's single place is free, the member cannot have that partition.
+	isShared := p.membersPerPartition > 1
+	if isShared && slices.Contains(p.got[rank], partition) {
 		return false
 	}
 	p.freePlaces[partition]--
-	p.got[i] = append(p.got[i], partition)
+	p.got[rank] = append(p.got[rank], partition)
 	return true
 }
 
 // keepPrevious lets each member keep its previous partitions up to the quota. While extras are left, a member may keep one more.
 func (p *sharePool) keepPrevious() {
-	for i := range p.members {
-		p.keepUpTo(i, p.quota)
+	for rank := range p.members {
+		p.keepUpTo(rank, p.quota)
 	}
 	extrasLeft := p.extras
-	for i := 0; i < len(p.members) && extrasLeft > 0; i++ {
-		p.keepUpTo(i, p.quota+1)
-		if len(p.got[i]) > p.quota {
+	for rank := 0; rank < len(p.members) && extrasLeft > 0; rank++ {
+		p.keepUpTo(rank, p.quota+1)
+		if len(p.got[rank]) > p.quota {
 			extrasLeft--
 		}
 	}
 }
 
-// keepUpTo gives member i its previous partitions, until it has limit partitions.
-func (p *sharePool) keepUpTo(i, limit int) {
+// keepUpTo gives a member its previous partitions, until it has limit partitions.
+func (p *sharePool) keepUpTo(rank, limit int) {
 	for _, topic := range p.topics {
-		for _, n := range topic.partitionsIn(p.previous[p.members[i]]) {
-			if len(p.got[i]) == limit {
+		for _, n := range topic.partitionsIn(p.previous[p.members[rank]]) {
+			if len(p.got[rank]) == limit {
 				return
 			}
-			p.give(i, partitionID{topic.ID, n})
+			p.give(rank, partitionID{topic.ID, n})
 		}
 	}
 }
 
 // fillQuotas fills each member up to the quota. There are enough places for all quotas, so the candidates do not run out.
 func (p *sharePool) fillQuotas() {
-	for i := range p.members {
-		for len(p.got[i]) < p.quota {
-			// Here give fails only for a full partition. If partitions are shared, a member below its quota of 1 has none yet.
-			if given := p.give(i, p.candidates[0]); !given {
+	for rank := range p.members {
+		for len(p.got[rank]) < p.quota {
+			// A refused candidate is full, and can be dropped. give also refuses a shared partition that the member has already, but not
+			// here: with shared partitions the quota is 1, so this member has nothing yet.
+			if given := p.give(rank, p.candidates[0]); !given {
 				p.candidates = p.candidates[1:]
 			}
 		}
@@ -181,9 +183,9 @@ func (p *sharePool) fillQuotas() {
 // giveOutRest gives the remaining places to members that have no extra partition yet.
 func (p *sharePool) giveOutRest() {
 	for _, partition := range p.candidates {
-		for i := 0; i < len(p.members) && p.freePlaces[partition] > 0; i++ {
-			if len(p.got[i]) == p.quota {
-				p.give(i, partition)
+		for rank := 0; rank < len(p.members) && p.freePlaces[partition] > 0; rank++ {
+			if len(p.got[rank]) == p.quota {
+				p.give(rank, partition)
 			}
 		}
 	}

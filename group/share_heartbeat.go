@@ -83,11 +83,19 @@ func (s *shareMembership) heartbeat(now time.Time, r *ShareHeartbeat, response *
 		s.journal.runWhenDurable(s.journal.end(), response, fx)
 		return nil
 	}
+	return s.joinOrStay(now, view, r, response, free, fx)
+}
+
+// joinOrStay continues a checked heartbeat that is not a leave. It stores the member, and responds or holds the response back.
+func (s *shareMembership) joinOrStay(
+	now time.Time, view *cluster.Snapshot, r *ShareHeartbeat, response *shareResponse, free freeMemory, fx *effects,
+) error {
+	known := s.members[r.MemberID] // nil for a new member
 	listsTopics := r.Topics != nil // always true for a join
-	missedResponse := m != nil && r.Epoch != m.epoch
+	missedResponse := known != nil && r.Epoch != known.epoch
 	response.forceAssignment = listsTopics || missedResponse
-	epochReason := r.reasonForNewEpoch(m)
-	m, err := s.putMember(now, r, m, free, fx)
+	epochReason := r.reasonForNewEpoch(known)
+	m, err := s.putMember(now, r, known, free, fx)
 	if err != nil {
 		return err
 	}
@@ -195,18 +203,19 @@ func (s *shareMembership) answerHeartbeat(now time.Time, view *cluster.Snapshot,
 		s.assign(now, view, fx)
 	}
 	result := &response.result
-	// Skip s.reconcile in the usual case that nothing has changed. Outdated targets need it because they may have a deleted topic.
-	targetsOutdated := s.targetEpoch < s.epoch
+	// s.targetEpoch is the group epoch for which the targets were computed.
+	hasNewTarget := m.epoch != s.targetEpoch
+	targetsOutdated := s.targetEpoch < s.epoch // they may then have a deleted topic, which reconcile leaves out
 	assignmentChanged := false
-	if m.epoch != s.targetEpoch || targetsOutdated || response.forceAssignment {
+	if hasNewTarget || targetsOutdated || response.forceAssignment {
 		assignmentChanged = s.reconcile(view, m)
 	}
 	result.HasAssignment = assignmentChanged || response.forceAssignment
 	result.Epoch = m.epoch
 	result.Assignment = m.assigned
 	result.Interval = settings.HeartbeatInterval
-	// Partitions will come soon if some are being initialized, or if a job queue (a group with Gracchus's settings for jobs)
-	// is about to assign again.
+	// A member without partitions should ask again soon if some are being initialized. In a share group that is configured as a job
+	// queue, it should also do so while it waits for new targets.
 	expectsPartitions := s.states.isInitializingNewPartitions() || (s.isJobQueue && targetsOutdated)
 	if len(m.assigned) == 0 && expectsPartitions {
 		result.Interval = min(result.Interval, shareInitializingInterval)

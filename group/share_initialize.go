@@ -13,14 +13,17 @@ import (
 
 // A share group can assign a partition only after the share coordinator has initialized a state for it. The group first lists the
 // partition as initializing, in one record of __consumer_offsets, so that no state is ever left behind. A shareJob then creates the state.
+//
+// A job normally covers only the partitions that are listed as initializing. But states can get lost. So at times, such as after
+// loading, the group sets initializeAllAgain: the next job then covers the initialized partitions too. Existing states stay unchanged.
 
 // initialize remembers the subscribed topics that do not exist yet, and starts a job for the subscribed partitions that
 // need a state. It starts no job while another one is under way, or during the back-off after a failure. The end of that job or
 // back-off sets s.topicsStale, which makes the group call this method again.
 func (s *shareMembership) initialize(now time.Time, subscriptions []shareSubscription, free freeMemory, fx *effects) {
 	view, _ := s.env.topics()
-	bytesForNames := min(s.recordBytesLeft(), int(free))
-	if foundMissingTopics := s.states.rememberMissingSubscriptions(view, s.sortedMembers(), bytesForNames); foundMissingTopics {
+	bytesLeft := min(s.recordBytesLeft(), int(free)) // the names of the missing topics must fit into the record and into memory
+	if foundMissingTopics := s.states.rememberMissingSubscriptions(view, s.sortedMembers(), bytesLeft); foundMissingTopics {
 		s.writePartitionList()
 	}
 	if s.states.job != nil || !s.states.retryAt.IsZero() {
@@ -56,7 +59,7 @@ func (s *shareMembership) startInitialization(now time.Time, subscriptions []sha
 		}
 		s.states.addToInitialization(job, t)
 	}
-	s.states.initializeAllAgain = false
+	s.states.initializeAllAgain = false // addToInitialization has obeyed it
 	if listChanged {
 		s.writePartitionList()
 	}
@@ -92,7 +95,9 @@ func (states *shareStates) addToInitialization(job *shareJob, t *cluster.Topic) 
 		partitions = slices.Concat(partitions, listed.initialized)
 	}
 	for _, n := range partitions {
-		offset := listed.startOffset(n) // 0, or no offset, which leaves the choice to share.auto.offset.reset
+		// A new partition starts at 0 if it was added after the group began to use the topic. Any other partition gets no offset,
+		// which leaves the choice to share.auto.offset.reset.
+		offset := listed.startOffset(n)
 		job.partitions = append(job.partitions, ShareOffset{Topic: t.Name, TopicID: t.ID, Partition: n, Offset: offset})
 	}
 }
@@ -114,7 +119,8 @@ func (s *shareMembership) initializeIfNoMembers(now time.Time, fx *effects) {
 	s.journal.flush(now, fx)
 }
 
-// topicsWithPendingAdditions returns the topics that have added partitions which are not initialized yet.
+// topicsWithPendingAdditions returns the topics that have grown since the group began to use them, and whose added partitions are not
+// all initialized yet.
 func (states *shareStates) topicsWithPendingAdditions(view *cluster.Snapshot) (topics []shareSubscription) {
 	for _, id := range states.listedTopics.ids() {
 		t, exists := view.TopicByID(id)
@@ -122,7 +128,7 @@ func (states *shareStates) topicsWithPendingAdditions(view *cluster.Snapshot) (t
 			continue
 		}
 		listed := states.listedTopics[id]
-		addedCount := int(partitionCount(t) - listed.firstAdded)
+		addedCount := int(partitionCount(t) - listed.firstAdded) // firstAdded is the number of the first added partition
 		initializedCount := listed.countInitializedFrom(listed.firstAdded)
 		if initializedCount < addedCount {
 			topics = append(topics, shareSubscription{topic: t})

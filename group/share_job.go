@@ -8,7 +8,10 @@ import (
 )
 
 // The share coordinator stores a state for each partition that a share group reads. The group changes these states with jobs, one
-// job at a time. Either the group itself starts a job, or an operator's request does.
+// job at a time. Either the group itself starts a job, or an operator's request does. s.states has the current job, and the group's list
+// of the partitions that have a state.
+//
+// The methods here do no I/O. s.journal queues the group's records for __consumer_offsets, and fx collects writes and other actions.
 
 // shareJob is the action that changes states at the share coordinator. It runs as soon as the group's records about the change
 // are durable. It sends its requests (share_job_run.go), and endJob takes the results.
@@ -69,21 +72,17 @@ func (s *shareMembership) startJob(now time.Time, job *shareJob, fx *effects) {
 // endJob applies the results of a job. If mustDeleteGroup is true, the caller must delete the group and respond to the operator.
 func (s *shareMembership) endJob(now time.Time, job *shareJob, fx *effects) (mustDeleteGroup bool) {
 	s.states.job = nil
-	s.topicsStale = true
-	if err := job.anyError(); err == nil {
-		s.states.wait = 0
+	s.topicsStale = true // makes the next heartbeat look for partitions to assign or to initialize
+	if err := job.anyError(); err != nil {
+		s.noteJobFailure(now, job.kind, err, fx)
 	} else {
-		if job.kind == shareInitialize {
-			// The failed job may have been the one that was to initialize all partitions again. Let the next job do that.
-			s.states.initializeAllAgain = true
+		s.states.retryBackoff = 0
+		if job.endsGroup {
+			return true
 		}
-		s.retryLater(now)
-		fx.Do(shareFailed{err})
 	}
-	if job.endsGroup && job.anyError() == nil {
-		return true
-	}
-	if job.err == nil { // even if some partitions have failed, the results of the others count
+	failedAsWhole := job.err != nil
+	if !failedAsWhole { // even if some partitions have failed, the results of the others count
 		if changed := s.states.applyResults(job); changed {
 			s.writePartitionList()
 			s.assignedAt = time.Time{} // the next assignment need not wait for the assignment interval
@@ -98,6 +97,17 @@ func (s *shareMembership) endJob(now time.Time, job *shareJob, fx *effects) (mus
 	return false
 }
 
+// noteJobFailure logs the error of a job that has failed wholly or in part, and prepares another attempt.
+func (s *shareMembership) noteJobFailure(now time.Time, kind shareJobKind, err error, fx *effects) {
+	if kind == shareInitialize {
+		// Most initializations cover only new partitions. Some cover all, to recreate lost states, such as the first one after the group
+		// was loaded. The failed job may have been of either sort, so the next one covers all.
+		s.states.initializeAllAgain = true
+	}
+	s.retryLater(now)
+	fx.Do(shareFailed{err})
+}
+
 // minShareRetry is the wait after the first job that fails. It doubles up to
 // group.share.initialize.retry.interval.ms.
 const minShareRetry = time.Second
@@ -105,8 +115,8 @@ const minShareRetry = time.Second
 // retryLater begins a back-off, unless one is running. The back-offs grow up to a limit, until a job succeeds.
 func (s *shareMembership) retryLater(now time.Time) {
 	if states := &s.states; states.retryAt.IsZero() {
-		states.wait = backoff.Policy{First: minShareRetry, Max: s.env.Broker.Share.InitializeRetry}.Next(states.wait)
-		states.retryAt = now.Add(states.wait)
+		states.retryBackoff = backoff.Policy{First: minShareRetry, Max: s.env.Broker.Share.InitializeRetry}.Next(states.retryBackoff)
+		states.retryAt = now.Add(states.retryBackoff)
 	}
 }
 
@@ -141,7 +151,7 @@ func (states *shareStates) applyResults(job *shareJob) (changed bool) {
 func (s *shareMembership) releaseHeldHeartbeats(now time.Time, fx *effects) {
 	hasHeldHeartbeats := !s.answerHeldAt.IsZero()
 	if view, ready := s.env.topics(); ready && hasHeldHeartbeats {
-		// With this empty cause, updateEpoch begins a new group epoch only if the assignable partitions or the assignor have changed.
+		// The job may have made more partitions assignable. If so, begin a new group epoch, which leads to a new assignment.
 		var noMemberChange cause
 		s.updateEpoch(shareSubscriptions(view, s.sortedMembers()), noMemberChange, fx)
 		s.answerHeldHeartbeats(now, fx)

@@ -46,7 +46,9 @@ type shareMembership struct {
 	queueHasPartialTargets bool // the job queue is so large that its members do not get all partitions
 
 	// The share coordinator keeps a state for each partition. A partition can be assigned only after that state is initialized.
-	// The response to a heartbeat may be held back for a while, to wait for that.
+	// Heartbeats start the initialization, and their responses may be held back for a while to wait for it. A group without members
+	// has no heartbeats, so it calls initializeIfNoMembers after each event that may leave partitions to initialize.
+	// An operator can delete states. If that fails or is interrupted, resumeStateDeletion continues it.
 	states       shareStates
 	answerHeldAt time.Time // when the held heartbeats get their responses; zero if there are none
 
@@ -186,8 +188,8 @@ func (s *shareMembership) expire(now time.Time, fx *effects) {
 	}
 }
 
-// applyTopicChange is the step after a topic of the group was created, expanded or deleted. It only updates s.states, which lists
-// the partitions that have a state. The next heartbeat updates the assignments.
+// applyTopicChange is the step after a topic of the group was created, expanded or deleted. It deals with the states of the topic's
+// partitions, and leaves the assignments to the next heartbeat.
 func (s *shareMembership) applyTopicChange(now time.Time, change *coordinator.MetadataChange, fx *effects) {
 	s.states.revision++                                      // makes the coordinator update its index of the groups by topic
 	if len(change.Deleted) > 0 && s.journal.failure == nil { // no records may be added while writes fail
@@ -246,7 +248,7 @@ func (s *shareMembership) loaded(now time.Time, fx *effects) {
 		s.restartSession(now, m)
 	}
 	s.states.initializeAllAgain = true // the next initialization covers all subscribed partitions, in case their states were lost
-	s.resumeDeletion(now, fx)
+	s.resumeStateDeletion(now, fx)
 	s.initializeIfNoMembers(now, fx)
 }
 
@@ -265,7 +267,7 @@ func (s *shareMembership) tick(now time.Time, fx *effects) {
 	if deadlinePassed(s.states.retryAt, now) { // the pause after a failed change of states is over
 		s.states.retryAt = time.Time{}
 		s.topicsStale = true
-		s.resumeDeletion(now, fx)
+		s.resumeStateDeletion(now, fx)
 		s.initializeIfNoMembers(now, fx)
 	}
 	s.journal.flush(now, fx)

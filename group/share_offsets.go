@@ -19,6 +19,8 @@ import (
 // share group. The share coordinators store those offsets, in one "state" for each partition. A change therefore has two parts.
 // First, a step of the group's state machine (a shareStep) starts a shareJob. Then the job changes the states at the share
 // coordinators, and the request waits for it. If ctx ends first, the error is kerr.NotCoordinator, and the change may still take effect.
+//
+// Shares.states is the client of the share coordinators. shareMembership.states is one group's own list of its partitions with a state.
 
 // ErrShareGroup is the error of Coordinator.DeleteGroup for a share group. The caller must use Shares.Delete instead.
 var ErrShareGroup = apierror.New(kerr.GroupIDNotFound, "The group is a share group.")
@@ -93,7 +95,7 @@ func distinctPartitions(list []ShareOffset) (distinct []ShareOffset, places []in
 // operate runs the function begin as a step, unless the group has members or cannot be changed now. If that step has started the
 // job, operate waits for the job's result. Otherwise it returns the step's error, which is nil if there was nothing to do.
 func (s *Shares) operate(ctx context.Context, id string, ifMissing missingGroupRule, job *shareJob, begin shareStep) error {
-	if id == "" || len(id) > coordinator.MaxString {
+	if !isValidShareGroupID(id) {
 		return kerr.InvalidGroupID
 	}
 	result := make(chan error, 1)
@@ -118,8 +120,7 @@ func (s *Shares) operate(ctx context.Context, id string, ifMissing missingGroupR
 	}
 }
 
-// errNothingToAlter means that a request has no offsets, and its group does not exist. It never reaches the client.
-var errNothingToAlter = errors.New("there is no offset to alter")
+func isValidShareGroupID(id string) bool { return id != "" && len(id) <= coordinator.MaxString }
 
 // AlterOffsets handles an AlterShareGroupOffsets request for partitions that exist. It creates the group
 // if necessary, and puts the result of each offset into its Err. The returned error is for the whole request, and wraps
@@ -147,7 +148,7 @@ func (s *Shares) AlterOffsets(ctx context.Context, id string, offsets []ShareOff
 // alter sets the start offsets, with a state epoch of at least minEpoch.
 func (s *Shares) alter(ctx context.Context, id string, offsets []ShareOffset, minEpoch int32) error {
 	if len(offsets) == 0 {
-		return s.checkAlterable(ctx, id)
+		return s.checkAlterable(id)
 	}
 	distinct, places := distinctPartitions(offsets)
 	job := &shareJob{kind: shareReplace, partitions: distinct}
@@ -164,13 +165,14 @@ func (s *Shares) alter(ctx context.Context, id string, offsets []ShareOffset, mi
 }
 
 // checkAlterable handles a request without offsets. It only checks an existing group, and does not create a missing one.
-func (s *Shares) checkAlterable(ctx context.Context, id string) error {
-	startNoJob := func(time.Time, *shareMembership, freeMemory, *effects) error { return nil }
-	err := s.operate(ctx, id, failIfMissing(errNothingToAlter), &shareJob{}, startNoJob)
-	if err == errNothingToAlter {
-		return nil
+func (s *Shares) checkAlterable(id string) error {
+	if !isValidShareGroupID(id) {
+		return kerr.InvalidGroupID
 	}
-	return err
+	succeedIfMissing := missingGroupRule{create: false, err: nil}
+	return s.runStep(id, succeedIfMissing, func(_ time.Time, m *shareMembership, _ freeMemory, _ *effects) error {
+		return m.operatorRefusal()
+	})
 }
 
 var errNoShareOffsets = apierror.New(kerr.UnknownTopicOrPartition, "There is no offset information to delete.")
@@ -188,6 +190,7 @@ func (s *Shares) DeleteOffsets(ctx context.Context, id string, topics []protocol
 				results[topic] = nil
 			}
 		}
+		// The request may repeat a topic. Going through the group's own list gives the job each topic once.
 		for _, topic := range m.states.listedTopics.ids() {
 			if _, requested := results[topic]; requested {
 				job.topics = append(job.topics, topic)

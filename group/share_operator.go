@@ -82,8 +82,8 @@ func (s *shareMembership) deleteTopics(now time.Time, job *shareJob, fx *effects
 	s.startJob(now, job, fx)
 }
 
-// resumeDeletion continues a deletion that has failed, or that another coordinator has begun.
-func (s *shareMembership) resumeDeletion(now time.Time, fx *effects) {
+// resumeStateDeletion continues a deletion that has failed, or that another coordinator has begun.
+func (s *shareMembership) resumeStateDeletion(now time.Time, fx *effects) {
 	job := &shareJob{kind: shareDelete}
 	for _, id := range s.states.listedTopics.ids() {
 		if s.states.listedTopics[id].deleting {

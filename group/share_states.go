@@ -20,9 +20,9 @@ type shareStates struct {
 	// group is loaded, when it gets its first member, and after a failed initialization.
 	initializeAllAgain bool
 
-	job     *shareJob     // the job that is under way, or nil
-	retryAt time.Time     // after a failed job, the group starts no job of its own before this time; otherwise zero
-	wait    time.Duration // the current back-off between failed jobs
+	job          *shareJob     // the job that is under way, or nil
+	retryAt      time.Time     // after a failed job, the group starts no job of its own before this time; otherwise zero
+	retryBackoff time.Duration // the current back-off between failed jobs
 }
 
 // recount updates states.memory and states.revision. Call it after each change of states.listedTopics or states.missingTopics.

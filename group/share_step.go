@@ -14,7 +14,7 @@ import (
 // I/O: it adds writes and responses to fx, which are carried out afterwards. It changes nothing if it returns an error.
 type shareStep func(now time.Time, m *shareMembership, free freeMemory, fx *effects) error
 
-// missingGroupRule says what a request does if its group does not exist: it either creates the group, or fails with err.
+// missingGroupRule says what a request does if its group does not exist: it either creates the group, or returns err.
 type missingGroupRule struct {
 	create bool
 	err    error

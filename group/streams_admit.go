@@ -35,9 +35,9 @@ func (s *streamsMembership) admit(r *StreamsHeartbeatRequest, free freeMemory, f
 	if err := s.checkAvailable(); err != nil {
 		return a, err
 	}
-	var growth memorySize
+	var topologyGrowth memorySize // 0 unless the sender is the first member
 	if len(s.members.byID) == 0 {
-		a.layout, growth, err = s.admitTopology(r.checked)
+		a.layout, topologyGrowth, err = s.admitTopology(r.checked)
 	} else {
 		s.updateLayout(fx)
 		err = s.checkAgainstTopology(a.member, r)
@@ -45,24 +45,32 @@ func (s *streamsMembership) admit(r *StreamsHeartbeatRequest, free freeMemory, f
 	if err != nil {
 		return a, err
 	}
-	if a.member != nil {
+	if a.isFromMember() {
 		a.profile = a.member.streamsProfile
 	}
 	r.applyTo(&a.profile)
-	if a.member != nil && a.member.streamsProfile.equal(&a.profile) {
-		return a, nil // the profile is unchanged, so it needs no new record and no more memory
+	if a.isFromMember() && a.member.streamsProfile.equal(&a.profile) {
+		return a, nil // neither the topology nor the profile changes, so the group does not grow
 	}
-	// The profile is stored as one record, which must fit into __consumer_offsets.
-	size := int(a.profile.size()) + len(r.MemberID)
+	profileGrowth, err := s.admitProfile(r.MemberID, &a)
+	if err != nil {
+		return a, err
+	}
+	return a, s.checkGrowth(s.size(), topologyGrowth+profileGrowth, free, fx)
+}
+
+// admitProfile checks that a new or changed profile fits into one record of __consumer_offsets. growth is the memory that it adds.
+func (s *streamsMembership) admitProfile(memberID string, a *admission) (growth memorySize, err error) {
+	size := int(a.profile.size()) + len(memberID)
 	if limit := s.limits.Env.recordLimit(s.groupID); size > limit {
-		return a, apierror.New(kerr.InvalidRequest,
+		return 0, apierror.New(kerr.InvalidRequest,
 			"The member's ids and tags have %d bytes, but max.message.bytes of __consumer_offsets leaves room for %d.", size, limit)
 	}
-	growth += streamsMemberSize(r.MemberID, &a.profile)
-	if a.member != nil {
+	growth = streamsMemberSize(memberID, &a.profile)
+	if a.isFromMember() {
 		growth -= a.member.memory()
 	}
-	return a, s.checkGrowth(s.size(), growth, free, fx)
+	return growth, nil
 }
 
 // findSender finds the member that sends a heartbeat, including one that leaves. For a join it returns nil if the member is new.

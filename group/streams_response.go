@@ -31,14 +31,14 @@ func (s *streamsMembership) advance(
 		EndpointEpoch: r.EndpointEpoch,
 		MissingTopics: s.layout.creatable(s.limits.Env),
 	}
-	sendsTasks := tasksChanged || r.Epoch == joinEpoch || s.mayHaveMissedTasks(m, r)
+	sendsTasks := tasksChanged || r.Epoch == joinEpoch || s.mustResendTasks(m, r)
 	if sendsTasks {
 		result.Tasks = new(bySubtopology(m.assigned))
 	}
-	// Do not confirm the connection if the member reports a wrong number of tasks, and does not get its tasks now. An unconfirmed
-	// member is checked again at its next heartbeat.
-	memberHasItsTasks := sendsTasks || !r.showsWrongTaskCount(m)
-	if memberHasItsTasks {
+	// A member that lacks some tasks does not get them now if new targets are due anyway. Its connection then stays unconfirmed, so
+	// that its next heartbeat is checked again.
+	stillLacksTasks := !sendsTasks && r.showsWrongTaskCount(m)
+	if !stillLacksTasks {
 		m.confirmedConnection = r.Connection
 	}
 	table := s.currentEndpoints() // says which member's endpoint serves which partitions; nil if it is not available yet
@@ -50,11 +50,11 @@ func (s *streamsMembership) advance(
 	return result, max(m.awaitedPosition, table.position)
 }
 
-// mayHaveMissedTasks reports whether a member must be sent its tasks again although they have not
+// mustResendTasks reports whether a member must be sent its tasks again although they have not
 // changed. The last response on its previous connection may have been lost, and Kafka Streams does
 // not ask for that response again. If the member merely lacks some tasks and new targets are due anyway, it
 // can wait for the new targets.
-func (s *streamsMembership) mayHaveMissedTasks(m *streamsMember, r *StreamsHeartbeatRequest) bool {
+func (s *streamsMembership) mustResendTasks(m *streamsMember, r *StreamsHeartbeatRequest) bool {
 	switch {
 	case r.Connection == m.confirmedConnection: // no response can have been lost
 		return false

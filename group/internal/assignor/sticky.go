@@ -40,25 +40,28 @@ func Sticky(a *Application) (active, standby [][]Partition) {
 		return nil, nil
 	}
 	s := &sticky{processes: newProcesses(a.Members), previous: previousHolders(a)}
+	taskCounts := a.Tasks
 	total := 0
-	for _, n := range a.Tasks {
+	for _, n := range taskCounts {
 		total += int(n)
 	}
 	const withState, withoutState = true, false
 	tasks := a.appendTasks(make([]Partition, 0, total), withState) // stateful tasks come first, so that they are spread evenly
 	statefulCount := len(tasks)
 	tasks = a.appendTasks(tasks, withoutState)
+
+	// A "copy" of a task is the active task or one of its standbys. For each copy per task, placeCopies appends a table to s.holders.
+	// Such a table, of the type owners, has one slot for each task, with the member that holds the copy.
 	const activesPerTask = 1
-	s.placeCopies(tasks, a.Tasks, activesPerTask)
+	s.placeCopies(tasks, taskCounts, activesPerTask)
 
 	otherProcesses := len(s.byProcess) - 1 // all but the one that has the active task
 	if standbysPerTask := min(a.Standbys, otherProcesses); standbysPerTask > 0 {
 		stateful := tasks[:statefulCount]
 		shuffle(stateful)
-		s.placeCopies(stateful, a.Tasks, standbysPerTask)
+		s.placeCopies(stateful, taskCounts, standbysPerTask)
 	}
 
-	// Each table maps the tasks to members. There is one for the active tasks, and one for each standby.
 	activeTable, standbyTables := s.holders[0], s.holders[1:]
 	standby = make([][]Partition, len(a.Members))
 	for _, table := range standbyTables {
@@ -104,7 +107,7 @@ func previousHolders(a *Application) []owners {
 			if subtopology < 0 || t.Index < 0 || t.Index >= a.Tasks[subtopology] { // the task does not exist
 				continue
 			}
-			if free := freeSlot(tables, t); free != nil {
+			if free := freeSlot(tables, t); free != nil { // the task's slot in the first table that has no holder for it yet
 				*free = int32(member)
 			}
 		}
