@@ -46,17 +46,10 @@ func (l *LowWater) Collect(socket uintptr, n int) Arrival {
 		if ended {
 			return Ended
 		}
-		if have == last { // readable below the mark, and nothing more has come
+		if have == last { // the previous pass found the socket readable, and only a full buffer is left as the reason
 			return Full
 		}
-		if l.bytes != n {
-			// Setting a mark makes the kernel grow the receive buffer just enough for it, and the buffer never shrinks. So set a
-			// higher mark first, to leave spare room in the buffer. A quarter more is for the overhead of packets. Two packets
-			// more are needed because TCP treats a window smaller than a packet as closed.
-			l.set(socket, n+n/4+2*maxPacket)
-			l.set(socket, n)
-		}
-		if l.bytes != n { // the kernel has refused the mark
+		if ok := l.setWithSpareRoom(socket, n); !ok {
 			return Full
 		}
 		announceWindow(socket) // tells the sender that the buffer has grown
@@ -65,6 +58,19 @@ func (l *LowWater) Collect(socket uintptr, n int) Arrival {
 		}
 		last = have
 	}
+}
+
+// setWithSpareRoom sets the mark to n, and makes the receive buffer somewhat larger. It returns false if the kernel refuses the mark.
+func (l *LowWater) setWithSpareRoom(socket uintptr, n int) (ok bool) {
+	if l.bytes == n {
+		return true
+	}
+	// Setting a mark makes the kernel grow the receive buffer just enough for it, and the buffer never shrinks. So set a
+	// higher mark first. A quarter more is for the overhead of packets. Two packets more are needed because TCP treats a window
+	// smaller than a packet as closed.
+	l.set(socket, n+n/4+2*maxPacket)
+	l.set(socket, n)
+	return l.bytes == n // set changes l.bytes only if the kernel accepts the mark
 }
 
 // Reset is called when all expected data has arrived.

@@ -16,18 +16,20 @@ import (
 // context does not interrupt it.
 const MaxExactPause = 2 * time.Millisecond
 
-// Rule sets the steps and pauses for one kind of work. The work between two pauses is a "round", which normally has one step. By
-// default a pause lasts as long as one step. On a busy host the steps take longer, so the producers get longer pauses too.
+// Rule sets the steps and pauses for one kind of work. By default a pause follows each step, and lasts as long as the step took. On a
+// busy host the steps take longer, so the producers get longer pauses too.
 type Rule struct {
-	// A step ends when it has reached both of these.
+	// A step is an amount of work that reaches both of these.
 	StepBytes int
 	StepTime  time.Duration
-	// Steps is the number of steps in a round; 0 means 1. More steps make the pauses rarer, but not longer.
-	Steps int
 
 	// These bound the length of a pause. Zero means no bound.
 	MinPause, MaxPause time.Duration
-	MinRate, MaxRate   int64 // bytes a second, over one step and one pause; with Steps > 1, the real rate is higher
+	MinRate, MaxRate   int64 // bytes a second, over one step and its pause
+
+	// Steps makes the pauses rarer, but not longer; 0 means 1. With Steps = 4 and StepBytes = 1 MiB, a pause comes after 4 MiB, and
+	// is as long as for 1 MiB. Three of four pauses are thus left out, so the work can exceed MaxRate.
+	Steps int
 }
 
 // Transfer is the rule for work that keeps a processor busy with moving bytes.
@@ -70,7 +72,7 @@ type Pacer struct {
 	sincePause Work
 }
 
-// GiveWay counts the work w, and sleeps if w completes a round. It does nothing unless producers are active.
+// GiveWay counts the work w, and sleeps if a pause is due. It does nothing unless producers are active.
 func (p *Pacer) GiveWay(ctx context.Context, producers *Producers, r *Rule, w Work) {
 	if !producers.Active() {
 		return
@@ -91,9 +93,10 @@ func (p *Pacer) Add(w Work) {
 	p.sincePause.Arrived += w.Arrived
 }
 
-// Next checks whether the work since the last pause completes a round. If so, it starts a new round, and returns the pause for a
-// step of the mean size. Urgent work (see Work.Urgent) need not reach StepTime, and gets no pause.
+// Next checks whether the work since the last pause amounts to r.Steps steps, a "round". If so, it starts a new round, and returns the
+// pause for one step. Urgent work (see Work.Urgent) need not reach StepTime, and gets no pause.
 func (p *Pacer) Next(r *Rule) (pause time.Duration, roundEnded bool) {
+	// Single steps are not tracked. Divide the work into equal parts, and test whether one part is a whole step.
 	steps := max(r.Steps, 1)
 	meanStep := p.sincePause
 	meanStep.Bytes /= steps
