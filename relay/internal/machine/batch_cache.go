@@ -10,8 +10,12 @@ import (
 
 // batchCache keeps the batches that a relay partition has read last, decompressed.
 //
-// It has two generations. New batches go into the young one. When that is full or generationMS old, the generations rotate: the old
-// one is dropped, and the young one becomes the old one.
+// It has two generations. New batches go into the young one. A rotation drops the old generation, and makes the young one old.
+// Batches leave the cache for three reasons:
+//
+//   - Size: the generations rotate when the young one is full (rotateIfFull before each batch, addBuffer after each read).
+//   - Age: they rotate when the young one is generationMS old (expire).
+//   - Memory: makeRoomForLargeBatch drops the old generation early, and shrink drops nearly everything.
 type batchCache struct {
 	young, old   generation
 	youngSinceMS int64 // when the young generation's age starts to count; 0 until expire sets it
@@ -73,7 +77,7 @@ func (c *batchCache) add(b *indexedBatch) {
 	i, _ := slices.BinarySearch(g.ends, b.end)
 	g.ends = slices.Insert(g.ends, i, b.end)
 	g.batches = slices.Insert(g.batches, i, b)
-	pointsIntoBuffer := !b.broken && b.codec == record.None
+	pointsIntoBuffer := !b.broken && b.codec == record.None // a compressed or unreadable (broken) batch has memory of its own
 	if pointsIntoBuffer { // addBuffer counts its memory
 		return
 	}
@@ -137,6 +141,7 @@ func (c *batchCache) expire(nowMS int64, e *Effects) {
 	c.retired = nil
 	c.retiredBytes = 0
 	// While the cache has anything, ask for another Step, so that it also empties in an idle partition.
+	// The old generation can have batches but no bytes, because their buffer may be in a younger generation.
 	isEmpty := c.bytes() == 0 && len(c.old.batches) == 0
 	if !isEmpty {
 		c.youngSinceMS = cmp.Or(c.youngSinceMS, nowMS)

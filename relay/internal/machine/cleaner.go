@@ -72,7 +72,7 @@ func (c *cleaner) hasCheckpointWork() bool {
 func (c *cleaner) emptyOldSegments(nowMS int64, e *Effects) error {
 	if hasPayloads := c.state.Usage.Below(c.newStartOffset) > 0; hasPayloads {
 		e.wakeAt(nowMS)
-		return c.move(nowMS)
+		return c.continuePass(nowMS)
 	}
 	wouldDeleteCheckpoint := c.journal.checkpointOffset < c.newStartOffset
 	if c.hasCheckpointWork() || wouldDeleteCheckpoint {

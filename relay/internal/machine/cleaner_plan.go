@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/gracchus-mq/gracchus/relay/internal/state"
+
 // This file decides how many old segments of a relay partition are worth freeing. They may have "payloads": records that the relay
 // still needs. The cleaner must first move those, which means to write them again at the end of the log.
 //
@@ -34,8 +36,8 @@ func (c *cleaner) listSegments(nowMS int64) {
 	}
 }
 
-// plan chooses the highest new start offset that frees at least twice as many bytes as the cleaner must write for it. If there is
-// one, it sets c.newStartOffset and the phase moving.
+// plan looks for a new log start offset. The candidates are the ends of the zones that the relay has read completely. If some are
+// worth the work, plan stores the highest in c.newStartOffset, and lets the cleaner begin to move payloads.
 func (c *cleaner) plan(nowMS int64, e *Effects) {
 	if c.listedAtMS != nowMS { // plan only with a list of segments that listSegments has just made
 		e.wakeAt(c.listedAtMS + planEveryMS)
@@ -46,33 +48,43 @@ func (c *cleaner) plan(nowMS int64, e *Effects) {
 		return
 	}
 	zones := c.state.Usage.Zones()
+	startOffset := zones[0].Base // the state drops the zones that the cleaner has freed
 	laterSegments := c.segments
-	var freedBytes, movedBytes int64 // the totals below the candidate
-	// The candidates are the ends of the zones that the relay has read completely. A zone ends where the next one begins.
+	var freedBytes int64 // the whole size of the segments below the candidate
+	var movedBytes int64 // the size of the payloads in them
 	for i := 0; i+1 < len(zones) && zones[i+1].Base <= c.state.Position; i++ {
 		zone := zones[i]
 		nextZone := zones[i+1]
-		candidate := nextZone.Base
+		candidate := nextZone.Base // a zone ends where the next one begins
 		sealedAtMS := nextZone.StartedMS
 		if zone.Payloads > 0 && IsInPeriod(nowMS, sealedAtMS, settleMS) { // its records may still finish by themselves
 			e.wakeAt(sealedAtMS + settleMS)
 			return // an earlier candidate that was chosen stays chosen
 		}
 		var segmentBytes int64
-		segmentBytes, laterSegments = sumSegments(laterSegments, zones[0].Base, candidate)
+		segmentBytes, laterSegments = sumSegments(laterSegments, startOffset, candidate)
 		freedBytes += segmentBytes
-		const typicalOverhead = moveOverhead / 2 // an estimate; moveOverhead is the most that a move adds to a payload
-		// zone.Bytes counts only the payloads, which must be moved.
-		movedBytes += zone.Bytes + int64(zone.Payloads)*typicalOverhead
-		writtenBytes := movedBytes
-		if c.journal.checkpointOffset < candidate { // the last checkpoint of the state would be deleted, so a new one must be written
-			writtenBytes += c.state.CheckpointBytes()
-		}
-		if freedBytes > 0 && 2*writtenBytes <= freedBytes {
+		movedBytes += bytesToMove(zone)
+		if c.isWorthFreeing(candidate, freedBytes, movedBytes) {
 			c.phase = moving
 			c.newStartOffset = candidate
 		}
 	}
+}
+
+// bytesToMove estimates how many bytes the cleaner must write to move the payloads of a zone.
+func bytesToMove(zone state.Zone) int64 {
+	const typicalOverhead = moveOverhead / 2 // moveOverhead is the most that a move adds to a payload
+	return zone.Bytes + int64(zone.Payloads)*typicalOverhead
+}
+
+// isWorthFreeing reports whether a new start offset frees at least twice as many bytes as the cleaner must write for it.
+func (c *cleaner) isWorthFreeing(newStartOffset, freedBytes, movedBytes int64) bool {
+	writtenBytes := movedBytes
+	if c.journal.checkpointOffset < newStartOffset { // the last checkpoint of the state would be deleted, so a new one is needed
+		writtenBytes += c.state.CheckpointBytes()
+	}
+	return freedBytes > 0 && 2*writtenBytes <= freedBytes
 }
 
 // sumSegments returns the size of the segments up to the offset end, and the segments after them. It does not count segments that

@@ -6,7 +6,8 @@ import (
 )
 
 // A Machine leads one relay partition. It holds records back (they are "pending"), and then sends a copy of each to its target topics.
-// It works in calls of Machine.Step.
+// It works in calls of Machine.Step. It stores its state in the partition's own log, in control records: usually only the changes,
+// and now and then a checkpoint of the whole state.
 
 // Config has what a Machine needs.
 type Config struct {
@@ -15,8 +16,8 @@ type Config struct {
 	Log       Log
 	// Partitions returns the number of partitions of a topic, or 0 if this broker does not know it.
 	Partitions func(topic string) int32
-	// Pressure reports which memory limits of the broker are exceeded. growth is by how many bytes this partition's cache has
-	// grown in the current Step. The broker's usage does not include them yet; the broker learns of them from Counts.
+	// Pressure reports which memory limits of the broker are exceeded. The broker measures a partition only between Steps. So the
+	// Machine passes growth: the bytes by which its cache of records has grown in the current Step.
 	Pressure func(growth int64) Pressure
 	// Reserve waits until this Step may hold records of the given size. The Machine calls it before
 	// it decompresses or compresses, and for records above UnreservedBytes. A reservation lasts
@@ -28,12 +29,15 @@ type Config struct {
 
 // Pressure says which limits all relay partitions of a broker have exceeded together.
 type Pressure struct {
-	// Pending means that pending records and copies use too much memory. A Machine with at least manyCopies unwritten copies
-	// then makes no new ones. That is rare, because the broker refuses new records long before this limit. But copies can still
-	// pile up in two ways. One record can have many failing targets. And the broker accepts decisions even beyond its limits, while
-	// a decision with an unknown id, or one that contradicts an earlier one, becomes a copy for the failed topic.
+	// Pending means that pending records and copies use too much memory. A Machine with at least manyCopies unwritten copies then
+	// makes no new ones. That is rare, because the broker refuses new records long before this limit. But copies can still pile up in
+	// two ways:
+	//
+	//   - One record can have many failing targets.
+	//   - Producers may commit, roll back or cancel pending records even beyond the limits. If such a request names an unknown
+	//     record, or contradicts an earlier request, it is copied to the topic that collects failures.
 	Pending bool
-	// Cached means that cached payloads use too much memory. A Machine then drops its cache after
+	// Cached means that cached records use too much memory. A Machine then drops its cache after
 	// each Step.
 	Cached bool
 }
@@ -43,10 +47,10 @@ const manyCopies = 1 << 14
 
 // Limits are sizes in bytes, and the resolution of timers. Tests lower them.
 type Limits struct {
-	WorkBytes   int   // the size of the records that one call of Step reads or moves
+	WorkBytes   int   // the size of the records that one call of Step handles
 	ChangeBytes int   // the size of the changes of the state in one control record
 	Batch       int   // the size of a batch of copies
-	LargeBatch  int   // a pending record is moved out of a batch whose decompressed size exceeds this
+	LargeBatch  int   // above this decompressed size, the pending records of a batch are appended again in small batches
 	Checkpoint  int64 // the minimum growth of the log between two checkpoints
 	// TickMS is the resolution of timers. Those that are due in one tick share a control batch and a batch of copies.
 	TickMS int64

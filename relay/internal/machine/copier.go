@@ -14,6 +14,11 @@ import (
 // A relay topic passes its records on to target partitions, as "copies". Each target has a queue with references to the originals
 // (state.Copy). The first ones form its "open batch", which already has a producer id and a sequence number. This file builds the
 // bytes of these batches. A draft is one such batch while it is being built.
+//
+// The finished batch goes to the target's "lane", which keeps the state of the attempts to send.
+//
+// A relay can hold a record back until its producer commits it or rolls it back. If that takes too long, the relay asks the
+// application with a special copy, a "check".
 
 // copier builds the open batches of queues. It reads each copy's record, and adds the broker's headers.
 type copier struct {
@@ -88,7 +93,7 @@ func (c *copier) add(d *draft, m *message, nowMS int64) {
 	c.headers = append(c.headers[:0], record.Header{Key: sourceKey, Value: c.text})
 	switch next.Kind() {
 	case state.Routed: // an ordinary copy needs no further header
-	case state.Check: // the copy asks a producer to commit or roll back the record
+	case state.Check: // the lane notes the record, because the wait for an answer begins once the check is written
 		c.headers = append(c.headers, record.Header{Key: checkKey, Value: strconv.AppendInt(nil, int64(next.CheckCount()), 10)})
 		h, _ := header.Parse(m.Record) // the headers were validated when the relay first read the record
 		d.lane.built.checks = append(d.lane.built.checks, checkedMessage{state.IDOf(h.ID), m.sourceOffset})

@@ -8,14 +8,20 @@ import (
 )
 
 // The relay has a queue of copies (records to pass on) for each target partition, and a "lane" with the state of its attempts to send
-// them. This file "opens" the next batch of each lane: it fixes the batch's copies and producer sequence, and saves that choice in the
-// relay's own log. The lane then waits in d.committing until the choice is committed, so that a new leader would send the same batch.
+// them. This file "opens" the next batch of each lane: it fixes the batch's copies and producer sequence. d.journal saves that choice
+// in the relay's own log, so that a new leader would send the same batch. Unless a lane waits for the result of a request (a Send),
+// it is:
+//
+//   - inactive: its queue is empty;
+//   - runnable: it can open a batch, or repeat one;
+//   - committing: it waits until the opening of its batch is committed, at lane.awaitedHighWatermark; or
+//   - paused: it backs off after a failure.
 
 const (
 	// The bytes of the batches under way are limited to batchesUnderWay * Limits.Batch, separately for first attempts and for retries.
 	batchesUnderWay = 16
-	// stepNotSaved is the awaitedHighWatermark of a lane from the opening of its batch until the journal has saved that change.
-	stepNotSaved = 0
+	// openingNotSaved stands in for lane.awaitedHighWatermark until the opening is in the log, and its offset is known.
+	openingNotSaved = 0
 )
 
 // openBatches opens and builds the next batches, and saves the changes of the state that they need.
@@ -41,7 +47,7 @@ func (d *dispatcher) openBatches(nowMS int64, e *Effects) error {
 	for i := range toBuild {
 		l := toBuild[i].lane
 		// A newly opened batch waits for the change that was just saved. A repeated batch keeps its value.
-		if l.awaitedHighWatermark == stepNotSaved {
+		if l.awaitedHighWatermark == openingNotSaved {
 			l.awaitedHighWatermark = d.journal.endOffset
 		}
 	}
@@ -54,8 +60,8 @@ func (d *dispatcher) prepareRunnable(nowMS int64, e *Effects) (drafts, error) {
 	d.runnable = nil
 	var toBuild drafts
 	for i, l := range lanes {
-		l.byteCounter = d.byteCounterFor(l)
-		room := batchesUnderWay*d.limits.Batch - *l.byteCounter
+		l.bytesUnderWay = d.counterFor(l)
+		room := batchesUnderWay*d.limits.Batch - *l.bytesUnderWay
 		if room <= 0 { // the lane waits until the result of some Send frees bytes
 			d.runnable = append(d.runnable, l)
 			continue
@@ -77,9 +83,8 @@ func (d *dispatcher) prepareRunnable(nowMS int64, e *Effects) (drafts, error) {
 	return toBuild, nil
 }
 
-// byteCounterFor returns the counter for the next batch of a lane. The batch's size is added to it in addToCommitting, and is
-// subtracted when the batch has a result or has become stale.
-func (d *dispatcher) byteCounterFor(l *lane) *int {
+// counterFor returns the total of bytes under way towards which the lane's next batch counts.
+func (d *dispatcher) counterFor(l *lane) *int {
 	if l.err != nil {
 		return &d.retryBytes
 	}
@@ -103,24 +108,24 @@ func (d *dispatcher) prepare(l *lane, maxBytes int, nowMS int64, e *Effects) (*s
 			return nil, nil
 		}
 	}
+	wasRejected := l.rejectedCount > 0 // and redirect has found no other queue for the first copy
+	copiesAreAtFault := l.rejectReason == TooLarge || l.rejectReason == Refused
 	partitions := d.router.partitions(l.target.Topic) // 0 if this broker does not know the topic
 	switch {
 	case q == nil || len(q.Copies) == 0:
 		l.active = false
 		l.rejectedCount = 0
-		l.stuck = nil
+		l.stuck = nil // forgets which copies the target has refused
 		d.clearFailure(l)
-	case l.rejectedCount > 0 && (l.rejectReason == TooLarge || l.rejectReason == Refused):
-		// The target has refused these copies, and redirect has found no other queue for them.
-		return nil, d.letOthersPass(l, q, nowMS, e)
-	case l.rejectedCount > 0:
-		// The target does not exist, and redirect has found no other queue for the first copy. Try again later.
+	case wasRejected && copiesAreAtFault: // move them to the end of the queue, so that they do not hold up the others
+		return nil, d.requeueRefused(l, q, nowMS, e)
+	case wasRejected: // the last Send has found that the target does not exist, so try again later
 		l.rejectedCount = 0
 		d.pause(l, l.err, nowMS)
-	case l.target.Topic == "": // this lane holds checks, and no check topic is set
+	case l.target.Topic == "": // the copies are for the topic that the setting CheckTopic names, but it is not set
 		d.pause(l, errNoCheckTopic, nowMS)
 	case l.target.Partition == state.Unassigned || l.target.Partition >= partitions:
-		// The target is not known here. A Send without a batch asks whether it exists.
+		// This broker's metadata lacks the target, but may be out of date. A Send without a batch asks whether the target exists.
 		l.queueLenAtSend = len(q.Copies) // the copies to which the result applies
 		e.Sends = append(e.Sends, Send{Target: l.target})
 	case q.Open.Count > 0: // the open batch must be sent again
@@ -143,14 +148,16 @@ var errNoCheckTopic = errors.New("half messages wait for their checks, but " + r
 func (d *dispatcher) openNewBatch(l *lane, q *state.Queue, maxBytes int, e *Effects) bool {
 	count := l.batchSize(q.Copies, maxBytes, d.copier.overhead())
 	b, hasEpoch := l.takeSequence(d.producerID, count) // harmless without an id: the sequence starts over with each new id
-	if !hasEpoch || d.producerID == noProducerID {
-		d.producerID = noProducerID
+	if !hasEpoch {
+		d.producerID = noProducerID // discard the exhausted id
+	}
+	if d.producerID == noProducerID {
 		e.NeedProducerID = true
 		d.runnable = append(d.runnable, l)
 		return false
 	}
 	d.state.Queues.SetOpenBatch(q, b)
-	l.awaitedHighWatermark = stepNotSaved
+	l.awaitedHighWatermark = openingNotSaved
 	return true
 }
 
@@ -162,6 +169,6 @@ func (d *dispatcher) addToCommitting(l *lane, q *state.Queue, nowMS int64) {
 	for _, c := range q.Copies[:q.Open.Count] {
 		l.batchBytes += int(c.Size) + d.copier.overhead()
 	}
-	*l.byteCounter += l.batchBytes
+	*l.bytesUnderWay += l.batchBytes
 	d.committing = append(d.committing, l)
 }

@@ -9,28 +9,36 @@ import (
 
 // This file hands batches of copies (records that the relay passes on) to the caller, as Sends, and takes their results. Each target
 // partition has a queue of copies, whose first q.Open.Count are in the current batch. Its "lane" has the state of the attempts.
+//
+// If this broker does not know a target, the Send has no batch, and only asks whether the target exists.
 
 // A batch that has waited longer than staleMS is built again, because a copy's timestamp should be the time at which it is sent.
 const staleMS = 1000
 
-// release sends the batches whose descriptions are committed in the relay's own log, so that any later leader knows them. committed
-// is the high watermark of that log.
-func (d *dispatcher) release(committed, nowMS int64, e *Effects) {
-	d.committing = slices.DeleteFunc(d.committing, func(l *lane) bool {
-		switch {
-		case l.awaitedHighWatermark > committed:
-			return false
-		case nowMS-l.builtMS > staleMS: // too old; build it again
-			*l.byteCounter -= l.batchBytes
+// release sends the batches that may go now. The relay notes each batch in its own log first, so that any later leader can repeat it.
+// The lane waits in d.committing until the high watermark of that log has passed the note.
+func (d *dispatcher) release(highWatermark, nowMS int64, e *Effects) {
+	isCommitted := func(l *lane) bool { return l.awaitedHighWatermark <= highWatermark }
+	for _, l := range d.committing {
+		if !isCommitted(l) {
+			continue
+		}
+		if nowMS-l.builtMS > staleMS { // too old; build it again
+			l.uncountBatch()
 			l.built = builtBatch{}
-			l.batchBytes = 0
 			d.runnable = append(d.runnable, l)
 			e.wakeAt(nowMS)
-		default:
+		} else {
 			d.addSend(l, e)
 		}
-		return true
-	})
+	}
+	d.committing = slices.DeleteFunc(d.committing, isCommitted)
+}
+
+// uncountBatch subtracts the lane's batch from the dispatcher's total of bytes under way. That makes room for other batches.
+func (l *lane) uncountBatch() {
+	*l.bytesUnderWay -= l.batchBytes
+	l.batchBytes = 0
 }
 
 // addSend asks the caller to send the built batch of a lane.
@@ -60,8 +68,7 @@ func (d *dispatcher) sent(r Result, nowMS int64) error {
 	l := d.lanes[r.Target]
 	q := d.state.Queues.Get(r.Target)
 	bytes := l.batchBytes
-	*l.byteCounter -= bytes
-	l.batchBytes = 0
+	l.uncountBatch()
 	if r.Outcome == Written {
 		d.finishBatch(l, q, nowMS)
 		d.runnable = append(d.runnable, l)
@@ -71,35 +78,38 @@ func (d *dispatcher) sent(r Result, nowMS int64) error {
 	return nil
 }
 
-// handleFailure takes the result of a Send of so many bytes that has failed. It either pauses the lane for a retry, or looks for the
-// copies at fault, and marks them as "rejected". redirect.go then moves those to another queue. A refused copy with no other queue to go
-// to is "stuck": it stays and is retried, but other copies overtake it.
-func (d *dispatcher) handleFailure(l *lane, q *state.Queue, r Result, bytes int, nowMS int64) {
-	count := q.Open.Count // 0 if the Send had no batch, and has only asked whether the target exists
-	if r.Outcome != TooLarge && r.Outcome != Refused {
-		l.failedOnStuckCopy = false // this failure concerns the whole target, and not just particular copies
-	}
-	err := fmt.Errorf("send copies to %s: %w", r.Target.Topic, r.Err)
-	// With the outcome Retry, the target might have stored the batch, so the same one must be sent again. With any other, the batch
-	// is given up, and a new producer epoch makes the target refuse a late attempt of it.
-	if r.Outcome != Retry && count > 0 {
-		d.state.Queues.AbortBatch(q)
-		l.restart()
-	}
+// handleFailure takes the result of a failed Send. It either pauses the lane for a retry, or notes in l.rejectedCount how many copies
+// at the front of the queue should go elsewhere. redirect.go moves those before the next attempt.
+func (d *dispatcher) handleFailure(l *lane, q *state.Queue, r Result, batchBytes int, nowMS int64) {
+	l.err = fmt.Errorf("send copies to %s: %w", r.Target.Topic, r.Err)
 	switch r.Outcome {
-	case Retry, OutOfOrder:
-		d.pause(l, err, nowMS)
-		return
+	case Retry: // the target might have stored the batch, so the same one must be sent again
+		l.blameTarget()
+		d.pause(l, l.err, nowMS)
+	case OutOfOrder:
+		l.blameTarget()
+		d.giveUpBatch(l, q)
+		d.pause(l, l.err, nowMS)
 	case NoTopic, NoPartition:
-		// Reject only the copies that were queued when the Send began. Later copies may be for a
-		// topic that has been created since.
-		l.rejectedCount = l.queueLenAtSend
+		l.blameTarget()
+		d.giveUpBatch(l, q)
+		l.rejectedCount = l.queueLenAtSend // later copies may be for a topic that has been created since the Send began
 		l.rejectReason = r.Outcome
-	default: // TooLarge or Refused
-		l.handleRefusal(r, count, bytes) // marks the copies at fault as rejected, or makes the next batch smaller to find them
+		d.runnable = append(d.runnable, l)
+	default: // TooLarge or Refused: some of the copies are at fault
+		copyCount := q.Open.Count
+		d.giveUpBatch(l, q)
+		l.handleRefusal(r, copyCount, batchBytes) // sets l.rejectedCount, or makes the next batch smaller to find those copies
+		d.runnable = append(d.runnable, l)
 	}
-	l.err = err
-	d.runnable = append(d.runnable, l)
+}
+
+// giveUpBatch drops the queue's current batch, if it has one. The copies stay in the queue.
+func (d *dispatcher) giveUpBatch(l *lane, q *state.Queue) {
+	if q.Open.Count > 0 {
+		d.state.Queues.AbortBatch(q)
+		l.restart() // a new producer epoch makes the target refuse a late attempt of the batch
+	}
 }
 
 // finishBatch removes a written batch from its queue. The batch can have "checks", each of which asks an application to commit or
@@ -107,7 +117,7 @@ func (d *dispatcher) handleFailure(l *lane, q *state.Queue, r Result, bytes int,
 func (d *dispatcher) finishBatch(l *lane, q *state.Queue, nowMS int64) {
 	for _, c := range q.Copies[:q.Open.Count] {
 		d.copiesByKind[c.Kind()]++
-		delete(l.stuck, c)
+		delete(l.stuck, c) // l.stuck has the copies that failed earlier, and had no other queue to go to
 	}
 	d.state.Queues.Pop(q, q.Open.Count)
 	for _, c := range l.built.checks {

@@ -7,10 +7,13 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// Each target partition of a relay has a queue of copies: the records that it has yet to get. The first ones form its "open batch",
-// which already has a producer id and a sequence number. The target's lane, the state of the attempts to send, gets the built batch.
+// A relay topic passes its records on to target partitions, as "copies". Each target has a queue of copies. The first ones form its
+// "open batch", which already has a producer id and a sequence number. This file keeps track of such batches while they are encoded.
 //
-// Targets whose open batches have the same copies share one built batch, and one Send (the request to write it).
+// Each target also has a "lane". The lane keeps the built batch, and the state of the attempts to send it. Targets whose open batches
+// have the same copies share one built batch, and one Send (the request to write it).
+//
+// Some copies are "checks". A check asks an application to commit or roll back a record that the relay holds back.
 
 // draft is the batch of one target while it is being built.
 type draft struct {
@@ -65,10 +68,10 @@ func (h *drafts) distinct() drafts {
 type builtBatch struct {
 	batch  record.Batch     // nil if the target shares the Send of another lane
 	also   []Recipient      // further targets of the same batch
-	checks []checkedMessage // the records for which the batch asks a producer to commit or roll back
+	checks []checkedMessage // one entry for each check in the batch
 }
 
-// checkedMessage identifies a half message: a record that waits for a commit or a rollback.
+// checkedMessage identifies the record that a check asks about. The wait for the answer begins once the check is written.
 type checkedMessage struct {
 	id           state.ID
 	sourceOffset int64 // where the producer appended it to the relay's log
@@ -86,7 +89,7 @@ func (d *draft) finish() (err error) {
 			Epoch:      open.Epoch,
 			Sequence:   open.Sequence,
 		})
-		other.lane.built.checks = built.checks // when its write has succeeded, each lane updates the half messages that were checked
+		other.lane.built.checks = built.checks // the same copies include the same checks
 	}
 	built.batch, err = d.builder.Take()
 	if err != nil {

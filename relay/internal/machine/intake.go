@@ -13,6 +13,9 @@ import (
 //
 // The relay works in calls of Machine.Step, each of which does a bounded amount of work. It stores the changes of its state in the
 // same partition, in control batches, which the intake skips.
+//
+// A record that the relay must hold back is "pending". Reading it again later means decompressing its whole batch. So the intake
+// "moves" pending records out of large batches: it appends them again, in small control batches (intake_moves.go).
 
 // errEnough ends a loop over batches when the work of one Step is done.
 var errEnough = errors.New("enough for one step")
@@ -29,7 +32,7 @@ type intake struct {
 
 	budget int           // the work that is left in this Step, in bytes
 	parsed []incoming    // the next records of the batch that is being read
-	toMove []plannedMove // pending records of large batches, which read appends again in small ones (intake_moves.go)
+	toMove []plannedMove // the records to move at the end of intake.read
 }
 
 // read applies the next records below the last stable offset, which is the parameter stable.
@@ -56,7 +59,7 @@ func (in *intake) readBatches(stable, nowMS int64) error {
 	// If the last Step has stopped inside a producer's batch, go on with the cached, decompressed copy of that batch. A batch that
 	// has not been begun (from == cached.base) takes the path below, which checks whether its transaction was aborted.
 	cached := in.payloads.cache.find(from)
-	isProducerBatch := cached != nil && !cached.hasMovedRecords // only the relay's own control batches have moved records
+	isProducerBatch := cached != nil && !cached.hasMovedRecords // the cache has producers' batches, and batches of moved records
 	if isProducerBatch && from > cached.base {
 		return in.readRecords(cached, nowMS)
 	}
@@ -107,7 +110,7 @@ func (in *intake) readRecords(batch *indexedBatch, nowMS int64) error {
 			if err := in.apply(r, len(batch.payload), nowMS); err != nil {
 				return err
 			}
-			in.state.Position = r.location + 1
+			in.state.Position = r.location + 1 // location is the record's offset
 			if batch.broken { // an unreadable batch is presented as one record, which stands for all its offsets
 				in.state.Position = batch.end
 			}

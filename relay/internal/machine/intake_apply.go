@@ -18,17 +18,17 @@ import (
 func (in *intake) apply(next *incoming, batchBytes int, nowMS int64) error {
 	m := &next.message
 	h := &next.headers
-	id := next.id
+	idHash := next.id // the state knows a record by the hash of its relay.id header, h.ID
 	settings := in.router.settings
 	if !next.valid {
 		in.router.fail(m, state.Invalid, noTargetAtFault)
 		return nil
 	}
 	if h.Action.IsDecision() {
-		return in.decide(m, h.Action, id, nowMS)
+		return in.decide(m, h.Action, idHash, nowMS)
 	}
 	if h.ID != nil {
-		if _, holder, taken := in.state.Records.Find(id); taken {
+		if _, holder, taken := in.state.Records.Find(idHash); taken {
 			return in.refuseTaken(next, holder.Location)
 		}
 	}
@@ -37,7 +37,7 @@ func (in *intake) apply(next *incoming, batchBytes int, nowMS int64) error {
 		Source:   m.sourceOffset,
 		Location: m.location,
 		Size:     m.size(),
-		ID:       id,
+		ID:       idHash,
 		Stage:    state.Waiting,
 		Due:      h.Due(m.appendMS, settings),
 	}
@@ -84,20 +84,19 @@ func isDuplicateOf(h *header.Values, pending *message) bool {
 	return bytes.Equal(pendingHeaders.DedupID, h.DedupID) && pendingHeaders.Action == h.Action
 }
 
-// isReady reports whether m can be passed on at once, or else must wait as a timer. The log has been read up to the time
-// readUntilMS. For a new record, that is m's own append time. For a half message, it is the append time of the commit.
+// isReady reports whether m can be passed on at once, or else must wait as a timer. readUntilMS is the append time of the last record
+// that the relay has read.
 //
-// A record without a delay is ready. A record with a delay normally waits, but a half message may be committed after its due time.
-// So a record with a delay is ready if all of these hold:
-//   - It is due by the clock.
-//   - It was due before readUntilMS. Otherwise the unread part of the log could have a cancel that came in time.
-//   - No pending record is due earlier or at the same time, because that record must go first.
+// A record without a delay is ready. Any other record is ready only if its due time has passed already. That happens in two cases:
+// apply gets a record whose header names a time in the past, or intake.commit gets a half message that was committed late.
 func (in *intake) isReady(dueMS int64, m *message, readUntilMS, nowMS int64) bool {
 	hasDelay := dueMS != m.appendMS
 	if !hasDelay {
 		return true
 	}
 	_, earliest, hasPending := in.state.Records.Next()
-	isFirstInLine := !hasPending || dueMS < earliest.Due
-	return dueMS < nowMS && dueMS < readUntilMS && isFirstInLine
+	isFirstInLine := !hasPending || dueMS < earliest.Due // a record that is due earlier, or at the same time, must go first
+	isDue := dueMS < nowMS
+	isTooLateToCancel := dueMS < readUntilMS // any cancel in the unread part of the log came after the due time
+	return isDue && isTooLateToCancel && isFirstInLine
 }

@@ -52,5 +52,5 @@ func (in *intake) moveOutOfLargeBatches(nowMS int64) error {
 		messages[i] = move.message
 	}
 	updateLocation := func(i int, location int64) { in.state.Records.Move(moves[i].slot, location) }
-	return in.journal.move(messages, nowMS, updateLocation)
+	return in.journal.appendAgain(messages, nowMS, updateLocation)
 }

@@ -30,7 +30,7 @@ type lane struct {
 
 	built       builtBatch // the encoded batch, until it is sent
 	batchBytes  int        // the size of the batch that is built or sent
-	byteCounter *int       // the counter that includes batchBytes: dispatcher.firstAttemptBytes or dispatcher.retryBytes
+	bytesUnderWay *int       // the counter that includes batchBytes: dispatcher.firstAttemptBytes or dispatcher.retryBytes
 	builtMS     int64      // when the batch was built; its copies have this timestamp
 	// awaitedHighWatermark must be reached before the open batch is sent. It is 0 until the batch's opening is in the log.
 	awaitedHighWatermark int64
@@ -82,6 +82,9 @@ func (l *lane) restart() {
 	l.next.Epoch = min(l.next.Epoch, math.MaxInt16-1) + 1 // stays at MaxInt16, which takeSequence refuses
 	l.next.Sequence = 0
 }
+
+// blameTarget notes that the last failure concerns the whole target, and not just particular copies.
+func (l *lane) blameTarget() { l.failedOnStuckCopy = false }
 
 // wouldAccept guesses whether the target of a failing lane would accept a new copy of the given size.
 func (l *lane) wouldAccept(size int32) bool {

@@ -39,18 +39,18 @@ func load(ctx context.Context, log Log, nowMS int64) (*loaded, error) {
 		return nil, err
 	}
 	scan := scanner{log: log}
-	last, found, err := scan.lastControl(ctx, offsets)
+	checkpoint, found, err := scan.lastCheckpoint(ctx, offsets)
 	if err != nil {
 		return nil, err
 	}
 	l := &loaded{state: state.New(offsets.Start), checkpoint: offsets.Start, end: offsets.End}
 	switch {
 	case !found: // the log has no state yet
-	case last.checkpoint < offsets.Start:
+	case checkpoint < offsets.Start:
 		l.checkpointDeleted = true
-		l.checkpoint = last.checkpoint
+		l.checkpoint = checkpoint
 	default:
-		l.checkpoint = last.checkpoint
+		l.checkpoint = checkpoint
 		if err := l.replay(ctx, &scan); err != nil {
 			return nil, err
 		}
@@ -68,12 +68,11 @@ func load(ctx context.Context, log Log, nowMS int64) (*loaded, error) {
 	return l, nil
 }
 
-// startZones prepares the state for the relay's cleaner, which deletes old segments. The cleaner counts the payloads in "zones",
-// one for each segment, and begins a new zone at the end of each sealed segment.
+// startZones makes the state count the payloads of each sealed segment separately, in a "zone". The relay needs these counts to
+// delete old segments, because it must first append their remaining payloads to the log again.
 //
-// After a segment is sealed, the cleaner waits for settleMS, because most of the segment's records finish in that time and need
-// not be moved. If each new leader began that wait again, a partition whose leader changes often would never free the segment. So
-// the zones are backdated by settleMS, and the cleaner can begin at once.
+// The relay leaves a newly sealed segment alone for settleMS, in which most of its records finish. startZones dates the zones back by
+// that time. Otherwise each new leader would wait again, and a partition whose leader changes often would never free a segment.
 func (l *loaded) startZones(nowMS int64) {
 	for _, s := range l.segments {
 		l.state.Usage.StartZone(s.End, nowMS-settleMS)

@@ -7,6 +7,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
+// A relay partition stores its state in its own log, in control batches: now and then a checkpoint of the whole state, and in between
+// the changes. This file reads the log for a new leader that loads the state.
+
 // scanner reads ranges of the log with one buffer.
 type scanner struct {
 	log Log
@@ -39,9 +42,9 @@ func (s *scanner) each(ctx context.Context, from, end int64, use func(record.Bat
 	return nil
 }
 
-// lastControl finds the last control batch with changes or a checkpoint of the relay's state. The result lacks the batch's
-// operations. It searches backwards, and doubles the range each time.
-func (s *scanner) lastControl(ctx context.Context, offsets Offsets) (last control, found bool, err error) {
+// lastCheckpoint returns the offset of the last complete checkpoint. Every control batch with state names that offset, so
+// lastCheckpoint looks for the last such batch. It searches backwards, and doubles the range each time.
+func (s *scanner) lastCheckpoint(ctx context.Context, offsets Offsets) (checkpoint int64, found bool, err error) {
 	end := offsets.End
 	width := int64(16) // the number of offsets to search next; the last control batch is usually near the end
 	for end > offsets.Start && !found {
@@ -51,16 +54,16 @@ func (s *scanner) lastControl(ctx context.Context, offsets Offsets) (last contro
 			first = min(first, b.BaseOffset())
 			c, ok, err := parseControl(b)
 			if ok {
-				last = control{kind: c.kind, checkpoint: c.checkpoint}
+				checkpoint = c.checkpoint
 				found = true
 			}
 			return err
 		})
 		if err != nil {
-			return last, false, err
+			return 0, false, err
 		}
 		end = first
 		width *= 2
 	}
-	return last, found, nil
+	return checkpoint, found, nil
 }

@@ -6,9 +6,11 @@ import (
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
 
-// The cleaner of a relay partition wants to delete the log below c.newStartOffset. This file "moves" the payloads out of that part, and
-// has the journal append them to the log again. A payload is the bytes of a record that the relay still needs, and its "location"
-// is its offset. Two parts of the state refer to payloads, and get the new locations:
+// The cleaner of a relay partition wants to delete the log below c.newStartOffset. This file "moves" the payloads out of that part. A
+// payload is the bytes of a record that the relay still needs, and its "location" is its offset.
+//
+// For a move, the journal, which does all the relay's writes to the log, appends the payload again. Then the state gets the new
+// location, through the method Move of one of these:
 //
 //   - state.Records has the records that wait for a decision or a due time. A slot is an index in that table.
 //   - state.Queues has a queue of "copies" for each target partition. A copy is a record on its way to that target.
@@ -31,10 +33,10 @@ type movePass struct {
 	foundTooLarge bool            // a payload does not fit into a control batch, so it cannot be moved
 }
 
-// move does the next part of a pass. Between two parts, a waiting record can become a queued copy, and a copy can change its
-// queue. The pass can miss such a payload. But emptyOldSegments keeps calling move while any payload is below c.newStartOffset,
-// so another pass follows.
-func (c *cleaner) move(nowMS int64) error {
+// continuePass does the next part of a pass, or begins one. Between two parts, a waiting record can become a queued copy, and a copy
+// can change its queue. The pass can miss such a payload. But the cleaner makes passes until no payload is left below
+// c.newStartOffset.
+func (c *cleaner) continuePass(nowMS int64) error {
 	if c.pass == nil {
 		c.pass = &movePass{newLocations: map[int64]int64{}}
 	}
@@ -102,14 +104,14 @@ func (c *cleaner) moveRecords(nowMS int64) (err error) {
 	if p.recordsDone {
 		p.queues = slices.Collect(c.state.Queues.All())
 	}
-	return c.journal.move(messages, nowMS, func(i int, location int64) { c.state.Records.Move(slots[i], location) })
+	return c.journal.appendAgain(messages, nowMS, func(i int, location int64) { c.state.Records.Move(slots[i], location) })
 }
 
 // moveCopies is like moveRecords, for the copies in the first remaining queue. A payload that several copies share is written
 // only once. The further copies just get its new location.
 func (c *cleaner) moveCopies(nowMS int64) (err error) {
 	var messages []message
-	var indexes []int
+	var indexes []int // for each message, the index of its copy in the queue
 	p := c.pass
 	queues := &c.state.Queues
 	q := p.queues[0]
@@ -117,7 +119,8 @@ func (c *cleaner) moveCopies(nowMS int64) (err error) {
 	for budget := c.limits.WorkBytes; i < len(q.Copies) && budget > 0; i++ {
 		budget -= state.CopyBytes // a copy that need not be moved costs something too, so that the scan is limited
 		if location, wasMoved := p.newLocations[q.Copies[i].Location]; wasMoved {
-			queues.Move(q, i, location) // adds to the unsaved changes, which must fit into one control record
+			queues.Move(q, i, location)
+			// Save the changes of the state before they get too large for one record of the log.
 			if err := c.journal.saveIfFull(nowMS); err != nil {
 				return err
 			}
@@ -138,10 +141,10 @@ func (c *cleaner) moveCopies(nowMS int64) (err error) {
 		p.queues = p.queues[1:]
 		p.nextCopy = 0
 	}
-	return c.journal.move(messages, nowMS, func(moved int, location int64) {
-		if old := messages[moved].location; queues.Shared(old) {
+	return c.journal.appendAgain(messages, nowMS, func(messageIndex int, location int64) {
+		if old := messages[messageIndex].location; queues.Shared(old) {
 			p.newLocations[old] = location
 		}
-		queues.Move(q, indexes[moved], location)
+		queues.Move(q, indexes[messageIndex], location)
 	})
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // A relay holds records back, and later copies them to other topics. Its state has only the offset of each record, which it calls
-// the "location". This file reads the record's bytes, the "payload", from the log, through a cache of decompressed batches.
+// the "location". This file reads the records themselves from the log, through a cache of decompressed batches.
 //
 // A record that was read, a message, stays valid until the end of the current call of Machine.Step.
 
@@ -42,7 +42,7 @@ func (p *payloads) read(location int64, m *message) error {
 	return err
 }
 
-// readCopy reads the payload of a copy (a record that waits to be written to a target partition) into m. It tolerates a damaged
+// readCopy reads the record of a copy (which waits to be written to a target partition) into m. It tolerates a damaged
 // batch for a copy of the kind Invalid, because the damage can be the very reason why the relay has rejected the record.
 func (p *payloads) readCopy(c state.Copy, m *message) error {
 	if c.Kind() == state.Invalid {
@@ -73,33 +73,23 @@ func (p *payloads) readEvenIfDamaged(location int64, m *message) error {
 // Cache misses that follow the order of the log read ahead by an amount between these limits.
 const minReadAhead, maxReadAhead = 4 << 10, 64 << 10
 
-// loadIntoCache handles a cache miss: it reads the batch that contains an offset from the log, and returns it. It reads further ahead
-// while the misses follow the order of the log, as they do for records that were held back for equal delays. It reads ahead less
-// otherwise, because with random delays the following batches are of no use.
-func (p *payloads) loadIntoCache(offset int64) (wanted *indexedBatch, _ error) {
+// loadIntoCache handles a cache miss: it reads the batch that contains an offset from the log, and returns it. It may read ahead, and
+// cache the following batches too.
+func (p *payloads) loadIntoCache(offset int64) (*indexedBatch, error) {
 	offsets, err := p.log.Offsets()
 	if err != nil {
 		return nil, err
 	}
-	if offset == p.lastMissEnd {
-		p.readAhead = min(max(2*p.readAhead, minReadAhead), maxReadAhead)
-	} else {
-		p.readAhead /= 4
-	}
-	err = p.readBatches(offset, offsets.End, p.readAhead, func(buf []byte, b record.Batch) (err error) {
+	p.adjustReadAhead(offset)
+	var wanted *indexedBatch // the first batch of the read
+	err = p.readBatches(offset, offsets.End, p.readAhead, func(wholeRead []byte, b record.Batch) error {
 		p.lastMissEnd = record.EntryEnd(b)
-		isFirstBatch := wanted == nil
-		switch {
-		case isFirstBatch:
-			p.missedBytes += len(buf)
-			wanted, err = p.add(b)
-			if err == nil && len(wanted.payload) > UnreservedBytes { // a large batch also counts with its uncompressed size
-				p.missedBytes += len(wanted.payload)
-			}
-		case isWorthCaching(b) && p.cache.find(b.BaseOffset()) == nil: // a batch that was read ahead
-			_, err = p.add(b)
+		if wanted != nil {
+			return p.addReadAhead(b)
 		}
-		return err
+		var addErr error
+		wanted, addErr = p.addMissed(b, len(wholeRead))
+		return addErr
 	})
 	if err == nil && (offset < wanted.base || offset >= wanted.end) {
 		err = fmt.Errorf("the log has no record at offset %d", offset)
@@ -107,8 +97,40 @@ func (p *payloads) loadIntoCache(offset int64) (wanted *indexedBatch, _ error) {
 	return wanted, err
 }
 
-// isWorthCaching reports whether a batch that was read ahead has payloads that need no decompression.
-// A control batch has payloads only if it has moves: records that were written again, so that their old segment can be deleted.
+// adjustReadAhead is called for a miss at offset. It reads further ahead while the misses follow the order of the log, as they do for
+// records with equal delays. It reads ahead less otherwise, because with random delays the following batches are of no use.
+func (p *payloads) adjustReadAhead(offset int64) {
+	if offset == p.lastMissEnd {
+		p.readAhead = min(max(2*p.readAhead, minReadAhead), maxReadAhead)
+	} else {
+		p.readAhead /= 4
+	}
+}
+
+// addMissed caches the batch that a miss has asked for, and counts the work of the miss. readBytes includes what was read ahead.
+func (p *payloads) addMissed(b record.Batch, readBytes int) (*indexedBatch, error) {
+	p.missedBytes += readBytes
+	indexed, err := p.add(b)
+	if err != nil {
+		return nil, err
+	}
+	if decompressedBytes := len(indexed.payload); decompressedBytes > UnreservedBytes {
+		p.missedBytes += decompressedBytes
+	}
+	return indexed, nil
+}
+
+// addReadAhead caches a batch that was read ahead, if it is useful and not cached yet.
+func (p *payloads) addReadAhead(b record.Batch) error {
+	if !isWorthCaching(b) || p.cache.find(b.BaseOffset()) != nil {
+		return nil
+	}
+	_, err := p.add(b)
+	return err
+}
+
+// isWorthCaching reports whether a batch that was read ahead has producers' records that need no decompression. A control batch has
+// such records only if the relay has moved them there, for example so that their old segment can be deleted.
 func isWorthCaching(b record.Batch) bool {
 	if b.Magic() != 2 || b.Codec() != record.None {
 		return false

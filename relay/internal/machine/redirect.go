@@ -15,6 +15,9 @@ import (
 //   - An ordinary, "routed" copy goes to the failed topic, which collects what cannot be passed on. It is then a "failed copy".
 //   - A failed copy has no other place to go. Nor has a "check", a copy that asks an application to commit or roll back a record.
 //     If the target refuses such a copy, it stays in its queue as "stuck", and the other copies overtake it.
+//
+// While a topic's partitions are unknown, its copies wait in a placeholder queue, whose partition is state.Unassigned. They move on
+// to real partitions once those are known.
 
 // redirect moves copies from the front of a queue to other queues, for as long as they belong
 // elsewhere. A copy that its target has rejected goes to the failed topic. Other copies go to a new
@@ -26,12 +29,9 @@ func (d *dispatcher) redirect(l *lane, q *state.Queue, nowMS int64) (done bool, 
 	for len(q.Copies) > 0 {
 		c := q.Copies[0]
 		topic := d.router.topicFor(c, l.target.Topic) // where c belongs under the present settings
-		isRejected := l.rejectedCount > 0
-		failureKind, reasonIsFinal := failureKinds[l.rejectReason] // final: another partition of the topic would not help
-		goesToFailedTopic := isRejected && reasonIsFinal && c.Kind() == state.Routed
+		failureKind, goesToFailedTopic := l.failureOf(c)
 		changesTopic := topic != l.target.Topic
-		changesQueue := changesTopic || d.needsOtherPartition(l)
-		if !goesToFailedTopic && !changesQueue {
+		if !goesToFailedTopic && !changesTopic && !d.needsOtherPartition(l) {
 			break
 		}
 		if budget <= 0 {
@@ -48,9 +48,7 @@ func (d *dispatcher) redirect(l *lane, q *state.Queue, nowMS int64) (done bool, 
 		case changesTopic:
 			d.router.push(topic, &m, c) // queues c for a partition of topic
 		default:
-			// c only changes its partition. q may be the placeholder queue (state.Unassigned), in which copies have waited until their
-			// topic's partitions became known. To keep the order, router.push puts every copy into that queue as long as it exists.
-			// So router.push would put c back into q. Choose the partition directly instead.
+			// c only changes its partition. Bypass router.push, which would put c back into the placeholder queue while that exists.
 			target := d.router.choose(topic, d.router.partitions(topic), &m)
 			d.state.Queues.Push(target, c)
 		}
@@ -75,13 +73,21 @@ func (d *dispatcher) needsOtherPartition(l *lane) bool {
 }
 
 // failureKinds has the outcomes that send a copy to the failed topic, and the kind that the copy
-// gets there.
+// gets there. After these outcomes, another partition of the same topic would not help.
 var failureKinds = map[Outcome]state.Kind{TooLarge: state.TooLarge, Refused: state.Refused, NoTopic: state.NoTarget}
 
-// letOthersPass handles checks and failed copies that their target has refused. They cannot be dropped, so it marks them as stuck
+// failureOf reports whether the lane's first copy goes to the failed topic, and which kind it gets there.
+func (l *lane) failureOf(first state.Copy) (kind state.Kind, goesToFailedTopic bool) {
+	if l.rejectedCount > 0 && first.Kind() == state.Routed {
+		kind, goesToFailedTopic = failureKinds[l.rejectReason]
+	}
+	return kind, goesToFailedTopic
+}
+
+// requeueRefused handles checks and failed copies that their target has refused. They cannot be dropped, so it marks them as stuck
 // and rotates them to the end of the queue. The lane goes on at once, unless a stuck copy has failed again or only stuck copies
 // are left. In those cases it pauses, so that it does not retry in a busy loop.
-func (d *dispatcher) letOthersPass(l *lane, q *state.Queue, nowMS int64, e *Effects) error {
+func (d *dispatcher) requeueRefused(l *lane, q *state.Queue, nowMS int64, e *Effects) error {
 	wasStuck := l.stuck[q.Copies[0]]
 	l.markRejectedAsStuck(q.Copies)
 	firstNotStuck := slices.IndexFunc(q.Copies, func(c state.Copy) bool { return !l.stuck[c] })

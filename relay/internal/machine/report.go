@@ -15,6 +15,8 @@ import (
 //     message that asks the application for that decision.
 //   - A timer is a record that waits for its due time.
 //   - A ready record has its copies in queues, one queue for each target partition. A queue is blocked while its writes fail.
+//
+// The Machine stores its state in the partition's own log, as control records between the producers' records.
 
 // Counts are those statistics of a partition that are cheap to get after each call of Machine.Step.
 type Counts struct {
@@ -23,13 +25,13 @@ type Counts struct {
 	Waiting    int64 // timers that wait for their due time
 	WithoutID  int64 // timers without the header relay.id
 	Ready      int64 // records that have unwritten copies
-	// HandledOffsets is the read position, plus the number of the Machine's own control records beyond it, which need no reading.
-	// The log end offset minus HandledOffsets is thus the number of unread records of producers.
+	// HandledOffsets counts the offsets that need no more reading: all below the read position, and the Machine's control records
+	// above it. The log end offset minus HandledOffsets is thus the number of unread records of producers.
 	HandledOffsets int64
 	Memory         int64 // bytes of pending records, copies and ids
 	Cached         int64 // bytes of record contents in the cache
-	// OverdueFromMS is the time from which the partition counts as overdue, or 0. It may lie in the future. A record is overdue
-	// from its due time on, and a queue from when it became blocked.
+	// OverdueFromMS is the earliest time at which a pending record is due, or at which a queue became blocked. It is 0 if there is
+	// neither. Once that time has passed, the partition counts as overdue.
 	OverdueFromMS int64
 	// CopiesByKind counts the written copies by their kind, which says why a copy was made. Only the kinds with an ErrorName are
 	// failures, such as the copy of a record that matches no route. Report shows only those kinds.

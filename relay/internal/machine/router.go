@@ -12,6 +12,8 @@ import (
 // Each target partition has a queue of copies, and a copy is a reference to a record in the relay's log. While the partitions of
 // a topic are unknown, its copies wait in one queue with the partition state.Unassigned. A Step is one piece of work of the
 // relay's state machine.
+//
+// A copy has a kind, which says why it was made. Some kinds also store a number with details.
 
 // router decides to which target partitions a record goes, and puts a copy into the queue of each.
 type router struct {
@@ -58,12 +60,12 @@ func (r *router) cost(size int32) int {
 // route queues a copy of a record for each route whose condition it meets. The conditions see the record and its routing key.
 func (r *router) route(m *message, routingKey []byte) {
 	r.subject.Set(routingKey, m.Record)
-	const noNumber = 0 // a check would store its count here, and a failed copy the topic at fault
+	const noNumber = 0 // the kind Routed has no details
 	c := state.NewCopy(m.location, m.size(), state.Routed, noNumber)
 	routed := false
 	for i := range r.settings.Routes {
 		if route := &r.settings.Routes[i]; route.Condition.Matches(r.subject) {
-			r.follow(route.Target, &r.lookups[i], m, c)
+			r.pushCached(route.Target, &r.lookups[i], m, c)
 			routed = true
 		}
 	}
@@ -77,8 +79,8 @@ func (r *router) route(m *message, routingKey []byte) {
 	}
 }
 
-// follow queues a copy for the target of a route. It is like the method push, but uses the route's cache to save map lookups.
-func (r *router) follow(topic string, cache *lookup, m *message, c state.Copy) {
+// pushCached queues a copy for the target of a route. It uses the route's cache to save map lookups.
+func (r *router) pushCached(topic string, cache *lookup, m *message, c state.Copy) {
 	q := cache.queue
 	if q == nil {
 		cache.partitions = r.usablePartitionCount(topic)

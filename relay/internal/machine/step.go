@@ -1,5 +1,13 @@
 package machine
 
+// A relay topic passes its records on to target partitions, as "copies". It can hold a record back first, for example until a due
+// time (a "timer"). This file drives the parts of the Machine that leads one relay partition:
+//
+//   - intake reads new records, and timers acts on those that are due.
+//   - dedup drops duplicates, router queues the copies, and dispatcher makes batches of them.
+//   - journal saves the state in the relay's log, and cleaner frees old segments.
+//   - payloads reads the contents of records, through a cache.
+
 // Effects is what the caller of Step must do.
 type Effects struct {
 	Sends []Send // batches of copies to write to their targets; report each result to Sent
@@ -57,12 +65,14 @@ func (m *Machine) Step(nowMS int64) (Effects, error) {
 
 // queueReadyRecords reads new records, and fires the timers that are due. It pauses while copies pile up and memory is short.
 func (m *Machine) queueReadyRecords(offsets Offsets, nowMS int64, e *Effects) error {
-	const noGrowth = 0 // the cache has not grown in this Step yet
-	if m.pressure(noGrowth).Pending && m.state.Queues.CopyCount() >= manyCopies {
+	const noCacheGrowth = 0               // this Step has read nothing yet
+	exceeded := m.pressure(noCacheGrowth) // which memory limits of the broker are exceeded
+	if exceeded.Pending && m.state.Queues.CopyCount() >= manyCopies {
 		e.wakeAt(nowMS + clockCheckIntervalMS) // see then whether the pressure has ended
 		return nil
 	}
 	// The unread records may cancel a timer. So timers fire only after intake has read up to the present high watermark.
+	// intake reads only up to the last stable offset, so an open transaction delays the timers.
 	m.timers.begin(nowMS, offsets.Committed)
 	if err := m.intake.read(offsets.Stable, nowMS, e); err != nil {
 		return err

@@ -58,7 +58,7 @@ func (t *timers) begin(nowMS, highWatermark int64) {
 // with e.wakeAt.
 func (t *timers) fire(nowMS int64, e *Effects) error {
 	if t.state.Position < t.cutoffOffset {
-		return nil
+		return nil // an unread record may still commit or cancel one that is due
 	}
 	if t.mustWaitForTargets(nowMS) {
 		e.wakeAt(t.burstAtMS + t.burstWaitMS())
@@ -72,10 +72,8 @@ func (t *timers) fire(nowMS int64, e *Effects) error {
 		// so that it is never early.
 		if !hasRecord || r.Due >= dueBeforeMS {
 			t.hasCutoff = false
-			if hasRecord { // r is not due yet: wake at the first tick after its due time
-				nextTick := (r.Due/t.limits.TickMS + 1) * t.limits.TickMS
-				wakeMS := max(nextTick, nowMS)
-				e.wakeAt(min(wakeMS, nowMS+clockCheckIntervalMS))
+			if hasRecord {
+				e.wakeAt(t.wakeTimeFor(r.Due, nowMS))
 			}
 			return nil
 		}
@@ -88,22 +86,31 @@ func (t *timers) fire(nowMS int64, e *Effects) error {
 		if err := t.act(slot, r, nowMS); err != nil {
 			return err
 		}
-		// A cache miss reads from the log. With too many misses, a Step would push its own records out of the cache before their
-		// copies are built. So misses are charged to the budget too. Charging half of their bytes is enough: with a budget of
-		// 1 MiB, a Step then reads about 2 MiB at most, and the cache holds at least 4 MiB.
-		missedBytes := t.payloads.missedBytes - missedBefore
-		budget -= missedBytes / 2
-		budget -= t.router.cost(r.Size) // the record's size, plus an allowance for routing it
+		budget -= t.cost(r.Size, t.payloads.missedBytes-missedBefore)
 		if err := t.journal.saveIfFull(nowMS); err != nil {
 			return err
 		}
 	}
 }
 
+// wakeTimeFor returns the first tick after a due time, but no time in the past or more than clockCheckIntervalMS ahead.
+func (t *timers) wakeTimeFor(dueMS, nowMS int64) int64 {
+	nextTick := (dueMS/t.limits.TickMS + 1) * t.limits.TickMS
+	return min(max(nextTick, nowMS), nowMS+clockCheckIntervalMS)
+}
+
+// cost returns how much of a Step's budget a record of this size has used. missedBytes is what its cache miss has read from the log.
+//
+// Misses count, because too many of them would push the Step's own records out of the cache before their copies are built. Half of
+// their bytes is enough, because the cache holds at least four times the default budget.
+func (t *timers) cost(size int32, missedBytes int) int {
+	return t.router.cost(size) + missedBytes/2
+}
+
 // mustWaitForTargets reports whether a burst is making copies faster than the targets take them. The records of the queued copies
 // would then leave the cache before they are sent. The wait ends at the latest burstWaitMS after burstAtMS.
 func (t *timers) mustWaitForTargets(nowMS int64) bool {
-	// Each copy can need a batch of its own in the cache, so stay well below the number of batches that the cache holds.
+	// Each copy can need a batch of its own in the cache. The cache begins to drop batches at generationBatches, so stay well below.
 	const maxBacklog = generationBatches / 4
 	isInBurst := IsInPeriod(nowMS, t.burstAtMS, t.burstWaitMS())
 	return isInBurst && t.backlog() > maxBacklog

@@ -21,7 +21,7 @@ func (x *idIndex) prefetch(hashes []idHash) {
 			sum += buckets[h.home()&(len(buckets)-1)]
 		}
 	}
-	x.prefetched = sum
+	x.prefetched = sum // the sum means nothing; storing it keeps the compiler from removing the loads
 }
 
 // build fills an empty index with the ids in the table. n is their number.
