@@ -20,7 +20,9 @@ const maxActiveBacklogs = 128
 // are "active", that is, being fetched. The rest are queued. The active partitions share one pause.
 //
 // A partition that a reassignment adds to this broker always starts in backlogs. Any other partition is added only if it is
-// behind while localProducers are active. A partition outside of backlogs copies at full speed.
+// behind while producers write to partitions with the same leader and log directory, the "competing" producers.
+//
+// fetchedPartition.catchingUp is true while a partition is in backlogs. All other partitions copy at full speed.
 type backlogs struct {
 	queued []*fetchedPartition            // may include partitions that have left the fetcher, or wait for a retry
 	active map[*fetchedPartition]struct{} // all of them are in the session, except during a pause
@@ -36,14 +38,14 @@ type backlogs struct {
 		brokerWasQuiet    bool // no producer was active anywhere on this broker
 	}
 
-	// localProducers tracks the producers of the partitions that have this fetcher's leader and log directory.
-	localProducers *pacing.Producers
+	// competingProducers tracks the producers of the partitions that have this fetcher's leader and log directory.
+	competingProducers *pacing.Producers
 }
 
 func (b *backlogs) isPaused() bool { return !b.pausedUntil.IsZero() }
 
 // maybeBeginCatchUp is called when a response has brought records (bytes > 0) for a partition outside of backlogs. It moves the
-// partition into backlogs if it lags while local producers are active. If the partition is in sync, it notes that producers
+// partition into backlogs if it lags while competing producers are active. If the partition is in sync, it notes that producers
 // are active. lagBefore is the number of committed records that the log lacked before the response.
 func (f *fetcher) maybeBeginCatchUp(fp *fetchedPartition, bytes int, lagBefore int64) {
 	lagAfter := fp.partition.copier.lag.Load()
@@ -52,10 +54,10 @@ func (f *fetcher) maybeBeginCatchUp(fp *fetchedPartition, bytes int, lagBefore i
 		return // a mirror has copied these records from another cluster, so no producer waits for them
 	case lagAfter == 0 && lagBefore == 0:
 		// The partition was and is in sync. So the bytes are new records, which shows that producers are active.
-		f.backlogs.localProducers.Note()
+		f.backlogs.competingProducers.Note()
 		fp.partition.shared.noteProducer(fp.partition) // notes the same for the whole broker
 		f.backlogs.lastResponse.inSyncBytes += bytes
-	case lagAfter > 0 && f.backlogs.localProducers.Active():
+	case lagAfter > 0 && f.backlogs.competingProducers.Active():
 		// The partition has a backlog, and copying it at full speed would slow down the producers. Move it to backlogs.
 		fp.catchingUp = true
 		f.leaveOut(fp)   // it returns to the session when it becomes active
@@ -78,7 +80,7 @@ func (b *backlogs) addProgress(fp *fetchedPartition, bytes int, lagBefore int64)
 	copied := fp.role.log.EndOffset() - fp.sentPosition.offset
 	lagAfter := fp.partition.copier.lag.Load()
 	var arrived int64 // the records that the leader has got since the previous response
-	// A partition stays in backlogs only while it lags. So a lag of 0 here is the initial value, from before the first response.
+	// A partition leaves backlogs when its lag reaches 0. So lagBefore is 0 only for its first response.
 	hadPreviousResponse := lagBefore != 0
 	if hadPreviousResponse {
 		arrived = copied + lagAfter - lagBefore

@@ -11,6 +11,9 @@ import (
 // A fetcher copies backlogs in chunks of about 1 MiB, and pauses after a few chunks, so that it does not slow down producers. It
 // copies a limited number of such partitions at a time, the active ones. The others are queued.
 //
+// If the leader's log grows so fast that a copy with pauses might never catch up, the fetcher skips the pause (skippedPause). It then
+// copies at full speed, with responses of full size, until the growth slows down.
+//
 // The fetcher calls resumeCatchUp and limitForCatchUp before each request, and pauseCatchUp after each response. If an operator
 // has throttled the followers, the throttle alone sets the speed, and there are no pauses.
 
@@ -54,10 +57,10 @@ func (f *fetcher) limitForCatchUp(req *kmsg.FetchRequest, now time.Time) {
 	}
 }
 
-// responseSize returns how many bytes of backlogs a response may have: one chunk while producers are active, and
-// otherwise all chunks up to the next pause.
+// responseSize returns how many bytes of backlogs a response may have: one chunk while competing producers are active, and otherwise
+// all chunks up to the next pause. Producers compete if their partitions have the same leader and log directory.
 func (b *backlogs) responseSize() int64 {
-	if b.localProducers.Active() {
+	if b.competingProducers.Active() {
 		return int64(b.chunkSize())
 	}
 	return int64(b.chunksPerPause) * chunkBytes
@@ -66,15 +69,15 @@ func (b *backlogs) responseSize() int64 {
 // chunkSize returns about how many bytes a chunk has. A produce may have to wait for them, so chunks are smaller while
 // producers are active.
 func (b *backlogs) chunkSize() int32 {
-	if b.localProducers.Active() {
+	if b.competingProducers.Active() {
 		return chunkBytes / 2
 	}
 	return chunkBytes
 }
 
-// minQuietCopyTime makes pauses rarer while this broker has no producers: a chunk then lasts at least this long, even if it gets
-// larger than usual. The copy still pauses, because the leader may have clients. But each pause can last 2 ms longer than
-// planned, so with very frequent pauses the copy would spend most of its time waiting.
+// minQuietCopyTime makes pauses rarer while the broker is "quiet": none of its partitions has producers. A chunk then ends only when
+// it has both reached its size and taken this long. Each pause can last 2 ms longer than planned, so with very frequent pauses the
+// copy would spend most of its time waiting. It still needs some pauses, because the leader may have clients.
 const minQuietCopyTime = 8 * time.Millisecond
 
 // pauseCatchUp begins a pause if enough has been copied since the last one. sentAt is when the last request was sent.
@@ -82,7 +85,7 @@ func (f *fetcher) pauseCatchUp(sentAt time.Time) {
 	b := &f.backlogs
 	if !b.lastResponse.hadBacklogRecords {
 		if !b.isPaused() {
-			f.rotateBacklogs()
+			f.rotateBacklogs() // the active partitions have got nothing, so give the queued ones their turn
 		}
 		return
 	}
@@ -96,7 +99,7 @@ func (f *fetcher) pauseCatchUp(sentAt time.Time) {
 	if !pauseIsDue {
 		return
 	}
-	b.skippedPause = pause == 0 // the pacer leaves the pause out if the leader's log grows too fast
+	b.skippedPause = pause == 0
 	if b.skippedPause || f.pool.throttles.Follower.Limited() {
 		return
 	}

@@ -251,7 +251,7 @@ func laggingPartitionGivesWay(t *testing.T) {
 
 	batch := copiedBatch(t, 0, 0, 1)
 	f.respond(t, inSync, batch, 0)
-	if !f.backlogs.localProducers.Active() {
+	if !f.backlogs.competingProducers.Active() {
 		t.Fatal("records of a partition in sync do not count as producers")
 	}
 	f.respond(t, lagging, largeBatch(t, 1), 99)

@@ -14,11 +14,11 @@ import (
 
 // A replica can be elected although another replica, its "successor", has more records. The elected one then declines in two steps:
 //
-//  1. It is the leader in ZooKeeper, so it can propose an ISR that has the successor.
+//  1. It proposes an ISR that has the successor. It may do so, because ZooKeeper names it as the leader.
 //  2. It responds to the controller as if its log directory had failed. The controller then elects the successor,
 //     with an ordinary clean election.
 //
-// The broker asks the controller twice to send its roles (LeaderAndIsr) again, by setting elections.mustAskForRoles:
+// Setting elections.mustAskForRoles makes the broker ask the controller for another LeaderAndIsr request. It needs one at two points:
 //
 //   - For step 2, which needs a request to respond to. The broker has already answered the request of the election.
 //   - After the new election, to become a follower. The controller sends no role to a replica that it treats as offline.
@@ -31,7 +31,7 @@ var ErrDeclined = fmt.Errorf("another replica has more records: %w", kerr.KafkaS
 // succession is an election in which a successor should lead instead of this replica.
 type succession struct {
 	partition *Partition
-	state     *electionState       // has the role in which this broker was elected
+	elected   *electionState       // has the role in which this broker was elected
 	decision  election.Decision    // its State names the successor as the leader, and has the ISR to propose
 	logs      map[int32]logend.Log // where the log of each replica ends
 }
@@ -41,7 +41,7 @@ type succession struct {
 func (e *elections) proposeSuccessors(ctx context.Context, successions []succession) {
 	proposals := make([]proposal, len(successions))
 	for i, s := range successions {
-		s.state.hasProposed = true // from now on this broker must not lead in this epoch, even if no response arrives
+		s.elected.hasProposed = true // from now on this broker must not lead in this epoch, even if no response arrives
 		proposals[i] = s.proposal(e.shared.broker)
 	}
 	for i, response := range e.shared.isrProposals.requestAll(ctx, proposals) {
@@ -56,7 +56,7 @@ func (e *elections) proposeSuccessors(ctx context.Context, successions []success
 			continue
 		}
 		s := successions[i]
-		if e.decline(s.partition, s.state.role) {
+		if e.decline(s.partition, s.elected.role) {
 			e.warnOfSuccession(s)
 		}
 	}
@@ -73,7 +73,7 @@ func (s succession) proposal(self int32) proposal {
 	if !slices.Contains(isr, self) { // an ISR must have its leader
 		isr = append(isr, self)
 	}
-	withISR := *s.state.role
+	withISR := *s.elected.role
 	withISR.proposedISR = isr
 	return proposal{tracker: &s.partition.tracker, role: &withISR}
 }
@@ -105,25 +105,25 @@ func (e *elections) decline(p *Partition, elected *role) bool {
 	if next == nil {
 		return false
 	}
-	e.markOffline(p, next.leaderEpoch)
+	e.askForRolesOnceSettled(p, next.leaderEpoch)
 	e.mustAskForRoles = true
 	return true
 }
 
-// markOffline records that this broker does not lead in the epoch in which it was elected. The controller
-// therefore treats the replica as offline, or will soon.
-func (e *elections) markOffline(p *Partition, epoch int32) {
+// askForRolesOnceSettled records that this broker does not lead in the epoch in which it was elected. The controller therefore treats
+// the replica as offline, or will soon. removeSettled watches for the outcome.
+func (e *elections) askForRolesOnceSettled(p *Partition, epoch int32) {
 	e.mu.Lock()
 	e.offlineEpochs[p] = epoch
 	e.mu.Unlock()
 	e.wake()
 }
 
-// removeSettled removes a partition from e.offlineEpochs once its declined election is "settled": the controller has done all
-// that it can about it. removeSettled then sets mustAskForRoles, so that the replica gets a role again.
+// removeSettled removes a partition from e.offlineEpochs once its declined election is "settled": the controller has done all that it
+// can about it. removeSettled then sets mustAskForRoles, so that the replica gets a role again.
 //
-// The view must have a leader epoch above the declined one. An older view can still name the previous leader, and this broker
-// would then ask before the controller has decided.
+// view is this broker's copy of the cluster's metadata. It must have a leader epoch above the declined one. An older view can still
+// name the previous leader, and this broker would then ask before the controller has decided.
 func (e *elections) removeSettled(view *cluster.Snapshot) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -132,8 +132,8 @@ func (e *elections) removeSettled(view *cluster.Snapshot) {
 			delete(e.offlineEpochs, p)
 			continue
 		}
-		state, found := view.Partition(p.tp)
-		if found && state.LeaderEpoch > declinedEpoch && e.isSettled(view, state) {
+		partition, found := view.Partition(p.tp)
+		if found && partition.LeaderEpoch > declinedEpoch && e.isSettled(view, partition) {
 			delete(e.offlineEpochs, p)
 			e.mustAskForRoles = true
 		}
@@ -142,14 +142,14 @@ func (e *elections) removeSettled(view *cluster.Snapshot) {
 
 // isSettled reports whether the controller has done all that it can after a declined election: another live broker leads,
 // this broker has left the ISR, or there is no leader and no other member of the ISR can lead.
-func (e *elections) isSettled(view *cluster.Snapshot, state *cluster.Partition) bool {
+func (e *elections) isSettled(view *cluster.Snapshot, partition *cluster.Partition) bool {
 	self := e.shared.broker
-	if _, alive := view.Broker(state.Leader); alive && state.Leader != self {
+	if _, alive := view.Broker(partition.Leader); alive && partition.Leader != self {
 		return true
 	}
-	if !slices.Contains(state.ISR, self) {
+	if !slices.Contains(partition.ISR, self) {
 		return true
 	}
-	canLead := func(id int32) bool { return id != self && view.IsOnline(state, id) }
-	return state.Leader == cluster.NoLeader && !slices.ContainsFunc(state.ISR, canLead)
+	canLead := func(id int32) bool { return id != self && view.IsOnline(partition, id) }
+	return partition.Leader == cluster.NoLeader && !slices.ContainsFunc(partition.ISR, canLead)
 }

@@ -41,6 +41,7 @@ func (f *fetcher) checkDoubts(ctx context.Context) error {
 	if len(f.inDoubt) == 0 {
 		return nil
 	}
+	f.matchIdleLogs()
 	if err := f.askLeaderEnds(ctx); err != nil {
 		return err
 	}
@@ -50,6 +51,17 @@ func (f *fetcher) checkDoubts(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// matchIdleLogs sets logsMatch for the idle partitions, which a fetch response omits. The leader would have reported a divergence even
+// for those, and the follower would have truncated its log. So the logs match if the partition is in the fetch session, and its log
+// has not moved since the last fetch request.
+func (f *fetcher) matchIdleLogs() {
+	for fp, check := range f.inDoubt {
+		if !check.logsMatch && fp.inSession {
+			check.logsMatch = fp.role.position() == fp.sentPosition
+		}
+	}
 }
 
 // endDoubt ends the doubt about a log that has caught up, unless the replica has another role by now.
@@ -71,12 +83,6 @@ func (f *fetcher) askLeaderEnds(ctx context.Context) error {
 	epochs := leaderEpochs{}
 	now := time.Now()
 	for fp, check := range f.inDoubt {
-		// applyData sets logsMatch for a partition that is in a fetch response. Incremental responses omit an idle one, so it is handled
-		// here. The leader would have reported a divergence even for an idle partition, and the follower would have truncated its log.
-		// So the logs match if the partition is in the fetch session, and its log has not moved since the last fetch request.
-		if !check.logsMatch && fp.inSession {
-			check.logsMatch = fp.role.position() == fp.sentPosition
-		}
 		if check.logsMatch && check.leaderEnd < 0 && now.Sub(check.askedAt) >= doubtCheckInterval {
 			check.askedAt = now
 			asked[fp.partition.tp] = fp
@@ -86,6 +92,7 @@ func (f *fetcher) askLeaderEnds(ctx context.Context) error {
 	if len(asked) == 0 {
 		return nil
 	}
+	// The request names two epochs for each partition: the current one, and the one whose end is wanted. Here they are the same.
 	askForCurrentEpoch := func(epoch int32) (current, wanted int32) { return epoch, epoch }
 	req := epochRequest(f.pool.broker, epochs, askForCurrentEpoch)
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
@@ -99,12 +106,16 @@ func (f *fetcher) askLeaderEnds(ctx context.Context) error {
 		for _, q := range topic.Partitions {
 			fp := asked[protocol.TopicPartition{Topic: topic.Topic, Partition: q.Partition}]
 			if fp != nil && q.ErrorCode == 0 {
-				f.inDoubt[fp].leaderEnd = q.EndOffset
-				// electionStopwatch measures how long this replica, once elected, has waited for absent replicas (elections.go). It may still
-				// run from an earlier election. The partition has a working leader now, so a later election must count from 0.
-				fp.partition.electionStopwatch.reset()
+				f.onLeaderEnd(fp, q.EndOffset)
 			}
 		}
 	}
 	return nil
+}
+
+// onLeaderEnd stores the leader's log end offset. The answer also proves that the partition has a working leader. So if this replica is
+// elected later, its wait for absent replicas must count from 0, and not from an earlier election.
+func (f *fetcher) onLeaderEnd(fp *fetchedPartition, end int64) {
+	f.inDoubt[fp].leaderEnd = end
+	fp.partition.electionStopwatch.reset()
 }

@@ -30,7 +30,7 @@ func (e *elections) decide(
 		case !d.Decided:
 			waiting[p] = e.trackWait(p, facts, d)
 		case d.State.Leader != e.shared.broker: // another replica is the better leader
-			successions = append(successions, succession{partition: p, state: state, decision: d, logs: facts.Logs})
+			successions = append(successions, succession{partition: p, elected: state, decision: d, logs: facts.Logs})
 		case state.hasProposed: // this broker could lead, but has already proposed another replica to the controller
 			e.decline(p, r)
 		default:

@@ -13,10 +13,14 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// This file applies the leader's fetch responses to a follower's logs.
+// This file applies the leader's fetch responses to a follower's logs. Two kinds of partitions need extra bookkeeping:
+//
+//   - A log is "in doubt" if it may have lost records. The doubt ends once it matches the leader's log, and has caught up.
+//   - A partition is "catching up" if it lags, and is copied with pauses so that it does not slow down producers. f.backlogs computes
+//     the pauses from the copied bytes.
 
 // apply applies f.response to each partition. Afterwards it does the work that the partitions have queued: it syncs logs
-// (f.unsynced), saves log start offsets (f.startMoved), and resets logs (f.outOfRange). If flush.messages requires a sync, it must
+// (f.unsynced), saves log start offsets (f.startMoved), and resets logs (f.outOfRange). A sync that flush.messages requires must
 // come before the next request, because that request acknowledges the records.
 func (f *fetcher) apply(ctx context.Context) error {
 	for i := range f.response.Topics {
@@ -38,7 +42,7 @@ func (f *fetcher) apply(ctx context.Context) error {
 	if err := f.handleOutOfRange(ctx); err != nil {
 		return err
 	}
-	return f.checkDoubts(ctx) // a log that may have lost records is trusted again once it matches the leader's, and has caught up
+	return f.checkDoubts(ctx)
 }
 
 // applyOne applies the response for one partition.
@@ -72,19 +76,16 @@ func (f *fetcher) applyData(fp *fetchedPartition, resp *kmsg.FetchResponseTopicP
 		f.handleResult(fp, err)
 		return
 	}
-	if check := f.inDoubt[fp]; check != nil { // the log may have lost records
+	if check := f.inDoubt[fp]; check != nil {
 		check.logsMatch = true // the leader has accepted the fetch
 	}
-	// While producers are active, a partition that lags is copied with pauses, so that it does not slow them down. Such a
-	// partition is "catching up". f.backlogs has these partitions, and computes their pauses from the copied bytes.
 	bytes := len(resp.RecordBatches)
-	if fp.catchingUp {
+	wasCatchingUp := fp.catchingUp
+	if wasCatchingUp {
 		f.backlogs.addProgress(fp, bytes, lagBefore)
-		f.handleResult(fp, nil)
-		return
 	}
 	f.handleResult(fp, nil)
-	if bytes > 0 {
+	if !wasCatchingUp && bytes > 0 {
 		// maybeBeginCatchUp may take the partition out of the session. So it must follow handleResult, which adds partitions to it.
 		f.maybeBeginCatchUp(fp, bytes, lagBefore)
 	}
@@ -98,7 +99,7 @@ func (f *fetcher) truncateDiverging(fp *fetchedPartition, d Divergence) {
 			"partition", fp.partition.tp.String(), "records", fp.sentPosition.offset-end, "from", end,
 			"lastEpoch", fp.sentPosition.lastEpoch, "leaderEpoch", d.Epoch, "leaderEnd", d.EndOffset)
 	}
-	f.watchDoubt(fp) // if the log may have lost records, its comparison with the leader's log starts over
+	f.watchDoubt(fp) // a log in doubt must be compared with the leader's again
 	f.handleResult(fp, fp.checkProgress(err))
 }
 

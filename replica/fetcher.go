@@ -85,7 +85,7 @@ func newFetcher(g *fetcherGroup, number int, pool *fetcherPool) *fetcher {
 		backlogs: backlogs{
 			active:         map[*fetchedPartition]struct{}{},
 			chunksPerPause: pool.sizes.CopySteps,
-			localProducers: &g.producers, // tells whether producers write to the group's partitions
+			competingProducers: &g.producers, // tells whether producers write to the group's partitions
 		},
 		conn: peer.FetchConn{
 			ClientID: "broker-" + strconv.Itoa(int(pool.broker)) + "-fetcher-" + strconv.Itoa(number),

@@ -64,16 +64,16 @@ func (c *copier) setAsideAndTruncate(log *commitlog.Log, offset int64) error {
 	if log.MirrorState().IsDiscarding() {
 		return log.TruncateTo(offset)
 	}
-	return log.SetAsideAndTruncateTo(offset, c.mayHaveGivenUpRecords(log))
+	// Records above this log's high watermark may be committed too: a follower learns the high watermark one fetch late, and after a
+	// crash it only has the value of the last checkpoint. That matters only if the leader may lack committed records.
+	setAllAside := c.mayHaveBeenPassedOver(log)
+	return log.SetAsideAndTruncateTo(offset, setAllAside)
 }
 
-// mayHaveGivenUpRecords reports whether an election may have dropped committed records that this log has. That is possible after
-// an unclean election. It is also possible while this log is suspected of having lost records, because it can then be passed
-// over in an election.
-//
-// A truncation then sets all removed records aside, even those above the log's high watermark, because they may be committed too.
-// A follower learns the high watermark one fetch late, and after a crash it only has the value of the last checkpoint.
-func (c *copier) mayHaveGivenUpRecords(log *commitlog.Log) bool {
+// mayHaveBeenPassedOver reports whether an election may have chosen a leader with fewer committed records than this log. An unclean
+// election can do that. An election can also pass over a log that is suspected of having lost records, and the suspicion may be
+// wrong.
+func (c *copier) mayHaveBeenPassedOver(log *commitlog.Log) bool {
 	state, known := c.shared.view.Snapshot().Partition(c.roleState.tp)
 	if known && state.AfterUnclean {
 		return true

@@ -10,8 +10,14 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// A disk that counts as full still has a reserve. This file decides how much of it a follower may use. From the lowest up, the
-// priorities are Ordinary, which gets no reserve, Draining, GroupState, Unblocking and RemoteMetadata.
+// A disk that counts as full still has a reserve. This file decides how much of it a follower may use. The priorities, from the
+// lowest up:
+//
+//   - Ordinary gets no reserve.
+//   - Draining lets a share group or a relay topic finish its records.
+//   - GroupState is for the offsets and members of groups.
+//   - Unblocking lets the last stable offset advance, for which consumers, compaction and uploads wait.
+//   - RemoteMetadata lists uploaded segments, so that their local files can be deleted.
 
 // appendFetched appends a leader's batches. On a full disk it tries again with the priority of the log. If that fails too,
 // it appends only the control batches at the beginning, with their own priority.
@@ -63,9 +69,11 @@ func mayHoldUpTransaction(log *commitlog.Log) bool {
 	return log.LastStableOffset() < log.HighWatermark() // the log has an open transaction
 }
 
-// mayHoldUpUpload reports whether the next upload to remote storage may be waiting for this follower. A sealed segment is uploaded
-// once all its records are committed. Only the newest sealed segment can be waiting for records that this follower lacks. So if
-// several segments are left to upload, the next upload does not wait.
+// mayHoldUpUpload guesses whether the leader's next upload to remote storage waits for this follower. The leader uploads a sealed
+// segment only when all its records are committed.
+//
+// The follower judges by its own segments that are not uploaded yet. With none, no upload is due. With several, the oldest is
+// committed and can go. So an upload may be waiting only if there is exactly one.
 func mayHoldUpUpload(log *commitlog.Log) bool {
 	return log.Tier.Enabled() && log.Tier.Backlog().Segments == 1
 }

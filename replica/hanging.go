@@ -66,16 +66,18 @@ func (r *Roles) resignIfReplaceable(p *Partition, current *role, c *RoleChange) 
 	return fmt.Errorf("%v: %w", c.Partition, errStalled)
 }
 
-// refuseResignedEpoch is for a disk that works. It returns an error if the controller still names this broker as the leader of
-// an epoch that the broker has given up. That happens if the disk has recovered before step 3. The error leads to step 3 now.
+// refuseResignedEpoch is for a disk that works. It returns an error if the controller still names this broker as the leader of an
+// epoch that the broker has given up. That happens if the disk recovers before the controller has elected another leader. The error
+// makes the controller do so now.
 func (r *Roles) refuseResignedEpoch(p *Partition, current *role, c *RoleChange) error {
 	staysLeader := current.isAssignedLeader && c.Leader == r.shared.broker // isAssignedLeader stays true after resigning
 	if !staysLeader || c.LeaderEpoch > p.roleState.resignedEpoch.Load() {
 		return nil
 	}
-	// No recovery is left that could start step 4. markOffline starts it, once the controller has reacted to the error below.
+	// After the error below, the replica counts as offline, and must ask for a role. The disk has recovered already, so
+	// onStallOrRecovery will not ask.
 	if r.elections != nil { // nil on a broker without connections to other brokers
-		r.elections.markOffline(p, c.LeaderEpoch)
+		r.elections.askForRolesOnceSettled(p, c.LeaderEpoch)
 	}
 	return fmt.Errorf("%v: leader epoch %d was given up: %w", c.Partition, c.LeaderEpoch, kerr.KafkaStorageError)
 }

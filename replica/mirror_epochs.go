@@ -22,13 +22,15 @@ func (r *role) isSourceTransaction(firstOffset int64) bool {
 	if r.log.MirrorState().IsCopy() {
 		return r.isCopied(firstOffset)
 	}
-	// The copy has ended, perhaps long ago. Two things can since have made a transaction of this cluster look copied. Its first
-	// record may be deleted, so that its epoch is −1. Or a restore of the metadata may have raised the leader epoch by a million.
+	// The copy has ended, perhaps long ago. Its open transactions were aborted then, but an unclean election can lose an abort
+	// marker. So the epoch still decides, except in two cases in which a transaction of this cluster would look copied too:
+	//
+	//   - Its first record is deleted, so that its epoch is −1.
+	//   - A restore of the metadata has raised the leader epoch far above it. A copied batch lies only about one EpochDistance below
+	//     the leader epoch, so twice that distance points to a restore.
 	isDeleted := epoch < 0
 	isBeforeRestore := r.leaderEpoch-epoch >= 2*mirrorconfig.EpochDistance
 	if isDeleted || isBeforeRestore {
-		// The copied transactions were aborted when the copy ended, so this one is not among them. That is wrong only if an
-		// unclean election has lost the abort marker.
 		return false
 	}
 	return r.isCopied(firstOffset)

@@ -12,44 +12,52 @@ import (
 
 // A mirror, which copies topics between clusters, can make a topic read-only. This file decides which transaction markers such a
 // topic still takes. The error matters: a coordinator gives a marker up after PolicyViolation, and repeats it after the others.
+//
+// A mirrored topic can have open transactions from the source cluster, and local ones that were written in this cluster. Their leader
+// epochs tell them apart: copied batches keep the source's epochs, and the mirror raises the local epoch far above those.
 
-// checkMarker returns an error if the partition must not take a marker from a coordinator of this cluster. A mirror's copy takes
-// the marker of a transaction that was written in this cluster, because that transaction would otherwise stay open for ever.
+// checkMarker returns an error if the partition must not take a marker from a coordinator of this cluster.
 func (s *roleState) checkMarker(producerID int64) error {
 	r := s.Load()
 	if !r.leads() {
 		return nil // the append will return the error
 	}
 	cfg := r.log.Config()
-	if r.log.MirrorState() == mirrorconfig.Fenced {
+	if r.log.MirrorState() == mirrorconfig.Fenced { // the topic moves to another cluster
 		return s.checkFencedMarker(r.log, producerID)
 	}
-	refusal := s.checkMirrorAllowsWrites(r.log)
-	if refusal == nil {
-		return nil
+	if readOnlyErr := s.refuseIfCopying(r.log); readOnlyErr != nil {
+		return s.checkMirroredMarker(r, cfg, producerID, readOnlyErr)
 	}
+	return nil
+}
+
+// checkMirroredMarker is for a topic that refuses writes with readOnlyErr, because a mirror fills it. The topic still takes the marker
+// of a local transaction, which would otherwise stay open for ever. There can be one if the mirroring has ended, and this broker has
+// not heard of that yet.
+func (s *roleState) checkMirroredMarker(r *role, cfg *config.Topic, producerID int64, readOnlyErr error) error {
 	firstOffset := r.log.Producers.TransactionStart(producerID)
-	if firstOffset < 0 { // the producer has no open transaction here
-		return refusal
-	}
-	if !r.isCopied(firstOffset) { // copied records have much lower leader epochs than this cluster's
-		return nil // perhaps the copy has ended, and this broker has not heard of that yet
-	}
-	topicWasCreatedByMirror := cfg.MirrorCreatedMS != 0
-	if r.log.MirrorState() == mirrorconfig.Following && !topicWasCreatedByMirror {
+	topicIsOlderThanMirror := cfg.MirrorCreatedMS == 0
+	switch {
+	case firstOffset < 0: // the producer has no open transaction here
+		return readOnlyErr
+	case !r.isCopied(firstOffset): // a local transaction
+		return nil
+	case r.log.MirrorState() == mirrorconfig.Following && topicIsOlderThanMirror:
 		return s.checkAmbiguousMarker(cfg)
+	default: // a transaction from the source
+		return readOnlyErr
 	}
-	return refusal
 }
 
 // checkAmbiguousMarker decides on the marker of a transaction that looks copied, in a topic that existed before its mirror. The
 // transaction's low leader epoch proves nothing there: this cluster may have written it before the mirror raised the epoch.
 //
-// While the copy runs, a marker from the source may still end the transaction. So the marker is refused, but with an error after
-// which the coordinator tries again. If the copy has stopped on a problem, the marker is accepted. An operator may then need to read
+// While the mirror runs, a marker from the source may still end the transaction. So the marker is refused, but with an error after
+// which the coordinator tries again. If the mirror has stopped on a problem, the marker is accepted. An operator may then need to read
 // this cluster's own records out of the topic, and an open transaction would hide them from read_committed consumers.
 func (s *roleState) checkAmbiguousMarker(cfg *config.Topic) error {
-	if copyHasStopped := cfg.MirrorStopped[s.tp.Partition] != ""; copyHasStopped {
+	if mirrorHasStopped := cfg.MirrorStopped[s.tp.Partition] != ""; mirrorHasStopped {
 		return nil
 	}
 	return fmt.Errorf("%v may get this marker from its source: %w", s.tp, kerr.NotLeaderForPartition)

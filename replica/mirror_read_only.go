@@ -14,7 +14,8 @@ import (
 
 // A mirror copies topics between clusters. Clients cannot write to a topic in two cases:
 //
-//   - The topic is a copy that follows the other cluster.
+//   - The topic is a copy that follows the other cluster. The exception is a "drill", the test of a fail-over: the mirror then
+//     pauses, and clients may write.
 //   - The topic is fenced, because it moves to the other cluster. Its log then grows only by the markers of transactions that
 //     are still open. That lets the other cluster copy all of it.
 
@@ -27,15 +28,15 @@ func (s *roleState) checkWritable(log *commitlog.Log, b record.Batch) error {
 	if log.MirrorState() == mirrorconfig.Fenced && !log.Producers.IsDuplicate(b) {
 		return s.fencedError()
 	}
-	return s.checkMirrorAllowsWrites(log)
+	return s.refuseIfCopying(log)
 }
 
 func (s *roleState) fencedError() error {
 	return apierror.New(kerr.PolicyViolation, "The topic '%s' is fenced, because it moves to another cluster. Write there.", s.tp.Topic)
 }
 
-// checkMirrorAllowsWrites returns an error while only a mirror may append.
-func (s *roleState) checkMirrorAllowsWrites(log *commitlog.Log) error {
+// refuseIfCopying returns an error while only a mirror may append.
+func (s *roleState) refuseIfCopying(log *commitlog.Log) error {
 	switch state := log.MirrorState(); {
 	case state.IsCopy() && !state.TakesWrites(): // a copy takes writes only in a drill
 		return apierror.New(kerr.PolicyViolation, "The topic '%s' follows another cluster through the mirror '%s'. "+
@@ -48,11 +49,11 @@ func (s *roleState) checkMirrorAllowsWrites(log *commitlog.Log) error {
 
 // checkMirrorAllowsDeletion returns an error if clients must not delete records, because the topic is a mirror's copy.
 func (s *roleState) checkMirrorAllowsDeletion(log *commitlog.Log) error {
-	if log.MirrorState() == mirrorconfig.Drill { // the copy pauses and clients may write, to test a fail-over
+	if log.MirrorState() == mirrorconfig.Drill { // clients may write, but not delete
 		return apierror.New(kerr.PolicyViolation, "The topic '%s' is in a drill of the mirror '%s', so it keeps all records.",
 			s.tp.Topic, log.Config().Mirror)
 	}
-	return s.checkMirrorAllowsWrites(log)
+	return s.refuseIfCopying(log)
 }
 
 // IsReadOnly reports whether this replica knows that its topic is fenced, and no earlier append is still running.

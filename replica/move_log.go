@@ -59,8 +59,8 @@ func (r *Replicas) MoveToDir(tp protocol.TopicPartition, dir string) error {
 // maxFinalCopy is the approximate limit of the bytes that are copied while appends wait.
 const maxFinalCopy = 4 << 20
 
-// errCannotSwitchYet means that the copy cannot replace the log yet, usually because records arrive faster than they are copied.
-// The mover then tries again.
+// errCannotSwitchYet means that the copy cannot replace the log at this moment. The mover then tries again. The text names the usual
+// cause: records arrive faster than they are copied. The error also covers a partition that is in the middle of another change.
 var errCannotSwitchYet = errors.New("the copy of the log lacks records")
 
 // switchToCopy ends a move if nearly everything is copied. It copies the rest while nothing is appended, and
@@ -76,7 +76,9 @@ func (m *mover) switchToCopy(move *storage.Move) error {
 	}
 	p.roleState.changeMu.Lock()
 	next, err := p.replaceLog(move)
-	m.fetchers.assign(p, next) // moves a follower to the new directory's fetcher; after an error next is nil, and nothing happens
+	if err == nil {
+		m.fetchers.assign(p, next) // moves a follower to the new directory's fetcher
+	}
 	p.roleState.changeMu.Unlock()
 	if err != nil {
 		return err
@@ -104,7 +106,7 @@ func catchUp(move *storage.Move) (done bool, err error) {
 	return false, nil
 }
 
-// replaceLog makes the partition use the log of a move, and returns the new role: a copy of the current one with that log.
+// replaceLog makes the partition use the log of a move, and returns the new role, which differs only in its log.
 func (p *Partition) replaceLog(move *storage.Move) (next *role, err error) {
 	p.roleState.logMu.Lock()
 	next, err = p.replaceLogLocked(move)
@@ -128,7 +130,7 @@ func (p *Partition) replaceLogLocked(move *storage.Move) (*role, error) {
 	case old.Tier.EndUnknown(): // the log is new, and has yet to learn where the partition's records in tiered storage end
 		return nil, errCannotSwitchYet
 	}
-	synced := move.SyncedOffset()
+	durableInCopy := move.SyncedOffset()
 	done, err := catchUp(move)
 	if err != nil {
 		return nil, err
@@ -136,7 +138,7 @@ func (p *Partition) replaceLogLocked(move *storage.Move) (*role, error) {
 	if !done {
 		return nil, errCannotSwitchYet
 	}
-	if old.Flusher.SyncedOffset() > synced {
+	if old.Flusher.SyncedOffset() > durableInCopy {
 		// The old log has durable records that are not durable in the copy. With flush.messages, clients may rely on them.
 		if err := move.Sync(); err != nil {
 			return nil, err

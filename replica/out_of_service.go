@@ -17,11 +17,13 @@ func (r *Roles) dirFailed(_ string, partitions []protocol.TopicPartition) {
 	defer r.events.deliver()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// End the roles in parallel. A change can get stuck on the failed disk. Once it is overdue, run calls timedOut and stops waiting
+	// for it. If the change ends after all, finishedLate is called.
 	partitionChanges{
 		n:       len(partitions),
 		workers: r.workers,
 		do:      func(i int) error { r.endRoleAfterDirFailure(partitions[i]); return nil },
-		hangs:   func(_ int, isOverdue bool) bool { return isOverdue }, // every overdue change counts as hanging
+		hangs:   func(_ int, isOverdue bool) bool { return isOverdue },
 		timedOut: func(i int) error {
 			// The role cannot be changed yet. At least give up the leadership, which needs no disk.
 			if p := r.table.get(partitions[i]); p != nil {
@@ -31,7 +33,7 @@ func (r *Roles) dirFailed(_ string, partitions []protocol.TopicPartition) {
 		},
 		finishedLate: func(i int, err error) { r.onLateChange(partitions[i], err) },
 	}.run()
-	r.askForRoles()
+	r.askForRoles() // notifies the controller, which sends all roles again and gets the errors in response
 }
 
 // endRoleAfterDirFailure ends the role of a partition with kerr.KafkaStorageError. It adds a partition that has no role yet,

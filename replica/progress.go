@@ -29,6 +29,13 @@ type FollowerState struct {
 	New bool
 }
 
+// recordedFetch says what a fetch has shown about its sender.
+type recordedFetch struct {
+	isReplica       bool // the sender is one of the partition's followers
+	logStartChanged bool // its log start offset differs from that in its previous fetch
+	offsetWentBack  bool // its fetch offset is below that of its previous fetch
+}
+
 // followerFetched records a follower's fetch: the follower has everything below req.Offset.
 // This can advance the high watermark, complete produces, and let the follower join the ISR.
 //
@@ -48,19 +55,15 @@ func (t *followerTracker) followerFetched(r *role, req *ReadRequest, leaderEnd i
 		return nil // not reached: the caller has checked that
 	}
 	t.applyFollowerProgress(tracked, req.ReplicaID, req.Wakeups)
-	if outcome.logStartChanged || outcome.endFell {
+	// Two kinds of waiting requests must look at the partition again:
+	//
+	//   - A DeleteRecords request waits for the follower's log start offset.
+	//   - The follower's own fetch may wait at offset 100, while an abandoned fetch for 90 has arrived late and was just recorded.
+	//     The waiting fetch notices the wrong offset, and the follower's next request corrects it.
+	if outcome.logStartChanged || outcome.offsetWentBack {
 		t.watchers.notify(allChanges, nil)
 	}
 	return nil
-}
-
-// recordedFetch says what a fetch has shown about its sender.
-type recordedFetch struct {
-	isReplica       bool
-	logStartChanged bool // a DeleteRecords request may be waiting for that
-	// endFell can be a mistake. Suppose that a fetch waits at offset 100, and an abandoned fetch for 90 arrives late. The
-	// waiting fetch must then be woken: it sees the mismatch, and the follower's next request corrects the offset.
-	endFell bool
 }
 
 // recordFetch stores the offsets and the broker epoch of a follower's fetch.
@@ -77,7 +80,7 @@ func (t *followerTracker) recordFetch(tracked *followers, req *ReadRequest, lead
 			t.roleState.tp, req.ReplicaID, epoch, f.brokerEpoch, kerr.NotLeaderForPartition)
 	}
 	f.brokerEpoch = max(f.brokerEpoch, req.Follower.BrokerEpoch)
-	outcome := recordedFetch{isReplica: true, logStartChanged: f.start != req.Follower.LogStart, endFell: req.Offset < f.end}
+	outcome := recordedFetch{isReplica: true, logStartChanged: f.start != req.Follower.LogStart, offsetWentBack: req.Offset < f.end}
 	f.fetch(req.Follower.LogStart, req.Offset, leaderEnd, now)
 	return outcome, nil
 }

@@ -104,8 +104,8 @@ func (p *Partition) compareHistories(r *role, req ReadRequest, logStart int64) (
 // readForFollower records a follower's position and reads its batches. result has the log's offsets so far.
 func (p *Partition) readForFollower(r *role, req *ReadRequest, result ReadResult) (ReadResult, error) {
 	log := r.log
-	// Record the follower's position, unless its offset lies outside of the local log. A request that has waited is read again,
-	// and is no longer New then.
+	// A fetch is read when it arrives (Follower.New), and again after it has waited for records. Only on arrival does it prove the
+	// follower's position. Record that position, unless it lies outside of the local log.
 	if req.Follower.New && isBetween(req.Offset, log.LocalStartOffset(), result.LogEnd) {
 		if err := p.tracker.followerFetched(r, req, result.LogEnd); err != nil {
 			return noReadResult, err
@@ -115,8 +115,10 @@ func (p *Partition) readForFollower(r *role, req *ReadRequest, result ReadResult
 		result.LastStableOffset = log.LastStableOffset()
 	}
 	result.End = result.LogEnd
+	// A follower from which consumers read needs each new high watermark at once, because they can read only up to it.
 	result.AwaitsHighWatermark = r.followers.servesConsumers(req.ReplicaID)
-	// Only an idle follower needs this check. One that gets records reports its position with its next fetch anyway.
+	// An abandoned fetch that arrived late may have overwritten the recorded position. A follower that gets records corrects that
+	// with its next fetch. An idle one does not, so tell the caller.
 	if !req.Follower.New && req.Offset == result.LogEnd {
 		result.PositionDiffers = r.followers.differs(req.ReplicaID, req.Follower.LogStart, req.Offset)
 	}

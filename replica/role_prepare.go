@@ -14,6 +14,9 @@ import (
 )
 
 // This file builds a partition's next role, as leader or follower, from its entry in a LeaderAndIsr request. No append runs meanwhile.
+//
+// An elected replica whose log may have lost records, for example in a power failure, does not lead at once. It first asks the other
+// replicas whether they have more. Meanwhile its election is "pending".
 
 // prepareRole opens the partition's log, readies it for leading or following, and returns the new role. The results are:
 //
@@ -122,9 +125,7 @@ func roleWithoutLeader(current *role, log *commitlog.Log) *role {
 
 // prepareLeader completes next as the role of an elected replica.
 func (r *Roles) prepareLeader(c *RoleChange, current, next *role, mirrorTruncation *preparedTruncation) (*role, error) {
-	// If the log may have lost records, for example in a power failure, the broker does not lead yet. It first asks the other
-	// replicas whether they have more.
-	if r.elections.mustAsk(next.log, c) {
+	if r.elections.mustAsk(next.log, c) { // the log may have lost records
 		elected := *c
 		elected.ISR = slices.Clone(c.ISR)
 		next.pendingElection = &elected
@@ -146,14 +147,15 @@ func (r *role) lead(current *role, c *RoleChange, logger *slog.Logger) (*role, e
 	r.isr = slices.Clone(c.ISR)
 	r.followers = newFollowers(r.replicas, r.isr, c.Leader, time.Now())
 	r.epochStart = r.log.EndOffset()
+	// leadingSince is the epoch since which this broker has kept the role of leader. All its appends since then are still in its log.
 	r.leadingSince = r.leaderEpoch
 	if current.leads() {
 		r.leadingSince = current.leadingSince
 	}
+	// The tenure is the range of epochs in which no other broker has led.
 	r.tenure = tenure{first: r.leaderEpoch, end: r.leaderEpoch + 1}
-	// The tenure has the epochs in which no other broker has led. So an unclean election (Recovering) begins a new one: another
-	// broker may have led unnoticed. That leader has not changed this log, which is all that matters for leadingSince.
-	if current.leads() && !c.Recovering {
+	otherMayHaveLed := !current.leads() || c.Recovering // before an unclean election, another broker may have led unnoticed
+	if !otherMayHaveLed {
 		r.tenure.first = current.tenure.first
 	}
 	// Assign the epoch before any data is written in it: a follower may ask where an older epoch

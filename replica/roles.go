@@ -63,7 +63,9 @@ type Roles struct {
 // Apply makes this broker leader or follower of partitions, as the controller requests.
 //
 // If err is not nil, the whole request is rejected, and err wraps kerr.StaleControllerEpoch. Otherwise errs has one entry for each
-// change. An entry is nil if the change was applied, or was skipped because its partition epoch is older than the known one.
+// change. An entry is nil if the change was applied, or was skipped because it has a newer leader epoch but an older
+// partition epoch than the known ones.
+//
 // The errors in errs wrap the same codes as in Kafka:
 //
 //   - kerr.KafkaStorageError: the partition's log directory has failed or has no room for a new
@@ -142,11 +144,12 @@ func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 		return err
 	}
 	if p.comeBackOnline(c) {
-		return nil
+		return nil // a follower whose disk has recovered keeps its role
 	}
-	// A new role and an error can come together. The role then applies, and the controller gets the error.
+	// The two results are independent. next is the role that now applies, or nil if it has not changed. err is for the controller.
 	next, err := p.setRole(func(current *role) (*role, error) {
-		return r.prepareRole(c, current, p.roleState.truncation.Load(), configs)
+		mirrorTruncation := p.roleState.truncation.Load() // nil unless a mirror has asked the leader to truncate its log
+		return r.prepareRole(c, current, mirrorTruncation, configs)
 	})
 	if err == nil {
 		p.roleState.reportedOffline.Store(false)
@@ -155,6 +158,7 @@ func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 		return err // the role stays as it is
 	}
 	// If the disk hung during the change, another goroutine may have given up the new leadership already.
+	// isAssignedLeader then stays true, but leads returns false.
 	resignedMeanwhile := next.isAssignedLeader && !next.leads()
 	r.startRole(p, next, c)
 	if resignedMeanwhile {

@@ -48,14 +48,21 @@ func (w *Wakeups) Run() {
 	first()
 }
 
-// Changes are the kinds of changes that a watcher can wait for. Any other change, such as a new role or log start offset, is reported
-// with both bits set (allChanges). It counts as awaited for every watcher, even for one that waits for neither kind.
+// Changes says what has changed in a partition, or which changes a watcher waits for. Watcher.Changed is called as follows:
+//
+//	change       the watcher waits for it   it does not
+//	Appends      isAwaited is true          no call
+//	Commits      isAwaited is true          isAwaited is false
+//	allChanges   isAwaited is true          isAwaited is true
+//
+// Every watcher hears of commits, because every fetch response carries the high watermark.
 type Changes uint8
 
 const (
 	Appends Changes = 1 << iota // the log end offset: for readers of uncommitted records
 	Commits                     // the high watermark and the last stable offset
 
+	// allChanges means that anything may have changed, including the role or the log start offset.
 	allChanges = Appends | Commits
 )
 
@@ -75,8 +82,6 @@ type watch struct {
 }
 
 // Watch makes the partition notify w of later changes. awaitedKinds says whether w waits for appends, commits, both or neither.
-// An append that w does not wait for is not reported. A commit that w does not wait for is reported with isAwaited false, because
-// every fetch response carries the high watermark. Any other change (allChanges) counts as awaited.
 //
 // When the partition is deleted or its directory fails, w gets a last notification, at once if that has happened already.
 func (p *Partition) Watch(w Watcher, token uint32, awaitedKinds Changes) {
@@ -119,7 +124,7 @@ func (ws *watchers) remove(w Watcher, token uint32) {
 	}
 }
 
-// notify notifies the watchers. It reports Appends only to watchers that wait for them. The functions that
+// notify notifies the watchers, as the table at Changes says. The functions that
 // continue fetches are added to woken. If woken is nil, they run in goroutines of their own.
 func (ws *watchers) notify(what Changes, woken *Wakeups) {
 	if !ws.notEmpty.Load() {
