@@ -22,21 +22,19 @@ type rule struct {
 	letters     func(string) string // to lower or upper case, nil if they stay
 }
 
-// rulePattern matches one rule. The expressions are those of Kafka, so that lists with commas, slashes and spaces are split in
-// the same way. There are three alternatives:
-//
-//   - DEFAULT.
-//   - RULE:pattern/replacement/ and an optional L or U. (\\.|[^\\/])* is any text up to the next slash that is not escaped. The
-//     .*? after the letter is for stray text behind the rule.
-//   - (.*?) takes any other text, so that a malformed rule is found and reported.
-const rulePattern = `(DEFAULT)|RULE:((\\.|[^\\/])*)/((\\.|[^\\/])*)/([LU]?).*?|(.*?)`
+// rulePattern matches a well-formed rule: DEFAULT, or RULE:pattern/replacement/ and an optional L or U. (\\.|[^\\/])* is any text up
+// to the next slash that is not escaped.
+const rulePattern = `(DEFAULT)|RULE:((\\.|[^\\/])*)/((\\.|[^\\/])*)/([LU]?)`
+
+// entryPattern also matches a RULE with stray text behind it, or any other text, so that a malformed rule is found and reported.
+const entryPattern = rulePattern + `.*?|(.*?)`
 
 var (
-	// ruleSplitter finds each rule of a list, up to its comma. Group 1 is the rule, which may be malformed.
-	ruleSplitter = lazyregexp.New(`\s*(` + rulePattern + `)\s*(,\s*|$)`)
-	// ruleParser takes one rule apart. A lazy .*? takes text only if something must match after it. In ruleSplitter a comma or the end
-	// must, but here nothing follows. So stray text is left over, and parseRules recognizes a malformed rule by that.
-	ruleParser = lazyregexp.New(`^(?:` + rulePattern + `)`)
+	// ruleSplitter finds each entry of a list, up to its comma. Group 1 is the entry. The expression is that of Kafka, so that lists
+	// with commas, slashes and spaces are split in the same way.
+	ruleSplitter = lazyregexp.New(`\s*(` + entryPattern + `)\s*(,\s*|$)`)
+	// ruleParser takes one entry apart. It matches only a well-formed rule.
+	ruleParser = lazyregexp.New(`^(?:` + rulePattern + `)$`)
 )
 
 // The groups of ruleParser.
@@ -56,9 +54,9 @@ func parseRules(text string) (rules, error) {
 		one := found[1]
 		m := ruleParser().FindStringSubmatch(one)
 		switch {
-		case m == nil || len(m[0]) != len(one): // text is left over
-			return nil, fmt.Errorf("%q is not a rule: write DEFAULT or RULE:pattern/replacement/, then nothing, L or U", one)
 		case one == "": // nothing between two commas
+		case m == nil:
+			return nil, fmt.Errorf("%q is not a rule: write DEFAULT or RULE:pattern/replacement/, then nothing, L or U", one)
 		case m[defaultGroup] != "":
 			all = append(all, rule{})
 		default:

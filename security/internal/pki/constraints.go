@@ -79,7 +79,8 @@ func checkBelowCA(chain []*x509.Certificate, i int, role Role) error {
 			return err
 		}
 	}
-	// Java ignores the constraints of the trusted certificate, so existing clusters can have common names that violate them.
+	// One check remains, that of the common name and the mailbox in the subject. Only this check is waived if the CA is the trusted
+	// certificate. Java does not apply that CA's constraints, so existing clusters can have common names that violate them.
 	if isTrusted := i == len(chain)-1; isTrusted {
 		return nil
 	}
