@@ -11,7 +11,14 @@ import (
 )
 
 // This file acquires records for a fetch from one share-partition (the type partition): the delivery state of one group in one
-// partition. Its state machine says which offsets are available. After a change, partition.step starts the work that is due.
+// partition. An attempt has three stages:
+//
+//  1. beginAcquire asks the share-partition's state machine which offsets are available. The answer is a "lookup".
+//  2. p.reader reads what the log has at these offsets: records to deliver, expired records, or gaps.
+//  3. endAcquire passes that to the state machine, which locks the records for the member.
+//
+// To deliver records, the leader needs a "lease": the share coordinator's recent confirmation that it still leads. If the lease has
+// expired, beginAcquire requests a renewal, and returns no offsets.
 
 // recordFilter says which of the available records a fetch accepts.
 type recordFilter int8
@@ -40,13 +47,17 @@ type acquireLimits struct {
 
 // acquisition is what a fetch has got from one share-partition.
 type acquisition struct {
+	// The outcome of the last attempt.
 	Result
-	recordCount       int64
-	isLastDelivery    bool // the result is one record in its last delivery
+	recordCount    int64
+	isLastDelivery bool // the result is one record in its last delivery
+
+	// Why beginAcquire has held records back.
 	withheld          bool // the filter has left out a last delivery or an extra delivery
-	renewsLease       bool // the leader must not deliver until the share coordinator confirms it again, and has asked for that
-	awaitsCoordinator bool // deliveries were waiting for a response of the share coordinator; beginAcquire sets it
-	needsStep         bool // the share-partition has changed, so partition.step must run
+	renewsLease       bool // it has requested a renewal of the lease
+	awaitsCoordinator bool // deliveries were waiting for a response of the share coordinator
+
+	needsStep bool // the share-partition has changed, so partition.step must start the work that is now due
 }
 
 // acquire acquires records for a session, and puts them into got.
@@ -117,15 +128,16 @@ func (p *partition) readAndLock(
 	if err != nil {
 		return false, err
 	}
-	// selected.Ranges has all offsets that the read has got through, including gaps and expired records. selected.recordCount
-	// counts only the records to deliver, so it can be 0 although there are ranges.
 	selected, batches, err := p.reader.read(log, lookup, limits, rules)
-	if len(selected.Ranges) > 0 && errors.Is(err, replica.ErrNotLoaded) {
+	found := &selected.Found               // what the log has at the offsets that were read
+	madeProgress := len(found.Ranges) > 0  // also true if there were only gaps or expired records
+	hasRecords := selected.recordCount > 0 // there are records to deliver
+	if madeProgress && errors.Is(err, replica.ErrNotLoaded) {
 		// The read has found some offsets, and has then stopped at records that must still be downloaded from tiered storage. Use
 		// the found offsets now. They may come from an earlier download, which may soon be dropped from memory.
 		err = nil
 	}
-	if err != nil && selected.recordCount == 0 { // with records, the error is left to the next fetch
+	if err != nil && !hasRecords { // with records, the error is left to the next fetch
 		if errors.Is(err, kerr.OffsetOutOfRange) && log.StartOffset() > lookup.Ranges[0].First {
 			return true, nil // retention has just deleted the records
 		}
@@ -133,14 +145,14 @@ func (p *partition) readAndLock(
 	}
 	// The read may have found records that cannot be delivered, such as expired ones. In a group that keeps the order of each key,
 	// findSuccessors adds the later records of their keys that cannot be delivered either, so that they are all finished at once.
-	p.findSuccessors(log, lookup, &selected.Found, rules)
+	p.findSuccessors(log, lookup, found, rules)
 
-	got.Deliveries = p.endAcquire(s, lookup, &selected.Found)
+	got.Deliveries = p.endAcquire(s, lookup, found)
 	got.Records = batches
 	if len(got.Deliveries) == 0 {
 		got.Release()
 		got.Records = nil
-		return len(selected.Ranges) > 0, nil // the offsets had nothing to deliver, but later ones may
+		return len(found.Ranges) > 0, nil // the offsets had nothing to deliver, but later ones may
 	}
 	got.recordCount = selected.recordCount
 	got.isLastDelivery = lookup.LastDelivery

@@ -69,7 +69,7 @@ type followUp struct {
 	closed        *closedSession // the session that the request has closed
 	replacedFetch *Call          // the member's previous fetch
 	waitingFetch  *Call          // the member's waiting fetch, which may get records now that the member holds fewer
-	prefetch      *prefetch      // applies the group's settings for jobs to this request; nil if it has none
+	prefetch      *prefetch      // limits how many records the member holds; nil in an ordinary share group
 	acknowledged  []*partition   // the share-partitions that have got acknowledgements
 }
 
@@ -88,10 +88,11 @@ func (c *Call) applyRequest(s *session, req *Request) (work followUp, err error)
 	c.response.LockDuration = rules.LockDuration
 	rights := rights{mayRead: req.MayRead}
 	work.prefetch = s.newPrefetch(rules)
-	cleanStop := s.newCleanStop(req, rules) // not nil if a closing request gives back the records that the member has not processed
+	// A member that closes its session may give back unprocessed records, whose deliveries then do not count. Otherwise this is nil.
+	cleanStop := s.newCleanStop(req, rules)
 	work.acknowledged = c.acknowledge(s, req, &rights, work.prefetch, cleanStop)
 	if len(work.acknowledged) > 0 {
-		s.exclusive.acknowledged() // notes that the member does not hang on a record
+		s.exclusive.acknowledged() // tells the search for records that crash members (exclusive.go) that this member works
 	}
 	if closes {
 		s.cleanStop = cleanStop

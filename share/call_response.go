@@ -10,7 +10,8 @@ import (
 
 // Response returns the response if the call does not have to wait. Then the call is over.
 func (c *Call) Response() (resp Response, ok bool) {
-	if c.mustWait || c.unfinished.Load() > 1 { // above 1, some acknowledgements are not stored yet
+	isStoringAcks := c.unfinished.Load() > 1 // it counts 1 for the call itself, and 1 for each partition with unstored acknowledgements
+	if c.mustWait || isStoringAcks {
 		return Response{}, false
 	}
 	return c.collect(), true
@@ -24,9 +25,11 @@ func (c *Call) collect() Response {
 	c.acks = nil
 	c.fetch.results = nil
 	c.fetch.parts = nil
-	c.fetch.firstRanges = nil
-	if f := &c.fetch; f.prefetch != nil {
-		f.prefetch.roundRobin.end(f.session.manager.now()) // the time of this response helps to choose the wait of the member's next fetch
+	c.fetch.firstDeliveries = nil
+	if f := &c.fetch; f.prefetch != nil { // the group has settings for long jobs
+		// Note the time of this response. Some clients fetch from one broker at a time. A long gap until their next fetch shows that
+		// they get records elsewhere, and should not be kept waiting here.
+		f.prefetch.roundRobin.end(f.session.manager.now())
 		f.prefetch = nil
 	}
 	return resp

@@ -17,8 +17,8 @@ import (
 // This file has one round of a deadLetterWriter. The round reads some records on which a share group has given up, and writes a dead
 // letter for each to the group's dead letter topic. It then archives the records: the group is done with them.
 
-// round reads the records of the due dead letters, up to roundBytes, and writes the dead letters for those.
-func (w *deadLetterWriter) round(ctx context.Context, due []queue.DeadLetter) error {
+// writeRound reads the records of the due dead letters, up to roundBytes, and writes the dead letters for those.
+func (w *deadLetterWriter) writeRound(ctx context.Context, due []queue.DeadLetter) error {
 	if w.settings.DeadLetterTopic == "" { // the operator has turned dead letters off
 		offsets := make([]int64, len(due))
 		for i, l := range due {
@@ -129,7 +129,7 @@ func (w *deadLetterWriter) write(ctx context.Context, target protocol.TopicParti
 	case len(letters) > 1:
 		return w.writeParts(ctx, target, letters, len(letters)/2)
 	default:
-		w.refused[letters[0].Offset] = w.rounds
+		w.refused[letters[0].Offset] = w.roundNumber
 		w.lastRefusalErr = fmt.Errorf("%v refuses the letter of offset %d, which has %d bytes: %w",
 			target, letters[0].Offset, len(batch), err)
 	}

@@ -37,7 +37,7 @@ type deadLetterWriter struct {
 	*source                 // the share-partition's names, its settings and its log
 	queue   deadLetterQueue // the share-partition whose records have failed
 	slots   *budget.Slots   // limits how many share-partitions of the broker hold dead letters in memory
-	checked *checkedTopic
+	checked *checkedTopic // when the dead letter topic was last found to be valid
 
 	// The share-partition's state may be reloaded during a round. generation identifies the state from which this round has taken
 	// its records.
@@ -49,14 +49,14 @@ type deadLetterWriter struct {
 	// tried it. They do not hold up the other dead letters.
 	refused        map[int64]int
 	lastRefusalErr error
-	rounds         int // the number of the current round
+	roundNumber    int
 }
 
 // run makes rounds until no dead letter is due. It pauses after a round that has failed. It also pauses after a round that has only
 // retried refused dead letters, all of which were refused again.
 func (w *deadLetterWriter) run(ctx context.Context) {
 	pause := minLetterPause
-	for ; ; w.rounds++ {
+	for ; ; w.roundNumber++ {
 		var due []queue.DeadLetter
 		// The result includes the refused dead letters. Raise the limit by their number, so that they cannot crowd out new ones.
 		due, w.generation = w.queue.nextDeadLetters(lettersPerRound + len(w.refused))
@@ -65,13 +65,11 @@ func (w *deadLetterWriter) run(ctx context.Context) {
 		}
 		w.settings = w.rules()
 		w.forgetStaleRefusals(due)
-		chosen := w.notRefused(due)
-		onlyRefused := len(chosen) == 0
-		if onlyRefused {
-			chosen = w.triedLongestAgo(due)
-		}
+		chosen, onlyRefused := w.chooseLetters(due)
 		refusedBefore := len(w.refused)
-		err := w.round(ctx, chosen)
+		// A refusal is no error of the round. The round notes it in w.refused and w.lastRefusalErr, and removes finished dead letters
+		// from w.refused.
+		err := w.writeRound(ctx, chosen)
 		if ctx.Err() != nil {
 			return // the share-partition has ended
 		}
@@ -103,6 +101,14 @@ func (w *deadLetterWriter) forgetStaleRefusals(due []queue.DeadLetter) {
 	w.refused = stillDue
 }
 
+// chooseLetters returns the dead letters for the next round. It retries refused ones only if no others are due.
+func (w *deadLetterWriter) chooseLetters(due []queue.DeadLetter) (chosen []queue.DeadLetter, onlyRefused bool) {
+	if fresh := w.notRefused(due); len(fresh) > 0 {
+		return fresh, false
+	}
+	return w.triedLongestAgo(due), true
+}
+
 // notRefused returns the first dead letters that the topic has not refused, as many as a round takes.
 func (w *deadLetterWriter) notRefused(due []queue.DeadLetter) (letters []queue.DeadLetter) {
 	for _, l := range due {
@@ -116,7 +122,7 @@ func (w *deadLetterWriter) notRefused(due []queue.DeadLetter) (letters []queue.D
 
 // triedLongestAgo returns those of the refused dead letters whose last attempt was in the earliest round.
 func (w *deadLetterWriter) triedLongestAgo(refused []queue.DeadLetter) (letters []queue.DeadLetter) {
-	earliestRound := w.rounds
+	earliestRound := w.roundNumber
 	for _, l := range refused {
 		earliestRound = min(earliestRound, w.refused[l.Offset])
 	}

@@ -37,8 +37,8 @@ func (p *partition) giveBack(h queue.Holder, failedOffset int64, abandonsFirst b
 	}
 }
 
-// endPoisonSuspicion ends the suspicion that giveBack has begun.
-func (p *partition) endPoisonSuspicion(h queue.Holder) {
+// clearAbandoned ends the suspicion that giveBack has begun.
+func (p *partition) clearAbandoned(h queue.Holder) {
 	p.mu.Lock()
 	defer p.unlockAndRunEffects()
 	p.machine.LocksOf(h).SetFirstAbandoned(false)

@@ -45,8 +45,8 @@ func (f *fetch) acquireUnlessClaimed() {
 	}
 	f.acquireOrdinarily()
 	f.recordDeliveries(member.Need{}) // the zero Need: these deliveries are ordinary ones
-	// Records were held back. claimIfNeeded finds out whether one of them needs an exclusive delivery, and if so starts a claim. A
-	// later attempt will use that claim.
+	// acquireOrdinarily sets f.withheld too, for example when it skips a record that needs an exclusive delivery. Start the claim for
+	// such a record now. A later attempt will use it.
 	if f.withheld {
 		_ = f.claimIfNeeded()
 	}
@@ -123,7 +123,7 @@ func (f *fetch) useClaim() (claimGoesOn bool) {
 // acquireExclusive acquires one record of a share-partition under a claim.
 func (f *fetch) acquireExclusive(p *partition, need member.Need, id member.ClaimID) {
 	s := f.session
-	// In a job queue, f.prefetch counts and limits the records that the member holds. Update it as an ordinary attempt does.
+	// Some groups limit how many records a member holds. f.prefetch counts them, so update it as an ordinary attempt does.
 	if f.prefetch != nil {
 		f.prefetch.mu.Lock()
 		defer f.prefetch.mu.Unlock()
@@ -132,6 +132,7 @@ func (f *fetch) acquireExclusive(p *partition, need member.Need, id member.Claim
 	limits := f.limits
 	limits.MaxRecords = 1
 	limits.Exact = true
+	// An abandoned record needs no filter. It is available again, so it is normally the share-partition's next record.
 	filter := anyRecord
 	if need.Extra {
 		filter = onlyExtraDelivery

@@ -10,6 +10,9 @@ import (
 // A delivery is exclusive if the member holds no other record on any broker. If the member then crashes, that record is the cause. A
 // broker prepares such a delivery with a claim, which asks all brokers to hold back other records (exclusive.go).
 //
+// A record is "abandoned" if it was the first that a member got, and the member stopped without finishing it. The record may be the
+// cause, so its share-partition wants the next new member to begin with an exclusive delivery.
+//
 // This file keeps the member's state machine informed of its fetches, acknowledgements and deliveries.
 
 // exclusiveState is the state machine that decides on the exclusive deliveries to a session's member, with its lock.
@@ -60,10 +63,11 @@ func (f *fetch) recordDeliveries(need member.Need) {
 		return
 	}
 	s := f.session
-	response := member.Response[*partition]{Deliveries: f.firstRanges, Need: need}
+	// firstDeliveries has the first acquired range of each share-partition.
+	response := member.Response[*partition]{Deliveries: f.firstDeliveries, Need: need}
 	// A "sole record" is at its delivery limit, and is all that the member holds. It counts as exclusive until the member gets more.
 	if f.gotSoleRecord() {
-		response.SoleRecordIn = f.firstRanges[0].Partition
+		response.SoleRecordIn = f.firstDeliveries[0].Partition
 	}
 	s.exclusive.lock()
 	effects := s.exclusive.machine.RecordResponse(response)
@@ -75,9 +79,9 @@ func (f *fetch) recordDeliveries(need member.Need) {
 	if p := effects.MarkSoleRecord; p != nil {
 		p.setExclusive(s.holder, true)
 	}
-	if effects.ClearAbandoned { // this is the member's first response from this broker
-		for _, d := range f.firstRanges {
-			d.Partition.endPoisonSuspicion(s.holder) // the next new member need not begin with a single record
+	if effects.ClearAbandoned { // a new member has got its first records, so these share-partitions need not wait for another
+		for _, d := range f.firstDeliveries {
+			d.Partition.clearAbandoned(s.holder)
 		}
 	}
 }
@@ -86,7 +90,7 @@ func (f *fetch) recordDeliveries(need member.Need) {
 // holds, in a cluster of one broker. Such a delivery is exclusive without a claim. The fetch must have records.
 func (f *fetch) gotSoleRecord() bool {
 	s := f.session
-	deliveryCount := f.firstRanges[0].Count // firstRanges has the first acquired range of each share-partition
+	deliveryCount := f.firstDeliveries[0].Count
 	isLastDelivery := f.records == 1 && deliveryCount == s.rules().DeliveryLimit
 	return isLastDelivery && !s.manager.hasPeers() && s.held() == 1
 }

@@ -4,29 +4,31 @@ import (
 	"time"
 )
 
-// maxOpenFiles limits the ranges of log files in one response.
+// maxOpenFiles limits the pieces of log files in one response. Each keeps its file open until the response is sent.
 const maxOpenFiles = 64
 
 // fetch acquires the records for a ShareFetch request. Its Call runs prepare once, and then attempt until the fetch is over. Between
 // two attempts, the fetch waits (fetch_wait.go). One goroutine at a time uses it.
+//
+// A "job queue" is a share group with settings for long jobs, such as a prefetch: a limit on the records that a member holds.
 type fetch struct {
 	call     *Call
 	session  *session // nil unless wantsRecords
 	limits   Limits
 	began    time.Duration
 	parts    []*partition // the share-partitions, in the order in which the fetch tries them
-	prefetch *prefetch    // limits the records that the member holds; nil unless the group has settings for jobs
+	prefetch *prefetch    // nil unless the group is a job queue
 
 	// The response so far.
 	results        []Result
-	firstRanges    []partitionDelivery // the first range of each result that has records
+	firstDeliveries    []partitionDelivery // the first acquired offsets of each result; they help to find records that stop members
 	records, bytes int64
-	files          int  // the number of ranges of log files
+	files          int  // the number of pieces of log files
 	isFull         bool // it takes no more records
 	mustRespond    bool // it must be sent now: it has records or a new error
 
 	// These fields steer the wait.
-	withheld     bool // the latest attempt has held back records, so the wait is short
+	withheld     bool // the latest attempt has left out records, such as one that must be sent alone; the wait is then short
 	renewsLease  bool // the share coordinator must first confirm that this broker still leads a partition
 	isRegistered bool // register has been called
 }
@@ -148,7 +150,7 @@ func (f *fetch) acquire(p *partition, limits *Limits, filter recordFilter) (awai
 	}
 	f.results = append(f.results, got.Result)
 	if len(got.Deliveries) > 0 {
-		f.firstRanges = append(f.firstRanges, partitionDelivery{Partition: p, Delivery: got.Deliveries[0]})
+		f.firstDeliveries = append(f.firstDeliveries, partitionDelivery{Partition: p, Delivery: got.Deliveries[0]})
 	}
 	f.mustRespond = true
 	f.records += got.recordCount

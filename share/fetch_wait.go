@@ -13,11 +13,13 @@ const withheldWait = 20 * time.Millisecond
 
 // remainingWait returns how long the fetch may still wait.
 func (f *fetch) remainingWait() time.Duration {
-	if !f.wantsRecords() { // the call only delays a refusal
+	if !f.wantsRecords() {
+		// The request was refused, because the broker has too many sessions. Clients retry at once after that error, so delay it for
+		// as long as an empty fetch would wait.
 		return f.limits.MaxWait
 	}
 	left := f.limits.MaxWait - (f.session.manager.now() - f.began)
-	if f.prefetch != nil { // the group has settings for jobs, which keep the wait short while the member holds records
+	if f.prefetch != nil { // in a group for long jobs, a member that holds records must soon be able to acknowledge them
 		left = min(left, f.prefetch.wait(f.session.manager.now()))
 	}
 	if f.withheld {
@@ -44,6 +46,7 @@ func (f *fetch) register() (changed bool) {
 		f.unregister()
 		return false
 	}
+	// Without MinBytes, a registration lasts for one wake-up, so each call renews it.
 	for _, p := range f.parts {
 		ready := p.await(f.call)
 		changed = changed || ready
@@ -51,7 +54,7 @@ func (f *fetch) register() (changed bool) {
 	return changed
 }
 
-// cannotTakeRecords reports whether the latest attempt has held back records, or has found the member's prefetch used up.
+// cannotTakeRecords reports whether the latest attempt has held back records, or the member already holds as many as it may.
 func (f *fetch) cannotTakeRecords() bool {
 	return f.withheld || (f.prefetch != nil && f.prefetch.atLimit)
 }

@@ -14,6 +14,7 @@ import (
 
 // This file loads the stored state of a share-partition, which is one partition as one share group consumes it. The share
 // coordinator keeps that state, and Store is the asynchronous client of the coordinator.
+// The type source has what a load needs: the share-partition's key, its settings, and this broker's leadership of the log.
 
 // sameStateEpoch makes Store.Replace keep the state epoch. Only the group coordinator assigns new state epochs.
 const sameStateEpoch = -1
@@ -81,42 +82,55 @@ func (s *source) loadOnce(ctx context.Context, leaderEpoch int32) (stored state.
 	if err != nil {
 		return stored, false, err
 	}
-	store := s.cfg.Store
-	var result state.State // separate from stored, because the callback may still set it after ctx has ended
-	err = await(ctx, func(done func(error)) {
-		store.Read(s.key, leaderEpoch, func(read state.State, err error) {
-			result = read
-			done(err)
-		})
-	})
+	stored, err = s.readState(ctx, leaderEpoch)
 	if err == nil && s.cfg.CheckHold != nil {
 		err = s.cfg.CheckHold(ctx, s.name.Topic) // after a restore from a backup, a topic's records may be withheld from groups
 	}
 	if err != nil {
-		return stored, false, err
+		return state.State{}, false, err
 	}
-	stored = result
 	logEnd := log.EndOffset()
 	if stored.StartOffset == state.NoOffset {
 		// Read the state again afterwards, because an earlier attempt may have stored another offset.
 		return stored, true, s.storeFirstOffset(ctx, stored.StateEpoch, leaderEpoch)
 	}
+	again, err = s.resetIfPastLogEnd(ctx, stored, logEnd)
+	return stored, again, err
+}
+
+// readState asks the share coordinator for the stored state.
+func (s *source) readState(ctx context.Context, leaderEpoch int32) (state.State, error) {
+	var stored state.State // read it only after a success: if ctx has ended first, the callback may still set it
+	err := await(ctx, func(done func(error)) {
+		s.cfg.Store.Read(s.key, leaderEpoch, func(response state.State, err error) {
+			stored = response
+			done(err)
+		})
+	})
+	if err != nil {
+		return state.State{}, err
+	}
+	return stored, nil
+}
+
+// resetIfPastLogEnd replaces the stored state by an empty one if it has offsets beyond the end of the log.
+func (s *source) resetIfPastLogEnd(ctx context.Context, stored state.State, logEnd int64) (isPastEnd bool, err error) {
 	end := stored.StartOffset // becomes the offset after the last one that the state knows
 	for b := range stored.All() {
 		end = b.Last + 1
 	}
 	// Check the leadership again. If it has ended, logEnd may be that of a truncated follower, and must not cause a reset.
 	if _, err := s.leadership.Log(); err != nil {
-		return stored, false, err
+		return false, err
 	}
 	if end <= logEnd { // the usual case: the state fits the log
-		return stored, false, nil
+		return false, nil
 	}
 	// The log has lost records. New records will reuse their offsets, and the old state could mark them as done. So reset the state.
 	start := min(stored.StartOffset, logEnd)
 	s.warn("the state of a share-partition is past the end of its log, so the group goes back",
 		"state_end", end, "log_end", logEnd, "start_offset", start)
-	return stored, true, await(ctx, func(done func(error)) { store.Replace(s.key, sameStateEpoch, start, done) })
+	return true, await(ctx, func(done func(error)) { s.cfg.Store.Replace(s.key, sameStateEpoch, start, done) })
 }
 
 // storeFirstOffset stores the offset at which the group begins. If that were left to the first acknowledgement, a later leader could

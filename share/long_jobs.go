@@ -13,6 +13,9 @@ import (
 // The client might send nothing to the leader during the job. The state of its connection then proves little: a healthy
 // client can close an idle connection, and the connection of a frozen worker stays open. But a healthy client sends
 // heartbeats to the group's coordinator, so the leader asks the coordinator whether the member is alive.
+//
+// A member may also need longer locks. Each leader gives it jobs independently, so a job can wait in the client behind those from
+// other brokers. The lock duration is therefore multiplied by the number of leaders (stretch_locks.go).
 
 const (
 	// silentAfter is the time without a request after which a member counts as silent. It is shorter than the time after which

@@ -15,6 +15,9 @@ import (
 )
 
 // Manager has the share sessions and share-partitions of a broker. It is safe for concurrent use.
+//
+// To find out whether a record crashes its consumer, a broker delivers it to a member that holds nothing else. For that it "claims"
+// the member: it asks the other brokers to give the member no records meanwhile.
 type Manager struct {
 	cfg      Config
 	began    time.Time // the time of New; see the method now
@@ -60,7 +63,7 @@ func New(cfg Config) (*Manager, error) {
 	m.batches = newBatchCache(cfg.MemoryBytes, cfg.Decoders)
 	m.sessions.byKey = map[sessionKey]*session{}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.every(unattendedInterval, m.checkUnattended)
+	m.every(unattendedInterval, m.checkUnattended) // does the work that is due even while nobody fetches, such as expiring records
 	return m, nil
 }
 

@@ -130,9 +130,9 @@ func (p *partition) listJobs(q *sharestatus.JobsQuery) (jobs []queue.Job, keys [
 	jobs = p.machine.Jobs(q.From, q.Limit, isWanted, in)
 	if q.Keys {
 		for _, k := range p.machine.BlockingKeys(sharestatus.MaxBlockingKeys) {
-			// BlockingKeys gives only the offset of the blocking record. To get its details, ask Jobs for one job from that offset on.
-			// The filter isNotBehindKey cannot hide that job, because a blocking record is the first of its key. If Jobs returns no job
-			// at exactly that offset, the report has only the offset.
+			// BlockingKeys gives only the offset of the blocking record. To get its details, ask Jobs for one job from that offset
+			// on. The filter spares Jobs a search among the blocked records. If there is no job at that offset, the report has only
+			// the offset.
 			key := blockingKey{first: queue.Job{Offset: k.Offset}, waiting: k.Waiting}
 			next := p.machine.Jobs(k.Offset, 1, isNotBehindKey, in)
 			if len(next) == 1 && next[0].Offset == k.Offset {

@@ -21,7 +21,7 @@ type logReader struct {
 
 	// These fields belong to one read.
 	selected  selection
-	batchSize int64 // the client's preferred number of records in one acquired range; 0 means no limit
+	rangeSize int64 // the client's preferred number of records in one acquired range; 0 means no limit
 	// maxExcess is how many records a fetch is allowed to take beyond its limit, to finish a batch. Without such a bound, one
 	// compressed batch could put millions of records in flight.
 	maxExcess     int64
@@ -65,12 +65,12 @@ func (rd *logReader) readExpired(log *commitlog.Log, lookup *machine.Lookup, rul
 
 // setLimits sets the fields that limit one read.
 func (rd *logReader) setLimits(lookup *machine.Lookup, limits *acquireLimits, rules *queue.Rules) {
-	rd.batchSize = 0
+	rd.rangeSize = 0
 	rd.maxExcess = 0
 	// A fetch may exceed its number of records to finish a batch, unless the state machine or the fetch asks for an exact limit.
 	mayFinishBatch := !lookup.Exact && !limits.exact
 	if mayFinishBatch {
-		rd.batchSize = limits.batchSize
+		rd.rangeSize = limits.batchSize
 		rd.maxExcess = int64(rules.MaxRecordLocks)
 	}
 	rd.isJobQueue = rules.IsJobQueue()
@@ -106,8 +106,9 @@ func (rd *logReader) selectRuns(lookup *machine.Lookup, limits *acquireLimits) e
 		insideBatch := false // the previous run has ended in the middle of a batch
 		for rest.First <= rest.Last {
 			wanted := lookup.MaxRecords - rd.selected.recordCount // negative if the fetch has exceeded its limit
-			mayFinishBatch := insideBatch && wanted+rd.maxExcess > 0
-			if wanted <= 0 && !mayFinishBatch {
+			excess := -wanted
+			continuesBatch := insideBatch && excess < rd.maxExcess
+			if wanted <= 0 && !continuesBatch {
 				return nil
 			}
 			if runCount == maxRunsPerRead || rd.expiredCount >= maxExpired {
@@ -154,7 +155,7 @@ func (rd *logReader) selectFirstRun(r Range, wanted int64, limits *acquireLimits
 	case limits.findsExpiredOnly:
 		return run, false, nil
 	default:
-		fitsResponse := rd.take(run.Range, limits)
+		fitsResponse := rd.take(run.Range, limits) // if it fits, this raises selected.recordCount
 		if !fitsResponse {
 			return run, false, nil
 		}
@@ -183,11 +184,11 @@ func (rd *logReader) hasUnexpiredRecord(b *batch, offset int64) bool {
 	return !skip
 }
 
-// add adds a range to the selection. It extends the previous range if that is of the same kind and below the batch size.
+// add adds a range to the selection. It extends the previous range if that is of the same kind and shorter than rangeSize.
 func (rd *logReader) add(r queue.LogRange) {
 	if n := len(rd.selected.Ranges); n > 0 {
 		previous := &rd.selected.Ranges[n-1]
-		hasRoom := r.Skip || r.Expired || rd.batchSize <= 0 || previous.Len() < rd.batchSize
+		hasRoom := r.Skip || r.Expired || rd.rangeSize <= 0 || previous.Len() < rd.rangeSize
 		sameKind := previous.Skip == r.Skip && previous.Expired == r.Expired
 		if sameKind && previous.Last+1 == r.First && hasRoom {
 			previous.Last = r.Last

@@ -32,7 +32,11 @@ type keyRuns struct {
 
 var keyRunsPool = sync.Pool{New: func() any { return new(keyRuns) }}
 
-// readKeys reads keys from lookup.KeysFrom on into k. After an error, k has the keys that were read before it.
+// readKeys reads keys into k, which must be empty, with k.next at lookup.KeysFrom. After an error, k has the keys that were read
+// before it.
+//
+// The read aims at queue.KeysPerRead offsets, or fewer if memory is short. It ends early at the end of the log, or after
+// maxBytesPerKeyRead.
 func (rd *logReader) readKeys(log *commitlog.Log, lookup *machine.Lookup, rules *queue.Rules, k *keyRuns) error {
 	rd.begin(log, lookup, rules)
 	sc := &rd.scanner

@@ -3,13 +3,16 @@ package share
 // This file puts the batches from which a fetch takes records into the response. The reader's scanner keeps them as a list of
 // parts. A part is a range of a log file, or has "trimmed" batches: copies in memory with only the taken records.
 //
+// A file range grows with each batch that is kept, and includes any skipped batches in between. batchScanner.split ends the range, so
+// that the next batch begins a new part. A split fails if the log has just replaced or deleted the segment.
+//
 // An ordinary share group always gets whole batches. Only a job queue, a group with settings such as a small prefetch, gets trimmed ones.
 
 // take takes the records r of the current batch for the fetch. It returns false if the response has no room for the batch.
 func (rd *logReader) take(r Range, limits *acquireLimits) bool {
 	sc := &rd.scanner
 	if rd.isJobQueue && sc.bytesSkippedBeforeCurrent() >= minSavedBytes {
-		sc.split() // a new part leaves the skipped batches out of the response
+		_ = sc.split() // leaves the skipped batches out; after a failure they are sent too, and the client ignores them
 	}
 	hasTakenFromBatch := len(rd.trim.takenFromCurrent) > 0 || sc.isCurrentKept()
 	if !hasTakenFromBatch && !rd.currentFits(limits) {
@@ -32,8 +35,8 @@ func (rd *logReader) currentFits(limits *acquireLimits) bool {
 	return (bytes <= limits.bytes || isFirstBatch) && files <= limits.files
 }
 
-// keepCurrentIfTaken is called when the read leaves a batch. If a job queue has taken records from it, the response gets a trimmed
-// batch, or else the whole one.
+// keepCurrentIfTaken is called when the read leaves a batch. It adds the batch to the response if a job queue has taken records from
+// it. The batch is trimmed if that saves enough bytes, and is otherwise sent whole.
 func (rd *logReader) keepCurrentIfTaken() {
 	if len(rd.trim.takenFromCurrent) == 0 {
 		return
@@ -42,8 +45,7 @@ func (rd *logReader) keepCurrentIfTaken() {
 	data := takeBuffer()
 	useTrimmed := rd.trimInto(data)
 	if useTrimmed {
-		// A trimmed batch is a part of its own, so split must end the last file range first. split returns false if the log has just
-		// replaced or deleted the segment, and then the whole batch is sent.
+		// A trimmed batch cannot be part of a file range, so that range must end first.
 		useTrimmed = sc.split()
 	}
 	if useTrimmed {

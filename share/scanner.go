@@ -68,19 +68,20 @@ func (sc *batchScanner) bytesAhead(wanted int64) int {
 	if sc.current.size >= smallBatch {
 		return 0
 	}
-	batches := min(wanted/sc.current.offsets(), windowSize) // the bound only prevents an overflow; readWindow limits the bytes
+	const maxBatchesAhead = 32 << 10 // only prevents an overflow; readWindow limits the bytes
+	batches := min(wanted/sc.current.offsets(), maxBatchesAhead)
 	return int(batches) * sc.current.size
 }
 
-// moveTo makes the batch at a position of the open range the current one. The batch must end at offset or later. ahead
-// is the number of further bytes to read with its header.
-func (sc *batchScanner) moveTo(pos int, offset int64, ahead int) (b batch, ok bool, err error) {
+// moveTo makes the batch that begins at byte pos of the open range the current one. offset is the record offset that seek looks for,
+// so the batch must end there or later. aheadBytes further bytes are read with its header.
+func (sc *batchScanner) moveTo(pos int, offset int64, aheadBytes int) (b batch, ok bool, err error) {
 	left := sc.openRange.Len - pos
-	head, err := sc.window.read(&sc.openRange, pos, min(record.HeaderSize, left), ahead)
+	head, err := sc.window.read(&sc.openRange, pos, min(record.HeaderSize, left), aheadBytes)
 	if err != nil {
 		return batch{}, false, err
 	}
-	b, ok = parseBatch(head, offset)
+	b, ok = parseBatch(head, offset) // offset stands in for the first offset, which a compressed message of format 0 or 1 lacks
 	if !ok || b.last < offset || b.size > left {
 		return batch{}, false, fmt.Errorf("the batch at offset %d is damaged: %w", offset, kerr.CorruptMessage)
 	}

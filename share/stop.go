@@ -5,9 +5,11 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// cleanStop is the request with which a member of a share group closes its session, and "gives back" the records that it has not
-// processed. The delivery of a released record counts towards the delivery limit. The delivery of a record that is given back does
-// not. member.Stop and queue/give_back.go decide which records are given back.
+// cleanStop is the request with which a member of a share group closes its session.
+//
+// A closing client releases the records that it has not processed, and their deliveries would count towards the delivery limit. The
+// broker treats such records as "given back" instead: their deliveries do not count. member.Stop and queue/give_back.go decide which
+// records those are.
 //
 // A record that makes every worker stop must not be given back for ever. This example shows how that is prevented. Worker A
 // fetches the offsets 5 to 9, fails at 5, and exits:
@@ -34,8 +36,8 @@ func (s *session) newCleanStop(req *Request, rules *queue.Rules) *cleanStop {
 	if hasOnlyKafkaSettings && !client.alwaysFetchesAhead {
 		return nil
 	}
-	// s.exclusive has the member's state machine, which remembers the member's first delivery from each share-partition. A delivery
-	// is a range of records, and only the first record of that range can be abandoned.
+	// The member's state machine remembers the first range of records that the member got from each share-partition. Only the first
+	// record of such a range can be abandoned. The state machine has a lock of its own, which is taken after the session's.
 	s.exclusive.lock()
 	stop := s.exclusive.machine.BeginStop()
 	s.exclusive.unlock()

@@ -28,30 +28,30 @@ const (
 // downloadWait tracks whether a share-partition waits for a download from tiered storage. Its fetches then wait like those
 // of an empty queue, and its records keep their states. It is safe for concurrent use.
 //
-// The wait lasts until the next change of the partition. If changes is 7 before a read that fails, until becomes 8. A download
-// that ends during the read has already raised changes to 8, so its end cannot be missed.
+// The wait lasts until the next change of the partition. If changeCount is 7 before a read that fails, endsAtChange becomes 8. A
+// download that ends during the read has already raised changeCount to 8, so its end cannot be missed.
 type downloadWait struct {
-	changes atomic.Uint64             // counts the changes of the partition; the end of a download is such a change
-	until   atomic.Uint64             // the wait lasts while changes is below this value
-	since   atomic.Pointer[time.Time] // since when reads have been failing for lack of a download, or nil
+	changeCount  atomic.Uint64             // counts the changes of the partition; the end of a download is such a change
+	endsAtChange atomic.Uint64             // the wait lasts while changeCount is below this value
+	failingSince atomic.Pointer[time.Time] // since when reads have been failing for lack of a download, or nil
 }
 
-func (w *downloadWait) partitionChanged() { w.changes.Add(1) }
+func (w *downloadWait) partitionChanged() { w.changeCount.Add(1) }
 
 // beforeRead returns the number of the partition's next change, which the caller passes to afterRead.
-func (w *downloadWait) beforeRead() (nextChange uint64) { return w.changes.Load() + 1 }
+func (w *downloadWait) beforeRead() (nextChange uint64) { return w.changeCount.Load() + 1 }
 
 // afterRead takes the result of a read. It reports whether the read has failed only because the records are in tiered storage.
 func (w *downloadWait) afterRead(nextChange uint64, err error) (needsDownload bool) {
 	switch {
 	case errors.Is(err, commitlog.ErrRemote):
-		// The error is the local log's own, so the failed read has started no download. Do not wait: the next read starts the
-		// download, in openAt.
+		// Only openAt turns to tiered storage. This error comes from another access to the local log, so no download has begun. Do
+		// not wait: the next read starts the download, in openAt.
 		w.reset()
 		return true
 	case errors.Is(err, replica.ErrNotLoaded): // the download is under way
-		w.until.Store(nextChange)
-		w.since.CompareAndSwap(nil, new(time.Now())) // keeps the time of the first failed read
+		w.endsAtChange.Store(nextChange)
+		w.failingSince.CompareAndSwap(nil, new(time.Now())) // keeps the time of the first failed read
 		return true
 	}
 	w.reset()
@@ -60,19 +60,19 @@ func (w *downloadWait) afterRead(nextChange uint64, err error) (needsDownload bo
 
 // reset ends the wait, if there is one.
 func (w *downloadWait) reset() {
-	if w.since.Load() != nil {
-		w.until.Store(0)
-		w.since.Store(nil)
+	if w.failingSince.Load() != nil {
+		w.endsAtChange.Store(0)
+		w.failingSince.Store(nil)
 	}
 }
 
 // isActive reports whether another read would fail like the last one.
-func (w *downloadWait) isActive() bool { return w.changes.Load() < w.until.Load() }
+func (w *downloadWait) isActive() bool { return w.changeCount.Load() < w.endsAtChange.Load() }
 
 // isShort reports whether reads have been failing for lack of a download, and for less than shortDownload. Unlike isActive, it stays
 // true after a change of the partition, until a read has another result.
 func (w *downloadWait) isShort() bool {
-	since := w.since.Load()
+	since := w.failingSince.Load()
 	return since != nil && time.Since(*since) < shortDownload
 }
 

@@ -78,14 +78,15 @@ func (rd *logReader) shouldTrim(takenCount int64, takesFew bool) bool {
 	if b.old || b.size < minSavedBytes || takesMost { // a message of format 0 or 1 cannot be trimmed
 		return false
 	}
-	// A fetch that may exceed its limit to finish a batch usually takes all that earlier fetches have left of the batch. For such a
-	// fetch, decompressing the batch pays only if few records are taken, for example because the others are locked.
+	// Unless its limit is exact, a fetch may take maxExcess more records to finish a batch. It then usually takes the whole rest, so
+	// the batch is not sent over and over. Decompressing it pays only if few records are taken, for example because the others are
+	// locked.
 	mayFinishBatch := rd.maxExcess > 0
 	if b.compressed && mayFinishBatch && !takesFew {
 		return false
 	}
 	// If the response already ends with a file range that is larger than this batch, trimming would save little of the whole.
-	lastFileRangeBytes := sc.kept.to - sc.kept.from
+	lastFileRangeBytes := sc.kept.to - sc.kept.from // sc.kept has the batches of the response so far
 	if lastFileRangeBytes > b.size {
 		return false
 	}
