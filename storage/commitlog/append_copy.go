@@ -64,37 +64,46 @@ func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
 	return int(end - position), err
 }
 
-// rollForCopy begins a new segment if the range r begins a segment of the source, or does not fit into the active segment or its
-// indexes. The caller holds mu.
-//
-// The last offset of r is not known yet. So the method tests the last offset of the source's segment, sourceSegmentEnd-1, instead.
+// rollForCopy begins a new segment if the range r needs one. The caller holds mu.
 func (a *appender) rollForCopy(r *Range, sourceSegmentEnd int64) error {
 	s := a.segments.active()
-	size := s.size.Load()
-	newBase := a.offsets.end.Load()
-	// A segment stores offsets as 32-bit distances from its base offset. fits reports whether an offset is near enough.
-	roll := !fits(s.base, sourceSegmentEnd-1)
-	if size > 0 && !roll {
-		offsetsFull, offsetsErr := s.indexes().offsets.full()
-		timesFull, timesErr := s.indexes().times.full()
-		if err := errors.Join(offsetsErr, timesErr); err != nil {
-			return a.status.fail("reading an index", err)
-		}
-		beginsSourceSegment := r.Pos == 0
-		tooLarge := size > math.MaxInt32-int64(r.Len)
-		roll = beginsSourceSegment || tooLarge || offsetsFull || timesFull
+	lastOffset := sourceSegmentEnd - 1 // the last offset of r is not known yet, so assume the highest possible one
+	needsRoll, err := s.needsRollForCopy(r, lastOffset)
+	if err != nil {
+		return a.status.fail("reading an index", err)
 	}
-	if !roll {
+	if !needsRoll {
 		return nil
 	}
-	if !fits(newBase, sourceSegmentEnd-1) {
-		newBase = r.BaseOffset // a gap in the offsets puts r too far from the log's end, so the new segment begins after the gap
+	// A segment stores offsets as 32-bit distances from its base offset, which fits tests. Compaction can leave a larger gap than
+	// that between the target's end and r. The new segment then begins after the gap.
+	newBase := a.offsets.end.Load()
+	if !fits(newBase, lastOffset) {
+		newBase = r.BaseOffset
 	}
-	// A gap in the source's segment can set roll although the active segment is empty and already has the right base offset.
-	if s.base == newBase {
+	if s.base == newBase { // s is still empty, and a new segment would be no different
 		return nil
 	}
 	return a.roll(newBase)
+}
+
+// needsRollForCopy reports whether the range r does not fit into s or its indexes, or begins a segment of the source.
+func (s *segment) needsRollForCopy(r *Range, lastOffset int64) (bool, error) {
+	if !fits(s.base, lastOffset) {
+		return true, nil
+	}
+	size := s.size.Load()
+	if size == 0 {
+		return false, nil
+	}
+	offsetsFull, offsetsErr := s.indexes().offsets.full()
+	timesFull, timesErr := s.indexes().times.full()
+	if err := errors.Join(offsetsErr, timesErr); err != nil {
+		return false, err
+	}
+	beginsSourceSegment := r.Pos == 0
+	tooLarge := size > math.MaxInt32-int64(r.Len)
+	return beginsSourceSegment || tooLarge || offsetsFull || timesFull, nil
 }
 
 // noteCopied updates indexes, producers and offsets for the batches between two positions of the active segment. It returns the

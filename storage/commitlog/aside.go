@@ -51,48 +51,50 @@ func (l *Log) SetAsideAndTruncateTo(offset int64, assumeCommitted bool) error {
 	return l.truncateSettingAside(offset, firstAside, committed)
 }
 
-// truncateSettingAside truncates the log to offset, and saves the records from firstAside on. committed is the log's CommittedOffset.
-// The caller holds syncMu and mu.
-func (l *Log) truncateSettingAside(offset, firstAside, committed int64) error {
-	// Moving a segment's file is cheaper than copying its records. But an ordinary truncation keeps the file of the oldest affected
-	// segment, even if it empties that file. So this segment can be moved only if the log loses all of its segments.
-	list := l.segments.list()
-	affected := segmentsFrom(list, firstAside)
-	unsaved := l.describeRemoved(affected) // the batches that are not set aside yet, by segment
-	oldest := affected[0]
-	canMoveOldest := l.losesAllSegments(offset) && firstAside == oldest.base
-	if !canMoveOldest {
-		if err := oldest.copyAside(l.aside, unsaved[oldest], firstAside); err != nil {
-			return l.status.storageError("setting records aside", err)
-		}
-		delete(unsaved, oldest)
-	}
-
-	// CommittedOffset normally follows the high watermark, which the truncation lowers before it moves the segments.
-	// rememberCommitted keeps CommittedOffset at its present value until the segments are moved.
-	l.offsets.rememberCommitted(committed)
-	moveSegment := func(s *segment) error {
-		batches, found := unsaved[s]
-		if !found { // the segment is empty, or its records have been copied or are not set aside
-			return nil
-		}
-		return s.moveAside(l.aside, batches)
-	}
-	t := truncation{log: l, save: moveSegment}
-	// truncateTo could keep the first segment, whose file is to be moved. So empty the whole log instead. A log with remote records
-	// needs no such special case: if it loses all segments, truncateTo empties it anyway.
-	if l.losesAllSegments(offset) && !l.offsets.hasRemote() {
-		return t.emptyAndStartAt(offset)
-	}
-	return t.truncateTo(offset)
-}
-
 // losesAllSegments reports whether SetAsideAndTruncateTo(offset) removes every local segment. Suppose that the first one begins at
 // 100. A truncation to 99 removes them all. So does one to 100, unless remote storage has records below 100. The log must keep
 // those, so the first segment stays, and is emptied in place.
 func (l *Log) losesAllSegments(offset int64) bool {
 	firstBase := l.BaseOffset()
 	return offset < firstBase || (offset == firstBase && !l.offsets.hasRemote())
+}
+
+// truncateSettingAside truncates the log to offset, and saves the records from firstAside on. committed is the log's CommittedOffset.
+// The caller holds syncMu and mu.
+func (l *Log) truncateSettingAside(offset, firstAside, committed int64) error {
+	affected := segmentsFrom(l.segments.list(), firstAside)
+	toMove := l.describeRemoved(affected)
+	losesAll := l.losesAllSegments(offset)
+
+	// Moving a file is cheaper than copying its records. But the oldest affected segment must be copied if it stays in the log, or if
+	// only a part of it is set aside.
+	oldest := affected[0]
+	if !losesAll || firstAside != oldest.base {
+		if err := oldest.copyAside(l.aside, toMove[oldest], firstAside); err != nil {
+			return l.status.storageError("setting records aside", err)
+		}
+		delete(toMove, oldest)
+	}
+
+	// CommittedOffset normally follows the high watermark, which the truncation lowers before it moves the segments.
+	// rememberCommitted keeps CommittedOffset at its present value until the segments are moved.
+	l.offsets.rememberCommitted(committed)
+	moveSegment := func(s *segment) error {
+		batches, found := toMove[s]
+		if !found { // the segment is empty, or its records have been copied or are not set aside
+			return nil
+		}
+		return s.moveAside(l.aside, batches)
+	}
+	t := truncation{log: l, save: moveSegment} // it calls save for each segment that it removes
+	switch {
+	case !losesAll:
+		return t.truncateTo(offset) // cuts the oldest affected segment in place, and removes the later ones
+	case l.offsets.hasRemote():
+		return t.truncateTo(offset) // removes all segments, and chooses where a tiered log starts again
+	default:
+		return t.emptyAndStartAt(offset) // removes all segments, even one that begins exactly at offset
+	}
 }
 
 // describeRemoved describes all batches of each segment that is not empty. list has the last segments of the log.

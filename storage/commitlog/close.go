@@ -2,9 +2,6 @@ package commitlog
 
 import "context"
 
-// Closing depends on the flag synced of the active segment. Loading sets the flag, and any write to the segment clears it. If the
-// flag is set, closing neither completes the segment's indexes nor syncs its files.
-
 // Close closes the log so that the next start needs no recovery. It has two steps. Finish writes the files, and then Close syncs them.
 // A log needs no fsync if it was loaded without a recovery, and has not changed since.
 //
@@ -67,7 +64,7 @@ func (l *Log) Finish() (unsynced bool, err error) {
 		return false, err
 	}
 	l.status.closed = true
-	return !s.synced || l.dir.changed, nil
+	return !s.synced || l.dir.changed, nil // loading sets s.synced, and any write to the segment clears it
 }
 
 // finishWithoutSync finishes a log that was empty when it was loaded, and is still untouched. Such a log has nothing to lose. So the
@@ -83,12 +80,12 @@ func (l *Log) finishWithoutSync(s *segment) error {
 	return nil
 }
 
-// writeFinalFiles finishes any other log. s is its active segment.
+// writeFinalFiles finishes a log that has records, or was touched, if only by a failed append. s is its active segment.
 func (l *Log) writeFinalFiles(s *segment) error {
 	end := l.offsets.end.Load()
 	if end == 0 {
-		// The log is empty, but not untouched; for example, an append has failed. Do not trust s.synced here: the broker's previous
-		// run may have closed the empty log without an fsync, and loading has set the flag all the same.
+		// The broker's previous run may have closed this empty log with finishWithoutSync. Its files were then never synced,
+		// although loading has set s.synced. So sync them now.
 		s.synced = false
 	}
 	if err := l.sealIfChanged(s); err != nil {

@@ -129,9 +129,10 @@ func (c *Copy) skipRemote() error {
 // same segments from both logs.
 func (c *Copy) followOffsets() error {
 	c.target.SetHighWatermark(c.source.HighWatermark())
-	// In a tiered log, the target's retention may delete only the local records that have already left the source's disk.
-	leftSourceDiskBelow := c.source.offsets.remoteEnd.Load()
-	c.target.offsets.setTierCopiedEnd(leftSourceDiskBelow)
+	// Retention in a tiered log deletes only uploaded records. Tell the target that just those are uploaded which have already left
+	// the source's disk.
+	uploadedEnd := c.source.offsets.remoteEnd.Load()
+	c.target.offsets.setTierCopiedEnd(uploadedEnd)
 	if start := min(c.source.StartOffset(), c.target.HighWatermark()); start > c.target.StartOffset() {
 		return c.target.Retention.AdvanceStartOffset(start)
 	}

@@ -19,15 +19,7 @@ func (c *Copy) removeDifference() error {
 	targetHistory := c.target.Metadata.history(min(c.target.BaseOffset(), c.target.StartOffset()))
 	sourceLocalStart := c.source.LocalStartOffset() // the first offset that is readable from the disk, and not only from remote storage
 
-	// There are two reasons to empty the target. First, the source may have been emptied at, say, offset 500, while the target
-	// begins below 500.
-	sourceHasNoLocalRecords := c.source.BaseOffset() == sourceHistory.end
-	targetIsOutdated := sourceHasNoLocalRecords && targetHistory.start < sourceHistory.end
-
-	// Second, the target may lack the source's first records. That can happen if a crash has set the source's start offset back.
-	targetBeginsLater := c.target.StartOffset() > sourceHistory.start || c.target.LocalStartOffset() > sourceLocalStart
-
-	if targetIsOutdated || targetBeginsLater {
+	if c.targetPredatesEmptying(sourceHistory, targetHistory) || c.targetBeginsLater(sourceHistory.start, sourceLocalStart) {
 		return c.target.TruncateFullyAndStartAt(sourceHistory.start)
 	}
 	endByEpochs := commonEnd(sourceHistory, targetHistory, c.source.HighWatermark())
@@ -40,6 +32,19 @@ func (c *Copy) removeDifference() error {
 	}
 	c.target.status.logger().Info("the copy differs from the log and is truncated", "from", targetHistory.end, "to", sharedEnd)
 	return c.target.TruncateTo(sharedEnd)
+}
+
+// targetPredatesEmptying reports whether the source was emptied at some offset, say 500, while the target begins below it. A
+// truncation to 500 would not do: the target would keep its earlier records, and the producers' state that stems from them.
+func (c *Copy) targetPredatesEmptying(source, target history) bool {
+	sourceHasNoLocalRecords := c.source.BaseOffset() == source.end
+	return sourceHasNoLocalRecords && target.start < source.end
+}
+
+// targetBeginsLater reports whether the target lacks the source's first records. That can happen if a crash has set the source's
+// start offset back.
+func (c *Copy) targetBeginsLater(sourceStart, sourceLocalStart int64) bool {
+	return c.target.StartOffset() > sourceStart || c.target.LocalStartOffset() > sourceLocalStart
 }
 
 // lowerToSharedBatch lowers end until the target's last batch below it also exists in the source, and returns the new end. It looks no

@@ -68,9 +68,9 @@ func (m *Metadata) takeOver(from *Metadata) {
 }
 
 // takeOver notes that this log replaces another one. Until commitSwitch has succeeded, a crash may bring back either log. So a
-// record counts as durable only if both logs have synced it. This can lower f.synced below the recovery point, which describes only
+// record counts as durable only if both logs have synced it. This can lower f.syncedOffset below the recovery point, which describes only
 // this log's files. The caller holds mu of both logs.
 func (f *Flusher) takeOver(from *Flusher, commitSwitch func() error) {
-	lower(&f.synced, from.synced.Load())
+	lower(&f.syncedOffset, from.syncedOffset.Load())
 	f.commitSwitch.Store(&commitSwitch)
 }

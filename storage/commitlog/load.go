@@ -23,9 +23,11 @@ func Open(o Options) (*Log, error) {
 type loader struct {
 	log         *Log
 	options     Options
-	toRecover   map[int64]recoveryKind // the segments that must be recovered, by base offset
+	toRecover   map[int64]recoveryKind // the segments that must be recovered, by base offset; loadSegments fills it
 	logIsUnused bool                   // the log was created, but never written to; see isUnused
-	needsSync   bool                   // the log was recovered or replaces an older one, so its files are not durable until its next sync
+
+	// recoveredOrReplaced means that the log was recovered, or replaces an older one. Its files are then not durable yet.
+	recoveredOrReplaced bool
 }
 
 // load reads the log's files, recovers the segments that need it, and makes sure that the log has a segment. Only then is the
@@ -49,7 +51,7 @@ func (ld *loader) load() error {
 	if err := ld.loadUnknownEnd(found.endUnknown); err != nil {
 		return err
 	}
-	ld.needsSync = len(ld.toRecover) > 0 // toRecover still lists the segments that have just been recovered
+	ld.recoveredOrReplaced = len(ld.toRecover) > 0 // toRecover still lists the segments that have just been recovered
 	if err := ld.ensureSegment(found); err != nil {
 		return err
 	}
@@ -59,7 +61,7 @@ func (ld *loader) load() error {
 	if err := ld.syncDirAfterRecovery(); err != nil {
 		return err
 	}
-	return ld.writeTierFiles() // the producer snapshots and the marker file of a tiered log, if they are missing
+	return ld.writeTierFiles() // only for a tiered log: missing producer snapshots, and the file that marks it as tiered
 }
 
 // readFiles loads what the recovery needs: the topic's id, the segments, the start offset and the leader epochs. It also removes
@@ -119,8 +121,8 @@ func (ld *loader) newRecovery() *recovery {
 
 // dropAllSegmentsIfUnusable removes all segments in two cases:
 //   - The log ends below its checkpointed start offset.
-//   - A new replica of a tiered log has crashed while it skipped the records in remote storage. It has an empty segment after
-//     those records, but lacks their leader epochs and producer state.
+//   - A crash has interrupted a "bootstrap", in which a new replica of a tiered log skips the records in remote storage. The log has
+//     an empty segment after those records, but lacks their leader epochs and producer state.
 func (ld *loader) dropAllSegmentsIfUnusable() error {
 	l, start := ld.log, ld.options.StartOffset
 	switch {
@@ -155,7 +157,7 @@ func (ld *loader) ensureSegment(found listing) error {
 	hasOldRecoveryPoint := ld.options.RecoveryPoint > 0 // it describes the old files, and not the new segment
 	hadOldFiles := len(found.files) > 0                 // only a sync keeps removed files from coming back
 	if hasOldRecoveryPoint || hadOldFiles {
-		ld.needsSync = true
+		ld.recoveredOrReplaced = true
 	}
 	return nil
 }
@@ -164,7 +166,7 @@ func (ld *loader) ensureSegment(found listing) error {
 // progress of compaction and the producers' state. It removes the epochs and snapshots beyond that end.
 func (ld *loader) initPartsAtLogEnd() error {
 	l, o := ld.log, ld.options
-	isClean := o.Clean && !ld.needsSync // the log is as a clean stop has left it
+	isClean := o.Clean && !ld.recoveredOrReplaced // the log is as a clean stop has left it
 	end := l.offsets.end.Load()
 	l.Reader.tail.reset(l.segments.active(), end, l.segments.active().size.Load()) // tail caches the positions of the newest batches
 	if err := l.Metadata.truncateEnd(end); err != nil {
@@ -172,7 +174,7 @@ func (ld *loader) initPartsAtLogEnd() error {
 	}
 	l.Metadata.truncateStart(l.StartOffset())
 	l.Flusher.load(isClean, o.RecoveryPoint)
-	l.appender.emptyAndUntouched = end == 0 && !ld.needsSync // an empty, durable log needs no sync at Close
+	l.appender.emptyAndUntouched = end == 0 && !ld.recoveredOrReplaced // an empty, durable log needs no sync at Close
 	l.offsets.setHighWatermark(o.HighWatermark)
 	if o.CleanedOffset > end {
 		l.Compactor.cleaned.Store(notCleaned) // the log has lost a part of what was compacted, so compaction starts over
@@ -191,7 +193,7 @@ func (ld *loader) initPartsAtLogEnd() error {
 // directory waits for the log's next sync.
 func (ld *loader) syncDirAfterRecovery() error {
 	l := ld.log
-	if !ld.needsSync || !l.dir.changed {
+	if !ld.recoveredOrReplaced || !l.dir.changed {
 		return nil
 	}
 	// After a crash, even a log that was never written to is recovered. It may stay empty, so its sync can wait for the first append.

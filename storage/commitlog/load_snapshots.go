@@ -45,9 +45,12 @@ func (ld *loader) checkSnapshot(at, newest int64) (keep bool, err error) {
 	recoveryPoint := ld.options.RecoveryPoint
 	switch {
 	case mayBeAtLogEnd:
-		// Verify it even below the recovery point. If the log has lost records, an earlier load may have written it at the lower end.
+		// Verify it even below the recovery point. After a loss of records, an earlier load may have written a snapshot at the log's
+		// new end offset, which is below that point.
 		return ld.verifySnapshot(at)
-	case at == recoveryPoint, atSegmentBase && at > recoveryPoint:
+	case at == recoveryPoint: // the recovery begins with this state, even in the middle of a segment
+		return ld.verifySnapshot(at)
+	case atSegmentBase && at > recoveryPoint:
 		return ld.verifySnapshot(at)
 	default:
 		return atSegmentBase, nil

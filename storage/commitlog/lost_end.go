@@ -11,9 +11,9 @@ import (
 
 // This file finds the true end of a log whose disk may have lost synced records: those below the recovery point.
 //
-// An empty last segment makes the log seem to end at that segment's base offset. Suppose that its base offset is 100, and
-// that the segment before it has lost the offsets from 90 on. The log would still claim to end at 100. No election would
-// notice the loss, and this replica would not fetch the lost records again. So the empty segment must go.
+// An empty last segment makes the log seem to end at that segment's base offset. Suppose that this base offset and the recovery
+// point are both 100, and that the segment before has lost the offsets from 90 on. The log would still claim to end at 100. No election
+// would notice the loss, and this replica would not fetch the lost records again. So the empty segment must go.
 
 // dropEmptySegmentsAfterLoss removes the empty segments at the end of the log, if synced records are missing in or before them.
 func (ld *loader) dropEmptySegmentsAfterLoss() error {
@@ -23,7 +23,7 @@ func (ld *loader) dropEmptySegmentsAfterLoss() error {
 	for firstEmpty > 1 && list[firstEmpty-1].size.Load() == 0 { // a log always keeps one segment
 		firstEmpty--
 	}
-	lost, err := ld.lostSyncedRecords(list, firstEmpty)
+	lost, err := ld.emptySegmentsHideLoss(list, firstEmpty)
 	if err != nil {
 		return err
 	}
@@ -39,20 +39,22 @@ func (ld *loader) dropEmptySegmentsAfterLoss() error {
 	return l.Retention.deleted.dropAll(slices.Backward(list[firstEmpty:]))
 }
 
-// lostSyncedRecords reports whether records below the recovery point are missing at the end of a log. The segments
-// list[firstEmpty:] are empty.
-func (ld *loader) lostSyncedRecords(list []*segment, firstEmpty int) (bool, error) {
+// emptySegmentsHideLoss reports whether synced records are missing in or before the empty segments, list[firstEmpty:]. That depends
+// on where the recovery point lies:
+//
+//   - Before the empty segments: they hide nothing, because the recovery checks everything from the point on.
+//   - Past the base offset of an empty segment: that segment had synced records, and has lost them.
+//   - Exactly at such a base offset, as in the example: records are lost if the file of an earlier segment is cut short.
+func (ld *loader) emptySegmentsHideLoss(list []*segment, firstEmpty int) (bool, error) {
 	point := ld.options.RecoveryPoint
-	pointIndex := indexOfSegment(list, point) // the index of the segment in which the recovery point lies
-	if pointIndex < firstEmpty {              // the point lies before the empty segments, or the log has none
-		return false, nil // the recovery checks everything from the point on, and removes the segments after a loss
+	pointIndex := indexOfSegment(list, point)
+	if pointIndex < firstEmpty {
+		return false, nil
 	}
 	if list[pointIndex].base < point {
-		return true, nil // this segment had synced records, but is empty
+		return true, nil
 	}
-	// The recovery point is the base offset of an empty segment, so the segments before the point must be complete. A gap between
-	// their offsets would prove nothing, because compaction leaves gaps too. So look for a shortened file instead. Check the last
-	// segment that has data, and any empty segments between that segment and the point.
+	// Look at the files. A gap in the offsets would prove nothing, because compaction leaves gaps too.
 	lastWithData := firstEmpty - 1
 	for _, s := range list[lastWithData:pointIndex] {
 		short, err := s.isShort()

@@ -14,15 +14,19 @@ const noOpenTransaction int64 = math.MaxInt64
 
 // Producers is the part of a log that tracks idempotent and transactional producers. It keeps their state in step with the
 // batches, and stores it in snapshots. It also knows where the oldest unfinished transaction begins, which limits the last stable offset.
+//
+// A transaction is "open" until its marker is appended. It is "unfinished" for longer: until the high watermark has passed that marker.
 type Producers struct {
-	*core              // what all parts of the log share, such as mu and offsets
-	epochs             *epochs
-	oldProducerIDBound func() int64 // only lower producer ids can clash with those of mirrored batches; may be nil
+	*core  // what all parts of the log share, such as mu and offsets
+	epochs *epochs
+	// oldProducerIDBound returns how many producer ids this cluster had handed out before it first mirrored another cluster. Only
+	// those ids can clash with the ids in mirrored batches. It may be nil.
+	oldProducerIDBound func() int64
 
 	// Guarded by mu.
 	state                 producerstate.State
 	snapshots             snapshots
-	greatestHighWatermark int64      // the greatest one that was passed to state.FirstUnstableOffset; at most the end offset
+	greatestHighWatermark int64      // state needs a high watermark that never falls, but a follower's can; at most the end offset
 	successor             *Producers // after a move to another log directory, the new log has the state; otherwise nil
 
 	// These summarize p.state for readers that must not wait for mu.
@@ -39,8 +43,8 @@ func (p *Producers) All() []producerstate.Producer {
 	return p.state.Producers()
 }
 
-// Has reports whether the log knows the producer. Batches that a mirror has brought from another cluster do not count, because their
-// producer ids can clash with local ones. Call it only on the leader: it removes those batches from the producer's state.
+// Has removes mirrored batches from the producer's state, and then reports whether the log still knows the producer. Such batches
+// come from another cluster, where the same id meant another producer. Only a leader may call it.
 func (p *Producers) Has(producerID int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -46,7 +46,6 @@ func (p *Producers) IsDuplicate(b record.Batch) bool {
 func (p *Producers) BeginVerification(producerID int64, epoch int16, sequence int32, now time.Time) *producerstate.Verification {
 	p = p.lockCurrent()
 	defer p.mu.Unlock()
-	// Unlike BeginAdd, this looks only at the producer's open transaction. So it need not forget mirrored batches first.
 	return p.state.BeginVerification(producerID, epoch, sequence, now.UnixMilli())
 }
 
@@ -58,7 +57,9 @@ func (p *Producers) BeginAdd(
 ) (*producerstate.Verification, error) {
 	p = p.lockCurrent()
 	defer p.mu.Unlock()
-	p.forgetMirrored(producerID) // batches that were mirrored from another cluster may have the same producer id
+	// state.BeginAdd refuses an epoch below the producer's. That one must not stem from batches that were mirrored from another
+	// cluster, where the same id meant another producer. (BeginVerification reads only the open transaction, which this call keeps.)
+	p.forgetMirrored(producerID)
 	return p.state.BeginAdd(producerID, epoch, sequence, period, now.UnixMilli())
 }
 

@@ -41,12 +41,12 @@ const (
 func (rc *recovery) run() error {
 	all := rc.segments.list()
 	firstUnsynced := rc.firstUnsyncedIndex(all)
-	// The batches from the offset checkFrom on are checked. At first, checkFrom is the recovery point. A segment with unusable
-	// indexes moves checkFrom to its own base offset, so this segment and the later ones in toRecover are checked as a whole.
-	checkFrom := rc.options.RecoveryPoint
+	checkFrom := rc.options.RecoveryPoint // recoverSegment checks the batches from this offset on
 	for i, s := range all {
-		previousIsUnsynced := i-1 >= firstUnsynced
-		if previousIsUnsynced && rc.hasGapBefore(s) { // the crash has lost the end of the previous segment, so the log ends there
+		// An unsynced segment is always recovered, which leaves its end in rc.offsets.end. If s does not begin there, the crash has
+		// lost records, and the log ends before s.
+		previousIsUnsynced := i > firstUnsynced
+		if previousIsUnsynced && rc.hasGapBefore(s, rc.offsets.end.Load()) {
 			return rc.removeFrom(all, i)
 		}
 		kind, needsRecovery := rc.toRecover[s.base]
@@ -54,7 +54,7 @@ func (rc *recovery) run() error {
 			continue
 		}
 		if kind == rebuildIndexes {
-			checkFrom = s.base
+			checkFrom = s.base // from here on, each segment in toRecover is checked as a whole
 		}
 		rc.segments.publish(all[:i+1]) // while s is recovered, it is the log's last segment
 		truncated, err := rc.recoverSegment(s, checkFrom)
@@ -116,14 +116,12 @@ func (rc *recovery) loadEndAfterCleanStop(s *segment) error {
 	return err
 }
 
-// hasGapBefore reports whether records were lost before s, because s does not begin where the previous segment ends. Call it right
-// after the recovery of the previous segment, while rc.offsets.end still is the end of that segment.
+// hasGapBefore reports whether records were lost before s, because s does not begin at end, where the previous segment ends.
 //
 // Compaction leaves such gaps too, and they do not count. In a compacted topic a gap is never a loss, because such a topic makes each
 // segment durable before it creates the next one. A topic that was compacted in the past may have gaps below the cleaned offset.
-func (rc *recovery) hasGapBefore(s *segment) bool {
+func (rc *recovery) hasGapBefore(s *segment, end int64) bool {
 	o := rc.options
-	end := rc.offsets.end.Load()
 	gapIsNormal := s.base > end && (o.Config.Compact || s.base <= o.CleanedOffset)
 	if s.base == end || gapIsNormal {
 		return false

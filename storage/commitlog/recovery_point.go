@@ -2,9 +2,11 @@ package commitlog
 
 // Two offsets say how much of a log is durable. Below the synced offset, the records are. Below the recovery point, their indexes are
 // too. This file keeps both in step with the log.
+//
+// It also updates checkedPosition: how many bytes at the start of the active segment a recovery would not have to check.
 
 // SyncedOffset returns the offset below which every record survives a power loss.
-func (f *Flusher) SyncedOffset() int64 { return f.synced.Load() }
+func (f *Flusher) SyncedOffset() int64 { return f.syncedOffset.Load() }
 
 // RecoveryPoint returns the offset from which the log is recovered after a crash. It never
 // passes a segment whose indexes are not durable.
@@ -12,9 +14,9 @@ func (f *Flusher) RecoveryPoint() int64 { return f.recoveryPoint.Load() }
 
 // advanceRecoveryPoint raises the recovery point as far as possible: to the synced offset, but
 // not past the beginning of a sealed segment that is not durable, nor past the durable part of
-// the active segment's indexes. The caller holds mu.
+// the active segment's indexes. It also sets f.sealedUnsynced, which says whether there is such a sealed segment. The caller holds mu.
 func (f *Flusher) advanceRecoveryPoint() {
-	point := f.synced.Load()
+	point := f.syncedOffset.Load()
 	sealedUnsynced := false
 	for _, s := range f.segments.list() {
 		if s.sealed && !s.synced {
@@ -42,7 +44,7 @@ func (f *Flusher) load(clean bool, recoveryPoint int64) {
 	} else {
 		durable = min(durable, recoveryPoint)
 	}
-	f.synced.Store(durable)
+	f.syncedOffset.Store(durable)
 	f.recoveryPoint.Store(durable)
 	f.advanceRecoveryPoint() // the point cannot rise here, but the call also sets sealedUnsynced
 }
@@ -56,14 +58,14 @@ func (f *Flusher) rolled() {
 // truncate notes that the log now ends at end, in a segment of this size. The caller holds mu.
 func (f *Flusher) truncate(end, size int64) {
 	lower(&f.recoveryPoint, end)
-	lower(&f.synced, end)
+	lower(&f.syncedOffset, end)
 	f.indexesDurableBelow = min(f.indexesDurableBelow, end)
 	f.checkedPosition = min(f.checkedPosition, size)
 }
 
 // reset notes that the log is empty and ends at offset. The caller holds mu.
 func (f *Flusher) reset(offset int64) {
-	f.synced.Store(offset)          // an empty log has no record that could be lost
+	f.syncedOffset.Store(offset)          // an empty log has no record that could be lost
 	lower(&f.recoveryPoint, offset) // raising it is left to the next sync
 	f.indexesDurableBelow = offset
 	f.checkedPosition = 0

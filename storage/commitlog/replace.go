@@ -13,20 +13,23 @@ import (
 //  2. It renames them to .swap, from the last segment backward.
 //  3. It marks the old segments as .deleted.
 //  4. It removes the suffix .swap, first from the .log files and then from the indexes.
+//
+// A crash can leave files of two replacements: the .swap files of one, and the .cleaned files of the next, at higher offsets.
 
 // finishReplacement cleans up after a crash, when a log is loaded. It removes the .deleted files. A replacement that still has
 // .cleaned files has not completed step 2, and is undone. Any other replacement is finished. The result is the
 // files that the directory has afterwards.
 //
 // Another crash can interrupt this clean-up, so removeFiles makes its removals durable before it returns nil.
-func (d *logDir) finishReplacement(files []diskFile) (kept []diskFile, err error) {
-	var swaps, cleaned []diskFile
+func (d *logDir) finishReplacement(files []diskFile) ([]diskFile, error) {
+	var kept, swaps, cleaned []diskFile
+	var deletedErr error // from the removal of the .deleted files
 	firstCleaned := int64(math.MaxInt64)
 	for _, f := range files {
 		switch f.state {
 		case deletedSuffix:
 			removeErr := d.removeFile(f, "left over")
-			err = errors.Join(err, removeErr)
+			deletedErr = errors.Join(deletedErr, removeErr)
 		case cleanedSuffix:
 			firstCleaned = min(firstCleaned, f.base)
 			cleaned = append(cleaned, f)
@@ -40,13 +43,13 @@ func (d *logDir) finishReplacement(files []diskFile) (kept []diskFile, err error
 	// loss must not turn a .swap file back into a .cleaned file after the old segments have been removed.
 	if len(swaps) > 0 || len(cleaned) > 0 {
 		if syncErr := d.fs.SyncDir(d.join("")); syncErr != nil {
-			return nil, errors.Join(err, syncErr)
+			return nil, errors.Join(deletedErr, syncErr)
 		}
 	}
 	complete, incomplete := classifySwaps(swaps, firstCleaned)
 	// Only the .cleaned files show that a replacement is incomplete, so they must stay until its .swap files are gone.
 	incompleteErr := d.removeFiles(incomplete, "left over")
-	if err := errors.Join(err, incompleteErr); err != nil {
+	if err := errors.Join(deletedErr, incompleteErr); err != nil {
 		return nil, err
 	}
 	if err := d.removeFiles(cleaned, "left over"); err != nil {

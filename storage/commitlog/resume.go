@@ -39,7 +39,7 @@ func (rc *recovery) resume(s *segment, point int64) (position int64, err error) 
 
 // resumeAt is resume for a recovery point above the segment's base offset. The error may be errIndexesUnusable.
 func (rc *recovery) resumeAt(s *segment, point int64) (position int64, err error) {
-	ends, err := s.truncateIndexes(point)
+	ends, err := s.truncateIndexes(point) // ends has the last remaining entry of the offset index, and that of the time index
 	if err != nil {
 		return 0, err
 	}
@@ -67,13 +67,13 @@ func (rc *recovery) resumeAt(s *segment, point int64) (position int64, err error
 // the point. The error may be errIndexesUnusable.
 func (rc *recovery) scanToPoint(s *segment, file vfs.File, ends indexEnds, point int64) (endOffset, endPosition int64, err error) {
 	size := s.size.Load()
-	if ends.lastIndexed.position >= size { // the entry points beyond the file
+	if ends.offsetEntry.position >= size { // the offset index points beyond the file
 		return 0, 0, errIndexesUnusable
 	}
-	s.setMaxTimestamp(ends.greatest)
+	s.setMaxTimestamp(ends.timeEntry)
 	// A crash can lose the unsynced entries of one index and keep those of the other. Begin at the earlier of the two ends, so that
 	// no greater timestamp is missed.
-	startPosition := min(ends.greatestPosition, ends.lastIndexed.position)
+	startPosition := min(ends.timeEntryPosition, ends.offsetEntry.position)
 	batches := durableBatches{segment: s, scanner: scan(file, startPosition, size), recoveryPoint: point, endOffset: s.base}
 	defer batches.scanner.close()
 	if !ends.offsetIndexIsEmpty() {
@@ -120,14 +120,14 @@ func (d *durableBatches) next() (h header, more bool, err error) {
 // skipIndexed reads up to the last batch in the offset index, which must be exactly where its entry says. On the way it raises the
 // segment's greatest timestamp.
 func (d *durableBatches) skipIndexed(ends indexEnds) error {
-	greatest := ends.greatest
+	greatest := ends.timeEntry
 	for {
 		h, more, err := d.next()
 		if err != nil {
 			return err
 		}
-		isEarlier := h.position < ends.lastIndexed.position
-		isLastIndexed := h.position == ends.lastIndexed.position && h.last == ends.lastIndexed.last
+		isEarlier := h.position < ends.offsetEntry.position
+		isLastIndexed := h.position == ends.offsetEntry.position && h.last == ends.offsetEntry.last
 		if !more || (!isEarlier && !isLastIndexed) { // the batch of the entry is not there
 			return errIndexesUnusable
 		}
@@ -146,8 +146,10 @@ func (d *durableBatches) indexRemaining(ends indexEnds, interval int32) error {
 		if err != nil || !more {
 			return err
 		}
+		// An empty offset index is right as long as no batch needs an entry. Otherwise the index has lost not just its last entries,
+		// but all of them, and the segment is checked from its beginning.
 		needsEntry := d.segment.bytesSinceEntry > int64(interval)
-		if needsEntry && ends.offsetIndexIsEmpty() { // the index has lost all its entries, and is not trusted
+		if needsEntry && ends.offsetIndexIsEmpty() {
 			return errIndexesUnusable
 		}
 		if err := d.segment.addToIndexes(h, interval); err != nil {

@@ -17,16 +17,16 @@ import (
 
 // indexEnds describes the last valid entries of the offset index and the time index.
 type indexEnds struct {
-	lastIndexed      indexedBatch    // the last entry of the offset index
-	greatest         timestampOffset // the last entry of the time index, which has its greatest timestamp; or NoTimestamp
-	greatestPosition int64           // where the batch of that entry begins, or 0
+	offsetEntry       indexedBatch    // the last entry of the offset index
+	timeEntry         timestampOffset // the last entry of the time index, which has its greatest timestamp; or NoTimestamp
+	timeEntryPosition int64           // where the batch of that entry begins, or 0
 }
 
 // indexedBatch is a batch in the offset index: its last offset, and its position in the file.
 type indexedBatch struct{ last, position int64 }
 
 // offsetIndexIsEmpty relies on the fact that the batch at position 0 gets no entry.
-func (e indexEnds) offsetIndexIsEmpty() bool { return e.lastIndexed.position == 0 }
+func (e indexEnds) offsetIndexIsEmpty() bool { return e.offsetEntry.position == 0 }
 
 // truncateIndexes truncates the offset index and the time index, and returns their last entries. The error is errIndexesUnusable
 // if a file is missing, or if only the offset index has entries left.
@@ -45,10 +45,10 @@ func (s *segment) truncateIndexes(point int64) (indexEnds, error) {
 	if err != nil {
 		return indexEnds{}, err
 	}
-	ends := indexEnds{lastIndexed: lastIndexed, greatest: timestampOffset{record.NoTimestamp, s.base}}
+	ends := indexEnds{offsetEntry: lastIndexed, timeEntry: timestampOffset{record.NoTimestamp, s.base}}
 	if hasTimes {
-		ends.greatest = timestampOffset{lastTimed.maxTimestamp, lastTimed.last}
-		ends.greatestPosition = lastTimed.position
+		ends.timeEntry = timestampOffset{lastTimed.maxTimestamp, lastTimed.last}
+		ends.timeEntryPosition = lastTimed.position
 	} else if !ends.offsetIndexIsEmpty() {
 		return indexEnds{}, errIndexesUnusable
 	}

@@ -14,9 +14,9 @@ type Flusher struct {
 	metadata  *Metadata
 	producers *Producers
 
-	// synced is the offset below which all records are durable. It is at most the end offset, and changes with mu held.
-	synced atomic.Int64
-	// recoveryPoint is the offset from which the log is checked after a crash. This log's own files are durable below it. It changes
+	// syncedOffset is the offset below which all records are durable. It is at most the end offset, and changes with mu held.
+	syncedOffset atomic.Int64
+	// recoveryPoint is the offset below which the indexes are durable too. After a crash, the log is checked from there. It changes
 	// with mu held.
 	recoveryPoint  atomic.Int64
 	sealedUnsynced atomic.Bool // some sealed segment, which takes no more appends, is not durable yet
@@ -56,7 +56,7 @@ func (f *Flusher) syncedTo(upTo int64) bool {
 	if f.status.err() != nil || f.commitSwitch.Load() != nil {
 		return false
 	}
-	synced := f.synced.Load()
+	synced := f.syncedOffset.Load()
 	if synced >= upTo {
 		return true
 	}
@@ -95,14 +95,14 @@ func (f *Flusher) writeMetadata() error {
 	return nil
 }
 
-// switchDespiteFullDisk syncs the records and calls commitSwitch, if that is set. A disk that is too full for the metadata must not
+// switchDespiteFullDisk completes a pending switch (see commitSwitch). A disk that is too full for the metadata must not
 // hold up the switch to this log, which frees the old log's disk. The switch is safe, because recovery finds the epochs in the
 // records, and the controller sends the topic's id again. The synced offset does not move.
 func (f *Flusher) switchDespiteFullDisk() error {
 	if f.commitSwitch.Load() == nil {
 		return nil
 	}
-	return f.syncFiles(f.takeUnsynced(nil))
+	return f.syncFiles(f.takeUnsynced(nil)) // syncs the records, and then calls commitSwitch
 }
 
 // syncAndAdvance syncs the log's files, and then raises the synced offset and the recovery point. The caller holds syncMu.
@@ -119,7 +119,7 @@ func (f *Flusher) syncAndAdvance() error {
 			u.segment.synced = true
 		}
 	}
-	f.synced.Store(max(f.synced.Load(), files.endOffset))
+	f.syncedOffset.Store(max(f.syncedOffset.Load(), files.endOffset))
 	f.advanceRecoveryPoint()
 	return nil
 }

@@ -45,15 +45,14 @@ func (ld *loader) tieredStartOffset() int64 {
 func (ld *loader) isUnfinishedBootstrap() bool {
 	l, o := ld.log, ld.options
 	base := l.BaseOffset() // of the first local segment
-	stoppedCleanly := o.Clean
 	hasRecordsOrEpochs := l.EndOffset() > base || len(l.Metadata.epochs.entries) > 0
-	bootstrapWasComplete := stoppedCleanly || hasRecordsOrEpochs
-	if !l.offsets.hasRemote() || bootstrapWasComplete {
+	if !l.offsets.hasRemote() || o.Clean || hasRecordsOrEpochs {
 		return false
 	}
-	// Two more signs show a complete bootstrap: a producer snapshot at base, or a checkpoint that has reached base.
-	lacksSnapshot, _ := l.Producers.snapshots.isMissing(base) // after an error, the log is kept
-	return lacksSnapshot && max(o.HighWatermark, o.RecoveryPoint) < base
+	// The broker has crashed, and the log has only an empty segment after its remote records.
+	lacksSnapshot, _ := l.Producers.snapshots.isMissing(base) // false after an error, so that the log is kept
+	checkpointsAreBelowBase := max(o.HighWatermark, o.RecoveryPoint) < base
+	return lacksSnapshot && checkpointsAreBelowBase
 }
 
 // writeTierFiles writes the files that a tiered log lacks: its producer snapshots, and the "marker file". That is an empty file which

@@ -90,10 +90,10 @@ func (p *Producers) makeSnapshotDurable(base int64) error {
 // file is missing or damaged. The error is errRemoved if no segment begins there. The caller holds syncMu.
 func (p *Producers) stateAtSegmentBase(base int64) (data []byte, built bool, err error) {
 	list := p.segments.list()
-	i := indexOfSegment(list, base) // the last segment that begins at or below base
-	if i < 0 || list[i].base != base {
+	if !hasSegmentAt(list, base) {
 		return nil, false, errRemoved
 	}
+	i := indexOfSegment(list, base)
 	return p.readOrReplayState(list[:i+1], base)
 }
 

@@ -10,11 +10,12 @@ import (
 // A new replica of a tiered partition does not copy the records that only remote storage has. Its log starts after them, and
 // gets only their leader epochs and the producers' state. This file installs those, so that a crash at any point is harmless.
 
-// remotePart is all that a log keeps of its remote records, which have the offsets from start to next − 1.
+// remotePart is all that a log keeps of its remote records, which have the offsets from logStart to localStart − 1.
 type remotePart struct {
-	start, next int64
-	epochs      []epochStart // the leader epochs of these offsets
-	snapshot    []byte       // the producers' state at the offset next
+	logStart   int64
+	localStart int64
+	epochs     []epochStart // the leader epochs of these offsets
+	snapshot   []byte       // the producers' state at localStart
 }
 
 // StartAt empties the log, and lets its local records start at localStart. The log start offset becomes logStart, and only remote
@@ -60,14 +61,14 @@ func parseRemotePart(localStart, logStart int64, checkpoint, snapshot []byte) (r
 			return remotePart{}, fmt.Errorf("%w: producer %d has later records", producerstate.ErrSnapshot, p.ID)
 		}
 	}
-	return remotePart{start: logStart, next: localStart, epochs: epochs, snapshot: snapshot}, nil
+	return remotePart{logStart: logStart, localStart: localStart, epochs: epochs, snapshot: snapshot}, nil
 }
 
 // install does the work of StartAt in three durable steps:
 //
-//  1. It empties the log, which then begins and ends at part.start.
+//  1. It empties the log, which then begins and ends at part.logStart.
 //  2. It writes the snapshot and the epochs. If a crash follows, loading the log removes them, because they are past its end.
-//  3. It replaces the empty segment with one at part.next.
+//  3. It replaces the empty segment with one at part.localStart.
 func (part remotePart) install(l *Log) error {
 	const doing = "starting after the remote records"
 	l.syncMu.Lock()
@@ -78,7 +79,7 @@ func (part remotePart) install(l *Log) error {
 		return err
 	}
 	t := truncation{log: l, save: saveNothing}
-	if err := t.emptyAndStartAt(part.start); err != nil {
+	if err := t.emptyAndStartAt(part.logStart); err != nil {
 		return err
 	}
 	if err := part.writeFiles(l); err != nil {
@@ -104,7 +105,7 @@ func (part remotePart) writeFiles(l *Log) error {
 	if err := l.tierState.createMarkerFile(); err != nil { // a file that says that the log has remote records
 		return err
 	}
-	if err := l.Producers.snapshots.writeDurably(part.next, part.snapshot); err != nil {
+	if err := l.Producers.snapshots.writeDurably(part.localStart, part.snapshot); err != nil {
 		return err
 	}
 	if err := vfs.ReplaceFile(l.dir.fs, l.dir.join(epochsFile), formatEpochs(part.epochs)); err != nil {
@@ -115,35 +116,35 @@ func (part remotePart) writeFiles(l *Log) error {
 
 // commit does the third step, and brings the log's state in memory up to date.
 func (part remotePart) commit(l *Log) error {
-	if part.start < part.next { // otherwise the empty segment is at part.next already
+	if part.logStart < part.localStart { // otherwise the empty segment is at part.localStart already
 		if err := part.replaceSegment(l); err != nil {
 			return err
 		}
 	}
 	// Rebuild the producers before the offsets move, so that the last stable offset never passes an open transaction.
-	if err := l.Producers.rebuild(part.next); err != nil {
+	if err := l.Producers.rebuild(part.localStart); err != nil {
 		return err
 	}
 	l.Metadata.epochs.replace(part.epochs)
 	l.Metadata.epochs.dirty = false // writeFiles has stored them
-	l.offsets.skipRemote(part.next)
-	l.Flusher.reset(part.next)
+	l.offsets.skipRemote(part.localStart)
+	l.Flusher.reset(part.localStart)
 	return l.Metadata.writeCheckpoints()
 }
 
-// replaceSegment durably replaces the only segment with one at part.next.
+// replaceSegment durably replaces the only segment with one at part.localStart.
 func (part remotePart) replaceSegment(l *Log) error {
 	old := l.segments.active()
 	defer old.discard()
 	if err := l.Retention.deleted.drop(old); err != nil {
 		return err
 	}
-	s, err := l.createFirst(part.next)
+	s, err := l.createFirst(part.localStart)
 	if err != nil {
 		return err
 	}
 	l.segments.publish([]*segment{s})
-	l.Reader.tail.reset(s, part.next, 0) // the cached positions of the newest batches belong to the old segment
+	l.Reader.tail.reset(s, part.localStart, 0) // the cached positions of the newest batches belong to the old segment
 	return l.dir.syncOrFail()
 }
 
@@ -153,12 +154,12 @@ func (t *Tier) remotePart() (part remotePart, ok bool, err error) {
 	t.syncMu.Lock()
 	defer t.syncMu.Unlock()
 	epochs := t.metadata.epochs.all()
-	part = remotePart{start: t.offsets.start.Load(), next: t.offsets.remoteEnd.Load()}
-	if part.start >= part.next {
+	part = remotePart{logStart: t.offsets.start.Load(), localStart: t.offsets.remoteEnd.Load()}
+	if part.logStart >= part.localStart {
 		return remotePart{}, false, nil
 	}
-	part.epochs = epochsBelow(epochsFrom(epochs, part.start), part.next)
-	if part.snapshot, _, err = t.producers.stateAtSegmentBase(part.next); err != nil {
+	part.epochs = epochsBelow(epochsFrom(epochs, part.logStart), part.localStart)
+	if part.snapshot, _, err = t.producers.stateAtSegmentBase(part.localStart); err != nil {
 		return remotePart{}, false, t.status.storageError("reading a producer snapshot", err)
 	}
 	return part, true, nil

@@ -9,9 +9,9 @@ import (
 // log already ends at offset or before, no record is removed. Even then, a leader epoch that begins at the log's
 // end is removed: this broker led in that epoch without writing anything, so other leaders may not know the epoch.
 //
-// If the record at offset is only in remote storage, the log cannot know the producers' state at offset. TruncateTo then removes all
-// records, so that the log begins and ends at its old start offset, and the follower starts over like a new replica.
-// Committed records below offset are removed too, which Log.LostBelow reports afterwards.
+// There is a special case: the record at offset is only in remote storage. The log cannot continue there, because it does not know the
+// producers' state at offset. So it becomes empty at its log start offset, and the follower starts over like a new replica. That
+// also removes committed records below offset, which Log.LostBelow reports afterwards.
 //
 // The removal of records is durable when TruncateTo returns. Without that, a power loss could bring old batches
 // back behind new ones, and no checksum would show it.
@@ -62,17 +62,9 @@ func (t truncation) withinSegment(offset int64) error {
 	i := max(0, indexOfSegment(list, offset)) // the index of the segment that contains offset
 	s := list[i]
 	remaining, removed := list[:i+1], list[i+1:]
-	size := s.size.Load()
-	h, found, err := s.findByOffset(offset, size) // h is the header of the first batch to remove
+	end, size, err := s.endAfterTruncation(offset)
 	if err != nil {
 		return err
-	}
-	end := offset
-	if found {
-		// Followers and clients only know whole batches, so the log ends where this batch
-		// begins. In a gap that compaction has left, the batch begins after offset or is not found, and the log ends at offset.
-		end = min(offset, h.base)
-		size = h.position
 	}
 	// Update the state in memory first, so that no reader looks for data that is being removed.
 	l.Flusher.truncate(end, size)
@@ -103,7 +95,22 @@ func (t truncation) withinSegment(offset int64) error {
 	if err := l.dir.syncOrFail(); err != nil {
 		return err
 	}
-	return l.Metadata.writeCheckpoints() // they must have the lowered offsets
+	return l.Metadata.writeCheckpoints() // now, and not only in the background: they must have the lowered offsets
+}
+
+// endAfterTruncation returns the end offset and the size that a truncation to offset gives the segment. Followers and clients only
+// know whole batches, so a batch that contains offset is removed as a whole.
+func (s *segment) endAfterTruncation(offset int64) (end, size int64, err error) {
+	oldSize := s.size.Load()
+	firstRemoved, found, err := s.findByOffset(offset, oldSize)
+	if err != nil {
+		return 0, 0, err
+	}
+	// If offset lies in a gap that compaction has left, the batch is not found or begins later. The segment then ends at offset.
+	if !found {
+		return offset, oldSize, nil
+	}
+	return min(offset, firstRemoved.base), firstRemoved.position, nil
 }
 
 // forgetCommitted lowers CommittedOffset, the highest offset that the log has known as committed, to the log's new end. It also

@@ -6,6 +6,9 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
+// This file empties a log. The type truncation (truncate.go) does the work. Its function save gets each segment before the segment
+// is removed, and may keep the records for the operator.
+
 // TruncateFullyAndStartAt empties the log, which then begins and ends at offset.
 func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	l.syncMu.Lock()
@@ -26,11 +29,11 @@ func (t truncation) emptyAndStartAt(offset int64) error {
 	list := l.segments.list()
 	l.Compactor.onEmptied()
 	l.offsets.reset(offset) // first, so that no reader looks for data that is being removed
-	l.noteTruncation(0)     // a Copy must start over, because the producers' state is gone, too
+	l.noteTruncation(0)     // a move to another log directory must start over, because the producers' state is gone, too
 	if err := l.Retention.deleted.saveThenDropAll(slices.Backward(list), t.save); err != nil {
 		return l.status.fail("truncating", err)
 	}
-	t.forgetCommitted()
+	t.forgetCommitted() // the removed records no longer count as committed
 	if err := l.startEmpty(offset); err != nil {
 		return l.status.fail("truncating", err)
 	}
@@ -43,7 +46,8 @@ func (t truncation) emptyAndStartAt(offset int64) error {
 	return nil
 }
 
-// startEmpty creates the first segment of a log that begins and ends at offset.
+// startEmpty creates the first segment of a log that begins and ends at offset. The loader calls it too, so it resets the offsets
+// itself.
 func (l *Log) startEmpty(offset int64) error {
 	l.offsets.reset(offset)
 	if err := l.Producers.snapshots.dropIf(func(int64) bool { return true }); err != nil {

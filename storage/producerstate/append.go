@@ -42,11 +42,12 @@ func (s *State) appendData(b record.Batch) {
 	}
 }
 
-// consumeVerification removes the producer's Verification, because the batch for which the leader has asked the coordinator is now
-// in the log (KIP-890). If the coordinator has said yes, the transaction's later batches need not ask again.
+// consumeVerification removes the producer's Verification. Before a transaction's first batch, the leader asks the coordinator whether
+// the partition belongs to the transaction (KIP-890). The Verification has the answer. Now that batch is in the log, and the later ones
+// need not ask again.
 //
-// In version 2 of transactions, a yes is valid only during the Period in which the leader has asked (see version2.go). So the
-// producer keeps that Period, and BeginAdd compares it with the current one for each later batch. In version 1, v.period is NoPeriod.
+// In version 2 of transactions, a yes holds only for one Period: until the cluster's features change, as in a downgrade. So the
+// producer keeps the Period of the answer. In version 1, that is NoPeriod.
 func (s *State) consumeVerification(p *Producer) {
 	if v := s.verifying[p.ID]; v != nil && v.verified && v.epoch == p.Epoch {
 		p.addedInPeriod = v.period
@@ -78,7 +79,7 @@ func (s *State) appendMarker(b record.Batch) *CompletedTxn {
 		Aborted:          m.Type == record.ControlAbort,
 		LastStableOffset: b.BaseOffset() + 1,
 	}
-	p.endedTxnOffset = ended.FirstOffset // ForgetBefore needs an offset inside the transaction that has ended last
+	p.endedTxnOffset = ended.FirstOffset // tells later whether this transaction was mirrored from another cluster
 	p.TxnFirstOffset = -1
 	s.open = slices.DeleteFunc(s.open, func(t transaction) bool { return t.producerID == p.ID })
 	if len(s.open) > 0 {

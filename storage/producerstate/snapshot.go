@@ -9,11 +9,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
-// This is the format of Kafka's .snapshot files, in big-endian order: version i16 = 1, CRC-32C
-// u32 of everything after it, and count i32. Then for each producer: id i64, epoch i16, last
-// sequence i32, last offset i64, offset delta i32, timestamp i64, coordinator epoch i32, first
-// offset of the open transaction i64. A producer's state has its last few batches, to detect
-// duplicates. The snapshot describes only the newest of them.
+// This is the format of Kafka's .snapshot files, in big-endian order: version i16 = 1, CRC-32C u32 of everything after it, and count
+// i32. An entry for each producer follows; see decodeProducer. A producer's state has its last few batches, to detect duplicates. The
+// snapshot describes only the newest of them.
 const (
 	snapshotVersion = 1
 	snapshotHeader  = 10 // the size of the header, in bytes
@@ -70,32 +68,36 @@ func Decode(b []byte) ([]Producer, error) {
 	}
 	producers := make([]Producer, 0, count)
 	for e := b[snapshotHeader:]; len(e) > 0; e = e[snapshotEntry:] {
-		// The positions in e follow from the format at the top of the file.
-		p := Producer{
-			ID:               wire.Int64(e),
-			Epoch:            wire.Int16(e[8:]),
-			LastTimestamp:    wire.Int64(e[26:]),
-			CoordinatorEpoch: wire.Int32(e[34:]),
-			TxnFirstOffset:   max(-1, wire.Int64(e[38:])), // -1 means that no transaction is open
-		}
-		last := CachedBatch{
-			LastSequence: wire.Int32(e[10:]),
-			LastOffset:   wire.Int64(e[14:]),
-			OffsetDelta:  wire.Int32(e[22:]),
-			Timestamp:    p.LastTimestamp,
-		}
-		hasBatch := last.LastOffset >= 0
-		if hasBatch {
-			p.addBatch(last)
-			p.incomplete = true // the producer's earlier batches are only in the log
-		}
-		// ForgetBefore needs endedTxnOffset, an offset inside the transaction that has ended last. The snapshot does not store that
-		// offset. But if no transaction is open, the last batch lies inside the ended transaction, so the batch's offset will do.
-		// For a producer that uses no transactions, the value does no harm.
-		if hasBatch && p.TxnFirstOffset < 0 {
-			p.endedTxnOffset = last.LastOffset
-		}
-		producers = append(producers, p)
+		producers = append(producers, decodeProducer(e))
 	}
 	return producers, nil
+}
+
+// decodeProducer parses the entry at the start of e.
+func decodeProducer(e []byte) Producer {
+	var p Producer
+	var last CachedBatch
+	p.ID = wire.Int64(e[0:8])
+	p.Epoch = wire.Int16(e[8:10])
+	last.LastSequence = wire.Int32(e[10:14])
+	last.LastOffset = wire.Int64(e[14:22])
+	last.OffsetDelta = wire.Int32(e[22:26])
+	p.LastTimestamp = wire.Int64(e[26:34])
+	p.CoordinatorEpoch = wire.Int32(e[34:38])
+	p.TxnFirstOffset = max(-1, wire.Int64(e[38:46])) // -1 means that no transaction is open
+
+	if last.LastOffset < 0 { // the producer has no batch
+		return p
+	}
+	last.Timestamp = p.LastTimestamp
+	p.addBatch(last)
+	p.incomplete = true // the producer's earlier batches are only in the log
+
+	// endedTxnOffset is any offset inside the producer's last ended transaction. It tells whether that transaction was mirrored from
+	// another cluster. The snapshot lacks it, but if no transaction is open, the last batch's offset will do. For a producer that uses
+	// no transactions, the value does no harm.
+	if p.TxnFirstOffset < 0 {
+		p.endedTxnOffset = last.LastOffset
+	}
+	return p
 }

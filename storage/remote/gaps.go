@@ -5,7 +5,11 @@ package remote
 //
 // A replica learns of an epoch from the epoch's first batch. Suppose that epoch 7 began at offset 100, and compaction has
 // removed the offsets 100 to 119, leaving a gap. A replica that was filled afterwards believes that epoch 7 began at 120. It
-// looks for offset 110 in an earlier epoch, but the remote segment has that offset in epoch 7.
+// looks for offset 110 in an earlier epoch, but the remote segment has that offset in epoch 7:
+//
+//	offsets               90-99  100-119  120-129
+//	epoch in the segment  6      7        7
+//	epoch in the log      6      6        7
 //
 // The segment still belongs to the log, because both have offset 120 in epoch 7. Two logs that have one offset in the same epoch
 // also share the history before that offset. If the segment ends before 120, it is enough that the log agrees with a segment that
@@ -32,9 +36,9 @@ func (t *Table) findAcrossGap(l Lineage, offset int64) (*Segment, int64) {
 
 // leadsInto reports whether one of the segments that continue s shares a record with the log.
 //
-// That could mislead after an unclean election. s may contain records that the log has discarded, and still end by chance where one
-// of the log's segments begins. But leaders upload in the order of offsets, so the table then also has the log's own segment for the
-// offsets of s. Table.find returns that segment, and does not get here.
+// Could s have records that an unclean election has discarded, say 0 to 99, while a segment of the log begins at 100 by chance? No:
+// leaders upload in the order of offsets, so the table would also have the log's own segment for 0 to 99. Table.find would have
+// returned that one, without looking across a gap.
 func (t *Table) leadsInto(l Lineage, s *Segment) bool {
 	for s = t.successor(s); s != nil; s = t.successor(s) {
 		if l.LastShared(s) >= 0 {
@@ -58,9 +62,9 @@ func (t *Table) successor(s *Segment) *Segment {
 // lastOffsetInLog returns the last offset of s that belongs to the log, but at most wantedLast. Retention uses it to measure how much
 // s adds to the log's offsets from wantedFirst to wantedLast. The caller holds mu.
 //
-// Comparing epochs can give too low a result. Suppose that s has the offsets 90 to 110, and the log assumes the wrong epoch from 100
-// on, because of a gap. LastShared then returns 99. The "rest" of s is the offsets after that, 100 to 110. If the caller wants any of
-// the rest, the method asks find, which can look across the gap, and here returns s and 110.
+// Comparing epochs can give too low a result. Suppose that s has the offsets 90 to 110, all of them wanted, and that the gap begins at
+// 100. LastShared then returns 99. So the method asks find about the rest of s, from 100 on. find looks across the gap, and returns s
+// and 110.
 func (t *Table) lastOffsetInLog(l Lineage, s *Segment, wantedFirst, wantedLast int64) int64 {
 	last := l.LastShared(s)
 	firstOfRest := max(last+1, wantedFirst, s.Start)

@@ -39,28 +39,26 @@ func isOutdated(s *Segment, log Log, r Retention) bool {
 	return s.End < log.Start || r.isTooOld(s)
 }
 
-// isRedundant reports whether finished copies have all records of the unfinished copy s. Another broker could be finishing s right
-// now, after which the replicas delete their local segments. So s may be deleted only if other copies have its records.
+// isRedundant reports whether finished segments have all records of s, whose upload is unfinished. Another broker could be finishing s
+// right now, after which the replicas delete their local segments. So s may be deleted only if other segments have its records.
 func (t *Table) isRedundant(s *Segment, log Log) bool {
-	// The other copies must have the offsets from firstNeeded to s.End. A reader finds a record by its leader epoch, so the offsets
+	// The other segments must have the offsets from firstNeeded to s.End. A reader finds a record by its leader epoch, so the offsets
 	// for which s lists no epoch are not needed. Nor are those that this log has deleted.
 	firstNeeded := s.firstOffsetWithEpoch()
-	if isDeletedBelowStart(s, log) { // the part of s below the log start offset is not needed
+	if logStartAppliesTo(s, log) {
 		firstNeeded = max(firstNeeded, log.Start)
 	}
-	// If all of s is below the log start offset, there is nothing to look for in other copies. Obsolete leaves such a segment to
-	// isOutdated.
-	if firstNeeded > s.End {
+	if firstNeeded > s.End { // all of s is below the log start offset; only isOutdated decides about such a segment
 		return false
 	}
-	// firstMissing returns the lowest offset from firstNeeded on that no finished copy has.
+	// firstMissing returns the lowest offset from firstNeeded on that no finished segment has.
 	return t.firstMissing(s.lineage(), firstNeeded) > s.End
 }
 
-// isDeletedBelowStart reports whether the records of s below the log start offset count as deleted. They do if their epoch is at
-// most the log's first one. Records with a newer epoch could have been written by a successor of this leader. The result is also
-// true if s has no records below the log start offset.
-func isDeletedBelowStart(s *Segment, log Log) bool {
+// logStartAppliesTo reports whether this log has deleted whatever s has below the log start offset. That is not so if those records
+// have a newer epoch than the log's first one. Suppose that the log starts at offset 100 in epoch 5, and s has offset 90 in epoch 6.
+// This broker could then be an outdated leader, whose successor has written offset 90 anew.
+func logStartAppliesTo(s *Segment, log Log) bool {
 	if len(log.Epochs) == 0 { // there is nothing to compare with
 		return false
 	}

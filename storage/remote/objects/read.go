@@ -12,13 +12,13 @@ import (
 
 // A remote segment consists of three objects, whose keys differ in their suffix: the log, all indexes together, and the
 // Manifest, which says where things are in the other two. The log object has the segment's file as it is ("plain"), or in
-// chunks that are compressed or encrypted one by one.
+// chunks that are compressed or encrypted one by one. Manifest.key is the encryption key.
 
 // get opens a range of one of a segment's objects. It also returns the object's key.
 func (s *Store) get(
 	ctx context.Context, segment *remote.Segment, suffix string, position, length int64,
-) (body io.ReadCloser, key string, err error) {
-	stem, err := s.stem(segment) // the key without its suffix
+) (body io.ReadCloser, objectKey string, err error) {
+	stem, err := s.stem(segment) // the object key without its suffix
 	if err != nil {
 		return nil, "", err
 	}
@@ -43,7 +43,7 @@ func (s *Store) ReadIndex(ctx context.Context, segment *remote.Segment, m *Manif
 	if place.Size == 0 {
 		return nil, nil
 	}
-	body, key, err := s.get(ctx, segment, IndexesSuffix, int64(place.Position), int64(place.Size))
+	body, objectKey, err := s.get(ctx, segment, IndexesSuffix, int64(place.Position), int64(place.Size))
 	if err != nil {
 		return nil, err
 	}
@@ -53,10 +53,10 @@ func (s *Store) ReadIndex(ctx context.Context, segment *remote.Segment, m *Manif
 		return nil, err
 	}
 	if m.checksums != nil && m.checksums[kind] != checksum(index) {
-		return nil, s.damaged(key, fmt.Errorf("the checksum of the %v is wrong", kind))
+		return nil, s.damaged(objectKey, fmt.Errorf("the checksum of the %v is wrong", kind))
 	}
 	if index, err = m.key.open(index); err != nil { // decrypts, if the segment is encrypted
-		return nil, s.damaged(key, fmt.Errorf("the %v: %w", kind, err))
+		return nil, s.damaged(objectKey, fmt.Errorf("the %v: %w", kind, err))
 	}
 	return index, nil
 }
@@ -87,28 +87,28 @@ func (s *Store) OpenLog(ctx context.Context, segment *remote.Segment, m *Manifes
 	lastChunk := (position + length - 1) / c.chunkBytes
 	from := c.position(firstChunk)
 	to := c.position(lastChunk + 1)
-	body, key, err := s.get(ctx, segment, LogSuffix, from, to-from)
+	body, objectKey, err := s.get(ctx, segment, LogSuffix, from, to-from)
 	if err != nil {
 		return nil, err
 	}
 	return &chunkDecoder{
-		store:    s,
-		manifest: m,
-		key:      key,
-		body:     body,
-		buffers:  takeBuffers(c),
-		position: position,
-		end:      position + length,
+		store:     s,
+		manifest:  m,
+		objectKey: objectKey,
+		body:      body,
+		buffers:   takeBuffers(c),
+		position:  position,
+		end:       position + length,
 	}, nil
 }
 
 // chunkDecoder turns stored chunks into a range of the segment's file.
 type chunkDecoder struct {
-	store    *Store
-	manifest *Manifest
-	key      string // of the object, for errors
-	body     io.ReadCloser
-	buffers  chunkBuffers
+	store     *Store
+	manifest  *Manifest
+	objectKey string // for errors
+	body      io.ReadCloser
+	buffers   chunkBuffers
 
 	position, end int64  // the range that is not decoded yet
 	ready         []byte // decoded, but not read yet
@@ -143,7 +143,7 @@ func (d *chunkDecoder) next() ([]byte, error) {
 		err = fmt.Errorf("it has %d bytes instead of %d", len(chunk), c.originalSize(i))
 	}
 	if err != nil {
-		return nil, d.store.damaged(d.key, fmt.Errorf("chunk %d: %w", i, err))
+		return nil, d.store.damaged(d.objectKey, fmt.Errorf("chunk %d: %w", i, err))
 	}
 	// The first and the last chunk may reach beyond the wanted range.
 	start := i * c.chunkBytes
