@@ -105,11 +105,11 @@ func (c *copier) settleLastUpload(ctx context.Context, r *round) error {
 	return nil
 }
 
-// deleteUnfinished deletes a failed upload. The object store might still complete the upload afterwards, so r.lateUploads remembers
-// it for a second deletion.
+// deleteUnfinished deletes a failed upload. An upload can report an error and still succeed:
 //
-// An upload can report an error although all its objects have arrived. A reconciler may then find the objects in the store, and set
-// the state to CopyFinished. Such an upload is not deleted.
+//   - Its objects may arrive after this deletion. So the upload is noted in r.lateUploads, and is deleted a second time later.
+//   - Its objects may all be there already. If a search of the store for missing segments (reconcile.go) has found them, the state is
+//     CopyFinished by now. Such an upload is not deleted.
 func deleteUnfinished(ctx context.Context, r *round, s *remote.Segment) error {
 	s = r.table.Segment(s.ID) // has the present state
 	if s == nil || s.State == remote.CopyFinished {
@@ -118,8 +118,9 @@ func deleteUnfinished(ctx context.Context, r *round, s *remote.Segment) error {
 	return r.segmentStore.delete(ctx, r.table, []*remote.Segment{s}, r.lateUploads)
 }
 
-// detectVanishedUpload begins a backoff and returns an error if the last upload has vanished from the table. Without the backoff, the
-// copier would upload the same segment again at once.
+// detectVanishedUpload begins a backoff and returns an error if the last upload has vanished from the table. That happens if
+// the metadata topic loses records, or another leader deletes the segment. Without the backoff, the copier would upload the same
+// segment again at once.
 func (c *copier) detectVanishedUpload(r *round) error {
 	s := c.finishedUpload
 	// Tier.Copied is the last offset that has a copy according to the table. All is well if it has reached the upload's last offset,
@@ -128,7 +129,6 @@ func (c *copier) detectVanishedUpload(r *round) error {
 		return nil
 	}
 	c.finishedUpload = nil
-	c.failedUpload = nil // this backoff is not for a failed upload, so no deletion has to precede the next one
 	// The message reads: "__remote_log_metadata is not available: it has lost <the segment> or an earlier one, ...".
 	err := fmt.Errorf("%w: it has lost %v or an earlier one, or another leader has deleted it", catalog.ErrUnavailable, s)
 	c.backoff.recordFailure(err)

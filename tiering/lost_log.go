@@ -19,7 +19,8 @@ import (
 //
 //  1. findStoredLog searches the store for the newest range of records without a gap, from found.Start to found.Next.
 //  2. checkStoredEnd refuses that result if later records seem to exist.
-//  3. continuation chooses the log start offset, which can be above or below the start of that range.
+//  3. continuation chooses the log start offset. It is above found.Start if records were deleted on purpose. It is below
+//     found.Start if the store has older records before a gap, which must be kept.
 //
 // The "table" is the list of remote segments from __remote_log_metadata. It may be lost too, which is why the store itself is
 // searched. The found segments are added to the table later (reconcile.go). A "lineage" says which leader epoch wrote which
@@ -71,13 +72,8 @@ func (c *continuer) run(ctx context.Context, r *round) error {
 // continuation returns the log that the partition continues with. Usually that is a copy of found, with the new log start offset.
 func continuation(r *round, found *inventory.Log) *inventory.Log {
 	state := r.log.MirrorState() // a mirror copies a topic from another cluster, its source
-	logStart := max(lowestStoredOffset(r.table, found), r.log.StartOffset())
-	// Start above the segments that the table lists as deleted. A mirrored topic skips this step. The mirror may have copied the
-	// deleted offsets again, and starting above them would hide those new copies.
 	isMirrored := state != mirrorconfig.NoState
-	if !isMirrored {
-		logStart = max(logStart, r.table.AfterDeleted(found.Lineage()))
-	}
+	logStart := chooseLogStart(r, found, isMirrored)
 	if state.ExpectsSource() { // the next records come from the source; false, for example, once this cluster has taken over
 		return continuationForMirror(found, logStart)
 	}
@@ -88,6 +84,15 @@ func continuation(r *round, found *inventory.Log) *inventory.Log {
 	newLog := *found
 	newLog.Start = logStart
 	return &newLog
+}
+
+// chooseLogStart returns the lowest stored offset that was not deleted on purpose.
+func chooseLogStart(r *round, found *inventory.Log, isMirrored bool) int64 {
+	logStart := max(lowestStoredOffset(r.table, found), r.log.StartOffset())
+	if isMirrored { // the mirror may have copied deleted offsets again, and starting above them would hide the new copies
+		return logStart
+	}
+	return max(logStart, r.table.AfterDeleted(found.Lineage())) // above the segments that the table lists as deleted
 }
 
 // continuationForMirror lets the log continue at found.Next, even if logStart is higher. Using those offsets again is right here,

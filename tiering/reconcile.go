@@ -27,16 +27,19 @@ var errNoCompleteSegment = errors.New("neither " + remoteconfig.MetadataTopicNam
 //
 // A log's "lineage" says which leader epoch wrote which offsets. A remote segment is a copy of this log only where its epochs
 // match the lineage. Elsewhere it has records that an unclean election has removed.
+//
+// A log "lacks epochs" if its lineage begins above its start offset. Either the file of the epochs was lost, and a remote segment
+// can supply them. Or records were deleted on purpose, and a crash has brought back the older start offset, which is then raised again.
 type reconciler struct {
-	lastRunFoundNoGap bool
-	checkedUpTo       int64     // the table has no gap below this offset
-	searchedAt        time.Time // the last successful search of the store
+	wasComplete bool      // the last run has found no gap to close
+	checkedUpTo int64     // the table has no gap below this offset
+	searchedAt  time.Time // the last successful search of the store
 }
 
 // allowsRetention reports whether retention is safe: the table has no gap, or the store has been searched for the missing
 // segments. Before that, retention would raise the log start offset past records that the search might still find.
 func (rec *reconciler) allowsRetention() bool {
-	return rec.lastRunFoundNoGap || !rec.searchedAt.IsZero()
+	return rec.wasComplete || !rec.searchedAt.IsZero()
 }
 
 // run closes the gaps that it can, and returns an error for a gap that remains. r has the log and the table of one partition.
@@ -48,8 +51,8 @@ func (rec *reconciler) run(ctx context.Context, r *round) error {
 			return err
 		}
 	}
-	rec.lastRunFoundNoGap = rec.checkGaps(r) == nil
-	if rec.lastRunFoundNoGap {
+	rec.wasComplete = rec.checkGaps(r) == nil
+	if rec.wasComplete {
 		return nil
 	}
 	if rec.searchedAt.IsZero() || time.Since(rec.searchedAt) >= searchInterval {

@@ -118,18 +118,14 @@ func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 // runRound does one round: it loads the table, and compares it with the log. A leader then uploads segments and applies
 // retention. The result more is true if the next round is due at once.
 func (t *task) runRound(ctx context.Context) (more bool) {
-	r, err := t.beginRound(ctx)
+	r, loadErr := t.beginRound(ctx)
 	// A replica whose log was lost starts with an empty log, and does not know the partition's end. A follower learns the end from
 	// its leader, but a leader must first look in the remote store.
 	if t.leads && t.partition.EndUnknown() {
-		if err == nil {
-			err = t.continuer.run(ctx, r)
-		}
-		t.report(tierstatus.Continue, err)
-		return err == nil // after a success, the usual work follows at once
+		return t.continueLostLog(ctx, r, loadErr) // after a success, the usual work follows at once
 	}
-	if err != nil {
-		t.report(tierstatus.Load, err)
+	if loadErr != nil {
+		t.report(tierstatus.Load, loadErr)
 		return false
 	}
 	t.report(tierstatus.Load, t.compareWithTable(ctx, r))
@@ -144,6 +140,18 @@ func (t *task) runRound(ctx context.Context) (more bool) {
 	t.report(tierstatus.Copy, err)
 	moreDeletions := t.expire(ctx, r)
 	return moreDeletions || moreCopies
+}
+
+// continueLostLog lets the log continue after the remote records. If the round could not begin, the status shows loadErr as the
+// failure of this step.
+func (t *task) continueLostLog(ctx context.Context, r *round, loadErr error) (ok bool) {
+	if loadErr != nil {
+		t.report(tierstatus.Continue, loadErr)
+		return false
+	}
+	err := t.continuer.run(ctx, r)
+	t.report(tierstatus.Continue, err)
+	return err == nil
 }
 
 // compareWithTable tells the log which of its records have a copy, and restores what the log or the table has lost.
@@ -168,10 +176,10 @@ func (t *task) expire(ctx context.Context, r *round) (more bool) {
 	return more
 }
 
-// applyRetentionDuring calls wait and returns its error. The copier uses it while an upload waits for its turn or for the quota. That
-// can take hours, and retention must go on meanwhile. It skips retention if the round's log or table has been
-// replaced, as after a move between log directories or a loss of metadata.
-func (t *task) applyRetentionDuring(ctx context.Context, r *round, wait func(context.Context) error) error {
+// expireWhileWaiting applies retention periodically while wait runs, and returns the error of wait. The copier needs that because an
+// upload can wait hours for its turn or for the quota. Retention is skipped if the round's log or table has been replaced, as after a
+// move between log directories or a loss of metadata.
+func (t *task) expireWhileWaiting(ctx context.Context, r *round, wait func(context.Context) error) error {
 	done := make(chan error, 1)
 	go func() { done <- wait(ctx) }()
 	for {
@@ -210,7 +218,7 @@ func (t *task) beginRound(ctx context.Context) (*round, error) {
 	}
 	// Let the copier, which cannot reach the task, apply retention while an upload waits.
 	r.applyRetentionDuring = func(ctx context.Context, wait func(context.Context) error) error {
-		return t.applyRetentionDuring(ctx, r, wait)
+		return t.expireWhileWaiting(ctx, r, wait)
 	}
 	return r, err
 }

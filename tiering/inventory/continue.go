@@ -36,14 +36,14 @@ func FindLog(ctx context.Context, store *objects.Store, p *remote.Partition, ign
 // Lineage returns the Log's leader epochs. They begin at the log start offset that the partition had at the last upload.
 func (l *Log) Lineage() remote.Lineage { return l.lineage }
 
-// SkipsHistory reports whether the partition's whole earlier history seems to be missing from the Log. A restore reports that as a loss.
+// SkipsHistory reports whether the Log leaves out a diverged segment that begins in an earlier epoch than the Log's first record. A
+// segment is "diverged" if a later leader did not have its records. The partition's whole earlier history then seems to be missing,
+// which a restore reports as a loss.
 //
-// The Log leaves out the "diverged" segments, whose records a later leader did not have. Suppose that epoch 3 has uploaded the
-// offsets 0 to 999, and that epoch 4 has followed after an unclean election:
+// Suppose that epoch 3 has uploaded the offsets 0 to 999, and that epoch 4 has followed after an unclean election:
 //
-//   - Usually the new leader lacked only the newest records. The Log then still begins with records of epoch 3. The result is false.
-//   - If the new leader began with an empty log, the Log begins with records of epoch 4. The diverged segments then begin in an
-//     earlier epoch than the Log's first record. The result is true.
+//   - Usually the new leader lacked only the newest records. The Log then still begins in epoch 3, and the result is false.
+//   - If the new leader had no records at all, the Log begins in epoch 4, and the result is true.
 func (l *Log) SkipsHistory() bool {
 	diverged := l.Skipped[Diverged]
 	if len(diverged) == 0 {
@@ -61,7 +61,7 @@ func (l *Log) SkipsHistory() bool {
 // coordinator may have survived, because the coordinator's markers would then be refused too.
 func (l *Log) Continue(localLog *commitlog.Log, leaderEpoch int32, fence bool) error {
 	// The local log gets l.Next as its end offset and l.Start as its log start offset. The records in between are only in the bucket.
-	epochCheckpointFile, producerSnapshotFile := l.Epochs, l.Snapshot
+	epochCheckpointFile, producerSnapshotFile := l.Epochs, l.Snapshot // both are the bytes of a file
 	if err := localLog.StartAt(l.Next, l.Start, epochCheckpointFile, producerSnapshotFile); err != nil {
 		return err
 	}

@@ -1,8 +1,7 @@
 package reader
 
 // This file downloads batches before a consumer asks for them. A run holds consecutive batches of one remote segment in
-// memory (run.go), and a load is one download that extends a run. A position is a byte offset within a segment. Before the first
-// load, the reader needs the segment's manifest, which says how the segment is stored. A mark is a position between two batches.
+// memory (run.go), and a load is one download that extends a run. A position is a byte offset within a segment.
 //
 // The "window" is the bytes after a consumer's latest read that are downloaded ahead. It can span several segments. For example,
 // a window of 4 MiB that begins 1 MiB before the end of a segment also covers 3 MiB of the next one, which gets its own run.
@@ -10,8 +9,8 @@ package reader
 const (
 	// maxSegmentsAhead limits how many later segments a window reaches into.
 	maxSegmentsAhead = 16
-	// manifestAheadWindows says how early the next segment's manifest is read: when that segment begins at most this many window
-	// sizes after the end of the window.
+	// A segment's manifest says how it is stored, and is needed before its first load. The next segment's manifest is read when that
+	// segment begins at most manifestAheadWindows window sizes after the end of the window.
 	manifestAheadWindows = 8
 )
 
@@ -33,27 +32,26 @@ func (r *Reader) readAhead(run *run, readEnd int64, q *query) {
 	segmentLast := q.segmentLast      // the last offset of the segment that belongs to the log
 	for range 1 + maxLaterSegments {
 		c.extendReadAhead(run, windowEnd, windowSize)
-		distanceToNext := run.segmentSize() - windowEnd // negative if the window reaches into the next segment
-		nextSegmentIsFar := distanceToNext > manifestAheadWindows*windowSize
+		nextSegmentIsFar := run.segmentSize()-windowEnd > manifestAheadWindows*windowSize
 		isLastSegment := segmentLast+1 >= min(q.UpTo, q.log.LocalStart) // later offsets are not wanted, or are on the local disk
 		if nextSegmentIsFar || isLastSegment {
 			return
 		}
-		run, segmentLast = r.nextRun(run, segmentLast+1, q)
-		if run == nil {
+		next, nextLast := r.nextRun(run, segmentLast+1, q)
+		if next == nil {
 			return
 		}
 		if needsAbortedLists {
-			r.ensureAbortedList(run, q.log, segmentLast)
+			r.ensureAbortedList(next, q.log, nextLast)
 		}
-		c.scheduleLoad(run)            // a new run first reads its manifest, even if the window does not reach its segment yet
-		bytesInNext := -distanceToNext // the part of the window that did not fit into the previous segment
+		c.scheduleLoad(next) // a new run first reads its manifest, even if the window does not reach its segment yet
+		bytesInNext := windowEnd - run.segmentSize()
 		if bytesInNext <= 0 {
 			return
 		}
-		// Count that part from where the run begins. A new run begins at position 0, but an existing run may begin later.
-		runStart := run.firstMark().position
-		windowEnd = runStart + bytesInNext
+		nextStart := next.firstMark().position // a new run begins at position 0, but an existing run may begin later
+		windowEnd = nextStart + bytesInNext
+		run, segmentLast = next, nextLast
 	}
 }
 

@@ -14,10 +14,11 @@ import (
 )
 
 // This file has the cache through which consumers read remote segments. Its entries are runs. A run holds consecutive batches of one
-// segment in memory, and knows how far its consumer has read. A load is one download that extends a run.
+// segment in memory, and knows how far its consumer has read. A load is one download that extends a run. A lease lends some
+// of its batches to a fetch response. A mark is a boundary between two batches: a byte position, and the offset there.
 
 const (
-	// idleAfter is how long a run, or the part of it that a response sends, must be unused before a load may take its memory.
+	// idleAfter is how long a run, or the part of it that a fetch response sends, must be unused before a load may take its memory.
 	idleAfter = time.Second
 
 	// The limit of runs is one for each budgetPerRun bytes of memory, but no lower than minRuns.
@@ -51,7 +52,7 @@ type cache struct {
 	throttle   throttle
 	loadQueues
 
-	// The store's response body may stay open after a load, so that the next load can continue with it.
+	// The HTTP body of a download may stay open after a load, so that the next load can continue with it.
 	bodySlotsTaken int     // the number of such bodies, including those that running loads may leave
 	bodiesToClose  []*body // the next tick closes them, without the lock
 }
@@ -154,8 +155,8 @@ func runsOf(l *list.List) iter.Seq[*run] {
 	}
 }
 
-// stop ends all waits, and returns the open responses. It takes the lock.
-func (c *cache) stop() (unused []*body) {
+// stop ends all waits, and returns the open bodies of downloads, which the caller must close. It takes the lock.
+func (c *cache) stop() (toClose []*body) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for r := range runsOf(&c.runs) {
@@ -164,7 +165,7 @@ func (c *cache) stop() (unused []*body) {
 	for _, p := range c.partitions {
 		p.wake()
 	}
-	unused = c.bodiesToClose
+	toClose = c.bodiesToClose
 	c.bodiesToClose = nil
-	return unused
+	return toClose
 }

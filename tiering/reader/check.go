@@ -22,8 +22,8 @@ import (
 type checker struct {
 	segment   *remote.Segment
 	minOffset int64 // the first offset that is served; the download may begin with earlier batches
-	// indexPosition is the position at which the download began, if the offset index has supplied it. Otherwise it is 0. The reader
-	// has looked up a batch that ends below minOffset. If the batch at this position does not, the batch or the index is damaged.
+	// indexPosition is the position at which the download began, if the offset index has supplied it. Otherwise it is 0. The index
+	// promises that the batch here ends below minOffset. If it ends later, the batch or the index is damaged.
 	indexPosition int64
 
 	checkedEnd    mark       // the end of the checked batches

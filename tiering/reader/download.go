@@ -8,9 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
 )
 
-// This file copies bytes from the store's response (l.body) into the memory pages of a run, which holds consecutive batches of one
-// remote segment. It checks each batch before consumers can see it. A position counts bytes in the segment. A mark is a boundary
-// between two batches: a position, and the offset there.
+// A run holds consecutive batches of one remote segment in memory pages, and a load is one download that extends a run. This file
+// copies the bytes from the store's response (l.body) into the pages. It checks each batch before consumers can see it. A position
+// counts bytes in the segment. A mark is a boundary between two batches: a position, and the offset there.
 
 // stepPages is how many pages a load reads at most in one step. Consumers get the batches after each step.
 const stepPages = 8
@@ -25,6 +25,7 @@ func (l *load) download(ctx context.Context) error {
 		return l.withKey(checkLength(l.body, position, l.plan.to-position))
 	}
 	for l.downloadedEnd < l.plan.to {
+		// A response that an earlier load has left open may end too early for this one.
 		if l.body == nil || l.body.position == l.body.end {
 			if err := l.open(ctx, l.downloadedEnd); err != nil {
 				return err
@@ -37,7 +38,8 @@ func (l *load) download(ctx context.Context) error {
 	return nil
 }
 
-// open sends a request for the bytes from a position on.
+// open sends a request for the bytes from a position to l.requestEnd. That may be beyond the end of this load, so that the next
+// load can use the same response.
 func (l *load) open(ctx context.Context, position int64) error {
 	l.closeBody()
 	c, s := l.cache, l.run.segment
@@ -69,7 +71,7 @@ func (l *load) step() error {
 		n, readErr = io.ReadFull(l.body, b.piece(l.downloadedEnd, to))
 		l.downloadedEnd += int64(n)
 		l.marks, checkErr = l.checker.advance(&b, l.downloadedEnd, l.marks)
-		l.work.Yield()
+		l.work.Yield() // offers the processor to other threads from time to time
 	}
 	l.body.position = l.downloadedEnd
 	l.publish()
@@ -86,19 +88,20 @@ func (l *load) step() error {
 // grow adds pages to the run until they reach the position to, and returns the run's buffer. The load must not touch the pages
 // before the end of the checked batches, because those can be freed at any time.
 func (l *load) grow(to int64) buffer {
-	// A reserved page is nil if no free one was at hand. Allocate those of this step before taking the lock.
-	for i, p := range l.spare[:min(len(l.spare), stepPages)] {
+	// The load has reserved its pages at its start. An entry is nil if no free page was at hand then. Allocate those of this step
+	// before taking the lock.
+	for i, p := range l.reservedPages[:min(len(l.reservedPages), stepPages)] {
 		if p == nil {
-			l.spare[i] = new(page)
+			l.reservedPages[i] = new(page)
 		}
 	}
 	l.cache.mu.Lock()
 	defer l.cache.mu.Unlock()
 	r := l.run
 	n := pagesFor(to - r.pagesEnd())
-	r.pages = append(r.pages, l.spare[:n]...)
-	clear(l.spare[:n])
-	l.spare = l.spare[n:]
+	r.pages = append(r.pages, l.reservedPages[:n]...)
+	clear(l.reservedPages[:n])
+	l.reservedPages = l.reservedPages[n:]
 	return r.buffer
 }
 

@@ -13,7 +13,8 @@ import (
 // a remote segment. A position counts bytes in the segment. A mark is a boundary between two batches: a position and an offset.
 //
 // The cache keeps the lent bytes as long as the response is being sent. If the client stops reading for the duration idleAfter,
-// the cache may evict them. When the client goes on, the lease downloads them again, into a "private" run of its own (reload).
+// the cache may evict them. When the client goes on, the lease downloads them again, into a "private" run of its own
+// (lease_reload.go).
 //
 // A lease implements commitlog.Source. One goroutine at a time uses it. The cache's lock guards the fields.
 type lease struct {
@@ -24,7 +25,9 @@ type lease struct {
 	readOffset int64   // the offset of the read that has created the lease
 	partial    bool    // the caller might use only the first batch, so Release must not mark the range as consumed
 
-	heldPosition int64 // the cache must keep the bytes from here on; sending does not advance it, but a reload does
+	// The cache must keep the bytes from heldPosition on. It begins at start. A reload sets it to the byte that is needed then, and a
+	// read of earlier bytes lowers it again.
+	heldPosition int64
 	usedAt       time.Time
 	lending      bool // Lend is running its callback
 	sent         bool // the last byte was read
@@ -114,19 +117,27 @@ func (l *lease) Clone() commitlog.Source {
 	return &clone
 }
 
-// Release ends the lease. If the whole range was sent, it marks the range as consumed, which allows the cache to free it.
+// Release ends the lease. If the whole range was sent, it marks the range as consumed.
 func (l *lease) Release() {
 	l.cache.mu.Lock()
 	defer l.cache.mu.Unlock()
 	l.leaveRun()
-	r := l.run
-	sentAll := l.sent && !l.partial
-	// The run's consumerMark says how far its consumer has got. The read that created the lease has set the mark to l.start. If the
-	// mark is elsewhere now, a later read has moved it, and Release leaves it alone. In a private run, the lease itself is the consumer.
-	mayMoveConsumer := r.consumerMark == l.start || l.private
-	if sentAll && mayMoveConsumer && l.has(l.end.position-1) { // after an eviction, l.end may lie outside of the run
-		r.lastReadOffset = l.end.offset
-		r.consumerMark = l.end
+	if l.sent && !l.partial {
+		l.markConsumed()
 	}
 	l.cache.startQueuedLoads() // they may have waited for the lease's memory
+}
+
+// markConsumed moves the run's consumerMark to the end of the lease. That mark says how far the run has been read, and the cache may
+// free the batches before it.
+func (l *lease) markConsumed() {
+	r := l.run
+	if !l.private && r.consumerMark != l.start { // a later read has moved the mark
+		return
+	}
+	if !l.has(l.end.position - 1) { // after an eviction, l.end may lie outside of the run
+		return
+	}
+	r.lastReadOffset = l.end.offset
+	r.consumerMark = l.end
 }

@@ -8,7 +8,10 @@ import (
 // A lease lends batches to a fetch response. They are in a run, the cached part of a remote segment. If the client stops reading, the
 // cache may evict them. When the client goes on, this file downloads them again, into a "private" run that it adds for the lease.
 //
-// A position counts bytes in the segment. The callers of all functions hold the cache's lock.
+// A position counts bytes in the segment. A mark is a boundary between two batches: a position, and the offset there. The lease lends
+// the batches between the marks l.start and l.end. A run can serve those between its marks firstMark() and checkedEnd().
+//
+// The callers of all functions hold the cache's lock.
 
 // reloadTimeout is how long a response waits for batches that the cache has evicted and must download again.
 const reloadTimeout = 30 * time.Second
@@ -33,8 +36,8 @@ func (l *lease) reload(position int64) error {
 		}
 		if hasRun {
 			l.requestLoad(position)
-			if download := &l.run.loadTask; download.err != nil && !download.retrying {
-				return download.err
+			if l.run.loadTask.hasFailed() {
+				return l.run.loadTask.err
 			}
 		}
 		// Wait for the download, or for room for a new run.
@@ -46,14 +49,14 @@ func (l *lease) reload(position int64) error {
 	return nil
 }
 
-// moveToNewRun gives the lease an empty private run. It returns false if the cache has too many runs.
+// moveToNewRun gives the lease an empty private run that begins at l.start. It returns false if the cache has too many runs.
 func (l *lease) moveToNewRun(p *partition) (ok bool) {
 	r := l.cache.addRun(p, l.run.segment, l.readOffset)
 	if r == nil {
 		return false
 	}
 	l.leaveRun()
-	r.layout = l.layout
+	r.layout = l.layout // what the segment's manifest and index say; the new run need not read them again
 	r.leases = []*lease{l}
 	r.restartAt(&l.cache.memory, l.start)
 	l.run = r
@@ -64,16 +67,25 @@ func (l *lease) moveToNewRun(p *partition) (ok bool) {
 // requestLoad asks for the download of the lease's remaining batches into its private run.
 func (l *lease) requestLoad(position int64) {
 	c, r := l.cache, l.run
+	// Keep the cache from evicting the bytes from position on again.
 	c.recordConsumerRead(r)
 	l.heldPosition = position
 	l.usedAt = r.usedAt
 
-	// The cache gives priority to runs that a consumer waits for. So act as a consumer that has read all batches of the run, and
-	// now asks for the next offset. The run serves none below minOffset.
-	runEnd := r.checkedEnd()
-	r.lastReadOffset = max(runEnd.offset, r.minOffset)
-	r.consumerMark = runEnd
-	r.readAheadEnd = max(r.readAheadEnd, min(l.end.position, runEnd.position+c.loadSizeLimit())) // ahead by at most one load
-	missingBytes := l.end.position - r.downloadedEnd
-	c.handleMiss(r, r.lastReadOffset, missingBytes)
+	// Read ahead to the end of the lease, but by at most one download.
+	oneLoadAhead := r.checkedEnd().position + c.loadSizeLimit()
+	r.readAheadEnd = max(r.readAheadEnd, min(l.end.position, oneLoadAhead))
+
+	// The cache gives priority to runs that a consumer waits for. So report a cache miss, as a consumer would.
+	nextOffset := r.moveConsumerToEnd()
+	bytesToDownload := l.end.position - r.downloadedEnd
+	c.handleMiss(r, nextOffset, bytesToDownload)
+}
+
+// moveConsumerToEnd acts as if a consumer had read all batches of the run. It returns the offset that this consumer would ask for next.
+func (r *run) moveConsumerToEnd() (nextOffset int64) {
+	end := r.checkedEnd()
+	r.consumerMark = end
+	r.lastReadOffset = max(end.offset, r.minOffset) // the run serves no offset below minOffset
+	return r.lastReadOffset
 }

@@ -12,17 +12,20 @@ import (
 // load is one download that extends a run: the consecutive batches of a remote segment that are in memory. It is a background job.
 // startLoad reserves its memory, perform downloads without the cache's lock, and finish stores the result with the lock.
 //
+// The length in a batch's header might be damaged. So a batch that claims to be huge first gets a load with plan.verifyOnly, which
+// verifies the checksum and keeps no bytes. Only a second load reserves the memory for that batch.
+//
 // Positions count bytes in the segment. One goroutine owns a load.
 type load struct {
-	cache *cache
-	run   *run
-	plan  plan    // where the load ends, and how much memory it needs
-	spare []*page // pages that are reserved, and not in the run yet
-	storeRequest
+	cache         *cache
+	run           *run
+	plan          plan    // where the load ends, and how much memory it needs
+	reservedPages []*page // they are not in the run yet
+	storeRequest          // has body, the store's response
 
 	startPosition int64
-	downloadedEnd int64
-	checker       checker    // verifies the downloaded batches
+	downloadedEnd int64      // the position that the download has reached, which may be inside a batch
+	checker       checker    // verifies the downloaded batches; its checkedEnd is the end of the last valid one
 	marks         []mark     // the boundaries between batches that checker has just found; the slice is reused
 	work          yield.Work // offers the processor to other threads from time to time
 }
@@ -40,7 +43,7 @@ func (c *cache) startLoad(r *run, p plan) {
 		checker:       r.newChecker(),
 	}
 	l.storeRequest = c.beginRequest(r, p)
-	l.spare = c.memory.reserve(p.bytes(), p.pages)
+	l.reservedPages = c.memory.reserve(p.bytes(), p.pages)
 	c.runningLoads++
 	c.throttle.record(p.to - r.downloadedEnd)
 	c.startTask(r.partition, &r.loadTask, l)
@@ -52,9 +55,8 @@ func (l *load) perform(ctx context.Context) error {
 	began := time.Now()
 	firstOffset := l.checker.checkedEnd.offset
 	err := l.download(ctx)
-	// The store's response (l.body) stays open for the next load only after an ordinary, successful load that has left bytes in it.
-	// A load with verifyOnly keeps no bytes. It only verifies the checksum of one batch that claims to be huge.
-	if err != nil || l.plan.verifyOnly || l.body.position == l.body.end {
+	nextLoadCanUseBody := err == nil && !l.plan.verifyOnly && l.body.position != l.body.end
+	if !nextLoadCanUseBody {
 		l.closeBody()
 	}
 	c.stats.busy.Add(int64(time.Since(began)))
@@ -68,26 +70,25 @@ func (l *load) perform(ctx context.Context) error {
 	return err
 }
 
-// finish ends the load, and queues the run again if it needs another one. The result errUnfinished is no failure: the
-// consumer has got nothing yet, and the work goes on without a pause.
+// finish ends the load, and queues the run again if it needs another one. The result errUnfinished is no failure: a
+// further load is needed, and follows without a pause.
 func (l *load) finish(err error) error {
 	c, r := l.cache, l.run
 	c.runningLoads--
-	c.memory.used -= l.plan.scratch // startLoad has reserved it as a part of plan.bytes()
-	c.memory.release(l.spare)
+	c.memory.used -= l.plan.scratch // the memory for decoding; startLoad has reserved it as a part of plan.bytes()
+	c.memory.release(l.reservedPages)
 	c.endRequest(r, l.storeRequest)
 	r.loadedAt = time.Now()
-	r.txns = l.checker.txns
+	r.txns = l.checker.txns // the next load goes on tracking these transactions
 	if err != nil {
 		return c.handleFailedLoad(r, err)
 	}
 	if l.plan.verifyOnly {
-		// The huge batch has the right checksum, so its length is right too. The next load may reserve memory for all of it.
-		r.confirmedEnd = r.nextCheckEnd
+		r.confirmNextBatchLength()
 	}
 	c.enqueue(r)
-	// enqueue chooses awaitedQueue if the consumer has got nothing yet. Its next load then comes first, and is twice as large.
-	if r.queue == &c.awaitedQueue {
+	consumerStillWaits := r.queue == &c.awaitedQueue
+	if consumerStillWaits { // the run's next load comes first, and is twice as large
 		c.awaitedQueue.MoveToFront(r.place)
 		r.loadSize = max(r.loadSize, 2*l.downloadedBytes())
 		return errUnfinished
@@ -95,15 +96,15 @@ func (l *load) finish(err error) error {
 	return nil
 }
 
-// handleFailedLoad drops the incomplete or damaged batch at the run's end, and returns err. But if that is the batch to which the offset
-// index has pointed, and it seems damaged, the index may be wrong instead. The run then starts over, and the result is errUnfinished.
+// handleFailedLoad drops the incomplete or damaged batch at the run's end. It returns err, or errUnfinished if the run starts over.
 func (c *cache) handleFailedLoad(r *run, err error) error {
 	r.dropUnchecked(&c.memory)
-	r.nextCheckEnd = 0 // forgets where the dropped batch claimed to end
+	r.forgetNextBatchLength()
+	// If the offset index has pointed to the batch that seems damaged, the index may be wrong instead.
 	isIndexedBatch := r.layout.indexPosition > 0 && r.checkedEnd().position == r.layout.indexPosition
 	if isIndexedBatch && errors.Is(err, objects.ErrDamaged) {
-		r.layout = nil // makes the cache look up the run's first position again
-		r.readAheadEnd = 0
+		r.layout = nil     // makes the cache look up the run's first position again
+		r.readAheadEnd = 0 // cancels the read-ahead
 		r.badIndexes++
 		return errUnfinished
 	}

@@ -25,6 +25,7 @@ var (
 // find returns the segment that has an offset of the log, and the segment's last offset that belongs to the log. It waits for the
 // catalog if necessary.
 func (r *Reader) find(ctx context.Context, log replica.RemoteLog, offset int64) (s *remote.Segment, last int64, err error) {
+	// Usually the table is loaded and has the segment. r.noWait is a cancelled context, so this call returns at once.
 	if table, err := r.catalog.Table(r.noWait, log.Partition); err == nil {
 		s, last = table.Find(log.Lineage, offset)
 		if s != nil {

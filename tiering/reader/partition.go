@@ -9,11 +9,14 @@ import (
 // partition has the runs of a partition: the pieces of its remote segments that are in memory. It wakes the reads that wait for them.
 // The cache's lock guards it.
 type partition struct {
-	runs        map[remote.SegmentID][]*run
-	lookupTask  task // background work that waits until the catalog lists a segment
-	usedAt      time.Time
-	wakeFetches func()        // may be nil
+	runs       map[remote.SegmentID][]*run
+	lookupTask task // background work that waits until the catalog lists a segment
+	usedAt     time.Time
+
+	// A read that lacks its batches has two ways to wait. Either it blocks until changed is closed. Or it returns, and its Fetch
+	// request waits outside of this package for a call of wakeFetches. In both cases the read creates changed.
 	changed     chan struct{} // nil if nobody waits
+	wakeFetches func()        // may be nil
 }
 
 // nextWake returns a channel that the next wake closes.
@@ -24,8 +27,7 @@ func (p *partition) nextWake() <-chan struct{} {
 	return p.changed
 }
 
-// wake wakes the reads that wait. Every read that must wait calls nextWake, even for a fetch that is woken through wakeFetches. So
-// nobody waits if p.changed is nil.
+// wake ends both kinds of waits.
 func (p *partition) wake() {
 	if p.changed == nil {
 		return

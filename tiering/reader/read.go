@@ -33,10 +33,10 @@ type query struct {
 // pendingError returns the error of a query that needs the result of a background task. It is ErrDownloading, unless the task's last
 // attempt has failed. A blocking query then still waits for a retry that is under way.
 func (q *query) pendingError(t *task) error {
-	if t.err == nil || (q.blocking && t.retrying) {
-		return replica.ErrDownloading
+	if t.hasFailed() || (t.err != nil && !q.blocking) {
+		return t.err
 	}
-	return t.err
+	return replica.ErrDownloading
 }
 
 // Read implements replica.RemoteReader.

@@ -102,6 +102,12 @@ func (r *run) reachesSegmentEnd() bool {
 	return r.layout != nil && r.checkedEnd().position == r.segmentSize()
 }
 
+// confirmNextBatchLength records that the batch after checkedEnd has the right checksum, and so also the right length.
+func (r *run) confirmNextBatchLength() { r.confirmedEnd = r.nextCheckEnd }
+
+// forgetNextBatchLength forgets where the batch after checkedEnd has claimed to end.
+func (r *run) forgetNextBatchLength() { r.nextCheckEnd = 0 }
+
 // awaited reports whether a consumer waits for the next batch.
 func (r *run) awaited() bool {
 	return r.missedOffset >= r.checkedEnd().offset && !r.reachesSegmentEnd()

@@ -7,16 +7,16 @@ import (
 
 // This file frees the memory of a run, which holds consecutive batches of one remote segment in pages of a fixed size (run.go).
 // A position counts bytes in the segment, and a mark is a boundary between two batches. r.marks lists only some of the boundaries.
-// Its first entry, firstMark(), is where the run begins. A lease lends some of the run's batches to a fetch response.
+// These points of a run are in ascending order:
 //
-// A run can shrink at both ends:
-//
-//   - dropPassed frees the batches before consumerMark, where the consumer reads. It spares those that a lease still needs.
-//   - dropUnchecked frees the incomplete batch that a download ("load") has left after checkedEnd(), the end of the last whole,
-//     verified batch.
+//	base           the start of its first page
+//	firstMark()    its first batch
+//	consumerMark   where the consumer reads; dropConsumed frees the batches before it
+//	checkedEnd()   the end of the last whole, verified batch; dropUnchecked frees the bytes after it
+//	downloadedEnd  the end of the bytes that downloads ("loads") have brought
 
-// heldFrom returns the lowest position that an active lease still needs. A lease is active while its bytes are being used
-// (l.lending), and until idleAfter has passed since its last use. Without an active lease, heldFrom returns
+// heldFrom returns the lowest position that an active lease still needs. A lease lends batches to a fetch response. It is active while
+// its bytes are being used (l.lending), and until idleAfter has passed since its last use. Without an active lease, heldFrom returns
 // math.MaxInt64 and false.
 func (r *run) heldFrom(now time.Time) (position int64, held bool) {
 	position = math.MaxInt64
@@ -35,8 +35,8 @@ func (r *run) busy(now time.Time) bool {
 	return held || r.loadTask.running || r.searchTask.running
 }
 
-// dropPassed frees batches that the consumer has passed and that no lease needs. It stops after about n bytes.
-func (r *run) dropPassed(m *memory, n int64, now time.Time) {
+// dropConsumed frees batches that the consumer has read and that no lease needs. It stops after about n bytes.
+func (r *run) dropConsumed(m *memory, n int64, now time.Time) {
 	if len(r.pages) == 0 || r.consumerMark.position == r.firstMark().position {
 		return
 	}
@@ -90,10 +90,10 @@ func (r *run) dropUnchecked(m *memory) {
 
 // restartAt frees all pages, and makes the next load begin at the mark at. The caller makes sure that no load is running.
 func (r *run) restartAt(m *memory, at mark) {
-	// nextCheckEnd and txns are the state for checking the batches after checkedEnd(). They are useless if the run restarts at
+	// The next batch's length and txns serve to check the batches after checkedEnd(). They are useless if the run restarts at
 	// another position, as it may in cache.evict.
 	if at != r.checkedEnd() {
-		r.nextCheckEnd = 0
+		r.forgetNextBatchLength()
 		r.txns = txnTracker{}
 	}
 	m.release(r.pages)

@@ -67,18 +67,18 @@ func (c *cache) enqueue(r *run) {
 // startQueuedLoads starts loads in order, the awaited ones first, until it reaches a limit: the number of loads, the quota
 // or the memory. It evicts no whole batch that a consumer has yet to read.
 func (c *cache) startQueuedLoads() {
-	const mayEvictUnread = false
-	c.startLoadsUpToLimits(mayEvictUnread)
+	const isTick = false
+	c.startLoadsUpToLimits(isTick)
 }
 
 // evictAndStartQueuedLoads is startQueuedLoads, but may also evict the unread batches of idle runs. Only the periodic tick calls it.
 // A fetch must not: if its consumer is slow, the runs of the fetch's other partitions look idle, although it is about to read them.
 func (c *cache) evictAndStartQueuedLoads() {
-	const mayEvictUnread = true
-	c.startLoadsUpToLimits(mayEvictUnread)
+	const isTick = true
+	c.startLoadsUpToLimits(isTick)
 }
 
-func (c *cache) startLoadsUpToLimits(mayEvictUnread bool) {
+func (c *cache) startLoadsUpToLimits(isTick bool) {
 	for !c.goroutines.Stopped() {
 		first := c.awaitedQueue.Front()
 		if first == nil {
@@ -95,7 +95,7 @@ func (c *cache) startLoadsUpToLimits(mayEvictUnread bool) {
 			return
 		}
 		r := first.Value.(*run)
-		fits := c.makeRoom(r, mayEvictUnread)
+		fits := c.makeRoom(r, isTick)
 		switch {
 		case fits:
 			c.countWait(r)

@@ -24,18 +24,21 @@ type task struct {
 // due reports whether an attempt may begin.
 func (t *task) due() bool { return !t.running && (t.err == nil || !time.Now().Before(t.retryAt)) }
 
-// job is the work of one attempt.
+// hasFailed reports whether the last attempt has failed, and no other one is running or queued.
+func (t *task) hasFailed() bool { return t.err != nil && !t.retrying }
+
+// job is one step of an attempt. Most attempts have only one.
 type job interface {
 	// perform does the slow part, without the cache's lock.
 	perform(ctx context.Context) error
-	// finish stores the result, with the lock. It gets the error of perform, and returns the error of the attempt.
+	// finish stores the result, with the lock. It gets the error of perform, and returns the error of the attempt, or errUnfinished.
 	finish(err error) error
 }
 
-// startTask makes one attempt of a task in a goroutine, and then wakes the partition's reads. The caller holds the cache's lock.
+// startTask runs a job of a task in a goroutine, and then wakes the partition's reads. The caller holds the cache's lock.
 func (c *cache) startTask(p *partition, t *task, j job) {
 	t.retrying = t.err != nil // the previous attempt has failed
-	t.running = c.goroutines.Go(func(ctx context.Context) {
+	started := c.goroutines.Go(func(ctx context.Context) {
 		err := j.perform(ctx)
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -44,9 +47,10 @@ func (c *cache) startTask(p *partition, t *task, j job) {
 		c.startQueuedLoads()
 		p.wake()
 	})
+	t.running = started // false if the cache has been stopped; the goroutine cannot finish before the caller unlocks
 }
 
-// errUnfinished is passed to recordResult if an attempt takes several steps, and more are to come. recordResult then changes nothing.
+// errUnfinished is the result of a job after which the attempt needs another one. recordResult then changes nothing.
 // The task keeps the error of an earlier attempt, because that error may still repeat.
 var errUnfinished = errors.New("the attempt needs another step")
 
