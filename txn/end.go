@@ -56,11 +56,10 @@ func (t *transaction) markersWritten(now time.Time, fx *effects) {
 	to.partitions = nil
 	// In version 2, EndTxn has handed out a new producer id if the epochs were used up. That id takes effect now.
 	to.producerID, to.epoch = t.nextProducer()
-	// The prepared value may name a next and a previous producer id. setVersion2 clears both; the version itself stays the same.
-	to.setVersion2(t.version2)
+	to.clearPreviousAndNextID()
 	pending := t.transitionTo(now, to, nil, fx)
 	if t.version2 {
-		// Keep the old producer id in memory, to recognize a repeated EndTxn, which still has that id.
+		// A repeated EndTxn still has the old producer id, so remember it. This field is not a part of the written value.
 		pending.previousProducerID = t.producerID
 	}
 }

@@ -4,6 +4,9 @@ import "time"
 
 // These methods belong to the state machine of one transactional id. They do no I/O, but add responses and writes to fx. A change
 // of state, a transition, takes effect once it is in the log.
+//
+// A producer gets epochs up to maxProducerEpoch (32766). Then its epochs are "used up", and it goes on with a new producer id, in
+// epoch 0. No producer gets fencingEpoch (32767). It is reserved, so that the end of a transaction can always raise the epoch.
 
 // endVersion2 ends a transaction that follows version 2 of the transaction protocol (KIP-890). Such producers send EndTxn in request
 // version 5 or later. The end raises the epoch, and the producer uses the new epoch for its next transaction. A late request of the
@@ -41,7 +44,7 @@ func (t *transaction) prepareVersion2(now time.Time, r *request, fx *effects) {
 	if t.epochsAreUsedUp() { // the next transaction gets a new producer id, in epoch 0
 		to.nextID = r.fetchedProducerID
 	}
-	to.epoch = min(t.epoch, maxProducerEpoch) + 1 // at most fencingEpoch, which no producer gets
+	to.epoch = min(t.epoch, maxProducerEpoch) + 1 // at most fencingEpoch
 	transition := t.transitionTo(now, to, r, fx)
 	transition.previousEpoch = to.epoch - 1 // remembered to recognize a retry after a lost response
 }
@@ -53,19 +56,30 @@ func (t *transaction) isForEndedTransaction(r *request) bool {
 		return false
 	}
 	if r.producerID == t.producerID {
-		return r.epoch == t.epoch-1 && t.endMayHaveRaisedEpoch()
+		return t.endHasRaisedEpoch(r)
 	}
-	return r.producerID == t.previousProducerID && r.epoch == maxProducerEpoch && t.producerIDIsUnused()
+	return t.endHasReplacedProducerID(r)
 }
 
-// endMayHaveRaisedEpoch reports whether the current epoch can stem from the end of the latest producer's transaction. In version 1,
-// a higher epoch means that the producer was fenced. But nobody gets fencingEpoch, so no other producer has taken over then.
-func (t *transaction) endMayHaveRaisedEpoch() bool {
-	return t.version2 || t.epoch == fencingEpoch
+// endHasRaisedEpoch recognizes, for example, a request with epoch 5 when the end of its transaction has led to epoch 6.
+func (t *transaction) endHasRaisedEpoch(r *request) bool {
+	if r.epoch != t.epoch-1 {
+		return false
+	}
+	if t.version2 {
+		return true
+	}
+	// The state was written without version 2, for example by an InitProducerId or by Kafka 3.9. The higher epoch may then belong to
+	// another producer. Only fencingEpoch cannot.
+	return t.epoch == fencingEpoch
 }
 
-// producerIDIsUnused reports whether no transaction has begun with the current producer id.
-func (t *transaction) producerIDIsUnused() bool {
+// endHasReplacedProducerID recognizes a request with the last epoch of the previous producer id, as long as no transaction has begun
+// with the new id.
+func (t *transaction) endHasReplacedProducerID(r *request) bool {
+	if r.producerID != t.previousProducerID || r.epoch != maxProducerEpoch {
+		return false
+	}
 	// In version 2, the prepared and complete states already have the epoch of the next transaction.
 	epochIsUnused := t.state == Empty || (t.version2 && t.state != Ongoing)
 	return t.epoch == 0 && epochIsUnused

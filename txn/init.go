@@ -4,6 +4,12 @@ import "time"
 
 // This file gives producer ids and epochs to the producers of a transactional id. The methods do no I/O, but add responses and
 // writes to fx. A change of state, a transition, takes effect once it is in the log.
+//
+// A producer gets epochs up to maxProducerEpoch (32766). Then its epochs are "used up", and it goes on with a new producer id, in
+// epoch 0. No producer gets fencingEpoch (32767). It is reserved, so that the end of a transaction can always raise the epoch.
+//
+// A producer that has missed a response repeats its request with its old id and epoch. t.previousProducerID and t.previousEpoch
+// remember those.
 
 // init handles an InitProducerId request. It gives the producer a new epoch, which fences all
 // earlier producers of the transactional id. An open transaction is aborted first.
@@ -33,8 +39,11 @@ func (t *transaction) mayContinue(r *request) bool {
 	if r.producerID == NoProducerID || !t.inLog { // a new producer or a new transactional id has no earlier id to compare
 		return true
 	}
+	if r.producerID == t.producerID {
+		return true
+	}
 	// When the epochs are used up, a version 2 EndTxn (KIP-890) hands out the next producer id before it takes effect here.
-	if r.producerID == t.producerID || t.isNextProducer(r.producerID, r.epoch) {
+	if t.isNextProducer(r.producerID, r.epoch) {
 		return true
 	}
 	// The previous producer id has used up its epochs. Its producer repeats a request whose
@@ -52,8 +61,7 @@ func (t *transaction) needsNewProducerID(r *request) bool {
 	if wantsHigherEpoch && t.epochsAreUsedUp() {
 		return true
 	}
-	// A request that is repeated after a lost response would get the current epoch. But no producer may get fencingEpoch, the
-	// highest one, because an abort could then not raise it.
+	// A repeated request normally gets the current epoch. That is impossible if an abort has raised the epoch to fencingEpoch.
 	isRepeat := r.epoch == t.previousEpoch
 	if isRepeat && t.epoch == fencingEpoch {
 		return true

@@ -27,13 +27,18 @@ type logValue struct {
 	nextID           int64 // in a prepared state, the producer id that follows if the epochs are used up
 }
 
-// setVersion2 sets whether a transaction that is about to be written follows version 2, and resets the two ids.
-// Without version 2 they are unused. They are then set to 0, so that v equals what parseValue would read back.
+// setVersion2 sets whether a transaction that is about to be written follows version 2, and clears the two ids.
 func (v *logValue) setVersion2(version2 bool) {
 	v.version2 = version2
+	v.clearPreviousAndNextID()
+}
+
+// clearPreviousAndNextID sets both ids to NoProducerID. Without version 2 they are unused. They are then set to 0, so that v equals
+// what parseValue would read back.
+func (v *logValue) clearPreviousAndNextID() {
 	v.loggedPreviousID = 0
 	v.nextID = 0
-	if version2 {
+	if v.version2 {
 		v.loggedPreviousID = NoProducerID
 		v.nextID = NoProducerID
 	}

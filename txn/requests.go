@@ -8,8 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file has the coordinator's entry points for producers' requests. Most of them build a request, and dispatch it to the
-// state machine of its transactional id. The result comes through the callback respond, which may be called later.
+// This file has the coordinator's entry points for producers' requests. Most of them build a request and call submit, which checks
+// its names and calls dispatch. That passes it to the state machine of its transactional id. The result comes through the callback
+// respond, which may be called later.
 //
 // "Version 2" is the newer transaction protocol (KIP-890): the leaders add the partitions, and each EndTxn raises the epoch.
 
@@ -21,9 +22,8 @@ type InitRequest struct {
 	// NoEpoch.
 	ProducerID int64
 	Epoch      int16
-	// OldProducers is the end of the range of old producer ids: ids below it may occur in batches that a mirror has copied from
-	// another cluster. A producer of that cluster may move here and keep its id, so a new producer gets an id of at least
-	// OldProducers.
+	// OldProducers is the lowest producer id that a new producer may get. A lower id could clash with that of another cluster's
+	// producer: a mirror may have copied its batches, and it may move here and keep its id.
 	OldProducers int64
 }
 

@@ -11,12 +11,14 @@ import (
 
 // transition is a new state that is being written to the log. Kafka calls it TxnTransitMetadata.
 type transition struct {
-	id                 string
-	to                 logValue
-	tombstone          bool  // remove the id
-	previousProducerID int64 // with previousEpoch: what the producer sends if it repeats its request
+	id        string
+	to        logValue
+	tombstone bool  // remove the id
+	timeMS    int64 // the record's timestamp, in ms since 1970
+	// The producer sends this id and epoch if it repeats its request. They are not written. They keep their values from one state to
+	// the next, unless the caller of transitionTo sets them.
+	previousProducerID int64
 	previousEpoch      int16
-	timeMS             int64 // the record's timestamp, in ms since 1970
 	// request is the request that gets its response when the transition is written. It is nil if
 	// there is none, or if it has been answered. An InitProducerId that fences another producer
 	// goes on waiting until the markers are written.
@@ -32,7 +34,9 @@ type transition struct {
 func (t *transaction) transitionTo(now time.Time, to logValue, r *request, fx *effects) *transition {
 	to.updateMS = max(now.UnixMilli(), t.updateMS) // never goes back, even if the clock does
 	if to.version2 {
-		to.loggedPreviousID = t.producerID // goes into the log, so that loadedTransaction can restore previousProducerID
+		// The record names the producer id from before this change. If the change replaces that id, the next coordinator thus still
+		// recognizes a repeated request.
+		to.loggedPreviousID = t.producerID
 	}
 	t.pendingTransition = &transition{
 		id:                 t.id,

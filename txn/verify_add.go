@@ -21,11 +21,15 @@ import (
 //   - kerr.UnknownTopicOrPartition or OperationNotAttempted if the coordinator does not know a partition;
 //   - kerr.NetworkException if the coordinator does not respond.
 func (v *Verifier) Add(ctx context.Context, id string, producerID int64, epoch int16, partitions []Verified) {
-	deadline := time.Now().Add(v.retry.Max)
+	// There are two reasons to try again, each with its own deadline: the producer's previous transaction is still being completed, or
+	// the coordinator is moving to another broker.
+	completingDeadline := time.Now().Add(v.retry.Max)
 	moveDeadline := time.Now().Add(maxMoveWait)
 	for chunk := range slices.Chunk(partitions, maxPartitionsPerRequest) {
-		v.repeatWhileCompleting(ctx, deadline, func() error {
-			v.followCoordinator(ctx, moveDeadline, chunk, func() error { return v.addOnce(ctx, id, producerID, epoch, chunk) })
+		addChunk := func() error { return v.addOnce(ctx, id, producerID, epoch, chunk) }
+		v.repeatWhileCompleting(ctx, completingDeadline, func() error {
+			// followCoordinator repeats addChunk during a move. It copies an error of the last attempt into every partition.
+			v.followCoordinator(ctx, moveDeadline, chunk, addChunk)
 			return chunk[0].Err
 		})
 	}
