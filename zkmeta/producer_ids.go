@@ -14,23 +14,24 @@ func (c *Cluster) NextProducerIDBlock(ctx context.Context, brokerID int32) (Prod
 	return c.allocateProducerIDs(ctx, brokerID, func(last *ProducerIDBlock) (ProducerIDBlock, error) { return last.next(brokerID) })
 }
 
-// MoveProducerIDs makes the cluster continue its producer ids at a random id above MovedProducerIDs, which no cluster reaches by
-// counting from 0. A mirror needs this, so that new ids differ from those in the batches that it copies from another cluster.
-// The ids are moved only once.
+// MoveProducerIDs makes the cluster continue its producer ids at a random id above a threshold, the constant MovedProducerIDs. No
+// cluster reaches it by counting from 0. A mirror needs this, so that new ids differ from those in the batches that it copies from
+// another cluster. The ids are moved only once.
 //
-// The result old is a bound: all ids from before the move are below it. If this call makes the move, old is the first id that
-// was still unused. If an earlier call has made it, old is MovedProducerIDs.
-func (c *Cluster) MoveProducerIDs(ctx context.Context, brokerID int32) (old int64, err error) {
+// All ids from before the move are below oldIDsBelow. If this call makes the move, that is the first id that was still unused. If an
+// earlier call has made it, that is the threshold. After an error it means nothing.
+func (c *Cluster) MoveProducerIDs(ctx context.Context, brokerID int32) (oldIDsBelow int64, err error) {
+	const threshold = MovedProducerIDs
 	_, err = c.allocateProducerIDs(ctx, brokerID, func(last *ProducerIDBlock) (ProducerIDBlock, error) {
 		block, err := last.next(brokerID)
-		old = min(block.First, MovedProducerIDs)
-		if old < MovedProducerIDs { // not moved yet
+		oldIDsBelow = min(block.First, threshold)
+		if block.First < threshold { // not moved yet
 			block.First = RandomProducerID()
 			block.Last = block.First + ProducerIDBlockSize - 1
 		}
 		return block, err
 	})
-	return old, err
+	return oldIDsBelow, err
 }
 
 // allocateProducerIDs stores the block that the function next returns. That function gets the last allocated block, or nil.
