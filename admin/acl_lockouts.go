@@ -12,7 +12,12 @@ import (
 )
 
 // This file finds the changes of ACLs that lock out the brokers, or the author: the user who makes the change. It compares r.before
-// and r.after, two snapshots of the ACLs. r.Brokers and r.Author are the principals that the brokers have reported.
+// and r.after, two snapshots of the ACLs. r.present lists the ACLs that exist now, and r.added the new ones.
+//
+// It checks two sets of principals:
+//
+//   - Clients: those that the brokers have reported, in r.Author and r.Brokers. Each broker is a client of the other brokers.
+//   - ACL holders: all that an ACL on the cluster names. They may include a broker or an author that was not reported.
 //
 // A resource is open to everybody if it has no ACL, and allow.everyone.if.no.acl.found is true.
 
@@ -26,12 +31,11 @@ func (r *aclReviewer) reviewLockouts() {
 	if r.before.IsOpen(acl.TheCluster) && !r.after.IsOpen(acl.TheCluster) {
 		r.warnOfUnknownPrincipals()
 	}
-	// The ACLs can name further principals that lose ClusterAction. One of them could be a broker that has not reported its principal.
-	others := lists.Without(r.principalsLosing(acl.ClusterAction), principalsOf(losingBrokers))
+	others := lists.Without(r.aclHoldersLosing(acl.ClusterAction), quotedPrincipals(losingBrokers))
 	r.warnIfAny("the change takes ClusterAction on the cluster from %s; a broker with such a principal stops replicating", others)
 	if !r.HasPolicyAndAuthor {
 		r.warnIfAny("the change takes Alter on the cluster from %s; if that is you, only another administrator can undo it",
-			r.principalsLosing(acl.Alter))
+			r.aclHoldersLosing(acl.Alter))
 	}
 	r.reviewTieredStorage()
 }
@@ -41,7 +45,7 @@ func (r *aclReviewer) reviewTieredStorage() {
 	if r.Brokers.Tiered && !r.Brokers.Alone {
 		losers := r.clientsLosing(r.Brokers.clients(), tieringTopic, acl.Read, acl.Write)
 		r.warnIfAny("this stops tiered storage: the brokers are %s, and need Read and Write on topic "+tieringTopic.Name,
-			principalsOf(losers))
+			quotedPrincipals(losers))
 	}
 }
 
@@ -57,7 +61,7 @@ func (r *aclReviewer) reviewBrokers(losers []accessstatus.Client) {
 	if len(losers) == 0 {
 		return
 	}
-	names := text.List(principalsOf(losers), maxWarningNames)
+	names := text.List(quotedPrincipals(losers), maxWarningNames)
 	if r.Brokers.Alone {
 		r.warn("no other broker can work with this one, because %s loses ClusterAction on the cluster", names)
 		return
@@ -135,7 +139,7 @@ func (r *aclReviewer) addNeededACLs(clients []accessstatus.Client, o acl.Operati
 		}))
 	}
 	r.Needed = append(r.Needed, needed...)
-	return "keep or add an ACL that allows " + text.List(principalsOf(clients), maxWarningNames) + " " + o.String() + " on the cluster"
+	return "keep or add an ACL that allows " + text.List(quotedPrincipals(clients), maxWarningNames) + " " + o.String() + " on the cluster"
 }
 
 // clientsLosing returns the clients that may do one of the operations before the change, but not after it.
@@ -148,9 +152,9 @@ func (r *aclReviewer) clientsLosing(
 	})
 }
 
-// principalsLosing returns the principals that are named in an ACL on the cluster, and lose the operation on the cluster by the
-// change. Unlike clientsLosing, it counts only rights from ACLs or as a super user, not those that everybody has on an open resource.
-func (r *aclReviewer) principalsLosing(o acl.Operation) (names []string) {
+// aclHoldersLosing returns the quoted principals that an ACL on the cluster names, and that lose the operation on the cluster.
+// It counts only rights from ACLs or as a super user, not those that everybody has on an open resource.
+func (r *aclReviewer) aclHoldersLosing(o acl.Operation) (names []string) {
 	isCertainlyOpenAfter := r.HasPolicyAndAuthor && r.after.IsOpen(acl.TheCluster)
 	if isCertainlyOpenAfter {
 		return nil // everybody may then do everything on the cluster
@@ -184,8 +188,8 @@ func allowed(s *acl.Snapshot, c accessstatus.Client, resource acl.Pattern) acl.O
 	return s.Subject(principalOf(c.Principal), c.Host).Allowed(resource.Type, resource.Name)
 }
 
-// principalsOf returns the principals of some clients as warnings show them, sorted and without duplicates.
-func principalsOf(clients []accessstatus.Client) []string {
+// quotedPrincipals returns the principals of some clients as warnings show them, sorted and without duplicates.
+func quotedPrincipals(clients []accessstatus.Client) []string {
 	var names []string
 	for _, c := range clients {
 		names = append(names, quoteName(c.Principal))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -25,54 +24,70 @@ type BrokerValues struct {
 // wanted selects among the topics of the query.
 func (q TopicQuery) ReadReplicaSettings(ctx context.Context, wanted func(topic string) bool) map[string]ReplicaSettings {
 	all := map[string]ReplicaSettings{}
-	byBroker := map[int32][]string{}
+	topicsByBroker := map[int32][]string{}
 	for _, t := range q.Metadata.Topics {
 		name := text.OrEmpty(t.Topic)
 		if !wanted(name) {
 			continue
 		}
 		all[name] = ReplicaSettings{}
-		for _, p := range t.Partitions {
-			for _, id := range p.Replicas {
-				all[name][id] = BrokerValues{} // a placeholder; the last loop of this function stores the values
-			}
-		}
-		for id := range all[name] {
-			byBroker[id] = append(byBroker[id], name)
+		for id := range brokersWithReplicaOf(t) {
+			topicsByBroker[id] = append(topicsByBroker[id], name)
 		}
 	}
+	responses := q.askLiveBrokersForSettings(ctx, topicsByBroker)
+	for id, names := range topicsByBroker {
+		response, isLive := responses[id]
+		for _, name := range names {
+			switch {
+			case !isLive:
+				all[name][id] = BrokerValues{Err: fmt.Errorf("broker %d is not running", id)}
+			case response.byTopic[name] == nil:
+				all[name][id] = BrokerValues{Err: whyNoSettings(id, response.err)}
+			default:
+				all[name][id] = BrokerValues{Values: response.byTopic[name]}
+			}
+		}
+	}
+	return all
+}
+
+func brokersWithReplicaOf(t kmsg.MetadataResponseTopic) map[int32]bool {
+	ids := map[int32]bool{}
+	for _, p := range t.Partitions {
+		for _, id := range p.Replicas {
+			ids[id] = true
+		}
+	}
+	return ids
+}
+
+// topicSettingsResponse is the result of asking one broker for the settings of topics.
+type topicSettingsResponse struct {
+	byTopic map[string]ConfigValues
+	err     error
+}
+
+// askLiveBrokersForSettings returns a response for each live broker. A broker without topics gets no request, and its response is empty.
+func (q TopicQuery) askLiveBrokersForSettings(ctx context.Context, topicsByBroker map[int32][]string) map[int32]topicSettingsResponse {
 	ctx, cancel := progress.WithTimeout(ctx, q.patience())
 	defer cancel()
-	// A live broker without replicas has no topics in byBroker, so DescribeWithDefaults sends it no request.
 	// AskInTurns asks only some brokers at a time if their responses are large, so it needs an estimate of each response's entries.
 	const valuesPerTopic = 40
 	live := BrokerIDs(q.Metadata)
-	entries := func(id int32) int { return valuesPerTopic * len(byBroker[id]) }
+	entries := func(id int32) int { return valuesPerTopic * len(topicsByBroker[id]) }
 	found, errs := AskInTurns(ctx, "reading settings", live, entries, func(id int32) (map[string]ConfigValues, error) {
-		values, err := DescribeWithDefaults(ctx, q.Client.Broker(int(id)), kmsg.ConfigResourceTypeTopic, byBroker[id])
+		values, err := DescribeWithDefaults(ctx, q.Client.Broker(int(id)), kmsg.ConfigResourceTypeTopic, topicsByBroker[id])
 		if err != nil && ctx.Err() != nil {
 			return values, context.DeadlineExceeded // whyNoSettings, below, then reports a timeout
 		}
 		return values, err
 	})
-	for id, names := range byBroker {
-		var values map[string]ConfigValues
-		var cause error // the error for the topics whose values this broker has not shown
-		if i := slices.Index(live, id); i >= 0 {
-			values = found[i]
-			cause = whyNoSettings(id, errs[i])
-		} else {
-			cause = fmt.Errorf("broker %d is not running", id)
-		}
-		for _, name := range names {
-			if values[name] == nil {
-				all[name][id] = BrokerValues{Err: cause}
-				continue
-			}
-			all[name][id] = BrokerValues{Values: values[name]}
-		}
+	responses := map[int32]topicSettingsResponse{}
+	for i, id := range live {
+		responses[id] = topicSettingsResponse{byTopic: found[i], err: errs[i]}
 	}
-	return all
+	return responses
 }
 
 // whyNoSettings returns the error for a live broker that has not shown the settings of a topic. err is the error of the request,

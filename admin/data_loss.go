@@ -11,7 +11,8 @@ import (
 // This file decides whether a change of settings can delete records. Each broker has its own defaults, so the answer can
 // differ between the replicas of a topic.
 //
-// lossesWith judges the values of one broker. findLosses combines the results of all brokers with a replica (ConfigState.OnReplicas).
+// ConfigChange.lossesWith judges the values of one broker, and assumes the worst for every value that is missing. So a call with
+// only some values, or none, tells what could happen at worst. findLosses combines the results of all brokers with a replica.
 
 // findLosses returns the settings whose change can delete records, each with its effect. doubts has the settings for which that is
 // unknown, each with the cause.
@@ -21,24 +22,25 @@ func (c ConfigChange) findLosses(s ConfigState) (losses, doubts map[string]strin
 		f.addUnreadableResource(s.Err)
 		return f.losses, f.doubts
 	}
-	isReadable := func(id int32) bool { return s.OnReplicas[id].Err == nil }
-	ids := slices.Sorted(maps.Keys(s.OnReplicas))
+	var readable, unreadable []int32 // the brokers with a replica
+	for _, id := range slices.Sorted(maps.Keys(s.OnReplicas)) {
+		if s.OnReplicas[id].Err == nil {
+			readable = append(readable, id)
+		} else {
+			unreadable = append(unreadable, id)
+		}
+	}
 	// Prefer the values of a broker with a replica. s.Values may come from a broker without one, which has other defaults.
 	present := s.Values
-	if i := slices.IndexFunc(ids, isReadable); i >= 0 {
-		present = s.OnReplicas[ids[i]].Values
+	if len(readable) > 0 {
+		present = s.OnReplicas[readable[0]].Values
 	}
 	f.addLosses(present)
-	// Brokers with other defaults can lose more.
-	for _, id := range ids {
-		if isReadable(id) {
-			f.addFurtherLosses(id, s.OnReplicas[id].Values)
-		}
+	for _, id := range readable { // a broker adds something only if its defaults lose more than those in present
+		f.addFurtherLosses(id, s.OnReplicas[id].Values)
 	}
-	for _, id := range ids {
-		if !isReadable(id) {
-			f.addUnreadableBroker(s.OnReplicas[id].Err, onlyOverrides(present))
-		}
+	for _, id := range unreadable {
+		f.addUnreadableBroker(s.OnReplicas[id].Err, onlyOverrides(present))
 	}
 	return f.losses, f.doubts
 }

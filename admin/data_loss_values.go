@@ -7,14 +7,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// This file tests a change of settings against lossRules, the list of changes that can delete records. For example, one rule says that
+// lowering retention.ms, with the cleanup policy "delete", has the effect "deletes older records". The effect becomes part of a warning.
+
 // lossesWith returns the settings whose change can delete records on a broker with these values, each with its effect.
 // If a value is not known before or after the change, it assumes the worst.
 func (c ConfigChange) lossesWith(present ConfigValues) map[string]string {
-	values := changedValues{c, present}
+	values := changedValues{ConfigChange: c, present: present}
 	kind := c.Resource.Type
 	losses := map[string]string{}
 	for _, rule := range lossRules {
-		name := rule.nameFor(kind)
+		name := rule.nameFor(kind) // the setting's name; "" if this kind of resource does not have it
 		if name == "" || !values.changes(name) {
 			continue
 		}
@@ -24,11 +27,10 @@ func (c ConfigChange) lossesWith(present ConfigValues) map[string]string {
 			continue
 		}
 		losses[name] = rule.effect
-		// A deleted setting falls back to a default. The broker's synonyms list the defaults, but the value can still be unknown,
-		// for example if it has another unit. The warning then gets a condition. Values without synonyms stand for a broker that
-		// could not be read, and lossFinder words the doubt about such a broker itself.
-		hasListedDefaults := present[name].ConfigSynonyms != nil
-		if hasListedDefaults && values.after(name) == unknownValue {
+		// A deleted setting falls back to the broker's default. That can be unknown although the broker was read, for example if it
+		// has another unit. The loss is then not certain.
+		brokerWasRead := present[name].ConfigSynonyms != nil // if not, the caller says that the loss is not certain
+		if brokerWasRead && values.after(name) == unknownValue {
 			losses[name] += " if a broker's default is lower"
 		}
 	}

@@ -73,35 +73,34 @@ type Findings struct {
 	Gaps      []diagnose.Gap        // what was not checked
 }
 
-// ReportSubjects lists everything that a report covers. It is the text of the gap for a broker whose whole report is missing because
-// the broker does not respond. Callers append the broker's name.
-const ReportSubjects = "the disks, ZooKeeper, certificates, open files and growing lag on"
+// The texts of gaps. The brokers' names are appended, as in "the lag of the groups on broker 2".
+const (
+	// ReportSubjects lists everything that a report covers. It is for a broker that does not respond.
+	ReportSubjects = "the disks, ZooKeeper, certificates, open files and growing lag on"
+	// gapWithoutReports is for a broker that responds, but has no reports. Kafka's own requests still show full and failed disks.
+	gapWithoutReports = "ZooKeeper, slow disks, certificates, open files and growing lag on"
+	// gapWithoutClusterRight is for a user who may not describe the cluster. The report then has only the lag.
+	gapWithoutClusterRight = "ZooKeeper, slow disks, certificates and open files of"
+)
 
 // BrokerFindings asks brokers what is wrong. For a broker that gives no report, such as one of Kafka, it finds out what it can
 // with Kafka's own requests.
 func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Findings {
-	// These texts are for the gaps of brokers that do respond. The names of the brokers are appended. Of the disk checks, only the
-	// one for slow disks is missing for such a broker, because readDisks makes the others.
-	const (
-		gapOfOwnChecks       = "ZooKeeper, slow disks, certificates and open files of"
-		gapOfLag             = "the lag of the groups on"
-		gapOfOwnChecksAndLag = "ZooKeeper, slow disks, certificates, open files and growing lag on"
-	)
 	f := Findings{Own: map[int32][]diagnose.Problem{}, LagKnown: len(brokers) > 0}
 	var gaps brokerGaps
 	var growing []diagnose.Group
-	var withoutOwnFindings []int32 // the brokers that respond, but whose own findings are missing
+	var withoutOwnFindings []int32 // the brokers that respond, but get no entry in f.Own
 	for _, r := range Reports[report.Findings](ctx, client, brokers, report.Query{Kind: report.Problems}) {
 		switch {
 		case errors.Is(r.Err, ErrOtherBroker):
 			f.Strangers = append(f.Strangers, r.Broker)
 		case errors.Is(r.Err, ErrNoReports):
-			gaps.add(gapOfOwnChecksAndLag, r.Broker, r.Err)
+			gaps.add(gapWithoutReports, r.Broker, r.Err)
 			withoutOwnFindings = append(withoutOwnFindings, r.Broker)
 		case r.Err != nil:
 			gaps.add(ReportSubjects, r.Broker, r.Err)
-		case r.Report.Hidden: // the report has only the lag, because the user may not describe the cluster
-			gaps.add(gapOfOwnChecks, r.Broker, errHidden)
+		case r.Report.Hidden:
+			gaps.add(gapWithoutClusterRight, r.Broker, errHidden)
 			withoutOwnFindings = append(withoutOwnFindings, r.Broker)
 		default:
 			f.Dirs += r.Report.Dirs
@@ -113,7 +112,7 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 			}
 		}
 		if r.Report.Unwatched { // the broker keeps no history of lag, so it cannot tell whether lag grows
-			gaps.add(gapOfLag, r.Broker, ErrNoHistory)
+			gaps.add("the lag of the groups on", r.Broker, ErrNoHistory)
 		}
 		if r.Report.HiddenGroups {
 			gaps.add("the lag of some groups on", r.Broker, ErrHiddenTopic)

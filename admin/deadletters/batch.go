@@ -10,11 +10,12 @@ import (
 
 // A partitionRun sends dead letters back to their original partitions, the "targets". This file collects the letters in batches.
 // Each batch is one transaction, which also commits the "position": the offset at which the next run begins. If the user has given
-// a filter (p.condition is not everything), the position stays, and the run stores its progress in the position's metadata.
+// a filter, the position stays, and the run stores its progress in the position's metadata.
 //
 // Workers with read_uncommitted also get the records of an aborted transaction, so repeating an interrupted batch would give them
-// duplicates. For such workers, a separate commit before each batch stores the "ends": the end offsets of the targets. After an
-// interruption, the next run reads the targets from these ends, and notes in p.sentBefore which letters it must not send again.
+// duplicates. For such workers, a separate commit before each batch stores the "ends", the end offsets of the targets, in the
+// position's metadata. After an interruption, the next run reads the targets from these ends, and notes in p.sentBefore which letters
+// it must not send again.
 
 // batch is the next transaction.
 type batch struct {
@@ -69,7 +70,7 @@ func (p *partitionRun) stopIfUserMustDecide(ctx context.Context, l Letter) error
 	case slices.Contains(p.Skip, l.Outcome): // the user has chosen to skip such letters
 	case l.Outcome == Old:
 		// The letter is so old that an earlier run, whose position has expired, may have sent it. Only a run that finds no position
-		// checks for old letters. So stop without a commit, which would store a position.
+		// checks for old letters. So stop without a commit: with a stored position, the next run would send this letter unchecked.
 		p.sentCount -= int64(len(p.batch.records)) // the collected records were counted, but are not sent now
 		return &StoppedError{l}
 	case l.Outcome == OtherTopic || l.Outcome == Superseded || l.Outcome == Undecided:
@@ -112,7 +113,7 @@ func (b *batch) addRecord(r *kgo.Record) {
 // flush ends the batch, which covers the letters before the offset handledBelow. It commits the batch and reports its letters.
 func (p *partitionRun) flush(ctx context.Context, handledBelow int64) error {
 	// A run with a filter commits nothing until a letter matches. A filter without any match thus takes no room in the metadata.
-	worthStoring := p.condition == everything || p.hasCommitted || len(p.batch.letters) > 0
+	worthStoring := p.condition == noFilter || p.hasCommitted || len(p.batch.letters) > 0
 	if p.Producer != nil && handledBelow > p.Next && worthStoring {
 		if err := p.commitBatch(context.WithoutCancel(ctx), handledBelow); err != nil {
 			return err
@@ -135,9 +136,9 @@ func (p *partitionRun) commitBatch(ctx context.Context, handledBelow int64) erro
 			return err
 		}
 	}
-	// The new position keeps the ends of an interrupted run for as long as p.sentBefore has letters.
+	// The commit replaces the metadata. The ends of an interrupted run must stay in it until all letters in p.sentBefore are handled.
 	p.dropHandledFromSentBefore(handledBelow)
-	newPosition, err := p.positionAfter(handledBelow, p.neededEarlierEnds())
+	newPosition, err := p.positionAfter(handledBelow, p.interruptedEndsToKeep())
 	if err != nil {
 		return err
 	}

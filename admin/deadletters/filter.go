@@ -19,7 +19,8 @@ type Filter struct {
 	Since, Before time.Time
 }
 
-// ErrTooManyFilters means that a position has no room to remember another filter.
+// ErrTooManyFilters means that there is no room to remember another filter. Each use of a filter is stored in the metadata of a
+// committed offset, so that its letters are not sent again later. Brokers limit the size of that metadata.
 var ErrTooManyFilters = errors.New("too many runs with different filters are remembered")
 
 // condition is the comparable form of a Filter, without its partition. Its ranges include their first and their last value.
@@ -29,8 +30,8 @@ type condition struct {
 	FromMS, ToMS         int64
 }
 
-// The variable everything is the condition of a run without a filter.
-var everything = condition{ToOffset: math.MaxInt64, FromMS: math.MinInt64, ToMS: math.MaxInt64}
+// noFilter is the condition that matches every letter.
+var noFilter = condition{ToOffset: math.MaxInt64, FromMS: math.MinInt64, ToMS: math.MaxInt64}
 
 func shortHash(key []byte) [16]byte {
 	sum := sha256.Sum256(key)
@@ -38,10 +39,10 @@ func shortHash(key []byte) [16]byte {
 }
 
 // SelectsWithinPartition reports whether the filter selects only some letters within a partition.
-func (f *Filter) SelectsWithinPartition() bool { return f.condition() != everything }
+func (f *Filter) SelectsWithinPartition() bool { return f.condition() != noFilter }
 
 func (f *Filter) condition() condition {
-	c := everything
+	c := noFilter
 	if f.Key != nil {
 		c.Key = shortHash(f.Key)
 	}
@@ -67,7 +68,7 @@ func (c condition) matches(r *kgo.Record) bool {
 	if !inOffsets || !inTime {
 		return false
 	}
-	if c.Key == everything.Key {
+	if c.Key == noFilter.Key {
 		return true
 	}
 	return r.Key != nil && shortHash(r.Key) == c.Key

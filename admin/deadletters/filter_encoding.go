@@ -12,15 +12,15 @@ import (
 const filterPrefix = "?"
 
 // encode returns the name of a condition, a short text. Each bound is XORed with its unset value, which is in the
-// variable everything. That turns an unset bound, such as MaxInt64, into 0, whose varint has only one byte.
+// variable noFilter. That turns an unset bound, such as MaxInt64, into 0, whose varint has only one byte.
 // An unset key takes no bytes.
 func (c condition) encode() string {
 	var data []byte
 	for i, bound := range c.bounds() {
-		value, unset := *bound, *everything.bounds()[i]
+		value, unset := *bound, *noFilter.bounds()[i]
 		data = binary.AppendUvarint(data, uint64(value^unset))
 	}
-	if c.Key != everything.Key {
+	if c.Key != noFilter.Key {
 		data = append(data, c.Key[:]...)
 	}
 	return filterPrefix + base64.RawStdEncoding.EncodeToString(data)
@@ -33,7 +33,7 @@ func parseCondition(name string) (c condition, ok bool) {
 	if !isFilter || err != nil {
 		return c, false
 	}
-	c = everything
+	c = noFilter
 	for _, bound := range c.bounds() {
 		n, size := binary.Uvarint(data)
 		if size <= 0 {

@@ -19,11 +19,8 @@ import (
 // position stays. But workers with read_uncommitted have got the aborted records, so these must not be sent again.
 //
 // For such workers, a run first stores the end offsets of the targets in the metadata of the position. For example, it stores the
-// end 70 of a target, writes two records there, and is killed. The next run reads the target from 70 on, and finds both records.
-// A header of each names its letter. The offsets of these letters go into p.sentBefore, and the run skips them.
-//
-// The metadata has a second use. A run with a filter (p.condition) cannot move the position past the letters that it leaves out.
-// So it stores its filter and its progress in the metadata, and later runs load them into p.earlierFilters.
+// end 70 of a target, writes two records there, and is killed. The next run loads the 70 into p.interruptedEnds, reads the target from
+// there on, and finds both records. A header of each names its letter. These letters go into p.sentBefore, and the run skips them.
 
 // ends has the end offsets that targets had just before a transaction wrote to them, by topic and partition.
 type ends map[string]map[int32]int64
@@ -38,6 +35,14 @@ func (e ends) addIfAbsent(topic string, partition int32, offset int64) {
 	}
 }
 
+// interruptedEndsToKeep returns the ends of an interrupted run, or nil once this run has passed all letters that were sent then.
+func (p *partitionRun) interruptedEndsToKeep() ends {
+	if len(p.sentBefore) == 0 {
+		return nil
+	}
+	return p.interruptedEnds
+}
+
 // commitEnds stores the ends of the batch's partitions, in a transaction without records that does not move the position.
 func (p *partitionRun) commitEnds(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
@@ -46,14 +51,16 @@ func (p *partitionRun) commitEnds(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The older end of an interrupted run wins over the present one. If this run is interrupted too, the next one must find the
+	// records of both.
 	allEnds := ends{}
-	for topic, partitions := range p.neededEarlierEnds() {
+	for topic, partitions := range p.interruptedEndsToKeep() {
 		allEnds[topic] = maps.Clone(partitions)
 	}
 	p.batch.partitions.Each(func(topic string, partition int32) {
 		allEnds.addIfAbsent(topic, partition, presentEnds[topic][partition].Offset)
 	})
-	withEnds, err := p.positionAfter(p.Next, allEnds)
+	withEnds, err := p.positionAfter(p.Next, allEnds) // no further letter is handled yet, so the offset stays
 	if err != nil {
 		return err
 	}
@@ -61,33 +68,36 @@ func (p *partitionRun) commitEnds(ctx context.Context) error {
 	return commit(ctx, p.Producer, admin.PositionGroup(p.Group), noRecords, withEnds)
 }
 
-// recallFromMetadata sets earlierFilters, earlierEnds and sentBefore from the metadata of the position.
+// recallFromMetadata sets interruptedEnds and sentBefore from the metadata of the position.
+//
+// It also sets earlierFilters. A run with a filter cannot move the position past the letters that it leaves out. So it stores its
+// filter and its progress in the same metadata.
 func (p *partitionRun) recallFromMetadata(ctx context.Context) (err error) {
 	p.sentBefore = map[int64]bool{}
 	p.earlierFilters = filteredRuns{}
 	if p.Metadata == "" {
 		return nil
 	}
-	p.earlierEnds, p.earlierFilters, err = decodeMetadata(p.Metadata)
+	p.interruptedEnds, p.earlierFilters, err = decodeMetadata(p.Metadata)
 	// A group with read_committed does not need the ends, so it can go on with malformed metadata.
 	if err != nil && !p.ReadCommitted {
 		return fmt.Errorf("the metadata of the offset of group %s: %w", admin.PositionGroup(p.Group), err)
 	}
 	// Drop the topics that the group no longer reads, because no letter goes back to them.
-	maps.DeleteFunc(p.earlierEnds, func(topic string, _ map[int32]int64) bool { return p.Targets[topic] == nil })
-	if len(p.earlierEnds) == 0 || p.ReadCommitted { // no worker can have got records of an interrupted run
+	maps.DeleteFunc(p.interruptedEnds, func(topic string, _ map[int32]int64) bool { return p.Targets[topic] == nil })
+	if len(p.interruptedEnds) == 0 || p.ReadCommitted { // no worker can have got records of an interrupted run
 		return nil
 	}
 	return p.findSentBefore(ctx)
 }
 
-// findSentBefore reads the targets from earlierEnds on, and collects the letters whose records an interrupted run has written.
+// findSentBefore reads the targets from interruptedEnds on, and collects the letters whose records an interrupted run has written.
 func (p *partitionRun) findSentBefore(ctx context.Context) error {
-	presentEnds, err := p.listEnds(ctx, slices.Collect(maps.Keys(p.earlierEnds)))
+	presentEnds, err := p.listEnds(ctx, slices.Collect(maps.Keys(p.interruptedEnds)))
 	if err != nil {
 		return err
 	}
-	for topic, partitions := range p.earlierEnds {
+	for topic, partitions := range p.interruptedEnds {
 		for partition, from := range partitions {
 			err := p.Read(ctx, topic, partition, from, presentEnds[topic][partition].Offset, func(records []*kgo.Record) error {
 				for _, record := range records {
@@ -121,23 +131,15 @@ func (p *partitionRun) unhandledLetterOf(record *kgo.Record) (letterOffset int64
 	return 0, false
 }
 
-// dropHandledFromSentBefore removes the batch's letters from sentBefore. If the run has no filter (its condition is everything), it
-// has handled every letter below handledBelow, so all of these are removed.
+// dropHandledFromSentBefore removes the batch's letters from sentBefore. If the run has no filter, it has handled every letter
+// below handledBelow, so all of these are removed.
 func (p *partitionRun) dropHandledFromSentBefore(handledBelow int64) {
 	for _, l := range p.batch.letters {
 		delete(p.sentBefore, l.Offset)
 	}
-	if p.condition == everything {
+	if p.condition == noFilter {
 		maps.DeleteFunc(p.sentBefore, func(offset int64, _ bool) bool { return offset < handledBelow })
 	}
-}
-
-// neededEarlierEnds returns the ends of an interrupted run, or nil once all letters that it has sent are handled.
-func (p *partitionRun) neededEarlierEnds() ends {
-	if len(p.sentBefore) == 0 {
-		return nil
-	}
-	return p.earlierEnds
 }
 
 // maxEndsBytes limits the ends of one transaction. The metadata can hold the ends of two: an interrupted one, and the present
@@ -147,7 +149,7 @@ const maxEndsBytes = 1500
 // endsBytesLimit returns how many bytes of the metadata the ends of one transaction may take. Filters need up to maxFilterBytes
 // of the same metadata. To make that room, each of the two transactions gives up half of that amount.
 func (p *partitionRun) endsBytesLimit() int {
-	hasFilters := len(p.earlierFilters) > 0 || p.condition != everything
+	hasFilters := len(p.earlierFilters) > 0 || p.condition != noFilter
 	if !hasFilters {
 		return maxEndsBytes
 	}

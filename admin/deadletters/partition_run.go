@@ -14,9 +14,13 @@ import (
 // its "target". A run of a Resender sends letters back to their targets. This file reads the letters of one partition, and
 // gives each an Outcome.
 //
-// The "position" is the committed offset at which the next run begins. A run with a filter must keep the letters that it leaves out
-// for later runs. So it commits the position with an unchanged offset, and stores its filter and its progress in the position's
-// metadata.
+// The "position" is the committed offset at which the next run begins. Still, an earlier run may have sent a letter that this run reads:
+//
+//   - That run had a filter. It left the offset unchanged, and stored its filter and its progress in the position's metadata.
+//     This run ignores the letter.
+//   - That run was interrupted before its commit. This run finds the record in the target, and skips the letter as SentBefore.
+//   - That run's position has expired, so nobody knows what it has sent. If there is no position, a letter that is older than the
+//     retention of offsets therefore gets the outcome Old. That stops the run, and the user must decide.
 
 // partitionRun handles the letters of one partition of the dead letter topic.
 type partitionRun struct {
@@ -26,12 +30,12 @@ type partitionRun struct {
 	// stored a position, and Metadata is the metadata of that position.
 	admin.Span
 
-	condition      condition    // the filter within this partition; "everything" if it selects all letters
+	condition      condition    // the filter within this partition; noFilter if it selects all letters
 	startOffset    int64        // the offset at which this run has begun
 	earlierFilters filteredRuns // how far earlier runs with filters have got
 	hasCommitted   bool         // this run has committed a transaction
 
-	earlierEnds ends           // the offsets in the targets from which an interrupted run may have written records
+	interruptedEnds ends           // the targets' end offsets just before an interrupted run wrote to them
 	sentBefore  map[int64]bool // the letters that an interrupted run has sent, by offset; this run removes those it handles
 
 	histories map[targetPartition]*keyHistory // for each compacted target: its last records with the keys of the next letters
@@ -74,21 +78,21 @@ func (p *partitionRun) runTo(ctx context.Context, end int64) error {
 	return p.flush(ctx, end)
 }
 
-// judge decides what happens to a letter. The outcome Sent means that the letter is to be sent. The outcome "ignored"
-// means that the run ignores it without a report: it is another group's, or filtered out, or an earlier run has handled it.
-// Besides, judge updates p.seen and p.sentBefore, so it must be called only once for each letter.
+// judge decides what happens to a letter. It sends nothing: an outcome such as Sent is named for the report that the user gets
+// afterwards. Only the outcome "ignored" is not reported.
+//
+// judge updates p.seen and p.sentBefore, so it must be called only once for each letter.
 func (p *partitionRun) judge(record *kgo.Record) Letter {
 	l := parse(record, p.Group) // sets the outcome Sent if the letter is this group's and holds a record
-	// Without a position, a letter from long ago may have been sent by a run whose position has expired.
-	isOld := !p.Positioned && record.Timestamp.Before(p.OldBefore)
+	isOld := !p.Positioned && record.Timestamp.Before(p.OldBefore) // OldBefore is now minus the retention of offsets
 	switch {
 	case p.earlierFilters.haveHandled(record):
 		p.markSeen(record, l) // so that a second letter of the same record is not sent either
 		delete(p.sentBefore, l.Offset)
 		l.Outcome = ignored
 	case !p.condition.matches(record):
-		// An old letter stops the run even if the filter leaves it out. Going on could store a position, and isOld would then
-		// be false for this letter in later runs.
+		// The filter leaves the letter to a later run. But that run would find this run's position, and so would not notice that
+		// the letter is old. So this run must stop at an old letter.
 		if l.isToBeSent() && isOld {
 			l.Outcome = Old
 		} else {

@@ -42,7 +42,7 @@ func (runs filteredRuns) bytes() (n int) {
 func (p *partitionRun) positionAfter(handledBelow int64, targetEnds ends) (position, error) {
 	offset := handledBelow
 	runs := maps.Clone(p.earlierFilters)
-	if p.condition != everything { // a filtered run stores its progress, and leaves the position where it was
+	if p.condition != noFilter { // a filtered run stores its progress, and leaves the position where it was
 		runs[p.condition] = max(runs[p.condition], handledBelow)
 		offset = p.startOffset
 	}

@@ -11,7 +11,8 @@ import (
 
 // A dead letter is the copy of an original record, and is sent back to the original's partition, its target. If a compacted target
 // has got a newer value for the key since then, the letter is superseded: sending it would overwrite that value. This file finds such
-// letters in one partition of the dead letter topic.
+// letters in one partition of the dead letter topic. A letter whose original is gone counts as superseded too, because a tombstone
+// may have deleted its key.
 
 // maxKeys is how many keys a run looks up in one pass over the targets.
 const maxKeys = 100_000
@@ -89,19 +90,24 @@ func (p *partitionRun) readHistory(ctx context.Context, target targetPartition, 
 	lastStable := stableOffsets[target.topic][target.partition].Offset
 	end := endOffsets[target.topic][target.partition].Offset
 
-	// Newer values come after their originals, so each scan begins at the first original that h is still looking for.
-	err = p.scanTarget(ctx, p.ReadStable, target, min(h.firstUnseen(), lastStable), lastStable, func(r *kgo.Record) {
+	// The first scan finds the committed records. Newer values come after their originals, so it begins at the first original.
+	firstOriginal := h.firstUnseen()
+	err = p.scanTarget(ctx, p.ReadStable, target, firstOriginal, lastStable, func(r *kgo.Record) {
 		h.see(r.Key, r.Offset, stateCommitted)
 	})
 	if err != nil {
 		return err
 	}
-	// The second scan reads with read_uncommitted, and covers at least all records from the last stable offset on.
-	return p.scanTarget(ctx, p.Read, target, min(h.firstUnseen(), lastStable), end, func(r *kgo.Record) {
+
+	// The second scan uses read_uncommitted, and looks for two things:
+	//   - The records from lastStable on. They may yet be committed, and become newer values.
+	//   - The originals that the first scan has not found. They may be aborted records, which a group with read_uncommitted gets too.
+	firstStillMissing := h.firstUnseen() // math.MaxInt64 if none is missing
+	return p.scanTarget(ctx, p.Read, target, min(firstStillMissing, lastStable), end, func(r *kgo.Record) {
 		if r.Offset >= lastStable {
-			h.see(r.Key, r.Offset, stateUndecided) // it may yet become a newer value
+			h.see(r.Key, r.Offset, stateUndecided)
 		} else {
-			h.see(r.Key, r.Offset, stateMaybeAborted) // a queue with read_uncommitted delivers aborted originals too
+			h.see(r.Key, r.Offset, stateMaybeAborted) // counts as an original, but never as a newer value
 		}
 	})
 }

@@ -14,6 +14,9 @@ import (
 
 // A letter is a record in a dead letter topic: the copy of a record that a share group (a queue) has given up. A Resender sends
 // each letter back to the topic of that original record, its target. This file has what the Resender knows about the targets.
+//
+// In a compacted target, a letter could overwrite a newer value of its key. So the Resender first looks for newer values there, unless
+// the user turns that check off with SendSuperseded.
 
 // targetSettings are the settings of a topic that gets letters back.
 type targetSettings struct {
@@ -82,9 +85,10 @@ func (l Letter) target() targetPartition { return targetPartition{l.Topic, l.Sou
 func (r *Resender) groupReads(t targetPartition) bool { return r.Targets.Lookup(t.topic, t.partition) }
 
 // explainRefusal improves the error with which a target has refused a transaction. A compacted topic refuses a record without a
-// key, so if the transaction had such a letter, the new error names it. Such a letter is sent only if the run did not know that the
-// topic is compacted: the user is not allowed to read its settings, or they have just changed. A run that knows the settings skips
-// the letter.
+// key, so if the transaction had such a letter, the new error names it.
+//
+// Normally the Resender skips such letters. It sends one only if it does not know that the target is compacted: the user is not
+// allowed to read the settings, or they have just changed.
 func (p *partitionRun) explainRefusal(err error) error {
 	refused, ok := errors.AsType[*produceError](err)
 	if !ok || !errors.Is(err, kerr.InvalidRecord) {

@@ -35,7 +35,8 @@ type presentTopic struct {
 	restored   diagnose.RestoredTopic // why the topic waits for an operator after "gracchus restore", if it does
 }
 
-// isRelay reports whether it is a relay topic. Brokers list the relay settings, such as FailedTopic, only for these topics.
+// isRelay reports whether it is a relay topic: one whose records the brokers pass on to other topics. Brokers list the settings of
+// relayconfig only for these topics, so it is enough to look for one of them.
 func (t presentTopic) isRelay() bool { return t.config[relayconfig.FailedTopic].Name != "" }
 
 func (t presentTopic) isOrdinary() bool { return !t.isRelay() }
@@ -46,7 +47,7 @@ func readTopics(ctx context.Context, client *kgo.Client, declared map[string]top
 	if err != nil {
 		return nil, err
 	}
-	configs, err := q.Settings(ctx, func(topic string, v admin.ConfigValue) bool { return matters(v, declared[topic]) })
+	configs, err := q.Settings(ctx, func(name string, v admin.ConfigValue) bool { return matters(v, declared[name]) })
 	if err != nil {
 		return nil, err
 	}
@@ -57,13 +58,7 @@ func readTopics(ctx context.Context, client *kgo.Client, declared map[string]top
 	// Ask each replica's broker for its view of the settings, but only for topics whose declared settings could delete records.
 	onReplicas := q.ReadReplicaSettings(ctx, func(name string) bool {
 		t, named := declared[name]
-		if !named {
-			return false
-		}
-		present := configs[name]
-		isResetIfOmitted := t.deletesIfOmitted // a predicate on the name of a setting
-		differences := compare(present, t.config, isResetIfOmitted)
-		return differences.Change(admin.TopicResource(name)).CouldDeleteRecords(present)
+		return named && t.couldDeleteRecords(name, configs[name])
 	})
 	restored := admin.RestoredTopics(ctx, client, slices.Collect(maps.Keys(configs))...)
 	topics := map[string]presentTopic{}
@@ -92,6 +87,12 @@ func readTopics(ctx context.Context, client *kgo.Client, declared map[string]top
 	return topics, nil
 }
 
+// couldDeleteRecords reports whether changing a topic's settings from present to those of t could delete records.
+func (t topic) couldDeleteRecords(name string, present admin.ConfigValues) bool {
+	differences := compare(present, t.config, t.managesSetting)
+	return differences.Change(admin.TopicResource(name)).CouldDeleteRecords(present)
+}
+
 // fewestReplicas returns the lowest number of replicas of any partition. One that moves counts with its final number.
 func fewestReplicas(partitions []kmsg.MetadataResponseTopicPartition, afterMove map[int32]int) (fewest int) {
 	for _, p := range partitions {
@@ -116,8 +117,8 @@ func matters(v admin.ConfigValue, t topic) bool {
 	return strings.HasPrefix(v.Name, relayconfig.Prefix) || slices.Contains(settingsFromSources, v.Name)
 }
 
-// settingsFromSources lists the durability settings. When the plan creates a dead letter topic, or a relay's failed topic or check
-// topic, it copies these settings from the topics whose records the new topic gets.
+// settingsFromSources lists the durability settings. When the plan creates a topic for the records of other topics, such as a dead
+// letter topic, it copies these settings from those sources.
 var settingsFromSources = copytopic.Names()
 
 // replicasAfterMoves returns how many replicas each partition that is being reassigned will have in the end. Until then it has

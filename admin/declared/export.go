@@ -21,9 +21,6 @@ import (
 // it cannot be applied.
 //
 // In the file, a queue is a share group, and a relay topic is a topic that passes its records on to other topics.
-//
-// Export encodes the file in parts, because a tree of YAML takes 300 times the memory of its text. As a check, the partWriter
-// parses each part again, and collects the errors in e.mistakes.
 func Export(ctx context.Context, c *Cluster) (data []byte, warnings []string, err error) {
 	e := exporter{partWriter: newPartWriter(ctx)}
 	e.addTopics("topics", c, presentTopic.isOrdinary)
@@ -46,7 +43,7 @@ func Export(ctx context.Context, c *Cluster) (data []byte, warnings []string, er
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(e.mistakes) > 0 {
+	if len(e.mistakes) > 0 { // found by parsing the output again
 		e.warnings = append(e.warnings, "correct this before you apply it: "+errors.Join(e.mistakes...).Error())
 	} else if e.hasBrokenReference(c) {
 		e.warnings = append(e.warnings, "a queue or a relay topic names a topic that is missing or unusable; gracchus apply FILE shows which")
@@ -60,8 +57,9 @@ func Export(ctx context.Context, c *Cluster) (data []byte, warnings []string, er
 
 // exporter writes a file, and collects its warnings.
 type exporter struct {
-	*partWriter // has addEntry, addItem and finish
-	warnings    []string
+	// partWriter has addEntry, addItem and finish. It encodes in parts, because a tree of YAML takes 300 times the memory of its text.
+	*partWriter
+	warnings []string
 }
 
 // hasBrokenReference reports whether an exported queue or relay topic names a topic that is missing or unusable. It plans what
@@ -122,6 +120,7 @@ func (e *exporter) queue(name string, q presentQueue) *yaml.Node {
 	values := e.exportableSettings("queue "+name, q.config, groupconfig.IsSetting)
 	maps.DeleteFunc(values, func(setting, _ string) bool { return groupconfig.IsStreamsSetting(setting) }) // the queue ignores them
 	adjustForImpliedValues(values, name, q)
+	preventRaiseOfLimit(values, q)
 	n := newMap()
 	config := newMap()
 	for setting, value := range sorted(values) {
@@ -132,26 +131,31 @@ func (e *exporter) queue(name string, q presentQueue) *yaml.Node {
 	return n
 }
 
-// adjustForImpliedValues edits the settings that the file states for a queue, so that "gracchus apply" creates an equal queue.
-// If the file lacks certain settings, apply chooses their values itself: those of queues.Defaults, and a delivery limit that is high
-// enough for the queue's retries. So the file must state a value if apply would choose another one. A setting of queues.Defaults is
-// left out if apply would choose the current value anyway.
-func adjustForImpliedValues(stated map[string]string, name string, q presentQueue) {
-	for setting, implied := range queues.Defaults(stated[groupconfig.DeadLetterTopic]) {
-		current := q.config.Text(setting) // the queue's own value, or else the brokers' default
-		// If the brokers' default lock is longer than the implied one, apply leaves a new queue with the brokers' default. The file
-		// must then state the current lock, even if that equals the implied one.
-		applyIgnoresImplied := setting == groupconfig.LockDuration && queues.BrokersLockLonger(name, q.config)
-		applyChoosesCurrent := current == implied && !applyIgnoresImplied
-		if applyChoosesCurrent {
-			delete(stated, setting)
+// adjustForImpliedValues edits the settings that are exported for a queue, so that "gracchus apply" creates an equal queue.
+//
+// For a few settings, apply writes an "implied" value if the file has none, such as a lock duration of 5 minutes. So a queue with
+// 5 minutes needs no line in the file. A queue with 30 seconds needs one, even if that is just the brokers' default.
+func adjustForImpliedValues(exported map[string]string, name string, q presentQueue) {
+	impliedValues := queues.Defaults(exported[groupconfig.DeadLetterTopic])
+	for setting, implied := range impliedValues {
+		if current := q.config.Text(setting); current == implied {
+			delete(exported, setting)
 		} else {
-			stated[setting] = current
+			exported[setting] = current
 		}
 	}
-	currentLimit := q.config.Text(groupconfig.DeliveryLimit)
-	applyWouldRaiseLimit := queues.NewLimit(stated[groupconfig.RetryBackoff], currentLimit).IsTooLow()
-	if applyWouldRaiseLimit {
-		stated[groupconfig.DeliveryLimit] = currentLimit
+	// There is one exception. If the brokers' default lock duration is longer, say 10 minutes, apply leaves a new queue with that.
+	// Then even a queue with 5 minutes needs the line.
+	if queues.BrokersLockLonger(name, q.config) {
+		exported[groupconfig.LockDuration] = q.config.Text(groupconfig.LockDuration)
+	}
+}
+
+// preventRaiseOfLimit exports a delivery limit that is too low for the queue's retries. If the file had no limit, apply would choose
+// a higher one.
+func preventRaiseOfLimit(exported map[string]string, q presentQueue) {
+	limit := q.config.Text(groupconfig.DeliveryLimit)
+	if queues.NewLimit(exported[groupconfig.RetryBackoff], limit).IsTooLow() {
+		exported[groupconfig.DeliveryLimit] = limit
 	}
 }

@@ -16,8 +16,17 @@ import (
 const entriesPerPart = 100
 
 // partWriter writes a large YAML file in parts of entriesPerPart entries, to limit the memory. Each part is encoded as a
-// document of its own, and parsed again as a check. A part that continues a section begins with keys that the previous part
-// has already written, such as "topics:". These lines are removed, so the output equals that of one large tree.
+// document of its own, and parsed again as a check.
+//
+// A part can begin with keys that the previous part has already written. If that part ended among Alice's ACLs, the next one is:
+//
+//	acls:            # repeated
+//	  User:alice:    # repeated
+//	    - ...
+//	  User:bob:
+//	    - ...
+//
+// The lines of the repeated keys are removed, so the output equals that of one large tree.
 type partWriter struct {
 	ctx context.Context // for reports of progress
 
@@ -51,26 +60,36 @@ func (w *partWriter) addItem(keys []string, item *yaml.Node) {
 	list.Content = append(list.Content, item)
 }
 
-// next prepares for one more entry, and returns the map or list at a path of keys. It flushes the current part if that is
-// full.
+// next prepares for one more entry, and returns the map or list at a path of keys. It begins a new part if the current one is full.
 func (w *partWriter) next(kind yaml.Kind, keys ...string) *yaml.Node {
-	same := 0 // how many keys the path shares with that of the last entry
-	for same < min(len(keys), len(w.lastKeys)) && keys[same] == w.lastKeys[same] {
-		same++
-	}
-	beginsPart := w.entries > 0 && w.entries%entriesPerPart == 0
-	if beginsPart {
+	sharedKeys := sharedPrefixLen(keys, w.lastKeys)
+	keysInTree := sharedKeys
+	if isFull := w.entries > 0 && w.entries%entriesPerPart == 0; isFull {
 		w.flush()
-		w.repeatedKeys = same
 		progress.Report(w.ctx, progress.Step{What: "writing entries", Done: w.entries})
+		// The new part has an empty tree, so it must repeat the shared keys.
+		keysInTree = 0
+		w.repeatedKeys = sharedKeys
 	}
 	w.entries++
 	w.lastKeys = keys
-	// Walk down the path, and add the keys that the part's tree lacks. In a new part, it lacks all keys. Otherwise it has the
-	// shared keys, and each of them is the last key of its map, because entries come in order.
+	return w.addPath(kind, keys, keysInTree)
+}
+
+func sharedPrefixLen(a, b []string) int {
+	n := 0
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+// addPath adds a path of keys to the tree, and returns the node at its end. The first keysInTree keys exist already. Each of
+// them is the last key of its map, because entries come in order.
+func (w *partWriter) addPath(kind yaml.Kind, keys []string, keysInTree int) *yaml.Node {
 	n := w.root
 	for depth, key := range keys {
-		if beginsPart || depth >= same {
+		if depth >= keysInTree {
 			put(n, key, newMap())
 		}
 		n = n.Content[len(n.Content)-1] // the value of the last key; Content alternates keys and values
@@ -79,14 +98,10 @@ func (w *partWriter) next(kind yaml.Kind, keys ...string) *yaml.Node {
 	return n
 }
 
-// flush writes the entries since the last part.
+// flush writes the current part without its repeated keys, and empties the tree.
 func (w *partWriter) flush() {
-	// Each repeated key is cut off below as one line. Only the section "acls" has a second level of keys in a path: the principals.
-	// A principal can be so long that YAML spreads it over two lines. So replace it by a short name, whose one line is then removed.
-	repeatsPrincipal := w.repeatedKeys > 1
-	if repeatsPrincipal {
-		principals := w.root.Content[1] // the value of the part's first section
-		principals.Content[0] = newText(standIn(principals))
+	if w.repeatedKeys > 1 { // only ACLs have a path of two keys: "acls" and a principal
+		w.shortenRepeatedPrincipal()
 	}
 	var part bytes.Buffer
 	encoder := yaml.NewEncoder(&part)
@@ -104,13 +119,15 @@ func (w *partWriter) flush() {
 	w.root = newMap()
 }
 
-// standIn returns a short name that no principal of a part has.
-func standIn(principals *yaml.Node) string {
+// shortenRepeatedPrincipal replaces the part's first principal by a short name that no other principal has. flush removes one line
+// for this key, but YAML would spread a very long name over two. The short name never reaches the output.
+func (w *partWriter) shortenRepeatedPrincipal() {
+	principals := w.root.Content[1] // the value of the first key, "acls"
 	name := "User:x"
 	for slices.ContainsFunc(principals.Content, func(n *yaml.Node) bool { return n.Value == name }) {
 		name += "x"
 	}
-	return name
+	principals.Content[0] = newText(name)
 }
 
 // check parses a part, and records its errors and its references to other entries.
@@ -121,8 +138,11 @@ func (w *partWriter) check(part []byte) {
 		w.mistakes = append(w.mistakes, err)
 	}
 	maps.Copy(w.referrers.queues, f.queues)
-	maps.DeleteFunc(f.topics, func(_ string, t topic) bool { return len(t.outputTopics) == 0 })
-	maps.Copy(w.referrers.topics, f.topics)
+	for name, t := range f.topics {
+		if len(t.outputTopics) > 0 { // only a relay topic has these
+			w.referrers.topics[name] = t
+		}
+	}
 }
 
 // finish returns the file.

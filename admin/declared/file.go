@@ -50,8 +50,8 @@ type queue struct {
 	statedOrImplied map[string]string // also those that a queue gets if the file lacks them; see queues.Defaults
 }
 
-// letterTopic returns the queue's dead letter topic, or "".
-func (q queue) letterTopic() string { return q.statedOrImplied[groupconfig.DeadLetterTopic] }
+// deadLetterTopic returns the queue's dead letter topic, or "".
+func (q queue) deadLetterTopic() string { return q.statedOrImplied[groupconfig.DeadLetterTopic] }
 
 // waits returns the queue's list of pauses between the deliveries of a record that fails.
 func (q queue) waits() string { return q.statedOrImplied[groupconfig.RetryBackoff] }
@@ -90,7 +90,7 @@ func (f *File) mentionedTopics() (names []string) {
 	}
 	for _, q := range f.queues {
 		names = append(names, q.topics...)
-		if deadLetterTopic := q.letterTopic(); deadLetterTopic != "" {
+		if deadLetterTopic := q.deadLetterTopic(); deadLetterTopic != "" {
 			names = append(names, deadLetterTopic)
 		}
 	}

@@ -6,6 +6,9 @@ import (
 
 // This file lists the rights that the author, the user who applies a file, needs for the plan. A queue is a share group. A relay topic
 // has routes, along which the brokers pass its records on to target topics.
+//
+// The list only serves to order the plan's ACLs: one that gives the author a listed right may have to come early, and one that takes
+// it away must come late. So where either of two rights is enough, the list has both.
 
 // right is an operation on one resource.
 type right struct {
@@ -29,7 +32,7 @@ func (p *Plan) neededRights() (rights []right) {
 	}
 	for _, t := range p.NewTopics {
 		need(acl.Topic, t.Name, acl.Create)
-		need(acl.Cluster, acl.ClusterName, acl.Create) // brokers accept either right, so a grant of either one matters
+		need(acl.Cluster, acl.ClusterName, acl.Create) // the alternative to Create on the topic
 		if t.Relay {
 			needForRoutes(t.Name)
 		}
@@ -47,7 +50,7 @@ func (p *Plan) neededRights() (rights []right) {
 	}
 	for _, q := range p.Queues {
 		need(acl.Group, q.Name, acl.AlterConfigs)
-		need(acl.Topic, p.file.queues[q.Name].letterTopic(), acl.Write)
+		need(acl.Topic, p.file.queues[q.Name].deadLetterTopic(), acl.Write)
 		for _, topic := range q.AddTopics {
 			rights = append(rights, right{resource: literal(acl.Group, q.Name), operation: acl.Read, isForStartOffsets: true})
 			rights = append(rights, right{resource: literal(acl.Topic, topic), operation: acl.Read, isForStartOffsets: true})

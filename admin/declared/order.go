@@ -12,6 +12,9 @@ import (
 
 // A Plan has the changes that make a cluster match a file. This file divides them into steps, in a safe order. The author is the user
 // who applies the file. A grant is an Allow ACL, and a denial is a Deny ACL.
+//
+// With allow.everyone.if.no.acl.found, a resource without ACLs is open to everybody. Its first ACL, even a grant, closes it to all
+// others. So a "closing" step adds all ACLs of such a resource at once, both grants and denials.
 
 // Step is a set of changes that do not depend on each other. A broker may learn of them in any order, except that it learns
 // all ACLs of one resource pattern at once.
@@ -57,8 +60,8 @@ func (s Step) isEmpty() bool { return s.String() == "" }
 
 // Order returns the steps that carry out the plan safely while applications run. It is safe to stop after any step.
 //
-// Denials come first, so that they protect a new topic from its first record on. Topics, queues and quotas follow, so that
-// they are ready when an application gets its grant. Old ACLs are removed last. [aclOrder] explains the order among the ACLs.
+// Denials and closing steps usually come first, so that they protect a new topic from its first record on. Topics, queues and quotas
+// follow, so that they are ready when an application gets its grant. The other grants and the removal of old ACLs come last.
 //
 // ownGrants is empty, or the result of [Plan.OwnGrants]: the grants that the author needs. If there are any, they come before
 // the topics, queues and quotas.
@@ -66,25 +69,24 @@ func (p *Plan) Order(ownGrants []admin.ACL) []Step {
 	access := p.access()
 	acls := access.order(p.AddACLs, p.RemoveACLs, ownGrants)
 	resources := p.resourceSteps()
-	// The guards are the steps that restrict access. With allow.everyone.if.no.acl.found, even a grant can do that: the first ACL of
-	// a resource closes it to everybody else. The closing steps add all ACLs of such a resource at once.
-	guards := slices.Concat(acls.denials, acls.closing)
-	knowsIfResourcesAreOpen := access.HasPolicyAndAuthor // the brokers have reported the authorizer's settings
+	restrictions := slices.Concat(acls.denials, acls.closing)
+	// If the brokers do not report their authorizer's settings, the closing steps rest on the guess that resources are open.
+	closingIsGuess := !access.HasPolicyAndAuthor
+	closingCanWait := !p.deniesNewTopic(acls.closing) // a denial must be there before its topic
 	var steps []Step
-	// Only the first case has both ownGrants and resources. In the other cases, their order among each other does not matter.
 	switch {
-	case len(ownGrants) > 0 && len(resources) > 0: // the author needs the grants to change the resources
-		resources[0].FollowsOwnGrants = true
-		steps = slices.Concat(guards, acls.ownGrants, resources, acls.rest)
-	case access.removesRights(guards, p.neededRights()): // the guards would lock out the author, so they must wait
-		steps = slices.Concat(resources, guards, acls.ownGrants, acls.rest)
-	case !knowsIfResourcesAreOpen && !p.deniesNewTopic(acls.closing):
-		// The closing steps were planned in case resources without ACLs are open. If that guess is wrong, the grants in these steps
-		// would let an application in before its topics are ready. So the closing steps come after the resources.
-		// That is not possible if they have a denial for a new topic, because the denial must be there before the topic.
-		steps = slices.Concat(acls.denials, resources, acls.closing, acls.ownGrants, acls.rest)
+	case len(ownGrants) > 0:
+		if len(resources) > 0 {
+			resources[0].FollowsOwnGrants = true
+		}
+		steps = slices.Concat(restrictions, acls.ownGrants, resources, acls.rest)
+	case access.removesRights(restrictions, p.neededRights()): // the restrictions would lock out the author, so they must wait
+		steps = slices.Concat(resources, restrictions, acls.rest)
+	case closingIsGuess && closingCanWait:
+		// If the guess is wrong, the grants in the closing steps are what lets an application in. Its topics must be ready by then.
+		steps = slices.Concat(acls.denials, resources, acls.closing, acls.rest)
 	default: // the usual order
-		steps = slices.Concat(guards, resources, acls.ownGrants, acls.rest)
+		steps = slices.Concat(restrictions, resources, acls.rest)
 	}
 	// Each step waits for the one before it. The first step may depend on ACLs that an interrupted run has written a moment ago,
 	// and that have not reached all brokers yet.

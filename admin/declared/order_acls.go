@@ -8,147 +8,72 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// A "run" changes the cluster's ACLs to those of a file, in several steps. This file orders the steps, so that no client gains or
-// loses a permission temporarily. A "grant" is an Allow ACL, and a "denial" a Deny ACL. The "author" is the user who starts the run.
+// A run of "gracchus apply" changes the cluster's ACLs in several steps. Their order has this guarantee: whatever is allowed both before
+// and after the run is allowed at every moment, and likewise whatever is denied. A grant is an Allow ACL, and a denial a Deny ACL.
 //
-// With allow.everyone.if.no.acl.found, a resource without any ACL ("unlisted") is open to everybody, and its first ACL "closes" it.
-// A "pattern" is what an ACL applies to: one resource, a prefix of names, or the wildcard. It is "wider" than those that it includes.
+//  1. Add the new denials.
+//  2. Close resources: give those that have no ACL all their new ACLs at once.
+//  3. Add the grants that the author, the user who starts the run, needs for it.
+//  4. Add the other grants.
+//  5. Remove the old grants.
+//  6. Open resources: take all ACLs at once from those that keep none.
+//  7. Remove the old denials.
+//  8. Make the changes that could lock out the author. They concern the cluster resource, whose ACLs decide who may change ACLs.
+//
+// Steps 2 and 6 exist only with allow.everyone.if.no.acl.found, which opens a resource without ACLs to everybody. Both need temporary
+// copies of some ACLs; [addition] explains why.
 
-// accessState has the facts on which the order of ACLs depends. If it is unknown whether unlisted resources are open, the
-// order is safe in both cases.
+// accessState has the facts on which the order of ACLs depends.
 type accessState struct {
 	present          []admin.ACL // the ACLs that the cluster has now
-	admin.Authorizer             // its Policy.AllowUnlisted says whether unlisted resources are open
+	admin.Authorizer             // its Policy.AllowUnlisted is true if resources without ACLs are open, or may be
 }
 
-// addition is a safe order for adding ACLs. Its fields are the steps, in order. The first three add ACLs, and the last removes some.
-//
-// Denials come before the grants that they limit. But if unlisted resources are open, the first ACL of a pattern closes its
-// resources. Suppose that Alice gets the prefix "a", and Bob the topic "ab". Adding either ACL alone would close "ab" to the other
-// user. So the first closing step adds Bob's ACL and a temporary copy of Alice's for "ab". The second closing step adds Alice's ACL
-// for the prefix.
-//
-// In general, the narrowest patterns come first. Each gets all its ACLs at once, together with temporary copies of the new ACLs of
-// wider patterns. Thus each resource has its final permissions from the moment that it closes.
-type addition struct {
-	denials []admin.ACL
-	closing [][]admin.ACL // the ACLs that close resources, with the copies, in steps from the narrowest patterns to the widest
-	grants  []admin.ACL
-	// copiesToRemove has the temporary copies. After an interruption the next run removes them, as it removes every ACL that
-	// belongs to a principal of the file but is not in the file.
-	copiesToRemove []admin.ACL
-}
-
-// orderAddition returns the order in which to add new ACLs, given that those in base exist.
-func (s accessState) orderAddition(base, added []admin.ACL) (a addition) {
-	patternsWithACLs := patternsOf(base)
-	var closers []admin.ACL // the new ACLs whose patterns have resources that are still open
-	for _, one := range added {
-		switch {
-		case s.Policy.AllowUnlisted && !covers(patternsWithACLs, one.Binding().Pattern):
-			closers = append(closers, one)
-		case isDenial(one):
-			a.denials = append(a.denials, one)
-		default:
-			a.grants = append(a.grants, one)
-		}
-	}
-	patterns, byPattern := groupByPattern(closers)
-	for _, pattern := range patterns {
-		copies, depth := copyWiderACLs(pattern, byPattern)
-		for len(a.closing) <= depth {
-			a.closing = append(a.closing, nil)
-		}
-		a.closing[depth] = append(a.closing[depth], byPattern[pattern]...)
-		a.closing[depth] = append(a.closing[depth], copies...)
-		a.copiesToRemove = append(a.copiesToRemove, copies...)
-	}
-	slices.Reverse(a.closing) // a greater depth means a narrower pattern, which must come first
-	return a
-}
-
-// copyWiderACLs copies the ACLs of all wider patterns in byPattern to pattern, without duplicates. depth is the number of those
-// wider patterns.
-func copyWiderACLs(pattern acl.Pattern, byPattern map[acl.Pattern][]admin.ACL) (copies []admin.ACL, depth int) {
-	for wider := range widerPatterns(pattern) {
-		if len(byPattern[wider]) == 0 {
-			continue
-		}
-		narrowed := withPattern(byPattern[wider], pattern)
-		alreadyThere := slices.Concat(byPattern[pattern], copies)
-		copies = append(copies, withoutACLs(narrowed, alreadyThere)...)
-		depth++
-	}
-	return copies, depth
-}
-
-// removal is a safe order for removing ACLs: an addition run backwards. Its fields are the steps, in order. The first adds
-// temporary copies, and the other three remove ACLs.
-type removal struct {
-	copiesToAdd []admin.ACL // the steps in the field opening remove them again
-	grants      []admin.ACL
-	opening     [][]admin.ACL // the last ACLs of resources, in steps from the widest patterns to the narrowest
-	denials     []admin.ACL
-}
-
-// orderRemoval returns the order in which to remove old ACLs, so that those in final remain. It computes how the old ACLs would be
-// added to final, and reverses that.
-func (s accessState) orderRemoval(final, removed []admin.ACL) removal {
-	a := s.orderAddition(final, removed)
-	slices.Reverse(a.closing)
-	return removal{copiesToAdd: a.copiesToRemove, grants: a.grants, opening: a.closing, denials: a.denials}
-}
-
-// aclOrder has the steps for the ACLs. They are taken in the order of its fields. The fields are separate so that [Plan.Order] can
-// put the changes of topics and queues between them.
-//
-// The order has this guarantee: whatever is allowed both before and after the run is allowed at every moment, and likewise
-// whatever is denied. The steps first add the new ACLs (see [addition]), and then remove the old ones (see [removal]). The state in
-// between, with the old and the new ACLs, satisfies the guarantee too.
+// aclOrder has the steps for the ACLs. The fields are separate so that [Plan.Order] can put other changes between them.
 type aclOrder struct {
-	denials   []Step // the new denials, except those in closing
-	closing   []Step // the new ACLs that close resources, with temporary copies of wider ACLs
-	ownGrants []Step // the grants that the author needs
-	rest      []Step // the other grants, then all removals, and last the risky changes of the cluster resource
+	denials   []Step // step 1
+	closing   []Step // step 2
+	ownGrants []Step // step 3
+	rest      []Step // steps 4 to 8
 }
 
 // order returns the steps that add and remove these ACLs. ownGrants are the new grants that the author needs for the rest of the run.
 func (s accessState) order(toAdd, toRemove, ownGrants []admin.ACL) aclOrder {
-	// The ACLs of the cluster resource decide who may change ACLs. Changes to them that could lock out the author are
-	// therefore the last two steps: addLast and removeLast. But if the author needs a new grant on the cluster for the rest of the
-	// run, addLast stays empty, and the cluster's new ACLs are added together with all others.
-	addEarly := toAdd
-	var addLast []admin.ACL
+	finalACLs := slices.Concat(withoutACLs(s.present, toRemove), toAdd)
+
+	// Set aside the changes of the cluster resource for step 8. Its new ACLs cannot wait if the author needs one of them.
+	var addToCluster []admin.ACL
 	if s.mayLockOut(toAdd) && !slices.ContainsFunc(ownGrants, isOfCluster) {
-		addEarly = lists.WithoutFunc(toAdd, isOfCluster)
-		addLast = lists.Filter(toAdd, isOfCluster)
+		addToCluster = lists.Filter(toAdd, isOfCluster)
+		toAdd = lists.WithoutFunc(toAdd, isOfCluster)
 	}
-	removeEarly := lists.WithoutFunc(toRemove, isOfCluster)
-	removeLast := lists.Filter(toRemove, isOfCluster)
+	removeFromCluster := lists.Filter(toRemove, isOfCluster)
+	toRemove = lists.WithoutFunc(toRemove, isOfCluster)
 
-	adding := s.orderAddition(s.present, addEarly)
-	final := slices.Concat(withoutACLs(s.present, toRemove), toAdd) // the ACLs after the whole run
-	// final already reflects addLast and removeLast. That does not affect removeEarly, which has no ACL of the cluster resource.
-	removing := s.orderRemoval(final, removeEarly)
-
+	adding := s.orderAddition(s.present, toAdd)
+	removing := s.orderRemoval(finalACLs, toRemove)
 	grantsForAuthor, otherGrants := splitACLs(adding.grants, ownGrants)
-	o := aclOrder{
-		denials:   withoutEmpty(Step{AddACLs: adding.denials}),
-		ownGrants: withoutEmpty(Step{AddACLs: grantsForAuthor}),
+
+	// Steps 1 to 3.
+	var o aclOrder
+	o.denials = withoutEmpty(Step{AddACLs: adding.denials})
+	for _, acls := range adding.closing {
+		o.closing = append(o.closing, Step{AddACLs: acls})
 	}
-	for _, level := range adding.closing {
-		o.closing = append(o.closing, Step{AddACLs: level})
-	}
-	// The addition ends with two steps: add the grants, and remove its copies. The removal begins with two steps: add its copies, and
-	// remove the old grants. These four steps are merged into one that adds and one that removes.
+	o.ownGrants = withoutEmpty(Step{AddACLs: grantsForAuthor})
+
+	// Steps 4 and 5 also add the temporary copies for step 6, and remove those from step 2. That changes no permission, because the
+	// originals of all copies exist at this point.
 	rest := []Step{
 		{AddACLs: slices.Concat(otherGrants, removing.copiesToAdd)},
 		{RemoveACLs: slices.Concat(removing.grants, adding.copiesToRemove)},
 	}
-	for _, level := range removing.opening {
-		rest = append(rest, Step{RemoveACLs: level})
+	// Steps 6 to 8.
+	for _, acls := range removing.opening {
+		rest = append(rest, Step{RemoveACLs: acls})
 	}
-	rest = append(rest, Step{RemoveACLs: removing.denials}, Step{AddACLs: addLast}, Step{RemoveACLs: removeLast})
+	rest = append(rest, Step{RemoveACLs: removing.denials})
+	rest = append(rest, Step{AddACLs: addToCluster}, Step{RemoveACLs: removeFromCluster})
 	o.rest = withoutEmpty(rest...)
 	return o
 }

@@ -30,7 +30,7 @@ func (p *Plan) OwnGrants() []admin.ACL {
 		for _, pattern := range append(slices.Collect(widerPatterns(r.resource)), r.resource) {
 			for _, a := range grants[pattern] {
 				b := a.Binding() // the same ACL in parsed form
-				if s.countsForAuthor(a, r) && acl.SetOf(b.Operation).Has(r.operation) {
+				if s.mayAddFirst(a, r) && acl.SetOf(b.Operation).Has(r.operation) {
 					isOwnGrant[b] = true
 				}
 			}
@@ -39,14 +39,17 @@ func (p *Plan) OwnGrants() []admin.ACL {
 	return lists.Filter(p.AddACLs, func(a admin.ACL) bool { return isOwnGrant[a.Binding()] })
 }
 
-// countsForAuthor reports whether a grant of the right r is taken to be for the author.
-func (s accessState) countsForAuthor(grant admin.ACL, r right) bool {
+// mayAddFirst reports whether a grant of the right r may be added before the other changes. That is meant only for grants to the author.
+func (s accessState) mayAddFirst(grant admin.ACL, r right) bool {
 	if grant.Binding().Principal == acl.Everyone || grant.Principal == s.Author.Principal {
 		return true
 	}
-	// If the brokers have not said who the author is, a named user may be the author or an application. With an early grant, an
-	// application could create a topic before the plan does. Only the Read for a share group's start offsets is safe to grant early.
-	return !s.HasPolicyAndAuthor && r.isForStartOffsets
+	if s.HasPolicyAndAuthor { // the author is known, so the grant is for somebody else
+		return false
+	}
+	// The author is unknown, so the grant may be for an application, which could then create a topic before the plan does.
+	// Only the Read for a share group's start offsets is safe to add first.
+	return r.isForStartOffsets
 }
 
 // removesRights reports whether the author would lose one of the given rights through the ACLs that the steps add. A Deny ACL can

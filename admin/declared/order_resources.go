@@ -9,15 +9,14 @@ import (
 // This file orders the changes of topics and queues (share groups). Two kinds of topics depend on others:
 //
 //   - A relay topic copies its records to other topics, its targets.
-//   - A colocated topic is created with the leaders of another topic, its model (NewTopic.LeadersOf). A queue can give one topic
-//     priority over another only if they have the same leaders.
+//   - A colocated topic is created with the leaders of another topic, its model (NewTopic.LeadersOf).
 
 // resourceSteps orders the changes of topics, queues and quotas.
 func (p *Plan) resourceSteps() []Step {
 	// The steps, in the order in which they are taken.
 	var (
 		independent    Step // topics without dependencies; settings of ordinary topics and streams groups
-		colocatedEarly Step // colocated topics that the queues' settings need
+		colocatedEarly Step // colocated dead letter topics
 		queues         Step // the settings of queues, which need their dead letter topics
 		// Added partitions, and the new topics that queues read. Workers begin to read them at once, so the queues must have
 		// their settings by then.
@@ -28,17 +27,18 @@ func (p *Plan) resourceSteps() []Step {
 		relays Step
 		starts Step // the queues' start offsets, once all partitions exist
 	)
-	neededByQueues, readByQueues := p.topicsOfQueues()
+	// beforeQueues has the dead letter topics and their models. They must exist before the step queues, even if a queue reads them.
+	beforeQueues, readByQueues := p.topicsOfQueues()
 	for _, t := range p.NewTopics {
 		step := &independent
 		switch {
 		case t.Relay:
 			step = &relays
-		case t.LeadersOf != "" && neededByQueues[t.Name]:
+		case t.LeadersOf != "" && beforeQueues[t.Name]:
 			step = &colocatedEarly
 		case t.LeadersOf != "":
 			step = &colocatedLate
-		case readByQueues[t.Name] && !neededByQueues[t.Name]: // a dead letter topic comes before the queues, even if one reads it
+		case readByQueues[t.Name] && !beforeQueues[t.Name]:
 			step = &growth
 		}
 		step.NewTopics = append(step.NewTopics, t)
@@ -73,22 +73,22 @@ func (p *Plan) resourceSteps() []Step {
 
 func withoutEmpty(steps ...Step) []Step { return slices.DeleteFunc(steps, Step.isEmpty) }
 
-// topicsOfQueues returns two sets of topics for the queues that change. neededByQueues has the topics that must exist before the
+// topicsOfQueues returns two sets of topics for the queues that change. beforeQueues has the topics that must exist before the
 // queues get their settings: the dead letter topics and their models.
-func (p *Plan) topicsOfQueues() (neededByQueues, readByQueues map[string]bool) {
-	neededByQueues = map[string]bool{}
+func (p *Plan) topicsOfQueues() (beforeQueues, readByQueues map[string]bool) {
+	beforeQueues = map[string]bool{}
 	readByQueues = map[string]bool{}
 	for _, change := range p.Queues {
 		q := p.file.queues[change.Name]
-		neededByQueues[q.letterTopic()] = true
+		beforeQueues[q.deadLetterTopic()] = true
 		for _, topic := range q.topics {
 			readByQueues[topic] = true
 		}
 	}
 	for _, t := range p.NewTopics {
-		if neededByQueues[t.Name] {
-			neededByQueues[t.LeadersOf] = true
+		if beforeQueues[t.Name] {
+			beforeQueues[t.LeadersOf] = true
 		}
 	}
-	return neededByQueues, readByQueues
+	return beforeQueues, readByQueues
 }

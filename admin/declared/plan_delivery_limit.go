@@ -6,17 +6,21 @@ import (
 )
 
 // This file plans the delivery limit of a queue (a share group). The queue's waits are the pauses between the deliveries of a record
-// that fails. Three waits need a limit of four, so the plan may have to raise the limit.
+// that fails. Three waits need a limit of four. The first case that applies gives the limit:
+//
+//  1. The user's file states a limit: that limit.
+//  2. The queue already runs with the file's waits and the brokers' default limit: that default, as with the queue commands.
+//  3. The brokers' default is high enough for the waits: that default.
+//  4. Otherwise: the default, raised to what the waits need, as far as the brokers allow.
 //
 // q is the queue's entry in the user's file, and present is its state in the cluster.
 
-// wantedLimit returns the delivery limit that the queue is to have. That is the stated limit, or else the brokers' default. If the
-// default is too low for the queue's waits, the plan raises it as far as the brokers allow, and isRaised is true.
+// wantedLimit returns the delivery limit that the queue is to have. isRaised is true if the plan has raised it (case 4).
 func (q queue) wantedLimit(present presentQueue) (limit queues.Limit, isRaised bool) {
 	unraised, needsRaise := q.unraisedLimit(present)
 	switch {
-	case present.probed != nil: // the brokers were asked before the planning
-		limit = present.probed.limit // the same as unraised, or else the raised limit that the brokers accept
+	case present.probed != nil: // the limit was worked out before the planning, when the brokers could be asked what they allow
+		limit = present.probed.limit
 	case needsRaise:
 		limit = q.guessRaise(unraised, present)
 	default:
@@ -25,19 +29,18 @@ func (q queue) wantedLimit(present presentQueue) (limit queues.Limit, isRaised b
 	return limit, limit.Deliveries > unraised.Deliveries
 }
 
-// unraisedLimit returns the stated delivery limit, or else the brokers' default. needsRaise is true if that default is too low for
-// the queue's waits. The exception is an existing queue that has no limit of its own and keeps its waits: the plan leaves its limit
-// alone, as the queue commands do.
+// unraisedLimit returns the file's limit, or else the brokers' default. needsRaise is true in case 4.
 func (q queue) unraisedLimit(present presentQueue) (limit queues.Limit, needsRaise bool) {
 	if stated, isStated := q.stated[groupconfig.DeliveryLimit]; isStated {
 		return queues.NewLimit(q.waits(), stated), false
 	}
-	current := present.config[groupconfig.DeliveryLimit]
-	limit = queues.NewLimit(q.waits(), defaultOf(current))
-	if !isOwn(current) && q.keepsWaits(present) {
-		return limit, false
+	setting := present.config[groupconfig.DeliveryLimit]
+	defaultLimit := queues.NewLimit(q.waits(), defaultOf(setting))
+	runsWithDefault := !isOwn(setting)
+	if runsWithDefault && q.keepsRetryWaits(present) {
+		return defaultLimit, false
 	}
-	return limit, limit.IsTooLow()
+	return defaultLimit, defaultLimit.IsTooLow()
 }
 
 // guessRaise raises the default delivery limit to what the waits need, when the brokers could not be asked for their maximum.
@@ -46,14 +49,15 @@ func (q queue) unraisedLimit(present presentQueue) (limit queues.Limit, needsRai
 // earlier run has then probably found that the brokers allow no more than 10. So the queue keeps that limit.
 func (q queue) guessRaise(defaultLimit queues.Limit, present presentQueue) queues.Limit {
 	current := queues.NewLimit(q.waits(), present.config.Text(groupconfig.DeliveryLimit))
-	if q.keepsWaits(present) && current.Deliveries > defaultLimit.Deliveries && current.IsTooLow() {
+	if q.keepsRetryWaits(present) && current.Deliveries > defaultLimit.Deliveries && current.IsTooLow() {
 		return current
 	}
 	// RaisedTo also notes the old limit from present.config, so that the warning can name it.
 	return defaultLimit.RaisedTo(defaultLimit.Needed(), present.config)
 }
 
-// keepsWaits reports whether the queue exists, and already has the file's waits between retries.
-func (q queue) keepsWaits(present presentQueue) bool {
-	return present.kind != "" && hasValue(present.config[groupconfig.RetryBackoff], q.waits())
+// keepsRetryWaits reports whether the queue exists, and already has the file's waits between retries.
+func (q queue) keepsRetryWaits(present presentQueue) bool {
+	exists := present.kind != ""
+	return exists && hasValue(present.config[groupconfig.RetryBackoff], q.waits())
 }

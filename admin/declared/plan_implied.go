@@ -29,7 +29,7 @@ func (p *planner) impliedTopics() map[string][]string {
 		}
 	}
 	for _, q := range sorted(p.file.queues) {
-		sources[q.letterTopic()] = append(sources[q.letterTopic()], q.topics...)
+		sources[q.deadLetterTopic()] = append(sources[q.deadLetterTopic()], q.topics...)
 	}
 	delete(sources, "") // an empty setting implies no topic
 	return sources
@@ -47,7 +47,7 @@ func (p *planner) wantedTopics() map[string]topic {
 	// turns that setting off, its value wins here, and checkLetterTopic refuses the plan. An existing topic that the file does not
 	// declare gets an entry with just this setting. It keeps its other settings: the plan deletes only those of declared topics.
 	for _, q := range p.file.queues {
-		if name := q.letterTopic(); name != "" {
+		if name := q.deadLetterTopic(); name != "" {
 			t := wanted[name]
 			t.config = merged(map[string]string{groupconfig.TopicEnable: "true"}, t.config)
 			wanted[name] = t
@@ -56,35 +56,35 @@ func (p *planner) wantedTopics() map[string]topic {
 	return wanted
 }
 
-// newImpliedTopic returns the definition of an implied topic that does not exist. It gets the highest number of replicas among its
-// sources, and the safest of their values for each durability setting, such as min.insync.replicas.
-func (p *planner) newImpliedTopic(name string, sources []string) topic {
-	safest := copytopic.Strongest(p.plannedDurability(sources), sources)
-	hasReplicaCount := func(source string) bool { return p.exists(source) || p.file.topics[source].replicas > 0 }
-	if slices.ContainsFunc(sources, hasReplicaCount) {
-		return topic{replicas: safest.Replicas, config: settingsLike(name, safest)}
-	}
-	// All sources are new, and get the brokers' default number of replicas. So does the implied topic.
-	isOfRelay := len(sources) > 0 && relayconfig.Enabled(p.file.topics[sources[0]].config) // see impliedTopics for the order
-	if isOfRelay {
-		// safest.Replicas is the brokers' default here, and settingsLike would lower min.insync.replicas to that number. The
-		// "gracchus relay" commands do not know the default when they create such a topic, so they lower nothing. Hide the number,
-		// so that the plan gives the topic the same settings as they do.
-		safest.Replicas = unknownReplicas
-	}
-	return topic{config: settingsLike(name, safest)}
-}
-
 const unknownReplicas = 0
 
-// settingsLike returns the settings that make a new topic as durable as source. It lowers min.insync.replicas to source's number
-// of replicas, if that is known.
-func settingsLike(name string, source copytopic.Topic) map[string]string {
+// inheritedSettings returns the settings that make a new topic as durable as source. It lowers min.insync.replicas to the new topic's
+// number of replicas, unless that is unknownReplicas.
+func inheritedSettings(name string, source copytopic.Topic, replicas int) map[string]string {
+	source.Replicas = replicas
 	return newtopic.AsSafeAs(name, source, newtopic.DefaultSize).Settings
 }
 
-// plannedDurability returns the replicas and the durability settings that the named topics will have after the plan.
-func (p *planner) plannedDurability(names []string) map[string]copytopic.Topic {
+// newImpliedTopic returns the definition of an implied topic that does not exist. It gets the highest number of replicas among its
+// sources, and the safest of their values for each durability setting, such as min.insync.replicas.
+func (p *planner) newImpliedTopic(name string, sources []string) topic {
+	safest := copytopic.Strongest(p.plannedDurability(sources, nil), sources)
+	hasReplicaCount := func(source string) bool { return p.exists(source) || p.file.topics[source].replicas > 0 }
+	if slices.ContainsFunc(sources, hasReplicaCount) {
+		return topic{replicas: safest.Replicas, config: inheritedSettings(name, safest, safest.Replicas)}
+	}
+	// All sources are new, and get the brokers' default number of replicas. So does the implied topic.
+	isOfRelay := len(sources) > 0 && relayconfig.Enabled(p.file.topics[sources[0]].config) // relay topics come first in sources
+	if isOfRelay {
+		// Give the topic the same settings as "gracchus relay" would. That command does not know the default number of replicas.
+		return topic{config: inheritedSettings(name, safest, unknownReplicas)}
+	}
+	return topic{config: inheritedSettings(name, safest, safest.Replicas)}
+}
+
+// plannedDurability returns the replicas and the durability settings that the named topics will have after the plan. A new topic that
+// the file only implies is looked up in definitions, which may be nil. If it is not there, it has the brokers' defaults.
+func (p *planner) plannedDurability(names []string, definitions map[string]topic) map[string]copytopic.Topic {
 	brokerDefaults := map[string]string{} // as far as the existing topics show them
 	for _, name := range names {
 		maps.Copy(brokerDefaults, durabilityDefaults(p.cluster.topics[name]))
@@ -97,9 +97,7 @@ func (p *planner) plannedDurability(names []string) map[string]copytopic.Topic {
 		case exists && !declared: // it keeps its settings
 			t.config = ownValues(present.config)
 		case !exists && !declared:
-			// This is a new implied topic. The checks of queues and relay topics find its definition in p.wanted. newImpliedTopic
-			// runs before p.wanted is set, so it gets an empty t, and thus the defaults below.
-			t = p.wanted[name]
+			t = definitions[name]
 		}
 		// These values apply where t sets none.
 		var defaults map[string]string

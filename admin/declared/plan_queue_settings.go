@@ -20,7 +20,7 @@ func (p *planner) queueSettings(name string, q queue) Settings {
 		wanted[groupconfig.DeliveryLimit] = limit.Setting().Value
 	}
 	p.Warnings = append(p.Warnings, limit.Warnings(name)...)
-	if present.probed != nil {
+	if present.probed != nil { // the brokers were asked which implied values they accept
 		p.Warnings = append(p.Warnings, present.probed.warnings...)
 	}
 	changes := compare(present.config, wanted, isQueueSetting)
@@ -46,7 +46,7 @@ func (q queue) wantedSettings(present presentQueue) map[string]string {
 	return wanted
 }
 
-// isNeedless reports whether the plan leaves out a change that would only store a value which applies already.
+// isNeedless reports whether the plan leaves out a change. Only a change that has no effect on the queue can be needless.
 func (q queue) isNeedless(s SettingChange, present presentQueue, limit queues.Limit) bool {
 	if s.Before != nil { // the change replaces or deletes a value of the queue's own
 		return false
@@ -54,11 +54,11 @@ func (q queue) isNeedless(s SettingChange, present presentQueue, limit queues.Li
 	if groupconfig.TurnsOff(s.Name, *s.After) { // the value turns off a feature that is off by default
 		return true
 	}
-	if !hasValue(present.config[s.Name], *s.After) {
+	if !hasValue(present.config[s.Name], *s.After) { // the value differs from the brokers' default
 		return false
 	}
-	// The change would only turn the brokers' default into a value of the queue's own. But the file may have been written by
-	// Export, which states some of the brokers' defaults. Applying such a file to the cluster that it came from must change nothing.
+	// The change stores the brokers' default as the queue's own value. It is normally kept, because it pins the value. The exception
+	// is a default that Export writes into its files: applying such a file to the cluster that it came from must change nothing.
 	return q.isStatedByExport(s.Name, present, limit)
 }
 
@@ -67,8 +67,10 @@ func (q queue) isNeedless(s SettingChange, present presentQueue, limit queues.Li
 //
 //   - The setting has an implied value. A queue with the brokers' short lock would get the long, implied lock.
 //   - The delivery limit is too low for the retries. A queue with 7 retry waits and the default limit of 5 would get the limit 8.
+//     This counts only if the file has the queue's present retry waits, as an exported file does.
 func (q queue) isStatedByExport(setting string, present presentQueue, limit queues.Limit) bool {
-	hasImpliedValue := queues.Defaults(q.letterTopic())[setting] != ""
-	preventsRaise := setting == groupconfig.DeliveryLimit && limit.IsTooLow() && q.keepsWaits(present)
+	impliedValues := queues.Defaults(q.deadLetterTopic())
+	hasImpliedValue := impliedValues[setting] != ""
+	preventsRaise := setting == groupconfig.DeliveryLimit && limit.IsTooLow() && q.keepsRetryWaits(present)
 	return hasImpliedValue || preventsRaise
 }

@@ -61,28 +61,29 @@ func (p *planner) planQueue(name string, q queue) {
 
 // checkLetterTopic refuses a dead letter topic that cannot work.
 func (p *planner) checkLetterTopic(name string, q queue) {
-	letterTopic := q.letterTopic()
-	if letterTopic == "" {
+	deadLetterTopic := q.deadLetterTopic()
+	if deadLetterTopic == "" {
 		return
 	}
-	p.checkReference(q.line, "queue "+name, letterTopic)
+	p.checkReference(q.line, "queue "+name, deadLetterTopic)
 	if err := q.asPlanned(name).CheckLetterTopic(); err != nil {
 		p.refuse(q.line, "%w", err)
 	}
 	// p.wanted has TopicEnable=true for each dead letter topic, unless the file itself gives the topic another value.
-	if t := p.wanted[letterTopic]; !groupconfig.TakesDeadLetters(t.config) {
-		p.refuse(t.line, "topic %s must take the dead letters of queue %s; remove its %s", letterTopic, name, groupconfig.TopicEnable)
+	if t := p.wanted[deadLetterTopic]; !groupconfig.TakesDeadLetters(t.config) {
+		p.refuse(t.line, "topic %s must take the dead letters of queue %s; remove its %s",
+			deadLetterTopic, name, groupconfig.TopicEnable)
 	}
 }
 
 // redirectsLetters reports whether the file changes the flow of a queue's dead letters. It does if the queue gets another dead letter
 // topic. It also does if the queue reads a further topic, whose records can then become its dead letters.
 func (q queue) redirectsLetters(present presentQueue) bool {
-	if q.letterTopic() == "" {
+	if q.deadLetterTopic() == "" {
 		return false
 	}
 	addsTopics := len(without(q.topics, present.topics)) > 0
-	return addsTopics || !hasValue(present.config[groupconfig.DeadLetterTopic], q.letterTopic())
+	return addsTopics || !hasValue(present.config[groupconfig.DeadLetterTopic], q.deadLetterTopic())
 }
 
 // reviewQueue adds the same warnings that the queue commands give for such a change.
@@ -98,7 +99,7 @@ func (p *planner) reviewQueue(q queue, change QueueChange) {
 		p.Warnings = append(p.Warnings, planned.LeaderWarnings(p.leaders(q.topics))...)
 	}
 	if q.redirectsLetters(present) {
-		durability := p.plannedDurability(append(slices.Clip(q.topics), planned.LetterTopic))
+		durability := p.plannedDurability(append(slices.Clip(q.topics), planned.LetterTopic), p.wanted)
 		p.Warnings = append(p.Warnings, planned.SafetyWarnings(durability)...)
 	}
 	if change.New && q.settings().Paused {
@@ -114,7 +115,7 @@ func (q queue) asPlanned(name string) queues.Queue {
 		Name:        name,
 		Topics:      q.topics,
 		Priority:    groupconfig.SplitList(q.statedOrImplied[groupconfig.TopicPriority]),
-		LetterTopic: q.letterTopic(),
+		LetterTopic: q.deadLetterTopic(),
 	}
 }
 

@@ -22,21 +22,22 @@ func (p *planner) planTopicChange(name string, t topic) {
 		PartitionsBefore: present.partitions,
 		Partitions:       max(t.partitions, present.partitions),
 	}
-	isLostRelay := present.restored.Waits(diagnose.LostRelay) // it was a relay topic, until a restore lost its relay settings
+	// An ordinary topic cannot become a relay topic, unless it was one until a restore from a backup lost its relay settings.
+	wasRelay := present.restored.Waits(diagnose.LostRelay)
 	switch {
 	case present.isRelay() && !change.Relay && declared:
 		p.refuse(t.line, "%s is a relay topic; move it to relays", name)
 		return
-	case change.Relay && !present.isRelay() && !isLostRelay:
+	case change.Relay && !present.isRelay() && !wasRelay:
 		p.refuse(t.line, "topic %s exists, and is not a relay topic; choose another name", name)
 		return
 	}
 	p.checkSize(name, t, present)
-	// A setting that the file lacks is usually deleted. It stays if the file only implies the topic. It also stays if a mirror copies
-	// the topic from another cluster (follows), because the settings then come from that cluster.
-	follows := mirrorconfig.State(present.config.Text(mirrorconfig.TopicState)).IsCopy()
-	deleteIfUnwanted := func(setting string) bool { return declared && !follows && t.deletesIfOmitted(setting) }
-	change.Settings = compare(present.config, t.config, deleteIfUnwanted)
+	// If the file manages a setting and leaves it out, the setting is deleted. The file manages no settings of a topic that it only
+	// implies. Nor does it if a mirror copies the topic, and its settings, from another cluster.
+	isMirrored := mirrorconfig.State(present.config.Text(mirrorconfig.TopicState)).IsCopy()
+	isManaged := func(setting string) bool { return declared && !isMirrored && t.managesSetting(setting) }
+	change.Settings = compare(present.config, t.config, isManaged)
 	state := admin.ConfigState{Values: present.config, Replicas: present.replicas, OnReplicas: present.onReplicas}
 	p.Warnings = append(p.Warnings, change.Settings.review(admin.TopicResource(name), state)...)
 	if len(change.Settings) > 0 || change.Partitions > present.partitions {
@@ -61,9 +62,9 @@ func (p *planner) checkSize(name string, t topic, present presentTopic) {
 	}
 }
 
-// deletesIfOmitted reports whether a setting is deleted if the topic's entry leaves it out. groupconfig.TopicEnable, which lets a
-// topic accept dead letters, is never deleted, because a queue in another file may need it.
-func (t topic) deletesIfOmitted(setting string) bool {
+// managesSetting reports whether a setting is deleted if the topic's entry leaves it out. That holds for all that a file may declare,
+// except groupconfig.TopicEnable. That setting lets a topic accept dead letters, and a queue in another file may need it.
+func (t topic) managesSetting(setting string) bool {
 	return isDeclarable(setting, relayconfig.Enabled(t.config)) && setting != groupconfig.TopicEnable
 }
 

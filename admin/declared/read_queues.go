@@ -24,32 +24,28 @@ type probedQueue struct {
 }
 
 // probeQueues probes each queue of the file, and stores the results in c.queues. It sends no request for a queue that already
-// matches the file.
-//
-// A queue can read the dead letter topic of another queue, so dead letters can come back to the queue that gave them up. The file
-// can create such a cycle by giving a queue another dead letter topic, or a further topic to read. If the file does either,
-// probeQueues also reads c.visibleQueues, so that the plan can warn of a cycle.
+// matches the file. If the plan must look for cycles of dead letters, probeQueues also reads c.visibleQueues.
 func (c *Cluster) probeQueues(ctx context.Context, client *kgo.Client, f *File) error {
 	names := slices.Sorted(maps.Keys(f.queues))
 	if len(names) == 0 {
 		return nil
 	}
-	groupSettings, err := admin.OpenGroupSettings(ctx, client, names[0]) // for all queues: the loop below replaces the name
+	// Opening chooses the broker to ask. One choice serves all queues, so any name will do.
+	groupSettings, err := admin.OpenGroupSettings(ctx, client, names[0])
 	if err != nil {
 		return err
 	}
 	accepted := map[admin.Property]bool{} // shared by all queues, so that an accepted value needs no second request
-	lettersMayCycle := false
 	for chunk := range progress.Chunks(ctx, "checking queues", names, probesPerStep) {
 		for _, name := range chunk {
 			q, present := f.queues[name], c.queues[name]
 			groupSettings.Group = name
-			present.probed = q.probe(ctx, queues.Prober{Group: groupSettings, Present: present.config, Accepted: accepted}, present)
+			prober := queues.Prober{Group: groupSettings, Present: present.config, Accepted: accepted}
+			present.probed = q.probe(ctx, prober, present)
 			c.queues[name] = present
-			lettersMayCycle = lettersMayCycle || q.redirectsLetters(present)
 		}
 	}
-	if lettersMayCycle {
+	if c.lettersMayCycle(f) {
 		c.visibleQueues = queues.Visible(ctx, client) // such a cycle can pass through queues that are not in the file
 	}
 	return nil
@@ -58,6 +54,17 @@ func (c *Cluster) probeQueues(ctx context.Context, client *kgo.Client, f *File) 
 // probesPerStep is how many queues are probed between two reports of progress. Each can need some requests.
 const probesPerStep = 20
 
+// lettersMayCycle reports whether the file could create a cycle of dead letters. A queue can read the dead letter topic of another
+// queue, so dead letters can come back to the queue that gave them up.
+func (c *Cluster) lettersMayCycle(f *File) bool {
+	for name, q := range f.queues {
+		if q.redirectsLetters(c.queues[name]) { // it gets another dead letter topic, or a further topic to read
+			return true
+		}
+	}
+	return false
+}
+
 // probe probes the implied settings of one queue. It returns nil if the brokers do not say which values they accept. It drops
 // their error, so that a user who may not change settings can still compare a file with the cluster.
 func (q queue) probe(ctx context.Context, prober queues.Prober, present presentQueue) *probedQueue {
@@ -65,7 +72,7 @@ func (q queue) probe(ctx context.Context, prober queues.Prober, present presentQ
 		_, isStated := q.stated[name]
 		return !isStated
 	}
-	implied, warnings, err := prober.Defaults(ctx, q.letterTopic(), isUnstated)
+	implied, warnings, err := prober.Defaults(ctx, q.deadLetterTopic(), isUnstated)
 	if err != nil {
 		return nil
 	}

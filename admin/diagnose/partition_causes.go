@@ -4,10 +4,16 @@ import (
 	"fmt"
 )
 
+// This file turns the cause of unhealthy partitions into a Problem. Problem.What tells the user what is wrong, and Problem.Do what to
+// do. Problem.advice has the same step as Do in a form that code can read. That lets "gracchus doctor" correct the text:
+// "Start broker 3" is wrong if another check shows that broker 3 runs but cannot be reached.
+
 // partitionCause is why partitions have a problem, and the brokers that are the reason.
 type partitionCause struct {
-	kind    partitionKind
-	brokers brokerList // a string of ids, so that a cause can be a map key; %v prints it as "broker 1" or "brokers 2, 3"
+	kind partitionKind
+	// brokers is a string of ids, so that a cause can be a map key. %v prints it as "broker 1" or "brokers 2, 3".
+	// brokers.either("is", "are") chooses the first text for one broker, and the second for several.
+	brokers brokerList
 }
 
 type partitionKind int
@@ -87,11 +93,7 @@ func (c partitionCause) describe(n int) Problem {
 const ifDiskIsLost = " Only if its disk is lost, use an empty one: the replicas then compare their logs. " +
 	"If that is impossible, run gracchus topic elect --unclean TOPIC."
 
-// describeOffline returns the problem of n partitions that have no leader. b.either chooses its first text for one broker, and its
-// second for several.
-//
-// Do is a text for the user. The field advice has the same step in a form that code can read. That lets "gracchus doctor" correct
-// the text: "Start broker 3" is wrong if another check shows that broker 3 runs but cannot be reached.
+// describeOffline returns the problem of n partitions that have no leader.
 func (c partitionCause) describeOffline(n int) Problem {
 	b := c.brokers
 	switch c.kind {

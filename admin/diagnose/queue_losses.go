@@ -43,7 +43,8 @@ func (p *QueuePartition) Deleted() int64 {
 func (p *QueuePartition) Remaining() int64 { return max(p.Lag-p.Deleted(), 0) }
 
 // CountDeletedAsLost moves the ready records that the log has deleted from the lag to the losses. The leader itself does that
-// only when a worker fetches, so its report may still count them as ready.
+// only when a worker fetches, so its report may still count them as ready. Call it after reading the partition, before the checks.
+// Deleted then no longer includes the moved records.
 func (p *QueuePartition) CountDeletedAsLost(now time.Time) {
 	r := p.Report
 	if r == nil {
@@ -60,8 +61,9 @@ func (p *QueuePartition) CountDeletedAsLost(now time.Time) {
 	}
 }
 
-// recentLosses returns how many records the queue has lost recently: those in r.Lost, and the deleted ones that are still in the
-// lag. Deleted records that a worker holds do not count, because the worker can still finish them.
+// recentLosses returns how many records the queue has lost recently: those in Report.Lost, and the deleted ones that
+// CountDeletedAsLost has left in the lag. Of the latter, the waiting records are lost too. The unacknowledged ones are not,
+// because their workers can still finish them.
 func (p *QueuePartition) recentLosses(now time.Time) int64 {
 	r := p.Report
 	if r == nil {
@@ -69,7 +71,7 @@ func (p *QueuePartition) recentLosses(now time.Time) int64 {
 	}
 	n := max(p.Deleted()-r.Unacknowledged, 0)
 	if now.Sub(time.UnixMilli(r.LastLossMS)) < lossesCountFor {
-		n += r.Lost // the losses that the leader has noticed already; they are no longer in the lag
+		n += r.Lost // these are no longer in the lag, so none counts twice
 	}
 	return n
 }

@@ -160,13 +160,14 @@ func WeakTopics(t *RelayTopic) (problems []Problem) {
 	return problems
 }
 
-// blockedTargets returns a problem for each topic that does not take its copies.
+// blockedTargets returns a problem for each topic that does not take its copies. Each partition of the relay topic lists in Blocked
+// the target partitions for which its copies wait, with the longest wait first.
 func blockedTargets(t *RelayTopic) (problems []Problem) {
 	type target struct {
 		first      relaystatus.Blocked // the first of its blocked partitions that was found; the problem quotes its error
 		copies     int64
-		overdueMS  int64 // the longest time for which one of its partitions has been blocked
-		partitions []string
+		blockedMS  int64 // the longest time for which one of its partitions has been blocked
+		partitions []string // the names of its blocked partitions
 	}
 	var targets []*target
 	byName := map[string]*target{}
@@ -181,11 +182,7 @@ func blockedTargets(t *RelayTopic) (problems []Problem) {
 				byName[b.Topic] = one
 				targets = append(targets, one)
 			}
-			// Estimate how long b has been blocked. This host's clock may differ from the leader's, so use only the leader's times.
-			// Blocked[0] became blocked first. It has waited for at most p.OverdueMS, the longest wait of anything in the partition.
-			// b became blocked afterFirstMS later, so its wait is shorter by that much.
-			afterFirstMS := b.SinceMS - p.Blocked[0].SinceMS
-			one.overdueMS = max(one.overdueMS, p.OverdueMS-afterFirstMS)
+			one.blockedMS = max(one.blockedMS, blockedForMS(p, b))
 			one.copies += b.Copies
 			one.partitions = append(one.partitions, BlockedName(b))
 		}
@@ -200,12 +197,21 @@ func blockedTargets(t *RelayTopic) (problems []Problem) {
 			Do: "Remove the cause that the error names, such as a missing leader or a setting that refuses the records; " +
 				"the copies wait and then follow.",
 		}.affecting(names)
-		if one.overdueMS >= blockedFailure.Milliseconds() {
+		if one.blockedMS >= blockedFailure.Milliseconds() {
 			p.Level = Failure
 		}
 		problems = append(problems, p)
 	}
 	return problems
+}
+
+// blockedForMS estimates how long a target partition has blocked the copies of a relay partition. It uses only the times of the
+// relay partition's leader, because this host's clock may differ.
+func blockedForMS(relay RelayPartition, target relaystatus.Blocked) int64 {
+	// Blocked[0] has waited for at most OverdueMS, the longest wait of anything in the relay partition. A target that became
+	// blocked later has waited that much less.
+	laterByMS := target.SinceMS - relay.Blocked[0].SinceMS
+	return relay.OverdueMS - laterByMS
 }
 
 // lateRecords finds checks that nobody answers, and timers that are late although no target blocks.

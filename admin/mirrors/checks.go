@@ -35,6 +35,9 @@ func (m *Mirror) NotFollowingExcept(except ...mirrorstatus.State) (all Obstacles
 	return all
 }
 
+// notFollowing returns everything that should follow the source, but does not.
+func (m *Mirror) notFollowing() Obstacles { return m.NotFollowingExcept() }
+
 // copyObstacles is NotFollowingExcept without the skipped topics, which are not meant to be copied.
 func (m *Mirror) copyObstacles() Obstacles { return m.NotFollowingExcept(mirrorstatus.Skipped) }
 

@@ -38,33 +38,34 @@ func (c *Command) findWithRetries(ctx context.Context) (m *Mirror, err error) {
 	return m, err
 }
 
-// await waits until the function obstacles finds nothing to wait for in any of the topics. It gives up if the number of obstacles
+// await waits until none of the topics has an obstacle, which is a reason to keep waiting. It gives up if the number of obstacles
 // has not fallen for c.Patience. It returns the description of the mirror, with only these topics.
-func (c *Command) await(ctx context.Context, topics []string, obstacles func(Topic) Obstacles) (m *Mirror, err error) {
+func (c *Command) await(ctx context.Context, topics []string, obstaclesOf func(Topic) Obstacles) (m *Mirror, err error) {
 	err = pollWhileProgress(ctx, c.Patience, func() (err error) {
 		m, err = Find(ctx, c.Client, c.Mirror)
 		if err != nil {
 			return err
 		}
+		m.keepOnly(topics)
 		var waiting Obstacles
-		for _, t := range m.only(topics).Topics {
-			waiting = append(waiting, obstacles(t)...)
+		for _, t := range m.Topics {
+			waiting = append(waiting, obstaclesOf(t)...)
 		}
 		return waiting.Err()
 	})
 	return m, err
 }
 
-// matching removes from m the topics that do not match the pattern, and returns m. A nil pattern matches all topics.
-func (m *Mirror) matching(pattern *mirrorconfig.Pattern) *Mirror {
+// keepMatching removes from m the topics that do not match the pattern, and returns m. A nil pattern matches all topics.
+func (m *Mirror) keepMatching(pattern *mirrorconfig.Pattern) *Mirror {
 	if pattern == nil {
 		return m
 	}
 	return m.keep(pattern.Matches)
 }
 
-// only removes from m all topics but the given ones, and returns m.
-func (m *Mirror) only(topics []string) *Mirror {
+// keepOnly removes from m all topics but the given ones, and returns m.
+func (m *Mirror) keepOnly(topics []string) *Mirror {
 	wanted := map[string]bool{}
 	for _, name := range topics {
 		wanted[name] = true

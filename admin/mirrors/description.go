@@ -29,16 +29,7 @@ type Row struct {
 func (m *Mirror) Rows() (rows []Row) {
 	for _, t := range m.Topics {
 		for i, p := range t.Partitions {
-			sourceEnd, lag := p.SourceEnd, p.Lag()
-			switch {
-			case p.State == mirrorstatus.Promoted && i < len(t.SourceEnds):
-				sourceEnd = t.SourceEnds[i]
-				lag = lagAfterPromotion(p.Copied, sourceEnd)
-			case t.State == mirrorconfig.Fenced, t.State.IsDiscarding():
-				// A fenced topic refuses producers, because its clients move away to another cluster. A discarding topic is being
-				// truncated. Neither has a meaningful lag.
-				sourceEnd, lag = -1, -1
-			}
+			sourceEnd, lag := t.sourceEndAndLag(i)
 			seconds := p.LagMS / 1000
 			if !t.measuresLag() || p.State == mirrorstatus.Unknown {
 				seconds = -1
@@ -57,6 +48,22 @@ func (m *Mirror) Rows() (rows []Row) {
 		}
 	}
 	return rows
+}
+
+// sourceEndAndLag returns the source's end offset for partition i, and how many records this cluster lacks.
+func (t Topic) sourceEndAndLag(i int) (sourceEnd, lag int64) {
+	report := t.Partitions[i] // from the partition's leader
+	if report.State == mirrorstatus.Promoted && i < len(t.SourceEnds) {
+		// The leader no longer fetches from the source, so its report lacks the source's present end. t.SourceEnds has it.
+		copyEnd := report.Copied // the offset after the last copied record
+		return t.SourceEnds[i], lagAfterPromotion(copyEnd, t.SourceEnds[i])
+	}
+	// Two states of the whole topic have no meaningful lag. A fenced topic refuses producers, because its clients move away to
+	// another cluster. A discarding topic is being truncated.
+	if t.State == mirrorconfig.Fenced || t.State.IsDiscarding() {
+		return -1, -1
+	}
+	return report.SourceEnd, report.Lag()
 }
 
 // lagAfterPromotion returns how many offsets the source has got since the copy ended, including those that it has deleted again.
@@ -78,7 +85,7 @@ func (m *Mirror) Notes() []string {
 	inBothClusters := func(g mirrorstatus.Group) bool { return g.MembersAtSource && g.MembersHere }
 	return slices.Concat(
 		m.Errors,
-		m.NotFollowingExcept().Lines(), // what should follow the source but does not; no state is excepted
+		m.notFollowing().Lines(), // what should follow the source but does not
 		m.unfinishedPromotions().Lines(),
 		m.truncationObstacles().Lines(), // topics that are removing the records which the source lacks
 		m.DrillObstacles().Lines(),

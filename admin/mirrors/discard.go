@@ -74,7 +74,7 @@ func (c *Command) awaitTruncation(ctx context.Context, topics []string, state mi
 	if err != nil {
 		return nil, err
 	}
-	return m.only(m.Names(state)), nil
+	return m.keepOnly(m.Names(state)), nil
 }
 
 // resumeFrom lets the truncated topics follow again, and clears their stored forks. It changes only topics that are still in the
@@ -85,7 +85,7 @@ func (c *Command) resumeFrom(ctx context.Context, state mirrorconfig.State, topi
 		if err != nil {
 			return err
 		}
-		return alterTopics(ctx, c.Client, now.only(topics).Names(state, mirrorconfig.Following),
+		return alterTopics(ctx, c.Client, now.keepOnly(topics).Names(state, mirrorconfig.Following),
 			toState(mirrorconfig.Following), deletionOf(mirrorconfig.TopicForks))
 	})
 }

@@ -43,7 +43,7 @@ func (d *Drill) Find(ctx context.Context) (*Mirror, error) {
 		return nil, fmt.Errorf("a drill needs level %d of the feature %s, which is missing on %s; first finish the upgrade",
 			needed, feature.Mirror, diagnose.BrokerNames(older))
 	}
-	return m.matching(d.Topics), nil
+	return m.keepMatching(d.Topics), nil
 }
 
 // Begin sets the topics to DrillStarting, and waits until their leaders take writes. Meanwhile the leaders end the copy. The controller

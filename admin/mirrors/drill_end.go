@@ -35,7 +35,7 @@ func (d *Drill) End(ctx context.Context, topics []string) error {
 		if err != nil {
 			return err
 		}
-		stillInDrill := now.only(topics).NamesIf(mirrorconfig.State.InDrill)
+		stillInDrill := now.keepOnly(topics).NamesIf(mirrorconfig.State.InDrill)
 		return alterAllOrNone(ctx, d.Client, stillInDrill, toState(mirrorconfig.DrillEnding))
 	})
 	if err != nil {

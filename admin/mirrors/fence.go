@@ -18,23 +18,21 @@ import (
 // A mirror copies topics from a source cluster to this one. Such a topic has the state Following. A Switch promotes it: its
 // state becomes Stopping, and then Promoted, which means that producers can write to it here.
 
-// Fence makes topics of a mirror's source refuse producers, so that a promotion loses no record. A topic is called closed once all
-// brokers of the source obey its fence. Transactions that have begun can still end.
+// Fence makes topics of a mirror's source refuse producers, so that a promotion loses no record. Transactions that have begun can
+// still end.
 type Fence struct {
 	fenceKind                       // has the methods prepare, add, check, remove and fencedByTopic
 	OnSet     func(topics []string) // is called when all brokers obey the fence of these topics
 
 	lag       lagTracker      // tells whether the copy's lag is small enough to set the fence
-	closed    map[string]bool // the topics whose fence all brokers obey
+	obeyed    map[string]bool // the topics whose fence all brokers obey
 	addedByUs map[string]bool // true for the topics that had no fence before this Fence tried to set one
 }
 
 // obeyTimeout is how long Fence.set waits for the source's brokers to obey a new fence.
 const obeyTimeout = 5 * time.Second
 
-const notObeyed = "broker %d of the source does not obey the fence yet"
-
-// fenceKind is how a source closes a topic: by a topic setting (stateFence), or, if the source lacks that, by ACLs (aclFence).
+// fenceKind is how a source fences a topic: by a topic setting (stateFence), or, if the source lacks that, by ACLs (aclFence).
 type fenceKind interface {
 	// prepare returns an error if the topics cannot get a fence.
 	prepare(ctx context.Context, topics []string) (preparation, error)
@@ -48,13 +46,16 @@ type fenceKind interface {
 	Removal() string
 }
 
+// notObeyed is the format with which fenceKind.check names a broker.
+const notObeyed = "broker %d of the source does not obey the fence yet"
+
 // preparation is the result of fenceKind.prepare.
 type preparation struct {
 	alreadyFenced map[string]bool // by topic
 	warnings      []string        // about the limits of this kind of fence
 }
 
-// NewFence checks that source is a client of the mirror's source, and that it can close the mirror's topics. It changes
+// NewFence checks that source is a client of the mirror's source, and that it can fence the mirror's topics. It changes
 // nothing.
 func NewFence(ctx context.Context, source *kgo.Client, m *Mirror) (_ *Fence, warnings []string, _ error) {
 	metadata, err := admin.Brokers(ctx, source)
@@ -74,24 +75,24 @@ func NewFence(ctx context.Context, source *kgo.Client, m *Mirror) (_ *Fence, war
 		fenceKind: aclFence{source},
 		OnSet:     func([]string) {},
 		lag:       lagTracker{},
-		closed:    map[string]bool{},
+		obeyed:    map[string]bool{},
 		addedByUs: map[string]bool{},
 	}
 	const levelWithFences = 2 // from this level of the feature on, brokers know the setting that stateFence uses
 	if admin.HasFeature(versions, feature.Mirror, levelWithFences) {
 		f.fenceKind = stateFence{source}
 	}
-	prepared, err := f.prepare(ctx, f.unclosedTopics(m))
+	prepared, err := f.prepare(ctx, f.topicsToFence(m))
 	return f, prepared.warnings, err
 }
 
-// unclosedTopics returns the topics that still need their fence. It leaves out promoted topics, because their producers may have
+// topicsToFence returns the topics that still need their fence. It leaves out promoted topics, because their producers may have
 // moved back to the source.
-func (f *Fence) unclosedTopics(m *Mirror) []string {
-	return slices.DeleteFunc(m.Names(mirrorconfig.Following, mirrorconfig.Stopping), func(name string) bool { return f.closed[name] })
+func (f *Fence) topicsToFence(m *Mirror) []string {
+	return slices.DeleteFunc(m.Names(mirrorconfig.Following, mirrorconfig.Stopping), func(name string) bool { return f.obeyed[name] })
 }
 
-// set closes topics, and waits until all brokers obey. If a topic already has a fence, set writes it again, because an
+// set fences topics, and waits until all brokers obey. If a topic already has a fence, set writes it again, because an
 // interrupted change may not have reached all brokers.
 func (f *Fence) set(ctx context.Context, topics []string) error {
 	prepared, err := f.prepare(ctx, topics) // check again, because the mirror may have got new topics since NewFence
@@ -110,7 +111,7 @@ func (f *Fence) set(ctx context.Context, topics []string) error {
 		return err
 	}
 	for _, name := range topics {
-		f.closed[name] = true
+		f.obeyed[name] = true
 	}
 	f.OnSet(topics)
 	return nil
@@ -120,7 +121,8 @@ func (f *Fence) set(ctx context.Context, topics []string) error {
 // except for the topics that are Stopping or Promoted by now. The parameter before is the mirror as it was when the switch began.
 // If this cluster does not respond, Unfence goes by those old states, and so cannot notice a promotion since then.
 //
-// mayRemain lists topics that the operator may have to open by hand. It is useful even together with an error.
+// mayRemain lists the topics whose fences the operator may have to remove by hand. If the removal fails, these are the fences of this
+// switch. Otherwise they are those that somebody else has set.
 func (s *Switch) Unfence(ctx context.Context, before *Mirror) (removed, mayRemain []string, err error) {
 	m, err := Find(ctx, s.Client, s.Mirror)
 	if err != nil {

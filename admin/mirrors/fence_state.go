@@ -36,26 +36,31 @@ func (f stateFence) prepare(ctx context.Context, topics []string) (preparation, 
 	return preparation{alreadyFenced: fenced}, err
 }
 
-// fencedByTopic reports for each topic that exists at the source whether it is fenced. It returns an error if a topic cannot be
-// described, or is itself a mirror's copy. The error about a copy takes precedence. The map is filled even after an error.
+// fencedByTopic reports for each topic whether it is fenced. A topic that the source lacks gets no entry. It is an error if a topic is
+// itself a mirror's copy, or cannot be described. The map is filled even after an error.
 func (f stateFence) fencedByTopic(ctx context.Context, topics []string) (map[string]bool, error) {
 	controller := toController{f.source}
 	described, err := configreport.Describe(ctx, controller.Request, kmsg.ConfigResourceTypeTopic, topics, []string{mirrorconfig.TopicState})
 	fenced := map[string]bool{}
+	var copyErr error
 	for name, r := range described {
-		if r.ErrorCode != kerr.UnknownTopicOrPartition.Code { // the topic exists
-			fenced[name] = false
-			if err == nil {
-				err = explain.Code(r.ErrorCode, r.ErrorMessage, "topic %s", name) // nil for the code 0
-			}
+		if r.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			continue
 		}
+		if err == nil {
+			err = explain.Code(r.ErrorCode, r.ErrorMessage, "topic %s", name) // nil for the code 0
+		}
+		fenced[name] = false
 		for _, value := range r.Configs { // has only the state, and is empty if the topic has none
 			state := mirrorconfig.State(text.OrEmpty(value.Value))
 			fenced[name] = state == mirrorconfig.Fenced
 			if state.IsCopy() { // the source's topic is itself a copy from another cluster; promoting it ends that copying
-				err = fmt.Errorf("topic %s follows a mirror at the source, too; first promote it there", name)
+				copyErr = fmt.Errorf("topic %s follows a mirror at the source, too; first promote it there", name)
 			}
 		}
+	}
+	if copyErr != nil {
+		return fenced, copyErr
 	}
 	return fenced, err
 }
@@ -79,8 +84,8 @@ func (f stateFence) remove(ctx context.Context, topics []string) error {
 	removeErr := alterTopics(ctx, f.source, fenced, toState(mirrorconfig.NoState))
 
 	// A broker may still fence one of the other topics, if an earlier removal was interrupted before the broker heard of it.
-	// Any change makes the brokers reload a topic's settings, so make a harmless one: delete TopicUnfenced, a setting that matters
-	// only while a topic is fenced.
+	// Any change makes the brokers reload a topic's settings, so make a harmless one. The setting TopicUnfenced holds the state to
+	// which a fenced topic returns. These topics are not fenced, so it can be deleted.
 	reloadErr := alterTopics(ctx, f.source, others, deletionOf(mirrorconfig.TopicUnfenced))
 
 	if removeErr != nil {

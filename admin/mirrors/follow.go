@@ -42,18 +42,16 @@ type FollowPlan struct {
 // Names returns the topics that are to follow.
 func (p *FollowPlan) Names() []string { return slices.Concat(p.Following, p.Fenced, p.Writable) }
 
-// Plan selects and checks the topics. Its only effect on the cluster is that the brokers run their periodic comparison with the
-// source at once.
+// Plan selects and checks the topics. Its only effect on the cluster is that the brokers refresh their view of the mirror at once.
 func (f *Follow) Plan(ctx context.Context) (plan *FollowPlan, err error) {
 	err = Poll(ctx, After(f.Patience), func() error {
-		// While a topic takes writes here, groups can commit their own offsets. When the topic follows again, the source's offsets
-		// must replace those. The group coordinators do that only if they have noticed that the topic was promoted, and they look
-		// only during the periodic comparison. Refresh runs that comparison now, before Begin ends the promotion.
+		// Refresh makes the group coordinators notice that a topic is promoted, before Begin ends that state. Only then will they
+		// replace the offsets that groups have committed here by those of the source.
 		m, err := Refresh(ctx, f.Client, f.Mirror)
 		if err != nil {
 			return err
 		}
-		candidates, err := f.candidates(ctx, m)
+		candidates, err := f.candidates(ctx, m) // the selected topics that do not follow yet, each with the controller's verdict
 		if err != nil {
 			return err
 		}
@@ -131,8 +129,8 @@ func (f *Follow) Compare(ctx context.Context, topics []string) (m *Mirror, forks
 		if err != nil {
 			return err
 		}
-		m = m.only(topics)
-		waiting := append(m.NotCompared(), m.NotFollowingExcept()...) // without arguments: everything that does not follow
+		m = m.keepOnly(topics)
+		waiting := append(m.NotCompared(), m.notFollowing()...)
 		// A lasting obstacle, such as a diverged partition, is a result. Waiting would not change it.
 		waiting = slices.DeleteFunc(waiting, func(o Obstacle) bool { return o.Lasting })
 		for _, name := range topics {

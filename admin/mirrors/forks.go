@@ -91,7 +91,7 @@ func (f *Follow) forkOf(tp protocol.TopicPartition, leaderEpoch int32, replicas 
 // Unresolved returns what keeps the topics from following, with advice for the user. m and forks are the results of
 // Follow.Compare. It recommends --discard only for topics in which no fork has a Refusal.
 func (m *Mirror) Unresolved(forks []Fork) (all Obstacles) {
-	explained := map[string]bool{} // the partitions with a fork; their general obstacles from NotFollowingExcept are left out
+	explained := map[string]bool{} // the partitions with a fork; their general obstacles from notFollowing are left out
 	refused := map[string]bool{}   // the topics that cannot be truncated
 	for _, f := range forks {
 		explained[f.String()] = true
@@ -106,8 +106,7 @@ func (m *Mirror) Unresolved(forks []Fork) (all Obstacles) {
 				"and repeat the command with --discard --yes")
 		}
 	}
-	notFollowing := m.NotFollowingExcept() // without arguments, it returns everything that does not follow
-	others := slices.DeleteFunc(notFollowing, func(o Obstacle) bool { return explained[o.Subject] })
+	others := slices.DeleteFunc(m.notFollowing(), func(o Obstacle) bool { return explained[o.Subject] })
 	stillDiscarding := m.truncationObstacles() // topics whose truncation was begun, but not finished
 	return slices.Concat(all, stillDiscarding, others)
 }

@@ -13,13 +13,16 @@ import (
 // copied "follows", and takes no writes here. A switch (promotion) ends the copy and lets clients write here. A drill is a trial of it.
 //
 // This file has the checks for Kafka Streams applications (streams groups). An application's state is in its internal topics,
-// and is correct only together with the group's offsets, so both must be switched together. A switch misses a topic if the mirror
-// does not copy it (LeftOut), or if the running command's --topics does not select it.
+// and is correct only together with the group's offsets, so both must be switched together. A switch can miss a topic in two ways:
+//
+//   - Uncopied (LeftOut): the mirror does not copy it. The messages say "the mirror leaves out".
+//   - Unselected: the mirror copies it, but the running command does not select it. The messages say "--topics leaves out".
 
 // listedTopics is how many topics a line names.
 const listedTopics = 10
 
 // StreamsNotes explains which applications could not continue here with their state after a switch or drill of the selected topics.
+// The notes only warn.
 func (m *Mirror) StreamsNotes() []string {
 	var all Obstacles
 	for _, g := range m.applications() {
@@ -36,9 +39,9 @@ func (m *Mirror) StreamsNotes() []string {
 	return all.Lines()
 }
 
-// streamsObstacles returns why a promotion would give applications a state that does not fit their offsets. These reasons block a
-// switch. An unselected internal topic counts only while the application runs at the source, because the application can then still
-// change the state in that topic.
+// streamsObstacles returns what blocks a switch, because applications would get a state that does not fit their offsets. That is less
+// than StreamsNotes warns of. Input topics do not count. An unselected internal topic counts only while the application runs at the
+// source, and so can still change the state in that topic.
 func (m *Mirror) streamsObstacles() (all Obstacles) {
 	for _, g := range m.applications() {
 		all = append(all, m.threatsToState(g)...)
@@ -57,7 +60,8 @@ func (m *Mirror) applications() []mirrorstatus.Group {
 	return lists.Filter(m.Groups, func(g mirrorstatus.Group) bool { return slices.ContainsFunc(g.StreamsTopics, isSelectedCopy) })
 }
 
-// threatsToState returns why an application's state here would be missing or outdated.
+// threatsToState returns why an application's state here would be missing or outdated. An obstacle is "lasting" if waiting
+// will not remove it.
 func (m *Mirror) threatsToState(g mirrorstatus.Group) (all Obstacles) {
 	if names := streamsTopics(g, isUncopiedInternalTopic); len(names) > 0 {
 		all.addLasting("group "+g.Name, "the mirror leaves out its internal topics %s, "+
@@ -94,7 +98,7 @@ func isUncopiedInputTopic(t mirrorstatus.StreamsTopic) bool { return t.LeftOut &
 
 // isUnselectedInternalTopic reports whether t is a copied internal topic that the command does not select, and that takes no writes here.
 func (m *Mirror) isUnselectedInternalTopic(t mirrorstatus.StreamsTopic) bool {
-	if m.selects == nil || m.selects(t.Name) { // m.selects is the filter of --topics; nil means all topics
+	if m.selects == nil || m.selects(t.Name) { // m.selects is the running command's filter; nil means all topics
 		return false
 	}
 	state := mirrorconfig.State(t.State)

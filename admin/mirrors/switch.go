@@ -10,10 +10,10 @@ import (
 
 // A mirror copies topics from another cluster, the source. A topic "follows" while it is being copied. A switch moves the clients
 // from the source to this cluster, and "promotes" the topics: they stop following, and take writes here. Its main steps are
-// AwaitComplete, Stop and Verify.
+// AwaitComplete, Stop and Verify. A topic's state goes from Following to Stopping, in which the leaders end the copy, and then
+// to Promoted.
 //
 // A *Mirror describes the present state, and its methods return Obstacles: reasons why the switch cannot go on yet.
-// The package's function Find reads a Mirror. Refresh does too, but first makes the brokers compare both clusters again.
 
 // Switch promotes topics of a mirror. All of its state is in the cluster, so it can be repeated if it is interrupted after any step.
 type Switch struct {
@@ -26,7 +26,7 @@ type Switch struct {
 	MovedAway []string
 }
 
-// Find describes the mirror with only the topics of the switch.
+// Find is like the package's function Find, which describes a mirror. But it retries, and keeps only the topics of the switch.
 func (s *Switch) Find(ctx context.Context) (*Mirror, error) {
 	m, err := s.findWithRetries(ctx)
 	if err != nil {
@@ -38,8 +38,8 @@ func (s *Switch) Find(ctx context.Context) (*Mirror, error) {
 // selectTopics removes from m the topics that are no part of the switch, and returns m. It lists in s.MovedAway the topics that it
 // removes because their clients have moved away.
 func (s *Switch) selectTopics(m *Mirror) *Mirror {
-	m = m.matching(s.Topics)
-	// Fenced is the state of a topic on this cluster after a switch in the opposite direction. It has nothing to do with s.Fence.
+	m = m.keepMatching(s.Topics)
+	// A switch in the opposite direction had this cluster as its source, and has left the topics here in the state Fenced.
 	s.MovedAway = m.Names(mirrorconfig.Fenced)
 	m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return t.State == mirrorconfig.Fenced })
 	return m
@@ -55,14 +55,7 @@ func (s *Switch) CheckRights(ctx context.Context, m *Mirror) error {
 // Stop stops copying the topics that wanted selects, and waits until their leaders take writes. This promotes the topics.
 func (s *Switch) Stop(ctx context.Context, wanted func(topic string) bool) (*Mirror, error) {
 	var m *Mirror
-	// In the state Stopping, the leaders end the copy, and the topic is then promoted. Besides the topics that follow, that applies to
-	// those whose logs are being truncated (Discarding), and to those whose drill is just beginning or ending.
-	//
-	// A topic that is Stopping already is set once more, because an earlier command may have been interrupted before the leaders
-	// learned of its change.
-	statesToStop := []mirrorconfig.State{
-		mirrorconfig.Stopping, mirrorconfig.Following, mirrorconfig.Discarding, mirrorconfig.DrillStarting, mirrorconfig.DrillEnding,
-	}
+	isFirstWrite := true
 	err := pollWhileProgress(ctx, s.Patience, func() (err error) {
 		m, err = Find(ctx, s.Client, s.Mirror)
 		if err != nil {
@@ -70,11 +63,20 @@ func (s *Switch) Stop(ctx context.Context, wanted func(topic string) bool) (*Mir
 		}
 		m = s.selectTopics(m)
 		m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return !wanted(t.Name) })
+		statesToStop := []mirrorconfig.State{
+			mirrorconfig.Following,
+			mirrorconfig.Discarding,    // the leaders are truncating records that the source lacks
+			mirrorconfig.DrillStarting, // the leaders are ending the copy for a drill
+			mirrorconfig.DrillEnding,   // the leaders are truncating the records of a drill
+		}
+		if isFirstWrite {
+			// An interrupted command may have stored Stopping without the leaders learning of it. So store it again.
+			statesToStop = append(statesToStop, mirrorconfig.Stopping)
+		}
 		if err := alterTopics(ctx, s.Client, m.Names(statesToStop...), toState(mirrorconfig.Stopping)); err != nil {
 			return err
 		}
-		// Only the first poll sets Stopping once more.
-		statesToStop = slices.DeleteFunc(statesToStop, func(state mirrorconfig.State) bool { return state == mirrorconfig.Stopping })
+		isFirstWrite = false
 		if s.KeepDrill { // in the state Drill, the copy has ended and the leaders take writes, so the topics can skip Stopping
 			if err := alterTopics(ctx, s.Client, m.Names(mirrorconfig.Drill), toState(mirrorconfig.Promoted)); err != nil {
 				return err
@@ -98,14 +100,16 @@ func (s *Switch) EndSearch(ctx context.Context) error {
 // Verify returns an error if the source has, or may have, records that this cluster lacks. before describes the mirror at the
 // start of the switch.
 func (s *Switch) Verify(ctx context.Context, before *Mirror) error {
+	// First wait until the topics are promoted, and the source's end offsets are known.
 	var m *Mirror
 	err := Poll(ctx, After(s.Patience), func() (err error) {
 		if s.Fence != nil { // another command may have removed the fence
-			if err := s.Fence.check(ctx, slices.Sorted(maps.Keys(s.Fence.closed))); err != nil {
+			fencedTopics := slices.Sorted(maps.Keys(s.Fence.obeyed))
+			if err := s.Fence.check(ctx, fencedTopics); err != nil {
 				return err
 			}
 		}
-		m, err = Refresh(ctx, s.Client, s.Mirror)
+		m, err = Refresh(ctx, s.Client, s.Mirror) // makes the brokers compare both clusters again
 		if err != nil {
 			return err
 		}
@@ -115,9 +119,11 @@ func (s *Switch) Verify(ctx context.Context, before *Mirror) error {
 	if err != nil {
 		return err
 	}
+	// Then collect what this cluster lacks.
 	found := m.UncopiedRecords() // the promoted topics for which the source has more records
 	for _, name := range m.Names(mirrorconfig.Following) {
 		found.add(name, "the topic is new at the source, and still follows; repeat the command")
 	}
-	return append(found, m.copyObstacles()...).Err()
+	found = append(found, m.copyObstacles()...) // the topics and partitions that should be copied, but are not
+	return found.Err()
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // This file is the first step of a switch, which moves the clients from a mirror's source cluster to this one. It polls until there
-// are no Obstacles. An obstacle is "lasting" if it needs an operator. A Fence "closes" the source's topics: they then refuse
+// are no Obstacles. An obstacle is "lasting" if it needs an operator. A Fence makes the source's topics refuse
 // producers, so that no record is left behind.
 
 // lastingObstacleGrace is how long a switch keeps trying despite obstacles that are marked as lasting. The mark can be wrong for a
@@ -17,7 +17,7 @@ const lastingObstacleGrace = 7 * time.Second
 
 // AwaitComplete waits until this cluster has all records, settings and offsets of the source, and the source has got no record for
 // quietTime. Without a Fence, AwaitComplete changes only what the brokers' regular comparisons would change too. With a Fence, it
-// also ends the copy of ACLs and closes the source's topics, as soon as the lag is small.
+// also ends the copy of ACLs and fences the source's topics, as soon as the lag is small.
 func (s *Switch) AwaitComplete(ctx context.Context, quietTime, timeout time.Duration) (*Mirror, error) {
 	now := time.Now()
 	w := &completionWait{
@@ -48,21 +48,31 @@ func (w *completionWait) deadline() time.Time {
 	return w.timeoutAt
 }
 
-// attempt compares the clusters, and closes the source's topics if it is time for that. It returns nil if the copy is complete.
+// attempt compares the clusters, and fences the source's topics if it is time for that. It returns nil if the copy is complete.
 func (w *completionWait) attempt(ctx context.Context) error {
-	obstacles, waitReason := w.compare(ctx)
-	if waitReason == nil {
-		waitReason = w.closeSource(ctx, w.latest)
+	obstacles, err := w.compare(ctx)
+	if err != nil {
+		return w.keepWaiting(err)
 	}
+	// Try the fence despite the obstacles. Some of them, such as missing records, go away only once the producers are stopped.
+	fenceErr := w.fenceSource(ctx, w.latest)
 	if lasting := obstacles.Lasting(); len(lasting) > 0 {
-		return lasting
+		return lasting // the grace is not renewed, so the polling ends if they stay
 	}
-	if waitReason == nil {
-		waitReason = obstacles.Err()
+	if fenceErr != nil {
+		return w.keepWaiting(fenceErr)
 	}
+	if len(obstacles) > 0 {
+		return w.keepWaiting(obstacles)
+	}
+	return nil
+}
+
+// keepWaiting renews the grace, tells the user the reason for the wait, and returns that reason.
+func (w *completionWait) keepWaiting(reason error) error {
 	w.graceEndsAt = time.Now().Add(lastingObstacleGrace)
-	w.waitsFor(waitReason) // tells the user
-	return waitReason
+	w.waitsFor(reason)
+	return reason
 }
 
 // compare makes the brokers compare both clusters again, and sets w.latest.
@@ -81,17 +91,17 @@ func (w *completionWait) compare(ctx context.Context) (_ Obstacles, err error) {
 // errAwaitingLastRecords is no failure. It makes Poll try again, and its text tells the user what the switch is waiting for.
 var errAwaitingLastRecords = errors.New("the last records from before the fence")
 
-// closeSource closes the source's topics once the lag is small, so that their producers are stopped only briefly. It returns what
-// the switch must wait for. That is nil if the switch has no Fence, or if the topics were already closed when m was read.
-func (s *Switch) closeSource(ctx context.Context, m *Mirror) error {
+// fenceSource fences the source's topics once the lag is small, so that their producers are stopped only briefly. It returns what
+// the switch must wait for. That is nil if the switch has no Fence, or if the topics were already fenced when m was read.
+func (s *Switch) fenceSource(ctx context.Context, m *Mirror) error {
 	if s.Fence == nil {
 		return nil
 	}
-	toClose := s.Fence.unclosedTopics(m)
-	if len(toClose) == 0 {
+	toFence := s.Fence.topicsToFence(m)
+	if len(toFence) == 0 {
 		return nil
 	}
-	// Do not stop the producers while anything else would hold up the switch.
+	// Do not stop the producers while the switch has an obstacle that stopping them would not remove.
 	obstacles := slices.Concat(
 		m.NotCompared(),
 		m.copyObstacles(),
@@ -110,7 +120,7 @@ func (s *Switch) closeSource(ctx context.Context, m *Mirror) error {
 	if err := s.EndACLs(ctx); err != nil { // the fence may be an ACL, which must not be copied to this cluster
 		return err
 	}
-	if err := s.Fence.set(ctx, toClose); err != nil {
+	if err := s.Fence.set(ctx, toFence); err != nil {
 		return err
 	}
 	return errAwaitingLastRecords // m is older than the fence, so the caller must compare the clusters once more

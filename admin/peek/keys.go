@@ -47,7 +47,7 @@ func (k *keyReader) read(ctx context.Context, jobs []Job) ([]Job, error) {
 		if errors.Is(err, kerr.OffsetOutOfRange) {
 			// If the start of the log has moved past the job, go on from that start.
 			if start, startErr := k.topic.Start(ctx, partition); startErr == nil && start > from {
-				m.skipJobsBelow(start)
+				m.settleJobsBelow(start)
 				continue
 			}
 		}
@@ -64,7 +64,7 @@ func (k *keyReader) read(ctx context.Context, jobs []Job) ([]Job, error) {
 		case next == from:
 			return nil, fmt.Errorf("the broker sent no whole batch at offset %d", from)
 		}
-		m.skipJobsBelow(next)
+		m.settleJobsBelow(next)
 	}
 	return m.kept, nil
 }
@@ -74,35 +74,35 @@ type matcher struct {
 	*keyReader
 	unpaired []Job // sorted by offset
 	kept     []Job // the result
-	// afterUnreadableBatch means that the last visit was for a batch that could not be decoded. Walk makes only one visit for such
-	// a batch. So the jobs of the batch stay unpaired until the next call of skipJobsBelow.
-	afterUnreadableBatch bool
+	// inUnreadableBatch means that the next unpaired jobs may be in a batch that could not be decoded. Walk visits such a batch
+	// only once, so its jobs can be settled only when the next record, or the end of the chunk, is reached.
+	inUnreadableBatch bool
 }
 
-// skipJobsBelow takes the jobs below an offset out of m.unpaired. No record was found for them, so most are dropped. Two kinds are still
-// real jobs, and go into the result with the KeySize that they came with, UnknownKey:
+// settleJobsBelow drops or keeps the unpaired jobs below an offset. No record was found for them, so most are dropped. Two kinds are
+// still real jobs, and go into the result with an unknown key:
 //
 //   - a job whose batch was unreadable;
 //   - a job that was delivered before, because it stays in the queue even if its record is gone.
 //
 // If the caller has asked for one key (m.wanted), both kinds are dropped too.
-func (m *matcher) skipJobsBelow(offset int64) {
+func (m *matcher) settleJobsBelow(offset int64) {
 	for len(m.unpaired) > 0 && m.unpaired[0].Offset < offset {
 		job := m.unpaired[0]
 		m.unpaired = m.unpaired[1:]
-		if m.wanted == nil && (m.afterUnreadableBatch || job.Deliveries > 0) {
+		if m.wanted == nil && (m.inUnreadableBatch || job.Deliveries > 0) {
 			m.kept = append(m.kept, job)
 		}
 	}
-	m.afterUnreadableBatch = false
+	m.inUnreadableBatch = false // offset is past that batch
 }
 
 // visit gives a record's key to the job with the same offset, if there is one. It always returns true, to get the next record.
 func (m *matcher) visit(r *records.Record) bool {
-	m.skipJobsBelow(r.Offset)
-	m.afterUnreadableBatch = r.Unreadable != nil
-	if m.afterUnreadableBatch {
-		return true // the next skipJobsBelow handles the jobs of this batch
+	m.settleJobsBelow(r.Offset)
+	if r.Unreadable != nil {
+		m.inUnreadableBatch = true
+		return true // the next settleJobsBelow handles the jobs of this batch
 	}
 	if len(m.unpaired) == 0 || m.unpaired[0].Offset != r.Offset {
 		return true // the record is no job

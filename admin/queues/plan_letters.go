@@ -18,9 +18,12 @@ import (
 // This file plans the dead letter topic of a queue (a share group), which receives the records ("jobs") that have failed for good.
 // A topic accepts dead letters only if its setting groupconfig.TopicEnable is true.
 //
-// The user can ask for a dead letter topic in two ways. With the field LetterTopic of the request (Plan.wish), the plan creates or
-// enables the topic. With the plain setting groupconfig.DeadLetterTopic, the plan leaves the topic alone, and warns if the topic is
-// not ready. Either way, the planner's methods Value and queue describe the queue as it will be after the change.
+// A planner embeds the Plan that it fills, and p.wish is the user's request. The user can name a dead letter topic in two ways:
+//
+//   - In p.wish.LetterTopic. The plan then creates or enables the topic.
+//   - As the plain group setting groupconfig.DeadLetterTopic. The plan then only warns if the topic is not ready.
+//
+// p.Value and p.queue describe the queue after the change. So p.queue().LetterTopic is the topic, whichever way it was named.
 
 // setsLetterTopic reports whether the change gives the queue a dead letter topic.
 func (p *planner) setsLetterTopic() bool {
@@ -90,7 +93,7 @@ func (p *planner) prepareLetterTopic(ctx context.Context) error {
 }
 
 // designLetterTopic describes a new dead letter topic that is as durable as the queue's most durable topic. The parameter
-// planned lists those of the queue's topics that do not exist yet. Plan.Execute calls it too.
+// planned lists those of the queue's topics that do not exist yet. It is a method of Plan because Plan.Execute calls it too.
 func (p *Plan) designLetterTopic(ctx context.Context, client *kgo.Client, planned []newtopic.Planned) (newtopic.Topic, error) {
 	safety, err := newtopic.Safety(ctx, client, p.topics, planned)
 	if err != nil {

@@ -28,11 +28,16 @@ func (p *planner) addFinalWarnings(ctx context.Context) {
 		p.warn(q.SafetyWarnings(p.safetyByTopic(ctx))...)           // the letter topic may be less safe than the queue's topics
 		p.warn(LoopWarnings([]Queue{q}, Visible(ctx, p.client))...) // dead letters may come back to this queue
 	}
-	if p.Exists { // Review looks for what the change could destroy, and a new group has nothing to lose
-		review := p.Change.Review(admin.ConfigState{Values: p.present, Err: p.settingsReadErr})
-		review.Warnings = append(p.Warnings, review.Warnings...)
-		p.Review = review
+	if p.Exists { // a new group has nothing to lose
+		p.reviewLosses()
 	}
+}
+
+// reviewLosses finds what the change could destroy, and stores the result in the plan's embedded admin.Review.
+func (p *planner) reviewLosses() {
+	earlierWarnings := p.Review.Warnings // from p.warn
+	p.Review = p.Change.Review(admin.ConfigState{Values: p.present, Err: p.settingsReadErr})
+	p.Review.Warnings = append(earlierWarnings, p.Review.Warnings...)
 }
 
 // leaders returns the leaders that the queue's topics will have, or nil if the brokers do not respond within a few seconds.

@@ -49,14 +49,13 @@ func (q Queue) SafetyWarnings(safety map[string]copytopic.Topic) []string {
 	}))
 }
 
-// LoopWarnings warns of the loops through which dead letters come back to one of the changed queues. For example, two queues may
-// each read the other's dead letter topic. The list present has the queues that the cluster has now. If a queue is in both lists,
-// its topics are taken from both, and its dead letter topic from the list changed.
-func LoopWarnings(changed []Queue, present []Queue) []string {
-	all := make([]diagnose.Queue, 0, len(changed)+len(present))
+// LoopWarnings warns of the loops through which dead letters come back to one of changedQueues. For example, two queues may each read
+// the other's dead letter topic. presentQueues are those that the cluster has now. A queue that is in both lists reads the topics of
+// both entries, and has its new dead letter topic.
+func LoopWarnings(changedQueues, presentQueues []Queue) []string {
+	all := make([]diagnose.Queue, 0, len(changedQueues)+len(presentQueues))
 	places := map[string]int{} // the index of each queue in all
-	// LetterLoops goes through all in order, and begins each loop with the queue at which it finds it. So put the changed queues first.
-	for _, q := range slices.Concat(changed, present) {
+	for _, q := range slices.Concat(changedQueues, presentQueues) {
 		place, isListed := places[q.Name]
 		if !isListed {
 			place = len(all)
@@ -67,9 +66,11 @@ func LoopWarnings(changed []Queue, present []Queue) []string {
 			all[place].Partitions = append(all[place].Partitions, diagnose.QueuePartition{Topic: topic})
 		}
 	}
-	// Affected lists the queues of a loop. The changed queues have the indexes below len(changed). If the loop begins with
-	// another queue, it has nothing to do with the change.
-	isUnrelated := func(p diagnose.Problem) bool { return places[p.Affected[0]] >= len(changed) }
+	// LetterLoops searches from each queue in turn, and names that queue first in Affected. The changed queues come first in all,
+	// so a loop that is found from another queue has nothing to do with the change.
+	isUnrelated := func(loop diagnose.Problem) bool {
+		return !slices.ContainsFunc(changedQueues, func(q Queue) bool { return q.Name == loop.Affected[0] })
+	}
 	loops := slices.DeleteFunc(diagnose.LetterLoops(all), isUnrelated)
 	return diagnose.Sentences(loops)
 }

@@ -25,7 +25,7 @@ type boundedChunk struct {
 // fetchFromLeader fetches the spans (ranges of offsets) of one leader until they are done, or the deadline has passed. It sends the
 // raw batches to chunks, and advances the spans.
 func (r *Reader) fetchFromLeader(ctx context.Context, leader int32, spans []*Span, deadline time.Time, chunks chan<- boundedChunk) error {
-	noDownloadAt := time.Now() // the last time at which no span was waiting for the remote store
+	downloadingSince := time.Now() // reset whenever no span waits for a download from tiered storage
 	for len(spans) > 0 && time.Now().Before(deadline) {
 		resp, err := r.fetchOnce(ctx, leader, spans)
 		if err != nil {
@@ -35,16 +35,16 @@ func (r *Reader) fetchFromLeader(ctx context.Context, leader int32, spans []*Spa
 		if err != nil {
 			return err
 		}
-		// A span can get nothing although it is behind, for two reasons: the leader is still downloading its records from the
-		// remote store of tiered storage, or compaction has removed them.
+		// A span is "unserved" if it got nothing although it is below the high watermark. Either the leader is still downloading
+		// its records from the remote store of tiered storage, or compaction has removed them.
 		downloading, err := askWhichAreRemote(ctx, r.Client.Broker(int(leader)), slices.Collect(maps.Keys(outcome.unserved))...)
 		if err != nil {
 			return err
 		}
 		endCompactedSpans(outcome.unserved, downloading)
 		if len(downloading) == 0 {
-			noDownloadAt = time.Now()
-		} else if time.Since(noDownloadAt) > slowDownload { // the remote store has delivered nothing for too long
+			downloadingSince = time.Now()
+		} else if time.Since(downloadingSince) > slowDownload { // the remote store has delivered nothing for too long
 			return &RemoteError{*downloading[0], leader}
 		}
 		// The spans that have advanced come last in the next request, so that all have their turn.
@@ -200,7 +200,8 @@ func (r *Reader) skipDeleted(ctx context.Context, s *Span) error {
 // download, compaction has removed its records up to the high watermark.
 func endCompactedSpans(unserved map[*Span]int64, downloading []*Span) {
 	for s, highWatermark := range unserved {
-		if s.End != Follow && s.End <= highWatermark && !slices.Contains(downloading, s) {
+		hasEnd := s.End != Follow // with Follow, the span goes on to read new records
+		if hasEnd && s.End <= highWatermark && !slices.Contains(downloading, s) {
 			s.Next = s.End
 		}
 	}

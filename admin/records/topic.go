@@ -15,11 +15,12 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
-// Topic reads a topic at any offset. It is not safe for concurrent use.
+// Topic reads a topic at any offset. Fetch returns a Chunk of raw batches, and Chunk.Walk decodes them and passes each record to a
+// callback. A Topic is not safe for concurrent use.
 type Topic struct {
 	Name string
-	// CopyBeforeDecoding must be set if the visitor, the callback that is passed to Chunk.Walk, may block. The chunks then decompress
-	// into private memory instead of the shared pool. In a Chunk, the same flag is called VisitorWaits.
+	// CopyBeforeDecoding must be set if that callback may block. Walk then decodes a private copy of each decompressed batch, so
+	// that it does not hold memory which the whole process shares.
 	CopyBeforeDecoding bool
 	client             *kgo.Client
 	id                 [16]byte

@@ -45,10 +45,8 @@ func (f *fetched) markGapsBefore(acq *acquiredRecords, end int64) {
 func (f *fetched) takeRenewal() (a acknowledgement, handled int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	handled = f.handledSinceAck
-	f.handledSinceAck = 0
 	const renew = true
-	return newAcknowledgement(f.all, renew), handled
+	return f.takeAcknowledgement(renew)
 }
 
 // finish returns the last acknowledgement of the marked records, and stops the handling of the others.
@@ -56,9 +54,14 @@ func (f *fetched) finish() (a acknowledgement, handled int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.stopped = true
+	const renew = false
+	return f.takeAcknowledgement(renew)
+}
+
+// takeAcknowledgement returns the next acknowledgement, and the number of records handled since the last one. The caller holds f.mu.
+func (f *fetched) takeAcknowledgement(renew bool) (a acknowledgement, handled int64) {
 	handled = f.handledSinceAck
 	f.handledSinceAck = 0
-	const renew = false
 	return newAcknowledgement(f.all, renew), handled
 }
 

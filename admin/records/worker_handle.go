@@ -11,6 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// A Worker is a member of a share group. This file passes the records that it has fetched to Worker.Handle, and acknowledges them.
+// The requests use w.lingerCtx, which outlives ctx by a few seconds. So an interrupted worker can still acknowledge or give back records.
+
 // handleAll handles the records of one share fetch. It accepts those that it has handled, and gives the others back to the broker.
 // Handle may block, so it runs in another goroutine, while this one renews the locks of the records.
 func (w *Worker) handleAll(ctx context.Context, s *shareSession, f *fetched) error {
@@ -112,12 +115,19 @@ func (h *fetchHandler) run(ctx context.Context) error {
 
 func (h *fetchHandler) handlePartition(ctx context.Context, acq *acquiredRecords) error {
 	first, end := h.fetched.bounds(acq)
+	topic := h.topicNames[acq.topicID]
+	wholeBytes, offsetAfterWhole, err := wholeBatches(acq.recordBatches)
+	if err != nil { // the first batch is damaged
+		if ctx.Err() != nil {
+			return errStopped
+		}
+		return &dataError{fmt.Errorf("partition %d of topic %s after offset %d: %w", acq.partition, topic, first, err)}
+	}
 	// The response may end inside a batch. The records of that batch are not handled, and so are given back.
-	wholeBytes, offsetAfterWhole, damageErr := wholeBatches(acq.recordBatches)
 	if isCutOff := len(wholeBytes) < len(acq.recordBatches); isCutOff {
 		end = min(end, offsetAfterWhole)
 	}
-	c := Chunk{Topic: h.topicNames[acq.topicID], Partition: acq.partition, Batches: wholeBytes}
+	c := Chunk{Topic: topic, Partition: acq.partition, Batches: wholeBytes}
 	deliver := func(records []*kgo.Record) error { return h.handleRecords(ctx, acq, records) }
 	if err := h.worker.Reader.decode(ctx, c, first, end, deliver); err != nil {
 		return err
@@ -125,9 +135,7 @@ func (h *fetchHandler) handlePartition(ctx context.Context, acq *acquiredRecords
 	if ctx.Err() != nil {
 		return errStopped
 	}
-	if damageErr != nil { // the first batch is damaged, so decode has delivered nothing
-		return &dataError{fmt.Errorf("partition %d of topic %s after offset %d: %w", c.Partition, c.Topic, first, damageErr)}
-	}
+	// The remaining offsets have no record to handle, for example after compaction. They are acknowledged as gaps.
 	h.fetched.markGapsBefore(acq, end)
 	return nil
 }

@@ -11,9 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// A Worker is a member of a share group. It works in rounds: it fetches from the leaders of its partitions, one after the other.
+
 // round fetches once from each leader. A leader with a temporary error does not keep the worker from the others.
 // The result is an error that ends the worker, or else the first error that concerns only some partitions.
-func (w *Worker) round(ctx context.Context, assigned []sharePartition, reassignedAt time.Time) (partialErr error) {
+func (w *Worker) round(ctx context.Context, assigned []sharePartition, reassignedAt time.Time) error {
+	var partialErr error
 	leadersOutdated := reassignedAt.After(w.leadersFoundAt) || time.Since(w.leadersFoundAt) > leaderLookupInterval
 	if len(assigned) == 0 {
 		w.partitionsByLeader = nil
@@ -100,13 +103,15 @@ func (w *Worker) fetchAndHandle(ctx context.Context, leader int32, wait time.Dur
 	if w.Max > 0 {
 		most = min(most, w.Max-w.handledTotal)
 	}
-	// The fetch does not use ctx. Cancelling a request closes the connection, and with it the session that gives records back.
+	// Cancelling a fetch would close the connection, and with it the share session, which the worker needs to give records back.
+	// So the fetch uses w.lingerCtx, which outlives ctx by a few seconds.
 	asking, cancel := context.WithTimeout(w.lingerCtx, w.Timeout+wait)
 	defer cancel()
 	got, fetchErr := s.fetch(asking, w.partitionsByLeader[leader], int32(most), wait)
-	if len(got) == 0 { // otherwise go on even after an error, which then concerns only some partitions
+	if len(got) == 0 {
 		return fetchErr
 	}
+	// Records have come, so fetchErr concerns at most some partitions. Handle the records first.
 	begun := time.Now()
 	err := w.handleAll(ctx, s, &fetched{all: got})
 	w.handledAt = time.Now()
