@@ -115,26 +115,37 @@ func between(text, name, content string) (string, error) {
 	return before + begin + "\n" + content + "\n" + end + after, nil
 }
 
-// runsOf lists the runs that measured some scenarios.
+// runsOf lists the runs that measured some scenarios. If a run has measured only a part of a scenario, its line names those cells.
 func runsOf(r *Results, chosen []scenario) string {
 	var runs []Run
-	by := map[Run][]string{}
+	measured := map[Run][]string{}
 	for _, s := range chosen {
 		m := r.of(s.name)
-		if len(m.Cells) == 0 {
-			continue
+		inParts := slices.ContainsFunc(m.Cells, func(c Cell) bool { return m.runOf(c) != m.Run })
+		for _, c := range m.Cells {
+			run := m.runOf(c)
+			if !m.hasSubject(kafka) {
+				run.Kafka = "" // the scenario has other peers
+			}
+			name := s.name
+			if inParts {
+				name = fmt.Sprintf("%s (%s)", s.name, c.Name)
+			}
+			runs = appendNew(runs, run)
+			measured[run] = appendNew(measured[run], name)
 		}
-		if !slices.ContainsFunc(m.Cells, func(c Cell) bool { return slices.Contains(c.subjects(), kafka) }) {
-			m.Run.Kafka = "" // the scenario has other peers
-		}
-		if !slices.Contains(runs, m.Run) {
-			runs = append(runs, m.Run)
-		}
-		by[m.Run] = append(by[m.Run], s.name)
 	}
 	var out strings.Builder
 	for _, run := range runs {
-		fmt.Fprintf(&out, "- %s: %v\n", strings.Join(by[run], ", "), run)
+		fmt.Fprintf(&out, "- %s: %v\n", strings.Join(measured[run], ", "), run)
 	}
 	return out.String()
+}
+
+// appendNew appends an item unless the list has it.
+func appendNew[T comparable](list []T, item T) []T {
+	if slices.Contains(list, item) {
+		return list
+	}
+	return append(list, item)
 }

@@ -163,6 +163,11 @@ func (m Measured) cell(name string) Cell {
 	return Cell{Name: name}
 }
 
+// hasSubject reports whether any cell has measured a subject.
+func (m Measured) hasSubject(subject string) bool {
+	return slices.ContainsFunc(m.Cells, func(c Cell) bool { return slices.Contains(c.subjects(), subject) })
+}
+
 // column returns one value of a subject from each round that has it.
 func (c Cell) column(subject, value string) []float64 {
 	var all []float64

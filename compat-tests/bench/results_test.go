@@ -86,4 +86,5 @@ func TestPartialRunKeepsTheOtherCells(t *testing.T) {
 	if want := []string{"a 2026-01-01", "b 2026-01-02", "c 2026-01-03"}; !slices.Equal(got, want) {
 		t.Errorf("the cells and their dates are %q, want %q", got, want)
 	}
+	wantLines(t, runsOf(r, scenarios()), "- produce (a): 2026-01-01", "- produce (b): 2026-01-02", "- produce (c): 2026-01-03")
 }
