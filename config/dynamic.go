@@ -16,9 +16,9 @@ type reason string
 
 // The reasons for which a property is refused.
 const (
-	notDynamic    reason = "Cannot update these configs dynamically"
+	notDynamic          reason = "Cannot update these configs dynamically"
 	needsListenerPrefix reason = "These security configs can be dynamically updated only per-listener using the listener prefix"
-	needsBroker   reason = "Cannot update these configs at default cluster level, broker id must be specified"
+	needsBroker         reason = "Cannot update these configs at default cluster level, broker id must be specified"
 )
 
 // frozenByListener is the reason for most properties of an open listener. Unlike the others, it does not refuse the new value, but

@@ -92,7 +92,9 @@ func parseTopicConfigs(items []string) (map[string]string, error) {
 // rejoinRoutes repairs the routes that were split at a colon. A route tells a relay topic which records to pass on to another topic.
 // For example, gracchus.relay.route.out=region:eu arrives as two items. Each item without "=" that follows a route is a part of it.
 func rejoinRoutes(items []string) (joined []string) {
-	isRoute := func(item string) bool { return strings.HasPrefix(item, relayconfig.RoutePrefix) && strings.Contains(item, "=") }
+	isRoute := func(item string) bool {
+		return strings.HasPrefix(item, relayconfig.RoutePrefix) && strings.Contains(item, "=")
+	}
 	for _, item := range items {
 		last := len(joined) - 1
 		followsRoute := last >= 0 && isRoute(joined[last])

@@ -136,7 +136,7 @@ func newSettings(static map[string]string, java func() (JVM, error)) (*Settings,
 		return nil, err
 	}
 	l.current.Throttles = l.throttles()
-	l.values, _ = brokerTable.parseAll(static)                       // cannot fail, because build has parsed the same properties
+	l.values, _ = brokerTable.parseAll(static)                            // cannot fail, because build has parsed the same properties
 	if err := l.current.checkAllSupported(static, l.values); err != nil { // properties that are not supported yet
 		return nil, err
 	}
