@@ -12,7 +12,7 @@ import (
 )
 
 // This file reads and writes the review: the znodes below Path that list what the operator must decide after a restore.
-// Every change ends with a write of Path itself, so readers need not watch the znodes below it.
+// A change that the brokers must notice ends with a write of Path itself, so they need not watch the znodes below it.
 //
 // The operator may also have to give topics and share groups their lost settings again. So a read also finds out which of them have
 // settings by now (hasSettings). Settings are in other znodes, and change without a write of Path.
