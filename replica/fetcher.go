@@ -83,8 +83,8 @@ func newFetcher(g *fetcherGroup, number int, pool *fetcherPool) *fetcher {
 		lagging:    map[*fetchedPartition]struct{}{},
 		inDoubt:    map[*fetchedPartition]*doubtCheck{},
 		backlogs: backlogs{
-			active:         map[*fetchedPartition]struct{}{},
-			chunksPerPause: pool.sizes.CopySteps,
+			active:             map[*fetchedPartition]struct{}{},
+			chunksPerPause:     pool.sizes.CopySteps,
 			competingProducers: &g.producers, // tells whether producers write to the group's partitions
 		},
 		conn: peer.FetchConn{

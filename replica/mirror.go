@@ -17,7 +17,7 @@ import (
 // A mirror copies a topic from another cluster, the source. The leader here appends the source's batches unchanged, as a
 // follower does. The mirror calls BeginMirror, then changes the log, and calls EndMirror when clients may write again.
 //
-// All these methods fail once this broker's leadership has been interrupted.
+// None of these methods changes anything once this broker's leadership has been interrupted.
 
 // ErrNotMirroring means that the partition takes no more batches of a source.
 var ErrNotMirroring = errors.New("the partition does not follow its source any more")
