@@ -37,7 +37,7 @@ type deadLetterWriter struct {
 	*source                 // the share-partition's names, its settings and its log
 	queue   deadLetterQueue // the share-partition whose records have failed
 	slots   *budget.Slots   // limits how many share-partitions of the broker hold dead letters in memory
-	checked *checkedTopic // when the dead letter topic was last found to be valid
+	checked *checkedTopic   // when the dead letter topic was last found to be valid
 
 	// The share-partition's state may be reloaded during a round. generation identifies the state from which this round has taken
 	// its records.

@@ -20,12 +20,12 @@ type fetch struct {
 	prefetch *prefetch    // nil unless the group is a job queue
 
 	// The response so far.
-	results        []Result
-	firstDeliveries    []partitionDelivery // the first acquired offsets of each result; they help to find records that stop members
-	records, bytes int64
-	files          int  // the number of pieces of log files
-	isFull         bool // it takes no more records
-	mustRespond    bool // it must be sent now: it has records or a new error
+	results         []Result
+	firstDeliveries []partitionDelivery // the first acquired offsets of each result; they help to find records that stop members
+	records, bytes  int64
+	files           int  // the number of pieces of log files
+	isFull          bool // it takes no more records
+	mustRespond     bool // it must be sent now: it has records or a new error
 
 	// These fields steer the wait.
 	withheld     bool // the latest attempt has left out records, such as one that must be sent alone; the wait is then short
