@@ -36,7 +36,7 @@ type partitionRun struct {
 	hasCommitted   bool         // this run has committed a transaction
 
 	interruptedEnds ends           // the targets' end offsets just before an interrupted run wrote to them
-	sentBefore  map[int64]bool // the letters that an interrupted run has sent, by offset; this run removes those it handles
+	sentBefore      map[int64]bool // the letters that an interrupted run has sent, by offset; this run removes those it handles
 
 	histories map[targetPartition]*keyHistory // for each compacted target: its last records with the keys of the next letters
 
@@ -84,7 +84,8 @@ func (p *partitionRun) runTo(ctx context.Context, end int64) error {
 // judge updates p.seen and p.sentBefore, so it must be called only once for each letter.
 func (p *partitionRun) judge(record *kgo.Record) Letter {
 	l := parse(record, p.Group) // sets the outcome Sent if the letter is this group's and holds a record
-	isOld := !p.Positioned && record.Timestamp.Before(p.OldBefore) // OldBefore is now minus the retention of offsets
+	// OldBefore is the current time minus the retention of offsets.
+	isOld := !p.Positioned && record.Timestamp.Before(p.OldBefore)
 	switch {
 	case p.earlierFilters.haveHandled(record):
 		p.markSeen(record, l) // so that a second letter of the same record is not sent either

@@ -38,7 +38,7 @@ func (p *planner) planTopics() {
 			Replicas:     t.replicas,
 			LeadersOf:    models[name],
 			Settings:     compare(admin.ConfigValues{}, t.config, t.managesSetting), // nothing is present, so all settings are changes
-			OutputTopics: slices.Sorted(maps.Values(t.outputTopics)),                  // the topics that must exist first
+			OutputTopics: slices.Sorted(maps.Values(t.outputTopics)),                // the topics that must exist first
 		}
 		p.Warnings = append(p.Warnings, p.cluster.topicDefaults.CreationWarnings(name, t.replicas, t.config)...)
 		switch {

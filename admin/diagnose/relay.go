@@ -166,7 +166,7 @@ func blockedTargets(t *RelayTopic) (problems []Problem) {
 	type target struct {
 		first      relaystatus.Blocked // the first of its blocked partitions that was found; the problem quotes its error
 		copies     int64
-		blockedMS  int64 // the longest time for which one of its partitions has been blocked
+		blockedMS  int64    // the longest time for which one of its partitions has been blocked
 		partitions []string // the names of its blocked partitions
 	}
 	var targets []*target
