@@ -17,10 +17,10 @@ import (
 // copyEnding ends the copy of one mirrored partition that this broker leads. That is needed before the topic takes writes: for good
 // after a promotion, or on trial in a "drill". It is also needed when the topic is fenced, because another cluster takes over.
 type copyEnding struct {
-	leadership replica.Leadership
+	leadership   replica.Leadership
 	stateAtStart mirrorconfig.State // the topic's state when this work began
-	cancel     context.CancelFunc
-	result     atomic.Pointer[endCopyResult] // nil before the first attempt
+	cancel       context.CancelFunc
+	result       atomic.Pointer[endCopyResult] // nil before the first attempt
 }
 
 // endCopyResult is the result of the attempts to end the copy.

@@ -32,7 +32,7 @@ type groupSync struct {
 	topics           *groupTopics  // caches the mirror states of the topics here for one round
 	groupsWithCopies []*localGroup // the groups with copied offsets or settings, as they were when this round began
 	absent           absences      // since when the source no longer lists such a group
-	searchDeniedAt         time.Time     // when the source last refused to name the queues that have settings, but never had a member
+	searchDeniedAt   time.Time     // when the source last refused to name the queues that have settings, but never had a member
 
 	// These are true for a group if the round has compared all its offsets. While a group is not compared, its consumers may move
 	// to this cluster and make progress unnoticed. So the round after such a gap takes care not to set that progress back.

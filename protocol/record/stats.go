@@ -65,8 +65,8 @@ func (s *recordStats) addPlain(w *walker, index int32, baseTimestamp int64) {
 	recordStart := 0           // like pos and recordEnd, a position in buf
 	for index < endIndex && recordStart <= len(buf)-wordBytes {
 		fields := binary.LittleEndian.Uint64(buf[recordStart:]) // the next unread byte is always the lowest one
-		zigLength, lengthSize := shortVarint(fields) // a size is in bytes, and 0 for a varint that is too long
-		pos := recordStart + lengthSize + 1 // the position of the next field, after the attributes
+		zigLength, lengthSize := shortVarint(fields)            // a size is in bytes, and 0 for a varint that is too long
+		pos := recordStart + lengthSize + 1                     // the position of the next field, after the attributes
 		recordEnd := recordStart + lengthSize + (zigLength >> 1)
 		if lengthSize == 0 || zigLength&1 != 0 || recordEnd > len(buf)-wordBytes {
 			break

@@ -20,12 +20,12 @@ const quietTime = 4 * maxWait
 type progress struct {
 	mu          sync.Mutex
 	state       mirrorstatus.State
-	reason      string    // the error that has caused the state, or ""
-	sourceStart int64     // the source's log start offset
-	sourceEnd   int64     // the source's high watermark; -1 until it is known
-	trend       trend     // measures how fast the lag shrinks
-	missed      int64     // offsets that the source deleted before they were copied
-	beganAt     time.Time // when this broker began to copy the partition
+	reason      string     // the error that has caused the state, or ""
+	sourceStart int64      // the source's log start offset
+	sourceEnd   int64      // the source's high watermark; -1 until it is known
+	trend       trend      // measures how fast the lag shrinks
+	missed      int64      // offsets that the source deleted before they were copied
+	beganAt     time.Time  // when this broker began to copy the partition
 	standstill  standstill // says whether the partition makes no progress, and why
 
 	// caughtUp knows when the partition last had all records. Incremental fetch responses leave out a partition that has caught up.

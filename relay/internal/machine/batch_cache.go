@@ -78,7 +78,7 @@ func (c *batchCache) add(b *indexedBatch) {
 	g.ends = slices.Insert(g.ends, i, b.end)
 	g.batches = slices.Insert(g.batches, i, b)
 	pointsIntoBuffer := !b.broken && b.codec == record.None // a compressed or unreadable (broken) batch has memory of its own
-	if pointsIntoBuffer { // addBuffer counts its memory
+	if pointsIntoBuffer {                                   // addBuffer counts its memory
 		return
 	}
 	g.bytes += len(b.payload)

@@ -111,7 +111,7 @@ func (in *intake) readRecords(batch *indexedBatch, nowMS int64) error {
 				return err
 			}
 			in.state.Position = r.location + 1 // location is the record's offset
-			if batch.broken { // an unreadable batch is presented as one record, which stands for all its offsets
+			if batch.broken {                  // an unreadable batch is presented as one record, which stands for all its offsets
 				in.state.Position = batch.end
 			}
 			if err := in.journal.saveIfFull(nowMS); err != nil {

@@ -28,10 +28,10 @@ type lane struct {
 
 	next state.Batch // the producer id, epoch and sequence number of the next new batch
 
-	built       builtBatch // the encoded batch, until it is sent
-	batchBytes  int        // the size of the batch that is built or sent
+	built         builtBatch // the encoded batch, until it is sent
+	batchBytes    int        // the size of the batch that is built or sent
 	bytesUnderWay *int       // the counter that includes batchBytes: dispatcher.firstAttemptBytes or dispatcher.retryBytes
-	builtMS     int64      // when the batch was built; its copies have this timestamp
+	builtMS       int64      // when the batch was built; its copies have this timestamp
 	// awaitedHighWatermark must be reached before the open batch is sent. It is 0 until the batch's opening is in the log.
 	awaitedHighWatermark int64
 	// queueLenAtSend is the queue's length when the last Send began. If the target turns out not to exist, only that many copies
