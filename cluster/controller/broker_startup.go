@@ -77,7 +77,7 @@ func (b *broker) editOutbox(change func(updates *pendingUpdates)) {
 // informStarted queues the updates that are due because the brokers in ids have just registered.
 func (t *term) informStarted(ids []int32) {
 	hosted := t.st.hostedBy(ids...)
-	roles := rolesByBroker(hosted, ids) // first, because the next call overwrites hosted
+	roles := rolesByBroker(hosted, ids) // first, because announceOnlineReplicas removes entries from hosted
 	t.announceOnlineReplicas(hosted)
 	t.queueFirstUpdates(ids, roles)
 

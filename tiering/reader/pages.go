@@ -55,7 +55,8 @@ type memory struct {
 	free        []*page
 }
 
-// reserve adds n bytes to the used memory, and returns a slice for the given number of pages. n includes the size of these pages.
+// reserve adds n bytes to the used memory, and returns a slice for the given number of pages. n is the size of these pages
+// and of anything else that the caller needs, such as memory for decoding. release subtracts only the pages.
 // reserve fills the slice with free pages, as far as there are any. The caller has to allocate the entries that stay nil.
 func (m *memory) reserve(n, pages int64) []*page {
 	m.used += n

@@ -68,14 +68,14 @@ func load(ctx context.Context, log Log, nowMS int64) (*loaded, error) {
 	return l, nil
 }
 
-// startZones makes the state count the payloads of each sealed segment separately, in a "zone". The relay needs these counts to
-// delete old segments, because it must first append their remaining payloads to the log again.
-//
-// The relay leaves a newly sealed segment alone for settleMS, in which most of its records finish. startZones dates the zones back by
-// that time. Otherwise each new leader would wait again, and a partition whose leader changes often would never free a segment.
+// startZones makes the state count the payloads of each sealed segment separately, in a "zone". The cleaner must move these
+// payloads before it deletes the segment. So the count tells it whether the deletion is worth the work.
 func (l *loaded) startZones(nowMS int64) {
+	// The cleaner waits for settleMS after a segment is sealed. Date the segments back, so that a new leader does not wait again.
+	// Otherwise a partition whose leader changes often would never free a segment.
+	sealedAtMS := nowMS - settleMS
 	for _, s := range l.segments {
-		l.state.Usage.StartZone(s.End, nowMS-settleMS)
+		l.state.Usage.StartZone(s.End, sealedAtMS)
 	}
 }
 
