@@ -26,8 +26,8 @@ const (
 
 // limits has the limits that all state machines of a coordinator share.
 type limits struct {
-	updatesPerSnapshot  int
-	reserveBytes        int         // when less memory than this is left, states begin to count as full; see isFull
+	updatesPerSnapshot int
+	reserveBytes       int         // when less memory than this is left, states begin to count as full; see isFull
 	brokersAreUpgraded func() bool // reports whether all brokers have the feature queue.version
 
 	packAbove      int // a state with more batches is kept in memory in a compact encoding
@@ -40,14 +40,14 @@ type limits struct {
 
 func limitsOf(cfg Config) *limits {
 	l := &limits{
-		updatesPerSnapshot:  int(cfg.UpdatesPerSnapshot),
-		reserveBytes:        int(cfg.MemoryBytes / 4),
+		updatesPerSnapshot: int(cfg.UpdatesPerSnapshot),
+		reserveBytes:       int(cfg.MemoryBytes / 4),
 		brokersAreUpgraded: cfg.LargeStates,
-		packAbove:           8192,
-		splitAbove:          16_384,
-		batchesPerPart:      4096,
-		firstPageBytes:      8 << 10,
-		pageBytes:           1 << 20,
+		packAbove:          8192,
+		splitAbove:         16_384,
+		batchesPerPart:     4096,
+		firstPageBytes:     8 << 10,
+		pageBytes:          1 << 20,
 	}
 	if l.brokersAreUpgraded == nil {
 		l.brokersAreUpgraded = func() bool { return true }

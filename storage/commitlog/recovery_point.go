@@ -65,7 +65,7 @@ func (f *Flusher) truncate(end, size int64) {
 
 // reset notes that the log is empty and ends at offset. The caller holds mu.
 func (f *Flusher) reset(offset int64) {
-	f.syncedOffset.Store(offset)          // an empty log has no record that could be lost
+	f.syncedOffset.Store(offset)    // an empty log has no record that could be lost
 	lower(&f.recoveryPoint, offset) // raising it is left to the next sync
 	f.indexesDurableBelow = offset
 	f.checkedPosition = 0

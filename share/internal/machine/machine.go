@@ -14,8 +14,8 @@ type Machine[F comparable, A any] struct {
 	queue      *queue.Queue // the delivery states of the records; nil while they load, and after the close
 	origin     queue.Origin // returns the wall-clock time at which Input.Now was 0, because the stored state has Unix times
 	generation Generation   // grows each time that the queue is dropped
-	closeErr   error // why the share-partition has closed, or nil
-	bytes      int64 // the queue's memory, as far as the effects have reported it
+	closeErr   error        // why the share-partition has closed, or nil
+	bytes      int64        // the queue's memory, as far as the effects have reported it
 
 	sessions    int           // how many sessions are attached
 	unusedSince time.Duration // without sessions, the share-partition closes KeepUnused after this time
