@@ -57,7 +57,7 @@ func (c *cache) freeConsumedBatches(needy *run, missing int64, now time.Time) in
 		usedBefore := c.memory.used
 		r.dropConsumed(&c.memory, missing, now)
 		readToEnd := r.firstMark().offset > r.segment.End // all batches up to the segment's end have been read and freed
-		if readToEnd && r != needy && !r.busy(now) { // busy: background work or a fetch response uses the run
+		if readToEnd && r != needy && !r.busy(now) {      // busy: background work or a fetch response uses the run
 			c.remove(r)
 		}
 		if c.memory.used != usedBefore || r == needy { // a change of needy itself may change the size of its load
