@@ -51,50 +51,6 @@ func writeReport(root string, r *Results) error {
 	return os.WriteFile(file, []byte(drawChart(chartRows(all, r.of(outages)))), 0o644)
 }
 
-// shownScenarios returns the scenarios that have rows on the performance page.
-func shownScenarios() []string {
-	var names []string
-	for _, h := range headlines() {
-		if !slices.Contains(names, h.scenario) {
-			names = append(names, h.scenario)
-		}
-	}
-	return append(names, outages, mirrorCopy, mirrorIdle)
-}
-
-// machinesOf names the machines and builds behind the performance page. For each but the first, it lists the scenarios.
-func machinesOf(r *Results) string {
-	var machines []string
-	measured := map[string][]string{}
-	disturbed := false
-	for _, name := range shownScenarios() {
-		m := r.of(name)
-		for _, c := range m.Cells {
-			run := m.runOf(c)
-			disturbed = disturbed || run.Stolen > 0 || run.Load > busy
-			machine := fmt.Sprintf("`scripts/bench %s` with Gracchus %s, Go %s and Java %s, on %d cores of %s with %d GB",
-				run.Scale, run.Gracchus, run.Go, run.Java, run.Cores, run.CPU, run.MemoryGB)
-			if measured[machine] == nil {
-				machines = append(machines, machine)
-			}
-			if !slices.Contains(measured[machine], name) {
-				measured[machine] = append(measured[machine], name)
-			}
-		}
-	}
-	var out strings.Builder
-	for i, machine := range machines {
-		if i > 0 {
-			machine = fmt.Sprintf("for `%s`: %s", strings.Join(measured[machine], "`, `"), machine)
-		}
-		fmt.Fprintf(&out, "- %s\n", machine)
-	}
-	if disturbed {
-		out.WriteString("\nOther work on the host may have disturbed some of these runs. `scripts/bench tables` names them.\n")
-	}
-	return out.String()
-}
-
 // shortfalls counts the figures that a peer wins, and the aims that are missed.
 func shortfalls(all []comparison) string {
 	lost := slices.DeleteFunc(ranked(all), func(c comparison) bool { return !c.lost() })
@@ -113,39 +69,4 @@ func between(text, name, content string) (string, error) {
 		return "", fmt.Errorf("there are no lines %q and %q to write between", strings.TrimSpace(begin), strings.TrimSpace(end))
 	}
 	return before + begin + "\n" + content + "\n" + end + after, nil
-}
-
-// runsOf lists the runs that measured some scenarios. If a run has measured only a part of a scenario, its line names those cells.
-func runsOf(r *Results, chosen []scenario) string {
-	var runs []Run
-	measured := map[Run][]string{}
-	for _, s := range chosen {
-		m := r.of(s.name)
-		inParts := slices.ContainsFunc(m.Cells, func(c Cell) bool { return m.runOf(c) != m.Run })
-		for _, c := range m.Cells {
-			run := m.runOf(c)
-			if !m.hasSubject(kafka) {
-				run.Kafka = "" // the scenario has other peers
-			}
-			name := s.name
-			if inParts {
-				name = fmt.Sprintf("%s (%s)", s.name, c.Name)
-			}
-			runs = appendNew(runs, run)
-			measured[run] = appendNew(measured[run], name)
-		}
-	}
-	var out strings.Builder
-	for _, run := range runs {
-		fmt.Fprintf(&out, "- %s: %v\n", strings.Join(measured[run], ", "), run)
-	}
-	return out.String()
-}
-
-// appendNew appends an item unless the list has it.
-func appendNew[T comparable](list []T, item T) []T {
-	if slices.Contains(list, item) {
-		return list
-	}
-	return append(list, item)
 }

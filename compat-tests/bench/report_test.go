@@ -178,7 +178,7 @@ func TestReport(t *testing.T) {
 	root := reportOf(t, someResults())
 	page := readPage(t, root, performancePage)
 	wantLines(t, page,
-		"Other work on the host may have disturbed some of these runs.",
+		"Other work on the host may have disturbed `produce`.",
 		"A peer is ahead in 2 of all 7 figures. Gracchus misses 1 of its 11",
 		"| produce, batches of 16 KiB: CPU s/GB | 2.00 | | not warm |",
 		"| produce, batches of 1 MiB with lz4: CPU s/GB; Gracchus does not decompress | 2.00 | 10.0 | 0.20 |",
@@ -190,6 +190,21 @@ func TestReport(t *testing.T) {
 		"In 4 comparisons, both brokers do the same work. Their median is 0.63.")
 	wantLines(t, readPage(t, root, readme), "about 60 % of what Kafka needs for the same work",
 		"ahead in 2 of all 7 figures", "starts in about – ms", "a job takes about – % of")
+}
+
+func TestMachinesAreThoseOfTheRows(t *testing.T) {
+	r := &Results{Scenarios: []Measured{
+		{Scenario: "produce", Run: Run{CPU: "a quiet one"}, Cells: []Cell{
+			{Name: producing(smallBatch, "none")},
+			{Name: "a load without a row", Run: &Run{CPU: "a busy one", Stolen: 5}},
+		}},
+		{Scenario: "cluster-mix", Run: Run{CPU: "a third one"}, Cells: []Cell{{Name: mixCell}}},
+	}}
+	got := machinesOf(r)
+	wantLines(t, got, "of a quiet one", "of a third one")
+	if strings.Contains(got, "a busy one") || strings.Contains(got, "disturbed") {
+		t.Errorf("the page names a run that has no row on it:\n%s", got)
+	}
 }
 
 func TestFailedScenarioPrintsNoStoredRows(t *testing.T) {
