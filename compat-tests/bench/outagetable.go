@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -55,9 +54,7 @@ func cellMachines(m Measured) string {
 	for _, c := range m.Cells {
 		run := m.runOf(c)
 		line := fmt.Sprintf("- Measured with Gracchus %s, on %d cores of %s with %d GB.\n", run.Gracchus, run.Cores, run.CPU, run.MemoryGB)
-		if !slices.Contains(lines, line) {
-			lines = append(lines, line)
-		}
+		lines = appendNew(lines, line)
 		if run.Load > busy {
 			loaded = append(loaded, "`"+c.Name+"`")
 		}

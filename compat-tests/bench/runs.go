@@ -6,18 +6,23 @@ import (
 	"strings"
 )
 
+// withOwnTable returns the scenarios that have a table of their own on the performance page.
+func withOwnTable() []string {
+	return []string{outages, mirrorCopy, mirrorIdle}
+}
+
 // shownScenarios returns the scenarios that have rows on the performance page.
 func shownScenarios() []string {
 	var names []string
 	for _, h := range headlines() {
 		names = appendNew(names, h.scenario)
 	}
-	return append(names, outages, mirrorCopy, mirrorIdle)
+	return append(names, withOwnTable()...)
 }
 
 // isShown reports whether a cell of a scenario has a row on the performance page.
 func isShown(scenario, cell string) bool {
-	if scenario == outages || scenario == mirrorCopy || scenario == mirrorIdle {
+	if slices.Contains(withOwnTable(), scenario) {
 		return true
 	}
 	return slices.ContainsFunc(headlines(), func(h headline) bool {
