@@ -111,13 +111,13 @@ func reasons(all []comparison, waits Measured) string {
 		roughly(latency.ours), roughly(latency.theirs), roughly(100*of(queueHeadline).cost()))
 }
 
-// roughly rounds as a person does: to one digit, or to two if one would be off by more than a tenth.
+// roughly rounds as a person does: to one digit, or to two if one would be off by more than 5 %.
 func roughly(v float64) string {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return missing
 	}
 	r := significant(v, 1)
-	if math.Abs(r-v) > math.Abs(v)/10 {
+	if math.Abs(r-v) > math.Abs(v)/20 {
 		r = significant(v, 2)
 	}
 	return strconv.FormatFloat(r, 'f', -1, 64)
