@@ -9,8 +9,9 @@ import (
 
 // The ports that FreePort gives are below the kernel's range for outgoing connections and for listeners
 // on port 0. So no other program gets one of them before the test's broker listens there.
+// They are also above 10080, which is the highest port that browsers refuse.
 const (
-	firstPort  = 10_000
+	firstPort  = 10_081
 	endOfPorts = 20_000
 )
 
@@ -41,6 +42,6 @@ func FreePort(t TB) int {
 		reservedPorts.Unlock()
 		return port
 	}
-	t.Fatal("no port between 10000 and 20000 is free")
+	t.Fatalf("no port between %d and %d is free", firstPort, endOfPorts)
 	return 0
 }
