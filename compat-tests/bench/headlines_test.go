@@ -17,7 +17,7 @@ func storedResults(t *testing.T) *Results {
 }
 
 func TestRoughly(t *testing.T) {
-	for v, want := range map[float64]string{0: "0", 0.406: "0.4", 2.06: "2", 14.2: "14", 18.2: "18", 0.254: "0.25", 48.1: "50", 96: "100", 3822: "4000"} {
+	for v, want := range map[float64]string{0: "0", 0.406: "0.4", 2.06: "2", 2.16: "2.2", 14.2: "14", 18.2: "18", 0.254: "0.25", 48.1: "50", 96: "100", 3822: "4000"} {
 		if got := roughly(v); got != want {
 			t.Errorf("%v becomes %s, want %s", v, got, want)
 		}
