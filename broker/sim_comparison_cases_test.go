@@ -47,6 +47,8 @@ func TestFailoverComparisonCases(t *testing.T) {
 			planFault{kind: faultFlapping, victim: 2, others: []int32{3}, length: 30 * second})},
 		{"lossy link", plan(3, 0, three,
 			planFault{kind: faultJitter, victim: 2, others: []int32{3}, length: 30 * second})},
+		{"lossy link of the controller", faultPlan{seed: 8363, brokers: 3, successor: 3, factors: mixed, minISR: 1, session: 6 * second,
+			faults: []planFault{{kind: faultJitter, victim: 1, others: []int32{3}, at: planLead, length: 25 * second}}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

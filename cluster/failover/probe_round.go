@@ -49,8 +49,9 @@ type roundProgress struct {
 
 // roundSince returns the progress of the round that started at began. The caller holds a.mu.
 func (a *Agent) roundSince(began machine.Time) roundProgress {
-	round := roundProgress{brokersInDoubt: a.machine.InDoubt(a.now())}
-	round.pending, round.neighbourIsStale = a.machine.Round(began)
+	now := a.now()
+	round := roundProgress{brokersInDoubt: a.machine.InDoubt(now)}
+	round.pending, round.neighbourIsStale = a.machine.Round(now, began)
 	if a.changed == nil {
 		a.changed = make(chan struct{})
 	}

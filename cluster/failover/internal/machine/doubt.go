@@ -38,6 +38,10 @@ func (m *Machine) InDoubt(now Time) (brokers []int32) {
 	// partitions, so the doubt ends too.
 	limit := min(maxDoubt, settleTimeouts*m.Timeout())
 	for _, p := range m.peers.probed {
+		// A slow link falls silent again after each response. These doubts would delay metadata for as long as the link is slow.
+		if p.isMerelySlow(now) {
+			continue
+		}
 		// inDoubtSince is when the peer stopped responding. While it responds, the value is "never", which is far in the past.
 		justFailed := now-p.inDoubtSince < limit
 		if p.isWatched && p.everResponded && justFailed {
@@ -65,14 +69,15 @@ func (m *Machine) InDoubt(now Time) (brokers []int32) {
 // WatchesAll reports whether the cluster is so small that every peer is a neighbour. This broker's own probes then find each crash.
 func (m *Machine) WatchesAll() bool { return len(m.peers.ring) <= 2*neighboursPerSide }
 
-// Round reports on a "round": one probe of each neighbour. The argument says when the round began; earlier probes do not count.
+// Round reports on a "round": one probe of each neighbour. Probes that were sent before the round began do not count.
 // Package failover waits for a round to learn whether it should delay a metadata response. pending has the neighbours that have not yet
 // responded. stale is true if a response says that the neighbour's metadata names a leader that may be gone.
-func (m *Machine) Round(began Time) (pending []zkmeta.MemberID, stale bool) {
+func (m *Machine) Round(now, began Time) (pending []zkmeta.MemberID, stale bool) {
 	for _, p := range m.peers.probed {
 		switch {
 		case !p.isNeighbour: // a round probes only neighbours
 		case !p.everResponded || p.isInDoubt(): // it has never responded, or has stopped, so the round does not wait for it
+		case p.isMerelySlow(now): // waiting for it would make each request as slow as its link
 		case p.lastAnsweredProbeAt < began: // its latest response is for an earlier probe
 			pending = append(pending, p.MemberID)
 		case p.response&StaleView != 0:

@@ -35,6 +35,7 @@ type probing struct {
 	failure      Failure       // the latest failure since the last response, or noFailure
 	silence      time.Duration // how long this broker has waited for the next response
 	inDoubtSince Time          // when the peer came into doubt, or never
+	lastLateAt   Time          // when a response last ended a doubt that had no other cause than silence
 
 	// Too much time in doubt counts as an "interruption" of the link. After two interruptions in a short time, this broker votes
 	// against the peer even while the link works.
@@ -47,7 +48,7 @@ type probing struct {
 }
 
 func newProbing() probing {
-	return probing{inDoubtSince: never, lastAnsweredProbeAt: never, confirmedAt: never}
+	return probing{inDoubtSince: never, lastLateAt: never, lastAnsweredProbeAt: never, confirmedAt: never}
 }
 
 // elapse adds the elapsed time d to the peer's silence. A peer that has been silent for doubtAfter is in doubt.
@@ -69,6 +70,15 @@ func (p *peer) beginDoubt(now Time) {
 	if !p.isInDoubt() {
 		p.inDoubtSince = now
 	}
+}
+
+// slowLinkMemory is how long a link counts as slow after a late response.
+const slowLinkMemory = 5 * time.Second
+
+// isMerelySlow reports whether the peer has recently responded late, and no probe has failed since its last response. Its next
+// silence is then probably another late response, and no sign of a crash.
+func (p *peer) isMerelySlow(now Time) bool {
+	return p.failure == noFailure && now-p.lastLateAt < slowLinkMemory
 }
 
 // isResponsive reports whether the peer has responded since this broker began to probe it, and is not in doubt now.

@@ -119,7 +119,10 @@ func (ps *peers) elapse(now Time, d, late time.Duration) {
 }
 
 // recordResponse records the response to a probe.
-func (ps *peers) recordResponse(p *peer, probeSentAt Time, r Response) {
+func (ps *peers) recordResponse(now Time, p *peer, probeSentAt Time, r Response) {
+	if p.isInDoubt() && p.failure == noFailure {
+		p.lastLateAt = now
+	}
 	p.everResponded = true
 	p.isStalled = false
 	p.silence = 0

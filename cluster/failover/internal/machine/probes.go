@@ -54,7 +54,7 @@ func (m *Machine) Responded(now Time, probe Probe, r Response) {
 		return
 	}
 	m.recordDelay(now, p)
-	m.peers.recordResponse(p, probe.Sent, r)
+	m.peers.recordResponse(now, p, probe.Sent, r)
 	switch {
 	case probe.From != m.self: // the response is about an earlier registration
 	case r&Replaced != 0:

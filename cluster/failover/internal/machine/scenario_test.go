@@ -14,7 +14,8 @@ import (
 
 // TestScenarios replays testdata. "cluster N" starts a new cluster whose controller is broker 1; with rack=N, so many
 // successive brokers share a rack. "run D" applies the lines of its input, lets time pass, and prints what the brokers do;
-// "quiet" leaves out the votes. "peers B" prints whom a broker probes. The lines are:
+// "quiet" leaves out the votes. "peers B" prints whom a broker probes. "doubts B" prints the brokers that it has in doubt,
+// and those for which a new round of probes would wait. The lines are:
 //
 //	start B | kafka B          a broker starts, with or without the feature
 //	kill B | expire B          its process or its session ends
@@ -46,6 +47,9 @@ func TestScenarios(t *testing.T) {
 				quiet = d.HasArg("quiet")
 				if d.Cmd == "peers" {
 					return w.nodes[w.number(d.CmdArgs[0].Key)-1].describePeers()
+				}
+				if d.Cmd == "doubts" {
+					return w.nodes[w.number(d.CmdArgs[0].Key)-1].describeDoubts()
 				}
 				if d.Cmd == "cluster" {
 					w = newWorld(t, note)
@@ -81,6 +85,17 @@ func (n *node) describePeers() string {
 	}
 	slices.Sort(ids)
 	return fmt.Sprint(ids, " every ", n.Interval())
+}
+
+func (n *node) describeDoubts() string {
+	began := n.w.now + time.Millisecond // after the latest probes
+	pending, _ := n.Round(began, began)
+	var awaited []int32
+	for _, id := range pending {
+		awaited = append(awaited, id.Broker)
+	}
+	slices.Sort(awaited)
+	return fmt.Sprintf("in doubt: %v, a round waits for: %v", n.InDoubt(began), awaited)
 }
 
 func (w *world) number(text string) int32 {
