@@ -47,6 +47,16 @@ func TestImportsPointOneWay(t *testing.T) {
 	}
 }
 
+// TestBinaryHasNoTestCode also covers the imports of libraries.
+func TestBinaryHasNoTestCode(t *testing.T) {
+	for path := range strings.FieldsSeq(goList(t, "-deps", ".")) {
+		name, ours := strings.CutPrefix(path, module+"/")
+		if topFolder(path) == "testing" || ours && isForTests(name) {
+			t.Errorf("the binary imports %s, which is for tests", path)
+		}
+	}
+}
+
 // TestDocsShowTheImportOrder compares the order in docs/ARCHITECTURE.md with the one that is tested.
 func TestDocsShowTheImportOrder(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(root, "docs/ARCHITECTURE.md"))
@@ -80,22 +90,15 @@ func topFolder(name string) string {
 }
 
 func isForTests(name string) bool {
-	return strings.HasSuffix(name, "test") || strings.HasPrefix(name, "internal/testkit/")
+	return strings.HasSuffix(name, "test") || strings.HasPrefix(name, "internal/testkit/") || name == "broker/simulator"
 }
 
 // listImports returns the module's packages, each with the packages of the module that it imports.
 // The names are relative to the module.
 func listImports(t *testing.T) map[string][]string {
 	t.Helper()
-	watchSources(t)
-	cmd := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./...")
-	cmd.Dir = root
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("go list: %v", err)
-	}
 	imports := map[string][]string{}
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(goList(t, "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./...")) {
 		var names []string
 		for path := range strings.FieldsSeq(line) {
 			if path == module {
@@ -107,6 +110,19 @@ func listImports(t *testing.T) map[string][]string {
 		imports[names[0]] = names[1:]
 	}
 	return imports
+}
+
+// goList runs go list in the module's root, and returns its output.
+func goList(t *testing.T, args ...string) string {
+	t.Helper()
+	watchSources(t)
+	cmd := exec.Command("go", append([]string{"list"}, args...)...)
+	cmd.Dir = root
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("go list: %v", err)
+	}
+	return string(out)
 }
 
 // watchSources reads all folders, because the test cache does not know which files go list reads.

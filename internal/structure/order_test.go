@@ -45,7 +45,9 @@ var layers = []string{
 
 	"brokertest",
 
+	"broker/simulator",
 	"broker broker/internal/integration",
+	"broker/internal/inspect",
 	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/logincheck broker/internal/withdraw broker/internal/startup broker/zkaccess",
 	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown broker/internal/tiered",
 	"broker/api broker/backup broker/console broker/internal/budgets broker/internal/configs broker/internal/reporter broker/internal/zookeeper broker/web",

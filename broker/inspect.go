@@ -1,0 +1,65 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/inspect"
+)
+
+// init lets the simulator reach the components of a broker.
+func init() {
+	inspect.PartsOf = func(b any) inspect.Parts { return b.(*Broker).parts.inspect() }
+	inspect.AfterPhase = func(b any, phase string, do func()) error { return b.(*Broker).lifecycle.afterPhase(phase, do) }
+}
+
+func (p *parts) inspect() inspect.Parts {
+	shown := inspect.Parts{
+		Settings:       p.settings,
+		Sizes:          &p.sizes,
+		Health:         p.health,
+		Metrics:        p.metrics,
+		ZKConnection:   p.zkConnection,
+		ZK:             p.zk,
+		Registration:   p.registration,
+		Configs:        p.configs,
+		Authentication: p.authentication,
+		Listeners:      p.listeners,
+		Store:          p.store,
+		View:           p.view,
+		Tiering:        p.tiering,
+		Replicas:       p.replicas,
+		Coordinators:   p.coordinators,
+		Shares:         p.shares,
+		QueueLosses:    p.queueLosses,
+		Controller:     p.controller,
+		Failover:       p.failover,
+		Topics:         p.topics,
+		Mirrors:        p.mirrors,
+		ConsoleConfig:  p.consoleConfig,
+		Diagnosis:      p.diagnosis,
+		YieldsElection: p.yieldsElection,
+	}
+	if p.authorizer != nil {
+		shown.ACLs = p.authorizer.acls
+	}
+	return shown
+}
+
+// afterPhase makes start call do when the phase with this name has started.
+func (l *lifecycle) afterPhase(name string, do func()) error {
+	i := slices.IndexFunc(l.phases, func(p phase) bool { return p.name == name })
+	if i < 0 {
+		return fmt.Errorf("there is no phase %q", name)
+	}
+	start := l.phases[i].start
+	l.phases[i].start = func(ctx context.Context) error {
+		if err := start(ctx); err != nil {
+			return err
+		}
+		do()
+		return nil
+	}
+	return nil
+}

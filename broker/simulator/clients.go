@@ -1,0 +1,51 @@
+package simulator
+
+import (
+	"context"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// This file connects franz-go and other clients to simulated brokers.
+
+// Addresses returns the addresses of all brokers, in the order of their ids.
+func (c *Cluster) Addresses() []string {
+	var addresses []string
+	for _, n := range c.Nodes {
+		addresses = append(addresses, MemberAddress(int(n.ID)))
+	}
+	return addresses
+}
+
+// Dial connects a client to an address on the cluster's network. It has the form of [net.Dialer.DialContext], and gives up
+// after the same time as the dialer of franz-go.
+func (c *Cluster) Dial(ctx context.Context, _, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	return c.Clients.Dial(ctx, address)
+}
+
+// ClientOptions returns the options with which a franz-go client reaches the cluster.
+func (c *Cluster) ClientOptions() []kgo.Opt {
+	return []kgo.Opt{kgo.SeedBrokers(c.Addresses()...), kgo.Dialer(c.Dial), kgo.DisableClientMetrics()}
+}
+
+// Client returns a franz-go client of the cluster. The end of the test closes it.
+func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
+	c.T.Helper()
+	client := newClient(c.T, append(c.ClientOptions(), opts...))
+	c.T.Cleanup(client.Close)
+	return client
+}
+
+func newClient(t testing.TB, opts []kgo.Opt) *kgo.Client {
+	t.Helper()
+	client, err := kgo.NewClient(opts...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return client
+}

@@ -1,0 +1,106 @@
+package simulator
+
+import (
+	"cmp"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
+	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
+)
+
+// Config describes a cluster.
+type Config struct {
+	Brokers    int
+	Seed       uint64            // chooses the delays of the network, and all that Random returns
+	Logger     *slog.Logger      // nil for none
+	Properties map[string]string // of all brokers; they override MemberProperties
+}
+
+// Cluster has brokers, a ZooKeeper and clients. Each of them has its own host on a network that can fail.
+type Cluster struct {
+	*journal
+
+	T         *testing.T
+	Net       *simnet.Network
+	ZooKeeper *ZooKeeper
+	Nodes     []*Node         // Nodes[i] runs the broker with the id i+1
+	Clients   *simnet.Process // the process of all clients
+
+	seed    uint64
+	logger  *slog.Logger
+	roles   *roles
+	running sync.WaitGroup // the goroutines that Close waits for
+}
+
+// New returns a cluster in which only ZooKeeper runs. The caller must call Close. [Start] is simpler for a test that needs
+// no random faults.
+func New(t *testing.T, cfg Config) *Cluster {
+	t.Helper()
+	logger := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	c := &Cluster{
+		journal: &journal{began: time.Now(), logger: logger},
+		T:       t,
+		Net:     simnet.New(cfg.Seed),
+		seed:    cfg.Seed,
+		logger:  logger,
+	}
+	c.roles = newRoles(c.journal)
+	c.ZooKeeper = &ZooKeeper{cluster: c, store: zkserver.NewMemStore()}
+	c.ZooKeeper.Start()
+	c.Clients = c.Net.Process(ClientHost)
+	for range cfg.Brokers {
+		c.AddNode(cfg.Properties)
+	}
+	return c
+}
+
+// AddNode adds a node with the next id and an empty disk. It does not start the broker.
+func (c *Cluster) AddNode(properties map[string]string) {
+	id := int32(len(c.Nodes) + 1)
+	c.Nodes = append(c.Nodes, &Node{ID: id, Disk: vfstest.NewMem(), cluster: c, properties: properties})
+}
+
+// StartNodes starts all brokers that do not run. It does not wait for them.
+func (c *Cluster) StartNodes() {
+	for _, n := range c.Nodes {
+		n.Start()
+	}
+}
+
+// Go runs f in a goroutine. Close waits for it.
+func (c *Cluster) Go(f func()) { c.running.Go(f) }
+
+// Random returns the random source with this number. Each user takes its own, so that their order does not matter.
+func (c *Cluster) Random(user uint64) *rand.Rand { return rand.New(rand.NewPCG(c.seed, user)) }
+
+// Close stops the brokers, the clients and ZooKeeper, in this order. It also waits for the goroutines of killed brokers.
+func (c *Cluster) Close() {
+	for _, n := range c.Nodes {
+		n.Terminate()
+	}
+	for _, n := range c.Nodes {
+		if n.process != nil {
+			<-n.process.ended
+		}
+	}
+	c.Clients.Kill()
+	c.running.Wait()
+	c.ZooKeeper.Stop()
+}
+
+// Report fails the test for each violation. After a violation, it also shows the history.
+func (c *Cluster) Report() {
+	c.T.Helper()
+	violations := c.Violations()
+	for _, violation := range violations {
+		c.T.Error(violation)
+	}
+	if len(violations) > 0 {
+		c.T.Logf("seed %d:\n  %s", c.seed, c.History())
+	}
+}
