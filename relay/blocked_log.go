@@ -35,7 +35,7 @@ type blockedLogger struct {
 
 // update logs the queues that have been blocked for blockedAfterMS, or that none is blocked any more. It is called after each step
 // of the partition's state machine m.
-func (b *blockedLogger) update(m *machine.Machine, s *relayconfig.Settings, nowMS int64) {
+func (b *blockedLogger) update(m *machine.Machine, nowMS int64) {
 	// While all is well, look only every lookEveryMS. After a line about a blocked queue, look each time, to log the recovery at once.
 	if b.loggedMS == 0 && machine.IsInPeriod(nowMS, b.lookedMS, lookEveryMS) {
 		return
@@ -51,6 +51,7 @@ func (b *blockedLogger) update(m *machine.Machine, s *relayconfig.Settings, nowM
 	if b.loggedMS != 0 && machine.IsInPeriod(nowMS, b.loggedMS, repeatAfterMS) {
 		return
 	}
+	s := m.Settings()
 	logged := map[string]bool{} // each target partition has a queue, but a topic gets only one line
 	for _, q := range m.Blocked() {
 		if nowMS-q.SinceMS < blockedAfterMS || logged[q.Topic] {

@@ -60,25 +60,13 @@ func (r *runner) loop(ctx context.Context) error {
 		return err
 	}
 	r.w.markLog() // creates a file by which a later restore recognizes the log as a relay's
-	settings, err := r.settings()
-	if err != nil {
-		return err
-	}
-	if err := r.load(ctx, settings); err != nil {
+	if err := r.load(ctx); err != nil {
 		return err
 	}
 	timer := time.NewTimer(time.Hour) // the duration does not matter, because each step stops or resets the timer
 	defer timer.Stop()
 	for ctx.Err() == nil {
-		current, err := r.settings()
-		if err != nil {
-			return err
-		}
-		if current != settings {
-			settings = current
-			r.machine.SetSettings(settings)
-		}
-		if err := r.step(ctx, settings, timer); err != nil {
+		if err := r.step(ctx, timer); err != nil {
 			return err
 		}
 		if err := r.wait(ctx, timer); err != nil {
@@ -89,7 +77,7 @@ func (r *runner) loop(ctx context.Context) error {
 }
 
 // step takes one step, starts its effects, and sets the timer for the next one. After a small step, it lingers.
-func (r *runner) step(ctx context.Context, settings *relayconfig.Settings, timer *time.Timer) error {
+func (r *runner) step(ctx context.Context, timer *time.Timer) error {
 	began := time.Now()
 	now := began.UnixMilli()
 	e, err := r.machine.Step(now)
@@ -98,7 +86,7 @@ func (r *runner) step(ctx context.Context, settings *relayconfig.Settings, timer
 	}
 	r.startEffects(ctx, &e)
 	r.publishCounts()
-	r.blockedLogger.update(r.machine, settings, now)
+	r.blockedLogger.update(r.machine, now)
 	timer.Stop()
 	if e.WakeMS != 0 { // the state machine wants its next step at this time
 		timer.Reset(time.Until(time.UnixMilli(e.WakeMS)))
@@ -141,7 +129,7 @@ func (r *runner) settings() (*relayconfig.Settings, error) {
 }
 
 // load rebuilds the state machine from the partition's log.
-func (r *runner) load(ctx context.Context, settings *relayconfig.Settings) (err error) {
+func (r *runner) load(ctx context.Context) (err error) {
 	began := time.Now()
 	log := partitionLog{
 		leadership: r.w.leadership,
@@ -150,7 +138,7 @@ func (r *runner) load(ctx context.Context, settings *relayconfig.Settings) (err 
 	}
 	r.machine, err = machine.Load(ctx, machine.Config{
 		Partition:  r.w.leadership.Partition().TopicPartition(),
-		Settings:   settings,
+		Settings:   r.settings,
 		Log:        log,
 		Reserve:    r.reservation.reserve,
 		Partitions: r.w.relay.partitions,

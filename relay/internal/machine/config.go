@@ -12,8 +12,9 @@ import (
 // Config has what a Machine needs.
 type Config struct {
 	Partition protocol.TopicPartition
-	Settings  *relayconfig.Settings
 	Log       Log
+	// Settings returns the topic's present settings. It must return the same pointer until they change.
+	Settings func() (*relayconfig.Settings, error)
 	// Partitions returns the number of partitions of a topic, or 0 if this broker does not know it.
 	Partitions func(topic string) int32
 	// Pressure reports which memory limits of the broker are exceeded. The broker measures a partition only between Steps. So the

@@ -13,6 +13,7 @@ import (
 // It is not safe for concurrent use. After an error it is unusable, because its state may be ahead of the log: load a new one.
 type Machine struct {
 	log        Log
+	settings   func() (*relayconfig.Settings, error)
 	pressure   func(growth int64) Pressure
 	state      *state.State
 	journal    *journal    // appends the changes of the state, and checkpoints of all of it, to the log
@@ -34,12 +35,16 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 	if cfg.Limits == (Limits{}) {
 		cfg.Limits = DefaultLimits()
 	}
+	settings, err := cfg.Settings()
+	if err != nil {
+		return nil, err
+	}
 	l, err := load(ctx, cfg.Log, nowMS)
 	if err != nil {
 		return nil, err
 	}
 	s := l.state
-	m := &Machine{log: cfg.Log, pressure: cfg.Pressure, state: s, Lost: l.lostCount}
+	m := &Machine{log: cfg.Log, settings: cfg.Settings, pressure: cfg.Pressure, state: s, Lost: l.lostCount}
 	if l.checkpointDeleted {
 		m.Lost = -1
 	}
@@ -53,7 +58,7 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 	}
 	m.payloads = &payloads{log: cfg.Log, reserve: cfg.Reserve}
 	m.router = &router{queues: &s.Queues, partitions: cfg.Partitions, spread: map[string]uint32{}}
-	m.router.setSettings(cfg.Settings)
+	m.router.setSettings(settings)
 	m.dedup = &dedup{state: s, journal: m.journal, router: m.router}
 	m.intake = &intake{
 		log:      cfg.Log,
@@ -93,8 +98,8 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 	return m, err
 }
 
-// SetSettings applies changed settings of the topic.
-func (m *Machine) SetSettings(s *relayconfig.Settings) { m.router.setSettings(s) }
+// Settings returns the settings that the last Step has used.
+func (m *Machine) Settings() *relayconfig.Settings { return m.router.settings }
 
 // SetProducerID gives the machine an unused producer id for its new batches.
 func (m *Machine) SetProducerID(id int64) { m.dispatcher.producerID = id }

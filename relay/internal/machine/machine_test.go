@@ -494,3 +494,16 @@ func TestCacheIsBounded(t *testing.T) {
 	w.settle()
 	wantCached(0, 0)
 }
+
+// The host can pause the leader at the start of a Step, while a client changes the routes and then produces.
+func TestRecordAfterAChangeGetsTheNewRoutes(t *testing.T) {
+	w := newWorld(t)
+	w.topics["new"] = &topic{partitions: 1}
+	w.log.beforeOffsets = func() {
+		w.set("route.out=", "route.new=#")
+		w.produce(plain("a", "a"))
+	}
+	w.settle()
+	w.want("new", "a")
+	w.want("out")
+}

@@ -21,9 +21,15 @@ type memLog struct {
 	reads        int
 	readBytes    int64
 	appendErr    error
+	// beforeOffsets, if it is set, runs once, at the start of the next call of Offsets.
+	beforeOffsets func()
 }
 
 func (l *memLog) Offsets() (Offsets, error) {
+	if hook := l.beforeOffsets; hook != nil {
+		l.beforeOffsets = nil
+		hook()
+	}
 	o := Offsets{Start: l.start, Stable: l.committed, Committed: l.committed, End: l.end}
 	if l.openSince >= 0 {
 		o.Stable = min(o.Stable, l.openSince)

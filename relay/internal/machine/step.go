@@ -34,6 +34,10 @@ func (m *Machine) Step(nowMS int64) (Effects, error) {
 	if err != nil {
 		return e, err
 	}
+	// Read the settings after the offsets. A record that was produced after a change of the settings then never meets the old ones.
+	if err := m.refreshSettings(); err != nil {
+		return e, err
+	}
 	m.cleaner.listSegments(nowMS) // notices new segments, in order to count the needed records in each
 	m.router.begin()              // forgets its lookups of targets, whose partitions may have changed
 	cachedBefore := m.payloads.cache.bytes()
@@ -61,6 +65,18 @@ func (m *Machine) Step(nowMS int64) (Effects, error) {
 	m.cleaner.requestTrim(offsets.Committed, &e)       // may set e.Trim
 	m.freeMemory(cachedBefore, nowMS, &e)
 	return e, nil
+}
+
+// refreshSettings gives the router the topic's settings if they have changed.
+func (m *Machine) refreshSettings() error {
+	current, err := m.settings()
+	if err != nil {
+		return err
+	}
+	if current != m.router.settings {
+		m.router.setSettings(current)
+	}
+	return nil
 }
 
 // queueReadyRecords reads new records, and fires the timers that are due. It pauses while copies pile up and memory is short.

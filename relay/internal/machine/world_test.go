@@ -21,6 +21,7 @@ type world struct {
 	log      *memLog
 	topics   topics
 	values   map[string]string
+	settings *relayconfig.Settings // the parsed values
 	limits   Limits
 	pressure Pressure
 	machine  *Machine
@@ -50,15 +51,9 @@ func (w *world) set(settings ...string) {
 		w.values[relayconfig.Prefix+name] = value
 	}
 	maps.DeleteFunc(w.values, func(_, value string) bool { return value == "" })
-	if w.machine != nil {
-		w.machine.SetSettings(w.settings())
-	}
-}
-
-func (w *world) settings() *relayconfig.Settings {
-	s, err := relayconfig.Parse(w.values)
+	parsed, err := relayconfig.Parse(w.values)
 	w.must(err)
-	return s
+	w.settings = parsed
 }
 
 func (w *world) must(err error) {
@@ -70,7 +65,8 @@ func (w *world) must(err error) {
 
 func (w *world) config() Config {
 	return Config{
-		Partition: protocol.TopicPartition{Topic: "in", Partition: 7}, Settings: w.settings(), Log: w.log,
+		Partition: protocol.TopicPartition{Topic: "in", Partition: 7}, Log: w.log,
+		Settings:   func() (*relayconfig.Settings, error) { return w.settings, nil },
 		Partitions: func(topic string) int32 { return w.topics.partitions(topic) }, Limits: w.limits,
 		Pressure: func(int64) Pressure { return w.pressure }, Reserve: func(int) error { return nil },
 	}
