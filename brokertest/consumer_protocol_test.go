@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // consumerCrowd starts consumers of one group, and fails the test if two of them have a partition at once.
@@ -82,18 +83,16 @@ func (c *consumerCrowd) await(groupType string, members int) {
 	defer cancel()
 	until := func(what string, done func() bool) {
 		c.t.Helper()
-		for ; ; time.Sleep(10 * time.Millisecond) {
+		poll.UntilNil(c.t, what, func() error {
 			c.mu.Lock()
-			ok, state := done(), fmt.Sprint(c.owners, c.records)
-			c.mu.Unlock()
-			if ok {
-				return
-			} else if ctx.Err() != nil {
-				c.t.Fatalf("%s: %s", what, state)
+			defer c.mu.Unlock()
+			if !done() {
+				return fmt.Errorf("the owners are %v, and the records %v", c.owners, c.records)
 			}
-		}
+			return nil
+		})
 	}
-	until(fmt.Sprintf("no %s group of %d members", groupType, members), func() bool {
+	until(fmt.Sprintf("a %s group of %d members", groupType, members), func() bool {
 		shares := map[string]int{}
 		for _, owner := range c.owners {
 			shares[owner]++
@@ -116,7 +115,7 @@ func (c *consumerCrowd) await(groupType string, members int) {
 			c.t.Fatal(err)
 		}
 	}
-	until("records are missing", func() bool { return len(c.records) == before+round })
+	until("all records are consumed", func() bool { return len(c.records) == before+round })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for value, n := range c.records {

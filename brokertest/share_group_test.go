@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // queueOperator runs workers of the share group g on the topic jobs, and administers the group.
@@ -37,15 +38,12 @@ func newQueueOperator(t *testing.T, opts ...brokertest.Option) *queueOperator {
 // until repeats a question until it has the result.
 func (q *queueOperator) until(what, want string, ask func() string) {
 	q.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		got := ask()
-		if got == want {
-			return
+	poll.UntilNil(q.t, what, func() error {
+		if got := ask(); got != want {
+			return fmt.Errorf("got %s, want %s", got, want)
 		}
-		if time.Now().After(deadline) {
-			q.t.Fatalf("%s: %s, want %s", what, got, want)
-		}
-	}
+		return nil
+	})
 }
 
 // seek sets the start offset of all partitions.

@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/cli/topic"
 	"github.com/gracchus-mq/gracchus/internal/release"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // The tests with real processes, load and Kafka are in compat-tests/cluster.
@@ -115,14 +116,17 @@ func awaitTopic(t *testing.T, c *brokertest.Cluster, topic string, partitions in
 			t.Fatal(err)
 		}
 		defer client.Close()
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		poll.UntilNil(t, "the broker at "+address+" knows topic "+topic, func() error {
 			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client.SeedBrokers()[0])
-			if err == nil && slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == topic && len(t.Partitions) == partitions }) {
-				break
-			} else if time.Now().After(deadline) {
-				t.Fatalf("the broker at %s does not know topic %s: %v", address, topic, err)
+			if err != nil {
+				return err
 			}
-		}
+			isComplete := func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == topic && len(t.Partitions) == partitions }
+			if !slices.ContainsFunc(resp.Topics, isComplete) {
+				return fmt.Errorf("its metadata lacks the %d partitions", partitions)
+			}
+			return nil
+		})
 	}
 }
 
@@ -195,14 +199,16 @@ func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
 		}
 	}
 	impatient := moves.Cluster{Client: cl.Client, Timeout: time.Second}
-	for deadline := time.Now().Add(time.Minute); ; { // on a busy machine, a request can take longer than this timeout
+	poll.UntilNil(t, "the lock of another command is reported", func() error {
 		err := impatient.WithLock(t.Context(), func() error { return nil })
-		if err != nil && strings.Contains(err.Error(), "another command is starting moves") {
-			break
-		} else if err == nil || time.Now().After(deadline) {
-			t.Fatalf("with the lock of another command: %v", err)
+		if err == nil {
+			t.Fatal("two commands have the lock")
 		}
-	}
+		if strings.Contains(err.Error(), "another command is starting moves") {
+			return nil
+		}
+		return err // on a busy host, a request can take longer than the timeout
+	})
 	decode[cluster.EndedMoves](t, "cluster", "cancel", "--json")
 	if got := run(t, "", "config", "describe", "broker"); got.code != 0 || strings.Contains(got.out, "gracchus.moves") || strings.Contains(got.out, "throttled") {
 		t.Errorf("at the end: %+v", got)
@@ -216,13 +222,12 @@ func TestTargetThatDiesDuringAMove(t *testing.T) {
 	}
 	c.StopBroker(3)
 	t.Setenv(connect.ServersVariable, strings.Split(c.Addr, ",")[0])
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		if got := run(t, "", "cluster", "moves"); strings.Contains(got.err, "Moves wait for broker 3") {
-			break
-		} else if time.Now().After(deadline) {
-			t.Fatalf("with the target down: %+v", got)
+	poll.Every(20*time.Millisecond).UntilNil(t, "the moves wait for their target", func() error {
+		if got := run(t, "", "cluster", "moves"); !strings.Contains(got.err, "Moves wait for broker 3") {
+			return fmt.Errorf("got %+v", got)
 		}
-	}
+		return nil
+	})
 	if got := decode[cluster.EndedMoves](t, "cluster", "cancel", "--json"); len(got.Moves) != 1 || !slices.Equal(got.ThrottledBrokers, []int32{3}) {
 		t.Errorf("the cancellation: %+v", got)
 	}

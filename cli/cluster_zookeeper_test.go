@@ -20,6 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
@@ -100,13 +101,10 @@ func awaitTopicAtSeed(t *testing.T, topic string) {
 	defer client.Close()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	poll.Within(30*time.Second).Until(t, "the broker knows topic "+topic, func() bool {
 		resp, err := req.RequestWith(t.Context(), client.SeedBrokers()[0])
-		if err == nil && resp.Topics[0].ErrorCode == 0 {
-			return
-		}
-	}
-	t.Fatalf("the broker does not learn of topic %s", topic)
+		return err == nil && resp.Topics[0].ErrorCode == 0
+	})
 }
 
 func TestBrokerThatRunsZooKeeper(t *testing.T) {

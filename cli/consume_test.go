@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/group"
 	"github.com/gracchus-mq/gracchus/cli/records"
 	"github.com/gracchus-mq/gracchus/cli/topic"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/testkit/pools"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
@@ -86,9 +88,7 @@ func TestBatchLimitOfConsume(t *testing.T) {
 	}
 	wantAll("--max-batch-bytes", "40000000")
 	expect(t, "changed the configuration of topic zeros\n", "", "config", "alter", "topic", "zeros", "--add-config", "max.message.bytes=40000000")
-	for !strings.Contains(run(t, "", "config", "describe", "topic", "zeros").out, "40000000") {
-		time.Sleep(10 * time.Millisecond)
-	}
+	awaitOutput(t, "40000000", "config", "describe", "topic", "zeros")
 	wantAll()
 
 	produceZstd(t, &kgo.Record{Topic: "headers", Headers: make([]kgo.RecordHeader, 600_000)})
@@ -188,13 +188,10 @@ func TestGroupMembersHandOver(t *testing.T) {
 	leaveFirst := join()
 	exchange("a")
 	leaveSecond := join()
-	for {
+	poll.Every(50*time.Millisecond).Until(t, "each member has a partition", func() bool {
 		g := decode[[]group.Described](t, "group", "describe", "g", "--json")[0]
-		if len(g.Members) == 2 && g.Members[0].Partitions == 1 && g.Members[1].Partitions == 1 {
-			break
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+		return len(g.Members) == 2 && g.Members[0].Partitions == 1 && g.Members[1].Partitions == 1
+	})
 	exchange("b")
 	leaveFirst()
 	exchange("c")
@@ -234,21 +231,17 @@ func TestNewGroupWaitsAtTheEnd(t *testing.T) {
 	useBroker(t)
 	expect(t, "", "old\n", "produce", "orders")
 	lines := startConsumer(t, "orders", "--group", "g")
-	first := make(chan struct{})
+	var hasRead atomic.Bool
 	go func() {
-		defer close(first)
 		lines.Scan()
+		hasRead.Store(true)
 	}()
-	for {
+	poll.Every(50*time.Millisecond).Until(t, "the group reads a record", func() bool {
 		expect(t, "", "new\n", "produce", "orders")
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-first:
-			if lines.Text() != "new" {
-				t.Errorf("the first record is %q, %v", lines.Text(), lines.Err())
-			}
-			return
-		}
+		return hasRead.Load()
+	})
+	if lines.Text() != "new" {
+		t.Errorf("the first record is %q, %v", lines.Text(), lines.Err())
 	}
 }
 

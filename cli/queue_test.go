@@ -21,18 +21,18 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/group"
 	"github.com/gracchus-mq/gracchus/cli/records"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // awaitOutput runs a command until it prints a text.
 func awaitOutput(t *testing.T, want string, args ...string) {
 	t.Helper()
-	var got result
-	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if got = run(t, "", args...); strings.Contains(got.out+got.err, want) {
-			return
+	poll.Within(30*time.Second).Every(20*time.Millisecond).UntilNil(t, "gracchus "+strings.Join(args, " "), func() error {
+		if got := run(t, "", args...); !strings.Contains(got.out+got.err, want) {
+			return fmt.Errorf("it prints %q and %q, want …%s…", got.out, got.err, want)
 		}
-	}
-	t.Fatalf("gracchus %s prints %q and %q, want …%s…", strings.Join(args, " "), got.out, got.err, want)
+		return nil
+	})
 }
 
 // runInto runs a command with another output.

@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/records"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
@@ -35,29 +36,25 @@ func succeed(t *testing.T, input string, args ...string) result {
 // awaitRelay waits until the description of a relay topic satisfies done, and returns it.
 func awaitRelay(t *testing.T, name string, done func(r diagnose.RelayTopic, total relaystatus.Partition) bool) diagnose.RelayTopic {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		r := decode[[]diagnose.RelayTopic](t, "relay", "describe", name, "--json")[0]
-		if total, _ := r.Total(); done(r, total) {
-			return r
+	var r diagnose.RelayTopic
+	poll.Every(20*time.Millisecond).UntilNil(t, "the expected description of "+name, func() error {
+		r = decode[[]diagnose.RelayTopic](t, "relay", "describe", name, "--json")[0]
+		if total, _ := r.Total(); !done(r, total) {
+			return fmt.Errorf("got %+v", r)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the relay topic stays at %+v", r)
-		}
-	}
+		return nil
+	})
+	return r
 }
 
 // awaitFreeName waits until a deleted topic can be created again. As in Kafka, the name stays taken for a moment.
 func awaitFreeName(t *testing.T, topic string) {
 	t.Helper()
 	admin := kadm.NewClient(newKafkaClient(t))
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	poll.UntilNil(t, "the name "+topic+" is free", func() error {
 		results, err := admin.ValidateCreateTopics(t.Context(), 1, 1, nil, topic)
-		if err = cmp.Or(err, results.Error()); err == nil {
-			return
-		} else if time.Now().After(deadline) {
-			t.Fatalf("the name %s is not free: %v", topic, err)
-		}
-	}
+		return cmp.Or(err, results.Error())
+	})
 }
 
 func wantParts(t *testing.T, text string, parts ...string) {

@@ -28,6 +28,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
 
@@ -70,20 +71,12 @@ func (b folderBucket) remove(pattern string) {
 	}
 }
 
-func (b folderBucket) await(what string, done func() bool) {
-	b.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			b.t.Fatalf("waited in vain for %s", what)
-		}
-	}
-}
-
 // produce writes one record to partition 0, and waits for the upload of the segment that begins at an offset.
 func (b folderBucket) produce(topic, value string, segment int) {
 	b.t.Helper()
 	succeed(b.t, value+"\n", "produce", topic, "--partition", "0")
-	b.await("an upload", func() bool { return len(b.files(fmt.Sprintf("%s-*/0/%020d-*.rsm-manifest", topic, segment))) > 0 })
+	manifest := fmt.Sprintf("%s-*/0/%020d-*.rsm-manifest", topic, segment)
+	poll.Until(b.t, "an upload", func() bool { return len(b.files(manifest)) > 0 })
 }
 
 // newBroker returns a broker with empty disks, which has not started.
@@ -290,7 +283,7 @@ func TestRestoreOfOwnBucket(t *testing.T) {
 	restoreBackup := b.backUp() // its retention would delete everything
 	succeedLine(t, "", "config alter topic t --add-config retention.ms=-1")
 	bucket.produce("t", "old", 0)
-	bucket.await("local retention", func() bool {
+	poll.Until(t, "local retention", func() bool {
 		_, err := os.Stat(filepath.Join(b.logs, "t-0", "00000000000000000000.log"))
 		return err != nil
 	})

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func TestRestoreFromBucketAfterALostLog(t *testing.T) {
@@ -26,7 +27,7 @@ func TestRestoreFromBucketAfterALostLog(t *testing.T) {
 	b.must(os.Rename(object, b.file+".object"))
 	b.start()
 	var doctor result
-	bucket.await("the doctor's finding", func() bool {
+	poll.Until(t, "the doctor's finding", func() bool {
 		doctor = run(t, "", "doctor")
 		return strings.Contains(doctor.out, "lost logs")
 	})
@@ -40,7 +41,7 @@ func TestRestoreFromBucketAfterALostLog(t *testing.T) {
 	b.must(os.Rename(b.file+".object", object))
 	b.start()
 	bucket.produce("t", "new", 0)
-	bucket.await("the second upload", func() bool { return len(bucket.files("t-*/0/*.rsm-manifest")) == 2 })
+	poll.Until(t, "the second upload", func() bool { return len(bucket.files("t-*/0/*.rsm-manifest")) == 2 })
 	b.stop()
 	b = bucket.newBroker(nil)
 	b.fromBucket(exit.Failed, "--yes", "earlier history", "--partial")

@@ -25,6 +25,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
@@ -261,14 +262,16 @@ func TestQueueKeepsItsPlaceWhileItsTopicIsStray(t *testing.T) {
 // awaitLog waits for a text in the broker's log. The test fails if early has a value first.
 func (b *storedBroker) awaitLog(text *regexp.Regexp, early <-chan string) {
 	b.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !text.MatchString(b.logged()); time.Sleep(10 * time.Millisecond) {
+	poll.UntilNil(b.t, fmt.Sprintf("the log has %q", text), func() error {
+		log := b.logged()
+		if text.MatchString(log) {
+			return nil
+		}
 		if len(early) > 0 {
 			b.t.Fatalf("got %q before the log has %q", <-early, text)
 		}
-		if time.Now().After(deadline) {
-			b.t.Fatalf("the log lacks %q:\n%s", text, b.logged())
-		}
-	}
+		return fmt.Errorf("the log is:\n%s", log)
+	})
 }
 
 func TestBrokerLogsADeletedTarget(t *testing.T) {
@@ -341,11 +344,12 @@ func TestCommandsNameTheRestore(t *testing.T) {
 	t.Run("relay created again", func(t *testing.T) {
 		succeedLine(t, "", create)
 		wantParts(t, b.pending(), "in restore-recreated-relay it has its relay settings again --confirm")
-		for deadline := time.Now().Add(20 * time.Second); !strings.Contains(run(t, "", "doctor").out, "1 relay topic has its settings again"); {
-			if time.Now().After(deadline) {
-				t.Fatalf("doctor says:\n%s", run(t, "", "doctor").out)
+		poll.Within(20*time.Second).UntilNil(t, "doctor sees the settings", func() error {
+			if report := run(t, "", "doctor").out; !strings.Contains(report, "1 relay topic has its settings again") {
+				return fmt.Errorf("it says:\n%s", report)
 			}
-		}
+			return nil
+		})
 	})
 	t.Run("delete", func(t *testing.T) {
 		wantParts(t, succeedLine(t, "", "topic delete in").err, "warning: relay topic in waits after a restore")

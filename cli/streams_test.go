@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +21,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/doctor"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/group"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // useStreamsBroker starts a broker that assigns tasks at once. Its members need no heartbeats.
@@ -39,20 +39,17 @@ func countingMember(name, id string) *admintest.StreamsMember {
 // beatUntil sends heartbeats until the group is as wanted.
 func beatUntil(t *testing.T, cl *kgo.Client, wanted func(admin.Group) bool, members ...*admintest.StreamsMember) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	poll.UntilNil(t, "the expected state of the group", func() error {
 		for _, m := range members {
 			if err := m.Heartbeat(t.Context(), cl); err != nil {
 				t.Fatal(err)
 			}
 		}
-		g := admin.DescribeGroup(t.Context(), cl, members[0].Group)
-		if wanted(g) {
-			return
+		if g := admin.DescribeGroup(t.Context(), cl, members[0].Group); !wanted(g) {
+			return fmt.Errorf("the group is %+v", g)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the group is %+v", g)
-		}
-	}
+		return nil
+	})
 }
 
 func inState(state string) func(admin.Group) bool {

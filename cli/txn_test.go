@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/txn"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -181,15 +182,12 @@ func mustRun(t *testing.T, args ...string) string {
 // awaitExactly repeats a command until it succeeds with this output.
 func awaitExactly(t *testing.T, want string, args ...string) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		got := run(t, "", args...)
-		if got.code == 0 && got.out == want {
-			return
+	poll.Every(20*time.Millisecond).UntilNil(t, "gracchus "+strings.Join(args, " "), func() error {
+		if got := run(t, "", args...); got.code != 0 || got.out != want {
+			return fmt.Errorf("got %+v, want %q", got, want)
 		}
-		if time.Now().After(end) {
-			t.Fatalf("gracchus %s: %+v, want %q", strings.Join(args, " "), got, want)
-		}
-	}
+		return nil
+	})
 }
 
 // scramProperties writes a file for --command-config.

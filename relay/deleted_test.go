@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -32,7 +33,7 @@ func TestRelayTopicIsDeleted(t *testing.T) {
 
 	_, err := c.admin.DeleteTopic(c.ctx, "in")
 	c.must(err)
-	c.await("the end of the deletion", func() bool { // the name stays taken for a moment after the response
+	poll.Until(c, "the end of the deletion", func() bool { // the name stays taken for a moment after the response
 		_, err = c.admin.CreateTopic(c.ctx, 1, 1, configs([]string{".enable=true", ".failed.topic=failed", ".route.out=#"}), "in")
 		return !errors.Is(err, kerr.TopicAlreadyExists)
 	})

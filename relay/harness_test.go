@@ -17,6 +17,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
@@ -85,7 +86,7 @@ func (c *cluster) create(topic string, settings ...string) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
 	for _, b := range c.client.SeedBrokers() {
-		c.await("a broker that knows the new topic", func() bool {
+		poll.Until(c, "a broker that knows the new topic", func() bool {
 			resp, err := req.RequestWith(c.ctx, b)
 			return err == nil && len(resp.Topics[0].Partitions) == 1 && resp.Topics[0].Partitions[0].Leader >= 0
 		})
@@ -98,7 +99,7 @@ func (c *cluster) alter(topic string, settings ...string) {
 	for name, value := range configs(settings) {
 		changes = append(changes, kadm.AlterConfig{Name: name, Value: value})
 	}
-	c.await("a broker that knows the topic", func() bool {
+	poll.Until(c, "a broker that knows the topic", func() bool {
 		results, err := c.admin.AlterTopicConfigs(c.ctx, changes, topic)
 		c.must(err)
 		if errors.Is(results[0].Err, kerr.UnknownTopicOrPartition) {
@@ -144,9 +145,11 @@ func (c *cluster) read(topic string, n int) (records []*kgo.Record) {
 	c.Helper()
 	client := c.newClient(kgo.ConsumeTopics(topic))
 	defer client.Close()
+	ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
+	defer cancel()
 	for len(records) < n {
-		fetches := client.PollRecords(c.ctx, n-len(records))
-		if c.ctx.Err() != nil {
+		fetches := client.PollRecords(ctx, n-len(records))
+		if ctx.Err() != nil {
 			c.Fatalf("%s has %d records, want %d", topic, len(records), n)
 		}
 		records = append(records, fetches.Records()...)
@@ -173,7 +176,7 @@ func (c *cluster) want(topic string, want ...string) {
 
 func (c *cluster) size(topic string) (records int64) {
 	c.Helper()
-	c.await("the end offsets", func() bool {
+	poll.Until(c, "the end offsets", func() bool {
 		ends, err := c.admin.ListEndOffsets(c.ctx, topic)
 		records = 0
 		ends.Each(func(o kadm.ListedOffset) { records += o.Offset })
@@ -182,21 +185,10 @@ func (c *cluster) size(topic string) (records int64) {
 	return records
 }
 
-func (c *cluster) await(what string, done func() bool) {
-	c.Helper()
-	for !done() {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-c.ctx.Done():
-			c.Fatalf("waited in vain for %s", what)
-		}
-	}
-}
-
 // leader waits until a broker knows a leader of the relay topic, and returns it.
 func (c *cluster) leader() (id int) {
 	c.Helper()
-	c.await("a leader", func() bool {
+	poll.Until(c, "a leader", func() bool {
 		m, err := c.admin.Metadata(kadm.WithAuthorizedOps(c.ctx), "in") // with this option, kadm does not use its cache
 		c.must(err)
 		id = int(m.Topics["in"].Partitions[0].Leader)
@@ -210,7 +202,7 @@ func (c *cluster) awaitStatus(done func(relaystatus.Partition) bool) relaystatus
 	c.Helper()
 	var report []relaystatus.Partition
 	defer func() { c.Logf("the last report is %+v", report) }()
-	c.await("a report", func() bool {
+	poll.Until(c, "a report", func() bool {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		req.Resources = []kmsg.DescribeConfigsRequestResource{
 			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "in", ConfigNames: []string{relaystatus.ConfigName}},

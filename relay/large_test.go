@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -94,7 +95,7 @@ func TestLargeRecordsInManyPartitions(t *testing.T) {
 	}
 	c.produce(commits...)
 	live, peak := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}, uint64(0)
-	c.await("the copies", func() bool {
+	poll.Until(c, "the copies", func() bool {
 		runtime.GC()
 		metrics.Read(live)
 		peak = max(peak, live[0].Value.Uint64())

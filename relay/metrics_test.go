@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
@@ -56,17 +57,17 @@ func TestMetrics(t *testing.T) {
 	}
 	var got map[string]float64
 	defer func() { t.Logf("the last scrape has %v", got) }()
-	c.await("the metrics", func() bool { got = c.scrape(url); return maps.Equal(got, want) })
+	poll.Until(c, "the metrics", func() bool { got = c.scrape(url); return maps.Equal(got, want) })
 
 	c.alter("in", ".dedup.window.ms=3600000")
-	c.await("the count of duplicates", func() bool { _, shown := c.scrape(url)["duplicates_total{}"]; return shown })
+	poll.Until(c, "the count of duplicates", func() bool { _, shown := c.scrape(url)["duplicates_total{}"]; return shown })
 	c.produce(message("a", "relay.dedup.id=a"), message("b", "relay.dedup.id=a"))
-	c.await("a duplicate", func() bool { return c.scrape(url)["duplicates_total{}"] == 1 })
+	poll.Until(c, "a duplicate", func() bool { return c.scrape(url)["duplicates_total{}"] == 1 })
 
 	_, err = c.admin.DeleteTopic(c.ctx, "failed")
 	c.must(err)
 	c.produce(action("commit", "a"), action("commit", "b"), action("commit", "c"), action("commit", "d"))
-	c.await("the metrics of a blocked target", func() bool {
+	poll.Until(c, "the metrics of a blocked target", func() bool {
 		got = c.scrape(url)
 		return got[`pending_records{,state="ready"}`] == 4 && got["overdue_seconds{}"] >= 0.2
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
@@ -318,7 +319,7 @@ func TestOnlyTheRelayDeletesRecords(t *testing.T) {
 		records = append(records, r, action("rollback", fmt.Sprint(i)))
 	}
 	c.produce(records...)
-	c.await("a higher log start offset", func() bool {
+	poll.Until(c, "a higher log start offset", func() bool {
 		starts, err := c.admin.ListStartOffsets(c.ctx, "in")
 		return err == nil && starts["in"][0].Offset > 0
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -88,7 +89,7 @@ func TestRightsOfRoutes(t *testing.T) {
 	// A producer needs no right to the targets.
 	c.allow("peer", kadm.OpWrite, "in")
 	c.must(c.clientOf("peer").ProduceSync(c.ctx, message("a")).FirstErr())
-	c.await("the copy", func() bool { return c.size("checks") == 1 })
+	poll.Until(c, "the copy", func() bool { return c.size("checks") == 1 })
 }
 
 // Each of these changes can bring records to the failed topic, or to another topic that alice may read.

@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
@@ -125,13 +126,16 @@ func (o *office) wantRecords(topic string, partition int32, committed bool, want
 
 func (o *office) wantCount(want int64) {
 	o.t.Helper()
-	var got admin.Counted // the offsets of a transaction appear with its markers
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if got = admin.CountLetters(o.t.Context(), kadm.NewClient(o.cl.Client), map[string]string{"workers": "dlq"})["workers"]; got == (admin.Counted{Letters: want}) {
-			return
+	err := poll.Within(20 * time.Second).Try(func() error { // the offsets of a transaction appear with its markers
+		got := admin.CountLetters(o.t.Context(), kadm.NewClient(o.cl.Client), map[string]string{"workers": "dlq"})["workers"]
+		if got != (admin.Counted{Letters: want}) {
+			return fmt.Errorf("the count is %+v, want %d", got, want)
 		}
+		return nil
+	})
+	if err != nil {
+		o.t.Error(err)
 	}
-	o.t.Errorf("the count is %+v, want %d", got, want)
 }
 
 func TestEachLetterOnce(t *testing.T) {
@@ -169,12 +173,10 @@ func TestInterruptedRun(t *testing.T) {
 			setPolicy := func(policy string) {
 				_, err := kadm.NewClient(o.cl.Client).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, "mails")
 				o.must(err)
-				for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-					if err := o.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "mails", Value: []byte("probe")}).FirstErr(); (err != nil) == (policy == "compact") {
-						return
-					}
-				}
-				t.Fatal("the policy has no effect")
+				poll.Until(t, "the policy has an effect", func() bool {
+					err := o.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "mails", Value: []byte("probe")}).FirstErr()
+					return (err != nil) == (policy == "compact")
+				})
 			}
 			run := func(most int64) error {
 				r := o.resender(true)

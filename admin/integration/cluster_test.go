@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func TestStateOfCluster(t *testing.T) {
@@ -79,7 +80,7 @@ func TestStateOfCluster(t *testing.T) {
 		c.setOffsets(consumerGroup(admin.PositionGroup("workers")), "dlq.workers", 1)
 		groups := []admin.Group{admin.DescribeGroup(ctx, c.client, "workers")}
 		var queues []diagnose.Queue
-		eventually(t, func() error { // the broker learns of the settings through ZooKeeper
+		poll.UntilNil(t, "the queue has a dead letter topic", func() error { // the broker learns of the settings through ZooKeeper
 			queues = admin.Queues(ctx, c.client, groups, patience)
 			if q := queues[0]; q.DeadLetterTopic == "" || q.DeadLetterTopicDisabled {
 				return fmt.Errorf("got %+v", q)
@@ -109,7 +110,7 @@ func TestStateOfCluster(t *testing.T) {
 			"gracchus.relay.enable": new("true"), "gracchus.relay.failed.topic": new("payments"), "gracchus.relay.route.jobs": new("#"),
 		}, "in")
 		must(t, err)
-		eventually(t, func() error { // the leader starts the relay in the background
+		poll.UntilNil(t, "the relay reports", func() error { // the leader starts the relay in the background
 			metadata, err := c.metadata(ctx)
 			must(t, err)
 			topics, err := admin.Relays(ctx, admin.TopicQuery{Client: c.client, Metadata: metadata, Patience: patience})

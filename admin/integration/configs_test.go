@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func TestAlterAndDescribeConfigs(t *testing.T) {
@@ -18,7 +19,7 @@ func TestAlterAndDescribeConfigs(t *testing.T) {
 	// The brokers apply a change a moment after their response.
 	await := func(want string) {
 		t.Helper()
-		eventually(t, func() error {
+		poll.UntilNil(t, "the topic has the settings", func() error {
 			values, err := orders.Describe(ctx, c.client)
 			retention, segment := values["retention.ms"], values["segment.ms"]
 			if got := fmt.Sprint(retention.Text(), " ", retention.Dynamic(), segment.Dynamic()); err != nil || got != want {

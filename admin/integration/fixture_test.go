@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // cluster is a cluster with a client that may do everything.
@@ -62,7 +63,7 @@ func (c *cluster) setOffsets(g admin.Group, topic string, at ...int64) {
 	for partition, offset := range at {
 		offsets.AddOffset(topic, int32(partition), offset, -1)
 	}
-	eventually(c.t, func() error { // the coordinator starts with the first request
+	poll.UntilNil(c.t, "the group takes the offsets", func() error { // the coordinator starts with the first request
 		failed, err := admin.SetGroupOffsets(c.t.Context(), c.kadm, g, offsets)
 		if len(failed) > 0 {
 			return &failed[0]
@@ -81,17 +82,6 @@ func shareGroup(name string) admin.Group { return admin.Group{Name: name, Type: 
 
 // patience is the time for each step. No test waits for its end.
 const patience = time.Minute
-
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for err := check(); err != nil; err = check() {
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-}
 
 func must(t *testing.T, err error) {
 	t.Helper()

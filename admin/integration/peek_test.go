@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/peek"
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
@@ -43,7 +44,7 @@ func (c *cluster) configureGroup(group, name, value string) {
 
 func (c *cluster) awaitJobs(client *kgo.Client, group string, q peek.Query, want string) (found peek.Result) {
 	c.t.Helper()
-	eventually(c.t, func() error {
+	poll.UntilNil(c.t, "the group has the jobs", func() error {
 		var got string
 		if got, found = c.peek(client, group, q); got != want || len(found.Gaps) > 0 {
 			return fmt.Errorf("got %q and %v, want %q", got, found.Gaps, want)
@@ -85,7 +86,7 @@ func TestPeek(t *testing.T) {
 	t.Run("rights", func(t *testing.T) {
 		guest := c.connect("guest")
 		await := func(q peek.Query, want error) {
-			eventually(t, func() error {
+			poll.UntilNil(t, "both partitions are refused", func() error {
 				if got, found := c.peek(guest, "workers", q); got != "" || len(found.Gaps) != 2 || !errors.Is(found.Gaps[0].Err, want) {
 					return fmt.Errorf("got %q and %v, want %v", got, found.Gaps, want)
 				}

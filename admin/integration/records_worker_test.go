@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // Only a heartbeat tells a worker of a new partition. So a record of that partition shows that the
@@ -46,19 +47,10 @@ func TestWorkerFollowsItsCoordinator(t *testing.T) {
 		cancel()
 		t.Log("the worker ended with", <-ended)
 	}()
-	await := func(what string, done func() bool) {
-		t.Helper()
-		for !done() {
-			if ctx.Err() != nil {
-				t.Fatalf("timed out before %s", what)
-			}
-			time.Sleep(20 * time.Millisecond)
-		}
-	}
 	awaitJob := func(partition int32) {
 		t.Helper()
 		producer := connect()
-		await("the worker got a record", func() bool {
+		poll.Until(t, "the worker got a record", func() bool {
 			if producer.ProduceSync(ctx, &kgo.Record{Topic: "jobs", Partition: partition}).FirstErr() != nil {
 				producer.ForceMetadataRefresh()
 			}
@@ -73,7 +65,7 @@ func TestWorkerFollowsItsCoordinator(t *testing.T) {
 	if _, err := admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{"__consumer_offsets": {0: {other}}}); err != nil {
 		t.Fatal(err)
 	}
-	await("the coordinator moved", func() bool { return coordinator() == other })
+	poll.Until(t, "the coordinator moved", func() bool { return coordinator() == other })
 	if _, err := admin.CreatePartitions(ctx, 1, "jobs"); err != nil {
 		t.Fatal(err)
 	}

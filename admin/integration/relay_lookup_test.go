@@ -7,6 +7,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func TestFindRelay(t *testing.T) {
@@ -14,7 +15,7 @@ func TestFindRelay(t *testing.T) {
 	ctx := t.Context()
 	_, err := c.kadm.CreateTopic(ctx, 1, 1, map[string]*string{relayconfig.Enable: new("true"), relayconfig.FailedTopic: new("failed")}, "in")
 	must(t, err)
-	eventually(t, func() error {
+	poll.UntilNil(t, "the relay topic is found", func() error {
 		relay, err := admin.FindRelay(ctx, c.client, "in")
 		if err == nil {
 			expect(t, "failed", relay.FailedTopic)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // topicsFile returns a file with n equal topics.
@@ -130,7 +131,7 @@ func TestStoppedBroker(t *testing.T) {
 	_, err := client.Request(t.Context(), &kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{onThird}})
 	c.must(err)
 	c.stops[2]()
-	c.eventually("broker 3 has left", func() bool {
+	poll.Until(c.t, "broker 3 has left", func() bool {
 		metadata, err := admin.Brokers(t.Context(), client.Broker(1))
 		return err == nil && len(metadata.Brokers) == 2
 	})
@@ -147,7 +148,7 @@ func TestStoppedBroker(t *testing.T) {
 	_, err = deleting.DeleteTopics(t.Context(), "gone")
 	c.must(err)
 	var notes string
-	c.eventually("the deletion has begun", func() bool {
+	poll.Until(c.t, "the deletion has begun", func() bool {
 		_, notes = c.try("admin", "topics: {gone: }", nil, "--execute", "--timeout", "4s")
 		return !strings.HasSuffix(notes, "The cluster is as the file says.\n")
 	})

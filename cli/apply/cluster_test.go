@@ -27,6 +27,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 	"github.com/gracchus-mq/gracchus/security/jaas"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -78,7 +79,7 @@ func startCluster(t *testing.T, properties ...string) *testCluster {
 		c.startBroker(id, properties)
 	}
 	client := c.client("admin")
-	c.eventually("all brokers know each other", func() bool {
+	poll.Until(c.t, "all brokers know each other", func() bool {
 		for id := 1; id <= 3; id++ {
 			metadata, err := admin.Brokers(t.Context(), client.Broker(id))
 			if err != nil || len(metadata.Brokers) < 3 {
@@ -145,15 +146,6 @@ func (c *testCluster) must(err error) {
 	c.t.Helper()
 	if err != nil {
 		c.t.Fatal(err)
-	}
-}
-
-func (c *testCluster) eventually(what string, done func() bool) {
-	c.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) || c.t.Failed() {
-			c.t.Fatalf("it has not happened that %s", what)
-		}
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // applications runs clients, and fails the test for each error that one of them sees.
@@ -95,7 +97,10 @@ func (l *applications) advance() {
 	l.t.Helper()
 	for name, counter := range l.counters {
 		before := counter.Load()
-		l.eventually(name, func() bool { return counter.Load() > before })
+		poll.Until(l.t, name, func() bool { return counter.Load() > before || l.t.Failed() })
+		if l.t.Failed() { // an application has ended with an error
+			l.t.FailNow()
+		}
 	}
 }
 

@@ -1,10 +1,10 @@
 package doctor
 
 import (
+	"fmt"
 	"log/slog"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func examineMigrationTo(t *testing.T, settings *config.Settings, toKafka bool) Report {
@@ -40,17 +41,15 @@ func TestGroupsBeforeKafka(t *testing.T) {
 	// beat repeats a heartbeat until the coordinator is ready.
 	beat := func(req kmsg.Request) {
 		t.Helper()
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		poll.UntilNil(t, "a heartbeat succeeds", func() error {
 			resp, err := cl.Request(t.Context(), req)
 			consumer, _ := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
 			share, _ := resp.(*kmsg.ShareGroupHeartbeatResponse)
 			if err == nil && (consumer != nil && consumer.ErrorCode == 0 || share != nil && share.ErrorCode == 0) {
-				return
+				return nil
 			}
-			if time.Now().After(deadline) {
-				t.Fatalf("a heartbeat: %+v, %v", resp, err)
-			}
-		}
+			return fmt.Errorf("got %+v, %v", resp, err)
+		})
 	}
 	consumer := &kmsg.ConsumerGroupHeartbeatRequest{Group: "readers", MemberID: "a", RebalanceTimeoutMillis: 60000,
 		SubscribedTopicNames: []string{"jobs"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}

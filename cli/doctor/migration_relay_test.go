@@ -1,17 +1,18 @@
 package doctor
 
 import (
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func TestMigrationBackToKafka(t *testing.T) {
@@ -41,11 +42,15 @@ func TestMigrationBackToKafka(t *testing.T) {
 		if err := cl.ProduceSync(t.Context(), record).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-			if r := examine(true); len(r.Problems) == 0 || read(r.Problems[0]) || time.Now().After(deadline) {
-				return r
+		var r Report
+		poll.UntilNil(t, "the relay has read the record", func() error {
+			r = examine(true)
+			if len(r.Problems) > 0 && !read(r.Problems[0]) {
+				return fmt.Errorf("the problems are %+v", r.Problems)
 			}
-		}
+			return nil
+		})
+		return r
 	}
 	waiting := func(p diagnose.Problem) bool {
 		return slices.Equal(p.Affected, []string{"in (0 undecided, 1 waiting, 0 ready, 0 unread)"})
@@ -65,9 +70,7 @@ func TestMigrationBackToKafka(t *testing.T) {
 	if _, err := kadm.NewClient(cl).DeleteTopic(t.Context(), "in"); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(time.Minute); len(examine(true).Problems) > 0 && time.Now().Before(deadline); {
-		time.Sleep(10 * time.Millisecond)
-	}
+	poll.Until(t, "the deleted topic is no problem", func() bool { return len(examine(true).Problems) == 0 })
 	check(t, examine(true))
 }
 

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func TestRelayProblems(t *testing.T) {
@@ -32,12 +34,13 @@ func TestRelayProblems(t *testing.T) {
 		"gracchus.relay.check.backoff.ms": text("100,100,3600000"), "gracchus.relay.route.out": text("#"), "gracchus.relay.route.gone": text("#"),
 	}, "in"))
 	await := func(done func(Report) bool) (r Report) {
-		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-			if r = examine(t, kafka.Addr, nil); done(r) {
-				return r
+		poll.Every(50*time.Millisecond).UntilNil(t, "the expected report", func() error {
+			r = examine(t, kafka.Addr, nil)
+			if !done(r) {
+				return fmt.Errorf("got %+v", r)
 			}
-		}
-		t.Fatalf("the report stays at %+v", r)
+			return nil
+		})
 		return r
 	}
 	check(t, await(func(r Report) bool {

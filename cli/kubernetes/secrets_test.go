@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,6 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/cli/kubernetes/podconfig"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 type secret = map[string]string
@@ -170,9 +170,7 @@ func TestRunningPodsFollowTheSecret(t *testing.T) {
 	c.add("admin", "no mark", "256")
 	c.must(c.change(first, after))
 	c.expect("bob broker eve")
-	for login("eve", "e") != nil { // the broker reads the changes in their order
-		time.Sleep(10 * time.Millisecond)
-	}
+	poll.UntilNil(t, "the last user can log in", func() error { return login("eve", "e") }) // the broker reads the changes in their order
 	if c.must(login("bob", "2")); login("admin", "a") == nil {
 		t.Error("the removed user can authenticate")
 	}

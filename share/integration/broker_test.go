@@ -22,6 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
@@ -149,7 +150,7 @@ func TestTwentyMembersAcceptEachRecordOnce(t *testing.T) {
 	for i := 0; i < len(seen); i += 30 {
 		c.produce(i, 30, 100)
 	}
-	c.await("a lag of 0", func() bool { return c.lag() == 0 })
+	poll.Until(c, "a lag of 0", func() bool { return c.lag() == 0 })
 	stop()
 	if i := slices.IndexFunc(seen[:], func(n int) bool { return n != 1 }); i >= 0 {
 		t.Errorf("record %d was delivered %d times", i, seen[i])
@@ -192,7 +193,7 @@ func TestDeadLettersAndANewLeader(t *testing.T) {
 		c.must(err)
 		c.must(results[0].Err)
 	}
-	c.await("the topic", func() bool {
+	poll.Until(c, "the topic", func() bool {
 		return !slices.ContainsFunc([]int{1, 2, 3}, func(id int) bool {
 			req := kmsg.NewPtrMetadataRequest()
 			req.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("dlq.jobs")}}
@@ -215,7 +216,7 @@ func TestDeadLettersAndANewLeader(t *testing.T) {
 	m := c.member("m", leader, 2)
 	m.fetch(m.fetchRequest(), "0-3×1")
 	m.acknowledge(false, acks(0, 2, reject, release, accept), 0)
-	c.await("blocked letters", func() bool {
+	poll.Until(c, "blocked letters", func() bool {
 		b := c.status(c.client, leader)[0].Blocked
 		return b != nil && b.Letters == 1 && strings.Contains(b.Error, groupconfig.TopicEnable)
 	})
@@ -223,16 +224,16 @@ func TestDeadLettersAndANewLeader(t *testing.T) {
 	if letter := c.read("dlq.jobs", 1)[0]; len(letter.Value) != 5 || header(letter, sharestatus.HeaderOffset) != "0" || header(letter, sharestatus.HeaderGroup) != "g" {
 		t.Errorf("the letter is %+v", letter)
 	}
-	c.await("a lag of 2", func() bool { return c.lag() == 2 })
+	poll.Until(c, "a lag of 2", func() bool { return c.lag() == 2 })
 
 	c.StopBroker(leader)
 	var next int
-	c.await("a new leader", func() bool { next = int(c.describe("jobs").Partitions[0].Leader); return next > 0 && next != leader })
+	poll.Until(c, "a new leader", func() bool { next = int(c.describe("jobs").Partitions[0].Leader); return next > 0 && next != leader })
 	m = c.member("m", next, 2)
 	m.fetch(m.fetchRequest(), "1-1×2 3-3×1")
 	m.acknowledge(false, acks(1, 1, accept), 0)
 	m.acknowledge(false, acks(3, 3, accept), 0)
-	c.await("a lag of 0", func() bool { return c.lag() == 0 })
+	poll.Until(c, "a lag of 0", func() bool { return c.lag() == 0 })
 }
 
 func TestRetriesEndInADeadLetterTopicThatIsCreated(t *testing.T) {
@@ -245,7 +246,7 @@ func TestRetriesEndInADeadLetterTopicThatIsCreated(t *testing.T) {
 		}
 		return kgo.AckAccept
 	})
-	c.await("a lag of 0", func() bool { return c.lag() == 0 })
+	poll.Until(c, "a lag of 0", func() bool { return c.lag() == 0 })
 	if letters := c.read("dlq.jobs", 1); len(letters) != 1 || number(letters[0]) != 17 || header(letters[0], sharestatus.HeaderDeliveryCount) != "3" {
 		t.Errorf("the letters are %+v", letters)
 	}
@@ -266,7 +267,7 @@ func TestRelayTopicAsTheSource(t *testing.T) {
 	c.read("jobs", 2)
 	m.fetch(m.fetchRequest(), "0-1×1")
 	m.acknowledge(false, acks(0, 1, accept), 0)
-	c.await("a start offset past the control records", func() bool {
+	poll.Until(c, "a start offset past the control records", func() bool {
 		req := m.fetchRequest()
 		req.MaxWaitMillis = 10
 		m.fetch(req, "")
@@ -335,5 +336,5 @@ func TestRights(t *testing.T) {
 		t.Errorf("a client gets the report of members: %+v", got)
 	}
 	allow(kadm.OpClusterAction, func(b *kadm.ACLBuilder, _ ...string) *kadm.ACLBuilder { return b.Clusters() }, "")
-	c.await("the report of members, with only the right of a broker", func() bool { return members().Err == nil })
+	poll.Until(c, "the report of members, with only the right of a broker", func() bool { return members().Err == nil })
 }

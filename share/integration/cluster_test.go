@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
@@ -56,17 +57,6 @@ func (c *cluster) must(err error) {
 	c.Helper()
 	if err != nil {
 		c.Fatal(err)
-	}
-}
-
-func (c *cluster) await(what string, done func() bool) {
-	c.Helper()
-	for !done() {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-c.ctx.Done():
-			c.Fatalf("waited in vain for %s", what)
-		}
 	}
 }
 
@@ -146,7 +136,7 @@ func (c *cluster) subscribe(topic string) {
 	c.Helper()
 	req := kmsg.NewPtrShareGroupHeartbeatRequest()
 	req.GroupID, req.MemberID, req.SubscribedTopicNames = "g", "subscriber", []string{topic}
-	c.await("an assignment", func() bool {
+	poll.Until(c, "an assignment", func() bool {
 		resp, err := req.RequestWith(c.ctx, c.client)
 		if err != nil || resp.ErrorCode != 0 {
 			return false

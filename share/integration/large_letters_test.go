@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -35,7 +36,7 @@ func (c *cluster) produceOne(partition int32, codec record.Codec, value []byte) 
 	req.Acks, req.TimeoutMillis = -1, 60_000
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: "jobs", Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}}}
 	leader := c.member("", int(c.describe("jobs").Partitions[partition].Leader), 9)
-	c.await("the limit of the topic", func() bool {
+	poll.Until(c, "the limit of the topic", func() bool {
 		err = kerr.ErrorForCode(leader.call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
 		return err != kerr.MessageTooLarge
 	})
@@ -62,7 +63,7 @@ func TestLetterCarriesWhatItsTopicHasAccepted(t *testing.T) {
 		}
 	}
 	c.work(1, func(*kgo.Record) kgo.AckStatus { return kgo.AckReject })
-	c.await("a lag of 0", func() bool { return c.lag() == 0 })
+	poll.Until(c, "a lag of 0", func() bool { return c.lag() == 0 })
 	for _, letter := range c.read("dlq.jobs", 2*len(values)) {
 		if !slices.ContainsFunc(values, func(v []byte) bool { return bytes.Equal(v, letter.Value) }) {
 			t.Errorf("a letter has %d bytes and the headers %q", len(letter.Value), letter.Headers)
@@ -80,7 +81,7 @@ func TestCreatedDeadLetterTopicIsAsSafeAsItsSource(t *testing.T) {
 	c.must(c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "safe"}).FirstErr())
 	c.work(1, func(*kgo.Record) kgo.AckStatus { return kgo.AckReject }, kgo.ConsumeTopics("safe"))
 	var described kadm.ResourceConfigs
-	c.await("the dead letter topic", func() bool {
+	poll.Until(c, "the dead letter topic", func() bool {
 		described, err = c.admin.DescribeTopicConfigs(c.ctx, "dlq.jobs")
 		return err == nil && described[0].Err == nil
 	})
@@ -90,7 +91,7 @@ func TestCreatedDeadLetterTopicIsAsSafeAsItsSource(t *testing.T) {
 		}
 	}
 	var replicas []int32
-	c.await("its replicas", func() bool { replicas = c.describe("dlq.jobs").Partitions[0].Replicas; return len(replicas) > 0 })
+	poll.Until(c, "its replicas", func() bool { replicas = c.describe("dlq.jobs").Partitions[0].Replicas; return len(replicas) > 0 })
 	if len(replicas) != 2 {
 		t.Errorf("the replicas are %v, want 2", replicas)
 	}

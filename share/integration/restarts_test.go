@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // restarts is a queue whose three partitions have three leaders, and whose franz-go workers crash or stop often.
@@ -104,8 +105,8 @@ func (c *restarts) worker() (client *kgo.Client, crash func()) {
 	}
 }
 
-// poll returns the next job, or nil if ctx ends.
-func poll(ctx context.Context, client *kgo.Client) *kgo.Record {
+// nextJob returns the next job, or nil if ctx ends.
+func nextJob(ctx context.Context, client *kgo.Client) *kgo.Record {
 	for ctx.Err() == nil {
 		if jobs := client.PollRecords(ctx, 1).Records(); len(jobs) > 0 {
 			return jobs[0]
@@ -127,9 +128,9 @@ func (c *restarts) finish(workers int, life func(context.Context)) (dead []strin
 			}
 		})
 	}
-	c.await("a lag of 0", func() bool { time.Sleep(50 * time.Millisecond); return c.lag() == 0 })
+	poll.Every(50*time.Millisecond).Until(c, "a lag of 0", func() bool { return c.lag() == 0 })
 	var letters int64
-	c.await("the end of the letters", func() bool {
+	poll.Until(c, "the end of the letters", func() bool {
 		ends, err := c.admin.ListEndOffsets(c.ctx, "dlq.jobs")
 		letters = ends["dlq.jobs"][0].Offset
 		return err == nil && ends.Error() == nil
@@ -202,7 +203,7 @@ func TestCleanStopsDelayNoJob(t *testing.T) {
 	for range 5 {
 		client, _ := c.worker()
 		for range 20 {
-			if job := poll(c.ctx, client); job != nil {
+			if job := nextJob(c.ctx, client); job != nil {
 				c.run(job)
 				job.Ack(kgo.AckAccept)
 			}
@@ -223,7 +224,7 @@ func TestCleanStopsDelayNoJob(t *testing.T) {
 		}
 		return kgo.AckAccept
 	})
-	c.await("a lag of 0", func() bool { return c.lag() == 0 })
+	poll.Until(c, "a lag of 0", func() bool { return c.lag() == 0 })
 }
 
 // The request that closes the session releases the job that has failed, and those that the client has fetched ahead.
@@ -238,7 +239,7 @@ func TestWorkersThatPollOnce(t *testing.T) {
 	dead := c.finish(1, func(ctx context.Context) {
 		client, _ := c.worker()
 		defer client.Close()
-		if job := poll(ctx, client); job != nil && c.run(job) {
+		if job := nextJob(ctx, client); job != nil && c.run(job) {
 			job.Ack(kgo.AckAccept)
 		} else if job != nil {
 			job.Ack(kgo.AckRelease)

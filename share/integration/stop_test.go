@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // The share coordinator has too few replicas, so the acknowledgement waits for longer than a broker may drain.
@@ -32,7 +33,7 @@ func TestBrokerStopsWhileAnAcknowledgementWaits(t *testing.T) {
 	// But the session expects the next epoch then, and says so when it refuses a wrong one.
 	probe := c.member("m", leader, 2)
 	probe.epoch = 99
-	c.await("the request", func() bool {
+	poll.Until(c, "the request", func() bool {
 		message := probe.call(probe.fetchRequest()).(*kmsg.ShareFetchResponse).ErrorMessage
 		return message != nil && strings.Contains(*message, "expects epoch 2,")
 	})

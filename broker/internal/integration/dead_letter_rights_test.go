@@ -3,7 +3,6 @@ package integration
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func TestCopiesInDeadLettersNeedRead(t *testing.T) {
@@ -34,14 +34,16 @@ func TestCopiesInDeadLettersNeedRead(t *testing.T) {
 	start := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
 		{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{}}},
 	}}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	poll.UntilNil(t, "the queue begins", func() error {
 		resp, err := start.RequestWith(t.Context(), clients["bob"])
-		if err == nil && resp.ErrorCode == 0 && resp.Topics[0].Partitions[0].ErrorCode == 0 {
-			break
-		} else if time.Now().After(deadline) {
-			t.Fatalf("the queue does not begin: %+v, %v", resp, err)
+		if err != nil {
+			return err
 		}
-	}
+		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
 	denied := kerr.TopicAuthorizationFailed
 	for _, step := range []struct {
 		user, group, name, value string

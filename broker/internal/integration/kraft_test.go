@@ -3,6 +3,7 @@ package integration
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkmetatest"
@@ -75,18 +77,16 @@ func TestNotReadyUnderKRaft(t *testing.T) {
 	defer b.Stop(context.Background())
 	await := func(status int, text string) {
 		t.Helper()
-		for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		poll.Within(30*time.Second).UntilNil(t, "the response of /readyz", func() error {
 			resp, err := http.Get(strings.TrimSuffix(b.Info().Console, "/") + "/readyz")
 			must(t, err)
 			body, err := io.ReadAll(resp.Body)
 			must(t, errors.Join(err, resp.Body.Close()))
-			if resp.StatusCode == status && strings.Contains(string(body), text) {
-				return
+			if resp.StatusCode != status || !strings.Contains(string(body), text) {
+				return fmt.Errorf("got %d %s, want %d and %q", resp.StatusCode, body, status, text)
 			}
-			if time.Now().After(deadline) {
-				t.Fatalf("/readyz: %d %s, want %d and %q", resp.StatusCode, body, status, text)
-			}
-		}
+			return nil
+		})
 	}
 	remove := session.Delete(zkmeta.ControllerPath, session.AnyVersion)
 	_, err := zk.Do1(t.Context(), 0, session.Multi(remove, kraftController))
