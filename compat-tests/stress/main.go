@@ -1,0 +1,122 @@
+// Stress repeats tests on a busy machine, to find those that fail by chance. "scripts/test stress" runs it in the root
+// of the repository.
+//
+// By default it takes the tests that the last commits have added or changed. A test has changed if its function has, or
+// a declaration that it uses from the test files of its package. Each run is a new process with one test.
+//
+// Stress prints each failure to its standard output at once, and its summary to the error output. It exits with 1 if a
+// test has failed.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"regexp"
+	"runtime"
+	"slices"
+	"syscall"
+	"time"
+)
+
+type options struct {
+	root    string         // the repository
+	commits int            // the number of commits whose tests are repeated
+	only    *regexp.Regexp // if not nil, it selects the tests instead of the commits
+	skip    *regexp.Regexp // nil skips no test
+	runs    int            // the number of runs of each test
+	limit   time.Duration  // ends all runs; 0 for no limit
+	workers int            // the number of tests that run at a time
+}
+
+func main() {
+	o := options{root: ".", workers: 2 * runtime.NumCPU()}
+	flag.IntVar(&o.commits, "commits", 20, "take the tests of this many commits that have changed a test file, and uncommitted ones")
+	flag.Func("only", `take the tests whose "FOLDER TEST" matches this regular expression, changed or not`, compileInto(&o.only))
+	flag.Func("skip", `leave out the tests whose "FOLDER TEST" matches this regular expression`, compileInto(&o.skip))
+	flag.IntVar(&o.runs, "runs", 1000, "run each test this often")
+	flag.DurationVar(&o.limit, "limit", 0, "end all runs after this time")
+	flag.Parse()
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	keepCoresBusy()
+	if err := stress(ctx, o, os.Stdout, os.Stderr); err != nil {
+		fmt.Fprintln(os.Stderr, "stress:", err)
+		os.Exit(1)
+	}
+}
+
+func compileInto(pattern **regexp.Regexp) func(string) error {
+	return func(text string) error {
+		var err error
+		*pattern, err = regexp.Compile(text)
+		return err
+	}
+}
+
+// keepCoresBusy computes on every core until the program ends. Without it, tests that mostly wait would have an idle machine.
+func keepCoresBusy() {
+	runtime.GOMAXPROCS(runtime.NumCPU() + 1) // one more for the goroutines that start the tests
+	for range runtime.NumCPU() {
+		go func() {
+			for n := 0; ; n++ {
+			}
+		}()
+	}
+}
+
+// stress selects tests and repeats them. It returns an error if one of them has failed.
+func stress(ctx context.Context, o options, failures, summary io.Writer) error {
+	if o.runs < 1 {
+		return fmt.Errorf("the number of runs is %d: choose 1 or more", o.runs)
+	}
+	limited := ctx
+	if o.limit > 0 {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, o.limit)
+		defer cancel()
+	}
+	tests, err := selectTests(o)
+	if err != nil {
+		return err
+	}
+	work, err := os.MkdirTemp("", "stress")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(work)
+
+	s := newSchedule(tests, o.runs)
+	r := &runner{root: o.root, work: work, failures: failures}
+	r.repeat(limited, s, o.workers)
+	s.summarize(summary)
+	if ctx.Err() != nil {
+		return errors.New("a signal has ended the runs")
+	}
+	if n := s.count(hasFailed); n > 0 {
+		return fmt.Errorf("%d of %d tests have failed", n, len(tests))
+	}
+	return nil
+}
+
+func selectTests(o options) ([]test, error) {
+	var tests []test
+	var err error
+	if o.only == nil {
+		tests, err = changedTests(repository(o.root), o.commits)
+	} else {
+		tests, err = matchingTests(repository(o.root), o.only)
+	}
+	if o.skip != nil {
+		tests = slices.DeleteFunc(tests, func(t test) bool { return o.skip.MatchString(t.String()) })
+	}
+	if err == nil && o.only != nil && len(tests) == 0 {
+		return nil, fmt.Errorf(`no "FOLDER TEST" that may run on a busy machine matches %q`, o.only)
+	}
+	return tests, err
+}
