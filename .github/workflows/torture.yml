@@ -39,6 +39,7 @@ jobs:
           - groups
           - bubble
           - race
+          - stress
           - walks
           - powerloss
           - hostile

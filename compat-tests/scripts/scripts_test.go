@@ -1,4 +1,4 @@
-// Package scripts tests how scripts/test judges its parts, and when the scripts install packages.
+// Package scripts tests how scripts/test selects, shows and judges its parts, and when the scripts install packages.
 package scripts
 
 import (
@@ -15,8 +15,8 @@ import (
 func bash(t *testing.T, dir, commands string, env ...string) (string, int) {
 	t.Helper()
 	const prepare = `set -uo pipefail
-for file in common.sh test/parts.sh test/go.sh; do . "$1/scripts/lib/$file"; done
-work=$2
+for file in common.sh test/{selection,parts,go,commands}.sh; do . "$1/scripts/lib/$file"; done
+work=$2 compat_flags=
 `
 	cmd := exec.Command("bash", "-c", prepare+commands, "test", harness.Repository(), t.TempDir())
 	cmd.Dir, cmd.Env = dir, append(append(os.Environ(), "CI="), env...)
@@ -50,12 +50,19 @@ func TestSkips(t *testing.T)  { t.Run("a \"case\"", func(t *testing.T) { t.Skip(
 func TestPartly(t *testing.T) { t.Log("NOT TESTED: power failures") }
 `
 
-func TestResultsOfParts(t *testing.T) {
+// newModule returns the folder of a Go module with these tests. It also has gotestsum.
+func newModule(t *testing.T, tests string) string {
+	t.Helper()
 	module := t.TempDir()
-	write(t, module, map[string]string{"go.mod": "module example\n\ngo 1.26\n", "example_test.go": exampleTests})
+	write(t, module, map[string]string{"go.mod": "module example\n\ngo 1.26\n", "example_test.go": tests})
 	if said, code := bash(t, module, `go_tool tools gotest.tools/gotestsum "$PWD"`); code != 0 {
 		t.Fatal(said)
 	}
+	return module
+}
+
+func TestResultsOfParts(t *testing.T) {
+	module := newModule(t, exampleTests)
 	const end = `wait_for "$!"; waited=$?; sum_up; exit $((waited + $?))` // each of the two must notice a failure
 	for _, c := range []struct {
 		name, part, ci string
@@ -63,7 +70,7 @@ func TestResultsOfParts(t *testing.T) {
 		shows          []string
 	}{
 		{"a test passes", "go_test . -run Passes", "true", 0, []string{"\n2 passed, 0 failed\n", " s, processor "}},
-		{"a test fails", "go_test . -run 'Passes|Fails'", "", 2, []string{"example TestFails\n    example_test.go:9: got 1, want 2", "\n2 passed, 1 failed\n"}},
+		{"a test fails", "go_test . -run 'Passes|Fails'", "", 2, []string{"== all failures\n\nFAILED: example TestFails\n", "\n2 passed, 1 failed\n"}},
 		{"a test exits", "go_test . -run 'Passes|Exits'", "", 2, []string{"FAILED"}},
 		{"no test runs", "go_test . -run Typo", "", 2, []string{"no test has run"}},
 		{"a test skips", "go_test . -run Skips", "", 0, []string{"== NOT TESTED\nthis needs root\n    example TestSkips/a_"}},

@@ -1,11 +1,20 @@
 # shellcheck shell=bash disable=SC2154 # scripts/test sets the variables
 # The part "checks" of scripts/test: formatters and linters.
 
+# check NAME COMMAND... runs a linter, and shows its findings at once.
+check() {
+  local said
+  said=$("${@:2}" 2>&1) && return
+  echo "$said"
+  head -n 20 <<<"$said" | show_failure "$1" "scripts/test checks"
+  return 1
+}
+
 check_go() { # MODULE FLAG...
   local module=$1 status=0
   shift
-  go -C "$module" vet "$@" ./... || status=1
-  (cd "$module" && GOMEMLIMIT=3GiB "$staticcheck" "$@" ./...) || status=1
+  check "go vet" go -C "$module" vet "$@" ./... || status=1
+  (cd "$module" && GOMEMLIMIT=3GiB check staticcheck "$staticcheck" "$@" ./...) || status=1
   return "$status"
 }
 
@@ -16,10 +25,10 @@ check_python() {
     not_tested "the linters of Python" "this machine cannot get ruff and mypy"
     return
   fi
-  "$linters/ruff" check --quiet --no-cache . || status=1
-  "$linters/ruff" format --quiet --no-cache --diff . || status=1
+  check ruff "$linters/ruff" check --quiet --no-cache . || status=1
+  check "ruff format" "$linters/ruff" format --quiet --no-cache --diff . || status=1
   mapfile -t programs < <("$linters/ruff" check --show-files . | grep '\.py$' | grep -vE '/compat-tests/|_test\.py$')
-  "$linters/mypy" --strict --no-error-summary --cache-dir "$cache/mypy" --python-executable "$python" "${programs[@]}" || status=1
+  check mypy "$linters/mypy" --strict --no-error-summary --cache-dir "$cache/mypy" --python-executable "$python" "${programs[@]}" || status=1
   return "$status"
 }
 
@@ -45,25 +54,33 @@ check_go_modules() { # SQLITE_HEADER
   return "$status"
 }
 
-check_files() {
-  local status=0 unformatted templ actionlint
+check_format() {
+  local unformatted
   unformatted=$(gofmt -l .)
-  if [ -n "$unformatted" ]; then
-    printf 'not as gofmt has it:\n%s\n' "$unformatted"
-    status=1
-  fi
+  [ -n "$unformatted" ] || return 0
+  printf 'not as gofmt has it:\n%s\n' "$unformatted"
+  return 1
+}
+
+check_templates() {
+  local templ
+  templ=$(go_tool tools github.com/a-h/templ/cmd/templ "$work") && "$templ" generate -check -path broker/console -log-level warn && return
+  echo "the Go code of the console's templates is outdated: run go generate ./broker/console"
+  return 1
+}
+
+check_files() {
+  local status=0 actionlint
+  check gofmt check_format || status=1
   check_python || status=1
-  if ! { templ=$(go_tool tools github.com/a-h/templ/cmd/templ "$work") && "$templ" generate -check -path broker/console -log-level warn; }; then
-    echo "the Go code of the console's templates is outdated: run go generate ./broker/console"
-    status=1
-  fi
+  check templ check_templates || status=1
   if (need_command shellcheck shellcheck); then
-    shell_scripts | xargs -0 shellcheck -x || status=1
+    shell_scripts | check shellcheck xargs -0 shellcheck -x || status=1
   else
     not_tested "the linter of the scripts" "this machine cannot get shellcheck" || status=1
   fi
   actionlint=$(go_tool tools/actionlint github.com/rhysd/actionlint/cmd/actionlint "$work") &&
-    "$actionlint" .github/workflows/*.yml || status=1
+    check actionlint "$actionlint" .github/workflows/*.yml || status=1
   return "$status"
 }
 

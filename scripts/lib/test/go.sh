@@ -1,21 +1,20 @@
 # shellcheck shell=bash disable=SC2154 # scripts/test sets the variables
 # Runs Go tests within a part of scripts/test, and records their results.
 
-# run_tests FOLDER ARG... runs go test in a folder, and writes its events to the file $results/events.
-# The time limit is long, because no test may depend on the speed of the machine. go test does not
+# run_tests FOLDER ARG... runs go test in a folder, and writes its events to the file $results/events. It shows each
+# failure at once. The time limit is long, because no test may depend on the speed of the machine. go test does not
 # run go vet, because the part "checks" runs it on everything.
 run_tests() {
-  local folder=$1 status=0
+  local folder=$1 status=0 command="go test"
   shift
-  : >"$results/events"
-  (cd "$folder" && "$gotestsum" --format pkgname --format-hide-empty-pkg --hide-summary skipped --jsonfile "$results/events" \
-    -- -vet=off -timeout 40m "$@") || status=1
+  [ "$folder" = . ] || command="go -C $folder test"
+  [[ " $* " != *" -race "* ]] || command+=" -race"
+  # tee writes to its files in their order, so the messages of a test are in the first one before its failure is shown.
+  go -C "$folder" test -json -vet=off -timeout 40m "$@" |
+    tee "$results/events" >(show_failed_tests "$folder" "$command") |
+    "$gotestsum" --format pkgname --format-hide-empty-pkg --hide-summary skipped --raw-command -- cat || status=1
   tests_that pass >>"$results/passed"
   tests_that fail >>"$results/failed"
-  tests_that fail | head -n 10 | while read -r package test; do
-    echo "$package $test"
-    messages_of "$package" "$test" | tail -n 8 | sed 's/^/    /'
-  done >>"$work/failures"
   return "$status"
 }
 
@@ -28,6 +27,57 @@ tests_that() {
 messages_of() {
   grep -F "\"Package\":\"$1\",\"Test\":\"$2\"," "$results/events" |
     sed -nE 's|.*"Output":" +([a-z0-9_]+\.go:[0-9]+: .*)\\n"[,}].*|\1|p' | cut -c1-300
+}
+
+# output_of PACKAGE [TEST] prints the output of a test without that of its subtests. Without TEST, it prints all output
+# of the package.
+output_of() {
+  grep -F "\"Package\":\"$1\",${2:+\"Test\":\"$2\",}" "$results/events" | texts
+}
+
+# texts reads events, and prints their output.
+texts() { unescape "$(sed -nE 's/.*"Output":"(([^"\\]|\\.)*)".*/\1/p' | tr -d '\n')"; }
+
+# unescape TEXT prints the content of a JSON string.
+unescape() { printf '%b' "$(sed -E 's/\\(")|(\\.)/\1\2/g' <<<"$1")"; }
+
+# show_failed_tests FOLDER COMMAND reads events, and shows the first ten failures. It passes over a test or a package that
+# fails only because of a test that it has shown. The pipeline in run_tests waits for it, because it keeps gotestsum's input open.
+show_failed_tests() {
+  local folder=$1 command=$2 package test shown=$'\n' count=0
+  grep --line-buffered -F '"Action":"fail"' |
+    sed -unE 's#.*"Package":"([^"]*)",("Test":"(([^"\\]|\\.)*)")?.*#\1 \3#p' |
+    while read -r package test; do
+      [[ $count -lt 10 && $shown != *$'\n'"$package ${test:+$test/}"* ]] || continue
+      shown+="$package $test"$'\n'
+      count=$((count + 1))
+      cause_of "$package" "$test" | show_failure "$package${test:+ $test}" "$(repeat_command "$folder" "$command" "$package" "$test")"
+    done
+}
+
+# cause_of PACKAGE [TEST] prints the beginnings of the last messages, panics and data races. It leaves out most lines,
+# because a test may log all that its processes have printed. For a package, it also prints the errors of the compiler.
+cause_of() {
+  output_of "$@" |
+    awk '/^ +[a-z0-9_]+\.go:[0-9]+: |^panic: |^fatal error: |^WARNING: DATA RACE/ { left = 4 }
+      /^(---|===) / { left = 0 }
+      left-- > 0' | tail -n 24
+  [ -z "$2" ] || return 0
+  grep -F '"Action":"build-output"' "$results/events" | head -n 20 | texts
+}
+
+# repeat_command FOLDER COMMAND PACKAGE [TEST] prints the command that runs a test again, with the seeds that it has logged.
+repeat_command() {
+  local folder=$1 command=$2 package=$3 test=$4 seeds module pattern
+  module=$(sed -n 's/^module //p' "$folder/go.mod")
+  if [ -z "$test" ]; then
+    echo "${repeat_with:-}$command -count=1 .${package#"$module"}"
+    return
+  fi
+  seeds=$({ messages_of "$package" "${test%%/*}" && messages_of "$package" "$test"; } | grep -oE '\b[A-Z_]+_SEED=[0-9]+' | sort -u | tr '\n' ' ')
+  # go test wants a regular expression for each level of subtests.
+  pattern=$(unescape "$test" | sed -e 's/[][\\.+*?(){}|^$]/\\&/g' -e 's|/|$/^|g' -e "s/'/'\\\\''/g")
+  echo "${repeat_with:-}$seeds$command -count=1 -run '^$pattern\$' .${package#"$module"}"
 }
 
 # go_test FOLDER ARG... runs tests, and reports the skipped ones as not tested. A test that leaves out
@@ -57,19 +107,11 @@ race_level() {
   esac
 }
 
-# race_test PACKAGE... runs tests with the race detector. Some tests skip themselves or some of their cases
-# with it, for example if they count allocations (see internal/testkit/race). These run again without it.
+# race_test PACKAGE... runs tests with the race detector. Some tests skip themselves with it, for example if they count
+# allocations (see internal/testkit/race). It does not report skipped tests, because the part "unit-plain" runs them.
 race_test() {
-  local status=0 packages tests
-  if [ "$(go env CGO_ENABLED)" != 1 ]; then
-    not_tested "data races" "the race detector needs a C compiler" || status=1
-    go_test . "$@" || status=1
-    return "$status"
-  fi
   # Without inlining, the code compiles in half of the time. Beside the detector's own work, the calls hardly count.
-  GOAMD64=$(race_level) run_tests . -race "${without_inlining[@]}" "$@" || status=1
-  mapfile -t packages < <(tests_that skip | cut -d' ' -f1 | sort -u)
-  tests=$(tests_that skip | cut -d' ' -f2 | cut -d/ -f1 | sort -u | paste -sd'|')
-  [ -z "$tests" ] || go_test . -run "^($tests)\$" "${packages[@]}" || status=1
-  return "$status"
+  GOAMD64=$(race_level) run_tests . -race "${without_inlining[@]}" "$@"
 }
+
+has_race_detector() { [ "$(go env CGO_ENABLED)" = 1 ]; }

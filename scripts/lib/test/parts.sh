@@ -33,7 +33,8 @@ wait_for() {
 claim() { mkdir "$work/claimed-$1" 2>/dev/null || [ ! -d "$work/claimed-$1" ]; }
 
 # part NAME COMMAND... runs a command. At its end, it prints the output in one piece, the result and the times.
-# A part without Go tests counts as one test. A part whose process is killed counts as failed.
+# A part without Go tests counts as one test. A part whose process is killed counts as failed. The caller may set
+# $part_command to the command that repeats the part, and $counts_for if the command stands for several parts.
 part() { (run_part "$@"); } # "times" counts anew in a subshell
 
 run_part() {
@@ -43,10 +44,12 @@ run_part() {
   mkdir -p "$results"
   touch "$results"/{passed,failed,not-tested}
   echo "$name" >"$results/unfinished"
-  echo "-- $name: started"
+  echo "${counts_for:-1}" >"$results/counts-for"
+  show_progress
   "$@" >"$results/output" 2>&1 || outcome=FAILED
   if [ "$outcome" = FAILED ]; then
     [ -s "$results/failed" ] || echo "$name" >"$results/failed"
+    [ -e "$results/shown" ] || tail -n 20 "$results/output" | show_failure "$name" "${part_command:-scripts/test}"
   elif [ -s "$results/not-tested" ]; then
     outcome="ok, $(wc -l <"$results/not-tested") NOT TESTED"
   else
@@ -58,6 +61,37 @@ run_part() {
   { printf '\n== %s\n' "$name" && cat "$results/output" "$results/row" && echo; } >"$results/report"
   flock "$work/parts" cat "$results/report"
   [ "$outcome" != FAILED ]
+}
+
+# show_failure WHAT COMMAND reads the cause of a failure, and adds it to the file that show_news prints. COMMAND repeats it.
+show_failure() {
+  local cause
+  cause=$(sed 's/^ \{0,4\}/    /' | cut -c1-300)
+  printf '\nFAILED: %s\n%s\n  Repeat it with: %s\n' "$1" "$cause" "$2" >>"$work/failures"
+  touch "$results/shown"
+}
+
+# show_news prints each failure at once, and the progress twice a minute, until it is killed.
+show_news() {
+  touch "$work/failures"
+  tail -n +1 -f "$work/failures" &
+  while sleep 30; do
+    show_progress
+  done
+}
+
+# show_progress prints the parts that run, and how many of $part_count parts are left.
+show_progress() {
+  local folder name count running='' left=${part_count:-0}
+  for folder in "$work"/parts/*; do
+    if [ -e "$folder/row" ]; then
+      left=$((left - $(<"$folder/counts-for")))
+    elif read -r name 2>/dev/null <"$folder/unfinished"; then
+      count=$(grep -sc '"Action":"pass","Package":"[^"]*","Test"' "$folder/events") && name+=" ($count passed)"
+      running+="${running:+; }$name"
+    fi
+  done
+  printf -- '-- %d:%02d, %d of %d parts left. Running: %s\n' "$((SECONDS / 60))" "$((SECONDS % 60))" "$left" "${part_count:-0}" "$running"
 }
 
 # processor_seconds FILE adds up the output of "times", such as 1m2.5s.
@@ -76,7 +110,7 @@ not_tested() {
 # sum_up prints the results of all parts. It succeeds if all that ran has passed.
 sum_up() {
   local passed failed left_out
-  [ ! -s "$work/failures" ] || printf '\n== the last messages of the failed tests\n%s\n' "$(<"$work/failures")"
+  [ ! -s "$work/failures" ] || printf '\n== all failures\n%s\n' "$(<"$work/failures")"
   left_out=$(cat "$work"/parts/*/not-tested | wc -l)
   if [ "$left_out" -gt 0 ]; then
     printf '\n== NOT TESTED\n'

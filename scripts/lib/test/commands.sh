@@ -1,0 +1,165 @@
+# shellcheck shell=bash disable=SC2154 # scripts/test sets the variables
+# What each part of scripts/test runs.
+
+# Each of these lists names tests in the packages "." and "cluster" of compat-tests.
+smoke_tests='TestSarama|TestFranz|TestKcat|TestJava4|TestTransactions'
+limit_tests='TestOrderedQueueWithManyKeys|TestThrottleTimes|TestThrottledMove|TestControllerKilled'
+# Only scripts/torture runs these. So it does with most cases of TestMixed, TestMirror and TestTieredReplacement.
+torture_tests='TestRecordLogins|TestEveryLogin|TestOlderKafka|TestFalseAlarms|TestEvictionSetups'
+
+takeover_tests='TestTakeOver|TestZnodes'
+
+# exactly NAMES turns A|B into a pattern that matches only these whole names.
+exactly() { echo "^${1//|/\$|^}\$"; }
+
+# tests_of_other_parts prints a pattern for the tests that the parts "clients" and "cluster" leave out.
+tests_of_other_parts() {
+  local names="$limit_tests|$torture_tests"
+  ! "$has_smoke" || names+="|$smoke_tests"
+  exactly "$names"
+}
+
+get_tools() {
+  local status=0 what tools=(kafka clients-4 kcat)
+  if need_all_tools; then
+    tools+=(kafka-4.3 kafka-4.4 kafka-tests streams-4.3 tiered-plugin seaweedfs python half-java half-python sqlite openssl
+      curl ip kerberos prometheus chromium helm kubernetes-api debian systemd gracchus-{47e228f,c830785,eba2bc71,473e5075,cf5c15fb})
+  fi
+  go -C compat-tests mod download && go build -o "$GRACCHUS_BINARY" . || status=1
+  for what in "${tools[@]}"; do
+    "$scripts/fetch" "$what" >/dev/null 2>"$results/said" && continue
+    if [ $? -eq "$unavailable" ]; then
+      not_tested "all that needs $what" "$(tail -n 1 "$results/said")" && continue
+    fi
+    cat "$results/said"
+    status=1
+  done
+  return "$status"
+}
+
+compat() { GOFLAGS=$compat_flags go_test compat-tests -count=1 "$@"; }
+
+unit_tests_with_race() {
+  local without_race with_race
+  if ! has_race_detector; then
+    not_tested "data races" "the race detector needs a C compiler"
+    return
+  fi
+  mapfile -t without_race < <(sed -n 's|^[^#]|./&|p' "$scripts/lib/test/without-race.txt")
+  mapfile -t with_race < <(go list -e ./... | grep -vxFf <(go list -e "${without_race[@]}"))
+  race_test "${with_race[@]}"
+}
+
+# zkmeta_tests runs the unit tests that use ZOOKEEPER_CONNECT if it is set.
+zkmeta_tests() {
+  local status=0 run=(race_test) clients repeat_with="ZOOKEEPER_CONNECT=HOST:PORT "
+  if ! has_race_detector; then
+    not_tested "data races" "the race detector needs a C compiler" || status=1
+    run=(go_test .)
+  fi
+  mapfile -t clients < <(go list -e ./zkmeta/... | grep -vE '/(zkserver|zkproto)$')
+  "${run[@]}" -count=1 "${clients[@]}" || status=1
+  # The other tests of the embedded server never use ZOOKEEPER_CONNECT, so the unit tests have run them.
+  "${run[@]}" -count=1 -run 'TestContract|TestResponses|TestRandomRequests' ./zkmeta/zkserver || status=1
+  return "$status"
+}
+
+zookeeper_tests() {
+  local status=0
+  if [ -n "${ZOOKEEPER_CONNECT:-}" ]; then
+    zkmeta_tests || status=1
+  else
+    not_tested "zkmeta on an Apache ZooKeeper" "this machine cannot get one" || status=1
+  fi
+  compat -run TestZooKeeper . || status=1
+  return "$status"
+}
+
+# kafka_tests runs one class of Kafka's own tests. They mostly wait, so several run at a time. A known
+# failure counts as passed if it fails in the known way.
+kafka_tests() {
+  local status=0
+  KAFKA_TESTS_REPORT=$work/kafka-tests compat -parallel 4 -run 'Test/^ShareConsumerTest$' ./kafkatests || status=1
+  [ ! -e "$work/kafka-tests" ] || cat "$work/kafka-tests"
+  return "$status"
+}
+
+# clients_part includes the part "takeover" if that is wanted too. In one process, their Kafka brokers share JVMs.
+clients_part() {
+  local others
+  others="TestZooKeeper|TestCrash|TestFullDisk|TestTenThousand|$(tests_of_other_parts)"
+  if wanted takeover && claim takeover; then
+    counts_for=2 part "clients, take-over, znodes" compat -parallel 4 -skip "$others" .
+  else
+    part "clients" compat -parallel 4 -skip "$others|$takeover_tests" .
+  fi
+}
+
+crash_tests() {
+  local status=0
+  compat -run 'TestCrash|TestFullDisk' . || status=1
+  compat -parallel 4 ./restore || status=1
+  return "$status"
+}
+
+# stress_tests leaves out the tests that must run alone, and those that need a setup of scripts/torture. Kafka's own
+# tests are one function for hours of cases. The limit leaves a quarter of a minute for the tools and for ZooKeeper.
+stress_tests() {
+  local options=(-limit 165s) skip
+  if ! git rev-parse --quiet --verify HEAD >/dev/null; then
+    not_tested "the stress of changed tests" "this needs git, and a clone that it can read"
+    return
+  fi
+  [ -z "${STRESS_RUNS:-}" ] || options=(-runs "$STRESS_RUNS")
+  [ -z "${STRESS_TESTS:-}" ] || options+=(-only "$STRESS_TESTS")
+  skip="^compat-tests(/cluster)? ($limit_tests|$torture_tests|TestTenThousandPartitions)\$|^compat-tests/hostile "
+  skip+="|^compat-tests/[a-z]+ (TestKubernetes|TestPodman)|^compat-tests/kafkatests TestKafka\$"
+  export GOFLAGS=$compat_flags
+  go -C compat-tests build -o "$work/stress" ./stress || return
+  "$work/stress" -skip "$skip" "${options[@]}" >>"$work/failures"
+}
+
+# run PART runs a part of the command line, if it is wanted and no other sequence has begun it.
+run() {
+  wanted "$1" || return 0
+  claim "$1" || return 0
+  local part_command="scripts/test $1"
+  # Unit tests and linters make much garbage. The other parts keep the default, because they check the memory of brokers.
+  case $1 in unit-* | checks) local -x GOGC=400 ;; esac
+  case $1 in
+  unit-plain) part "unit tests" go_test . ./... ;;
+  unit-race) part "unit tests, -race" unit_tests_with_race ;;
+  smoke) part "smoke tests" compat -run "$(exactly "$smoke_tests")" . ./cluster ;;
+  checks) part "checks" checks ;;
+  zookeeper) part "on Apache ZooKeeper" zookeeper_tests ;;
+  clients) clients_part ;;
+  boards) part "boards of metrics" compat ./boards ;;
+  replies) part "responses as Kafka's" compat ./differential ;;
+  kafka-tests) part "Kafka's ShareConsumerTest" kafka_tests ;;
+  takeover) part "take-over, znodes" compat -parallel 3 -run "$takeover_tests" . ;;
+  crash) part "crashes, restores" crash_tests ;;
+  cluster)
+    part "cluster of three" compat -parallel 2 \
+      -skip "TestMixed|TestReplacement|TestPowerLossUnderKafka|TestTiered|TestMirror|$(tests_of_other_parts)" ./cluster
+    ;;
+  mixed)
+    part "beside Kafka" compat \
+      -run 'TestMixed$/Kafka|TestMixedLastReplica/Kafka|TestMixedEligibleReplicas|TestMixedLargeCluster|TestReplacement|TestPowerLossUnderKafka' ./cluster
+    ;;
+  tiered) part "tiered storage" compat -parallel 3 -run TestTiered -skip TestTieredReplacement ./cluster ;;
+  mirror)
+    part "mirrors" compat -parallel 3 \
+      -run 'TestMirror(Faults|ChecksFind)|TestMirrorSources/Kafka-4.3|TestMirror(LostTail|Tiered|SharedPrefix)/Gracchus' ./cluster
+    ;;
+  hostile) part "hostile input" compat ./hostile ;;
+  limits) part "limits of time and memory" compat -p 1 -parallel 1 -run "$(exactly "$limit_tests")" . ./cluster ;;
+  browser) part "console in a browser" compat ./browser ;;
+  manual) part "manual" compat -parallel 6 -skip TestKubernetes ./manual ;;
+  chart) part "Helm chart" compat -skip TestKubernetes ./kubernetes ;;
+  many) part "10,000 partitions" compat -run TestTenThousand . ;;
+  packages) part "packages, image" compat -skip TestPodman ./packages ;;
+  bench) part "benchmark, scripts" compat ./bench ./harness ./load ./scripts ./streamsapp ./stress ;;
+  stress) part "stress" stress_tests ;;
+  *) false ;;
+  esac
+}
