@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"runtime"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -131,7 +130,7 @@ func TestDecodeRequestIsCheapForLiars(t *testing.T) {
 		h    RequestHeader
 		body []byte
 	}{
-		"four billion tags":            {RequestHeader{Key: Metadata, Version: 12}, []byte("\x01\x00\x00\x00\xff\xff\xff\xff\x0f")},
+		"four billion tags":            {RequestHeader{Key: Metadata, Version: 12}, []byte("\x01\x00\x00\xff\xff\xff\xff\x0f")},
 		"tags of an element":           {RequestHeader{Key: CreateTopics, Version: 7}, append([]byte("\x02\x02a\x00\x00\x00\x00\x00\x00\x01\x01\xff\xff\xff\xff\x0f"), padding...)},
 		"a million topics":             {RequestHeader{Key: CreateTopics, Version: 2}, append([]byte("\x00\x10\x00\x00"), padding...)},
 		"tags of a structure in a tag": {RequestHeader{Key: Fetch, Version: 15}, append(make([]byte, 21), "\x01\x01\x01\x01\x01\x11"+"123456789012"+"\xff\xff\xff\xff\x0f"...)},
@@ -141,14 +140,14 @@ func TestDecodeRequestIsCheapForLiars(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			start := time.Now()
 			_, err := DecodeRequest(c.h, c.body)
 			runtime.ReadMemStats(&after)
 			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 100_000 {
 				t.Errorf("decoding %d bytes allocated %d bytes, error %v; want at most 100,000", len(c.body), allocated, err)
 			}
-			if d := time.Since(start); d > time.Second {
-				t.Errorf("decoding %d bytes took %v, error %v; want at most 1s", len(c.body), d, err)
+			_, refusal := CheckRequest(c.h, c.body, math.MaxInt)
+			if refusal == nil || err == nil || err.Error() != refusal.Error() {
+				t.Errorf("the error is %v, want that of the check before kmsg's decoder, %v", err, refusal)
 			}
 		})
 	}

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -72,7 +71,18 @@ func TestDecodeResponseOfKafka(t *testing.T) {
 	}
 }
 
-// Tagged fields that are not there cost no time, however many are claimed.
+// watchedResponse counts the calls of its decoder, and decodes nothing.
+type watchedResponse struct {
+	kmsg.Response
+	decodes int
+}
+
+func (r *watchedResponse) ReadFrom([]byte) error {
+	r.decodes++
+	return nil
+}
+
+// Tagged fields that are not there never reach kmsg's decoder, which would loop over all that are claimed.
 func TestDecodeResponseIsCheapForLiars(t *testing.T) {
 	for key := range APIKey(len(responseShapes)) {
 		s := &responseShapes[key]
@@ -82,10 +92,10 @@ func TestDecodeResponseIsCheapForLiars(t *testing.T) {
 		resp := kmsg.ResponseForKey(int16(key))
 		resp.SetVersion(s.last)
 		body := resp.AppendTo(nil)
-		start := time.Now()
-		err := DecodeResponse(resp, append(body[:len(body)-1], 0xff, 0xff, 0xff, 0xff, 0x0f))
-		if took := time.Since(start); took > time.Second || !errors.Is(err, ErrMalformed) {
-			t.Fatalf("%v: error %v after %v, want ErrMalformed within 1s", key, err, took)
+		watched := &watchedResponse{Response: resp}
+		err := DecodeResponse(watched, append(body[:len(body)-1], 0xff, 0xff, 0xff, 0xff, 0x0f))
+		if watched.decodes > 0 || !errors.Is(err, ErrMalformed) {
+			t.Fatalf("%v: error %v after %d calls of the decoder, want ErrMalformed and no call", key, err, watched.decodes)
 		}
 	}
 	resp := kmsg.NewPtrJoinGroupResponse()

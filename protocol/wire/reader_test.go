@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
@@ -131,6 +132,18 @@ func TestReaderRefuses(t *testing.T) {
 			t.Errorf("%s: a read after the failure returned a value", test.name)
 		}
 	}
+}
+
+// The reader stops at the first tagged field that is missing. If it took a step for each claimed field, these reads would need
+// four trillion steps.
+func TestClaimedTagsCostNothing(t *testing.T) {
+	reads := 0
+	poll.Every(0).Until(t, "1,000 reads have ended", func() bool {
+		r := wire.NewReader([]byte{0xff, 0xff, 0xff, 0xff, 0x0f}, true)
+		r.Tags(nil)
+		reads++
+		return reads == 1000
+	})
 }
 
 func TestEmptyIsNotNull(t *testing.T) {
