@@ -102,6 +102,10 @@ func TestReassignedAreFetchedInGroups(t *testing.T) {
 
 // After a chunk, a partition that is reassigned pauses as long as the chunk took. The others do not.
 func TestReassignedPause(t *testing.T) {
+	synctest.Test(t, reassignedPause)
+}
+
+func reassignedPause(t *testing.T) {
 	f, all := reassignedFetcher(newWorld(t), 1)
 	joining, inSync := all[0], all[1]
 	req, named := f.ask(time.Now())
@@ -113,7 +117,7 @@ func TestReassignedPause(t *testing.T) {
 	begun := time.Now().Add(-20 * time.Millisecond)
 	f.pauseCatchUp(begun)
 	rest := time.Until(f.backlogs.pausedUntil)
-	if rest < 10*time.Millisecond || rest > time.Since(begun) {
+	if rest != 20*time.Millisecond {
 		t.Fatalf("the pause takes %v after a request that took 20 ms", rest)
 	}
 	req, named = f.ask(time.Now())

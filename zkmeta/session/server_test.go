@@ -321,7 +321,9 @@ func TestExpiry(t *testing.T) {
 func TestCloseDeadSession(t *testing.T) {
 	s := zkmetatest.Start(t)
 	relay := newRelay(t, s)
-	dead, err := session.New(config(s, relay.Dial))
+	lasting := config(s, relay.Dial)
+	lasting.SessionTimeout = 40 * time.Second // the session must not expire by itself
+	dead, err := session.New(lasting)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -339,7 +341,6 @@ func TestCloseDeadSession(t *testing.T) {
 	if _, err := c.Do1(ctx, 0, session.Exists("/e", session.NewWatch(func(session.WatchEvent) { close(gone) }))); err != nil {
 		t.Fatalf("the node of the dead session: %v", err)
 	}
-	start := time.Now()
 	wrong := bytes.Repeat([]byte{1}, len(secret))
 	if err := session.CloseSession(ctx, config(s, s.Dial), id, wrong); err != nil {
 		t.Fatal(err)
@@ -350,10 +351,10 @@ func TestCloseDeadSession(t *testing.T) {
 	if err := session.CloseSession(ctx, config(s, s.Dial), id, secret); err != nil {
 		t.Fatal(err)
 	}
-	<-gone
-	if d := time.Since(start); d > 2*time.Second {
-		t.Errorf("closing the old session took %v, want less than its timeout", d)
+	if _, err := c.Do1(ctx, 0, session.Create("/e", nil, session.Ephemeral)); err != nil {
+		t.Fatalf("the node has outlasted the close of its session: %v", err)
 	}
+	<-gone
 	if err := session.CloseSession(ctx, config(s, s.Dial), id, secret); err != nil {
 		t.Errorf("a second time: %v", err)
 	}
