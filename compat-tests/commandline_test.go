@@ -152,12 +152,11 @@ func TestStartAfterKill(t *testing.T) {
 			client := franz(t, b)
 			produce(t, client, "kept", 1, 0, 50)
 			b.Kill()
-			begin := time.Now()
 			b = target.Start(t, o)
-			took := time.Since(begin)
-			t.Logf("the start after kill -9 took %v", took)
-			if took > 10*time.Second {
-				t.Errorf("the start took %v, want at most 10s", took)
+			for _, warning := range []string{"waiting for the registration", "could not be closed"} {
+				if strings.Contains(b.Output(), warning) {
+					t.Errorf("the start has waited for the old session:\n%s", b.Output())
+				}
 			}
 			checkTopic(t, b, "kept", 1, 50)
 		})

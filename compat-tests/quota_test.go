@@ -18,50 +18,64 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// TestQuotas has a cluster of a Gracchus broker and a Kafka broker. Kafka's own tool must say the same of
-// both, quotas that are set with one must hold on the other, and both must throttle clients in the same
-// way.
-//
-// Kafka uses the ZooKeeper inside of the Gracchus broker. Both log in there with a password, and the
-// znodes belong to their user.
-func TestQuotas(t *testing.T) {
-	t.Parallel()
+// quotaCluster has a Gracchus broker and a Kafka broker. Kafka uses the ZooKeeper inside of the Gracchus broker. Both log in there
+// with a password, and the znodes belong to their user.
+type quotaCluster struct {
+	*harness.Cluster
+	ours, kafka *harness.Member
+	tools       *tools
+}
+
+func startQuotaCluster(t *testing.T) quotaCluster {
+	t.Helper()
 	tools := startTools(t)
 	login := loginFile(t, map[string]string{
 		"Server": digestModule + ` required user_kafka="zk secret"`, "Client": digestModule + ` required username="kafka" password="zk secret"`,
 	})
 	c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 2, Kafka: []int{2}, Embedded: true,
 		JavaOpts: login + " -Dzookeeper.sessionRequireClientSASLAuth=true", Properties: []string{"zookeeper.set.acl=true", "password.encoder.secret=a secret"}})
-	ours, kafka := c.Member(1), c.Member(2)
-	config := func(m *harness.Member, command string) []string {
-		t.Helper()
-		command = strings.ReplaceAll(strings.TrimSpace(command), "BROKER", fmt.Sprint(m.ID))
-		said := tools.run("kafka.admin.ConfigCommand", append([]string{"--bootstrap-server", m.Addr}, strings.Fields(command)...)...)
-		return withoutBroker(said, m)
-	}
+	return quotaCluster{Cluster: c, ours: c.Member(1), kafka: c.Member(2), tools: tools}
+}
+
+// config runs Kafka's tool against a broker, and returns what it prints.
+func (c quotaCluster) config(m *harness.Member, command string) []string {
+	command = strings.ReplaceAll(strings.TrimSpace(command), "BROKER", fmt.Sprint(m.ID))
+	said := c.tools.run("kafka.admin.ConfigCommand", append([]string{"--bootstrap-server", m.Addr}, strings.Fields(command)...)...)
+	return withoutBroker(said, m)
+}
+
+// Kafka's own tool must say the same of Gracchus and of Kafka.
+func TestQuotaCommands(t *testing.T) {
+	t.Parallel()
+	c := startQuotaCluster(t)
 	commands := slices.Collect(strings.Lines(configCommands))
 	said := make([][]string, len(commands))
 	for i, command := range commands {
-		said[i] = config(ours, command)
+		said[i] = c.config(c.ours, command)
 	}
 	for i, command := range commands {
-		want := config(kafka, command)
+		want := c.config(c.kafka, command)
 		// Kafka shows a change of a broker only after it has applied it.
 		for deadline := time.Now().Add(10 * time.Second); strings.Contains(command, "--describe") && !slices.Equal(want, said[i]) && time.Now().Before(deadline); {
-			want = config(kafka, command)
+			want = c.config(c.kafka, command)
 		}
 		compareLines(t, strings.TrimSpace(command), said[i], want)
 	}
+}
 
+// Quotas that are set with one broker must hold on the other, and both must throttle clients for the same times. These times follow
+// the real clock.
+func TestThrottleTimes(t *testing.T) {
+	c := startQuotaCluster(t)
 	// Each broker applies what was set with the other one.
-	config(kafka, "--alter --entity-type clients --entity-name measured --add-config producer_byte_rate=100000")
-	config(ours, "--alter --entity-type clients --entity-name measured --add-config consumer_byte_rate=100000")
+	c.config(c.kafka, "--alter --entity-type clients --entity-name measured --add-config producer_byte_rate=100000")
+	c.config(c.ours, "--alter --entity-type clients --entity-name measured --add-config consumer_byte_rate=100000")
 	for _, m := range c.Members {
-		if said := strings.Join(config(m, "--describe --entity-type clients --entity-name measured"), "\n"); !strings.Contains(said, "producer_byte_rate=100000") || !strings.Contains(said, "consumer_byte_rate=100000") {
+		if said := strings.Join(c.config(m, "--describe --entity-type clients --entity-name measured"), "\n"); !strings.Contains(said, "producer_byte_rate=100000") || !strings.Contains(said, "consumer_byte_rate=100000") {
 			t.Errorf("broker %d says %s", m.ID, said)
 		}
 	}
-	client := franz(t, ours.Broker)
+	client := franz(t, c.ours.Broker)
 	for _, m := range c.Members {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		topic := kmsg.NewCreateTopicsRequestTopic()
