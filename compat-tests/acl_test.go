@@ -63,14 +63,14 @@ func TestACLCommand(t *testing.T) {
 	for _, way := range ways {
 		producer := []string{"--allow-principal", "User:ANONYMOUS", "--allow-host", "127.0.0.2", "--producer", "--topic", "ord", "--resource-pattern-type", "prefixed"}
 		run(slices.Concat(way, []string{"--add"}, producer)...)
-		waitUntil(t, "the client sees the topic", seen)
+		poller.Until(t, "the client sees the topic", seen)
 		run(slices.Concat(way, []string{"--add", "--deny-principal", "User:*", "--operation", "All", "--group", "secret"})...)
 		listed := run(slices.Concat(ways[0], []string{"--list"})...)
 		if direct := run(slices.Concat(ways[1], []string{"--list"})...); !slices.Equal(listed, direct) || !strings.Contains(strings.Join(listed, "\n"), "patternType=PREFIXED") {
 			t.Errorf("the broker lists\n%s\nand Kafka's AclAuthorizer\n%s", strings.Join(listed, "\n"), strings.Join(direct, "\n"))
 		}
 		run(slices.Concat(way, []string{"--remove", "--force"}, producer)...)
-		waitUntil(t, "the client does not see the topic", func() bool { return !seen() })
+		poller.Until(t, "the client does not see the topic", func() bool { return !seen() })
 		run(slices.Concat(way, []string{"--remove", "--force", "--group", "secret"})...)
 	}
 	b.StopCleanly(t)

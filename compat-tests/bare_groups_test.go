@@ -172,7 +172,7 @@ func (g *bareGroup) leave(t *testing.T, b *harness.Broker, m *bareMember) {
 func (g *bareGroup) await(t *testing.T, b *harness.Broker, state string) {
 	t.Helper()
 	admin := kadm.NewClient(franz(t, b))
-	waitUntil(t, g.name+" is "+state, func() bool {
+	poller.Until(t, g.name+" is "+state, func() bool {
 		described, err := admin.DescribeGroups(within(t, 10*time.Second), g.name)
 		return err == nil && described[g.name].State == state
 	})

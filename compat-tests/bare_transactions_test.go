@@ -45,7 +45,7 @@ func newBareProducer(t *testing.T, client *kgo.Client, name string, timeout time
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &name, int32(timeout.Milliseconds())
 	const concurrentTransactions = 51
-	waitUntil(t, name+" has a producer id", func() bool {
+	poller.Until(t, name+" has a producer id", func() bool {
 		resp, err := req.RequestWith(within(t, 30*time.Second), client)
 		if err != nil || resp.ErrorCode != 0 && resp.ErrorCode != concurrentTransactions {
 			t.Fatalf("%s got no producer id: error %v, response %+v", name, err, resp)
@@ -191,7 +191,9 @@ func (p *bareProducer) end(t *testing.T, client *kgo.Client, commit bool) {
 // awaitTransaction waits until the transaction of a transactional id has a state.
 func awaitTransaction(t *testing.T, client *kgo.Client, name, state string) {
 	t.Helper()
-	waitUntil(t, fmt.Sprintf("the transaction of %s is in %s", name, state), func() bool { return describeTransaction(t, client, name).State == state })
+	poller.Until(t, fmt.Sprintf("the transaction of %s is in %s", name, state), func() bool {
+		return describeTransaction(t, client, name).State == state
+	})
 }
 
 func describeTransaction(t *testing.T, client *kgo.Client, name string) kmsg.DescribeTransactionsResponseTransactionState {

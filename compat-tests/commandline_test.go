@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func TestVersion(t *testing.T) {
@@ -129,12 +130,10 @@ func TestStopWhileStarting(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	for { // wait until it has locked its directory and tries to connect to ZooKeeper
-		if _, err := os.Stat(filepath.Join(cmd.Dir, "gracchus-data", ".lock")); err == nil {
-			break
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+	poll.Until(t, "the broker has locked its directory, and tries to connect to ZooKeeper", func() bool {
+		_, err := os.Stat(filepath.Join(cmd.Dir, "gracchus-data", ".lock"))
+		return err == nil
+	})
 	cmd.Process.Signal(syscall.SIGTERM)
 	if err := cmd.Wait(); err != nil || !strings.Contains(said.String(), "stopped before it was ready") {
 		t.Errorf("the broker ended with error %v and output %s, want none and a line that says that it was stopped", err, said.String())

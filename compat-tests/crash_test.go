@@ -57,7 +57,7 @@ func crash(t *testing.T, target harness.Target, rounds int, random *rand.Rand) {
 	}
 	for round := range rounds {
 		before := load.Acknowledged(producers)
-		waitUntil(t, "the producers continue", func() bool { return load.Acknowledged(producers) > before+200 })
+		poller.Until(t, "the producers continue", func() bool { return load.Acknowledged(producers) > before+200 })
 		time.Sleep(time.Duration(random.IntN(500)) * time.Millisecond)
 		b.Kill()
 		t.Logf("kill %d after %d acknowledged records", round+1, load.Acknowledged(producers))
@@ -67,7 +67,7 @@ func crash(t *testing.T, target harness.Target, rounds int, random *rand.Rand) {
 		b = target.Start(t, o)
 	}
 	before := load.Acknowledged(producers)
-	waitUntil(t, "the producers continue", func() bool { return load.Acknowledged(producers) > before+200 })
+	poller.Until(t, "the producers continue", func() bool { return load.Acknowledged(producers) > before+200 })
 	stop()
 	wg.Wait()
 	checkCrashed(t, b, producers)

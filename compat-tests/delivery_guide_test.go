@@ -112,7 +112,7 @@ func TestDeliveryGuide(t *testing.T) {
 		running := e.follow(block)
 		if strings.Contains(block, "./consumer") {
 			consumer = running
-			waitUntil(t, "the consumer has written two invoices", func() bool { return len(e.invoices()) == 2 })
+			poller.Until(t, "the consumer has written two invoices", func() bool { return len(e.invoices()) == 2 })
 		}
 	}
 	receipts, _ := e.values("receipts", "read_committed")
@@ -134,7 +134,7 @@ mkdir -p invoices/order-2.txt`) // the consumer cannot write a file with the nam
 	}
 	e.follow("rmdir invoices/order-2.txt")
 	e.start("./consumer")
-	waitUntil(t, "each order has its invoice", func() bool { return len(e.invoices()) == 3 })
+	poller.Until(t, "each order has its invoice", func() bool { return len(e.invoices()) == 3 })
 }
 
 func TestExactlyOnceExampleGo(t *testing.T) {
@@ -183,7 +183,7 @@ func testExactlyOnce(e *deliveryExamples, program ...string) {
 		}
 	}
 	var got map[string][]string
-	waitUntil(t, "the last order of each key has a receipt", func() bool {
+	poller.Until(t, "the last order of each key has a receipt", func() bool {
 		got, _ = e.values("receipts", "read_committed")
 		for key, receipts := range want {
 			if !slices.Contains(got[key], receipts[len(receipts)-1]) {

@@ -20,7 +20,7 @@ func describeGroups(t *testing.T, b *harness.Broker) []string {
 	defer client.Close()
 	admin := kadm.NewClient(client)
 	var listed kadm.ListedGroups
-	waitUntil(t, "the groups are loaded", func() bool {
+	poller.Until(t, "the groups are loaded", func() bool {
 		var err error
 		listed, err = admin.ListGroups(within(t, 10*time.Second))
 		return err == nil

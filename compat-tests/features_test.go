@@ -93,7 +93,7 @@ func (c *featureCluster) options(id int) harness.Options {
 func (c *featureCluster) awaitLevel(b *harness.Broker, want int16) {
 	c.t.Helper()
 	seed, before := franz(c.t, b).SeedBrokers()[0], c.epoch
-	waitUntil(c.t, fmt.Sprint("relay.version is ", want), func() bool {
+	poller.Until(c.t, fmt.Sprint("relay.version is ", want), func() bool {
 		resp, err := (&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}).RequestWith(within(c.t, time.Minute), seed)
 		if err != nil {
 			return false
@@ -115,7 +115,7 @@ func (c *featureCluster) awaitLevel(b *harness.Broker, want int16) {
 func (c *featureCluster) await(b *harness.Broker, what string, is func(*kmsg.MetadataResponse) bool) {
 	c.t.Helper()
 	seed := franz(c.t, b).SeedBrokers()[0]
-	waitUntil(c.t, "the broker "+what, func() bool {
+	poller.Until(c.t, "the broker "+what, func() bool {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(within(c.t, time.Minute), seed)
 		return err == nil && is(resp)
 	})

@@ -77,14 +77,13 @@ func checkGroupData(t *testing.T, b *harness.Broker) {
 
 	offsets := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "workers"}}}
 	var resp *kmsg.DescribeShareGroupOffsetsResponse
-	for ; ; time.Sleep(20 * time.Millisecond) { // the share coordinator may still load
+	poller.Until(t, "the share coordinator has loaded the group", func() bool {
 		if resp, err = offsets.RequestWith(ctx, client); err != nil {
 			t.Fatal(err)
 		}
-		if g := resp.Groups[0]; len(g.Topics) == 1 && g.Topics[0].Partitions[0].ErrorCode == 0 {
-			break
-		}
-	}
+		g := resp.Groups[0]
+		return len(g.Topics) == 1 && g.Topics[0].Partitions[0].ErrorCode == 0
+	})
 	if p := resp.Groups[0].Topics[0].Partitions[0]; p.StartOffset != unfinishedJob || p.Lag != 1 {
 		t.Errorf("the share group is at %d with a lag of %d, want %d and 1", p.StartOffset, p.Lag, unfinishedJob)
 	}

@@ -103,9 +103,9 @@ func franzAdmin(t *testing.T, b *harness.Broker) {
 	if err := alter(kadm.SetConfig, "max.message.bytes", "2000"); err != nil {
 		t.Errorf("alter: %v", err)
 	}
-	waitUntil(t, "max.message.bytes is 2000", func() bool { return config("max.message.bytes").MaybeValue() == "2000" })
+	poller.Until(t, "max.message.bytes is 2000", func() bool { return config("max.message.bytes").MaybeValue() == "2000" })
 	// The broker must apply the new configuration, not only report it.
-	waitUntil(t, "a large record is refused", func() bool {
+	poller.Until(t, "a large record is refused", func() bool {
 		err := client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: make([]byte, 3000)}).FirstErr()
 		return errors.Is(err, kerr.MessageTooLarge)
 	})
@@ -127,7 +127,7 @@ func franzAdmin(t *testing.T, b *harness.Broker) {
 	if updated, err := admin.UpdatePartitions(ctx, partitions+2, topic); err != nil || updated.Error() != nil {
 		t.Errorf("more partitions: %+v, error %v", updated, err)
 	}
-	waitUntil(t, "the topic has 5 partitions", func() bool {
+	poller.Until(t, "the topic has 5 partitions", func() bool {
 		topics, err := admin.ListTopics(ctx, topic)
 		return err == nil && len(topics[topic].Partitions) == partitions+2
 	})
@@ -145,7 +145,7 @@ func franzAdmin(t *testing.T, b *harness.Broker) {
 	if gone, err := admin.DeleteTopics(ctx, topic); err != nil || gone.Error() != nil {
 		t.Errorf("deletion of the topic: %v, error %v", gone, err)
 	}
-	waitUntil(t, "the topic is gone", func() bool {
+	poller.Until(t, "the topic is gone", func() bool {
 		topics, err := admin.ListTopics(ctx)
 		return err == nil && !topics.Has(topic)
 	})

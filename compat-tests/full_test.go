@@ -159,6 +159,6 @@ func (f *filling) deleteRecords(topic string) {
 func (f *filling) waitForRoom() {
 	f.t.Helper()
 	begun := time.Now()
-	waitUntil(f.t, "producing continues", func() bool { return f.produce("kept") == nil })
+	poller.Until(f.t, "producing continues", func() bool { return f.produce("kept") == nil })
 	f.t.Logf("%d records; producing went on %v after the deletion", len(f.kept), time.Since(begun).Round(10*time.Millisecond))
 }

@@ -47,12 +47,12 @@ func TestFullDiskOfATieredTopic(t *testing.T) {
 			if !c.late {
 				tier()
 				f.produceUntilFull("kept", 3<<20)
-				waitUntil(t, "a segment is uploaded", func() bool { return len(store.Server.Keys()) >= 3 })
+				poller.Until(t, "a segment is uploaded", func() bool { return len(store.Server.Keys()) >= 3 })
 				store.Server.SetFault(buckettest.Away)
 			}
 			f.produceUntilFull("kept", 1<<30)
 			for _, m := range cluster.Members {
-				waitUntil(t, "the disk is full", func() bool { return strings.Contains(m.Output(), "log directory is full") })
+				poller.Until(t, "the disk is full", func() bool { return strings.Contains(m.Output(), "log directory is full") })
 			}
 
 			if store.Server.Inject(nil); c.late {
@@ -60,7 +60,7 @@ func TestFullDiskOfATieredTopic(t *testing.T) {
 			}
 			f.waitForRoom()
 			for _, m := range cluster.Members {
-				waitUntil(t, "the disk has room", func() bool { return strings.Contains(m.Output(), "log directory has room again") })
+				poller.Until(t, "the disk has room", func() bool { return strings.Contains(m.Output(), "log directory has room again") })
 			}
 			f.checkKept()
 		})
@@ -79,7 +79,7 @@ func (f *filling) createKept(brokers int) {
 		f.t.Fatalf("create the topic: %+v, error %v", resp, err)
 	}
 	f.alterKept("segment.bytes=1048576", "retention.ms=-1", fmt.Sprint("min.insync.replicas=", min(brokers, 2)))
-	waitUntil(f.t, "the topic takes a record", func() bool { return f.produce("kept") == nil })
+	poller.Until(f.t, "the topic takes a record", func() bool { return f.produce("kept") == nil })
 }
 
 func (f *filling) alterKept(settings ...string) {
@@ -88,7 +88,7 @@ func (f *filling) alterKept(settings ...string) {
 		name, value, _ := strings.Cut(s, "=")
 		changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
 	}
-	waitUntil(f.t, "a broker knows the topic and accepts its settings", func() bool {
+	poller.Until(f.t, "a broker knows the topic and accepts its settings", func() bool {
 		results, err := kadm.NewClient(f.client).AlterTopicConfigs(within(f.t, time.Minute), changes, "kept")
 		return err == nil && results[0].Err == nil
 	})

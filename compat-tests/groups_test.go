@@ -60,7 +60,7 @@ func runGroup(t *testing.T, b *harness.Broker, name string, join func(t *testing
 	}
 	all := func() {
 		t.Helper()
-		waitUntil(t, fmt.Sprintf("group %s has read %d records", group, produced), func() bool { return read.count() == produced })
+		poller.Until(t, fmt.Sprintf("group %s has read %d records", group, produced), func() bool { return read.count() == produced })
 	}
 	more()
 	first := join(t, group, topic, read)

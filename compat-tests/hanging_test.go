@@ -88,7 +88,7 @@ func TestDiskHangs(t *testing.T) {
 			t.Errorf("a record that waited for the disk: %v", err)
 		}
 	}
-	waitUntil(t, "the files of the deleted topic are gone", func() bool {
+	poller.Until(t, "the files of the deleted topic are gone", func() bool {
 		left, err := filepath.Glob(filepath.Join(hanging, "doomed*"))
 		return err == nil && len(left) == 0
 	})

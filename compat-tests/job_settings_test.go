@@ -51,7 +51,7 @@ gracchus group resume old  # prints: queue old is not paused`)
 func (c *featureCluster) awaitFeatureOff(b *harness.Broker, name string) {
 	c.t.Helper()
 	seed := franz(c.t, b).SeedBrokers()[0]
-	waitUntil(c.t, name+" is off", func() bool {
+	poller.Until(c.t, name+" is off", func() bool {
 		resp, err := (&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}).RequestWith(c.t.Context(), seed)
 		return err == nil && !slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 			return f.Name == name && f.MaxVersionLevel > 0

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func TestMain(m *testing.M) {
@@ -54,12 +55,5 @@ func within(t *testing.T, limit time.Duration) context.Context {
 	return ctx
 }
 
-// waitUntil repeats a check until it succeeds. It fails the test after a minute.
-func waitUntil(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !is(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("this was not true within a minute: %s", what)
-		}
-	}
-}
+// poller waits for up to a minute. Its pauses leave the processors to brokers and clients.
+var poller = poll.Every(50 * time.Millisecond)

@@ -81,7 +81,10 @@ func TestMoveBetweenLogDirs(t *testing.T) {
 			}
 			produce(t, client, "moved", 1, 2000, 3000)
 			throttleMoves(t, admin, "")
-			waitUntil(t, "the partition has arrived", func() bool { now, future := logDirsOf(t, admin, "moved"); return now == there && future == "" })
+			poller.Until(t, "the partition has arrived", func() bool {
+				now, future := logDirsOf(t, admin, "moved")
+				return now == there && future == ""
+			})
 			if said := reassign("--verify"); !strings.Contains(said, "Reassignment of replica moved-0-1 completed successfully") {
 				t.Errorf("the tool says %s", said)
 			}
@@ -124,7 +127,7 @@ func TestTakeOverMoves(t *testing.T) {
 				if _, err := admin.AlterBrokerReplicaLogDirs(t.Context(), 1, move); err != nil {
 					t.Fatal(err)
 				}
-				waitUntil(t, "a part is copied", func() bool {
+				poller.Until(t, "a part is copied", func() bool {
 					all, err := admin.DescribeBrokerLogDirs(t.Context(), 1, nil)
 					return err == nil && all[there].Topics["moved"][0].Size > 0
 				})
@@ -145,7 +148,10 @@ func TestTakeOverMoves(t *testing.T) {
 			admin := kadm.NewClient(client)
 			produce(t, client, "moved", 1, 3000, 3200)
 			throttleMoves(t, admin, "")
-			waitUntil(t, "the partition has arrived", func() bool { now, future := logDirsOf(t, admin, "moved"); return now == there && future == "" })
+			poller.Until(t, "the partition has arrived", func() bool {
+				now, future := logDirsOf(t, admin, "moved")
+				return now == there && future == ""
+			})
 			produce(t, client, "moved", 1, 3200, 3500)
 			checkTopic(t, b, "moved", 1, 3500)
 			b.StopCleanly(t)

@@ -41,7 +41,7 @@ func TestSignedTokens(t *testing.T) {
 	}
 	c.Member(2).WaitFor("the token has expired", 10*time.Second)
 	idp.RenewKey(t, "second")
-	waitUntil(t, "a token with the new key works", func() bool { return logIn(idp.Token(t, "alice", time.Minute), true) == "ok" })
+	poller.Until(t, "a token with the new key works", func() bool { return logIn(idp.Token(t, "alice", time.Minute), true) == "ok" })
 
 	added := addListener(t, c.Member(1).Broker, "SASL_PLAINTEXT", "oauthbearer.sasl.jaas.config="+module+" required;",
 		"oauthbearer.sasl.server.callback.handler.class="+handler+"ValidatorCallbackHandler")
@@ -56,7 +56,7 @@ func TestSignedTokens(t *testing.T) {
 	old := idp.Token(t, "alice", time.Hour)
 	idp.RenewKey(t, "third")
 	for _, l := range []loginListener{at, added} {
-		waitUntil(t, "a token with a withdrawn key is refused", func() bool {
+		poller.Until(t, "a token with a withdrawn key is refused", func() bool {
 			return logInFranz(t, l, login{credentials{franz: oauth.Auth{Token: old}.AsMechanism()}, false}) != "ok"
 		})
 	}

@@ -28,7 +28,7 @@ func TestFewOpenFiles(t *testing.T) {
 	if _, err := admin.CreateTopic(ctx, partitions, 1, map[string]*string{"segment.bytes": kadm.StringPtr("300")}, "t"); err != nil {
 		t.Fatal(err)
 	}
-	waitUntil(t, "all partitions have a leader", func() bool {
+	poller.Until(t, "all partitions have a leader", func() bool {
 		ends, err := admin.ListEndOffsets(ctx, "t")
 		return err == nil && ends.Error() == nil && len(ends["t"]) == partitions
 	})

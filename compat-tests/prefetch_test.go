@@ -38,7 +38,7 @@ func TestSlowWorkersShareABacklog(t *testing.T) {
 			output := startSlowWorkers(t, b, client)
 			var runs map[int]int // by offset
 			var highest int
-			waitUntil(t, "each worker has done 20 jobs", func() bool {
+			poller.Until(t, "each worker has done 20 jobs", func() bool {
 				runs = map[int]int{}
 				done, busy := map[int]int{}, 0
 				for line := range strings.Lines(output()) {

@@ -108,7 +108,7 @@ func startFlow(t *testing.T, b *harness.Broker, name string) *flow {
 func (f *flow) finish(last *programMember) {
 	f.t.Helper()
 	f.end()
-	waitUntil(f.t, fmt.Sprintf("group %s has read %d records", f.group, f.produced), func() bool { return f.read.count() == f.produced })
+	poller.Until(f.t, fmt.Sprintf("group %s has read %d records", f.group, f.produced), func() bool { return f.read.count() == f.produced })
 	last.leave()
 	admin := kadm.NewClient(franz(f.t, f.b))
 	committed, err := admin.FetchOffsets(within(f.t, 20*time.Second), f.group)
@@ -185,7 +185,7 @@ func (m *programMember) isReading() {
 		return m.records
 	}
 	before := count()
-	waitUntil(m.t, m.name+" reads", func() bool { return count() > before })
+	poller.Until(m.t, m.name+" reads", func() bool { return count() > before })
 }
 
 // leave stops a member in an orderly way.
@@ -266,7 +266,7 @@ func staticPrograms(t *testing.T, b *harness.Broker, start func(n int, group, to
 		t.Errorf("the other member got %q, want no more than %q", said, otherHad)
 	}
 	f.end()
-	waitUntil(t, "all records are read", func() bool { return f.read.count() == f.produced })
+	poller.Until(t, "all records are read", func() bool { return f.read.count() == f.produced })
 	one.leave()
 	f.finish(other)
 }

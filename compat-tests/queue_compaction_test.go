@@ -68,7 +68,7 @@ func writeCompactedJobs(t *testing.T, b *harness.Broker) []int64 {
 		}
 	}
 	left := []int64{1, 2, 5, 7, 10, 11}
-	waitUntil(t, "the topic is compacted", func() bool {
+	poller.Until(t, "the topic is compacted", func() bool {
 		consumer := franz(t, b, kgo.ConsumeTopics("jobs"))
 		defer consumer.Close()
 		var offsets []int64

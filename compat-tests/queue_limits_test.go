@@ -139,7 +139,9 @@ func (q *orderedQueue) awaitAccepted(jobs int) {
 	q.t.Helper()
 	begin := time.Now()
 	for n := q.count.Load(); n < int64(jobs); n = q.count.Load() {
-		waitUntil(q.t, fmt.Sprintf("more than %d of %d jobs have succeeded", n, jobs), func() bool { return q.count.Load() > n || q.t.Failed() })
+		poller.Until(q.t, fmt.Sprintf("more than %d of %d jobs have succeeded", n, jobs), func() bool {
+			return q.count.Load() > n || q.t.Failed()
+		})
 		if q.t.Failed() {
 			q.t.FailNow()
 		}

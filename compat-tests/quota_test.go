@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // quotaCluster has a Gracchus broker and a Kafka broker. Kafka uses the ZooKeeper inside of the Gracchus broker. Both log in there
@@ -54,11 +55,12 @@ func TestQuotaCommands(t *testing.T) {
 		said[i] = c.config(c.ours, command)
 	}
 	for i, command := range commands {
-		want := c.config(c.kafka, command)
+		var want []string
 		// Kafka shows a change of a broker only after it has applied it.
-		for deadline := time.Now().Add(10 * time.Second); strings.Contains(command, "--describe") && !slices.Equal(want, said[i]) && time.Now().Before(deadline); {
+		poll.Within(10 * time.Second).Reaches(func() bool {
 			want = c.config(c.kafka, command)
-		}
+			return !strings.Contains(command, "--describe") || slices.Equal(want, said[i])
+		})
 		compareLines(t, strings.TrimSpace(command), said[i], want)
 	}
 }

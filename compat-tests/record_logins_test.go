@@ -138,7 +138,7 @@ func (r loginRecorder) record(t *testing.T, c credentials, tokens int) [][]strin
 // await waits until a login works.
 func (r loginRecorder) await(t *testing.T, c credentials) {
 	t.Helper()
-	waitUntil(t, "the login works", func() bool { return logInFranz(t, loginListener{addr: r.listener}, login{c, true}) == "ok" })
+	poller.Until(t, "the login works", func() bool { return logInFranz(t, loginListener{addr: r.listener}, login{c, true}) == "ok" })
 }
 
 func (r loginRecorder) createToken(t *testing.T, owner credentials) *kmsg.CreateDelegationTokenResponse {

@@ -121,7 +121,7 @@ func causeCheckpoint(t *testing.T, b *harness.Broker) (next int64) {
 		awaitPending(t, b, "in", 0)
 		next = r.Offset + 1
 	}
-	waitUntil(t, "the log start has moved", func() bool {
+	poller.Until(t, "the log start has moved", func() bool {
 		starts, err := kadm.NewClient(client).ListStartOffsets(within(t, time.Minute), "in")
 		return err == nil && starts["in"][0].Offset > 0
 	})
@@ -141,7 +141,7 @@ func causeMoves(t *testing.T, b *harness.Broker) (keys []string) {
 		keys = append(keys, string(r.Key))
 	}
 	// The records wait for the topic's metadata. An earlier flush could send the first ones alone.
-	waitUntil(t, "all records are in the batch", func() bool { return int(batched.Load()) == len(keys) })
+	poller.Until(t, "all records are in the batch", func() bool { return int(batched.Load()) == len(keys) })
 	if err := client.Flush(within(t, time.Minute)); err != nil || promise.Err() != nil {
 		t.Fatal(err, promise.Err())
 	}
@@ -218,7 +218,7 @@ func awaitPending(t *testing.T, b *harness.Broker, topic string, n int) {
 	req.Resources = []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{"gracchus.relay.status"}},
 	}
-	waitUntil(t, fmt.Sprintf("%s has %d pending records", topic, n), func() bool {
+	poller.Until(t, fmt.Sprintf("%s has %d pending records", topic, n), func() bool {
 		resp, err := req.RequestWith(within(t, time.Minute), client)
 		if err != nil || len(resp.Resources[0].Configs) != 1 {
 			return false

@@ -25,7 +25,7 @@ func TestRepairCommands(t *testing.T) {
 		o.Properties = append([]string{"metrics.listener=" + console}, o.Properties...)
 		b := harness.StartGracchus(t, o)
 		prepareRepair(t, b)
-		waitUntil(t, "the console shows the transaction that hangs", func() bool {
+		poller.Until(t, "the console shows the transaction that hangs", func() bool {
 			resp, err := http.Get("http://" + console + "/problems")
 			if err != nil {
 				return false

@@ -212,13 +212,15 @@ func (s saramaClient) administrate(t *testing.T, admin sarama.ClusterAdmin, topi
 		}, false); err != nil {
 			t.Errorf("alter incrementally: %v", err)
 		}
-		waitUntil(t, "segment.bytes is 1000000", func() bool { return config("segment.bytes") == value })
+		poller.Until(t, "segment.bytes is 1000000", func() bool { return config("segment.bytes") == value })
 	}
 	// The old request replaces all configurations of the topic.
 	if err := admin.AlterConfig(sarama.TopicResource, topic, map[string]*string{"retention.ms": new("-1")}, false); err != nil {
 		t.Errorf("alter: %v", err)
 	}
-	waitUntil(t, "segment.bytes and retention.ms have their new values", func() bool { return config("segment.bytes") == "1073741824" && config("retention.ms") == "-1" })
+	poller.Until(t, "segment.bytes and retention.ms have their new values", func() bool {
+		return config("segment.bytes") == "1073741824" && config("retention.ms") == "-1"
+	})
 
 	if err := admin.DeleteRecords(topic, map[int32]int64{1: 10}); err != nil {
 		t.Errorf("delete records: %v", err)
@@ -228,7 +230,7 @@ func (s saramaClient) administrate(t *testing.T, admin sarama.ClusterAdmin, topi
 		if err := admin.CreatePartitions(topic, partitions+2, nil, false); err != nil {
 			t.Errorf("add partitions: %v", err)
 		}
-		waitUntil(t, "the topic has 5 partitions", func() bool {
+		poller.Until(t, "the topic has 5 partitions", func() bool {
 			described, err := admin.DescribeTopics([]string{topic})
 			return err == nil && len(described) == 1 && len(described[0].Partitions) == partitions+2
 		})
@@ -236,7 +238,7 @@ func (s saramaClient) administrate(t *testing.T, admin sarama.ClusterAdmin, topi
 	if err := admin.DeleteTopic(topic); err != nil {
 		t.Errorf("delete: %v", err)
 	}
-	waitUntil(t, "the topic is gone", func() bool {
+	poller.Until(t, "the topic is gone", func() bool {
 		topics, err := admin.ListTopics()
 		_, there := topics[topic]
 		_, tried := topics[topic+"-tried"]

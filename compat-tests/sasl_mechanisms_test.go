@@ -62,7 +62,7 @@ func (b loginBroker) addUsers(t *testing.T) {
 			if l.protocol == "SSL" {
 				continue
 			}
-			waitUntil(t, "a new user can log in", func() bool {
+			poller.Until(t, "a new user can log in", func() bool {
 				return logInFranz(t, l, login{scramCredentials(mechanism, oddUser, "p=a,s"), true}) == "ok"
 			})
 		}

@@ -55,7 +55,7 @@ func runScript(t *testing.T, b *harness.Broker, seed uint64, steps int) []string
 	versions.SetMaxKeyVersion(int16(kmsg.Fetch), 12) // the last version with topic names
 	client := franz(t, b, kgo.MaxVersions(versions))
 	s := &script{t: t, client: client, broker: client.SeedBrokers()[0], rng: rand.New(rand.NewPCG(seed, 1))}
-	waitUntil(t, "the group has a coordinator", func() bool {
+	poller.Until(t, "the group has a coordinator", func() bool {
 		_, err := kadm.NewClient(client).FetchOffsets(within(t, 20*time.Second), scriptedGroup)
 		return err == nil
 	})

@@ -96,11 +96,11 @@ func TestSecuredCluster(t *testing.T) {
 		}
 		b.StopCleanly(t)
 		b.Broker = b.start(t, b.options)
-		waitUntil(t, "all replicas are in sync", inSync)
+		poller.Until(t, "all replicas are in sync", inSync)
 	}
 	write(0)
 	var ends kadm.ListedOffsets
-	waitUntil(t, "all leaders say where their logs end", func() bool {
+	poller.Until(t, "all leaders say where their logs end", func() bool {
 		ends, err = admin.ListEndOffsets(within(t, 20*time.Second), "among")
 		return err == nil && ends.Error() == nil
 	})
@@ -198,7 +198,7 @@ func checkUsers(t *testing.T, zookeeper string, brokers []*securedBroker) {
 // awaitLogin waits until a login works, or does not work any more.
 func awaitLogin(t *testing.T, b *securedBroker, c credentials, works bool) {
 	t.Helper()
-	waitUntil(t, fmt.Sprintf("login at broker %d with %s works: %v", b.id, c.mechanism, works), func() bool {
+	poller.Until(t, fmt.Sprintf("login at broker %d with %s works: %v", b.id, c.mechanism, works), func() bool {
 		return (logInFranz(t, b.at, login{c, works}) == "ok") == works
 	})
 }
@@ -291,13 +291,13 @@ func checkTokenTool(t *testing.T, tools *tools, m *securedBroker, owner credenti
 	}
 	// Any of the brokers may answer, and learns of a change a little later. Without an owner, the command
 	// asks for no tokens.
-	waitUntil(t, "the command describes the token", func() bool {
+	poller.Until(t, "the command describes the token", func() bool {
 		said := run("--describe", "--owner-principal", "User:alice")
 		return strings.Contains(said, created[1]) && strings.Contains(said, "User:bob")
 	})
 	run("--renew", "--renew-time-period", "-1", "--hmac", created[2])
 	run("--expire", "--expiry-time-period", "-1", "--hmac", created[2])
-	waitUntil(t, "the token is gone", func() bool {
+	poller.Until(t, "the token is gone", func() bool {
 		return !strings.Contains(run("--describe", "--owner-principal", "User:alice"), created[1])
 	})
 }
@@ -320,7 +320,7 @@ func TestUsersWithKafkasTools(t *testing.T) {
 	l := b.listeners["LOGIN"]
 	works := func(user, password string, works bool) {
 		t.Helper()
-		waitUntil(t, fmt.Sprintf("%s can log in: %v", user, works), func() bool {
+		poller.Until(t, fmt.Sprintf("%s can log in: %v", user, works), func() bool {
 			return (logInFranz(t, l, login{scramCredentials(scram512, user, password), works}) == "ok") == works
 		})
 	}

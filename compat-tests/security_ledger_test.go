@@ -77,7 +77,9 @@ func (s *securityLedger) turn(t *testing.T, b *harness.Broker) {
 	if len(s.users) == 0 {
 		s.changeStore(t, admin)
 	}
-	waitUntil(t, "the broker has the certificate whose password was stored encrypted", func() bool { return s.servedSerial(t) == s.later.serial })
+	poller.Until(t, "the broker has the certificate whose password was stored encrypted", func() bool {
+		return s.servedSerial(t) == s.later.serial
+	})
 	for _, u := range s.users {
 		s.check(t, admin, u)
 	}
@@ -94,7 +96,7 @@ func (s *securityLedger) turn(t *testing.T, b *harness.Broker) {
 	if altered, err := admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1e6}}}}); err != nil || altered[0].Err != nil {
 		t.Fatalf("set a quota: %+v, %v", altered, err)
 	}
-	waitUntil(t, name+" can log in", func() bool { return logInFranz(t, s.listener, login{u.credentials, true}) == "ok" })
+	poller.Until(t, name+" can log in", func() bool { return logInFranz(t, s.listener, login{u.credentials, true}) == "ok" })
 	create := kmsg.NewPtrCreateDelegationTokenRequest()
 	create.MaxLifetimeMillis = -1
 	var err error

@@ -49,7 +49,7 @@ func (c *smallCluster) start(ids ...int) {
 		}
 	}
 	admin := kadm.NewClient(franz(c.t, c.brokers[0], kgo.MetadataMinAge(50*time.Millisecond)))
-	waitUntil(c.t, "all partitions have a leader and all replicas", func() bool {
+	poller.Until(c.t, "all partitions have a leader and all replicas", func() bool {
 		topics, err := admin.ListTopicsWithInternal(within(c.t, time.Minute))
 		if err != nil {
 			return false

@@ -116,7 +116,7 @@ func (s *switching) step(what string, admin *kadm.Client, topic string, settings
 	for id := range s.brokers {
 		s.brokers[id].StopCleanly(s.t)
 		s.start(id, settings(id))
-		waitUntil(s.t, fmt.Sprintf("%s: all replicas are in sync after the restart of broker %d", what, id+1), func() bool {
+		poller.Until(s.t, fmt.Sprintf("%s: all replicas are in sync after the restart of broker %d", what, id+1), func() bool {
 			topics, err := admin.ListTopics(within(s.t, 20*time.Second), topic)
 			if err != nil || len(topics[topic].Partitions) != partitions {
 				return false

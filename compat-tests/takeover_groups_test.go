@@ -170,7 +170,7 @@ func (g *groupsLedger) change(t *testing.T, b *harness.Broker) {
 	if deleted, err := admin.DeleteTopics(ctx, doomed); err != nil || deleted.Error() != nil {
 		t.Fatalf("deletion of a topic: errors %v and %v", err, deleted.Error())
 	}
-	waitUntil(t, "the deleted and expired groups are gone", func() bool {
+	poller.Until(t, "the deleted and expired groups are gone", func() bool {
 		listed, err := admin.ListGroups(within(t, 10*time.Second))
 		return err == nil && !slices.ContainsFunc(listed.Groups(), func(name string) bool {
 			return strings.HasPrefix(name, expiring) || strings.HasPrefix(name, "of-a-topic") || strings.HasPrefix(name, "expired-") || strings.HasPrefix(name, "deleted-")
@@ -275,7 +275,7 @@ func (g *groupsLedger) compact(t *testing.T, b *harness.Broker) {
 	}
 	for p := range churned {
 		dir := filepath.Join(b.Options.Dirs[0], fmt.Sprintf("%s-%d", topic, p))
-		waitUntil(t, fmt.Sprintf("%s-%d is compacted to its end", topic, p), func() bool {
+		poller.Until(t, fmt.Sprintf("%s-%d is compacted to its end", topic, p), func() bool {
 			checkpoint, err := os.ReadFile(filepath.Join(b.Options.Dirs[0], "cleaner-offset-checkpoint"))
 			if err != nil && !os.IsNotExist(err) {
 				t.Fatal(err)
@@ -299,7 +299,7 @@ const inOpenTransaction = "open-0"
 func waitForLeaders(t *testing.T, b *harness.Broker, topic string) {
 	t.Helper()
 	admin := kadm.NewClient(franz(t, b, kgo.MetadataMinAge(100*time.Millisecond)))
-	waitUntil(t, topic+" has leaders", func() bool {
+	poller.Until(t, topic+" has leaders", func() bool {
 		topics, err := admin.ListTopics(within(t, 10*time.Second), topic)
 		return err == nil && topics.Has(topic) && len(topics[topic].Partitions) > 0 && !slices.ContainsFunc(topics[topic].Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return p.Leader != 1 })
 	})
@@ -313,7 +313,7 @@ func waitForGroups(t *testing.T, b *harness.Broker) {
 	broker := franz(t, b).SeedBrokers()[0]
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = []string{"a", "b", "c"} // their hashes select one group for each partition
-	waitUntil(t, "the groups have their coordinator", func() bool {
+	poller.Until(t, "the groups have their coordinator", func() bool {
 		resp, err := broker.Request(within(t, 10*time.Second), req)
 		return err == nil && !slices.ContainsFunc(resp.(*kmsg.DescribeGroupsResponse).Groups, func(g kmsg.DescribeGroupsResponseGroup) bool {
 			return g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code // since version 6

@@ -23,7 +23,7 @@ func TestTakeOverRetries(t *testing.T) {
 		for i := range batches {
 			var code int16
 			var offset int64
-			waitUntil(t, "the broker leads the partition", func() bool {
+			poller.Until(t, "the broker leads the partition", func() bool {
 				code, offset = producer.send(t, client, topic, int32(i), i, i+1)
 				return !kerr.IsRetriable(kerr.ErrorForCode(code))
 			})

@@ -153,7 +153,7 @@ func (l *ledger) delete(t *testing.T, b *harness.Broker, topic string) {
 	if gone, err := admin.DeleteTopics(within(t, 30*time.Second), topic); err != nil || gone.Error() != nil {
 		t.Fatalf("deletion of %s: errors %v and %v", topic, err, gone.Error())
 	}
-	waitUntil(t, topic+" is gone", func() bool {
+	poller.Until(t, topic+" is gone", func() bool {
 		topics, err := admin.ListTopics(within(t, 10*time.Second))
 		return err == nil && !topics.Has(topic)
 	})
@@ -204,7 +204,7 @@ func (l *ledger) check(t *testing.T, b *harness.Broker) {
 	t.Helper()
 	admin := kadm.NewClient(franz(t, b))
 	var meta kadm.Metadata
-	waitUntil(t, "the broker knows and leads all topics", func() bool {
+	poller.Until(t, "the broker knows and leads all topics", func() bool {
 		var err error
 		if meta, err = admin.Metadata(within(t, 30*time.Second)); err != nil {
 			return false

@@ -158,7 +158,7 @@ var transactionErrors = regexp.MustCompile(`(?m)^.*ERROR.*(__transaction_state|T
 // compacted waits until __transaction_state has been compacted.
 func (l *transactionsLedger) compacted(t *testing.T) {
 	t.Helper()
-	waitUntil(t, "__transaction_state is compacted", func() bool {
+	poller.Until(t, "__transaction_state is compacted", func() bool {
 		checkpoint, err := os.ReadFile(filepath.Join(l.o.Dirs[0], "cleaner-offset-checkpoint"))
 		if err != nil && !os.IsNotExist(err) {
 			t.Fatal(err)
@@ -459,7 +459,7 @@ func (l *transactionsLedger) check(t *testing.T, client *kgo.Client) {
 		if req.RequireStable && l.offsets != nil && !l.offsets.ended {
 			code = unstableOffsetCommit
 		}
-		waitUntil(t, "the group has its coordinator", func() bool {
+		poller.Until(t, "the group has its coordinator", func() bool {
 			resp, err := req.RequestWith(within(t, 20*time.Second), client)
 			if err != nil || resp.Groups[0].ErrorCode != 0 {
 				return false

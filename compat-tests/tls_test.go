@@ -186,7 +186,7 @@ func TestTLSRenewal(t *testing.T) {
 			}
 		}
 	})
-	waitUntil(t, "there are connections", func() bool { return serial.Load() != nil })
+	poller.Until(t, "there are connections", func() bool { return serial.Load() != nil })
 	change := func(name, value string) error {
 		changes := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: name, Value: &value}}
 		answers, err := kadm.NewClient(franz(t, b)).AlterBrokerConfigs(within(t, time.Minute), changes, 1)
@@ -210,7 +210,7 @@ func TestTLSRenewal(t *testing.T) {
 		if err := change(name, value); err != nil {
 			t.Fatal(err)
 		}
-		waitUntil(t, "new connections have the new certificate", func() bool { return serial.Load() != before })
+		poller.Until(t, "new connections have the new certificate", func() bool { return serial.Load() != before })
 	}
 	if err := change(location, authority.Issue("somebody else", time.Hour)); !errors.Is(err, kerr.InvalidRequest) {
 		t.Errorf("a certificate with another subject: %v", err)

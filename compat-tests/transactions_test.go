@@ -241,7 +241,7 @@ func readFrom(t *testing.T, b *harness.Broker, topic string, p int32, from int64
 	admin := kadm.NewClient(franz(t, b))
 	defer admin.Close()
 	var end kadm.ListedOffset
-	waitUntil(t, "all transactions have ended", func() bool {
+	poller.Until(t, "all transactions have ended", func() bool {
 		stable, err := admin.ListCommittedOffsets(ctx, topic)
 		ends, err2 := admin.ListEndOffsets(ctx, topic)
 		if err != nil || err2 != nil {
@@ -255,7 +255,7 @@ func readFrom(t *testing.T, b *harness.Broker, topic string, p int32, from int64
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p: kgo.NewOffset().At(from)}}))
 	defer client.Close()
 	for at := from; at < end.Offset; {
-		for _, r := range poll(ctx, t, client) {
+		for _, r := range pollRecords(ctx, t, client) {
 			if at = r.Offset + 1; !r.Attrs.IsControl() {
 				list = append(list, fmt.Sprintf("%d %s", r.Offset, r.Value))
 			}
@@ -264,7 +264,7 @@ func readFrom(t *testing.T, b *harness.Broker, topic string, p int32, from int64
 	return list
 }
 
-func poll(ctx context.Context, t *testing.T, client *kgo.Client) []*kgo.Record {
+func pollRecords(ctx context.Context, t *testing.T, client *kgo.Client) []*kgo.Record {
 	t.Helper()
 	fetches := client.PollFetches(ctx)
 	if err := fetches.Err(); err != nil {

@@ -73,7 +73,7 @@ func (c *smallCluster) transact() {
 	}
 	admin := kadm.NewClient(client)
 	var committed kadm.OffsetResponses
-	waitUntil(c.t, "the group has a coordinator", func() (is bool) {
+	poller.Until(c.t, "the group has a coordinator", func() (is bool) {
 		var err error
 		committed, err = admin.FetchOffsets(ctx, "readers")
 		return err == nil
@@ -125,7 +125,7 @@ func (c *smallCluster) useNewFeatures() {
 	if _, err := admin.AlterPartitionAssignments(ctx, move); err != nil {
 		c.t.Fatal(err)
 	}
-	waitUntil(c.t, "the partition has moved", func() bool {
+	poller.Until(c.t, "the partition has moved", func() bool {
 		moves, err := admin.ListPartitionReassignments(ctx, kadm.TopicsSet{"orders": {0: {}}}) // without a topic, kadm asks nobody
 		return err == nil && len(moves) == 0
 	})

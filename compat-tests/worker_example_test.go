@@ -39,7 +39,7 @@ echo 'broken c.png' | gracchus produce jobs`)
 	failures := func() int { return strings.Count(worker.Output(), "failed broken c.png") }
 	for round := 1; round <= 2; round++ {
 		runCommands(t, b, fmt.Sprintf("gracchus consume dlq.workers --from-beginning --max-messages %d", round))
-		waitUntil(t, "the worker's output has arrived", func() bool { return failures() >= 3*round })
+		poller.Until(t, "the worker's output has arrived", func() bool { return failures() >= 3*round })
 		if n := failures(); n != 3*round {
 			t.Fatalf("the job has failed %d times, want %d:\n%s", n, 3*round, worker.Output())
 		}

@@ -49,7 +49,7 @@ echo 'slow a' | gracchus produce jobs`)
 	worker.WaitFor("^done slow a$", time.Minute)
 	runCommands(t, b, "echo last | gracchus produce jobs")
 	worker.WaitFor("^done last$", time.Minute)
-	waitUntil(t, "the worker polls again", func() bool {
+	poller.Until(t, "the worker polls again", func() bool {
 		return !strings.Contains(runCommands(t, b, "gracchus group peek workers --json"), `"offset"`)
 	})
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {

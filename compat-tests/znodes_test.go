@@ -97,12 +97,12 @@ func treesOf(t *testing.T, o harness.Options, start func(harness.TB, harness.Opt
 	if gone, err := admin.DeleteTopics(ctx, "gone"); err != nil || gone.Error() != nil {
 		t.Fatalf("deletion of a topic: error %v", err)
 	}
-	waitUntil(t, "the deletion is complete", func() bool {
+	poller.Until(t, "the deletion is complete", func() bool {
 		left, _, err := conn.Children(root + "/admin/delete_topics")
 		there, _, err2 := conn.Exists(root + "/brokers/topics/gone")
 		return err == nil && err2 == nil && len(left) == 0 && !there
 	})
-	waitUntil(t, "the new partitions have leaders", func() bool {
+	poller.Until(t, "the new partitions have leaders", func() bool {
 		_, err := conn.Sync(root)
 		there, _, err2 := conn.Exists(root + "/brokers/topics/one/partitions/3/state")
 		return err == nil && err2 == nil && there

@@ -37,7 +37,7 @@ func waitForSession(t *testing.T, connect string) {
 	t.Helper()
 	conn, root := dialZooKeeper(t, connect)
 	defer conn.Close()
-	waitUntil(t, "no broker is registered", func() bool {
+	poller.Until(t, "no broker is registered", func() bool {
 		there, _, err := conn.Exists(root + "/brokers/ids/1")
 		if err != nil {
 			t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // The epochs with which a member joins and leaves.
@@ -168,13 +170,15 @@ func (g *assignedGroup) sweep() error {
 
 // settle sweeps until the group is stable, and returns the number of sweeps.
 func (g *assignedGroup) settle() (sweeps int, err error) {
-	for deadline := time.Now().Add(loadLimit); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	ended := poll.Within(loadLimit).Every(50 * time.Millisecond).Reaches(func() bool {
 		sweeps++
-		if err := g.sweep(); err != nil || g.stable() {
-			return sweeps, err
-		}
+		err = g.sweep()
+		return err != nil || g.stable()
+	})
+	if !ended {
+		return 0, g.notStable()
 	}
-	return 0, g.notStable()
+	return sweeps, err
 }
 
 func (g *assignedGroup) notStable() error {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // The measured subjects.
@@ -235,14 +236,14 @@ func (b *bench) drop(c cluster, topic string) error {
 	return nil
 }
 
-func untilGone(pattern string) error {
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(20 * time.Millisecond) {
-		left, err := filepath.Glob(pattern)
-		if err != nil || len(left) == 0 {
-			return err
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%s is still there 30 s after it was deleted", left[0])
-		}
+func untilGone(pattern string) (err error) {
+	var left []string
+	gone := poll.Within(30 * time.Second).Every(20 * time.Millisecond).Reaches(func() bool {
+		left, err = filepath.Glob(pattern)
+		return len(left) == 0
+	})
+	if !gone {
+		return fmt.Errorf("%s is still there 30 s after it was deleted", left[0])
 	}
+	return err
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // The cells of backgroundScenario.
@@ -163,10 +164,12 @@ func compact(addr, topic, segment string, size int64) error {
 	if err := setTopicConfig(addr, topic, "cleanup.policy", "compact"); err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(loadLimit); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if now, err := os.Stat(segment); errors.Is(err, os.ErrNotExist) || err == nil && now.Size() < size {
-			return nil
-		}
+	compacted := poll.Within(loadLimit).Reaches(func() bool {
+		now, err := os.Stat(segment)
+		return errors.Is(err, os.ErrNotExist) || err == nil && now.Size() < size
+	})
+	if compacted {
+		return nil
 	}
 	return fmt.Errorf("%s is not compacted after %v", segment, loadLimit)
 }

@@ -1,12 +1,14 @@
 package main
 
 import (
-	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // offsetsPartitions is the number of partitions of __consumer_offsets.
@@ -97,18 +99,18 @@ func (w *wire) offsetsOf(group string, want int) error {
 }
 
 // insist repeats a request until the coordinator is available.
-func (w *wire) insist(ask func() (code int16, err error)) error {
-	for deadline := time.Now().Add(loadLimit); ; time.Sleep(2 * time.Millisecond) {
-		code, err := ask()
+func (w *wire) insist(ask func() (code int16, err error)) (err error) {
+	unavailable := []error{kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator}
+	poll.Within(loadLimit).Every(2 * time.Millisecond).Reaches(func() bool {
+		var code int16
+		code, err = ask()
 		if err != nil {
-			return err
+			return true
 		}
 		err = kerr.ErrorForCode(code)
-		waits := errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator)
-		if !waits || time.Now().After(deadline) {
-			return err
-		}
-	}
+		return !slices.Contains(unavailable, err)
+	})
+	return err
 }
 
 // groupNames returns n group names.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // jobQueue is a topic with one partition and a share group. Its clients are franz-go's, at their defaults.
@@ -109,10 +111,9 @@ func (c *crew) work(ctx context.Context, do func(*kgo.Record) kgo.AckStatus, opt
 
 // until waits until a counter has reached n, a worker has failed, or the limit is over.
 func (c *crew) until(counter *atomic.Int64, n int, limit time.Duration) error {
-	for deadline := time.Now().Add(limit); counter.Load() < int64(n); time.Sleep(5 * time.Millisecond) {
-		if c.failed.Load() || time.Now().After(deadline) {
-			return fmt.Errorf("the workers have reached %d of %d", counter.Load(), n)
-		}
+	poll.Within(limit).Every(5 * time.Millisecond).Reaches(func() bool { return counter.Load() >= int64(n) || c.failed.Load() })
+	if reached := counter.Load(); reached < int64(n) {
+		return fmt.Errorf("the workers have reached %d of %d", reached, n)
 	}
 	return nil
 }

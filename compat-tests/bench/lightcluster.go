@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -109,18 +110,18 @@ func freeAddr(b *bench) string { return fmt.Sprint("127.0.0.1:", harness.FreePor
 // until waits until missing returns nil. It gives up if a real broker ends or endangers the machine, or the time is over.
 func (c *lightCluster) until(missing func() error) error {
 	limit := c.b.scale.large.limit
-	for deadline := time.Now().Add(limit); ; time.Sleep(10 * time.Millisecond) {
-		if err := c.fault(); err != nil {
-			return err
+	var fault error
+	err := poll.Within(limit).Try(func() error {
+		fault = c.fault()
+		if fault != nil {
+			return nil // this ends the wait
 		}
-		err := missing()
-		if err == nil {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("after %s, %w", minutes(limit), err)
-		}
+		return missing()
+	})
+	if err != nil {
+		return fmt.Errorf("after %s, %w", minutes(limit), err)
 	}
+	return fault
 }
 
 // mostResident is the memory at which a real broker is stopped, in bytes.

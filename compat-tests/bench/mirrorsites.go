@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // flow is a mirror of Gracchus, or a replication flow of MirrorMaker. It copies the topics that begin with its name.
@@ -83,17 +84,18 @@ func untilEnds(addr, topic string, check func(kadm.ListedOffsets) error) error {
 	if err := (cluster{{Addr: addr}}).untilLed(topic); err != nil { // the admin client would remember a missing topic
 		return err
 	}
-	return withAdmin(addr, func(ctx context.Context, admin *kadm.Client) (err error) {
-		for more := during(loadLimit); more(); time.Sleep(20 * time.Millisecond) {
-			ends, listErr := admin.ListEndOffsets(ctx, topic)
-			if err = errors.Join(listErr, ends.Error()); err != nil {
-				continue
+	return withAdmin(addr, func(ctx context.Context, admin *kadm.Client) error {
+		err := poll.Within(loadLimit).Every(20 * time.Millisecond).Try(func() error {
+			ends, err := admin.ListEndOffsets(ctx, topic)
+			if err := errors.Join(err, ends.Error()); err != nil {
+				return err
 			}
-			if err = check(ends); err == nil {
-				return nil
-			}
+			return check(ends)
+		})
+		if err != nil {
+			return fmt.Errorf("%s after %v: %w", topic, loadLimit, err)
 		}
-		return fmt.Errorf("%s after %v: %w", topic, loadLimit, err)
+		return nil
 	})
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // mixArrivals collects the latencies of numbered records in several consumer groups. It is safe for concurrent use.
@@ -33,16 +35,17 @@ func (a *mixArrivals) add(group, number int, latency time.Duration) {
 
 // await waits until each group has so many records. It returns the new latencies, sorted.
 func (a *mixArrivals) await(records int, limit time.Duration) ([]float64, error) {
-	for more := during(limit); ; time.Sleep(5 * time.Millisecond) {
-		latencies, missing := a.take(records)
-		if missing == 0 {
-			slices.Sort(latencies)
-			return latencies, nil
-		}
-		if !more() {
-			return nil, fmt.Errorf("the groups lack %d records after %v", missing, limit)
-		}
+	var latencies []float64
+	var missing int
+	arrived := poll.Within(limit).Every(5 * time.Millisecond).Reaches(func() bool {
+		latencies, missing = a.take(records)
+		return missing == 0
+	})
+	if !arrived {
+		return nil, fmt.Errorf("the groups lack %d records after %v", missing, limit)
 	}
+	slices.Sort(latencies)
+	return latencies, nil
 }
 
 // take removes and returns the latencies if no record is missing.

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // The host of a broker has the broker's id as its number. These are the other hosts.
@@ -202,7 +203,7 @@ func (c *outageCluster) health(id int) error {
 func (c *outageCluster) insist(complaint string, check func() error) {
 	const patience = 30 * time.Second
 	for waited := patience; ; waited += patience {
-		err := retryUntil(time.Now().Add(patience), check)
+		err := poll.Within(patience).Every(checkPause).Try(check)
 		if err == nil {
 			return
 		}

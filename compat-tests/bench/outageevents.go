@@ -3,6 +3,8 @@ package main
 import (
 	"maps"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // outageEvent is something that happens to a cluster while clients work.
@@ -149,13 +151,13 @@ func (o *outage) endWhenHealthy() {
 // It returns the id of that broker, or 0.
 func (o *outage) endure() (replaced int) {
 	deadline := time.Now().Add(o.limit)
-	err := retryUntil(deadline, func() (err error) {
+	err := poll.Within(o.limit).Every(checkPause).Try(func() (err error) {
 		replaced, err = o.cluster.replaced(o.bystander, o.load.topics[probeAll])
 		return err
 	})
 	if err == nil {
 		moved := time.Now()
-		err = retryUntil(deadline, func() error { return o.load.book.behind(moved.Add(aftermath)) })
+		err = poll.Within(time.Until(deadline)).Every(checkPause).Try(func() error { return o.load.book.behind(moved.Add(aftermath)) })
 	}
 	o.waits = o.load.book.longest(time.Now(), err != nil)
 	return replaced
@@ -172,12 +174,5 @@ func (o *outage) endureAndRepair(repair func()) {
 	}
 }
 
-// retryUntil repeats a check until it succeeds. After the deadline, it returns the last error.
-func retryUntil(deadline time.Time, check func() error) error {
-	for {
-		if err := check(); err == nil || time.Now().After(deadline) {
-			return err
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
-}
+// checkPause is the time between two checks of a cluster. It is long, so that the checks do not disturb the measurement.
+const checkPause = 200 * time.Millisecond

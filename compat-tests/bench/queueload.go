@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 const (
@@ -267,12 +269,13 @@ func (q *queue) handle(partition int32, value []byte) error {
 // close checks that the broker has stored all acknowledgements, and deletes the queue.
 func (q *queue) close() error {
 	want := int(q.sent.Load()) - q.delivered
-	has, err := q.waiting()
-	wrong := func() bool { return err == nil && (has < want-q.slack || has > want+q.slack) }
-	for deadline := time.Now().Add(10 * time.Second); wrong() && time.Now().Before(deadline); has, err = q.waiting() {
-		time.Sleep(50 * time.Millisecond)
-	}
-	if wrong() {
+	var has int
+	var err error
+	ended := poll.Within(10 * time.Second).Every(50 * time.Millisecond).Reaches(func() bool {
+		has, err = q.waiting()
+		return err != nil || has >= want-q.slack && has <= want+q.slack
+	})
+	if !ended {
 		err = fmt.Errorf("the broker has %d messages that are not acknowledged, want %d", has, want)
 	}
 	return errors.Join(err, q.queueClients.close())

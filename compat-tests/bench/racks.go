@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 const (
@@ -138,20 +139,21 @@ func (c *rackedCluster) untilEach(what string, is func(*kmsg.MetadataResponse) b
 
 // until waits until a broker's metadata meets a condition. The broker may refuse connections meanwhile.
 func (c *rackedCluster) until(broker *harness.Broker, pause time.Duration, is func(*kmsg.MetadataResponse) bool) error {
-	deadline := time.Now().Add(settleLimit)
-	for {
-		m, err := c.metadata(broker)
-		if err == nil && is(m) {
-			return nil
-		}
-		if broker.Ended() {
-			return fmt.Errorf("the broker at %s has ended", broker.Addr)
-		}
-		if time.Now().After(deadline) {
-			return errors.Join(fmt.Errorf("the broker at %s does not report it within %v", broker.Addr, settleLimit), err)
-		}
-		time.Sleep(pause)
+	var err error
+	reported := false
+	poll.Within(settleLimit).Every(pause).Reaches(func() bool {
+		var m *kmsg.MetadataResponse
+		m, err = c.metadata(broker)
+		reported = err == nil && is(m)
+		return reported || broker.Ended()
+	})
+	switch {
+	case reported:
+		return nil
+	case broker.Ended():
+		return fmt.Errorf("the broker at %s has ended", broker.Addr)
 	}
+	return errors.Join(fmt.Errorf("the broker at %s does not report it within %v", broker.Addr, settleLimit), err)
 }
 
 func (c *rackedCluster) metadata(broker *harness.Broker) (*kmsg.MetadataResponse, error) {

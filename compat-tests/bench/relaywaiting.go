@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 const (
@@ -180,30 +181,39 @@ func untilWaiting(leader, topic string, want int) error {
 		return err
 	}
 	defer w.close()
+	var status relayProgress
+	ended := poll.Within(loadLimit).Every(20 * time.Millisecond).Reaches(func() bool {
+		status, err = w.relayProgress(topic)
+		return err != nil || status == relayProgress{State: "running", Waiting: want}
+	})
+	if !ended {
+		return fmt.Errorf("%s has the status %+v, want %d waiting timers", topic, status, want)
+	}
+	return err
+}
+
+// relayProgress is a part of the status of a relay partition.
+type relayProgress struct {
+	State           string
+	Waiting, Unread int
+}
+
+// relayProgress asks for the status of a topic's only partition.
+func (w *wire) relayProgress(topic string) (relayProgress, error) {
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	request.Resources = []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{"gracchus.relay.status"},
 	}}
-	for deadline := time.Now().Add(loadLimit); ; time.Sleep(20 * time.Millisecond) {
-		response, err := w.ask(request)
-		if err != nil {
-			return err
-		}
-		configs := response.(*kmsg.DescribeConfigsResponse).Resources[0].Configs
-		var partitions []struct {
-			State           string
-			Waiting, Unread int
-		}
-		if len(configs) != 1 || configs[0].Value == nil || json.Unmarshal([]byte(*configs[0].Value), &partitions) != nil || len(partitions) != 1 {
-			return fmt.Errorf("the leader of %s does not report its status", topic)
-		}
-		switch p := partitions[0]; {
-		case p.State == "running" && p.Unread == 0 && p.Waiting == want:
-			return nil
-		case time.Now().After(deadline):
-			return fmt.Errorf("%s has the status %+v, want %d waiting timers", topic, p, want)
-		}
+	response, err := w.ask(request)
+	if err != nil {
+		return relayProgress{}, err
 	}
+	configs := response.(*kmsg.DescribeConfigsResponse).Resources[0].Configs
+	var partitions []relayProgress
+	if len(configs) != 1 || configs[0].Value == nil || json.Unmarshal([]byte(*configs[0].Value), &partitions) != nil || len(partitions) != 1 {
+		return relayProgress{}, fmt.Errorf("the leader of %s does not report its status", topic)
+	}
+	return partitions[0], nil
 }
 
 // liveHeap returns the bytes of a broker's heap after a garbage collection. A broker has no command

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -9,6 +10,8 @@ import (
 	"github.com/go-zookeeper/zk"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 const allAnswer = "ms until all partitions answer"
@@ -127,13 +130,13 @@ func sessionsEnd(connect string) error {
 		return err
 	}
 	defer conn.Close()
-	for deadline := time.Now().Add(60 * time.Second); ; time.Sleep(50 * time.Millisecond) {
-		there, _, err := conn.Exists("/" + path + "/brokers/ids/1")
-		if err != nil || !there {
-			return err
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("the broker that was killed is registered after 60 s")
-		}
+	ended := poll.Every(50 * time.Millisecond).Reaches(func() bool {
+		var registered bool
+		registered, _, err = conn.Exists("/" + path + "/brokers/ids/1")
+		return err != nil || !registered
+	})
+	if !ended {
+		return errors.New("the broker that was killed is registered after 60 s")
 	}
+	return err
 }

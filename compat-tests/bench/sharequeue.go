@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // shareQueue is a topic with a share group on one broker.
@@ -99,27 +101,31 @@ func (w *wire) setGroupConfig(group, name, value string) error {
 }
 
 // join sends heartbeats until all workers have partitions of the same epoch, and each partition has a worker.
-func (s *shareQueue) join() error {
-	for deadline := time.Now().Add(loadLimit); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+func (s *shareQueue) join() (err error) {
+	ended := poll.Within(loadLimit).Every(20 * time.Millisecond).Reaches(func() bool {
 		assigned, settled := map[int32]bool{}, true
 		for _, w := range s.workers {
 			before := w.epoch
-			if err := w.heartbeat(s.topic); err != nil {
-				return err
+			if err = w.heartbeat(s.topic); err != nil {
+				return true
 			}
 			settled = settled && w.epoch == before && w.epoch == s.workers[0].epoch && len(w.assigned.Partitions) > 0
 			for _, p := range w.assigned.Partitions {
 				assigned[p] = true
 			}
 		}
-		if settled && len(assigned) == queuePartitions {
-			for _, w := range s.workers {
-				w.reads = w.assigned
-			}
-			return nil
-		}
+		return settled && len(assigned) == queuePartitions
+	})
+	if err != nil {
+		return err
 	}
-	return fmt.Errorf("the workers of group %s did not get their partitions within %v", s.group, loadLimit)
+	if !ended {
+		return fmt.Errorf("the workers of group %s did not get their partitions within %v", s.group, loadLimit)
+	}
+	for _, w := range s.workers {
+		w.reads = w.assigned
+	}
+	return nil
 }
 
 // beat sends the workers' heartbeats, evenly spread over the interval that the broker asks for.

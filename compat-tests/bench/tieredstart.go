@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
@@ -112,7 +113,7 @@ func untilListed(addr, topic string, segments int) error {
 	}
 	defer w.close()
 	send := func(_ context.Context, r kmsg.Request) (kmsg.Response, error) { return w.ask(r) }
-	for deadline := time.Now().Add(answerLimit); ; time.Sleep(10 * time.Millisecond) {
+	return poll.Within(answerLimit).Try(func() error {
 		result := configreport.Ask[[]tierstatus.Partition](context.Background(), send, kmsg.ConfigResourceTypeTopic, tierstatus.ConfigName, topic)[topic]
 		listed := 0
 		for _, p := range result.Report {
@@ -123,8 +124,6 @@ func untilListed(addr, topic string, segments int) error {
 		if listed == segments {
 			return nil
 		}
-		if time.Now().After(deadline) {
-			return errors.Join(fmt.Errorf("%s has %d remote segments after %v, want %d", topic, listed, answerLimit, segments), result.Err)
-		}
-	}
+		return errors.Join(fmt.Errorf("%s has %d remote segments after %v, want %d", topic, listed, answerLimit, segments), result.Err)
+	})
 }

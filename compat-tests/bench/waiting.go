@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // activePartitions and activeRate describe the load in someActive.
@@ -61,10 +63,8 @@ func consumerOfAll(addr string, many manyPartitions) (func() error, error) {
 		return err
 	}
 	// The first fetches open the session.
-	for deadline := time.Now().Add(60 * time.Second); counter.n.Load() < 4; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("a consumer of %d partitions got %d responses within 60 s; %v", many.each*len(many.topics), counter.n.Load(), stop())
-		}
+	if !poll.Within(time.Minute).Reaches(func() bool { return counter.n.Load() >= 4 }) {
+		return nil, fmt.Errorf("a consumer of %d partitions got %d responses within 60 s; %v", many.each*len(many.topics), counter.n.Load(), stop())
 	}
 	return stop, nil
 }

@@ -5,6 +5,7 @@ package boards
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -22,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func TestMain(m *testing.M) {
@@ -69,15 +72,10 @@ func TestBoards(t *testing.T) {
 		}
 	}
 	checked := len(left)
-	for deadline := time.Now().Add(time.Minute); len(left) > 0 && time.Now().Before(deadline); time.Sleep(time.Second) {
-		var empty []panel
-		for _, p := range left {
-			if !prometheus.hasData(t, fill(p.query)) {
-				empty = append(empty, p)
-			}
-		}
-		left = empty
-	}
+	poll.Every(time.Second).Reaches(func() bool {
+		left = slices.DeleteFunc(left, func(p panel) bool { return prometheus.hasData(t, fill(p.query)) })
+		return len(left) == 0
+	})
 	for _, p := range left {
 		t.Errorf("this panel is empty: %v", p)
 	}
@@ -88,20 +86,18 @@ func TestBoards(t *testing.T) {
 // awaitQueuePlot waits until the console of the idle queue's coordinator plots the records of all leaders.
 func awaitQueuePlot(t *testing.T, consoles []string) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(500 * time.Millisecond) {
-		for _, address := range consoles {
-			resp, err := http.Get("http://" + address + "/queue?id=idle")
-			if err != nil {
-				t.Fatal(err)
-			}
-			page, _ := io.ReadAll(resp.Body)
-			resp.Body.Close()
-			if strings.Contains(string(page), "Ready <b>7</b>") {
-				return
-			}
+	plots := func(address string) bool {
+		resp, err := http.Get("http://" + address + "/queue?id=idle")
+		if err != nil {
+			t.Fatal(err)
 		}
+		defer resp.Body.Close()
+		page, _ := io.ReadAll(resp.Body)
+		return strings.Contains(string(page), "Ready <b>7</b>")
 	}
-	t.Error("no console plots the 7 ready records of the idle queue")
+	poll.Every(500*time.Millisecond).Until(t, "a console plots the 7 ready records of the idle queue", func() bool {
+		return slices.ContainsFunc(consoles, plots)
+	})
 }
 
 // use produces and consumes until the returned function is called.
@@ -242,18 +238,18 @@ scrape_configs:
 	harness.StartProcess(t, "Prometheus", exec.Command(harness.Fetch(t, "prometheus"),
 		"--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+address))
 	p := prometheus{"http://" + address}
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+	poll.Within(20*time.Second).Every(100*time.Millisecond).UntilNil(t, "Prometheus is ready", func() error {
 		resp, err := http.Get(p.url + "/-/ready")
-		if err == nil {
-			resp.Body.Close()
-			if resp.StatusCode == http.StatusOK {
-				return p
-			}
+		if err != nil {
+			return err
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("Prometheus is not ready: %v", err)
+		resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
+			return errors.New(resp.Status)
 		}
-	}
+		return nil
+	})
+	return p
 }
 
 // hasData evaluates a query, and reports whether the result has a number.

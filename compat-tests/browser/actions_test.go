@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func TestActions(t *testing.T) {
@@ -25,11 +26,10 @@ func TestActions(t *testing.T) {
 	fill(ctx, t, broker.Addr)
 	fillQueue(ctx, t, broker.Addr)
 	b := openBrowser(t, "http://"+address)
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(evaluate[string](t, b, "document.body.textContent"), "Dead4"); b.open(t, "/queue?id=mailers") {
-		if time.Now().After(deadline) {
-			t.Fatal("the queue does not get its four dead letters")
-		}
-	}
+	poll.Until(t, "the queue has four dead letters", func() bool {
+		b.open(t, "/queue?id=mailers")
+		return strings.Contains(evaluate[string](t, b, "document.body.textContent"), "Dead4")
+	})
 
 	for _, look := range looks {
 		b.resize(t, look)

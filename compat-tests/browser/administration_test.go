@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // securedBroker has ACLs, and the user alice, who may look at everything but messages.
@@ -53,15 +54,6 @@ func (b *tab) says(t *testing.T, text string) {
 	b.waitFor(t, `!window.left && document.readyState == "complete"`)
 	if got := evaluate[string](t, b, "document.body.innerText"); !strings.Contains(got, text) {
 		t.Fatalf("the page does not say %q but\n%s", text, got)
-	}
-}
-
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("this does not happen:", what)
-		}
 	}
 }
 
@@ -198,10 +190,10 @@ func TestAdministration(t *testing.T) {
 			b.says(t, "Show the")
 			for _, result := range []string{"has failed", "has changed the cluster"} {
 				line := result + `" action=` + a.name + " user=User:alice"
-				eventually(t, line, func() bool { return strings.Contains(audit()[logged:], line) })
+				poll.Every(50*time.Millisecond).Until(t, line, func() bool { return strings.Contains(audit()[logged:], line) })
 			}
 			if a.command != "" {
-				eventually(t, "a change of "+a.command, func() bool { return state() != before })
+				poll.Every(50*time.Millisecond).Until(t, "a change of "+a.command, func() bool { return state() != before })
 				return
 			}
 			for _, login := range [][2]string{{evil, "hush2"}, {"alice", "secret"}} { // only a login shows a password

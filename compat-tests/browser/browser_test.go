@@ -2,6 +2,7 @@ package browser
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -20,6 +21,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // tab is a tab of the browser that collects what must not happen.
@@ -36,9 +38,7 @@ func openBrowser(t *testing.T, console string) *tab {
 	t.Helper()
 	profile := t.TempDir()
 	t.Cleanup(func() { // Chromium's child processes may still write there after it has ended
-		for deadline := time.Now().Add(time.Minute); os.RemoveAll(profile) != nil && time.Now().Before(deadline); {
-			time.Sleep(100 * time.Millisecond)
-		}
+		poll.Every(100*time.Millisecond).UntilNil(t, "the profile is removed", func() error { return os.RemoveAll(profile) })
 	})
 	options := []chromedp.ExecAllocatorOption{
 		chromedp.ExecPath(harness.Fetch(t, "chromium")), chromedp.UserDataDir(profile), chromedp.NoFirstRun,
@@ -142,17 +142,13 @@ func (b *tab) waitFor(t *testing.T, expression string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(b.Context, time.Minute)
 	defer cancel()
-	for {
+	poll.Every(20*time.Millisecond).UntilNil(t, expression, func() error {
 		done, err := chromedp.Run(ctx, chromedp.Evaluate[bool](expression)) // fails while a page is loaded
-		if err == nil && done {
-			return
+		if err == nil && !done {
+			return errors.New("it is false")
 		}
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatalf("%s does not become true: %v", expression, err)
-		}
-	}
+		return err
+	})
 }
 
 // check fails the test if something happened that must not.

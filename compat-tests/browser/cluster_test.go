@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // outOfSight lists the cells with lag that a person would have to scroll to. It also complains if there are no such cells.
@@ -57,13 +58,12 @@ func TestConsoleOfCluster(t *testing.T) {
 		} {
 			// Brokers learn of each other and of topics at different moments.
 			complete := fmt.Sprintf(`document.body.innerText.includes(%q) && !/is missing:|Not checked/.test(document.body.innerText)`, p.text)
-			for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-				if b.open(t, p.path); evaluate[bool](t, b, complete) {
-					break
-				}
-				if time.Now().After(deadline) {
-					t.Fatalf("%s does not say %q but\n%s", p.path, p.text, evaluate[string](t, b, "document.body.innerText"))
-				}
+			isComplete := poll.Every(100 * time.Millisecond).Reaches(func() bool {
+				b.open(t, p.path)
+				return evaluate[bool](t, b, complete)
+			})
+			if !isComplete {
+				t.Fatalf("%s does not say %q but\n%s", p.path, p.text, evaluate[string](t, b, "document.body.innerText"))
 			}
 			b.inspect(t, look.name+"-cluster-"+p.name)
 		}

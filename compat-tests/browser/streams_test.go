@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/admintest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // streamsProperties let a broker assign tasks at once, and keep members that send no heartbeats.
@@ -33,17 +34,17 @@ func fillStreams(t *testing.T, broker string) {
 	// await lets the new members send heartbeats until their group is as wanted. Then they stay silent.
 	await := func(group string, wanted func(admin.Group) bool) {
 		defer clear(threads)
-		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		poll.Every(20*time.Millisecond).Until(t, "the group "+group+" reaches its state", func() bool {
 			for m, client := range threads {
 				if err := m.Heartbeat(t.Context(), client); err != nil {
 					t.Fatal(err)
 				}
 				if g := admin.DescribeGroup(t.Context(), client, group); len(g.Members) >= len(threads) && wanted(g) {
-					return
+					return true
 				}
 			}
-		}
-		t.Fatalf("the group %s does not reach its state", group)
+			return false
+		})
 	}
 	counting := admintest.CountingTopology("counter", "orders")
 	for i := range 4 {

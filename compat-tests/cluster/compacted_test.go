@@ -60,7 +60,7 @@ func (m *mixed) compact() {
 	}
 	for _, c := range compactedCopies {
 		leader := m.cluster.Member(c.leader)
-		eventually(m.t, slowly, c.topic+" is compacted up to its last segment", func() bool {
+		upTo(slowly).Until(m.t, c.topic+" is compacted up to its last segment", func() bool {
 			segments, err := filepath.Glob(filepath.Join(replicaDir(leader, c.topic, 0), "*.log"))
 			if err != nil || len(segments) == 0 {
 				return false
@@ -94,7 +94,7 @@ func (m *mixed) checkCompacted(id int) {
 		if c.follower != id {
 			continue
 		}
-		eventually(m.t, slowly, fmt.Sprintf("broker %d is in sync in %s", id, c.topic), func() bool {
+		upTo(slowly).Until(m.t, fmt.Sprintf("broker %d is in sync in %s", id, c.topic), func() bool {
 			told := describe(m.t.Context(), m.client, c.topic)
 			return told != nil && len(told.Topics[0].Partitions) == 1 && len(told.Topics[0].Partitions[0].ISR) == 2
 		})

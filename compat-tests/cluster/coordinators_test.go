@@ -63,7 +63,7 @@ func (w *coordinatedWorld) cause(f fault) (victim int) {
 	w.rate.atFullSpeed(func() {
 		time.Sleep(time.Duration(w.random.IntN(300)) * time.Millisecond) // rebalances may have ended or not
 		if victim = f.cause(&w.world); f.failOver {
-			took := eventually(w.t, takeover, "every partition has another leader", func() bool { return w.led(victim) })
+			took := timeUntil(w.t, takeover, "every partition has another leader", func() bool { return w.led(victim) })
 			w.t.Logf("  broker %d is replaced after %v", victim, took.Round(time.Millisecond))
 		}
 	})

@@ -122,7 +122,7 @@ func newOperator(t *testing.T, c *harness.Cluster, brokers int, factor int16) *o
 		t.Fatal(err)
 	}
 	o.run("config alter broker 1 --add-config leader.replication.throttled.rate=123456789")
-	eventually(t, time.Minute, "the operator's throttles are set", func() bool {
+	upTo(time.Minute).Until(t, "the operator's throttles are set", func() bool {
 		o.throttles = o.readThrottles()
 		return len(o.throttles) == 2
 	})
@@ -133,7 +133,7 @@ func newOperator(t *testing.T, c *harness.Cluster, brokers int, factor int16) *o
 	running.Go(func() { o.producers[0].Run(ctx) })
 	o.stopProducers = func() { stop(); running.Wait() }
 	t.Cleanup(o.stopProducers)
-	eventually(t, time.Minute, "the producer writes", func() bool { return load.Acknowledged(o.producers) > 10 })
+	upTo(time.Minute).Until(t, "the producer writes", func() bool { return load.Acknowledged(o.producers) > 10 })
 	return o
 }
 
@@ -156,7 +156,7 @@ func (o *operator) burst(step func()) {
 		}
 		stop()
 	})
-	eventually(o.t, time.Minute, "the producers write", func() bool { return load.Acknowledged(added) > 100 })
+	upTo(time.Minute).Until(o.t, "the producers write", func() bool { return load.Acknowledged(added) > 100 })
 	step()
 	o.t.Logf("%d more records were written meanwhile", load.Acknowledged(added))
 }
@@ -207,7 +207,7 @@ func (o *operator) brokers() []shownBroker {
 func (o *operator) awaitBrokers(n int) {
 	for _, addr := range o.cluster.Addrs()[:3] {
 		cl := client(o.t, []string{addr})
-		eventually(o.t, time.Minute, fmt.Sprint(n, " brokers run"), func() bool {
+		upTo(time.Minute).Until(o.t, fmt.Sprint(n, " brokers run"), func() bool {
 			m := describe(o.t.Context(), cl)
 			return m != nil && len(m.Brokers) == n
 		})
@@ -268,14 +268,16 @@ func (o *operator) resume(emptied int) {
 
 // balanceAndCheck fills the empty broker, and checks the bytes, the leaders, the throttles and all records.
 func (o *operator) balanceAndCheck() {
-	eventually(o.t, time.Minute, "all replicas are in sync", func() bool { return o.run("topic describe --under-replicated-partitions") == "" })
+	upTo(time.Minute).Until(o.t, "all replicas are in sync", func() bool {
+		return o.run("topic describe --under-replicated-partitions") == ""
+	})
 	o.run("cluster balance --execute")
 	o.stopProducers()
 	o.checkThrottles()
 	// A broker deletes its old replicas a moment after a move.
 	var brokers []shownBroker
 	defer func() { o.t.Logf("the brokers: %+v", brokers) }()
-	eventually(o.t, time.Minute, "the bytes are within 10 % of even, and the leaders within one", func() bool {
+	upTo(time.Minute).Until(o.t, "the bytes are within 10 % of even, and the leaders within one", func() bool {
 		brokers = o.brokers()
 		var mean int64
 		for _, b := range brokers {
@@ -305,7 +307,7 @@ func (o *operator) runManual() {
 	o.run("topic create orders --partitions 4 --replication-factor 2")
 	for _, id := range []int{1, 2, 3, 5} {
 		cl := client(o.t, o.cluster.Addrs()[id-1:id])
-		eventually(o.t, time.Minute, "the topic has leaders", func() bool {
+		upTo(time.Minute).Until(o.t, "the topic has leaders", func() bool {
 			m := describe(o.t.Context(), cl, "orders")
 			if m == nil || len(m.Topics[0].Partitions) != 4 {
 				return false

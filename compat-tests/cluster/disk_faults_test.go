@@ -132,7 +132,7 @@ func (w *diskWorld) bringBack(r plannedReturn) {
 // awaitUnregistered waits until one of the running brokers knows that a broker is gone.
 func (w *diskWorld) awaitUnregistered(gone *harness.Member, running []*harness.Member) {
 	w.t.Helper()
-	eventually(w.t, 2*time.Minute, fmt.Sprintf("the registration of broker %d ends", gone.ID), func() bool {
+	upTo(2*time.Minute).Until(w.t, fmt.Sprintf("the registration of broker %d ends", gone.ID), func() bool {
 		return slices.ContainsFunc(running, func(m *harness.Member) bool {
 			told := describe(w.t.Context(), w.brokers[m.ID-1], committedTopic)
 			return told != nil && !slices.ContainsFunc(told.Brokers, func(b kmsg.MetadataResponseBroker) bool { return int(b.NodeID) == gone.ID })
@@ -144,7 +144,7 @@ func (w *diskWorld) awaitUnregistered(gone *harness.Member, running []*harness.M
 func (w *diskWorld) awaitHealthy() {
 	w.t.Helper()
 	w.load.awaitProgress()
-	settle(w.t, "all replicas are in sync", func() error {
+	mirrorPoller.UntilNil(w.t, "all replicas are in sync", func() error {
 		for i, b := range w.brokers {
 			told := describe(w.t.Context(), b, w.load.topics...)
 			if told == nil {
@@ -172,7 +172,7 @@ func (w *diskWorld) checkDisks() {
 				delete(acked, r)
 			}
 		}
-		settle(w.t, fmt.Sprintf("broker %d has all records on its disk", m.ID), func() error {
+		mirrorPoller.UntilNil(w.t, fmt.Sprintf("broker %d has all records on its disk", m.ID), func() error {
 			if lacking := acked.without(recordsOnDisks(w.t, w.load.topics, m)); len(lacking) > 0 {
 				return fmt.Errorf("it lacks:%v", lacking)
 			}

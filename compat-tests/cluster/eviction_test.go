@@ -30,7 +30,7 @@ const (
 // awaitFailover waits until the state of fail-over in ZooKeeper satisfies is.
 func awaitFailover(t *testing.T, c *harness.Cluster, what string, is func(harness.Failover) bool) (f harness.Failover) {
 	t.Helper()
-	eventually(t, time.Minute+longestReturn, what, func() bool {
+	upTo(time.Minute+longestReturn).Until(t, what, func() bool {
 		time.Sleep(200 * time.Millisecond) // each read needs a new session
 		f = c.Failover()
 		return is(f)
@@ -82,7 +82,7 @@ func (w *evictionWorld) evict(victim *harness.Member, cause func(), evidence str
 	}
 	w.cluster.Member(e.By).WaitFor(fmt.Sprintf(`a broker was evicted.* broker=%d .*%s`, victim.ID, evidence), time.Minute)
 	voter := client(t, []string{w.cluster.Member(e.By).Addr})
-	eventually(t, 30*time.Second, "other brokers have taken over", func() bool {
+	upTo(30*time.Second).Until(t, "other brokers have taken over", func() bool {
 		m := describe(t.Context(), voter, w.topic)
 		return m != nil && !slices.ContainsFunc(m.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 			return p.Leader < 0 || slices.Contains(p.ISR, int32(victim.ID))
@@ -144,14 +144,14 @@ func TestSecuredEviction(t *testing.T) {
 	}
 
 	w.evict(controller, controller.CutFromPeers, silence)
-	eventually(t, time.Minute, "the evicted broker refuses connections", controller.RefusesConnections)
+	upTo(time.Minute).Until(t, "the evicted broker refuses connections", controller.RefusesConnections)
 	if ready, alive := statusOf(t, controller, "/readyz"), statusOf(t, controller, "/healthz"); ready != 503 || alive != 200 {
 		t.Errorf("the evicted broker has /readyz %d and /healthz %d, want 503 and 200", ready, alive)
 	}
 	w.busy.awaitProgress()
 	controller.Heal()
 	w.busy.awaitHealthy()
-	eventually(t, time.Minute, "the broker is ready again", func() bool { return statusOf(t, controller, "/readyz") == 200 })
+	upTo(time.Minute).Until(t, "the broker is ready again", func() bool { return statusOf(t, controller, "/readyz") == 200 })
 
 	w.evict(frozen, frozen.Pause, silence)
 	frozen.Resume()
@@ -179,7 +179,7 @@ func TestFailoverRolls(t *testing.T) {
 			m.UseBinary(binary)
 			m.Start()
 			w.busy.awaitProgress()
-			eventually(t, time.Minute, "all replicas are in sync", w.busy.watch.allInSync)
+			upTo(time.Minute).Until(t, "all replicas are in sync", w.busy.watch.allInSync)
 			if i == 0 {
 				awaitMembers(t, w.cluster, 0)
 			}
@@ -206,7 +206,7 @@ func TestDemotion(t *testing.T) {
 	awaitMoved := func(asked *harness.Member) {
 		t.Helper()
 		witness := client(t, []string{asked.Addr})
-		eventually(t, 30*time.Second, fmt.Sprint("broker ", asked.ID, " names other leaders"), func() bool {
+		upTo(30*time.Second).Until(t, fmt.Sprint("broker ", asked.ID, " names other leaders"), func() bool {
 			resp, err := witness.Broker(asked.ID).Request(within(t, 5*time.Second), &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &w.topic}}})
 			return err == nil && !slices.ContainsFunc(resp.(*kmsg.MetadataResponse).Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 				return p.Leader == 2 || p.Leader < 0
@@ -246,7 +246,7 @@ func checkNoEviction(t *testing.T, session time.Duration, becomeGuest func(*harn
 	awaitMembers(t, c, 0)
 	before, first := c.Failover().Count, client(t, c.Addrs()[:1])
 	victim.Kill()
-	eventually(t, time.Minute, "the registration of the killed broker ends", func() bool {
+	upTo(time.Minute).Until(t, "the registration of the killed broker ends", func() bool {
 		m := describe(t.Context(), first, "none")
 		return m != nil && !slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool { return int(b.NodeID) == victim.ID })
 	})

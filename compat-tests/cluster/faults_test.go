@@ -81,7 +81,7 @@ func (w *world) round(from, to, of int) {
 		f := w.pick()
 		t.Logf("fault %d of %d, after %d records: %s", n+1, of, load.Acknowledged(busy.producers), f.name)
 		led := w.suffer(f, busy, limit+f.extra)
-		synced := eventually(t, time.Minute, "all replicas are in sync again", busy.watch.allInSync)
+		synced := timeUntil(t, time.Minute, "all replicas are in sync again", busy.watch.allInSync)
 		t.Logf("  after its end leaders everywhere in %v, replicas in sync %v later", led.Round(time.Millisecond), synced.Round(time.Millisecond))
 		busy.awaitHealthy()
 	}
@@ -97,7 +97,7 @@ func (w *world) suffer(f fault, busy *busyTopic, limit time.Duration) (led time.
 	w.faultBegan = time.Now()
 	busy.rate.atFullSpeed(func() {
 		if victim = f.cause(w); f.failOver {
-			took := eventually(t, limit, "every partition has another leader", func() bool { return busy.watch.allLed(victim) })
+			took := timeUntil(t, limit, "every partition has another leader", func() bool { return busy.watch.allLed(victim) })
 			t.Logf("  leaders everywhere after %v", took.Round(time.Millisecond))
 		}
 	})
@@ -117,19 +117,17 @@ const longestReturn = 30 * time.Second
 func (w *world) awaitLeaders(limit time.Duration, ledWithout func(broker int) bool) time.Duration {
 	w.t.Helper()
 	const what = "every partition has a leader after the end of the fault"
-	took := eventually(w.t, limit, what, func() bool {
+	took := timeUntil(w.t, limit, what, func() bool {
 		return ledWithout(0) || slices.ContainsFunc(w.cluster.Members, func(m *harness.Member) bool { return ledWithout(m.ID) })
 	})
-	for deadline := time.Now().Add(limit - took); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if ledWithout(0) {
-			return took
-		}
+	if upTo(limit - took).Reaches(func() bool { return ledWithout(0) }) {
+		return took
 	}
 	var more time.Duration
 	if all := w.cluster.Failover().Evictions; len(all) > 0 && all[len(all)-1].Timestamp >= w.faultBegan.UnixMilli() {
 		more = longestReturn
 	}
-	eventually(w.t, more, what+", and all brokers know it", func() bool { return ledWithout(0) })
+	upTo(more).Until(w.t, what+", and all brokers know it", func() bool { return ledWithout(0) })
 	return took
 }
 
@@ -256,7 +254,7 @@ func (w *world) leader() *harness.Member {
 // was lost in an earlier fault.
 func (w *world) describe() (m *kmsg.MetadataResponse) {
 	w.t.Helper()
-	eventually(w.t, time.Minute, "a broker answers", func() bool {
+	upTo(time.Minute).Until(w.t, "a broker answers", func() bool {
 		m = describe(w.t.Context(), w.client, w.topic)
 		return m != nil
 	})

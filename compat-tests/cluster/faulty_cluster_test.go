@@ -106,7 +106,7 @@ func (w *faultyCluster) faults() []brokerFault {
 func (w *faultyCluster) cause(f brokerFault, topic, title string) {
 	partition, lasts, pause := w.random.IntN(6), w.random.IntN(4) > 0, time.Duration(w.random.Int64N(int64(time.Second)))
 	var victim *harness.Member
-	eventually(w.t, time.Minute, topic+" has a leader", func() bool {
+	upTo(time.Minute).Until(w.t, topic+" has a leader", func() bool {
 		if m := describe(w.t.Context(), w.client, topic); m != nil && len(m.Topics[0].Partitions) > 0 {
 			if all := m.Topics[0].Partitions; all[partition%len(all)].Leader > 0 {
 				victim = w.cluster.Member(int(all[partition%len(all)].Leader))
@@ -137,7 +137,7 @@ func (w *faultyCluster) awaitInSync() {
 // await waits until all brokers but one say something about all partitions of the round.
 func (w *faultyCluster) await(except int, what string, is func(kmsg.MetadataResponseTopicPartition) bool) {
 	w.t.Helper()
-	eventually(w.t, 2*time.Minute, what, func() bool {
+	upTo(2*time.Minute).Until(w.t, what, func() bool {
 		time.Sleep(50 * time.Millisecond)
 		for i, b := range w.brokers {
 			if i+1 == except {

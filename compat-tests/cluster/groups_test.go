@@ -62,7 +62,7 @@ func TestGroups(t *testing.T) {
 	}})
 	w.client = client(t, w.cluster.Addrs(), kgo.RequestTimeoutOverhead(time.Second))
 	create(t, w.client, w.topic, faultPartitions, 3, map[string]*string{"min.insync.replicas": text("2")})
-	eventually(t, 20*time.Second, "the groups have a coordinator", func() bool { return w.coordinatorOf(groupKey, ledgerGroup) > 0 })
+	upTo(20*time.Second).Until(t, "the groups have a coordinator", func() bool { return w.coordinatorOf(groupKey, ledgerGroup) > 0 })
 
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
@@ -99,7 +99,7 @@ func TestGroups(t *testing.T) {
 	}
 	w.committed("everything that was produced", regroup)
 	w.exact()
-	eventually(t, time.Minute, "all replicas are in sync", w.allInSync)
+	upTo(time.Minute).Until(t, "all replicas are in sync", w.allInSync)
 	stop()
 	watching.Wait()
 	for _, watch := range w.watches {
@@ -171,8 +171,8 @@ func (w *groupWorld) inject(f fault) {
 	w.ledger.doubt(victim)
 	led := w.heal(f, victim)
 	on := w.committed("everything that was there when the fault was over", regroup)
-	knows := eventually(t, takeover, "the broker under fault knows what it coordinates", func() bool { return w.ledger.clear(victim) })
-	synced := eventually(t, time.Minute, "all replicas are in sync again", w.allInSync)
+	knows := timeUntil(t, takeover, "the broker under fault knows what it coordinates", func() bool { return w.ledger.clear(victim) })
+	synced := timeUntil(t, time.Minute, "all replicas are in sync again", w.allInSync)
 	t.Logf("  after its end leaders everywhere in %v, the groups get on after: %s; replicas in sync %v later", led.Round(time.Millisecond), on, (knows + synced).Round(time.Millisecond))
 }
 
@@ -187,7 +187,7 @@ func (w *groupWorld) committed(what string, limit time.Duration) string {
 			w.t.Log(missing)
 		}
 	}()
-	eventually(w.t, limit, "all groups have committed "+what, func() bool {
+	upTo(limit).Until(w.t, "all groups have committed "+what, func() bool {
 		all := true
 		for i, g := range w.groups {
 			if took[i] != "" {
@@ -214,7 +214,7 @@ func (w *groupWorld) committed(what string, limit time.Duration) string {
 // because a new leader may first have to wait for its followers.
 func (w *groupWorld) ends() (all map[int32]int64) {
 	w.t.Helper()
-	eventually(w.t, takeover, "all leaders return end offsets", func() bool {
+	upTo(takeover).Until(w.t, "all leaders return end offsets", func() bool {
 		bounded, cancel := context.WithTimeout(w.t.Context(), 2*time.Second)
 		defer cancel()
 		listed, err := kadm.NewClient(w.client).ListEndOffsets(bounded, w.topic)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // journal is a file to which all programs append the events of their members. So the events of different
@@ -101,13 +102,12 @@ func (j *journal) read(t *testing.T) {
 func (j *journal) await(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	limit := time.Duration(harness.FromEnvironment(t, "CLUSTER_PATIENCE", 90)) * time.Second
-	for deadline := time.Now().Add(limit); ; time.Sleep(50 * time.Millisecond) {
-		if j.read(t); is() {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("this was not true within %v: %s\nThe last events:\n%s", limit, what, strings.Join(j.recent, ""))
-		}
+	reached := poll.Within(limit).Every(50 * time.Millisecond).Reaches(func() bool {
+		j.read(t)
+		return is()
+	})
+	if !reached {
+		t.Fatalf("this was not true within %v: %s\nThe last events:\n%s", limit, what, strings.Join(j.recent, ""))
 	}
 }
 

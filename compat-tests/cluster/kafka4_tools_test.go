@@ -46,7 +46,7 @@ func (s *toolShell) expect(command string, patterns ...string) {
 	}
 	s.ran++
 	var outputs []string
-	eventually(s.t, 2*time.Minute, command+" has ended", func() bool {
+	upTo(2*time.Minute).Until(s.t, command+" has ended", func() bool {
 		outputs = strings.Split(s.process.Output(), "\nEND ")
 		return len(outputs) > s.ran
 	})

@@ -182,7 +182,7 @@ func highWatermarksFile(m *harness.Member) string {
 
 func (w *lastReplicaWorld) awaitCheckpoint(m *harness.Member) {
 	w.t.Helper()
-	eventually(w.t, time.Minute, fmt.Sprintf("broker %d has stored the high watermark", m.ID), func() bool {
+	upTo(time.Minute).Until(w.t, fmt.Sprintf("broker %d has stored the high watermark", m.ID), func() bool {
 		stored, err := os.ReadFile(highWatermarksFile(m))
 		return err == nil && strings.Contains(string(stored), fmt.Sprintf("\n%s 0 %d\n", lastReplicaTopic, w.records))
 	})
@@ -191,7 +191,7 @@ func (w *lastReplicaWorld) awaitCheckpoint(m *harness.Member) {
 // await waits until a broker says something about the partition.
 func (w *lastReplicaWorld) await(broker int, what string, is func(kmsg.MetadataResponseTopicPartition) bool) {
 	w.t.Helper()
-	eventually(w.t, 2*time.Minute, what, func() bool {
+	upTo(2*time.Minute).Until(w.t, what, func() bool {
 		m := describe(w.t.Context(), w.brokers[broker-1], lastReplicaTopic)
 		return m != nil && slices.ContainsFunc(m.Topics[0].Partitions, is)
 	})
@@ -204,7 +204,7 @@ func (w *lastReplicaWorld) awaitElection(ids ...int) {
 		return strings.Contains(w.cluster.Member(id).Output(), "a partition waits for other replicas")
 	}
 	admin := kadm.NewClient(w.brokers[ids[0]-1])
-	eventually(w.t, 2*time.Minute, "a damaged replica is elected", func() bool {
+	upTo(2*time.Minute).Until(w.t, "a damaged replica is elected", func() bool {
 		if slices.ContainsFunc(ids, waits) {
 			return true
 		}

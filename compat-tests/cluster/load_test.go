@@ -58,7 +58,7 @@ func startProducers(t *testing.T, c *harness.Cluster, topic string, pause time.D
 func (b *busyTopic) awaitProgress() {
 	b.t.Helper()
 	before := load.Acknowledged(b.producers)
-	eventually(b.t, time.Minute, "the producers continue", func() bool { return load.Acknowledged(b.producers) > before+100 })
+	upTo(time.Minute).Until(b.t, "the producers continue", func() bool { return load.Acknowledged(b.producers) > before+100 })
 }
 
 // end ends the producers and checks the leaders and the records. It returns the records by partition.
@@ -77,5 +77,5 @@ func (b *busyTopic) awaitHealthy() {
 	b.t.Helper()
 	awaitMembers(b.t, b.cluster, len(b.cluster.Members))
 	b.awaitProgress()
-	eventually(b.t, time.Minute, "all replicas are in sync", b.watch.allInSync)
+	upTo(time.Minute).Until(b.t, "all replicas are in sync", b.watch.allInSync)
 }

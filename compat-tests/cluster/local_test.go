@@ -36,7 +36,7 @@ func TestLocalCluster(t *testing.T) {
 	}
 	prints := func(line string, done func(said string) bool) {
 		t.Helper()
-		eventually(t, 2*time.Minute, line, func() bool {
+		upTo(2*time.Minute).Until(t, line, func() bool {
 			said, err := command(line).Output()
 			return err == nil && done(string(said))
 		})
@@ -85,7 +85,7 @@ func TestLocalCluster(t *testing.T) {
 	pids := strings.Split(strings.TrimSpace(run("local status", "")), "\n")
 	p.Kill()
 	for _, line := range pids {
-		eventually(t, time.Minute, "the broker has ended: "+line, func() bool {
+		upTo(time.Minute).Until(t, "the broker has ended: "+line, func() bool {
 			cmdline, _ := os.ReadFile("/proc/" + line[strings.LastIndexByte(line, '\t')+1:] + "/cmdline") // empty for a zombie
 			return len(cmdline) == 0
 		})

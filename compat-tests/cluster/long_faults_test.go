@@ -59,7 +59,7 @@ func (w *world) cutOneWay(m *harness.Member, others ...*harness.Member) {
 	hasMoved := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader != p.Replicas[0] }
 	canMove := func(p kmsg.MetadataResponseTopicPartition) bool { return int(p.Leader) == m.ID && len(p.ISR) > 1 }
 	witnesses := each(w.t, w.cluster)
-	eventually(w.t, longFaultLimit, "a leadership has moved", func() bool {
+	upTo(longFaultLimit).Until(w.t, "a leadership has moved", func() bool {
 		return slices.ContainsFunc(witnesses, func(witness *kgo.Client) bool {
 			found := describe(w.t.Context(), witness, w.topic)
 			if found == nil {

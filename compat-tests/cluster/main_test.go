@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // TestMain runs the tests, or a worker process of a test.
@@ -47,17 +48,14 @@ func within(t *testing.T, limit time.Duration) context.Context {
 	return ctx
 }
 
-// eventually repeats a check until it succeeds. It fails the test if that takes longer than
-// limit. It returns the time that it took.
-func eventually(t *testing.T, limit time.Duration, what string, is func() bool) time.Duration {
+// upTo returns a poller with this limit. Its pauses leave the processors to brokers and clients.
+func upTo(limit time.Duration) poll.Poller { return poll.Within(limit).Every(20 * time.Millisecond) }
+
+// timeUntil returns how long it takes until a condition holds. It fails the test after the limit.
+func timeUntil(t *testing.T, limit time.Duration, what string, holds func() bool) time.Duration {
 	t.Helper()
 	began := time.Now()
-	for !is() {
-		if time.Since(began) > limit {
-			t.Fatalf("this was not true within %v: %s", limit, what)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	upTo(limit).Until(t, what, holds)
 	return time.Since(began)
 }
 
@@ -131,7 +129,7 @@ func ends(t *testing.T, c *kgo.Client, topic string) map[int32]int64 {
 	t.Helper()
 	var listed kadm.ListedOffsets
 	var err error
-	eventually(t, 30*time.Second, "the high watermarks of "+topic+" have caught up", func() bool {
+	upTo(30*time.Second).Until(t, "the high watermarks of "+topic+" have caught up", func() bool {
 		if listed, err = kadm.NewClient(c).ListEndOffsets(within(t, 30*time.Second), topic); err == nil {
 			err = listed.Error()
 		}

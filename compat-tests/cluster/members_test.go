@@ -36,7 +36,7 @@ func TestMembers(t *testing.T) {
 		c := harness.StartCluster(t, o)
 		clients := each(t, c)
 		for i, broker := range clients {
-			eventually(t, time.Minute, fmt.Sprintf("broker %d knows all three and the controller", i+1), func() bool {
+			upTo(time.Minute).Until(t, fmt.Sprintf("broker %d knows all three and the controller", i+1), func() bool {
 				m := describe(t.Context(), broker, "none")
 				return m != nil && len(m.Brokers) == 3 && m.ControllerID > 0
 			})
@@ -56,7 +56,7 @@ func TestMembers(t *testing.T) {
 		// The topic has one replica for each partition, so every broker leads some of them.
 		create(t, clients[1], "spread", 9, 1, nil)
 		leads := map[int32]int{}
-		eventually(t, time.Minute, "the topic has a leader", func() bool {
+		upTo(time.Minute).Until(t, "the topic has a leader", func() bool {
 			clear(leads)
 			m := describe(t.Context(), clients[2], "spread")
 			if m == nil {
@@ -141,10 +141,13 @@ func TestControllerKilled(t *testing.T) {
 	clients := each(t, c)
 	create(t, clients[0], "before", 3, 1, nil)
 	var old int
-	eventually(t, time.Minute, "broker 1 knows the controller", func() bool { old = controllerOf(t, clients[0]); return old > 0 })
+	upTo(time.Minute).Until(t, "broker 1 knows the controller", func() bool {
+		old = controllerOf(t, clients[0])
+		return old > 0
+	})
 	other := clients[old%3] // broker old+1
 	c.Member(old).Kill()
-	took := eventually(t, takeover, "another broker is the controller", func() bool {
+	took := timeUntil(t, takeover, "another broker is the controller", func() bool {
 		now := controllerOf(t, other)
 		return now > 0 && now != old
 	})
@@ -169,7 +172,7 @@ func TestEmbeddedRestart(t *testing.T) {
 		end(c.Member(1))
 		c.Member(1).Start()
 		for _, broker := range clients {
-			eventually(t, takeover, "all brokers are known again, and there is a controller", func() bool {
+			upTo(takeover).Until(t, "all brokers are known again, and there is a controller", func() bool {
 				m := describe(t.Context(), broker, "none")
 				return m != nil && len(m.Brokers) == 3 && m.ControllerID > 0
 			})

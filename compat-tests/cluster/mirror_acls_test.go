@@ -65,13 +65,13 @@ func TestMirrorACLsAndQueues(t *testing.T) {
 	m.run("create", "--topics", "jobs", "--acls")
 	deny := func(rule, problem string) {
 		source.command("acl add " + rule)
-		eventually(t, mirrorPatience, "describe shows "+problem, func() bool { return strings.Contains(m.describe(), problem) })
+		upTo(mirrorPatience).Until(t, "describe shows "+problem, func() bool { return strings.Contains(m.describe(), problem) })
 	}
 	const unusable = "--deny-principal User:app --group a/b --operation Read"
 	deny(unusable, "cannot store or enforce")
 	m.refused("cannot store or enforce", "promote", "--still", "0s", "--wait", "1s")
 	source.command("acl remove --yes " + unusable)
-	eventually(t, mirrorPatience, "the queue has followed", func() bool {
+	upTo(mirrorPatience).Until(t, "the queue has followed", func() bool {
 		own, err := target.admin.DescribeShareGroupOffsets(t.Context(), "workers")
 		return err == nil && len(own["workers"].Offsets) > 0 && !strings.Contains(m.describe(), "cannot store or enforce")
 	})
@@ -85,7 +85,7 @@ func TestMirrorACLsAndQueues(t *testing.T) {
 	}
 	source.command("acl remove --yes --allow-principal User:mirror --cluster --operation Describe")
 	source.command("acl remove --yes --deny-principal User:* --topic jobs --operation Write")
-	settle(t, "the ACLs are equal", m.compareACLs)
+	mirrorPoller.UntilNil(t, "the ACLs are equal", m.compareACLs)
 	settings := target.command("config describe group workers")
 	for _, want := range []string{"share.delivery.count.limit\t7", "share.auto.offset.reset\tearliest"} {
 		if !strings.Contains(settings, want) {

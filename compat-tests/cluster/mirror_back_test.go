@@ -93,7 +93,7 @@ func TestMirrorDrillBesideEarlierRelease(t *testing.T) {
 	m.run("create", "--topics", topic)
 	m.awaitEqual(topic)
 	m.target.set(topic, "gracchus.mirror.state", "drill-starting")
-	eventually(t, mirrorPatience, "the drill has begun", func() bool { return m.target.settings(topic)["gracchus.mirror.state"] == "drill" })
+	upTo(mirrorPatience).Until(t, "the drill has begun", func() bool { return m.target.settings(topic)["gracchus.mirror.state"] == "drill" })
 	m.target.write(newRecords(topic, 1, 1))
 
 	m.target.runOn(earlier, 1)

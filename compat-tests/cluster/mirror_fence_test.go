@@ -63,7 +63,7 @@ func TestMirrorFenceWithoutACLs(t *testing.T) {
 		s := startSecuredSite(t, o, "PLAIN")
 		_, err := s.admin.DeleteACLs(s.ctx(), allACLs())
 		require(t, "delete the ACLs", err)
-		eventually(t, mirrorPatience, "the source has no ACLs", func() bool { return len(s.acls()) == 0 })
+		upTo(mirrorPatience).Until(t, "the source has no ACLs", func() bool { return len(s.acls()) == 0 })
 		w := startFenceWorld(s)
 		w.refused("allow.everyone.if.no.acl.found", "promote", w.flags...)
 		w.checkStillFollows()
@@ -116,7 +116,7 @@ func (w *fenceWorld) tryWrite(topic string) error {
 
 func (w *fenceWorld) checkStillFollows() {
 	w.t.Helper()
-	settle(w.t, "the source takes writes", func() error { return w.tryWrite(fencedTopic) })
+	mirrorPoller.UntilNil(w.t, "the source takes writes", func() error { return w.tryWrite(fencedTopic) })
 	w.awaitEqual(fencedTopic)
 }
 
@@ -124,7 +124,7 @@ func (w *fenceWorld) checkStillFollows() {
 func (w *fenceWorld) launchFence(flags ...string) *harness.Process {
 	w.t.Helper()
 	p := w.launch("promote", append(flags, w.flags...)...)
-	eventually(w.t, mirrorPatience, "the source refuses writes", func() bool {
+	upTo(mirrorPatience).Until(w.t, "the source refuses writes", func() bool {
 		if p.Ended() {
 			w.t.Fatalf("the command has ended before the source refused a write:\n%s", p.Output())
 		}

@@ -37,7 +37,7 @@ func TestMirrorGroupsUnderOtherCoordinators(t *testing.T) {
 	m.run("create", "--topics", topic)
 	target.awaitOffsets("reset", at(7))
 	target.awaitOffsets("moved", at(7))
-	settle(t, "the offsets are compacted", func() error {
+	mirrorPoller.UntilNil(t, "the offsets are compacted", func() error {
 		target.commit("moved", at(9))
 		target.commit("reset", at(7))
 		var kept, written int64
@@ -80,7 +80,7 @@ func TestMirrorQueuesWithoutWorkers(t *testing.T) {
 	source.createTopic("jobs", 1)
 	source.command("config alter group never-started --add-config share.auto.offset.reset=earliest")
 	idle := source.newClient(kgo.ShareGroup("idle"), kgo.ConsumeTopics("jobs"))
-	eventually(t, mirrorPatience, "the queue has a partition", func() bool {
+	upTo(mirrorPatience).Until(t, "the queue has a partition", func() bool {
 		described, err := source.admin.DescribeShareGroupOffsets(t.Context(), "idle")
 		return err == nil && len(described["idle"].Offsets) > 0
 	})
@@ -88,11 +88,11 @@ func TestMirrorQueuesWithoutWorkers(t *testing.T) {
 	source.write(newRecords("jobs", 1, 5))
 	m.run("create", "--topics", "jobs")
 	for _, field := range []string{`"maySkipRecords": true`, `"queuesHidden": true`} {
-		eventually(t, mirrorPatience, "describe shows "+field, func() bool { return strings.Contains(m.describe(), field) })
+		upTo(mirrorPatience).Until(t, "describe shows "+field, func() bool { return strings.Contains(m.describe(), field) })
 	}
 
 	source.command("acl add --allow-principal User:mirror --cluster --operation DescribeConfigs")
-	eventually(t, mirrorPatience, "the settings have followed", func() bool {
+	upTo(mirrorPatience).Until(t, "the settings have followed", func() bool {
 		return strings.Contains(target.command("config describe group never-started"), "earliest")
 	})
 	m.run("promote", "--still", "1s")

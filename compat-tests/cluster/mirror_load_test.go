@@ -112,7 +112,7 @@ func (l *mirrorLoad) count() int {
 func (l *mirrorLoad) awaitProgress() {
 	l.site.t.Helper()
 	before := l.count()
-	eventually(l.site.t, mirrorPatience, "the producers go on", func() bool { return l.count() > before+50 })
+	upTo(mirrorPatience).Until(l.site.t, "the producers go on", func() bool { return l.count() > before+50 })
 }
 
 // end waits for the last responses, and returns the records.
@@ -124,6 +124,6 @@ func (l *mirrorLoad) end() []*kgo.Record {
 		l.running.Wait()
 		ended.Store(true)
 	}()
-	eventually(l.site.t, mirrorPatience, "the producers have ended", ended.Load)
+	upTo(mirrorPatience).Until(l.site.t, "the producers have ended", ended.Load)
 	return l.acknowledged
 }

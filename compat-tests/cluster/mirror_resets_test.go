@@ -51,12 +51,12 @@ func (m *mirror) awaitGroups(groups ...string) {
 	m.awaitRounds("the groups have the source's offsets", func() error { return m.compareGroups(groups...) })
 }
 
-// awaitRounds is like settle, for what the target's brokers copy in their rounds. It does not wait for the regular ones, which
+// awaitRounds waits for what the target's brokers copy in their rounds. It does not wait for the regular ones, which
 // saves up to 5 seconds. TestMirrorSources does.
 func (m *mirror) awaitRounds(what string, check func() error) {
 	m.t.Helper()
 	defer m.describeAfterFailure()
-	settle(m.t, what, func() error {
+	mirrorPoller.UntilNil(m.t, what, func() error {
 		if check() == nil {
 			return nil
 		}

@@ -115,7 +115,9 @@ func (r *mirrorRound) launchAndSleep(limit time.Duration, verb string, flags ...
 	p := r.launch(verb, flags...)
 	awaitState := func(s *site, states ...string) {
 		hasState := func(topic string) bool { return slices.Contains(states, s.settings(topic)["gracchus.mirror.state"]) }
-		eventually(r.t, mirrorPatience, "a topic is "+states[0], func() bool { return p.Ended() || slices.ContainsFunc(roundTopics, hasState) })
+		upTo(mirrorPatience).Until(r.t, "a topic is "+states[0], func() bool {
+			return p.Ended() || slices.ContainsFunc(roundTopics, hasState)
+		})
 	}
 	switch {
 	case slices.Contains(flags, "--fence"):
@@ -197,7 +199,7 @@ func (r *mirrorRound) repeatTrims() {
 			starts = append(starts, kadm.Offset{Topic: topic, Partition: p, At: r.trimmed[partitionName(topic, p)]})
 		}
 	}
-	settle(r.t, "the source is trimmed", func() error { return r.source.deleteRecords(starts...) })
+	mirrorPoller.UntilNil(r.t, "the source is trimmed", func() error { return r.source.deleteRecords(starts...) })
 }
 
 // disturb runs a command twice. The first one is killed. The second one meets a fault of the target, and in half of

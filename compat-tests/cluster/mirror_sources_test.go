@@ -230,7 +230,7 @@ func (w *sourceWorld) awaitSettings() {
 	copied := regexp.MustCompile(`^(cleanup\.policy|retention\..*|delete\.retention\.ms|m..\.compaction\.lag\.ms|min\.cleanable\.dirty\.ratio|` +
 		`max\.message\.bytes|message\.timestamp\..*|compression\..*|segment\.ms)$`)
 	for _, topic := range w.topics {
-		settle(w.t, "the settings of "+topic+" have followed", func() error {
+		mirrorPoller.UntilNil(w.t, "the settings of "+topic+" have followed", func() error {
 			got, want := w.target.settings(topic), w.source.settings(topic)
 			maps.DeleteFunc(want, func(name, _ string) bool { return !copied.MatchString(name) })
 			want["segment.bytes"], want["min.insync.replicas"] = "5000000", "2"
@@ -272,7 +272,7 @@ func (w *sourceWorld) changeSource() {
 	w.add("in.new", allCodecs[:1])
 	added, err := s.admin.CreatePartitions(s.ctx(), 2, "in.stamped")
 	require(w.t, "add partitions", cmp.Or(err, added.Error()))
-	eventually(w.t, mirrorPatience, "the source has the partitions", func() bool { return len(s.awaitTopic("in.stamped").Partitions) == 3 })
+	upTo(mirrorPatience).Until(w.t, "the source has the partitions", func() bool { return len(s.awaitTopic("in.stamped").Partitions) == 3 })
 	s.write(newRecords("in.stamped", 3, firstBatch))
 	s.write(newRecords("in.codecs", 1, firstBatch))
 	s.set("in.codecs", "retention.ms", "987654321")

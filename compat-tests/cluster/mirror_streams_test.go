@@ -68,7 +68,7 @@ func (a *movingApp) count() {
 
 // awaitPurge waits until the application has deleted records in each partition of its repartition topic.
 func (a *movingApp) awaitPurge(beyond []logView) {
-	settle(a.site.t, "the repartition topic is purged", func() error {
+	mirrorPoller.UntilNil(a.site.t, "the repartition topic is purged", func() error {
 		a.Produce(a.site.t)
 		for p, v := range a.site.read(a.Repartition()) {
 			if v.start <= beyond[p].end {
@@ -110,7 +110,7 @@ func TestMirrorStreamsMove(t *testing.T) {
 			if release == harness.NewestRelease {
 				const unknown = "streams.acceptable.recovery.lag"
 				source.command("config alter group " + app.ID + " --add-config " + unknown + "=5")
-				eventually(t, mirrorPatience, "describe names "+unknown, func() bool { return strings.Contains(m.describe(), unknown) })
+				upTo(mirrorPatience).Until(t, "describe names "+unknown, func() bool { return strings.Contains(m.describe(), unknown) })
 			}
 			app.instances[1].Kill() // its open transaction is aborted in all topics
 			app.instances[1].Start(app.App)

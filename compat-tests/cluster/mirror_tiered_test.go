@@ -142,7 +142,7 @@ func TestMirrorColdWayBack(t *testing.T) {
 	f = failOver()
 	m.target.extendCold()
 	for _, v := range m.target.read(coldTopic) {
-		eventually(t, mirrorPatience, "several segments after the fork are uploaded", func() bool {
+		upTo(mirrorPatience).Until(t, "several segments after the fork are uploaded", func() bool {
 			return listOffset(t, m.target.client, coldTopic, v.partition, latestTieredOffset).offset > (f.of(v)+v.end)/2
 		})
 	}
@@ -176,7 +176,7 @@ func TestMirrorSharedPrefix(t *testing.T) {
 			m := newMirror(source, startTieredSite(t, harness.ClusterOptions{Brokers: 1}, store, "both/"))
 			m.refused("bucket or prefix", "create", append(slices.Clip(tieredTarget), "--timeout", "10s")...)
 			m.checkNeverTiered()
-			settle(t, "only the source's objects are left", func() error {
+			mirrorPoller.UntilNil(t, "only the source's objects are left", func() error {
 				if now := objects(); len(keys) == 0 || !slices.Equal(now, keys) {
 					return fmt.Errorf("the store has %d objects, want the same %d as before", len(now), len(keys))
 				}

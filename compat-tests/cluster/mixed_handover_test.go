@@ -49,12 +49,12 @@ func TestMixedHandOver(t *testing.T) {
 	})
 	await := func(leader int32, replicas ...int32) {
 		t.Helper()
-		eventually(t, time.Minute, "the partition has its leader and replicas", func() bool {
+		upTo(time.Minute).Until(t, "the partition has its leader and replicas", func() bool {
 			m := describe(t.Context(), cl, topic)
 			return m != nil && m.Topics[0].Partitions[0].Leader == leader && slices.Equal(m.Topics[0].Partitions[0].Replicas, replicas)
 		})
 		from := end.Load()
-		eventually(t, time.Minute, "the producer goes on", func() bool { return end.Load() > from+100 })
+		upTo(time.Minute).Until(t, "the producer goes on", func() bool { return end.Load() > from+100 })
 		t.Logf("broker %d leads %v at offset %d", leader, replicas, end.Load())
 	}
 	reassign := func(replicas ...int32) {

@@ -77,7 +77,7 @@ func elect(t *testing.T, c *harness.Cluster, conn *zk.Conn, root string, id int)
 		}
 	}
 	require(t, "end the controller's term", conn.Delete(root+"/controller", -1))
-	eventually(t, time.Minute, fmt.Sprintf("broker %d wins the election", id), func() bool {
+	upTo(time.Minute).Until(t, fmt.Sprintf("broker %d wins the election", id), func() bool {
 		data, stat, err := conn.Get(root + "/controller")
 		if err != nil {
 			return false
@@ -93,7 +93,7 @@ func elect(t *testing.T, c *harness.Cluster, conn *zk.Conn, root string, id int)
 // expectSameMetadata waits until all brokers name the controller and the same partitions, and all replicas of "live" are in sync.
 func expectSameMetadata(t *testing.T, brokers []*kgo.Client, controller int) {
 	t.Helper()
-	eventually(t, time.Minute, fmt.Sprintf("all brokers agree under controller %d", controller), func() bool {
+	upTo(time.Minute).Until(t, fmt.Sprintf("all brokers agree under controller %d", controller), func() bool {
 		var first []string
 		for _, broker := range brokers {
 			m, err := kmsg.NewPtrMetadataRequest().RequestWith(within(t, 10*time.Second), broker.SeedBrokers()[0])

@@ -68,5 +68,5 @@ func TestMixedEligibleReplicas(t *testing.T) {
 
 func (w *lastReplicaWorld) expectController(id int) {
 	w.t.Helper()
-	eventually(w.t, time.Minute, "the expected broker is the controller", func() bool { return controllerOf(w.t, w.brokers[id-1]) == id })
+	upTo(time.Minute).Until(w.t, "the expected broker is the controller", func() bool { return controllerOf(w.t, w.brokers[id-1]) == id })
 }

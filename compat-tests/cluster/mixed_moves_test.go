@@ -42,15 +42,15 @@ func TestMixedMoves(t *testing.T) {
 		if resp, err := req.RequestWith(within(t, 30*time.Second), cl); err != nil || resp.ErrorCode != 0 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			t.Fatalf("answer %+v, error %v", resp, err)
 		}
-		eventually(t, time.Minute, "the new replica is in sync", func() bool {
+		upTo(time.Minute).Until(t, "the new replica is in sync", func() bool {
 			m := describe(t.Context(), survivor, topic)
 			return m != nil && slices.Contains(m.Topics[0].Partitions[0].ISR, move.to[0])
 		})
 		c.Member(move.from).Terminate(time.Minute)
-		eventually(t, time.Minute, "the other broker is the controller", func() bool { return controllerOf(t, survivor) == move.next })
+		upTo(time.Minute).Until(t, "the other broker is the controller", func() bool { return controllerOf(t, survivor) == move.next })
 		c.Member(move.from).Start()
 		c.Member(2).Start()
-		eventually(t, time.Minute, "the partition has moved", func() bool {
+		upTo(time.Minute).Until(t, "the partition has moved", func() bool {
 			m := describe(t.Context(), survivor, topic)
 			return m != nil && slices.Equal(m.Topics[0].Partitions[0].Replicas, move.to) && len(m.Topics[0].Partitions[0].ISR) == 2
 		})

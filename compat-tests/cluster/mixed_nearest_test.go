@@ -21,7 +21,7 @@ func (m *mixed) nearest() {
 	for p, broker := range []int{ourBroker, 1} {
 		since := sent(m.cluster)
 		s := readWithFranz(t, m.cluster, topic, fmt.Sprint("rack-", broker), []int32{int32(p)})
-		eventually(t, 30*time.Second, "the consumer has read all records", func() bool { return s.count() >= records })
+		upTo(30*time.Second).Until(t, "the consumer has read all records", func() bool { return s.count() >= records })
 		s.check(t)
 		if bytes := since(); bytes[broker-1] < records*1000 {
 			t.Errorf("partition %d: the consumer received %d bytes from the brokers, want at least %d from broker %d", p, bytes, records*1000, broker)
@@ -76,17 +76,15 @@ func (m *mixed) nearest() {
 		}
 		// The followers may not know yet that the last records are committed.
 		var kafka, our string
-		for deadline := time.Now().Add(5 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+		same := upTo(5 * time.Second).Reaches(func() bool {
 			if c.leader {
 				kafka, our = ask(0, 1, ourBroker), ask(1, ourBroker, 1)
 			} else {
 				kafka, our = ask(1, ourBroker, 1), ask(0, 1, ourBroker)
 			}
-			if kafka == our || time.Now().After(deadline) {
-				break
-			}
-		}
-		if kafka != our {
+			return kafka == our
+		})
+		if !same {
 			t.Errorf("fetch %s, leader: %v\nKafka: %s\nours:  %s", c.name, c.leader, kafka, our)
 		}
 	}
@@ -118,7 +116,7 @@ func (m *mixed) nearestCommitted() {
 	}
 	for p, broker := range []int{ourBroker, 1} {
 		s := readWithFranz(t, m.cluster, topic, fmt.Sprint("rack-", broker), []int32{int32(p)}, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-		eventually(t, 30*time.Second, "the consumer has read the committed records", func() bool { return s.count() >= len(want) })
+		upTo(30*time.Second).Until(t, "the consumer has read the committed records", func() bool { return s.count() >= len(want) })
 		if got := s.of(int32(p)); !slices.Equal(got, want) {
 			t.Errorf("the consumer at the follower on broker %d got the offsets %d, want %d", broker, got, want)
 		}

@@ -96,7 +96,7 @@ func startMixed(t *testing.T, first []int, session time.Duration, properties ...
 	m := &mixed{t: t, cluster: c, client: client(t, c.Addrs())}
 	m.admin = kadm.NewClient(m.client)
 	for _, b := range each(t, c) {
-		eventually(t, time.Minute, "every broker knows all three and the controller", func() bool {
+		upTo(time.Minute).Until(t, "every broker knows all three and the controller", func() bool {
 			told := describe(t.Context(), b, "none")
 			return told != nil && len(told.Brokers) == 3 && slices.Contains(first, int(told.ControllerID))
 		})
@@ -158,11 +158,8 @@ func (m *mixed) sameReplicas(topic string) {
 			return epochs[0] == epochs[1] && epochs[1] == epochs[2]
 		}
 		// Brokers write these files in the background.
-		for deadline := time.Now().Add(5 * time.Second); !read(); time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				m.t.Errorf("%s-%d: the replicas have different leader-epoch-checkpoints: %q", topic, p, epochs)
-				break
-			}
+		if !upTo(5 * time.Second).Reaches(read) {
+			m.t.Errorf("%s-%d: the replicas have different leader-epoch-checkpoints: %q", topic, p, epochs)
 		}
 	}
 }
@@ -231,11 +228,13 @@ func (m *mixed) configure() {
 	m.set(topic, "max.message.bytes", "1000")
 	m.set(topic, "retention.bytes", "1")
 	for p := range int32(partitions) {
-		eventually(m.t, time.Minute, "the leader refuses large batches", func() bool { return errors.Is(send(p, 2000), kerr.MessageTooLarge) })
+		upTo(time.Minute).Until(m.t, "the leader refuses large batches", func() bool {
+			return errors.Is(send(p, 2000), kerr.MessageTooLarge)
+		})
 	}
 	for p := range partitions {
 		for _, b := range m.cluster.Members {
-			eventually(m.t, 20*time.Second, fmt.Sprintf("broker %d keeps only the newest segment of partition %d", b.ID, p), func() bool {
+			upTo(20*time.Second).Until(m.t, fmt.Sprintf("broker %d keeps only the newest segment of partition %d", b.ID, p), func() bool {
 				segments, err := filepath.Glob(filepath.Join(replicaDir(b, topic, p), "*.log"))
 				return err == nil && len(segments) == 1 && filepath.Base(segments[0]) != "00000000000000000000.log"
 			})
@@ -263,7 +262,7 @@ func (m *mixed) expand() {
 		m.t.Fatal(err)
 	}
 	for _, b := range each(m.t, m.cluster) {
-		eventually(m.t, time.Minute, "every broker knows the new partitions", func() bool {
+		upTo(time.Minute).Until(m.t, "every broker knows the new partitions", func() bool {
 			told := describe(m.t.Context(), b, topic)
 			return told != nil && len(told.Topics[0].Partitions) == after
 		})
@@ -279,7 +278,7 @@ func (m *mixed) remove() {
 	const topic, partitions = "removed", 3
 	for _, n := range []int{10, 5} {
 		// The name stays taken until the controller has removed the znodes of the old topic, and create ignores that.
-		eventually(m.t, time.Minute, "the topic exists", func() bool {
+		upTo(time.Minute).Until(m.t, "the topic exists", func() bool {
 			create(m.t, m.client, topic, partitions, 3, nil)
 			topics, err := m.admin.ListTopics(within(m.t, time.Minute))
 			return err == nil && topics.Has(topic)
@@ -295,7 +294,7 @@ func (m *mixed) remove() {
 		if gone, err := m.admin.DeleteTopic(within(m.t, time.Minute), topic); err != nil || gone.Err != nil {
 			m.t.Fatalf("deletion of the topic: errors %v and %v", err, gone.Err)
 		}
-		eventually(m.t, 20*time.Second, "no broker has the topic any more", func() bool {
+		upTo(20*time.Second).Until(m.t, "no broker has the topic any more", func() bool {
 			for _, b := range m.cluster.Members {
 				left, err := filepath.Glob(filepath.Join(b.Options.Dirs[0], topic+"*"))
 				if err != nil {
@@ -318,7 +317,7 @@ func (m *mixed) commit() {
 	const topic, groups = "committed", 30
 	create(m.t, m.client, topic, 1, 3, nil)
 	for _, b := range each(m.t, m.cluster) {
-		eventually(m.t, time.Minute, "every broker knows the topic", func() bool {
+		upTo(time.Minute).Until(m.t, "every broker knows the topic", func() bool {
 			told := describe(m.t.Context(), b, topic)
 			return told != nil && told.Topics[0].ErrorCode == 0 && len(told.Topics[0].Partitions) == 1
 		})
@@ -377,7 +376,7 @@ const ( // how
 // controller returns the id of the controller that broker 1 reports.
 func (m *mixed) controller() (id int) {
 	m.t.Helper()
-	eventually(m.t, time.Minute, "broker 1 knows a controller", func() bool {
+	upTo(time.Minute).Until(m.t, "broker 1 knows a controller", func() bool {
 		id = controllerOf(m.t, m.client)
 		return id > 0
 	})
@@ -428,17 +427,19 @@ func (m *mixed) underLoad(topic string, all []end, random *rand.Rand) {
 				b.Start()
 				return
 			}
-			led := eventually(t, time.Minute, "every partition has another leader", func() bool { return watch.allLed(b.ID) })
+			led := timeUntil(t, time.Minute, "every partition has another leader", func() bool { return watch.allLed(b.ID) })
 			t.Logf("  all partitions had another leader after %v", led.Round(time.Millisecond))
 		})
 		if !backAtOnce {
 			busy.awaitProgress()
-			eventually(t, time.Minute, "the broker is no longer registered", func() bool { return watch.unregistered(b.ID) })
+			upTo(time.Minute).Until(t, "the broker is no longer registered", func() bool { return watch.unregistered(b.ID) })
 			b.Start()
 		}
-		synced := eventually(t, time.Minute, "all replicas are in sync again", watch.allInSync)
+		synced := timeUntil(t, time.Minute, "all replicas are in sync again", watch.allInSync)
 		busy.rate.atFullSpeed(func() {
-			moved := eventually(t, time.Minute, "the preferred replicas lead", func() bool { return m.electPreferred() && watch.preferredLead() })
+			moved := timeUntil(t, time.Minute, "the preferred replicas lead", func() bool {
+				return m.electPreferred() && watch.preferredLead()
+			})
 			t.Logf("  after the restart it was in sync after %v, and led again %v later", synced.Round(time.Millisecond), moved.Round(time.Millisecond))
 		})
 		busy.awaitProgress()

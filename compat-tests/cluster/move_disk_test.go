@@ -38,7 +38,7 @@ func TestMoveDiskEndsEarly(t *testing.T) {
 			t.Fatal(err)
 		}
 		limit := time.AfterFunc(time.Minute, func() { _ = following.Process.Kill() })
-		eventually(t, time.Minute, "the copy exists", func() bool {
+		upTo(time.Minute).Until(t, "the copy exists", func() bool {
 			copies, _ := filepath.Glob(filepath.Join(dirs[1], "*-future"))
 			return len(copies) > 0
 		})

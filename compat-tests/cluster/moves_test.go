@@ -78,7 +78,7 @@ func (w *world) roundOfMoves(from, to, of int, dirs func(broker int) []string) {
 		busy.rate.atFullSpeed(func() { time.Sleep(time.Duration(w.random.IntN(int(2 * time.Second)))) }) // the moves change leaders
 		led := w.suffer(f, busy, moveLimit)
 		moved := stop()
-		took := eventually(t, moveLimit, "all moves have ended and all replicas are in sync", func() bool {
+		took := timeUntil(t, moveLimit, "all moves have ended and all replicas are in sync", func() bool {
 			return w.moves() == 0 && w.diskMoves() == 0 && busy.watch.settled()
 		})
 		t.Logf("  after its end leaders everywhere in %v; %s; the last move ended after %v", led.Round(time.Millisecond), moved, took.Round(time.Millisecond))

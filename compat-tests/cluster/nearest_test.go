@@ -198,7 +198,7 @@ func TestNearestReplica(t *testing.T) {
 		t.Helper()
 		total += more * partitions
 		for _, s := range by {
-			eventually(t, time.Minute, s.name+" has read all records", func() bool { return s.count() >= total })
+			upTo(time.Minute).Until(t, s.name+" has read all records", func() bool { return s.count() >= total })
 			s.check(t)
 		}
 	}
@@ -223,7 +223,7 @@ func TestNearestReplica(t *testing.T) {
 	}
 	read(100, consumers[0], consumers[2]) // librdkafka waits up to five minutes for the replica, also with Kafka
 	c.Member(3).Start()
-	eventually(t, 30*time.Second, "broker 3 is in sync again", func() bool {
+	upTo(30*time.Second).Until(t, "broker 3 is in sync again", func() bool {
 		topics, err := kadm.NewClient(producer).ListTopics(within(t, 10*time.Second), topic)
 		return err == nil && !slices.ContainsFunc(topics[topic].Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.ISR) < 3 })
 	})

@@ -55,7 +55,7 @@ func TestPowerLossUnderKafka(t *testing.T) {
 	}
 	for i, p := range partitions {
 		for _, id := range p.replicas {
-			eventually(t, time.Minute, fmt.Sprintf("broker %d has stored the high watermark of partition %d", id, i), func() bool {
+			upTo(time.Minute).Until(t, fmt.Sprintf("broker %d has stored the high watermark of partition %d", id, i), func() bool {
 				stored, _ := os.ReadFile(filepath.Join(c.Member(int(id)).Options.Dirs[0], "replication-offset-checkpoint"))
 				return strings.Contains(string(stored), fmt.Sprintf("\n%s %d %d\n", topic, i, records))
 			})
@@ -73,7 +73,7 @@ func TestPowerLossUnderKafka(t *testing.T) {
 	restartUnderKafka(t, c, zooKeeper)
 
 	leaders := map[int32]int32{}
-	eventually(t, time.Minute, "every partition has the expected leader", func() bool {
+	upTo(time.Minute).Until(t, "every partition has the expected leader", func() bool {
 		told := describe(t.Context(), admin, topic)
 		if told == nil || len(told.Topics) == 0 || len(told.Topics[0].Partitions) != len(partitions) {
 			return false
@@ -132,14 +132,14 @@ func restartUnderKafka(t *testing.T, c *harness.Cluster, zooKeeper *harness.ZooK
 	}
 	defer conn.Close()
 	const controller = "/controller"
-	eventually(t, 30*time.Second, "no broker is the controller", func() bool {
+	upTo(30*time.Second).Until(t, "no broker is the controller", func() bool {
 		_, err := conn.Create(controller, []byte(`{"version":2,"brokerid":99,"timestamp":"0","kraftControllerEpoch":-1}`), zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
 		return err == nil
 	})
 	for _, m := range c.Members {
 		m.Launch()
 	}
-	eventually(t, 90*time.Second, "all brokers are registered", func() bool {
+	upTo(90*time.Second).Until(t, "all brokers are registered", func() bool {
 		ids, _, err := conn.Children("/brokers/ids")
 		return err == nil && len(ids) == len(c.Members)
 	})
@@ -151,7 +151,7 @@ func restartUnderKafka(t *testing.T, c *harness.Cluster, zooKeeper *harness.ZooK
 	if err := conn.Delete(controller, -1); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 30*time.Second, "broker 1 is the controller", func() bool {
+	upTo(30*time.Second).Until(t, "broker 1 is the controller", func() bool {
 		data, _, err := conn.Get(controller)
 		return err == nil && strings.Contains(string(data), fmt.Sprintf(`"brokerid":%d`, 1))
 	})

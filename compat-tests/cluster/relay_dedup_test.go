@@ -30,7 +30,7 @@ func TestRelayDropsDuplicates(t *testing.T) {
 	}
 	for _, leader := range []int32{1, 2} {
 		v.lead("in", leader)
-		eventually(t, time.Minute, "the leader has the setting", func() bool {
+		upTo(time.Minute).Until(t, "the leader has the setting", func() bool {
 			return v.client.ProduceSync(within(t, time.Minute), once("a", "a")).FirstErr() == nil
 		})
 	}
@@ -40,7 +40,7 @@ func TestRelayDropsDuplicates(t *testing.T) {
 	v.guest.Kill()
 	conn, registration := dialRegistration(t, v.guest)
 	defer conn.Close()
-	eventually(t, time.Minute, "broker 1 leads", func() bool {
+	upTo(time.Minute).Until(t, "broker 1 leads", func() bool {
 		_ = conn.Delete(registration, -1) // as the end of its long session would
 		return len(relayReports(t.Context(), v.brokers[0], "in")) == 1
 	})
@@ -89,7 +89,7 @@ func (v *relayVisit) alterWindow(op kadm.IncrementalOp, ms string) (message stri
 // awaitPaused waits until the guest has paused the relay partition for a reason.
 func (v *relayVisit) awaitPaused(reason string) {
 	v.t.Helper()
-	eventually(v.t, time.Minute, "the guest names "+reason, func() bool {
+	upTo(time.Minute).Until(v.t, "the guest names "+reason, func() bool {
 		reports := relayReports(v.t.Context(), v.brokers[1], "in")
 		return len(reports) == 1 && reports[0].State == "paused" && strings.Contains(reports[0].Error, reason)
 	})

@@ -70,7 +70,7 @@ func (w *relayWorld) round(from, to, of int) {
 			w.counts["moves of the log start between faults"]++
 		}
 	}
-	eventually(t, time.Minute, "the log start has moved", func() bool { return lowestStart(t, w.client, w.topics.relay) > 0 })
+	upTo(time.Minute).Until(t, "the log start has moved", func() bool { return lowestStart(t, w.client, w.topics.relay) > 0 })
 	load.finish()
 	awaitRelay(t, w.brokers, w.topics.relay, relayPartitions, "nothing is pending", relayReport.idle)
 	load.stopInstance()

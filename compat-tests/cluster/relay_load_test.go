@@ -87,7 +87,7 @@ func impatient() []kgo.Opt {
 func (l *relayLoad) awaitProgress() {
 	l.t.Helper()
 	before := l.acknowledged.Load()
-	eventually(l.t, time.Minute, "the producer continues", func() bool { return l.acknowledged.Load() > before+30 })
+	upTo(time.Minute).Until(l.t, "the producer continues", func() bool { return l.acknowledged.Load() > before+30 })
 }
 
 // finish stops the producers, and waits until all that they have sent is acknowledged.
@@ -99,7 +99,7 @@ func (l *relayLoad) finish() {
 		l.producing.Wait()
 		done.Store(true)
 	}()
-	eventually(l.t, 2*time.Minute, "the producers have finished", done.Load)
+	upTo(2*time.Minute).Until(l.t, "the producers have finished", done.Load)
 }
 
 // sleep returns false if the producers must stop.

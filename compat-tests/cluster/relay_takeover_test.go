@@ -135,7 +135,7 @@ func (v *relayVisit) awaitPending(undecided, waiting int64) {
 // awaitPartition waits until a broker's metadata of a topic's partition satisfies is.
 func (v *relayVisit) awaitPartition(broker int32, topic, what string, is func(kmsg.MetadataResponseTopicPartition) bool) {
 	v.t.Helper()
-	eventually(v.t, time.Minute, topic+": "+what, func() bool {
+	upTo(time.Minute).Until(v.t, topic+": "+what, func() bool {
 		m := describe(v.t.Context(), v.brokers[broker-1], topic)
 		return m != nil && len(m.Topics[0].Partitions) == 1 && is(m.Topics[0].Partitions[0])
 	})
@@ -179,7 +179,7 @@ func (v *relayVisit) fill() {
 func (v *relayVisit) follow() {
 	v.lead("in", 1)
 	v.send(v.action("half", "new-commit"), v.message("new-waiting", inAnHour), padded(v.message("large"), 50_000))
-	eventually(v.t, time.Minute, "the log start has moved", func() bool { return lowestStart(v.t, v.client, "in") > 0 })
+	upTo(time.Minute).Until(v.t, "the log start has moved", func() bool { return lowestStart(v.t, v.client, "in") > 0 })
 	v.awaitPending(4, 3)
 }
 
@@ -191,7 +191,7 @@ func (v *relayVisit) crash() {
 	v.guest.Kill()
 	conn, registration := dialRegistration(t, v.guest)
 	defer conn.Close()
-	eventually(t, time.Minute, "the guest is no longer registered", func() bool {
+	upTo(time.Minute).Until(t, "the guest is no longer registered", func() bool {
 		_ = conn.Delete(registration, -1) // as the end of its long session would; the metadata shows the result
 		m := describe(t.Context(), v.brokers[0], "in")
 		return m != nil && len(m.Brokers) == 2

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // This file has what all tests of relay topics need.
@@ -47,21 +48,23 @@ func createAssigned(t *testing.T, c *kgo.Client, topic string, replicas [][]int3
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.Topics = 30_000, []kmsg.CreateTopicsRequestTopic{asked}
-	for ctx := within(t, time.Minute); ; time.Sleep(100 * time.Millisecond) {
+	ctx := within(t, time.Minute)
+	poll.Every(100*time.Millisecond).UntilNil(t, topic+" is created", func() error {
 		resp, err := req.RequestWith(ctx, c)
 		if err != nil {
 			t.Fatalf("create %s: %v", topic, err)
 		}
 		result := resp.Topics[0]
-		switch err := kerr.ErrorForCode(result.ErrorCode); {
-		case err == nil || errors.Is(err, kerr.TopicAlreadyExists):
-			return
-		case !errors.Is(err, kerr.InvalidConfig) || result.ErrorMessage == nil:
-			t.Fatalf("create %s: %v", topic, err)
-		default:
-			t.Logf("create %s: %s", topic, *result.ErrorMessage)
+		err = kerr.ErrorForCode(result.ErrorCode)
+		if err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
+			return nil
 		}
-	}
+		if !errors.Is(err, kerr.InvalidConfig) || result.ErrorMessage == nil {
+			t.Fatalf("create %s: %v", topic, err)
+		}
+		t.Logf("create %s: %s", topic, *result.ErrorMessage)
+		return err
+	})
 }
 
 // relayRecord returns a record with headers NAME=VALUE.
@@ -122,7 +125,7 @@ func awaitRelay(t *testing.T, brokers []*kgo.Client, topic string, partitions in
 			t.Logf("the last reports on %s: %+v", topic, reports)
 		}
 	}()
-	eventually(t, 2*time.Minute, what, func() bool {
+	upTo(2*time.Minute).Until(t, what, func() bool {
 		reports = nil
 		for _, b := range brokers {
 			reports = append(reports, relayReports(t.Context(), b, topic)...)
@@ -166,7 +169,7 @@ func readWithMarkers(t *testing.T, addrs []string, topic string, level kgo.Isola
 	consumer := client(t, addrs, kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
 	defer consumer.Close()
 	var listed kadm.ListedOffsets
-	eventually(t, time.Minute, "the end offsets of "+topic+" are known", func() bool {
+	upTo(time.Minute).Until(t, "the end offsets of "+topic+" are known", func() bool {
 		var err error
 		listed, err = kadm.NewClient(consumer).ListEndOffsets(within(t, 10*time.Second), topic)
 		return err == nil && listed.Error() == nil

@@ -98,7 +98,10 @@ func (w *replacements) begin() (finish func()) {
 		load.Check(t, []*load.Producer{w.producer}, readAll(t, w.cluster, inputTopic))
 		for _, g := range w.groups {
 			for p, end := range ends(t, w.client, inputTopic) {
-				eventually(t, w.patience, g.name+" has processed all records", func() bool { _, missing := g.missing(p, end); return !missing })
+				upTo(w.patience).Until(t, g.name+" has processed all records", func() bool {
+					_, missing := g.missing(p, end)
+					return !missing
+				})
 			}
 			g.report(t)
 		}
@@ -124,18 +127,18 @@ func (w *replacements) restart(m *harness.Member, kill bool, change func()) {
 	ended := time.Since(began)
 	change()
 	if kill && m.Kind() != "Gracchus" { // it does not start while a killed broker is registered
-		eventually(t, time.Minute, "the broker is no longer registered", func() bool { return w.watches[0].unregistered(m.ID) })
+		upTo(time.Minute).Until(t, "the broker is no longer registered", func() bool { return w.watches[0].unregistered(m.ID) })
 	}
 	m.Start()
 	ready := time.Since(began)
 	if m.Kind() != "Gracchus" && !w.keepWorkers {
 		w.leaveVersion2()
 	}
-	eventually(t, w.patience, "all replicas are in sync again", w.allInSync)
+	upTo(w.patience).Until(t, "all replicas are in sync again", w.allInSync)
 	synced := time.Since(began)
 	mixed := mixed{t: t, cluster: w.cluster, client: w.client, admin: kadm.NewClient(w.client)}
 	w.rate.atFullSpeed(func() {
-		eventually(t, w.patience, "the preferred replicas lead", mixed.electPreferred)
+		upTo(w.patience).Until(t, "the preferred replicas lead", mixed.electPreferred)
 		commit()
 	})
 	w.awaitProgress()
@@ -198,7 +201,7 @@ func (w *replacements) open() (commit func()) {
 func (w *replacements) topicIDs(c *kgo.Client) map[string]string {
 	w.t.Helper()
 	ids := map[string]string{}
-	eventually(w.t, 20*time.Second, "the broker knows all topics", func() bool {
+	upTo(20*time.Second).Until(w.t, "the broker knows all topics", func() bool {
 		ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Second)
 		defer cancel()
 		topics, err := kadm.NewClient(c).ListTopicsWithInternal(ctx)

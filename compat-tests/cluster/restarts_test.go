@@ -114,7 +114,7 @@ func (m *mixed) restart(id int, topics []string) {
 	// over, even if it is lower than theirs.
 	for _, member := range m.cluster.Members {
 		file := filepath.Join(member.Options.Dirs[0], filepath.Base(checkpoint))
-		eventually(t, slowly, "all brokers have stored all high watermarks", func() bool { return written(t, file, topics[0]) == all })
+		upTo(slowly).Until(t, "all brokers have stored all high watermarks", func() bool { return written(t, file, topics[0]) == all })
 	}
 	stopping := time.Now()
 	b.Terminate(slowly)
@@ -158,7 +158,7 @@ func (m *mixed) restart(id int, topics []string) {
 	})
 	b.Start()
 	ready := time.Since(began)
-	eventually(t, slowly, "all replicas are in sync again", func() bool {
+	upTo(slowly).Until(t, "all replicas are in sync again", func() bool {
 		told := describe(t.Context(), c)
 		if told == nil {
 			return false

@@ -42,7 +42,7 @@ func TestScript(t *testing.T) {
 	p.WaitFor("^bootstrap servers +"+address(first), time.Minute)
 	c := client(t, []string{address(first + 2)})
 	create(t, c, "t", -1, 1, nil)
-	eventually(t, time.Minute, "the script shows all brokers and the six overridden partitions", func() bool {
+	upTo(time.Minute).Until(t, "the script shows all brokers and the six overridden partitions", func() bool {
 		m := describe(t.Context(), c, "t")
 		return m != nil && len(m.Topics[0].Partitions) == 6 && len(m.Brokers) == 3
 	})

@@ -29,7 +29,7 @@ func TestTransactionsWithoutGroupCoordinator(t *testing.T) {
 	}
 	commit(3)
 	var victim int
-	eventually(t, time.Minute, "the group has a coordinator", func() bool {
+	upTo(time.Minute).Until(t, "the group has a coordinator", func() bool {
 		victim = w.coordinatorOf(groupKey, eosGroup)
 		return victim > 0
 	})

@@ -87,7 +87,7 @@ func TestThrottledMove(t *testing.T) {
 			}
 
 			alterBrokers(t, cl, 2, throttle, nil)
-			rest := eventually(t, 30*time.Second, "the new replica is in sync", inSync)
+			rest := timeUntil(t, 30*time.Second, "the new replica is in sync", inSync)
 			t.Logf("the rest arrived %v after the end of the throttle", rest)
 			if throttled := time.Duration(records-copied>>20) * time.Second; rest > throttled/2 {
 				t.Errorf("the rest arrived after %v; with the throttle it would take %v", rest, throttled)

@@ -68,7 +68,7 @@ func TestTieredClients(t *testing.T) {
 // awaitExactly waits until the consumer has the first n records, and checks that it has no others.
 func (s *seen) awaitExactly(t *testing.T, n int) {
 	t.Helper()
-	eventually(t, tieredPatience, fmt.Sprintf("%s has read %d records", s.name, n), func() bool { return s.count() >= n })
+	upTo(tieredPatience).Until(t, fmt.Sprintf("%s has read %d records", s.name, n), func() bool { return s.count() >= n })
 	s.check(t)
 	if got := s.count(); got != n {
 		t.Fatalf("%s has read %d records, want %d", s.name, got, n)

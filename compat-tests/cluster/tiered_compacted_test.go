@@ -47,7 +47,9 @@ func TestTieredAfterKafkasCleaner(t *testing.T) {
 	}
 	alter("cleanup.policy=compact")
 	want := slices.Concat(records[keys:2*keys], records[3*keys:])
-	eventually(t, tieredPatience, "Kafka has compacted the log", func() bool { return len(readTopic(t, c, topic, kgo.ReadUncommitted())) == len(want) })
+	upTo(tieredPatience).Until(t, "Kafka has compacted the log", func() bool {
+		return len(readTopic(t, c, topic, kgo.ReadUncommitted())) == len(want)
+	})
 	m.Terminate(tieredPatience)
 	if first, err := os.Stat(filepath.Join(replicaDir(m, topic, 0), fmt.Sprintf("%020d.log", 0))); err != nil || first.Size() > 0 {
 		t.Fatalf("the first segment is not empty, error %v", err)

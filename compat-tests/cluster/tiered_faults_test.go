@@ -117,7 +117,7 @@ func (w *tieredWorld) failStore(title string) {
 		}
 		return fault
 	})
-	eventually(w.t, tieredPatience, "a request meets the fault", func() bool { return failed.Load() > 0 })
+	upTo(tieredPatience).Until(w.t, "a request meets the fault", func() bool { return failed.Load() > 0 })
 	time.Sleep(time.Duration(w.random.Int64N(int64(2 * time.Second))))
 	w.store.Server.SetFault(buckettest.None)
 	w.counts["faults"]++
@@ -141,7 +141,7 @@ func (w *tieredWorld) onlyRemote() (n int) {
 
 func (w *tieredWorld) awaitCopy() {
 	before := w.onlyRemote()
-	eventually(w.t, tieredPatience, "all replicas delete another copied segment", func() bool { return w.onlyRemote() > before })
+	upTo(tieredPatience).Until(w.t, "all replicas delete another copied segment", func() bool { return w.onlyRemote() > before })
 }
 
 func (w *tieredWorld) check(busy *busyTopic, reader *coldReader) {

@@ -88,7 +88,7 @@ func (h *history) inTransaction(end kgo.TransactionEndTry, step func()) {
 	for _, r := range records {
 		h.aborted[r] = end == kgo.TryAbort
 	}
-	eventually(h.t, tieredPatience, "the transaction has its marker", func() bool {
+	upTo(tieredPatience).Until(h.t, "the transaction has its marker", func() bool {
 		return listOffset(h.t, h.client, h.topic, 0, latestOffset).offset > records[len(records)-1].Offset+1
 	})
 }
@@ -106,11 +106,11 @@ func (h *history) write() {
 func (h *history) move(replicas ...int32) {
 	h.t.Helper()
 	before, admin := h.producers(), kadm.NewClient(h.client)
-	eventually(h.t, tieredPatience, "the controller takes the reassignment", func() bool {
+	upTo(tieredPatience).Until(h.t, "the controller takes the reassignment", func() bool {
 		resp, err := admin.AlterPartitionAssignments(within(h.t, time.Minute), kadm.AlterPartitionAssignmentsReq{h.topic: {0: replicas}})
 		return err == nil && resp.Error() == nil
 	})
-	eventually(h.t, tieredPatience, fmt.Sprint("the replicas are in sync: ", replicas), func() bool {
+	upTo(tieredPatience).Until(h.t, fmt.Sprint("the replicas are in sync: ", replicas), func() bool {
 		m := describe(h.t.Context(), h.client, h.topic)
 		return m != nil && slices.ContainsFunc(m.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 			return slices.Equal(p.Replicas, replicas) && len(p.ISR) == len(replicas)
@@ -129,7 +129,7 @@ func (h *history) awaitLeader(id int32) {
 	h.leader = h.cluster.Member(int(id))
 	broker := client(h.t, []string{h.leader.Addr})
 	defer broker.Close()
-	eventually(h.t, tieredPatience, fmt.Sprintf("broker %d leads %s", id, h.topic), func() bool {
+	upTo(tieredPatience).Until(h.t, fmt.Sprintf("broker %d leads %s", id, h.topic), func() bool {
 		kadm.NewClient(h.client).ElectLeaders(within(h.t, time.Minute), kadm.ElectPreferredReplica, kadm.TopicsSet{h.topic: {0: {}}})
 		m := describe(h.t.Context(), broker, h.topic)
 		return m != nil && len(m.Topics[0].Partitions) == 1 && m.Topics[0].Partitions[0].Leader == id
@@ -141,7 +141,7 @@ func (h *history) producers() (all []string) {
 	h.t.Helper()
 	req := kmsg.NewPtrDescribeProducersRequest()
 	req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: h.topic, Partitions: []int32{0}}}
-	eventually(h.t, tieredPatience, "the leader describes its producers", func() bool {
+	upTo(tieredPatience).Until(h.t, "the leader describes its producers", func() bool {
 		resp, err := req.RequestWith(within(h.t, time.Minute), h.client.Broker(h.leader.ID))
 		if err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			return false

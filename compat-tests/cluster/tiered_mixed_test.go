@@ -61,7 +61,7 @@ func startTieredMixed(t *testing.T) *tieredMixed {
 	})
 	admin := client(t, c.Addrs())
 	setSegmentSizes(t, admin, 19_000, 27_000)
-	eventually(t, tieredPatience, "Kafka has created the metadata topic", func() bool {
+	upTo(tieredPatience).Until(t, "Kafka has created the metadata topic", func() bool {
 		m := describe(t.Context(), admin, remoteMetadataTopic)
 		return m != nil && len(m.Topics[0].Partitions) > 0
 	})
@@ -87,7 +87,7 @@ func (w *tieredMixed) addFollowers() {
 		leader, follower := pair[0], w.cluster.Member(int(pair[1]))
 		w.t.Logf("%s gets a new replica, and leads", follower.Kind())
 		h.move(leader)
-		eventually(w.t, tieredPatience, "the old replica is deleted", func() bool { return !exists(replicaDir(follower, h.topic, 0)) })
+		upTo(tieredPatience).Until(w.t, "the old replica is deleted", func() bool { return !exists(replicaDir(follower, h.topic, 0)) })
 		h.write()
 		if follower.Kind() == "Kafka" {
 			// Kafka 3.9.2 deletes the snapshot before it loads it, also behind another Kafka. If its log began inside the

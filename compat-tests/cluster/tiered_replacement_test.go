@@ -78,7 +78,7 @@ func (w *tieredReplacements) replace(m *harness.Member) {
 	m.Replace()
 	m.Start()
 	w.awaitInSync()
-	eventually(w.t, tieredPatience, "the preferred replicas lead", w.electPreferred)
+	upTo(tieredPatience).Until(w.t, "the preferred replicas lead", w.electPreferred)
 	w.awaitCopies()
 	count := w.readAgain()
 	w.t.Logf("%s broker %d is %s, and %d records were read", time.Now().Format("15:04:05.000"), m.ID, m.Kind(), count)
@@ -106,7 +106,9 @@ func (w *tieredReplacements) awaitCopies() {
 	}
 	w.fillSegments()
 	for p, end := range ends {
-		eventually(w.t, tieredPatience, fmt.Sprintf("offset %d of partition %d is only in the store", end, p), func() bool { return offset(p, earliestLocalOffset) > end })
+		upTo(tieredPatience).Until(w.t, fmt.Sprintf("offset %d of partition %d is only in the store", end, p), func() bool {
+			return offset(p, earliestLocalOffset) > end
+		})
 	}
 }
 
@@ -118,7 +120,9 @@ func (w *tieredReplacements) fillSegments() {
 	ctx, stop := context.WithCancel(w.t.Context())
 	defer stop()
 	w.busy.running.Go(func() { p.Run(ctx) })
-	eventually(w.t, tieredPatience, "each partition gets 50 KB", func() bool { return load.Acknowledged([]*load.Producer{p}) >= 300*faultPartitions })
+	upTo(tieredPatience).Until(w.t, "each partition gets 50 KB", func() bool {
+		return load.Acknowledged([]*load.Producer{p}) >= 300*faultPartitions
+	})
 }
 
 // readPartitions reads each partition from its start, at least to its present end.

@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 )
 
@@ -83,7 +84,7 @@ func setSegmentSizes(t *testing.T, c *kgo.Client, sizes ...int) {
 	t.Helper()
 	for i, size := range sizes {
 		change := []kadm.AlterConfig{{Name: "log.segment.bytes", Value: text(strconv.Itoa(size))}}
-		eventually(t, tieredPatience, fmt.Sprintf("broker %d takes a size of segments", i+1), func() bool {
+		upTo(tieredPatience).Until(t, fmt.Sprintf("broker %d takes a size of segments", i+1), func() bool {
 			resp, err := kadm.NewClient(c).AlterBrokerConfigs(within(t, time.Minute), change, int32(i+1))
 			return err == nil && resp[0].Err == nil
 		})
@@ -112,7 +113,7 @@ func listOffset(t *testing.T, c *kgo.Client, topic string, partition int32, time
 		{Partition: partition, Timestamp: timestamp, CurrentLeaderEpoch: -1},
 	}}}
 	what := fmt.Sprintf("ListOffsets %d of %s", timestamp, partitionName(topic, partition))
-	eventually(t, tieredPatience, what+" is answered", func() bool {
+	upTo(tieredPatience).Until(t, what+" is answered", func() bool {
 		resp, err := req.RequestWith(within(t, 30*time.Second), c)
 		if err != nil {
 			return false
@@ -142,7 +143,7 @@ func awaitCold(t *testing.T, m *harness.Member, topic string, partition int) int
 	t.Helper()
 	var bases []int64
 	what := fmt.Sprintf("broker %d (%s) has deleted the rolled segments of %s-%d", m.ID, m.Kind(), topic, partition)
-	eventually(t, tieredPatience, what, func() bool {
+	upTo(tieredPatience).Until(t, what, func() bool {
 		bases = localSegments(m, topic, partition)
 		return len(bases) == 1 && bases[0] > 0
 	})
@@ -153,7 +154,7 @@ func awaitCold(t *testing.T, m *harness.Member, topic string, partition int) int
 // A follower rolls at other offsets, so it must keep a rolled segment that ends within the leader's active one.
 func awaitColdReplicas(t *testing.T, c *harness.Cluster, admin *kgo.Client, topic string, partition int) {
 	t.Helper()
-	eventually(t, tieredPatience, fmt.Sprintf("all brokers have deleted the copied segments of %s-%d", topic, partition), func() bool {
+	upTo(tieredPatience).Until(t, fmt.Sprintf("all brokers have deleted the copied segments of %s-%d", topic, partition), func() bool {
 		topics, err := kadm.NewClient(admin).ListTopics(within(t, time.Minute), topic)
 		leader := int(topics[topic].Partitions[int32(partition)].Leader)
 		copied := listOffset(t, admin, topic, int32(partition), latestTieredOffset).offset
@@ -167,7 +168,7 @@ func awaitColdReplicas(t *testing.T, c *harness.Cluster, admin *kgo.Client, topi
 // awaitFailure waits until a broker reports that an operation fails for a topic.
 func awaitFailure(t *testing.T, broker *kgo.Client, topic, operation, cause string) {
 	t.Helper()
-	eventually(t, tieredPatience, fmt.Sprintf("%s reports a failed %s with the cause %q", topic, operation, cause), func() bool {
+	upTo(tieredPatience).Until(t, fmt.Sprintf("%s reports a failed %s with the cause %q", topic, operation, cause), func() bool {
 		return slices.ContainsFunc(topicReports[tierstatus.Partition](t.Context(), broker, topic, tierstatus.ConfigName), func(p tierstatus.Partition) bool {
 			return slices.ContainsFunc(p.Failures, func(f tierstatus.Failure) bool { return f.Operation == operation && f.Cause == cause })
 		})
@@ -177,7 +178,7 @@ func awaitFailure(t *testing.T, broker *kgo.Client, topic, operation, cause stri
 // deleteTopic asks until the controller has begun to delete a topic.
 func deleteTopic(t *testing.T, c *kgo.Client, topic string) {
 	t.Helper()
-	eventually(t, tieredPatience, topic+" is deleted", func() bool {
+	upTo(tieredPatience).Until(t, topic+" is deleted", func() bool {
 		_, err := kadm.NewClient(c).DeleteTopic(within(t, 30*time.Second), topic)
 		return err == nil || errors.Is(err, kerr.UnknownTopicOrPartition)
 	})
@@ -229,13 +230,12 @@ func (b bucket) put(key string, content []byte) {
 // awaitNone waits until no key has the prefix.
 func (b bucket) awaitNone(prefix string) {
 	b.t.Helper()
-	deadline := time.Now().Add(tieredPatience)
-	for left := b.list(prefix, ""); len(left) > 0; left = b.list(prefix, "") {
-		if time.Now().After(deadline) {
-			b.t.Fatalf("%d objects are left, such as %s", len(left), left[0].Key)
+	poll.Within(tieredPatience).Every(200*time.Millisecond).UntilNil(b.t, "the objects are deleted", func() error {
+		if left := b.list(prefix, ""); len(left) > 0 {
+			return fmt.Errorf("%d objects are left, such as %s", len(left), left[0].Key)
 		}
-		time.Sleep(200 * time.Millisecond)
-	}
+		return nil
+	})
 }
 
 // manifest has the fields of a segment's manifest that the tests need.

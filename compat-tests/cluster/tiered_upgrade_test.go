@@ -41,7 +41,7 @@ func TestTieredDuringAnUpgrade(t *testing.T) {
 	u.restart(1, "")
 	for _, through := range []int{1, 2} {
 		var said string
-		eventually(t, tieredPatience, "doctor names the cause", func() bool {
+		upTo(tieredPatience).Until(t, "doctor names the cause", func() bool {
 			said = u.run(through, "doctor")
 			return strings.Contains(said, "Broker 3 has no tiered storage") && strings.Contains(said, "Upgrade brokers 2, 3")
 		})
@@ -83,7 +83,7 @@ func (u *tieredUpgrade) run(id int, args ...string) string {
 // says repeats a command until it prints a text. A command may send its request to any broker.
 func (u *tieredUpgrade) says(id int, want string, args ...string) {
 	u.t.Helper()
-	eventually(u.t, tieredPatience, strings.Join(args, " ")+" says "+want, func() bool { return strings.Contains(u.run(id, args...), want) })
+	upTo(tieredPatience).Until(u.t, strings.Join(args, " ")+" says "+want, func() bool { return strings.Contains(u.run(id, args...), want) })
 }
 
 // expectRefusals sends each request that can make a tiered topic to broker 1, which is the controller.

@@ -110,7 +110,7 @@ func (w *transactionWorld) check() {
 	t.Helper()
 	input := ends(t, w.client, inputTopic)
 	var committed map[int32]int64
-	eventually(t, time.Minute+w.patience, "the group has committed all of the input", func() bool {
+	upTo(time.Minute+w.patience).Until(t, "the group has committed all of the input", func() bool {
 		committed = w.committed()
 		for p, end := range input {
 			if committed[p] < end {
@@ -136,7 +136,7 @@ func (w *transactionWorld) check() {
 	w.book.compare(t, transferring, accounts)
 	balance(t, "a reader that begins anew", accounts)
 
-	eventually(t, time.Minute, "all replicas are in sync", w.allInSync)
+	upTo(time.Minute).Until(t, "all replicas are in sync", w.allInSync)
 }
 
 // transactionWorld is the world of TestTransactions.
@@ -169,7 +169,7 @@ func newTransactionWorld(t *testing.T, seed int, o harness.ClusterOptions, prope
 	for _, topic := range []string{inputTopic, outputTopic, accountsTopic} {
 		create(t, w.client, topic, faultPartitions, 3, map[string]*string{"min.insync.replicas": text("2")})
 	}
-	eventually(t, 20*time.Second, "groups and transactions have coordinators", func() bool {
+	upTo(20*time.Second).Until(t, "groups and transactions have coordinators", func() bool {
 		return w.coordinatorOf(groupKey, eosGroup) > 0 && w.coordinatorOf(transactionKey, "any") > 0
 	})
 	for _, topic := range []string{outputTopic, accountsTopic, offsetsTopic, transactionsTopic} {
@@ -212,7 +212,7 @@ func (w *transactionWorld) inject(f fault) {
 	}
 	time.Sleep(time.Duration(w.random.IntN(int(harness.SessionTimeout / 2))))
 	w.heal(f, victim)
-	eventually(t, time.Minute, "all replicas are in sync again", w.allInSync)
+	upTo(time.Minute).Until(t, "all replicas are in sync again", w.allInSync)
 	t.Logf("  transactions are committed again %v after its end", w.awaitProgress().Round(time.Millisecond))
 }
 
@@ -221,7 +221,7 @@ func (w *transactionWorld) awaitProgress() time.Duration {
 	w.t.Helper()
 	const some = 5
 	processed, transferred := w.book.committed(processing), w.book.committed(transferring)
-	return eventually(w.t, w.patience, "transactions are committed", func() bool {
+	return timeUntil(w.t, w.patience, "transactions are committed", func() bool {
 		return w.book.committed(processing) >= processed+some && w.book.committed(transferring) >= transferred+some
 	})
 }
@@ -248,7 +248,7 @@ func (w *transactionWorld) settleAccounts() {
 		}
 	}
 	stable := stableEnds(t, w.client, accountsTopic)
-	eventually(t, time.Minute, "the reader of the accounts has read all", func() bool { return w.reader.reached(stable) })
+	upTo(time.Minute).Until(t, "the reader of the accounts has read all", func() bool { return w.reader.reached(stable) })
 	balance(t, "the reader that was there all the time", w.reader.all())
 	for _, worker := range stopped {
 		worker.start(t)

@@ -142,7 +142,7 @@ func stableEnds(t *testing.T, c *kgo.Client, topic string) map[int32]int64 {
 	t.Helper()
 	admin := kadm.NewClient(c)
 	var all map[int32]int64
-	eventually(t, transactionTimeout+20*time.Second, "no transaction is open in "+topic, func() bool {
+	upTo(transactionTimeout+20*time.Second).Until(t, "no transaction is open in "+topic, func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		stable, err := admin.ListCommittedOffsets(ctx, topic)

@@ -40,7 +40,7 @@ func TestOlderCoordinatorOfVersion2Transactions(t *testing.T) {
 			older.Terminate(time.Minute)
 			change(t, older)
 			older.Start()
-			eventually(t, time.Minute, "the older broker has the transaction log", func() bool {
+			upTo(time.Minute).Until(t, "the older broker has the transaction log", func() bool {
 				m := describe(t.Context(), admin, transactionsTopic)
 				return m != nil && len(m.Topics[0].Partitions) == 1 && len(m.Topics[0].Partitions[0].ISR) == 2
 			})
@@ -95,7 +95,7 @@ func createOn(t *testing.T, c *kgo.Client, name string, partitions int32, replic
 
 func awaitState(t *testing.T, c *kgo.Client, id, want string) {
 	t.Helper()
-	eventually(t, time.Minute, id+" is "+want, func() bool {
+	upTo(time.Minute).Until(t, id+" is "+want, func() bool {
 		described, err := kadm.NewClient(c).DescribeTransactions(within(t, 5*time.Second), id)
 		return err == nil && fmt.Sprint(described[id].State, " in epoch ", described[id].ProducerEpoch) == want
 	})

@@ -118,7 +118,7 @@ func (w *transactionWorld) awaitCommits(workers []*workerProcess, n int) {
 	w.t.Helper()
 	for _, worker := range workers {
 		before := w.book.committed(worker.id)
-		eventually(w.t, w.patience, worker.id+" commits transactions", func() bool { return w.book.committed(worker.id) >= before+n })
+		upTo(w.patience).Until(w.t, worker.id+" commits transactions", func() bool { return w.book.committed(worker.id) >= before+n })
 	}
 }
 
@@ -127,7 +127,7 @@ func (w *transactionWorld) awaitVersion2(workers []*workerProcess) {
 	w.t.Helper()
 	for _, worker := range workers {
 		before := len(w.reader.all())
-		eventually(w.t, w.patience, worker.id+" uses version 2", func() bool {
+		upTo(w.patience).Until(w.t, worker.id+" uses version 2", func() bool {
 			committed := worker.committed(w.reader.all()[before:])
 			for attempt, r := range committed {
 				// Of three attempts, the last one is aborted. A restart would raise the epoch, too, but not so often.

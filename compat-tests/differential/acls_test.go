@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
@@ -254,15 +254,9 @@ func (b *target) admin(t *testing.T, do func(c *conversation)) {
 func (b *target) prepareACLs(t *testing.T) {
 	t.Helper()
 	b.admin(t, func(c *conversation) {
-		until := time.Now().Add(patience)
 		try := func(what string, do func() (code int16)) {
 			t.Helper()
-			for code := do(); code != 0; code = do() {
-				if time.Now().After(until) {
-					t.Fatalf("%s: %s: error code %d", b.name, what, code)
-				}
-				wait()
-			}
+			poller.UntilNil(t, b.name+": "+what, func() error { return kerr.ErrorForCode(do()) })
 		}
 		list := kmsg.NewPtrDescribeACLsRequest()
 		list.ResourceType, list.ResourcePatternType, list.Operation, list.PermissionType = 1, 1, 1, 1

@@ -3,7 +3,6 @@ package differential
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -62,18 +61,15 @@ func (c *conversation) settled(broker, name string, value *string) {
 	if broker == "" {
 		source = kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	}
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); wait() {
+	poller.Until(c.t, c.target.name+" has changed "+name, func() bool {
 		there := false
 		for _, found := range c.quietly(req).(*kmsg.DescribeConfigsResponse).Resources[0].Configs {
 			for _, s := range found.ConfigSynonyms {
 				there = there || s.Source == source && (value == nil || s.Value == nil || *s.Value == *value)
 			}
 		}
-		if there == (value != nil) {
-			return
-		}
-	}
-	c.t.Errorf("%s: %s did not change", c.target.name, name)
+		return there == (value != nil)
+	})
 }
 
 // brokerSettingCases are about the settings that kafka-configs.sh changes with --entity-type brokers.

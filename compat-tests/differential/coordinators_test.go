@@ -1,6 +1,7 @@
 package differential
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,13 +35,9 @@ func (c *conversation) coordinated(kind int8) {
 	c.t.Helper()
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorType, req.CoordinatorKeys = kind, []string{"any"}
-	for range 300 {
-		if code := c.quietly(req).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode; code != 15 {
-			return
-		}
-		wait()
-	}
-	c.t.Fatalf("%s: no coordinator of kind %d", c.target.name, kind)
+	poller.Until(c.t, fmt.Sprintf("%s has a coordinator of kind %d", c.target.name, kind), func() bool {
+		return c.quietly(req).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode != 15
+	})
 }
 
 // askIn sends a request with another key than the one under test, in the given version, and
@@ -56,14 +53,9 @@ func (c *conversation) withoutOffsets() {
 	c.t.Helper()
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.TimeoutMillis, req.Topics = 15000, []kmsg.DeleteTopicsRequestTopic{deleting(offsetsTopic)}
-	for range 300 {
-		resp := c.quietly(req).(*kmsg.DeleteTopicsResponse)
-		if resp.Topics[0].ErrorCode == 3 {
-			return
-		}
-		wait()
-	}
-	c.t.Fatalf("%s: %s was not deleted", c.target.name, offsetsTopic)
+	poller.Until(c.t, c.target.name+" has deleted "+offsetsTopic, func() bool {
+		return c.quietly(req).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode == 3
+	})
 }
 
 func findCoordinatorCases() []spec {
@@ -151,11 +143,11 @@ func findCoordinatorCases() []spec {
 			remove.TimeoutMillis, remove.Topics = 15000, []kmsg.DeleteTopicsRequestTopic{deleting(offsetsTopic)}
 			c.askIn(6, remove)
 			c.withoutOffsets()
-			made := c.quietly(create).(*kmsg.CreateTopicsResponse)
-			for made.Topics[0].ErrorCode == 36 { // the topic is still being deleted
-				wait()
+			var made *kmsg.CreateTopicsResponse
+			poller.Until(c.t, c.target.name+" has finished the deletion", func() bool {
 				made = c.quietly(create).(*kmsg.CreateTopicsResponse)
-			}
+				return made.Topics[0].ErrorCode != 36
+			})
 			c.note(true, c.norm.response(made))
 			c.withoutOffsets()
 		}},

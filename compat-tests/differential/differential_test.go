@@ -85,9 +85,7 @@ func (b *target) warm(t *testing.T) {
 	t.Helper()
 	c := b.converse(t, 22, 0, "")
 	defer c.close()
-	for c.quietly(kmsg.NewPtrInitProducerIDRequest()).(*kmsg.InitProducerIDResponse).ErrorCode != 0 {
-		wait()
-	}
+	c.producerID()
 }
 
 // TestResponses sends the recorded requests and compares the responses with Kafka's.

@@ -2,7 +2,6 @@ package differential
 
 import (
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -227,17 +226,12 @@ func metadataCases() []spec {
 // appears waits until a topic that is being created has a leader.
 func (c *conversation) appears(topic string) {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); ; wait() {
+	poller.Until(c.t, c.target.name+" has a leader of "+topic, func() bool {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Topics = byName(topic)
-		resp := c.quietly(req).(*kmsg.MetadataResponse)
-		if p := resp.Topics[0].Partitions; len(p) > 0 && p[0].ErrorCode == 0 {
-			return
-		}
-		if time.Now().After(deadline) {
-			c.t.Fatalf("%s: topic %s does not appear", c.target.name, topic)
-		}
-	}
+		partitions := c.quietly(req).(*kmsg.MetadataResponse).Topics[0].Partitions
+		return len(partitions) > 0 && partitions[0].ErrorCode == 0
+	})
 }
 
 // remove deletes a topic and waits until it is gone.

@@ -3,6 +3,7 @@ package differential
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -19,17 +20,14 @@ func (c *conversation) group(name string) string {
 
 func (c *conversation) awaitGroup(group string) {
 	c.t.Helper()
-	for range 400 {
-		find := kmsg.NewPtrFindCoordinatorRequest()
-		find.CoordinatorKeys = []string{group}
-		describe := kmsg.NewPtrDescribeGroupsRequest()
-		describe.Groups = []string{group}
-		if c.quietly(find).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode == 0 && c.quietly(describe).(*kmsg.DescribeGroupsResponse).Groups[0].ErrorCode == 0 {
-			return
-		}
-		wait()
-	}
-	c.t.Fatalf("%s: group %s has no coordinator", c.target.name, group)
+	find := kmsg.NewPtrFindCoordinatorRequest()
+	find.CoordinatorKeys = []string{group}
+	describe := kmsg.NewPtrDescribeGroupsRequest()
+	describe.Groups = []string{group}
+	poller.Until(c.t, c.target.name+" has a coordinator of "+group, func() bool {
+		found := c.quietly(find).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode == 0
+		return found && c.quietly(describe).(*kmsg.DescribeGroupsResponse).Groups[0].ErrorCode == 0
+	})
 }
 
 // beside returns the same conversation on another connection. The caller must append its
@@ -121,13 +119,9 @@ func beating(group, member string, generation int32) *kmsg.HeartbeatRequest {
 // rebalancing waits until the coordinator tells a member to rejoin.
 func (c *conversation) rebalancing(group string, j *kmsg.JoinGroupResponse) {
 	c.t.Helper()
-	for range 400 {
-		if c.quietly(beating(group, j.MemberID, j.Generation)).(*kmsg.HeartbeatResponse).ErrorCode == 27 {
-			return
-		}
-		wait()
-	}
-	c.t.Fatalf("%s: the group does not rebalance", c.target.name)
+	poller.Until(c.t, c.target.name+" rebalances the group", func() bool {
+		return c.quietly(beating(group, j.MemberID, j.Generation)).(*kmsg.HeartbeatResponse).ErrorCode == 27
+	})
 }
 
 func asStatic(instance string) func(*kmsg.JoinGroupRequest) {
@@ -248,14 +242,11 @@ func joinGroupCases() []spec {
 			defer p.close()
 			first := static(joining(g, ""), "i")
 			o.begin(first)
-			for range 400 {
-				describe := kmsg.NewPtrDescribeGroupsRequest()
-				describe.Groups = []string{g}
-				if len(c.quietly(describe).(*kmsg.DescribeGroupsResponse).Groups[0].Members) == 2 {
-					break
-				}
-				wait()
-			}
+			describe := kmsg.NewPtrDescribeGroupsRequest()
+			describe.Groups = []string{g}
+			poller.Until(c.t, c.target.name+" describes two members", func() bool {
+				return len(c.quietly(describe).(*kmsg.DescribeGroupsResponse).Groups[0].Members) == 2
+			})
 			p.begin(static(joining(g, ""), "i"))
 			o.receive(first, true)
 			c.responses = append(c.responses, o.responses...)
@@ -325,7 +316,7 @@ func syncGroupCases() []spec {
 			b := o.receive(req, false).(*kmsg.JoinGroupResponse)
 			sync := syncing(g, b)
 			o.begin(sync)
-			wait() // the follower need not be first
+			time.Sleep(pause) // the follower need not be first
 			c.ask(syncing(g, a, a.MemberID, b.MemberID))
 			o.receive(sync, true)
 			o.ask(syncing(g, b, b.MemberID)) // the assignment of a follower is ignored
@@ -343,7 +334,7 @@ func syncGroupCases() []spec {
 			a = c.quietly(joining(g, a.MemberID)).(*kmsg.JoinGroupResponse)
 			sync := syncing(g, o.receive(join, false).(*kmsg.JoinGroupResponse))
 			o.begin(sync)
-			wait() // the answer is the same if the other request comes later or not at all
+			time.Sleep(pause) // the answer is the same if the other request comes later or not at all
 			c.quietly(leaving(g, 5, a.MemberID))
 			o.receive(sync, true)
 			c.responses = append(c.responses, o.responses...)

@@ -1,7 +1,7 @@
 package differential
 
 import (
-	"time"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -20,19 +20,24 @@ func init() {
 // until repeats a request until its response is the expected one, and records only that response.
 func until[R kmsg.Response](c *conversation, next func() kmsg.Request, done func(R) bool) R {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); ; wait() {
+	var resp R
+	poller.UntilNil(c.t, c.target.name+" gives the expected response", func() error {
 		req := next()
-		if req.SetVersion(newest[req.Key()]); req.Key() == c.key {
+		req.SetVersion(newest[req.Key()])
+		if req.Key() == c.key {
 			req.SetVersion(c.version)
 		}
-		resp, ok := c.exchange(req, false).(R)
-		if ok && done(resp) {
-			return resp
+		var responded bool
+		resp, responded = c.exchange(req, false).(R)
+		if !responded {
+			c.t.Fatalf("%s: no response to %s", c.target.name, kmsg.NameForKey(req.Key()))
 		}
-		if !ok || time.Now().After(deadline) {
-			c.t.Fatalf("%s: the expected response to %s did not come; the last one is %+v", c.target.name, kmsg.NameForKey(req.Key()), resp)
+		if !done(resp) {
+			return fmt.Errorf("the last response to %s is %+v", kmsg.NameForKey(req.Key()), resp)
 		}
-	}
+		return nil
+	})
+	return resp
 }
 
 // show records a response that was received quietly.

@@ -3,6 +3,7 @@ package differential
 import (
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -34,7 +35,7 @@ func (c *conversation) newTopic(name string, partitions int32) string {
 // broker, and no request shows when.
 func (c *conversation) coordinatorsLearn() {
 	if c.target.kraft {
-		wait()
+		time.Sleep(pause)
 	}
 }
 

@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // kafka4APIs have the cases for what Kafka 3.9 does not serve. Their responses are those of Kafka 4.3.1. Each
@@ -142,10 +142,8 @@ func since(version int16, cases []spec, names ...string) (chosen []spec) {
 // only after that.
 func (c *conversation) await(what string, done func() bool) {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); c.target.kraft && !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatalf("%s: waited in vain for %s", c.target.name, what)
-		}
+	if c.target.kraft {
+		poll.Within(patience).Until(c.t, c.target.name+": "+what, done)
 	}
 }
 

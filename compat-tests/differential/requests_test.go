@@ -6,7 +6,10 @@ import (
 	"hash/crc32"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func ptr[T any](v T) *T { return &v }
@@ -26,7 +29,7 @@ func (c *conversation) create(name string, partitions int32, configs ...[2]strin
 		if resp.Topics[0].ErrorCode != 36 {
 			break
 		}
-		wait()
+		time.Sleep(pause)
 		resp = c.quietly(req).(*kmsg.CreateTopicsResponse)
 	}
 	if code := resp.Topics[0].ErrorCode; code != 0 {
@@ -162,16 +165,15 @@ func (c *conversation) fill(topic string, partition int32, batches int) {
 }
 
 func (c *conversation) producerID() int64 {
-	for deadline := time.Now().Add(patience); ; wait() { // the broker needs time to allocate the first block
-		resp := c.quietly(kmsg.NewPtrInitProducerIDRequest()).(*kmsg.InitProducerIDResponse)
-		if resp.ErrorCode == 0 {
-			return resp.ProducerID
-		}
-		if time.Now().After(deadline) {
-			c.t.Fatalf("%s: no producer id, error code %d", c.target.name, resp.ErrorCode)
-		}
-	}
+	var resp *kmsg.InitProducerIDResponse
+	poller.UntilNil(c.t, c.target.name+" has allocated a block of producer ids", func() error {
+		resp = c.quietly(kmsg.NewPtrInitProducerIDRequest()).(*kmsg.InitProducerIDResponse)
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	return resp.ProducerID
 }
 
-// wait gives a broker time to react.
-func wait() { time.Sleep(50 * time.Millisecond) }
+// pause gives a broker time to react.
+const pause = 50 * time.Millisecond
+
+var poller = poll.Within(patience).Every(pause)

@@ -1,6 +1,7 @@
 package differential
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,19 +27,15 @@ func (c *conversation) transactional(name string) *txnProducer {
 	c.coordinated(coordinatedKind)
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = ptr(c.topic(name)), 60000
-	for range 300 {
-		resp := c.quietly(req).(*kmsg.InitProducerIDResponse)
-		switch resp.ErrorCode {
-		case 0:
-			return &txnProducer{c, c.topic(name), resp.ProducerID, resp.ProducerEpoch}
-		case 14, 15, 16, 51:
-			wait()
-		default:
-			c.t.Fatalf("%s: no producer id, error code %d", c.target.name, resp.ErrorCode)
-		}
+	var resp *kmsg.InitProducerIDResponse
+	poller.Until(c.t, c.target.name+" has a coordinator that is ready", func() bool {
+		resp = c.quietly(req).(*kmsg.InitProducerIDResponse)
+		return !slices.Contains([]int16{14, 15, 16, 51}, resp.ErrorCode)
+	})
+	if resp.ErrorCode != 0 {
+		c.t.Fatalf("%s: no producer id, error code %d", c.target.name, resp.ErrorCode)
 	}
-	c.t.Fatalf("%s: no producer id in time", c.target.name)
-	return nil
+	return &txnProducer{c, c.topic(name), resp.ProducerID, resp.ProducerEpoch}
 }
 
 func (p *txnProducer) adding(version int16, partitions ...any) *kmsg.AddPartitionsToTxnRequest {
@@ -90,14 +87,10 @@ func (p *txnProducer) settled() {
 	p.c.t.Helper()
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = []string{p.name}
-	for range 300 {
+	poller.Until(p.c.t, p.c.target.name+" has ended the transaction", func() bool {
 		s := p.c.quietly(req).(*kmsg.DescribeTransactionsResponse).TransactionStates[0]
-		if !strings.HasPrefix(s.State, "Prepare") {
-			return
-		}
-		wait()
-	}
-	p.c.t.Fatalf("%s: the transaction does not end", p.c.target.name)
+		return !strings.HasPrefix(s.State, "Prepare")
+	})
 }
 
 func (p *txnProducer) end(commit bool) {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // FailoverPath is the znode with the latest evictions. Its children are members and votes.
@@ -32,15 +34,12 @@ type Eviction struct {
 // Failover reads the state of fail-over. It does not use the links, and waits until ZooKeeper responds.
 func (c *Cluster) Failover() Failover {
 	c.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		f, err := readFailover(c.servers, c.chroot+FailoverPath)
-		if err == nil {
-			return f
-		}
-		if time.Now().After(deadline) {
-			c.t.Fatalf("read %s: %v", FailoverPath, err)
-		}
-	}
+	var f Failover
+	poll.Every(100*time.Millisecond).UntilNil(c.t, "read "+FailoverPath, func() (err error) {
+		f, err = readFailover(c.servers, c.chroot+FailoverPath)
+		return err
+	})
+	return f
 }
 
 func readFailover(servers []string, path string) (f Failover, err error) {

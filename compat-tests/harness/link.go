@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // Link forwards connections to one address of a server. A test can cut it like a network:
@@ -128,12 +130,13 @@ func (l *Link) listenIfDue() bool {
 	if l.mustRefuse() {
 		return false
 	}
-	listener, err := net.Listen("tcp", l.Addr)
+	var listener net.Listener
+	var err error
 	// A new child process has copies of all sockets until it runs its program.
-	for deadline := time.Now().Add(10 * time.Second); errors.Is(err, syscall.EADDRINUSE) && time.Now().Before(deadline); {
-		time.Sleep(10 * time.Millisecond)
+	poll.Within(10 * time.Second).Reaches(func() bool {
 		listener, err = net.Listen("tcp", l.Addr)
-	}
+		return !errors.Is(err, syscall.EADDRINUSE)
+	})
 	if err != nil {
 		l.t.Errorf("the link to %s: %v", l.server, err)
 		return true

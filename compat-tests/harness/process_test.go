@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // TestLongLine lets a process write a line that is longer than the stored part. Kafka writes
@@ -50,11 +52,10 @@ func TestNothingIsLeftBehind(t *testing.T) {
 	if pid == 0 {
 		t.Fatal("the test process has started no process")
 	}
-	for deadline := time.Now().Add(20 * time.Second); syscall.Kill(pid, 0) == nil && !isZombie(pid); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			syscall.Kill(pid, syscall.SIGKILL)
-			t.Fatal("a process is still running after the test that started it")
-		}
+	hasEnded := func() bool { return syscall.Kill(pid, 0) != nil || isZombie(pid) }
+	if !poll.Within(20 * time.Second).Reaches(hasEnded) {
+		syscall.Kill(pid, syscall.SIGKILL)
+		t.Fatal("a process is still running after the test that started it")
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
 
@@ -97,7 +98,8 @@ func StartSeaweedFS(t TB) Store {
 	s := Store{Addr: fmt.Sprintf("127.0.0.1:%d", port), Bucket: "segments"}
 	server := start(t, "SeaweedFS", seaweedCommand(t, port))
 	client := s.Client(t)
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	const limit = 3 * time.Minute
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	for _, step := range []func() error{
 		func() error { return client.MakeBucket(ctx, s.Bucket, minio.MakeBucketOptions{}) },
@@ -107,12 +109,13 @@ func StartSeaweedFS(t TB) Store {
 		},
 		func() error { return client.RemoveObject(ctx, s.Bucket, "probe", minio.RemoveObjectOptions{}) },
 	} {
-		for err := step(); err != nil; err = step() {
-			if server.Ended() || ctx.Err() != nil {
+		poll.Within(limit).Every(100*time.Millisecond).UntilNil(t, "SeaweedFS stores objects", func() error {
+			err := step()
+			if err != nil && (server.Ended() || ctx.Err() != nil) {
 				t.Fatalf("SeaweedFS stores no objects: %v", err)
 			}
-			time.Sleep(100 * time.Millisecond)
-		}
+			return err
+		})
 	}
 	return s
 }

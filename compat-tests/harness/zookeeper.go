@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 var shared struct {
@@ -108,12 +110,13 @@ func (z *ZooKeeperServer) launch() {
 
 func (z *ZooKeeperServer) await() {
 	z.t.Helper()
-	deadline := time.Now().Add(3 * time.Minute)
-	for !answers(z.Addr()) {
-		if z.Ended() || time.Now().After(deadline) {
-			z.t.Fatalf("ZooKeeper does not answer:\n%s", z.Tail(40))
-		}
-		time.Sleep(50 * time.Millisecond)
+	answered := false
+	poll.Within(3 * time.Minute).Every(50 * time.Millisecond).Reaches(func() bool {
+		answered = answers(z.Addr())
+		return answered || z.Ended()
+	})
+	if !answered {
+		z.t.Fatalf("ZooKeeper does not answer:\n%s", z.Tail(40))
 	}
 }
 

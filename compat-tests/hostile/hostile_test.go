@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // patience is the time limit for anything that must happen.
@@ -258,9 +259,7 @@ func (v *victim) lines(words ...string) (n int) {
 // waitLines waits until exactly n lines match.
 func (v *victim) waitLines(want int, words ...string) {
 	v.t.Helper()
-	for deadline := time.Now().Add(patience); v.lines(words...) < want && time.Now().Before(deadline); {
-		time.Sleep(10 * time.Millisecond)
-	}
+	poll.Within(patience).Reaches(func() bool { return v.lines(words...) >= want })
 	if got := v.lines(words...); got != want {
 		v.t.Errorf("%d lines with %q, want %d:\n%s", got, words, want, v.Tail(10))
 	}

@@ -34,7 +34,7 @@ users: [{name: test, user: {token: %q}}]
 contexts: [{name: test, context: {cluster: test, user: test}}]
 current-context: test
 `, port, ca.File, token))}
-	await(t, func() error {
+	poller.UntilNil(t, "the API server is ready", func() error {
 		if server.Ended() {
 			t.Fatal(server.Tail(10))
 		}
@@ -72,7 +72,7 @@ func TestChartOnAPIServer(t *testing.T) {
 		r.must(upgrade("brokers=4"))
 		first := password()
 
-		await(t, func() error { // the server loads a new policy in the background
+		poller.UntilNil(t, "the server has loaded the policy", func() error { // the server loads a new policy in the background
 			if _, err := r.tryKubectl("scale", "statefulset", "kafka", "--replicas", "3", "--dry-run=server"); err == nil {
 				return fmt.Errorf("kubectl scale can remove a broker")
 			}

@@ -221,7 +221,7 @@ func (c securedCluster) changeSecrets() {
 	c.users["joiner"] = oddPassword
 	c.setSecret("users", c.users)
 	for i := range 3 {
-		await(c.t, func() error {
+		poller.UntilNil(c.t, "the broker responds at its node port", func() error {
 			conn, err := tls.Dial("tcp", fmt.Sprint(nodeIP, ":", 31001+i), c.ca.Client(""))
 			if err != nil {
 				return err
@@ -233,7 +233,7 @@ func (c securedCluster) changeSecrets() {
 			return nil
 		})
 	}
-	await(c.t, func() error {
+	poller.UntilNil(c.t, "the removed user cannot log in", func() error {
 		if err := c.login("leaver", "secret"); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 			return fmt.Errorf("the removed user gets %v", err)
 		}

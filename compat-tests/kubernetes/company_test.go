@@ -146,7 +146,7 @@ func (c companyCluster) refuseSecret() {
 	expect := func(ca *harness.CA, subject, want string, times int) {
 		c.setCertificate(ca, subject)
 		c.kubectl("annotate", "pods", "--all", "--overwrite", "change="+want) // makes the kubelet update the files now
-		await(c.t, func() error {
+		poller.UntilNil(c.t, "doctor reports it", func() error {
 			out, err := c.shell("kafka-0", "", "gracchus doctor")
 			if !strings.Contains(out, "Clients reach 3 brokers") || strings.Count(out, want) != times {
 				return fmt.Errorf("want %q %d times, but doctor says: %s%v", want, times, out, err)

@@ -59,7 +59,7 @@ func (tr *traffic) step(name string, action func()) {
 	for i := range tr.producers {
 		one := tr.producers[i : i+1]
 		want := load.Acknowledged(one) + 10*loadPartitions
-		await(tr.t, func() error {
+		poller.UntilNil(tr.t, "the producers go on", func() error {
 			if load.Acknowledged(one) < want {
 				return fmt.Errorf("%s: producer %d gets no acknowledgements", name, i)
 			}
@@ -77,7 +77,7 @@ func (tr *traffic) verify() {
 	defer cancel()
 	client := newClient(tr.t, tr.reader, kgo.ConsumeTopics(loadTopic))
 	var ends kadm.ListedOffsets
-	await(tr.t, func() (err error) {
+	poller.UntilNil(tr.t, "all partitions have end offsets", func() (err error) {
 		if ends, err = kadm.NewClient(client).ListEndOffsets(ctx, loadTopic); err != nil {
 			return err
 		}

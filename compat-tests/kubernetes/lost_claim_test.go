@@ -58,7 +58,7 @@ func (r *release) cordon() (uncordon func()) {
 func (r *release) scheduleDespiteCordon(pod string) {
 	r.t.Helper()
 	const tolerate = `[{"op": "add", "path": "/spec/tolerations/-", "value": {"key": "node.kubernetes.io/unschedulable", "operator": "Exists"}}]`
-	await(r.t, func() error {
+	poller.UntilNil(r.t, "the pod is patched", func() error {
 		_, err := r.tryKubectl("patch", "pod", pod, "--type", "json", "--patch", tolerate)
 		return err
 	})
@@ -68,7 +68,7 @@ func (r *release) scheduleDespiteCordon(pod string) {
 func (r *release) scheduleJobDespiteCordon(job string) {
 	r.t.Helper()
 	var pod string
-	await(r.t, func() (err error) {
+	poller.UntilNil(r.t, "the job has a pending pod", func() (err error) {
 		pod, err = r.tryKubectl("get", "pods", "-l", "job-name="+job, "--field-selector", "status.phase=Pending", "-o", "jsonpath={.items[0].metadata.name}")
 		return err
 	})

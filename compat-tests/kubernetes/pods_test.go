@@ -77,7 +77,7 @@ func countReady(pods []kubeapi.Pod) (ready int) {
 
 func (r *release) awaitReady(component string, want int) {
 	r.t.Helper()
-	await(r.t, func() error {
+	poller.UntilNil(r.t, "the pods are ready", func() error {
 		pods, err := r.pods(component)
 		if err == nil && (len(pods) != want || countReady(pods) != want) {
 			err = fmt.Errorf("%d of %d %s pods are ready, want %d", countReady(pods), len(pods), component, want)
@@ -107,7 +107,7 @@ func (r *release) kill(pod string) {
 	r.t.Helper()
 	before := r.identities(pod)
 	harness.Run(r.t, time.Minute, exec.Command("ctr", "tasks", "kill", "--signal", "SIGKILL", r.container(pod)))
-	await(r.t, func() error {
+	poller.UntilNil(r.t, "the pod restarts", func() error {
 		if r.identities(pod) == before {
 			return fmt.Errorf("%s has not restarted", pod)
 		}
@@ -137,7 +137,7 @@ func (r *release) fewestReady(action func()) int {
 // awaitLog waits until the log of a pod or a Job has a text.
 func (r *release) awaitLog(object, want string) {
 	r.t.Helper()
-	await(r.t, func() error {
+	poller.UntilNil(r.t, "the log has the text", func() error {
 		log, err := r.tryKubectl("logs", object)
 		if err == nil && !strings.Contains(log, want) {
 			err = fmt.Errorf("the log of %s lacks %q:\n%s", object, want, log)

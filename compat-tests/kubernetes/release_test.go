@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // patience bounds each wait for Kubernetes. Its parts and all pods may share two cores.
@@ -124,19 +125,8 @@ func (r *release) setSecret(name string, content map[string]string) {
 	r.must(r.try(r.cluster.kubectl, string(secret), verb, "-f", "-"))
 }
 
-// await repeats a check until it returns nil.
-func await(t *testing.T, check func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(250 * time.Millisecond) {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("after %v: %v", patience, err)
-		}
-	}
-}
+// poller has long pauses, because most of its checks start kubectl.
+var poller = poll.Within(patience).Every(250 * time.Millisecond)
 
 func readFile(t *testing.T, path string) string {
 	t.Helper()

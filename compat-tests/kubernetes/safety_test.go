@@ -83,7 +83,7 @@ func (c guardedCluster) removeUserDuringMaintenance() {
 	c.upgrade("maintenance=true")
 	delete(c.users, "admin")
 	c.setSecret("users", c.users)
-	await(c.t, func() error { // a kubelet may give an old copy also to a new pod
+	poller.UntilNil(c.t, "the pod lacks the file of the admin", func() error { // a kubelet may give an old copy also to a new pod
 		_, err := c.shell("kafka-0", "", "test ! -e /etc/gracchus/users/admin")
 		return err
 	})

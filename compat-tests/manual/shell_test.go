@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // shell is a bash with its own network, processes and /tmp. So pages can use the default ports at the same time, and
@@ -68,9 +69,7 @@ func unshared(t *testing.T, script string, args ...string) *exec.Cmd {
 func shellFolder(t *testing.T) string {
 	folder := t.TempDir()
 	t.Cleanup(func() { // the kernel ends the namespace's processes after the shell, so a broker may still write for a moment
-		for deadline := time.Now().Add(time.Minute); os.RemoveAll(folder) != nil && time.Now().Before(deadline); {
-			time.Sleep(10 * time.Millisecond)
-		}
+		poll.UntilNil(t, "the folder is removed", func() error { return os.RemoveAll(folder) })
 	})
 	return folder
 }
@@ -133,15 +132,18 @@ func (sh *shell) send(i int, text, format string) error {
 }
 
 func (sh *shell) await(failure string, done func() bool) error {
-	for deadline := time.Now().Add(sh.limit); !done(); time.Sleep(10 * time.Millisecond) {
-		if sh.process.Ended() {
-			return errors.New("the shell has ended")
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%s within %v", failure, sh.limit)
-		}
+	isDone := false
+	poll.Within(sh.limit).Reaches(func() bool {
+		isDone = done()
+		return isDone || sh.process.Ended()
+	})
+	switch {
+	case isDone:
+		return nil
+	case sh.process.Ended():
+		return errors.New("the shell has ended")
 	}
-	return nil
+	return fmt.Errorf("%s within %v", failure, sh.limit)
 }
 
 // result is what a step has done so far.

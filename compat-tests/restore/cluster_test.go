@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 func TestMain(m *testing.M) {
@@ -116,25 +117,21 @@ func (c *cluster) client(options ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// await repeats try until it succeeds. The pauses grow, because an attempt may start several processes.
+// await repeats try with a new client until it succeeds. The pauses are long, because an attempt may start several processes.
 func (c *cluster) await(what string, try func(*kadm.Client) error) {
 	c.t.Helper()
-	deadline := time.Now().Add(patience)
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
+	err := poll.Within(patience).Every(100 * time.Millisecond).Try(func() error {
 		client := c.client()
-		err := try(kadm.NewClient(client))
-		client.Close()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			for id, b := range c.running {
-				c.t.Logf("broker %d:\n%s", id, b.Tail(25))
-			}
-			c.t.Fatalf("waited in vain until %s: %v", what, err)
-		}
-		time.Sleep(pause)
+		defer client.Close()
+		return try(kadm.NewClient(client))
+	})
+	if err == nil {
+		return
 	}
+	for id, b := range c.running {
+		c.t.Logf("broker %d:\n%s", id, b.Tail(25))
+	}
+	c.t.Fatalf("waited in vain until %s: %v", what, err)
 }
 
 // command runs gracchus with the settings of a broker. It returns the output and the exit code.

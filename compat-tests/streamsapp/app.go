@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // Partitions is the number of partitions that the input needs. Each of the two subtopologies has so many tasks.
@@ -127,17 +128,4 @@ func (a App) produce(producer *kgo.Client) error {
 }
 
 // await repeats a check until it returns nil. It fails the test with the last error if the time is up.
-func await(t harness.TB, what string, check func() error) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("this was not true within %v: %s: %v", patience, what, err)
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
-}
+var poller = poll.Within(patience).Every(200 * time.Millisecond)

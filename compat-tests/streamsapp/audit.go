@@ -41,7 +41,7 @@ func (a *Audit) AwaitExact() map[string]int {
 	a.t.Helper()
 	a.readToEnd(a.app.Input())
 	due := len(a.book.inputs)
-	await(a.t, "the input of "+a.app.ID+" is counted", func() error {
+	poller.UntilNil(a.t, "the input of "+a.app.ID+" is counted", func() error {
 		a.readToEnd(a.app.Output())
 		return a.book.checkCounted(due)
 	})
@@ -57,7 +57,7 @@ func (a *Audit) AwaitExact() map[string]int {
 func (a *Audit) readToEnd(topic string) {
 	a.t.Helper()
 	var ends kadm.ListedOffsets
-	await(a.t, topic+" has ends", func() error {
+	poller.UntilNil(a.t, topic+" has ends", func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
 		var err error
@@ -67,7 +67,7 @@ func (a *Audit) readToEnd(topic string) {
 		}
 		return ends.Error()
 	})
-	await(a.t, topic+" is read", func() error {
+	poller.UntilNil(a.t, topic+" is read", func() error {
 		fetchErr := a.poll()
 		for index, end := range ends[topic] {
 			next := a.next[partition{topic, index}]

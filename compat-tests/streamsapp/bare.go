@@ -40,7 +40,7 @@ func Settle(t harness.TB, client *kgo.Client, members ...*BareMember) Tasks {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	defer cancel()
 	var group kmsg.StreamsGroupDescribeResponseGroup
-	await(t, members[0].Group+" is stable", func() error {
+	poller.UntilNil(t, members[0].Group+" is stable", func() error {
 		for _, m := range members {
 			if err := m.Heartbeat(ctx, client); err != nil {
 				return fmt.Errorf("a heartbeat of %s: %w", m.ID, err)

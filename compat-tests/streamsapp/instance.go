@@ -105,7 +105,7 @@ func (i *Instance) Status() Status {
 func (i *Instance) AwaitState(state string) Status {
 	i.t.Helper()
 	var status Status
-	await(i.t, fmt.Sprintf("the instance at %s has the state %s", i.Endpoint, state), func() error {
+	poller.UntilNil(i.t, fmt.Sprintf("the instance at %s has the state %s", i.Endpoint, state), func() error {
 		status = i.Status()
 		if status.State != state {
 			return fmt.Errorf("it says %+v", status)

@@ -30,7 +30,7 @@ type Tasks struct {
 func AwaitSettled(t harness.TB, instances ...*Instance) Tasks {
 	t.Helper()
 	var tasks Tasks
-	await(t, "the instances share the tasks, and know who has which", func() error {
+	poller.UntilNil(t, "the instances share the tasks, and know who has which", func() error {
 		var err error
 		tasks, err = askForTasks(t, instances)
 		if err != nil {
@@ -160,7 +160,7 @@ func (tasks Tasks) checkKnownTo(i *Instance) error {
 // The instances must be settled, and the input must rest.
 func ExpectCounts(t harness.TB, want map[string]int, instances ...*Instance) {
 	t.Helper()
-	await(t, "interactive queries find the counts", func() error {
+	poller.UntilNil(t, "interactive queries find the counts", func() error {
 		locations, err := instances[0].Locate()
 		if err != nil {
 			return err
