@@ -2,10 +2,10 @@ package group
 
 import (
 	"fmt"
-	"runtime"
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -14,12 +14,11 @@ func benchLab(tb testing.TB) (*lab, func()) {
 	l := newLab(tb, coordinatortest.New(), func(s *Settings) { s.InitialRebalanceDelay = 0 })
 	l.leads(0, 1)
 	l.leads(1, 1)
-	for {
-		if _, err := l.c.List(); err == nil {
-			return l, func() { l.c.Stop() }
-		}
-		runtime.Gosched() // until they are loaded
-	}
+	poll.UntilNil(tb, "the groups are loaded", func() error {
+		_, err := l.c.List()
+		return err
+	})
+	return l, func() { l.c.Stop() }
 }
 
 // BenchmarkHeartbeat is one of a thousand members of a group.

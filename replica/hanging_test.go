@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -26,15 +27,6 @@ func within(t *testing.T, what string, do func()) {
 	case <-time.After(time.Minute):
 		t.Fatalf("this waits for the disk that hangs: %s", what)
 	}
-}
-
-func until(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	within(t, what, func() {
-		for !holds() {
-			time.Sleep(10 * time.Millisecond)
-		}
-	})
 }
 
 // While a disk hangs, roles of partitions on other disks change as usual. When it lasts, other
@@ -67,7 +59,7 @@ func TestDiskHangs(t *testing.T) {
 	w.faults.Hang(vfstest.HangChanges("/a"))
 	hung := make(chan error, 1)
 	go func() { hung <- produce(p) }()
-	until(t, "the append hangs", func() bool { return w.faults.Hung() > 0 })
+	poll.Until(t, "the append hangs", func() bool { return w.faults.Hung() > 0 })
 	say := func(epoch, leader int32) (errs []error) {
 		t.Helper()
 		within(t, "roles", func() {
@@ -103,7 +95,7 @@ func TestDiskHangs(t *testing.T) {
 		}
 	})
 
-	until(t, "it is given up", log.Disk().Stalled)
+	poll.Until(t, "it is given up", log.Disk().Stalled)
 	errs := say(1, self) // as the controller does after a notification
 	if !errors.Is(errs[0], kerr.KafkaStorageError) || errors.Is(errs[1], kerr.KafkaStorageError) || errors.Is(errs[2], kerr.KafkaStorageError) {
 		t.Errorf("the controller got the errors %v, want KafkaStorageError only for the first partition", errs)
@@ -122,7 +114,7 @@ func TestDiskHangs(t *testing.T) {
 	if err := <-hung; !errors.Is(err, kerr.NotLeaderForPartition) {
 		t.Errorf("the append that hung: error %v, want NotLeaderForPartition", err)
 	}
-	until(t, "the directory is used again", func() bool { return !log.Disk().Stalled() })
+	poll.Until(t, "the directory is used again", func() bool { return !log.Disk().Stalled() })
 	if errs := say(2, 2); errs[0] != nil {
 		t.Errorf("after the disk works again the partition does not follow: %v", errs[0])
 	}
@@ -168,7 +160,7 @@ func TestDeletionHangs(t *testing.T) {
 	}
 	before := looks()
 	w.faults.Resume()
-	until(t, "the controller is asked to look again", func() bool { return looks() > before })
+	poll.Until(t, "the controller is asked to look again", func() bool { return looks() > before })
 	if errs := remove(); errors.Join(errs...) != nil {
 		t.Errorf("deletion after the disk works again: errors %v", errs)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -85,7 +86,7 @@ func TestMetricsDoNotWaitForAppends(t *testing.T) {
 		_, err := p.Append(batch(t, 1000, 1), produce)
 		hung <- err
 	}()
-	until(t, "the append hangs", func() bool { return w.faults.Hung() > 0 })
+	poll.Until(t, "the append hangs", func() bool { return w.faults.Hung() > 0 })
 	within(t, "metrics", func() {
 		w.expectMetrics("kafka_server_replicamanager_produceridcount 1", "kafka_server_replicamanager_leadercount 1")
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/pacing"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -67,7 +68,7 @@ func TestMoveWhileInUse(t *testing.T) {
 	})
 	for range 5 {
 		to := w.move(t0)
-		until(t, "the partition is in "+to, func() bool { return w.dirOf(t0) == to })
+		poll.Until(t, "the partition is in "+to, func() bool { return w.dirOf(t0) == to })
 	}
 	stop.Store(true)
 	producing.Wait()
@@ -170,7 +171,10 @@ func TestMoveEndsEarly(t *testing.T) {
 				t.Fatalf("the partition moves to %v, not to %s", got, to)
 			}
 		}
-		until(t, "something is copied", func() bool { m, ok := w.store.Mover.Moving(t0); return ok && m.EndOffset() > 0 })
+		poll.Until(t, "something is copied", func() bool {
+			m, ok := w.store.Mover.Moving(t0)
+			return ok && m.EndOffset() > 0
+		})
 		if err := w.replicas.MoveToDir(t0, here); err != nil || len(future()) != 0 {
 			t.Fatalf("the move was cancelled with %v, and there are copies in %v", err, future())
 		}
@@ -183,7 +187,7 @@ func TestMoveEndsEarly(t *testing.T) {
 		if got := future(); len(got) != 0 {
 			t.Errorf("after its deletion the partition moves to %v", got)
 		}
-		until(t, "the ends of all moves are logged", func() bool { return strings.Count(logged.String(), "has ended") == 4 })
+		poll.Until(t, "the ends of all moves are logged", func() bool { return strings.Count(logged.String(), "has ended") == 4 })
 		if n := strings.Count(logged.String(), "has cancelled"); n != 3 {
 			t.Errorf("the log names %d cancellations, want 3:\n%s", n, logged.String())
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -77,7 +78,7 @@ func TestFollowerMoves(t *testing.T) {
 	})
 	for range 5 {
 		to := w.move(t0)
-		until(t, "the replica is in "+to, func() bool { return w.dirOf(t0) == to })
+		poll.Until(t, "the replica is in "+to, func() bool { return w.dirOf(t0) == to })
 	}
 	stop.Store(true)
 	copying.Wait()
@@ -107,7 +108,10 @@ func TestLeadershipChangesDuringMove(t *testing.T) {
 	}
 	appendOwn(100)
 	to := w.move(t0)
-	until(t, "something is copied", func() bool { m, ok := w.store.Mover.Moving(t0); return ok && m.EndOffset() > 20 })
+	poll.Until(t, "something is copied", func() bool {
+		m, ok := w.store.Mover.Moving(t0)
+		return ok && m.EndOffset() > 20
+	})
 	appendOwn(50)
 
 	_, r := w.follows(2)
@@ -127,7 +131,7 @@ func TestLeadershipChangesDuringMove(t *testing.T) {
 		t.Fatal("the move has ended too early")
 	}
 	rate.SetLimit(quota.NoReplicationLimit)
-	until(t, "the replica is in "+to, func() bool { return w.dirOf(t0) == to })
+	poll.Until(t, "the replica is in "+to, func() bool { return w.dirOf(t0) == to })
 	appendOwn(20)
 	w.checkLog(p, leader.log)
 	for epoch, end := range map[int32]int64{1: 20, 2: 90, 3: 130} {
@@ -171,13 +175,16 @@ func TestMoveToDirThatBecomesFull(t *testing.T) {
 		return segments == 5
 	}))
 	w.move(t0)
-	until(t, "the move has ended", func() bool { _, moving := w.store.Mover.Moving(t0); return !moving })
+	poll.Until(t, "the move has ended", func() bool {
+		_, moving := w.store.Mover.Moving(t0)
+		return !moving
+	})
 	if at := w.dirOf(t0); at != from {
 		t.Fatalf("the partition is in %s, not in %s", at, from)
 	}
 	mustAppend(t, p, produce, batch(t, 1, 1000))
 	w.faults.Inject(nil)
-	until(t, "the partition is in "+to, func() bool {
+	poll.Until(t, "the partition is in "+to, func() bool {
 		if err := w.replicas.MoveToDir(t0, to); err != nil {
 			t.Fatal(err)
 		}
@@ -197,7 +204,7 @@ func TestTargetIsFullWhenMoveCompletes(t *testing.T) {
 			if err := w.replicas.MoveToDir(t0, from); err != nil {
 				t.Fatal(err)
 			}
-			until(t, "the partition is back in "+from, func() bool { return w.dirOf(t0) == from })
+			poll.Until(t, "the partition is back in "+from, func() bool { return w.dirOf(t0) == from })
 			if r := mustAppend(t, p, produce, batch(t, 1, 1)); r.BaseOffset != 1000 {
 				t.Errorf("the next record got offset %d", r.BaseOffset)
 			}
@@ -217,8 +224,11 @@ func TestTargetIsFullWhenMoveCompletes(t *testing.T) {
 			from, to := w.dirOf(t0), w.otherDir(t0)
 			w.faults.Inject(full(to, func(c vfstest.Call) bool { return c.Op == vfstest.OpRename && strings.HasSuffix(c.Name, "-future") }))
 			w.move(t0)
-			until(t, "the partition is in "+to, func() bool { return w.dirOf(t0) == to })
-			until(t, "the old copy is deleted", func() bool { _, err := w.faults.Stat(from + "/t-0"); return err != nil })
+			poll.Until(t, "the partition is in "+to, func() bool { return w.dirOf(t0) == to })
+			poll.Until(t, "the old copy is deleted", func() bool {
+				_, err := w.faults.Stat(from + "/t-0")
+				return err != nil
+			})
 			if _, err := p.Append(batch(t, 1, 1), produce); !vfs.IsNoSpace(err) || !errors.Is(err, kerr.KafkaStorageError) {
 				t.Errorf("append to a full directory: %v", err)
 			}
@@ -244,7 +254,7 @@ func TestMoveAwayFromFullDir(t *testing.T) {
 		t.Errorf("append to a full directory: %v", err)
 	}
 	to := w.move(t0)
-	until(t, "the partition is in "+to, func() bool { return w.dirOf(t0) == to })
+	poll.Until(t, "the partition is in "+to, func() bool { return w.dirOf(t0) == to })
 	if r := mustAppend(t, p, produce, batch(t, 1, 1)); r.BaseOffset != 1000 {
 		t.Errorf("the next record got offset %d", r.BaseOffset)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -43,17 +44,8 @@ func TestProgress(t *testing.T) {
 	expect(1, true, false, false)
 }
 
-// until waits for a condition for up to some seconds of real time. These tests cannot use a
-// synctest bubble: a goroutine that waits for a mutex, as with a disk that hangs, stops the
-// bubble's clock.
-func until(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("this did not happen within a minute: %s", what)
-		}
-	}
-}
+// The tests of disks that hang use real time. They cannot use a synctest bubble: a goroutine that waits for a mutex
+// stops the bubble's clock.
 
 // A disk that hangs delays only its own writes. After a while other brokers should lead, until
 // it responds again.
@@ -89,7 +81,7 @@ func TestHungDirectoryDelaysOnlyItself(t *testing.T) {
 	faults.Hang(vfstest.HangChanges("/a"))
 	hung := make(chan error, 1)
 	go func() { hung <- appendOne(logs[0]) }()
-	until(t, "one write hangs", func() bool { return faults.Hung() > 0 })
+	poll.Until(t, "one write hangs", func() bool { return faults.Hung() > 0 })
 
 	others := make(chan struct{}) // what does not need /a
 	go func() {
@@ -103,7 +95,7 @@ func TestHungDirectoryDelaysOnlyItself(t *testing.T) {
 		if logs[0].HighWatermark() != 1 || logs[0].Metadata.TopicID().IsZero() {
 			t.Errorf("the log that hangs has high watermark %d and topic id %v, want 1 and its id", logs[0].HighWatermark(), logs[0].Metadata.TopicID())
 		}
-		until(t, "it is known", logs[0].Disk().Hangs)
+		poll.Until(t, "it is known", logs[0].Disk().Hangs)
 		if log, err := s.Create(tp("new", 0), protocol.TopicID{1}, smallTopic(), true); err != nil || log.Dir() != "/b/new-0" {
 			t.Errorf("creation of a new partition: error %v, want it in /b", err)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -72,12 +73,8 @@ func (ns *nodes) copyBacklog(partitions, batches int, records []byte, adding ...
 		ns.t.Fatal(err)
 	}
 	for _, c := range changes {
-		for ns.log(2, c.Partition).EndOffset() < ns.log(1, c.Partition).EndOffset() {
-			if time.Since(begun) > 10*time.Second {
-				ns.t.Fatalf("%v is not copied", c.Partition)
-			}
-			time.Sleep(100 * time.Microsecond)
-		}
+		isCopied := func() bool { return ns.log(2, c.Partition).EndOffset() >= ns.log(1, c.Partition).EndOffset() }
+		poll.Within(10*time.Second-time.Since(begun)).Every(100*time.Microsecond).Until(ns.t, fmt.Sprint(c.Partition, " is copied"), isCopied)
 	}
 	return float64(partitions*batches*len(records)) / 1e6 / time.Since(begun).Seconds()
 }

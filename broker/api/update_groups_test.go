@@ -1,15 +1,14 @@
 package api
 
 import (
-	"runtime"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -22,16 +21,12 @@ func TestUpdateMetadataDeletesOffsets(t *testing.T) {
 		t.Helper()
 		c := &group.Commit{Group: "g", Generation: group.NoGeneration, Offsets: []group.CommitOffset{
 			{Topic: topic, Offset: 5, LeaderEpoch: -1, CommitMS: group.NoTime, ExpireMS: group.NoExpiry}}}
-		for limit := time.Now().Add(testWait); ; runtime.Gosched() { // retry until the partition is loaded
+		poll.Within(testWait).UntilNil(t, "the coordinator has loaded the partition", func() error {
 			done := make(chan struct{})
 			w.groups.CommitOffsets(c, func() { close(done) })
-			if <-done; c.Offsets[0].Err == nil {
-				return
-			}
-			if time.Now().After(limit) {
-				t.Fatal(c.Offsets[0].Err)
-			}
-		}
+			<-done
+			return c.Offsets[0].Err
+		})
 	}
 	expect := func(what, topic string, want int64) {
 		t.Helper()

@@ -18,6 +18,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // site is a whole broker whose HTTP port is configured for all addresses, and a browser.
@@ -121,9 +122,10 @@ func (s *site) setPassword(password string) {
 	if altered, err := s.admin.AlterUserSCRAMs(s.t.Context(), remove, upsert); err != nil || !altered.Ok() {
 		s.t.Fatal(err, altered.Error())
 	}
-	for password != "" && !s.accepts(password) || s.password != "" && s.accepts(s.password) {
-		time.Sleep(5 * time.Millisecond)
-	}
+	poll.Every(5*time.Millisecond).Until(s.t, "the broker knows the change of the password", func() bool {
+		acceptsNew := password == "" || s.accepts(password)
+		return acceptsNew && (s.password == "" || !s.accepts(s.password))
+	})
 	s.password = password
 }
 

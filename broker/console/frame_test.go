@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"fmt"
 	"net/url"
 	"regexp"
 	"slices"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/broker/console"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -78,15 +80,13 @@ func TestClusterNameChangesWhileTheBrokerRuns(t *testing.T) {
 	if _, err := s.admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "gracchus.cluster.name", Value: new("production")}}); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	poll.Every(20*time.Millisecond).UntilNil(t, "the page has the name", func() error {
 		_, page := s.get("/login")
-		if strings.Contains(text(page), "Cluster production") {
-			return
+		if !strings.Contains(text(page), "Cluster production") {
+			return fmt.Errorf("it says %s", text(page))
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the page lacks the name: %s", text(page))
-		}
-	}
+		return nil
+	})
 }
 
 var actionLinks = regexp.MustCompile(`href="/actions/([a-z-]+)`)

@@ -21,6 +21,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/security/tlsconf/tlsconftest"
 )
 
@@ -108,10 +109,10 @@ func (c *cluster) fallBehind() {
 	ctx := c.t.Context()
 	c.createTopic("orders", 3, nil)
 	c.createTopic("secret", 1, nil)
-	synctest.Wait()                                                       // all brokers know the topics
-	for c.admin.FindGroupCoordinators(ctx, "lag-a")["lag-a"].Err != nil { // this creates their topic
-		time.Sleep(time.Second)
-	}
+	synctest.Wait() // all brokers know the topics
+	poll.Every(time.Second).UntilNil(c.t, "the groups have a coordinator", func() error {
+		return c.admin.FindGroupCoordinators(ctx, "lag-a")["lag-a"].Err // this creates their topic
+	})
 	synctest.Wait()
 	orders := map[int32]kadm.Offset{0: {Topic: "orders"}, 1: {Topic: "orders", Partition: 1}, 2: {Topic: "orders", Partition: 2}}
 	coordinators := map[int32]bool{}

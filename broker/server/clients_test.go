@@ -48,7 +48,7 @@ func TestApplicationCountsEachResponse(t *testing.T) {
 		read(t, c)
 		read(t, c)
 		c.Close()
-		h.until("the connection has ended", func() bool { return h.srv.conns.total.Load() == 0 })
+		patiently.Until(t, "the connection has ended", func() bool { return h.srv.conns.total.Load() == 0 })
 		a := h.applications()[0]
 		if a.Connections != 0 || a.BytesIn != int64(in) || a.BytesOut != 5*12 || a.ThrottledMS != 3*pause.Milliseconds() || a.TLS != (network == "tls") {
 			t.Errorf("%+v, want %d bytes in", a, in)

@@ -69,12 +69,12 @@ func TestFastLargeFramesPassSlowOnes(t *testing.T) {
 			for _, c := range slow {
 				write(t, c, head)
 			}
-			h.until("the frames wait in their sockets", func() bool { return len(h.srv.conns.matching(collectsFrame)) == len(slow) })
+			patiently.Until(t, "the frames wait in their sockets", func() bool { return len(h.srv.conns.matching(collectsFrame)) == len(slow) })
 			time.Sleep(2 * fastFill) // this makes them slow
 			for _, c := range slow {
 				write(t, c, middle)
 			}
-			h.until("the slow frames have their memory", func() bool { return frames.slow.inUse() > size })
+			patiently.Until(t, "the slow frames have their memory", func() bool { return frames.slow.inUse() > size })
 
 			frames.fastFillNanos.Store(int64(testWait)) // a busy host must not make the others slow
 			near := h.dial()
@@ -88,7 +88,7 @@ func TestFastLargeFramesPassSlowOnes(t *testing.T) {
 
 			stopped := h.dial()
 			write(t, stopped, request[:len(request)-len(end)])
-			h.until("the frame that stops has its memory", func() bool { return frames.fast.inUse() > 0 })
+			patiently.Until(t, "the frame that stops has its memory", func() bool { return frames.fast.inUse() > 0 })
 			write(t, near, request)
 			expect(t, near, 1, "\x00\x00\x00\x00")
 			expectClosed(t, stopped)
@@ -107,7 +107,7 @@ func collectsFrame(c *conn) bool { return lowWaterOf(c) == maxInSocket }
 func (h *harness) awaitLargeFrames(n int) {
 	h.t.Helper()
 	reads := func(c *conn) bool { return c.frameDeadline.Load() != 0 }
-	h.until(fmt.Sprintf("%d connections read a large frame", n), func() bool { return len(h.srv.conns.matching(reads)) == n })
+	patiently.Until(h.t, fmt.Sprintf("%d connections read a large frame", n), func() bool { return len(h.srv.conns.matching(reads)) == n })
 }
 
 // Frames of all sizes are complete after their wait in the socket, also with further frames behind them.

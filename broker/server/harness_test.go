@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -24,6 +25,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // testWait is the deadline for events that must happen. No test waits for it to pass.
 const testWait = 2 * time.Minute
+
+// patiently waits for a state that no event announces. Tests with real sockets need it.
+var patiently = poll.Within(testWait).Every(time.Millisecond)
 
 // harness is a server with one client listener, and its log.
 type harness struct {
@@ -117,16 +121,6 @@ func (h *harness) send(request []byte) net.Conn {
 	go c.Write(request) // the test expects the response
 	synctest.Wait()
 	return c
-}
-
-// until waits for a state that no event announces. Tests with real sockets need it.
-func (h *harness) until(what string, reached func() bool) {
-	h.t.Helper()
-	for deadline := time.Now().Add(testWait); !reached(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			h.t.Fatalf("waited in vain until %s", what)
-		}
-	}
 }
 
 // frame returns a request with the given key and version, client id "c" and body.

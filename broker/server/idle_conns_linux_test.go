@@ -40,12 +40,15 @@ func (h *harness) passIdleTime() { h.srv.endIdleReaders(time.Now().Add(2 * idleA
 // makeIdle waits until the only connection has no reader.
 func (h *harness) makeIdle() {
 	h.t.Helper()
-	h.until("the connection is idle", func() bool { h.passIdleTime(); return h.idleCount() == 1 })
+	patiently.Until(h.t, "the connection is idle", func() bool {
+		h.passIdleTime()
+		return h.idleCount() == 1
+	})
 }
 
 func (h *harness) expectNoConnections() {
 	h.t.Helper()
-	h.until("no connection is left", func() bool { return len(h.srv.conns.all()) == 0 && h.idleCount() == 0 })
+	patiently.Until(h.t, "no connection is left", func() bool { return len(h.srv.conns.all()) == 0 && h.idleCount() == 0 })
 }
 
 func expectEcho(t *testing.T, c net.Conn, body string) {
@@ -74,8 +77,8 @@ func TestManyIdleConnectionsNeedNoGoroutines(t *testing.T) {
 
 	conns = append(conns, h.dial())
 	expectEcho(t, conns[manyConns], "first")
-	h.until("the new connection is idle at once", func() bool { return h.idleCount() >= 1 })
-	h.until("only the acceptor, the sweep and the poller run", func() bool {
+	patiently.Until(t, "the new connection is idle at once", func() bool { return h.idleCount() >= 1 })
+	patiently.Until(t, "only the acceptor, the sweep and the poller run", func() bool {
 		h.passIdleTime()
 		return h.srv.running.Load() == 3+1 // one more counts until Stop
 	})

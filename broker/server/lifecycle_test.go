@@ -60,7 +60,7 @@ func TestStopResetsNewConnections(t *testing.T) {
 			}
 			defer begun.Close()
 			write(t, begun, first)
-			h.until("the server has accepted the connections", func() bool { return len(h.srv.conns.all()) >= 2 })
+			patiently.Until(t, "the server has accepted the connections", func() bool { return len(h.srv.conns.all()) >= 2 })
 			if err := h.srv.Drain(t.Context()); err != nil {
 				t.Fatal(err)
 			}

@@ -38,7 +38,7 @@ func TestReaderWaitsForWholeFrame(t *testing.T) {
 // lowWaterBecomes waits until the only connection's socket has this low-water mark.
 func lowWaterBecomes(t *testing.T, h *harness, what string, is func(bytes int) bool) {
 	t.Helper()
-	h.until("the low-water mark is "+what, func() bool {
+	patiently.Until(t, "the low-water mark is "+what, func() bool {
 		conns := h.srv.conns.all()
 		return len(conns) == 1 && is(lowWaterOf(conns[0]))
 	})

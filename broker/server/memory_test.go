@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -87,13 +86,9 @@ func TestSlowResponsesAreNotShed(t *testing.T) {
 	slow, stopped, other := h.dial(), h.dial(), h.dial()
 	write(t, slow, frame(protocol.Metadata, 1, 1, ""))
 	budget := h.srv.clients.responses
-	for budget.number() < 1 {
-		runtime.Gosched()
-	}
+	patiently.Until(t, "the first response waits", func() bool { return budget.number() >= 1 })
 	write(t, stopped, frame(protocol.Metadata, 1, 1, ""))
-	for budget.number() < 2 {
-		runtime.Gosched()
-	}
+	patiently.Until(t, "the second response waits", func() bool { return budget.number() >= 2 })
 	write(t, other, frame(protocol.Metadata, 1, 1, "")) // has to wait
 	responded := make(chan struct{})
 	go func() {

@@ -123,9 +123,7 @@ func TestFailedHandshakes(t *testing.T) {
 				}
 				plain.Close()
 			}
-			for end := time.Now().Add(testWait); h.logs.String() == "" && time.Now().Before(end); {
-				time.Sleep(time.Millisecond)
-			}
+			patiently.Until(t, "the server logs a line", func() bool { return h.logs.String() != "" })
 			h.expectOneLine(append(c.logged, "TLS handshake failed")...)
 		})
 	}
@@ -140,7 +138,7 @@ func (h *harness) awaitConnections(accepted int64, maxOpen int) {
 		open, all := h.srv.conns.counts()
 		return all[listener] == accepted && open[listener] <= maxOpen
 	}
-	h.until(fmt.Sprintf("at most %d of %d accepted connections are open", maxOpen, accepted), settled)
+	patiently.Until(h.t, fmt.Sprintf("at most %d of %d accepted connections are open", maxOpen, accepted), settled)
 }
 
 // A client that connects and says nothing, like the health check of a load balancer, is not worth a
@@ -190,7 +188,7 @@ func TestHalfOpenHandshakes(t *testing.T) {
 	good := tls.Client(h.dial(), endpoint.Client("localhost"))
 	write(t, good, frame(protocol.Metadata, 1, 1, "x"))
 	expect(t, good, 1, "x")
-	h.until("one connection works, and no more than the limit wait", func() bool { return len(h.srv.conns.all()) <= most+1 })
+	patiently.Until(t, "one connection works, and no more than the limit wait", func() bool { return len(h.srv.conns.all()) <= most+1 })
 	write(t, good, frame(protocol.Metadata, 1, 2, "y"))
 	expect(t, good, 2, "y")
 }

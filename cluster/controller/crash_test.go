@@ -13,6 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // crashCase is a task that takes the controller several writes.
@@ -173,17 +175,15 @@ var crashCases = []crashCase{
 }
 
 // retry repeats a request until a controller has answered.
-func retry[A any](tc *testCluster, ask func() (A, error)) A {
-	for {
-		answer, err := ask()
-		if err == nil {
-			return answer
-		}
+func retry[A any](tc *testCluster, ask func() (A, error)) (answer A) {
+	poll.Every(100*time.Millisecond).UntilNil(tc.t, "a controller answers", func() (err error) {
+		answer, err = ask()
 		if !errors.Is(err, kerr.NotController) && !errors.Is(err, kerr.StaleBrokerEpoch) {
-			tc.t.Fatal(err)
+			tc.must(err)
 		}
-		time.Sleep(100 * time.Millisecond)
-	}
+		return err
+	})
+	return answer
 }
 
 // reassign repeats a request until the controller has answered.

@@ -49,9 +49,7 @@ func reassignMany(t *testing.T, partitions int, separateWrites bool, latency, li
 	time.Sleep(time.Millisecond) // only later requests are delayed
 	creating := tc.longestWait(func() {
 		tc.must(tc.createTopic("t", assignment, nil))
-		for tc.leaderless(tps) > 0 {
-			time.Sleep(100 * time.Millisecond)
-		}
+		slowWork.Every(100*time.Millisecond).Until(tc.t, "all partitions have leaders", func() bool { return tc.leaderless(tps) == 0 })
 	})
 	moving := tc.longestWait(func() { tc.moveAll(tps, []int32{4, 5}) })
 	if creating == 0 || creating > limit || moving == 0 || moving > limit {

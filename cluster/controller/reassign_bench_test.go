@@ -10,7 +10,12 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
+
+// slowWork waits for work on very many partitions.
+var slowWork = poll.Within(time.Hour)
 
 // BenchmarkReassign moves 10,000 partitions to other brokers and back, with one request each. It
 // reports how long another request had to wait at most. See BenchmarkControlledShutdown for
@@ -35,9 +40,7 @@ func BenchmarkReassign(b *testing.B) {
 				}
 				tc.must(tc.createTopic(name, assignment, nil))
 			}
-			for tc.leaderless(tps) > 0 {
-				time.Sleep(10 * time.Millisecond)
-			}
+			slowWork.Until(tc.t, "all partitions have leaders", func() bool { return tc.leaderless(tps) == 0 })
 			for b.Loop() {
 				longest := tc.longestWait(func() {
 					tc.moveAll(tps, []int32{4, 5})
@@ -99,18 +102,16 @@ func (tc *testCluster) moveAll(tps []protocol.TopicPartition, to []int32) {
 	}
 	accepted := time.Since(begin)
 	for chunk := range slices.Chunk(tps, 1000) {
-		for chunk = tc.joinISR(chunk, to); len(chunk) > 0; chunk = tc.joinISR(chunk, to) {
-			time.Sleep(10 * time.Millisecond) // the leader epochs may still increase
-		}
+		slowWork.Until(tc.t, "the new replicas are in sync", func() bool {
+			chunk = tc.joinISR(chunk, to) // the leader epochs may still increase
+			return len(chunk) == 0
+		})
 	}
-	for {
+	slowWork.Until(tc.t, "the reassignments have ended", func() bool {
 		running, err := tc.controller.Reassignments(tc.ctx, nil)
 		tc.must(err)
-		if len(running) == 0 {
-			break
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		return len(running) == 0
+	})
 	tc.t.Logf("accepted after %v, moved after %v", accepted, time.Since(begin))
 }
 

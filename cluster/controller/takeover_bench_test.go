@@ -3,7 +3,6 @@ package controller
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -28,9 +27,7 @@ func BenchmarkTakeOver(b *testing.B) {
 			}
 			tc.must(tc.createTopic(fmt.Sprint("t", i), assignment, nil))
 		}
-		for tc.leaderless(tps) > 0 {
-			time.Sleep(10 * time.Millisecond)
-		}
+		slowWork.Until(tc.t, "all partitions have leaders", func() bool { return tc.leaderless(tps) == 0 })
 		tc.must(tc.controller.Stop(tc.ctx))
 		tc.must(tc.self.Stop(tc.ctx))
 		tc.brokerDown(4)

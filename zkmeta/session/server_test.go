@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkmetatest"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
@@ -251,10 +252,7 @@ func TestForcedDisconnects(t *testing.T) {
 	}()
 	for i := range cuts {
 		relay.Cut()
-		// Wait until the client has noticed the cut and works again.
-		for lost.Load() < int32(i+1) && ctx.Err() == nil {
-			time.Sleep(time.Millisecond)
-		}
+		poll.Every(time.Millisecond).Until(t, "the client notices the cut", func() bool { return lost.Load() > int32(i) })
 		r, err := c.Do1(ctx, id, session.Exists("/0", nil))
 		must(t, r, err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 const mib = 1 << 20
@@ -179,11 +180,10 @@ func TestAfterCollectionWhileProcessorsChange(t *testing.T) {
 		runtime.GC()
 	}
 	before := calls.Load()
-	for deadline := time.Now().Add(time.Minute); calls.Load() < before+2; runtime.GC() {
-		if time.Now().After(deadline) {
-			t.Fatalf("the calls have ended after %d collections", calls.Load())
-		}
-	}
+	poll.Until(t, "two more calls follow the collections", func() bool {
+		runtime.GC()
+		return calls.Load() >= before+2
+	})
 }
 
 // Stacks that a collection has shrunk can grow again without causing the next one.

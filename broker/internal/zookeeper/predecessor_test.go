@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -105,13 +107,11 @@ func TestSessionSavedOnDiskThatHangs(t *testing.T) {
 		}
 	}
 	faults.Resume()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+	poll.UntilNil(t, "the latest session is saved", func() error {
 		data, err := store.Directories.LoadState(SessionFile)
-		if err == nil && strings.Contains(string(data), `"id":"2"`) {
-			return
+		if err == nil && !strings.Contains(string(data), `"id":"2"`) {
+			return fmt.Errorf("the saved session is %s", data)
 		}
-		if time.Now().After(end) {
-			t.Fatalf("the saved session is %s, error %v", data, err)
-		}
-	}
+		return err
+	})
 }

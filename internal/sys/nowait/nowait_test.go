@@ -16,6 +16,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	testpoll "github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // sockets returns two connected sockets that do not block.
@@ -90,14 +92,12 @@ func evict(t *testing.T, f *os.File) {
 		t.Skip("the file system is in memory")
 	}
 	// The kernel keeps pages that are being read from the disk.
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
+	evicted := testpoll.Within(10 * time.Second).Every(time.Millisecond).Reaches(func() bool {
 		tryEvict(t, f)
-		if !slices.Contains(inMemory(t, f), true) {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Skip("the file system keeps the file in memory")
-		}
+		return !slices.Contains(inMemory(t, f), true)
+	})
+	if !evicted {
+		t.Skip("the file system keeps the file in memory")
 	}
 }
 
