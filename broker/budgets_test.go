@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"fmt"
@@ -14,17 +14,18 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 )
 
 // startOn starts a broker with tiered storage and a console. The broker believes that it runs on the host m.
-func startOn(t *testing.T, h *host, m sizing.Host, properties map[string]string) *Broker {
-	if err := h.disk.MkdirAll("/remote", 0o755); err != nil {
+func startOn(t *testing.T, h *simulator.Host, m sizing.Host, properties map[string]string) *simulator.Broker {
+	if err := h.Disk.MkdirAll("/remote", 0o755); err != nil {
 		t.Fatal(err)
 	}
 	properties["gracchus.remote.url"] = "file:///remote"
 	properties["metrics.listener"] = "127.0.0.1:9644"
-	b := h.build(t, properties)
-	b.parts.sizes = m
+	b := h.Build(t, properties)
+	*b.Parts().Sizes = m
 	if err := b.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -38,9 +39,9 @@ func TestPartsGetTheBudgetsOfTheMachine(t *testing.T) {
 	ofProcess := []string{"decompressions", "decompressed_batches", "log_files", "client_fetch_files", "broker_fetch_files", "overflow_connections"}
 	for _, m := range []sizing.Host{sizing.Of(768<<20, 2), sizing.Of(192<<30, 64)} {
 		synctest.Test(t, func(t *testing.T) {
-			b := startOn(t, newHost(), m, map[string]string{})
-			defer stop(t, b)
-			values := scrape(t, b).values
+			b := startOn(t, simulator.NewHost(), m, map[string]string{})
+			defer simulator.Stop(t, b)
+			values := simulator.Scrape(t, b).Values
 			for _, budget := range sizing.Budgets {
 				if budget.Name == "" || slices.Contains(ofProcess, budget.Name) {
 					continue
@@ -66,9 +67,9 @@ func TestSettingsWinOverTheMachine(t *testing.T) {
 			}
 			properties[budget.Setting], want[budget.Name] = fmt.Sprint(value), value
 		}
-		b := startOn(t, newHost(), sizing.Of(192<<30, 64), properties)
-		defer stop(t, b)
-		values := scrape(t, b).values
+		b := startOn(t, simulator.NewHost(), sizing.Of(192<<30, 64), properties)
+		defer simulator.Stop(t, b)
+		values := simulator.Scrape(t, b).Values
 		for name, limit := range want {
 			if got := int64(values[limitOf(name)]); got != limit {
 				t.Errorf("the limit of %s is %d, but its setting is %d", name, got, limit)
@@ -79,12 +80,12 @@ func TestSettingsWinOverTheMachine(t *testing.T) {
 
 func TestDoctorNamesAFullBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, map[string]string{"gracchus.group.memory.bytes": "10000", "offsets.topic.num.partitions": "1"})
-		defer stop(t, b)
-		c := h.client(t)
+		h := simulator.NewHost()
+		b := h.Start(t, map[string]string{"gracchus.group.memory.bytes": "10000", "offsets.topic.num.partitions": "1"})
+		defer simulator.Stop(t, b)
+		c := h.Client(t)
 		defer c.Close()
-		createTopic(t, c, "t", 1, nil)
+		simulator.CreateTopic(t, c, "t", 1, nil)
 		problems := func() []diagnose.Problem {
 			findings := admin.BrokerFindings(t.Context(), c, []int32{1})
 			return slices.DeleteFunc(findings.Problems(), func(p diagnose.Problem) bool { return p.Check != diagnose.CheckFullBudget })
@@ -95,7 +96,7 @@ func TestDoctorNamesAFullBudget(t *testing.T) {
 
 		var offsets kadm.Offsets
 		offsets.AddOffset("t", 0, 0, -1)
-		for i := 0; scrape(t, b).values[`gracchus_budget_full_total{budget="groups"}`] == 0; i++ {
+		for i := 0; simulator.Scrape(t, b).Values[`gracchus_budget_full_total{budget="groups"}`] == 0; i++ {
 			if i == 100 {
 				t.Fatal("the memory of groups does not become full")
 			}
@@ -118,10 +119,10 @@ func TestDoctorNamesAFullBudget(t *testing.T) {
 func TestDescribeConfigsShowsTheValuesInForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := sizing.Of(192<<30, 64)
-		h := newHost()
+		h := simulator.NewHost()
 		b := startOn(t, h, m, map[string]string{})
-		defer stop(t, b)
-		c := h.client(t)
+		defer simulator.Stop(t, b)
+		c := h.Client(t)
 		defer c.Close()
 		want := func(name string, value any) {
 			t.Helper()
@@ -137,7 +138,7 @@ func TestDescribeConfigsShowsTheValuesInForce(t *testing.T) {
 		}
 		for _, name := range []string{"num.replica.fetchers", "log.cleaner.threads"} {
 			want(name, 1)
-			if refusal := alterBroker(t, c, "1", name, "2", kmsg.IncrementalAlterConfigOpSet); refusal != "" {
+			if refusal := simulator.AlterBrokerConfig(t, c, "1", name, "2", kmsg.IncrementalAlterConfigOpSet); refusal != "" {
 				t.Fatal(refusal)
 			}
 			synctest.Wait()
@@ -148,15 +149,15 @@ func TestDescribeConfigsShowsTheValuesInForce(t *testing.T) {
 
 func TestDoctorNamesABrokerThatIsTooSmallToControl(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
-		defer stop(t, b)
-		c := h.client(t)
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
+		defer simulator.Stop(t, b)
+		c := h.Client(t)
 		defer c.Close()
-		createTopic(t, c, "t", 3, nil)
+		simulator.CreateTopic(t, c, "t", 3, nil)
 		synctest.Wait()
-		b.parts.sizes = sizing.Of(2400, 2) // for two partitions; no broker would start with it
-		if reason := b.parts.yieldsElection(); reason == "" || scrape(t, b).values[`gracchus_budget_full_total{budget="controller_partitions"}`] != 1 {
+		*b.Parts().Sizes = sizing.Of(2400, 2) // for two partitions; no broker would start with it
+		if reason := b.Parts().YieldsElection(); reason == "" || simulator.Scrape(t, b).Values[`gracchus_budget_full_total{budget="controller_partitions"}`] != 1 {
 			t.Errorf("the broker yields because %q, and the metric does not count that", reason)
 		}
 		findings := admin.BrokerFindings(t.Context(), c, []int32{1})

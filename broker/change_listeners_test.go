@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"context"
@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -25,35 +27,26 @@ import (
 // runningBroker is a broker with real sockets, and a client that is connected to its first listener.
 type runningBroker struct {
 	*testing.T
-	*Broker
+	*simulator.Broker
 	client *kgo.Client
 	first  string // that listener, with its port
-	log    *logged
+	log    *simulator.Log
 }
 
 func startWithSockets(t *testing.T, properties map[string]string) *runningBroker {
 	t.Helper()
-	all := map[string]string{
+	usual := map[string]string{
 		"broker.id": "1", "listeners": "PLAINTEXT://127.0.0.1:0", "log.dirs": filepath.Join(t.TempDir(), "data"), "zookeeper.connect": "embedded",
 		"gracchus.log.reserve.bytes": "0", "metrics.listener": "off",
 	}
-	for name, value := range properties {
-		all[name] = value
-	}
-	settings, _, err := config.Parse(all)
-	if err != nil {
-		t.Fatal(err)
-	}
-	log := &logged{}
-	b, err := New(settings, HostEnv(slog.New(slog.NewTextHandler(log, nil))))
-	if err != nil {
-		t.Fatal(err)
-	}
+	log := &simulator.Log{}
+	b := simulator.NewBroker(t, broker.HostEnv(slog.New(slog.NewTextHandler(log, nil))), usual, properties)
 	if err := b.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { stop(t, b) })
+	t.Cleanup(func() { simulator.Stop(t, b) })
 	r := &runningBroker{T: t, Broker: b, first: b.Info().Endpoints[0].String(), log: log}
+	var err error
 	r.client, err = kgo.NewClient(kgo.SeedBrokers(r.address("PLAINTEXT")), kgo.DisableClientMetrics())
 	if err != nil {
 		t.Fatal(err)
@@ -147,8 +140,8 @@ func TestListenersChangeWhileTheBrokerRuns(t *testing.T) {
 	extra := r.address("EXTRA")
 	r.serves("EXTRA")
 	r.serves("PLAINTEXT")
-	registered, _, err := r.parts.zk.Brokers.List(r.Context(), nil)
-	if err != nil || len(registered) != 1 || len(registered[0].Endpoints) != 2 || registered[0].Epoch != r.parts.registration.Epoch() {
+	registered, _, err := r.Parts().ZK.Brokers.List(r.Context(), nil)
+	if err != nil || len(registered) != 1 || len(registered[0].Endpoints) != 2 || registered[0].Epoch != r.Parts().Registration.Epoch() {
 		t.Errorf("registered is %+v, %v", registered, err)
 	}
 
@@ -172,7 +165,7 @@ func TestListenersChangeWhileTheBrokerRuns(t *testing.T) {
 	r.alter("", "advertised.listeners="+r.first+",USERS://127.0.0.1:0", "listeners="+r.first+",USERS://127.0.0.1:0", "listener.name.users.sasl.enabled.mechanisms=SCRAM-SHA-256",
 		"listener.name.users.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;")
 	r.closed(extra)
-	if r.address("EXTRA") != "" || r.parts.authentication.Mechanisms("USERS") == nil {
+	if r.address("EXTRA") != "" || r.Parts().Authentication.Mechanisms("USERS") == nil {
 		t.Errorf("endpoints %v", r.Info().Endpoints)
 	}
 	c, err := kgo.NewClient(kgo.SeedBrokers(r.address("USERS")), kgo.DisableClientMetrics(), kgo.RequestRetries(0))
@@ -191,16 +184,16 @@ func TestFailedRegistrationOfListenersIsRetried(t *testing.T) {
 	r := startWithSockets(t, map[string]string{"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,EXTRA:PLAINTEXT"})
 	permit := func(perms int32) {
 		t.Helper()
-		if _, err := r.parts.zk.Session().Do1(t.Context(), 0, session.SetACL(zkmeta.BrokerIDPath(1), zkproto.WorldACL(perms))); err != nil {
+		if _, err := r.Parts().ZK.Session().Do1(t.Context(), 0, session.SetACL(zkmeta.BrokerIDPath(1), zkproto.WorldACL(perms))); err != nil {
 			t.Fatal(err)
 		}
 	}
 	permit(zkproto.PermAll &^ zkproto.PermWrite)
 	r.alter("", "listeners="+r.first+",EXTRA://127.0.0.1:0")
-	r.await("the refusal", func() bool { return r.log.says("update the registration of broker 1") })
+	r.await("the refusal", func() bool { return r.log.Contains("update the registration of broker 1") })
 	permit(zkproto.PermAll)
 	r.await("the registration of both endpoints", func() bool {
-		registered, _, err := r.parts.zk.Brokers.List(t.Context(), nil)
+		registered, _, err := r.Parts().ZK.Brokers.List(t.Context(), nil)
 		return err == nil && len(registered) == 1 && len(registered[0].Endpoints) == 2
 	})
 }
@@ -220,13 +213,13 @@ func TestFailedChangeReopensReplacedListener(t *testing.T) {
 
 	// A direct write to ZooKeeper skips the broker's check, which would find the blocked port.
 	listeners := r.first + ",NEW://" + r.address("OLD") + ",BLOCKED://" + other.Addr().String()
-	if err := r.parts.zk.Configs.Set(t.Context(), zkmeta.BrokerConfig(1), map[string]string{"listeners": listeners}); err != nil {
+	if err := r.Parts().ZK.Configs.Set(t.Context(), zkmeta.BrokerConfig(1), map[string]string{"listeners": listeners}); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.parts.zk.Configs.Notify(t.Context(), zkmeta.BrokerConfig(1)); err != nil {
+	if err := r.Parts().ZK.Configs.Notify(t.Context(), zkmeta.BrokerConfig(1)); err != nil {
 		t.Fatal(err)
 	}
-	r.await("the failed change", func() bool { return r.log.says("the old ones stay") })
+	r.await("the failed change", func() bool { return r.log.Contains("the old ones stay") })
 	r.serves("OLD")
 }
 

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/security/scram"
 )
@@ -16,22 +17,22 @@ import (
 // A change has its effect when the client gets the response, even if the broker is slow to apply changes.
 func TestChangesApplyBeforeTheResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
-		defer stop(t, b)
-		c := h.client(t)
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
+		defer simulator.Stop(t, b)
+		c := h.Client(t)
 		defer c.Close()
-		createTopic(t, c, "t", 1, nil)
-		b.parts.configs.OnBrokerChange(func() { time.Sleep(100 * time.Millisecond) })
-		busy := func() { b.parts.configs.Watcher().ReloadAll() }
+		simulator.CreateTopic(t, c, "t", 1, nil)
+		b.Parts().Configs.OnBrokerChange(func() { time.Sleep(100 * time.Millisecond) })
+		busy := func() { b.Parts().Configs.Watcher().ReloadAll() }
 
 		for _, id := range []string{"", "1"} {
 			for _, threads := range []string{"2", "3"} {
 				busy()
-				if got := alterBroker(t, c, id, "log.cleaner.threads", threads, kmsg.IncrementalAlterConfigOpSet); got != "" {
+				if got := simulator.AlterBrokerConfig(t, c, id, "log.cleaner.threads", threads, kmsg.IncrementalAlterConfigOpSet); got != "" {
 					t.Error(got)
 				}
-				if got := fmt.Sprint(b.parts.settings.Broker().Cleaner.Threads); got != threads {
+				if got := fmt.Sprint(b.Parts().Settings.Broker().Cleaner.Threads); got != threads {
 					t.Errorf("broker %q has %s threads, want %s", id, got, threads)
 				}
 			}
@@ -46,7 +47,7 @@ func TestChangesApplyBeforeTheResponse(t *testing.T) {
 		if resp, err := alterTopic.RequestWith(t.Context(), c); err != nil || resp.Resources[0].ErrorCode != 0 {
 			t.Fatalf("%v, %+v", err, resp)
 		}
-		for _, log := range b.parts.store.Logs() {
+		for _, log := range b.Parts().Store.Logs() {
 			if got := log.Config().MaxMessageBytes; got != 123 {
 				t.Errorf("the topic accepts messages of %d bytes, want 123", got)
 			}
@@ -54,7 +55,7 @@ func TestChangesApplyBeforeTheResponse(t *testing.T) {
 
 		busy()
 		setQuotas(t, c, "user=alice", map[string]float64{"producer_byte_rate": 5})
-		if !b.parts.configs.Quotas().Clients.Limited(quota.Produce) {
+		if !b.Parts().Configs.Quotas().Clients.Limited(quota.Produce) {
 			t.Error("the quota does not apply")
 		}
 
@@ -66,7 +67,7 @@ func TestChangesApplyBeforeTheResponse(t *testing.T) {
 		if resp, err := alterUser.RequestWith(t.Context(), c); err != nil || resp.Results[0].ErrorCode != 0 {
 			t.Fatalf("%v, %+v", err, resp)
 		}
-		login := scram.NewServer(scram.ServerConfig{Mechanism: scram.SHA256, Users: b.parts.configs.Users()})
+		login := scram.NewServer(scram.ServerConfig{Mechanism: scram.SHA256, Users: b.Parts().Configs.Users()})
 		if challenge, _, err := login.Step([]byte("n,,n=alice,r=nonce")); err != nil || !strings.Contains(string(challenge), ",s=c2FsdA==,") {
 			t.Errorf("the user is asked for another password: %s, %v", challenge, err)
 		}

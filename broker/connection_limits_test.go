@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"errors"
@@ -12,25 +12,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
-	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // startWithLimit starts a broker on a real socket.
-func startWithLimit(t *testing.T, name, value string) *Broker {
+func startWithLimit(t *testing.T, name, value string) *simulator.Broker {
 	t.Helper()
-	settings, _, err := config.Parse(map[string]string{
+	b := simulator.NewBroker(t, broker.HostEnv(slog.New(slog.DiscardHandler)), map[string]string{
 		"broker.id": "1", "listeners": "PLAINTEXT://127.0.0.1:0", "log.dirs": filepath.Join(t.TempDir(), "data"), "zookeeper.connect": "embedded",
 		"gracchus.log.reserve.bytes": "0", name: value,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := New(settings, HostEnv(slog.New(slog.DiscardHandler)))
-	if err != nil {
-		t.Fatal(err)
-	}
 	if err := b.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -40,9 +34,9 @@ func startWithLimit(t *testing.T, name, value string) *Broker {
 // The limit of a host name applies to real sockets. A new limit in ZooKeeper replaces it.
 func TestLimitOfAHostName(t *testing.T) {
 	b := startWithLimit(t, "max.connections.per.ip.overrides", "localhost:0")
-	defer stop(t, b)
+	defer simulator.Stop(t, b)
 	isServed := func() bool {
-		open, _ := b.parts.listeners.Current()
+		open, _ := b.Parts().Listeners.Current()
 		c, err := net.Dial("tcp", open[0].Addr().String())
 		if err != nil {
 			t.Fatal(err)
@@ -59,11 +53,11 @@ func TestLimitOfAHostName(t *testing.T) {
 	if isServed() {
 		t.Error("a connection from localhost was accepted above its limit")
 	}
-	configs := dynconfig.BrokerConfigs{ZooKeeper: b.parts.zk.Configs, Settings: b.parts.settings, BrokerID: 1}
+	configs := dynconfig.BrokerConfigs{ZooKeeper: b.Parts().ZK.Configs, Settings: b.Parts().Settings, BrokerID: 1}
 	if err := configs.Alter(t.Context(), false, []dynconfig.Op{{Name: "max.connections.per.ip.overrides", Value: new("localhost:1")}}, false); err != nil {
 		t.Fatal(err)
 	}
-	b.parts.configs.Watcher().CatchUp(t.Context())
+	b.Parts().Configs.Watcher().CatchUp(t.Context())
 	if !isServed() {
 		t.Error("a connection from localhost was refused below its limit")
 	}
@@ -72,8 +66,8 @@ func TestLimitOfAHostName(t *testing.T) {
 // On the default listener, another broker is served while clients have all of max.connections.
 func TestBrokerPassesMaxConnections(t *testing.T) {
 	b := startWithLimit(t, "max.connections", "1")
-	defer stop(t, b)
-	open, _ := b.parts.listeners.Current()
+	defer simulator.Stop(t, b)
+	open, _ := b.Parts().Listeners.Current()
 	ask := func(clientID string) net.Conn {
 		c, err := net.Dial("tcp", open[0].Addr().String())
 		if err != nil {

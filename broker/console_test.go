@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"errors"
@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gracchus-mq/gracchus/broker/console"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/security/tlsconf/tlsconftest"
 )
 
@@ -17,10 +18,10 @@ import (
 func TestConsoleConnectsAsItsUser(t *testing.T) {
 	keys := tlsconftest.NewCA(t, "authority").Issue(t, "broker", nil)
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, map[string]string{
-			"listeners":                                                       "PLAINTEXT://" + clientAddress + ",CLIENTS://127.0.0.1:9093",
-			"advertised.listeners":                                            "PLAINTEXT://" + clientAddress + ",CLIENTS://outside.example:443",
+		h := simulator.NewHost()
+		b := h.Start(t, map[string]string{
+			"listeners":                                                       "PLAINTEXT://" + simulator.HostAddress + ",CLIENTS://127.0.0.1:9093",
+			"advertised.listeners":                                            "PLAINTEXT://" + simulator.HostAddress + ",CLIENTS://outside.example:443",
 			"listener.security.protocol.map":                                  "PLAINTEXT:PLAINTEXT,CLIENTS:SASL_SSL",
 			"inter.broker.listener.name":                                      "PLAINTEXT",
 			"listener.name.clients.sasl.enabled.mechanisms":                   "SCRAM-SHA-512,PLAIN",
@@ -33,17 +34,17 @@ func TestConsoleConnectsAsItsUser(t *testing.T) {
 			"authorizer.class.name":                                           "kafka.security.authorizer.AclAuthorizer",
 			"super.users":                                                     "User:ANONYMOUS",
 		})
-		defer stop(t, b)
-		c := h.client(t)
+		defer simulator.Stop(t, b)
+		c := h.Client(t)
 		defer c.Close()
-		createTopic(t, c, "hers", 1, nil)
-		createTopic(t, c, "secret", 1, nil)
+		simulator.CreateTopic(t, c, "hers", 1, nil)
+		simulator.CreateTopic(t, c, "secret", 1, nil)
 		rights := kadm.NewACLs().Topics("hers").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe).Allow("User:alice")
 		if _, err := kadm.NewClient(c).CreateACLs(t.Context(), rights); err != nil {
 			t.Fatal(err)
 		}
 
-		cfg := b.parts.consoleConfig()
+		cfg := b.Parts().ConsoleConfig()
 		if !cfg.Open || !cfg.Logins {
 			t.Errorf("the console is open: %v, with logins: %v", cfg.Open, cfg.Logins)
 		}
@@ -79,9 +80,9 @@ func TestConsoleDoesNotPresentTheBrokersCertificate(t *testing.T) {
 	ca := tlsconftest.NewCA(t, "authority")
 	keys := ca.Issue(t, "broker", nil)
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, map[string]string{
-			"listeners":                      "PLAINTEXT://" + clientAddress + ",SSL://127.0.0.1:9093",
+		h := simulator.NewHost()
+		b := h.Start(t, map[string]string{
+			"listeners":                      "PLAINTEXT://" + simulator.HostAddress + ",SSL://127.0.0.1:9093",
 			"ssl.client.auth":                "requested",
 			"ssl.keystore.type":              "PEM",
 			"ssl.keystore.key":               string(keys.Key),
@@ -91,12 +92,12 @@ func TestConsoleDoesNotPresentTheBrokersCertificate(t *testing.T) {
 			"authorizer.class.name":          "kafka.security.authorizer.AclAuthorizer",
 			"super.users":                    "User:ANONYMOUS",
 		})
-		defer stop(t, b)
-		c := h.client(t)
+		defer simulator.Stop(t, b)
+		c := h.Client(t)
 		defer c.Close()
-		createTopic(t, c, "orders", 1, nil)
+		simulator.CreateTopic(t, c, "orders", 1, nil)
 
-		cfg := b.parts.consoleConfig()
+		cfg := b.Parts().ConsoleConfig()
 		if address := cfg.Address(); address != "127.0.0.1:9093" {
 			t.Fatalf("the console connects to %s, and not to the listener with TLS", address)
 		}

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"strings"
@@ -7,16 +7,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 )
 
 // The topics of the settings exist as soon as the broker is ready. A later start does not change them.
 func TestTopicsOfTheSettingsInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
+		h := simulator.NewHost()
 		for _, list := range []string{"orders:3,payments", "orders:5,more:2:1"} {
-			b := h.start(t, map[string]string{"gracchus.create.topics": list, "num.partitions": "4"})
-			c := h.client(t)
+			b := h.Start(t, map[string]string{"gracchus.create.topics": list, "num.partitions": "4"})
+			c := h.Client(t)
 			found, err := kadm.NewClient(c).ListTopics(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -28,24 +28,17 @@ func TestTopicsOfTheSettingsInBubble(t *testing.T) {
 				t.Errorf("more has %d partitions, want 2", len(found["more"].Partitions))
 			}
 			c.Close()
-			stop(t, b)
+			simulator.Stop(t, b)
 		}
 	})
 }
 
 func TestTopicsOfTheSettingsThatNeedMoreBrokersInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		settings, _, err := config.Parse(map[string]string{
-			"broker.id": "1", "listeners": "PLAINTEXT://" + clientAddress, "log.dirs": "/a", "zookeeper.connect": "embedded", "gracchus.create.topics": "orders:3:2",
+		h := simulator.NewHost()
+		b := simulator.NewBroker(t, h.Env(), map[string]string{
+			"broker.id": "1", "listeners": "PLAINTEXT://" + simulator.HostAddress, "log.dirs": "/a", "zookeeper.connect": "embedded", "gracchus.create.topics": "orders:3:2",
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, err := New(settings, h.env())
-		if err != nil {
-			t.Fatal(err)
-		}
 		if err := b.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "topic orders cannot have 2 replicas") {
 			t.Errorf("a single broker with a topic of two replicas: %v", err)
 		}

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 )
 
 // reported is a record for Cruise Control, as its own code reads it.
@@ -59,12 +61,12 @@ func readReported(t *testing.T, r *kgo.Record) (m reported) {
 // Each broker of a cluster reports all that Cruise Control needs, once in an interval.
 func TestCruiseControlInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &elsewhere{t: t, host: newHost()}
-		z.up()
-		defer z.down()
-		var hosts []*host
+		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
+		z.Start()
+		defer z.Stop()
+		var hosts []*simulator.Host
 		for id := 1; id <= 2; id++ {
-			properties := member(id)
+			properties := simulator.MemberProperties(id)
 			maps.Copy(properties, map[string]string{
 				"metric.reporters": "com.linkedin.kafka.cruisecontrol.metricsreporter.CruiseControlMetricsReporter",
 				"cruise.control.metrics.reporter.metrics.reporting.interval.ms": "20000",
@@ -73,17 +75,17 @@ func TestCruiseControlInBubble(t *testing.T) {
 				"cruise.control.metrics.topic.replication.factor":               "1",
 				"cruise.control.metrics.topic.retention.ms":                     "3600000",
 			})
-			h := z.host.neighbour()
-			b := h.start(t, properties)
-			defer stop(t, b)
+			h := z.Host.Neighbour()
+			b := h.Start(t, properties)
+			defer simulator.Stop(t, b)
 			hosts = append(hosts, h)
 		}
 		synctest.Wait() // the controller has heard of the second broker
-		c := hosts[0].client(t, kgo.SeedBrokers(memberAddress(1)), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		c := hosts[0].Client(t, kgo.SeedBrokers(simulator.MemberAddress(1)), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer c.Close()
-		createTopicOn(t, c, 2, "a.b", 4, nil)
+		simulator.CreateTopicWithReplicas(t, c, 2, "a.b", 4, nil)
 		begun := time.Now()
-		produce(t, c, "a.b", 4, "one", "two", "three")
+		simulator.Produce(t, c, "a.b", 4, "one", "two", "three")
 		time.Sleep(time.Minute)
 
 		const topic = "__CruiseControlMetrics"
@@ -97,7 +99,7 @@ func TestCruiseControlInBubble(t *testing.T) {
 				t.Errorf("the topic keeps records for %s ms", one.MaybeValue())
 			}
 		}
-		reader := hosts[0].client(t, kgo.SeedBrokers(memberAddress(1)), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		reader := hosts[0].Client(t, kgo.SeedBrokers(simulator.MemberAddress(1)), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		defer reader.Close()
 		ends, err := admin.ListEndOffsets(t.Context(), topic)
 		if err != nil || len(ends[topic]) != 3 {

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"math"
@@ -10,31 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
-
-// alterBroker changes one dynamic property of a broker, or of all brokers if id is "". It returns the
-// error message.
-func alterBroker(t *testing.T, c *kgo.Client, id, name, value string, op kmsg.IncrementalAlterConfigOp) string {
-	t.Helper()
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	r := kmsg.NewIncrementalAlterConfigsRequestResource()
-	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeBroker, id
-	r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: op, Value: &value})
-	req.Resources = append(req.Resources, r)
-	response, err := c.SeedBrokers()[0].Request(t.Context(), req) // the client would look for the broker with the id
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp := response.(*kmsg.IncrementalAlterConfigsResponse)
-	if m := resp.Resources[0].ErrorMessage; m != nil {
-		return *m
-	}
-	if resp.Resources[0].ErrorCode != 0 {
-		t.Errorf("%s: error code %d without a message", name, resp.Resources[0].ErrorCode)
-	}
-	return ""
-}
 
 // describeBroker returns a property as DescribeConfigs shows it: its value and the sources of its
 // synonyms.
@@ -65,10 +43,10 @@ func describeBroker(t *testing.T, c *kgo.Client, id, name string) string {
 
 func TestDynamicBrokerConfigs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
+		h := simulator.NewHost()
 		properties := map[string]string{"log.retention.ms": "1000000", "password.encoder.secret": "first secret"}
-		b := h.start(t, properties)
-		c := h.client(t)
+		b := h.Start(t, properties)
+		c := h.Client(t)
 		const set = kmsg.IncrementalAlterConfigOpSet
 		const invalid = "Invalid value org.apache.kafka.common.config.ConfigException: "
 		for _, change := range []struct{ id, name, value, message string }{
@@ -89,14 +67,14 @@ func TestDynamicBrokerConfigs(t *testing.T) {
 			{"2", "log.retention.ms", "1", "Unexpected broker id, expected 1, but received 2"},
 			{"x", "log.retention.ms", "1", "Node id must be an integer, but it is: x"},
 		} {
-			if got := alterBroker(t, c, change.id, change.name, change.value, set); got != change.message {
+			if got := simulator.AlterBrokerConfig(t, c, change.id, change.name, change.value, set); got != change.message {
 				t.Errorf("%q: %s=%s:\n got %q\nwant %q", change.id, change.name, change.value, got, change.message)
 			}
 		}
-		if got := b.parts.settings.Broker().Log.RetentionMS; got != 3000000 {
+		if got := b.Parts().Settings.Broker().Log.RetentionMS; got != 3000000 {
 			t.Errorf("retention %d", got)
 		}
-		if now := b.parts.settings.Broker(); now.Producers.Expiration != 5*time.Second || now.Throttles.Leader != 7 || now.Throttles.Follower != math.MaxInt64 {
+		if now := b.Parts().Settings.Broker(); now.Producers.Expiration != 5*time.Second || now.Throttles.Leader != 7 || now.Throttles.Follower != math.MaxInt64 {
 			t.Errorf("expiration %v, throttles %v", now.Producers.Expiration, now.Throttles)
 		}
 		if got := describeBroker(t, c, "1", "leader.replication.throttled.rate"); got != "7 DYNAMIC_DEFAULT_BROKER=7" {
@@ -109,33 +87,33 @@ func TestDynamicBrokerConfigs(t *testing.T) {
 		if got := describeBroker(t, c, "1", password); got != "null DYNAMIC_BROKER" {
 			t.Errorf("a password is described as %s", got)
 		}
-		if got := alterBroker(t, c, "1", "log.retention.ms", "", kmsg.IncrementalAlterConfigOpDelete); got != "" || b.parts.settings.Broker().Log.RetentionMS != 2000000 {
-			t.Errorf("deleted: %q, retention %d", got, b.parts.settings.Broker().Log.RetentionMS)
+		if got := simulator.AlterBrokerConfig(t, c, "1", "log.retention.ms", "", kmsg.IncrementalAlterConfigOpDelete); got != "" || b.Parts().Settings.Broker().Log.RetentionMS != 2000000 {
+			t.Errorf("deleted: %q, retention %d", got, b.Parts().Settings.Broker().Log.RetentionMS)
 		}
 		c.Close()
-		stop(t, b)
+		simulator.Stop(t, b)
 
 		// With another secret the broker reads the password by the old one, and encrypts it again.
 		stored := func() string {
 			t.Helper()
-			values, err := b.parts.zk.Configs.Get(t.Context(), zkmeta.BrokerConfig(1))
+			values, err := b.Parts().ZK.Configs.Get(t.Context(), zkmeta.BrokerConfig(1))
 			if err != nil || values[password] == "" || strings.Contains(values[password], "hush") {
 				t.Fatalf("stored are %v, %v", values, err)
 			}
 			return values[password]
 		}
 		properties["password.encoder.old.secret"], properties["password.encoder.secret"] = "first secret", "second secret"
-		b = h.start(t, properties)
+		b = h.Start(t, properties)
 		time.Sleep(2 * time.Second) // it needs a controller
 		again := stored()
-		stop(t, b)
+		simulator.Stop(t, b)
 		delete(properties, "password.encoder.old.secret")
-		b = h.start(t, properties)
-		defer stop(t, b)
+		b = h.Start(t, properties)
+		defer simulator.Stop(t, b)
 		if now := stored(); now != again {
 			t.Error("the password was encrypted twice")
 		}
-		if refused := b.parts.settings.SetBrokerOverrides(map[string]string{password: again}); len(refused) > 0 {
+		if refused := b.Parts().Settings.SetBrokerOverrides(map[string]string{password: again}); len(refused) > 0 {
 			t.Errorf("the password cannot be read: %v", refused)
 		}
 	})
@@ -145,18 +123,18 @@ func TestDynamicBrokerConfigs(t *testing.T) {
 // that takes over opens them.
 func TestListenersFromZooKeeper(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
 		const address = "127.0.0.1:9999"
-		if err := b.parts.zk.Configs.Set(t.Context(), zkmeta.BrokerConfig(1), map[string]string{"listeners": "PLAINTEXT://" + address}); err != nil {
+		if err := b.Parts().ZK.Configs.Set(t.Context(), zkmeta.BrokerConfig(1), map[string]string{"listeners": "PLAINTEXT://" + address}); err != nil {
 			t.Fatal(err)
 		}
-		stop(t, b)
-		b = h.start(t, nil)
-		defer stop(t, b)
-		c := h.client(t, kgo.SeedBrokers(address))
+		simulator.Stop(t, b)
+		b = h.Start(t, nil)
+		defer simulator.Stop(t, b)
+		c := h.Client(t, kgo.SeedBrokers(address))
 		defer c.Close()
-		createTopic(t, c, "t", 1, nil)
-		produce(t, c, "t", 1, "x")
+		simulator.CreateTopic(t, c, "t", 1, nil)
+		simulator.Produce(t, c, "t", 1, "x")
 	})
 }

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"context"
@@ -8,8 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -24,21 +26,14 @@ func TestOrderOfLogDirs(t *testing.T) {
 		for i := range dirs {
 			dirs[i] = filepath.Join(root, dirs[i])
 		}
-		settings, _, err := config.Parse(map[string]string{
+		b := simulator.NewBroker(t, broker.HostEnv(slog.New(slog.DiscardHandler)), map[string]string{
 			"broker.id": "1", "listeners": "PLAINTEXT://127.0.0.1:0", "zookeeper.connect": "embedded", "log.dirs": strings.Join(dirs, ","),
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, err := New(settings, HostEnv(slog.New(slog.DiscardHandler)))
-		if err != nil {
-			t.Fatal(err)
-		}
 		if err := b.Start(t.Context()); err != nil {
 			return "", err
 		}
-		stop(t, b)
-		return b.parts.clusterID, nil
+		simulator.Stop(t, b)
+		return b.Info().ClusterID, nil
 	}
 	stores := func(want ...string) {
 		t.Helper()

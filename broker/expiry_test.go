@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -14,39 +15,39 @@ import (
 // again. Clients continue after a pause.
 func TestSessionExpiryInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
-		defer stop(t, b)
-		c := h.client(t)
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
+		defer simulator.Stop(t, b)
+		c := h.Client(t)
 		defer c.Close()
-		createTopic(t, c, "t", 1, nil)
-		produce(t, c, "t", 1, "before")
+		simulator.CreateTopic(t, c, "t", 1, nil)
+		simulator.Produce(t, c, "t", 1, "before")
 
-		p := b.parts
-		oldEpoch := p.registration.Epoch()
-		controllerEpoch, active := p.controller.Active()
+		p := b.Parts()
+		oldEpoch := p.Registration.Epoch()
+		controllerEpoch, active := p.Controller.Active()
 		if !active {
 			t.Fatal("the only broker is not the controller")
 		}
-		id, password := p.zk.Session().SessionPassword()
-		if err := session.CloseSession(t.Context(), p.zkConnection.SessionConfig(), id, password); err != nil {
+		id, password := p.ZK.Session().SessionPassword()
+		if err := session.CloseSession(t.Context(), p.ZKConnection.SessionConfig(), id, password); err != nil {
 			t.Fatal(err)
 		}
 		// There is no event for the end of this. Poll the state.
-		for p.registration.Epoch() == oldEpoch {
+		for p.Registration.Epoch() == oldEpoch {
 			time.Sleep(10 * time.Millisecond)
 		}
-		produce(t, c, "t", 1, "after")
-		if got, want := consume(t, h, "t", 0, 2), []string{"before", "after"}; !slices.Equal(got, want) {
+		simulator.Produce(t, c, "t", 1, "after")
+		if got, want := simulator.Consume(t, h, "t", 0, 2), []string{"before", "after"}; !slices.Equal(got, want) {
 			t.Errorf("%q, want %q", got, want)
 		}
-		createTopic(t, c, "u", 1, nil) // takes a controller
+		simulator.CreateTopic(t, c, "u", 1, nil) // takes a controller
 
-		if epoch, active := p.controller.Active(); !active || epoch != controllerEpoch+1 {
+		if epoch, active := p.Controller.Active(); !active || epoch != controllerEpoch+1 {
 			t.Errorf("controller epoch %d, active %v; want %d and true", epoch, active, controllerEpoch+1)
 		}
-		live, _, err := p.zk.Brokers.List(t.Context(), nil)
-		if err != nil || len(live) != 1 || live[0].Epoch != p.registration.Epoch() || live[0].Epoch <= oldEpoch {
+		live, _, err := p.ZK.Brokers.List(t.Context(), nil)
+		if err != nil || len(live) != 1 || live[0].Epoch != p.Registration.Epoch() || live[0].Epoch <= oldEpoch {
 			t.Errorf("registered: %+v (%v); want this broker in an epoch above %d", live, err, oldEpoch)
 		}
 	})
@@ -56,22 +57,22 @@ func TestSessionExpiryInBubble(t *testing.T) {
 // waiting until they expire.
 func TestRestartAfterKillInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
-		c := h.client(t)
-		createTopic(t, c, "t", 1, nil)
-		produce(t, c, "t", 1, "before")
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
+		c := h.Client(t)
+		simulator.CreateTopic(t, c, "t", 1, nil)
+		simulator.Produce(t, c, "t", 1, "before")
 		c.Close()
-		killed := h.kill(t)
-		stop(t, b)
+		killed := h.AfterKill(t)
+		simulator.Stop(t, b)
 
 		began := time.Now()
-		b = killed.start(t, nil)
-		defer stop(t, b)
+		b = killed.Start(t, nil)
+		defer simulator.Stop(t, b)
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("the restart took %v, want less than 1s because the old session is closed", took)
 		}
-		if got := consume(t, killed, "t", 0, 1); !slices.Equal(got, []string{"before"}) {
+		if got := simulator.Consume(t, killed, "t", 0, 1); !slices.Equal(got, []string{"before"}) {
 			t.Errorf("after the restart the topic has %q, want before", got)
 		}
 	})
@@ -80,30 +81,30 @@ func TestRestartAfterKillInBubble(t *testing.T) {
 // A topic that was being deleted when the broker died does not delay the next start.
 func TestRestartInTheMiddleOfADeletionInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
-		c := h.client(t)
-		createTopic(t, c, "doomed", 1, nil)
-		createTopic(t, c, "t", 1, nil)
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
+		c := h.Client(t)
+		simulator.CreateTopic(t, c, "doomed", 1, nil)
+		simulator.CreateTopic(t, c, "t", 1, nil)
 		c.Close()
 		// Deletions do not continue from here on.
-		if err := b.parts.controller.Stop(t.Context()); err != nil {
+		if err := b.Parts().Controller.Stop(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if err := b.parts.zk.Topics.RequestDeletion(t.Context(), "doomed"); err != nil {
+		if err := b.Parts().ZK.Topics.RequestDeletion(t.Context(), "doomed"); err != nil {
 			t.Fatal(err)
 		}
-		killed := h.kill(t)
-		stop(t, b)
+		killed := h.AfterKill(t)
+		simulator.Stop(t, b)
 
 		began := time.Now()
-		b = killed.start(t, nil)
-		defer stop(t, b)
+		b = killed.Start(t, nil)
+		defer simulator.Stop(t, b)
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("the restart took %v, want at most 1s", took)
 		}
 		for {
-			names, err := b.parts.zk.Topics.List(t.Context(), nil)
+			names, err := b.Parts().ZK.Topics.List(t.Context(), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -118,17 +119,17 @@ func TestRestartInTheMiddleOfADeletionInBubble(t *testing.T) {
 // Topics whose znodes are invalid or have no partition do not delay the start.
 func TestRestartBesideOddTopicsInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
 		for name, data := range map[string]string{"poison": "nonsense", "hollow": `{"version":1,"partitions":{}}`} {
-			if _, err := b.parts.zk.Session().Do1(t.Context(), 0, session.Create(zkmeta.TopicPath(name), []byte(data), session.Persistent)); err != nil {
+			if _, err := b.Parts().ZK.Session().Do1(t.Context(), 0, session.Create(zkmeta.TopicPath(name), []byte(data), session.Persistent)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		stop(t, b)
+		simulator.Stop(t, b)
 		began := time.Now()
-		b = h.start(t, nil)
-		defer stop(t, b)
+		b = h.Start(t, nil)
+		defer simulator.Stop(t, b)
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("the restart took %v, want at most 1s", took)
 		}

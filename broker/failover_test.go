@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 )
@@ -24,7 +25,7 @@ type failoverCase struct {
 	brokers    int  // [3]
 	controller bool // the victim is the controller
 	// fault begins the event, and returns its repair. other is neither the victim nor the controller.
-	fault  func(s *simulation, victim, other *simBroker) (repair func())
+	fault  func(s *simulator.Cluster, victim, other *simulator.Node) (repair func())
 	length time.Duration // [3 s]
 
 	timeout time.Duration // of the clients [30 s]
@@ -37,29 +38,31 @@ type failoverCase struct {
 }
 
 // between returns both directions between a broker and hosts.
-func between(b *simBroker, machines ...string) (ways [][2]string) {
+func between(b *simulator.Node, machines ...string) (ways [][2]string) {
 	for _, other := range machines {
-		if other != b.name() {
-			ways = append(ways, [2]string{b.name(), other}, [2]string{other, b.name()})
+		if other != b.Name() {
+			ways = append(ways, [2]string{b.Name(), other}, [2]string{other, b.Name()})
 		}
 	}
 	return ways
 }
 
-var threeBrokers = []string{brokerHost(1), brokerHost(2), brokerHost(3)}
+var threeBrokers = []string{simulator.BrokerHost(1), simulator.BrokerHost(2), simulator.BrokerHost(3)}
 
-func cutFrom(machines ...string) func(*simulation, *simBroker, *simBroker) func() {
-	return func(s *simulation, victim, _ *simBroker) func() { return s.cut(between(victim, machines...)...) }
+func cutFrom(machines ...string) func(*simulator.Cluster, *simulator.Node, *simulator.Node) func() {
+	return func(s *simulator.Cluster, victim, _ *simulator.Node) func() {
+		return s.Cut(between(victim, machines...)...)
+	}
 }
 
-func delayTo(delay time.Duration, machines ...string) func(*simulation, *simBroker, *simBroker) func() {
-	return func(s *simulation, _, _ *simBroker) func() {
-		for _, b := range s.brokers {
+func delayTo(delay time.Duration, machines ...string) func(*simulator.Cluster, *simulator.Node, *simulator.Node) func() {
+	return func(s *simulator.Cluster, _, _ *simulator.Node) func() {
+		for _, b := range s.Nodes {
 			for _, way := range between(b, machines...) {
-				s.net.SetQuality(way[0], way[1], simnet.Quality{Delay: delay})
+				s.Net.SetQuality(way[0], way[1], simnet.Quality{Delay: delay})
 			}
 		}
-		return s.net.Clear
+		return s.Net.Clear
 	}
 }
 
@@ -67,36 +70,41 @@ func delayTo(delay time.Duration, machines ...string) func(*simulation, *simBrok
 // session timeout, and the clients wait on a silent connection for longer than that.
 func TestFailoverInBubble(t *testing.T) {
 	const ms, second = time.Millisecond, time.Second
-	kill := func(_ *simulation, victim, _ *simBroker) func() { victim.kill(); return victim.start }
-	breakLink := func(s *simulation, victim, other *simBroker) func() { return s.cut(between(victim, other.name())...) }
+	kill := func(_ *simulator.Cluster, victim, _ *simulator.Node) func() { victim.Kill(); return victim.Start }
+	breakLink := func(s *simulator.Cluster, victim, other *simulator.Node) func() {
+		return s.Cut(between(victim, other.Name())...)
+	}
 	for _, c := range []failoverCase{
 		// With this back-off, the first metadata after the crash must have the new leaders.
-		{name: "kill", fault: kill, backoff: 5 * second, evictions: 1, wait: 300 * ms, loss: timedInterval},
-		{name: "kill the controller", controller: true, fault: kill, backoff: 5 * second, evictions: 1, wait: 300 * ms, loss: timedInterval},
-		{name: "kill two of five", brokers: 5, controller: true, evictions: 2, wait: 300 * ms, loss: timedInterval,
-			fault: func(_ *simulation, victim, other *simBroker) func() {
-				victim.kill()
-				other.kill()
-				return func() { victim.start(); other.start() }
+		{name: "kill", fault: kill, backoff: 5 * second, evictions: 1, wait: 300 * ms, loss: simulator.TimedInterval},
+		{name: "kill the controller", controller: true, fault: kill, backoff: 5 * second, evictions: 1, wait: 300 * ms, loss: simulator.TimedInterval},
+		{name: "kill two of five", brokers: 5, controller: true, evictions: 2, wait: 300 * ms, loss: simulator.TimedInterval,
+			fault: func(_ *simulator.Cluster, victim, other *simulator.Node) func() {
+				victim.Kill()
+				other.Kill()
+				return func() { victim.Start(); other.Start() }
 			}},
-		{name: "power loss", timeout: second, evictions: 1, wait: 2 * second, loss: timedInterval,
-			fault: func(s *simulation, victim, _ *simBroker) func() { victim.powerOff(s.random(1)); return victim.start }},
-		{name: "cut from ZooKeeper", fault: cutFrom(zooKeeperHost), length: 9 * second, fenced: 1, wait: 500 * ms},
-		{name: "controller cut from ZooKeeper", controller: true, fault: cutFrom(zooKeeperHost), length: 9 * second, fenced: 1, wait: 500 * ms},
+		{name: "power loss", timeout: second, evictions: 1, wait: 2 * second, loss: simulator.TimedInterval,
+			fault: func(s *simulator.Cluster, victim, _ *simulator.Node) func() {
+				victim.PowerOff(s.Random(1))
+				return victim.Start
+			}},
+		{name: "cut from ZooKeeper", fault: cutFrom(simulator.ZooKeeperHost), length: 9 * second, fenced: 1, wait: 500 * ms},
+		{name: "controller cut from ZooKeeper", controller: true, fault: cutFrom(simulator.ZooKeeperHost), length: 9 * second, fenced: 1, wait: 500 * ms},
 		{name: "cut from peers", fault: cutFrom(threeBrokers...), evictions: 1, fenced: 1, wait: 1500 * ms, loss: 600 * ms},
 		{name: "controller cut from peers", controller: true, fault: cutFrom(threeBrokers...), evictions: 1, fenced: 1, wait: 1500 * ms, loss: 600 * ms},
-		{name: "cut from peers and ZooKeeper", fault: cutFrom(append([]string{zooKeeperHost}, threeBrokers...)...),
+		{name: "cut from peers and ZooKeeper", fault: cutFrom(append([]string{simulator.ZooKeeperHost}, threeBrokers...)...),
 			evictions: 1, fenced: 1, wait: 2500 * ms, loss: 600 * ms},
 		{name: "broken link", fault: breakLink, length: 6 * second, wait: 2300 * ms},
 		{name: "broken link of the controller", controller: true, fault: breakLink, length: 6 * second, wait: 2300 * ms},
 
 		{name: "ZooKeeper down", length: 10 * second, wait: 100 * ms,
-			fault: func(s *simulation, _, _ *simBroker) func() { s.zk.down(); return s.zk.up }},
-		{name: "slow ZooKeeper", fault: delayTo(700*ms, zooKeeperHost), wait: 100 * ms},
+			fault: func(s *simulator.Cluster, _, _ *simulator.Node) func() { s.ZooKeeper.Stop(); return s.ZooKeeper.Start }},
+		{name: "slow ZooKeeper", fault: delayTo(700*ms, simulator.ZooKeeperHost), wait: 100 * ms},
 		{name: "50 ms between brokers", fault: delayTo(50*ms, threeBrokers...), wait: 300 * ms},
-		{name: "torn connections", wait: 1500 * ms, fault: func(s *simulation, victim, _ *simBroker) func() {
+		{name: "torn connections", wait: 1500 * ms, fault: func(s *simulator.Cluster, victim, _ *simulator.Node) func() {
 			for _, way := range between(victim, threeBrokers...) {
-				s.net.Tear(way[0], way[1])
+				s.Net.Tear(way[0], way[1])
 			}
 			return func() {}
 		}},
@@ -109,45 +117,45 @@ func TestFailoverInBubble(t *testing.T) {
 }
 
 // failoverCluster starts brokers with one topic. It returns them with the controller first.
-func failoverCluster(t *testing.T, n int) (*simulation, []*simBroker) {
+func failoverCluster(t *testing.T, n int) (*simulator.Cluster, []*simulator.Node) {
 	logger := slog.New(slog.DiscardHandler)
 	if os.Getenv("GRACCHUS_CLUSTER_SEEDS") == "1" {
 		logger = slog.New(slog.NewTextHandler(t.Output(), nil))
 	}
-	s := newSimulation(t, n, 1, logger, nil)
-	s.replicated = nil
-	s.settled()
-	brokers := slices.Clone(s.brokers)
-	i := brokers[0].broker().parts.view.Snapshot().ControllerID() - 1
+	s := simulator.New(t, simulator.Config{Brokers: n, Seed: 1, Logger: logger})
+	s.StartNodes()
+	s.AwaitSettled()
+	brokers := slices.Clone(s.Nodes)
+	i := brokers[0].Broker().Parts().View.Snapshot().ControllerID() - 1
 	brokers[0], brokers[i] = brokers[i], brokers[0]
-	creator := wire{process: s.clients}
-	defer creator.close()
-	if err := createSimTopic(&creator, simTopic, int32(n), map[string]string{"min.insync.replicas": "2"}); err != nil {
+	creator := s.NewWire()
+	defer creator.Close()
+	if err := simulator.CreateSpreadTopic(creator, simulator.MainTopic, int32(n), map[string]string{"min.insync.replicas": "2"}); err != nil {
 		t.Error(err)
 	}
-	s.replicated = simReplicated()[:simPartitions]
-	s.settled()
-	s.within(time.Second, "all are members", s.allAreMembers)
+	s.Watched = simulator.MainPartitions()
+	s.AwaitSettled()
+	s.Within(time.Second, "all are members", func() bool { return allAreMembers(s) })
 	return s, brokers
 }
 
-func (s *simulation) allAreMembers() bool {
-	return !slices.ContainsFunc(s.brokers, func(m *simBroker) bool {
-		b := m.broker()
+func allAreMembers(s *simulator.Cluster) bool {
+	return !slices.ContainsFunc(s.Nodes, func(m *simulator.Node) bool {
+		b := m.Broker()
 		if b == nil {
 			return true
 		}
-		status := b.parts.failover.Status()
-		return status.NotServing() != nil || len(status.Membership.Active()) != len(s.brokers) || b.parts.failover.Unconfirmed()
+		status := b.Parts().Failover.Status()
+		return status.NotServing() != nil || len(status.Membership.Active()) != len(s.Nodes) || b.Parts().Failover.Unconfirmed()
 	})
 }
 
-// fenced returns the number of brokers that run, but refuse connections and are not ready.
-func (s *simulation) fenced() (n int) {
-	w := wire{process: s.clients}
-	defer w.close()
-	for _, m := range s.brokers {
-		if b := m.broker(); b != nil && errors.Is(w.open(m.id), syscall.ECONNREFUSED) && !b.parts.health.Serves(s.t.Context()).Yes {
+// countFenced returns the number of brokers that run, but refuse connections and are not ready.
+func countFenced(s *simulator.Cluster) (n int) {
+	w := s.NewWire()
+	defer w.Close()
+	for _, m := range s.Nodes {
+		if b := m.Broker(); b != nil && errors.Is(w.Open(m.ID), syscall.ECONNREFUSED) && !b.Parts().Health.Serves(s.T.Context()).Yes {
 			n++
 		}
 	}
@@ -163,76 +171,79 @@ func (c failoverCase) run(t *testing.T) {
 	var known []int32
 	for _, b := range brokers {
 		if b != victim {
-			known = append(known, b.id)
+			known = append(known, b.ID)
 		}
 	}
-	var producers []*timedProducer
+	var producers []*simulator.TimedProducer
 	var producing sync.WaitGroup
 	stop := make(chan struct{})
-	for partition := range int32(simPartitions) {
+	for partition := range int32(simulator.MainPartitionCount) {
 		for _, acks := range []int16{-1, 1} {
-			p := &timedProducer{s: s, partition: partition, acks: acks, brokers: known,
-				timeout: cmp.Or(c.timeout, 30*time.Second), backoff: cmp.Or(c.backoff, 20*time.Millisecond)}
+			p := &simulator.TimedProducer{Cluster: s, Partition: partition, Acks: acks, Brokers: known,
+				Timeout: cmp.Or(c.timeout, 30*time.Second), Backoff: cmp.Or(c.backoff, 20*time.Millisecond)}
 			producers = append(producers, p)
-			producing.Go(func() { p.run(stop) })
+			producing.Go(func() { p.Run(stop) })
 		}
 	}
 	time.Sleep(time.Second)
-	s.note("the fault begins at broker %d", victim.id)
+	s.Note("the fault begins at broker %d", victim.ID)
 	repair := c.fault(s, victim, other)
 	time.Sleep(cmp.Or(c.length, 3*time.Second))
-	if n := s.fenced(); n != c.fenced {
-		s.seen.bad("%d brokers are fenced, want %d", n, c.fenced)
+	if n := countFenced(s); n != c.fenced {
+		s.Violation("%d brokers are fenced, want %d", n, c.fenced)
 	}
-	s.note("the fault ends")
+	s.Note("the fault ends")
 	repair()
-	s.within(10*time.Second, "all are members and in sync", func() bool { return s.allAreMembers() && s.everywhere(inSync) })
+	s.Within(10*time.Second, "all are members and in sync", func() bool { return allAreMembers(s) && s.Everywhere(simulator.InSync) })
 	close(stop)
 	producing.Wait()
 	time.Sleep(time.Second) // the followers copy the last records
-	if b := other.broker(); b != nil {
-		if evictions := b.parts.failover.Status().Membership.Evictions; len(evictions) != c.evictions {
-			s.seen.bad("the evictions are %+v, want %d", evictions, c.evictions)
+	if b := other.Broker(); b != nil {
+		if evictions := b.Parts().Failover.Status().Membership.Evictions; len(evictions) != c.evictions {
+			s.Violation("the evictions are %+v, want %d", evictions, c.evictions)
 		}
 	}
-	s.close()
+	s.Close()
 	for _, p := range producers {
-		if p.longest > c.wait || len(p.acked) == 0 {
-			s.seen.bad("partition %d, acks=%d: one of %d records took %v, want at most %v", p.partition, p.acks, len(p.acked), p.longest, c.wait)
+		if p.Longest > c.wait || len(p.Acked) == 0 {
+			s.Violation("partition %d, acks=%d: one of %d records took %v, want at most %v", p.Partition, p.Acks, len(p.Acked), p.Longest, c.wait)
 		}
-		if lost := p.lost(victim); lost > 0 && (p.acks != 1 || time.Duration(lost)*timedInterval > c.loss) {
-			s.seen.bad("partition %d, acks=%d: %d acknowledged records are lost", p.partition, p.acks, lost)
+		if lost := p.Lost(victim); lost > 0 && (p.Acks != 1 || time.Duration(lost)*simulator.TimedInterval > c.loss) {
+			s.Violation("partition %d, acks=%d: %d acknowledged records are lost", p.Partition, p.Acks, lost)
 		}
 	}
-	s.report(nil)
+	s.Report()
 }
 
 // The controller does not tell a broker that comes back about topics that no longer exist.
 func TestEvictedBrokerForgetsDeletedTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, brokers := failoverCluster(t, 3)
-		defer s.report(nil)
-		defer s.close()
+		defer s.Report()
+		defer s.Close()
 		victim := brokers[1]
-		if victim.id == 1 {
+		if victim.ID == 1 {
 			victim = brokers[2]
 		}
-		knows := func(b *simBroker) bool { _, known := b.broker().parts.view.Snapshot().Topic("gone"); return known }
-		client := wire{process: s.clients}
-		defer client.close()
-		if err := createSimTopic(&client, "gone", 1, nil); err != nil {
+		knows := func(b *simulator.Node) bool {
+			_, known := b.Broker().Parts().View.Snapshot().Topic("gone")
+			return known
+		}
+		client := s.NewWire()
+		defer client.Close()
+		if err := simulator.CreateSpreadTopic(client, "gone", 1, nil); err != nil {
 			t.Fatal(err)
 		}
-		s.within(time.Second, "the topic is known", func() bool { return knows(victim) })
-		repair := s.cut(between(victim, threeBrokers...)...)
-		s.within(2*time.Second, "the broker is out", func() bool {
-			return s.others(victim, func(p *cluster.Partition) bool { return len(p.ISR) == 2 })
+		s.Within(time.Second, "the topic is known", func() bool { return knows(victim) })
+		repair := s.Cut(between(victim, threeBrokers...)...)
+		s.Within(2*time.Second, "the broker is out", func() bool {
+			return s.EverywhereExcept(victim, func(p *cluster.Partition) bool { return len(p.ISR) == 2 })
 		})
-		if _, err := client.ask(brokers[0].id, &kmsg.DeleteTopicsRequest{TopicNames: []string{"gone"}, TimeoutMillis: 5000}, 3, 10*time.Second); err != nil {
+		if _, err := client.Ask(brokers[0].ID, &kmsg.DeleteTopicsRequest{TopicNames: []string{"gone"}, TimeoutMillis: 5000}, 3, 10*time.Second); err != nil {
 			t.Fatal(err)
 		}
 		repair()
-		s.within(10*time.Second, "all are members", s.allAreMembers)
+		s.Within(10*time.Second, "all are members", func() bool { return allAreMembers(s) })
 		if knows(victim) {
 			t.Error("the broker still knows the deleted topic")
 		}
@@ -243,30 +254,31 @@ func TestEvictedBrokerForgetsDeletedTopic(t *testing.T) {
 func TestRestartWhileCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, brokers := failoverCluster(t, 3)
-		defer s.report(nil)
-		defer s.close()
+		defer s.Report()
+		defer s.Close()
 		victim := brokers[1]
-		repair := s.cut(between(victim, threeBrokers...)...)
-		s.within(2*time.Second, "the broker is fenced", func() bool { return s.fenced() == 1 })
-		victim.terminate()
-		victim.restart()
+		repair := s.Cut(between(victim, threeBrokers...)...)
+		s.Within(2*time.Second, "the broker is fenced", func() bool { return countFenced(s) == 1 })
+		victim.Terminate()
+		victim.Restart()
 		// The start gives up its wait for metadata after 30 s. The others can evict the broker a second later, which ends the request.
 		time.Sleep(time.Second)
-		client := wire{process: s.clients, timeout: 29*time.Second + 900*time.Millisecond}
-		defer client.close()
-		if _, err := client.leaders(victim.id); !errors.Is(err, os.ErrDeadlineExceeded) || !s.broker(victim.id) {
+		client := s.NewWire()
+		client.Timeout = 29*time.Second + 900*time.Millisecond
+		defer client.Close()
+		if _, err := client.Leaders(victim.ID); !errors.Is(err, os.ErrDeadlineExceeded) || !s.Runs(victim.ID) {
 			t.Errorf("metadata has the error %v, want no response, also after the start", err)
 		}
 		// It must not win the next election either, although it is nearest to ZooKeeper.
-		s.net.SetQuality(brokers[2].name(), zooKeeperHost, simnet.Quality{Delay: 50 * time.Millisecond})
-		brokers[0].terminate()
-		<-brokers[0].life.ended
-		s.within(5*time.Second, "the healthy broker is the controller", func() bool {
-			_, active := brokers[2].broker().parts.controller.Active()
+		s.Net.SetQuality(brokers[2].Name(), simulator.ZooKeeperHost, simnet.Quality{Delay: 50 * time.Millisecond})
+		brokers[0].Terminate()
+		<-brokers[0].Ended()
+		s.Within(5*time.Second, "the healthy broker is the controller", func() bool {
+			_, active := brokers[2].Broker().Parts().Controller.Active()
 			return active
 		})
-		brokers[0].restart()
+		brokers[0].Restart()
 		repair()
-		s.within(15*time.Second, "all are members", s.allAreMembers)
+		s.Within(15*time.Second, "all are members", func() bool { return allAreMembers(s) })
 	})
 }

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"context"
@@ -13,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
@@ -44,18 +46,18 @@ func leaders(t *testing.T, c *kgo.Client, topic string) map[int32]int32 {
 // continue with the others.
 func TestFailedDirectoryInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
-		defer stop(t, b)
-		c := h.client(t, kgo.RecordDeliveryTimeout(time.Second), kgo.ProducerBatchMaxBytes(1000))
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
+		defer simulator.Stop(t, b)
+		c := h.Client(t, kgo.RecordDeliveryTimeout(time.Second), kgo.ProducerBatchMaxBytes(1000))
 		defer c.Close()
 		const partitions = 4
-		createTopic(t, c, "t", partitions, nil)
-		produce(t, c, "t", partitions, "before")
+		simulator.CreateTopic(t, c, "t", partitions, nil)
+		simulator.Produce(t, c, "t", partitions, "before")
 
 		// The disk fails while a client writes, after the embedded ZooKeeper's own.
 		bad := "/b"
-		h.badDisk.Store(&bad)
+		h.BadDisk.Store(&bad)
 		var lost []int32
 		for p := range int32(partitions) {
 			if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: p, Value: []byte("after")}).FirstErr(); err != nil {
@@ -80,15 +82,15 @@ func TestFailedDirectoryInBubble(t *testing.T) {
 		// The other partitions are available, and new ones are created in the remaining directory.
 		for p := range int32(partitions) {
 			if !slices.Contains(lost, p) {
-				if got := consume(t, h, "t", p, 2); !slices.Equal(got, []string{"before", "after"}) {
+				if got := simulator.Consume(t, h, "t", p, 2); !slices.Equal(got, []string{"before", "after"}) {
 					t.Errorf("partition %d has %q, want before and after", p, got)
 				}
 			}
 		}
-		createTopic(t, c, "new", partitions, nil)
-		produce(t, c, "new", partitions, "a record")
+		simulator.CreateTopic(t, c, "new", partitions, nil)
+		simulator.Produce(t, c, "new", partitions, "a record")
 		for p := range int32(partitions) {
-			consume(t, h, "new", p, 1)
+			simulator.Consume(t, h, "new", p, 1)
 		}
 	})
 }
@@ -96,19 +98,19 @@ func TestFailedDirectoryInBubble(t *testing.T) {
 // A client can fetch from more partitions than the process may have open files.
 func TestFetchFromManyPartitionsInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
+		h := simulator.NewHost()
 		const partitions, cached = 400, 20
-		b := h.start(t, map[string]string{"gracchus.log.max.open.files": fmt.Sprint(cached)})
-		defer stop(t, b)
+		b := h.Start(t, map[string]string{"gracchus.log.max.open.files": fmt.Sprint(cached)})
+		defer simulator.Stop(t, b)
 		offsets := map[int32]kgo.Offset{}
 		for p := range int32(partitions) {
 			offsets[p] = kgo.NewOffset().At(0)
 		}
-		c := h.client(t, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": offsets}))
+		c := h.Client(t, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": offsets}))
 		defer c.Close()
-		createTopic(t, c, "t", partitions, nil)
-		produce(t, c, "t", partitions, "a record")
-		h.mostOpen.Store(0)
+		simulator.CreateTopic(t, c, "t", partitions, nil)
+		simulator.Produce(t, c, "t", partitions, "a record")
+		h.MostOpen.Store(0)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		seen := 0
@@ -120,7 +122,7 @@ func TestFetchFromManyPartitionsInBubble(t *testing.T) {
 			seen += fetches.NumRecords()
 		}
 		// The files of one response, and some for other purposes.
-		if most := h.mostOpen.Load(); most > cached+64+30 {
+		if most := h.MostOpen.Load(); most > cached+64+30 {
 			t.Errorf("%d files were open, want at most %d", most, cached+64+30)
 		}
 	})
@@ -129,8 +131,8 @@ func TestFetchFromManyPartitionsInBubble(t *testing.T) {
 // A broker stops cleanly and in time even if ZooKeeper does not respond.
 func TestStopWithoutZooKeeperInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		zk, err := zkserver.New(zkserver.Config{MaxSessionTimeout: time.Minute}, h.store)
+		h := simulator.NewHost()
+		zk, err := zkserver.New(zkserver.Config{MaxSessionTimeout: time.Minute}, h.Store)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -140,18 +142,18 @@ func TestStopWithoutZooKeeperInBubble(t *testing.T) {
 		l := inproc.Listen("zookeeper")
 		go zk.Serve(l)
 		settings, _, err := config.Parse(map[string]string{
-			"broker.id": "1", "listeners": "PLAINTEXT://" + clientAddress, "log.dirs": "/a", "zookeeper.connect": "zookeeper:2181"})
+			"broker.id": "1", "listeners": "PLAINTEXT://" + simulator.HostAddress, "log.dirs": "/a", "zookeeper.connect": "zookeeper:2181"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		env := h.env()
+		env := h.Env()
 		env.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 			if address == "zookeeper:2181" {
 				return l.Dial(ctx)
 			}
-			return h.dial(ctx, address)
+			return h.Dial(ctx, address)
 		}
-		b, err := New(settings, env)
+		b, err := broker.New(settings, env)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -162,14 +164,14 @@ func TestStopWithoutZooKeeperInBubble(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		stop(t, b)
+		simulator.Stop(t, b)
 		if took := time.Since(began); took > 15*time.Second {
 			t.Errorf("the stop took %v, want at most 15s", took)
 		}
-		if _, err := h.disk.Stat("/a/.kafka_cleanshutdown"); err != nil {
+		if _, err := h.Disk.Stat("/a/.kafka_cleanshutdown"); err != nil {
 			t.Error(err)
 		}
-		if _, err := h.disk.Stat("/a/" + zookeeper.SessionFile); err != nil {
+		if _, err := h.Disk.Stat("/a/" + zookeeper.SessionFile); err != nil {
 			t.Errorf("the session's secret, which the next start needs: %v", err)
 		}
 	})

@@ -1,19 +1,21 @@
-package broker
+package broker_test
 
 import (
 	"testing"
 	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 )
 
 // On a fresh broker, the request that creates a topic succeeds, and so does the client's next one.
 // Clients pause for up to a second after "not available".
 func TestFirstRequestsSucceed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		defer stop(t, h.start(t, map[string]string{"num.partitions": "3", "offsets.topic.num.partitions": "5", "transaction.state.log.num.partitions": "5"}))
-		c := h.client(t)
+		h := simulator.NewHost()
+		defer simulator.Stop(t, h.Start(t, map[string]string{"num.partitions": "3", "offsets.topic.num.partitions": "5", "transaction.state.log.num.partitions": "5"}))
+		c := h.Client(t)
 		defer c.Close()
 		send := func(req kmsg.Request) kmsg.Response {
 			t.Helper()

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"errors"
@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 )
 
 // On a full disk, clients get KAFKA_STORAGE_ERROR for their records, and all other requests work.
@@ -20,18 +22,18 @@ import (
 func TestFullDiskInBubble(t *testing.T) {
 	for _, reserve := range []string{"0", "1048576"} {
 		synctest.Test(t, func(t *testing.T) {
-			h := newHost()
+			h := simulator.NewHost()
 			properties := map[string]string{"log.dirs": "/a", "gracchus.log.reserve.bytes": reserve}
-			b := h.start(t, properties)
-			c := h.client(t, kgo.RecordRetries(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
+			b := h.Start(t, properties)
+			c := h.Client(t, kgo.RecordRetries(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
 			defer func() { c.Close() }()
-			createTopic(t, c, "t", 1, nil)
-			createTopic(t, c, "doomed", 1, map[string]string{"file.delete.delay.ms": "3600000"})
+			simulator.CreateTopic(t, c, "t", 1, nil)
+			simulator.CreateTopic(t, c, "doomed", 1, map[string]string{"file.delete.delay.ms": "3600000"})
 			big := strings.Repeat("v", 100_000)
 			for range 30 {
-				produce(t, c, "doomed", 1, big)
+				simulator.Produce(t, c, "doomed", 1, big)
 			}
-			h.disk.SetCapacity(h.disk.Used() + 500_000)
+			h.Disk.SetCapacity(h.Disk.Used() + 500_000)
 			acknowledged := 0
 			var err error
 			for range 20 {
@@ -43,28 +45,28 @@ func TestFullDiskInBubble(t *testing.T) {
 			if !errors.Is(err, kerr.KafkaStorageError) || acknowledged == 0 {
 				t.Fatalf("reserve %s: error %v after %d records, want KafkaStorageError after some", reserve, err, acknowledged)
 			}
-			h.disk.SetCapacity(h.disk.Used())
-			consume(t, h, "t", 0, acknowledged)
+			h.Disk.SetCapacity(h.Disk.Used())
+			simulator.Consume(t, h, "t", 0, acknowledged)
 			if leader := leaders(t, c, "t")[0]; leader != 1 {
 				t.Errorf("reserve %s: with a full disk clients get leader %d, want 1", reserve, leader)
 			}
 			if reserve != "0" {
-				stop(t, b)
-				b = h.start(t, properties)
-				consume(t, h, "t", 0, acknowledged)
+				simulator.Stop(t, b)
+				b = h.Start(t, properties)
+				simulator.Consume(t, h, "t", 0, acknowledged)
 			}
 			tryCreateTopic(t, c, "late")
-			deleteTopic(t, c, "doomed")
+			simulator.DeleteTopic(t, c, "doomed")
 			time.Sleep(5 * time.Second)
 			for _, topic := range []string{"t", "late"} {
 				if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("after")}).FirstErr(); err != nil {
 					t.Errorf("reserve %s: produce to %s after room was made: %v", reserve, topic, err)
 				}
 			}
-			if got := consume(t, h, "t", 0, acknowledged+1); !slices.Equal(got[acknowledged:], []string{"after"}) {
+			if got := simulator.Consume(t, h, "t", 0, acknowledged+1); !slices.Equal(got[acknowledged:], []string{"after"}) {
 				t.Errorf("reserve %s: t has %d records, want %d with after as the last", reserve, len(got), acknowledged+1)
 			}
-			stop(t, b)
+			simulator.Stop(t, b)
 		})
 	}
 }
@@ -73,32 +75,32 @@ func TestFullDiskInBubble(t *testing.T) {
 // are still accepted. When there is space again, changes work without a restart.
 func TestFullZooKeeperInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
-		defer stop(t, b)
-		c := h.client(t)
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
+		defer simulator.Stop(t, b)
+		c := h.Client(t)
 		defer c.Close()
-		createTopic(t, c, "t", 2, nil)
-		produce(t, c, "t", 2, "one")
-		h.storeFull.Store(true)
+		simulator.CreateTopic(t, c, "t", 2, nil)
+		simulator.Produce(t, c, "t", 2, "one")
+		h.StoreFull.Store(true)
 		for i := range 3 {
 			if err := tryCreateTopic(t, c, fmt.Sprint("refused", i)); err == nil {
 				t.Error("a topic was created although ZooKeeper's disk is full")
 			}
 			time.Sleep(time.Minute) // several times what a session lives
-			produce(t, c, "t", 2, "two")
+			simulator.Produce(t, c, "t", 2, "two")
 		}
 		select {
 		case err := <-b.Failed():
 			t.Fatalf("the broker failed because ZooKeeper's disk is full: %v", err)
 		default:
 		}
-		h.storeFull.Store(false)
+		h.StoreFull.Store(false)
 		time.Sleep(5 * time.Second)
-		createTopic(t, c, "new", 2, nil)
-		produce(t, c, "new", 2, "three")
+		simulator.CreateTopic(t, c, "new", 2, nil)
+		simulator.Produce(t, c, "new", 2, "three")
 		for p := range int32(2) {
-			consume(t, h, "t", p, 4)
+			simulator.Consume(t, h, "t", p, 4)
 		}
 	})
 }
@@ -115,20 +117,4 @@ func tryCreateTopic(t *testing.T, c *kgo.Client, name string) error {
 		t.Fatal(err)
 	}
 	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-}
-
-func deleteTopic(t *testing.T, c *kgo.Client, name string) {
-	t.Helper()
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis = 10_000
-	topic := kmsg.NewDeleteTopicsRequestTopic()
-	topic.Topic = &name
-	req.Topics, req.TopicNames = append(req.Topics, topic), append(req.TopicNames, name)
-	resp, err := req.RequestWith(t.Context(), c)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-	}
-	if err != nil {
-		t.Fatalf("delete topic %s: %v", name, err)
-	}
 }

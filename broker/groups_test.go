@@ -1,11 +1,10 @@
-package broker
+package broker_test
 
 import (
 	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -50,22 +51,22 @@ func findCoordinator(t *testing.T, c *kgo.Client, id string) int32 {
 }
 
 // commitOffset commits an offset without a group member.
-func commitOffset(b *Broker, id, topic string, offset int64) error {
+func commitOffset(b *simulator.Broker, id, topic string, offset int64) error {
 	c := &group.Commit{Group: id, Generation: group.NoGeneration, Offsets: []group.CommitOffset{
 		{Topic: topic, Offset: offset, LeaderEpoch: -1, CommitMS: group.NoTime, ExpireMS: group.NoExpiry},
 	}}
 	done := make(chan struct{})
-	b.parts.coordinators.Groups.CommitOffsets(c, func() { close(done) })
+	b.Parts().Coordinators.Groups.CommitOffsets(c, func() { close(done) })
 	<-done
 	return c.Offsets[0].Err
 }
 
 // expectOffset waits until a broker has loaded a group, and checks its committed offset, −1 for
 // none.
-func expectOffset(t *testing.T, b *Broker, id, topic string, want int64) {
+func expectOffset(t *testing.T, b *simulator.Broker, id, topic string, want int64) {
 	t.Helper()
 	for {
-		found, err := b.parts.coordinators.Groups.FetchOffsets(nil, id, []protocol.TopicPartition{{Topic: topic}})
+		found, err := b.Parts().Coordinators.Groups.FetchOffsets(nil, id, []protocol.TopicPartition{{Topic: topic}})
 		if errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator) {
 			time.Sleep(10 * time.Millisecond) // in the bubble
 			continue
@@ -81,18 +82,18 @@ func expectOffset(t *testing.T, b *Broker, id, topic string, want int64) {
 // is false. Committed offsets survive a restart, and are deleted with their topic.
 func TestOffsetsInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
+		h := simulator.NewHost()
 		properties := map[string]string{"auto.create.topics.enable": "false", "offsets.topic.num.partitions": "5", "offsets.topic.segment.bytes": "12345"}
-		b := h.start(t, properties)
-		c := h.client(t)
+		b := h.Start(t, properties)
+		c := h.Client(t)
 		if node, err := askCoordinator(t, c, "g"); node != 1 || err != nil {
 			t.Fatalf("the first request finds the coordinator %d, error %v; want broker 1", node, err)
 		}
-		topic, _ := b.parts.view.Snapshot().Topic(protocol.ConsumerOffsetsTopic)
+		topic, _ := b.Parts().View.Snapshot().Topic(protocol.ConsumerOffsetsTopic)
 		if n := len(topic.Partitions); n != 5 {
 			t.Errorf("__consumer_offsets has %d partitions, want 5", n)
 		}
-		p, err := b.parts.replicas.Partition(protocol.TopicPartition{Topic: protocol.ConsumerOffsetsTopic, Partition: 1})
+		p, err := b.Parts().Replicas.Partition(protocol.TopicPartition{Topic: protocol.ConsumerOffsetsTopic, Partition: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -104,20 +105,20 @@ func TestOffsetsInBubble(t *testing.T) {
 			t.Errorf("__consumer_offsets has the configuration %+v, want compact with segment.bytes 12345", cfg)
 		}
 
-		createTopic(t, c, "t", 1, nil)
-		createTopic(t, c, "u", 1, nil)
+		simulator.CreateTopic(t, c, "t", 1, nil)
+		simulator.CreateTopic(t, c, "u", 1, nil)
 		for i, topic := range []string{"t", "u"} {
 			if err := commitOffset(b, "g", topic, int64(40+i)); err != nil {
 				t.Fatal(err)
 			}
 		}
 		c.Close()
-		stop(t, b)
-		b = h.start(t, properties)
+		simulator.Stop(t, b)
+		b = h.Start(t, properties)
 		expectOffset(t, b, "g", "t", 40)
 		expectOffset(t, b, "g", "u", 41)
 
-		c = h.client(t)
+		c = h.Client(t)
 		del := kmsg.NewPtrDeleteTopicsRequest()
 		del.TimeoutMillis, del.TopicNames = 10_000, []string{"t"}
 		name := kmsg.NewDeleteTopicsRequestTopic()
@@ -130,11 +131,11 @@ func TestOffsetsInBubble(t *testing.T) {
 		expectOffset(t, b, "g", "t", -1)
 		expectOffset(t, b, "g", "u", 41)
 		c.Close()
-		stop(t, b)
-		b = h.start(t, properties)
+		simulator.Stop(t, b)
+		b = h.Start(t, properties)
 		expectOffset(t, b, "g", "t", -1)
 		expectOffset(t, b, "g", "u", 41)
-		stop(t, b)
+		simulator.Stop(t, b)
 	})
 }
 
@@ -142,21 +143,21 @@ func TestOffsetsInBubble(t *testing.T) {
 // leadership. The brokers have different values for the number of partitions to create.
 func TestCoordinatorMovesInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &elsewhere{t: t, host: newHost()}
-		z.up()
-		defer z.down()
-		hosts, brokers := map[int32]*host{}, map[int32]*Broker{}
+		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
+		z.Start()
+		defer z.Stop()
+		hosts, brokers := map[int32]*simulator.Host{}, map[int32]*simulator.Broker{}
 		start := func(id int32) {
-			properties := member(int(id))
+			properties := simulator.MemberProperties(int(id))
 			properties["offsets.topic.num.partitions"] = fmt.Sprint(10 + id)
-			brokers[id] = hosts[id].start(t, properties)
+			brokers[id] = hosts[id].Start(t, properties)
 		}
 		for id := int32(1); id <= 3; id++ {
-			hosts[id] = z.host.neighbour()
+			hosts[id] = z.Host.Neighbour()
 			start(id)
 		}
 		ask := func(at int32) int32 {
-			c := hosts[at].client(t, kgo.SeedBrokers(memberAddress(int(at))))
+			c := hosts[at].Client(t, kgo.SeedBrokers(simulator.MemberAddress(int(at))))
 			defer c.Close()
 			return findCoordinator(t, c, "g")
 		}
@@ -181,7 +182,7 @@ func TestCoordinatorMovesInBubble(t *testing.T) {
 				refused(id)
 			}
 		}
-		stop(t, brokers[first])
+		simulator.Stop(t, brokers[first])
 		synctest.Wait() // the others hear of it after the one that has left
 		second := ask(first%3 + 1)
 		if second == first {
@@ -196,7 +197,7 @@ func TestCoordinatorMovesInBubble(t *testing.T) {
 			refused(first)
 		}
 		for _, b := range brokers {
-			stop(t, b)
+			simulator.Stop(t, b)
 		}
 	})
 }
@@ -205,19 +206,19 @@ func TestCoordinatorMovesInBubble(t *testing.T) {
 // lead.
 func TestLagsInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &elsewhere{t: t, host: newHost()}
-		z.up()
-		defer z.down()
-		hosts, brokers := map[int32]*host{}, map[int32]*Broker{}
+		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
+		z.Start()
+		defer z.Stop()
+		hosts, brokers := map[int32]*simulator.Host{}, map[int32]*simulator.Broker{}
 		for id := int32(1); id <= 3; id++ {
-			hosts[id] = z.host.neighbour()
-			brokers[id] = hosts[id].start(t, member(int(id)))
+			hosts[id] = z.Host.Neighbour()
+			brokers[id] = hosts[id].Start(t, simulator.MemberProperties(int(id)))
 		}
 		synctest.Wait() // all have heard of the last one, and give it a partition
-		c := hosts[1].client(t, kgo.SeedBrokers(memberAddress(1)))
+		c := hosts[1].Client(t, kgo.SeedBrokers(simulator.MemberAddress(1)))
 		defer c.Close()
-		createTopic(t, c, "t", 3, nil)
-		produce(t, c, "t", 3, "a", "b", "c", "d", "e")
+		simulator.CreateTopic(t, c, "t", 3, nil)
+		simulator.Produce(t, c, "t", 3, "a", "b", "c", "d", "e")
 		coordinator := findCoordinator(t, c, "g")
 		expectOffset(t, brokers[coordinator], "g", "t", -1) // it has loaded
 		commit := &group.Commit{Group: "g", Generation: group.NoGeneration}
@@ -227,7 +228,7 @@ func TestLagsInBubble(t *testing.T) {
 			})
 		}
 		done := make(chan struct{})
-		brokers[coordinator].parts.coordinators.Groups.CommitOffsets(commit, func() { close(done) })
+		brokers[coordinator].Parts().Coordinators.Groups.CommitOffsets(commit, func() { close(done) })
 		<-done
 		report := func() string {
 			var lines []string
@@ -246,75 +247,57 @@ func TestLagsInBubble(t *testing.T) {
 		}
 		// If a lag cannot be determined, it is unknown.
 		gone := coordinator%3 + 1
-		stop(t, brokers[gone])
+		simulator.Stop(t, brokers[gone])
 		synctest.Wait()
 		if got := report(); strings.Count(got, " of 5,") != 2 || strings.Count(got, " of -1, -1 behind") != 1 {
 			t.Errorf("with broker %d stopped, want two known lags and one unknown:\n%s", gone, got)
 		}
 		for id, b := range brokers {
 			if id != gone {
-				stop(t, b)
+				simulator.Stop(t, b)
 			}
 		}
 	})
-}
-
-// logged keeps the log lines of a broker.
-type logged struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logged) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *logged) says(text string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Contains(l.text.String(), text)
 }
 
 // By default __consumer_offsets needs three brokers. If there are fewer, the broker's log explains
 // why there is no coordinator.
 func TestTooFewBrokersForOffsetsInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &elsewhere{t: t, host: newHost()}
-		z.up()
-		defer z.down()
-		h := z.host.neighbour()
-		properties := member(1)
+		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
+		z.Start()
+		defer z.Stop()
+		h := z.Host.Neighbour()
+		properties := simulator.MemberProperties(1)
 		properties["log.dirs"] = "/a"
 		settings, report, err := config.Parse(properties)
 		if err != nil || len(report.Assumed) > 0 {
 			t.Fatal(report, err)
 		}
-		var log logged
-		env := h.env()
+		var log simulator.Log
+		env := h.Env()
 		env.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		b, err := New(settings, env)
+		b, err := broker.New(settings, env)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if err := b.Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		defer stop(t, b)
-		c := h.client(t, kgo.SeedBrokers(memberAddress(1)))
+		defer simulator.Stop(t, b)
+		c := h.Client(t, kgo.SeedBrokers(simulator.MemberAddress(1)))
 		defer c.Close()
 		for range 3 {
 			if _, err := askCoordinator(t, c, "g"); !errors.Is(err, kerr.CoordinatorNotAvailable) {
 				t.Errorf("the coordinator with too few brokers: error %v, want CoordinatorNotAvailable", err)
 			}
 		}
-		if !log.says("topic=__consumer_offsets") || !log.says("Replication factor: 3 larger than available brokers: 1.") {
+		if !log.Contains("topic=__consumer_offsets") || !log.Contains("Replication factor: 3 larger than available brokers: 1.") {
 			t.Error("the log does not say why __consumer_offsets was not created")
 		}
 		for id := 2; id <= 3; id++ {
-			other := z.host.neighbour().start(t, member(id))
-			defer stop(t, other)
+			other := z.Host.Neighbour().Start(t, simulator.MemberProperties(id))
+			defer simulator.Stop(t, other)
 		}
 		findCoordinator(t, c, "g")
 	})
@@ -323,26 +306,26 @@ func TestTooFewBrokersForOffsetsInBubble(t *testing.T) {
 // A broker can stop while group members wait for each other.
 func TestStopsWithParkedMembersInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
-		c := h.client(t)
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
+		c := h.Client(t)
 		findCoordinator(t, c, "g")
 		c.Close()
 		expectOffset(t, b, "g", "t", -1)
 		joined := make(chan group.JoinResult, 1)
-		b.parts.coordinators.Groups.Join(&group.JoinRequest{
+		b.Parts().Coordinators.Groups.Join(&group.JoinRequest{
 			Group: "g", SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Hour, ProtocolType: "consumer",
 			Protocols: []group.Protocol{{Name: "range"}},
 		}, func(r group.JoinResult) { joined <- r })
 		began := time.Now()
-		stop(t, b)
+		simulator.Stop(t, b)
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("the stop took %v, want at most 1s", took)
 		}
 		if r := <-joined; !errors.Is(r.Err, kerr.NotCoordinator) {
 			t.Errorf("the waiting member got %v, want NotCoordinator", r.Err)
 		}
-		if _, err := b.parts.coordinators.Groups.FetchOffsets(nil, "g", nil); !errors.Is(err, kerr.CoordinatorNotAvailable) {
+		if _, err := b.Parts().Coordinators.Groups.FetchOffsets(nil, "g", nil); !errors.Is(err, kerr.CoordinatorNotAvailable) {
 			t.Errorf("offsets after the stop: error %v, want CoordinatorNotAvailable", err)
 		}
 	})

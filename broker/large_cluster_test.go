@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"context"
@@ -15,7 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -31,21 +32,14 @@ const (
 )
 
 // startMember starts a member whose environment has been changed.
-func startMember(t *testing.T, h *host, id int, change func(*Env)) *Broker {
+func startMember(t *testing.T, h *simulator.Host, id int, change func(*broker.Env)) *simulator.Broker {
 	t.Helper()
-	properties := member(id)
+	properties := simulator.MemberProperties(id)
 	properties["log.dirs"] = "/a"
-	settings, _, err := config.Parse(properties)
-	if err != nil {
-		t.Fatal(err)
-	}
-	env := h.env()
+	env := h.Env()
 	change(&env)
-	b, err := New(settings, env)
-	if err == nil {
-		err = b.Start(t.Context())
-	}
-	if err != nil {
+	b := simulator.NewBroker(t, env, properties)
+	if err := b.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return b
@@ -95,42 +89,42 @@ func (c countedConn) Write(b []byte) (int, error) {
 func TestSmallBrokerInLargeCluster(t *testing.T) {
 	race.Skip(t, "it is about many partitions, which the race detector makes slow")
 	synctest.Test(t, func(t *testing.T) {
-		z := &elsewhere{t: t, host: newHost()}
-		z.up()
-		defer z.down()
-		writer := z.host.neighbour().start(t, member(4))
-		controller := writer.parts.controller
+		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
+		z.Start()
+		defer z.Stop()
+		writer := z.Host.Neighbour().Start(t, simulator.MemberProperties(4))
+		controller := writer.Parts().Controller
 		if err := controller.Stop(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		writeLargeTopics(t, writer.parts.zk.Session())
-		stop(t, writer)
+		writeLargeTopics(t, writer.Parts().ZK.Session())
+		simulator.Stop(t, writer)
 
-		first := z.host.neighbour().start(t, member(1))
-		small := startMember(t, z.host.neighbour(), 2, func(e *Env) { e.HeapBytes = smallHeap })
-		defer stop(t, small)
-		if n := small.parts.view.Snapshot().PartitionCount(); n != largePartitions || !small.parts.health.Serves(t.Context()).Yes {
+		first := z.Host.Neighbour().Start(t, simulator.MemberProperties(1))
+		small := startMember(t, z.Host.Neighbour(), 2, func(e *broker.Env) { e.HeapBytes = smallHeap })
+		defer simulator.Stop(t, small)
+		if n := small.Parts().View.Snapshot().PartitionCount(); n != largePartitions || !small.Parts().Health.Serves(t.Context()).Yes {
 			t.Errorf("the small broker knows %d partitions, want %d, and to be ready", n, largePartitions)
 		}
 
 		var sent atomic.Int64
-		next := startMember(t, z.host.neighbour(), 3, func(e *Env) {
+		next := startMember(t, z.Host.Neighbour(), 3, func(e *broker.Env) {
 			dial := e.Dial
 			e.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 				c, err := dial(ctx, address)
 				switch {
-				case err == nil && address == memberAddress(2):
+				case err == nil && address == simulator.MemberAddress(2):
 					return countedConn{c, &sent}, nil
-				case err == nil && address == elsewhereAddress:
+				case err == nil && address == simulator.ZooKeeperAddress:
 					return slowConn{c}, nil
 				}
 				return c, err
 			}
 		})
-		defer stop(t, next)
-		stop(t, first)
+		defer simulator.Stop(t, next)
+		simulator.Stop(t, first)
 		time.Sleep(5 * time.Second)
-		if s := small.parts.view.Snapshot(); s.ControllerID() != 3 || s.PartitionCount() != largePartitions {
+		if s := small.Parts().View.Snapshot(); s.ControllerID() != 3 || s.PartitionCount() != largePartitions {
 			t.Errorf("broker %d is the controller of %d partitions, want 3", s.ControllerID(), s.PartitionCount())
 		}
 		if n := sent.Load(); n > largePartitions {
@@ -150,13 +144,13 @@ func (c slowConn) Write(b []byte) (int, error) {
 // Kafka's controller sends all partitions in one request.
 func TestSmallBrokerTakesWholeMetadata(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &elsewhere{t: t, host: newHost()}
-		z.up()
-		defer z.down()
-		h := z.host.neighbour()
-		b := startMember(t, h, 1, func(e *Env) { e.HeapBytes = smallHeap })
-		defer stop(t, b)
-		c := h.client(t, kgo.SeedBrokers(memberAddress(1)))
+		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
+		z.Start()
+		defer z.Stop()
+		h := z.Host.Neighbour()
+		b := startMember(t, h, 1, func(e *broker.Env) { e.HeapBytes = smallHeap })
+		defer simulator.Stop(t, b)
+		c := h.Client(t, kgo.SeedBrokers(simulator.MemberAddress(1)))
 		defer c.Close()
 		req := kmsg.NewPtrUpdateMetadataRequest()
 		req.ControllerID, req.ControllerEpoch = 7, 7
@@ -170,7 +164,7 @@ func TestSmallBrokerTakesWholeMetadata(t *testing.T) {
 			req.TopicStates = append(req.TopicStates, topic)
 		}
 		resp, err := req.RequestWith(t.Context(), c.SeedBrokers()[0])
-		if n := b.parts.view.Snapshot().PartitionCount(); err != nil || resp.ErrorCode != 0 || n != largePartitions {
+		if n := b.Parts().View.Snapshot().PartitionCount(); err != nil || resp.ErrorCode != 0 || n != largePartitions {
 			t.Errorf("the broker knows %d of %d partitions; response %+v, error %v", n, largePartitions, resp, err)
 		}
 	})
@@ -179,34 +173,34 @@ func TestSmallBrokerTakesWholeMetadata(t *testing.T) {
 // A broker that the controller does not reach serves clients after a while, but is not ready.
 func TestNotReadyWithoutMetadata(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &elsewhere{t: t, host: newHost()}
-		z.up()
-		defer z.down()
+		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
+		z.Start()
+		defer z.Stop()
 		var reachable atomic.Bool
-		h := z.host.neighbour()
-		controller := startMember(t, h, 1, func(e *Env) {
+		h := z.Host.Neighbour()
+		controller := startMember(t, h, 1, func(e *broker.Env) {
 			dial := e.Dial
 			e.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-				if address == memberAddress(2) && !reachable.Load() {
+				if address == simulator.MemberAddress(2) && !reachable.Load() {
 					return nil, errors.New("no route")
 				}
 				return dial(ctx, address)
 			}
 		})
-		defer stop(t, controller)
-		c := h.client(t, kgo.SeedBrokers(memberAddress(1)))
+		defer simulator.Stop(t, controller)
+		c := h.Client(t, kgo.SeedBrokers(simulator.MemberAddress(1)))
 		defer c.Close()
-		createReplicated(t, c, "t", "1", 1)
-		properties := member(2)
+		simulator.CreateTopicOnBrokers(t, c, "t", "1", 1)
+		properties := simulator.MemberProperties(2)
 		properties["gracchus.failover.timeout.ms"] = "0" // as beside Kafka; fail-over has a check of its own
-		b := z.host.neighbour().start(t, properties)
-		defer stop(t, b)
-		if got := b.parts.health.Serves(t.Context()); got.Yes || !strings.Contains(got.Text, "has not told this broker the topics") {
+		b := z.Host.Neighbour().Start(t, properties)
+		defer simulator.Stop(t, b)
+		if got := b.Parts().Health.Serves(t.Context()); got.Yes || !strings.Contains(got.Text, "has not told this broker the topics") {
 			t.Errorf("without metadata: %q", got.Text)
 		}
 		reachable.Store(true)
 		time.Sleep(5 * time.Second)
-		if got := b.parts.health.Serves(t.Context()); !got.Yes {
+		if got := b.Parts().Health.Serves(t.Context()); !got.Yes {
 			t.Errorf("with metadata: %q", got.Text)
 		}
 	})

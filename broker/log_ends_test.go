@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"runtime"
@@ -9,25 +9,27 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 )
 
 // After a fail-over, many consumers ask for an epoch that the leaders do not know. Each leader then asks the other one.
 func TestLeadersConfirmEachOtherAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &elsewhere{t: t, host: newHost()}
-		z.up()
-		defer z.down()
+		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
+		z.Start()
+		defer z.Stop()
 		for id := 1; id <= 2; id++ {
-			defer stop(t, z.host.neighbour().start(t, member(id)))
+			defer simulator.Stop(t, z.Host.Neighbour().Start(t, simulator.MemberProperties(id)))
 		}
 		synctest.Wait() // the controller has heard of the second broker
 		var consumers sync.WaitGroup
 		start := make(chan struct{})
 		for i := range 2*runtime.GOMAXPROCS(0) + 16 {
-			c := z.host.client(t, kgo.SeedBrokers(memberAddress(1)))
+			c := z.Host.Client(t, kgo.SeedBrokers(simulator.MemberAddress(1)))
 			defer c.Close()
 			if i == 0 {
-				createTopicOn(t, c, 2, "t", 2, nil)
+				simulator.CreateTopicWithReplicas(t, c, 2, "t", 2, nil)
 			}
 			consumers.Go(func() {
 				<-start

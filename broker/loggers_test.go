@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"fmt"
@@ -10,6 +10,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/simulator"
+)
+
+// The names of two of Kafka's loggers.
+const (
+	requestLogger    = "kafka.request.logger"
+	controllerLogger = "kafka.controller.KafkaController"
 )
 
 // sharedText can be written and read by several goroutines.
@@ -77,12 +85,12 @@ func levelsOf(t *testing.T, c *kgo.Client) string {
 
 func TestLoggers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
+		h := simulator.NewHost()
 		log := &sharedText{}
-		h.logger = slog.New(slog.NewTextHandler(log, nil))
-		b := h.start(t, nil)
-		defer func() { stop(t, b) }()
-		c := h.client(t)
+		h.Logger = slog.New(slog.NewTextHandler(log, nil))
+		b := h.Start(t, nil)
+		defer func() { simulator.Stop(t, b) }()
+		c := h.Client(t)
 		defer c.Close()
 		expect := func(want ...string) {
 			t.Helper()
@@ -112,7 +120,7 @@ func TestLoggers(t *testing.T) {
 		}
 		expect("root=ERROR", requestLogger+"=DEBUG", controllerLogger+"=TRACE", "kafka.coordinator.group.GroupCoordinator=ERROR")
 		log.take() // the changes of the levels were logged at INFO
-		createTopic(t, c, "t", 1, nil)
+		simulator.CreateTopic(t, c, "t", 1, nil)
 		synctest.Wait() // a request is logged after its response
 		if text := log.take(); !strings.Contains(text, "msg=request api=CreateTopics") || strings.Contains(text, "level=INFO") {
 			t.Errorf("the log is %s", text)
@@ -123,8 +131,8 @@ func TestLoggers(t *testing.T) {
 		expect(requestLogger+"=ERROR", controllerLogger+"=ERROR")
 
 		// The levels end with the process.
-		stop(t, b)
-		b = h.start(t, nil)
+		simulator.Stop(t, b)
+		b = h.Start(t, nil)
 		expect("root=INFO", requestLogger+"=WARN", controllerLogger+"=INFO")
 	})
 }

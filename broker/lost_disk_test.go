@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol/replicastatus"
 )
@@ -24,12 +25,12 @@ func TestLostDisks(t *testing.T) {
 	for name, script := range map[string]func(c *lostDisks){
 		"the last replica returns with an empty disk": func(c *lostDisks) {
 			c.stopInOrder(3, 2, 1)
-			c.wipe(c.brokers[0], "/a")
+			c.wipe(c.Nodes[0], "/a")
 			c.startInOrder(1)
 			c.awaitWait(false, 2, 3)
 			time.Sleep(2 * waitLimit)
 			c.awaitWait(false, 2, 3)
-			c.kill(c.brokers[0]) // its new logs must not pass for the old ones
+			c.kill(c.Nodes[0]) // its new logs must not pass for the old ones
 			c.startInOrder(1, 3)
 			c.awaitWait(false, 2)
 		},
@@ -37,7 +38,7 @@ func TestLostDisks(t *testing.T) {
 			c.stopInOrder(3, 2)
 			c.awaitELR(2)
 			c.stopInOrder(1)
-			c.wipe(c.brokers[0], "/a")
+			c.wipe(c.Nodes[0], "/a")
 			c.startInOrder(1, 2)
 			c.awaitLeader(2)
 		},
@@ -50,35 +51,35 @@ func TestLostDisks(t *testing.T) {
 		"a checkpoint proves the loss without a reboot": func(c *lostDisks) {
 			c.stopInOrder(3, 2)
 			time.Sleep(time.Second) // less than the interval of checkpoints
-			c.kill(c.brokers[0])
-			c.shorten(c.brokers[0], 0.5)
-			c.brokers[0].boots--
+			c.kill(c.Nodes[0])
+			c.shorten(c.Nodes[0], 0.5)
+			c.Nodes[0].Boots--
 			c.startInOrder(1)
 			c.awaitWait(false, 2, 3)
 		},
 		"kill -9 and a clean restart wait for nothing": func(c *lostDisks) {
 			c.stopInOrder(3, 2)
-			c.kill(c.brokers[0])
+			c.kill(c.Nodes[0])
 			c.startInOrder(1)
 			c.awaitLeader(1)
 			c.stopInOrder(1)
-			c.brokers[0].boots++
+			c.Nodes[0].Boots++
 			c.startInOrder(1)
 			c.awaitLeader(1)
 		},
 		"a replica that has caught up is no longer in doubt": func(c *lostDisks) {
 			c.stopInOrder(2)
-			c.wipe(c.brokers[1], "/a")
+			c.wipe(c.Nodes[1], "/a")
 			c.startInOrder(2)
-			c.settled()
+			c.AwaitSettled()
 			time.Sleep(time.Second)
 			c.stopInOrder(3, 1)
-			c.kill(c.brokers[1])
+			c.kill(c.Nodes[1])
 			c.startInOrder(2)
 			c.awaitLeader(2)
 		},
 		"the wait after a reboot ends by itself": func(c *lostDisks) {
-			for _, b := range c.brokers {
+			for _, b := range c.Nodes {
 				c.kill(b)
 				c.shorten(b, 1)
 			}
@@ -90,9 +91,9 @@ func TestLostDisks(t *testing.T) {
 			c.awaitLeader(1)
 		},
 		"an evicted replica has what the others have lost": func(c *lostDisks) {
-			c.kill(c.brokers[2])
+			c.kill(c.Nodes[2])
 			time.Sleep(time.Second)
-			for _, b := range c.brokers[:2] {
+			for _, b := range c.Nodes[:2] {
 				c.kill(b)
 				c.shorten(b, 0.5)
 			}
@@ -102,7 +103,7 @@ func TestLostDisks(t *testing.T) {
 		"an operator gives up, and the next loss waits again": func(c *lostDisks) {
 			for range 2 {
 				c.stopInOrder(3, 2, 1)
-				c.wipe(c.brokers[0], "/a")
+				c.wipe(c.Nodes[0], "/a")
 				c.startInOrder(1)
 				c.awaitWait(false, 2, 3)
 				c.electUnclean()
@@ -112,18 +113,18 @@ func TestLostDisks(t *testing.T) {
 			c.acknowledged = nil
 		},
 		"a replica sets aside what was given up, whatever its checkpoint says": func(c *lostDisks) {
-			c.kill(c.brokers[1]) // before its first checkpoint
-			c.within(electionTime, "it has left the ISR", func() bool {
-				return c.others(c.brokers[1], func(p *cluster.Partition) bool { return len(p.ISR) == 2 })
+			c.kill(c.Nodes[1]) // before its first checkpoint
+			c.Within(electionTime, "it has left the ISR", func() bool {
+				return c.EverywhereExcept(c.Nodes[1], func(p *cluster.Partition) bool { return len(p.ISR) == 2 })
 			})
 			c.stopInOrder(3, 1)
-			c.wipe(c.brokers[0], "/a")
+			c.wipe(c.Nodes[0], "/a")
 			c.startInOrder(1)
 			c.awaitWait(false, 2, 3)
 			c.electUnclean()
 			c.startInOrder(2)
-			c.within(electionTime, "ten records are aside", func() bool {
-				files := c.brokers[1].broker().parts.store.Directories.AsideFiles()
+			c.Within(electionTime, "ten records are aside", func() bool {
+				files := c.Nodes[1].Broker().Parts().Store.Directories.AsideFiles()
 				return len(files) == 1 && files[0].First == 0 && files[0].Last == 9
 			})
 			c.acknowledged = nil
@@ -132,8 +133,8 @@ func TestLostDisks(t *testing.T) {
 			c.stopInOrder(3)
 			c.setMinInSync(1)
 			c.stopInOrder(2, 1)
-			c.wipe(c.brokers[0], "/a")
-			c.wipe(c.brokers[2], "/a")
+			c.wipe(c.Nodes[0], "/a")
+			c.wipe(c.Nodes[2], "/a")
 			c.startInOrder(1, 2)
 			c.awaitWait(false, 3)
 			c.reassign(1)
@@ -156,43 +157,43 @@ func TestLostDisks(t *testing.T) {
 // lostDisks has the steps of the scripts.
 type lostDisks struct {
 	*damagedCluster
-	client wire
+	client *simulator.Wire
 }
 
 func newLostDisks(t *testing.T) *lostDisks {
 	properties := map[string]string{"min.insync.replicas": "2", "gracchus.leader.election.wait.ms": fmt.Sprint(waitLimit.Milliseconds())}
 	c := &lostDisks{damagedCluster: newDamagedCluster(t, 1, slog.New(slog.DiscardHandler), properties)}
-	c.client.process = c.clients
-	c.settled()
+	c.client = c.NewWire()
+	c.AwaitSettled()
 	for range 10 {
-		if err := c.write(&c.client, 1, 0); err != nil {
-			c.seen.bad("write: %v", err)
+		if err := c.write(c.client, 1, 0); err != nil {
+			c.Violation("write: %v", err)
 		}
 	}
-	c.client.close()
+	c.client.Close()
 	return c
 }
 
 func (c *lostDisks) stopInOrder(ids ...int32) {
 	for _, id := range ids {
-		c.stop(c.brokers[id-1])
+		c.stop(c.Nodes[id-1])
 	}
 }
 
 func (c *lostDisks) startInOrder(ids ...int32) {
 	for _, id := range ids {
-		c.start(c.brokers[id-1])
-		c.within(startLimit, "it runs", func() bool { return c.broker(id) })
+		c.start(c.Nodes[id-1])
+		c.Within(simulator.StartLimit, "it runs", func() bool { return c.Runs(id) })
 	}
 }
 
 // electionTime is how long an election may take. The sessions of killed brokers may have to end first.
-const electionTime = simSessionTimeout + 3*time.Second
+const electionTime = simulator.SessionTimeout + 3*time.Second
 
 func (c *lostDisks) awaitLeader(id int32) {
-	c.within(electionTime, fmt.Sprint("broker ", id, " leads"), func() bool {
-		b := c.brokers[id-1].broker()
-		return b != nil && b.leads(simPartition(0))
+	c.Within(electionTime, fmt.Sprint("broker ", id, " leads"), func() bool {
+		b := c.Nodes[id-1].Broker()
+		return b != nil && b.Leads(simulator.MainPartition(0))
 	})
 }
 
@@ -201,19 +202,19 @@ func (c *lostDisks) awaitWait(limited bool, awaited ...int32) {
 	fits := func(w replicastatus.Wait) bool {
 		return w.Partition == 0 && slices.Equal(w.For, awaited) && w.Until.IsZero() != limited
 	}
-	reports := func(m *simBroker) bool {
-		b := m.broker()
-		return b != nil && !b.leads(simPartition(0)) && slices.ContainsFunc(b.parts.replicas.Waits(), fits)
+	reports := func(m *simulator.Node) bool {
+		b := m.Broker()
+		return b != nil && !b.Leads(simulator.MainPartition(0)) && slices.ContainsFunc(b.Parts().Replicas.Waits(), fits)
 	}
 	what := fmt.Sprintf("the partition waits for %v, with a limit: %v", awaited, limited)
-	c.within(electionTime, what, func() bool { return slices.ContainsFunc(c.brokers, reports) })
+	c.Within(electionTime, what, func() bool { return slices.ContainsFunc(c.Nodes, reports) })
 }
 
 // awaitELR waits until DescribeTopicPartitions has these eligible leader replicas for partition 0.
 func (c *lostDisks) awaitELR(want ...int32) {
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
-	req.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: simTopic}}
-	c.within(time.Second, fmt.Sprint("the ELR is ", want), func() bool {
+	req.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: simulator.MainTopic}}
+	c.Within(time.Second, fmt.Sprint("the ELR is ", want), func() bool {
 		resp, ok := c.ask(req, 0).(*kmsg.DescribeTopicPartitionsResponse)
 		return ok && slices.Equal(resp.Topics[0].Partitions[0].EligibleLeaderReplicas, want)
 	})
@@ -222,20 +223,20 @@ func (c *lostDisks) awaitELR(want ...int32) {
 // ask sends a request to the controller. It returns nil after an error.
 func (c *lostDisks) ask(req kmsg.Request, version int16) kmsg.Response {
 	controller := cluster.NoLeader
-	c.within(electionTime, "a controller", func() bool {
-		for _, m := range c.brokers {
-			if b := m.broker(); b != nil {
-				if _, active := b.parts.controller.Active(); active {
-					controller = m.id
+	c.Within(electionTime, "a controller", func() bool {
+		for _, m := range c.Nodes {
+			if b := m.Broker(); b != nil {
+				if _, active := b.Parts().Controller.Active(); active {
+					controller = m.ID
 				}
 			}
 		}
 		return controller != cluster.NoLeader
 	})
-	defer c.client.close()
-	resp, err := c.client.ask(controller, req, version, 15*time.Second)
+	defer c.client.Close()
+	resp, err := c.client.Ask(controller, req, version, 15*time.Second)
 	if err != nil {
-		c.seen.bad("%T: %v", req, err)
+		c.Violation("%T: %v", req, err)
 		return nil
 	}
 	return resp
@@ -243,14 +244,14 @@ func (c *lostDisks) ask(req kmsg.Request, version int16) kmsg.Response {
 
 func (c *lostDisks) wantNoError(what string, code int16) {
 	if code != 0 {
-		c.seen.bad("%s: %v", what, kerr.ErrorForCode(code))
+		c.Violation("%s: %v", what, kerr.ErrorForCode(code))
 	}
 }
 
 func (c *lostDisks) setMinInSync(n int) {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: simTopic,
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: simulator.MainTopic,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "min.insync.replicas", Value: kmsg.StringPtr(fmt.Sprint(n))}},
 	}}
 	if resp, ok := c.ask(req, 0).(*kmsg.IncrementalAlterConfigsResponse); ok {
@@ -262,7 +263,7 @@ func (c *lostDisks) electUnclean() {
 	const unclean = 1
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.ElectionType = unclean
-	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: simTopic, Partitions: []int32{0}}}
+	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: simulator.MainTopic, Partitions: []int32{0}}}
 	if resp, ok := c.ask(req, 1).(*kmsg.ElectLeadersResponse); ok {
 		c.wantNoError("the unclean election", resp.Topics[0].Partitions[0].ErrorCode)
 	}
@@ -271,7 +272,7 @@ func (c *lostDisks) electUnclean() {
 func (c *lostDisks) reassign(replicas ...int32) {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
-		Topic: simTopic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: 0, Replicas: replicas}},
+		Topic: simulator.MainTopic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: 0, Replicas: replicas}},
 	}}
 	if resp, ok := c.ask(req, 0).(*kmsg.AlterPartitionAssignmentsResponse); ok {
 		c.wantNoError("the reassignment", resp.Topics[0].Partitions[0].ErrorCode)

@@ -1,11 +1,9 @@
-package broker
+package broker_test
 
 import (
-	"fmt"
 	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,91 +11,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/group"
 )
-
-// scraped are the metrics of a broker: the values of all series by name and labels, and the kinds of the
-// families.
-type scraped struct {
-	values map[string]float64
-	kinds  map[string]string
-}
-
-func scrape(t *testing.T, b *Broker) scraped {
-	t.Helper()
-	var out strings.Builder
-	if err := b.parts.metrics.Write(&out); err != nil {
-		t.Fatal(err)
-	}
-	s := scraped{map[string]float64{}, map[string]string{}}
-	family := ""
-	for line := range strings.Lines(out.String()) {
-		line = strings.TrimSpace(line)
-		if name, isType := strings.CutPrefix(line, "# TYPE "); isType {
-			name, kind, _ := strings.Cut(name, " ")
-			if s.kinds[name] != "" {
-				t.Errorf("the family %s comes twice", name)
-			}
-			family, s.kinds[name] = name, kind
-			continue
-		}
-		if strings.HasPrefix(line, "#") {
-			continue
-		}
-		i := strings.LastIndexByte(line, ' ')
-		series := line[:i]
-		value, err := strconv.ParseFloat(line[i+1:], 64)
-		if _, twice := s.values[series]; err != nil || twice || !strings.HasPrefix(series, family) {
-			t.Errorf("%q comes twice, has no number, or is not below its family", line)
-		}
-		s.values[series] = value
-	}
-	return s
-}
-
-// expect compares lines such as `name{label="value"} 3` with the metrics.
-func (s scraped) expect(t *testing.T, lines string) {
-	t.Helper()
-	for line := range strings.Lines(lines) {
-		if line = strings.TrimSpace(line); line == "" {
-			continue
-		}
-		i := strings.LastIndexByte(line, ' ')
-		if got, ok := s.values[line[:i]]; !ok || fmt.Sprint(got) != line[i+1:] {
-			t.Errorf("%s is %v (exists: %v), want %s", line[:i], got, ok, line[i+1:])
-		}
-	}
-}
-
-// sum adds the values of the series that match.
-func (s scraped) sum(pattern string) (sum float64) {
-	re := regexp.MustCompile("^" + pattern + "$")
-	for series, value := range s.values {
-		if re.MatchString(series) {
-			sum += value
-		}
-	}
-	return sum
-}
-
-func (s scraped) equal(t *testing.T, a, b string) {
-	t.Helper()
-	if x, y := s.sum(a), s.sum(b); x != y || x == 0 {
-		t.Errorf("%s is %v, and %s is %v; want the same, and not 0", a, x, b, y)
-	}
-}
 
 // After known traffic the metrics of a broker have the right values.
 func TestMetricsInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, map[string]string{"offsets.topic.num.partitions": "1"})
-		defer stop(t, b)
-		c := h.client(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
+		h := simulator.NewHost()
+		b := h.Start(t, map[string]string{"offsets.topic.num.partitions": "1"})
+		defer simulator.Stop(t, b)
+		c := h.Client(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer c.Close()
-		createTopic(t, c, "t", 2, map[string]string{"max.message.bytes": "1000"})
-		createTopic(t, c, "compacted", 1, map[string]string{"cleanup.policy": "compact"})
-		produce(t, c, "t", 2, "a", "b", "c")
+		simulator.CreateTopic(t, c, "t", 2, map[string]string{"max.message.bytes": "1000"})
+		simulator.CreateTopic(t, c, "compacted", 1, map[string]string{"cleanup.policy": "compact"})
+		simulator.Produce(t, c, "t", 2, "a", "b", "c")
 		for _, refused := range []*kgo.Record{
 			{Topic: "t", Value: make([]byte, 2000)},
 			{Topic: "compacted", Value: []byte("no key")},
@@ -106,14 +34,14 @@ func TestMetricsInBubble(t *testing.T) {
 				t.Fatalf("a record for %s was accepted", refused.Topic)
 			}
 		}
-		consume(t, h, "t", 0, 3)
+		simulator.Consume(t, h, "t", 0, 3)
 		findCoordinator(t, c, "g")
 		expectOffset(t, b, "g", "t", -1) // it has loaded
 		if err := commitOffset(b, "g", "t", 1); err != nil {
 			t.Fatal(err)
 		}
-		s := scrape(t, b)
-		s.expect(t, `
+		s := simulator.Scrape(t, b)
+		s.Expect(t, `
 			kafka_server_brokertopicmetrics_messagesin_total{topic="t"} 6
 			kafka_server_brokertopicmetrics_totalproducerequests_total{topic="t"} 7
 			kafka_server_brokertopicmetrics_failedproducerequests_total{topic="t"} 0
@@ -148,10 +76,10 @@ func TestMetricsInBubble(t *testing.T) {
 			kafka_server_sessionexpirelistener_zookeepersyncconnects_total 1
 			gracchus_oldest_open_transaction_age_seconds 0
 		`)
-		s.equal(t, `kafka_server_brokertopicmetrics_bytesin_total\{topic="t"\}`, `kafka_log_log_size\{.*topic="t"\}`)
-		s.equal(t, `kafka_server_brokertopicmetrics_bytesout_total\{topic="t"\}`, `kafka_log_log_size\{partition="0",topic="t"\}`)
-		s.equal(t, `kafka_server_brokertopicmetrics_messagesin_total`, `kafka_server_brokertopicmetrics_messagesin_total\{.*\}`)
-		if rejected := s.values[`kafka_server_brokertopicmetrics_bytesrejected_total{topic="t"}`]; rejected < 2000 {
+		s.ExpectEqualSums(t, `kafka_server_brokertopicmetrics_bytesin_total\{topic="t"\}`, `kafka_log_log_size\{.*topic="t"\}`)
+		s.ExpectEqualSums(t, `kafka_server_brokertopicmetrics_bytesout_total\{topic="t"\}`, `kafka_log_log_size\{partition="0",topic="t"\}`)
+		s.ExpectEqualSums(t, `kafka_server_brokertopicmetrics_messagesin_total`, `kafka_server_brokertopicmetrics_messagesin_total\{.*\}`)
+		if rejected := s.Values[`kafka_server_brokertopicmetrics_bytesrejected_total{topic="t"}`]; rejected < 2000 {
 			t.Errorf("%v bytes were rejected, want at least 2000", rejected)
 		}
 	})
@@ -160,28 +88,28 @@ func TestMetricsInBubble(t *testing.T) {
 // A transaction that stays open is the oldest one, and keeps records from consumers.
 func TestOpenTransactionMetricsInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, map[string]string{"transaction.state.log.num.partitions": "1"})
-		defer stop(t, b)
-		c := h.client(t, kgo.TransactionalID("x"))
+		h := simulator.NewHost()
+		b := h.Start(t, map[string]string{"transaction.state.log.num.partitions": "1"})
+		defer simulator.Stop(t, b)
+		c := h.Client(t, kgo.TransactionalID("x"))
 		defer c.Close()
-		createTopic(t, c, "t", 1, nil)
+		simulator.CreateTopic(t, c, "t", 1, nil)
 		if err := c.BeginTransaction(); err != nil {
 			t.Fatal(err)
 		}
-		produce(t, c, "t", 1, "a", "b")
+		simulator.Produce(t, c, "t", 1, "a", "b")
 		time.Sleep(7 * time.Second)
-		s := scrape(t, b)
-		s.expect(t, `kafka_cluster_partition_laststableoffsetlag{partition="0",topic="t"} 2
+		s := simulator.Scrape(t, b)
+		s.Expect(t, `kafka_cluster_partition_laststableoffsetlag{partition="0",topic="t"} 2
 			kafka_server_replicamanager_produceridcount 1`)
-		if age := s.values["gracchus_oldest_open_transaction_age_seconds"]; age < 7 || age > 8 {
+		if age := s.Values["gracchus_oldest_open_transaction_age_seconds"]; age < 7 || age > 8 {
 			t.Errorf("the age of the transaction is %v s, want 7", age)
 		}
 		if err := c.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		scrape(t, b).expect(t, `kafka_cluster_partition_laststableoffsetlag{partition="0",topic="t"} 0
+		simulator.Scrape(t, b).Expect(t, `kafka_cluster_partition_laststableoffsetlag{partition="0",topic="t"} 0
 			gracchus_oldest_open_transaction_age_seconds 0`)
 	})
 }
@@ -190,21 +118,21 @@ func TestOpenTransactionMetricsInBubble(t *testing.T) {
 // only.
 func TestClusterMetricsInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &elsewhere{t: t, host: newHost()}
-		z.up()
-		defer z.down()
-		hosts, brokers := map[int32]*host{}, map[int32]*Broker{}
+		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
+		z.Start()
+		defer z.Stop()
+		hosts, brokers := map[int32]*simulator.Host{}, map[int32]*simulator.Broker{}
 		for id := int32(1); id <= 3; id++ {
-			hosts[id] = z.host.neighbour()
-			properties := member(int(id))
+			hosts[id] = z.Host.Neighbour()
+			properties := simulator.MemberProperties(int(id))
 			properties["replica.lag.time.max.ms"] = "3000"
-			brokers[id] = hosts[id].start(t, properties)
+			brokers[id] = hosts[id].Start(t, properties)
 		}
 		synctest.Wait() // all have heard of the last one, and give it a partition
-		c := hosts[1].client(t, kgo.SeedBrokers(memberAddress(1)), kgo.RequiredAcks(kgo.AllISRAcks()))
+		c := hosts[1].Client(t, kgo.SeedBrokers(simulator.MemberAddress(1)), kgo.RequiredAcks(kgo.AllISRAcks()))
 		defer c.Close()
-		createTopicOn(t, c, 3, "t", 3, map[string]string{"min.insync.replicas": "2"})
-		produce(t, c, "t", 3, "a", "b", "c", "d", "e")
+		simulator.CreateTopicWithReplicas(t, c, 3, "t", 3, map[string]string{"min.insync.replicas": "2"})
+		simulator.Produce(t, c, "t", 3, "a", "b", "c", "d", "e")
 		coordinator := findCoordinator(t, c, "g")
 		expectOffset(t, brokers[coordinator], "g", "t", -1) // it has loaded
 		commit := &group.Commit{Group: "g", Generation: group.NoGeneration}
@@ -214,26 +142,26 @@ func TestClusterMetricsInBubble(t *testing.T) {
 			})
 		}
 		done := make(chan struct{})
-		brokers[coordinator].parts.coordinators.Groups.CommitOffsets(commit, func() { close(done) })
+		brokers[coordinator].Parts().Coordinators.Groups.CommitOffsets(commit, func() { close(done) })
 		<-done
 		time.Sleep(time.Second)
 
-		all := func() scraped {
+		all := func() simulator.Metrics {
 			t.Helper()
-			sums := scraped{map[string]float64{}, map[string]string{}}
+			sums := simulator.Metrics{map[string]float64{}, map[string]string{}}
 			for id, b := range brokers {
-				for series, value := range scrape(t, b).values {
-					_, twice := sums.values[series]
+				for series, value := range simulator.Scrape(t, b).Values {
+					_, twice := sums.Values[series]
 					if cluster := regexp.MustCompile(`^kafka_(topic|consumergroup|broker)`); twice && cluster.MatchString(series) {
 						t.Errorf("broker %d and another one have %s", id, series)
 					}
-					sums.values[series] += value
+					sums.Values[series] += value
 				}
 			}
 			return sums
 		}
 		s := all()
-		s.expect(t, `
+		s.Expect(t, `
 			kafka_server_brokertopicmetrics_messagesin_total{topic="t"} 15
 			kafka_cluster_partition_replicascount{partition="0",topic="t"} 3
 			kafka_cluster_partition_insyncreplicascount{partition="0",topic="t"} 3
@@ -248,15 +176,15 @@ func TestClusterMetricsInBubble(t *testing.T) {
 			kafka_topic_partition_under_replicated_partition{partition="2",topic="t"} 0
 			kafka_brokers 3
 		`)
-		s.equal(t, "kafka_server_brokertopicmetrics_replicationbytesin_total", "kafka_server_brokertopicmetrics_replicationbytesout_total")
+		s.ExpectEqualSums(t, "kafka_server_brokertopicmetrics_replicationbytesin_total", "kafka_server_brokertopicmetrics_replicationbytesout_total")
 
 		// The power of a broker fails. The others notice, and elect other leaders.
 		gone := coordinator%3 + 1
-		stop(t, brokers[gone])
+		simulator.Stop(t, brokers[gone])
 		delete(brokers, gone)
 		time.Sleep(20 * time.Second)
 		s = all()
-		s.expect(t, `
+		s.Expect(t, `
 			kafka_controller_kafkacontroller_activecontrollercount 1
 			kafka_controller_kafkacontroller_offlinepartitionscount 0
 			kafka_cluster_partition_atminisr{partition="0",topic="t"} 1
@@ -264,15 +192,15 @@ func TestClusterMetricsInBubble(t *testing.T) {
 			kafka_topic_partition_under_replicated_partition{partition="0",topic="t"} 1
 			kafka_consumergroup_lag_sum{consumergroup="g",topic="t"} 12
 		`)
-		brokers[gone] = hosts[gone].start(t, member(int(gone)))
+		brokers[gone] = hosts[gone].Start(t, simulator.MemberProperties(int(gone)))
 		time.Sleep(10 * time.Second)
 		s = all()
-		s.expect(t, `kafka_server_replicamanager_underreplicatedpartitions 0`)
-		if n := s.values["kafka_server_replicamanager_isrexpands_total"]; n < 3 {
+		s.Expect(t, `kafka_server_replicamanager_underreplicatedpartitions 0`)
+		if n := s.Values["kafka_server_replicamanager_isrexpands_total"]; n < 3 {
 			t.Errorf("%v in-sync sets have grown, want at least 3", n)
 		}
 		for _, b := range brokers {
-			stop(t, b)
+			simulator.Stop(t, b)
 		}
 	})
 }
@@ -284,23 +212,23 @@ func TestMetricNamesInBubble(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
-		defer stop(t, b)
-		c := h.client(t)
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
+		defer simulator.Stop(t, b)
+		c := h.Client(t)
 		defer c.Close()
-		createTopic(t, c, "t", 1, nil)
-		produce(t, c, "t", 1, "a")
-		consume(t, h, "t", 0, 1)
+		simulator.CreateTopic(t, c, "t", 1, nil)
+		simulator.Produce(t, c, "t", 1, "a")
+		simulator.Consume(t, h, "t", 0, 1)
 		findCoordinator(t, c, "g")
 		expectOffset(t, b, "g", "t", -1) // it has loaded
 		if err := commitOffset(b, "g", "t", 1); err != nil {
 			t.Fatal(err)
 		}
-		s := scrape(t, b)
+		s := simulator.Scrape(t, b)
 		labels := map[string][]string{} // sorted, of the series with most labels
 		label := regexp.MustCompile(`([a-zA-Z_]+)="`)
-		for series := range s.values {
+		for series := range s.Values {
 			name, rest, _ := strings.Cut(series, "{")
 			var names []string
 			for _, m := range label.FindAllStringSubmatch(rest, -1) {
@@ -320,8 +248,8 @@ func TestMetricNamesInBubble(t *testing.T) {
 			switch got, exported := labels[name]; {
 			case !exported:
 				t.Errorf("%s is missing", name)
-			case s.kinds[name] != kind || !slices.Equal(got, want):
-				t.Errorf("%s is a %s with the labels %v, want a %s with %v", name, s.kinds[name], got, kind, want)
+			case s.Kinds[name] != kind || !slices.Equal(got, want):
+				t.Errorf("%s is a %s with the labels %v, want a %s with %v", name, s.Kinds[name], got, kind, want)
 			}
 		}
 	})

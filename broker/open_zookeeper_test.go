@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/config"
 )
 
@@ -56,7 +57,7 @@ Client { org.apache.zookeeper.server.auth.DigestLoginModule required username="b
 			}
 			address := socket.Addr().String()
 			embedded := properties{"log.dirs": t.TempDir(), "zookeeper.connect": "embedded", "gracchus.zookeeper.listen": address}
-			env := HostEnv(discard)
+			env := broker.HostEnv(discard)
 			listen := env.Listen
 			env.Listen = func(ctx context.Context, wanted string) (net.Listener, error) {
 				if wanted == address {
@@ -64,7 +65,7 @@ Client { org.apache.zookeeper.server.auth.DigestLoginModule required username="b
 				}
 				return listen(ctx, wanted)
 			}
-			b, err := New(parse(t, c.options, embedded, acls, c.more), env)
+			b, err := broker.New(parse(t, c.options, embedded, acls, c.more), env)
 			if err == nil {
 				err = b.Start(t.Context())
 			}
@@ -90,7 +91,7 @@ Client { org.apache.zookeeper.server.auth.DigestLoginModule required username="b
 				if c.options == "" && look.settings.Broker().ZooKeeper.Login != nil {
 					continue // this ZooKeeper has no users
 				}
-				state, err := ExamineZooKeeper(t.Context(), look.settings, discard)
+				state, err := broker.ExamineZooKeeper(t.Context(), look.settings, discard)
 				if err != nil || (state.Open == address) != look.open || !look.open && state.Open != "" {
 					t.Errorf("%s: open at %q, error %v", what, state.Open, err)
 				}

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"context"
@@ -10,74 +10,41 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 )
 
-// elsewhere is a ZooKeeper outside of the broker, on the host's network. It can stop and start
-// again with its data.
-type elsewhere struct {
-	t       *testing.T
-	host    *host
-	server  *zkserver.Server
-	serving sync.WaitGroup
-}
-
-const elsewhereAddress = "zookeeper:2181"
-
-func (z *elsewhere) up() {
-	z.t.Helper()
-	server, err := zkserver.New(zkserver.Config{MinSessionTimeout: time.Second}, z.host.store)
-	if err == nil {
-		err = server.Start(context.Background())
-	}
-	if err != nil {
-		z.t.Fatal(err)
-	}
-	z.server = server
-	l := z.host.listen(elsewhereAddress)
-	z.serving.Go(func() { server.Serve(l) })
-}
-
-func (z *elsewhere) down() {
-	z.t.Helper()
-	if err := z.server.Stop(context.Background()); err != nil {
-		z.t.Fatal(err)
-	}
-	z.serving.Wait()
-}
-
-var withoutEmbedded = map[string]string{"zookeeper.connect": elsewhereAddress, "zookeeper.session.timeout.ms": "6000"}
+var withoutEmbedded = map[string]string{"zookeeper.connect": simulator.ZooKeeperAddress, "zookeeper.session.timeout.ms": "6000"}
 
 // While ZooKeeper is not available, clients can produce and consume for any length of time. When it
 // is back, everything else works, too.
 func TestLongOutageInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		z := &elsewhere{t: t, host: h}
-		z.up()
-		b := h.start(t, withoutEmbedded)
-		c := h.client(t)
-		createTopic(t, c, "t", 1, nil)
-		produce(t, c, "t", 1, "before")
-		epoch := b.parts.registration.Epoch()
-		z.down()
+		h := simulator.NewHost()
+		z := simulator.NewHostZooKeeper(t, h)
+		z.Start()
+		b := h.Start(t, withoutEmbedded)
+		c := h.Client(t)
+		simulator.CreateTopic(t, c, "t", 1, nil)
+		simulator.Produce(t, c, "t", 1, "before")
+		epoch := b.Parts().Registration.Epoch()
+		z.Stop()
 		time.Sleep(10 * time.Minute)
-		produce(t, c, "t", 1, "during")
-		z.up()
-		for b.parts.registration.Epoch() == epoch {
+		simulator.Produce(t, c, "t", 1, "during")
+		z.Start()
+		for b.Parts().Registration.Epoch() == epoch {
 			time.Sleep(100 * time.Millisecond)
-			if _, active := b.parts.controller.Active(); active {
+			if _, active := b.Parts().Controller.Active(); active {
 				break
 			}
 		}
-		createTopic(t, c, "u", 1, nil)
-		produce(t, c, "t", 1, "after")
-		if got := consume(t, h, "t", 0, 3); !slices.Equal(got, []string{"before", "during", "after"}) {
+		simulator.CreateTopic(t, c, "u", 1, nil)
+		simulator.Produce(t, c, "t", 1, "after")
+		if got := simulator.Consume(t, h, "t", 0, 3); !slices.Equal(got, []string{"before", "during", "after"}) {
 			t.Errorf("the topic has %q, want before, during and after", got)
 		}
 		c.Close()
-		stop(t, b)
-		z.down()
+		simulator.Stop(t, b)
+		z.Stop()
 	})
 }
 
@@ -87,13 +54,13 @@ func TestStopInAnOutageInBubble(t *testing.T) {
 	for name, gone := range map[string]time.Duration{"just gone": time.Millisecond, "long gone": 10 * time.Minute} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := newHost()
-				z := &elsewhere{t: t, host: h}
-				z.up()
-				b := h.start(t, withoutEmbedded)
-				c := h.client(t)
-				createTopic(t, c, "t", 1, nil)
-				z.down()
+				h := simulator.NewHost()
+				z := simulator.NewHostZooKeeper(t, h)
+				z.Start()
+				b := h.Start(t, withoutEmbedded)
+				c := h.Client(t)
+				simulator.CreateTopic(t, c, "t", 1, nil)
+				z.Stop()
 				time.Sleep(gone)
 				ctx, cancel := context.WithCancel(t.Context())
 				var waiting sync.WaitGroup

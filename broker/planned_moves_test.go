@@ -1,8 +1,7 @@
-package broker
+package broker_test
 
 import (
 	"encoding/binary"
-	"log/slog"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -34,11 +34,11 @@ func TestPlannedMoves(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newPlannedCluster(t)
-				defer c.close()
+				defer c.Close()
 				var producers []*hintProducer
 				var running sync.WaitGroup
 				stop := make(chan struct{})
-				for p := range int32(simPartitions) {
+				for p := range int32(simulator.MainPartitionCount) {
 					for _, acks := range []int16{replica.AcksLeader, replica.AcksAll} {
 						producer := &hintProducer{partition: p, leader: p + 1, acks: acks, acknowledged: map[int64]uint64{}}
 						producers = append(producers, producer)
@@ -60,58 +60,60 @@ func TestPlannedMoves(t *testing.T) {
 }
 
 // plannedCluster has three brokers with the default settings, and slow links between them.
-type plannedCluster struct{ *simulation }
+type plannedCluster struct{ *simulator.Cluster }
 
 const plannedLinkDelay = 15 * time.Millisecond
 
 func newPlannedCluster(t *testing.T) *plannedCluster {
-	c := &plannedCluster{newSimulation(t, 3, 1, slog.New(slog.DiscardHandler), nil)}
-	c.await(startLimit, "all brokers run", func() bool { return c.broker(1) && c.broker(2) && c.broker(3) })
-	w := wire{process: c.clients}
-	defer w.close()
-	if err := createSimTopic(&w, simTopic, 3, map[string]string{"min.insync.replicas": "2"}); err != nil {
+	c := &plannedCluster{simulator.New(t, simulator.Config{Brokers: 3, Seed: 1})}
+	c.Watched = simulator.MainPartitions()
+	c.StartNodes()
+	c.await(simulator.StartLimit, "all brokers run", func() bool { return c.Runs(1) && c.Runs(2) && c.Runs(3) })
+	w := c.NewWire()
+	defer w.Close()
+	if err := simulator.CreateSpreadTopic(w, simulator.MainTopic, 3, map[string]string{"min.insync.replicas": "2"}); err != nil {
 		t.Error(err)
 	}
 	time.Sleep(6 * time.Second) // the controller's first rebalance is over
 	for from := range int32(3) {
 		for _, to := range []int32{(from + 1) % 3, (from + 2) % 3} {
-			c.net.SetQuality(brokerHost(from+1), brokerHost(to+1), simnet.Quality{Delay: plannedLinkDelay})
+			c.Net.SetQuality(simulator.BrokerHost(from+1), simulator.BrokerHost(to+1), simnet.Quality{Delay: plannedLinkDelay})
 		}
 	}
 	return c
 }
 
 func (c *plannedCluster) await(limit time.Duration, what string, done func() bool) {
-	if !c.within(limit, what, done) {
-		c.t.Errorf("not within %v: %s", limit, what)
+	if !c.Within(limit, what, done) {
+		c.T.Errorf("not within %v: %s", limit, what)
 	}
 }
 
 func (c *plannedCluster) controller() int32 {
-	return c.brokers[0].broker().parts.view.Snapshot().ControllerID()
+	return c.Nodes[0].Broker().Parts().View.Snapshot().ControllerID()
 }
 
 func (c *plannedCluster) ask(broker int32, req kmsg.Request, version int16) kmsg.Response {
-	w := wire{process: c.clients}
-	defer w.close()
-	resp, err := w.ask(broker, req, version, 10*time.Second)
+	w := c.NewWire()
+	defer w.Close()
+	resp, err := w.Ask(broker, req, version, 10*time.Second)
 	if err != nil {
-		c.t.Errorf("%T to broker %d: %v", req, broker, err)
+		c.T.Errorf("%T to broker %d: %v", req, broker, err)
 	}
 	return resp
 }
 
 func (c *plannedCluster) restart(id int32) {
-	c.brokers[id-1].terminate()
-	c.brokers[id-1].restart()
-	c.await(startLimit, "the broker runs again", func() bool { return c.broker(id) })
+	c.Nodes[id-1].Terminate()
+	c.Nodes[id-1].Restart()
+	c.await(simulator.StartLimit, "the broker runs again", func() bool { return c.Runs(id) })
 	c.awaitPreferred()
 }
 
 func (c *plannedCluster) awaitPreferred() {
 	c.await(6*time.Second, "the preferred replicas lead", func() bool {
-		for i := range int32(simPartitions) {
-			if p, _ := c.brokers[0].broker().parts.view.Snapshot().Partition(simPartition(i)); p.Leader != p.Replicas[0] {
+		for i := range int32(simulator.MainPartitionCount) {
+			if p, _ := c.Nodes[0].Broker().Parts().View.Snapshot().Partition(simulator.MainPartition(i)); p.Leader != p.Replicas[0] {
 				return false
 			}
 		}
@@ -121,7 +123,7 @@ func (c *plannedCluster) awaitPreferred() {
 
 // reassign gives the first partitions other replicas.
 func (c *plannedCluster) reassign(replicas ...[]int32) {
-	topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: simTopic}
+	topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: simulator.MainTopic}
 	for p, ids := range replicas {
 		topic.Partitions = append(topic.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: int32(p), Replicas: ids})
 	}
@@ -129,7 +131,7 @@ func (c *plannedCluster) reassign(replicas ...[]int32) {
 	req.Topics = append(req.Topics, topic)
 	c.ask(c.controller(), req, 0)
 	c.await(time.Second, "the partitions have moved", func() bool {
-		p, _ := c.brokers[0].broker().parts.view.Snapshot().Partition(simPartition(0))
+		p, _ := c.Nodes[0].Broker().Parts().View.Snapshot().Partition(simulator.MainPartition(0))
 		return p.Replicas[0] == replicas[0][0]
 	})
 }
@@ -143,8 +145,8 @@ type hintProducer struct {
 }
 
 func (p *hintProducer) run(c *plannedCluster, stop <-chan struct{}) {
-	w := wire{process: c.clients}
-	defer w.close()
+	w := c.NewWire()
+	defer w.Close()
 	last := time.Now()
 	for value := uint64(uint16(p.acks)) << 32; !async.IsClosed(stop); value++ {
 		builder := record.NewBuilder()
@@ -152,21 +154,21 @@ func (p *hintProducer) run(c *plannedCluster, stop <-chan struct{}) {
 		batch, _ := builder.Build() // the broker refuses an empty batch
 		req := kmsg.NewPtrProduceRequest()
 		req.Acks = p.acks
-		req.Topics = []kmsg.ProduceRequestTopic{{Topic: simTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.partition, Records: batch}}}}
-		resp, err := w.ask(p.leader, req, 10, 10*time.Second)
+		req.Topics = []kmsg.ProduceRequestTopic{{Topic: simulator.MainTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.partition, Records: batch}}}}
+		resp, err := w.Ask(p.leader, req, 10, 10*time.Second)
 		if err != nil {
-			c.t.Errorf("partition %d: broker %d has given no hint: %v", p.partition, p.leader, err)
+			c.T.Errorf("partition %d: broker %d has given no hint: %v", p.partition, p.leader, err)
 			return
 		}
 		p.longest = max(p.longest, time.Since(last))
 		switch r := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]; {
 		case r.ErrorCode == 0:
 			if _, taken := p.acknowledged[r.BaseOffset]; taken {
-				c.t.Errorf("partition %d, acks=%d: offset %d was acknowledged twice", p.partition, p.acks, r.BaseOffset)
+				c.T.Errorf("partition %d, acks=%d: offset %d was acknowledged twice", p.partition, p.acks, r.BaseOffset)
 			}
 			p.acknowledged[r.BaseOffset], last = value, time.Now()
 		case r.ErrorCode != kerr.NotLeaderForPartition.Code:
-			c.t.Errorf("partition %d: %v", p.partition, kerr.ErrorForCode(r.ErrorCode))
+			c.T.Errorf("partition %d: %v", p.partition, kerr.ErrorForCode(r.ErrorCode))
 		case r.CurrentLeader.LeaderEpoch > p.epoch:
 			p.leader, p.epoch = r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch
 		}
@@ -175,15 +177,15 @@ func (p *hintProducer) run(c *plannedCluster, stop <-chan struct{}) {
 }
 
 func (p *hintProducer) check(c *plannedCluster) {
-	c.t.Logf("partition %d, acks=%d: %d records, longest wait %v", p.partition, p.acks, len(p.acknowledged), p.longest)
+	c.T.Logf("partition %d, acks=%d: %d records, longest wait %v", p.partition, p.acks, len(p.acknowledged), p.longest)
 	if p.longest > 400*time.Millisecond {
-		c.t.Errorf("partition %d, acks=%d: waited %v", p.partition, p.acks, p.longest)
+		c.T.Errorf("partition %d, acks=%d: waited %v", p.partition, p.acks, p.longest)
 	}
 	q := kmsg.NewFetchRequestTopicPartition()
 	q.Partition, q.PartitionMaxBytes = p.partition, 1<<20
 	req := kmsg.NewPtrFetchRequest()
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: simTopic, Partitions: []kmsg.FetchRequestTopicPartition{q}}}
-	records := c.ask(p.leader, req, wireFetch).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: simulator.MainTopic, Partitions: []kmsg.FetchRequestTopicPartition{q}}}
+	records := c.ask(p.leader, req, simulator.FetchVersion).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches
 	for batch, rest, err := record.Next(records); err == nil; batch, rest, err = record.Next(rest) {
 		for r, err := range batch.Records(1 << 20) {
 			if err == nil && p.acknowledged[batch.BaseOffset()] == binary.BigEndian.Uint64(r.Value) {
@@ -192,7 +194,7 @@ func (p *hintProducer) check(c *plannedCluster) {
 		}
 	}
 	if len(p.acknowledged) > 0 {
-		c.t.Errorf("partition %d, acks=%d: %d acknowledged records are lost", p.partition, p.acks, len(p.acknowledged))
+		c.T.Errorf("partition %d, acks=%d: %d acknowledged records are lost", p.partition, p.acks, len(p.acknowledged))
 	}
 }
 
@@ -200,12 +202,12 @@ func (p *hintProducer) check(c *plannedCluster) {
 func TestFollowersLeaveSilentLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPlannedCluster(t)
-		defer c.close()
+		defer c.Close()
 		id := c.controller()%3 + 1
-		c.brokers[id-1].powerOff(c.random(1))
-		time.Sleep(simSessionTimeout + 2*time.Second)
-		c.brokers[id-1].start()
-		c.await(startLimit, "the broker runs again", func() bool { return c.broker(id) })
+		c.Nodes[id-1].PowerOff(c.Random(1))
+		time.Sleep(simulator.SessionTimeout + 2*time.Second)
+		c.Nodes[id-1].Start()
+		c.await(simulator.StartLimit, "the broker runs again", func() bool { return c.Runs(id) })
 		c.awaitPreferred()
 		p := &hintProducer{partition: id - 1, leader: id, acks: replica.AcksAll, acknowledged: map[int64]uint64{}}
 		stop := make(chan struct{})

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"slices"
@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 )
 
 // throttles notes the throttle times that a client gets.
@@ -83,37 +85,37 @@ func setQuotas(t *testing.T, c *kgo.Client, entity string, ops map[string]float6
 // Clients over their quota are throttled and lose nothing. Others are not.
 func TestQuotasInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
-		defer stop(t, b)
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
+		defer simulator.Stop(t, b)
 		var limited, free throttles
-		c := h.client(t, kgo.ClientID("limited"), kgo.WithHooks(&limited), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		c := h.Client(t, kgo.ClientID("limited"), kgo.WithHooks(&limited), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer c.Close()
-		other := h.client(t, kgo.ClientID("free"), kgo.WithHooks(&free), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		other := h.Client(t, kgo.ClientID("free"), kgo.WithHooks(&free), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer other.Close()
-		createTopic(t, c, "t", 1, nil)
+		simulator.CreateTopic(t, c, "t", 1, nil)
 		setQuotas(t, other, "client-id=limited", map[string]float64{"producer_byte_rate": 1000, "consumer_byte_rate": 1000, "controller_mutation_rate": 1})
 
 		value := strings.Repeat("x", 9000)
-		produce(t, c, "t", 1, value)
+		simulator.Produce(t, c, "t", 1, value)
 		if d := limited.take(); d != 0 {
 			t.Errorf("throttled for %v within the quota", d)
 		}
 		began := time.Now()
-		produce(t, c, "t", 1, value)
+		simulator.Produce(t, c, "t", 1, value)
 		if d := limited.take(); d < 8*time.Second || d > 9*time.Second { // 18 kB instead of 10 in 10 s
 			t.Errorf("throttled for %v", d)
 		}
-		produce(t, other, "t", 1, value)
+		simulator.Produce(t, other, "t", 1, value)
 		if free.take() != 0 || time.Since(began) > time.Second {
 			t.Errorf("another client is throttled")
 		}
-		produce(t, c, "t", 1, value)
+		simulator.Produce(t, c, "t", 1, value)
 		if waited := time.Since(began); waited < 8*time.Second {
 			t.Errorf("the next records took %v", waited)
 		}
 
-		consumer := h.client(t, kgo.ClientID("limited"), kgo.WithHooks(&limited), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtStart()}}))
+		consumer := h.Client(t, kgo.ClientID("limited"), kgo.WithHooks(&limited), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtStart()}}))
 		defer consumer.Close()
 		limited.take()
 		began = time.Now()
@@ -156,10 +158,10 @@ func TestQuotasInBubble(t *testing.T) {
 
 func TestDescribeAndAlterClientQuotas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, nil)
-		defer stop(t, b)
-		c := h.client(t)
+		h := simulator.NewHost()
+		b := h.Start(t, nil)
+		defer simulator.Stop(t, b)
+		c := h.Client(t)
 		defer c.Close()
 		for _, e := range []struct {
 			entity string
@@ -273,7 +275,7 @@ func TestDescribeAndAlterClientQuotas(t *testing.T) {
 		for _, entity := range []string{"client-id=app user=alice", "user=alice client-id=<default>", "user=alice", "user=<default>", "client-id=app", "ip=10.0.0.1", "ip=<default>"} {
 			setQuotas(t, c, entity, nil, "producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate")
 		}
-		if left, err := b.parts.zk.Configs.QuotaEntities(t.Context()); err != nil || len(left) > 0 {
+		if left, err := b.Parts().ZK.Configs.QuotaEntities(t.Context()); err != nil || len(left) > 0 {
 			t.Errorf("%v is left, %v", left, err)
 		}
 	})

@@ -1,9 +1,11 @@
-package broker
+package broker_test
 
 import (
 	"context"
 	"maps"
+	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
@@ -16,8 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin/mirrors"
 	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
 	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cluster/failover"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
@@ -89,31 +93,30 @@ func checkBudgetsAreDescribed(t *testing.T, exposed string) {
 
 // exposeAllMetrics brings a broker into a state in which each family has a series with all its labels, and returns the metrics.
 func exposeAllMetrics(t *testing.T) string {
-	h := newHost()
-	if err := h.disk.MkdirAll("/remote", 0o755); err != nil {
+	sources := t.TempDir()
+	h := simulator.NewHost()
+	if err := h.Disk.MkdirAll("/remote", 0o755); err != nil {
 		t.Fatal(err)
 	}
-	b := h.start(t, map[string]string{
+	b := h.Start(t, map[string]string{
 		"metrics.listener": "127.0.0.1:9644", "gracchus.remote.url": "file:///remote", "gracchus.remote.upload.ms": "1000",
 		"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
 		"rlmm.config.remote.log.metadata.topic.num.partitions": "1", "log.retention.check.interval.ms": "10000",
-		mirrorconfig.SourcesDir: sourcesDir(t),
+		mirrorconfig.SourcesDir: sources,
 	})
-	defer stop(t, b)
-	c := h.client(t)
+	defer simulator.Stop(t, b)
+	c := h.Client(t)
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
-	source := newSite(t, h.neighbour(), sourceAddress)
-	createTopic(t, source.client, "t", 1, nil)
-	(&site{T: t, client: c}).follow(source)
-	createTopic(t, c, "jobs", 1, nil)
-	createTopic(t, c, "failed", 1, nil)
-	createTopic(t, c, "tiered", 1, map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1000"})
-	createTopic(t, c, "unrouted", 1, map[string]string{relayconfig.Enable: "true", relayconfig.FailedTopic: "failed", relayconfig.DedupWindowMS: "1000"})
+	followSource(t, c, h.Neighbour(), sources)
+	simulator.CreateTopic(t, c, "jobs", 1, nil)
+	simulator.CreateTopic(t, c, "failed", 1, nil)
+	simulator.CreateTopic(t, c, "tiered", 1, map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1000"})
+	simulator.CreateTopic(t, c, "unrouted", 1, map[string]string{relayconfig.Enable: "true", relayconfig.FailedTopic: "failed", relayconfig.DedupWindowMS: "1000"})
 	for _, topic := range []string{"jobs", "tiered", "unrouted"} {
-		produce(t, c, topic, 1, "a")
+		simulator.Produce(t, c, topic, 1, "a")
 	}
 
 	admin := kadm.NewClient(c)
@@ -125,22 +128,40 @@ func exposeAllMetrics(t *testing.T) string {
 	if _, err := admin.AlterShareGroupOffsets(ctx, "workers", start); err != nil {
 		t.Fatal(err)
 	}
-	worker := h.client(t, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+	worker := h.Client(t, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
 	defer worker.Close()
 	if err := worker.PollFetches(ctx).Err(); err != nil {
 		t.Fatal(err)
 	}
 
 	time.Sleep(2 * time.Minute) // in the bubble: until the tiered record is only remote, and the queue was checked for losses
-	consume(t, h, "tiered", 0, 1)
+	simulator.Consume(t, h, "tiered", 0, 1)
 	// A single broker has no links and no evictions. parseFamilies keeps the later of two families with one name.
-	b.parts.metrics.Add(failover.Status{Unreachable: []zkmeta.Vote{{Evidence: zkmeta.Silent}}, Membership: &zkmeta.Membership{Evictions: []zkmeta.Eviction{{}}}}.WriteMetrics)
-	b.parts.metrics.Add(reporter.Waits{{Topic: "jobs", For: []int32{2}}}.WriteMetrics)
+	b.Parts().Metrics.Add(failover.Status{Unreachable: []zkmeta.Vote{{Evidence: zkmeta.Silent}}, Membership: &zkmeta.Membership{Evictions: []zkmeta.Eviction{{}}}}.WriteMetrics)
+	b.Parts().Metrics.Add(reporter.Waits{{Topic: "jobs", For: []int32{2}}}.WriteMetrics)
 	var out strings.Builder
-	if err := b.parts.metrics.Write(&out); err != nil {
+	if err := b.Parts().Metrics.Write(&out); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()
+}
+
+// followSource starts another cluster on a host, and creates a mirror of its topic. sources is the folder in which the
+// broker of c looks for the connections of its mirrors.
+func followSource(t *testing.T, c *kgo.Client, h *simulator.Host, sources string) {
+	const address = "127.0.0.2:9092"
+	source := h.Start(t, map[string]string{"listeners": "PLAINTEXT://" + address, "offsets.topic.num.partitions": "1"})
+	t.Cleanup(func() { simulator.Stop(t, source) })
+	creator := h.Client(t, kgo.SeedBrokers(address))
+	defer creator.Close()
+	simulator.CreateTopic(t, creator, "t", 1, nil)
+	if err := os.WriteFile(filepath.Join(sources, "old.properties"), []byte("bootstrap.servers="+address), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	settings := map[string]string{mirrorconfig.Topics: "t", mirrorconfig.ClusterID: source.Info().ClusterID}
+	if err := mirrors.Store(t.Context(), c, "old", nil, settings); err != nil {
+		t.Fatal(err)
+	}
 }
 
 type metricFamily struct {

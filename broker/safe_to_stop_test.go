@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"slices"
@@ -6,11 +6,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/health"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/broker/web"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -20,24 +19,24 @@ import (
 
 func TestSafeToStopInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &elsewhere{t: t, host: newHost()}
-		z.up()
-		defer z.down()
-		hosts, brokers := map[int]*host{}, map[int]*Broker{}
+		z := simulator.NewHostZooKeeper(t, simulator.NewHost())
+		z.Start()
+		defer z.Stop()
+		hosts, brokers := map[int]*simulator.Host{}, map[int]*simulator.Broker{}
 		for id := 1; id <= 3; id++ {
-			hosts[id] = z.host.neighbour()
+			hosts[id] = z.Host.Neighbour()
 			if got := health.New().SafeToStop(t.Context()); got.Yes {
 				t.Error("a broker that does not run knows that it can stop")
 			}
-			brokers[id] = hosts[id].start(t, member(id))
+			brokers[id] = hosts[id].Start(t, simulator.MemberProperties(id))
 		}
-		c := hosts[1].client(t, kgo.SeedBrokers(memberAddress(2)))
+		c := hosts[1].Client(t, kgo.SeedBrokers(simulator.MemberAddress(2)))
 		defer c.Close()
 
 		// The report of each broker, with the partitions that would suffer.
 		expect := func(id int, want ...string) {
 			t.Helper()
-			report := brokers[id].parts.health.SafeToStop(t.Context())
+			report := brokers[id].Parts().Health.SafeToStop(t.Context())
 			var got []string
 			for _, p := range report.JSON.(web.SafetyReport).Partitions {
 				got = append(got, p.Topic)
@@ -54,10 +53,10 @@ func TestSafeToStopInBubble(t *testing.T) {
 		inSync := func(topic string, n int) {
 			t.Helper()
 			for _, b := range brokers {
-				if b.parts.health.State() != health.Running {
+				if b.Parts().Health.State() != health.Running {
 					continue
 				}
-				if _, err := b.parts.view.Wait(t.Context(), func(s *cluster.Snapshot) bool {
+				if _, err := b.Parts().View.Wait(t.Context(), func(s *cluster.Snapshot) bool {
 					p, ok := s.Partition(protocol.TopicPartition{Topic: topic})
 					return ok && len(p.ISR) == n
 				}); err != nil {
@@ -66,19 +65,19 @@ func TestSafeToStopInBubble(t *testing.T) {
 			}
 		}
 		expect(1)
-		createReplicated(t, c, "two-of-three", "2", 1, 2, 3)
-		createReplicated(t, c, "at-most-its-replicas", "3", 1, 2)
+		simulator.CreateTopicOnBrokers(t, c, "two-of-three", "2", 1, 2, 3)
+		simulator.CreateTopicOnBrokers(t, c, "at-most-its-replicas", "3", 1, 2)
 		inSync("two-of-three", 3)
 		inSync("at-most-its-replicas", 2)
 		expect(1, "at-most-its-replicas")
 		expect(2, "at-most-its-replicas")
 		expect(3)
-		createReplicated(t, c, "only-here", "1", 3)
+		simulator.CreateTopicOnBrokers(t, c, "only-here", "1", 3)
 		inSync("only-here", 1)
 		expect(3, "only-here")
 
 		// A state that cannot be read does not show that the partition can do without the broker.
-		zk, path := brokers[1].parts.zk.Session(), zkmeta.PartitionStatePath(protocol.TopicPartition{Topic: "only-here"})
+		zk, path := brokers[1].Parts().ZK.Session(), zkmeta.PartitionStatePath(protocol.TopicPartition{Topic: "only-here"})
 		state, err := zk.Do1(t.Context(), 0, session.Get(path, nil))
 		if err != nil {
 			t.Fatal(err)
@@ -87,43 +86,22 @@ func TestSafeToStopInBubble(t *testing.T) {
 			if _, err := zk.Do1(t.Context(), 0, session.Set(path, data, session.AnyVersion)); err != nil {
 				t.Fatal(err)
 			}
-			if report := brokers[3].parts.health.SafeToStop(t.Context()); report.Yes || !strings.Contains(report.Text, "only-here") {
+			if report := brokers[3].Parts().Health.SafeToStop(t.Context()); report.Yes || !strings.Contains(report.Text, "only-here") {
 				t.Errorf("with the state %s: %s", data, report.Text)
 			}
 		}
 
-		stop(t, brokers[3])
+		simulator.Stop(t, brokers[3])
 		inSync("two-of-three", 2)
 		expect(1, "at-most-its-replicas", "two-of-three")
-		brokers[3] = hosts[3].start(t, member(3))
+		brokers[3] = hosts[3].Start(t, simulator.MemberProperties(3))
 		inSync("two-of-three", 3)
 
 		// Broker 3 cannot be reached any more, and nobody has noticed it yet.
-		z.host.mu.Lock()
-		delete(z.host.listeners, memberAddress(3))
-		z.host.mu.Unlock()
+		z.Host.Disconnect(simulator.MemberAddress(3))
 		expect(1, "at-most-its-replicas", "two-of-three")
 		for id := 1; id <= 3; id++ {
-			stop(t, brokers[id])
+			simulator.Stop(t, brokers[id])
 		}
 	})
-}
-
-// createReplicated creates a topic with one partition on these brokers.
-func createReplicated(t *testing.T, c *kgo.Client, name, minInSync string, replicas ...int32) {
-	t.Helper()
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = 10_000
-	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
-	topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
-	topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: &minInSync}}
-	req.Topics = append(req.Topics, topic)
-	resp, err := req.RequestWith(t.Context(), c)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-	}
-	if err != nil {
-		t.Fatalf("create topic %s: %v", name, err)
-	}
 }

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/broker/web"
 )
 
@@ -16,14 +17,14 @@ import (
 // reports how long a produce takes meanwhile.
 func BenchmarkScrape(b *testing.B) {
 	const topics, partitions = 20, 500
-	h := newHost()
-	broker := h.start(b, nil)
-	defer stop(b, broker)
-	broker.parts.metrics.Add(web.WriteProcess)
-	c := h.client(b, kgo.ProducerLinger(0))
+	h := simulator.NewHost()
+	broker := h.Start(b, nil)
+	defer simulator.Stop(b, broker)
+	broker.Parts().Metrics.Add(web.WriteProcess)
+	c := h.Client(b, kgo.ProducerLinger(0))
 	defer c.Close()
 	for i := range topics {
-		createTopic(b, c, fmt.Sprint("orders-", i), partitions, nil)
+		simulator.CreateTopic(b, c, fmt.Sprint("orders-", i), partitions, nil)
 	}
 
 	produce := func(i int) {
@@ -53,7 +54,7 @@ func BenchmarkScrape(b *testing.B) {
 	var all bytes.Buffer
 	for b.Loop() {
 		all.Reset()
-		if err := broker.parts.metrics.Write(&all); err != nil {
+		if err := broker.Parts().Metrics.Write(&all); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
@@ -154,28 +155,28 @@ func TestLateBatchInBubble(t *testing.T) {
 		x := txnTrial{brokers: 1, how: txnAborts, victim: coordinates, fault: killed}
 		s := x.begin(t, 1, slog.New(slog.DiscardHandler))
 		const machine = "late"
-		late, p := wire{process: s.net.Process(machine)}, txnPartitions[0]
-		if x.prepare() && s.does("open a connection", late.open(1)) && s.does("begin", x.client.addPartitions()) {
+		late, p := simulator.NewWire(s.Net.Process(machine)), simulator.TxnPartitions[0]
+		if x.prepare() && s.Succeeded("open a connection", late.Open(1)) && s.Succeeded("begin", x.client.AddPartitions()) {
 			c := x.client
-			mend := s.cut([2]string{machine, brokerHost(1)})
-			req := c.records(p, "late")
-			req.SetVersion(wireProduce)
-			s.does("send a batch", late.send(req))
-			s.does("write another", c.produce(txnPartitions[1], "in time"))
-			s.does("abort", c.end(false))
+			mend := s.Cut([2]string{machine, simulator.BrokerHost(1)})
+			req := c.Records(p, "late")
+			req.SetVersion(simulator.ProduceVersion)
+			s.Succeeded("send a batch", late.Send(req))
+			s.Succeeded("write another", c.Produce(simulator.TxnPartitions[1], "in time"))
+			s.Succeeded("abort", c.End(false))
 			if x.ended() {
 				mend()
 				resp := kmsg.NewPtrProduceResponse()
-				resp.SetVersion(wireProduce)
-				if err := late.receive(resp, 10*time.Second); err != nil || resp.Topics[0].Partitions[0].ErrorCode != kerr.InvalidTxnState.Code {
+				resp.SetVersion(simulator.ProduceVersion)
+				if err := late.Receive(resp, 10*time.Second); err != nil || resp.Topics[0].Partitions[0].ErrorCode != kerr.InvalidTxnState.Code {
 					t.Errorf("the late batch got the response %+v, error %v; want InvalidTxnState", resp.Topics, err)
 				}
 				x.ended()
 			}
 		}
-		late.close()
-		s.close()
-		for _, wrong := range s.seen.wrong {
+		late.Close()
+		s.Close()
+		for _, wrong := range s.Violations() {
 			t.Error(wrong)
 		}
 	})

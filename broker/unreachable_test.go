@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"strings"
@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
-	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -18,27 +18,21 @@ func TestStartWithoutZooKeeperInBubble(t *testing.T) {
 	for name, predecessor := range map[string]string{"first start": "", "after a kill": connect} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := newHost()
+				h := simulator.NewHost()
 				if predecessor != "" {
-					if err := h.disk.MkdirAll("/a", 0o755); err != nil {
+					if err := h.Disk.MkdirAll("/a", 0o755); err != nil {
 						t.Fatal(err)
 					}
-					if err := vfs.WriteFileAtomic(h.disk, "/a/"+zookeeper.SessionFile, []byte(predecessor)); err != nil {
+					if err := vfs.WriteFileAtomic(h.Disk, "/a/"+zookeeper.SessionFile, []byte(predecessor)); err != nil {
 						t.Fatal(err)
 					}
 				}
-				settings, _, err := config.Parse(map[string]string{
+				b := simulator.NewBroker(t, h.Env(), map[string]string{
 					"broker.id": "1", "log.dirs": "/a", "zookeeper.connect": "nowhere:2181",
 					"zookeeper.session.timeout.ms": "6000", "zookeeper.connection.timeout.ms": "9000",
 				})
-				if err != nil {
-					t.Fatal(err)
-				}
-				b, err := New(settings, h.env())
-				if err != nil {
-					t.Fatal(err)
-				}
 				began := time.Now()
+				var err error
 				failed := make(chan error, 1)
 				go func() { failed <- b.Start(t.Context()) }()
 				select {

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -20,11 +20,11 @@ func TestUnusableConfigAtStart(t *testing.T) {
 	const zookeeper = "127.0.0.1:2181"
 	brief := map[string]string{"log.retention.ms": "10000", "log.retention.check.interval.ms": "1000"}
 	synctest.Test(t, func(t *testing.T) {
-		h := newHost()
-		b := h.start(t, brief)
-		c := h.client(t)
-		createTopic(t, c, "t", 1, map[string]string{"retention.ms": "-1", "segment.ms": "1000"})
-		produce(t, c, "t", 1, "kept")
+		h := simulator.NewHost()
+		b := h.Start(t, brief)
+		c := h.Client(t)
+		simulator.CreateTopic(t, c, "t", 1, map[string]string{"retention.ms": "-1", "segment.ms": "1000"})
+		simulator.Produce(t, c, "t", 1, "kept")
 		c.Close()
 		set := func(s *session.Client, data string) {
 			t.Helper()
@@ -32,24 +32,17 @@ func TestUnusableConfigAtStart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		set(b.parts.zk.Session(), `{"version":1,"config":{"retention.ms":"-1 (for ever)","segment.ms":"1000"}}`)
-		stop(t, b)
+		set(b.Parts().ZK.Session(), `{"version":1,"config":{"retention.ms":"-1 (for ever)","segment.ms":"1000"}}`)
+		simulator.Stop(t, b)
 
-		settings, _, err := config.Parse(map[string]string{"broker.id": "1", "listeners": "PLAINTEXT://" + clientAddress, "log.dirs": "/a,/b", "zookeeper.connect": "embedded"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		refused, err := New(settings, h.env())
-		if err != nil {
-			t.Fatal(err)
-		}
+		refused := simulator.NewBroker(t, h.Env(), map[string]string{"broker.id": "1", "listeners": "PLAINTEXT://" + simulator.HostAddress, "log.dirs": "/a,/b", "zookeeper.connect": "embedded"})
 		if err := refused.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "/config/topics/t") || !strings.Contains(err.Error(), "gracchus.zookeeper.listen") {
 			t.Fatalf("start with an unusable configuration: error %v, want one that names its znode and gracchus.zookeeper.listen", err)
 		}
 
 		go func() {
 			time.Sleep(time.Minute)
-			s, err := session.New(session.Config{Servers: []string{zookeeper}, Dial: h.dial})
+			s, err := session.New(session.Config{Servers: []string{zookeeper}, Dial: h.Dial})
 			if err == nil {
 				err = s.Start(t.Context())
 			}
@@ -61,10 +54,10 @@ func TestUnusableConfigAtStart(t *testing.T) {
 			s.Stop(context.Background())
 		}()
 		brief["gracchus.zookeeper.listen"] = zookeeper
-		b = h.start(t, brief)
-		defer stop(t, b)
+		b = h.Start(t, brief)
+		defer simulator.Stop(t, b)
 		time.Sleep(time.Minute)
-		if got := consume(t, h, "t", 0, 1); !slices.Equal(got, []string{"kept"}) {
+		if got := simulator.Consume(t, h, "t", 0, 1); !slices.Equal(got, []string{"kept"}) {
 			t.Errorf("the topic has %q, want kept", got)
 		}
 	})

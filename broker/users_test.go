@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"fmt"
@@ -9,14 +9,16 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config"
 )
 
 // usersOf opens the users of a broker, calls do and closes them.
-func usersOf(t *testing.T, settings *config.Settings, create bool, do func(*Users)) error {
+func usersOf(t *testing.T, settings *config.Settings, create bool, do func(*broker.Users)) error {
 	t.Helper()
-	u, err := OpenUsers(t.Context(), settings, create, slog.New(slog.DiscardHandler))
+	u, err := broker.OpenUsers(t.Context(), settings, create, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
@@ -40,7 +42,7 @@ func TestUsersBeforeTheFirstStart(t *testing.T) {
 	}
 	set := func(name string, wantReplaced, wantNew bool) {
 		t.Helper()
-		if err := usersOf(t, settings, true, func(u *Users) {
+		if err := usersOf(t, settings, true, func(u *broker.Users) {
 			if replaced, err := u.Set(t.Context(), name, "scram-sha-256", "secret", 4096); err != nil || replaced != wantReplaced {
 				t.Errorf("%s: %v, %v", name, replaced, err)
 			}
@@ -53,7 +55,7 @@ func TestUsersBeforeTheFirstStart(t *testing.T) {
 	}
 	list := func(want ...string) {
 		t.Helper()
-		if err := usersOf(t, settings, false, func(u *Users) {
+		if err := usersOf(t, settings, false, func(u *broker.Users) {
 			var names []string
 			all, err := u.All(t.Context())
 			for _, user := range all {
@@ -66,7 +68,7 @@ func TestUsersBeforeTheFirstStart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := usersOf(t, settings, false, func(*Users) { t.Error("found users where no broker has been") }); err == nil {
+	if err := usersOf(t, settings, false, func(*broker.Users) { t.Error("found users where no broker has been") }); err == nil {
 		t.Error("no error where no broker has been")
 	}
 	if _, err := os.Stat(root); err == nil {
@@ -75,7 +77,7 @@ func TestUsersBeforeTheFirstStart(t *testing.T) {
 	set("admin", false, true)
 	set("admin", true, false)
 	for range 2 {
-		b, err := New(settings, HostEnv(slog.New(slog.DiscardHandler)))
+		b, err := broker.New(settings, broker.HostEnv(slog.New(slog.DiscardHandler)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -84,7 +86,7 @@ func TestUsersBeforeTheFirstStart(t *testing.T) {
 		}
 		list("admin")
 		set("guest", false, false)
-		if err := usersOf(t, settings, false, func(u *Users) {
+		if err := usersOf(t, settings, false, func(u *broker.Users) {
 			if deleted, err := u.Delete(t.Context(), "guest", ""); err != nil || fmt.Sprint(deleted) != "[SCRAM-SHA-256]" {
 				t.Errorf("%v, %v", deleted, err)
 			}
@@ -94,7 +96,7 @@ func TestUsersBeforeTheFirstStart(t *testing.T) {
 		}); err != nil {
 			t.Error(err)
 		}
-		stop(t, b)
+		simulator.Stop(t, b)
 		list("admin")
 	}
 	if left, _ := filepath.Glob(filepath.Join(root, "*", "*.sock")); len(left) > 0 {
@@ -112,7 +114,7 @@ func TestUsersWithoutTheStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := usersOf(t, settings, true, func(*Users) { t.Error("opened") }); err == nil || !strings.Contains(err.Error(), "ZyRDLM6DRJijiY1ypNLxYQ") {
+	if err := usersOf(t, settings, true, func(*broker.Users) { t.Error("opened") }); err == nil || !strings.Contains(err.Error(), "ZyRDLM6DRJijiY1ypNLxYQ") {
 		t.Error(err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, zookeeper.EmbeddedFile)); err == nil {
@@ -134,7 +136,7 @@ func TestOwnerOfNewFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := usersOf(t, settings, true, func(u *Users) {
+	if err := usersOf(t, settings, true, func(u *broker.Users) {
 		if _, err := u.Set(t.Context(), "admin", "SCRAM-SHA-512", "secret", 4096); err != nil {
 			t.Error(err)
 		}

@@ -1,12 +1,14 @@
 package simulator
 
 import (
+	"context"
 	"maps"
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/internal/inspect"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Broker is a broker whose components a test can reach.
@@ -46,4 +48,33 @@ func (b *Broker) afterPhase(t testing.TB, phase string, do func()) {
 	if err := inspect.AfterPhase(b.Broker, phase, do); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// Stoppable is a *Broker or a *broker.Broker.
+type Stoppable interface {
+	Stop(context.Context) error
+	Failed() <-chan error
+}
+
+// Stop stops a broker. The test fails unless the broker stops cleanly, and has not failed before.
+func Stop(t testing.TB, b Stoppable) {
+	t.Helper()
+	if err := b.Stop(context.Background()); err != nil {
+		t.Error(err)
+	}
+	select {
+	case err := <-b.Failed():
+		t.Errorf("a broker that was stopped reports a failure: %v", err)
+	default:
+	}
+}
+
+// Leads reports whether the broker takes itself for the leader of a partition.
+func (b *Broker) Leads(tp protocol.TopicPartition) bool {
+	p, err := b.Parts().Replicas.Partition(tp)
+	if err != nil {
+		return false
+	}
+	_, leads := p.Leads()
+	return leads
 }

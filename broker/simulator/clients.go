@@ -49,3 +49,16 @@ func newClient(t testing.TB, opts []kgo.Opt) *kgo.Client {
 	}
 	return client
 }
+
+// Client returns a franz-go client on the host's network. It writes each record to the partition that the record names. The
+// caller closes it.
+func (h *Host) Client(t testing.TB, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	usual := []kgo.Opt{
+		kgo.SeedBrokers(HostAddress),
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return h.Dial(ctx, address) }),
+		kgo.DisableClientMetrics(),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	}
+	return newClient(t, append(usual, opts...))
+}

@@ -5,10 +5,12 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
@@ -30,11 +32,19 @@ type Cluster struct {
 	ZooKeeper *ZooKeeper
 	Nodes     []*Node         // Nodes[i] runs the broker with the id i+1
 	Clients   *simnet.Process // the process of all clients
+	Failpoint Failpoint       // sees the writes of all nodes
+	// Watched are the partitions that the waits and the random faults look at. The test sets them.
+	Watched []protocol.TopicPartition
 
 	seed    uint64
 	logger  *slog.Logger
 	roles   *roles
+	groups  *Groups        // nil unless NewGroups was called
 	running sync.WaitGroup // the goroutines that Close waits for
+	closing chan struct{}  // closed when Close begins
+
+	clientsTroubled atomic.Bool  // a random fault is between a broker and the clients
+	healedAt        atomic.Int64 // when the random faults last ended, in Unix nanoseconds
 }
 
 // New returns a cluster in which only ZooKeeper runs. The caller must call Close. [Start] is simpler for a test that needs
@@ -48,6 +58,7 @@ func New(t *testing.T, cfg Config) *Cluster {
 		Net:     simnet.New(cfg.Seed),
 		seed:    cfg.Seed,
 		logger:  logger,
+		closing: make(chan struct{}),
 	}
 	c.roles = newRoles(c.journal)
 	c.ZooKeeper = &ZooKeeper{cluster: c, store: zkserver.NewMemStore()}
@@ -72,6 +83,9 @@ func (c *Cluster) StartNodes() {
 	}
 }
 
+// Runs reports whether a broker has started, and still runs.
+func (c *Cluster) Runs(id int32) bool { return c.Nodes[id-1].Broker() != nil }
+
 // Go runs f in a goroutine. Close waits for it.
 func (c *Cluster) Go(f func()) { c.running.Go(f) }
 
@@ -80,6 +94,7 @@ func (c *Cluster) Random(user uint64) *rand.Rand { return rand.New(rand.NewPCG(c
 
 // Close stops the brokers, the clients and ZooKeeper, in this order. It also waits for the goroutines of killed brokers.
 func (c *Cluster) Close() {
+	close(c.closing)
 	for _, n := range c.Nodes {
 		n.Terminate()
 	}
@@ -93,14 +108,13 @@ func (c *Cluster) Close() {
 	c.ZooKeeper.Stop()
 }
 
-// Report fails the test for each violation. After a violation, it also shows the history.
+// Report fails the test for each violation. If the test has failed, it also shows the history.
 func (c *Cluster) Report() {
 	c.T.Helper()
-	violations := c.Violations()
-	for _, violation := range violations {
+	for _, violation := range c.Violations() {
 		c.T.Error(violation)
 	}
-	if len(violations) > 0 {
+	if c.T.Failed() {
 		c.T.Logf("seed %d:\n  %s", c.seed, c.History())
 	}
 }

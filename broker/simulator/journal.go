@@ -56,3 +56,11 @@ func (j *journal) Violations() []string {
 	defer j.mu.Unlock()
 	return slices.Clone(j.violations)
 }
+
+// Succeeded reports whether err is nil. It records an error as a violation.
+func (j *journal) Succeeded(what string, err error) bool {
+	if err != nil {
+		j.Violation("%s: %v", what, err)
+	}
+	return err == nil
+}

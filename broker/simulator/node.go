@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
@@ -20,7 +21,7 @@ type Node struct {
 
 	cluster    *Cluster
 	properties map[string]string
-	process    *process // nil before the first start, and after Kill or PowerOff
+	process    *process // nil before the first start, and after Stop, Kill or PowerOff
 }
 
 // Name returns the name of the node on the network.
@@ -72,6 +73,20 @@ func (n *Node) Terminate() {
 	}
 }
 
+// Stop terminates the process, and waits for its end.
+func (n *Node) Stop() {
+	if n.process != nil {
+		n.Terminate()
+		n.awaitEnd()
+	}
+}
+
+// HasProcess reports whether the node has a process. Its broker may still be starting, or be stopping.
+func (n *Node) HasProcess() bool { return n.process != nil }
+
+// Ended returns a channel that is closed when the current process has ended.
+func (n *Node) Ended() <-chan struct{} { return n.process.ended }
+
 // Restart waits for the end of a terminated process, and starts a new one. It leaves a process alone that nobody has
 // terminated: after Terminate, another fault may have killed and started the broker.
 func (n *Node) Restart() {
@@ -98,4 +113,12 @@ func (n *Node) awaitEnd() {
 // allProperties returns the properties of the node's broker.
 func (n *Node) allProperties() map[string]string {
 	return merged(map[string]string{"log.dirs": "/a"}, MemberProperties(int(n.ID)), n.properties)
+}
+
+// MainLog returns a replica of the main topic, or nil.
+func (n *Node) MainLog(partition int32) (log *commitlog.Log) {
+	if running := n.Broker(); running != nil {
+		log, _ = running.Parts().Store.Log(MainPartition(partition))
+	}
+	return log
 }

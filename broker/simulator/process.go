@@ -51,7 +51,7 @@ func startProcess(n *Node) *process {
 
 // mount returns the disk as the broker uses it.
 func (p *process) mount(disk *vfstest.Mem) vfs.FS {
-	var fs vfs.FS = disk
+	fs := failpointDisk{FS: disk, process: p}
 	before := p.node.BeforeCall
 	if before == nil {
 		return fs
@@ -107,6 +107,9 @@ func (p *process) watchRoles(b *Broker) {
 			}
 		})
 	})
+	if groups := p.cluster.groups; groups != nil {
+		b.afterPhase(p.cluster.T, "coordination", func() { groups.watchCoordinator(p, b.Parts()) })
+	}
 }
 
 func (p *process) env() broker.Env {

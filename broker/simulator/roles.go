@@ -73,3 +73,17 @@ func (r *roles) sawLeader(broker int32, l leadership) {
 	}
 	r.leaders[l] = broker
 }
+
+// of returns the role of a replica.
+func (r *roles) of(broker int32, partition protocol.TopicPartition) role {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.current[replicaID{broker, partition}]
+}
+
+// leaderships returns the number of leader epochs that had a leader, in all partitions.
+func (r *roles) leaderships() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.leaders)
+}

@@ -74,9 +74,7 @@ func (c *Cluster) createTopics(topics []topicOption, replicas int16) {
 // StopBroker stops a broker cleanly. It returns when the other brokers know that.
 func (c *Cluster) StopBroker(id int) {
 	c.T.Helper()
-	n := c.runningNode(id)
-	n.Terminate()
-	n.awaitEnd()
+	c.runningNode(id).Stop()
 	c.awaitReady()
 }
 

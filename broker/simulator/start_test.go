@@ -1,4 +1,4 @@
-package simulator_test
+package simulator
 
 import (
 	"slices"
@@ -7,14 +7,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Each step returns only when the running brokers know its result.
 func TestStepsWaitForTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := simulator.Start(t, simulator.Brokers(3), simulator.Topic("orders", 1), simulator.Property("min.insync.replicas", "2"))
+		c := Start(t, Brokers(3), Topic("orders", 1), Property("min.insync.replicas", "2"))
 		client := c.Client(kgo.DefaultProduceTopic("orders"))
 		expectInSync := func(when string, want ...int32) {
 			t.Helper()

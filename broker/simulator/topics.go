@@ -42,3 +42,34 @@ func sendCreateTopic(t testing.TB, c *kgo.Client, req *kmsg.CreateTopicsRequest)
 		t.Fatalf("create topic %s: %v", req.Topics[0].Topic, err)
 	}
 }
+
+// CreateTopic creates a topic whose partitions have one replica.
+func CreateTopic(t testing.TB, c *kgo.Client, name string, partitions int32, configs map[string]string) {
+	t.Helper()
+	CreateTopicWithReplicas(t, c, 1, name, partitions, configs)
+}
+
+// DeleteTopic deletes a topic.
+func DeleteTopic(t *testing.T, c *kgo.Client, name string) {
+	t.Helper()
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.TimeoutMillis = 10_000
+	topic := kmsg.NewDeleteTopicsRequestTopic()
+	topic.Topic = &name
+	req.Topics, req.TopicNames = append(req.Topics, topic), append(req.TopicNames, name)
+	resp, err := req.RequestWith(t.Context(), c)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	}
+	if err != nil {
+		t.Fatalf("delete topic %s: %v", name, err)
+	}
+}
+
+// CreateTopicOnBrokers creates a topic with one partition, which has these replicas.
+func CreateTopicOnBrokers(t testing.TB, c *kgo.Client, name, minInSync string, replicas ...int32) {
+	t.Helper()
+	req := createTopicRequest(name, map[string]string{"min.insync.replicas": minInSync})
+	req.Topics[0].ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
+	sendCreateTopic(t, c, req)
+}

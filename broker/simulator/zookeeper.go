@@ -17,6 +17,7 @@ type ZooKeeper struct {
 	process *simnet.Process // nil while it is stopped
 	server  *zkserver.Server
 	serving sync.WaitGroup
+	fronts  [FrontCount]*simnet.Process // nil for those that do not run
 }
 
 // Start starts the server, unless it runs.
@@ -28,6 +29,11 @@ func (z *ZooKeeper) Start() {
 	cfg := zkserver.Config{MinSessionTimeout: time.Second, MaxConnections: 1000, Logger: z.cluster.logger.With("on", ZooKeeperHost)}
 	z.server = startZooKeeperServer(z.cluster.T, cfg, z.store)
 	z.serve(z.process, ZooKeeperAddress)
+	for i, front := range z.fronts {
+		if front != nil {
+			z.serve(front, frontAddress(i))
+		}
+	}
 }
 
 func startZooKeeperServer(t testing.TB, cfg zkserver.Config, store zkserver.Store) *zkserver.Server {

@@ -65,7 +65,7 @@ var layers = []string{
 
 	"lag",
 
-	"mirror",
+	"mirror mirror/integration",
 	"mirror/internal/copier mirror/internal/compare",
 	"mirror/internal/source mirror/internal/verify",
 
@@ -84,7 +84,7 @@ var layers = []string{
 	"share/internal/queue",
 	"share/state",
 
-	"tiering",
+	"tiering tiering/integration",
 	"tiering/reader tiering/reader/readertest",
 	"tiering/catalog tiering/heartbeat tiering/inventory",
 

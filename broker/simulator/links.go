@@ -1,0 +1,44 @@
+package simulator
+
+import "math/rand/v2"
+
+// anyLink returns one direction between a broker and another host.
+func (c *Cluster) anyLink(rnd *rand.Rand) (from, to string) {
+	n := c.RandomNode(rnd)
+	others := []string{ZooKeeperHost, ClientHost}
+	for _, other := range c.Nodes {
+		if other != n {
+			others = append(others, other.Name(), other.Name())
+		}
+	}
+	from, to = n.Name(), others[rnd.IntN(len(others))]
+	if to == ClientHost {
+		c.clientsTroubled.Store(true)
+	}
+	if rnd.IntN(2) == 0 {
+		from, to = to, from
+	}
+	return from, to
+}
+
+// AllLinks returns the directions between a broker and some or all others.
+func (c *Cluster) AllLinks(n *Node, with func(host string) bool) [][2]string {
+	var ways [][2]string
+	for _, other := range []string{ZooKeeperHost, ClientHost, BrokerHost(1), BrokerHost(2), BrokerHost(3)} {
+		if other != n.Name() && with(other) {
+			ways = append(ways, [2]string{n.Name(), other}, [2]string{other, n.Name()})
+		}
+	}
+	return ways
+}
+
+func (c *Cluster) Cut(ways ...[2]string) (heal func()) {
+	for _, w := range ways {
+		c.Net.Cut(w[0], w[1])
+	}
+	return func() {
+		for _, w := range ways {
+			c.Net.Mend(w[0], w[1])
+		}
+	}
+}

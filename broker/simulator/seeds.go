@@ -1,0 +1,66 @@
+package simulator
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
+	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
+)
+
+// EachSeed runs a simulation with the seeds 1 to all, unless the environment chooses others. Under the race detector
+// and with -short, it stops after some (see race.Every). Each seed has its own bubble. A single seed gets a logger
+// that prints.
+func EachSeed(t *testing.T, some, all uint64, run func(t *testing.T, seed uint64, logger *slog.Logger)) {
+	EachSeedWithoutBubble(t, some, all, func(t *testing.T, seed uint64, logger *slog.Logger) {
+		synctest.Test(t, func(t *testing.T) { run(t, seed, logger) })
+	})
+}
+
+// EachSeedWithoutBubble is EachSeed for a function that makes its own bubbles.
+func EachSeedWithoutBubble(t *testing.T, some, all uint64, run func(t *testing.T, seed uint64, logger *slog.Logger)) {
+	from, n := seeds.Cluster(t, 1, 0)
+	logs := cmp.Or(n, all) == 1
+	if n == 0 {
+		n = all
+		if some < all && race.Every(t) > 1 {
+			n = some
+		}
+	}
+	for seed := from; seed < from+n; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			logger := slog.New(slog.DiscardHandler)
+			if logs {
+				logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
+			}
+			run(t, seed, logger)
+			if t.Failed() {
+				t.Log("to repeat:", repeatCommand(t.Name(), seed))
+			}
+		})
+	}
+}
+
+// repeatCommand returns the command that runs a test of this binary with one seed, from the root of the module.
+func repeatCommand(test string, seed uint64) string {
+	folder := "./..."
+	if info, ok := debug.ReadBuildInfo(); ok {
+		folder = "." + strings.TrimPrefix(strings.TrimSuffix(info.Path, ".test"), info.Main.Path)
+	}
+	name, _, _ := strings.Cut(test, "/")
+	return fmt.Sprintf("GRACCHUS_CLUSTER_FROM=%d GRACCHUS_CLUSTER_SEEDS=1 go test -race -run '^%s$' %s", seed, name, folder)
+}
+
+// SkipLong skips a long simulation with -short, and under the race detector (see race.Every).
+func SkipLong(t *testing.T) {
+	t.Helper()
+	if race.Every(t) > 1 {
+		t.Skip("it is a long simulation")
+	}
+}

@@ -1,0 +1,2 @@
+// Package integration tests mirrors between simulated clusters.
+package integration
