@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
@@ -142,16 +143,17 @@ func endOffset(t *testing.T, h *simulator.Host, topic string, partition int32) i
 	req.Topics = append(req.Topics, asked)
 	// A new leader may not know its high watermark yet, and returns an error. Clients retry, but
 	// not for ever.
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	var end int64
+	poll.Within(10*time.Second).UntilNil(t, fmt.Sprintf("%s-%d has an end offset", topic, partition), func() error {
 		resp, err := req.RequestWith(t.Context(), c)
 		if err == nil {
+			end = resp.Topics[0].Partitions[0].Offset
 			err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 		}
-		if err == nil {
-			return resp.Topics[0].Partitions[0].Offset
-		}
-		if !errors.Is(err, kerr.OffsetNotAvailable) || time.Now().After(deadline) {
+		if err != nil && !errors.Is(err, kerr.OffsetNotAvailable) {
 			t.Fatalf("the end offset of %s-%d: error %v", topic, partition, err)
 		}
-	}
+		return err
+	})
+	return end
 }

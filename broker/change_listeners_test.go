@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
@@ -111,18 +112,6 @@ func (r *runningBroker) serves(listener string) {
 	}
 }
 
-// await waits until done returns true, and fails the test after 30 seconds.
-func (r *runningBroker) await(what string, done func() bool) {
-	r.Helper()
-	deadline := time.Now().Add(30 * time.Second)
-	for !done() {
-		if time.Now().After(deadline) {
-			r.Fatalf("timed out waiting for %s", what)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-}
-
 func (r *runningBroker) closed(address string) {
 	r.Helper()
 	c, err := net.DialTimeout("tcp", address, time.Second)
@@ -190,9 +179,9 @@ func TestFailedRegistrationOfListenersIsRetried(t *testing.T) {
 	}
 	permit(zkproto.PermAll &^ zkproto.PermWrite)
 	r.alter("", "listeners="+r.first+",EXTRA://127.0.0.1:0")
-	r.await("the refusal", func() bool { return r.log.Contains("update the registration of broker 1") })
+	poll.Within(30*time.Second).Until(r, "the refusal", func() bool { return r.log.Contains("update the registration of broker 1") })
 	permit(zkproto.PermAll)
-	r.await("the registration of both endpoints", func() bool {
+	poll.Within(30*time.Second).Until(r, "the registration of both endpoints", func() bool {
 		registered, _, err := r.Parts().ZK.Brokers.List(t.Context(), nil)
 		return err == nil && len(registered) == 1 && len(registered[0].Endpoints) == 2
 	})
@@ -219,7 +208,7 @@ func TestFailedChangeReopensReplacedListener(t *testing.T) {
 	if err := r.Parts().ZK.Configs.Notify(t.Context(), zkmeta.BrokerConfig(1)); err != nil {
 		t.Fatal(err)
 	}
-	r.await("the failed change", func() bool { return r.log.Contains("the old ones stay") })
+	poll.Within(30*time.Second).Until(r, "the failed change", func() bool { return r.log.Contains("the old ones stay") })
 	r.serves("OLD")
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -33,10 +34,7 @@ func TestSessionExpiryInBubble(t *testing.T) {
 		if err := session.CloseSession(t.Context(), p.ZKConnection.SessionConfig(), id, password); err != nil {
 			t.Fatal(err)
 		}
-		// There is no event for the end of this. Poll the state.
-		for p.Registration.Epoch() == oldEpoch {
-			time.Sleep(10 * time.Millisecond)
-		}
+		poll.Until(t, "the broker has registered again", func() bool { return p.Registration.Epoch() != oldEpoch })
 		simulator.Produce(t, c, "t", 1, "after")
 		if got, want := simulator.Consume(t, h, "t", 0, 2), []string{"before", "after"}; !slices.Equal(got, want) {
 			t.Errorf("%q, want %q", got, want)
@@ -103,16 +101,13 @@ func TestRestartInTheMiddleOfADeletionInBubble(t *testing.T) {
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("the restart took %v, want at most 1s", took)
 		}
-		for {
+		poll.Until(t, "only the topic t is left", func() bool {
 			names, err := b.Parts().ZK.Topics.List(t.Context(), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if slices.Equal(names, []string{"t"}) {
-				return
-			}
-			time.Sleep(10 * time.Millisecond)
-		}
+			return slices.Equal(names, []string{"t"})
+		})
 	})
 }
 

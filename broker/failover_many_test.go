@@ -16,6 +16,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 const (
@@ -109,13 +110,7 @@ func (c manyCluster) end() {
 
 // await ends the test if a condition does not come true. Unlike within, it does not list the views of all brokers.
 func (c manyCluster) await(what string, is func() bool) {
-	began := time.Now()
-	for !is() {
-		if time.Since(began) > manyLimit {
-			c.T.Fatalf("%s: not within %v", what, manyLimit)
-		}
-		time.Sleep(time.Millisecond)
-	}
+	poll.Within(manyLimit).Every(time.Millisecond).Until(c.T, what, is)
 }
 
 // complete reports whether each broker runs and knows all brokers.

@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -36,18 +37,15 @@ func askCoordinator(t *testing.T, c *kgo.Client, id string) (node int32, err err
 // findCoordinator retries until there is a coordinator, as clients do.
 func findCoordinator(t *testing.T, c *kgo.Client, id string) int32 {
 	t.Helper()
-	for range 100 {
-		node, err := askCoordinator(t, c, id)
-		if err == nil {
-			return node
-		}
-		if !errors.Is(err, kerr.CoordinatorNotAvailable) {
+	var node int32
+	poll.Within(10*time.Second).Every(100*time.Millisecond).UntilNil(t, id+" has a coordinator", func() (err error) {
+		node, err = askCoordinator(t, c, id)
+		if err != nil && !errors.Is(err, kerr.CoordinatorNotAvailable) {
 			t.Fatalf("the coordinator of %s: error %v, want CoordinatorNotAvailable for a while", id, err)
 		}
-		time.Sleep(100 * time.Millisecond) // in the bubble
-	}
-	t.Fatalf("%s has no coordinator", id)
-	return -1
+		return err
+	})
+	return node
 }
 
 // commitOffset commits an offset without a group member.
@@ -65,17 +63,16 @@ func commitOffset(b *simulator.Broker, id, topic string, offset int64) error {
 // none.
 func expectOffset(t *testing.T, b *simulator.Broker, id, topic string, want int64) {
 	t.Helper()
-	for {
+	poll.UntilNil(t, "the broker has loaded "+id, func() error {
 		found, err := b.Parts().Coordinators.Groups.FetchOffsets(nil, id, []protocol.TopicPartition{{Topic: topic}})
 		if errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator) {
-			time.Sleep(10 * time.Millisecond) // in the bubble
-			continue
+			return err
 		}
 		if err != nil || found[0].Offset != want {
 			t.Errorf("%s has committed %+v, error %v, want offset %d", id, found, err, want)
 		}
-		return
-	}
+		return nil
+	})
 }
 
 // The first request for a coordinator creates __consumer_offsets, even if auto.create.topics.enable

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 var withoutEmbedded = map[string]string{"zookeeper.connect": simulator.ZooKeeperAddress, "zookeeper.session.timeout.ms": "6000"}
@@ -31,12 +32,10 @@ func TestLongOutageInBubble(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		simulator.Produce(t, c, "t", 1, "during")
 		z.Start()
-		for b.Parts().Registration.Epoch() == epoch {
-			time.Sleep(100 * time.Millisecond)
-			if _, active := b.Parts().Controller.Active(); active {
-				break
-			}
-		}
+		poll.Every(100*time.Millisecond).Until(t, "the broker has registered again, or is the controller", func() bool {
+			_, active := b.Parts().Controller.Active()
+			return active || b.Parts().Registration.Epoch() != epoch
+		})
 		simulator.CreateTopic(t, c, "u", 1, nil)
 		simulator.Produce(t, c, "t", 1, "after")
 		if got := simulator.Consume(t, h, "t", 0, 3); !slices.Equal(got, []string{"before", "during", "after"}) {

@@ -13,35 +13,78 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
+// randomChanges changes the groups and topics of a lab at random.
+type randomChanges struct {
+	lab   *lab
+	rnd   *rand.Rand
+	epoch int32 // of the coordinator
+}
+
+const (
+	changedGroups     = 6
+	changedTopics     = 4
+	changedPartitions = 3 // of each topic
+	highestOffset     = 100
+)
+
+func (c *randomChanges) group() string { return fmt.Sprint("g", c.rnd.IntN(changedGroups)) }
+
+func (c *randomChanges) topic() string { return fmt.Sprint("t", c.rnd.IntN(changedTopics)) }
+
+// makeOne makes one change. Half of all changes are commits.
+func (c *randomChanges) makeOne() {
+	others := []func(){c.deleteGroup, c.deletePartition, c.reloadCoordinator, c.hangOrResumeLeader, c.moveEnd, c.moveEnd}
+	if c.rnd.IntN(2) == 0 {
+		c.commit()
+	} else {
+		others[c.rnd.IntN(len(others))]()
+	}
+	synctest.Wait()
+}
+
+func (c *randomChanges) commit() {
+	c.lab.commit(c.group(), c.topic(), 1+c.rnd.Int32N(changedPartitions), c.rnd.Int64N(highestOffset))
+}
+
+func (c *randomChanges) deleteGroup() {
+	_ = c.lab.Groups.DeleteGroup(c.group()) // it may not exist
+}
+
+func (c *randomChanges) deletePartition() {
+	deleted := protocol.TopicPartition{Topic: c.topic(), Partition: c.rnd.Int32N(changedPartitions)}
+	c.lab.Groups.MetadataChanged(coordinator.MetadataChange{Deleted: []protocol.TopicPartition{deleted}})
+}
+
+func (c *randomChanges) reloadCoordinator() {
+	c.lab.coordinate(c.epoch+1, false)
+	c.lab.coordinate(c.epoch+2, true)
+	c.epoch += 2
+}
+
+// hangOrResumeLeader decides whether the leader of half of the topics responds in time.
+func (c *randomChanges) hangOrResumeLeader() {
+	const leader = 2
+	delays := []time.Duration{0, time.Hour}
+	c.lab.setDelay(leader, delays[c.rnd.IntN(len(delays))])
+}
+
+func (c *randomChanges) moveEnd() { c.lab.setEnd(c.topic(), c.rnd.Int64N(highestOffset)) }
+
 // The changes of all updates together are the sums of a report, whatever happens in between.
 func TestSumsFollowTheReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, r := newLab(t), rand.New(rand.NewPCG(1, 2))
-		for i := range int32(4) {
-			l.create(fmt.Sprint("t", i), 3, 2+i%2, 50)
+		l := newLab(t)
+		for i := range int32(changedTopics) {
+			leader := 2 + i%2
+			l.create(fmt.Sprint("t", i), changedPartitions, leader, highestOffset/2)
 		}
 		l.commit("g0", "t0", 1, 1) // before the first update
-		sums, got, epoch := NewSums(l.Reporter), map[string]int64{}, int32(1)
+		sums := NewSums(l.Reporter)
+		changes := &randomChanges{lab: l, rnd: rand.New(rand.NewPCG(1, 2)), epoch: 1}
+		got := map[string]int64{}
 		for step := range 400 {
-			for range r.IntN(4) {
-				id, topic := fmt.Sprint("g", r.IntN(6)), fmt.Sprint("t", r.IntN(4))
-				switch r.IntN(12) {
-				case 0:
-					_ = l.Groups.DeleteGroup(id) // it may not exist
-				case 1:
-					l.Groups.MetadataChanged(coordinator.MetadataChange{Deleted: []protocol.TopicPartition{{Topic: topic, Partition: r.Int32N(3)}}})
-				case 2:
-					l.coordinate(epoch+1, false)
-					l.coordinate(epoch+2, true)
-					epoch += 2
-				case 3:
-					l.setDelay(2, time.Duration(r.IntN(2))*time.Hour)
-				case 4, 5:
-					l.setEnd(topic, r.Int64N(100))
-				default:
-					l.commit(id, topic, 1+r.Int32N(3), r.Int64N(100))
-				}
-				synctest.Wait()
+			for range changes.rnd.IntN(4) {
+				changes.makeOne()
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			lags, gone := sums.Update(ctx)
@@ -50,14 +93,22 @@ func TestSumsFollowTheReport(t *testing.T) {
 				delete(got, id)
 			}
 			maps.Copy(got, lags)
+
 			want, topics := l.sumsOfReport()
-			if !maps.Equal(got, want) || len(sums.groups) != len(want) || len(sums.topics) != topics {
-				t.Fatalf("step %d: sums %v with %d groups and %d topics in memory, want %v with %d topics", step, got, len(sums.groups), len(sums.topics), want, topics)
+			if !maps.Equal(got, want) {
+				t.Fatalf("step %d: the updates add up to %v, and the report to %v", step, got, want)
+			}
+			if len(sums.groups) != len(want) {
+				t.Fatalf("step %d: %d groups are in memory, and the report has %d", step, len(sums.groups), len(want))
+			}
+			if len(sums.topics) != topics {
+				t.Fatalf("step %d: %d topics are in memory, and the report has %d", step, len(sums.topics), topics)
 			}
 		}
 	})
 }
 
+// sumsOfReport returns the lag of each group in a full report, and the number of topics that the groups read.
 func (l *lab) sumsOfReport() (sums map[string]int64, topics int) {
 	ctx, cancel := context.WithTimeout(l.t.Context(), time.Second)
 	defer cancel()
@@ -94,8 +145,15 @@ func TestSumsSkipRestingGroups(t *testing.T) {
 		l.commit("g1", "rests", 2, 4)
 		l.setEnd("busy", 11)
 		lags, _ := sums.Update(t.Context())
-		if want := map[string]int64{"g1": 12, "reader": 16}; !maps.Equal(lags, want) || first != &sums.groups["g7"].offsets[0] {
-			t.Errorf("changed lags %v, want %v, without reading the other groups", lags, want)
+		want := map[string]int64{
+			"g1":     2 * (10 - 4), // it has committed other offsets in both partitions
+			"reader": 2 * (11 - 3), // both of its partitions have grown
+		}
+		if !maps.Equal(lags, want) {
+			t.Errorf("the changed lags are %v, want %v", lags, want)
+		}
+		if first != &sums.groups["g7"].offsets[0] {
+			t.Error("the update has read the offsets of a resting group again")
 		}
 		if n := testing.AllocsPerRun(5, func() { sums.Update(t.Context()) }); n > 100 {
 			t.Errorf("an update without changes makes %.0f allocations", n)

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -70,21 +71,32 @@ var ErrGone = errors.New("the client is gone")
 // Try retries until an attempt succeeds, or fails with an error after which Kafka's producers do
 // not retry.
 func (c *TxnClient) Try(what string, attempt func() error) error {
-	for deadline := time.Now().Add(txnTimeout); ; time.Sleep(100 * time.Millisecond) {
-		err := attempt()
-		if err == nil {
-			return nil
+	var err error
+	poll.Within(txnTimeout).Every(100 * time.Millisecond).Reaches(func() bool {
+		err = attempt()
+		if err != nil && !c.Retries && IsClosed(c.cluster.Failpoint.Caused) {
+			err = ErrGone
 		}
-		var known *kerr.Error
-		switch {
-		case !c.Retries && IsClosed(c.cluster.Failpoint.Caused):
-			return ErrGone
-		case errors.As(err, &known) && !known.Retriable && known != kerr.ConcurrentTransactions, time.Now().After(deadline):
-			return fmt.Errorf("%s: %w", what, err)
+		if err == nil || isFinal(err) {
+			return true
 		}
 		c.cluster.Note("%s of %s: %v", what, c.ID, err)
 		c.Asks = c.Asks%int32(len(c.cluster.Nodes)) + 1 // that one may not have heard of what has changed
+		return false
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w", what, err)
 	}
+	return nil
+}
+
+// isFinal reports whether a producer gives up after this error.
+func isFinal(err error) bool {
+	var known *kerr.Error
+	if errors.As(err, &known) {
+		return !known.Retriable && known != kerr.ConcurrentTransactions
+	}
+	return errors.Is(err, ErrGone)
 }
 
 // coordinated sends a request to the coordinator of a key.

@@ -136,7 +136,7 @@ func TestDrillKeepsOlderRecordsOfThisCluster(t *testing.T) {
 		target.follow(source)
 		target.failOver()
 		target.write("real")
-		target.followAgain("1 to 2")
+		target.followAgain(fork{offset: 1, end: 2})
 		target.beginDrill()
 		target.write("drill")
 		target.endDrill()

@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
@@ -56,9 +57,8 @@ func (s *site) mirrorMetrics() string {
 type gate struct{ closed atomic.Bool }
 
 func (g *gate) pass() {
-	for g.closed.Load() {
-		time.Sleep(10 * time.Millisecond)
-	}
+	const longerThanAnyTest = 24 * time.Hour
+	poll.Within(longerThanAnyTest).Reaches(func() bool { return !g.closed.Load() })
 }
 
 // holdFetches returns a gate in front of the source. It sees no deletion while the gate is closed, because it gets no fetch.

@@ -2,12 +2,11 @@ package integration
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -42,20 +41,26 @@ func (s *site) plan() *mirrors.FollowPlan {
 	return plan
 }
 
-// followAgain lets t follow, and checks how its fork begins as text.
-func (s *site) followAgain(want string) []mirrors.Fork {
+// fork is what a comparison of two logs finds: the target's records from offset to end are not in the source.
+type fork struct {
+	offset, end int64
+	refusal     string // how the reason begins why they cannot be truncated; "" if they can
+}
+
+// followAgain lets t follow, and checks the forks that the comparison finds. Without an argument, there must be none.
+func (s *site) followAgain(want ...fork) []mirrors.Fork {
 	s.Helper()
 	plan := s.plan()
 	s.must(plan.Refused.Err())
 	s.must(s.follower().Begin(s.Context(), plan))
 	_, forks, err := s.follower().Compare(s.Context(), plan.Names())
 	s.must(err)
-	got := "none"
-	for _, f := range forks {
-		got = fmt.Sprintf("%d to %d: %s", f.Offset, f.End, cmp.Or(f.Refusal, "can be truncated"))
+	matches := func(got mirrors.Fork, want fork) bool {
+		sameRefusal := strings.HasPrefix(got.Refusal, want.refusal) && (got.Refusal == "") == (want.refusal == "")
+		return got.Offset == want.offset && got.End == want.end && sameRefusal
 	}
-	if !strings.HasPrefix(got, want) {
-		s.Fatalf("the fork is %q, want %q", got, want)
+	if !slices.EqualFunc(forks, want, matches) {
+		s.Fatalf("the forks are %+v, want %+v", forks, want)
 	}
 	return forks
 }
@@ -123,7 +128,7 @@ func TestMirrorGoesBackAndForthWithFences(t *testing.T) {
 			}
 			target.must(s.Verify(t.Context(), before))
 			target.failsWith(target.plan().Refused, "the source's topic is fenced")
-			source.followAgain("none")
+			source.followAgain()
 			source.expectCopyOf(target)
 			target.must(target.switcher().Verify(t.Context(), before)) // copies of its own records do not count
 			source, target = target, source
@@ -167,7 +172,8 @@ func TestMirrorFenceIsRemoved(t *testing.T) {
 		}
 		rounds()
 		target.expect(mirrorstatus.Following, 0, 3)
-		if removed, kept, err := s.Unfence(t.Context(), before); fmt.Sprint(removed, kept, err) != "[t] [t2] <nil>" {
+		removed, kept, err := s.Unfence(t.Context(), before)
+		if err != nil || !slices.Equal(removed, []string{"t"}) || !slices.Equal(kept, []string{"t2"}) {
 			t.Errorf("removed %v, kept %v: %v", removed, kept, err)
 		}
 		target.failOver()
@@ -209,12 +215,12 @@ func TestMirrorDiscardsBehindTheFork(t *testing.T) {
 		_, err = old.admin.AlterShareGroupOffsets(t.Context(), "workers", offsetOfT(2))
 		old.must(err)
 		old.turnTo(next)
-		old.followAgain("1 to 3: can be truncated")
+		old.followAgain(fork{offset: 1, end: 3})
 		old.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
 		if rounds(); old.log().LastStableOffset() != 4 {
 			t.Fatal("a read_committed consumer cannot save the records")
 		}
-		forks := old.followAgain("1 to 4: can be truncated")
+		forks := old.followAgain(fork{offset: 1, end: 4})
 
 		member := old.host.Client(t, kgo.SeedBrokers(old.address), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 		rounds()
@@ -260,7 +266,7 @@ func TestMirrorFollowsAgainAfterDrills(t *testing.T) {
 			target.failOver()
 			target.write("drill")
 			source.write("real")
-			target.discard(target.followAgain(fmt.Sprintf("%d to %d: can be truncated", end, end+1)))
+			target.discard(target.followAgain(fork{offset: int64(end), end: int64(end) + 1}))
 			target.expectCopyOf(source)
 		}
 	})
@@ -276,9 +282,9 @@ func TestMirrorDiscardsOnlyIfTheLogsBecomeEqual(t *testing.T) {
 		source.continueOn(other)
 		source.write("x")
 		rounds()
-		target.followAgain("-1 to 3: the logs differ within one leader epoch")
+		target.followAgain(fork{offset: -1, end: 3, refusal: "the logs differ within one leader epoch"})
 		source.continueOn(shorter)
-		target.discard(target.followAgain("1 to 3: can be truncated"))
+		target.discard(target.followAgain(fork{offset: 1, end: 3}))
 		source.write("y")
 		target.expectCopyOf(source)
 
@@ -286,7 +292,7 @@ func TestMirrorDiscardsOnlyIfTheLogsBecomeEqual(t *testing.T) {
 		target.write("d")
 		target.write("e")
 		target.must(target.trim(3))
-		target.followAgain("3 to 4: both logs have no record in common")
+		target.followAgain(fork{offset: 3, end: 4, refusal: "both logs have no record in common"})
 		target.failOver()
 		source.write("p", "q", "r")
 		source.must(source.trim(4))
@@ -304,12 +310,12 @@ func TestMirrorKeepsAForkThatTheCleanerMayHavePassed(t *testing.T) {
 		target.follow(source)
 		target.failOver()
 		target.write("k")
-		if target.followAgain("1 to 2: can be truncated"); !target.log().Compactor.Paused() {
+		if target.followAgain(fork{offset: 1, end: 2}); !target.log().Compactor.Paused() {
 			t.Error("the cleaner could pass the fork now")
 		}
 		target.failOver()
 		target.write("k")
-		target.followAgain("1 to 3: the cleaner may have passed the fork")
+		target.followAgain(fork{offset: 1, end: 3, refusal: "the cleaner may have passed the fork"})
 	})
 }
 
@@ -337,10 +343,11 @@ func TestMirrorDiscardsWhatAQueueHasFinished(t *testing.T) {
 		before := finishAllButFirst()
 		target.expectQueue(0)
 		source.write("real")
-		target.discard(target.followAgain("1 to 2"))
+		target.discard(target.followAgain(fork{offset: 1, end: 2}))
 		target.expectCopyOf(source)
-		if got := fmt.Sprint(before, finishAllButFirst()); got != "[0 1] [0 1]" {
-			t.Errorf("the workers have got the offsets %s", got)
+		after := finishAllButFirst()
+		if both := []int64{0, 1}; !slices.Equal(before, both) || !slices.Equal(after, both) {
+			t.Errorf("the workers have got the offsets %v before the truncation and %v after it, want %v each time", before, after, both)
 		}
 	})
 }
@@ -369,7 +376,7 @@ func TestMirrorDiscardsOnAllReplicas(t *testing.T) {
 		target.follow(source, mirrorconfig.ReplicationFactor, "2")
 		source.continueOn(shorter)
 		rounds()
-		forks := target.followAgain("1 to 2: can be truncated")
+		forks := target.followAgain(fork{offset: 1, end: 2})
 
 		away.stop()
 		f := target.follower()
@@ -398,7 +405,7 @@ func TestMirrorDrillLeavesNoTrace(t *testing.T) {
 		target.failOver()
 		target.startQueueAt(4)
 		target.must(target.trim(1))
-		target.followAgain("none")
+		target.followAgain()
 		target.expectQueue(2)
 		target.expectObstacle("only the source has the offsets before 1")
 		target.deleteTopic()

@@ -340,7 +340,7 @@ func TestResetFollowsOnTheFirstWayBack(t *testing.T) {
 		target.failOver()
 		target.commit(1)
 		source.turnTo(target)
-		source.followAgain("none")
+		source.followAgain()
 		rounds()
 		source.expectOffsets(map[string]int64{"g": 1})
 	})

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,7 +51,7 @@ func TestMirrorCopies(t *testing.T) {
 		simulator.CreateTopic(t, source.client, "other", 1, nil)
 		rounds()
 		target.expect(mirrorstatus.Following, 4, 4)
-		if m := target.mirror(); len(m.NotFollowingExcept()) > 0 || fmt.Sprint(m.Names()) != "[t t2]" || len(m.Topics[0].Partitions) != 2 {
+		if m := target.mirror(); len(m.NotFollowingExcept()) > 0 || !slices.Equal(m.Names(), []string{"t", "t2"}) || len(m.Topics[0].Partitions) != 2 {
 			t.Errorf("%+v", m)
 		}
 		target.failOver()

@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config/mirrorconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/mirrorstatus"
 )
 
@@ -29,10 +30,10 @@ func TestMirrorEstimatesTheTimeLeft(t *testing.T) {
 		target.follow(source)
 		rounds()
 		estimate := target.mirror().Progress()
-		var took int64
-		for ; took < 100 && target.mirror().Progress().Percent < 100; took++ {
-			time.Sleep(time.Second)
-		}
+		began := time.Now()
+		isComplete := func() bool { return target.mirror().Progress().Percent >= 100 }
+		poll.Within(100*time.Second).Every(time.Second).Until(t, "the copy is complete", isComplete)
+		took := int64(time.Since(began).Seconds())
 		if left := estimate.SecondsLeft; took < 15 || left < took*3/4 || left > took*5/4 || estimate.Percent != 100*(1500-estimate.LagRecords)/1500 {
 			t.Errorf("%v It took %d s.", estimate, took)
 		}

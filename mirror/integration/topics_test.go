@@ -1,8 +1,8 @@
 package integration
 
 import (
-	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -23,7 +23,7 @@ func TestMirrorCopiesNamesWithUnderscores(t *testing.T) {
 		source.must(source.admin.CommitAllOffsets(t.Context(), "__g", offsetOfT(1)))
 		target.follow(source, mirrorconfig.Topics, ".*")
 		rounds()
-		if m := target.mirror(); fmt.Sprint(m.Names()) != "["+heartbeat+" t]" || len(m.NotFollowingExcept()) > 0 {
+		if m := target.mirror(); !slices.Equal(m.Names(), []string{heartbeat, "t"}) || len(m.NotFollowingExcept()) > 0 {
 			t.Fatalf("%+v", m)
 		}
 		offsets, err := target.admin.FetchOffsets(t.Context(), "__g")
@@ -37,7 +37,7 @@ func TestMirrorCopiesNamesWithUnderscores(t *testing.T) {
 		source.turnTo(target)
 		source.redefine(mirrorconfig.Topics, ".*")
 		plan := source.plan()
-		if fmt.Sprint(plan.Fenced) != "["+heartbeat+" t]" || len(plan.Refused) > 0 {
+		if !slices.Equal(plan.Fenced, []string{heartbeat, "t"}) || len(plan.Refused) > 0 {
 			t.Fatalf("%+v", plan)
 		}
 		source.must(source.follower().Begin(t.Context(), plan))
@@ -104,7 +104,7 @@ func TestMirrorDeletesRecordsByItsOwnRetention(t *testing.T) {
 		if plan := source.plan(); len(plan.Trims) > 0 || len(plan.Warnings) != 1 {
 			t.Fatalf("%+v", plan)
 		}
-		source.followAgain("none")
+		source.followAgain()
 		rounds()
 		source.expect(mirrorstatus.Following, 0, 2)
 		_, err = source.log().Retention.DeleteExpired(time.Now().Add(2 * time.Hour))

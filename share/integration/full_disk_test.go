@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // On a full disk, a new worker drains a queue, and a group commits. The topics of their coordinators do not exist before.
@@ -39,14 +40,10 @@ func TestGroupsWorkOnAFullDisk(t *testing.T) {
 
 		var start kadm.Offsets
 		start.AddOffset("jobs", 0, 0, -1)
-		for {
-			if _, err := admin.AlterShareGroupOffsets(ctx, "workers", start); err == nil {
-				break
-			} else if ctx.Err() != nil {
-				t.Fatalf("create the queue: %v", err)
-			}
-			time.Sleep(time.Second)
-		}
+		poll.Every(time.Second).UntilNil(t, "the queue is created", func() error {
+			_, err := admin.AlterShareGroupOffsets(ctx, "workers", start)
+			return err
+		})
 		worker := h.Client(t, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
 		defer worker.Close()
 		var got string

@@ -20,7 +20,6 @@ import (
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
-	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
 
@@ -181,23 +180,6 @@ func (c *tieredCase) restart(lost ...string) {
 func (c *tieredCase) awaitLeader(id int32) {
 	c.leader = c.Nodes[id-1]
 	c.await(c.leader.Name()+" leads", func() bool { return c.leader.Broker() != nil && c.leader.Broker().Leads(simulator.MainPartition(0)) })
-}
-
-// states returns the states that the metadata topic has for each segment, such as "01 023".
-func (c *tieredCase) states() string {
-	var states []string
-	index := map[remote.SegmentID]int{}
-	for batch := range simulator.BatchesOf(simulator.LogOf(c.leader.Disk, protocol.TopicPartition{Topic: metadataTopic})) {
-		for raw, readErr := range batch.Records(1 << 20) {
-			r, err := remote.Decode(raw.Value)
-			c.check(readErr, err)
-			if _, known := index[r.ID]; !known {
-				index[r.ID], states = len(states), append(states, "")
-			}
-			states[index[r.ID]] += fmt.Sprint(r.State)
-		}
-	}
-	return strings.Join(states, " ")
 }
 
 func (c *tieredCase) deleteRecords(topic string, before int64) {

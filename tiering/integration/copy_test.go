@@ -2,7 +2,6 @@ package integration
 
 import (
 	"net/http"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -23,7 +22,7 @@ func TestTieredSegmentStaysUntilItsCopyIsRecorded(t *testing.T) {
 	runTiered(t, 2, func(c *tieredCase) {
 		c.fail(http.MethodPut, "manifest", buckettest.Hang)
 		values := c.write("kept", 15)
-		c.becomes("0", c.states)
+		c.segmentsBecome(copying)
 		c.alter(metadataTopic, "max.message.bytes=20")
 		c.store.Inject(nil)
 		c.reports(tierstatus.Copy, tierstatus.Metadata, "MESSAGE_TOO_LARGE")
@@ -33,7 +32,7 @@ func TestTieredSegmentStaysUntilItsCopyIsRecorded(t *testing.T) {
 		}
 		c.alter(metadataTopic, "max.message.bytes=100000")
 		c.leftDisks(0, 9, c.Nodes...)
-		c.becomes("01", c.states) // no second upload
+		c.segmentsBecome(copied) // no second upload
 		c.readsFrom(0, values)
 	})
 }
@@ -44,12 +43,12 @@ func TestTieredOutageAddsFewRecords(t *testing.T) {
 		c.store.SetFault(buckettest.Away)
 		c.write("kept", 25)
 		time.Sleep(8 * time.Minute)
-		c.becomes("02 02", c.states)
+		c.segmentsBecome(abandoning, abandoning)
 		c.reports(tierstatus.Copy, tierstatus.Unavailable, "")
 		c.has(0, 0, 0)
 		c.metrics(map[string]int{"remotecopyerrors_total": 2, "remotecopybytes_total": 0, "remotecopylagsegments": 2, "remotecopylagbytes": 1500})
 		c.store.Inject(nil)
-		c.becomes("023 023 01 01", c.states)
+		c.segmentsBecome(abandoned, abandoned, copied, copied)
 		c.has(0, 20, 2)
 		c.recovers()
 		c.metrics(map[string]int{
@@ -68,9 +67,7 @@ func TestTieredRefusedUploadsBecomeRare(t *testing.T) {
 		c.store.Inject(nil)
 		c.has(0, 10, 1)
 		time.Sleep(time.Minute)
-		if states := c.states(); !regexp.MustCompile(`^(023 ){5,25}01$`).MatchString(states) {
-			c.T.Errorf("the segments have the states %s", states)
-		}
+		c.expectCopyAfter(c.segments(), 5, 25, abandoned)
 	})
 }
 
@@ -78,14 +75,14 @@ func TestTieredInterruptedUploadIsDeleted(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
 		c.fail(http.MethodPut, "manifest", buckettest.Hang)
 		c.write("kept", 15)
-		c.becomes("0", c.states)
+		c.segmentsBecome(copying)
 		key := c.objects()[0]
 		c.leader.Kill()
 		c.store.Inject(nil)
 		c.restart()
-		c.becomes("02 01", c.states)
+		c.segmentsBecome(abandoning, copied)
 		c.store.SetObject(key, []byte("a late upload"))
-		c.becomes("023 01", c.states)
+		c.segmentsBecome(abandoned, copied)
 		c.has(0, 10, 1)
 	})
 }
@@ -99,7 +96,7 @@ func TestTieredWritesWaitForSlowFollowers(t *testing.T) {
 		c.write("roll", 1)
 		time.Sleep(2 * time.Second)
 		heal()
-		c.becomes("01", c.states)
+		c.segmentsBecome(copied)
 	}, "gracchus.failover.timeout.ms=0") // else the broken link moves the leader
 }
 
@@ -159,10 +156,14 @@ func TestTieredUploadsPauseForProducers(t *testing.T) {
 func TestTieredUploadAfterAnAge(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
 		c.write("kept", 3)
-		for _, want := range []string{"", "01", "01", "01"} {
+		time.Sleep(8 * time.Second)
+		if got := c.segments(); len(got) > 0 {
+			c.T.Fatalf("the segments are %q before the records are ten seconds old, want none", got)
+		}
+		for range 3 {
 			time.Sleep(8 * time.Second)
-			if got := c.states(); got != want {
-				c.T.Fatalf("the states are %q, want %q", got, want)
+			if got := c.segments(); !slices.Equal(got, []lifecycle{copied}) {
+				c.T.Fatalf("the segments are %q, want one that is copied", got)
 			}
 		}
 	}, "gracchus.remote.upload.ms=10000", "remote.log.manager.task.interval.ms=600000")
@@ -173,7 +174,7 @@ func TestTieredStopWhileTheStoreHangs(t *testing.T) {
 		c.fill()
 		c.fail(http.MethodPut, "log", buckettest.Hang)
 		c.write("more", 10)
-		c.becomes("01 01 01 0", c.states)
+		c.segmentsBecome(copied, copied, copied, copying)
 		c.store.SetFault(buckettest.Hang)
 		c.kafka.AddConsumeTopics(simulator.MainTopic)
 		time.Sleep(time.Second)

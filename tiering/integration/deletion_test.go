@@ -23,7 +23,7 @@ func TestTieredRetentionByTime(t *testing.T) {
 		c.has(10, 30, 2)
 		c.readsFrom(10, values)
 		c.has(35, 35, 0)
-		c.becomes("0123 0123 0123 0123", c.states)
+		c.segmentsBecome(deleted, deleted, deleted, deleted)
 		c.metrics(map[string]int{"remotedeleterequests_total": 4, "remotedeleteerrors_total": 0, "remotelogsizebytes": 0})
 	})
 }
@@ -66,7 +66,7 @@ func TestTieredDeleteRecords(t *testing.T) {
 		c.store.SetFault(buckettest.Denied)
 		c.deleteRecords(simulator.MainTopic, 19)
 		c.reports(tierstatus.Delete, tierstatus.Denied, "")
-		c.becomes("012 01 01", c.states)
+		c.segmentsBecome(deleting, copied, copied)
 		c.metrics(map[string]int{"remotedeletelagsegments": 1, "remotedeletelagbytes": 750})
 		simulator.Scrape(c.T, c.leader.Broker()).ExpectEqualSums(c.T, ".*remotedeleteerrors_total", ".*remotedeleterequests_total")
 		c.restart()
@@ -125,7 +125,7 @@ func TestTieredTopicDeletionOutlivesOutageAndKill(t *testing.T) {
 		old := c.objects()
 		c.store.SetFault(buckettest.Denied)
 		simulator.DeleteTopic(c.T, c.kafka, simulator.MainTopic)
-		c.becomes("012 012 012", c.states)
+		c.segmentsBecome(deleting, deleting, deleting)
 		c.create()
 		values := c.write("anew", 15)
 		c.restart()
@@ -135,8 +135,9 @@ func TestTieredTopicDeletionOutlivesOutageAndKill(t *testing.T) {
 		c.await("the request is gone", func() bool { return c.deletionRequests() == 0 })
 		c.has(0, 10, 1)
 		c.readsFrom(0, values)
-		if states := c.states(); !strings.HasPrefix(states, "0123 0123 0123 ") {
-			c.T.Errorf("the segments have the states %s", states)
+		ofOldTopic := []lifecycle{deleted, deleted, deleted}
+		if got := c.segments(); len(got) <= len(ofOldTopic) || !slices.Equal(got[:len(ofOldTopic)], ofOldTopic) {
+			c.T.Errorf("the segments are %q, want %q and then those of the new topic", got, ofOldTopic)
 		}
 	})
 }

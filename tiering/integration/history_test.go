@@ -5,7 +5,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -149,16 +148,16 @@ func TestTieredRepeatedCopiesBecomeRare(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
 		c.alter(simulator.MainTopic, "local.retention.bytes=-2")
 		c.write("kept", 15)
-		c.becomes("01", c.states)
-		added, deleted := map[remote.SegmentID]*remote.Segment{}, map[remote.SegmentID]bool{}
+		c.segmentsBecome(copied)
+		added, isDeleted := map[remote.SegmentID]*remote.Segment{}, map[remote.SegmentID]bool{}
 		for range 120 {
 			for batch := range simulator.BatchesOf(simulator.LogOf(c.leader.Disk, protocol.TopicPartition{Topic: metadataTopic})) {
 				for raw, readErr := range batch.Records(1 << 20) {
 					r, err := remote.Decode(raw.Value)
 					if c.check(readErr, err); r.State == remote.CopyStarted {
 						added[r.ID] = &r.Segment
-					} else if !deleted[r.ID] {
-						deleted[r.ID] = true
+					} else if !isDeleted[r.ID] {
+						isDeleted[r.ID] = true
 						simulator.Produce(c.T, c.kafka, metadataTopic, 1, string(remote.Updated(added[r.ID], remote.DeleteStarted, 2, 0).Encode()))
 					}
 				}
@@ -166,8 +165,6 @@ func TestTieredRepeatedCopiesBecomeRare(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		time.Sleep(2 * time.Minute)
-		if states := c.states(); !regexp.MustCompile(`^(012+3 ){4,10}01$`).MatchString(states) {
-			c.T.Errorf("the segments have the states %s", states)
-		}
+		c.expectCopyAfter(mergeDeletionStarts(c.segments()), 4, 10, deleted)
 	})
 }

@@ -58,7 +58,7 @@ func TestTieredMetadataLostWhileFollowed(t *testing.T) {
 		values := c.fill()
 		c.leader = c.Nodes[2]
 		c.restart(metadataFolder)
-		c.becomes("01 01 01", c.states)
+		c.segmentsBecome(copied, copied, copied)
 		c.readsFrom(0, values)
 	})
 }
@@ -126,7 +126,7 @@ func TestTieredSearchLeavesAFailedUploadAlone(t *testing.T) {
 			return buckettest.None
 		})
 		values = append(values, c.write("more", 10)...)
-		c.becomes("023 01 01 01 01", c.states)
+		c.segmentsBecome(abandoned, copied, copied, copied, copied)
 		c.has(0, 40, 4)
 		c.readsFrom(0, values)
 	})
