@@ -40,7 +40,7 @@ type planLoad struct {
 	acks      int16
 }
 
-// run plays the plan in a bubble. What has gone wrong in the cluster is in the result's observations.
+// run plays the plan in a bubble. What has gone wrong in the cluster is in the result's violations.
 func (p faultPlan) run(t *testing.T, failover bool, logger *slog.Logger) *planRun {
 	properties := map[string]string{
 		"zookeeper.connect":            simulator.EnsembleConnect(),

@@ -108,7 +108,7 @@ func (c manyCluster) end() {
 	c.Close()
 }
 
-// await ends the test if a condition does not come true. Unlike within, it does not list the views of all brokers.
+// await ends the test if a condition does not come true. Unlike Within, it does not list the views of all brokers.
 func (c manyCluster) await(what string, is func() bool) {
 	poll.Within(manyLimit).Every(time.Millisecond).Until(c.T, what, is)
 }

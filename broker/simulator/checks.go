@@ -17,7 +17,8 @@ func (c *Cluster) CheckReplicas(producers []*Producer, consumers []*Consumer) {
 		for _, n := range c.Nodes {
 			log := LogOf(n.Disk, MainPartition(int32(p)))
 			if at, same := SameBatches(consumer.Bytes, log); !same {
-				c.Violation("partition %d: the replica of broker %d (%d bytes) is not what a consumer has read (%d bytes), from offset %d on", p, n.ID, len(log), len(consumer.Bytes), at)
+				c.Violation("partition %d: the replica of broker %d (%d bytes) is not what a consumer has read (%d bytes), from offset %d on",
+					p, n.ID, len(log), len(consumer.Bytes), at)
 			}
 		}
 		c.CheckEpochs(int32(p), consumer.Bytes)
@@ -90,7 +91,8 @@ func (c *Cluster) CheckRecords(partition int32, log []byte, producers []*Produce
 			}
 			producer, n := binary.BigEndian.Uint32(r.Value), binary.BigEndian.Uint32(r.Value[4:])
 			if n != next[producer] {
-				c.Violation("partition %d, offset %d: record %d of producer %d, where %d should be", partition, b.Offset(r), n, producer, next[producer])
+				c.Violation("partition %d, offset %d: record %d of producer %d, where %d should be",
+					partition, b.Offset(r), n, producer, next[producer])
 			}
 			next[producer] = n + 1
 			if at[producer] == nil {
@@ -111,7 +113,8 @@ func (c *Cluster) CheckRecords(partition int32, log []byte, producers []*Produce
 					if there {
 						found = fmt.Sprint("is at ", where)
 					}
-					c.Violation("partition %d: record %d of producer %d was acknowledged at %d and %s", partition, batch.first+i, pr.number, batch.offset+int64(i), found)
+					c.Violation("partition %d: record %d of producer %d was acknowledged at %d and %s",
+						partition, batch.first+i, pr.number, batch.offset+int64(i), found)
 				}
 			}
 		}
@@ -122,7 +125,8 @@ func (c *Cluster) CheckRecords(partition int32, log []byte, producers []*Produce
 // acknowledged ones.
 func (c *Cluster) NoteRecords(pr *Producer) {
 	for _, batch := range pr.sent[max(0, pr.acked-2):] {
-		c.Note("producer %d of partition %d: records %d to %d, offset %d", pr.id, pr.partition, batch.first, batch.first+uint32(batch.count)-1, batch.offset)
+		c.Note("producer %d of partition %d: records %d to %d, offset %d",
+			pr.id, pr.partition, batch.first, batch.first+uint32(batch.count)-1, batch.offset)
 	}
 	for _, n := range c.Nodes {
 		var found []string
@@ -133,7 +137,8 @@ func (c *Cluster) NoteRecords(pr *Producer) {
 				break
 			}
 			if batch.ProducerID() == pr.id {
-				found = append(found, fmt.Sprintf("%d to %d at %d in epoch %d", batch.BaseSequence(), batch.LastSequence(), batch.BaseOffset(), batch.LeaderEpoch()))
+				found = append(found, fmt.Sprintf("%d to %d at %d in epoch %d",
+					batch.BaseSequence(), batch.LastSequence(), batch.BaseOffset(), batch.LeaderEpoch()))
 			}
 		}
 		c.Note("  broker %d has %d batches: %s", n.ID, len(found), strings.Join(found[max(0, len(found)-7):], "; "))

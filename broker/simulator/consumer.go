@@ -16,14 +16,15 @@ import (
 // Consumer is a consumer of one partition. What it has read must never change: it is the
 // beginning of every replica's log.
 type Consumer struct {
-	cluster   *Cluster
+	cluster *Cluster
+	rnd     *rand.Rand
+	wire    *Wire
+	epoch   int32 // the newest that it was told
+
 	Partition int32
-	rnd       *rand.Rand
-	wire      *Wire
-	epoch     int32 // the newest that it was told
-	Next      int64
+	Next      int64        // the offset of its next fetch
 	Bytes     []byte       // all batches that were read
-	Read      atomic.Int64 // next, for others
+	Read      atomic.Int64 // a copy of Next that other goroutines may read
 	// Delivered says for the base offset of each transactional batch whether an application would get it. It is
 	// nil with read_uncommitted.
 	Delivered map[int64]bool
@@ -84,7 +85,8 @@ func (c *Consumer) fetch(at LeaderAndEpoch) error {
 	p := response.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 		if err == kerr.OffsetOutOfRange {
-			c.cluster.Violation("broker %d in epoch %d has no offset %d of partition %d, below which a consumer has read", at.Leader, at.Epoch, c.Next, c.Partition)
+			c.cluster.Violation("broker %d in epoch %d has no offset %d of partition %d, below which a consumer has read",
+				at.Leader, at.Epoch, c.Next, c.Partition)
 		}
 		return err
 	}
@@ -94,7 +96,8 @@ func (c *Consumer) fetch(at LeaderAndEpoch) error {
 			return err // the response may end in the middle of a batch
 		}
 		if b.BaseOffset() != c.Next || b.NextOffset() > p.HighWatermark {
-			c.cluster.Violation("partition %d: offset %d was asked for, and broker %d with high watermark %d sent %d to %d", c.Partition, c.Next, at.Leader, p.HighWatermark, b.BaseOffset(), b.LastOffset())
+			c.cluster.Violation("partition %d: offset %d was asked for, and broker %d with high watermark %d sent %d to %d",
+				c.Partition, c.Next, at.Leader, p.HighWatermark, b.BaseOffset(), b.LastOffset())
 		}
 		if err := b.CheckCRC(); err != nil {
 			c.cluster.Violation("partition %d, offset %d: %v", c.Partition, c.Next, err)

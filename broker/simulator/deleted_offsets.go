@@ -97,7 +97,10 @@ func (c *Cluster) asked(group string, req kmsg.Request, response func(kmsg.Respo
 }
 
 var offsetVersions = map[kmsg.Key]int16{
-	kmsg.OffsetCommit: offsetCommitVersion, kmsg.OffsetFetch: offsetFetchVersion, kmsg.OffsetDelete: offsetDeleteVersion, kmsg.DeleteGroups: deleteGroupsVersion,
+	kmsg.OffsetCommit: offsetCommitVersion,
+	kmsg.OffsetFetch:  offsetFetchVersion,
+	kmsg.OffsetDelete: offsetDeleteVersion,
+	kmsg.DeleteGroups: deleteGroupsVersion,
 }
 
 // firstError returns the first error of a response.

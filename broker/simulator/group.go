@@ -135,8 +135,9 @@ func (g *consumerGroup) fetched(q question, partition int32, offset int64, metad
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.compare(partition, offset, metadata, g.acks[partition][:q.acks[partition]], func(a ack) bool { return a.leadership != noLeadership && a.leadership <= leadership },
-		fmt.Sprintf("broker %d in epoch %d", q.broker, leadership))
+	counts := func(a ack) bool { return a.leadership != noLeadership && a.leadership <= leadership }
+	who := fmt.Sprintf("broker %d in epoch %d", q.broker, leadership)
+	g.compare(partition, offset, metadata, g.acks[partition][:q.acks[partition]], counts, who)
 }
 
 // compare checks that an offset is not older than the acknowledgements that count. The caller holds
@@ -152,7 +153,8 @@ func (g *consumerGroup) compare(partition int32, offset int64, metadata string, 
 	if offset >= 0 {
 		var err error
 		if serial, err = strconv.Atoi(metadata); err != nil || serial >= len(g.sent[partition]) || g.sent[partition][serial] != offset {
-			g.cluster.Violation("%s: %s says that %d %q is committed for partition %d, which nobody has sent", g.name, who, offset, metadata, partition)
+			g.cluster.Violation("%s: %s says that %d %q is committed for partition %d, which nobody has sent",
+				g.name, who, offset, metadata, partition)
 			return
 		}
 	}
@@ -175,7 +177,8 @@ func (g *consumerGroup) joined(q question, generation int32) (leadership int32) 
 	for _, t := range g.told[:q.told] {
 		running := t.leadership == leadership && t.changes == q.role.changes
 		if t.generation > generation && (running || t.stored && t.leadership <= leadership) {
-			g.cluster.Violation("%s: broker %d in epoch %d says that the generation is %d, after %d in epoch %d", g.name, q.broker, leadership, generation, t.generation, t.leadership)
+			g.cluster.Violation("%s: broker %d in epoch %d says that the generation is %d, after %d in epoch %d",
+				g.name, q.broker, leadership, generation, t.generation, t.leadership)
 		}
 	}
 	g.told = append(g.told, knownGeneration{leadership: leadership, generation: generation, changes: q.role.changes})
@@ -279,7 +282,8 @@ func (g *consumerGroup) checkRising(partition int32) {
 	acks := slices.SortedFunc(slices.Values(g.acks[partition]), func(a, b ack) int { return a.serial - b.serial })
 	for i := 1; i < len(acks); i++ {
 		if a, b := acks[i-1].serial, acks[i].serial; offsets[a] >= offsets[b] {
-			g.cluster.Violation("%s: commit %d of partition %d, of offset %d, came after commit %d of offset %d", g.name, b, partition, offsets[b], a, offsets[a])
+			g.cluster.Violation("%s: commit %d of partition %d, of offset %d, came after commit %d of offset %d",
+				g.name, b, partition, offsets[b], a, offsets[a])
 		}
 	}
 }
@@ -355,6 +359,7 @@ func (g *consumerGroup) noteMembers() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, m := range g.members {
-		g.cluster.Note("%s is %q in generation %d with %d partitions, last heard %v ago; errors: %v", m.name(), m.id, m.told.generation, m.told.owned, time.Since(m.told.beat), m.failed)
+		g.cluster.Note("%s is %q in generation %d with %d partitions, last heard %v ago; errors: %v",
+			m.name(), m.id, m.told.generation, m.told.owned, time.Since(m.told.beat), m.failed)
 	}
 }

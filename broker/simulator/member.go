@@ -58,7 +58,13 @@ const (
 )
 
 func newGroupMember(g *consumerGroup, number int) *groupMember {
-	return &groupMember{g: g, number: number, rnd: g.cluster.Random(5000 + 100*uint64(g.home.Partition) + uint64(number)), wire: g.cluster.NewWire(), failed: map[string]int{}}
+	return &groupMember{
+		g:      g,
+		number: number,
+		rnd:    g.cluster.Random(5000 + 100*uint64(g.home.Partition) + uint64(number)),
+		wire:   g.cluster.NewWire(),
+		failed: map[string]int{},
+	}
 }
 
 func (m *groupMember) name() string { return fmt.Sprintf("%s-%d", m.g.name, m.number) }
@@ -132,7 +138,8 @@ func (m *groupMember) explain(code int16) error {
 func (m *groupMember) join() error {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.MemberID, req.ProtocolType = m.g.name, m.id, "consumer"
-	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = int32(memberSessionTimeout.Milliseconds()), int32(memberRebalanceTimeout.Milliseconds())
+	req.SessionTimeoutMillis = int32(memberSessionTimeout.Milliseconds())
+	req.RebalanceTimeoutMillis = int32(memberRebalanceTimeout.Milliseconds())
 	subscription := kmsg.NewConsumerMemberMetadata()
 	subscription.Topics, subscription.UserData = []string{MainTopic}, []byte{m.again}
 	for _, name := range []string{"one", "other"} {

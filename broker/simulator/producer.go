@@ -1,11 +1,9 @@
 package simulator
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,46 +12,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
-
-// EndOf returns the offset after the last acknowledged record of a partition. Its log must not end earlier.
-func EndOf(producers []*Producer, partition int32) (end int64) {
-	for _, pr := range producers {
-		pr.mu.Lock()
-		if pr.partition == partition && pr.acked > 0 {
-			last := pr.sent[pr.acked-1]
-			end = max(end, last.offset+int64(last.count))
-		}
-		pr.mu.Unlock()
-	}
-	return end
-}
-
-// ProduceFor runs a producer for each partition for a while. They start from a given number.
-func (c *Cluster) ProduceFor(number uint32, length time.Duration) (producers []*Producer) {
-	stop := make(chan struct{})
-	for p := range int32(MainPartitionCount) {
-		pr := NewProducer(c, number+uint32(p), p)
-		producers = append(producers, pr)
-		c.Go(func() { pr.Run(stop) })
-	}
-	time.Sleep(length)
-	close(stop)
-	return producers
-}
-
-// AwaitAcknowledged waits until each producer has sent batches, and all are acknowledged.
-func AwaitAcknowledged(c *Cluster, producers []*Producer) bool {
-	waits := func(pr *Producer) bool { return pr.Outstanding() != "" || pr.Acknowledged() == 0 }
-	if c.Within(30*time.Second, "everything is acknowledged", func() bool { return !slices.ContainsFunc(producers, waits) }) {
-		return true
-	}
-	for _, pr := range producers {
-		if waits(pr) {
-			c.Note("%s", cmp.Or(pr.Outstanding(), fmt.Sprintf("producer %d has sent nothing", pr.number)))
-		}
-	}
-	return false
-}
 
 // Producer is an idempotent producer of one partition with acks=all. It has several
 // outstanding batches. After any error, it connects again and starts with the first batch that was
@@ -83,7 +41,14 @@ type sentBatch struct {
 
 // NewProducer returns a producer of a partition of the main topic. Its records carry its number, which no other producer may have.
 func NewProducer(c *Cluster, number uint32, partition int32) *Producer {
-	return &Producer{cluster: c, number: number, partition: partition, rnd: c.Random(1000 + uint64(number)), wire: c.NewWire(), failed: map[string]int{}}
+	return &Producer{
+		cluster:   c,
+		number:    number,
+		partition: partition,
+		rnd:       c.Random(1000 + uint64(number)),
+		wire:      c.NewWire(),
+		failed:    map[string]int{},
+	}
 }
 
 const window = 4
@@ -235,5 +200,6 @@ func (pr *Producer) Outstanding() string {
 	if pr.acked == len(pr.sent) {
 		return ""
 	}
-	return fmt.Sprintf("producer %d of partition %d has %d of %d batches acknowledged; last error: %v; all: %v", pr.number, pr.partition, pr.acked, len(pr.sent), pr.last, pr.failed)
+	return fmt.Sprintf("producer %d of partition %d has %d of %d batches acknowledged; last error: %v; all: %v",
+		pr.number, pr.partition, pr.acked, len(pr.sent), pr.last, pr.failed)
 }

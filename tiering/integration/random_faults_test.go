@@ -88,7 +88,7 @@ func (s *tieredCluster) emptyDisk(b *simulator.Node) bool {
 			return false
 		}
 	}
-	time.Sleep(2 * time.Second) // see losePower
+	time.Sleep(2 * time.Second) // see LosePowerAlone
 	if !s.AwaitSettled() {
 		return false
 	}
