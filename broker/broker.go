@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/lifecycle"
 	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
@@ -33,8 +34,8 @@ func init() {
 
 // Broker is a broker. One goroutine calls Start and Stop, once each.
 type Broker struct {
-	lifecycle lifecycle // starts and stops the components in their order
-	parts     *parts    // the components
+	lifecycle lifecycle.Runner // starts and stops the components in their order
+	parts     *parts           // the components
 }
 
 // New checks the settings and the environment. It starts and opens nothing.
@@ -43,12 +44,12 @@ func New(settings *config.Settings, env Env) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{parts: newParts(settings, env)}
-	b.lifecycle = lifecycle{
-		logger: b.parts.logger,
-		phases: b.parts.phases(),
-		health: b.parts.health,
+	b.lifecycle = lifecycle.Runner{
+		Logger: b.parts.logger,
+		Phases: b.parts.phases(),
+		Health: b.parts.health,
 		// Reports whether a disk hangs. store is nil until the log directories are open.
-		hangs: func() bool { return b.parts.store != nil && b.parts.store.Directories.Hangs() },
+		Hangs: func() bool { return b.parts.store != nil && b.parts.store.Directories.Hangs() },
 	}
 	return b, nil
 }
@@ -57,7 +58,7 @@ func New(settings *config.Settings, env Env) (*Broker, error) {
 // everything that was started has been stopped again.
 func (b *Broker) Start(ctx context.Context) error {
 	began := time.Now()
-	if err := b.lifecycle.start(ctx); err != nil {
+	if err := b.lifecycle.Start(ctx); err != nil {
 		return fmt.Errorf("the broker cannot start: %w", err)
 	}
 	b.parts.logReady(time.Since(began))
@@ -67,7 +68,7 @@ func (b *Broker) Start(ctx context.Context) error {
 // Stop completes outstanding requests, then stops every component. When it returns without an error,
 // all goroutines have ended.
 func (b *Broker) Stop(ctx context.Context) error {
-	if err := b.lifecycle.stop(ctx); err != nil {
+	if err := b.lifecycle.Stop(ctx); err != nil {
 		return fmt.Errorf("the broker did not stop cleanly: %w", err)
 	}
 	return nil

@@ -1,17 +1,11 @@
 package broker
 
-import (
-	"context"
-	"fmt"
-	"slices"
-
-	"github.com/gracchus-mq/gracchus/broker/internal/inspect"
-)
+import "github.com/gracchus-mq/gracchus/broker/internal/inspect"
 
 // init lets the simulator reach the components of a broker.
 func init() {
 	inspect.PartsOf = func(b any) inspect.Parts { return b.(*Broker).parts.inspect() }
-	inspect.AfterPhase = func(b any, phase string, do func()) error { return b.(*Broker).lifecycle.afterPhase(phase, do) }
+	inspect.AfterPhase = func(b any, phase string, do func()) error { return b.(*Broker).lifecycle.AfterPhase(phase, do) }
 }
 
 func (p *parts) inspect() inspect.Parts {
@@ -45,21 +39,4 @@ func (p *parts) inspect() inspect.Parts {
 		shown.ACLs = p.authorizer.acls
 	}
 	return shown
-}
-
-// afterPhase makes start call do when the phase with this name has started.
-func (l *lifecycle) afterPhase(name string, do func()) error {
-	i := slices.IndexFunc(l.phases, func(p phase) bool { return p.name == name })
-	if i < 0 {
-		return fmt.Errorf("there is no phase %q", name)
-	}
-	start := l.phases[i].start
-	l.phases[i].start = func(ctx context.Context) error {
-		if err := start(ctx); err != nil {
-			return err
-		}
-		do()
-		return nil
-	}
-	return nil
 }

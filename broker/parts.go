@@ -2,6 +2,7 @@ package broker
 
 import (
 	"log/slog"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/api"
@@ -15,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/internal/health"
 	"github.com/gracchus-mq/gracchus/broker/internal/hostenv"
+	"github.com/gracchus-mq/gracchus/broker/internal/lifecycle"
 	"github.com/gracchus-mq/gracchus/broker/internal/listener"
 	"github.com/gracchus-mq/gracchus/broker/internal/logincheck"
 	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
@@ -140,77 +142,81 @@ func newParts(settings *config.Settings, env Env) *parts {
 	return p
 }
 
+// controlledShutdownTimeout should never be reached, because controlled.shutdown.max.retries
+// and the request timeout end a controlled shutdown.
+const controlledShutdownTimeout = time.Hour
+
 // phases returns the phases of a broker in the order of their start. A phase can use those above it, which start earlier and
 // stop later.
 //
 // A shutdown goes through the list twice, from the bottom up. First each phase drains: it accepts no more work, and finishes
 // what it has. Then each phase stops.
 //
-// A phase has some optional fields. state and stopState are what the health check reports while the phase starts or ends.
-// closesDisks matters while a disk hangs. The phase with closesDisks then keeps its full time to stop, because it must close the
+// A phase has some optional fields. State and StopState are what the health check reports while the phase starts or ends.
+// ClosesDisks matters while a disk hangs. The phase with ClosesDisks then keeps its full time to stop, because it must close the
 // healthy disks cleanly. All other phases get only a short time.
 //
-// startOf and stopOf wrap the methods Start and Stop of a component. plainStopOf wraps a method that takes no context and returns
+// StartOf and StopOf wrap the methods Start and Stop of a component. PlainStopOf wraps a method that takes no context and returns
 // no error. All three take the address of the component's field, which is still nil here.
-func (p *parts) phases() []phase {
-	return []phase{
-		{name: "HTTP port", start: p.startWeb, stop: stopOf(&p.web)},
-		{name: "log directories", start: p.openDirectories, stop: stopOf(&p.store), closesDisks: true},
-		{name: "socket for commands", start: p.startControl, stop: stopOf(&p.control)},
-		{name: "embedded ZooKeeper", start: p.startZooKeeper, stop: p.stopZooKeeper},
-		{name: "ZooKeeper session", start: p.startSession, stop: p.stopSession},
-		{name: "identity", start: p.identify},
-		{name: "configuration changes", start: p.startConfigs, stop: stopOf(&p.configs)},
-		{name: "certificates", start: p.loadCertificates},
-		{name: "finalized features", start: p.startFeatures, stop: stopOf(&p.features)},
-		{name: "ACLs", start: p.startAuthorizer, stop: stopOf(&p.authorizer)},
-		{name: "check of ZooKeeper's security", start: p.checkExposure, stop: stopOf(&p.exposure)},
-		{name: "logs", start: p.loadLogs, state: health.Recovering},
-		{name: "failures of directories", start: p.startDirFailureNotices, stop: stopOf(&p.dirFailures)},
-		{name: "listeners", start: p.bindListeners, stop: p.listeners.Close},
-		{name: "Kerberos accounts", start: p.openKerberos},
-		{name: "tokens for OAUTHBEARER", start: p.openOAuth, stop: p.authentication.StopOAuth},
-		{name: "connections to brokers", start: p.startPeers, stop: stopOf(&p.peers)},
-		{name: "tiered storage", start: p.buildTiering, stop: stopOf(&p.tiering)},
-		{name: "replicas", start: p.startReplicas, stop: stopOf(&p.replicas)},
-		{name: "producer ids", start: p.buildProducerIDs},
-		{name: "fail-over", start: p.buildFailover},
-		{name: "controller", start: p.buildController},
-		{name: "review of a restore", start: p.startReview, stop: stopOf(&p.review)},
-		{name: "delegation tokens", start: p.startTokens, stop: stopOf(&p.tokens)},
-		{name: "coordinators", start: p.buildCoordinators},
-		{name: "relay", start: p.startRelay, stop: stopOf(&p.relay)},
-		{name: "share-partitions", start: p.buildShares, stop: stopOf(&p.shares)},
-		{name: "server", start: p.startServer, drain: p.drainServer, stop: stopOf(&p.server)},
-		{name: "copies to tiered storage", start: p.startTiering, drain: p.drainTiering},
-		{name: "metrics", start: p.addMetrics, stop: plainStopOf(&p.queueLosses, (*lag.QueueLosses).Stop)},
-		{name: "budgets", start: p.budgets.Start, stop: p.budgets.Stop},
+func (p *parts) phases() []lifecycle.Phase {
+	return []lifecycle.Phase{
+		{Name: "HTTP port", Start: p.startWeb, Stop: lifecycle.StopOf(&p.web)},
+		{Name: "log directories", Start: p.openDirectories, Stop: lifecycle.StopOf(&p.store), ClosesDisks: true},
+		{Name: "socket for commands", Start: p.startControl, Stop: lifecycle.StopOf(&p.control)},
+		{Name: "embedded ZooKeeper", Start: p.startZooKeeper, Stop: p.stopZooKeeper},
+		{Name: "ZooKeeper session", Start: p.startSession, Stop: p.stopSession},
+		{Name: "identity", Start: p.identify},
+		{Name: "configuration changes", Start: p.startConfigs, Stop: lifecycle.StopOf(&p.configs)},
+		{Name: "certificates", Start: p.loadCertificates},
+		{Name: "finalized features", Start: p.startFeatures, Stop: lifecycle.StopOf(&p.features)},
+		{Name: "ACLs", Start: p.startAuthorizer, Stop: lifecycle.StopOf(&p.authorizer)},
+		{Name: "check of ZooKeeper's security", Start: p.checkExposure, Stop: lifecycle.StopOf(&p.exposure)},
+		{Name: "logs", Start: p.loadLogs, State: health.Recovering},
+		{Name: "failures of directories", Start: p.startDirFailureNotices, Stop: lifecycle.StopOf(&p.dirFailures)},
+		{Name: "listeners", Start: p.bindListeners, Stop: p.listeners.Close},
+		{Name: "Kerberos accounts", Start: p.openKerberos},
+		{Name: "tokens for OAUTHBEARER", Start: p.openOAuth, Stop: p.authentication.StopOAuth},
+		{Name: "connections to brokers", Start: p.startPeers, Stop: lifecycle.StopOf(&p.peers)},
+		{Name: "tiered storage", Start: p.buildTiering, Stop: lifecycle.StopOf(&p.tiering)},
+		{Name: "replicas", Start: p.startReplicas, Stop: lifecycle.StopOf(&p.replicas)},
+		{Name: "producer ids", Start: p.buildProducerIDs},
+		{Name: "fail-over", Start: p.buildFailover},
+		{Name: "controller", Start: p.buildController},
+		{Name: "review of a restore", Start: p.startReview, Stop: lifecycle.StopOf(&p.review)},
+		{Name: "delegation tokens", Start: p.startTokens, Stop: lifecycle.StopOf(&p.tokens)},
+		{Name: "coordinators", Start: p.buildCoordinators},
+		{Name: "relay", Start: p.startRelay, Stop: lifecycle.StopOf(&p.relay)},
+		{Name: "share-partitions", Start: p.buildShares, Stop: lifecycle.StopOf(&p.shares)},
+		{Name: "server", Start: p.startServer, Drain: p.drainServer, Stop: lifecycle.StopOf(&p.server)},
+		{Name: "copies to tiered storage", Start: p.startTiering, Drain: p.drainTiering},
+		{Name: "metrics", Start: p.addMetrics, Stop: lifecycle.PlainStopOf(&p.queueLosses, (*lag.QueueLosses).Stop)},
+		{Name: "budgets", Start: p.budgets.Start, Stop: p.budgets.Stop},
 		// The coordinators stop after the server has drained, so no commit is under way. If transaction markers are still unwritten,
 		// the transaction coordinator on another broker writes them when it takes over.
-		{name: "coordination", start: startOf(&p.coordinators), stop: stopOf(&p.coordinators)},
-		{name: "registration", start: p.register, stop: stopOf(&p.registration)},
-		{name: "controller elections", start: startOf(&p.controller), stop: stopOf(&p.controller)},
-		{name: "changes of listeners", start: p.followListeners, drain: p.listeners.StopFollowing},
-		{name: "allocation of producer ids", start: startOf(&p.producerIDs), stop: stopOf(&p.producerIDs)},
-		{name: "mirrors", start: p.startMirrors, drain: stopOf(&p.mirrors)},
-		{name: "topics of the settings", start: p.createTopics},
+		{Name: "coordination", Start: lifecycle.StartOf(&p.coordinators), Stop: lifecycle.StopOf(&p.coordinators)},
+		{Name: "registration", Start: p.register, Stop: lifecycle.StopOf(&p.registration)},
+		{Name: "controller elections", Start: lifecycle.StartOf(&p.controller), Stop: lifecycle.StopOf(&p.controller)},
+		{Name: "changes of listeners", Start: p.followListeners, Drain: p.listeners.StopFollowing},
+		{Name: "allocation of producer ids", Start: lifecycle.StartOf(&p.producerIDs), Stop: lifecycle.StopOf(&p.producerIDs)},
+		{Name: "mirrors", Start: p.startMirrors, Drain: lifecycle.StopOf(&p.mirrors)},
+		{Name: "topics of the settings", Start: p.createTopics},
 		{
-			name:  "metrics for Cruise Control",
-			start: p.startCruiseControl,
-			stop:  plainStopOf(&p.cruiseControl, (*cruisecontrol.Reporter).Stop),
+			Name:  "metrics for Cruise Control",
+			Start: p.startCruiseControl,
+			Stop:  lifecycle.PlainStopOf(&p.cruiseControl, (*cruisecontrol.Reporter).Stop),
 		},
-		{name: "history", start: p.startHistory, stop: plainStopOf(&p.history, (*history.History).Stop)},
-		{name: "console", start: p.startConsole, stop: plainStopOf(&p.console, (*console.Console).Close)},
+		{Name: "history", Start: p.startHistory, Stop: lifecycle.PlainStopOf(&p.history, (*history.History).Stop)},
+		{Name: "console", Start: p.startConsole, Stop: lifecycle.PlainStopOf(&p.console, (*console.Console).Close)},
 		// The brokers probe each other to detect failures. In this position, the probes end after the phase "service" has handed
 		// the leaderships over, but before the server closes the listeners.
-		{name: "probes", start: p.startFailover, drain: stopOf(&p.failover)},
-		{name: "logins at other brokers", start: startOf(&p.logins), drain: stopOf(&p.logins)},
+		{Name: "probes", Start: p.startFailover, Drain: lifecycle.StopOf(&p.failover)},
+		{Name: "logins at other brokers", Start: lifecycle.StartOf(&p.logins), Drain: lifecycle.StopOf(&p.logins)},
 		{
-			name:       "service",
-			start:      p.openForClients,
-			drain:      p.handOverLeaderships,
-			drainLimit: controlledShutdownTimeout,
-			stopState:  health.HandingOver,
+			Name:       "service",
+			Start:      p.openForClients,
+			Drain:      p.handOverLeaderships,
+			DrainLimit: controlledShutdownTimeout,
+			StopState:  health.HandingOver,
 		},
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/gracchus-mq/gracchus/broker/api"
+	"github.com/gracchus-mq/gracchus/broker/fetch"
 	"github.com/gracchus-mq/gracchus/broker/internal/configs"
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/internal/listener"
@@ -160,7 +161,7 @@ func (p *parts) routes() ([]server.Route, error) {
 		Logger:       p.levels.Logger(apiLogger),
 		Levels:       p.levels,
 	}
-	deps.Fetch = fetchLimits(p.cfg.Fetch, p.sizes)
+	deps.Fetch = fetch.Limits(p.cfg.Fetch, p.sizes)
 	deps.FetchWorkBytes = p.sizes.FetchWorkBytes()
 	deps.RemoteSearchBytes = p.sizes.RemoteSearchBytes()
 	// identity finds out under which principal and address the other brokers see this one.
@@ -186,7 +187,7 @@ func (p *parts) zooKeeperLost() bool {
 func (p *parts) effectiveSettings() map[string]int64 {
 	values := p.budgets.Settings() // has all but the two below
 	values["num.replica.fetchers"] = int64(p.replicas.FetchersPerLeader())
-	values["max.incremental.fetch.session.cache.slots"] = int64(fetchLimits(p.cfg.Fetch, p.sizes).ClientSessions)
+	values["max.incremental.fetch.session.cache.slots"] = int64(fetch.Limits(p.cfg.Fetch, p.sizes).ClientSessions)
 	return values
 }
 

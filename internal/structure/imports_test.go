@@ -57,6 +57,13 @@ func TestBinaryHasNoTestCode(t *testing.T) {
 	}
 }
 
+// With a test file inside package broker, Go would compile the broker and the simulator a second time.
+func TestBrokerHasOnlyExternalTests(t *testing.T) {
+	if files := strings.TrimSpace(goList(t, "-f", `{{join .TestGoFiles " "}}`, "./broker")); files != "" {
+		t.Errorf("use package broker_test in %s, or move the tested code to broker/internal", files)
+	}
+}
+
 // TestDocsShowTheImportOrder compares the order in docs/ARCHITECTURE.md with the one that is tested.
 func TestDocsShowTheImportOrder(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(root, "docs/ARCHITECTURE.md"))

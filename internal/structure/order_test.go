@@ -48,7 +48,7 @@ var layers = []string{
 	"broker/simulator",
 	"broker broker/internal/integration",
 	"broker/internal/inspect",
-	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/logincheck broker/internal/withdraw broker/internal/startup broker/zkaccess",
+	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/lifecycle broker/internal/logincheck broker/internal/withdraw broker/internal/startup broker/zkaccess",
 	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown broker/internal/tiered",
 	"broker/api broker/backup broker/console broker/internal/budgets broker/internal/configs broker/internal/reporter broker/internal/zookeeper broker/web",
 	"broker/backup/review broker/console/history broker/console/search broker/cruisecontrol broker/fetch broker/internal/coordinators broker/server",

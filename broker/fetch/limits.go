@@ -1,16 +1,15 @@
-package broker
+package fetch
 
 import (
-	"github.com/gracchus-mq/gracchus/broker/fetch"
 	"github.com/gracchus-mq/gracchus/broker/internal/sizing"
 	"github.com/gracchus-mq/gracchus/config"
 )
 
-// fetchLimits returns the limits of fetch sessions (KIP-227), and of fetches that wait for records. Most of them follow from the
+// Limits returns the limits of fetch sessions (KIP-227), and of fetches that wait for records. Most of them follow from the
 // size of the host.
-func fetchLimits(settings config.Fetch, sizes sizing.Host) fetch.Config {
-	limits := fetch.Config{
-		ClientSessions:       fetch.AnySessions, // no limit on their number, only on their memory
+func Limits(settings config.Fetch, sizes sizing.Host) Config {
+	limits := Config{
+		ClientSessions:       AnySessions, // no limit on their number, only on their memory
 		ClientSessionBytes:   sizes.ClientSessionBytes(),
 		FollowerSessionBytes: sizes.FollowerSessionBytes(),
 		WaitingBytes:         sizes.WaitingFetchBytes(),

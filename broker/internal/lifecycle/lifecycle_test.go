@@ -1,4 +1,4 @@
-package broker
+package lifecycle
 
 import (
 	"context"
@@ -37,13 +37,13 @@ func TestOrderOfPhases(t *testing.T) {
 		first, second = &recorder{"first", &calls, monitor}, &recorder{"second", &calls, monitor}
 		return nil
 	}
-	l := lifecycle{logger: slog.New(slog.DiscardHandler), health: monitor, phases: []phase{
-		{name: "build", start: build, stop: stopOf(&off)},
-		{name: "first", start: startOf(&first), drain: func(context.Context) error { return first.record("drain") }, stop: stopOf(&first), stopState: health.HandingOver},
-		{name: "second", start: startOf(&second), stop: stopOf(&second), state: health.Recovering},
-		{name: "third", start: func(context.Context) error { return broken }, stop: stopOf(&second)},
+	l := Runner{Logger: slog.New(slog.DiscardHandler), Health: monitor, Phases: []Phase{
+		{Name: "build", Start: build, Stop: StopOf(&off)},
+		{Name: "first", Start: StartOf(&first), Drain: func(context.Context) error { return first.record("drain") }, Stop: StopOf(&first), StopState: health.HandingOver},
+		{Name: "second", Start: StartOf(&second), Stop: StopOf(&second), State: health.Recovering},
+		{Name: "third", Start: func(context.Context) error { return broken }, Stop: StopOf(&second)},
 	}}
-	if err := l.start(t.Context()); !errors.Is(err, broken) || err.Error() != "third: broken" {
+	if err := l.Start(t.Context()); !errors.Is(err, broken) || err.Error() != "third: broken" {
 		t.Errorf("error %q, want that of the third phase", err)
 	}
 	want := []string{"start first in state 1", "start second in state 2", "drain first in state 6", "stop second in state 7", "stop first in state 6"}
