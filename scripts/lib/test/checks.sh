@@ -44,7 +44,7 @@ shell_scripts() {
 check_go_modules() { # SQLITE_HEADER
   local status=0 staticcheck
   staticcheck=$(go_tool tools honnef.co/go/tools/cmd/staticcheck "$work") || status=1
-  check_go . || status=1
+  check_go . -tags alone || status=1
   GOFLAGS=$compat_flags check_go compat-tests || status=1
   if [ -n "$1" ]; then # with the system's library, the checks need not compile SQLite
     check_go examples/half/go -tags libsqlite3 || status=1

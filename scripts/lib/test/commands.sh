@@ -1,9 +1,9 @@
-# shellcheck shell=bash disable=SC2154 # scripts/test sets the variables
+# shellcheck shell=bash disable=SC2154,SC2034 # the files of scripts/test share their variables
 # What each part of scripts/test runs.
 
 # Each of these lists names tests in the packages "." and "cluster" of compat-tests.
 smoke_tests='TestSarama|TestFranz|TestKcat|TestJava4|TestTransactions'
-limit_tests='TestOrderedQueueWithManyKeys|TestThrottleTimes|TestThrottledMove|TestControllerKilled'
+limit_tests='TestOrderedQueueWithManyKeys|TestThrottleTimes|TestThrottledMove|TestControllerKilled|TestEmbeddedRestart'
 # Only scripts/torture runs these. So it does with most cases of TestMixed, TestMirror and TestTieredReplacement.
 torture_tests='TestRecordLogins|TestEveryLogin|TestOlderKafka|TestFalseAlarms|TestEvictionSetups'
 
@@ -42,7 +42,7 @@ compat() { GOFLAGS=$compat_flags go_test compat-tests -count=1 "$@"; }
 unit_tests_with_race() {
   local without_race with_race
   if ! has_race_detector; then
-    not_tested "data races" "the race detector needs a C compiler"
+    report_no_race_detector
     return
   fi
   mapfile -t without_race < <(sed -n 's|^[^#]|./&|p' "$scripts/lib/test/without-race.txt")
@@ -52,15 +52,11 @@ unit_tests_with_race() {
 
 # zkmeta_tests runs the unit tests that use ZOOKEEPER_CONNECT if it is set.
 zkmeta_tests() {
-  local status=0 run=(race_test) clients repeat_with="ZOOKEEPER_CONNECT=HOST:PORT "
-  if ! has_race_detector; then
-    not_tested "data races" "the race detector needs a C compiler" || status=1
-    run=(go_test .)
-  fi
+  local status=0 clients repeat_with="ZOOKEEPER_CONNECT=HOST:PORT "
   mapfile -t clients < <(go list -e ./zkmeta/... | grep -vE '/(zkserver|zkproto)$')
-  "${run[@]}" -count=1 "${clients[@]}" || status=1
+  race_test_if_possible -count=1 "${clients[@]}" || status=1
   # The other tests of the embedded server never use ZOOKEEPER_CONNECT, so the unit tests have run them.
-  "${run[@]}" -count=1 -run 'TestContract|TestResponses|TestRandomRequests' ./zkmeta/zkserver || status=1
+  race_test_if_possible -count=1 -run 'TestContract|TestResponses|TestRandomRequests' ./zkmeta/zkserver || status=1
   return "$status"
 }
 
@@ -93,6 +89,16 @@ clients_part() {
   else
     part "clients" compat -parallel 4 -skip "$others|$takeover_tests" .
   fi
+}
+
+# tests_with_limits runs one test at a time. A unit test with such a limit has the build tag "alone", so that
+# "go test ./..." leaves it out.
+tests_with_limits() {
+  local status=0 packages
+  mapfile -t packages < <(grep -rlx --include='*_test.go' '//go:build alone' . | xargs dirname | sort -u)
+  repeat_with="GOFLAGS=-tags=alone " race_test_if_possible -count=1 -p 1 -tags alone -run '^TestAlone' "${packages[@]}" || status=1
+  compat -p 1 -parallel 1 -run "$(exactly "$limit_tests")" . ./cluster || status=1
+  return "$status"
 }
 
 crash_tests() {
@@ -152,7 +158,7 @@ run() {
       -run 'TestMirror(Faults|ChecksFind)|TestMirrorSources/Kafka-4.3|TestMirror(LostTail|Tiered|SharedPrefix)/Gracchus' ./cluster
     ;;
   hostile) part "hostile input" compat ./hostile ;;
-  limits) part "limits of time and memory" compat -p 1 -parallel 1 -run "$(exactly "$limit_tests")" . ./cluster ;;
+  limits) part "limits of time and memory" tests_with_limits ;;
   browser) part "console in a browser" compat ./browser ;;
   manual) part "manual" compat -parallel 6 -skip TestKubernetes ./manual ;;
   chart) part "Helm chart" compat -skip TestKubernetes ./kubernetes ;;
@@ -162,4 +168,14 @@ run() {
   stress) part "stress" stress_tests ;;
   *) false ;;
   esac
+}
+
+# run_all NICENESS PART... runs parts one after the other. It lowers the priority of its shell.
+run_all() {
+  local shell=$BASHPID status=0 name
+  renice -n "$1" -p "$shell" >/dev/null 2>&1
+  for name in "${@:2}"; do
+    run "$name" || status=1
+  done
+  return "$status"
 }

@@ -115,3 +115,14 @@ race_test() {
 }
 
 has_race_detector() { [ "$(go env CGO_ENABLED)" = 1 ]; }
+
+report_no_race_detector() { not_tested "data races" "the race detector needs a C compiler"; }
+
+# race_test_if_possible is for tests that no other part runs. Without the race detector, they run plainly.
+race_test_if_possible() {
+  if has_race_detector; then
+    race_test "$@"
+  else
+    go_test . "$@" && report_no_race_detector
+  fi
+}

@@ -5,12 +5,12 @@
 # The second mostly waits. The third needs only Go, and uses the time that is left. The first two then share the other parts,
 # of which the long ones come first. The sequence that ends first runs the checks.
 # The part "bench" waits for most of its time, so it runs beside the sequences.
-load_parts=(smoke cluster mixed tiered mirror)
+load_parts=(cluster mixed tiered mirror)
 waiting_parts=(replies zookeeper manual boards kafka-tests)
 computing_parts=(unit-plain unit-race)
 other_parts=(clients takeover packages crash browser chart checks)
 # These parts have limits on real time or memory. They run last and one at a time, with nothing beside them.
-alone_parts=(limits many hostile)
+alone_parts=(smoke limits many hostile)
 
 gate_parts=(unit-plain smoke)
 all_parts=("${load_parts[@]}" "${waiting_parts[@]}" "${computing_parts[@]}" "${other_parts[@]}" "${alone_parts[@]}" bench)
