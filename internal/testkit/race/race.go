@@ -9,8 +9,8 @@ import (
 // Every returns n if a test should try only every nth of its cases. n is 5 with -short, and under the race detector, which makes
 // computing five to ten times as slow. Otherwise it is 1.
 //
-// Under the detector, Every adds a skipped subtest. scripts/test then runs the test again without the detector, with all cases.
-// If GRACCHUS_RACE_ALL is set, as by "scripts/torture race", the test gets all cases even under the detector.
+// scripts/test runs all cases without the detector. If GRACCHUS_RACE_ALL is set, as by "scripts/torture race", the test gets all
+// cases even under the detector.
 func Every(t *testing.T) int {
 	t.Helper()
 	if testing.Short() {
@@ -19,7 +19,6 @@ func Every(t *testing.T) int {
 	if !Enabled || os.Getenv("GRACCHUS_RACE_ALL") != "" {
 		return 1
 	}
-	t.Run("all cases", func(t *testing.T) { t.Skip("the race detector makes them slow: one of five is tried") })
 	return 5
 }
 
