@@ -35,4 +35,12 @@
 //     happens at the same time.
 //   - A violation is a broken promise, such as a lost record. Any goroutine records one with Cluster.Violation.
 //   - The history is the list of faults, waits and other notes. A failed test prints it.
+//
+// # Limits
+//
+//   - The clock stands still while a goroutine waits for a mutex. franz-go holds a mutex while it asks for a producer id, and
+//     another one while it joins a group. If such a request needs time and a second goroutine wants the mutex, the test hangs.
+//     The network of [Start] therefore has no delay.
+//   - Records that are compressed with zstd need package brokertest. A zstd codec has a channel, which belongs to the bubble
+//     that has created it. The broker keeps its codecs in pools, and franz-go closes them in a finalizer. Both end the process.
 package simulator

@@ -7,9 +7,12 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
+	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 )
 
 // This file has the functions for a test that only needs a cluster. Each waits until the cluster is ready, and fails the
@@ -40,13 +43,30 @@ func Start(t *testing.T, opts ...Option) *Cluster {
 			t.Logf("The end of the brokers' log:\n%s", log.tail(shownLogLines))
 		}
 	})
+	for _, n := range c.Nodes {
+		n.properties = merged(n.properties, o.securityProperties(int(n.ID)))
+	}
 	if err := checkProperties(c.Nodes[0].allProperties()); err != nil {
 		t.Fatal(err)
 	}
+	c.RemoveDelays()
 	c.StartNodes()
 	c.awaitReady()
-	c.createTopics(o.topics, int16(o.replicas()))
+	c.createTopics(&o)
 	return c
+}
+
+// RemoveDelays lets all messages between the cluster's hosts arrive at once.
+func (c *Cluster) RemoveDelays() {
+	hosts := []string{ZooKeeperHost, ClientHost}
+	for _, n := range c.Nodes {
+		hosts = append(hosts, n.Name())
+	}
+	for _, from := range hosts {
+		for _, to := range hosts {
+			c.Net.SetQuality(from, to, simnet.Quality{})
+		}
+	}
 }
 
 // checkProperties also rejects unknown properties, of which a broker only warns.
@@ -61,14 +81,14 @@ func checkProperties(properties map[string]string) error {
 	return nil
 }
 
-func (c *Cluster) createTopics(topics []topicOption, replicas int16) {
+func (c *Cluster) createTopics(o *options) {
 	c.T.Helper()
-	client := c.Client()
+	client := c.Client(kgo.SeedBrokers(o.internalAddress(1))) // it needs no login there
 	defer client.Close()
-	for _, topic := range topics {
-		CreateTopicWithReplicas(c.T, client, replicas, topic.name, topic.partitions, nil)
+	for _, topic := range o.topics {
+		CreateTopicWithReplicas(c.T, client, int16(o.replicas()), topic.name, topic.partitions, nil)
 	}
-	c.awaitReady(topics...)
+	c.awaitReady(o.topics...)
 }
 
 // StopBroker stops a broker cleanly. It returns when the other brokers know that.
