@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
@@ -24,22 +24,29 @@ import (
 // cluster has the relay topic in, and the topics out, checks and failed.
 type cluster struct {
 	*testing.T
-	*brokertest.Cluster
-	ctx    context.Context
-	client *kgo.Client
-	admin  *kadm.Client
+	*simulator.Cluster
+	ctx        context.Context
+	connection []kgo.Opt // how clients reach the brokers
+	client     *kgo.Client
+	admin      *kadm.Client
 }
 
-// start starts brokers. settings are those of the relay topic, as NAME=VALUE. A name that begins with
-// a dot is a relay setting.
-func start(t *testing.T, options []brokertest.Option, settings ...string) *cluster {
+// startBrokers starts simulated brokers. The result has no client yet.
+func startBrokers(t *testing.T, options ...simulator.Option) *cluster {
 	t.Helper()
-	t.Parallel()
-	options = append(options, brokertest.Topic("out", 3), brokertest.Topic("checks", 1), brokertest.Topic("failed", 1))
-	c := &cluster{T: t, Cluster: brokertest.Start(t, options...)}
+	brokers := simulator.Start(t, options...)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
-	c.ctx, c.client = ctx, c.newClient()
+	return &cluster{T: t, Cluster: brokers, ctx: ctx, connection: brokers.ClientOptions()}
+}
+
+// start starts simulated brokers. settings are those of the relay topic, as NAME=VALUE. A name that begins with
+// a dot is a relay setting.
+func start(t *testing.T, options []simulator.Option, settings ...string) *cluster {
+	t.Helper()
+	options = append(options, simulator.Topic("out", 3), simulator.Topic("checks", 1), simulator.Topic("failed", 1))
+	c := startBrokers(t, options...)
+	c.client = c.newClient()
 	c.admin = kadm.NewClient(c.client)
 	c.create("in", append([]string{".enable=true", ".failed.topic=failed", ".check.topic=checks", ".route.out=#"}, settings...)...)
 	return c
@@ -53,8 +60,10 @@ func (c *cluster) must(err error) {
 }
 
 func (c *cluster) newClient(options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.Addrs...), kgo.DefaultProduceTopic("in"), kgo.ProducerLinger(0),
-		kgo.MetadataMinAge(50*time.Millisecond), kgo.FetchMaxWait(200*time.Millisecond))...)
+	own := []kgo.Opt{
+		kgo.DefaultProduceTopic("in"), kgo.ProducerLinger(0), kgo.MetadataMinAge(50 * time.Millisecond), kgo.FetchMaxWait(200 * time.Millisecond),
+	}
+	client, err := kgo.NewClient(slices.Concat(c.connection, options, own)...)
 	c.must(err)
 	c.Cleanup(client.Close)
 	return client
@@ -81,7 +90,7 @@ func configs(settings []string) map[string]*string {
 // create creates a topic with one partition, and a replica on each broker. All brokers know it afterwards.
 func (c *cluster) create(topic string, settings ...string) {
 	c.Helper()
-	_, err := c.admin.CreateTopic(c.ctx, 1, int16(len(c.Addrs)), configs(settings), topic)
+	_, err := c.admin.CreateTopic(c.ctx, 1, int16(len(c.Nodes)), configs(settings), topic)
 	c.must(err)
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}

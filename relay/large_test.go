@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
@@ -25,52 +27,58 @@ import (
 // A copy is compressed at the default level, so it is larger than its original.
 func TestRecordThatFitsOnlyAtTheBestLevel(t *testing.T) {
 	race.Skip(t, "the race detector makes compression slow")
-	random, words := rand.New(rand.NewPCG(1, 2)), make([][]byte, 100)
-	for i := range words {
-		for range 200 {
-			words[i] = append(words[i], "abcd"[random.IntN(4)])
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		random, words := rand.New(rand.NewPCG(1, 2)), make([][]byte, 100)
+		for i := range words {
+			for range 200 {
+				words[i] = append(words[i], "abcd"[random.IntN(4)])
+			}
 		}
-	}
-	var value []byte
-	for len(value) < 500_000 {
-		value = append(value, words[random.IntN(len(words))]...)
-	}
-	size := func(level int) int {
-		b := record.NewBuilder().SetCodec(record.Gzip, level)
-		b.Append(1, nil, value)
-		batch, _ := b.Build()
-		return len(batch)
-	}
-	limit := size(9) + 1000
-	if usual := size(record.DefaultLevel); usual < limit {
-		t.Fatalf("the batch has %d bytes at the default level, which fits into %d", usual, limit)
-	}
-	c := start(t, []brokertest.Option{brokertest.Property("message.max.bytes", strconv.Itoa(limit))})
-	c.must(kerr.ErrorForCode(c.produceBatch(record.NewBuilder().SetCodec(record.Gzip, 9), kgo.SliceRecord(value)).ErrorCode))
-	c.produce(action("commit", "a"))
-	c.want("failed", string(value[:20])+" too-large out", "a unknown-id")
-	if !slices.ContainsFunc(c.read("failed", 2), func(r *kgo.Record) bool { return slices.Equal(r.Value, value) }) {
-		t.Error("the failed topic lacks the whole value")
-	}
+		var value []byte
+		for len(value) < 500_000 {
+			value = append(value, words[random.IntN(len(words))]...)
+		}
+		size := func(level int) int {
+			b := record.NewBuilder().SetCodec(record.Gzip, level)
+			b.Append(1, nil, value)
+			batch, _ := b.Build()
+			return len(batch)
+		}
+		limit := size(9) + 1000
+		if usual := size(record.DefaultLevel); usual < limit {
+			t.Fatalf("the batch has %d bytes at the default level, which fits into %d", usual, limit)
+		}
+		c := start(t, []simulator.Option{simulator.Property("message.max.bytes", strconv.Itoa(limit))})
+		c.must(kerr.ErrorForCode(c.produceBatch(record.NewBuilder().SetCodec(record.Gzip, 9), kgo.SliceRecord(value)).ErrorCode))
+		c.produce(action("commit", "a"))
+		c.want("failed", string(value[:20])+" too-large out", "a unknown-id")
+		if !slices.ContainsFunc(c.read("failed", 2), func(r *kgo.Record) bool { return slices.Equal(r.Value, value) }) {
+			t.Error("the failed topic lacks the whole value")
+		}
+	})
 }
 
 func TestClientCannotSendAnOversizeBatch(t *testing.T) {
-	c := start(t, []brokertest.Option{brokertest.Property("message.max.bytes", "10000")})
-	b := record.NewBuilder()
-	b.Append(time.Now().UnixMilli(), nil, make([]byte, 20_000))
-	batch, err := b.Build()
-	c.must(err)
-	req := kmsg.NewPtrProduceRequest()
-	req.Topics = []kmsg.ProduceRequestTopic{{TopicID: c.topicID("failed"), Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
-	req.TransactionID = new(protocol.OversizeID)
-	resp, err := req.RequestWith(c.ctx, c.client.Broker(1))
-	c.must(err)
-	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != kerr.MessageTooLarge.Code {
-		t.Errorf("the response is %+v", p)
-	}
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, []simulator.Option{simulator.Property("message.max.bytes", "10000")})
+		b := record.NewBuilder()
+		b.Append(time.Now().UnixMilli(), nil, make([]byte, 20_000))
+		batch, err := b.Build()
+		c.must(err)
+		req := kmsg.NewPtrProduceRequest()
+		req.Topics = []kmsg.ProduceRequestTopic{{TopicID: c.topicID("failed"), Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
+		req.TransactionID = new(protocol.OversizeID)
+		resp, err := req.RequestWith(c.ctx, c.client.Broker(1))
+		c.must(err)
+		if p := resp.Topics[0].Partitions[0]; p.ErrorCode != kerr.MessageTooLarge.Code {
+			t.Errorf("the response is %+v", p)
+		}
+	})
 }
 
-// It measures the heap, so it does not run in parallel.
+// It measures the heap while the relay works. So it does not run in parallel, and needs a real clock and a real disk.
 func TestLargeRecordsInManyPartitions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it copies 384 MiB")
@@ -79,7 +87,8 @@ func TestLargeRecordsInManyPartitions(t *testing.T) {
 	const partitions, size, most = 32, 12 << 20, 250 << 20
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	c := &cluster{T: t, Cluster: brokertest.Start(t, brokertest.Topic("out", 1), brokertest.Topic("checks", 1), brokertest.Topic("failed", 1)), ctx: ctx}
+	kafka := brokertest.Start(t, brokertest.Topic("out", 1), brokertest.Topic("checks", 1), brokertest.Topic("failed", 1))
+	c := &cluster{T: t, ctx: ctx, connection: []kgo.Opt{kgo.SeedBrokers(kafka.Addr)}}
 	c.client = c.newClient(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(2*size), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
 	c.admin = kadm.NewClient(c.client)
 	settings := []string{".enable=true", ".failed.topic=failed", ".check.topic=checks", ".check.backoff.ms=600000", ".route.out=#"}

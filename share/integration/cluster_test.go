@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -25,32 +26,56 @@ import (
 // cluster has whole brokers, the topic jobs, and the share group g, which starts at the earliest offset.
 type cluster struct {
 	*testing.T
-	*brokertest.Cluster
-	ctx     context.Context
-	options []kgo.Opt // of every client
-	client  *kgo.Client
-	admin   *kadm.Client
-	jobs    [16]byte
+	*simulator.Cluster          // nil after startReal
+	addresses          []string // of the brokers
+	dial               func(ctx context.Context, network, address string) (net.Conn, error)
+	ctx                context.Context
+	options            []kgo.Opt // of every client
+	client             *kgo.Client
+	admin              *kadm.Client
+	jobs               [16]byte
 }
 
-func start(t *testing.T, partitions int, clientOptions []kgo.Opt, options ...brokertest.Option) *cluster {
+var brokerProperties = map[string]string{
+	"share.coordinator.state.topic.num.partitions": "2", "offsets.topic.num.partitions": "2", "group.share.assignment.interval.ms": "0",
+	"group.share.min.heartbeat.interval.ms": "100", "group.share.heartbeat.interval.ms": "100",
+}
+
+// start starts simulated brokers.
+func start(t *testing.T, partitions int, clientOptions []kgo.Opt, options ...simulator.Option) *cluster {
 	t.Helper()
-	t.Parallel()
-	options = append(options, brokertest.Topic("jobs", partitions))
-	for name, value := range map[string]string{
-		"share.coordinator.state.topic.num.partitions": "2", "offsets.topic.num.partitions": "2", "group.share.assignment.interval.ms": "0",
-		"group.share.min.heartbeat.interval.ms": "100", "group.share.heartbeat.interval.ms": "100",
-	} {
+	options = append(options, simulator.Topic("jobs", partitions))
+	for name, value := range brokerProperties {
+		options = append(options, simulator.Property(name, value))
+	}
+	brokers := simulator.Start(t, options...)
+	c := &cluster{T: t, Cluster: brokers, addresses: brokers.Addresses(), dial: brokers.Dial, options: clientOptions}
+	c.connect()
+	return c
+}
+
+// startReal starts brokers on the real clock.
+func startReal(t *testing.T, brokers, partitions int) *cluster {
+	t.Helper()
+	options := []brokertest.Option{brokertest.Brokers(brokers), brokertest.Topic("jobs", partitions)}
+	for name, value := range brokerProperties {
 		options = append(options, brokertest.Property(name, value))
 	}
-	c := &cluster{T: t, Cluster: brokertest.Start(t, options...), options: clientOptions}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	t.Cleanup(cancel)
+	kafka := brokertest.Start(t, options...)
+	c := &cluster{T: t, addresses: kafka.Addrs, dial: new(net.Dialer).DialContext}
+	c.connect()
+	return c
+}
+
+// connect creates the test's own client, and configures the group.
+func (c *cluster) connect() {
+	c.Helper()
+	ctx, cancel := context.WithTimeout(c.Context(), 2*time.Minute)
+	c.Cleanup(cancel)
 	c.ctx, c.client = ctx, c.newClient()
 	c.admin = kadm.NewClient(c.client)
 	c.jobs = c.describe("jobs").ID
 	c.configure("share.auto.offset.reset=earliest")
-	return c
 }
 
 func (c *cluster) must(err error) {
@@ -61,7 +86,7 @@ func (c *cluster) must(err error) {
 }
 
 func (c *cluster) newClient(options ...kgo.Opt) *kgo.Client {
-	all := append([]kgo.Opt{kgo.SeedBrokers(c.Addrs...), kgo.DefaultProduceTopic("jobs"), kgo.ProducerLinger(0),
+	all := append([]kgo.Opt{kgo.SeedBrokers(c.addresses...), kgo.Dialer(c.dial), kgo.DefaultProduceTopic("jobs"), kgo.ProducerLinger(0),
 		kgo.MetadataMinAge(50 * time.Millisecond), kgo.FetchMaxWait(100 * time.Millisecond)}, c.options...)
 	client, err := kgo.NewClient(append(all, options...)...)
 	c.must(err)
@@ -83,7 +108,7 @@ func (c *cluster) configure(settings ...string) {
 		name, value, _ := strings.Cut(s, "=")
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
 	}
-	for i := range c.Addrs {
+	for i := range c.addresses {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Resources = append(req.Resources, resource)
 		resp, err := req.RequestWith(c.ctx, c.client.Broker(i+1))
@@ -157,7 +182,7 @@ type member struct {
 }
 
 func (c *cluster) member(id string, broker int, version int16) *member {
-	conn, err := net.Dial("tcp", c.Addrs[broker-1])
+	conn, err := c.dial(c.ctx, "tcp", c.addresses[broker-1])
 	c.must(err)
 	c.Cleanup(func() { conn.Close() })
 	return &member{cluster: c, conn: conn, id: id, topic: c.jobs, version: version}

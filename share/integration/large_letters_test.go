@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -12,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
@@ -49,7 +50,8 @@ func TestLetterCarriesWhatItsTopicHasAccepted(t *testing.T) {
 		t.Skip("it has large records")
 	}
 	race.Skip(t, "it is about large records, which the race detector makes slow")
-	c := start(t, 2, nil, brokertest.Brokers(2))
+	t.Parallel()
+	c := startReal(t, 2, 2) // the pools of zstd codecs do not work in a bubble
 	settings := map[string]*string{groupconfig.TopicEnable: new("true"), "compression.type": new("uncompressed")}
 	_, err := c.admin.CreateTopic(c.ctx, 1, 2, settings, "dlq.jobs")
 	c.must(err)
@@ -72,27 +74,30 @@ func TestLetterCarriesWhatItsTopicHasAccepted(t *testing.T) {
 }
 
 func TestCreatedDeadLetterTopicIsAsSafeAsItsSource(t *testing.T) {
-	c := start(t, 1, nil, brokertest.Brokers(2), brokertest.Property("errors.deadletterqueue.auto.create.topics.enable", "true"),
-		brokertest.Property("default.replication.factor", "1"))
-	settings := map[string]*string{"min.insync.replicas": new("2"), "flush.messages": new("1"), "max.message.bytes": new("3000000")}
-	_, err := c.admin.CreateTopic(c.ctx, 1, 2, settings, "safe")
-	c.must(err)
-	c.configure("errors.deadletterqueue.topic.name=dlq.jobs")
-	c.must(c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "safe"}).FirstErr())
-	c.work(1, func(*kgo.Record) kgo.AckStatus { return kgo.AckReject }, kgo.ConsumeTopics("safe"))
-	var described kadm.ResourceConfigs
-	poll.Until(c, "the dead letter topic", func() bool {
-		described, err = c.admin.DescribeTopicConfigs(c.ctx, "dlq.jobs")
-		return err == nil && described[0].Err == nil
-	})
-	for _, v := range described[0].Configs {
-		if want := settings[v.Key]; want != nil && *want != v.MaybeValue() {
-			t.Errorf("%s is %s, want %s", v.Key, v.MaybeValue(), *want)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, 1, nil, simulator.Brokers(2), simulator.Property("errors.deadletterqueue.auto.create.topics.enable", "true"),
+			simulator.Property("default.replication.factor", "1"))
+		settings := map[string]*string{"min.insync.replicas": new("2"), "flush.messages": new("1"), "max.message.bytes": new("3000000")}
+		_, err := c.admin.CreateTopic(c.ctx, 1, 2, settings, "safe")
+		c.must(err)
+		c.configure("errors.deadletterqueue.topic.name=dlq.jobs")
+		c.must(c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "safe"}).FirstErr())
+		c.work(1, func(*kgo.Record) kgo.AckStatus { return kgo.AckReject }, kgo.ConsumeTopics("safe"))
+		var described kadm.ResourceConfigs
+		poll.Until(c, "the dead letter topic", func() bool {
+			described, err = c.admin.DescribeTopicConfigs(c.ctx, "dlq.jobs")
+			return err == nil && described[0].Err == nil
+		})
+		for _, v := range described[0].Configs {
+			if want := settings[v.Key]; want != nil && *want != v.MaybeValue() {
+				t.Errorf("%s is %s, want %s", v.Key, v.MaybeValue(), *want)
+			}
 		}
-	}
-	var replicas []int32
-	poll.Until(c, "its replicas", func() bool { replicas = c.describe("dlq.jobs").Partitions[0].Replicas; return len(replicas) > 0 })
-	if len(replicas) != 2 {
-		t.Errorf("the replicas are %v, want 2", replicas)
-	}
+		var replicas []int32
+		poll.Until(c, "its replicas", func() bool { replicas = c.describe("dlq.jobs").Partitions[0].Replicas; return len(replicas) > 0 })
+		if len(replicas) != 2 {
+			t.Errorf("the replicas are %v, want 2", replicas)
+		}
+	})
 }

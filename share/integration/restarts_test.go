@@ -11,11 +11,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
@@ -28,11 +29,8 @@ type restarts struct {
 }
 
 func startRestarts(t *testing.T, settings ...string) *restarts {
-	if testing.Short() {
-		t.Skip("it starts one worker after the other, for seconds")
-	}
-	c := start(t, 3, []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner())}, brokertest.Brokers(3),
-		brokertest.Property("errors.deadletterqueue.auto.create.topics.enable", "true"))
+	c := start(t, 3, []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner())}, simulator.Brokers(3),
+		simulator.Property("errors.deadletterqueue.auto.create.topics.enable", "true"))
 	leaders := map[int32]bool{}
 	for _, p := range c.describe("jobs").Partitions {
 		leaders[p.Leader] = true
@@ -82,14 +80,15 @@ func (c *restarts) worker() (client *kgo.Client, crash func()) {
 	var conns []net.Conn
 	var crashed atomic.Bool
 	client = c.newClient(kgo.ShareGroup("g"), kgo.ConsumeTopics("jobs"), kgo.RequestRetries(0), kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := c.dial(ctx, network, addr) // not under mu, because the clock stands still while a goroutine waits for a mutex
+		if err != nil {
+			return nil, err
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		if crashed.Load() {
+			conn.Close()
 			return nil, errors.New("the worker has crashed")
-		}
-		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-		if err != nil {
-			return nil, err
 		}
 		conns = append(conns, conn)
 		return workerConn{conn, &crashed}, nil
@@ -169,81 +168,90 @@ func TestCrashingJobsKillNoOthers(t *testing.T) {
 		{"no prefetch", 3, 1, [3]int{2, 0, 2}, [3]int{10, 10, 10}, []string{"gracchus.lock=session"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			c := startRestarts(t, append(test.settings, fmt.Sprint("share.delivery.count.limit=", test.limit))...)
-			for p := range int32(3) {
-				c.add(p, "bad", test.bad[p])
-				c.add(p, "healthy", test.healthy[p])
-			}
-			dead := c.finish(test.workers, func(ctx context.Context) {
-				client, crash := c.worker()
-				defer crash()
-				for ctx.Err() == nil {
-					time.Sleep(50 * time.Millisecond) // so most polls have jobs of all brokers
-					jobs := client.PollFetches(ctx).Records()
-					if i := slices.IndexFunc(jobs, isBad); i >= 0 { // it runs first
-						c.run(jobs[i])
-						return
-					}
-					for _, job := range jobs {
-						job.Ack(kgo.AckAccept)
-					}
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				c := startRestarts(t, append(test.settings, fmt.Sprint("share.delivery.count.limit=", test.limit))...)
+				for p := range int32(3) {
+					c.add(p, "bad", test.bad[p])
+					c.add(p, "healthy", test.healthy[p])
 				}
+				dead := c.finish(test.workers, func(ctx context.Context) {
+					client, crash := c.worker()
+					defer crash()
+					for ctx.Err() == nil {
+						time.Sleep(50 * time.Millisecond) // so most polls have jobs of all brokers
+						jobs := client.PollFetches(ctx).Records()
+						if i := slices.IndexFunc(jobs, isBad); i >= 0 { // it runs first
+							c.run(jobs[i])
+							return
+						}
+						for _, job := range jobs {
+							job.Ack(kgo.AckAccept)
+						}
+					}
+				})
+				c.wantOnlyBadDead(dead, test.bad[0]+test.bad[1]+test.bad[2], test.limit+1)
 			})
-			c.wantOnlyBadDead(dead, test.bad[0]+test.bad[1]+test.bad[2], test.limit+1)
 		})
 	}
 }
 
 func TestCleanStopsDelayNoJob(t *testing.T) {
-	c := startRestarts(t, "gracchus.prefetch=auto", "gracchus.order=key", "gracchus.retry.backoff.ms=600000")
-	for p := range int32(3) {
-		c.add(p, "healthy", 200)
-	}
-	var waiting int64
-	for range 5 {
-		client, _ := c.worker()
-		for range 20 {
-			if job := nextJob(c.ctx, client); job != nil {
-				c.run(job)
-				job.Ack(kgo.AckAccept)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startRestarts(t, "gracchus.prefetch=auto", "gracchus.order=key", "gracchus.retry.backoff.ms=600000")
+		for p := range int32(3) {
+			c.add(p, "healthy", 200)
+		}
+		var waiting int64
+		for range 5 {
+			client, _ := c.worker()
+			for range 20 {
+				if job := nextJob(c.ctx, client); job != nil {
+					c.run(job)
+					job.Ack(kgo.AckAccept)
+				}
+			}
+			client.Close()
+		}
+		for broker := 1; broker <= 3; broker++ {
+			for _, p := range c.status(c.client, broker) {
+				waiting += p.Waiting - p.WaitingForKey
 			}
 		}
-		client.Close()
-	}
-	for broker := 1; broker <= 3; broker++ {
-		for _, p := range c.status(c.client, broker) {
-			waiting += p.Waiting - p.WaitingForKey
+		if waiting > 0 {
+			t.Fatalf("%d jobs wait for a retry", waiting)
 		}
-	}
-	if waiting > 0 {
-		t.Fatalf("%d jobs wait for a retry", waiting)
-	}
-	c.work(1, func(job *kgo.Record) kgo.AckStatus {
-		if job.DeliveryCount() != 1 {
-			t.Errorf("%s has had %d deliveries", job.Value, job.DeliveryCount())
-		}
-		return kgo.AckAccept
+		c.work(1, func(job *kgo.Record) kgo.AckStatus {
+			if job.DeliveryCount() != 1 {
+				t.Errorf("%s has had %d deliveries", job.Value, job.DeliveryCount())
+			}
+			return kgo.AckAccept
+		})
+		poll.Until(c, "a lag of 0", func() bool { return c.lag() == 0 })
 	})
-	poll.Until(c, "a lag of 0", func() bool { return c.lag() == 0 })
 }
 
 // The request that closes the session releases the job that has failed, and those that the client has fetched ahead.
 func TestWorkersThatPollOnce(t *testing.T) {
-	const limit = 2
-	c := startRestarts(t, "gracchus.prefetch=auto", fmt.Sprint("share.delivery.count.limit=", limit))
-	for p := range int32(3) {
-		c.add(p, "healthy", 3)
-		c.add(p, "bad", int(p%2))
-	}
-	c.add(2, "bad", 1)
-	dead := c.finish(1, func(ctx context.Context) {
-		client, _ := c.worker()
-		defer client.Close()
-		if job := nextJob(ctx, client); job != nil && c.run(job) {
-			job.Ack(kgo.AckAccept)
-		} else if job != nil {
-			job.Ack(kgo.AckRelease)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 2
+		c := startRestarts(t, "gracchus.prefetch=auto", fmt.Sprint("share.delivery.count.limit=", limit))
+		for p := range int32(3) {
+			c.add(p, "healthy", 3)
+			c.add(p, "bad", int(p%2))
 		}
+		c.add(2, "bad", 1)
+		dead := c.finish(1, func(ctx context.Context) {
+			client, _ := c.worker()
+			defer client.Close()
+			if job := nextJob(ctx, client); job != nil && c.run(job) {
+				job.Ack(kgo.AckAccept)
+			} else if job != nil {
+				job.Ack(kgo.AckRelease)
+			}
+		})
+		c.wantOnlyBadDead(dead, 2, 4*limit)
 	})
-	c.wantOnlyBadDead(dead, 2, 4*limit)
 }
