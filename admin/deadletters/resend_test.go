@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,7 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/admin/records"
-	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
@@ -32,11 +33,11 @@ type office struct {
 }
 
 func newOffice(t *testing.T) *office {
-	t.Parallel()
-	kafka := brokertest.Start(t, brokertest.Topic("jobs", 2), brokertest.Topic("mails", 1), brokertest.Topic("dlq", 1))
-	cfg, err := client.Load(kafka.Addr, "")
+	kafka := simulator.Start(t, simulator.Topic("jobs", 2), simulator.Topic("mails", 1), simulator.Topic("dlq", 1))
+	cfg, err := client.Load(simulator.MemberAddress(1), "")
 	o := &office{t: t, cfg: cfg}
 	o.must(err)
+	cfg.DialTCP = kafka.Clients.Dial
 	o.cl = o.connect(append(records.ReaderOptions(), kgo.DefaultProduceTopic("dlq"))...)
 	return o
 }
@@ -139,29 +140,32 @@ func (o *office) wantCount(want int64) {
 }
 
 func TestEachLetterOnce(t *testing.T) {
-	o := newOffice(t)
-	o.post(
-		letter("jobs:1:7", "a", "trace", "x", deadletters.SourceHeader, "dlq:0:99"), letter("jobs:1:7", "a"), letter("jobs:0:1", ""),
-		letter("jobs:0:2", "theirs", sharestatus.HeaderGroup, "others"), kgo.StringRecord("no letter"), letter("jobs:-1:3", "b"),
-		letter("jobs:0:4", "c"), letter("jobs:1:7", "d"),
-	)
-	o.must(o.resender(false).Run(t.Context()))
-	o.wantOutcomes("0 sent", "1 duplicate", "2 no-copy", "4 not-a-letter", "5 not-a-letter", "6 sent", "7 sent")
-	o.wantRecords("jobs", 1, false)
-	o.wantCount(8)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := newOffice(t)
+		o.post(
+			letter("jobs:1:7", "a", "trace", "x", deadletters.SourceHeader, "dlq:0:99"), letter("jobs:1:7", "a"), letter("jobs:0:1", ""),
+			letter("jobs:0:2", "theirs", sharestatus.HeaderGroup, "others"), kgo.StringRecord("no letter"), letter("jobs:-1:3", "b"),
+			letter("jobs:0:4", "c"), letter("jobs:1:7", "d"),
+		)
+		o.must(o.resender(false).Run(t.Context()))
+		o.wantOutcomes("0 sent", "1 duplicate", "2 no-copy", "4 not-a-letter", "5 not-a-letter", "6 sent", "7 sent")
+		o.wantRecords("jobs", 1, false)
+		o.wantCount(8)
 
-	r := o.resender(true)
-	r.Max = 2
-	o.must(r.Run(t.Context()))
-	o.wantOutcomes("0 sent", "1 duplicate", "2 no-copy", "4 not-a-letter", "5 not-a-letter", "6 sent")
-	o.wantCount(1)
-	o.must(o.resender(true).Run(t.Context()))
-	o.wantOutcomes("7 sent")
-	o.must(o.resender(true).Run(t.Context()))
-	o.wantOutcomes()
-	o.wantRecords("jobs", 0, false, "c dlq:0:6")
-	o.wantRecords("jobs", 1, false, "a trace=x dlq:0:0", "d dlq:0:7")
-	o.wantCount(0)
+		r := o.resender(true)
+		r.Max = 2
+		o.must(r.Run(t.Context()))
+		o.wantOutcomes("0 sent", "1 duplicate", "2 no-copy", "4 not-a-letter", "5 not-a-letter", "6 sent")
+		o.wantCount(1)
+		o.must(o.resender(true).Run(t.Context()))
+		o.wantOutcomes("7 sent")
+		o.must(o.resender(true).Run(t.Context()))
+		o.wantOutcomes()
+		o.wantRecords("jobs", 0, false, "c dlq:0:6")
+		o.wantRecords("jobs", 1, false, "a trace=x dlq:0:0", "d dlq:0:7")
+		o.wantCount(0)
+	})
 }
 
 // A transaction fails after some of its records are in the log. The workers get each record once at both
@@ -169,77 +173,86 @@ func TestEachLetterOnce(t *testing.T) {
 func TestInterruptedRun(t *testing.T) {
 	for _, committed := range []bool{false, true} {
 		t.Run(strconv.FormatBool(committed), func(t *testing.T) {
-			o := newOffice(t)
-			setPolicy := func(policy string) {
-				_, err := kadm.NewClient(o.cl.Client).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, "mails")
-				o.must(err)
-				poll.Until(t, "the policy has an effect", func() bool {
-					err := o.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "mails", Value: []byte("probe")}).FirstErr()
-					return (err != nil) == (policy == "compact")
-				})
-			}
-			run := func(most int64) error {
-				r := o.resender(true)
-				r.ReadCommitted, r.Max = committed, most
-				return r.Run(t.Context())
-			}
-			o.post(letter("jobs:0:0", "a"), letter("mails:0:0", "m"), letter("jobs:0:1", "b"))
-			first := o.resender(true)
-			read := first.Read
-			first.ReadCommitted = committed
-			first.Read = func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
-				setPolicy("compact") // which refuses records without a key; the run has read the settings already
-				return read(ctx, topic, partition, next, end, deliver)
-			}
-			if err := first.Run(t.Context()); !errors.Is(err, kerr.InvalidRecord) || !strings.Contains(err.Error(), "offset 1 of partition 0 has no key") {
-				t.Fatal("the error is", err)
-			}
-			o.wantOutcomes()
-			o.wantRecords("jobs", 0, false, "a dlq:0:0", "b dlq:0:2")
-			setPolicy("delete")
-			o.must(run(1))
-			o.must(run(0))
-			o.wantCount(0)
-			o.wantRecords("jobs", 0, committed, "a dlq:0:0", "b dlq:0:2")
-			if mails := slices.DeleteFunc(o.read("mails", 0, false), func(r string) bool { return r == "probe" }); len(mails) != 1 {
-				t.Errorf("mails has %q", mails)
-			}
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				o := newOffice(t)
+				setPolicy := func(policy string) {
+					_, err := kadm.NewClient(o.cl.Client).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, "mails")
+					o.must(err)
+					poll.Until(t, "the policy has an effect", func() bool {
+						err := o.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "mails", Value: []byte("probe")}).FirstErr()
+						return (err != nil) == (policy == "compact")
+					})
+				}
+				run := func(most int64) error {
+					r := o.resender(true)
+					r.ReadCommitted, r.Max = committed, most
+					return r.Run(t.Context())
+				}
+				o.post(letter("jobs:0:0", "a"), letter("mails:0:0", "m"), letter("jobs:0:1", "b"))
+				first := o.resender(true)
+				read := first.Read
+				first.ReadCommitted = committed
+				first.Read = func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
+					setPolicy("compact") // which refuses records without a key; the run has read the settings already
+					return read(ctx, topic, partition, next, end, deliver)
+				}
+				if err := first.Run(t.Context()); !errors.Is(err, kerr.InvalidRecord) || !strings.Contains(err.Error(), "offset 1 of partition 0 has no key") {
+					t.Fatal("the error is", err)
+				}
+				o.wantOutcomes()
+				o.wantRecords("jobs", 0, false, "a dlq:0:0", "b dlq:0:2")
+				setPolicy("delete")
+				o.must(run(1))
+				o.must(run(0))
+				o.wantCount(0)
+				o.wantRecords("jobs", 0, committed, "a dlq:0:0", "b dlq:0:2")
+				if mails := slices.DeleteFunc(o.read("mails", 0, false), func(r string) bool { return r == "probe" }); len(mails) != 1 {
+					t.Errorf("mails has %q", mails)
+				}
+			})
 		})
 	}
 }
 
 func TestLaterRunFencesEarlierOne(t *testing.T) {
-	o := newOffice(t)
-	large := strings.Repeat("x", 200<<10) // each gets its own transaction
-	o.post(letter("jobs:0:0", "a"+large), letter("jobs:0:1", "b"+large))
-	first := o.resender(true)
-	first.Report = func(deadletters.Letter) { o.must(o.resender(true).Run(t.Context())) }
-	if err := first.Run(t.Context()); !errors.Is(err, kerr.ProducerFenced) && !errors.Is(err, kerr.InvalidProducerEpoch) {
-		t.Error("the error is", err)
-	}
-	o.wantRecords("jobs", 0, false, "axxxxxxxxx dlq:0:0", "bxxxxxxxxx dlq:0:1")
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := newOffice(t)
+		large := strings.Repeat("x", 200<<10) // each gets its own transaction
+		o.post(letter("jobs:0:0", "a"+large), letter("jobs:0:1", "b"+large))
+		first := o.resender(true)
+		first.Report = func(deadletters.Letter) { o.must(o.resender(true).Run(t.Context())) }
+		if err := first.Run(t.Context()); !errors.Is(err, kerr.ProducerFenced) && !errors.Is(err, kerr.InvalidProducerEpoch) {
+			t.Error("the error is", err)
+		}
+		o.wantRecords("jobs", 0, false, "axxxxxxxxx dlq:0:0", "bxxxxxxxxx dlq:0:1")
+	})
 }
 
 func TestLettersThatStopARun(t *testing.T) {
-	o := newOffice(t)
-	old := letter("jobs:0:0", "old")
-	old.Timestamp = time.Now().Add(-2 * time.Hour)
-	o.post(letter("jobs:0:9", "theirs", sharestatus.HeaderGroup, "others"), old, letter("jobs:0:1", "a"), letter("payments:0:0", "forged"), letter("jobs:0:2", "b"))
-	run := func(stop deadletters.Outcome, pass ...deadletters.Outcome) {
-		t.Helper()
-		r := o.resender(true)
-		r.OldBefore, r.Skip = time.Now().Add(-time.Hour), pass
-		err := r.Run(t.Context())
-		if stopped, ok := errors.AsType[*deadletters.StoppedError](err); ok && stopped.Outcome != stop || !ok && (err != nil || stop != "") {
-			t.Fatalf("the error is %v, want a stop at %q", err, stop)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := newOffice(t)
+		old := letter("jobs:0:0", "old")
+		old.Timestamp = time.Now().Add(-2 * time.Hour)
+		o.post(letter("jobs:0:9", "theirs", sharestatus.HeaderGroup, "others"), old, letter("jobs:0:1", "a"), letter("payments:0:0", "forged"), letter("jobs:0:2", "b"))
+		run := func(stop deadletters.Outcome, pass ...deadletters.Outcome) {
+			t.Helper()
+			r := o.resender(true)
+			r.OldBefore, r.Skip = time.Now().Add(-time.Hour), pass
+			err := r.Run(t.Context())
+			if stopped, ok := errors.AsType[*deadletters.StoppedError](err); ok && stopped.Outcome != stop || !ok && (err != nil || stop != "") {
+				t.Fatalf("the error is %v, want a stop at %q", err, stop)
+			}
 		}
-	}
-	run(deadletters.Old)
-	run(deadletters.Old)
-	run(deadletters.OtherTopic, deadletters.Old)
-	o.wantOutcomes("1 old", "2 sent")
-	run(deadletters.OtherTopic)
-	run("", deadletters.OtherTopic)
-	o.wantOutcomes("3 other-topic", "4 sent")
-	o.wantRecords("jobs", 0, false, "a dlq:0:2", "b dlq:0:4")
+		run(deadletters.Old)
+		run(deadletters.Old)
+		run(deadletters.OtherTopic, deadletters.Old)
+		o.wantOutcomes("1 old", "2 sent")
+		run(deadletters.OtherTopic)
+		run("", deadletters.OtherTopic)
+		o.wantOutcomes("3 other-topic", "4 sent")
+		o.wantRecords("jobs", 0, false, "a dlq:0:2", "b dlq:0:4")
+	})
 }

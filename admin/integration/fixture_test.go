@@ -14,23 +14,22 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // cluster is a cluster with a client that may do everything.
 type cluster struct {
-	*brokertest.Cluster
+	*simulator.Cluster
 	t      *testing.T
 	client *kgo.Client
 	kadm   *kadm.Client
 }
 
-func start(t *testing.T, opts ...brokertest.Option) *cluster {
-	t.Parallel()
-	opts = append(opts, brokertest.User("root", "secret"), brokertest.User("guest", "secret"), brokertest.Property("super.users", "User:root"),
-		brokertest.Property("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer"))
-	c := &cluster{Cluster: brokertest.Start(t, opts...), t: t}
+func start(t *testing.T, opts ...simulator.Option) *cluster {
+	opts = append(opts, simulator.User("root", "secret"), simulator.User("guest", "secret"), simulator.Property("super.users", "User:root"),
+		simulator.Property("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer"))
+	c := &cluster{Cluster: simulator.Start(t, opts...), t: t}
 	c.client = c.connect("root")
 	c.kadm = kadm.NewClient(c.client)
 	return c
@@ -38,13 +37,10 @@ func start(t *testing.T, opts ...brokertest.Option) *cluster {
 
 func (c *cluster) connect(user string, opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	opts = append(opts, kgo.SeedBrokers(c.Addr), kgo.SASL(plain.Auth{User: user, Pass: "secret"}.AsMechanism()),
+	opts = append(opts, kgo.SASL(plain.Auth{User: user, Pass: "secret"}.AsMechanism()),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
-	client, err := kgo.NewClient(opts...)
-	must(c.t, err)
-	c.t.Cleanup(client.Close)
-	return client
+	return c.Client(opts...)
 }
 
 func (c *cluster) produce(topic string, partition int32, records int) {

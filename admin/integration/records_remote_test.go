@@ -9,24 +9,26 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/records"
-	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 )
 
 // emptyLeader changes the responses of a broker: the first fetches get no records, and the local log begins later.
 type emptyLeader struct {
+	cluster    *simulator.Cluster
 	localStart int64
 	code       int16        // of these fetches
 	left       atomic.Int32 // how many of them
 }
 
 func (l *emptyLeader) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	broker, err := new(net.Dialer).DialContext(ctx, network, address)
+	broker, err := l.cluster.Dial(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +86,6 @@ func (l *emptyLeader) change(request, response []byte) []byte {
 // An empty fetch below the high watermark ends a local log, but not a remote one.
 func TestEmptyFetch(t *testing.T) {
 	t.Parallel()
-	cluster := brokertest.Start(t, brokertest.Topic("orders", 1))
 	for name, test := range map[string]struct {
 		leader            *emptyLeader
 		records, warnings int
@@ -94,25 +95,26 @@ func TestEmptyFetch(t *testing.T) {
 		"outage":    {&emptyLeader{localStart: 1, code: kerr.KafkaStorageError.Code}, 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx := t.Context()
-			cl, err := kgo.NewClient(append(records.ReaderOptions(), kgo.SeedBrokers(cluster.Addr), kgo.Dialer(test.leader.dial))...)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer cl.Close()
-			topic, err := records.Open(ctx, cl, "orders")
-			if err := cmp.Or(err, cl.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr()); err != nil {
-				t.Fatal(err)
-			}
-			var read, scanned, warnings int
-			test.leader.left.Store(2)
-			reader := records.Reader{Client: cl, Warn: func(error) { warnings++ }}
-			readErr := reader.Read(ctx, []records.Span{{Topic: "orders", End: 1}}, func(got []*kgo.Record) error { read += len(got); return nil })
-			test.leader.left.Store(3)
-			scanErr := topic.Scan(ctx, &records.Scan{End: 1, Committed: true}, func(got []records.Copy) error { scanned += len(got); return nil })
-			if err := errors.Join(readErr, scanErr); err != nil || read != test.records || scanned != test.records || warnings != test.warnings {
-				t.Errorf("read %d with %d warnings, scanned %d, %v; want %d with %d", read, warnings, scanned, err, test.records, test.warnings)
-			}
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				ctx := t.Context()
+				cluster := simulator.Start(t, simulator.Topic("orders", 1))
+				test.leader.cluster = cluster
+				cl := cluster.Client(append(records.ReaderOptions(), kgo.Dialer(test.leader.dial))...)
+				topic, err := records.Open(ctx, cl, "orders")
+				if err := cmp.Or(err, cl.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr()); err != nil {
+					t.Fatal(err)
+				}
+				var read, scanned, warnings int
+				test.leader.left.Store(2)
+				reader := records.Reader{Client: cl, Warn: func(error) { warnings++ }}
+				readErr := reader.Read(ctx, []records.Span{{Topic: "orders", End: 1}}, func(got []*kgo.Record) error { read += len(got); return nil })
+				test.leader.left.Store(3)
+				scanErr := topic.Scan(ctx, &records.Scan{End: 1, Committed: true}, func(got []records.Copy) error { scanned += len(got); return nil })
+				if err := errors.Join(readErr, scanErr); err != nil || read != test.records || scanned != test.records || warnings != test.warnings {
+					t.Errorf("read %d with %d warnings, scanned %d, %v; want %d with %d", read, warnings, scanned, err, test.records, test.warnings)
+				}
+			})
 		})
 	}
 }
