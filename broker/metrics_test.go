@@ -148,7 +148,7 @@ func TestClusterMetricsInBubble(t *testing.T) {
 
 		all := func() simulator.Metrics {
 			t.Helper()
-			sums := simulator.Metrics{map[string]float64{}, map[string]string{}}
+			sums := simulator.Metrics{Values: map[string]float64{}, Kinds: map[string]string{}}
 			for id, b := range brokers {
 				for series, value := range simulator.Scrape(t, b).Values {
 					_, twice := sums.Values[series]
