@@ -267,3 +267,19 @@ func TestSeedDecides(t *testing.T) {
 		t.Errorf("two seeds gave the same: %v", a)
 	}
 }
+
+func TestCutHoldsUpALinkWithoutDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := connect(t, 1)
+		p.n.SetQuality("a", "b", Quality{})
+		p.write(t, []byte("before"))
+		p.n.Cut("a", "b")
+		p.write(t, []byte(", after"))
+		if err := p.to.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(p.to); string(got) != "before" || !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("got %q and %v, want only the message before the cut", got, err)
+		}
+	})
+}

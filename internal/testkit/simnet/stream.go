@@ -50,6 +50,9 @@ func (s *stream) put(data []byte, err error) {
 		return
 	}
 	at := time.Now().Add(s.link.delay(s.rnd))
+	if s.link.cut && at.Equal(s.link.cutAt) { // on a link without delay, the packet would count as arrived before the cut
+		at = at.Add(time.Nanosecond)
+	}
 	if at.Before(s.last) {
 		at = s.last
 	}
