@@ -3,6 +3,7 @@ package cli
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -64,40 +65,45 @@ func TestLockouts(t *testing.T) {
 }
 
 func TestACLsWithoutEffect(t *testing.T) {
-	useBroker(t, "authorizer.class.name="+aclAuthorizer)
-	const onCluster = "warning: Read, Write, Delete have no effect on the cluster"
-	mistakes := map[string]string{
-		"--allow-principal User:a --topic orders-*":                       "warning: a * is a wildcard only as the whole",
-		"--allow-principal user:x --topic orders":                         `warning: the principal "user:x" matches no client`,
-		"--deny-principal User:b --deny-host 10.0.0.0/8 --topic orders":   `warning: the host "10.0.0.0/8" matches no client`,
-		"--deny-principal User:c --cluster --operation Read,Write,Delete": onCluster,
-	}
-	run(t, "acls: {User:c: [{cluster: true, deny: [Read, Write, Delete]}]}", "apply", "-").tells(t, 0, onCluster, "the topic *")
-	const several = "--deny-principal user:y --deny-host 10.0.0.0/8 --topic * --resource-pattern-type prefixed"
-	succeedLine(t, "", "acl add "+several).tells(t, 0, "the principal", "the host", "no wildcard as a prefix")
-	succeedLine(t, "", "acl remove "+several)
-	for flags, warning := range mistakes {
-		succeedLine(t, "", "acl add "+flags).tells(t, 0, warning)
-	}
-	again := run(t, succeedLine(t, "", "apply --export").out, "apply", "-", "--execute")
-	for flags, warning := range mistakes {
-		again.tells(t, 0, warning, "is as the file says")
-		succeedLine(t, "", "acl remove "+flags)
-	}
-	expect(t, "", "", "acl", "list")
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t, "authorizer.class.name="+aclAuthorizer)
+		const onCluster = "warning: Read, Write, Delete have no effect on the cluster"
+		mistakes := map[string]string{
+			"--allow-principal User:a --topic orders-*":                       "warning: a * is a wildcard only as the whole",
+			"--allow-principal user:x --topic orders":                         `warning: the principal "user:x" matches no client`,
+			"--deny-principal User:b --deny-host 10.0.0.0/8 --topic orders":   `warning: the host "10.0.0.0/8" matches no client`,
+			"--deny-principal User:c --cluster --operation Read,Write,Delete": onCluster,
+		}
+		run(t, "acls: {User:c: [{cluster: true, deny: [Read, Write, Delete]}]}", "apply", "-").tells(t, 0, onCluster, "the topic *")
+		const several = "--deny-principal user:y --deny-host 10.0.0.0/8 --topic * --resource-pattern-type prefixed"
+		succeedLine(t, "", "acl add "+several).tells(t, 0, "the principal", "the host", "no wildcard as a prefix")
+		succeedLine(t, "", "acl remove "+several)
+		for flags, warning := range mistakes {
+			succeedLine(t, "", "acl add "+flags).tells(t, 0, warning)
+		}
+		again := run(t, succeedLine(t, "", "apply --export").out, "apply", "-", "--execute")
+		for flags, warning := range mistakes {
+			again.tells(t, 0, warning, "is as the file says")
+			succeedLine(t, "", "acl remove "+flags)
+		}
+		expect(t, "", "", "acl", "list")
+	})
 }
 
 func TestWarningsForUsersAndQuotas(t *testing.T) {
-	server := " --bootstrap-server " + useBroker(t).Addr
-	if got := succeedLine(t, "secret", "user add alice --mechanism SCRAM-SHA-256"+server); got.err != "" {
-		t.Errorf("a new user gets warnings: %s", got.err)
-	}
-	succeedLine(t, "other", "user add alice"+server).tells(t, 0, "warning: the password of alice for SCRAM-SHA-256 stays valid")
-	succeedLine(t, "secret", "user add User:bob"+server).tells(t, 0, "write the plain name")
-	succeedLine(t, "", "user delete alice"+server).tells(t, 0, "cannot connect again")
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		server := " --bootstrap-server " + firstBroker
+		if got := succeedLine(t, "secret", "user add alice --mechanism SCRAM-SHA-256"+server); got.err != "" {
+			t.Errorf("a new user gets warnings: %s", got.err)
+		}
+		succeedLine(t, "other", "user add alice"+server).tells(t, 0, "warning: the password of alice for SCRAM-SHA-256 stays valid")
+		succeedLine(t, "secret", "user add User:bob"+server).tells(t, 0, "write the plain name")
+		succeedLine(t, "", "user delete alice"+server).tells(t, 0, "cannot connect again")
 
-	warnings := []string{`warning: the quota is only for the user with exactly the name "User:alice"`, "0 does not mean that there is no limit"}
-	run(t, "quotas: [{user: 'User:alice', config: {producer_byte_rate: 0}}]", "apply", "-").tells(t, 0, warnings...)
-	succeedLine(t, "", "config alter user User:alice --add-config producer_byte_rate=0").tells(t, 0, warnings...)
-	succeedLine(t, "", "config alter user alice --delete-config producer_bytes_rate").tells(t, 0, `has no quota "producer_bytes_rate"`)
+		warnings := []string{`warning: the quota is only for the user with exactly the name "User:alice"`, "0 does not mean that there is no limit"}
+		run(t, "quotas: [{user: 'User:alice', config: {producer_byte_rate: 0}}]", "apply", "-").tells(t, 0, warnings...)
+		succeedLine(t, "", "config alter user User:alice --add-config producer_byte_rate=0").tells(t, 0, warnings...)
+		succeedLine(t, "", "config alter user alice --delete-config producer_bytes_rate").tells(t, 0, `has no quota "producer_bytes_rate"`)
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -94,7 +95,7 @@ func startAroundEmbedded(t *testing.T, racks []string, properties ...string) map
 // show this, because another broker may respond to it.
 func awaitTopicAtSeed(t *testing.T, topic string) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv(connect.ServersVariable)))
+	client, err := newClient(kgo.SeedBrokers(os.Getenv(connect.ServersVariable)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,34 +180,33 @@ func TestPlansThatLoseARack(t *testing.T) {
 }
 
 func TestDoctorFindsLeftThrottles(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it waits for moves")
-	}
-	_, cl := slowMoves(t)
-	isQuiet := func(when string) {
-		t.Helper()
-		if got := run(t, "", "doctor", "--json"); strings.Contains(got.out, "throttle") || !strings.Contains(got.out, "The cluster responds") {
-			t.Errorf("%s: %+v", when, got)
+	synctest.Test(t, func(t *testing.T) {
+		_, cl := slowMoves(t)
+		isQuiet := func(when string) {
+			t.Helper()
+			if got := run(t, "", "doctor", "--json"); strings.Contains(got.out, "throttle") || !strings.Contains(got.out, "The cluster responds") {
+				t.Errorf("%s: %+v", when, got)
+			}
 		}
-	}
-	if err := cl.Start(t.Context(), ballastMove(1, 2), 1000); err != nil {
-		t.Fatal(err)
-	}
-	isQuiet("during a move")
-	if err := cl.ChangeRate(t.Context(), 1e9); err != nil {
-		t.Fatal(err)
-	}
-	awaitOutput(t, `"left-throttle"`, "doctor", "--json")
-	if got := run(t, "", "doctor", "--json"); got.code == 0 || !strings.Contains(got.out, "left on brokers 1, 2") || !strings.Contains(got.out, "gracchus cluster resume") {
-		t.Errorf("after a move: %+v", got)
-	}
-	mustRun(t, "cluster", "resume")
-	isQuiet("after resume")
+		if err := cl.Start(t.Context(), ballastMove(1, 2), 1000); err != nil {
+			t.Fatal(err)
+		}
+		isQuiet("during a move")
+		if err := cl.ChangeRate(t.Context(), 1e9); err != nil {
+			t.Fatal(err)
+		}
+		awaitOutput(t, `"left-throttle"`, "doctor", "--json")
+		if got := run(t, "", "doctor", "--json"); got.code == 0 || !strings.Contains(got.out, "left on brokers 1, 2") || !strings.Contains(got.out, "gracchus cluster resume") {
+			t.Errorf("after a move: %+v", got)
+		}
+		mustRun(t, "cluster", "resume")
+		isQuiet("after resume")
 
-	// Kafka's tool leaves a rate and lists of replicas, without a note.
-	mustRun(t, "config", "alter", "broker", "2", "--add-config", "leader.replication.throttled.rate=1000000")
-	mustRun(t, "config", "alter", "topic", "ballast", "--add-config", "leader.replication.throttled.replicas=*")
-	isQuiet("with the operator's own throttle")
-	mustRun(t, "config", "alter", "topic", "ballast", "--add-config", "leader.replication.throttled.replicas=0:2")
-	awaitOutput(t, "1 topic has throttled replicas", "doctor", "--json")
+		// Kafka's tool leaves a rate and lists of replicas, without a note.
+		mustRun(t, "config", "alter", "broker", "2", "--add-config", "leader.replication.throttled.rate=1000000")
+		mustRun(t, "config", "alter", "topic", "ballast", "--add-config", "leader.replication.throttled.replicas=*")
+		isQuiet("with the operator's own throttle")
+		mustRun(t, "config", "alter", "topic", "ballast", "--add-config", "leader.replication.throttled.replicas=0:2")
+		awaitOutput(t, "1 topic has throttled replicas", "doctor", "--json")
+	})
 }

@@ -30,7 +30,7 @@ func writeClientFile(t *testing.T, lines ...string) string {
 }
 
 func TestConsumeDecodes(t *testing.T) {
-	useBroker(t)
+	useRealBroker(t)
 	registry := schemastest.Start(t, true)
 	key, value := registry.Records["avro-key"], registry.Records["protobuf-nested"]
 	expect(t, "created topic orders with 1 partition and 1 replica\n", "", "topic", "create", "orders")
@@ -99,7 +99,7 @@ func TestConsumeDecodes(t *testing.T) {
 
 // Ctrl-C while a record waits for its schema must not commit that record.
 func TestInterruptedWhileDecoding(t *testing.T) {
-	useBroker(t)
+	useRealBroker(t)
 	registry := schemastest.Start(t, false)
 	expect(t, "created topic orders with 1 partition and 1 replica\n", "", "topic", "create", "orders")
 	produceZstd(t, &kgo.Record{Topic: "orders", Value: []byte("plain")}, &kgo.Record{Topic: "orders", Value: registry.Records["protobuf-nested"]}, &kgo.Record{Topic: "orders", Value: []byte("last")})

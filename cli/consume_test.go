@@ -11,13 +11,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -37,12 +38,14 @@ func shortenQuiet(t *testing.T) {
 }
 
 func TestNewGroupWithExitBeginsWithOldest(t *testing.T) {
-	useBroker(t)
-	shortenQuiet(t)
-	expect(t, "", "a\nb\n", "produce", "orders")
-	expect(t, "a\nb\n", "", "consume", "orders", "--group", "new", "--exit")
-	expect(t, "", "c\n", "produce", "orders")
-	expect(t, "c\n", "", "consume", "orders", "--group", "new", "--exit")
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		shortenQuiet(t)
+		expect(t, "", "a\nb\n", "produce", "orders")
+		expect(t, "a\nb\n", "", "consume", "orders", "--group", "new", "--exit")
+		expect(t, "", "c\n", "produce", "orders")
+		expect(t, "c\n", "", "consume", "orders", "--group", "new", "--exit")
+	})
 }
 
 // produceZstd writes each record as a zstd batch of its own. The batches may be larger than the topic allows
@@ -70,7 +73,7 @@ func TestBatchLimitOfConsume(t *testing.T) {
 		t.Skip("it reads large batches")
 	}
 	race.Skip(t, "the race detector makes its large batches slow")
-	useBroker(t)
+	useRealBroker(t)
 	shortenQuiet(t)
 	expect(t, "", "before\n", "produce", "zeros")
 	produceZstd(t, &kgo.Record{Topic: "zeros", Value: make([]byte, 33<<20)})
@@ -116,7 +119,7 @@ func TestMemoryOfConsume(t *testing.T) {
 		t.Skip("it reads large batches")
 	}
 	race.Skip(t, "the race detector makes it slow")
-	useBroker(t)
+	useRealBroker(t)
 	const size, batches = 4 << 20, 32
 	var records []*kgo.Record
 	for range batches {
@@ -148,57 +151,56 @@ func TestMemoryOfConsume(t *testing.T) {
 
 // Members take over partitions from each other, and the group gets each record once.
 func TestGroupMembersHandOver(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it waits for heartbeats")
-	}
-	useBroker(t)
-	expect(t, "created topic orders with 2 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "2")
-	printed, output := io.Pipe()
-	defer printed.Close()
-	lines := bufio.NewScanner(printed)
-	join := func() (leave func()) {
-		ctx, cancel := context.WithCancel(t.Context())
-		command := Command()
-		command.SetArgs([]string{"consume", "orders", "--group", "g", "--from-beginning"})
-		command.SetOut(output)
-		var warnings bytes.Buffer
-		command.SetErr(&warnings)
-		ended := make(chan error, 1)
-		go func() { ended <- command.ExecuteContext(ctx) }()
-		return func() {
-			cancel()
-			if err := <-ended; err != nil || warnings.Len() > 0 {
-				t.Errorf("a member ended with %v %s", err, &warnings)
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		expect(t, "created topic orders with 2 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "2")
+		printed, output := io.Pipe()
+		defer printed.Close()
+		lines := bufio.NewScanner(printed)
+		join := func() (leave func()) {
+			ctx, cancel := context.WithCancel(t.Context())
+			command := Command()
+			command.SetArgs([]string{"consume", "orders", "--group", "g", "--from-beginning"})
+			command.SetOut(output)
+			var warnings bytes.Buffer
+			command.SetErr(&warnings)
+			ended := make(chan error, 1)
+			go func() { ended <- command.ExecuteContext(ctx) }()
+			return func() {
+				cancel()
+				if err := <-ended; err != nil || warnings.Len() > 0 {
+					t.Errorf("a member ended with %v %s", err, &warnings)
+				}
 			}
 		}
-	}
-	exchange := func(round string) {
-		t.Helper()
-		var got []string
-		for _, partition := range []string{"0", "1"} {
-			expect(t, "", round+partition, "produce", "orders", "--partition", partition)
+		exchange := func(round string) {
+			t.Helper()
+			var got []string
+			for _, partition := range []string{"0", "1"} {
+				expect(t, "", round+partition, "produce", "orders", "--partition", partition)
+			}
+			for len(got) < 2 && lines.Scan() {
+				got = append(got, lines.Text())
+			}
+			if slices.Sort(got); !slices.Equal(got, []string{round + "0", round + "1"}) {
+				t.Fatalf("in round %s the members printed %q", round, got)
+			}
 		}
-		for len(got) < 2 && lines.Scan() {
-			got = append(got, lines.Text())
+		leaveFirst := join()
+		exchange("a")
+		leaveSecond := join()
+		poll.Every(50*time.Millisecond).Until(t, "each member has a partition", func() bool {
+			g := decode[[]group.Described](t, "group", "describe", "g", "--json")[0]
+			return len(g.Members) == 2 && g.Members[0].Partitions == 1 && g.Members[1].Partitions == 1
+		})
+		exchange("b")
+		leaveFirst()
+		exchange("c")
+		leaveSecond()
+		if g := decode[[]group.Described](t, "group", "describe", "g", "--json")[0]; g.Lag != 0 || len(g.Partitions) != 2 {
+			t.Errorf("the members did not commit all: %+v", g)
 		}
-		if slices.Sort(got); !slices.Equal(got, []string{round + "0", round + "1"}) {
-			t.Fatalf("in round %s the members printed %q", round, got)
-		}
-	}
-	leaveFirst := join()
-	exchange("a")
-	leaveSecond := join()
-	poll.Every(50*time.Millisecond).Until(t, "each member has a partition", func() bool {
-		g := decode[[]group.Described](t, "group", "describe", "g", "--json")[0]
-		return len(g.Members) == 2 && g.Members[0].Partitions == 1 && g.Members[1].Partitions == 1
 	})
-	exchange("b")
-	leaveFirst()
-	exchange("c")
-	leaveSecond()
-	if g := decode[[]group.Described](t, "group", "describe", "g", "--json")[0]; g.Lag != 0 || len(g.Partitions) != 2 {
-		t.Errorf("the members did not commit all: %+v", g)
-	}
 }
 
 // startConsumer runs consume until the end of the test, and returns its output.
@@ -228,65 +230,68 @@ func wantLine(t *testing.T, lines *bufio.Scanner, want string) {
 
 // Without --exit a new group waits for new records.
 func TestNewGroupWaitsAtTheEnd(t *testing.T) {
-	useBroker(t)
-	expect(t, "", "old\n", "produce", "orders")
-	lines := startConsumer(t, "orders", "--group", "g")
-	var hasRead atomic.Bool
-	go func() {
-		lines.Scan()
-		hasRead.Store(true)
-	}()
-	poll.Every(50*time.Millisecond).Until(t, "the group reads a record", func() bool {
-		expect(t, "", "new\n", "produce", "orders")
-		return hasRead.Load()
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		expect(t, "", "old\n", "produce", "orders")
+		lines := startConsumer(t, "orders", "--group", "g")
+		var hasRead atomic.Bool
+		go func() {
+			lines.Scan()
+			hasRead.Store(true)
+		}()
+		poll.Every(50*time.Millisecond).Until(t, "the group reads a record", func() bool {
+			expect(t, "", "new\n", "produce", "orders")
+			return hasRead.Load()
+		})
+		if lines.Text() != "new" {
+			t.Errorf("the first record is %q, %v", lines.Text(), lines.Err())
+		}
 	})
-	if lines.Text() != "new" {
-		t.Errorf("the first record is %q, %v", lines.Text(), lines.Err())
-	}
 }
 
 func TestCommittedOffsetAfterTheEnd(t *testing.T) {
-	c := useBroker(t)
-	shortenQuiet(t)
-	expect(t, "", "a\n", "produce", "orders")
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addr))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	var offsets kadm.Offsets
-	offsets.AddOffset("orders", 0, 99, -1)
-	for _, group := range []string{"ends", "waits"} {
-		if err := admin.AwaitCoordinator(t.Context(), func() error { return kadm.NewClient(cl).CommitAllOffsets(t.Context(), group, offsets) }); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		shortenQuiet(t)
+		expect(t, "", "a\n", "produce", "orders")
+		cl, err := newClient(kgo.SeedBrokers(firstBroker))
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	expect(t, "a\n", "", "consume", "orders", "--group", "ends", "--exit")
-	expect(t, "", "", "consume", "orders", "--group", "ends", "--exit")
-	expect(t, "a\n", "", "consume", "orders", "--group", "waits", "--from-beginning", "--max-messages", "1")
+		defer cl.Close()
+		var offsets kadm.Offsets
+		offsets.AddOffset("orders", 0, 99, -1)
+		for _, group := range []string{"ends", "waits"} {
+			if err := admin.AwaitCoordinator(t.Context(), func() error { return kadm.NewClient(cl).CommitAllOffsets(t.Context(), group, offsets) }); err != nil {
+				t.Fatal(err)
+			}
+		}
+		expect(t, "a\n", "", "consume", "orders", "--group", "ends", "--exit")
+		expect(t, "", "", "consume", "orders", "--group", "ends", "--exit")
+		expect(t, "a\n", "", "consume", "orders", "--group", "waits", "--from-beginning", "--max-messages", "1")
+	})
 }
 
 // A partition without a leader holds up no other one, and is read when it is back.
 func TestGroupWithOfflinePartition(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it waits for heartbeats")
-	}
-	c := brokertest.Start(t, brokertest.Brokers(3))
-	t.Setenv(connect.ServersVariable, strings.Join(c.Addrs, ","))
-	expect(t, "created topic orders with 3 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "3", "--replication-factor", "1")
-	awaitTopic(t, c, "orders", 3)
-	for _, partition := range []string{"0", "1", "2"} {
-		expect(t, "", partition, "produce", "orders", "--partition", partition)
-	}
-	offline := decode[[]topic.Described](t, "topic", "describe", "orders", "--json")[0].Partitions[0].Replicas[0]
-	refused(t, exit.NotFound, "there is no group g", "group", "describe", "g") // creates the offsets topic, which needs all brokers
-	c.StopBroker(int(offline))
-	lines := startConsumer(t, "orders", "--group", "g", "--from-beginning")
-	for range 2 {
-		if !lines.Scan() || lines.Text() != "1" && lines.Text() != "2" {
-			t.Fatalf("got %q, %v", lines.Text(), lines.Err())
+	synctest.Test(t, func(t *testing.T) {
+		c := useCluster(t, simulator.Brokers(3))
+		t.Setenv(connect.ServersVariable, strings.Join(c.Addresses(), ","))
+		expect(t, "created topic orders with 3 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "3", "--replication-factor", "1")
+		awaitTopic(t, c, "orders", 3)
+		for _, partition := range []string{"0", "1", "2"} {
+			expect(t, "", partition, "produce", "orders", "--partition", partition)
 		}
-	}
-	c.StartBroker(int(offline))
-	wantLine(t, lines, "0")
+		offline := decode[[]topic.Described](t, "topic", "describe", "orders", "--json")[0].Partitions[0].Replicas[0]
+		refused(t, exit.NotFound, "there is no group g", "group", "describe", "g") // creates the offsets topic, which needs all brokers
+		c.StopBroker(int(offline))
+		lines := startConsumer(t, "orders", "--group", "g", "--from-beginning")
+		for range 2 {
+			if !lines.Scan() || lines.Text() != "1" && lines.Text() != "2" {
+				t.Fatalf("got %q, %v", lines.Text(), lines.Err())
+			}
+		}
+		c.StartBroker(int(offline))
+		wantLine(t, lines, "0")
+	})
 }

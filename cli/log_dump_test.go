@@ -11,7 +11,7 @@ import (
 )
 
 func TestLogDump(t *testing.T) {
-	c := useBroker(t, "log.index.interval.bytes=1")
+	c := useRealBroker(t, "log.index.interval.bytes=1")
 	_, dir, _ := strings.Cut(mustRun(t, "config", "describe", "broker", "1", "--all"), "\tlog.dirs\t")
 	dir, _, _ = strings.Cut(dir, "\t")
 	mustRun(t, "relay", "create", "in", "--route", "orders=#")

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"os"
+	"os/signal"
+	"syscall"
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -12,5 +14,13 @@ func TestMain(m *testing.M) {
 	os.Unsetenv(connect.ServersVariable)
 	os.Unsetenv(connect.FileVariable)
 	os.Unsetenv("GOGC") // scripts/test sets it, and then "start" would not tune the garbage collector
+	startSignalHandling()
 	m.Run()
+}
+
+// startSignalHandling makes package signal start its goroutines, which never end. Otherwise a command would start them in a bubble.
+func startSignalHandling() {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM)
+	signal.Stop(signals)
 }

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/gracchus-mq/gracchus/cli/exit"
 )
@@ -53,26 +54,30 @@ func TestUserNamesStayText(t *testing.T) {
 }
 
 func TestUnknownBroker(t *testing.T) {
-	useBroker(t)
-	for _, args := range []string{
-		"describe broker 7", "describe broker-logger 7", "alter broker 7 --add-config log.cleaner.threads=2", "alter broker-logger 7 --add-config root=INFO", "describe broker 99999999999",
-	} {
-		refused(t, exit.NotFound, "the ids of the live brokers are: 1", strings.Fields("config "+args)...)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		for _, args := range []string{
+			"describe broker 7", "describe broker-logger 7", "alter broker 7 --add-config log.cleaner.threads=2", "alter broker-logger 7 --add-config root=INFO", "describe broker 99999999999",
+		} {
+			refused(t, exit.NotFound, "the ids of the live brokers are: 1", strings.Fields("config "+args)...)
+		}
+	})
 }
 
 func TestResetOffsetsOfUnknownGroup(t *testing.T) {
-	useBroker(t)
-	expect(t, "", "a\n", "produce", "orders")
-	reset := []string{"group", "reset-offsets", "biling", "--topic", "orders", "--to-earliest"}
-	if got := run(t, "", reset...); got.code != 0 || !strings.Contains(got.err, "there is no group biling; --execute would create it") {
-		t.Errorf("without --execute: exit code %d, %s", got.code, got.err)
-	}
-	reset = append(reset, "--execute", "--json")
-	if got := run(t, "", reset...); got.code != 0 || !strings.Contains(got.err, "there was no group biling, so this has created it") {
-		t.Errorf("with --execute: exit code %d, %s", got.code, got.err)
-	}
-	if got := run(t, "", reset...); got.code != 0 || got.err != "" {
-		t.Errorf("a group that exists: exit code %d, %s", got.code, got.err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		expect(t, "", "a\n", "produce", "orders")
+		reset := []string{"group", "reset-offsets", "biling", "--topic", "orders", "--to-earliest"}
+		if got := run(t, "", reset...); got.code != 0 || !strings.Contains(got.err, "there is no group biling; --execute would create it") {
+			t.Errorf("without --execute: exit code %d, %s", got.code, got.err)
+		}
+		reset = append(reset, "--execute", "--json")
+		if got := run(t, "", reset...); got.code != 0 || !strings.Contains(got.err, "there was no group biling, so this has created it") {
+			t.Errorf("with --execute: exit code %d, %s", got.code, got.err)
+		}
+		if got := run(t, "", reset...); got.code != 0 || got.err != "" {
+			t.Errorf("a group that exists: exit code %d, %s", got.code, got.err)
+		}
+	})
 }

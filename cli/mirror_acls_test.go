@@ -1,32 +1,27 @@
 package cli
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
-	"github.com/gracchus-mq/gracchus/brokertest"
-	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
 func TestMirrorACLs(t *testing.T) {
 	for _, command := range []string{"failover", "promote --still 0s"} {
-		t.Run(command, func(t *testing.T) { copyACLsUntil(t, command) })
+		t.Run(command, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { copyACLsUntil(t, command) })
+		})
 	}
 }
 
 func copyACLsUntil(t *testing.T, command string) {
-	const authorizer = "kafka.security.authorizer.AclAuthorizer"
-	dir := t.TempDir()
-	source := brokertest.Start(t, brokertest.Property("gracchus.mirror.sources.dir", dir),
-		brokertest.Topic("orders", 1), brokertest.Property("authorizer.class.name", authorizer), brokertest.Property("super.users", "User:ANONYMOUS"))
-	if err := os.WriteFile(filepath.Join(dir, "old.properties"), []byte("bootstrap.servers="+source.Addr), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	useBroker(t, "gracchus.mirror.sources.dir="+dir, "authorizer.class.name="+authorizer, "super.users=User:ANONYMOUS")
-	succeedLine(t, "", "acl add --deny-principal User:* --topic orders --operation Delete -b "+source.Addr)
+	s := useSites(t)
+	s.start(oldSite, "authorizer.class.name="+aclAuthorizer, "super.users=User:ANONYMOUS", "gracchus.create.topics=orders")
+	s.start(newSite, "authorizer.class.name="+aclAuthorizer, "super.users=User:ANONYMOUS")
+	succeedLine(t, "", "acl add --deny-principal User:* --topic orders --operation Delete -b "+oldSite)
 	succeedLine(t, "", "acl add --allow-principal User:app --allow-principal User:broker --topic * --operation Read")
 	succeedLine(t, "", "acl add --allow-principal User:broker --cluster --operation ClusterAction")
 
@@ -39,19 +34,17 @@ func copyACLsUntil(t *testing.T, command string) {
 	if got := succeedLine(t, "", "acl list").out; strings.Contains(got, "User:app") || strings.Count(got, "\n") != 3 {
 		t.Error(got)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "new.properties"), []byte("bootstrap.servers="+os.Getenv(connect.ServersVariable)), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	refused(t, exit.Failed, "undo each other", strings.Fields("mirror create new --topics orders --acls --yes -b "+source.Addr)...)
+	s.writeSource("new", "bootstrap.servers="+newSite)
+	refused(t, exit.Failed, "undo each other", strings.Fields("mirror create new --topics orders --acls --yes -b "+oldSite)...)
 	wantParts(t, succeedLine(t, "", "mirror "+command+" old --yes").err, "stops copying the ACLs")
 	refused(t, exit.Failed, "has promoted topics", strings.Fields(create+" --yes")...)
 
 	const fence = "acl add --deny-principal User:* --topic orders --operation Write"
-	succeedLine(t, "", fence+" -b "+source.Addr)
+	succeedLine(t, "", fence+" -b "+oldSite)
 	succeedLine(t, "", fence)
 	for line, want := range map[string]string{
-		"mirror follow old --discard --yes":                                  "the source's topic is fenced",
-		"mirror promote old --fence " + filepath.Join(dir, "old.properties"): "gracchus: an ACL of this cluster denies all users Write",
+		"mirror follow old --discard --yes":                                    "the source's topic is fenced",
+		"mirror promote old --fence " + filepath.Join(s.dir, "old.properties"): "gracchus: an ACL of this cluster denies all users Write",
 	} {
 		if got := run(t, "", strings.Fields(line)...); got.code != exit.Failed || !strings.Contains(got.err, want) {
 			t.Errorf("%s: %+v", line, got)

@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
-	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
@@ -20,19 +18,12 @@ type siteStep struct {
 // runOnSites runs commands in two clusters that can reach each other. The old one has the topics orders and audit.
 // SOURCES in a command is the folder with their files.
 func runOnSites(t *testing.T, steps []siteStep) {
-	dir := t.TempDir()
-	folder := brokertest.Property("gracchus.mirror.sources.dir", dir)
-	sites := map[string]string{
-		"old": brokertest.Start(t, folder, brokertest.Topic("orders", 1), brokertest.Topic("audit", 1)).Addr,
-		"new": brokertest.Start(t, folder).Addr,
-	}
-	for name, address := range sites {
-		if err := os.WriteFile(filepath.Join(dir, name+".properties"), []byte("bootstrap.servers="+address), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	s := useMirrorSource(t)
+	s.start(newSite)
+	s.writeSource("new", "bootstrap.servers="+newSite)
+	addresses := map[string]string{"old": oldSite, "new": newSite}
 	for _, step := range steps {
-		line := strings.ReplaceAll(step.line, "SOURCES", dir) + " -b " + sites[step.site]
+		line := strings.ReplaceAll(step.line, "SOURCES", s.dir) + " -b " + addresses[step.site]
 		if got := run(t, "a\n", strings.Fields(line)...); got.code != step.code || !strings.Contains(got.out+got.err, step.want) {
 			t.Errorf("%s: %s: got %+v, want %d and %q", step.site, step.line, got, step.code, step.want)
 		}
@@ -40,30 +31,32 @@ func runOnSites(t *testing.T, steps []siteStep) {
 }
 
 func TestMirrorWayBack(t *testing.T) {
-	runOnSites(t, []siteStep{
-		{"old", "produce orders", 0, ""},
-		{"new", "mirror create old --topics .*", 0, "copies 2 topics"},
-		{"new", "mirror promote old --fence=", exit.Usage, "needs a file"},
-		{"new", "mirror promote old --fence missing", exit.Usage, "missing"},
-		{"new", "mirror promote old --fence SOURCES/new.properties", exit.Failed, "but the source is"},
-		{"new", "mirror promote old --topics audit --still 0s --fence " + writeClientFile(t, "client.id=admin"), 0, "fenced 1 topic at the source: audit"},
-		{"old", "produce audit", exit.Failed, "fenced"},
-		{"new", "mirror failover old --topics orders --yes", 0, ""},
-		{"old", "produce orders", 0, ""},
-		{"old", "mirror follow new", exit.NotFound, "does not exist"},
-		{"old", "mirror create new --topics .*", 0, "run gracchus mirror follow new"},
-		{"old", "mirror follow new --topics order", exit.NotFound, "no topic matches"},
-		{"old", "mirror follow new", exit.Failed, "Add --yes"},
-		{"old", "mirror follow new --yes", exit.Failed, "orders-0: only this cluster has the offsets 1 to 1"},
-		{"old", "mirror follow new --discard", exit.Failed, "--discard --yes"},
-		{"old", "mirror follow new --discard --yes", 0, "discarded 1 offset in 1 partition"},
-		{"old", "mirror follow new", 0, "copies 2 topics"},
-		{"old", "mirror promote new --topics orders --still 0s", 0, ""},
-		{"old", "mirror follow new --discard --yes", exit.Usage, "only some topics of mirror new are promoted"},
-		{"new", "config alter topic orders --add-config gracchus.mirror.state=fenced", 0, ""},
-		{"new", "mirror failover old --topics orders --yes", exit.Failed, "are fenced, and stay so"},
-		{"new", "mirror delete old", 0, ""},
-		{"new", "produce orders", exit.Failed, "fenced"},
-		{"new", "config alter topic orders --delete-config gracchus.mirror.state", 0, ""},
+	synctest.Test(t, func(t *testing.T) {
+		runOnSites(t, []siteStep{
+			{"old", "produce orders", 0, ""},
+			{"new", "mirror create old --topics .*", 0, "copies 2 topics"},
+			{"new", "mirror promote old --fence=", exit.Usage, "needs a file"},
+			{"new", "mirror promote old --fence missing", exit.Usage, "missing"},
+			{"new", "mirror promote old --fence SOURCES/new.properties", exit.Failed, "but the source is"},
+			{"new", "mirror promote old --topics audit --still 0s --fence " + writeClientFile(t, "client.id=admin"), 0, "fenced 1 topic at the source: audit"},
+			{"old", "produce audit", exit.Failed, "fenced"},
+			{"new", "mirror failover old --topics orders --yes", 0, ""},
+			{"old", "produce orders", 0, ""},
+			{"old", "mirror follow new", exit.NotFound, "does not exist"},
+			{"old", "mirror create new --topics .*", 0, "run gracchus mirror follow new"},
+			{"old", "mirror follow new --topics order", exit.NotFound, "no topic matches"},
+			{"old", "mirror follow new", exit.Failed, "Add --yes"},
+			{"old", "mirror follow new --yes", exit.Failed, "orders-0: only this cluster has the offsets 1 to 1"},
+			{"old", "mirror follow new --discard", exit.Failed, "--discard --yes"},
+			{"old", "mirror follow new --discard --yes", 0, "discarded 1 offset in 1 partition"},
+			{"old", "mirror follow new", 0, "copies 2 topics"},
+			{"old", "mirror promote new --topics orders --still 0s", 0, ""},
+			{"old", "mirror follow new --discard --yes", exit.Usage, "only some topics of mirror new are promoted"},
+			{"new", "config alter topic orders --add-config gracchus.mirror.state=fenced", 0, ""},
+			{"new", "mirror failover old --topics orders --yes", exit.Failed, "are fenced, and stay so"},
+			{"new", "mirror delete old", 0, ""},
+			{"new", "produce orders", exit.Failed, "fenced"},
+			{"new", "config alter topic orders --delete-config gracchus.mirror.state", 0, ""},
+		})
 	})
 }

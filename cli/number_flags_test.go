@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -52,81 +53,85 @@ func TestEveryFlagWithANumber(t *testing.T) {
 }
 
 func TestMistakenNumbersAndTimes(t *testing.T) {
-	useBroker(t)
-	mustRun(t, "topic", "create", "orders")
-	expect(t, "", strings.Repeat("a\n", 12), "produce", "orders")
-	const reset, trim = "group reset-offsets billing --topic orders --execute ", "topic trim orders --execute "
-	expect(t, "orders\t0\t-\t10\t2\n", "", strings.Fields(reset+"--to-offset 00000000000000000010")...)
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		mustRun(t, "topic", "create", "orders")
+		expect(t, "", strings.Repeat("a\n", 12), "produce", "orders")
+		const reset, trim = "group reset-offsets billing --topic orders --execute ", "topic trim orders --execute "
+		expect(t, "orders\t0\t-\t10\t2\n", "", strings.Fields(reset+"--to-offset 00000000000000000010")...)
 
-	for _, command := range []string{reset + "--to-datetime=", trim + "--to-datetime=", "consume orders --exit --since=", "consume orders --until=", "produce orders --at="} {
-		for text, message := range map[string]string{
-			"1798329600":          "looks like seconds, but a number must be in milliseconds since 1970; write 1798329600000 or 2026-12-27T00:00:00Z",
-			"1798329600000000":    "looks like microseconds",
-			"1798329600000000000": "looks like nanoseconds",
-			"2026":                "write 2026-01-01T00:00:00Z",
-			"20261227":            "write 2026-12-27T00:00:00Z",
-			"202612270815":        "write 2026-12-27T08:15:00Z",
-			"20261227081530":      "write 2026-12-27T08:15:30Z",
-			"7":                   "is in the year 1970",
-			"17983296000000":      "is in the year 2539",
-			"1026-12-27":          "before 1970",
-			"-2":                  "2026-12-20T15:04:05Z",
-		} {
-			if strings.HasPrefix(command, "consume") && text != "-2" { // it changes nothing
-				wantWarning(t, message, command+text)
-			} else {
-				refused(t, exit.Usage, message, strings.Fields(command+text)...)
+		for _, command := range []string{reset + "--to-datetime=", trim + "--to-datetime=", "consume orders --exit --since=", "consume orders --until=", "produce orders --at="} {
+			for text, message := range map[string]string{
+				"1798329600":          "looks like seconds, but a number must be in milliseconds since 1970; write 1798329600000 or 2026-12-27T00:00:00Z",
+				"1798329600000000":    "looks like microseconds",
+				"1798329600000000000": "looks like nanoseconds",
+				"2026":                "write 2026-01-01T00:00:00Z",
+				"20261227":            "write 2026-12-27T00:00:00Z",
+				"202612270815":        "write 2026-12-27T08:15:00Z",
+				"20261227081530":      "write 2026-12-27T08:15:30Z",
+				"7":                   "is in the year 1970",
+				"17983296000000":      "is in the year 2539",
+				"1026-12-27":          "before 1970",
+				"-2":                  "2026-12-20T15:04:05Z",
+			} {
+				if strings.HasPrefix(command, "consume") && text != "-2" { // it changes nothing
+					wantWarning(t, message, command+text)
+				} else {
+					refused(t, exit.Usage, message, strings.Fields(command+text)...)
+				}
 			}
 		}
-	}
-	nextYear := fmt.Sprint(time.Now().Year()+2, "-01-01")
-	for command, message := range map[string]string{
-		trim + "--to-datetime " + nextYear:                       "is in the future",
-		reset + "--to-datetime=":                                 "is no time",
-		reset + "--by-duration=":                                 "is no time span",
-		reset + "--to-offset -1":                                 "--to-latest",
-		reset + "--to-earliest=false":                            "says nothing",
-		trim + "--to-datetime 9223372036854775807":               "is in the year",
-		"topic alter orders --partitions 4294967302":             "beyond the limit of 2147483647",
-		"topic list --timeout 0":                                 "--timeout",
-		"token create --lifetime=":                               "--lifetime",
-		"config alter user u --add-config request_percentage=-5": "is no limit",
-		"kafka-tool kafka-console-consumer --topic orders --from-beginning --max-messages 1 --timeout-ms 5s": "--timeout-ms",
-	} {
-		refused(t, exit.Usage, message, strings.Fields(command)...)
-	}
-	expect(t, strings.Repeat("a\n", 12), "", "consume", "orders", "--exit", "--since", "18250d438000h") // that is before 1970
-	expect(t, "orders\t0\t10\t10\t2\n", "", strings.Fields(reset+"--to-current")...)
-
-	for command, warning := range map[string]string{
-		reset + "--to-datetime " + nextYear:         "is in the future",
-		reset + "--to-offset 1500":                  "warning: offset 1500 is outside the log of 1 partition",
-		"consume orders --exit --since " + nextYear: "is in the future",
-	} {
-		if got := run(t, "", strings.Fields(command)...); got.code != 0 || !strings.Contains(got.err, warning) {
-			t.Errorf("%s: %+v", command, got)
+		nextYear := fmt.Sprint(time.Now().Year()+2, "-01-01")
+		for command, message := range map[string]string{
+			trim + "--to-datetime " + nextYear:                       "is in the future",
+			reset + "--to-datetime=":                                 "is no time",
+			reset + "--by-duration=":                                 "is no time span",
+			reset + "--to-offset -1":                                 "--to-latest",
+			reset + "--to-earliest=false":                            "says nothing",
+			trim + "--to-datetime 9223372036854775807":               "is in the year",
+			"topic alter orders --partitions 4294967302":             "beyond the limit of 2147483647",
+			"topic list --timeout 0":                                 "--timeout",
+			"token create --lifetime=":                               "--lifetime",
+			"config alter user u --add-config request_percentage=-5": "is no limit",
+			"kafka-tool kafka-console-consumer --topic orders --from-beginning --max-messages 1 --timeout-ms 5s": "--timeout-ms",
+		} {
+			refused(t, exit.Usage, message, strings.Fields(command)...)
 		}
-	}
+		expect(t, strings.Repeat("a\n", 12), "", "consume", "orders", "--exit", "--since", "18250d438000h") // that is before 1970
+		expect(t, "orders\t0\t10\t10\t2\n", "", strings.Fields(reset+"--to-current")...)
+
+		for command, warning := range map[string]string{
+			reset + "--to-datetime " + nextYear:         "is in the future",
+			reset + "--to-offset 1500":                  "warning: offset 1500 is outside the log of 1 partition",
+			"consume orders --exit --since " + nextYear: "is in the future",
+		} {
+			if got := run(t, "", strings.Fields(command)...); got.code != 0 || !strings.Contains(got.err, warning) {
+				t.Errorf("%s: %+v", command, got)
+			}
+		}
+	})
 }
 
 // Scripts use the smallest and the largest times for the beginning and for no end.
 func TestBoundsOfTimeOnlyWarn(t *testing.T) {
-	useBroker(t)
-	mustRun(t, "topic", "create", "orders")
-	expect(t, "", "a\nb\n", "produce", "orders")
-	const largest, reset = "9223372036854775807", "group reset-offsets billing --topic orders --to-datetime "
-	for _, test := range []struct{ command, out, warning string }{
-		{"consume orders --exit --since 1", "a\nb\n", "warning: --since: 1 is in the year 1970"},
-		{"consume orders --exit --since 1900-01-01", "a\nb\n", "warning: --since: 1900-01-01 is before 1970"},
-		{"consume orders --until " + largest, "a\nb\n", "warning: --until: " + largest + " is in the year"},
-		{"consume orders --exit --since " + largest, "", "is in the future"},
-		{"consume orders --since 1h --until 2h", "", "is before --since"},
-		{"consume orders --since " + largest + " --until 1", "", "is before --since"},
-		{reset + "1", "orders\t0\t-\t0\t2\n", "is in the year 1970"},
-		{reset + largest, "orders\t0\t-\t2\t0\n", "is in the future"},
-	} {
-		if got := run(t, "", strings.Fields(test.command)...); got.code != 0 || got.out != test.out || strings.Count(got.err, test.warning) != 1 {
-			t.Errorf("%s: got %+v, want %q and the warning %q", test.command, got, test.out, test.warning)
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		mustRun(t, "topic", "create", "orders")
+		expect(t, "", "a\nb\n", "produce", "orders")
+		const largest, reset = "9223372036854775807", "group reset-offsets billing --topic orders --to-datetime "
+		for _, test := range []struct{ command, out, warning string }{
+			{"consume orders --exit --since 1", "a\nb\n", "warning: --since: 1 is in the year 1970"},
+			{"consume orders --exit --since 1900-01-01", "a\nb\n", "warning: --since: 1900-01-01 is before 1970"},
+			{"consume orders --until " + largest, "a\nb\n", "warning: --until: " + largest + " is in the year"},
+			{"consume orders --exit --since " + largest, "", "is in the future"},
+			{"consume orders --since 1h --until 2h", "", "is before --since"},
+			{"consume orders --since " + largest + " --until 1", "", "is before --since"},
+			{reset + "1", "orders\t0\t-\t0\t2\n", "is in the year 1970"},
+			{reset + largest, "orders\t0\t-\t2\t0\n", "is in the future"},
+		} {
+			if got := run(t, "", strings.Fields(test.command)...); got.code != 0 || got.out != test.out || strings.Count(got.err, test.warning) != 1 {
+				t.Errorf("%s: got %+v, want %q and the warning %q", test.command, got, test.out, test.warning)
+			}
 		}
-	}
+	})
 }

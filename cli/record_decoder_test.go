@@ -10,7 +10,7 @@ import (
 )
 
 func TestConsumeFindsSchemasOfAContext(t *testing.T) {
-	useBroker(t)
+	useRealBroker(t)
 	registry := schemastest.Start(t, false)
 	registry.AddInContext("shop", "orders-key", 99, schemastest.Schema{Schema: `"int"`})
 	registry.AddInContext("shop", "orders-value", 99, schemastest.Schema{Schema: `"string"`})

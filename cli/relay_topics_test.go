@@ -3,6 +3,7 @@ package cli
 import (
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,18 +26,20 @@ func (f afterMetadata) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, _ kgo.Broker
 
 // The first broker that is asked does not know the new topic yet. The client must not keep that response.
 func TestAwaitLeavesCurrentMetadata(t *testing.T) {
-	addr := useBroker(t).Addr
-	create := sync.OnceFunc(func() {
-		expect(t, "created topic jobs with 1 partition and 1 replica\n", "", "topic", "create", "jobs")
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		create := sync.OnceFunc(func() {
+			expect(t, "created topic jobs with 1 partition and 1 replica\n", "", "topic", "create", "jobs")
+		})
+		kc, err := newClient(kgo.SeedBrokers(firstBroker), kgo.MetadataMinAge(5*time.Minute), kgo.WithHooks(afterMetadata(create)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer kc.Close()
+		cl := connect.Cluster{Client: &client.Client{Client: kc}, Admin: kadm.NewClient(kc)}
+		newtopic.Await(t.Context(), cl.Client.Client, []string{"jobs"})
+		if topics, err := cl.Admin.ListTopics(t.Context(), "jobs"); err != nil || topics.Error() != nil {
+			t.Errorf("the client does not know the topic: errors %v, %v", err, topics.Error())
+		}
 	})
-	kc, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.MetadataMinAge(5*time.Minute), kgo.WithHooks(afterMetadata(create)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer kc.Close()
-	cl := connect.Cluster{Client: &client.Client{Client: kc}, Admin: kadm.NewClient(kc)}
-	newtopic.Await(t.Context(), cl.Client.Client, []string{"jobs"})
-	if topics, err := cl.Admin.ListTopics(t.Context(), "jobs"); err != nil || topics.Error() != nil {
-		t.Errorf("the client does not know the topic: errors %v, %v", err, topics.Error())
-	}
 }

@@ -103,7 +103,7 @@ func (b *storedBroker) fromBucket(code int, flags string, messages ...string) re
 // readRange returns the records from one offset to another, which must have a record, in the form of Kafka's answers.
 func readRange(t *testing.T, topic string, partition int32, from, last int64, level kgo.IsolationLevel) (lines []string) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv(connect.ServersVariable)), kgo.FetchIsolationLevel(level),
+	client, err := newClient(kgo.SeedBrokers(os.Getenv(connect.ServersVariable)), kgo.FetchIsolationLevel(level),
 		kgo.MetadataMinAge(20*time.Millisecond), kgo.FetchMaxWait(50*time.Millisecond), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().At(from)}}))
 	if err != nil {

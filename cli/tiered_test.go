@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -16,7 +17,7 @@ import (
 func useTieredBroker(t *testing.T, properties ...string) {
 	t.Helper()
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	useBroker(t, append(properties, "remote.log.manager.task.interval.ms=20", "log.retention.check.interval.ms=20", "log.initial.task.delay.ms=0",
+	useRealBroker(t, append(properties, "remote.log.manager.task.interval.ms=20", "log.retention.check.interval.ms=20", "log.initial.task.delay.ms=0",
 		"rlmm.config.remote.log.metadata.topic.num.partitions=1", "remote.fetch.max.wait.ms=20")...)
 }
 
@@ -42,24 +43,26 @@ func fillRemoteTopics(t *testing.T, names ...string) {
 }
 
 func TestTieredFlagsWithoutStore(t *testing.T) {
-	useBroker(t)
-	succeedLine(t, "", "topic create plain")
-	refused(t, exit.Failed, "gracchus.remote.url", "topic", "create", "t", "--tiered")
-	refused(t, exit.Failed, "gracchus.remote.url", "topic", "alter", "plain", "--tiered")
-	for line, message := range map[string]string{
-		"create t --local-retention 1h":                          "needs --tiered",
-		"alter t --local-retention 1h":                           "needs --tiered",
-		"create t --tiered --local-retention -1h":                "--local-retention",
-		"create t --tiered --config remote.storage.enable=false": "contradicts",
-		"alter t --tiered=false":                                 "cannot be switched off",
-		"alter t --tiered --partitions 2":                        "cannot be combined",
-		"alter __remote_log_metadata --partitions 60":            "must keep its number",
-	} {
-		refused(t, exit.Usage, message, strings.Fields("topic "+line)...)
-	}
-	if out := mustRun(t, "topic", "describe", "--json") + doctorWithoutDiskAdvice(t); strings.Contains(out, "tiered") {
-		t.Errorf("a cluster without tiering mentions it: %s", out)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		useBroker(t)
+		succeedLine(t, "", "topic create plain")
+		refused(t, exit.Failed, "gracchus.remote.url", "topic", "create", "t", "--tiered")
+		refused(t, exit.Failed, "gracchus.remote.url", "topic", "alter", "plain", "--tiered")
+		for line, message := range map[string]string{
+			"create t --local-retention 1h":                          "needs --tiered",
+			"alter t --local-retention 1h":                           "needs --tiered",
+			"create t --tiered --local-retention -1h":                "--local-retention",
+			"create t --tiered --config remote.storage.enable=false": "contradicts",
+			"alter t --tiered=false":                                 "cannot be switched off",
+			"alter t --tiered --partitions 2":                        "cannot be combined",
+			"alter __remote_log_metadata --partitions 60":            "must keep its number",
+		} {
+			refused(t, exit.Usage, message, strings.Fields("topic "+line)...)
+		}
+		if out := mustRun(t, "topic", "describe", "--json") + doctorWithoutDiskAdvice(t); strings.Contains(out, "tiered") {
+			t.Errorf("a cluster without tiering mentions it: %s", out)
+		}
+	})
 }
 
 func TestTieredTopicsInFolder(t *testing.T) {

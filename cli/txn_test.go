@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,12 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/txn"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
 // Without verification a partition takes a batch that its coordinator does not know, as older brokers do.
@@ -35,7 +37,7 @@ func newKafkaClient(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	if os.Getenv(connect.FileVariable) != "" {
 		opts = append(opts, kgo.SASL(plain.Auth{User: "alice", Pass: "secret"}.AsMechanism()))
 	}
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(os.Getenv(connect.ServersVariable)))...)
+	cl, err := newClient(append(opts, kgo.SeedBrokers(os.Getenv(connect.ServersVariable)))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,90 +85,95 @@ func committedValues(t *testing.T, want, topic string) {
 }
 
 func TestHangingTransaction(t *testing.T) {
-	useQuickAborts(t)
-	useBroker(t, verification+"=false")
-	mustRun(t, "topic", "create", "orders", "payments")
-	expect(t, "", "", "txn", "list")
-	expect(t, "[]\n", "", "txn", "abort", "--hanging", "--json")
-	live, liveID := beginTransaction(t, "billing", "payments")
-	expect(t, "", "before\n", "produce", "orders")
-	sendLateBatch(t, "orders", 4017, 3)
-	expect(t, "", "after\n", "produce", "orders")
-	committedValues(t, "before\n", "orders")
+	synctest.Test(t, func(t *testing.T) {
+		useQuickAborts(t)
+		useBroker(t, verification+"=false")
+		mustRun(t, "topic", "create", "orders", "payments")
+		expect(t, "", "", "txn", "list")
+		expect(t, "[]\n", "", "txn", "abort", "--hanging", "--json")
+		live, liveID := beginTransaction(t, "billing", "payments")
+		expect(t, "", "before\n", "produce", "orders")
+		sendLateBatch(t, "orders", 4017, 3)
+		expect(t, "", "after\n", "produce", "orders")
+		committedValues(t, "before\n", "orders")
 
-	listed := decode[[]txn.Shown](t, "txn", "list", "--json")
-	if len(listed) != 2 || listed[0].State != "Hanging" || listed[0].TransactionalID != nil || listed[1].State != "Ongoing" || *listed[1].TimeoutMS != 600_000 {
-		t.Fatalf("listed: %+v", listed)
-	}
-	if got := run(t, "", "txn", "list", "--hanging"); !strings.HasPrefix(got.out, "-\t4017\tHanging\t") || !strings.HasSuffix(got.out, "\t1\t2\n") || strings.Count(got.out, "\n") != 1 {
-		t.Errorf("with --hanging: %+v", got)
-	}
-	expect(t, "-\t4017\tHanging\torders\t0\t1\t2\n", "", "txn", "describe", "--producer-id", "4017")
-	expect(t, fmt.Sprintf("billing\t%d\tOngoing\tpayments\t0\t0\t1\n", liveID), "", "txn", "describe", "billing")
-	refused(t, exit.NotFound, "write --producer-id 4017", "txn", "describe", "4017")
-	refused(t, exit.NotFound, "no transaction of producer 9", "txn", "abort", "billing", "--producer-id", "9")
-	refused(t, exit.Usage, "needs either --hanging", "txn", "abort")
-	refused(t, exit.Usage, "needs either --hanging", "txn", "abort", "billing", "--hanging")
+		listed := decode[[]txn.Shown](t, "txn", "list", "--json")
+		if len(listed) != 2 || listed[0].State != "Hanging" || listed[0].TransactionalID != nil || listed[1].State != "Ongoing" || *listed[1].TimeoutMS != 600_000 {
+			t.Fatalf("listed: %+v", listed)
+		}
+		if got := run(t, "", "txn", "list", "--hanging"); !strings.HasPrefix(got.out, "-\t4017\tHanging\t") || !strings.HasSuffix(got.out, "\t1\t2\n") || strings.Count(got.out, "\n") != 1 {
+			t.Errorf("with --hanging: %+v", got)
+		}
+		expect(t, "-\t4017\tHanging\torders\t0\t1\t2\n", "", "txn", "describe", "--producer-id", "4017")
+		expect(t, fmt.Sprintf("billing\t%d\tOngoing\tpayments\t0\t0\t1\n", liveID), "", "txn", "describe", "billing")
+		refused(t, exit.NotFound, "write --producer-id 4017", "txn", "describe", "4017")
+		refused(t, exit.NotFound, "no transaction of producer 9", "txn", "abort", "billing", "--producer-id", "9")
+		refused(t, exit.Usage, "needs either --hanging", "txn", "abort")
+		refused(t, exit.Usage, "needs either --hanging", "txn", "abort", "billing", "--hanging")
 
-	const advice = "gracchus txn abort --producer-id 4017"
-	if got := run(t, "", "doctor"); got.code != exit.Failures || !strings.Contains(got.out, advice) {
-		t.Errorf("doctor: %+v", got)
-	}
+		const advice = "gracchus txn abort --producer-id 4017"
+		if got := run(t, "", "doctor"); got.code != exit.Failures || !strings.Contains(got.out, advice) {
+			t.Errorf("doctor: %+v", got)
+		}
 
-	expect(t, "aborted the transaction of producer 4017 in 1 partition\n", "", "txn", "abort", "--hanging")
-	committedValues(t, "before\nafter\n", "orders")
-	if got := run(t, "", "doctor"); strings.Contains(got.out, "hangs") {
-		t.Errorf("doctor afterwards: %+v", got)
-	}
+		expect(t, "aborted the transaction of producer 4017 in 1 partition\n", "", "txn", "abort", "--hanging")
+		committedValues(t, "before\nafter\n", "orders")
+		if got := run(t, "", "doctor"); strings.Contains(got.out, "hangs") {
+			t.Errorf("doctor afterwards: %+v", got)
+		}
 
-	// A late batch of a producer that is alive hangs, too. Its abort must not touch the producer's transaction.
-	_, epoch, _ := live.ProducerID(t.Context())
-	sendLateBatch(t, "orders", liveID, epoch)
-	expect(t, fmt.Sprintf("aborted the transaction of producer %d in 1 partition\n", liveID), "", "txn", "abort", "billing")
-	if err := live.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
-		t.Fatal(err)
-	}
-	awaitExactly(t, "", "txn", "list", "--open")
-	committedValues(t, "of billing\n", "payments")
-	refused(t, exit.NotFound, "has no open transaction", "txn", "abort", "billing")
+		// A late batch of a producer that is alive hangs, too. Its abort must not touch the producer's transaction.
+		_, epoch, _ := live.ProducerID(t.Context())
+		sendLateBatch(t, "orders", liveID, epoch)
+		expect(t, fmt.Sprintf("aborted the transaction of producer %d in 1 partition\n", liveID), "", "txn", "abort", "billing")
+		if err := live.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
+			t.Fatal(err)
+		}
+		awaitExactly(t, "", "txn", "list", "--open")
+		committedValues(t, "of billing\n", "payments")
+		refused(t, exit.NotFound, "has no open transaction", "txn", "abort", "billing")
+	})
 }
 
 func TestAbortOfOngoingTransaction(t *testing.T) {
-	useQuickAborts(t)
-	useBroker(t)
-	mustRun(t, "topic", "create", "orders", "payments")
-	producer, _ := beginTransaction(t, "billing", "orders", "payments")
-	expect(t, "", "after\n", "produce", "orders")
-	expect(t, "aborted the transaction of billing in 2 partitions\n", "", "txn", "abort", "billing")
-	if err := producer.EndTransaction(t.Context(), kgo.TryCommit); err == nil {
-		t.Error("the producer has committed an aborted transaction")
-	}
-	committedValues(t, "after\n", "orders")
-	committedValues(t, "", "payments")
-	expect(t, "", "", "txn", "list", "--open")
+	synctest.Test(t, func(t *testing.T) {
+		useQuickAborts(t)
+		useBroker(t)
+		mustRun(t, "topic", "create", "orders", "payments")
+		producer, _ := beginTransaction(t, "billing", "orders", "payments")
+		expect(t, "", "after\n", "produce", "orders")
+		expect(t, "aborted the transaction of billing in 2 partitions\n", "", "txn", "abort", "billing")
+		if err := producer.EndTransaction(t.Context(), kgo.TryCommit); err == nil {
+			t.Error("the producer has committed an aborted transaction")
+		}
+		committedValues(t, "after\n", "orders")
+		committedValues(t, "", "payments")
+		expect(t, "", "", "txn", "list", "--open")
+	})
 }
 
 // ListTransactions leaves out the ids that a user may not see. Such a transaction must not count as hanging.
 func TestHiddenTransactionIsNotAborted(t *testing.T) {
-	useQuickAborts(t)
-	t.Setenv("KAFKA_OPTS", "")
-	c := brokertest.Start(t, brokertest.User("alice", "secret"), brokertest.Property(verification, "false"),
-		brokertest.Property("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer"), brokertest.Property("allow.everyone.if.no.acl.found", "true"))
-	t.Setenv(connect.ServersVariable, c.Addr)
-	t.Setenv(connect.FileVariable, scramProperties(t, `username="alice" password="secret"`))
-	mustRun(t, "topic", "create", "orders")
-	_, id := beginTransaction(t, "secret-1", "orders")
-	rule := []string{"--deny-principal", "User:alice", "--operation", "Describe", "--transactional-id", "secret-", "--resource-pattern-type", "prefixed"}
-	mustRun(t, append([]string{"acl", "add"}, rule...)...)
-	awaitExactly(t, fmt.Sprintf("-\t%d\tUnknown\torders\t0\t0\t1\n", id), "txn", "describe", "--producer-id", fmt.Sprint(id))
-	refused(t, exit.Failed, "ACLs may hide it", "txn", "abort", "--hanging")
-	refused(t, exit.Failed, "add --force", "txn", "abort", "--producer-id", fmt.Sprint(id))
-	sendLateBatch(t, "orders", 4017, 0)
-	expect(t, "aborted the transaction of producer 4017 in 1 partition\n", "", "txn", "abort", "--producer-id", "4017", "--force")
+	synctest.Test(t, func(t *testing.T) {
+		useQuickAborts(t)
+		useCluster(t, simulator.User("alice", "secret"), simulator.Property(verification, "false"),
+			simulator.Property("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer"), simulator.Property("allow.everyone.if.no.acl.found", "true"))
+		t.Setenv(connect.FileVariable, writeClientFile(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
+			"sasl.jaas.config="+jaas.Plain+` required username="alice" password="secret";`))
+		mustRun(t, "topic", "create", "orders")
+		_, id := beginTransaction(t, "secret-1", "orders")
+		rule := []string{"--deny-principal", "User:alice", "--operation", "Describe", "--transactional-id", "secret-", "--resource-pattern-type", "prefixed"}
+		mustRun(t, append([]string{"acl", "add"}, rule...)...)
+		awaitExactly(t, fmt.Sprintf("-\t%d\tUnknown\torders\t0\t0\t1\n", id), "txn", "describe", "--producer-id", fmt.Sprint(id))
+		refused(t, exit.Failed, "ACLs may hide it", "txn", "abort", "--hanging")
+		refused(t, exit.Failed, "add --force", "txn", "abort", "--producer-id", fmt.Sprint(id))
+		sendLateBatch(t, "orders", 4017, 0)
+		expect(t, "aborted the transaction of producer 4017 in 1 partition\n", "", "txn", "abort", "--producer-id", "4017", "--force")
 
-	mustRun(t, append([]string{"acl", "remove"}, rule...)...)
-	sendLateBatch(t, "orders", 4018, 0)
-	awaitExactly(t, "-\t4018\tHanging\torders\t0\t3\t1\n", "txn", "describe", "--producer-id", "4018")
+		mustRun(t, append([]string{"acl", "remove"}, rule...)...)
+		sendLateBatch(t, "orders", 4018, 0)
+		awaitExactly(t, "-\t4018\tHanging\torders\t0\t3\t1\n", "txn", "describe", "--producer-id", "4018")
+	})
 }
 
 // mustRun runs a command that must succeed, and returns its output.

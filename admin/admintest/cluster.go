@@ -25,6 +25,8 @@ type Cluster struct {
 	Size
 	// Hook is called before each response, unless it is nil. Set it before Start.
 	Hook func(broker int, req kmsg.Request)
+	// Listen, unless it is nil, opens the port of a broker on a simulated network. Its host must be 127.0.0.1.
+	Listen func(broker int) (net.Listener, error)
 
 	listeners []net.Listener
 	serving   sync.WaitGroup
@@ -33,8 +35,8 @@ type Cluster struct {
 
 // Start opens a port of 127.0.0.1 for each broker. Call Stop also after an error.
 func (c *Cluster) Start() error {
-	for range c.Brokers {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+	for id := range c.Brokers {
+		l, err := c.listen(id)
 		if err != nil {
 			return err
 		}
@@ -44,6 +46,13 @@ func (c *Cluster) Start() error {
 		c.serving.Go(func() { c.accept(id, l) })
 	}
 	return nil
+}
+
+func (c *Cluster) listen(broker int) (net.Listener, error) {
+	if c.Listen != nil {
+		return c.Listen(broker)
+	}
+	return net.Listen("tcp", "127.0.0.1:0")
 }
 
 // Stop closes the ports, and waits until the clients have closed their connections.

@@ -2,7 +2,7 @@ package admintest
 
 import (
 	"fmt"
-	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 
@@ -82,7 +82,7 @@ func (c *Cluster) replicas(topic, partition int) []int32 {
 }
 
 func (c *Cluster) port(broker int) int32 {
-	return int32(c.listeners[broker].Addr().(*net.TCPAddr).Port)
+	return int32(netip.MustParseAddrPort(c.listeners[broker].Addr().String()).Port())
 }
 
 func (c *Cluster) metadata(req *kmsg.MetadataRequest) kmsg.Response {

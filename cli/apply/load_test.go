@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,6 +36,9 @@ func newApplications(c *testCluster) *applications {
 	return l
 }
 
+// pause is the time between two requests of an application. Without one, the simulated clock would never advance.
+const pause = 10 * time.Millisecond
+
 // repeat calls work until it fails or the test ends. work returns the number of its records.
 func (l *applications) repeat(name string, work func() (int, error)) {
 	counter := new(atomic.Int64)
@@ -47,6 +51,7 @@ func (l *applications) repeat(name string, work func() (int, error)) {
 				return
 			}
 			counter.Add(int64(n))
+			time.Sleep(pause)
 		}
 	})
 }
@@ -86,7 +91,6 @@ func (l *applications) waitFor(user, topic string) (granted func()) {
 		req := kmsg.NewPtrMetadataRequest()
 		req.AllowAutoTopicCreation, req.Topics = true, []kmsg.MetadataRequestTopic{{Topic: &topic}}
 		_, err := req.RequestWith(l.ctx, asker)
-		time.Sleep(2 * time.Millisecond)
 		return 0, err
 	})
 	return func() { mayFail.Store(false) }
@@ -120,54 +124,56 @@ acls:
 
 // One broker is 50 ms from ZooKeeper, so it learns of each change later than the others.
 func TestNoApplicationSeesAnError(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t)
-	literal, prefixed := strings.NewReplacer(" NAMES", ""), strings.NewReplacer(" NAMES", ", prefix: true")
-	c.apply(literal.Replace(loadFile))
-	l := newApplications(c)
-	l.produce("shop", "orders", 3)
-	l.consume("reader", "orders", kgo.ConsumerGroup("readers"))
-	l.consume("worker", "orders", kgo.ShareGroup("billing"))
-	l.advance()
-	c.delay(3, 50*time.Millisecond)
-
-	for _, names := range []*strings.Replacer{prefixed, literal} {
-		c.apply(names.Replace(loadFile))
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t)
+		literal, prefixed := strings.NewReplacer(" NAMES", ""), strings.NewReplacer(" NAMES", ", prefix: true")
+		c.apply(literal.Replace(loadFile))
+		l := newApplications(c)
+		l.produce("shop", "orders", 3)
+		l.consume("reader", "orders", kgo.ConsumerGroup("readers"))
+		l.consume("worker", "orders", kgo.ShareGroup("billing"))
 		l.advance()
-	}
+		c.delay(3, 50*time.Millisecond)
 
-	// Now the controller is the far one, so an application can create a topic faster than the command.
-	c.delay(3, 0)
-	c.delay(1, 50*time.Millisecond)
-	granted := l.waitFor("waiting", "refunds")
-	more := strings.NewReplacer(
-		"3, replicationFactor: 3}", "4, replicationFactor: 3, config: {retention.ms: 30d, min.insync.replicas: 2}}",
-		"#more-topics", "refunds: {partitions: 2, replicationFactor: 3, config: {retention.ms: 30d}}",
-		"#more-config", "config: {errors.deadletterqueue.topic.name: dlq.billing}",
-		"#more-acls", "User:waiting: [{topic: refunds, allow: producer}]\nquotas: [{user: waiting, config: {producer_byte_rate: 1e7}}]",
-	).Replace(loadFile)
-	c.apply(prefixed.Replace(more))
-	granted()
-	l.advance()
+		for _, names := range []*strings.Replacer{prefixed, literal} {
+			c.apply(names.Replace(loadFile))
+			l.advance()
+		}
+
+		// Now the controller is the far one, so an application can create a topic faster than the command.
+		c.delay(3, 0)
+		c.delay(1, 50*time.Millisecond)
+		granted := l.waitFor("waiting", "refunds")
+		more := strings.NewReplacer(
+			"3, replicationFactor: 3}", "4, replicationFactor: 3, config: {retention.ms: 30d, min.insync.replicas: 2}}",
+			"#more-topics", "refunds: {partitions: 2, replicationFactor: 3, config: {retention.ms: 30d}}",
+			"#more-config", "config: {errors.deadletterqueue.topic.name: dlq.billing}",
+			"#more-acls", "User:waiting: [{topic: refunds, allow: producer}]\nquotas: [{user: waiting, config: {producer_byte_rate: 1e7}}]",
+		).Replace(loadFile)
+		c.apply(prefixed.Replace(more))
+		granted()
+		l.advance()
+	})
 }
 
 // Unlisted resources are open. The first ACL of the topic must not shut out those whose grants have other patterns. Nor must the last.
 func TestNoApplicationSeesAnErrorWhileATopicClosesAndOpens(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, "allow.everyone.if.no.acl.found=true")
-	c.apply("topics: {orders: {partitions: 3, replicationFactor: 3}}")
-	l := newApplications(c)
-	l.produce("shop", "orders", 3)
-	l.produce("team", "orders", 3)
-	l.advance()
-	c.delay(3, 50*time.Millisecond)
-	const file = "acls: {User:shop: [%s], User:team: [%s], User:reader: [%s]}"
-	c.apply(fmt.Sprintf(file, "{topic: orders, allow: producer}", "{topic: ord, prefix: true, allow: producer}", "{topic: o, prefix: true, deny: All}"))
-	l.advance()
-	err := c.client("reader").ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr()
-	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
-		t.Errorf("the denied user gets %v", err)
-	}
-	c.apply(fmt.Sprintf(file, "", "", ""))
-	l.advance()
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, "allow.everyone.if.no.acl.found=true")
+		c.apply("topics: {orders: {partitions: 3, replicationFactor: 3}}")
+		l := newApplications(c)
+		l.produce("shop", "orders", 3)
+		l.produce("team", "orders", 3)
+		l.advance()
+		c.delay(3, 50*time.Millisecond)
+		const file = "acls: {User:shop: [%s], User:team: [%s], User:reader: [%s]}"
+		c.apply(fmt.Sprintf(file, "{topic: orders, allow: producer}", "{topic: ord, prefix: true, allow: producer}", "{topic: o, prefix: true, deny: All}"))
+		l.advance()
+		err := c.client("reader").ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr()
+		if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+			t.Errorf("the denied user gets %v", err)
+		}
+		c.apply(fmt.Sprintf(file, "", "", ""))
+		l.advance()
+	})
 }

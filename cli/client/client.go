@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/records"
+	"github.com/gracchus-mq/gracchus/cli/internal/network"
 	"github.com/gracchus-mq/gracchus/cluster/dialer"
 )
 
@@ -30,6 +31,9 @@ func Load(servers, file string) (*Config, error) {
 	cfg, err := dialer.Load(servers, file)
 	if err != nil {
 		return nil, err
+	}
+	if network.Dial != nil {
+		cfg.DialTCP = network.Dial
 	}
 	return &Config{Config: *cfg, Timeout: DefaultTimeout}, nil
 }

@@ -4,35 +4,32 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 )
 
 func TestLockHasItsWholeLifetimeAfterAWait(t *testing.T) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokertest.Start(t).Addr))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	c := Cluster{Client: client, Timeout: time.Minute}
-	otherEnds := time.Unix(time.Now().Unix()+2, 0)
-	otherLock := fmt.Sprintf("%s%d/other", lockPrefix, otherEnds.Unix())
-	if err := c.writeLock(t.Context(), otherLock, nil); err != nil {
-		t.Fatal(err)
-	}
-	var locks []string
-	err = c.WithLock(t.Context(), func() (err error) {
-		locks, err = c.readLocks(t.Context(), controller{c})
-		return err
+	synctest.Test(t, func(t *testing.T) {
+		client := simulator.Start(t).Client()
+		c := Cluster{Client: client, Timeout: time.Minute}
+		otherEnds := time.Unix(time.Now().Unix()+2, 0)
+		otherLock := fmt.Sprintf("%s%d/other", lockPrefix, otherEnds.Unix())
+		if err := c.writeLock(t.Context(), otherLock, nil); err != nil {
+			t.Fatal(err)
+		}
+		var locks []string
+		err := c.WithLock(t.Context(), func() (err error) {
+			locks, err = c.readLocks(t.Context(), controller{c})
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		own, found := errors.AsType[lockedError](checkLocks(locks, otherLock))
+		if !found || own.until.Before(otherEnds.Add(lockLifetime)) {
+			t.Errorf("after the wait for %s, the locks are %q", otherLock, locks)
+		}
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	own, found := errors.AsType[lockedError](checkLocks(locks, otherLock))
-	if !found || own.until.Before(otherEnds.Add(lockLifetime)) {
-		t.Errorf("after the wait for %s, the locks are %q", otherLock, locks)
-	}
 }

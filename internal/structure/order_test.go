@@ -42,6 +42,7 @@ var layers = []string{
 	"cli/cmdline",
 	"cli/exit cli/manual cli/moves",
 	"cli/client cli/kubernetes/kubeapi cli/kubernetes/podconfig cli/moves/plan cli/output",
+	"cli/internal/network",
 
 	"brokertest",
 

@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"context"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/internal/network"
+)
+
+// This file starts the brokers that the commands of a test use. Simulated brokers need a bubble of testing/synctest.
+
+// firstBroker is the address of broker 1 of a simulated cluster.
+var firstBroker = simulator.MemberAddress(1)
+
+// useCluster starts simulated brokers. All commands of the test begin at broker 1.
+func useCluster(t *testing.T, opts ...simulator.Option) *simulator.Cluster {
+	t.Helper()
+	advanceToToday()
+	c := simulator.Start(t, opts...)
+	useNetwork(t, c.Clients.Dial)
+	useServers(t, firstBroker)
+	return c
+}
+
+// advanceToToday moves the clock of a bubble, which begins in 2000, past the dates that the tests use as the past.
+// Call it before a broker starts its timers.
+func advanceToToday() {
+	time.Sleep(time.Until(time.Date(2027, time.January, 1, 12, 0, 0, 0, time.UTC)))
+}
+
+// useBroker is useCluster for one broker. Each property is name=value.
+func useBroker(t *testing.T, properties ...string) *simulator.Cluster {
+	t.Helper()
+	return useCluster(t, optionsOf(simulator.Property, properties)...)
+}
+
+// useRealBroker is useBroker for a test that needs real files, real sockets or zstd. It needs no bubble.
+func useRealBroker(t *testing.T, properties ...string) *brokertest.Cluster {
+	t.Helper()
+	c := brokertest.Start(t, optionsOf(brokertest.Property, properties)...)
+	useServers(t, c.Addr)
+	return c
+}
+
+// optionsOf calls option for each name=value.
+func optionsOf[Option any](option func(name, value string) Option, properties []string) (opts []Option) {
+	for _, p := range properties {
+		name, value, _ := strings.Cut(p, "=")
+		opts = append(opts, option(name, value))
+	}
+	return opts
+}
+
+// useServers gives the commands their bootstrap servers, and hides the developer's own login.
+func useServers(t *testing.T, servers string) {
+	t.Setenv("KAFKA_OPTS", "")
+	t.Setenv(connect.ServersVariable, servers)
+}
+
+// useNetwork makes all commands of the test connect with dial.
+func useNetwork(t *testing.T, dial func(ctx context.Context, address string) (net.Conn, error)) {
+	network.Dial = dial
+	t.Cleanup(func() { network.Dial = nil })
+}
+
+// newClient is kgo.NewClient on the network that the commands use.
+func newClient(opts ...kgo.Opt) (*kgo.Client, error) {
+	if dial := network.Dial; dial != nil {
+		opts = append(opts, kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }))
+	}
+	return kgo.NewClient(opts...)
+}
