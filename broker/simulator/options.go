@@ -8,7 +8,7 @@ type Option func(*options)
 type options struct {
 	brokers    int
 	topics     []topicOption
-	users []userOption
+	users      []userOption
 	properties map[string]string
 }
 

@@ -102,9 +102,13 @@ func (p *process) watchRoles(b *Broker) {
 	b.afterPhase(p.cluster.T, "replicas", func() {
 		p.cluster.roles.restarted(p.node.ID)
 		b.Parts().Replicas.Subscribe(func(e replica.RoleEvent) {
-			if !p.net.Dead() {
-				p.cluster.roles.changed(p.node.ID, e)
+			if p.net.Dead() {
+				return
 			}
+			if partition, err := b.Parts().Replicas.Partition(e.Partition); err == nil && e.Role == replica.Leader {
+				p.cluster.roles.sawTopicID(e.Partition, partition.TopicID())
+			}
+			p.cluster.roles.changed(p.node.ID, e)
 		})
 	})
 	if groups := p.cluster.groups; groups != nil {

@@ -1,6 +1,7 @@
 package simulator
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -13,9 +14,10 @@ import (
 type roles struct {
 	journal *journal
 
-	mu      sync.Mutex
-	leaders map[leadership]int32
-	current map[replicaID]role
+	mu       sync.Mutex
+	leaders  map[leadership]int32
+	current  map[replicaID]role
+	topicIDs map[protocol.TopicPartition]protocol.TopicID
 }
 
 // leadership is a leader epoch of a partition.
@@ -38,7 +40,12 @@ type role struct {
 }
 
 func newRoles(j *journal) *roles {
-	return &roles{journal: j, leaders: map[leadership]int32{}, current: map[replicaID]role{}}
+	return &roles{
+		journal:  j,
+		leaders:  map[leadership]int32{},
+		current:  map[replicaID]role{},
+		topicIDs: map[protocol.TopicPartition]protocol.TopicID{},
+	}
 }
 
 // changed records that a broker has taken a role.
@@ -51,6 +58,16 @@ func (r *roles) changed(broker int32, e replica.RoleEvent) {
 	defer r.mu.Unlock()
 	id := replicaID{broker, e.Partition}
 	r.current[id] = role{leads: leads, epoch: e.Epoch, since: time.Now(), changes: r.current[id].changes + 1}
+}
+
+// sawTopicID forgets the leaders of a partition if its topic was deleted and created again. The new topic begins with epoch 0.
+func (r *roles) sawTopicID(partition protocol.TopicPartition, id protocol.TopicID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if before, known := r.topicIDs[partition]; known && before != id {
+		maps.DeleteFunc(r.leaders, func(l leadership, _ int32) bool { return l.partition == partition })
+	}
+	r.topicIDs[partition] = id
 }
 
 // restarted records the start of a broker, which has no roles yet.

@@ -4,8 +4,11 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -36,5 +39,25 @@ func TestStepsWaitForTheCluster(t *testing.T) {
 		expectInSync("after a kill", 1, 3)
 		c.StartBroker(2)
 		expectInSync("after a recovery", 1, 2, 3)
+	})
+}
+
+// Both topics have a leader in epoch 0. That is no violation.
+func TestTopicIsCreatedAgainOnAnotherBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := Start(t, Brokers(2)).Client()
+		for _, leader := range []int32{1, 2} {
+			topic := kmsg.CreateTopicsRequestTopic{Topic: "orders", NumPartitions: -1, ReplicationFactor: -1}
+			topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{leader}}}
+			req := &kmsg.CreateTopicsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+			if resp, err := req.RequestWith(t.Context(), client); err != nil || resp.Topics[0].ErrorCode != 0 {
+				t.Fatalf("the creation on broker %d gets %+v, %v", leader, resp, err)
+			}
+			synctest.Wait()
+			if _, err := kadm.NewClient(client).DeleteTopic(t.Context(), "orders"); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second) // the name stays taken for a moment
+		}
 	})
 }
