@@ -14,7 +14,6 @@ import (
 func TestDeadLetterTopicIsAsSafeAsTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		useCluster(t, simulator.Brokers(2), simulator.Property("default.replication.factor", "1"))
-		t.Setenv("KAFKA_OPTS", "")
 		succeedLine(t, "", "topic create jobs -r 2 --config min.insync.replicas=2 --config flush.messages=100")
 		succeedLine(t, "", "topic create mails --config flush.messages=1 --config max.message.bytes=5000000")
 		succeedLine(t, "", "group create-queue later --topic mails --topic jobs")

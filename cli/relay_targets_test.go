@@ -23,7 +23,6 @@ func succeedLine(t *testing.T, input, line string) result {
 func TestNewTargetsAreAsStrongAsTheRelayTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		useCluster(t, simulator.Brokers(2), simulator.Property("default.replication.factor", "1"))
-		t.Setenv("KAFKA_OPTS", "")
 		succeedLine(t, "", "topic create old")
 		const create = "relay create in --route out=# --route old=x --checks --config max.message.bytes=5000000 --config min.insync.replicas=2 --config flush.messages=1"
 		const weak = "Topic old is weaker than relay topic in, so it may refuse or lose copies: it has replication factor 1 instead of 2, max.message.bytes=1048588 instead of 5000000"

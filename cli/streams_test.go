@@ -213,7 +213,6 @@ func TestStreamsGroupWithFewRights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		useCluster(t, simulator.User("root", "secret"), simulator.User("app", "secret"), simulator.Property("super.users", "User:root"),
 			simulator.Property("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer"))
-		t.Setenv("KAFKA_OPTS", "")
 		logIn := func(user string) {
 			file := filepath.Join(t.TempDir(), "client.properties")
 			properties := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=" +
