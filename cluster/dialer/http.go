@@ -1,6 +1,8 @@
 package dialer
 
 import (
+	"context"
+	"net"
 	"net/http"
 
 	"github.com/gracchus-mq/gracchus/security/jaas"
@@ -11,6 +13,7 @@ import (
 // sends with HTTP basic authentication.
 func (c *Config) HTTPTransport(host string) http.RoundTripper {
 	transport := &http.Transport{DisableKeepAlives: true} // unlike http.DefaultTransport, it uses no proxy
+	transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return c.DialTCP(ctx, address) }
 	if c.tls != nil {
 		transport.TLSClientConfig = c.tls.Client(host)
 	}
