@@ -16,7 +16,7 @@ func useOpenCluster(t *testing.T) {
 	const module = "org.apache.kafka.common.security.plain.PlainLoginModule required "
 	t.Setenv(connect.FileVariable, writeClientFile(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
 		"sasl.jaas.config="+module+`username="me" password="m";`))
-	startAroundEmbedded(t, []string{"a", "a"},
+	startAroundEmbedded(t, useHost(t), []string{"a", "a"},
 		"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT", "inter.broker.listener.name=PLAINTEXT",
 		"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",
 		"listener.name.plaintext.plain.sasl.jaas.config="+module+`username="broker" password="b" user_broker="b" user_me="m";`,
@@ -34,34 +34,36 @@ func (r result) tells(t *testing.T, code int, parts ...string) {
 }
 
 func TestLockouts(t *testing.T) {
-	useOpenCluster(t)
-	command := func(line string) result { return run(t, "", strings.Fields(line)...) }
-	both := []string{
-		"warning: this locks out the brokers: User:broker loses ClusterAction", "an ACL that allows User:broker ClusterAction on the cluster",
-		"warning: this locks you out: User:me loses Alter", "--yes",
-	}
-	const file = "acls: {User:monitor: [{cluster: true, allow: [Describe]}]}"
-	run(t, file, "apply", "-").tells(t, 0, both...)
-	run(t, file, "apply", "-", "--execute").tells(t, exit.Failed, both...)
-	const add = "acl add --allow-principal User:monitor --cluster --operation Describe"
-	stopped := command(add)
-	stopped.tells(t, exit.Failed, both...)
-	expect(t, "", "", "acl", "list")
+	synctest.Test(t, func(t *testing.T) {
+		useOpenCluster(t)
+		command := func(line string) result { return run(t, "", strings.Fields(line)...) }
+		both := []string{
+			"warning: this locks out the brokers: User:broker loses ClusterAction", "an ACL that allows User:broker ClusterAction on the cluster",
+			"warning: this locks you out: User:me loses Alter", "--yes",
+		}
+		const file = "acls: {User:monitor: [{cluster: true, allow: [Describe]}]}"
+		run(t, file, "apply", "-").tells(t, 0, both...)
+		run(t, file, "apply", "-", "--execute").tells(t, exit.Failed, both...)
+		const add = "acl add --allow-principal User:monitor --cluster --operation Describe"
+		stopped := command(add)
+		stopped.tells(t, exit.Failed, both...)
+		expect(t, "", "", "acl", "list")
 
-	_, remedy, _ := strings.Cut(stopped.err, "run this first: gracchus ")
-	remedy, _, _ = strings.Cut(remedy, "\n")
-	succeedLine(t, "", remedy)
-	succeedLine(t, "", add)
-	succeedLine(t, "", "topic create orders --replication-factor 2 --config min.insync.replicas=2")
-	succeedLine(t, "a\n", "produce orders")
+		_, remedy, _ := strings.Cut(stopped.err, "run this first: gracchus ")
+		remedy, _, _ = strings.Cut(remedy, "\n")
+		succeedLine(t, "", remedy)
+		succeedLine(t, "", add)
+		succeedLine(t, "", "topic create orders --replication-factor 2 --config min.insync.replicas=2")
+		succeedLine(t, "a\n", "produce orders")
 
-	run(t, "acls: {User:broker: []}", "apply", "-", "--execute").tells(t, exit.Failed, "locks out the brokers", "--yes")
-	run(t, "acls: {User:me: []}", "apply", "-", "--execute").tells(t, exit.Failed, "locks you out", "--yes")
-	command("acl add --deny-principal User:* --cluster --operation Alter").tells(t, exit.Failed, "locks you out", "a Deny wins")
-	command("acl remove --allow-principal User:broker --cluster").tells(t, 0, "locks out the brokers") // a script may admit them again
-	command("acl remove --allow-principal User:me --cluster").tells(t, exit.Failed, "locks you out", "--yes")
-	succeedLine(t, "", "acl add --allow-principal User:next --cluster --operation Alter")
-	command("acl remove --allow-principal User:me --cluster").tells(t, 0, "locks you out") // a script may resign
+		run(t, "acls: {User:broker: []}", "apply", "-", "--execute").tells(t, exit.Failed, "locks out the brokers", "--yes")
+		run(t, "acls: {User:me: []}", "apply", "-", "--execute").tells(t, exit.Failed, "locks you out", "--yes")
+		command("acl add --deny-principal User:* --cluster --operation Alter").tells(t, exit.Failed, "locks you out", "a Deny wins")
+		command("acl remove --allow-principal User:broker --cluster").tells(t, 0, "locks out the brokers") // a script may admit them again
+		command("acl remove --allow-principal User:me --cluster").tells(t, exit.Failed, "locks you out", "--yes")
+		succeedLine(t, "", "acl add --allow-principal User:next --cluster --operation Alter")
+		command("acl remove --allow-principal User:me --cluster").tells(t, 0, "locks you out") // a script may resign
+	})
 }
 
 func TestACLsWithoutEffect(t *testing.T) {

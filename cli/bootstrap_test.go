@@ -13,13 +13,12 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/admintest"
 	"github.com/gracchus-mq/gracchus/cli/connect"
-	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 )
 
 // kgo chooses among its bootstrap servers at random, so each command runs several times.
 func TestCommandsWithADeadBootstrapServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		frozen, err := useBroker(t).Clients.Listen("127.0.0.1:2") // connections succeed without a call of Accept
+		frozen, err := useBroker(t).Clients.Listen(newAddress()) // connections succeed without a call of Accept
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -49,9 +48,8 @@ func TestTimeoutLengthensARequest(t *testing.T) {
 				time.Sleep(longerThanKgoWaits)
 			}
 		}}
-		process := simnet.New(1).Process("host")
-		useNetwork(t, process.Dial)
-		slow.Listen = func(broker int) (net.Listener, error) { return process.Listen(fmt.Sprint("127.0.0.1:", 9092+broker)) }
+		host := useHost(t)
+		slow.Listen = func() (net.Listener, error) { return host.Listen(newAddress()) }
 		defer slow.Stop()
 		if err := slow.Start(); err != nil {
 			t.Fatal(err)

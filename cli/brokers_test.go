@@ -2,8 +2,11 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/internal/network"
+	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 )
 
 // This file starts the brokers that the commands of a test use. Simulated brokers need a bubble of testing/synctest.
@@ -71,10 +75,42 @@ func useNetwork(t *testing.T, dial func(ctx context.Context, address string) (ne
 	t.Cleanup(func() { network.Dial = nil })
 }
 
+// useHost gives the commands a simulated host without delays. The test starts its own servers there.
+func useHost(t *testing.T) *simnet.Process {
+	advanceToToday()
+	const name = "127.0.0.1:1" // servers see it as the address of their clients
+	simulated := simnet.New(1)
+	simulated.SetQuality(name, name, simnet.Quality{})
+	host := simulated.Process(name)
+	useNetwork(t, host.Dial)
+	return host
+}
+
+var usedPorts atomic.Int32
+
+// newAddress returns an unused address for a simulated network.
+func newAddress() string { return fmt.Sprint("127.0.0.1:", 10_000+usedPorts.Add(1)) }
+
+// settle returns when all simulated brokers know what a command has changed. Their network takes no time, and the clock
+// advances only when all of them are idle. Unlike synctest.Wait, several goroutines may call it at once.
+func settle() {
+	if network.Dial != nil {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// dial connects on the simulated network that the commands use.
+func dial(ctx context.Context, _, address string) (net.Conn, error) {
+	return network.Dial(ctx, address)
+}
+
+// browser sends HTTP requests to simulated brokers.
+var browser = http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+
 // newClient is kgo.NewClient on the network that the commands use.
 func newClient(opts ...kgo.Opt) (*kgo.Client, error) {
-	if dial := network.Dial; dial != nil {
-		opts = append(opts, kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }))
+	if network.Dial != nil {
+		opts = append(opts, kgo.Dialer(dial))
 	}
 	return kgo.NewClient(opts...)
 }

@@ -7,21 +7,15 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker"
-	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
+	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
@@ -33,22 +27,12 @@ type testBroker struct {
 	stop    func()
 }
 
-// startAroundEmbedded starts a broker in each rack. Broker 1 runs the ZooKeeper, and the commands ask broker 2, if there is one.
-// Each property is name=value.
-func startAroundEmbedded(t *testing.T, racks []string, properties ...string) map[int]testBroker {
-	t.Setenv("KAFKA_OPTS", "")
-	sockets := map[string]net.Listener{}
-	reserve := func() string {
-		socket, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		sockets[socket.Addr().String()] = socket
-		return socket.Addr().String()
-	}
-	zooKeeper, brokers := reserve(), map[int]testBroker{}
+// startAroundEmbedded starts a broker for each rack on a simulated host. Broker 1 runs the ZooKeeper, and the commands ask
+// broker 2, if there is one. Each property is name=value.
+func startAroundEmbedded(t *testing.T, host *simnet.Process, racks []string, properties ...string) map[int]testBroker {
+	zooKeeper, brokers := newAddress(), map[int]testBroker{}
 	for i, rack := range racks {
-		address, web := reserve(), reserve()
+		address, web := newAddress(), newAddress()
 		given := map[string]string{
 			"broker.id": fmt.Sprint(i + 1), "broker.rack": rack, "listeners": "PLAINTEXT://" + address, "metrics.listener": web, "log.dirs": "/data",
 			"zookeeper.connect": zooKeeper, "controlled.shutdown.enable": "false",
@@ -61,7 +45,7 @@ func startAroundEmbedded(t *testing.T, racks []string, properties ...string) map
 			given["zookeeper.connect"], given["gracchus.zookeeper.listen"] = "embedded", zooKeeper
 		}
 		if i <= 1 {
-			t.Setenv(connect.ServersVariable, address)
+			useServers(t, address)
 		}
 		settings, _, err := config.Parse(given)
 		if err != nil {
@@ -69,7 +53,8 @@ func startAroundEmbedded(t *testing.T, racks []string, properties ...string) map
 		}
 		env := broker.HostEnv(slog.New(slog.DiscardHandler))
 		env.FS, env.ListenLocal, env.FileID = vfstest.NewMem(), nil, func(path string) (string, error) { return path, nil }
-		env.Listen = func(_ context.Context, at string) (net.Listener, error) { return sockets[at], nil }
+		env.Listen = func(_ context.Context, at string) (net.Listener, error) { return host.Listen(at) }
+		env.Dial, env.Resolve = host.Dial, nil
 		env.OpenZooKeeperStore = func(string) (zkserver.Store, error) { return zkserver.NewMemStore(), nil }
 		b, err := broker.New(settings, env)
 		if err == nil {
@@ -78,105 +63,83 @@ func startAroundEmbedded(t *testing.T, racks []string, properties ...string) map
 		if err != nil {
 			t.Fatal(err)
 		}
-		stop := func(ctx context.Context) { _ = b.Stop(ctx) } // a stop without ZooKeeper need not be clean
-		var once sync.Once
-		brokers[i+1] = testBroker{address, "http://" + web, func() { once.Do(func() { stop(t.Context()) }) }}
-		t.Cleanup(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-			defer cancel()
-			once.Do(func() { stop(ctx) })
-		})
+		stop := sync.OnceFunc(func() { _ = b.Stop(context.Background()) }) // a stop without ZooKeeper need not be clean
+		t.Cleanup(stop)
+		brokers[i+1] = testBroker{address: address, url: "http://" + web, stop: stop}
 	}
 	awaitOutput(t, brokers[len(racks)].address, "cluster")
 	return brokers
 }
 
-// awaitTopicAtSeed waits until the broker that the commands ask first knows a topic. A command cannot
-// show this, because another broker may respond to it.
-func awaitTopicAtSeed(t *testing.T, topic string) {
-	t.Helper()
-	client, err := newClient(kgo.SeedBrokers(os.Getenv(connect.ServersVariable)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	poll.Within(30*time.Second).Until(t, "the broker knows topic "+topic, func() bool {
-		resp, err := req.RequestWith(t.Context(), client.SeedBrokers()[0])
-		return err == nil && resp.Topics[0].ErrorCode == 0
+func TestBrokerThatRunsZooKeeper(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		brokers := startAroundEmbedded(t, useHost(t), []string{"a", "a"})
+		safeToStop := func(id, status int, want string) {
+			t.Helper()
+			resp, err := browser.Get(brokers[id].url + "/safe-to-stop")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer resp.Body.Close()
+			if text, _ := io.ReadAll(resp.Body); resp.StatusCode != status || !strings.Contains(string(text), want) {
+				t.Errorf("broker %d: %d %s", id, resp.StatusCode, text)
+			}
+		}
+		safeToStop(1, http.StatusServiceUnavailable, "this broker runs the only ZooKeeper of broker 2; no partition would fall")
+		safeToStop(1, http.StatusServiceUnavailable, "new idempotent producers may be unable to start")
+		safeToStop(2, http.StatusOK, "safe to stop")
+		refused(t, exit.Failed, "broker 1 runs the cluster's only ZooKeeper", "cluster", "decommission", "1", "--execute")
+		refused(t, exit.Failed, "broker 1 runs the cluster's only ZooKeeper", "cluster", "decommission", "2", "1")
+		mustRun(t, "cluster", "decommission", "2")
+
+		mustRun(t, "topic", "create", "events", "--replication-factor", "2")
+		brokers[1].stop()
+		// The first command fails to reach broker 1, or finds no controller. The others wait for broker 2.
+		for _, command := range []string{"topic create orders", "config describe user", "config describe topic events"} {
+			args := strings.Fields(command + " --timeout 1s")
+			awaitOutput(t, "Broker 2 has no connection to ZooKeeper at 127.0.0.1:", args...)
+			if got := run(t, "", args...); got.code == 0 || strings.Contains(got.err, "advertised.listeners") {
+				t.Errorf("%s: %+v", command, got)
+			}
+		}
+		got := run(t, "", "doctor")
+		if !strings.Contains(got.out, "Broker 2 has no connection to ZooKeeper") || !strings.Contains(got.out, "queues: brokers without ZooKeeper cannot read settings") ||
+			strings.Contains(got.out, "timeout") || strings.Contains(got.out, "decommission") {
+			t.Errorf("doctor: %+v", got)
+		}
 	})
 }
 
-func TestBrokerThatRunsZooKeeper(t *testing.T) {
-	if testing.Short() {
-		t.Skip("its commands wait for their timeouts")
-	}
-	brokers := startAroundEmbedded(t, []string{"a", "a"})
-	safeToStop := func(id, status int, want string) {
-		t.Helper()
-		resp, err := http.Get(brokers[id].url + "/safe-to-stop")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer resp.Body.Close()
-		if text, _ := io.ReadAll(resp.Body); resp.StatusCode != status || !strings.Contains(string(text), want) {
-			t.Errorf("broker %d: %d %s", id, resp.StatusCode, text)
-		}
-	}
-	safeToStop(1, http.StatusServiceUnavailable, "this broker runs the only ZooKeeper of broker 2; no partition would fall")
-	safeToStop(1, http.StatusServiceUnavailable, "new idempotent producers may be unable to start")
-	safeToStop(2, http.StatusOK, "safe to stop")
-	refused(t, exit.Failed, "broker 1 runs the cluster's only ZooKeeper", "cluster", "decommission", "1", "--execute")
-	refused(t, exit.Failed, "broker 1 runs the cluster's only ZooKeeper", "cluster", "decommission", "2", "1")
-	mustRun(t, "cluster", "decommission", "2")
-
-	mustRun(t, "topic", "create", "events", "--replication-factor", "2")
-	awaitTopicAtSeed(t, "events")
-	brokers[1].stop()
-	// The first command fails to reach broker 1, or finds no controller. The others wait for broker 2.
-	for _, command := range []string{"topic create orders", "config describe user", "config describe topic events"} {
-		args := strings.Fields(command + " --timeout 1s")
-		awaitOutput(t, "Broker 2 has no connection to ZooKeeper at 127.0.0.1:", args...)
-		if got := run(t, "", args...); got.code == 0 || strings.Contains(got.err, "advertised.listeners") {
-			t.Errorf("%s: %+v", command, got)
-		}
-	}
-	got := run(t, "", "doctor")
-	if !strings.Contains(got.out, "Broker 2 has no connection to ZooKeeper") || !strings.Contains(got.out, "queues: brokers without ZooKeeper cannot read settings") ||
-		strings.Contains(got.out, "timeout") || strings.Contains(got.out, "decommission") {
-		t.Errorf("doctor: %+v", got)
-	}
-}
-
 func TestPlansThatLoseARack(t *testing.T) {
-	brokers := startAroundEmbedded(t, []string{"a", "a", "b"})
-	mustRun(t, "topic", "create", "orders", "--partitions", "2", "--replication-factor", "2")
-	awaitOutput(t, "orders\t1\t", "topic", "describe", "orders")
-	const warning = "warning: replicas will share a rack in 2 partitions, such as orders-0"
-	check := func(command string, warns bool) {
-		t.Helper()
-		awaitOutput(t, "The plan changes", strings.Fields(command)...) // the brokers learn of a change one by one
-		if got := run(t, "", strings.Fields(command)...); got.code != 0 || strings.Contains(got.err, warning) != warns {
-			t.Errorf("%s: %+v", command, got)
+	synctest.Test(t, func(t *testing.T) {
+		brokers := startAroundEmbedded(t, useHost(t), []string{"a", "a", "b"})
+		mustRun(t, "topic", "create", "orders", "--partitions", "2", "--replication-factor", "2")
+		awaitOutput(t, "orders\t1\t", "topic", "describe", "orders")
+		const warning = "warning: replicas will share a rack in 2 partitions, such as orders-0"
+		check := func(command string, warns bool) {
+			t.Helper()
+			awaitOutput(t, "The plan changes", strings.Fields(command)...) // the brokers learn of a change one by one
+			if got := run(t, "", strings.Fields(command)...); got.code != 0 || strings.Contains(got.err, warning) != warns {
+				t.Errorf("%s: %+v", command, got)
+			}
 		}
-	}
-	check("cluster decommission 3 --ignore-racks", true)
-	check("topic move orders --to 1,2 --ignore-racks", true)
-	check("cluster decommission 2", false)
-	check("topic alter orders --replication-factor 3", false)
-	brokers[3].stop()
-	awaitOutput(t, "3\tdown", "cluster")
-	check("cluster decommission 3", true)
-	check("topic move orders --from 3", true)
-	check("topic alter orders --replication-factor 1", false)
-	if got := run(t, "", "cluster", "decommission", "3", "--json"); !strings.Contains(got.out, `"fewerRacks"`) || !strings.Contains(got.err, warning) {
-		t.Errorf("as JSON: %+v", got)
-	}
-	brokers[2].stop()
-	if got := run(t, "", "status", "--url", brokers[1].url, "--json"); strings.Contains(got.out, "zooKeeperFor") || got.code != 0 {
-		t.Errorf("the last broker: %+v", got)
-	}
+		check("cluster decommission 3 --ignore-racks", true)
+		check("topic move orders --to 1,2 --ignore-racks", true)
+		check("cluster decommission 2", false)
+		check("topic alter orders --replication-factor 3", false)
+		brokers[3].stop()
+		awaitOutput(t, "3\tdown", "cluster")
+		check("cluster decommission 3", true)
+		check("topic move orders --from 3", true)
+		check("topic alter orders --replication-factor 1", false)
+		if got := run(t, "", "cluster", "decommission", "3", "--json"); !strings.Contains(got.out, `"fewerRacks"`) || !strings.Contains(got.err, warning) {
+			t.Errorf("as JSON: %+v", got)
+		}
+		brokers[2].stop()
+		if got := run(t, "", "status", "--url", brokers[1].url, "--json"); strings.Contains(got.out, "zooKeeperFor") || got.code != 0 {
+			t.Errorf("the last broker: %+v", got)
+		}
+	})
 }
 
 func TestDoctorFindsLeftThrottles(t *testing.T) {

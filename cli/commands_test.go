@@ -38,6 +38,7 @@ func run(t *testing.T, input string, args ...string) result {
 	if err := command.ExecuteContext(t.Context()); err != nil {
 		code = Fail(&errs, err)
 	}
+	settle()
 	return result{out.String(), errs.String(), code}
 }
 

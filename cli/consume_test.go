@@ -154,9 +154,14 @@ func TestGroupMembersHandOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		useBroker(t)
 		expect(t, "created topic orders with 2 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "2")
-		printed, output := io.Pipe()
-		defer printed.Close()
-		lines := bufio.NewScanner(printed)
+		// Not an io.Pipe, whose second writer would wait for a mutex, and so stop the clock.
+		lines := make(chan string, 100)
+		output := writerFunc(func(p []byte) (int, error) {
+			for line := range strings.Lines(string(p)) {
+				lines <- strings.TrimSuffix(line, "\n")
+			}
+			return len(p), nil
+		})
 		join := func() (leave func()) {
 			ctx, cancel := context.WithCancel(t.Context())
 			command := Command()
@@ -175,13 +180,11 @@ func TestGroupMembersHandOver(t *testing.T) {
 		}
 		exchange := func(round string) {
 			t.Helper()
-			var got []string
 			for _, partition := range []string{"0", "1"} {
 				expect(t, "", round+partition, "produce", "orders", "--partition", partition)
 			}
-			for len(got) < 2 && lines.Scan() {
-				got = append(got, lines.Text())
-			}
+			poll.Until(t, "two lines in round "+round, func() bool { return len(lines) >= 2 })
+			got := []string{<-lines, <-lines}
 			if slices.Sort(got); !slices.Equal(got, []string{round + "0", round + "1"}) {
 				t.Fatalf("in round %s the members printed %q", round, got)
 			}

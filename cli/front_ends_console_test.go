@@ -42,7 +42,7 @@ func (p consolePage) read(resp *http.Response, err error) consolePage {
 
 func (p consolePage) open(path string) consolePage {
 	p.t.Helper()
-	return p.read(http.Get(p.origin + path))
+	return p.read(browser.Get(p.origin + path))
 }
 
 // submit sends the page's form as a browser does. fields replace its values.
@@ -64,7 +64,7 @@ func (p consolePage) submit(fields url.Values) consolePage {
 	for name, given := range fields {
 		values[name] = given
 	}
-	return p.read(http.PostForm(p.origin+html.UnescapeString(form[1]), values))
+	return p.read(browser.PostForm(p.origin+html.UnescapeString(form[1]), values))
 }
 
 func (p consolePage) isPreview() bool { return strings.Contains(p.body, `name="plan"`) }

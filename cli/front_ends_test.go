@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	"github.com/gracchus-mq/gracchus/broker/simulator"
 )
 
 // wish is one change, as each front end takes it.
@@ -37,29 +40,32 @@ type frontEnd struct {
 }
 
 func TestFrontEndsAgree(t *testing.T) {
-	frontEnds := []frontEnd{{name: "the command", send: sendCommand}, {name: "apply", send: sendFile}, {name: "the console", send: sendForm}}
-	for i := range frontEnds {
-		frontEnds[i].broker = startAroundEmbedded(t, []string{"a"}, "metrics.listener.console.actions=true", "authorizer.class.name="+aclAuthorizer,
-			"super.users=User:ANONYMOUS", "allow.everyone.if.no.acl.found=true",
-			"offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")[1]
-	}
-	for _, w := range wishes {
-		agreed := t.Run(w.name, func(t *testing.T) {
-			first := frontEnds[0].fulfil(t, w)
-			for _, f := range frontEnds[1:] {
-				got := f.fulfil(t, w)
-				if !slices.Equal(got.warnings, first.warnings) {
-					t.Errorf("%s warns of\n%q\nand %s of\n%q", frontEnds[0].name, first.warnings, f.name, got.warnings)
-				}
-				if got.export != first.export {
-					t.Errorf("%s leaves\n%s\nand %s leaves\n%s", frontEnds[0].name, first.export, f.name, got.export)
-				}
-			}
-		})
-		if !agreed {
-			break // the clusters differ from now on
+	synctest.Test(t, func(t *testing.T) {
+		frontEnds := []frontEnd{{name: "the command", send: sendCommand}, {name: "apply", send: sendFile}, {name: "the console", send: sendForm}}
+		host := useHost(t)
+		for i := range frontEnds {
+			frontEnds[i].broker = startAroundEmbedded(t, host, []string{"a"}, "metrics.listener.console.actions=true", "authorizer.class.name="+aclAuthorizer,
+				"super.users=User:ANONYMOUS", "allow.everyone.if.no.acl.found=true",
+				"offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")[1]
 		}
-	}
+		for _, w := range wishes {
+			simulator.Step(t, w.name, func() {
+				first := frontEnds[0].fulfil(t, w)
+				for _, f := range frontEnds[1:] {
+					got := f.fulfil(t, w)
+					if !slices.Equal(got.warnings, first.warnings) {
+						t.Errorf("%s warns of\n%q\nand %s of\n%q", frontEnds[0].name, first.warnings, f.name, got.warnings)
+					}
+					if got.export != first.export {
+						t.Errorf("%s leaves\n%s\nand %s leaves\n%s", frontEnds[0].name, first.export, f.name, got.export)
+					}
+				}
+			})
+			if t.Failed() {
+				break // the clusters differ from now on
+			}
+		}
+	})
 }
 
 // fulfil sends a wish, and checks the outcome by itself.

@@ -3,12 +3,10 @@ package cli
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
 	"net"
 	"net/netip"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -21,13 +19,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// oldBrokers counts the proxies, so that each gets its own port.
-var oldBrokers atomic.Int32
-
 // startOldBroker returns the address of a proxy for broker 1. It offers only the requests of an old release.
 func startOldBroker(t *testing.T, c *simulator.Cluster, release *kversion.Versions) string {
 	t.Helper()
-	l, err := c.Clients.Listen(fmt.Sprint("127.0.0.1:", 10_000+oldBrokers.Add(1)))
+	l, err := c.Clients.Listen(newAddress())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -245,22 +245,24 @@ func TestStreamsGroupWithFewRights(t *testing.T) {
 }
 
 func TestFrontEndsWarnThatPartitionsCanStopAnApplication(t *testing.T) {
-	broker := startAroundEmbedded(t, []string{"a"}, "metrics.listener.console.actions=true", "offsets.topic.num.partitions=1")[1]
-	applyFile(t, "topics: {words: }", 0, "", "--execute", "-b", broker.address)
-	cl, err := newClient(kgo.SeedBrokers(broker.address))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	if err := countingMember("app", "a").Heartbeat(t.Context(), cl); err != nil {
-		t.Fatal(err)
-	}
-	for i, send := range []func(*testing.T, testBroker, wish) outcome{sendCommand, sendFile, sendForm} {
-		n := i + 2
-		got := send(t, broker, wish{
-			command: fmt.Sprint("topic alter words --partitions ", n), file: fmt.Sprintf("topics: {words: {partitions: %d}}", n),
-			dialog: "add-partitions?topic=words", fields: fmt.Sprint("partitions=", n),
-		})
-		wantParts(t, strings.Join(got.warnings, "\n"), "streams group app uses topic words")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		broker := startAroundEmbedded(t, useHost(t), []string{"a"}, "metrics.listener.console.actions=true", "offsets.topic.num.partitions=1")[1]
+		applyFile(t, "topics: {words: }", 0, "", "--execute", "-b", broker.address)
+		cl, err := newClient(kgo.SeedBrokers(broker.address))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer cl.Close()
+		if err := countingMember("app", "a").Heartbeat(t.Context(), cl); err != nil {
+			t.Fatal(err)
+		}
+		for i, send := range []func(*testing.T, testBroker, wish) outcome{sendCommand, sendFile, sendForm} {
+			n := i + 2
+			got := send(t, broker, wish{
+				command: fmt.Sprint("topic alter words --partitions ", n), file: fmt.Sprintf("topics: {words: {partitions: %d}}", n),
+				dialog: "add-partitions?topic=words", fields: fmt.Sprint("partitions=", n),
+			})
+			wantParts(t, strings.Join(got.warnings, "\n"), "streams group app uses topic words")
+		}
+	})
 }

@@ -26,7 +26,7 @@ type Cluster struct {
 	// Hook is called before each response, unless it is nil. Set it before Start.
 	Hook func(broker int, req kmsg.Request)
 	// Listen, unless it is nil, opens the port of a broker on a simulated network. Its host must be 127.0.0.1.
-	Listen func(broker int) (net.Listener, error)
+	Listen func() (net.Listener, error)
 
 	listeners []net.Listener
 	serving   sync.WaitGroup
@@ -35,8 +35,8 @@ type Cluster struct {
 
 // Start opens a port of 127.0.0.1 for each broker. Call Stop also after an error.
 func (c *Cluster) Start() error {
-	for id := range c.Brokers {
-		l, err := c.listen(id)
+	for range c.Brokers {
+		l, err := c.listen()
 		if err != nil {
 			return err
 		}
@@ -48,9 +48,9 @@ func (c *Cluster) Start() error {
 	return nil
 }
 
-func (c *Cluster) listen(broker int) (net.Listener, error) {
+func (c *Cluster) listen() (net.Listener, error) {
 	if c.Listen != nil {
-		return c.Listen(broker)
+		return c.Listen()
 	}
 	return net.Listen("tcp", "127.0.0.1:0")
 }
