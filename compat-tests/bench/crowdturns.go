@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"golang.org/x/sys/unix"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 const (
@@ -106,18 +108,21 @@ func crowdAt(addr, name string, l crowdLoad) (c *crowd, check func() error, err 
 func describeCrowdTopic(addr, name string, partitions int) (crowdTopic, error) {
 	t := crowdTopic{addr: addr, name: name, ends: make([]int64, partitions)}
 	err := withAdmin(addr, func(ctx context.Context, admin *kadm.Client) error {
-		for ; ; time.Sleep(20 * time.Millisecond) {
-			ends, err := admin.ListEndOffsets(ctx, name)
-			if err = errors.Join(err, ends.Error()); err == nil && len(ends[name]) == partitions {
-				ends.Each(func(o kadm.ListedOffset) { t.ends[o.Partition] = o.Offset })
-				details, err := admin.ListTopics(ctx, name)
-				t.id = details[name].ID
-				return err
+		var ends kadm.ListedOffsets
+		err := poll.Within(adminLimit).Every(20 * time.Millisecond).Try(func() (err error) {
+			ends, err = admin.ListEndOffsets(ctx, name)
+			if err == nil && len(ends[name]) != partitions {
+				return fmt.Errorf("it has %d", len(ends[name]))
 			}
-			if ctx.Err() != nil {
-				return fmt.Errorf("%s has no end offsets of %d partitions: %w", name, partitions, errors.Join(err, ctx.Err()))
-			}
+			return errors.Join(err, ends.Error())
+		})
+		if err != nil {
+			return fmt.Errorf("%s has no end offsets of %d partitions: %w", name, partitions, err)
 		}
+		ends.Each(func(o kadm.ListedOffset) { t.ends[o.Partition] = o.Offset })
+		details, err := admin.ListTopics(ctx, name)
+		t.id = details[name].ID
+		return err
 	})
 	return t, err
 }

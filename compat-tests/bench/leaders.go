@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 // settleLimit is the time limit for restarted brokers to get back into sync.
@@ -56,22 +57,26 @@ func (w witness) describe(ctx context.Context, topics ...string) (*kmsg.Metadata
 // until checks one topic after the other. It waits until all partitions of the topic meet the
 // condition. The condition must stay true once it is, because until does not check a topic
 // again.
-func (w witness) until(ctx context.Context, topics []string, is func(topic string, p kmsg.MetadataResponseTopicPartition) bool) error {
+func (w witness) until(limit time.Duration, topics []string, is func(topic string, p kmsg.MetadataResponseTopicPartition) bool) error {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
 	for _, topic := range topics {
-		for {
-			m, err := w.describe(ctx, topic)
+		differs := func(p kmsg.MetadataResponseTopicPartition) bool { return !is(topic, p) }
+		var err error
+		hasEnded := poll.Within(limit).Reaches(func() bool {
+			var m *kmsg.MetadataResponse
+			m, err = w.describe(ctx, topic)
 			if err != nil {
-				return err
+				return true
 			}
 			partitions := m.Topics[0].Partitions
-			if len(partitions) > 0 && !slices.ContainsFunc(partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return !is(topic, p) }) {
-				break
-			}
-			select {
-			case <-time.After(10 * time.Millisecond):
-			case <-ctx.Done():
-				return fmt.Errorf("partitions of %s are not as they should be: %w", topic, ctx.Err())
-			}
+			return len(partitions) > 0 && !slices.ContainsFunc(partitions, differs)
+		})
+		if !hasEnded {
+			err = context.DeadlineExceeded
+		}
+		if err != nil {
+			return fmt.Errorf("partitions of %s are not as they should be: %w", topic, err)
 		}
 	}
 	return nil
@@ -79,8 +84,6 @@ func (w witness) until(ctx context.Context, topics []string, is func(topic strin
 
 // untilAll waits until all brokers report that all partitions meet the condition.
 func (c cluster) untilAll(limit time.Duration, topics []string, is func(topic string, p kmsg.MetadataResponseTopicPartition) bool) error {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
 	witnesses, err := c.witnesses()
 	if err != nil {
 		return err
@@ -88,7 +91,7 @@ func (c cluster) untilAll(limit time.Duration, topics []string, is func(topic st
 	defer closeAll(witnesses)
 	seen := make(chan error, len(witnesses))
 	for _, w := range witnesses {
-		go func() { seen <- w.until(ctx, topics, is) }()
+		go func() { seen <- w.until(limit, topics, is) }()
 	}
 	for range witnesses {
 		err = errors.Join(err, <-seen)

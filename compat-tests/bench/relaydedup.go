@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 )
 
 const (
@@ -147,14 +149,17 @@ func untilCopied(leader string, topics relayTopics, want int) error {
 	}
 	target := topics.targets[0]
 	return withAdmin(leader, func(ctx context.Context, admin *kadm.Client) error {
-		for ; ; time.Sleep(20 * time.Millisecond) {
-			ends, err := admin.ListEndOffsets(ctx, target)
-			switch got := ends[target][0].Offset; {
-			case err == nil && got == int64(want):
-				return nil
-			case got > int64(want) || ctx.Err() != nil:
-				return fmt.Errorf("%s has %d records, want %d; error %v", target, got, want, err)
-			}
+		var got int64
+		var err error
+		poll.Within(adminLimit).Every(20 * time.Millisecond).Reaches(func() bool {
+			var ends kadm.ListedOffsets
+			ends, err = admin.ListEndOffsets(ctx, target)
+			got = ends[target][0].Offset
+			return err == nil && got >= int64(want)
+		})
+		if err != nil || got != int64(want) {
+			return fmt.Errorf("%s has %d records, want %d; error %v", target, got, want, err)
 		}
+		return nil
 	})
 }
