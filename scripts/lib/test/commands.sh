@@ -133,7 +133,7 @@ run() {
   # Unit tests and linters make much garbage. The other parts keep the default, because they check the memory of brokers.
   case $1 in unit-* | checks) local -x GOGC=400 ;; esac
   case $1 in
-  unit-plain) part "unit tests" go_test . ./... ;;
+  unit-plain) part "unit tests" go_test . -p "$((2 * $(nproc)))" ./... ;; # some packages mostly wait
   unit-race) part "unit tests, -race" unit_tests_with_race ;;
   smoke) part "smoke tests" compat -run "$(exactly "$smoke_tests")" . ./cluster ;;
   checks) part "checks" checks ;;
