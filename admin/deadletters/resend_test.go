@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
@@ -32,12 +34,25 @@ type office struct {
 	outcomes []string // that the last run has reported
 }
 
+// newOffice starts a simulated broker.
 func newOffice(t *testing.T) *office {
 	kafka := simulator.Start(t, simulator.Topic("jobs", 2), simulator.Topic("mails", 1), simulator.Topic("dlq", 1))
-	cfg, err := client.Load(simulator.MemberAddress(1), "")
+	return connectOffice(t, simulator.MemberAddress(1), kafka.Clients.Dial)
+}
+
+// newRealOffice is newOffice for a test that needs zstd, whose pools of codecs do not work in a bubble.
+func newRealOffice(t *testing.T) *office {
+	kafka := brokertest.Start(t, brokertest.Topic("jobs", 2), brokertest.Topic("mails", 1), brokertest.Topic("dlq", 1))
+	return connectOffice(t, kafka.Addr, func(ctx context.Context, address string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	})
+}
+
+func connectOffice(t *testing.T, address string, dial func(context.Context, string) (net.Conn, error)) *office {
+	cfg, err := client.Load(address, "")
 	o := &office{t: t, cfg: cfg}
 	o.must(err)
-	cfg.DialTCP = kafka.Clients.Dial
+	cfg.DialTCP = dial
 	o.cl = o.connect(append(records.ReaderOptions(), kgo.DefaultProduceTopic("dlq"))...)
 	return o
 }

@@ -57,30 +57,28 @@ func TestLetterDoesNotReplaceANewerValue(t *testing.T) {
 
 func TestRecordsThatHaveJustFittedAreSentBack(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const limit, overhead = 10_000, 72 // of a batch with one record
-		o := newOffice(t)
-		resender := o.create("max.message.bytes", fmt.Sprint(limit))
-		random := func(name string, size int) string {
-			b := make([]byte, size-10)
-			rand.Read(b)
-			return fmt.Sprintf("%-10s%s", name, b)
-		}
-		values := []string{
-			random("a", 4000), random("b", 4000), random("c", 4000), // not in one batch
-			"gzip      " + hex.EncodeToString([]byte(random("", 7000))),
-			random("full", limit-overhead),
-			random("too large", limit),
-		}
-		for i, value := range values {
-			o.post(letter(fmt.Sprint("other:0:", i), value))
-		}
-		err := resender(true).Run(t.Context())
-		if stopped, ok := errors.AsType[*deadletters.StoppedError](err); !ok || stopped.Offset != 5 || !strings.Contains(err.Error(), "raise max.message.bytes") {
-			t.Errorf("the run ends with %v, want a stop at offset 5", err)
-		}
-		o.wantRecords("other", 0, false, "first", "a          dlq:0:0", "b          dlq:0:1", "c          dlq:0:2", "gzip       dlq:0:3", "full      ")
-	})
+	const limit, overhead = 10_000, 72 // of a batch with one record
+	o := newRealOffice(t)
+	resender := o.create("max.message.bytes", fmt.Sprint(limit))
+	random := func(name string, size int) string {
+		b := make([]byte, size-10)
+		rand.Read(b)
+		return fmt.Sprintf("%-10s%s", name, b)
+	}
+	values := []string{
+		random("a", 4000), random("b", 4000), random("c", 4000), // not in one batch
+		"gzip      " + hex.EncodeToString([]byte(random("", 7000))),
+		random("full", limit-overhead),
+		random("too large", limit),
+	}
+	for i, value := range values {
+		o.post(letter(fmt.Sprint("other:0:", i), value))
+	}
+	err := resender(true).Run(t.Context())
+	if stopped, ok := errors.AsType[*deadletters.StoppedError](err); !ok || stopped.Offset != 5 || !strings.Contains(err.Error(), "raise max.message.bytes") {
+		t.Errorf("the run ends with %v, want a stop at offset 5", err)
+	}
+	o.wantRecords("other", 0, false, "first", "a          dlq:0:0", "b          dlq:0:1", "c          dlq:0:2", "gzip       dlq:0:3", "full      ")
 }
 
 func TestOnlyCommittedValuesSupersedeALetter(t *testing.T) {
