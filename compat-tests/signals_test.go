@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -20,7 +21,11 @@ const cleanShutdown = ".kafka_cleanshutdown"
 // When a terminal is closed, the shell and the kernel may each send a SIGHUP. The first one
 // stops the broker cleanly. The second one must not interrupt this.
 func TestTerminalCloses(t *testing.T) {
+	// Under nohup, the broker would inherit that SIGHUP is ignored. It does not inherit a handler.
+	handled := make(chan os.Signal, 1)
+	signal.Notify(handled, syscall.SIGHUP)
 	b := harness.StartGracchus(t, harness.Options{})
+	signal.Stop(handled)
 	if err := syscall.Kill(b.Pid(), syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
