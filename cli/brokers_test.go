@@ -91,8 +91,8 @@ var usedPorts atomic.Int32
 // newAddress returns an unused address for a simulated network.
 func newAddress() string { return fmt.Sprint("127.0.0.1:", 10_000+usedPorts.Add(1)) }
 
-// settle returns when all simulated brokers know what a command has changed. Their network takes no time, and the clock
-// advances only when all of them are idle. Unlike synctest.Wait, several goroutines may call it at once.
+// settle returns when the simulated brokers and clients have finished what is under way. Their network takes no time, and the
+// clock advances only when all of them are idle. Unlike synctest.Wait, several goroutines may call it at once.
 func settle() {
 	if network.Dial != nil {
 		time.Sleep(time.Millisecond)

@@ -28,6 +28,8 @@ type result struct {
 // run runs a command as main does.
 func run(t *testing.T, input string, args ...string) result {
 	t.Helper()
+	settle()
+	defer settle()
 	var out, errs bytes.Buffer
 	command := Command()
 	command.SetArgs(args)
@@ -38,7 +40,6 @@ func run(t *testing.T, input string, args ...string) result {
 	if err := command.ExecuteContext(t.Context()); err != nil {
 		code = Fail(&errs, err)
 	}
-	settle()
 	return result{out.String(), errs.String(), code}
 }
 
