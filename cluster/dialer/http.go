@@ -16,6 +16,8 @@ func (c *Config) HTTPTransport(host string) http.RoundTripper {
 	transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return c.DialTCP(ctx, address) }
 	if c.tls != nil {
 		transport.TLSClientConfig = c.tls.Client(host)
+	} else {
+		transport.ForceAttemptHTTP2 = true // for a proxy in front of the broker; DialContext would turn HTTP/2 off
 	}
 	if c.Settings.Login == nil {
 		return transport
