@@ -95,9 +95,9 @@ func TestGateAndRestRunEachTestOnce(t *testing.T) {
 	}
 }
 
-func TestANamedPartIncludesItsSmokeTests(t *testing.T) {
+func TestANamedPartKeepsAllItsTests(t *testing.T) {
 	runs := runsOf(t, "clients cluster")
-	if runs[". TestSarama"] != 1 || runs["cluster TestTransactions"] != 1 {
+	if runs[". TestSarama"] != 1 || runs["cluster TestTransactions"] != 1 || runs["cluster TestFaults"] != 1 {
 		t.Errorf("the parts run %v", runs)
 	}
 }

@@ -1,20 +1,25 @@
 # shellcheck shell=bash disable=SC2154,SC2034 # the files of scripts/test share their variables
 # What each part of scripts/test runs.
 
-# Each of these lists names tests in the packages "." and "cluster" of compat-tests.
+# The next three lists name tests in the packages "." and "cluster" of compat-tests.
 smoke_tests='TestSarama|TestFranz|TestKcat|TestJava4|TestTransactions'
 limit_tests='TestOrderedQueueWithManyKeys|TestThrottleTimes|TestThrottledMove|TestControllerKilled|TestEmbeddedRestart'
-# Only scripts/torture runs these. So it does with most cases of TestMixed, TestMirror and TestTieredReplacement.
+limit_tests+='|TestFaults|TestGroups|TestVersion2Transactions' # they limit the time of each fail-over
+# Only scripts/torture runs these. It also has further tests of mirrors, tiers and mixed clusters.
 torture_tests='TestRecordLogins|TestEveryLogin|TestOlderKafka|TestFalseAlarms|TestEvictionSetups'
 
 takeover_tests='TestTakeOver|TestZnodes'
+
+# The unit tests of some packages mostly wait. With one package for each core, the cores would be idle.
+packages_at_a_time=$((2 * $(nproc)))
 
 # exactly NAMES turns A|B into a pattern that matches only these whole names.
 exactly() { echo "^${1//|/\$|^}\$"; }
 
 # tests_of_other_parts prints a pattern for the tests that the parts "clients" and "cluster" leave out.
 tests_of_other_parts() {
-  local names="$limit_tests|$torture_tests"
+  local names=$torture_tests
+  ! wanted limits || names+="|$limit_tests"
   ! "$has_smoke" || names+="|$smoke_tests"
   exactly "$names"
 }
@@ -47,7 +52,7 @@ unit_tests_with_race() {
   fi
   mapfile -t without_race < <(sed -n 's|^[^#]|./&|p' "$scripts/lib/test/without-race.txt")
   mapfile -t with_race < <(go list -e ./... | grep -vxFf <(go list -e "${without_race[@]}"))
-  race_test "${with_race[@]}"
+  race_test -p "$packages_at_a_time" "${with_race[@]}"
 }
 
 # zkmeta_tests runs the unit tests that use ZOOKEEPER_CONNECT if it is set.
@@ -118,7 +123,7 @@ stress_tests() {
   fi
   [ -z "${STRESS_RUNS:-}" ] || options=(-runs "$STRESS_RUNS")
   [ -z "${STRESS_TESTS:-}" ] || options+=(-only "$STRESS_TESTS")
-  skip="^compat-tests(/cluster)? ($limit_tests|$torture_tests|TestTenThousandPartitions)\$|^compat-tests/hostile "
+  skip="^compat-tests(/cluster)? ($limit_tests|$torture_tests|TestTransactions|TestTenThousandPartitions)\$|^compat-tests/hostile "
   skip+="|^compat-tests/[a-z]+ (TestKubernetes|TestPodman)|^compat-tests/kafkatests TestKafka\$"
   export GOFLAGS=$compat_flags
   go -C compat-tests build -o "$work/stress" ./stress || return
@@ -133,7 +138,7 @@ run() {
   # Unit tests and linters make much garbage. The other parts keep the default, because they check the memory of brokers.
   case $1 in unit-* | checks) local -x GOGC=400 ;; esac
   case $1 in
-  unit-plain) part "unit tests" go_test . -p "$((2 * $(nproc)))" ./... ;; # some packages mostly wait
+  unit-plain) part "unit tests" go_test . -p "$packages_at_a_time" ./... ;;
   unit-race) part "unit tests, -race" unit_tests_with_race ;;
   smoke) part "smoke tests" compat -run "$(exactly "$smoke_tests")" . ./cluster ;;
   checks) part "checks" checks ;;
