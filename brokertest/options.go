@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/testkit/smallcluster"
 	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
@@ -89,35 +90,22 @@ var reservedProperties = []string{
 	"listener.security.protocol.map", "inter.broker.listener.name", "control.plane.listener.name",
 }
 
-// replicas is how many brokers have each partition.
-func (o *options) replicas() int { return min(o.brokers, 3) }
-
 // settings returns the settings of one broker. ports has the port of each listener. A listener that is not in ports gets any free
 // port. certificate is the path of the PEM file for TLS.
 func (o *options) settings(id int, dir string, ports map[string]int, certificate string) (*config.Settings, error) {
-	brokers := strconv.Itoa(o.brokers)
-	replicas := strconv.Itoa(o.replicas())
 	all := map[string]string{
 		"broker.id":         strconv.Itoa(id),
 		"log.dirs":          dir,
 		"zookeeper.connect": zookeeperAddress,
 		"metrics.listener":  "off",
-		// A test needs no reserve of disk space, and only few partitions in the internal topics.
-		"gracchus.log.reserve.bytes":                   "0",
-		"offsets.topic.num.partitions":                 brokers,
-		"transaction.state.log.num.partitions":         brokers,
-		"share.coordinator.state.topic.num.partitions": brokers,
-		"offsets.topic.replication.factor":             replicas,
-		"transaction.state.log.replication.factor":     replicas,
-		"transaction.state.log.min.isr":                strconv.Itoa(min(o.replicas(), 2)),
-		"default.replication.factor":                   replicas,
-		// Groups start without waiting for more members. Brokers stop without waiting for each other.
-		"group.initial.rebalance.delay.ms":         "0",
-		"group.streams.initial.rebalance.delay.ms": "0",
-		"controlled.shutdown.retry.backoff.ms":     "20",
-		"gracchus.shutdown.linger.ms":              "0",
-		"zookeeper.max.in.flight.requests":         "1000",
+		// A test needs no reserve of disk space.
+		"gracchus.log.reserve.bytes": "0",
+		// Brokers stop without waiting for each other.
+		"controlled.shutdown.retry.backoff.ms": "20",
+		"gracchus.shutdown.linger.ms":          "0",
+		"zookeeper.max.in.flight.requests":     "1000",
 	}
+	maps.Copy(all, smallcluster.Properties(o.brokers))
 	o.addListeners(all, ports, certificate)
 	maps.Copy(all, o.properties)
 	if o.properties["authorizer.class.name"] != "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/testkit/smallcluster"
 )
 
 // startLimit is how long a cluster may take to create the topics, and to agree on its state.
@@ -35,7 +36,7 @@ func (c *Cluster) createTopics(ctx context.Context) error {
 		t := kmsg.NewCreateTopicsRequestTopic()
 		t.Topic = wanted.name
 		t.NumPartitions = int32(wanted.partitions)
-		t.ReplicationFactor = int16(c.options.replicas())
+		t.ReplicationFactor = int16(smallcluster.Replicas(c.options.brokers))
 		req.Topics = append(req.Topics, t)
 	}
 	resp, err := req.RequestWith(ctx, client)

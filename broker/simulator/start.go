@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/testkit/poll"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
+	"github.com/gracchus-mq/gracchus/internal/testkit/smallcluster"
 )
 
 // This file has the functions for a test that only needs a cluster. Each waits until the cluster is ready, and fails the
@@ -34,7 +35,7 @@ func Start(t *testing.T, opts ...Option) *Cluster {
 		Brokers:    o.brokers,
 		Seed:       1,
 		Logger:     slog.New(slog.NewTextHandler(log, nil)),
-		Properties: merged(o.defaults(), o.properties),
+		Properties: merged(smallcluster.Properties(o.brokers), o.properties),
 	})
 	t.Cleanup(func() {
 		c.Close()
@@ -86,7 +87,7 @@ func (c *Cluster) createTopics(o *options) {
 	client := c.Client(kgo.SeedBrokers(o.internalAddress(1))) // it needs no login there
 	defer client.Close()
 	for _, topic := range o.topics {
-		CreateTopicWithReplicas(c.T, client, int16(o.replicas()), topic.name, topic.partitions, nil)
+		CreateTopicWithReplicas(c.T, client, int16(smallcluster.Replicas(o.brokers)), topic.name, topic.partitions, nil)
 	}
 	c.awaitReady(o.topics...)
 }

@@ -124,7 +124,7 @@ var layers = []string{
 	"protocol/accessstatus protocol/apierror protocol/clientstatus protocol/configreport protocol/inflate protocol/mirrorstatus protocol/namepattern protocol/relaystatus protocol/replicastatus protocol/sharestatus protocol/tierstatus protocol/wire",
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
-	"internal/testkit/poll internal/testkit/pools internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/traffic",
+	"internal/testkit/poll internal/testkit/pools internal/testkit/reference internal/testkit/seeds internal/testkit/simnet internal/testkit/smallcluster internal/testkit/traffic",
 	"internal/java/jvm internal/java/properties internal/sys/nowait internal/sys/pacing internal/sys/progress internal/sys/service internal/telemetry/loglevel",
 	"internal/release internal/telemetry/loglimit internal/telemetry/metrics internal/testkit/race",
 	"internal/sys/async internal/sys/backoff internal/sys/budget internal/sys/growstack internal/sys/inproc internal/sys/mounts internal/sys/sysmon internal/sys/yield",
