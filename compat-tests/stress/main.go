@@ -19,6 +19,7 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"syscall"
 	"time"
 )
@@ -31,32 +32,55 @@ type options struct {
 	runs    int            // the number of runs of each test
 	limit   time.Duration  // ends all runs; 0 for no limit
 	workers int            // the number of tests that run at a time
+	passes  io.Writer      // gets a line for each run that has passed
 }
 
 func main() {
-	o := options{root: ".", workers: 2 * runtime.NumCPU()}
-	flag.IntVar(&o.commits, "commits", 20, "take the tests of this many commits that have changed a test file, and uncommitted ones")
-	flag.Func("only", `take the tests whose "FOLDER TEST" matches this regular expression, changed or not`, compileInto(&o.only))
-	flag.Func("skip", `leave out the tests whose "FOLDER TEST" matches this regular expression`, compileInto(&o.skip))
-	flag.IntVar(&o.runs, "runs", 1000, "run each test this often")
-	flag.DurationVar(&o.limit, "limit", 0, "end all runs after this time")
-	flag.Parse()
-
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	keepCoresBusy()
-	if err := stress(ctx, o, os.Stdout, os.Stderr); err != nil {
+	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "stress:", err)
 		os.Exit(1)
 	}
 }
 
-func compileInto(pattern **regexp.Regexp) func(string) error {
-	return func(text string) error {
-		var err error
-		*pattern, err = regexp.Compile(text)
+func run() error {
+	o := options{root: ".", commits: 20, runs: 1000, workers: 2 * runtime.NumCPU(), passes: io.Discard}
+	flag.DurationVar(&o.limit, "limit", 0, "end all runs after this time, unless STRESS_RUNS is set")
+	flag.Func("skip", `leave out the tests whose "FOLDER TEST" matches this regular expression`, func(text string) (err error) {
+		o.skip, err = regexp.Compile(text)
+		return err
+	})
+	flag.Func("passes", "write a line to this file for each run that has passed", func(name string) (err error) {
+		o.passes, err = os.Create(name)
+		return err
+	})
+	flag.Parse()
+	if err := o.readEnvironment(); err != nil {
 		return err
 	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	keepCoresBusy()
+	return stress(ctx, o, os.Stdout, os.Stderr)
+}
+
+// readEnvironment applies the variables that scripts/test describes.
+func (o *options) readEnvironment() error {
+	if text := os.Getenv("STRESS_TESTS"); text != "" {
+		only, err := regexp.Compile(text)
+		if err != nil {
+			return fmt.Errorf("STRESS_TESTS must be a regular expression: %w", err)
+		}
+		o.only = only
+	}
+	if text := os.Getenv("STRESS_RUNS"); text != "" {
+		runs, err := strconv.Atoi(text)
+		if err != nil || runs < 1 {
+			return fmt.Errorf("STRESS_RUNS must be a number from 1 on, but it is %q", text)
+		}
+		o.runs = runs
+		o.limit = 0
+	}
+	return nil
 }
 
 // keepCoresBusy computes on every core until the program ends. Without it, tests that mostly wait would have an idle machine.
@@ -72,9 +96,6 @@ func keepCoresBusy() {
 
 // stress selects tests and repeats them. It returns an error if one of them has failed.
 func stress(ctx context.Context, o options, failures, summary io.Writer) error {
-	if o.runs < 1 {
-		return fmt.Errorf("the number of runs is %d: choose 1 or more", o.runs)
-	}
 	limited := ctx
 	if o.limit > 0 {
 		var cancel context.CancelFunc
@@ -92,7 +113,7 @@ func stress(ctx context.Context, o options, failures, summary io.Writer) error {
 	defer os.RemoveAll(work)
 
 	s := newSchedule(tests, o.runs)
-	r := &runner{root: o.root, work: work, failures: failures}
+	r := &runner{root: o.root, work: work, passes: o.passes, failures: failures}
 	r.repeat(limited, s, o.workers)
 	s.summarize(summary)
 	if ctx.Err() != nil {
@@ -116,7 +137,7 @@ func selectTests(o options) ([]test, error) {
 		tests = slices.DeleteFunc(tests, func(t test) bool { return o.skip.MatchString(t.String()) })
 	}
 	if err == nil && o.only != nil && len(tests) == 0 {
-		return nil, fmt.Errorf(`no "FOLDER TEST" that may run on a busy machine matches %q`, o.only)
+		return nil, fmt.Errorf(`STRESS_TESTS is %q, which matches no "FOLDER TEST" that may run on a busy machine`, o.only)
 	}
 	return tests, err
 }

@@ -2,10 +2,10 @@ package main
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -49,13 +49,24 @@ func (r repository) lastChanges(commits int) ([]change, error) {
 	return changes, nil
 }
 
-// currentFiles returns the test files of the working tree.
+// currentFiles returns the test files of the working tree. It needs no git. Like the go command, it passes over testdata
+// and hidden folders.
 func (r repository) currentFiles() ([]string, error) {
-	files, err := r.list("ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", testFiles)
-	return slices.DeleteFunc(files, func(file string) bool {
-		_, err := os.Stat(r.path(file))
-		return os.IsNotExist(err)
-	}), err
+	var files []string
+	err := fs.WalkDir(os.DirFS(string(r)), ".", func(file string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		isHidden := file != "." && strings.HasPrefix(entry.Name(), ".")
+		if entry.IsDir() && (isHidden || entry.Name() == "testdata") {
+			return fs.SkipDir
+		}
+		if !isHidden && strings.HasSuffix(file, "_test.go") {
+			files = append(files, file)
+		}
+		return nil
+	})
+	return files, err
 }
 
 // read returns the contents of those files that exist in a commit, by their paths.

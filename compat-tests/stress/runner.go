@@ -21,6 +21,7 @@ const testTimeout = 40 * time.Minute
 type runner struct {
 	root     string
 	work     string // has the binaries, and the temporary files of the runs
+	passes   io.Writer
 	failures io.Writer
 
 	binaries sync.Map   // of each folder, a function that builds its binary once
@@ -38,6 +39,9 @@ func (r *runner) repeat(ctx context.Context, s *schedule, workers int) {
 					return
 				}
 				result := r.run(ctx, h.test)
+				if result.outcome == passed {
+					fmt.Fprintln(r.passes, h.test)
+				}
 				if s.record(h, result.outcome, result.took) {
 					r.printFailure(h.test, result.output)
 				}

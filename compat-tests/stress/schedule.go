@@ -20,6 +20,7 @@ const (
 // history is what the runs of one test have shown.
 type history struct {
 	test
+	rank     int // its position in the schedule, from 1 on
 	started  int // the number of runs that have begun
 	outcomes [unfinished + 1]int
 	spent    time.Duration // by the runs that have ended
@@ -30,8 +31,9 @@ type history struct {
 
 func hasFailed(h *history) bool { return h.outcomes[failed] > 0 }
 
-// A schedule chooses the next test to run. Each test gets the same share of the time, so a quick test runs more often
-// than a slow one. Any goroutine may call its methods.
+// A schedule chooses the next test to run. It shares time and not runs, so a quick test runs more often than a slow one.
+// The nth test gets 1/n of the first one's time, so a new test is repeated even if hundreds of older ones wait.
+// Any goroutine may call its methods.
 type schedule struct {
 	runs int // of each test
 
@@ -41,8 +43,8 @@ type schedule struct {
 
 func newSchedule(tests []test, runs int) *schedule {
 	s := &schedule{runs: runs}
-	for _, t := range tests {
-		s.tests = append(s.tests, &history{test: t})
+	for i, t := range tests {
+		s.tests = append(s.tests, &history{test: t, rank: i + 1})
 	}
 	return s
 }
@@ -69,7 +71,13 @@ func (h *history) comesBefore(other *history) bool {
 	if h.running() != other.running() {
 		return h.running() < other.running()
 	}
-	return h.spent < other.spent
+	return h.usage() < other.usage()
+}
+
+// usage grows as a test uses its share of the time. It begins above zero, so the first runs are also spread by rank.
+func (h *history) usage() time.Duration {
+	const atStart = 100 * time.Millisecond
+	return (atStart + h.spent) * time.Duration(h.rank)
 }
 
 func (h *history) running() int {

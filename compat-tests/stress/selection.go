@@ -29,7 +29,7 @@ func matchingTests(r repository, pattern *regexp.Regexp) ([]test, error) {
 }
 
 // changedTests returns the tests of the working tree that the last changes have added or changed. Those whose own
-// function has changed come first, and among them the newest. So they get their turn if the time is too short for all.
+// function has changed come first, and among them the newest. The schedule gives them the most time.
 func changedTests(r repository, commits int) ([]test, error) {
 	current, err := currentDeclarations(r)
 	if err != nil {

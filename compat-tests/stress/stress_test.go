@@ -137,7 +137,7 @@ func expectChanged(t *testing.T, r repository, commits int, want ...string) {
 }
 
 func TestQuickTestsRunMoreOften(t *testing.T) {
-	durations := map[string]time.Duration{"TestSlow": 10 * time.Second, "TestQuick": time.Second}
+	durations := map[string]time.Duration{"TestSlow": 20 * time.Second, "TestQuick": time.Second}
 	s := newSchedule([]test{{name: "TestSlow"}, {name: "TestQuick"}}, 1000)
 	runs := map[string]int{}
 	for range 33 {
@@ -146,11 +146,32 @@ func TestQuickTestsRunMoreOften(t *testing.T) {
 		s.record(h, passed, durations[h.name])
 	}
 	if runs["TestSlow"] != 3 || runs["TestQuick"] != 30 {
-		t.Errorf("the runs are %v, want 3 of the slow test and 30 of the quick one", runs)
+		t.Errorf("the runs are %v, want 60 s for the first test and 30 s for the second", runs)
 	}
 }
 
-func TestEachTestGetsATurnBeforeOneRunsTwice(t *testing.T) {
+func TestNewestTestIsRepeatedAmongMany(t *testing.T) {
+	s := newSchedule(make([]test, 2000), 1000)
+	for range 1000 {
+		s.record(s.next(), passed, 50*time.Millisecond)
+	}
+	if runs := s.tests[0].started; runs < 100 {
+		t.Errorf("the newest test has %d of 1,000 runs, want 100 or more", runs)
+	}
+}
+
+func TestWrongVariables(t *testing.T) {
+	for _, c := range []struct{ name, value string }{{"STRESS_TESTS", "("}, {"STRESS_RUNS", "abc"}, {"STRESS_RUNS", "0"}} {
+		t.Run(c.name+"="+c.value, func(t *testing.T) {
+			t.Setenv(c.name, c.value)
+			if err := new(options).readEnvironment(); err == nil || !strings.HasPrefix(err.Error(), c.name+" must be") {
+				t.Errorf("the error is %v, want one that names the variable", err)
+			}
+		})
+	}
+}
+
+func TestWorkersTakeDifferentTests(t *testing.T) {
 	s := newSchedule([]test{{name: "TestA"}, {name: "TestB"}}, 2)
 	var order []string
 	for h := s.next(); h != nil; h = s.next() {
@@ -184,7 +205,8 @@ func TestFailsInItsThirdRun(t *testing.T) {
 `
 
 func TestStress(t *testing.T) {
-	r := newRepository(t)
+	r := repository(t.TempDir()) // a selection by name needs no git
+	write(t, r, "go.mod", "module example\n\ngo 1.26\n")
 	write(t, r, "p/a_test.go", examples)
 	write(t, r, "p/b_windows_test.go", source(`import "testing"`, "func TestElsewhere(t *testing.T) {}"))
 	write(t, r, "broken/a_test.go", source("func TestBroken(t *testing.T) {}"))
@@ -194,19 +216,19 @@ func TestStress(t *testing.T) {
 		fails bool
 		shows []string
 	}{
-		{only: "TestSteady", shows: []string{"5 runs have passed. Of 1 tests, 1 have always passed"}},
+		{only: "TestSteady", shows: []string{strings.Repeat("p TestSteady\n", 5), "5 runs have passed. Of 1 tests, 1 have always passed"}},
 		{only: "TestSkips|TestElsewhere", shows: []string{"0 runs have passed.", "2 were skipped"}},
 		{only: "TestHangs", limit: time.Second, shows: []string{"0 have failed", "1 had no complete run"}},
 		{only: "TestExits", fails: true, shows: []string{"FAILED: p TestExits"}},
 		{only: "TestBroken", fails: true, shows: []string{"FAILED: broken TestBroken", "undefined: testing"}},
-		{only: "TestTypo", fails: true, shows: []string{`matches "TestTypo"`}},
+		{only: "TestTypo", fails: true, shows: []string{`"TestTypo", which matches no`}},
 		{only: "Third|Steady", fails: true, shows: []string{
 			"got 1, want 2", "STRESS_TESTS='^p TestFailsInItsThirdRun$' scripts/test stress", "has failed in 1 of 3 runs", "7 runs have passed",
 		}},
 	} {
 		t.Run(c.only, func(t *testing.T) {
 			var said strings.Builder
-			o := options{root: string(r), only: regexp.MustCompile(c.only), runs: 5, limit: c.limit, workers: 1}
+			o := options{root: string(r), only: regexp.MustCompile(c.only), runs: 5, limit: c.limit, workers: 1, passes: &said}
 			err := stress(t.Context(), o, &said, &said)
 			fmt.Fprintln(&said, err)
 			if (err != nil) != c.fails {
