@@ -40,7 +40,7 @@ func TestFailuresShowTheirCauses(t *testing.T) {
 		shows      []string
 	}{
 		{"a subtest", "go_test . -run Seeded", []string{`got "a\\"`, "want <b>", "Repeat it with: EXAMPLE_SEED=7 go test -count=1 -run '^TestSeeded$/^it"}},
-		{"a panic", "go_test . -run Panics", []string{"FAILED: example TestPanics\n", "panic: no leader", "-run '^TestPanics$' .\n"}},
+		{"a panic", "go_test . -run Panics", []string{"FAILED: example TestPanics\n", "panic: no leader", "example_test.go:15", "-run '^TestPanics$' .\n"}},
 		{"an exit", "go_test . -run Exits", []string{"FAILED: example\n", "it gives up", "Repeat it with: go test -count=1 .\n"}},
 		{"the compiler", "go_test . -gcflags=-lang=go1.999", []string{"FAILED: example\n", "go1.999"}},
 		{"another command", "bash -c 'echo no tool; false'", []string{"FAILED: first\n    no tool\n  Repeat it with: scripts/test name\n"}},
@@ -73,7 +73,7 @@ eval "$(sed -n 's/^  Repeat it with: //p' "$work/failures") -v"`)
 // The second test of the part ends only after the first one's failure has been printed. Without that, it runs into its time limit.
 func TestAFailureIsShownWhileItsPartRuns(t *testing.T) {
 	said, _ := bash(t, newModule(t, failingTests), `gotestsum=$PWD/gotestsum
-in_background show_news > >(grep -q 'Repeat it with: .*TestSeeded' && touch seen)
+show_news > >(grep -q 'Repeat it with: .*TestSeeded' && touch seen)
 part first go_test . -timeout 1m -run 'Seeded|WaitsForTheReader' >/dev/null
 end_background
 cat "$work"/parts/*/passed`)

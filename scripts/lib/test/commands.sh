@@ -116,18 +116,16 @@ crash_tests() {
 # stress_tests leaves out the tests that must run alone, and those that need a setup of scripts/torture. Kafka's own
 # tests are one function for hours of cases. The limit leaves a quarter of a minute for the tools and for ZooKeeper.
 stress_tests() {
-  local options=(-limit 165s) skip
-  if ! git rev-parse --quiet --verify HEAD >/dev/null; then
+  local skip
+  if [ -z "${STRESS_TESTS:-}" ] && ! git rev-parse --quiet --verify HEAD >/dev/null; then
     not_tested "the stress of changed tests" "this needs git, and a clone that it can read"
     return
   fi
-  [ -z "${STRESS_RUNS:-}" ] || options=(-runs "$STRESS_RUNS")
-  [ -z "${STRESS_TESTS:-}" ] || options+=(-only "$STRESS_TESTS")
   skip="^compat-tests(/cluster)? ($limit_tests|$torture_tests|TestTransactions|TestTenThousandPartitions)\$|^compat-tests/hostile "
   skip+="|^compat-tests/[a-z]+ (TestKubernetes|TestPodman)|^compat-tests/kafkatests TestKafka\$"
   export GOFLAGS=$compat_flags
   go -C compat-tests build -o "$work/stress" ./stress || return
-  "$work/stress" -skip "$skip" "${options[@]}" >>"$work/failures"
+  "$work/stress" -skip "$skip" -passes "$results/passed" -limit 165s >>"$work/failures"
 }
 
 # run PART runs a part of the command line, if it is wanted and no other sequence has begun it.
@@ -138,7 +136,7 @@ run() {
   # Unit tests and linters make much garbage. The other parts keep the default, because they check the memory of brokers.
   case $1 in unit-* | checks) local -x GOGC=400 ;; esac
   case $1 in
-  unit-plain) part "unit tests" go_test . -p "$packages_at_a_time" ./... ;;
+  unit-plain) part "unit tests" go_test . -p "$packages_at_a_time" -timeout 10m ./... ;;
   unit-race) part "unit tests, -race" unit_tests_with_race ;;
   smoke) part "smoke tests" compat -run "$(exactly "$smoke_tests")" . ./cluster ;;
   checks) part "checks" checks ;;
@@ -170,15 +168,18 @@ run() {
   many) part "10,000 partitions" compat -run TestTenThousand . ;;
   packages) part "packages, image" compat -skip TestPodman ./packages ;;
   bench) part "benchmark, scripts" compat ./bench ./harness ./load ./scripts ./streamsapp ./stress ;;
-  stress) part "stress" stress_tests ;;
+  stress)
+    part_command="${STRESS_TESTS:+STRESS_TESTS=${STRESS_TESTS@Q} }${STRESS_RUNS:+STRESS_RUNS=${STRESS_RUNS@Q} }$part_command"
+    part "stress" stress_tests
+    ;;
   *) false ;;
   esac
 }
 
-# run_all NICENESS PART... runs parts one after the other. It lowers the priority of its shell.
+# run_all NICENESS PART... runs parts one after the other. It lowers the priority of its shell by NICENESS.
 run_all() {
   local shell=$BASHPID status=0 name
-  renice -n "$1" -p "$shell" >/dev/null 2>&1
+  renice "$(($(nice) + $1))" -p "$shell" >/dev/null 2>&1
   for name in "${@:2}"; do
     run "$name" || status=1
   done

@@ -56,14 +56,16 @@ show_failed_tests() {
 }
 
 # cause_of PACKAGE [TEST] prints the beginnings of the last messages, panics and data races. It leaves out most lines,
-# because a test may log all that its processes have printed. For a package, it also prints the errors of the compiler.
+# because a test may log all that its processes have printed. If the package does not compile, it prints those errors.
 cause_of() {
+  local build
   output_of "$@" |
-    awk '/^ +[a-z0-9_]+\.go:[0-9]+: |^panic: |^fatal error: |^WARNING: DATA RACE/ { left = 4 }
+    awk '/^ +[a-z0-9_]+\.go:[0-9]+: / { left = 4 }
+      /^(panic: |fatal error: |WARNING: DATA RACE)/ { left = 16 }
       /^(---|===) / { left = 0 }
-      left-- > 0' | tail -n 24
-  [ -z "$2" ] || return 0
-  grep -F '"Action":"build-output"' "$results/events" | head -n 20 | texts
+      left-- > 0' | tail -n 32
+  build=$(grep -F "\"Package\":\"$1\"," "$results/events" | sed -nE 's/.*"FailedBuild":("[^"]*").*/\1/p')
+  [ -z "$build" ] || grep -F "\"ImportPath\":$build," "$results/events" | head -n 20 | texts
 }
 
 # repeat_command FOLDER COMMAND PACKAGE [TEST] prints the command that runs a test again, with the seeds that it has logged.

@@ -11,9 +11,18 @@ in_background() {
   set +m
 }
 
+# end_background ends the process groups. SIGINT comes first, because the go command removes its temporary files only after it.
 end_background() {
-  local group
-  for group in $(jobs -pr); do
+  local group groups
+  groups=$(jobs -pr)
+  for group in $groups; do
+    kill -INT -- "-$group" 2>/dev/null
+  done
+  for group in $groups; do
+    for _ in {1..50}; do
+      kill -0 -- "-$group" 2>/dev/null || continue 2
+      sleep 0.1
+    done
     kill -- "-$group" 2>/dev/null
   done
   wait
@@ -71,10 +80,14 @@ show_failure() {
   touch "$results/shown"
 }
 
-# show_news prints each failure at once, and the progress twice a minute, until it is killed.
+# show_news prints each failure at once, and the progress twice a minute, until end_background.
 show_news() {
   touch "$work/failures"
-  tail -n +1 -f "$work/failures" &
+  in_background tail -n +1 -f "$work/failures"
+  in_background repeat_progress
+}
+
+repeat_progress() {
   while sleep 30; do
     show_progress
   done
@@ -87,7 +100,8 @@ show_progress() {
     if [ -e "$folder/row" ]; then
       left=$((left - $(<"$folder/counts-for")))
     elif read -r name 2>/dev/null <"$folder/unfinished"; then
-      count=$(grep -sc '"Action":"pass","Package":"[^"]*","Test"' "$folder/events") && name+=" ($count passed)"
+      count=$(grep -sc '"Action":"pass","Package":"[^"]*","Test"' "$folder/events") || count=$(wc -l <"$folder/passed")
+      [ "$count" -eq 0 ] || name+=" ($count passed)"
       running+="${running:+; }$name"
     fi
   done
