@@ -179,6 +179,7 @@ run() {
 # run_all NICENESS PART... runs parts one after the other. It lowers the priority of its shell by NICENESS.
 run_all() {
   local shell=$BASHPID status=0 name
+  end_on_interrupt
   renice "$(($(nice) + $1))" -p "$shell" >/dev/null 2>&1
   for name in "${@:2}"; do
     run "$name" || status=1

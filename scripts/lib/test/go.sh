@@ -10,8 +10,9 @@ run_tests() {
   [ "$folder" = . ] || command="go -C $folder test"
   [[ " $* " != *" -race "* ]] || command+=" -race"
   # tee writes to its files in their order, so the messages of a test are in the first one before its failure is shown.
+  # It outlives a SIGINT and its readers, so that go can clean up.
   go -C "$folder" test -json -vet=off -timeout 40m "$@" |
-    tee "$results/events" >(show_failed_tests "$folder" "$command") |
+    tee -i -p "$results/events" >(show_failed_tests "$folder" "$command") |
     "$gotestsum" --format pkgname --format-hide-empty-pkg --hide-summary skipped --raw-command -- cat || status=1
   tests_that pass >>"$results/passed"
   tests_that fail >>"$results/failed"

@@ -28,6 +28,9 @@ end_background() {
   wait
 }
 
+# end_on_interrupt lets SIGINT end this shell. Otherwise bash goes on after a command that has handled the signal.
+end_on_interrupt() { trap 'exit 130' INT; }
+
 # wait_for PID... fails if one of the processes fails. Exit codes also work when a full disk loses the results.
 wait_for() {
   local pid status=0
@@ -50,6 +53,7 @@ run_part() {
   local name=$1 begin=$SECONDS outcome=ok results
   results=$work/parts/$(date +%s%N)-$BASHPID
   shift
+  end_on_interrupt
   mkdir -p "$results"
   touch "$results"/{passed,failed,not-tested}
   echo "$name" >"$results/unfinished"
