@@ -111,6 +111,9 @@ func stress(ctx context.Context, o options, failures, summary io.Writer) error {
 		return err
 	}
 	defer os.RemoveAll(work)
+	if err := os.Chmod(work, 0o755); err != nil { // some tests run a broker as another user
+		return err
+	}
 
 	s := newSchedule(tests, o.runs)
 	r := &runner{root: o.root, work: work, passes: o.passes, failures: failures}
