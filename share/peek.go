@@ -90,6 +90,10 @@ func provisionalJobs(ctx context.Context, l replica.Leadership, rules *queue.Rul
 }
 
 func (p *partition) peek(ctx context.Context, q *sharestatus.JobsQuery) (found sharestatus.Jobs, err error) {
+	// Keys can be read only after the load. If it ended during this peek, the report would show every job as ready.
+	if _, loaded := p.report(); !loaded {
+		return found, errLoading
+	}
 	p.readKeysForPeek(ctx) // so that the report can show which keys block the most records
 	jobs, keys, loaded := p.listJobs(q)
 	if !loaded {
