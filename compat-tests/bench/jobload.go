@@ -106,7 +106,10 @@ func (c *crew) work(ctx context.Context, do func(*kgo.Record) kgo.AckStatus, opt
 			c.done.Add(1)
 		}
 	}
-	return nil
+	// In the request that closes the session, a release would only give the job back, and begin no wait.
+	flush, cancel := context.WithTimeout(context.Background(), adminLimit)
+	defer cancel()
+	return client.FlushAcks(flush)
 }
 
 // until waits until a counter has reached n, a worker has failed, or the limit is over.
