@@ -20,7 +20,7 @@ func smallDisk(t *testing.T, bytes int) string {
 	dir := t.TempDir()
 	err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", bytes))
 	if err != nil && os.Getenv("CI") != "true" {
-		t.Skipf("NOT TESTED: a disk that is full, for want of the right to mount one: %v", err)
+		t.Skipf("a disk that is full, for want of the right to mount one: %v", err)
 	}
 	if err != nil {
 		t.Fatal(err)
