@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gracchus-mq/gracchus/broker/simulator"
+	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 )
@@ -78,30 +78,33 @@ func TestConsumeEndsAlthoughItsOutputBlocks(t *testing.T) {
 }
 
 // The coordinator cannot write when the member wants to commit and to leave. Its errors ask for a retry.
+// The test has the real clock: a rejoin may wait for the mutex of the commit, which would stop a simulated one.
 func TestMemberEndsAlthoughItCannotCommit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		kafka := useCluster(t, simulator.Brokers(2), simulator.Topic("jobs", 1),
-			simulator.Property("offsets.topic.replication.factor", "2"), simulator.Property("min.insync.replicas", "2"))
-		succeed(t, "a\n", "produce", "jobs")
-		ctx, interrupt := context.WithCancel(t.Context())
-		defer interrupt()
-		printed, ended := make(chan struct{}), make(chan result, 1)
-		go func() {
-			once := sync.OnceFunc(func() { printed <- struct{}{}; <-ctx.Done() })
-			ended <- runInto(ctx, writerFunc(func(p []byte) (int, error) {
-				once()
-				return len(p), nil
-			}), "consume", "jobs", "--group", "g", "--from-beginning", "--timeout", "1h")
-		}()
-		<-printed
-		coordinator := kadm.NewClient(newKafkaClient(t)).FindGroupCoordinators(ctx, "g")["g"]
-		if coordinator.Err != nil {
-			t.Fatal(coordinator.Err)
-		}
-		kafka.StopBroker(3 - int(coordinator.NodeID))
-		interrupt()
-		if got := awaitEnd(t, ended); got.code != 0 || !strings.Contains(got.err, "are not committed") {
-			t.Errorf("got %+v", got)
-		}
-	})
+	if testing.Short() {
+		t.Skip("its commands wait for their timeouts")
+	}
+	kafka := brokertest.Start(t, brokertest.Brokers(2), brokertest.Topic("jobs", 1),
+		brokertest.Property("offsets.topic.replication.factor", "2"), brokertest.Property("min.insync.replicas", "2"))
+	useServers(t, kafka.Addr)
+	succeed(t, "a\n", "produce", "jobs")
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	printed, ended := make(chan struct{}), make(chan result, 1)
+	go func() {
+		once := sync.OnceFunc(func() { printed <- struct{}{}; <-ctx.Done() })
+		ended <- runInto(ctx, writerFunc(func(p []byte) (int, error) {
+			once()
+			return len(p), nil
+		}), "consume", "jobs", "--group", "g", "--from-beginning", "--timeout", "1h")
+	}()
+	<-printed
+	coordinator := kadm.NewClient(newKafkaClient(t)).FindGroupCoordinators(ctx, "g")["g"]
+	if coordinator.Err != nil {
+		t.Fatal(coordinator.Err)
+	}
+	kafka.StopBroker(3 - int(coordinator.NodeID))
+	interrupt()
+	if got := awaitEnd(t, ended); got.code != 0 || !strings.Contains(got.err, "are not committed") {
+		t.Errorf("got %+v", got)
+	}
 }

@@ -39,8 +39,8 @@
 // # Limits
 //
 //   - The clock stands still while a goroutine waits for a mutex. franz-go holds a mutex while it asks for a producer id, and
-//     another one while it joins a group. If such a request needs time and a second goroutine wants the mutex, the test hangs.
-//     The network of [Start] therefore has no delay.
+//     another one while it joins a classic group or commits. If such a request needs time and a second goroutine wants the
+//     mutex, the test hangs. The network of [Start] therefore has no delay, and a test whose commit must fail needs brokertest.
 //   - Records that are compressed with zstd need package brokertest. A zstd codec has a channel, which belongs to the bubble
 //     that has created it. The broker keeps its codecs in pools, and franz-go closes them in a finalizer. Both end the process.
 package simulator
